@@ -15,6 +15,7 @@
 #define WELL_NS_MAX (60 * HR_NS_PER_S) /* until a new cluster has formed its regions */
 #define LOOK_NS (200 * HR_NS_PER_MS)
 #define LATE_NS HR_NS_PER_S /* for the last answers */
+#define LEDGER_ROW 1        /* behind the cap */
 #define PATH_BYTES (HR_CONFIG_PATH_BYTES_MAX + 16)
 
 /* --- is all well? --- */
@@ -55,7 +56,7 @@ static bool knows_all(struct hr_client *client, uint32_t wanted)
 }
 
 /* From the counter's owner, that is, whether it admits or not. */
-static bool decides(struct hr_client *client)
+static bool decides(struct hr_client *client, struct hr_told_decision *ret_decision)
 {
     static struct hr_params params = {
         .present = HR_PARAM_BIT(HR_PARAM_ATTRIBUTES) | HR_PARAM_BIT(HR_PARAM_PEEK),
@@ -63,14 +64,11 @@ static bool decides(struct hr_client *client)
         .attributes = {{{"tenant", 6}, {"k0000000000", 11}}},
         .peek = true,
     };
-    struct hr_span result;
-    bool flag = false;
-    if (hr_client_call(client, HR_METHOD_CHECK, &params, &result) != HR_CLIENT_ANSWERED ||
-        hr_unpack_flag(result, HR_SPAN("allowed"), &flag) != HR_OK) {
+    struct hr_unpacker result;
+    if (hr_client_call(client, HR_METHOD_CHECK, &params, &result.left) != HR_CLIENT_ANSWERED) {
         return false;
     }
-    bool is_degraded = hr_unpack_flag(result, HR_SPAN("degraded"), &flag) == HR_OK && flag;
-    return !is_degraded;
+    return hr_unpack_decision(&result, ret_decision) == HR_OK && !ret_decision->degraded;
 }
 
 static bool is_well(const struct hr_run *run)
@@ -78,16 +76,37 @@ static bool is_well(const struct hr_run *run)
     const struct hr_local_plan *plan = &run->local.plan;
     for (uint32_t i = 0; i < plan->node_count; i++) {
         struct hr_client client;
+        struct hr_told_decision decision;
         if (!hr_client_open(&client, &plan->nodes[i].rpc, ASK_MS)) {
             return false;
         }
-        bool is_node_well = knows_all(&client, plan->node_count) && decides(&client);
+        bool is_node_well = knows_all(&client, plan->node_count) && decides(&client, &decision);
         hr_client_close(&client);
         if (!is_node_well) {
             return false;
         }
     }
     return true;
+}
+
+/* Any node of a region that can ask the owner will do. False: of some region none can. */
+static bool read_ledgers(struct hr_run *run)
+{
+    const struct hr_local_plan *plan = &run->local.plan;
+    uint32_t unread = (1U << plan->region_count) - 1;
+    for (uint32_t i = 0; i < plan->node_count; i++) {
+        struct hr_client client;
+        struct hr_told_decision decision;
+        if (!hr_client_open(&client, &plan->nodes[i].rpc, ASK_MS)) {
+            continue;
+        }
+        if (decides(&client, &decision) && decision.row_count > LEDGER_ROW) {
+            run->ledgers[plan->nodes[i].region] = decision.rows[LEDGER_ROW].limit - decision.rows[LEDGER_ROW].remaining;
+            unread &= ~(1U << plan->nodes[i].region);
+        }
+        hr_client_close(&client);
+    }
+    return unread == 0;
 }
 
 /* --- strikes --- */
@@ -202,6 +221,9 @@ static int strike_node(struct hr_run *run, const struct hr_strike_plan *plan, ui
         return HR_EXIT_DONE;
     case HR_DEED_FILL:
         return is_over ? hr_run_disk_free(run, node) : hr_run_disk_fill(run, node);
+    case HR_DEED_SLOW:
+        run->syncs.delays[node] = is_over ? 0 : fault->sync_delay;
+        return HR_EXIT_DONE;
     default:
         return is_over ? set_clock(run, node, 0, 0)
                        : set_clock(run, node, fault->steady_ms + plan->drifted_ms, fault->wall_ms + plan->drifted_ms);
@@ -252,6 +274,12 @@ static int write_limits(struct hr_run *run)
         "     scope: global, reserve: \"%u.%04u%%\", on_unavailable: deny}\n",
         (unsigned long long)scenario->cap_per_second, (unsigned long long)scenario->burst,
         scenario->reserve_ppm / 10000, scenario->reserve_ppm % 10000);
+    if (scenario->ledger != HR_LEDGER_NONE) { /* no run is long enough to use it up, or to see a unit come back */
+        (void)fprintf(out,
+                      "  - {name: ledger, when: {tenant: \"*\"}, algorithm: token_bucket, rate: 1/d, burst: 1000M,\n"
+                      "     durability: %s, on_unavailable: deny}\n",
+                      hr_ledger_name(scenario->ledger));
+    }
     bool is_written = ferror(out) == 0;
     is_written = fclose(out) == 0 && is_written;
     return is_written ? hr_local_take_limits(&run->local, path) : hr_cmd_fail_errno("cannot write the file", path);
@@ -331,6 +359,18 @@ static int wait_until_healed(struct hr_run *run)
     return HR_EXIT_DONE;
 }
 
+/* A fault may have lasted to the very end. */
+static int wait_for_ledgers(struct hr_run *run)
+{
+    bool has_ledger = run->scenario.ledger != HR_LEDGER_NONE;
+    for (hr_ns waited = 0; has_ledger && !read_ledgers(run) && waited < WELL_NS_MAX; waited += LOOK_NS) {
+        if (hr_local_wait(&run->local, LOOK_NS)) {
+            return stop_early(run);
+        }
+    }
+    return HR_EXIT_DONE;
+}
+
 static int run_loaded(struct hr_run *run)
 {
     struct hr_run_load_plan plan = {&run->local.plan, run->scenario.load_per_second, run->scenario.lasts, 0, 0};
@@ -347,7 +387,7 @@ static int run_loaded(struct hr_run *run)
     for (enum hr_run_time time = 0; time < HR_RUN_TIMES; time++) {
         run->latency[time] = *hr_run_load_latency(run->load, time);
     }
-    return status;
+    return status == HR_EXIT_DONE ? wait_for_ledgers(run) : status;
 }
 
 static int run_cluster(struct hr_run *run)

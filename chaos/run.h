@@ -17,6 +17,7 @@
 #include "base/err.h"
 #include "chaos/run_load.h"
 #include "chaos/scenario.h"
+#include "chaos/syncs.h"
 #include "node/command/local_links.h"
 #include "node/command/local_run.h"
 
@@ -31,7 +32,7 @@ struct hr_run_phase {
     uint64_t admitted, bound;                         /* of all regions; what the cap allows for the phase by itself */
 };
 
-#define HR_RUN_CHECKS_MAX 5
+#define HR_RUN_CHECKS_MAX 6
 
 struct hr_run_check {
     const char *name;
@@ -54,6 +55,7 @@ struct hr_run {
 
     struct hr_local local;
     bool has_disk[HR_LOCAL_NODES_MAX]; /* a small one is mounted for its data */
+    struct hr_syncs syncs;
     struct hr_run_load *load;
     uint32_t strike_count;
     struct hr_strike_plan strikes[HR_SCENARIO_STRIKES_MAX];
@@ -62,7 +64,8 @@ struct hr_run {
         hr_ns at;
     } struck[HR_SCENARIO_STRIKES_MAX]; /* what the strike of that place did */
     struct hr_histogram latency[HR_RUN_TIMES];
-    hr_ns healed; /* how long after the last fault all was well; -1: it was not */
+    hr_ns healed;                           /* how long after the last fault all was well; -1: it was not */
+    uint64_t ledgers[HR_LOCAL_REGIONS_MAX]; /* what each has counted in the end; 0 where nobody can tell */
 
     uint32_t phase_count, check_count;
     struct hr_run_phase phases[HR_RUN_PHASES_MAX];
@@ -74,7 +77,8 @@ struct hr_run {
 int hr_run(struct hr_run *run);
 
 /* (run_disk.c) A disk of HR_RUN_DISK_MIB for each node that the scenario may fill one of: a file system in memory,
- * which only root can mount; else HR_EXIT_UNREACHABLE. Not in its place any more after close. */
+ * which only root can mount; else HR_EXIT_UNREACHABLE. Not in its place any more after close. And run->syncs, where
+ * it may slow one down: from then on the run stays where it is until the process ends. */
 #define HR_RUN_DISK_MIB 32
 int hr_run_disks_open(struct hr_run *run);
 void hr_run_disks_close(struct hr_run *run);

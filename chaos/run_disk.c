@@ -51,9 +51,22 @@ static int mount_one(struct hr_run *run, uint32_t node)
     return HR_EXIT_DONE;
 }
 
+static int watch_syncs(struct hr_run *run)
+{
+    bool is_any_slow = false;
+    for (uint32_t i = 0; i < run->scenario.fault_count; i++) {
+        is_any_slow |= run->scenario.faults[i].deed == HR_DEED_SLOW;
+    }
+    if (is_any_slow && !hr_syncs_open(&run->syncs, &run->local)) {
+        (void)hr_cmd_fail_errno("not run: disks are slowed down by a filter of system calls", "seccomp");
+        return HR_EXIT_UNREACHABLE;
+    }
+    return HR_EXIT_DONE;
+}
+
 int hr_run_disks_open(struct hr_run *run)
 {
-    int status = HR_EXIT_DONE;
+    int status = watch_syncs(run);
     for (uint32_t i = 0; i < run->local.plan.node_count && status == HR_EXIT_DONE; i++) {
         status = may_be_filled(run, i) ? mount_one(run, i) : status;
     }

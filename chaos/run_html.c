@@ -21,7 +21,7 @@ static enum hr_page_lane lane_of(enum hr_deed deed)
     if (deed == HR_DEED_CLOCK) {
         return HR_PAGE_CLOCK;
     }
-    return deed == HR_DEED_FILL ? HR_PAGE_DISK : HR_PAGE_PROCESS;
+    return deed == HR_DEED_FILL || deed == HR_DEED_SLOW ? HR_PAGE_DISK : HR_PAGE_PROCESS;
 }
 
 /* When a strike was undone; those that are not last to the end. */

@@ -99,6 +99,15 @@ static struct hr_run_check *add_check(struct hr_run *run, const char *name, bool
     return check;
 }
 
+/* The region of the node that a strike has hit; region_count: it is no beginning, or hit no node. */
+static uint32_t region_struck(const struct hr_run *run, const struct hr_strike_plan *strike)
+{
+    const struct hr_local_plan *plan = &run->local.plan;
+    uint32_t node = run->struck[strike->strike].node;
+    bool has_hit = !strike->is_over && strike->drifted_ms == 0 && node < plan->node_count;
+    return has_hit ? plan->nodes[node].region : plan->region_count;
+}
+
 /* What the faults may add to the cap. */
 static uint64_t allowance(const struct hr_run *run)
 {
@@ -106,13 +115,13 @@ static uint64_t allowance(const struct hr_run *run)
     for (uint32_t i = 0; i < run->strike_count; i++) {
         const struct hr_strike_plan *strike = &run->strikes[i];
         const struct hr_fault_plan *fault = &run->scenario.faults[strike->fault];
-        uint32_t node = run->struck[strike->strike].node;
-        if (strike->is_over || strike->drifted_ms != 0 || node >= run->local.plan.node_count) {
+        uint32_t region = region_struck(run, strike);
+        if (region == run->local.plan.region_count) {
             continue;
         }
         if (fault->deed == HR_DEED_KILL) {
             hr_ns at = run->struck[strike->strike].at;
-            sum += count(run, run->local.plan.nodes[node].region, at - FORGETS_NS, at + HR_RUN_SLOT_NS).admitted;
+            sum += count(run, region, at - FORGETS_NS, at + HR_RUN_SLOT_NS).admitted;
         } else if (fault->deed == HR_DEED_CLOCK && fault->steady_ms > 0) {
             uint64_t jump = refill(run, fault->steady_ms * HR_NS_PER_MS);
             sum += jump < run->scenario.burst ? jump : run->scenario.burst;
@@ -136,6 +145,49 @@ static void check_cap(struct hr_run *run)
     }
     (void)snprintf(check->measured, sizeof(check->measured), "%llu, overshoot %llu", (unsigned long long)admitted,
                    (unsigned long long)(admitted > bound ? admitted - bound : 0));
+}
+
+/* What a periodic limit of a region may have forgotten: all that was admitted just before one of its nodes was lost;
+ * or, once a disk there has failed it, since then. A clean stop loses nothing but that. */
+static uint64_t forgettable(const struct hr_run *run, uint32_t region)
+{
+    hr_ns disk_failed = INT64_MAX, counted_to = 0;
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < run->strike_count; i++) {
+        if (region_struck(run, &run->strikes[i]) != region) {
+            continue;
+        }
+        enum hr_deed deed = run->scenario.faults[run->strikes[i].fault].deed;
+        hr_ns at = run->struck[run->strikes[i].strike].at, since = disk_failed < at ? disk_failed : at;
+        if (deed == HR_DEED_FILL || deed == HR_DEED_SLOW) {
+            disk_failed = since;
+        } else if (deed == HR_DEED_KILL || deed == HR_DEED_PAUSE || (deed == HR_DEED_STOP && disk_failed <= at)) {
+            hr_ns from = since - FORGETS_NS > counted_to ? since - FORGETS_NS : counted_to;
+            counted_to = at + HR_RUN_SLOT_NS;
+            sum += count(run, region, from, counted_to).admitted;
+        }
+    }
+    return sum;
+}
+
+/* Each region by itself: what one has counted too much makes up for no other's. */
+static void check_ledger(struct hr_run *run)
+{
+    uint64_t admitted = 0, forgotten = 0, bound = 0;
+    bool is_held = true;
+    for (uint32_t region = 0; region < run->local.plan.region_count; region++) {
+        uint64_t own = count(run, region, 0, INT64_MAX).admitted;
+        uint64_t missing = own > run->ledgers[region] ? own - run->ledgers[region] : 0;
+        uint64_t most = run->scenario.ledger == HR_LEDGER_PERIODIC ? forgettable(run, region) : 0;
+        is_held = is_held && missing <= most;
+        admitted += own;
+        forgotten += missing;
+        bound += most;
+    }
+    struct hr_run_check *check = add_check(run, "ledger", is_held);
+    (void)snprintf(check->bound, sizeof(check->bound), "forgets at most %llu", (unsigned long long)bound);
+    (void)snprintf(check->measured, sizeof(check->measured), "%llu of %llu", (unsigned long long)forgotten,
+                   (unsigned long long)admitted);
 }
 
 static void print_percent(char *text, size_t room, const char *before, uint64_t ppm)
@@ -208,6 +260,9 @@ void hr_run_judge(struct hr_run *run)
     run->phase_count = run->check_count = 0;
     find_phases(run);
     check_cap(run);
+    if (run->scenario.ledger != HR_LEDGER_NONE) {
+        check_ledger(run);
+    }
     if (run->scenario.reserve_part_ppm > 0) {
         check_reserve(run);
     }

@@ -17,12 +17,20 @@ struct reader {
     struct hr_problem *problem;
 };
 
-static const char *const deeds[HR_DEED_COUNT] = {"cut",  "mute", "deaf",  "delay", "loss",
-                                                 "kill", "stop", "pause", "fill",  "clock"};
+/* A fault's keys: the deeds, in their order, and then its times. */
+enum { AT = HR_DEED_COUNT, FOR, EVERY, UNTIL, FAULT_KEYS };
+static const char *const fault_keys[FAULT_KEYS] = {"cut",  "mute", "deaf",  "delay", "loss", "kill",  "stop", "pause",
+                                                   "fill", "slow", "clock", "at",    "for",  "every", "until"};
+static const char *const ledgers[] = {"none", "periodic", "reserved"};
 
 const char *hr_deed_name(enum hr_deed deed)
 {
-    return deeds[deed];
+    return fault_keys[deed];
+}
+
+const char *hr_ledger_name(enum hr_ledger ledger)
+{
+    return ledgers[ledger];
 }
 
 /* --- single values --- */
@@ -213,6 +221,15 @@ static bool read_cap(const struct reader *r, hr_doc_node map)
     return values[1] == 0 || hr_doc_number(r->doc, values[1], "burst", 1000000, &scenario->burst, r->problem);
 }
 
+static bool read_ledger(const struct reader *r, hr_doc_node node)
+{
+    static const struct hr_doc_keys words = {"ledger", COUNT_OF(ledgers), ledgers};
+    uint32_t ledger = HR_LEDGER_NONE;
+    bool is_read = node == 0 || hr_doc_choice(r->doc, node, &words, &ledger, r->problem);
+    r->scenario->ledger = (enum hr_ledger)ledger;
+    return is_read;
+}
+
 static bool read_expect(const struct reader *r, hr_doc_node map)
 {
     static const char *const names[] = {"reserve", "answers", "heals"};
@@ -240,6 +257,11 @@ static bool is_of(struct hr_span regions, struct hr_span region)
     return false;
 }
 
+static bool is_region(const struct hr_scenario *scenario, const char *name)
+{
+    return is_of(hr_span_of(scenario->regions), hr_span_of(name));
+}
+
 /* "us-1" or "us-owner". */
 static bool is_node(const struct hr_scenario *scenario, const char *name)
 {
@@ -262,11 +284,20 @@ static bool check_subject(const struct reader *r, hr_doc_node node, struct hr_fa
     if (fault->deed == HR_DEED_LOSS) {
         return read_percent(r, node, "loss", &fault->loss_ppm);
     }
-    bool is_region = fault->deed <= HR_DEED_DEAF;
-    bool is_known = is_region ? is_of(hr_span_of(r->scenario->regions), hr_span_of(fault->subject))
-                              : is_node(r->scenario, fault->subject);
-    return is_known || hr_doc_fault(r->doc, node, r->problem, "%s needs %s of the cluster", deeds[fault->deed],
-                                    is_region ? "a region" : "a node, as us-1 or us-owner,");
+    if (is_region(r->scenario, fault->subject)) {
+        return true;
+    }
+    if (fault->deed <= HR_DEED_DEAF || !is_node(r->scenario, fault->subject)) {
+        return hr_doc_fault(r->doc, node, r->problem, "%s needs %s of the cluster", hr_deed_name(fault->deed),
+                            fault->deed <= HR_DEED_DEAF ? "a region" : "a node, as us-1 or us-owner, or a region");
+    }
+    return r->scenario->ledger == HR_LEDGER_NONE || strcmp(strrchr(fault->subject, '-'), "-owner") != 0 ||
+           hr_doc_fault(r->doc, node, r->problem, "with a ledger there are two owners: name a node or a region");
+}
+
+static bool read_subject(const struct reader *r, hr_doc_node node, const char *what, struct hr_fault_plan *fault)
+{
+    return read_text(r, node, what, sizeof(fault->subject), fault->subject) && check_subject(r, node, fault);
 }
 
 static bool read_clock(const struct reader *r, hr_doc_node map, struct hr_fault_plan *fault)
@@ -280,9 +311,22 @@ static bool read_clock(const struct reader *r, hr_doc_node map, struct hr_fault_
     if (values[0] == 0) {
         return hr_doc_fault(r->doc, map, r->problem, "clock needs a node");
     }
-    return read_text(r, values[0], "node", sizeof(fault->subject), fault->subject) &&
-           check_subject(r, values[0], fault) && read_offset(r, values[1], "steady", &fault->steady_ms) &&
+    return read_subject(r, values[0], "node", fault) && read_offset(r, values[1], "steady", &fault->steady_ms) &&
            read_offset(r, values[2], "wall", &fault->wall_ms) && read_drift(r, values[3], &fault->drift_ppm);
+}
+
+static bool read_slow(const struct reader *r, hr_doc_node map, struct hr_fault_plan *fault)
+{
+    static const char *const names[] = {"node", "sync"};
+    static const struct hr_doc_keys keys = {"slow", COUNT_OF(names), names};
+    hr_doc_node values[COUNT_OF(names)];
+    if (!hr_doc_fields(r->doc, map, &keys, values, r->problem)) {
+        return false;
+    }
+    if (values[0] == 0 || values[1] == 0) {
+        return hr_doc_fault(r->doc, map, r->problem, "slow needs a node, and by how much each sync is late");
+    }
+    return read_subject(r, values[0], "node", fault) && read_time(r, values[1], "sync", &fault->sync_delay);
 }
 
 /* The one deed among the values: deeds come first in them. */
@@ -294,15 +338,16 @@ static bool read_deed(const struct reader *r, hr_doc_node map, const hr_doc_node
         count += values[deed] != 0;
     }
     if (count != 1) {
-        return hr_doc_fault(r->doc, map, r->problem,
-                            "a fault needs one of cut, mute, deaf, delay, loss, kill, stop, pause, fill and clock");
+        return hr_doc_fault(
+            r->doc, map, r->problem,
+            "a fault needs one of cut, mute, deaf, delay, loss, kill, stop, pause, fill, slow and clock");
     }
     hr_doc_node node = values[fault->deed];
     if (fault->deed == HR_DEED_CLOCK) {
         return read_clock(r, node, fault);
     }
-    return read_text(r, node, deeds[fault->deed], sizeof(fault->subject), fault->subject) &&
-           check_subject(r, node, fault);
+    return fault->deed == HR_DEED_SLOW ? read_slow(r, node, fault)
+                                       : read_subject(r, node, hr_deed_name(fault->deed), fault);
 }
 
 static bool check_times(const struct reader *r, hr_doc_node map, const struct hr_fault_plan *fault)
@@ -317,20 +362,36 @@ static bool check_times(const struct reader *r, hr_doc_node map, const struct hr
            hr_doc_fault(r->doc, map, r->problem, "a fault that repeats needs a for that is shorter than every");
 }
 
+/* What befalls nodes, and names a region, befalls each of its nodes. */
+static bool add_fault(const struct reader *r, hr_doc_node map, const struct hr_fault_plan *fault)
+{
+    struct hr_scenario *scenario = r->scenario;
+    bool is_of_each = fault->deed > HR_DEED_LOSS && is_region(scenario, fault->subject);
+    uint32_t count = is_of_each ? scenario->nodes_each : 1;
+    size_t bytes = strlen(fault->subject);
+    if (scenario->fault_count + count > HR_SCENARIO_FAULTS_MAX) {
+        return hr_doc_fault(r->doc, map, r->problem, "at most %d faults, one for each node that is struck",
+                            HR_SCENARIO_FAULTS_MAX);
+    }
+    for (uint32_t number = 1; number <= count; number++) {
+        struct hr_fault_plan *added = &scenario->faults[scenario->fault_count++];
+        *added = *fault;
+        if (is_of_each) { /* the plan has seen to it that such a name fits */
+            (void)snprintf(added->subject + bytes, sizeof(added->subject) - bytes, "-%u", number);
+        }
+    }
+    return true;
+}
+
 static bool read_fault(const struct reader *r, hr_doc_node map)
 {
-    static const char *const names[] = {"cut",   "mute", "deaf",  "delay", "loss", "kill",  "stop",
-                                        "pause", "fill", "clock", "at",    "for",  "every", "until"};
-    static const struct hr_doc_keys keys = {"a fault", COUNT_OF(names), names};
-    hr_doc_node values[COUNT_OF(names)];
-    if (r->scenario->fault_count == HR_SCENARIO_FAULTS_MAX) {
-        return hr_doc_fault(r->doc, map, r->problem, "at most %d faults", HR_SCENARIO_FAULTS_MAX);
-    }
-    struct hr_fault_plan *fault = &r->scenario->faults[r->scenario->fault_count++];
-    return hr_doc_fields(r->doc, map, &keys, values, r->problem) && read_deed(r, map, values, fault) &&
-           read_time(r, values[10], "at", &fault->at) && read_time(r, values[11], "for", &fault->lasts) &&
-           read_time(r, values[12], "every", &fault->every) && read_time(r, values[13], "until", &fault->until) &&
-           check_times(r, map, fault);
+    static const struct hr_doc_keys keys = {"a fault", FAULT_KEYS, fault_keys};
+    hr_doc_node values[FAULT_KEYS];
+    struct hr_fault_plan fault = {0};
+    return hr_doc_fields(r->doc, map, &keys, values, r->problem) && read_deed(r, map, values, &fault) &&
+           read_time(r, values[AT], "at", &fault.at) && read_time(r, values[FOR], "for", &fault.lasts) &&
+           read_time(r, values[EVERY], "every", &fault.every) && read_time(r, values[UNTIL], "until", &fault.until) &&
+           check_times(r, map, &fault) && add_fault(r, map, &fault);
 }
 
 static bool read_faults(const struct reader *r, hr_doc_node list)
@@ -348,7 +409,8 @@ static bool read_faults(const struct reader *r, hr_doc_node list)
 
 static bool read_all(const struct reader *r)
 {
-    static const char *const names[] = {"name", "about", "cluster", "cap", "load", "lasts", "faults", "expect"};
+    static const char *const names[] = {"name",  "about",  "cluster", "cap",   "load",
+                                        "lasts", "ledger", "faults",  "expect"};
     static const struct hr_doc_keys keys = {"a scenario", COUNT_OF(names), names};
     struct hr_scenario *scenario = r->scenario;
     hr_doc_node values[COUNT_OF(names)], root = hr_doc_root(r->doc);
@@ -357,8 +419,8 @@ static bool read_all(const struct reader *r)
         !read_text(r, values[1], "about", sizeof(scenario->about), scenario->about) ||
         (values[2] != 0 && !read_cluster(r, values[2])) || (values[3] != 0 && !read_cap(r, values[3])) ||
         !read_rate(r, values[4], "load", &scenario->load_per_second) ||
-        !read_time(r, values[5], "lasts", &scenario->lasts) || (values[6] != 0 && !read_faults(r, values[6])) ||
-        (values[7] != 0 && !read_expect(r, values[7]))) {
+        !read_time(r, values[5], "lasts", &scenario->lasts) || !read_ledger(r, values[6]) ||
+        (values[7] != 0 && !read_faults(r, values[7])) || (values[8] != 0 && !read_expect(r, values[8]))) {
         return false;
     }
     return scenario->lasts >= HR_NS_PER_S || hr_doc_fault(r->doc, root, r->problem, "lasts must be 1s or more");

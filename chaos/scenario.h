@@ -38,6 +38,7 @@ enum hr_deed {
     HR_DEED_STOP,  /* a node, with SIGTERM; the same */
     HR_DEED_PAUSE, /* a node, with SIGSTOP, until SIGCONT */
     HR_DEED_FILL,  /* a node's disk, a small one of its own, is full */
+    HR_DEED_SLOW,  /* each sync of a node's disk takes longer */
     HR_DEED_CLOCK, /* a node's clocks go wrong by so much, or more and more */
 };
 #define HR_DEED_COUNT (HR_DEED_CLOCK + 1)
@@ -49,12 +50,20 @@ struct hr_fault_plan {
     hr_ns every, until; /* every 0: it strikes once; else again and again, up to until */
     enum hr_deed deed;
     /* A region, a node as us-1, or us-owner: the node that answers for the cap in its region; of delay and loss, how
-     * much. */
+     * much. What a file does to all nodes of a region is a fault for each of them here. */
     char subject[HR_CONFIG_NAME_BYTES_MAX + 1];
     uint32_t loss_ppm;          /* of a loss, as a number */
+    hr_ns sync_delay;           /* of a slow disk */
     int64_t steady_ms, wall_ms; /* of a clock */
     int32_t drift_ppm;          /* of both clocks: of each second so many millionths more */
 };
+
+/* A cap's bucket is never stored. So for faults of disks and processes all requests may be counted by a second limit,
+ * of each region alone, that is stored and never runs out: in the end it must have all that was admitted. */
+enum hr_ledger { HR_LEDGER_NONE, HR_LEDGER_PERIODIC, HR_LEDGER_RESERVED };
+
+/* As a file says it, which for a ledger is its durability. */
+const char *hr_ledger_name(enum hr_ledger ledger);
 
 struct hr_scenario {
     char name[HR_CONFIG_NAME_BYTES_MAX + 1], about[HR_SCENARIO_TEXT_BYTES_MAX + 1];
@@ -63,6 +72,7 @@ struct hr_scenario {
     char delay[32]; /* between regions, as written */
     uint64_t cap_per_second, burst;
     uint32_t reserve_ppm;
+    enum hr_ledger ledger;
     uint64_t load_per_second; /* in each region */
     hr_ns lasts;
     uint32_t fault_count;

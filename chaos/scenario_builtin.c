@@ -21,12 +21,13 @@ static const char one_way[] = "name: one-way\n"
                               "expect: {reserve: 90%, answers: 99%, heals: 30s}\n";
 
 static const char clock_skew[] = "name: clock-skew\n"
-                                 "about: the machine's clock of one node is 5 s ahead, 5 s behind, and an hour ahead\n"
+                                 "about: the machine's clock of one node is 5 s ahead and behind, then an hour\n"
                                  "lasts: 60s\n"
                                  "faults:\n"
-                                 "  - {at: 10s, for: 10s, clock: {node: us-owner, wall: 5s}}\n"
-                                 "  - {at: 25s, for: 10s, clock: {node: us-owner, wall: -5s}}\n"
-                                 "  - {at: 40s, for: 10s, clock: {node: us-owner, wall: 1h}}\n"
+                                 "  - {at: 6s, for: 8s, clock: {node: us-owner, wall: 5s}}\n"
+                                 "  - {at: 18s, for: 8s, clock: {node: us-owner, wall: -5s}}\n"
+                                 "  - {at: 30s, for: 8s, clock: {node: us-owner, wall: 1h}}\n"
+                                 "  - {at: 42s, for: 8s, clock: {node: us-owner, wall: -1h}}\n"
                                  "expect: {reserve: 90%, answers: 99%, heals: 30s}\n";
 
 static const char clock_jump[] = "name: clock-jump\n"
@@ -44,13 +45,31 @@ static const char clock_drift[] = "name: clock-drift\n"
                                   "  - {at: 5s, for: 50s, clock: {node: eu-owner, drift: -200ppm}}\n"
                                   "expect: {reserve: 90%, answers: 99%, heals: 30s}\n";
 
-static const char disk_full[] =
-    "name: disk-full\n"
-    "about: the disk of the node that answers for the cap in one region is full for 20 s (as root)\n"
+static const char disk_full[] = "name: disk-full\n"
+                                "about: the disks of one region are full for 20 s (as root)\n"
+                                "ledger: periodic\n"
+                                "lasts: 60s\n"
+                                "faults:\n"
+                                "  - {at: 15s, for: 20s, fill: us}\n"
+                                "expect: {reserve: 90%, answers: 95%, heals: 30s}\n";
+
+static const char slow_disk[] =
+    "name: slow-disk\n"
+    "about: each sync in one region takes 200 ms longer, and a node there is killed meanwhile\n"
+    "" THREE "ledger: reserved\n"
     "lasts: 60s\n"
     "faults:\n"
-    "  - {at: 15s, for: 20s, fill: us-owner}\n"
-    "expect: {reserve: 90%, answers: 95%, heals: 30s}\n";
+    "  - {at: 10s, for: 35s, slow: {node: us, sync: 200ms}}\n"
+    "  - {at: 25s, for: 5s, kill: us-1}\n"
+    "expect: {reserve: 90%, answers: 90%, heals: 30s}\n";
+
+static const char region_loss[] = "name: region-loss\n"
+                                  "about: all nodes of one region are killed at once, and started again 20 s later\n"
+                                  "" THREE "ledger: reserved\n"
+                                  "lasts: 60s\n"
+                                  "faults:\n"
+                                  "  - {at: 15s, for: 20s, kill: us}\n"
+                                  "expect: {answers: 75%, heals: 30s}\n";
 
 static const char kill_owner[] =
     "name: kill-owner\n"
@@ -70,7 +89,8 @@ static const char standstill[] =
 
 static const char rolling[] = "name: rolling-restart\n"
                               "about: the nodes of one region are stopped and started again, one after another\n"
-                              "" THREE "lasts: 75s\n"
+                              "" THREE "ledger: periodic\n"
+                              "lasts: 75s\n"
                               "faults:\n"
                               "  - {at: 10s, for: 2s, stop: us-1}\n"
                               "  - {at: 30s, for: 2s, stop: us-2}\n"
@@ -96,6 +116,6 @@ const struct hr_scenario_text hr_scenarios[] = {
     TEXT("partition", partition),     TEXT("one-way", one_way),       TEXT("clock-skew", clock_skew),
     TEXT("clock-jump", clock_jump),   TEXT("kill-owner", kill_owner), TEXT("standstill", standstill),
     TEXT("rolling-restart", rolling), TEXT("lossy", lossy),           TEXT("clock-drift", clock_drift),
-    TEXT("disk-full", disk_full),
+    TEXT("disk-full", disk_full),     TEXT("slow-disk", slow_disk),   TEXT("region-loss", region_loss),
 };
 const uint32_t hr_scenario_count = sizeof(hr_scenarios) / sizeof(hr_scenarios[0]);

@@ -17,19 +17,15 @@
 
 #define FILE_PATH_BYTES (HR_CONFIG_PATH_BYTES_MAX + HR_CONFIG_NAME_BYTES_MAX + 8)
 
-static int make_temporary(struct hr_local *local)
-{
-    bool is_made = hr_temp_folder("local", local->folder, sizeof(local->folder));
-    return is_made ? HR_EXIT_DONE : hr_cmd_fail_errno("cannot make a folder", local->folder);
-}
-
 int hr_local_make_folder(struct hr_local *local, const char *folder)
 {
     char absolute[PATH_MAX];
     if (folder == NULL) {
-        return make_temporary(local);
-    }
-    if (mkdir(folder, 0700) != 0 && errno != EEXIST) {
+        folder = local->folder;
+        if (!hr_temp_folder("local", local->folder, sizeof(local->folder))) {
+            return hr_cmd_fail_errno("cannot make a folder", folder);
+        }
+    } else if (mkdir(folder, 0700) != 0 && errno != EEXIST) {
         return hr_cmd_fail_errno("cannot make the folder", folder);
     }
     if (realpath(folder, absolute) == NULL) {

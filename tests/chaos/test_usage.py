@@ -98,7 +98,7 @@ class Usage(unittest.TestCase):
     def test_the_completions_offer_every_scenario(self):
         names = {each["name"] for each in json.loads(self.prints("list", "--json"))["scenarios"]}
         self.assertEqual(self.complete("run", ""), names)
-        zsh = re.search(r"scenarios=\((.*)\)", self.read("deploy", "completions", "_headroom-chaos"))
+        zsh = re.search(r"scenarios=\(([^)]*)\)", self.read("deploy", "completions", "_headroom-chaos"))
         self.assertEqual(set(zsh.group(1).split()), names)
 
     def complete(self, *words):

@@ -121,6 +121,38 @@ static void a_clock_that_jumps_ahead_mints_its_jump_but_no_more_than_the_burst(v
     }
 }
 
+/* us admits one in each slot. Its first fault strikes at 2 s, its second at 4 s. */
+static void a_ledger_forgets_no_more_than_its_durability_allows(void **state)
+{
+    static const struct {
+        enum hr_ledger ledger;
+        enum hr_deed first, second;
+        uint64_t may_forget;
+    } rows[] = {
+        {HR_LEDGER_RESERVED, HR_DEED_SLOW, HR_DEED_KILL, 0},  {HR_LEDGER_PERIODIC, HR_DEED_STOP, HR_DEED_FILL, 0},
+        {HR_LEDGER_PERIODIC, HR_DEED_STOP, HR_DEED_KILL, 4},  {HR_LEDGER_PERIODIC, HR_DEED_PAUSE, HR_DEED_KILL, 8},
+        {HR_LEDGER_PERIODIC, HR_DEED_FILL, HR_DEED_STOP, 24},
+    };
+    (void)state;
+    run.scenario.faults[run.scenario.fault_count++].at = run.struck[2].at = 4 * HR_NS_PER_S;
+    run.strike_count = hr_scenario_strikes(&run.scenario, run.strikes);
+    run.struck[0].at = 2 * HR_NS_PER_S;
+    run.struck[0].node = run.struck[2].node = 3;
+    run.ledgers[0] = 1000; /* of the other region: no excuse */
+    for (int slot = 0; slot < 100; slot++) {
+        slots[2][slot].admitted = 1;
+    }
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        run.scenario.ledger = rows[i].ledger;
+        run.scenario.faults[0].deed = rows[i].first;
+        run.scenario.faults[1].deed = rows[i].second;
+        run.ledgers[1] = 100 - rows[i].may_forget;
+        assert_true(judge("ledger")->is_held);
+        run.ledgers[1]--;
+        assert_false(judge("ledger")->is_held);
+    }
+}
+
 static void phases_are_cut_where_the_faults_begin_and_end(void **state)
 {
     (void)state;
@@ -205,6 +237,7 @@ int main(void)
         cmocka_unit_test_setup(an_answer_that_comes_late_is_within_a_longer_time, set_up),
         cmocka_unit_test_setup(a_kill_may_have_forgotten_what_its_region_admitted_just_before, set_up),
         cmocka_unit_test_setup(a_clock_that_jumps_ahead_mints_its_jump_but_no_more_than_the_burst, set_up),
+        cmocka_unit_test_setup(a_ledger_forgets_no_more_than_its_durability_allows, set_up),
         cmocka_unit_test_setup(phases_are_cut_where_the_faults_begin_and_end, set_up),
         cmocka_unit_test_setup(a_region_that_asks_has_its_reserve_in_each_phase, set_up),
         cmocka_unit_test_setup(answers_are_counted_over_the_whole_run, set_up),

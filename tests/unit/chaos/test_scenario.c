@@ -74,6 +74,19 @@ static void a_text_is_read_in_full(void **state)
     assert_string_equal(scenario.faults[3].subject, "a-owner");
 }
 
+static void what_befalls_a_region_befalls_each_of_its_nodes(void **state)
+{
+    static const char *const subjects[] = {"us", "us-1", "us-2", "eu-1", "eu-2"};
+    (void)state;
+    must_parse("faults: [{cut: us}, {at: 1s, kill: us}, {slow: {node: eu, sync: 50ms}}]\n");
+    assert_int_equal(scenario.fault_count, COUNT_OF(subjects));
+    for (size_t i = 0; i < COUNT_OF(subjects); i++) {
+        assert_string_equal(scenario.faults[i].subject, subjects[i]);
+    }
+    assert_int_equal(scenario.faults[2].at, HR_NS_PER_S);
+    assert_int_equal(scenario.faults[4].sync_delay, 50 * HR_NS_PER_MS);
+}
+
 static void a_mistake_is_refused_at_its_place(void **state)
 {
     static const struct {
@@ -91,7 +104,7 @@ static void a_mistake_is_refused_at_its_place(void **state)
         {"faults: [{at: 1s}]\n", "a fault needs one of cut,", "s.yaml:1:10"},
         {"faults: [{cut: us, kill: us-1}]\n", "a fault needs one of cut,", "s.yaml:1:10"},
         {"faults: [{cut: de}]\n", "cut needs a region of the cluster", "s.yaml:1:16"},
-        {"faults: [{kill: us}]\n", "kill needs a node, as us-1 or us-owner, of the cluster", "s.yaml:1:17"},
+        {"faults: [{kill: de}]\n", "kill needs a node, as us-1 or us-owner, or a region of the cluster", "s.yaml:1:17"},
         {"faults: [{kill: us-3}]\n", "kill needs a node", "s.yaml:1:17"},
         {"faults: [{kill: us-0}]\n", "kill needs a node", "s.yaml:1:17"},
         {"faults: [{kill: de-1}]\n", "kill needs a node", "s.yaml:1:17"},
@@ -99,7 +112,13 @@ static void a_mistake_is_refused_at_its_place(void **state)
         {"faults: [{loss: 200%}]\n", "loss must be a percentage", "s.yaml:1:17"},
         {"faults: [{clock: {wall: 5s}}]\n", "clock needs a node", "s.yaml:1:18"},
         {"faults: [{clock: {node: us-1, wall: 5}}]\n", "wall must be a time as 5s or -1h", "s.yaml:1:37"},
-        {"faults: [{fill: us}]\n", "fill needs a node", "s.yaml:1:17"},
+        {"faults: [{fill: de}]\n", "fill needs a node", "s.yaml:1:17"},
+        {"faults: [{cut: us-1}]\n", "cut needs a region", "s.yaml:1:16"},
+        {"faults: [{slow: {node: us}}]\n", "by how much each sync is late", "s.yaml:1:17"},
+        {"ledger: memory\n", "ledger", "s.yaml:1:9"},
+        {"ledger: reserved\nfaults: [{kill: us-owner}]\n", "there are two owners", "s.yaml:2:17"},
+        {"cluster: {nodes: 20}\nfaults: [{kill: us}, {kill: eu}, {kill: ap}, {fill: us}]\n", "at most 64 faults",
+         "s.yaml:2:46"},
         {"faults: [{clock: {node: us-1, drift: 5}}]\n", "drift must be as 200ppm", "s.yaml:1:38"},
         {"faults: [{clock: {node: us-1, drift: ppm}}]\n", "drift must be as 200ppm", "s.yaml:1:38"},
         {"faults: [{clock: {node: us-1, drift: -ppm}}]\n", "drift must be as 200ppm", "s.yaml:1:38"},
@@ -209,6 +228,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(those_that_come_with_the_program_are_good_and_named_as_listed),
         cmocka_unit_test(a_text_is_read_in_full),
+        cmocka_unit_test(what_befalls_a_region_befalls_each_of_its_nodes),
         cmocka_unit_test(a_mistake_is_refused_at_its_place),
         cmocka_unit_test(no_prefix_of_a_text_is_read_beyond_its_end),
         cmocka_unit_test(strikes_come_in_the_order_of_time_and_each_is_undone),
