@@ -27,7 +27,7 @@ static enum hr_page_lane lane_of(enum hr_deed deed)
 /* When a strike was undone; those that are not last to the end. */
 static hr_ns end_of(const struct hr_run *run, uint32_t strike)
 {
-    for (uint32_t i = strike + 1; i < run->strike_count; i++) {
+    for (uint32_t i = 0; i < run->strike_count; i++) {
         if (run->strikes[i].is_over && run->strikes[i].strike == strike) {
             return run->strikes[i].at;
         }
@@ -43,13 +43,13 @@ static void find_faults(struct page *page)
     for (uint32_t i = 0; i < run->strike_count; i++) {
         const struct hr_strike_plan *strike = &run->strikes[i];
         const struct hr_fault_plan *fault = &run->scenario.faults[strike->fault];
-        uint32_t node = run->struck[i].node;
+        uint32_t node = run->struck[strike->strike].node;
         bool is_of_node = fault->deed > HR_DEED_LOSS;
         if (strike->is_over || strike->drifted_ms != 0 || (is_of_node && node >= plan->node_count)) {
             continue;
         }
         struct hr_page_fault *it = &page->faults[page->fault_count++];
-        *it = (struct hr_page_fault){strike->at, end_of(run, i), lane_of(fault->deed), ""};
+        *it = (struct hr_page_fault){strike->at, end_of(run, strike->strike), lane_of(fault->deed), ""};
         (void)snprintf(it->title, sizeof(it->title), "%s %s", hr_deed_name(fault->deed),
                        is_of_node ? plan->nodes[node].name : fault->subject);
     }

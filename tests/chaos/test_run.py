@@ -105,6 +105,13 @@ class Run(unittest.TestCase):
             self.assertEqual((result.returncode, result.stderr), (0, ""), result.stdout)
             self.assertIn(int(re.search(r"(?m)^ledger .* (\d+) of \d+", result.stdout)[1]), expected)
 
+    def test_the_report_tells_faults_apart_that_overlap(self):
+        scenario = self.write(PAIR + "faults: [{at: 1s, for: 5s, cut: us},"
+                                     "{at: 2s, for: 2s, clock: {node: us-1, wall: 5s}}]\n")
+        self.run_chaos("run", scenario, "--seconds", "2", "--report", "r.html")
+        with open(os.path.join(self.folder, "r.html"), encoding="utf-8") as file:
+            self.assertEqual(set(re.findall(r"clock \w\w-1", file.read())), {"clock us-1"})
+
     def log(self, node):
         with open(os.path.join(self.folder, "d", f"{node}.log"), encoding="utf-8") as file:
             return file.read()
