@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "limiter/limit.h"
-#include "node/text/limits_yaml.h"
 
 #define PUT_PATH "limits.put"
 
@@ -225,29 +224,22 @@ static const struct hr_limit_set *prepare(struct hr_catalog *catalog, struct edi
 
 /* --- the outside --- */
 
-static struct base *read_base(const char *path, struct hr_problem *problem)
+struct hr_limits_file *hr_catalog_read_file(const struct hr_catalog *catalog, struct hr_problem *ret_problem)
 {
-    struct base *base = calloc(1, sizeof(*base));
-    if (base == NULL) {
-        out_of_memory(problem);
-        return NULL;
-    }
-    base->file = path == NULL ? hr_limits_file_parse(HR_SPAN("limits: []\n"), "no limits file", problem)
-                              : hr_limits_file_load(path, problem);
-    if (base->file == NULL) {
-        free(base);
-        return NULL;
-    }
-    base->users = 1;
-    return base;
+    return catalog->path == NULL ? hr_limits_file_parse(HR_SPAN("limits: []\n"), "no limits file", ret_problem)
+                                 : hr_limits_file_load(catalog->path, ret_problem);
 }
 
-const struct hr_limit_set *hr_catalog_prepare_reload(struct hr_catalog *catalog, struct hr_problem *ret_problem)
+const struct hr_limit_set *hr_catalog_prepare_reload(struct hr_catalog *catalog, struct hr_limits_file *file,
+                                                     struct hr_problem *ret_problem)
 {
-    struct base *base = read_base(catalog->path, ret_problem);
+    struct base *base = malloc(sizeof(*base));
     if (base == NULL) {
+        hr_limits_file_free(file);
+        out_of_memory(ret_problem);
         return NULL;
     }
+    *base = (struct base){.file = file, .users = 1};
     const struct hr_limit_set *set = prepare(catalog, edition_new(base, catalog->current, NULL, ret_problem));
     release_base(base); /* the edition holds it, if there is one */
     return set;
@@ -264,7 +256,8 @@ struct hr_catalog *hr_catalog_new(const char *limits_path, struct hr_problem *re
         return NULL;
     }
     catalog->path = path;
-    if (hr_catalog_prepare_reload(catalog, ret_problem) == NULL) {
+    struct hr_limits_file *file = hr_catalog_read_file(catalog, ret_problem);
+    if (file == NULL || hr_catalog_prepare_reload(catalog, file, ret_problem) == NULL) {
         hr_catalog_free(catalog);
         return NULL;
     }

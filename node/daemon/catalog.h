@@ -15,6 +15,7 @@
 #include "base/err.h"
 #include "base/span.h"
 #include "limiter/limit_set.h"
+#include "node/text/limits_yaml.h"
 #include "node/text/problem.h"
 
 struct hr_catalog;
@@ -27,10 +28,14 @@ void hr_catalog_free(struct hr_catalog *catalog);
 /* The set in force; borrowed until the commit after next. */
 const struct hr_limit_set *hr_catalog_set(const struct hr_catalog *catalog);
 
-/* Each prepares a new set: the limits file read anew; a limit put, as JSON (hr_value_to_json); a limit deleted. Limits
- * that stand in no file come in the order of their ordinals, which are unique. NULL: nothing was prepared, and
+/* Reads the limits file anew. Any thread, whatever else goes on. NULL: *ret_problem says why. */
+struct hr_limits_file *hr_catalog_read_file(const struct hr_catalog *catalog, struct hr_problem *ret_problem);
+
+/* Each prepares a new set: of such a file, which it takes; a limit put, as JSON (hr_value_to_json); a limit deleted.
+ * Limits that stand in no file come in the order of their ordinals, which are unique. NULL: nothing was prepared, and
  * *ret_problem says why. A prepared set that is not committed is dropped by the next one. */
-const struct hr_limit_set *hr_catalog_prepare_reload(struct hr_catalog *catalog, struct hr_problem *ret_problem);
+const struct hr_limit_set *hr_catalog_prepare_reload(struct hr_catalog *catalog, struct hr_limits_file *file,
+                                                     struct hr_problem *ret_problem);
 const struct hr_limit_set *hr_catalog_prepare_put(struct hr_catalog *catalog, uint64_t ordinal, struct hr_span json,
                                                   struct hr_problem *ret_problem);
 const struct hr_limit_set *hr_catalog_prepare_delete(struct hr_catalog *catalog, uint64_t ordinal, struct hr_span name,

@@ -398,9 +398,12 @@ static void log_reload(struct hr_control *control, struct hr_now now)
                                    HR_LOG_FIELDS(hr_log_uint("limits", count), hr_log_uint("overruled", overruled))});
 }
 
-void hr_control_reload(struct hr_control *control, struct hr_now now)
+void hr_control_reload(struct hr_control *control, struct hr_limits_file *file, const struct hr_problem *problem,
+                       struct hr_now now)
 {
-    const struct hr_limit_set *set = hr_catalog_prepare_reload(control->catalog, &control->reload_fault);
+    control->reload_fault = *problem;
+    const struct hr_limit_set *set =
+        file == NULL ? NULL : hr_catalog_prepare_reload(control->catalog, file, &control->reload_fault);
     control->has_reload_fault = set == NULL;
     if (set != NULL && load(control, set, now) != HR_OK) {
         hr_problem_what(&control->reload_fault, "more limits than this node has room for");

@@ -86,8 +86,10 @@ void hr_control_answer(void *user, const struct hr_call *call, struct hr_now now
 /* The find of hr_http_pages; context is the control. */
 bool hr_control_find_page(void *context, struct hr_span path, struct hr_http_page *ret_page);
 
-/* Reads the limits file anew. A file that is wrong changes nothing but what status says. */
-void hr_control_reload(struct hr_control *control, struct hr_now now);
+/* Takes a limits file that was read anew, and puts it in force. NULL, for that problem, changes nothing but what status
+ * says. */
+void hr_control_reload(struct hr_control *control, struct hr_limits_file *file, const struct hr_problem *problem,
+                       struct hr_now now);
 
 /* Puts in force, and keeps, what another node put or deleted: one change at most. To be called in each turn. */
 void hr_control_turn(struct hr_control *control, struct hr_now now);

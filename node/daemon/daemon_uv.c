@@ -23,6 +23,7 @@
 #include "node/daemon/http_uv.h"
 #include "node/daemon/life.h"
 #include "node/daemon/log_fd.h"
+#include "node/daemon/reload_uv.h"
 #include "node/daemon/restore.h"
 #include "node/daemon/secret.h"
 #include "node/daemon/secret_mark.h"
@@ -83,7 +84,7 @@ struct daemon {
     struct hr_cluster_log cluster_log;
     bool is_displaced; /* it stops because others say that it must, */
     bool is_usurped;   /* ... as another node took its name */
-    bool is_reload_due;
+    struct hr_reload reload;
     struct hr_control control;
     uv_signal_t signals[3];
     bool has_signals;
@@ -391,6 +392,19 @@ static bool find_page(void *context, struct hr_span path, struct hr_http_page *r
     return is_found;
 }
 
+/* A node that stops may have saved its counters already. */
+static void take_limits(void *user, struct hr_limits_file *file, const struct hr_problem *problem)
+{
+    struct daemon *daemon = user;
+    if (daemon->control.is_draining) {
+        hr_limits_file_free(file);
+        return;
+    }
+    stop_others(&daemon->hands[0]);
+    hr_control_reload(&daemon->control, file, problem, hr_clock_now(&daemon->clock));
+    let_others_go(&daemon->hands[0]);
+}
+
 /* --- signals and the end --- */
 
 static void worker_stopped(void *user)
@@ -409,7 +423,7 @@ static void on_signal(uv_signal_t *handle, int number)
 {
     struct daemon *daemon = handle->data;
     if (number == SIGHUP) {
-        daemon->is_reload_due = true;
+        hr_reload_ask(&daemon->reload);
         return;
     }
     if (daemon->control.is_draining) {
@@ -432,6 +446,8 @@ static void let_reloads_in(void)
 static bool listen_to_signals(struct daemon *daemon)
 {
     static const int numbers[3] = {SIGHUP, SIGTERM, SIGINT};
+    daemon->reload = (struct hr_reload){
+        .loop = &daemon->hands[0].loop, .catalog = daemon->control.catalog, .done = take_limits, .user = daemon};
     for (size_t i = 0; i < 3; i++) {
         if (uv_signal_init(&daemon->hands[0].loop, &daemon->signals[i]) != 0) {
             return false;
@@ -462,22 +478,10 @@ static void keep_life(struct daemon *daemon, uint64_t life)
     }
 }
 
-/* Once for all that asked since the last turn: each reload keeps requests waiting. */
-static void reload_if_due(struct daemon *daemon)
-{
-    if (daemon->is_reload_due) {
-        daemon->is_reload_due = false;
-        stop_others(&daemon->hands[0]);
-        hr_control_reload(&daemon->control, hr_clock_now(&daemon->clock));
-        let_others_go(&daemon->hands[0]);
-    }
-}
-
 static void turn(void *user, struct hr_now now)
 {
     struct daemon *daemon = ((struct hand *)user)->daemon;
     uint64_t life = 0;
-    reload_if_due(daemon);
     enum hr_cluster_word word = hr_cluster_log_turn(&daemon->cluster_log, daemon->core, &daemon->log, now, &life);
     if (word == HR_CLUSTER_OUTLIVED) {
         keep_life(daemon, life);

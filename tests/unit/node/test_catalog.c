@@ -12,6 +12,7 @@
 
 #include "node/core/limit_map.h"
 #include "node/daemon/catalog.h"
+#include "node/daemon/reload_uv.h"
 #include "node/daemon/temp_folder.h"
 #include "node/text/limits_yaml.h"
 
@@ -96,11 +97,44 @@ static void what_is_deleted_stays_hidden_when_the_file_is_read_again(void **stat
     delete_name(catalog, "a");
     assert_in_force(catalog, "b 2");
     write_file("limits: [{name: a, algorithm: gcra, rate: 5/s}, {name: d, algorithm: gcra, rate: 4/s}]\n");
-    assert_non_null(hr_catalog_prepare_reload(catalog, &problem));
+    assert_non_null(hr_catalog_prepare_reload(catalog, hr_catalog_read_file(catalog, &problem), &problem));
     hr_catalog_commit(catalog);
     assert_in_force(catalog, "d 4");
     assert_true(put(catalog, "{\"name\":\"a\",\"algorithm\":\"gcra\",\"rate\":\"6/s\"}"));
     assert_in_force(catalog, "a 6, d 4");
+    hr_catalog_free(catalog);
+}
+
+struct reads {
+    uint32_t count, limit_count; /* of the last */
+};
+
+/* The file changes before the node has heard of what was read. */
+static void note_read(void *user, struct hr_limits_file *file, const struct hr_problem *problem)
+{
+    struct reads *reads = user;
+    (void)problem;
+    *reads = (struct reads){reads->count + 1, file->limit_count};
+    hr_limits_file_free(file);
+    write_file("limits: [{name: a, algorithm: gcra, rate: 5/s}]\n");
+}
+
+static void a_reload_keeps_nobody_waiting_and_those_asked_for_meanwhile_are_one_more(void **state)
+{
+    (void)state;
+    uv_loop_t loop;
+    struct reads reads = {0};
+    struct hr_catalog *catalog = open_catalog(TWO_LIMITS);
+    struct hr_reload reload = {.loop = &loop, .catalog = catalog, .done = note_read, .user = &reads};
+    assert_int_equal(uv_loop_init(&loop), 0);
+    for (int i = 0; i < 5; i++) {
+        hr_reload_ask(&reload);
+    }
+    assert_int_equal(reads.count, 0);
+    assert_int_equal(uv_run(&loop, UV_RUN_DEFAULT), 0);
+    assert_int_equal(reads.count, 2);
+    assert_int_equal(reads.limit_count, 1);
+    assert_int_equal(uv_loop_close(&loop), 0);
     hr_catalog_free(catalog);
 }
 
@@ -115,7 +149,7 @@ static void the_limits_of_the_file_that_are_overruled_are_counted(void **state)
     assert_true(put(catalog, "{\"name\":\"c\",\"algorithm\":\"gcra\",\"rate\":\"7/s\"}")); /* in no file */
     assert_int_equal(hr_catalog_overruled_count(catalog), 2);
     write_file("limits: [{name: a, algorithm: gcra, rate: 5/s}]\n");
-    assert_non_null(hr_catalog_prepare_reload(catalog, &problem));
+    assert_non_null(hr_catalog_prepare_reload(catalog, hr_catalog_read_file(catalog, &problem), &problem));
     hr_catalog_commit(catalog);
     assert_int_equal(hr_catalog_overruled_count(catalog), 1);
     hr_catalog_free(catalog);
@@ -142,7 +176,7 @@ static void what_is_wrong_changes_nothing_and_says_why(void **state)
         }
     }
     write_file("limits: [{name: a}]\n");
-    assert_null(hr_catalog_prepare_reload(catalog, &problem));
+    assert_null(hr_catalog_read_file(catalog, &problem));
     assert_in_force(catalog, "a 1, b 2");
     hr_catalog_free(catalog);
 }
@@ -304,6 +338,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_is_put_replaces_in_its_place_or_comes_last),
         cmocka_unit_test(what_is_deleted_stays_hidden_when_the_file_is_read_again),
+        cmocka_unit_test(a_reload_keeps_nobody_waiting_and_those_asked_for_meanwhile_are_one_more),
         cmocka_unit_test(the_limits_of_the_file_that_are_overruled_are_counted),
         cmocka_unit_test(what_is_wrong_changes_nothing_and_says_why),
         cmocka_unit_test(more_limits_that_all_touch_than_a_decision_has_rows_cannot_be_put),
