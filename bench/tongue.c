@@ -182,8 +182,26 @@ static enum tongue_took take_values(struct hr_span arrived, size_t *ret_consumed
 
 /* --- MessagePack-RPC --- */
 
-static enum tongue_took take_response(struct tongue_wire *wire, struct hr_span arrived, size_t *ret_consumed,
-                                      struct tongue_answer *answer)
+/* Most results are the one before, byte for byte. To step through each would keep the client as busy as the server,
+ * while the echo's answers, which it is compared with, are only counted. Returns its bytes; 0: it is another, or not
+ * whole. */
+static size_t take_alike(const struct tongue_wire *wire, struct hr_span arrived, uint64_t *ret_msgid)
+{
+    struct hr_unpacker in = {arrived};
+    if (wire->result_bytes == 0 || wire->session.frame.at > 0 || arrived.bytes < 2 ||
+        !HR_SPAN_IS(arrived, "\x94\x01")) {
+        return 0;
+    }
+    hr_unpack_step(&in, 2);
+    if (hr_unpack_whole(&in, ret_msgid) != HR_OK || hr_unpack_nil(&in) != HR_OK || in.left.bytes < wire->result_bytes ||
+        memcmp(in.left.at, wire->result, wire->result_bytes) != 0) {
+        return 0;
+    }
+    return arrived.bytes - in.left.bytes + wire->result_bytes;
+}
+
+static enum tongue_took take_any_response(struct tongue_wire *wire, struct hr_span arrived, size_t *ret_consumed,
+                                          struct tongue_answer *answer)
 {
     struct hr_session_event event;
     hr_session_next(&wire->session, arrived, &event);
@@ -195,7 +213,21 @@ static enum tongue_took take_response(struct tongue_wire *wire, struct hr_span a
     answer->is_answer = event.kind == HR_SESSION_RESPONSE;
     answer->is_error = answer->is_answer && hr_unpack_nil(&error) != HR_OK;
     answer->number = (uint32_t)event.msgid;
+    if (answer->is_answer && event.result.bytes <= sizeof(wire->result)) {
+        wire->result_bytes = event.result.bytes;
+        memcpy(wire->result, event.result.at, event.result.bytes);
+    }
     return answer->is_answer ? TONGUE_TOOK : TONGUE_BROKEN;
+}
+
+static enum tongue_took take_response(struct tongue_wire *wire, struct hr_span arrived, size_t *ret_consumed,
+                                      struct tongue_answer *answer)
+{
+    uint64_t msgid = 0;
+    *ret_consumed = take_alike(wire, arrived, &msgid);
+    answer->is_answer = *ret_consumed > 0;
+    answer->number = (uint32_t)msgid;
+    return answer->is_answer ? TONGUE_TOOK : take_any_response(wire, arrived, ret_consumed, answer);
 }
 
 /* --- all of them --- */

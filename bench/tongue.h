@@ -36,9 +36,11 @@ struct tongue {
 struct tongue_wire {
     const struct tongue *tongue;
     struct hr_session session; /* TONGUE_RPC */
-    uint32_t next;             /* the number of the next answer, where they come in order */
-    int64_t window;            /* TONGUE_GRPC: what the peer will take */
-    uint64_t unreturned;       /* TONGUE_GRPC: what we have taken and not said so */
+    char result[256];          /* TONGUE_RPC: the last one that fits */
+    size_t result_bytes;
+    uint32_t next;       /* the number of the next answer, where they come in order */
+    int64_t window;      /* TONGUE_GRPC: what the peer will take */
+    uint64_t unreturned; /* TONGUE_GRPC: what we have taken and not said so */
     bool has_data[TONGUE_FLIGHT_MAX];
 };
 

@@ -48,6 +48,14 @@ static const struct row rows[] = {
          "\x94\1\xcd\1\0\xa4"
          "X: y\xc0"),
      {.answers = 2, .numbers = {7, 256}, .errors = {false, true}}},
+    /* The same result again; and once more, behind an error. */
+    {"rpc",
+     ROW(RPC_REQUEST),
+     ROW("\x94\1\7\xc0\x91\1"
+         "\x94\1\xcd\1\0\xc0\x91\1"
+         "\x94\1\3\xa1X\x91\1"
+         "\x94\1\4\xc0\x91\xcc\1"),
+     {.answers = 4, .numbers = {7, 256, 3, 4}, .errors = {false, false, true, false}}},
     {"resp",
      ROW("k"),
      ROW(":5\r\n"
