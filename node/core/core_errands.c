@@ -93,14 +93,14 @@ static bool ask_own(struct hr_core *core, struct hr_errand_asker *asker, struct 
     return true;
 }
 
-/* Has the others decide, and holds what is this core's until they have. False: nothing was done. */
+/* Has the others decide the draft, and holds what is this core's until they have. False: nothing was done. */
 static bool pass_on(struct hr_core *core, struct hr_errand_asker *asker, struct hr_span params, struct hr_now now)
 {
     uint32_t next = find_next(core, asker, now);
     if (next == NOBODY || (asker->own != 0 && !ask_own(core, asker, now))) {
         return false;
     }
-    bool is_asked = hr_errands_ask(&core->errands, next, asker, params);
+    bool is_asked = hr_errands_ask(&core->errands, next, params);
     if (!is_asked && asker->hold != 0) {
         hr_holds_settle(core->holds, asker->hold, false, now);
     }
@@ -111,21 +111,21 @@ bool hr_core_send_errand(struct hr_core *core, const struct hr_call *call, struc
 {
     const struct hr_limiter *limiter = hr_shard_limiter(core->shard);
     const struct hr_prepared *known = hr_shard_prepared(core->shard, call);
-    struct hr_errand_asker asker;
-    if (core->errands.worker_count == 0 || known == NULL || known->count > HR_ERRAND_COUNTERS_MAX ||
-        !hr_shard_is_simple(core->shard, call, &asker.cost, &asker.detail)) {
+    struct hr_errand_asker *asker = hr_errands_draft(&core->errands);
+    if (asker == NULL || known == NULL || known->count > HR_ERRAND_COUNTERS_MAX ||
+        !hr_shard_is_simple(core->shard, call, &asker->cost, &asker->detail)) {
         return false;
     }
-    asker.worker = HR_ERRAND_OF_CLIENT;
-    asker.connection = call->connection;
-    asker.msgid = call->msgid;
-    asker.hold = asker.own = 0;
-    asker.is_denied = false;
-    asker.count = (uint8_t)known->count;
+    asker->worker = HR_ERRAND_OF_CLIENT;
+    asker->connection = call->connection;
+    asker->msgid = call->msgid;
+    asker->hold = asker->own = 0;
+    asker->is_denied = false;
+    asker->count = (uint8_t)known->count;
     for (uint32_t i = 0; i < known->count; i++) {
-        asker.counters[i] = hr_limiter_prepared_counter(limiter, known, i);
+        asker->counters[i] = hr_limiter_prepared_counter(limiter, known, i);
     }
-    return pass_on(core, &asker, call->params, now);
+    return pass_on(core, asker, call->params, now);
 }
 
 /* --- what another core asks --- */
@@ -133,7 +133,7 @@ bool hr_core_send_errand(struct hr_core *core, const struct hr_call *call, struc
 static void answer_rows(struct hr_core *core, uint32_t from, uint16_t slot, const struct hr_errand_row *rows,
                         uint32_t count)
 {
-    struct hr_errand_answer answers[HR_ERRAND_COUNTERS_MAX];
+    struct hr_errand_answer *answers = hr_errands_answer(&core->errands, from, count);
     for (uint32_t i = 0; i < count; i++) {
         answers[i] = (struct hr_errand_answer){.slot = slot,
                                                .behind = (uint8_t)(count - 1 - i),
@@ -143,14 +143,13 @@ static void answer_rows(struct hr_core *core, uint32_t from, uint16_t slot, cons
                                                .remaining = rows[i].remaining,
                                                .reset_after_ms = rows[i].reset_after_ms};
     }
-    hr_errands_answer(&core->errands, from, answers);
 }
 
 /* As a whole: where that is all there is to say, or it was not decided. */
 static void answer_whole(struct hr_core *core, uint32_t from, uint16_t slot, bool is_admitted)
 {
-    const struct hr_errand_answer answer = {.slot = slot, .is_decided = is_admitted, .allowed = is_admitted};
-    hr_errands_answer(&core->errands, from, &answer);
+    *hr_errands_answer(&core->errands, from, 1) =
+        (struct hr_errand_answer){.slot = slot, .is_decided = is_admitted, .allowed = is_admitted};
 }
 
 /* All its counters are this core's. */
@@ -174,30 +173,34 @@ static void decide(struct hr_core *core, uint32_t from, const struct hr_errand *
 /* Some of its counters are others': so this core asks in its turn. */
 static bool pass_errand_on(struct hr_core *core, uint32_t from, const struct hr_errand *errand, struct hr_now now)
 {
-    struct hr_errand_asker asker = {.worker = from,
-                                    .msgid = errand->slot,
-                                    .cost = errand->cost,
-                                    .count = (uint8_t)(errand->behind + 1),
-                                    .detail = errand->detail,
-                                    .is_denied = errand->is_denied};
-    for (uint32_t i = 0; i < asker.count; i++) {
-        asker.counters[i] = errand[i].counter;
+    struct hr_errand_asker *asker = hr_errands_draft(&core->errands);
+    if (asker == NULL) {
+        return false;
     }
-    return pass_on(core, &asker, HR_SPAN(""), now);
+    *asker = (struct hr_errand_asker){.worker = from,
+                                      .msgid = errand->slot,
+                                      .cost = errand->cost,
+                                      .count = (uint8_t)(errand->behind + 1),
+                                      .detail = errand->detail,
+                                      .is_denied = errand->is_denied};
+    for (uint32_t i = 0; i < asker->count; i++) {
+        asker->counters[i] = errand[i].counter;
+    }
+    return pass_on(core, asker, HR_SPAN(""), now);
 }
 
 /* The limits may have changed while it was on its way: one may lend slots now, or delay, or only watch. */
 static void run_errand(struct hr_core *core, uint32_t from, const struct hr_errand *errand,
                        const struct hr_prepared *prepared, struct hr_now now)
 {
-    bool is_plain = errand->behind == 0 && !errand->detail && !errand->is_denied;
+    bool is_brief = !errand->detail && !errand->is_denied;
     if (!hr_limiter_is_yes_or_no(hr_shard_limiter(core->shard), prepared)) {
         answer_whole(core, from, errand->slot, false);
     } else if (!hr_core_are_own(core, prepared, now)) {
         if (errand->behind == 0 || !pass_errand_on(core, from, errand, now)) {
             answer_whole(core, from, errand->slot, false);
         }
-    } else if (is_plain && hr_shard_admit_prepared(core->shard, prepared, errand->cost, now)) {
+    } else if (is_brief && hr_shard_admit_prepared(core->shard, prepared, errand->cost, now)) {
         answer_whole(core, from, errand->slot, true);
     } else {
         decide(core, from, errand, prepared, now);

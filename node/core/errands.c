@@ -33,52 +33,61 @@ static char *params_of(const struct hr_errands *errands, uint32_t slot)
     return errands->params + (size_t)slot * HR_ERRAND_PARAMS_BYTES_MAX;
 }
 
-uint32_t hr_errands_asked_of(const struct hr_errand_asker *asker)
+struct hr_errand_asker *hr_errands_draft(struct hr_errands *errands)
 {
-    return asker->count - (uint32_t)__builtin_popcount(asker->own);
+    return errands->free_count == 0 ? NULL : &errands->askers[errands->free_slots[errands->free_count - 1]];
 }
 
-static void put_asked(struct hr_errands *errands, uint32_t worker, const struct hr_errand_asker *asker, uint16_t slot,
-                      uint32_t count)
+static uint8_t count_asked(const struct hr_errand_asker *asker)
+{
+    uint8_t count = asker->count;
+    for (unsigned own = asker->own; own != 0; own &= own - 1) {
+        count--;
+    }
+    return count;
+}
+
+static void put_asked(struct hr_errands *errands, uint32_t worker, const struct hr_errand_asker *asker, uint16_t slot)
 {
     struct hr_errand *asked = &errands->others[worker].asked[errands->others[worker].asked_count];
-    errands->others[worker].asked_count += count;
+    uint8_t behind = asker->asked;
+    errands->others[worker].asked_count += asker->asked;
     for (uint32_t i = 0; i < asker->count; i++) {
         if ((asker->own >> i & 1) == 0) {
+            behind--;
             *asked++ = (struct hr_errand){.counter = asker->counters[i],
                                           .cost = asker->cost,
                                           .slot = slot,
-                                          .behind = (uint8_t)--count,
+                                          .behind = behind,
                                           .detail = asker->detail,
                                           .is_denied = asker->is_denied};
         }
     }
 }
 
-bool hr_errands_ask(struct hr_errands *errands, uint32_t worker, const struct hr_errand_asker *asker,
-                    struct hr_span params)
+bool hr_errands_ask(struct hr_errands *errands, uint32_t worker, struct hr_span params)
 {
-    uint32_t count = hr_errands_asked_of(asker);
-    if (errands->free_count == 0 || errands->on_way + count > HR_ERRANDS_MAX ||
-        params.bytes > HR_ERRAND_PARAMS_BYTES_MAX) {
+    uint16_t slot = errands->free_slots[errands->free_count - 1];
+    struct hr_errand_asker *asker = &errands->askers[slot];
+    asker->asked = count_asked(asker);
+    if (errands->on_way + asker->asked > HR_ERRANDS_MAX || params.bytes > HR_ERRAND_PARAMS_BYTES_MAX) {
         return false;
     }
-    uint16_t slot = errands->free_slots[--errands->free_count];
-    errands->on_way += count;
-    errands->askers[slot] = *asker;
-    errands->askers[slot].params_bytes = (uint32_t)params.bytes;
+    errands->free_count--;
+    errands->on_way += asker->asked;
+    asker->params_bytes = (uint32_t)params.bytes;
+    put_asked(errands, worker, asker, slot);
     memcpy(params_of(errands, slot), params.at, params.bytes);
-    put_asked(errands, worker, asker, slot, count);
     return true;
 }
 
 /* There is room: the other worker has so many counters on their way at most. */
-void hr_errands_answer(struct hr_errands *errands, uint32_t worker, const struct hr_errand_answer *answers)
+struct hr_errand_answer *hr_errands_answer(struct hr_errands *errands, uint32_t worker, uint32_t count)
 {
-    uint32_t count = answers->behind + 1U, *answered = &errands->others[worker].answer_count;
-    assert(*answered + count <= HR_ERRANDS_MAX);
-    memcpy(&errands->others[worker].answers[*answered], answers, count * sizeof(*answers));
-    *answered += count;
+    uint32_t first = errands->others[worker].answer_count;
+    assert(first + count <= HR_ERRANDS_MAX);
+    errands->others[worker].answer_count += count;
+    return &errands->others[worker].answers[first];
 }
 
 bool hr_errands_has_letter(const struct hr_errands *errands)
@@ -125,15 +134,31 @@ void hr_errands_take_answers(struct hr_errands *errands, struct hr_span body)
         assert(errands->done_count < HR_ERRANDS_MAX);
         uint32_t place = (errands->first_done + errands->done_count++) % HR_ERRANDS_MAX;
         memcpy(&errands->done[place], body.at + at, sizeof(*errands->done));
+        __builtin_prefetch(&errands->askers[errands->done[place].slot]);
     }
 }
 
-static struct hr_errand_answer pop_answer(struct hr_errands *errands)
+static const struct hr_errand_answer *pop_answer(struct hr_errands *errands)
 {
     uint32_t place = errands->first_done;
     errands->first_done = (place + 1) % HR_ERRANDS_MAX;
     errands->done_count--;
-    return errands->done[place];
+    return &errands->done[place];
+}
+
+/* Returns whether all of them allow it. */
+static bool take_rows(struct hr_errands *errands, const struct hr_errand_answer *answer, struct hr_errand_asker *asker)
+{
+    bool allowed = true;
+    for (uint32_t i = 0; i < asker->count; i++) {
+        if ((asker->own >> i & 1) == 0) {
+            asker->rows[i] = (struct hr_errand_row){answer->allowed, answer->retry_after_ms, answer->remaining,
+                                                    answer->reset_after_ms};
+            answer = answer->behind > 0 ? pop_answer(errands) : answer;
+        }
+        allowed &= asker->rows[i].allowed;
+    }
+    return allowed;
 }
 
 bool hr_errands_next_done(struct hr_errands *errands, struct hr_errand_done *ret_done)
@@ -141,20 +166,14 @@ bool hr_errands_next_done(struct hr_errands *errands, struct hr_errand_done *ret
     if (errands->done_count == 0) {
         return false;
     }
-    struct hr_errand_answer answer = pop_answer(errands);
-    uint16_t slot = answer.slot;
-    struct hr_errand_asker *asker = &errands->askers[slot];
-    *ret_done =
-        (struct hr_errand_done){asker, {params_of(errands, slot), asker->params_bytes}, answer.is_decided, true};
-    for (uint32_t i = 0; i < asker->count; i++) {
-        if ((asker->own >> i & 1) == 0) {
-            asker->rows[i] =
-                (struct hr_errand_row){answer.allowed, answer.retry_after_ms, answer.remaining, answer.reset_after_ms};
-            answer = answer.behind > 0 ? pop_answer(errands) : answer;
-        }
-        ret_done->allowed &= asker->rows[i].allowed;
-    }
-    errands->on_way -= hr_errands_asked_of(asker);
-    errands->free_slots[errands->free_count++] = slot;
+    const struct hr_errand_answer *answer = pop_answer(errands);
+    struct hr_errand_asker *asker = &errands->askers[answer->slot];
+    bool is_all_said = answer->allowed && answer->behind == 0 && !asker->detail && !asker->is_denied;
+    *ret_done = (struct hr_errand_done){.asker = asker,
+                                        .params = {params_of(errands, answer->slot), asker->params_bytes},
+                                        .is_decided = answer->is_decided,
+                                        .allowed = is_all_said || take_rows(errands, answer, asker)};
+    errands->on_way -= asker->asked;
+    errands->free_slots[errands->free_count++] = answer->slot;
     return true;
 }

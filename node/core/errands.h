@@ -9,11 +9,12 @@
  * Letters between the workers of one node are never lost, so an errand has no deadline; and they are read by the
  * program that wrote them.
  *
- * Thread: the worker's. Pure. Memory: handed in, 852 KiB and 128 more for each worker. Every call is O(1), besides
+ * Thread: the worker's. Pure. Memory: handed in, 964 KiB and 128 more for each worker. Every call is O(1), besides
  * copying. */
 #ifndef HR_NODE_CORE_ERRANDS_H
 #define HR_NODE_CORE_ERRANDS_H
 
+#include <stdalign.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -62,13 +63,15 @@ struct hr_errand_answer {
 
 #define HR_ERRAND_OF_CLIENT HR_WORKERS_MAX
 
-/* Who asked, and what. */
+/* Who asked, and what. Thousands wait at a time: all that most of them need is in the first line of the cache. */
 struct hr_errand_asker {
-    uint32_t worker;             /* who has the errand on its hands; HR_ERRAND_OF_CLIENT: a client asked */
-    uint64_t connection, msgid;  /* the client's; of a worker msgid is its slot */
-    uint32_t params_bytes, cost; /* params: what to ask anew where nothing was decided */
-    uint32_t hold;               /* on this worker's own counters among them, which are `own`: a bit for each */
+    alignas(64) uint64_t connection; /* the client's */
+    uint64_t msgid;                  /* the client's; of a worker, its slot */
+    uint32_t worker;                 /* who has the errand on its hands; HR_ERRAND_OF_CLIENT: a client asked */
+    uint32_t params_bytes, cost;     /* params: what to ask anew where nothing was decided */
+    uint32_t hold;                   /* on this worker's own counters among them, which are `own`: a bit for each */
     uint8_t own, count;
+    uint8_t asked; /* how many of them are others' */
     bool detail, is_denied;
     struct hr_counter counters[HR_ERRAND_COUNTERS_MAX];
     struct hr_errand_row rows[HR_ERRAND_COUNTERS_MAX];
@@ -89,17 +92,17 @@ struct hr_errands {
     } others[HR_WORKERS_MAX];
 };
 
-/* How many of its counters are others'. */
-uint32_t hr_errands_asked_of(const struct hr_errand_asker *asker);
-
 void hr_errands_init(struct hr_errands *errands, uint32_t worker_count, struct hr_bump *bump);
 
-/* Has the other worker asked for those of the counters that are not the asker's own. False: there is no room. */
-bool hr_errands_ask(struct hr_errands *errands, uint32_t worker, const struct hr_errand_asker *asker,
-                    struct hr_span params);
+/* Where the next asker is to be written: all but params_bytes and asked, and of the rows its own. NULL: there is no
+ * room. */
+struct hr_errand_asker *hr_errands_draft(struct hr_errands *errands);
 
-/* What that worker asked has been looked at: as many answers as there are behind the first, and that. */
-void hr_errands_answer(struct hr_errands *errands, uint32_t worker, const struct hr_errand_answer *answers);
+/* Has the other worker asked for those of the draft's counters that are not its own. False: there is no room. */
+bool hr_errands_ask(struct hr_errands *errands, uint32_t worker, struct hr_span params);
+
+/* What that worker asked has been looked at: where so many answers to one errand are to be written. */
+struct hr_errand_answer *hr_errands_answer(struct hr_errands *errands, uint32_t worker, uint32_t count);
 
 /* The next letter to that worker: HR_LETTER_ERRANDS, whose body is an array of struct hr_errand, or
  * HR_LETTER_ERRANDS_DONE, of struct hr_errand_answer. Its body is good until the next call of anything here. False:
@@ -117,7 +120,7 @@ void hr_errands_take_answers(struct hr_errands *errands, struct hr_span body);
 
 /* The next errand that is done; all of it is good until the next call of anything here. False: there is none. */
 struct hr_errand_done {
-    struct hr_errand_asker *asker; /* with the rows of all its counters, where it is decided */
+    struct hr_errand_asker *asker; /* with the rows of all its counters, where it is denied or wants detail */
     struct hr_span params;
     bool is_decided, allowed; /* allowed: by all */
 };

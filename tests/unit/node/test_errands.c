@@ -20,22 +20,27 @@ static void open_rig(struct rig *rig)
 {
     struct hr_bump bump = {0};
     hr_errands_init(&rig->errands, WORKERS, &bump);
-    rig->memory = calloc(1, bump.taken);
+    rig->memory = aligned_alloc(64, (bump.taken + 63) / 64 * 64);
     assert_non_null(rig->memory);
+    memset(rig->memory, 0, bump.taken);
     bump = (struct hr_bump){.at = rig->memory};
     hr_errands_init(&rig->errands, WORKERS, &bump);
 }
 
 static bool ask(struct rig *rig, uint32_t worker, uint64_t msgid, struct hr_span params)
 {
-    const struct hr_errand_asker asker = {.worker = HR_ERRAND_OF_CLIENT,
-                                          .connection = msgid + 1,
-                                          .msgid = msgid,
-                                          .cost = (uint32_t)msgid,
-                                          .count = 1,
-                                          .detail = msgid % 2 == 0,
-                                          .counters = {{{msgid, 7}, 9}}};
-    return hr_errands_ask(&rig->errands, worker, &asker, params);
+    struct hr_errand_asker *asker = hr_errands_draft(&rig->errands);
+    if (asker == NULL) {
+        return false;
+    }
+    *asker = (struct hr_errand_asker){.worker = HR_ERRAND_OF_CLIENT,
+                                      .connection = msgid + 1,
+                                      .msgid = msgid,
+                                      .cost = (uint32_t)msgid,
+                                      .count = 1,
+                                      .detail = msgid % 2 == 0,
+                                      .counters = {{{msgid, 7}, 9}}};
+    return hr_errands_ask(&rig->errands, worker, params);
 }
 
 /* As another worker would: every third is decided. Returns how many were asked. */
@@ -110,8 +115,8 @@ static void answers_go_to_the_worker_that_asked(void **state)
     struct hr_span body;
     const struct hr_errand_answer answers[] = {{.slot = 5, .is_decided = true}, {.slot = 6}};
     open_rig(&rig);
-    hr_errands_answer(&rig.errands, 2, &answers[0]);
-    hr_errands_answer(&rig.errands, 2, &answers[1]);
+    memcpy(hr_errands_answer(&rig.errands, 2, 1), &answers[0], sizeof(*answers));
+    memcpy(hr_errands_answer(&rig.errands, 2, 1), &answers[1], sizeof(*answers));
     assert_true(hr_errands_next_letter(&rig.errands, &worker, &kind, &body));
     assert_int_equal(worker, 2);
     assert_int_equal(kind, HR_LETTER_ERRANDS_DONE);
