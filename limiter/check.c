@@ -1,10 +1,20 @@
 #include <string.h>
 
 #include "base/defect.h"
+#include "base/hot.h"
 #include "limiter/limiter_state.h"
 
 /* Cells that a check sweeps when room is short: enough to find what is untouched soon, and a bound on the check. */
 #define SWEEP_CELLS_WHEN_SHORT 256
+
+HR_APART static enum hr_err match_afresh(struct hr_limiter *limiter, const struct hr_request *request)
+{
+    struct hr_match *match = &limiter->match;
+    match->count = 0;
+    enum hr_err err = limiter->set == NULL ? HR_OK : hr_limit_set_match(limiter->set, request, match);
+    limiter->match_names = err == HR_OK && !match->needs_values ? request->names : 0;
+    return err;
+}
 
 /* Which limits the request touches. Where that follows from its names alone, it holds for the next ones with the same
  * names as well. */
@@ -15,10 +25,7 @@ static inline enum hr_err match(struct hr_limiter *limiter, const struct hr_requ
         match->attributes = request->attributes;
         return HR_OK;
     }
-    match->count = 0;
-    enum hr_err err = limiter->set == NULL ? HR_OK : hr_limit_set_match(limiter->set, request, match);
-    limiter->match_names = err == HR_OK && !match->needs_values ? request->names : 0;
-    return err;
+    return match_afresh(limiter, request);
 }
 
 /* A counter's identity: a keyed hash, under a key made of the limit's name, of its key's values, each behind its
@@ -506,19 +513,23 @@ static enum hr_err decide_any(struct hr_limiter *limiter, const struct hr_reques
     return err;
 }
 
-/* Is this the common case: an enforced bucket, of this region alone? */
-static inline bool is_plain_limit(const struct hr_limit *limit, const struct hr_version *version)
+/* Is this the common case: an enforced bucket that delays nobody? */
+static inline bool is_plain_limit(const struct hr_touched *touched)
 {
-    enum hr_algorithm algorithm = version->rule.algorithm;
-    return limit->mode == HR_ENFORCE && version->cap.number == 0 &&
-           (algorithm == HR_TOKEN_BUCKET || algorithm == HR_GCRA);
+    enum hr_algorithm algorithm = touched->version->rule.algorithm;
+    return touched->limit->mode == HR_ENFORCE && (algorithm == HR_TOKEN_BUCKET || algorithm == HR_GCRA);
 }
 
-/* ... and nothing else is touched? */
+static inline bool is_global(const struct hr_touched *touched)
+{
+    return touched->version->cap.number != 0;
+}
+
+/* ... of this region alone, and nothing else is touched? */
 static inline bool is_plain(const struct hr_limiter *limiter)
 {
     const struct hr_touched *touched = &limiter->touched[0];
-    return limiter->touched_count == 1 && is_plain_limit(touched->limit, touched->version);
+    return limiter->touched_count == 1 && is_plain_limit(touched) && !is_global(touched);
 }
 
 /* The counter's cell, if it is there, under the numbers in force, and a cost need not wait for the store; else NULL. */
@@ -580,17 +591,100 @@ static inline void decide_plain(struct hr_limiter *limiter, const struct hr_touc
     decision->row_count = 1;
 }
 
+/* Finds a plain bucket's cell, or its stake. True: it has room for cost, and nobody need hear of that. */
+static inline bool fits_plainly(struct hr_limiter *limiter, struct hr_touched *touched, uint64_t cost, hr_ns now)
+{
+    const struct hr_version *version = touched->version;
+    if (!is_global(touched)) {
+        touched->cell = plain_cell(limiter, touched, cost);
+        return touched->cell != NULL && hr_gcra_fits(&touched->cell->state.gcra, &version->rule, cost, now);
+    }
+    struct hr_stake *stake = touched->stake = hr_stake_find(&limiter->stakes, touched->id, version->cap.number);
+    if (stake == NULL || stake->version != hr_limiter_version_number(limiter, version) ||
+        !hr_stake_is_priced(&limiter->stakes, stake) || cost > version->rule.capacity) {
+        return false;
+    }
+    hr_share_advance(&stake->share, &version->cap.scale, now);
+    return hr_share_has_plenty(&stake->share, &version->cap.scale, cost);
+}
+
+static inline void take_plainly(struct hr_limiter *limiter, const struct hr_touched *touched, uint64_t cost, hr_ns now)
+{
+    struct hr_version *version = touched->version;
+    if (is_global(touched)) {
+        hr_share_take_of_plenty(&touched->stake->share, &version->cap.scale, cost);
+    } else {
+        struct hr_gcra gcra = touched->cell->state.gcra;
+        hr_gcra_take(&gcra, &version->rule, cost, now);
+        charge_plain(limiter, touched, touched->cell, gcra, cost);
+    }
+    version->tally.admitted++;
+}
+
+/* What decide_any comes to where all that are touched are plain buckets, of this region or of all, and have room.
+ * False: they are not, and nothing was charged. */
+static inline bool admit_plainly(struct hr_limiter *limiter, struct hr_touched *touched, uint32_t count, uint64_t cost,
+                                 hr_ns now)
+{
+    bool fits = cost > 0 && count > 0;
+    for (uint32_t i = 0; fits && i < count; i++) {
+        fits = is_plain_limit(&touched[i]);
+    }
+    for (uint32_t i = 0; fits && i < count; i++) {
+        fits = fits_plainly(limiter, &touched[i], cost, now);
+    }
+    for (uint32_t i = 0; fits && i < count; i++) {
+        take_plainly(limiter, &touched[i], cost, now);
+    }
+    return fits;
+}
+
+static void report_bucket(const struct hr_touched *touched, hr_ns now, struct hr_row *row)
+{
+    const struct hr_version *version = touched->version;
+    if (is_global(touched)) {
+        int64_t reset_ms = hr_share_reset_ms(&touched->stake->share, &version->cap.scale);
+        row->remaining = hr_share_remaining(&touched->stake->share, &version->cap.scale);
+        row->reset_after_ms = reset_ms == HR_NEVER_MS ? 0 : reset_ms;
+    } else {
+        row->remaining = hr_gcra_remaining(&touched->cell->state.gcra, &version->rule, now);
+        row->reset_after_ms = hr_gcra_reset_ms(&touched->cell->state.gcra, &version->rule, now);
+    }
+}
+
+static void report_admitted(const struct hr_limiter *limiter, bool is_brief, hr_ns now, struct hr_decision *decision)
+{
+    for (uint32_t i = 0; i < limiter->touched_count; i++) {
+        const struct hr_touched *touched = &limiter->touched[i];
+        decision->rows[i] = (struct hr_row){.limit = touched->limit, .counter = touched->id, .allowed = true};
+        if (!is_brief) {
+            report_bucket(touched, now, &decision->rows[i]);
+        }
+    }
+    decision->allowed = true;
+    decision->action = HR_ALLOW;
+    decision->decided_by = NULL;
+    decision->retry_after_ms = decision->delay_ms = 0;
+    decision->row_count = limiter->touched_count;
+}
+
 /* Decides over the limits whose counters have been identified. */
 static inline enum hr_err decide(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now,
                                  struct hr_decision *decision)
 {
-    const struct hr_touched *touched = &limiter->touched[0];
-    struct hr_cell *cell = is_plain(limiter) ? plain_cell(limiter, touched, request->cost) : NULL;
-    if (cell == NULL) {
-        return decide_any(limiter, request, now, decision);
+    struct hr_touched *touched = limiter->touched;
+    bool spends = !request->peek && !request->is_ahead;
+    if (is_plain(limiter)) {
+        struct hr_cell *cell = plain_cell(limiter, touched, request->cost);
+        if (cell != NULL) {
+            decide_plain(limiter, touched, cell, request, now.steady, decision);
+            return HR_OK;
+        }
+    } else if (spends && admit_plainly(limiter, touched, limiter->touched_count, request->cost, now.steady)) {
+        report_admitted(limiter, request->brief, now.steady, decision);
+        return HR_OK;
     }
-    decide_plain(limiter, touched, cell, request, now.steady, decision);
-    return HR_OK;
+    return decide_any(limiter, request, now, decision);
 }
 
 enum hr_err hr_limiter_check(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now,
@@ -644,10 +738,15 @@ void hr_limiter_prepare_reserves(const struct hr_limiter *limiter, const struct 
     }
 }
 
+static inline bool holds_still(const struct hr_limiter *limiter, const struct hr_prepared *prepared)
+{
+    return prepared->is_known && prepared->generation == limiter->versions.generation;
+}
+
 /* Touches what the request was found to. False: that is not known, or holds no more. */
 static inline bool touch_prepared(struct hr_limiter *limiter, const struct hr_prepared *prepared)
 {
-    if (!prepared->is_known || prepared->generation != limiter->versions.generation) {
+    if (!holds_still(limiter, prepared)) {
         return false;
     }
     limiter->touched_count = prepared->count;
@@ -670,7 +769,7 @@ enum hr_err hr_limiter_check_prepared(struct hr_limiter *limiter, const struct h
 
 bool hr_limiter_is_yes_or_no(const struct hr_limiter *limiter, const struct hr_prepared *prepared)
 {
-    bool is = prepared->is_known && prepared->generation == limiter->versions.generation && prepared->count > 0;
+    bool is = holds_still(limiter, prepared) && prepared->count > 0;
     for (uint32_t i = 0; is && i < prepared->count; i++) {
         const struct hr_version *version = version_of(limiter, prepared->limits[i]);
         enum hr_algorithm algorithm = version->rule.algorithm;
@@ -680,27 +779,17 @@ bool hr_limiter_is_yes_or_no(const struct hr_limiter *limiter, const struct hr_p
     return is;
 }
 
-bool hr_limiter_admit_prepared(struct hr_limiter *limiter, const struct hr_prepared *prepared, uint64_t cost,
-                               struct hr_now now)
+/* One counter alone, which is what most requests touch, stays in registers. */
+HR_FLAT bool hr_limiter_admit_prepared(struct hr_limiter *limiter, const struct hr_prepared *prepared, uint64_t cost,
+                                       struct hr_now now)
 {
-    const struct hr_touched *touched = &limiter->touched[0];
-    if (cost == 0 || !touch_prepared(limiter, prepared) || !is_plain(limiter)) {
-        return false;
-    }
-    struct hr_cell *cell = plain_cell(limiter, touched, cost);
-    if (cell == NULL) {
-        return false;
-    }
-    const struct hr_rule rule = touched->version->rule;
-    struct hr_gcra gcra = cell->state.gcra;
     hr_ns steady = hr_limiter_settle_now(limiter, now).steady;
-    if (!hr_gcra_fits(&gcra, &rule, cost, steady)) {
-        return false;
+    if (prepared->count == 1 && holds_still(limiter, prepared)) {
+        struct hr_touched one = {.id = prepared->ids[0]};
+        touch(limiter, &one, prepared->limits[0]);
+        return admit_plainly(limiter, &one, 1, cost, steady);
     }
-    hr_gcra_take(&gcra, &rule, cost, steady);
-    charge_plain(limiter, touched, cell, gcra, cost);
-    touched->version->tally.admitted++;
-    return true;
+    return touch_prepared(limiter, prepared) && admit_plainly(limiter, limiter->touched, prepared->count, cost, steady);
 }
 
 enum hr_err hr_limiter_throttle(struct hr_limiter *limiter, const struct hr_limit *limit, struct hr_span key,

@@ -107,7 +107,7 @@ HR_MUST enum hr_err hr_limiter_check_prepared(struct hr_limiter *limiter, const 
                                               const struct hr_prepared *prepared, struct hr_now now,
                                               struct hr_decision *ret_decision);
 
-/* What most requests come to, and no more: where one enforced bucket of this region is all that is touched, and it has
+/* What most requests come to, and no more: where enforced buckets are all that is touched, and each has
  * room for cost, that is charged, and there is nothing more to say. False: nothing was done, and check_prepared is to
  * be asked. */
 bool hr_limiter_admit_prepared(struct hr_limiter *limiter, const struct hr_prepared *prepared, uint64_t cost,

@@ -1,4 +1,4 @@
-/* Limiter state: what the limiter's own files share. Nobody else includes this.
+/* Limiter state: what the limiter's own files share. Nobody else includes this, but tests.
  *
  * limiter.c lays it out, loads limits, sweeps and ends leases; check.c decides requests. */
 #ifndef HR_LIMITER_LIMITER_STATE_H

@@ -77,12 +77,30 @@ static int64_t units_of(const struct hr_share_scale *scale, uint64_t cost)
     return cost > (uint64_t)HR_SHARE_UNITS_MAX >> scale->shift ? INT64_MAX : (int64_t)(cost << scale->shift);
 }
 
+static void note_asked(struct hr_share *share, int64_t units)
+{
+    int64_t room = HR_SHARE_UNITS_MAX - share->asked;
+    share->asked += units < room ? units : room;
+}
+
+bool hr_share_has_plenty(const struct hr_share *share, const struct hr_share_scale *scale, uint64_t cost)
+{
+    int64_t units = units_of(scale, cost);
+    return !share->wants_notice && units <= share->level && share->level - units >= share->low;
+}
+
+void hr_share_take_of_plenty(struct hr_share *share, const struct hr_share_scale *scale, uint64_t cost)
+{
+    int64_t units = units_of(scale, cost);
+    note_asked(share, units);
+    share->level -= units;
+}
+
 void hr_share_ask(struct hr_share *share, const struct hr_share_scale *scale, uint64_t cost)
 {
     int64_t units = units_of(scale, cost);
-    int64_t room = HR_SHARE_UNITS_MAX - share->asked;
-    share->asked += units < room ? units : room;
-    share->wants_notice |= units > share->level || share->level - units < share->low;
+    note_asked(share, units);
+    share->wants_notice = !hr_share_has_plenty(share, scale, cost);
     share->was_exceeded |= units > share->price.cap;
 }
 

@@ -68,6 +68,10 @@ bool hr_share_fits(const struct hr_share *share, const struct hr_share_scale *sc
 void hr_share_take(struct hr_share *share, const struct hr_share_scale *scale, uint64_t cost);
 void hr_share_give_back(struct hr_share *share, const struct hr_share_scale *scale, uint64_t cost);
 
+/* Does cost fit, and leave so much that the region need not look? Then the second asks for it and takes it. */
+bool hr_share_has_plenty(const struct hr_share *share, const struct hr_share_scale *scale, uint64_t cost);
+void hr_share_take_of_plenty(struct hr_share *share, const struct hr_share_scale *scale, uint64_t cost);
+
 uint64_t hr_share_remaining(const struct hr_share *share, const struct hr_share_scale *scale);
 
 /* Until cost fits at the price of now, rounded up; HR_NEVER_MS where it is above the cap or nothing is minted: then

@@ -153,7 +153,7 @@ static bool is_unpriced_window(const struct hr_stake *stake)
 bool hr_staked_wants_price(const struct hr_stake_pool *pool, const struct hr_staked *staked)
 {
     const struct hr_stake *stake = staked->stake;
-    return !stake->is_priced || stake->generation != pool->generation || is_unpriced_window(stake);
+    return !hr_stake_is_priced(pool, stake) || is_unpriced_window(stake);
 }
 
 static void note(struct hr_stake_pool *pool, struct hr_stake *stake)

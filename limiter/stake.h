@@ -81,6 +81,11 @@ struct hr_stake *hr_stake_find(const struct hr_stake_pool *pool, struct hr_id128
 /* The same, made if it is not there. NULL: there is no room. Pointers stay good until the stake goes. */
 struct hr_stake *hr_stake_get(struct hr_stake_pool *pool, struct hr_id128 id, const struct hr_cap *cap, hr_ns now);
 
+static inline bool hr_stake_is_priced(const struct hr_stake_pool *pool, const struct hr_stake *stake)
+{
+    return stake->is_priced && stake->generation == pool->generation;
+}
+
 void hr_stake_prefetch(const struct hr_stake_pool *pool, struct hr_id128 id);
 
 /* Where the clock of a limit with windows stands, and how long the window goes on. */

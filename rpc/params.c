@@ -1,5 +1,6 @@
 #include "rpc/params.h"
 
+#include "base/hot.h"
 #include "rpc/hex.h"
 
 /* What one map is read into. */
@@ -502,12 +503,9 @@ static bool read_alike(const struct hr_alike *alike, struct hr_span map, hr_fit 
     return read_attributes_alike(alike, map, fit, params);
 }
 
-bool hr_params_decode_alike(struct hr_alike *alike, struct hr_span map, hr_fit fit, struct hr_params *ret_params,
-                            struct hr_fault *ret_fault)
+HR_APART static bool read_unlike(struct hr_alike *alike, struct hr_span map, struct hr_params *ret_params,
+                                 struct hr_fault *ret_fault)
 {
-    if (read_alike(alike, map, fit, ret_params)) {
-        return true;
-    }
     struct reading r = {.in = {map}, .params = ret_params, .fault = ret_fault};
     init_params(ret_params);
     if (!read_map(&r, HR_METHOD_CHECK)) {
@@ -517,6 +515,12 @@ bool hr_params_decode_alike(struct hr_alike *alike, struct hr_span map, hr_fit f
         learn(alike, map, ret_params);
     }
     return true;
+}
+
+bool hr_params_decode_alike(struct hr_alike *alike, struct hr_span map, hr_fit fit, struct hr_params *ret_params,
+                            struct hr_fault *ret_fault)
+{
+    return read_alike(alike, map, fit, ret_params) || read_unlike(alike, map, ret_params, ret_fault);
 }
 
 bool hr_requests_next(struct hr_requests *requests, struct hr_params *ret_params)

@@ -1,5 +1,7 @@
 #include "rpc/session.h"
 
+#include "base/hot.h"
+
 void hr_session_init(struct hr_session *session, const struct hr_session_limits *limits)
 {
     session->limits = *limits;
@@ -121,8 +123,8 @@ static uint32_t free_flights(const struct hr_session *session)
                                                                   : session->limits.in_flight_max - session->in_flight;
 }
 
-uint32_t hr_session_next_checks(struct hr_session *session, struct hr_span arrived, uint32_t max,
-                                struct hr_check_call *ret_checks, size_t *ret_consumed)
+HR_FLAT uint32_t hr_session_next_checks(struct hr_session *session, struct hr_span arrived, uint32_t max,
+                                        struct hr_check_call *ret_checks, size_t *ret_consumed)
 {
     const struct hr_stencil *stencil = session->stencil;
     uint32_t most = stencil == NULL ? 0 : free_flights(session), count = 0;

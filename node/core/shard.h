@@ -103,8 +103,9 @@ void hr_shard_prepare_one(struct hr_shard *shard, struct hr_call *call);
  */
 const struct hr_stencil *hr_shard_stencil(const struct hr_shard *shard);
 
-/* Answers the first of these calls, as far as they are what most are: prepared checks without id or detail that one
- * bucket admits. Their answers are packed one behind the other. Returns how many; hr_shard_serve is for the next. */
+/* Answers the first of these calls, as far as they are what most are: prepared checks without id or detail that
+ * buckets alone admit. Their answers are packed one behind the other. Returns how many; hr_shard_serve is for the next.
+ */
 uint32_t hr_shard_admit(struct hr_shard *shard, const struct hr_call *calls, uint32_t count, struct hr_now now,
                         struct hr_packer *out);
 

@@ -1,3 +1,4 @@
+#include "base/hot.h"
 #include "node/core/shard_state.h"
 
 /* --- what is found out beforehand --- */
@@ -14,7 +15,8 @@ static void prepare(struct hr_shard *shard, struct hr_call *call, uint32_t place
 {
     struct hr_fault fault;
     struct hr_shard_asked *asked = &shard->together[place];
-    bool is_valid = call->method == HR_METHOD_CHECK && decode(shard, call, &asked->params, &fault);
+    bool is_valid = call->method == HR_METHOD_CHECK &&
+                    hr_params_decode_alike(&shard->alike, call->params, call->fit, &asked->params, &fault);
     if (is_valid) { /* else it is looked at again when its turn comes, and refused */
         struct hr_request request = hr_params_request(&asked->params, 0);
         hr_limiter_prepare(shard->limiter, &request, &asked->prepared);
@@ -27,7 +29,7 @@ void hr_shard_prepare_one(struct hr_shard *shard, struct hr_call *call)
     prepare(shard, call, HR_TOGETHER_MAX);
 }
 
-void hr_shard_prepare(struct hr_shard *shard, struct hr_call *calls, uint32_t count)
+HR_FLAT void hr_shard_prepare(struct hr_shard *shard, struct hr_call *calls, uint32_t count)
 {
     for (uint32_t i = 0; i < count && i < HR_TOGETHER_MAX; i++) {
         prepare(shard, &calls[i], i);
@@ -63,12 +65,19 @@ const struct hr_params *hr_shard_params(const struct hr_shard *shard, const stru
     return &shard->together[call->prepared - 1].params;
 }
 
-/* --- what one bucket admits --- */
+/* --- what buckets alone admit --- */
 
 /* Is nothing to be said of it that is not said of most? */
 static inline bool is_simple(const struct hr_call *call, const struct hr_params *params)
 {
     return call->prepared != 0 && !params->peek && params->id.bytes == 0;
+}
+
+HR_APART static void note_hot_keys(struct hr_shard *shard, const struct hr_prepared *admitted)
+{
+    for (uint32_t i = 0; i < admitted->count; i++) {
+        hr_topk_add(&shard->hot_keys, admitted->ids[i], admitted->limits[i], false);
+    }
 }
 
 static inline bool admit_prepared(struct hr_shard *shard, const struct hr_prepared *prepared, uint64_t cost,
@@ -79,7 +88,7 @@ static inline bool admit_prepared(struct hr_shard *shard, const struct hr_prepar
     }
     shard->counts.decisions++;
     if (++shard->serial % HR_HOT_KEYS_SAMPLE == 0) {
-        hr_topk_add(&shard->hot_keys, prepared->ids[0], prepared->limits[0], false);
+        note_hot_keys(shard, prepared);
     }
     return true;
 }
@@ -121,8 +130,8 @@ bool hr_shard_admit_prepared(struct hr_shard *shard, const struct hr_prepared *p
     return is_admitted;
 }
 
-uint32_t hr_shard_admit(struct hr_shard *shard, const struct hr_call *calls, uint32_t count, struct hr_now now,
-                        struct hr_packer *out)
+HR_FLAT uint32_t hr_shard_admit(struct hr_shard *shard, const struct hr_call *calls, uint32_t count, struct hr_now now,
+                                struct hr_packer *out)
 {
     uint32_t done = 0;
     while (done < count && admit(shard, &calls[done], now, out)) {

@@ -7,6 +7,8 @@
 
 #include <cmocka.h>
 
+#include "base/rng.h"
+#include "limiter/limiter_state.h"
 #include "limiter/part.h"
 #include "limiter/stakes.h"
 #include "tests/lib/limiter_fixture.h"
@@ -410,6 +412,66 @@ static void a_refund_gives_back_what_was_spent(void **state)
     }
 }
 
+/* Three buckets for one route, two of them global. */
+static void open_buckets(struct world *world)
+{
+    open_world(world, 8);
+    fill_limit(world, QUOTA, bucket(HR_GCRA, RATE / 2, SECONDS(1), RATE / 3));
+    fill_limit(world, SLOTS, bucket(HR_GCRA, RATE, SECONDS(2), RATE));
+    world->patterns[QUOTA] = world->patterns[SLOTS] = world->patterns[BUCKET];
+    world->limits[QUOTA].scope = HR_SCOPE_REGION;
+    load(world);
+}
+
+static void assert_same_bucket(struct world *one, struct world *other, uint32_t limit)
+{
+    const struct hr_row *row = &one->decision.rows[limit], *same = &other->decision.rows[limit];
+    uint32_t number = hr_limiter_cap(one->limiter, limit)->number;
+    assert_int_equal(row->allowed, same->allowed);
+    assert_int_equal(row->remaining, same->remaining);
+    assert_int_equal(row->reset_after_ms, same->reset_after_ms);
+    assert_int_equal(hr_limiter_tally(one->limiter, limit).admitted, hr_limiter_tally(other->limiter, limit).admitted);
+    if (number != 0) {
+        struct hr_share *share = hr_limiter_share(one->limiter, row->counter, number, one->now);
+        struct hr_share *twin = hr_limiter_share(other->limiter, row->counter, number, other->now);
+        assert_int_equal(share->asked, twin->asked);
+        assert_int_equal(share->wants_notice, twin->wants_notice);
+        share->wants_notice = twin->wants_notice = false; /* as the region would */
+        share->low = twin->low = tokens(0, 5).cap;
+    }
+}
+
+static void buckets_that_are_admitted_by_the_short_way_are_as_after_the_long_one(void **state)
+{
+    (void)state;
+    struct world worlds[2];
+    struct hr_rng rng = {1};
+    uint32_t admitted = 0;
+    open_buckets(&worlds[0]);
+    open_buckets(&worlds[1]);
+    for (int i = 0; i < 5000; i++) {
+        struct hr_attribute attribute;
+        const struct hr_request request = request_of(&worlds[1], "bucket", hr_rng_below(&rng, 8), &attribute);
+        pass(&worlds[0], (int64_t)hr_rng_below(&rng, 250 * HR_NS_PER_MS));
+        worlds[1].now = worlds[0].now;
+        if (hr_rng_chance(&rng, 1, 50)) {
+            worlds[0].price = worlds[1].price = tokens((int64_t)hr_rng_below(&rng, RATE), RATE / 2);
+            hr_limiter_reprice_stakes(worlds[0].limiter);
+            hr_limiter_reprice_stakes(worlds[1].limiter);
+        }
+        admitted += take(&worlds[0], "bucket", request.cost);
+        assert_int_equal(hr_limiter_touch(worlds[1].limiter, &request), HR_OK);
+        assert_int_equal(hr_limiter_decide_touched(worlds[1].limiter, &request, worlds[1].now, &worlds[1].decision),
+                         HR_OK);
+        for (uint32_t limit = 0; limit < COUNT(routes); limit++) {
+            assert_same_bucket(&worlds[0], &worlds[1], limit);
+        }
+    }
+    assert_in_range(admitted, 1000, 4500);
+    close_world(&worlds[0]);
+    close_world(&worlds[1]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -428,6 +490,7 @@ int main(void)
         cmocka_unit_test(a_full_pool_makes_room_from_those_that_are_idle_and_else_says_so),
         cmocka_unit_test(without_stakes_a_global_limit_is_regional),
         cmocka_unit_test(a_refund_gives_back_what_was_spent),
+        cmocka_unit_test(buckets_that_are_admitted_by_the_short_way_are_as_after_the_long_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
