@@ -2,8 +2,8 @@
 
 #include "base/defect.h"
 
-/* A chunk that lasted less than this is doubled; one that lasted longer than the other is halved. A commit takes some
- * 10 ms, and half a chunk is spent meanwhile: one for at least ten of them leaves time to raise it. */
+/* A chunk is doubled where its first half lasted less than this beyond its commit, and halved where it lasted longer
+ * than the other. So the second half outlasts the next commit, however slow the store is. */
 #define CHUNK_LASTS_NS_MIN (100 * HR_NS_PER_MS)
 #define CHUNK_LASTS_NS_MAX (2 * HR_NS_PER_S)
 
@@ -164,10 +164,11 @@ uint64_t hr_reserve_raise(struct hr_reserve_pool *pool, uint32_t index, uint64_t
     return reserve->left + reserve->asked;
 }
 
-static void settle(struct hr_reserve_pool *pool, uint32_t index, bool is_stored)
+static void settle(struct hr_reserve_pool *pool, uint32_t index, bool is_stored, hr_ns now)
 {
     struct hr_reserve *reserve = &pool->reserves[index];
     reserve->left += is_stored && !reserve->is_void ? reserve->asked : 0;
+    reserve->raised_at = is_stored ? now : reserve->raised_at;
     reserve->asked = 0;
     reserve->is_void = false;
     bool is_short = reserve->is_wanted && reserve->cost > reserve->left; /* for one who came meanwhile */
@@ -178,13 +179,13 @@ static void settle(struct hr_reserve_pool *pool, uint32_t index, bool is_stored)
     }
 }
 
-void hr_reserve_settle(struct hr_reserve_pool *pool, bool is_stored)
+void hr_reserve_settle(struct hr_reserve_pool *pool, bool is_stored, hr_ns now)
 {
     uint32_t index = pool->asked_head;
     pool->asked_head = 0;
     while (index != 0) {
         uint32_t next = pool->reserves[index].next;
-        settle(pool, index, is_stored);
+        settle(pool, index, is_stored, now);
         index = next;
     }
 }

@@ -4,9 +4,9 @@
  *
  * Units ahead are raised in chunks that follow the counter's pace, before they run out, so that a steady stream does
  * not wait. No more than one chunk is ever ahead, and that is what a crash loses at most: for any counter the units of
- * HR_RESERVE_CHUNK_REQUESTS requests like its last, for a busy one what it spends in about a second, and never more
- * than an eighth of what the limit holds, or of one request if that is more. Index 0 is no reserve. Thread: the
- * limiter's. Memory: handed in, zero-filled. */
+ * HR_RESERVE_CHUNK_REQUESTS requests like its last, for a busy one what it spends in about a second and four commits,
+ * and never more than an eighth of what the limit holds, or of one request if that is more. Index 0 is no reserve.
+ * Thread: the limiter's. Memory: handed in, zero-filled. */
 #ifndef HR_LIMITER_RESERVE_H
 #define HR_LIMITER_RESERVE_H
 
@@ -33,7 +33,7 @@ struct hr_reserve {
     uint64_t asked;  /* units that a record on its way to the store adds; 0: none is */
     uint64_t chunk;  /* units to be ahead after the next raise */
     uint64_t cost;   /* of the last request, or the largest of those that wait for the raise */
-    hr_ns raised_at; /* when they were last asked for */
+    hr_ns raised_at; /* when they were last asked for; and then, when they came */
     bool is_wanted;  /* to be raised as soon as may be */
     bool is_queued;
     bool is_void;  /* what the record on its way adds is not to be spent */
@@ -115,6 +115,6 @@ uint32_t hr_reserve_next_wanted(struct hr_reserve_pool *pool);
 uint64_t hr_reserve_raise(struct hr_reserve_pool *pool, uint32_t index, uint64_t capacity, hr_ns now);
 
 /* The records of all raises on their way came to the store, or did not. O(raises). */
-void hr_reserve_settle(struct hr_reserve_pool *pool, bool is_stored);
+void hr_reserve_settle(struct hr_reserve_pool *pool, bool is_stored, hr_ns now);
 
 #endif

@@ -236,9 +236,9 @@ bool hr_limiter_next_lease(struct hr_limiter *limiter, struct hr_now now, struct
     return false;
 }
 
-void hr_limiter_settle_raises(struct hr_limiter *limiter, bool is_stored)
+void hr_limiter_settle_raises(struct hr_limiter *limiter, bool is_stored, hr_ns now)
 {
-    hr_reserve_settle(&limiter->reserves, is_stored);
+    hr_reserve_settle(&limiter->reserves, is_stored, now > limiter->steady ? now : limiter->steady);
 }
 
 void hr_limiter_save_again(struct hr_limiter *limiter, struct hr_id128 counter)

@@ -52,7 +52,7 @@ bool hr_limiter_next_lease(struct hr_limiter *limiter, struct hr_now now, struct
                            bool *ret_ended);
 
 /* All raises that were taken out came to the store, or did not: then they will be taken out again. */
-void hr_limiter_settle_raises(struct hr_limiter *limiter, bool is_stored);
+void hr_limiter_settle_raises(struct hr_limiter *limiter, bool is_stored, hr_ns now);
 
 /* What was taken out did not come to the store, and will be taken out again, as far as it still holds: the record of a
  * counter, of a lease; that a counter was forgotten. */

@@ -259,7 +259,7 @@ void hr_shard_persisted(struct hr_shard *shard, uint64_t ticket, enum hr_err err
     err = hr_defect(SYNC_BELIEVED) ? HR_OK : err;
     shard->in_flight = false;
     note_pace(shard, now.steady);
-    hr_limiter_settle_raises(shard->limiter, err == HR_OK);
+    hr_limiter_settle_raises(shard->limiter, err == HR_OK, now.steady);
     hr_replies_end_save(&shard->replies, err == HR_OK);
     if (err != HR_OK) {
         note_failure(shard, now.steady);

@@ -250,7 +250,7 @@ static void store_raises(struct fixture *from, struct fixture *to)
     while (hr_limiter_next_raise(from->limiter, from->now, &image)) {
         assert_int_equal(hr_limiter_apply(to->limiter, &image, 0, to->now), HR_OK);
     }
-    hr_limiter_settle_raises(from->limiter, true);
+    hr_limiter_settle_raises(from->limiter, true, from->now.steady);
 }
 
 static void pass_both(struct fixture *from, struct fixture *to, int64_t ns)

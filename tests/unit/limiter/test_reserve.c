@@ -63,7 +63,7 @@ static void a_raise_that_fails_adds_nothing_and_is_wanted_again(void **state)
     assert_false(hr_reserve_covers(&rig.pool, rig.index, 5));
     assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
     (void)hr_reserve_raise(&rig.pool, rig.index, CAPACITY, HR_NS_PER_S);
-    hr_reserve_settle(&rig.pool, false);
+    hr_reserve_settle(&rig.pool, false, HR_NS_PER_S);
     assert_false(hr_reserve_covers(&rig.pool, rig.index, 1));
     assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
 }
@@ -83,7 +83,7 @@ static void who_comes_during_a_raise_asks_for_another_only_if_it_lacks_units(voi
         assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
         (void)hr_reserve_raise(&rig.pool, rig.index, CAPACITY, HR_NS_PER_S);
         assert_false(hr_reserve_covers(&rig.pool, rig.index, during[i].cost));
-        hr_reserve_settle(&rig.pool, true);
+        hr_reserve_settle(&rig.pool, true, HR_NS_PER_S);
         assert_int_equal(rig.reserves[rig.index].left, 5 * HR_RESERVE_CHUNK_REQUESTS);
         assert_int_equal(hr_reserve_next_wanted(&rig.pool), during[i].is_wanted ? rig.index : 0);
     }
@@ -105,18 +105,18 @@ static void an_overdrawn_reserve_has_nothing_left(void **state)
         hr_reserve_take(&rig.pool, rig.index, 11);
         assert_int_equal(reserve->left, 0);
         if (in_flight) {
-            hr_reserve_settle(&rig.pool, true);
+            hr_reserve_settle(&rig.pool, true, HR_NS_PER_S);
         }
         assert_int_equal(reserve->left, 0);
         assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
         assert_true(hr_reserve_raise(&rig.pool, rig.index, CAPACITY, 2 * HR_NS_PER_S) >= 1);
-        hr_reserve_settle(&rig.pool, true);
+        hr_reserve_settle(&rig.pool, true, HR_NS_PER_S);
         assert_true(reserve->left >= 1);
     }
 }
 
-/* Spends at an even pace over a store that takes COMMIT_NS; the longest stretch of units ahead, and who had to wait. */
-static void spend_evenly(uint64_t per_ms, uint64_t *ret_ahead_max, uint32_t *ret_waits)
+/* Spends at an even pace over a store that takes commit_ns; the longest stretch of units ahead, and who had to wait. */
+static void spend_evenly(uint64_t per_ms, hr_ns commit_ns, uint64_t *ret_ahead_max, uint32_t *ret_waits)
 {
     struct rig rig;
     open_rig(&rig);
@@ -125,7 +125,7 @@ static void spend_evenly(uint64_t per_ms, uint64_t *ret_ahead_max, uint32_t *ret
     *ret_ahead_max = *ret_waits = 0;
     for (hr_ns now = HR_NS_PER_S; now < 10 * HR_NS_PER_S; now += HR_NS_PER_MS) {
         if (stored_at != 0 && now >= stored_at) {
-            hr_reserve_settle(&rig.pool, true);
+            hr_reserve_settle(&rig.pool, true, now);
             stored_at = 0;
         }
         if (hr_reserve_covers(&rig.pool, rig.index, per_ms)) {
@@ -135,7 +135,7 @@ static void spend_evenly(uint64_t per_ms, uint64_t *ret_ahead_max, uint32_t *ret
         }
         if (stored_at == 0 && hr_reserve_next_wanted(&rig.pool) != 0) {
             (void)hr_reserve_raise(&rig.pool, rig.index, CAPACITY, now);
-            stored_at = now + COMMIT_NS;
+            stored_at = now + commit_ns;
         }
         uint64_t ahead = reserve->left + reserve->asked;
         *ret_ahead_max = ahead > *ret_ahead_max ? ahead : *ret_ahead_max;
@@ -149,10 +149,23 @@ static void an_even_pace_waits_only_at_first_and_keeps_little_ahead(void **state
     for (size_t i = 0; i < sizeof(paces) / sizeof(paces[0]); i++) {
         uint64_t ahead = 0;
         uint32_t waits = 0;
-        spend_evenly(paces[i], &ahead, &waits);
+        spend_evenly(paces[i], COMMIT_NS, &ahead, &waits);
         print_message("pace %zu: %u waits, %lu ms ahead\n", i, waits, (unsigned long)(ahead / paces[i]));
         assert_true(waits <= 60);
         assert_true(ahead <= 1000 * paces[i]); /* a crash loses less than a second of spending */
+    }
+}
+
+static void a_slow_store_is_waited_for_only_until_the_chunk_has_grown(void **state)
+{
+    static const uint32_t commits_ms[] = {60, 100, 250, 600};
+    (void)state;
+    for (size_t i = 0; i < sizeof(commits_ms) / sizeof(commits_ms[0]); i++) {
+        uint64_t ahead = 0;
+        uint32_t waits = 0;
+        spend_evenly(1, commits_ms[i] * HR_NS_PER_MS, &ahead, &waits);
+        assert_in_range(waits, 0, 6 * commits_ms[i]);
+        assert_in_range(ahead, 0, 4 * (commits_ms[i] + 100));
     }
 }
 
@@ -179,7 +192,7 @@ static void no_schedule_spends_beyond_the_stored_record(void **state)
             if (in_flight && hr_rng_chance(&rng, 1, 3)) {
                 bool is_stored = hr_rng_chance(&rng, 3, 4);
                 bound = is_stored ? coming : bound;
-                hr_reserve_settle(&rig.pool, is_stored);
+                hr_reserve_settle(&rig.pool, is_stored, now);
                 in_flight = false;
             } else if (!in_flight && hr_reserve_next_wanted(&rig.pool) != 0) {
                 coming = spent + hr_reserve_raise(&rig.pool, rig.index, CAPACITY, now);
@@ -221,7 +234,7 @@ static void no_schedule_keeps_more_than_a_chunk_ahead(void **state)
                     fail_msg("seed %lu step %d: %lu ahead of at most %lu", (unsigned long)seed, step,
                              (unsigned long)ahead, (unsigned long)most);
                 }
-                hr_reserve_settle(&rig.pool, hr_rng_chance(&rng, 9, 10));
+                hr_reserve_settle(&rig.pool, hr_rng_chance(&rng, 9, 10), now);
             }
         }
         assert_true(reserve->left <= reserve->chunk || reserve->left <= largest);
@@ -245,7 +258,7 @@ static void a_rare_request_has_the_store_written_to_once_in_many(void **state)
             for (int pass = 0; pass < 2; pass++) { /* before the request, where it had to wait; and behind it */
                 if (hr_reserve_next_wanted(&rig.pool) != 0) {
                     (void)hr_reserve_raise(&rig.pool, rig.index, rows[i].capacity, k * 10 * HR_NS_PER_S);
-                    hr_reserve_settle(&rig.pool, true);
+                    hr_reserve_settle(&rig.pool, true, k * 10 * HR_NS_PER_S);
                     raises++;
                 }
                 if (pass == 0) {
@@ -268,6 +281,7 @@ int main(void)
         cmocka_unit_test(who_comes_during_a_raise_asks_for_another_only_if_it_lacks_units),
         cmocka_unit_test(an_overdrawn_reserve_has_nothing_left),
         cmocka_unit_test(an_even_pace_waits_only_at_first_and_keeps_little_ahead),
+        cmocka_unit_test(a_slow_store_is_waited_for_only_until_the_chunk_has_grown),
         cmocka_unit_test(no_schedule_spends_beyond_the_stored_record),
         cmocka_unit_test(no_schedule_keeps_more_than_a_chunk_ahead),
         cmocka_unit_test(a_rare_request_has_the_store_written_to_once_in_many),
