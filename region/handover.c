@@ -15,6 +15,12 @@
 #define CHUNK_BYTES (16U << 10)
 #define QUEUE_BYTES_MAX (64U << 10)
 
+/* Sent as fast as they can be, a million counters leave neither node any time for requests. So each byte of a partition
+ * that is given earns a rest, of several times what it costs; but all of them together no more than 4 s.
+ * Rests are taken once they add up to what a timer can tell. */
+#define REST_NS_PER_BYTE 150
+#define REST_NS_MAX HR_NS_PER_MS
+
 /* Partitions dropped in one go. */
 #define DROPS_MAX 64
 
@@ -200,10 +206,11 @@ static bool can_answer(const struct hr_tenure *tenure, const struct hr_peer *pee
 
 /* Those to be given go before those to be copied. What is given must be known to the own store, lest a restart took it
  * for its own again. */
-static bool find_departure(struct hr_tenure *tenure, struct hr_peer *peer)
+static bool find_departure(struct hr_tenure *tenure, struct hr_peer *peer, hr_ns now)
 {
     struct hr_departure *out = &peer->out;
-    bool may_give = tenure->saved_seq >= tenure->charter_seq && can_answer(tenure, peer);
+    peer->is_resting = !out->has_given && peer->rested_at - now > REST_NS_MAX;
+    bool may_give = !peer->is_resting && tenure->saved_seq >= tenure->charter_seq && can_answer(tenure, peer);
     if (may_give && !out->has_given && find(tenure, peer, true)) {
         return true;
     }
@@ -275,6 +282,7 @@ static void send_images(struct hr_tenure *tenure, struct hr_peer *peer, struct h
         }
         gather_lease(hand, &hand->lease);
     }
+    out->bytes += hand->segment.used + hand->lease_bytes;
     (void)put_images(tenure, peer, HR_HAND_IMAGES, out);
 }
 
@@ -308,6 +316,15 @@ static void end_departure(struct hr_tenure *tenure, struct hr_peer *peer)
     out->is_active = false;
 }
 
+/* Not for one whose owner has died, for which nobody answers until it has arrived; nor for a copy, without which a
+ * crash would forget. */
+static void earn_rest(const struct hr_tenure *tenure, struct hr_peer *peer, hr_ns now)
+{
+    bool has_time = peer->out.is_give && holds(tenure, peer->out.partition);
+    hr_ns rest = has_time ? (hr_ns)peer->out.bytes * REST_NS_PER_BYTE : 0;
+    peer->rested_at = (peer->rested_at > now ? peer->rested_at : now) + (rest < REST_NS_MAX ? rest : REST_NS_MAX);
+}
+
 /* May another partition be begun? Once it is, nothing of it should have to wait for room. */
 static bool is_queue_short(const struct hr_stream *stream)
 {
@@ -336,6 +353,7 @@ static bool go_on(struct hr_tenure *tenure, struct hr_peer *peer, struct hr_now 
         return true;
     }
     if (out->is_empty || !send_reply(tenure, peer)) {
+        earn_rest(tenure, peer, now.steady);
         end_departure(tenure, peer);
     }
     return true;
@@ -350,8 +368,8 @@ static bool has_whole(const struct hr_peer *peer)
 static void pump_whole(struct hr_tenure *tenure, struct hr_peer *peer, struct hr_now now)
 {
     while (has_whole(peer) && hr_stream_room(&peer->stream) == HR_STREAM_MESSAGE_BYTES_MAX) {
-        bool has_one =
-            peer->out.is_active || (!peer->is_lost && is_queue_short(&peer->stream) && find_departure(tenure, peer));
+        bool has_one = peer->out.is_active ||
+                       (!peer->is_lost && is_queue_short(&peer->stream) && find_departure(tenure, peer, now.steady));
         if (!has_one || !go_on(tenure, peer, now)) {
             return;
         }
@@ -534,6 +552,7 @@ void hr_handover_pump(struct hr_tenure *tenure, struct hr_now now)
 {
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
         struct hr_peer *peer = &tenure->peers[i];
+        peer->is_resting = false;
         if (peer->id == 0 || peer->node == HR_NODE_NONE || tenure->self == HR_NODE_NONE) {
             continue;
         }

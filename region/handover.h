@@ -62,6 +62,7 @@ struct hr_departure {
     struct hr_range_cursor cursor;
     struct hr_id128 lease_counter; /* whose leases came last */
     uint64_t reply_cursor;
+    size_t bytes;               /* of its images so far */
     uint32_t scan;              /* where to look for the next one */
     bool has_given, has_copied; /* there is none left to be given, or copied */
 };

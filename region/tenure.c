@@ -85,6 +85,7 @@ void hr_tenure_set_deadline(struct hr_tenure *tenure)
         if (peer->id != 0) {
             hr_ns stream_at = hr_stream_deadline(&peer->stream);
             deadline = peer->pulse_at < deadline ? peer->pulse_at : deadline;
+            deadline = peer->is_resting && peer->rested_at < deadline ? peer->rested_at : deadline;
             deadline = stream_at < deadline ? stream_at : deadline;
         }
     }

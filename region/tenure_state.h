@@ -52,6 +52,8 @@ struct hr_peer {
     bool is_lost;          /* not waited for with copies: it will get whole ones */
     struct hr_stream stream;
     struct hr_departure out;
+    hr_ns rested_at; /* when it has had the rest that given partitions have earned (handover.c) */
+    bool is_resting; /* the next one waits for that */
     struct hr_arrival in;
     struct hr_copying {
         size_t offset;   /* in the batch that is being copied */

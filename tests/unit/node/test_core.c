@@ -55,9 +55,10 @@ struct cluster {
     struct hr_now now;
     uint32_t count;
     bool saves;
-    hr_ns flush_ns; /* 0: 100 ms */
-    hr_ns store_ns; /* 0: 5 ms */
-    bool is_sound;  /* the store never fails */
+    uint32_t counters_max; /* 0: 1,024 */
+    hr_ns flush_ns;        /* 0: 100 ms */
+    hr_ns store_ns;        /* 0: 5 ms */
+    bool is_sound;         /* the store never fails */
     struct node nodes[NODES_MAX];
     struct hr_limit limits[4];
     uint32_t limit_count;
@@ -86,7 +87,7 @@ static void begin_life(struct cluster *cluster, uint32_t index)
 {
     struct node *node = &cluster->nodes[index];
     struct hr_core_config config = {
-        .shard = {.sizes = {.counters_max = 1024,
+        .shard = {.sizes = {.counters_max = cluster->counters_max == 0 ? 1024 : cluster->counters_max,
                             .leases_max = 64,
                             .log_blocks_max = 64,
                             .limits_max = 8,
@@ -1227,6 +1228,40 @@ static void bytes_that_nobody_sealed_change_nothing(void **state)
     close_cluster(cluster);
 }
 
+/* Behind the node's back: also of partitions that are not its own. */
+static void fill_with_users(struct cluster *cluster, uint32_t node, uint32_t count)
+{
+    static struct hr_decision decision;
+    struct hr_limiter *limiter = hr_shard_limiter(hr_core_shard(cluster->nodes[node].core));
+    for (uint32_t user = 0; user < count; user++) {
+        const struct hr_attribute attribute = {user_key, {(const char *)&user, sizeof(user)}};
+        const struct hr_request request = {.attributes = &attribute, .attribute_count = 1, .cost = 1};
+        assert_int_equal(hr_limiter_check(limiter, &request, cluster->now, &decision), HR_OK);
+    }
+}
+
+static void many_counters_are_handed_over_with_rests_for_requests(void **state)
+{
+    (void)state;
+    struct cluster *cluster = open_quotas(8, 2, 1000, 1000);
+    cluster->counters_max = 300000;
+    for (uint32_t node = 0; node < 2; node++) {
+        end_life(cluster, node);
+        begin_life(cluster, node);
+    }
+    settle(cluster);
+    run(cluster, MS(2000));
+    fill_with_users(cluster, 1, 200000);
+    uint32_t all = held_by(cluster, 1), moving_ms = 0;
+    for (uint32_t ms = 0; ms < 5000 && !hr_core_leave(cluster->nodes[1].core, cluster->now); ms++) {
+        run(cluster, MS(1));
+        moving_ms += held_by(cluster, 1) > 0 && held_by(cluster, 1) < all;
+    }
+    assert_int_equal(held_by(cluster, 0), HR_PARTITIONS);
+    assert_in_range(moving_ms, 250, 1000);
+    close_cluster(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1241,6 +1276,7 @@ int main(void)
         cmocka_unit_test(a_dead_owner_is_answered_for_until_its_counters_have_another),
         cmocka_unit_test(an_id_is_remembered_where_its_counters_go),
         cmocka_unit_test(an_id_is_remembered_though_its_owner_died),
+        cmocka_unit_test(many_counters_are_handed_over_with_rests_for_requests),
         cmocka_unit_test(a_node_that_leaves_takes_no_count_with_it),
         cmocka_unit_test(what_is_reserved_at_several_owners_waits_for_their_stores),
         cmocka_unit_test(what_waits_for_a_slow_store_is_not_refused_before_its_deadline),
