@@ -9,7 +9,7 @@ import threading
 import time
 
 import peers
-from lab import BOTH, median, ratio, spread, table, verdict
+from lab import BOTH, CLIENT_CPU, SERVER_CPU, Pair, median, ratio, spread, table, verdict
 
 FEW_KEYS = 100_000
 RELOAD_S = 0.2
@@ -44,33 +44,33 @@ def section_limits(lab):
     yield compare(lab, "Many limits, two of them touched by each request, 64 deep", loads, 0.8)
 
 
+def worker_loads(lab, cpus):
+    """One worker, two, and two nodes that know nothing of each other: as no request crosses between those, they show
+    the most that two workers could do on these processors."""
+    def start(name, workers):
+        node = lab.keep(peers.start_node(lab.build, lab.folder, f"{name} on {cpus}", peers.limits_text("memory"),
+                                         2 * lab.keys, workers, cpus))
+        with node.turn():
+            lab.load(name, node, "rpc", peers.check()).fill()
+        return node
+
+    servers = {"one": start("one", 1), "two": start("two", 2), "apart": Pair(start("a", 1), start("b", 1))}
+    return [lab.load(name, server, "rpc", peers.check(), cpus=BOTH if cpus == BOTH else CLIENT_CPU)
+            for name, server in servers.items()]
+
+
 def section_workers(lab):
-    """Both of the node's workers and the client share two processors."""
-    loads = []
-    for workers in (1, 2):
-        node = lab.keep(peers.start_node(lab.build, lab.folder, f"workers: {workers}", peers.limits_text("memory"),
-                                         2 * lab.keys, workers, BOTH))
-        loads.append(lab.load(node.name, node, "rpc", peers.check(), cpus=BOTH))
-        loads[-1].fill()
-    for connections, depth in ((1, 1), (50, 1), (50, 16), (50, 64)):
-        few, many = [load.named(load.name, connections=connections, depth=depth) for load in loads]
-        title = f"Workers, {connections} connection{'s' if connections > 1 else ''}, {depth} deep"
-        yield workers_table(title, few.name, many.name, lab.alternate([few, many]))
-
-
-def workers_table(title, few, many, results):
-    """The client is the third to want one of two processors: how busy they are with one worker bounds what a second
-    can add."""
-    rows = [(name, spread([seen.per_second for seen in rounds]),
-             *(f"{median([getattr(seen, part) for seen in rounds]) / 1000:.2f}" for part in ("cost_ns", "client_ns")),
-             f"{median([seen.per_second * (seen.cost_ns + seen.client_ns) / 2e7 for seen in rounds]):.0f} %",
-             *(f"{median([getattr(seen, quantile) for seen in rounds]):,.0f}" for quantile in ("p50", "p99")), "")
-            for name, rounds in results.items()]
-    values = ratio(results, many, few)
-    rows.append((f"{many} / {few}", spread(values, ".2f"), spread(ratio(results, many, few, "cost_ns"), ".2f"), "", "",
-                 "", "", f"at least 1: {verdict(median(values), least=1)}"))
-    heads = ("", "checks/s", "server us/check", "client us/check", "of both processors", "p50 us", "p99 us", "target")
-    return f"### {title}\n\n" + table(heads, rows)
+    rows = []
+    for where, cpus, least in (("two processors, with the client", BOTH, 1), ("one processor", SERVER_CPU, 0.97)):
+        loads = worker_loads(lab, cpus)
+        for depth in (1, 16, 64):
+            results = lab.alternate([load.named(load.name, depth=depth) for load in loads])
+            two, apart = ratio(results, "two", "one"), ratio(results, "apart", "one")
+            rows.append((f"{where}, {depth} deep", f"{median([seen.per_second for seen in results['one']]):,.0f}",
+                         spread(two, ".2f"), f"at least {least}: {verdict(median(two), least=least)}",
+                         spread(apart, ".2f")))
+    heads = ("", "one worker, checks/s", "two workers / one", "target", "two unrelated nodes / one")
+    yield "### Workers, 50 connections\n\n" + table(heads, rows)
 
 
 def compare(lab, title, loads, least):
@@ -166,11 +166,10 @@ def section_disturbed(lab):
     paced = [load.named(load.name, rate=round(peak * PACE)) for load in loads]
     results = lab.alternate(paced, during)
     yield (f"### What goes on beside, at {paced[0].rate:,} requests a second (half of the peak), 50 connections\n\n" +
-           table(("", "p50 us", "p99 us", "p99.9 us", "p50 / quiet p50, at most 2", "p99.9 / p99, at most 3"),
-                 disturbed_rows(results)))
+           disturbed_table(results))
 
 
-def disturbed_rows(results):
+def disturbed_table(results):
     """Two verdicts, for a node that stalls altogether has its quantiles close together."""
     quiet = next(iter(results))
     rows = []
@@ -180,4 +179,4 @@ def disturbed_rows(results):
         rows.append((name, *(spread([getattr(seen, what) for seen in rounds]) for what in ("p50", "p99", "p99_9")),
                      f"{spread(slower, '.2f')}: {verdict(median(slower), most=2)}",
                      f"{spread(tail, '.2f')}: {verdict(median(tail), most=3)}"))
-    return rows
+    return table(("", "p50 us", "p99 us", "p99.9 us", "p50 / quiet p50, at most 2", "p99.9 / p99, at most 3"), rows)

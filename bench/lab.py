@@ -89,6 +89,21 @@ class Server:
         return time.monotonic() - begin
 
 
+class Pair:
+    """Two servers that know nothing of each other, asked as one."""
+
+    def __init__(self, one, other):
+        self.one, self.other, self.port = one, other, f"{one.port},{other.port}"
+
+    def cpu_ns(self):
+        return self.one.cpu_ns() + self.other.cpu_ns()
+
+    @contextlib.contextmanager
+    def turn(self):
+        with self.one.turn(), self.other.turn():
+            yield
+
+
 def children_ns():
     """Processor time of all processes that have ended."""
     used = resource.getrusage(resource.RUSAGE_CHILDREN)
@@ -126,8 +141,8 @@ class Load:
     def run(self, seconds):
         path = self.folder / "request"
         path.write_bytes(self.request)
-        argv = [self.tool, self.server.port, self.tongue, path, self.connections, self.depth, self.keys, seconds,
-                self.rate]
+        argv = [self.tool, self.server.port, self.tongue, path, self.connections, self.depth, self.keys,
+                round(seconds * 1000), self.rate]
         before, own = self.server.cpu_ns(), children_ns()
         done = subprocess.run(["taskset", "-c", self.cpus, *map(str, argv)], capture_output=True, text=True,
                               check=False)

@@ -1,11 +1,12 @@
 /* A load client that speaks what it is told to (tongue.h), so that servers of different protocols are asked for the
  * same keys, over as many connections, as deep, at the same cost to the client.
  *
- * usage: load PORT TONGUE REQUEST_FILE CONNECTIONS DEPTH KEYS SECONDS RATE
+ * usage: load PORT[,PORT] TONGUE REQUEST_FILE CONNECTIONS DEPTH KEYS MS RATE
  *
+ *   PORT          of two, each gets every other connection
  *   REQUEST_FILE  a request as it is sent; each k0000000000 in it becomes a key: k and ten digits, below KEYS, drawn
  *                 evenly. Several make it a batch: a request is then so many checks.
- *   SECONDS       0: each key once, in order, and nothing more
+ *   MS            for how long; 0: each key once, in order, and nothing more
  *   RATE          requests a second; 0: as answers come. A request that has to wait counts its latency from when it was
  *                 due. What is due at one time goes to one connection, as far as DEPTH allows, and what is due next to
  *                 the next: as from clients that pipeline. The client does not sleep then.
@@ -299,16 +300,16 @@ static void open_connection(struct load *load, struct connection *connection, ui
     watch(load, connection, false, EPOLL_CTL_ADD);
 }
 
-static void start(struct load *load, uint16_t port, uint64_t seconds, uint64_t rate)
+static void start(struct load *load, const uint64_t ports[2], uint64_t ms, uint64_t rate)
 {
     load->epoll = epoll_create1(0);
     load->connections = room(load->connection_count, sizeof(*load->connections));
     load->output_bytes = 2 * CONTROL_BYTES + (size_t)load->depth * load->request.bytes;
     for (uint32_t i = 0; i < load->connection_count; i++) {
-        open_connection(load, &load->connections[i], port);
+        open_connection(load, &load->connections[i], (uint16_t)ports[i % 2]);
     }
     load->schedule = (struct hr_load_schedule){clock_ns(), rate};
-    load->end_ns = seconds > 0 ? load->schedule.start_ns + seconds * NS_PER_S : UINT64_MAX;
+    load->end_ns = ms > 0 ? load->schedule.start_ns + ms * (NS_PER_S / 1000) : UINT64_MAX;
     load->last_ns = load->schedule.start_ns;
     for (uint32_t i = 0; i < load->connection_count; i++) {
         pump(load, &load->connections[i], load->schedule.start_ns);
@@ -353,16 +354,21 @@ static bool read_number(const char *text, uint64_t least, uint64_t most, uint64_
     return end != text && *end == '\0' && *ret_number >= least && *ret_number <= most;
 }
 
+static bool read_ports(char *text, uint64_t ret_ports[2])
+{
+    const char *first = strsep(&text, ",");
+    return read_number(first, 1, UINT16_MAX, &ret_ports[0]) &&
+           read_number(text != NULL ? text : first, 1, UINT16_MAX, &ret_ports[1]);
+}
+
 int main(int argc, char **argv)
 {
     static struct load load;
-    uint64_t port, connections, depth, keys, seconds, rate;
-    if (argc != 9 || !read_number(argv[1], 1, UINT16_MAX, &port) ||
-        !read_number(argv[4], 1, CONNECTIONS_MAX, &connections) ||
+    uint64_t ports[2], connections, depth, keys, ms, rate;
+    if (argc != 9 || !read_ports(argv[1], ports) || !read_number(argv[4], 1, CONNECTIONS_MAX, &connections) ||
         !read_number(argv[5], 1, TONGUE_FLIGHT_MAX, &depth) || !read_number(argv[6], 1, HR_LOAD_KEYS_MAX, &keys) ||
-        !read_number(argv[7], 0, 86400, &seconds) || !read_number(argv[8], 0, NS_PER_S, &rate) ||
-        (seconds == 0 && rate > 0)) {
-        (void)fprintf(stderr, "usage: load PORT TONGUE REQUEST_FILE CONNECTIONS DEPTH KEYS SECONDS RATE\n");
+        !read_number(argv[7], 0, 86400000, &ms) || !read_number(argv[8], 0, NS_PER_S, &rate) || (ms == 0 && rate > 0)) {
+        (void)fprintf(stderr, "usage: load PORT[,PORT] TONGUE REQUEST_FILE CONNECTIONS DEPTH KEYS MS RATE\n");
         return 2;
     }
     if (!read_request(&load.request, argv[3]) ||
@@ -371,11 +377,11 @@ int main(int argc, char **argv)
         return 2;
     }
     hr_load_keys_init(&load.keys, keys, 0, SEED);
-    load.in_order = seconds == 0;
-    load.requests_max = seconds > 0 ? UINT64_MAX : (keys + load.request.key_count - 1) / load.request.key_count;
+    load.in_order = ms == 0;
+    load.requests_max = ms > 0 ? UINT64_MAX : (keys + load.request.key_count - 1) / load.request.key_count;
     load.connection_count = (uint32_t)connections;
     load.depth = (uint32_t)depth;
-    start(&load, (uint16_t)port, seconds, rate);
+    start(&load, ports, ms, rate);
     run(&load);
     print_result(&load);
     return 0;

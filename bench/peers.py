@@ -1,5 +1,7 @@
 """Headroom, and what it is measured against: how each is started, and how it is asked. All count under a limit of 1,000
 a day for each key."""
+import collections
+import json
 import os
 import pathlib
 import shutil
@@ -15,11 +17,13 @@ BATCH = 1000
 KEY = b"k0000000000"  # a key of its own in each request that bench/load.c sends
 DURABILITIES = ("memory", "periodic", "reserved")
 
-NODE = """node: {{name: bench, region: here, data: {data}, workers: {workers}}}
-listen: {{rpc: "127.0.0.1:{port}"}}
+NODE = """node: {{name: {member.name}, region: {member.region}, data: {data}, workers: {workers}}}
+listen: {{rpc: "127.0.0.1:{port}"{member.listen}}}
 limits: {limits}
 memory: {{counters: {counters}, reserved: {reserved}}}
-"""
+{member.more}"""
+Member = collections.namedtuple("Member", "name region listen more")  # the last two: text for the node file
+ALONE = Member("bench", "here", "", "")
 # So slow that a counter once spent from stays alive: a full one is forgotten, and its next request is its first again.
 LIMIT = "  - {{name: key-day, key: [api_key], algorithm: token_bucket, rate: 1000/d, burst: 1000, durability: {}}}\n"
 
@@ -39,10 +43,10 @@ def attributes(pairs):
     return packed(b"attributes") + bytes([0x80 | len(pairs)]) + b"".join(texts)
 
 
-def check(*pairs):
+def check(*pairs, key=b"api_key"):
     """As `headroom bench` sends it."""
     return (b"\x94\x00\xce\0\0\0\0" + packed(b"check") + b"\x91\x82" +
-            attributes([(b"api_key", KEY), *pairs]) + packed(b"detail") + b"\xc2")
+            attributes([(key, KEY), *pairs]) + packed(b"detail") + b"\xc2")
 
 
 def check_many(count=BATCH):
@@ -55,15 +59,20 @@ def is_decision(ask):
     return ask(check()).startswith(b"\x94\x01\x00\xc0")
 
 
-def start_node(build, folder, name, limits, counters, workers=1, cpus=SERVER_CPU):
+def start_node(build, folder, name, limits, counters, workers=1, cpus=SERVER_CPU, member=ALONE):
     """In a folder of its own; where it was started before, it goes on with its store."""
     data = folder / name.replace(" ", "-").replace(",", "")
     data.mkdir(exist_ok=True)
     port = free_port()
     (data / "limits.yaml").write_text(limits)
     (data / "node.yaml").write_text(NODE.format(data=data, port=port, limits=data / "limits.yaml", counters=counters,
-                                                reserved=min(counters, 2_000_000), workers=workers))
+                                                reserved=min(counters, 2_000_000), workers=workers, member=member))
     return Server(name, port, [build / "headroomd", "--config", data / "node.yaml"], is_decision, cpus=cpus)
+
+
+def status(build, node):
+    argv = [build / "headroom", "status", "--json", "--node", f"127.0.0.1:{node.port}"]
+    return json.loads(subprocess.run(argv, capture_output=True, check=True).stdout)
 
 
 def start_headroom(build, folder, durability, counters):

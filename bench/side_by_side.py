@@ -9,25 +9,26 @@ keys, connections and depth. What is not installed is left out with a word; thro
 in a temporary folder, where cargo and go are there to do it. Each server has processor 0, the client processor 1.
 
 All take turns in each round, after one that is not counted; numbers are medians of the rounds, with the least and the
-most. A ratio is the median of the ratios of each round, so that what disturbs a round disturbs both sides.
+most. A ratio is the median of the ratios of each round, so that what disturbs a round disturbs both sides; a
+machine's speed changes within seconds, so rounds are short and many.
 
 --markdown puts the result between the two marks in FILE (docs/BENCHMARKS.md), whole or not at all.
 """
 import argparse
 import contextlib
-import json
 import os
 import pathlib
 import signal
-import subprocess
 import sys
 import tempfile
 
+import cluster
 import cost
 import peers
 from lab import (CLIENT_CPU, Load, alternate, machine, median, note, rate_table, ratio, spread, table, verdict)
 
 CONNECTIONS, DEPTH = 50, 64
+LONG_S = 1  # of a round for quantiles: a short one would miss what happens only now and then
 MEMORY, ECHO = "headroomd, memory", "libuv echo"
 INCR = "redis, INCR"
 AS_REDIS = f"{MEMORY}, at the rate of {INCR}"
@@ -48,6 +49,7 @@ class Lab:
     def __init__(self, options):
         self.build = options.build.resolve()
         self.rounds, self.seconds = options.rounds, options.seconds
+        self.long_rounds = max(1, round(self.rounds * self.seconds / LONG_S))
         self.keys, self.keys_many = options.keys, options.keys_many
         self.servers = contextlib.ExitStack()
 
@@ -70,6 +72,8 @@ class Lab:
         return self.keep(peers.start_headroom(self.build, self.folder, durability, counters))
 
     def alternate(self, loads, during=None):
+        if loads[0].rate > 0:
+            return alternate(loads, self.long_rounds, LONG_S, during)
         return alternate(loads, self.rounds, self.seconds, during)
 
 
@@ -235,15 +239,10 @@ def restarted(lab, name, start, request, tongue, restored):
         server.stop()
 
 
-def restored_counters(lab, server):
-    argv = [lab.build / "headroom", "status", "--json", "--node", f"127.0.0.1:{server.port}"]
-    return json.loads(subprocess.run(argv, capture_output=True, check=True).stdout)["restored"]
-
-
 def section_start(lab):
     rows = [restarted(lab, "headroomd, periodic",
                       lambda: peers.start_headroom(lab.build, lab.folder, "periodic", lab.keys_many), peers.check(),
-                      "rpc", lambda server: restored_counters(lab, server))]
+                      "rpc", lambda server: peers.status(lab.build, server)["restored"])]
     if peers.is_there("redis-server"):
         rows.append(restarted(lab, "redis, INCR, by its snapshot",
                               lambda: peers.start_redis(lab.folder, "--save", "100000 1"), peers.INCR, "resp",
@@ -253,7 +252,8 @@ def section_start(lab):
 
 
 SECTIONS = {"peers": section_peers, "memory": section_memory, "start": section_start, "size": cost.section_size,
-            "limits": cost.section_limits, "workers": cost.section_workers, "disturbed": cost.section_disturbed}
+            "limits": cost.section_limits, "workers": cost.section_workers, "disturbed": cost.section_disturbed,
+            "moving": cluster.section_moving, "forward": cluster.section_forward, "caps": cluster.section_caps}
 
 
 def run_section(section, options):
@@ -275,15 +275,16 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("build", type=pathlib.Path, help="a release build, with the targets load and echo_uv")
     parser.add_argument("--sections", default=",".join(SECTIONS), help=f"some of {','.join(SECTIONS)}")
-    parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--seconds", type=int, default=1, help="of each load in each round")
+    parser.add_argument("--rounds", type=int, default=41)
+    parser.add_argument("--seconds", type=float, default=0.25, help="of each load in each round")
     parser.add_argument("--keys", type=int, default=1_000_000)
     parser.add_argument("--keys-many", type=int, default=10_000_000, help="where the cost of many keys is measured")
     parser.add_argument("--markdown", type=pathlib.Path, help="also put the result into this file, between the marks")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # the servers are stopped on the way out
     os.sched_setaffinity(0, {int(CLIENT_CPU)})  # what it does beside a load must not cost the server
-    texts = [f"{machine()}; medians of {options.rounds} rounds of {options.seconds} s (least-most).\n"]
+    texts = [f"{machine()}; medians of {options.rounds} rounds of {options.seconds} s (least-most); "
+             f"at a fixed rate, of rounds of {LONG_S} s for as long.\n"]
     print(texts[0], flush=True)
     for name in options.sections.split(","):
         for text in run_section(SECTIONS[name], options):
