@@ -277,6 +277,17 @@ static bool has_left(struct hr_worker *worker, struct hr_now now)
     return has;
 }
 
+/* Tens of millions of counters take longer than anybody should wait for a region that takes none. */
+static bool has_given_up_leaving(struct hr_worker *worker, hr_ns now)
+{
+    uint64_t given = hr_tenure_counts(hr_core_tenure(worker->config.core), now).given;
+    if (worker->given != given) {
+        worker->given = given;
+        worker->phase_ends_at = now + HR_LEAVE_NS_MAX;
+    }
+    return now >= worker->phase_ends_at;
+}
+
 static void drain_core(struct hr_worker *worker, struct hr_now now)
 {
     now = stop_others(worker, now);
@@ -314,7 +325,7 @@ static bool phase_is_over(struct hr_worker *worker, struct hr_now now)
     bool is_overdue = now.steady >= worker->phase_ends_at;
     switch (worker->phase) {
     case HR_WORKER_LEAVING:
-        return has_left(worker, now) || is_overdue;
+        return has_left(worker, now) || has_given_up_leaving(worker, now.steady);
     case HR_WORKER_FAREWELL:
         return is_overdue;
     case HR_WORKER_ANSWERING:

@@ -32,8 +32,8 @@
 /* A drain takes at most this long to answer and save, and once more to send. */
 #define HR_DRAIN_NS_MAX (2 * HR_NS_PER_S)
 
-/* Before that a node of a region hands its partitions over, while it goes on serving; then it stays for a moment, so
- * that the others hear that it left. */
+/* Before that a node of a region hands its partitions over, while it goes on serving, unless none is taken for so long;
+ * then it stays for a moment, so that the others hear that it left. */
 #define HR_LEAVE_NS_MAX (10 * HR_NS_PER_S)
 #define HR_FAREWELL_NS (300 * HR_NS_PER_MS)
 
