@@ -21,8 +21,10 @@
 #define REST_NS_PER_BYTE 150
 #define REST_NS_MAX HR_NS_PER_MS
 
-/* Partitions dropped in one go. */
+/* Partitions dropped on one beat: so many, and of a large table what stands in so many cells. Requests wait meanwhile.
+ */
 #define DROPS_MAX 64
+#define DROPPED_CELLS_MAX (16U << 10)
 
 #define LEASE_PUT_BYTES (1 + 16 + HR_LEASE_BYTES)
 #define LEASE_ID_BYTES (1 + 16)
@@ -866,15 +868,23 @@ void hr_handover_review(struct hr_tenure *tenure)
     }
 }
 
+static uint64_t drops_max(const struct hr_tenure *tenure)
+{
+    uint64_t cells = hr_limiter_cell_count(hr_tenure_limiter_of(tenure, 0)) * tenure->config.worker_count;
+    uint64_t drops = 1 + (uint64_t)DROPPED_CELLS_MAX * HR_PARTITIONS / cells;
+    return drops < DROPS_MAX ? drops : DROPS_MAX;
+}
+
 void hr_handover_drop(struct hr_tenure *tenure, struct hr_now now)
 {
     const struct hr_tenure_replies *replies = &tenure->config.replies;
-    uint32_t tries = 0;
-    for (uint32_t p = 0; p < HR_PARTITIONS && tenure->dropped_count > 0 && tries < DROPS_MAX; p++) {
+    uint64_t tries = tenure->dropped_count > 0 ? drops_max(tenure) : 0;
+    for (uint32_t i = 0; i < HR_PARTITIONS && tries > 0; i++) {
+        uint32_t p = tenure->drop_at++ % HR_PARTITIONS;
         if (!(tenure->parts[p] & HR_PART_DROPPED)) {
             continue;
         }
-        tries++;
+        tries--;
         if (!hr_limiter_range_drop(hr_tenure_limiter_of(tenure, p), hr_partition_range(p), now)) {
             continue;
         }

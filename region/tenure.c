@@ -298,7 +298,9 @@ void hr_tenure_tick(struct hr_tenure *tenure, struct hr_now now)
     note_lapse(tenure, now.steady);
     hr_tenure_pay_owed(tenure, now.steady);
     hr_tenure_lead(tenure, now.steady);
-    hr_handover_drop(tenure, now);
+    if (now.steady >= tenure->tick_at) {
+        hr_handover_drop(tenure, now);
+    }
     hr_handover_pump(tenure, now);
     hr_tenure_weigh_clocks(tenure, now);
     hr_tenure_tell_clock(tenure, now);

@@ -106,6 +106,7 @@ struct hr_tenure {
     uint8_t parts[HR_PARTITIONS];   /* HR_PART_... */
     uint8_t holders[HR_PARTITIONS]; /* by charter and pulses: who has what is not held here. Each request asks for it */
     uint32_t dropped_count;         /* partitions with HR_PART_DROPPED */
+    uint32_t drop_at;               /* where to look for the next of them */
     struct hr_tenure_counts counts;
 
     uint64_t change_seq, urgent_seq,

@@ -853,7 +853,8 @@ static void a_standby_keeps_its_copy_under_the_next_charter(void **state)
             charter.seats[p].owner = 0;
             charter.seats[p].standby = is_standby || version == 2 ? SELF : 2;
             one_hear(&one, 0, HR_VOTE_CHARTER, 0, &charter);
-            for (int i = 0; i < 64; i++) { /* some partitions are dropped with each */
+            for (int i = 0; i < 64; i++) { /* some partitions are dropped on each beat */
+                one.now += MS(25);
                 hr_tenure_tick(one.tenure, one_now(&one));
             }
         }
