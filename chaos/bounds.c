@@ -419,6 +419,15 @@ static void forget_all(struct hr_bounds *bounds, struct region *region, uint32_t
     hr_model_deinit(&region->bounds[counter].low, &bounds->low[bounds->config.universe->counter_limits[counter]]);
 }
 
+void hr_bounds_forget_memory(struct hr_bounds *bounds, uint32_t region)
+{
+    for (uint32_t i = 0; i < bounds->config.universe->counter_count; i++) {
+        if (limit_of(bounds, i)->durability == HR_MEMORY) {
+            forget_all(bounds, &bounds->regions[region], i);
+        }
+    }
+}
+
 /* Rights have moved unasked, or a process died: what was not safe may be gone. */
 static void forgive(struct hr_bounds *bounds, struct region *region)
 {

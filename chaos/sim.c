@@ -154,6 +154,9 @@ static void end_cleanly(struct hr_sim *sim, uint32_t node)
         hr_sim_node_persisted(&member->node, result.ticket, result.err, now);
     }
     sim->err = sim->err != HR_OK ? sim->err : hr_sim_node_drain(&member->node, &member->disk, now);
+    if (sim->bounds != NULL && hr_tenure_is_last(hr_core_tenure(member->node.core))) {
+        hr_bounds_forget_memory(sim->bounds, hr_sim_region_of(sim->options->shape, node));
+    }
     end_life(sim, node);
     if (sim->bounds == NULL) {
         hr_checker_crash(sim->checker, hr_sim_domain(sim, node), now); /* what is in memory alone is gone */

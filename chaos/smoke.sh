@@ -124,6 +124,9 @@ cat >"$folder/schedule" <<END
 END
 found --seed 5023 --regions 1 --nodes 4 --rps 600 --keys 30 --flush 100ms --limits "$folder/limits.yaml" \
     --schedule "$folder/schedule"
+# All nodes of a region stop, and are back before a bucket that is in memory alone would have drained.
+printf '34426 5062 stop eu\n59900 791 stop eu\n' >"$folder/schedule"
+found --seed 900249 --regions 1 --nodes 3 --lasts 75s --rps 1033 --keys 1000 --schedule "$folder/schedule"
 # Caps over all regions.
 found --seed 1 --regions 3 --nodes 2 --caps
 found --seed 2 --regions 2 --nodes 2 --caps
