@@ -2,8 +2,8 @@
 
 #include "base/defect.h"
 
-/* A chunk is doubled where its first half lasted less than this beyond its commit, and halved where it lasted longer
- * than the other. So the second half outlasts the next commit, however slow the store is. */
+/* A chunk is halved where its first half lasted longer than the greater of these beyond its commit. Else it is doubled
+ * where that was less than the lesser, or where it ran dry, as when its raise had to wait behind other batches. */
 #define CHUNK_LASTS_NS_MIN (100 * HR_NS_PER_MS)
 #define CHUNK_LASTS_NS_MAX (2 * HR_NS_PER_S)
 
@@ -114,6 +114,7 @@ void hr_reserve_take(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost
         return;
     }
     reserve->left -= cost;
+    reserve->ran_dry |= reserve->left < cost;
     reserve->cost = reserve->is_wanted ? reserve->cost : cost;
     if (runs_low(reserve)) {
         want(pool, index);
@@ -143,7 +144,7 @@ static uint64_t next_chunk(const struct hr_reserve *reserve, uint64_t capacity, 
     uint64_t most = capacity / HR_RESERVE_CHUNKS_PER_CAPACITY + 1;
     uint64_t floor = reserve->cost > most ? most : least(most, HR_RESERVE_CHUNK_REQUESTS * reserve->cost);
     uint64_t chunk = reserve->chunk;
-    if (now - reserve->raised_at < CHUNK_LASTS_NS_MIN) {
+    if (now - reserve->raised_at < (reserve->ran_dry ? CHUNK_LASTS_NS_MAX : CHUNK_LASTS_NS_MIN)) {
         chunk = least(most, 2 * chunk);
     } else if (now - reserve->raised_at > CHUNK_LASTS_NS_MAX) {
         chunk /= 2;
@@ -158,6 +159,7 @@ uint64_t hr_reserve_raise(struct hr_reserve_pool *pool, uint32_t index, uint64_t
     uint64_t wanted = reserve->chunk < reserve->cost ? reserve->cost : reserve->chunk;
     reserve->asked = wanted > reserve->left ? wanted - reserve->left : 1;
     reserve->raised_at = now;
+    reserve->ran_dry = false;
     reserve->is_wanted = false;
     reserve->next = pool->asked_head;
     pool->asked_head = index;

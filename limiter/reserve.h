@@ -4,9 +4,10 @@
  *
  * Units ahead are raised in chunks that follow the counter's pace, before they run out, so that a steady stream does
  * not wait. No more than one chunk is ever ahead, and that is what a crash loses at most: for any counter the units of
- * HR_RESERVE_CHUNK_REQUESTS requests like its last, for a busy one what it spends in about a second and four commits,
- * and never more than an eighth of what the limit holds, or of one request if that is more. Index 0 is no reserve.
- * Thread: the limiter's. Memory: handed in, zero-filled. */
+ * HR_RESERVE_CHUNK_REQUESTS requests like its last, for a busy one what it spends in about a second (on a slow disk, in
+ * several), and never more than an eighth of what the limit holds, or of one request if that is more.
+ *
+ * Index 0 is no reserve. Thread: the limiter's. Memory: handed in, zero-filled. */
 #ifndef HR_LIMITER_RESERVE_H
 #define HR_LIMITER_RESERVE_H
 
@@ -35,6 +36,7 @@ struct hr_reserve {
     uint64_t cost;   /* of the last request, or the largest of those that wait for the raise */
     hr_ns raised_at; /* when they were last asked for; and then, when they came */
     bool is_wanted;  /* to be raised as soon as may be */
+    bool ran_dry;    /* since the last raise began, its units were spent to the last */
     bool is_queued;
     bool is_void;  /* what the record on its way adds is not to be spent */
     bool is_copy;  /* another place spends what is left, without a word: it is charged when this one takes over */

@@ -165,7 +165,28 @@ static void a_slow_store_is_waited_for_only_until_the_chunk_has_grown(void **sta
         uint32_t waits = 0;
         spend_evenly(1, commits_ms[i] * HR_NS_PER_MS, &ahead, &waits);
         assert_in_range(waits, 0, 6 * commits_ms[i]);
-        assert_in_range(ahead, 0, 4 * (commits_ms[i] + 100));
+        assert_in_range(ahead, 0, 8 * (commits_ms[i] + 100));
+    }
+}
+
+/* Each raise waits for a batch of other counters first: so it is never soon after the last. */
+static void a_chunk_that_runs_dry_behind_other_batches_grows(void **state)
+{
+    (void)state;
+    struct rig rig;
+    open_rig(&rig);
+    for (hr_ns ms = 0; ms < 10000; ms++) {
+        hr_ns now = 10 * HR_NS_PER_S + ms * HR_NS_PER_MS;
+        if (hr_reserve_covers(&rig.pool, rig.index, 1)) {
+            hr_reserve_take(&rig.pool, rig.index, 1);
+        } else {
+            assert_in_range(ms, 0, 5000);
+        }
+        if (ms % 400 == 0 && hr_reserve_next_wanted(&rig.pool) != 0) {
+            assert_in_range(hr_reserve_raise(&rig.pool, rig.index, CAPACITY, now), 1, 2048);
+        } else if (ms % 400 == 200) {
+            hr_reserve_settle(&rig.pool, true, now);
+        }
     }
 }
 
@@ -282,6 +303,7 @@ int main(void)
         cmocka_unit_test(an_overdrawn_reserve_has_nothing_left),
         cmocka_unit_test(an_even_pace_waits_only_at_first_and_keeps_little_ahead),
         cmocka_unit_test(a_slow_store_is_waited_for_only_until_the_chunk_has_grown),
+        cmocka_unit_test(a_chunk_that_runs_dry_behind_other_batches_grows),
         cmocka_unit_test(no_schedule_spends_beyond_the_stored_record),
         cmocka_unit_test(no_schedule_keeps_more_than_a_chunk_ahead),
         cmocka_unit_test(a_rare_request_has_the_store_written_to_once_in_many),
