@@ -407,6 +407,15 @@ static void take_limits(void *user, struct hr_limits_file *file, const struct hr
 
 /* --- signals and the end --- */
 
+/* SIGHUP is held while nobody listens to it: at the start (headroomd_main.c), at the end, and on all other threads. */
+static void hold_reloads(bool holds)
+{
+    sigset_t hangup;
+    (void)sigemptyset(&hangup); /* none of these can fail */
+    (void)sigaddset(&hangup, SIGHUP);
+    (void)pthread_sigmask(holds ? SIG_BLOCK : SIG_UNBLOCK, &hangup, NULL);
+}
+
 static void worker_stopped(void *user)
 {
     struct daemon *daemon = ((struct hand *)user)->daemon;
@@ -414,6 +423,7 @@ static void worker_stopped(void *user)
         hr_http_server_close(daemon->control.http, NULL, NULL);
         daemon->control.http = NULL;
     }
+    hold_reloads(true);
     for (size_t i = 0; daemon->has_signals && i < 3; i++) {
         uv_close((uv_handle_t *)&daemon->signals[i], NULL);
     }
@@ -434,20 +444,12 @@ static void on_signal(uv_signal_t *handle, int number)
     hr_worker_drain(daemon->control.workers[0]);
 }
 
-/* Those that came while the node started were held (headroomd_main.c). */
-static void let_reloads_in(void)
-{
-    sigset_t hangup;
-    (void)sigemptyset(&hangup); /* none of these can fail */
-    (void)sigaddset(&hangup, SIGHUP);
-    (void)pthread_sigmask(SIG_UNBLOCK, &hangup, NULL);
-}
-
 static bool listen_to_signals(struct daemon *daemon)
 {
     static const int numbers[3] = {SIGHUP, SIGTERM, SIGINT};
     daemon->reload = (struct hr_reload){
         .loop = &daemon->hands[0].loop, .catalog = daemon->control.catalog, .done = take_limits, .user = daemon};
+    hr_reload_start(&daemon->reload);
     for (size_t i = 0; i < 3; i++) {
         if (uv_signal_init(&daemon->hands[0].loop, &daemon->signals[i]) != 0) {
             return false;
@@ -458,7 +460,6 @@ static bool listen_to_signals(struct daemon *daemon)
         }
     }
     daemon->has_signals = true;
-    let_reloads_in();
     return true;
 }
 
@@ -665,6 +666,7 @@ static void run_hands(struct daemon *daemon)
             _exit(1); /* nobody has been answered yet; the others would wait for this one for ever */
         }
     }
+    hold_reloads(!daemon->has_signals);
     run_hand(&daemon->hands[0]);
     for (uint32_t i = 1; i < daemon->hand_count; i++) {
         (void)uv_thread_join(&daemon->hands[i].thread); /* fails only for what is no thread */

@@ -18,6 +18,16 @@ static void on_read(uv_work_t *work, int status)
     }
 }
 
+static void do_nothing(uv_work_t *work)
+{
+    (void)work;
+}
+
+void hr_reload_start(struct hr_reload *reload)
+{
+    (void)uv_queue_work(reload->loop, &reload->first, do_nothing, NULL); /* fails only without a callback */
+}
+
 void hr_reload_ask(struct hr_reload *reload)
 {
     reload->is_due_again = reload->is_reading;

@@ -21,10 +21,14 @@ struct hr_reload {
     void *user;
 
     bool is_reading, is_due_again;
-    uv_work_t work;
+    uv_work_t first, work;
     struct hr_limits_file *file; /* this and the next are the pool's while it reads */
     struct hr_problem problem;
 };
+
+/* Has libuv make its pool, which it does at the first use, and aborts where it gets no threads: better before a node
+ * serves. They hold the signals that this thread holds now. */
+void hr_reload_start(struct hr_reload *reload);
 
 void hr_reload_ask(struct hr_reload *reload);
 

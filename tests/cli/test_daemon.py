@@ -195,6 +195,14 @@ class Daemon(cli.Case):
         self.until(lambda: client.ask("status")["limits"]["count"] == 5001)
         self.assertLess(node.log().count("event=reloaded"), 100)
 
+    def test_reloads_up_to_its_very_end_do_not_kill_it(self):
+        node = self.serve()
+        node.process.terminate()
+        while node.process.poll() is None:
+            node.process.send_signal(signal.SIGHUP)
+            time.sleep(0.0001)
+        self.assertEqual(node.process.returncode, 0)
+
     def test_changes_of_limits_that_come_together_keep_nobody_waiting_for_all_of_them(self):
         limits = "".join(f"  - {{name: l{i}, key: [k{i}], algorithm: quota, quota: 1/day}}\n" for i in range(5000))
         self.write("l.yaml", f"limits:\n{limits}")
