@@ -212,6 +212,7 @@ static int strike_node(struct hr_run *run, const struct hr_strike_plan *plan, ui
     case HR_DEED_KILL:
     case HR_DEED_STOP:
         if (is_over) {
+            hr_local_await_end(&run->local, node);
             return hr_local_start_node(&run->local, node);
         }
         hr_local_end_node(&run->local, node, fault->deed == HR_DEED_KILL ? SIGKILL : SIGTERM);
@@ -243,7 +244,8 @@ static int strike(struct hr_run *run, const struct hr_strike_plan *plan)
     bool is_step = plan->drifted_ms != 0;
     if (!plan->is_over && !is_step) {
         *node = find_node(run, fault->subject);
-        bool is_running = *node < run->local.plan.node_count && run->local.nodes[*node].pid > 0;
+        bool is_running =
+            *node < run->local.plan.node_count && run->local.nodes[*node].pid > 0 && !run->local.nodes[*node].is_ending;
         *node = is_running ? *node : run->local.plan.node_count;
         run->struck[plan->strike].at = hr_run_load_elapsed(run->load);
     }

@@ -53,15 +53,16 @@ static const char disk_full[] = "name: disk-full\n"
                                 "  - {at: 15s, for: 20s, fill: us}\n"
                                 "expect: {reserve: 90%, answers: 95%, heals: 30s}\n";
 
-static const char slow_disk[] =
-    "name: slow-disk\n"
-    "about: each sync in one region takes 200 ms longer, and a node there is killed meanwhile\n"
-    "" THREE "ledger: reserved\n"
-    "lasts: 60s\n"
-    "faults:\n"
-    "  - {at: 10s, for: 35s, slow: {node: us, sync: 200ms}}\n"
-    "  - {at: 25s, for: 5s, kill: us-1}\n"
-    "expect: {reserve: 90%, answers: 90%, heals: 30s}\n";
+static const char slow_disk[] = "name: slow-disk\n"
+                                "about: each sync in one region takes 200 ms longer, and its nodes are killed in turn\n"
+                                "" THREE "ledger: reserved\n"
+                                "lasts: 60s\n"
+                                "faults:\n"
+                                "  - {at: 5s, for: 50s, slow: {node: us, sync: 200ms}}\n"
+                                "  - {at: 12s, for: 4s, kill: us-1}\n"
+                                "  - {at: 28s, for: 4s, kill: us-2}\n"
+                                "  - {at: 44s, for: 4s, kill: us-3}\n"
+                                "expect: {reserve: 90%, answers: 90%, heals: 30s}\n";
 
 static const char region_loss[] = "name: region-loss\n"
                                   "about: all nodes of one region are killed at once, and started again 20 s later\n"

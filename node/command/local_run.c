@@ -195,10 +195,14 @@ bool hr_local_wait(struct hr_local *local, hr_ns longest)
 
 void hr_local_end_node(struct hr_local *local, uint32_t node, int number)
 {
-    hr_ns deadline = hr_clock_steady() + STOP_NS_MAX;
     local->nodes[node].is_ending = true;
     hr_local_signal_node(local, node, number);
-    while (local->nodes[node].pid > 0) {
+}
+
+void hr_local_await_end(struct hr_local *local, uint32_t node)
+{
+    hr_ns deadline = hr_clock_steady() + STOP_NS_MAX;
+    while (local->nodes[node].pid > 0 && local->nodes[node].is_ending) {
         local->is_stopping = is_told_to_stop(local, LOOK_NS) || local->is_stopping;
         if (hr_clock_steady() > deadline) {
             hr_local_signal_node(local, node, SIGKILL);

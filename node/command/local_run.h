@@ -56,8 +56,9 @@ bool hr_local_wait(struct hr_local *local, hr_ns longest);
 /* One node, which does not run, by its place in the plan. Does not wait until it serves. */
 int hr_local_start_node(struct hr_local *local, uint32_t node);
 
-/* Sends one node a signal that ends it, and waits until it has ended; kills one that takes too long. */
+/* Sends one node a signal that ends it. The second waits until it has ended, and kills one that takes too long. */
 void hr_local_end_node(struct hr_local *local, uint32_t node, int number);
+void hr_local_await_end(struct hr_local *local, uint32_t node);
 
 /* Any other signal. */
 void hr_local_signal_node(const struct hr_local *local, uint32_t node, int number);
