@@ -262,11 +262,19 @@ static void look_for_charter(struct hr_tenure *tenure, hr_ns now)
     }
 }
 
+/* Silence does not tell who is cut off. If it is this node, its standbys will take over from their copies: so it goes
+ * on without one only when a majority has answered it since, or when it has ceased to spend. */
+static bool may_do_without(const struct hr_tenure *tenure, const struct hr_peer *peer, hr_ns now)
+{
+    bool is_renewed = tenure->lease_until > peer->heard_at + HR_HEARD_NS / 2 + HR_LEASE_NS;
+    return now - peer->heard_at > HR_HEARD_NS && (is_renewed || now >= tenure->lease_until);
+}
+
 static void look_for_lost(struct hr_tenure *tenure, hr_ns now)
 {
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
         struct hr_peer *peer = &tenure->peers[i];
-        bool is_lost = peer->id != 0 && (peer->heard_at < 0 || now - peer->heard_at > HR_HEARD_NS);
+        bool is_lost = peer->id != 0 && (peer->heard_at < 0 || may_do_without(tenure, peer, now));
         if (is_lost && !peer->is_lost) {
             peer->is_lost = true;
             hr_tenure_lose_copies(tenure, peer);

@@ -43,6 +43,10 @@
 /* How long a node that has never known a charter looks for one before it makes its own. */
 #define HR_TENURE_ALONE_NS (3 * HR_NS_PER_S)
 
+/* How long one of two members that has just started looks for the other, before its word alone makes that dead. Gossip
+ * may need seconds to bring two together again, and a copy that has been through a crash lacks what came last. */
+#define HR_TENURE_SEEKS_NS (5 * HR_NS_PER_S)
+
 enum hr_standing {
     HR_STANDING_MINE,   /* answer it here, now */
     HR_STANDING_MOVING, /* keep the request for some ms and ask again: the partition is on its way to or from here */

@@ -505,7 +505,9 @@ static struct hr_plan_node plan_node(struct hr_tenure *tenure, uint8_t node, hr_
     }
     bool is_leaving = is_self ? tenure->is_leaving : peer != NULL && peer->is_leaving;
     plan.is_gone = is_leaving || (peer != NULL && peer->has_left); /* or the operator says that it will not return */
-    plan.is_dead = !is_self && now - tenure->supported_at[node] > (hr_defect(EVICTS_EARLY) ? 0 : DEAD_NS);
+    bool is_sought = tenure->current.count == 2 && (peer == NULL || peer->heard_at < 0) &&
+                     now - tenure->started_at < HR_TENURE_SEEKS_NS;
+    plan.is_dead = !is_self && !is_sought && now - tenure->supported_at[node] > (hr_defect(EVICTS_EARLY) ? 0 : DEAD_NS);
     bool is_steady = is_present(tenure, node, now) && now - tenure->supported_since[node] >= STEADY_NS;
     plan.is_eligible = !plan.is_dead && !plan.is_gone && (is_self || is_steady || owns_any(tenure, node));
     bool has_held = peer != NULL && peer->has_held && peer->version == tenure->current.version &&

@@ -815,6 +815,53 @@ static void no_two_nodes_ever_answer_for_one_partition(void **state)
     assert_true(answered > unanswered);
 }
 
+/* What it takes for copied while it still answers is what a reserved counter would spend. */
+static void an_owner_that_is_cut_off_takes_nothing_for_copied_while_it_answers(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        struct sim *sim = region_new(seed, 3);
+        uint32_t user = SIM_USERS - 1;
+        uint64_t safe = 0;
+        start_all(sim);
+        must_settle(sim, "at the start");
+        run_spending(sim, SECONDS(2));
+        uint32_t partition = hr_partition_of(sim->counters[user]), owner = region_owner(sim, partition);
+        for (uint32_t other = 0; other < 3; other++) {
+            region_cut(sim, owner, other, true);
+            region_cut(sim, other, owner, true);
+        }
+        for (; region_spend(sim, user); region_run(sim, SIM_STEP_NS)) {
+            safe = sim->nodes[owner].safe_spent[user];
+        }
+        region_run(sim, SECONDS(3));
+        assert_int_not_equal(region_owner(sim, partition), UINT32_MAX);
+        assert_in_range(region_spent_at(sim, region_owner(sim, partition), user), safe, sim->spent[user]);
+        region_free(sim);
+    }
+}
+
+/* Of two, the one that may go on alone. The other knows better than any copy what it has spent. */
+static void a_node_that_comes_back_looks_for_the_other_before_it_takes_its_part(void **state)
+{
+    (void)state;
+    struct sim *sim = region_new(1, 2);
+    start_all(sim);
+    must_settle(sim, "at the start");
+    uint32_t lesser = sim->nodes[0].all[0].id < sim->nodes[0].all[1].id ? 0 : 1;
+    region_run(sim, SECONDS(2));
+    region_crash(sim, lesser);
+    region_cut(sim, 0, 1, true);
+    region_cut(sim, 1, 0, true);
+    region_run(sim, SECONDS(1));
+    region_start(sim, lesser);
+    region_run(sim, SECONDS(4));
+    assert_in_range(owned_by(sim, lesser), HR_PARTITIONS * 45 / 100, HR_PARTITIONS * 55 / 100);
+    region_run(sim, SECONDS(3));
+    assert_int_equal(owned_by(sim, lesser), HR_PARTITIONS);
+    region_free(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -836,6 +883,8 @@ int main(void)
         cmocka_unit_test(an_owner_that_comes_back_without_its_store_has_the_copies),
         cmocka_unit_test(an_acknowledged_copy_outlives_an_owner_that_dies_while_it_leaves),
         cmocka_unit_test(an_acknowledged_copy_outlives_its_owner_while_standbys_change),
+        cmocka_unit_test(an_owner_that_is_cut_off_takes_nothing_for_copied_while_it_answers),
+        cmocka_unit_test(a_node_that_comes_back_looks_for_the_other_before_it_takes_its_part),
         cmocka_unit_test(a_copy_outlives_a_restart_of_its_standby),
         cmocka_unit_test(no_two_nodes_ever_answer_for_one_partition),
     };
