@@ -28,6 +28,7 @@
     X(CHARTER_OLDER, "charter-older", "of two charters the older holds, if it is heard of later")      \
     X(HANDOVER_LOSES, "handover-loses", "a hand-over takes no counters with it")                       \
     X(COPY_DROPPED, "copy-dropped", "a standby gets no copies")                                        \
+    X(STANDBY_SPARED, "standby-spared", "an owner that is cut off goes on without its standby")        \
     X(HOLD_TWICE, "hold-twice", "a hold that is asked for again is taken again")                       \
     X(COMMIT_GIVES, "commit-gives", "a hold that is committed is given back")                          \
     X(SETTLE_LOST, "settle-lost", "a hold is said to be settled, and is not")                          \

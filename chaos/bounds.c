@@ -64,6 +64,7 @@ struct region {
     struct ring charges, held, late;
     bool is_shaky, is_wide;
     uint32_t faults;
+    bool has_had_fault;
     hr_ns safe_until;
     hr_ns struck_at;        /* when last anything struck or moved */
     hr_ns shifted_at;       /* when last a right moved */
@@ -508,11 +509,15 @@ void hr_bounds_condition(struct hr_bounds *bounds, uint32_t index, const struct 
     region->is_wide |= condition->is_wide || (region->is_shaky && condition->faults > region->faults);
     region->struck_at = is_struck ? at : region->struck_at;
     region->faults = condition->faults;
+    region->has_had_fault |= condition->faults > 0;
     if (at - region->shifted_at < SETTLES_NS) {
         doubt_all(bounds, region);
     }
     bool is_shaky = is_struck || at - region->struck_at < SETTLES_NS;
     if (region->is_shaky && !is_shaky) {
+        /* A start forgets nothing; and what is forgiven in vain would hide later losses of a counter that drains
+         * slowly. */
+        region->forgot = region->has_had_fault ? region->forgot : region->moves;
         (void)forgive_moved(bounds, index);
         region->is_wide = false;
     }

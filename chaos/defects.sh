@@ -9,7 +9,8 @@ cd "$(dirname -- "$0")/.."
 
 # defect, seed, regions, nodes, requests a second, length, and what else
 table() {
-    cat <<'TABLE'
+    spared=chaos/defects/spared
+    cat <<TABLE
 free-tokens     1 2 1 300 200s
 window-forgets  1 2 1 300 200s
 log-forgets     1 2 1 300 200s
@@ -24,10 +25,11 @@ sync-believed   1 2 1 300 60s --keys 300 --limits chaos/defects/stored.yaml --sc
 mark-early      1 2 1 300 60s --keys 300 --limits chaos/defects/stored.yaml --schedule chaos/defects/stored.txt
 lease-alone     2 1 3 30 60s
 evicts-early    2 1 3 30 60s
-charter-older   5 1 3 30 60s
+charter-older   14 1 3 30 60s
 handover-loses  4 1 3 150 90s
 copy-dropped    4 1 3 150 90s
-hold-twice      17 1 3 150 90s
+standby-spared  1 1 3 4000 80s --keys 1 --route 100 --limits $spared.yaml --schedule $spared.txt
+hold-twice      4 1 3 150 90s
 commit-gives    1 1 3 150 90s
 settle-lost     1 1 3 150 90s
 silence-waits   1 1 3 150 90s

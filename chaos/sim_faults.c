@@ -275,6 +275,24 @@ static bool strikes_node(const struct hr_sim *sim, const struct hr_striking *str
     return false;
 }
 
+/* A link has two ends, but where one node is cut off, that is one loss. Not so where links only lose or delay: an owner
+ * may lose its standby then, and later the others. */
+static bool cuts_off_one(const struct hr_sim *sim, const struct hr_striking *striking, uint32_t region)
+{
+    struct hr_sim_shape shape = sim->options->shape;
+    enum hr_strike strike = striking->strike;
+    bool is_of_one = false;
+    for (uint32_t place = 0; place < hr_strike_forms[strike].places; place++) {
+        uint32_t count = 0;
+        for (uint32_t node = region * shape.nodes; node < (region + 1) * shape.nodes; node++) {
+            count += hr_sim_place_holds(striking->places[place], shape, node);
+        }
+        is_of_one |= count == 1;
+    }
+    return is_of_one && (strike == HR_STRIKE_CUT || strike == HR_STRIKE_CUT_ONE_WAY || strike == HR_STRIKE_CLOG ||
+                         strike == HR_STRIKE_SWIZZLE);
+}
+
 uint32_t hr_sim_faults_of(const struct hr_sim *sim, uint32_t region, bool *ret_is_wide)
 {
     uint32_t nodes = sim->options->shape.nodes, faults = 0;
@@ -286,7 +304,7 @@ uint32_t hr_sim_faults_of(const struct hr_sim *sim, uint32_t region, bool *ret_i
             struck += strikes_node(sim, striking, node);
         }
         faults += struck > 0;
-        is_wide = is_wide || struck > 1;
+        is_wide = is_wide || (struck > 1 && !cuts_off_one(sim, striking, region));
     }
     *ret_is_wide = is_wide || faults > 1;
     return faults;

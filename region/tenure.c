@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/bump.h"
+#include "base/defect.h"
 #include "region/tenure_state.h"
 
 /* A node that sees others which know of no charter either makes one sooner than one that sees nobody, if it is the one
@@ -267,7 +268,8 @@ static void look_for_charter(struct hr_tenure *tenure, hr_ns now)
 static bool may_do_without(const struct hr_tenure *tenure, const struct hr_peer *peer, hr_ns now)
 {
     bool is_renewed = tenure->lease_until > peer->heard_at + HR_HEARD_NS / 2 + HR_LEASE_NS;
-    return now - peer->heard_at > HR_HEARD_NS && (is_renewed || now >= tenure->lease_until);
+    return now - peer->heard_at > HR_HEARD_NS &&
+           (is_renewed || now >= tenure->lease_until || hr_defect(STANDBY_SPARED));
 }
 
 static void look_for_lost(struct hr_tenure *tenure, hr_ns now)
