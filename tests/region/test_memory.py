@@ -73,7 +73,8 @@ class Limits(Memory):
             node.write(limits=path)
         region.start()
         pool = self.pool(region.nodes)
-        answers = pool.ask_all([(i % 3, "check", case.check({"user": f"u{i // 3}"})) for i in range(90)])
+        # Refused is a user whom each node sends on to the next: 2 of 27 are, so that of 300 some always are.
+        answers = pool.ask_all([(i % 3, "check", case.check({"user": f"u{i}"})) for i in range(300)])
         refused = {str(answer) for answer in answers if isinstance(answer, Exception)}
         self.assertTrue(refused)
         for answer in refused:
