@@ -1,9 +1,9 @@
 #!/bin/sh
 # chaos/long.sh HEADROOM-CHAOS HOURS [FIRST]: so many simulated hours at least, seed after seed from FIRST (1000) on.
-# Each seed draws what it is about: nodes alone, one region, several, or several with caps; how many nodes, how
-# many requests a second, under which limits, and which kinds of faults may strike. A busy or large cluster is run for a
-# shorter time, so that each run costs some seconds. Prints each seed that fails, with the command that repeats it, and
-# at the end what was run. To stop it early, interrupt it: the sum is printed all the same.
+# Each seed draws what it is about: nodes alone, one region, several, or several with caps; how many nodes and
+# workers, how many requests a second, under which limits, and which kinds of faults may strike. A busy or large cluster
+# is run for a shorter time, so that each run costs some seconds. Prints each seed that fails, with the command that
+# repeats it, and at the end what was run. To stop it early, interrupt it: the sum is printed all the same.
 set -eu
 chaos=$1
 wanted_s=$((${2:?how many hours} * 3600))
@@ -75,7 +75,7 @@ set_length() { # sets $seconds; the costs, in µs of a processor for each simula
     caps) cost=$((regions * nodes * 6500 + rps * 100)) ;;
     *) cost=$((regions * nodes * 700 + rps * 60)) ;;
     esac
-    seconds=$((6000000 / cost))
+    seconds=$((6000000 / cost / workers))
     [ "$seconds" -ge 60 ] || seconds=60
     [ "$seconds" -le 10800 ] || seconds=10800
 }
@@ -97,10 +97,12 @@ while [ "$done_s" -lt "$wanted_s" ]; do
     draw 2 # what the generator begins with is near to the seed
     draw_cluster
     draw_faults
+    pick 1 1 2 3
+    workers=$picked
     set_length
     # shellcheck disable=SC2086 # the limits are words of their own
     sim --seed "$seed" --regions "$regions" --nodes "$nodes" --rps "$rps" --lasts "${seconds}s" $limits \
-        ${faults:+--faults "$faults"}
+        --workers "$workers" ${faults:+--faults "$faults"}
     seed=$((seed + 1)) done_s=$((done_s + seconds))
 done
 tell
