@@ -32,7 +32,7 @@ struct hr_run_phase {
     uint64_t admitted, bound;                         /* of all regions; what the cap allows for the phase by itself */
 };
 
-#define HR_RUN_CHECKS_MAX 6
+#define HR_RUN_CHECKS_MAX 7
 
 struct hr_run_check {
     const char *name;

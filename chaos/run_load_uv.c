@@ -115,6 +115,7 @@ static void count_answer(struct target *target, const struct hr_session_event *a
         return;
     }
     degraded = hr_unpack_flag(answer->result, HR_SPAN("degraded"), &degraded) == HR_OK && degraded;
+    slot_at(target, hr_load_due_ns(&target->load->schedule, answer->msgid))->due_admitted += allowed;
     slot->admitted += allowed;
     slot->denied += !allowed;
     slot->degraded += allowed && degraded;

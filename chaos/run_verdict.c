@@ -4,6 +4,7 @@
 
 #define FORGETS_NS (300 * HR_NS_PER_MS) /* a flush interval, the commit's time, and the standby's */
 #define CLOCK_ERROR_PPM 1000            /* between the machines' clocks, and ours (docs/CONSISTENCY.md) */
+#define STRIKES_NS HR_NS_PER_S          /* between the time noted for a strike and its effect, either way */
 #define MILLION UINT64_C(1000000)
 
 /* What was counted in a region, or with region_count in all, in the slots that begin within [from, to). */
@@ -11,19 +12,19 @@ static struct hr_run_slot count(const struct hr_run *run, uint32_t region, hr_ns
 {
     const struct hr_local_plan *plan = &run->local.plan;
     struct hr_run_slot sum = {0};
+    hr_ns first = from > 0 ? (from - 1) / HR_RUN_SLOT_NS + 1 : 0;
     for (uint32_t node = 0; node < plan->node_count; node++) {
         const struct hr_run_slot *slots = hr_run_load_slots(run->load, node);
         if (region < plan->region_count && plan->nodes[node].region != region) {
             continue;
         }
-        for (uint32_t i = 0; i < hr_run_load_slot_count(run->load); i++) {
-            if (i * HR_RUN_SLOT_NS >= from && i * HR_RUN_SLOT_NS < to) {
-                sum.offered += slots[i].offered;
-                sum.admitted += slots[i].admitted;
-                sum.denied += slots[i].denied;
-                sum.errors += slots[i].errors;
-                sum.degraded += slots[i].degraded;
-            }
+        for (hr_ns i = first; i < hr_run_load_slot_count(run->load) && i * HR_RUN_SLOT_NS < to; i++) {
+            sum.offered += slots[i].offered;
+            sum.admitted += slots[i].admitted;
+            sum.due_admitted += slots[i].due_admitted;
+            sum.denied += slots[i].denied;
+            sum.errors += slots[i].errors;
+            sum.degraded += slots[i].degraded;
         }
     }
     return sum;
@@ -108,19 +109,19 @@ static uint32_t region_struck(const struct hr_run *run, const struct hr_strike_p
     return has_hit ? plan->nodes[node].region : plan->region_count;
 }
 
-/* What the faults may add to the cap. */
-static uint64_t allowance(const struct hr_run *run)
+/* What the faults that struck before a time may add to the cap. */
+static uint64_t allowance(const struct hr_run *run, hr_ns before)
 {
     uint64_t sum = 0;
     for (uint32_t i = 0; i < run->strike_count; i++) {
         const struct hr_strike_plan *strike = &run->strikes[i];
         const struct hr_fault_plan *fault = &run->scenario.faults[strike->fault];
         uint32_t region = region_struck(run, strike);
-        if (region == run->local.plan.region_count) {
+        hr_ns at = run->struck[strike->strike].at;
+        if (region == run->local.plan.region_count || at >= before) {
             continue;
         }
         if (fault->deed == HR_DEED_KILL) {
-            hr_ns at = run->struck[strike->strike].at;
             sum += count(run, region, at - FORGETS_NS, at + HR_RUN_SLOT_NS).admitted;
         } else if (fault->deed == HR_DEED_CLOCK && fault->steady_ms > 0) {
             uint64_t jump = refill(run, fault->steady_ms * HR_NS_PER_MS);
@@ -130,11 +131,17 @@ static uint64_t allowance(const struct hr_run *run)
     return sum;
 }
 
+/* By the fastest clock. */
+static uint64_t minted(const struct hr_run *run, hr_ns time)
+{
+    return refill(run, time) + refill(run, time) * CLOCK_ERROR_PPM / MILLION;
+}
+
 static void check_cap(struct hr_run *run)
 {
     hr_ns end = end_of_answers(run);
-    uint64_t minted = refill(run, end), added = allowance(run);
-    uint64_t bound = run->scenario.burst + minted + minted * CLOCK_ERROR_PPM / MILLION + 1 + added;
+    uint64_t added = allowance(run, INT64_MAX);
+    uint64_t bound = run->scenario.burst + minted(run, end) + 1 + added;
     uint64_t admitted = count(run, run->local.plan.region_count, 0, end).admitted;
     struct hr_run_check *check = add_check(run, "cap", admitted <= bound);
     if (added > 0) {
@@ -145,6 +152,33 @@ static void check_cap(struct hr_run *run)
     }
     (void)snprintf(check->measured, sizeof(check->measured), "%llu, overshoot %llu", (unsigned long long)admitted,
                    (unsigned long long)(admitted > bound ? admitted - bound : 0));
+}
+
+/* The most that any interval admitted beyond its refill and its faults. A request was decided between when it was due
+ * and its answer: so of those answered before an interval's end, all but those due before its beginning lie within. */
+static int64_t greatest_burst(const struct hr_run *run)
+{
+    int64_t due = 0, answered = 0, lowest = 0, greatest = 0;
+    hr_ns end = end_of_answers(run);
+    for (hr_ns from = 0, to = HR_RUN_SLOT_NS; from < end; from = to, to += HR_RUN_SLOT_NS) {
+        const struct hr_run_slot slot = count(run, run->local.plan.region_count, from, to);
+        int64_t ahead = due - (int64_t)(minted(run, from) + allowance(run, from - STRIKES_NS));
+        lowest = ahead < lowest ? ahead : lowest;
+        due += slot.due_admitted;
+        answered += slot.admitted;
+        ahead = answered - (int64_t)(minted(run, to) + allowance(run, to + STRIKES_NS));
+        greatest = ahead - lowest > greatest ? ahead - lowest : greatest;
+    }
+    return greatest;
+}
+
+/* What an outage has left unused makes up for nothing that is admitted later. */
+static void check_burst(struct hr_run *run)
+{
+    int64_t burst = greatest_burst(run), bound = (int64_t)run->scenario.burst + 2; /* minted rounds down twice */
+    struct hr_run_check *check = add_check(run, "burst", burst <= bound);
+    (void)snprintf(check->bound, sizeof(check->bound), "%lld in any interval", (long long)bound);
+    (void)snprintf(check->measured, sizeof(check->measured), "%lld", (long long)burst);
 }
 
 /* What a periodic limit of a region may have forgotten: all that was admitted just before one of its nodes was lost;
@@ -260,6 +294,7 @@ void hr_run_judge(struct hr_run *run)
     run->phase_count = run->check_count = 0;
     find_phases(run);
     check_cap(run);
+    check_burst(run);
     if (run->scenario.ledger != HR_LEDGER_NONE) {
         check_ledger(run);
     }

@@ -67,7 +67,7 @@ class Run(unittest.TestCase):
         self.assertEqual((answer["scenario"], answer["held"]), ("partition", True))
         self.assertEqual([phase["phase"] for phase in answer["phases"]], ["calm", "faults", "after"])
         self.assertEqual([check["check"] for check in answer["checks"]],
-                         ["cap", "reserve", "answers", "heals", "processes"])
+                         ["cap", "burst", "reserve", "answers", "heals", "processes"])
         for phase in answer["phases"]:
             self.assertEqual([region["region"] for region in phase["regions"]], ["eu", "us", "ap"])
             self.assertEqual(phase["admitted"], sum(region["admitted"] for region in phase["regions"]))

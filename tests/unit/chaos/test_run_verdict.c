@@ -121,6 +121,32 @@ static void a_clock_that_jumps_ahead_mints_its_jump_but_no_more_than_the_burst(v
     }
 }
 
+/* A slot refills 10. All of these are far within what the whole run may admit. */
+static void no_interval_admits_more_than_its_refill_and_the_burst(void **state)
+{
+    static const struct {
+        uint32_t due, answered, most;
+        enum hr_deed deed; /* at 2 s; a clock jumps by 0.3 s */
+    } rows[] = {
+        {70, 70, 62, HR_DEED_CUT},   {60, 70, 162, HR_DEED_CUT}, {21, 21, 92, HR_DEED_CLOCK},
+        {70, 70, 62, HR_DEED_CLOCK}, {0, 0, 62, HR_DEED_CLOCK},
+    };
+    (void)state;
+    run.scenario.faults[0].steady_ms = 300;
+    run.struck[0].node = 0;
+    run.struck[0].at = 2 * HR_NS_PER_S;
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        run.scenario.faults[0].deed = rows[i].deed;
+        for (uint32_t over = 0; over <= 1; over++) {
+            memset(slots, 0, sizeof(slots));
+            slots[1][rows[i].due].due_admitted = slots[1][rows[i].answered].admitted = rows[i].most + over;
+            if (judge("burst")->is_held != (over == 0)) {
+                fail_msg("row %zu, %u over: %s", i, over, judge("burst")->measured);
+            }
+        }
+    }
+}
+
 /* us admits one in each slot. Its first fault strikes at 2 s, its second at 4 s. */
 static void a_ledger_forgets_no_more_than_its_durability_allows(void **state)
 {
@@ -237,6 +263,7 @@ int main(void)
         cmocka_unit_test_setup(an_answer_that_comes_late_is_within_a_longer_time, set_up),
         cmocka_unit_test_setup(a_kill_may_have_forgotten_what_its_region_admitted_just_before, set_up),
         cmocka_unit_test_setup(a_clock_that_jumps_ahead_mints_its_jump_but_no_more_than_the_burst, set_up),
+        cmocka_unit_test_setup(no_interval_admits_more_than_its_refill_and_the_burst, set_up),
         cmocka_unit_test_setup(a_ledger_forgets_no_more_than_its_durability_allows, set_up),
         cmocka_unit_test_setup(phases_are_cut_where_the_faults_begin_and_end, set_up),
         cmocka_unit_test_setup(a_region_that_asks_has_its_reserve_in_each_phase, set_up),
