@@ -2,6 +2,8 @@
 
 #include "region/tenure_state.h"
 
+#define WINDOW_PULSES 10
+
 bool hr_tenure_is_in_contact(const struct hr_peer *peer, hr_ns now)
 {
     return peer->contact_at >= 0 && now - peer->contact_at <= HR_HEARD_NS;
@@ -80,12 +82,22 @@ static void note_words(struct hr_tenure *tenure, struct hr_peer *peer, const str
 }
 
 /* The stamp that was quickest on its way tells most of the peer's clock, and less as time goes on. */
+static struct hr_heard quicker(struct hr_heard old, struct hr_heard new)
+{
+    hr_ns old_took = old.at - old.stamp + (new.at - old.at) / HR_CLOCKS_APART; /* or so: clocks differ */
+    return old.stamp < 0 || new.at - new.stamp <= old_took ? new : old;
+}
+
+/* A windowed minimum. After a jump of either clock an older stamp may seem quicker than any can be, and the peer would
+ * drop every call that is dated by it. */
 static void note_clock(struct hr_peer *peer, hr_ns stamp, hr_ns now)
 {
-    const struct hr_heard *best = &peer->clock;
-    hr_ns best_took = best->at - best->stamp + (now - best->at) / HR_CLOCKS_APART; /* or so: clocks differ */
-    if (best->stamp < 0 || now - stamp <= best_took) {
-        peer->clock = (struct hr_heard){stamp, now};
+    const struct hr_heard heard = {stamp, now};
+    peer->clock = quicker(peer->clock, heard);
+    peer->window_clock = peer->window_pulses == 0 ? heard : quicker(peer->window_clock, heard);
+    if (++peer->window_pulses == WINDOW_PULSES) {
+        peer->clock = peer->window_clock;
+        peer->window_pulses = 0;
     }
 }
 
@@ -95,6 +107,7 @@ static void meet(struct hr_tenure *tenure, struct hr_peer *peer, uint64_t life)
     if (life > peer->life) {
         peer->life = life;
         peer->stamp = peer->clock.stamp = -1;
+        peer->window_pulses = 0;
         peer->heard_at = -1;
     }
     if (hr_stream_open(&peer->stream, life)) {

@@ -29,8 +29,10 @@ struct hr_peer {
     uint32_t member;
     uint8_t node; /* in the charter in force; HR_NODE_NONE: it is not in it */
     uint64_t life;
-    hr_ns stamp; /* its newest */
-    struct hr_heard clock;
+    hr_ns stamp;                  /* its newest */
+    struct hr_heard clock;        /* the quickest stamp of this window of pulses and the last */
+    struct hr_heard window_clock; /* of this one alone */
+    uint32_t window_pulses;
     hr_ns heard_at;   /* any pulse of it; before 0: never */
     hr_ns contact_at; /* one that said that it hears this node */
     hr_ns contact_since;

@@ -60,23 +60,32 @@ static void nodes_that_start_together_share_all_partitions(void **state)
     }
 }
 
-/* Clocks differ, and run at different speeds. */
+static void must_know_ages(struct sim *sim)
+{
+    for (uint32_t i = 0; i < 300; i++) {
+        region_run(sim, MS(10));
+        for (uint32_t pair = 0; pair < 16; pair++) {
+            hr_ns age = pair / 4 == pair % 4 ? 0 : region_age(sim, pair / 4, pair % 4);
+            if (age < 0 || age > 2 * SIM_STEP_NS + MS(1)) {
+                fail_msg("seed %lu, from %u to %u: %ld ns", (unsigned long)sim->seed, pair / 4, pair % 4, (long)age);
+            }
+        }
+    }
+}
+
+/* Clocks differ, run at different speeds, and jump: that of a virtual machine may stand still while it is moved. */
 static void every_node_knows_how_old_letters_to_the_others_are(void **state)
 {
+    const hr_ns jumps[] = {MS(30), -MS(30), MS(300), -MS(300), MS(5000)};
     (void)state;
     for (uint64_t seed = 1; seed <= 5; seed++) {
         struct sim *sim = region_new(seed, 4);
         start_all(sim);
         must_settle(sim, "at the start");
-        for (uint32_t i = 0; i < 300; i++) {
-            region_run(sim, MS(10));
-            for (uint32_t pair = 0; pair < 16; pair++) {
-                hr_ns age = pair / 4 == pair % 4 ? 0 : region_age(sim, pair / 4, pair % 4);
-                if (age < 0 || age > 2 * SIM_STEP_NS + MS(1)) {
-                    fail_msg("seed %lu, from %u to %u: %ld ns", (unsigned long)seed, pair / 4, pair % 4, (long)age);
-                }
-            }
-        }
+        must_know_ages(sim);
+        sim->nodes[seed % 4].offset_ns += jumps[seed - 1];
+        region_run(sim, MS(2500));
+        must_know_ages(sim);
         region_free(sim);
     }
 }
