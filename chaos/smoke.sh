@@ -127,6 +127,10 @@ found --seed 5023 --regions 1 --nodes 4 --rps 600 --keys 30 --flush 100ms --limi
 # All nodes of a region stop, and are back before a bucket that is in memory alone would have drained.
 printf '34426 5062 stop eu\n59900 791 stop eu\n' >"$folder/schedule"
 found --seed 900249 --regions 1 --nodes 3 --lasts 75s --rps 1033 --keys 1000 --schedule "$folder/schedule"
+# Holds that overlapped gave back what had drained, and so what others had spent.
+echo "17712 68288 disk-fail eu-1" >"$folder/schedule"
+sim --seed 1100679 --regions 2 --nodes 2 --lasts 96s --rps 300 --keys 1 --flush 1000ms --workers 3 --route 100 \
+    --schedule "$folder/schedule"
 # Caps over all regions.
 found --seed 1 --regions 3 --nodes 2 --caps
 found --seed 2 --regions 2 --nodes 2 --caps

@@ -114,6 +114,7 @@ static void note_taken(struct hr_limiter *limiter, const struct hr_touched *touc
     case HR_GCRA:
     case HR_LEAKY_BUCKET:
         note_bucket(&state->gcra, rule, taken);
+        taken->mark = now;
         return;
     case HR_FIXED_WINDOW:
         taken->mark = state->fixed_window.index;
@@ -216,15 +217,17 @@ static struct hr_u128 greater(struct hr_u128 a, struct hr_u128 b)
 
 /* The cost has delayed every later arrival by as much, less the time for which the bucket would have stood full without
  * it: from `before` to now, if nobody else came. Others only shorten that, so no more is given back than is owed. */
-static bool give_bucket(struct hr_gcra *gcra, const struct hr_rule *rule, const struct hr_taken *taken, hr_ns now)
+static bool give_bucket(struct hr_gcra *gcra, const struct hr_rule *rule, const struct hr_taken *taken, hr_ns now,
+                        struct hr_u128 *ret_owed)
 {
     struct hr_u128 present = hr_u128_mul((uint64_t)now, rule->rate);
-    struct hr_u128 stood_full = hr_u128_sub_floor(present, taken->before);
-    struct hr_u128 owed = hr_u128_sub_floor(hr_u128_mul(taken->cost, rule->period_ns), stood_full);
-    if (hr_u128_is_zero(owed)) {
+    struct hr_u128 before = greater(taken->before, hr_u128_mul((uint64_t)taken->mark, rule->rate));
+    struct hr_u128 stood_full = hr_u128_sub_floor(present, before);
+    *ret_owed = hr_u128_sub_floor(hr_u128_mul(taken->cost, rule->period_ns), stood_full);
+    if (hr_u128_is_zero(*ret_owed)) {
         return false;
     }
-    gcra->arrival = greater(hr_u128_sub_floor(gcra->arrival, owed), present);
+    gcra->arrival = greater(hr_u128_sub_floor(gcra->arrival, *ret_owed), present);
     return true;
 }
 
@@ -254,13 +257,13 @@ static bool give_lease(struct hr_limiter *limiter, struct hr_concurrency *slots,
 }
 
 static bool give(struct hr_limiter *limiter, union hr_state *state, const struct hr_rule *rule,
-                 const struct hr_taken *taken)
+                 const struct hr_taken *taken, struct hr_u128 *ret_moved)
 {
     switch (rule->algorithm) {
     case HR_TOKEN_BUCKET:
     case HR_GCRA:
     case HR_LEAKY_BUCKET:
-        return give_bucket(&state->gcra, rule, taken, limiter->steady);
+        return give_bucket(&state->gcra, rule, taken, limiter->steady, ret_moved);
     case HR_FIXED_WINDOW:
         return state->fixed_window.index == taken->mark && give_from(&state->fixed_window.used, taken->cost);
     case HR_SLIDING_WINDOW:
@@ -310,26 +313,28 @@ void hr_limiter_keep(struct hr_limiter *limiter, const struct hr_taken *taken)
     }
 }
 
-void hr_limiter_give_back(struct hr_limiter *limiter, const struct hr_taken *taken, struct hr_now now)
+struct hr_u128 hr_limiter_give_back(struct hr_limiter *limiter, const struct hr_taken *taken, struct hr_now now)
 {
+    struct hr_u128 moved = {0};
     if (taken->number != 0) {
         (void)hr_limiter_settle_now(limiter, now);
         give_stake(limiter, taken);
-        return;
+        return moved;
     }
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
     struct hr_cell *cell = hr_table_find(&limiter->table, taken->counter);
     if (cell == NULL) {
-        return; /* it was untouched again, and so forgotten */
+        return moved; /* it was untouched again, and so forgotten */
     }
     struct hr_version *version = hr_limiter_bring_up_to_date(limiter, cell, &context);
     bool is_same = version != NULL && hr_limiter_version_number(limiter, version) == taken->version;
     if (is_same) {
         version->tally.returned += !taken->is_trial;
-        if (give(limiter, &cell->state, &version->rule, taken)) {
+        if (give(limiter, &cell->state, &version->rule, taken, &moved)) {
             hr_limiter_note_change(limiter, cell, version);
         }
     }
+    return moved;
 }
 
 /* --- a fair part --- */

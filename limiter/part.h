@@ -49,7 +49,7 @@ struct hr_taken {
     struct hr_id128 counter, lease; /* lease: where its limit counts slots */
     uint64_t cost;
     struct hr_u128 before; /* buckets: the arrival time without this cost, at the time of the take or later */
-    int64_t mark;          /* windows and quotas: the window's number; log: the time of the entry */
+    int64_t mark;          /* windows and quotas: the window's number; log, buckets: the time of the take */
     uint16_t version;
     bool is_trial;   /* not counted as admitted before it is kept */
     uint32_t number; /* of a global cap's stake (stake.h); else 0 */
@@ -91,8 +91,11 @@ HR_MUST enum hr_err hr_limiter_take_part_again(struct hr_limiter *limiter, const
 /* What a trial (limit.h) took stays taken: only now does it count as admitted. Of others that was counted before. */
 void hr_limiter_keep(struct hr_limiter *limiter, const struct hr_taken *taken);
 
-/* Gives back what was taken and is not free yet. A counter whose rule has changed since keeps the charge. */
-void hr_limiter_give_back(struct hr_limiter *limiter, const struct hr_taken *taken, struct hr_now now);
+/* Gives back what was taken and is not free yet. A counter whose rule has changed since keeps the charge.
+ *
+ * Returns by how much a bucket's arrival time has moved up, else 0. What was taken from it later drains as much sooner:
+ * the caller takes at least that off its `before`, or giving it back would free what others have spent. */
+struct hr_u128 hr_limiter_give_back(struct hr_limiter *limiter, const struct hr_taken *taken, struct hr_now now);
 
 /* As hr_limiter_refund, for these counters alone; HR_E_NOT_FOUND also as for take_part. */
 HR_MUST enum hr_err hr_limiter_refund_part(struct hr_limiter *limiter, const struct hr_request *request,

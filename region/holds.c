@@ -463,7 +463,7 @@ static void give_back(struct hr_holds *holds, uint32_t chain, struct hr_now now)
 {
     for (uint32_t number = chain; number != 0; number = holds->takings.all[number].next) {
         const struct hr_taken *taken = &holds->takings.all[number].taken;
-        hr_limiter_give_back(holds->config.limiter, taken, now);
+        hr_takings_give_back(&holds->takings, number, holds->config.limiter, now);
         holds->returns[taken->counter.lo % HR_RETURNS_COUNT] = ++holds->events;
     }
 }

@@ -98,7 +98,7 @@ static void settle(struct hr_holds *holds, const struct hr_lead *lead, bool comm
         hr_holds_post_settle(holds, owner->member, &settle);
     }
     for (uint32_t link = commits ? 0 : lead->shares; link != 0; link = holds->takings.all[link].next) {
-        hr_limiter_give_back(holds->config.limiter, &holds->takings.all[link].taken, now);
+        (void)hr_limiter_give_back(holds->config.limiter, &holds->takings.all[link].taken, now);
     }
 }
 
@@ -180,7 +180,7 @@ static bool take_share(struct hr_holds *holds, struct hr_lead *lead, const struc
         return false;
     }
     if (taken_count > 0 && !hr_takings_add(&holds->takings, &holds->took[0], &lead->shares)) {
-        hr_limiter_give_back(holds->config.limiter, &holds->took[0], now);
+        (void)hr_limiter_give_back(holds->config.limiter, &holds->took[0], now);
         return false;
     }
     const struct hr_row *after = &holds->after.rows[0];

@@ -65,6 +65,7 @@ void hr_takings_file(struct hr_takings *takings, uint32_t chain, uint32_t owner)
         one->newer = 0;
         one->older = *place;
         one->chain = 0;
+        one->given = one->given_aside = one->older != 0 ? takings->all[one->older].given : (struct hr_u128){0};
         if (one->older != 0) {
             takings->all[one->older].newer = number;
             one->chain = takings->all[one->older].chain;
@@ -82,11 +83,40 @@ void hr_takings_unfile(struct hr_takings *takings, uint32_t chain)
         } else if (one->older != 0) {
             *place_of(takings, one->taken.counter) = one->older;
             takings->all[one->older].chain = one->chain;
+            takings->all[one->older].given = one->given;
         } else {
             *place_of(takings, one->taken.counter) = one->chain;
         }
         if (one->older != 0) {
             takings->all[one->older].newer = one->newer;
         }
+    }
+}
+
+/* --- giving back --- */
+
+static struct hr_u128 wrapping_add(struct hr_u128 a, struct hr_u128 b)
+{
+    return (struct hr_u128){.hi = a.hi + b.hi + (a.lo + b.lo < a.lo), .lo = a.lo + b.lo};
+}
+
+static struct hr_u128 wrapping_sub(struct hr_u128 a, struct hr_u128 b)
+{
+    return (struct hr_u128){.hi = a.hi - b.hi - (a.lo < b.lo), .lo = a.lo - b.lo};
+}
+
+/* Mostly the oldest goes first. So all move up at once, by the sum, and the few before it are set back. */
+void hr_takings_give_back(struct hr_takings *takings, uint32_t number, struct hr_limiter *limiter, struct hr_now now)
+{
+    struct hr_taking *one = &takings->all[number], *last = &takings->all[hr_takings_of(takings, one->taken.counter)];
+    one->taken.before = hr_u128_sub_floor(one->taken.before, wrapping_sub(last->given, one->given_aside));
+    const struct hr_u128 moved = hr_limiter_give_back(limiter, &one->taken, now);
+    if (hr_u128_is_zero(moved)) {
+        return;
+    }
+    last->given = wrapping_add(last->given, moved);
+    for (uint32_t passed = 0; one->older != 0 && passed < HR_TAKINGS_PASSED_MAX; passed++) {
+        one = &takings->all[one->older];
+        one->given_aside = wrapping_add(one->given_aside, moved);
     }
 }

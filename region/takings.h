@@ -2,8 +2,8 @@
  * counter, who has taken from it. A counter that all requests share is held by thousands of them at a time: whether
  * anybody holds it must not take longer for that.
  *
- * Thread: the caller's. Pure. Memory: handed in, 120 bytes for each. Every call takes O(1) for each link that it is
- * about. */
+ * Thread: the caller's. Pure. Memory: handed in, some 130 bytes for each. Every call takes O(1) for each link that it
+ * is about. */
 #ifndef HR_REGION_TAKINGS_H
 #define HR_REGION_TAKINGS_H
 
@@ -19,6 +19,9 @@ struct hr_taking {
     uint32_t owner; /* who holds it, where it is filed */
     /* Filed ones of one counter, the last first; only that one is in the chain of a bucket. */
     uint32_t newer, older, chain;
+    /* Sums of what was given back to the bucket, modulo 2^128: all, which the last filed one keeps; and what of that
+     * has not moved this one up. */
+    struct hr_u128 given, given_aside;
 };
 
 struct hr_takings {
@@ -43,6 +46,11 @@ void hr_takings_unfile(struct hr_takings *takings, uint32_t chain);
 
 /* The last filed one of a counter, from which `older` leads on; 0: nobody holds it. */
 uint32_t hr_takings_of(const struct hr_takings *takings, struct hr_id128 counter);
+
+/* Gives a filed one back to its counter, and moves up those behind it. With more than HR_TAKINGS_PASSED_MAX before it,
+ * the oldest move up too: they may get less back then, by what drained while they were held. */
+#define HR_TAKINGS_PASSED_MAX 128
+void hr_takings_give_back(struct hr_takings *takings, uint32_t number, struct hr_limiter *limiter, struct hr_now now);
 
 /* Empties the chain. Requires: none of it is filed. */
 void hr_takings_drop(struct hr_takings *takings, uint32_t *chain);
