@@ -509,7 +509,7 @@ void hr_bounds_condition(struct hr_bounds *bounds, uint32_t index, const struct 
     region->is_wide |= condition->is_wide || (region->is_shaky && condition->faults > region->faults);
     region->struck_at = is_struck ? at : region->struck_at;
     region->faults = condition->faults;
-    region->has_had_fault |= condition->faults > 0;
+    region->has_had_fault |= condition->faults > 0 || condition->founders > 1;
     if (at - region->shifted_at < SETTLES_NS) {
         doubt_all(bounds, region);
     }

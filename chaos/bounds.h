@@ -97,7 +97,8 @@ void hr_bounds_released(struct hr_bounds *bounds, const struct hr_bounds_query *
  * standbys. Called before each fault begins, after each ends, and now and then. */
 struct hr_bounds_condition {
     uint32_t faults;
-    bool is_wide; /* more than one node is struck */
+    bool is_wide;      /* more than one node is struck */
+    uint64_t founders; /* more than one: nodes began before they had found each other (region/tenure.h) */
     hr_ns safe_until;
     struct hr_wall wall_min, wall_max; /* that its nodes' clocks show */
 };

@@ -67,6 +67,9 @@ void hr_sim_watch_region(struct hr_sim *sim, uint32_t region)
     condition.faults = hr_sim_faults_of(sim, region, &condition.is_wide);
     for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
         hr_ns safe = safe_until(sim, i), wall = hr_sim_now(sim, &sim->members[i]).wall.ns;
+        if (hr_sim_node_is_up(&sim->members[i].node)) {
+            condition.founders += hr_tenure_counts(hr_core_tenure(core_of(sim, i)), 0).founded;
+        }
         condition.safe_until = safe < condition.safe_until ? safe : condition.safe_until;
         condition.wall_min.ns = wall < condition.wall_min.ns ? wall : condition.wall_min.ns;
         condition.wall_max.ns = wall > condition.wall_max.ns ? wall : condition.wall_max.ns;

@@ -131,6 +131,8 @@ found --seed 900249 --regions 1 --nodes 3 --lasts 75s --rps 1033 --keys 1000 --s
 echo "17712 68288 disk-fail eu-1" >"$folder/schedule"
 sim --seed 1100679 --regions 2 --nodes 2 --lasts 96s --rps 300 --keys 1 --flush 1000ms --workers 3 --route 100 \
     --schedule "$folder/schedule"
+# Two nodes of a new region each begin it, before gossip has brought them together.
+found --seed 1100105 --regions 8 --nodes 5 --lasts 130s --rps 300 --faults none --limits docs/examples/plans/limits.yaml
 # Caps over all regions.
 found --seed 1 --regions 3 --nodes 2 --caps
 found --seed 2 --regions 2 --nodes 2 --caps

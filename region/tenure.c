@@ -260,6 +260,7 @@ static void look_for_charter(struct hr_tenure *tenure, hr_ns now)
     if (tenure->current.lineage == 0 && is_turn && !tenure->is_leaving) {
         hr_charter_found(&tenure->scratch, tenure->config.lineage, tenure->self_id);
         hr_tenure_adopt(tenure, &tenure->scratch, now);
+        tenure->counts.founded++;
     }
 }
 

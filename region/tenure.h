@@ -186,6 +186,7 @@ static inline uint64_t hr_clock_off_s(struct hr_clock_doubt doubt)
 
 struct hr_tenure_counts {
     uint64_t version;   /* of the charter */
+    uint64_t founded;   /* charters that it made, as it found none */
     uint64_t taken;     /* partitions that came by hand-over */
     uint64_t given;     /* ... and that went */
     uint64_t inherited; /* partitions that came because their owner died */
