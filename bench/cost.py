@@ -45,16 +45,17 @@ def section_limits(lab):
 
 
 def worker_loads(lab, cpus):
-    """One worker, two, and two nodes that know nothing of each other: as no request crosses between those, they show
-    the most that two workers could do on these processors."""
-    def start(name, workers):
+    """One worker; two; two that take nobody's processor when they wake (SCHED_BATCH); and two nodes that know nothing
+    of each other: as no request crosses between those, they show what a second thread costs by itself."""
+    def start(name, workers, under=()):
         node = lab.keep(peers.start_node(lab.build, lab.folder, f"{name} on {cpus}", peers.limits_text("memory"),
-                                         2 * lab.keys, workers, cpus))
+                                         2 * lab.keys, workers, cpus, under=under))
         with node.turn():
             lab.load(name, node, "rpc", peers.check()).fill()
         return node
 
-    servers = {"one": start("one", 1), "two": start("two", 2), "apart": Pair(start("a", 1), start("b", 1))}
+    servers = {"one": start("one", 1), "two": start("two", 2), "batch": start("batch", 2, ("chrt", "--batch", "0")),
+               "apart": Pair(start("a", 1), start("b", 1))}
     return [lab.load(name, server, "rpc", peers.check(), cpus=BOTH if cpus == BOTH else CLIENT_CPU)
             for name, server in servers.items()]
 
@@ -65,11 +66,12 @@ def section_workers(lab):
         loads = worker_loads(lab, cpus)
         for depth in (1, 16, 64):
             results = lab.alternate([load.named(load.name, depth=depth) for load in loads])
-            two, apart = ratio(results, "two", "one"), ratio(results, "apart", "one")
+            two, batch, apart = (ratio(results, name, "one") for name in ("two", "batch", "apart"))
             rows.append((f"{where}, {depth} deep", f"{median([seen.per_second for seen in results['one']]):,.0f}",
                          spread(two, ".2f"), f"at least {least}: {verdict(median(two), least=least)}",
-                         spread(apart, ".2f")))
-    heads = ("", "one worker, checks/s", "two workers / one", "target", "two unrelated nodes / one")
+                         spread(batch, ".2f"), spread(apart, ".2f")))
+    heads = ("", "one worker, checks/s", "two workers / one", "target", "under SCHED_BATCH",
+             "two unrelated nodes / one")
     yield "### Workers, 50 connections\n\n" + table(heads, rows)
 
 

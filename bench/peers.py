@@ -59,15 +59,15 @@ def is_decision(ask):
     return ask(check()).startswith(b"\x94\x01\x00\xc0")
 
 
-def start_node(build, folder, name, limits, counters, workers=1, cpus=SERVER_CPU, member=ALONE):
-    """In a folder of its own; where it was started before, it goes on with its store."""
+def start_node(build, folder, name, limits, counters, workers=1, cpus=SERVER_CPU, member=ALONE, under=()):
+    """In a folder of its own; where it was started before, it goes on with its store. under: a command that runs it."""
     data = folder / name.replace(" ", "-").replace(",", "")
     data.mkdir(exist_ok=True)
     port = free_port()
     (data / "limits.yaml").write_text(limits)
     (data / "node.yaml").write_text(NODE.format(data=data, port=port, limits=data / "limits.yaml", counters=counters,
                                                 reserved=min(counters, 2_000_000), workers=workers, member=member))
-    return Server(name, port, [build / "headroomd", "--config", data / "node.yaml"], is_decision, cpus=cpus)
+    return Server(name, port, [*under, build / "headroomd", "--config", data / "node.yaml"], is_decision, cpus=cpus)
 
 
 def status(build, node):
