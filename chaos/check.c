@@ -343,6 +343,16 @@ enum hr_err hr_checker_decide(struct hr_checker *checker, const struct hr_decide
     return HR_OK;
 }
 
+void hr_checker_doubt(struct hr_checker *checker, const struct hr_decided *decided)
+{
+    for (uint32_t i = 0; i < decided->shape->touch_count; i++) {
+        uint32_t counter = decided->shape->touches[i].counter;
+        struct hr_model *model = &checker->domains[decided->domain].models[counter];
+        hr_model_advance(model, &limit_of(checker, counter)->rule, decided->now);
+        hr_model_doubt(model, &limit_of(checker, counter)->rule);
+    }
+}
+
 /* --- audits --- */
 
 static const struct hr_told_row *find_row(const struct hr_told_decision *told, struct hr_span name)

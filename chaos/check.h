@@ -83,6 +83,9 @@ struct hr_decided {
 HR_MUST enum hr_err hr_checker_decide(struct hr_checker *checker, const struct hr_decided *decided,
                                       const struct hr_told_decision *told);
 
+/* An answer like the first, with a crash in between: it was kept, or the request was charged anew. */
+void hr_checker_doubt(struct hr_checker *checker, const struct hr_decided *decided);
+
 /* A decision of a peek, with all its rows: what is left is held against the models. */
 void hr_checker_audit(struct hr_checker *checker, const struct hr_decided *decided, const struct hr_told_decision *told,
                       enum hr_check check);

@@ -375,6 +375,8 @@ static void judge_decision(struct hr_sim *sim, const struct hr_sim_query *ask, s
         enum hr_err err = hr_checker_decide(sim->checker, &decided, &sim->told);
         sim->err = sim->err != HR_OK ? sim->err : err;
         count_decision(sim, ask);
+    } else if (sim->told.allowed && sim->ids[ask->id & (HR_SIM_IDS - 1)].crashes != ask->crashes) {
+        hr_checker_doubt(sim->checker, &decided);
     }
     note_latency(sim, ask);
     if (is_first) {

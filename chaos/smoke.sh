@@ -133,6 +133,8 @@ sim --seed 1100679 --regions 2 --nodes 2 --lasts 96s --rps 300 --keys 1 --flush 
     --schedule "$folder/schedule"
 # Two nodes of a new region each begin it, before gossip has brought them together.
 found --seed 1100105 --regions 8 --nodes 5 --lasts 130s --rps 300 --faults none --limits docs/examples/plans/limits.yaml
+# A request whose answer a crash has taken is charged anew, and gets the same answer.
+sim --seed 1201327 --regions 3 --nodes 1 --rps 1000 --lasts 1165s --limits docs/examples/classic/limits.yaml
 # Caps over all regions.
 found --seed 1 --regions 3 --nodes 2 --caps
 found --seed 2 --regions 2 --nodes 2 --caps
