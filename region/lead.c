@@ -97,6 +97,7 @@ static void settle(struct hr_holds *holds, const struct hr_lead *lead, bool comm
         }
         hr_holds_post_settle(holds, owner->member, &settle);
     }
+    /* Fair parts were taken at this very time: nothing has drained, so none has to be moved up. */
     for (uint32_t link = commits ? 0 : lead->shares; link != 0; link = holds->takings.all[link].next) {
         (void)hr_limiter_give_back(holds->config.limiter, &holds->takings.all[link].taken, now);
     }
