@@ -13,7 +13,7 @@ add_executable(echo_uv echo_uv.c)
 target_link_libraries(echo_uv PRIVATE headroom_options uv)
 
 # One client for all servers that are compared, whatever they speak.
-add_library(bench_tongue STATIC tongue.c)
+add_library(bench_tongue STATIC codec.c)
 target_link_libraries(bench_tongue PUBLIC headroom_options hr_rpc)
 add_executable(load load.c)
 target_link_libraries(load PRIVATE bench_tongue hr_command)

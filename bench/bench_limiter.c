@@ -14,7 +14,7 @@
 
 #include "base/hash.h"
 #include "base/rng.h"
-#include "limiter/gcra.h"
+#include "limiter/algorithm/gcra.h"
 #include "limiter/limiter.h"
 
 #define ROUNDS 5

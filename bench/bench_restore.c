@@ -12,8 +12,8 @@
 #include <sys/resource.h>
 #include <time.h>
 
-#include "node/core/shard.h"
-#include "storage/storage_lmdb.h"
+#include "node/shard/shard.h"
+#include "storage/lmdb/storage_lmdb.h"
 
 #define START_NS (INT64_C(1700000000) * HR_NS_PER_S)
 #define DOWN_NS HR_NS_PER_S

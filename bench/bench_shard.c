@@ -14,8 +14,8 @@
 #include <time.h>
 
 #include "base/rng.h"
-#include "node/core/shard.h"
-#include "rpc/session.h"
+#include "node/shard/shard.h"
+#include "rpc/api/session.h"
 
 #define KEYS 1000000U
 #define ROUNDS_MAX 32

@@ -8,7 +8,7 @@
 #include <sys/mman.h>
 
 #include "limiter/limiter.h"
-#include "limiter/save.h"
+#include "limiter/persist/save.h"
 
 #define START_NS (INT64_C(1700000000) * HR_NS_PER_S)
 #define SWEEPS_A_PASS 128U /* between two flushes the sweep comes so far */

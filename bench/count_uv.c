@@ -15,9 +15,9 @@
 #include <uv.h>
 
 #include "base/err.h"
-#include "node/command/loadgen.h"
+#include "node/cli/load/loadgen.h"
 #include "node/core/core.h"
-#include "node/daemon/worker_uv.h"
+#include "node/worker/worker_uv.h"
 
 #define KEYS 1024U
 #define TOGETHER_MAX 64U

@@ -14,7 +14,7 @@
 #include "base/units.h"
 #include "gossip/envelope.h"
 #include "gossip/outbox.h"
-#include "gossip/swim.h"
+#include "gossip/swim/swim.h"
 
 #define GOSSIP_NET_NODES_MAX 256
 

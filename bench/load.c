@@ -1,4 +1,4 @@
-/* A load client that speaks what it is told to (tongue.h), so that servers of different protocols are asked for the
+/* A load client that speaks what it is told to (codec.h), so that servers of different protocols are asked for the
  * same keys, over as many connections, as deep, at the same cost to the client.
  *
  * usage: load PORT[,PORT] TONGUE REQUEST_FILE CONNECTIONS DEPTH KEYS MS RATE
@@ -25,8 +25,8 @@
 #include <unistd.h>
 
 #include "base/err.h"
-#include "bench/tongue.h"
-#include "node/command/loadgen.h"
+#include "bench/codec.h"
+#include "node/cli/load/loadgen.h"
 
 #define INPUT_BYTES ((size_t)512 * 1024)
 #define REQUEST_BYTES_MAX ((size_t)64 * 1024)

@@ -1,10 +1,6 @@
 # The simulator, its checkers and reports; and what breaks real processes (docs/CHAOS.md).
 headroom_layer(chaos
-  SOURCES
-    bounds.c check.c clock.c cmd_links_uv.c cmd_list.c cmd_report.c cmd_run.c cmd_sim.c dice.c disk.c limits_builtin.c
-    load.c model.c net.c node.c page.c place.c platter.c proxy_uv.c queue.c report_html.c results_jansson.c routes.c
-    run.c run_clock.c run_disk.c run_html.c run_load_uv.c run_net.c run_report.c run_verdict.c scenario.c
-    scenario_builtin.c schedule.c shrink.c sim.c sim_client.c sim_faults.c sim_text.c sim_watch.c syncs.c universe.c
+  FOLDERS . check live report sim world
   USES hr_command jansson)
 
 headroom_program(headroom-chaos SOURCES chaos_main.c USES hr_chaos)

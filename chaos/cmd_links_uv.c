@@ -4,8 +4,8 @@
 #include <uv.h>
 
 #include "chaos/cmd_chaos.h"
-#include "chaos/proxy_uv.h"
-#include "node/command/local_links.h"
+#include "chaos/live/proxy_uv.h"
+#include "node/cli/local/local_links.h"
 
 #define LOOK_MS 50            /* for a new file */
 #define CONNECTIONS_MAX 10000 /* of one relay */

@@ -1,10 +1,10 @@
 #include <stdio.h>
 
 #include "base/defect.h"
-#include "chaos/check.h"
+#include "chaos/check/check.h"
 #include "chaos/cmd_chaos.h"
-#include "chaos/scenario.h"
-#include "chaos/schedule.h"
+#include "chaos/live/scenario.h"
+#include "chaos/sim/schedule.h"
 #include "node/text/value_text.h"
 
 static const char help[] =

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "chaos/cmd_chaos.h"
-#include "chaos/results_jansson.h"
+#include "chaos/report/results_jansson.h"
 #include "node/text/value_text.h"
 
 static const char help[] =

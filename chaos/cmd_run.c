@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "chaos/cmd_chaos.h"
-#include "chaos/page.h"
-#include "chaos/run.h"
+#include "chaos/live/run.h"
+#include "chaos/report/page.h"
 
 static const char help[] =
     "usage: headroom-chaos run SCENARIO [OPTION...]\n"

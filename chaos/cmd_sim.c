@@ -6,13 +6,13 @@
 
 #include "base/defect.h"
 #include "chaos/cmd_chaos.h"
-#include "chaos/dice.h"
-#include "chaos/limits_builtin.h"
-#include "chaos/page.h"
-#include "chaos/shrink.h"
-#include "chaos/sim_text.h"
-#include "node/core/amount_text.h"
-#include "node/daemon/clock.h"
+#include "chaos/report/page.h"
+#include "chaos/report/sim_text.h"
+#include "chaos/sim/limits_builtin.h"
+#include "chaos/sim/shrink.h"
+#include "chaos/world/random.h"
+#include "limiter/policy/amount_text.h"
+#include "node/net/clock.h"
 #include "node/text/file_bytes.h"
 
 #define SCHEDULE_BYTES_MAX (4U << 20)

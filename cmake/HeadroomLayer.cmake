@@ -1,10 +1,17 @@
-# headroom_layer(NAME [PURE] SOURCES file... [USES layer-or-library...])
+# headroom_layer(NAME [PURE] [FOLDERS folder...] [SOURCES file...] [USES layer-or-library...])
 #
 # Declares one folder of the table in docs/ARCHITECTURE.md as the static library hr_NAME. USES names the layers below
 # it and outside libraries; a layer that is not declared yet is an error, so circles cannot be built. A PURE layer is
-# listed in HEADROOM_PURE_LAYERS: tests/lint/check_purity.sh holds its symbols against a deny-list.
+# listed in HEADROOM_PURE_LAYERS: tests/lint/check_purity.sh holds its symbols against a deny-list. FOLDERS adds every
+# C file of those folders except *_main.c.
 function(headroom_layer name)
-  cmake_parse_arguments(arg "PURE" "" "SOURCES;USES" ${ARGN})
+  cmake_parse_arguments(arg "PURE" "" "FOLDERS;SOURCES;USES" ${ARGN})
+  foreach(folder IN LISTS arg_FOLDERS)
+    cmake_path(ABSOLUTE_PATH folder NORMALIZE)
+    file(GLOB found CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" "${folder}/*.c")
+    list(FILTER found EXCLUDE REGEX "_main[.]c$")
+    list(APPEND arg_SOURCES ${found})
+  endforeach()
   add_library(hr_${name} STATIC ${arg_SOURCES})
   target_link_libraries(hr_${name} PUBLIC headroom_options)
   foreach(used IN LISTS arg_USES)
@@ -38,15 +45,15 @@ endfunction()
 # headroom_tests(FOLDER USES layer...): each test_*.c of tests/unit/FOLDER is one cmocka program and one ctest entry.
 function(headroom_tests folder)
   cmake_parse_arguments(arg "" "" "USES" ${ARGN})
-  file(GLOB sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/tests/unit/${folder}/test_*.c")
+  set(root "${PROJECT_SOURCE_DIR}/tests")
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS RELATIVE "${root}" "${root}/unit/${folder}/test_*.c")
   foreach(source IN LISTS sources)
-    get_filename_component(stem "${source}" NAME_WE)
-    string(REGEX REPLACE "^test_" "" subject "${stem}")
-    set(target unit_${folder}_${subject})
-    add_executable(${target} "${source}")
+    string(REGEX REPLACE "/test_(.*)[.]c$" "/\\1" name "${source}")
+    string(REPLACE "/" "_" target "${name}")
+    add_executable(${target} "${root}/${source}")
     target_link_libraries(${target} PRIVATE headroom_options ${arg_USES} headroom_cmocka)
-    add_test(NAME unit/${folder}/${subject} COMMAND ${target} WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
-    set_tests_properties(unit/${folder}/${subject} PROPERTIES LABELS unit)
+    add_test(NAME ${name} COMMAND ${target} WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
+    set_tests_properties(${name} PROPERTIES LABELS unit)
   endforeach()
 endfunction()
 

@@ -3,8 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
-#include "gossip/life.h"
-#include "storage/le.h"
+#include "base/le.h"
+#include "gossip/generation.h"
 
 #define SLOTS (2 * HR_ENVELOPE_PEERS_MAX)
 #define WINDOW_BITS 64

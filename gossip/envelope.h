@@ -3,7 +3,7 @@
  *      0  magic           "HRE" and HR_ENVELOPE_VERSION
  *      4  cluster         u64  plain hash of the cluster's name
  *     12  sender          u64  its member id, or that of one of its workers (member.h)
- *     20  sender's life   u64  life.h
+ *     20  sender's life   u64  generation.h
  *     28  receiver        u64  likewise; 0: whoever is there, for HR_LETTER_SWIM only
  *     36  receiver's life u64  as the sender knows it; 0: any, for HR_LETTER_SWIM only
  *     44  sequence        u64  rises by one for each letter to this receiver on this lane
@@ -36,8 +36,8 @@
 #include "base/bump.h"
 #include "base/hash.h"
 #include "base/span.h"
-#include "gossip/member.h"
 #include "gossip/outbox.h"
+#include "gossip/swim/member.h"
 
 #define HR_ENVELOPE_VERSION 2
 #define HR_ENVELOPE_WAY_BYTES 44

@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "gossip/member.h"
+#include "gossip/swim/member.h"
 
 /* A letter in the ring is this head, its address and its body, padded to a multiple of 8. It never wraps: where the
  * rest of the ring is too short it is skipped, which a head of kind 0 says, or a rest that is shorter than a head. */

@@ -23,20 +23,20 @@ enum hr_lane { HR_LANE_GOSSIP, HR_LANE_PEER };
 
 /* On the wire: never renumbered. What a letter is about, and so which protocol reads it. */
 enum hr_letter_kind {
-    HR_LETTER_SWIM = 1,     /* gossip/swim.h */
-    HR_LETTER_CAPS = 2,     /* region/caps.h: shares of global caps */
-    HR_LETTER_PULSE = 3,    /* region/quorum.h: who hears whom within the region */
-    HR_LETTER_STREAM = 4,   /* region/stream.h: hand-over and standby copies */
-    HR_LETTER_CALL = 5,     /* region/router.h: a request for the owner of its counters */
+    HR_LETTER_SWIM = 1,     /* gossip/swim/swim.h */
+    HR_LETTER_CAPS = 2,     /* region/global/strict/caps.h: shares of global caps */
+    HR_LETTER_PULSE = 3,    /* region/ownership/quorum.h: who hears whom within the region */
+    HR_LETTER_STREAM = 4,   /* region/ownership/stream.h: hand-over and standby copies */
+    HR_LETTER_CALL = 5,     /* region/routing/router.h: a request for the owner of its counters */
     HR_LETTER_ANSWER = 6,   /* ... and its answer */
-    HR_LETTER_HOLD = 7,     /* region/holds.h: one owner's part of a request with several owners */
+    HR_LETTER_HOLD = 7,     /* region/routing/holds.h: one owner's part of a request with several owners */
     HR_LETTER_HELD = 8,     /* ... and what became of it */
     HR_LETTER_SETTLE = 9,   /* ... commit or give back */
-    HR_LETTER_CLOCK = 10,   /* region/clocks.h: the sender's wall clock. Older nodes take no notice of it */
+    HR_LETTER_CLOCK = 10,   /* region/ownership/clocks.h: the sender's wall clock. Older nodes take no notice of it */
     HR_LETTER_CATALOG = 11, /* limits that were put at run time */
-    HR_LETTER_TENURE = 12,  /* region/tenure.h: votes on who owns what */
+    HR_LETTER_TENURE = 12,  /* region/ownership/ownership.h: votes on who owns what */
     HR_LETTER_NUDGE = 13,   /* between the workers of one node only: there is something to be looked at */
-    HR_LETTER_ERRANDS = 14, /* likewise: node/core/errands.h */
+    HR_LETTER_ERRANDS = 14, /* likewise: node/core/cross_shard.h */
     HR_LETTER_ERRANDS_DONE = 15,
     HR_LETTER_KIND_MAX = 15, /* no kind is greater */
 };

@@ -4,14 +4,14 @@
 #ifndef HR_LIMITER_LIMITER_STATE_H
 #define HR_LIMITER_LIMITER_STATE_H
 
-#include "limiter/algorithm.h"
-#include "limiter/journal.h"
-#include "limiter/key_text.h"
+#include "limiter/algorithm/algorithm.h"
 #include "limiter/limiter.h"
-#include "limiter/reserve.h"
-#include "limiter/stake.h"
-#include "limiter/table.h"
-#include "limiter/version.h"
+#include "limiter/persist/journal.h"
+#include "limiter/persist/reserve.h"
+#include "limiter/policy/version.h"
+#include "limiter/share/allocation.h"
+#include "limiter/table/key_text.h"
+#include "limiter/table/table.h"
 
 /* One limit that the request at hand touches. */
 struct hr_touched {

@@ -52,7 +52,7 @@ struct hr_taken {
     int64_t mark;          /* windows and quotas: the window's number; log, buckets: the time of the take */
     uint16_t version;
     bool is_trial;   /* not counted as admitted before it is kept */
-    uint32_t number; /* of a global cap's stake (stake.h); else 0 */
+    uint32_t number; /* of a global cap's stake (allocation.h); else 0 */
 };
 
 /* Nothing is decided or consumed. HR_E_TOO_MANY: as for hr_limiter_check. */

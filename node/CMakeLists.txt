@@ -1,8 +1,13 @@
 # Lowest first, as at the root: each may use those above it in this list.
+add_subdirectory(shard)
 add_subdirectory(core)
 add_subdirectory(text)
+add_subdirectory(config)
+add_subdirectory(net)
+add_subdirectory(worker)
+add_subdirectory(admin)
 add_subdirectory(daemon)
-add_subdirectory(command)
+add_subdirectory(cli)
 
 install(FILES "${PROJECT_SOURCE_DIR}/docs/man/headroom.1" DESTINATION "${CMAKE_INSTALL_MANDIR}/man1")
 install(FILES "${PROJECT_SOURCE_DIR}/docs/man/headroomd.8" DESTINATION "${CMAKE_INSTALL_MANDIR}/man8")

@@ -19,7 +19,7 @@
 #include <stdint.h>
 
 #include "base/hash.h"
-#include "gossip/member.h"
+#include "gossip/swim/member.h"
 
 #define HR_PARTITION_BITS 12
 #define HR_PARTITIONS (1U << HR_PARTITION_BITS)

@@ -1,5 +1,5 @@
 /* Place: where a counter is answered for, now, and what is known of that member's clock. The router asks for it by
- * partition; tenure.h knows, and in tests a script does.
+ * partition; ownership.h knows, and in tests a script does.
  *
  * Thread: the owner's. Pure. */
 #ifndef HR_REGION_PLACE_H

@@ -12,7 +12,7 @@
 
 #include "base/err.h"
 #include "base/span.h"
-#include "storage/record.h"
+#include "storage/format/record.h"
 
 struct hr_store_batch {
     uint8_t *memory; /* the caller's, borrowed for the batch's life */

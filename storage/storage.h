@@ -30,7 +30,7 @@
 #include "base/err.h"
 #include "base/span.h"
 #include "storage/batch.h"
-#include "storage/record.h"
+#include "storage/format/record.h"
 
 #define HR_STORE_TICKETS_MAX 1024
 #define HR_STORE_QUEUE_BYTES (8U << 20) /* also the largest batch */

@@ -34,16 +34,16 @@ find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
 add_test(NAME golden/rpc
   COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/golden/rpc/write.py" --check)
 
-add_subdirectory(caps)
+add_subdirectory(system/caps)
 add_subdirectory(cases)
-add_subdirectory(chaos)
-add_subdirectory(cli)
-add_subdirectory(crash)
+add_subdirectory(system/chaos)
+add_subdirectory(system/cli)
+add_subdirectory(system/crash)
 add_subdirectory(integration)
 add_subdirectory(interop)
 add_subdirectory(model)
-add_subdirectory(region)
-add_subdirectory(workers)
+add_subdirectory(system/region)
+add_subdirectory(system/workers)
 
 # The rules on the source itself. A sanitizer's own calls hide in the symbols, so purity is held in plain builds only.
 headroom_lint(planted test_lint.sh)

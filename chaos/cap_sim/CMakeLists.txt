@@ -6,9 +6,7 @@ add_executable(cap_sim ${sources})
 target_link_libraries(cap_sim PRIVATE headroom_options hr_region m)
 
 list(TRANSFORM sources PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/")
-file(GLOB rules CONFIGURE_DEPENDS
-  "${PROJECT_SOURCE_DIR}/region/cap*.c" "${PROJECT_SOURCE_DIR}/region/cover*.c"
-  "${PROJECT_SOURCE_DIR}/region/lend*.c" "${PROJECT_SOURCE_DIR}/region/waterfill.c")
+file(GLOB rules CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/region/global/strict/*.c")
 add_executable(cap_sim_mutants ${sources} ${rules})
 target_compile_definitions(cap_sim_mutants PRIVATE HEADROOM_MUTANTS)
 target_link_libraries(cap_sim_mutants PRIVATE headroom_options hr_gossip hr_storage hr_limiter m)

@@ -1,9 +1,9 @@
 /* The invariants of the global caps, over all regions at one instant: what no region can see. Names as in
  * docs/CONSISTENCY.md. Rates in units per period, depths and tokens in units. */
 #include "chaos/cap_sim/cap_world.h"
-#include "region/caps_state.h"
-#include "region/cover_state.h"
-#include "region/lend_state.h"
+#include "region/global/strict/caps_state.h"
+#include "region/global/strict/cover_state.h"
+#include "region/global/strict/lend_state.h"
 
 /* One region as the audit sees it. */
 struct view {

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "chaos/cap_sim/cap_table.h"
-#include "region/cap_mutant.h"
+#include "region/global/strict/cap_mutant.h"
 
 #ifdef HEADROOM_MUTANTS
 enum hr_cap_mutant hr_cap_mutant = HR_MUTANT_NONE;

@@ -7,7 +7,8 @@
 #define IDLE_NS (100 * HR_NS_PER_MS)
 #define BUSY_NS (4 * HR_NS_PER_S)
 #define SILENCE_NS (5 * HR_NS_PER_S)
-#define KEEP_NS (50 * HR_NS_PER_S) /* how long region/caps_letters.c keeps links warm, and then what is cold */
+#define KEEP_NS \
+    (50 * HR_NS_PER_S) /* how long region/global/strict/caps_messages.c keeps links warm, and then what is cold */
 
 /* Fewer tokens than this say nothing; nor do buckets that overflow between two looks at the load. */
 #define TOKENS_MIN 400
@@ -44,7 +45,8 @@ uint64_t cap_rest_offered(const struct cap_world *world)
     return is_busy ? cap_load_cap(s) * 3 / 2 / s->regions : 0;
 }
 
-/* A lease that is shorter than it may be (region/cap_link.h) lapses again and again: the bounds hold, and no more. */
+/* A lease that is shorter than it may be (region/global/strict/cap_link.h) lapses again and again: the bounds hold, and
+ * no more. */
 static bool is_lease_long_enough(const struct cap_scenario *s)
 {
     hr_ns way = s->delay + s->delay * s->jitter_permille / 1000;

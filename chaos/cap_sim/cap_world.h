@@ -1,6 +1,6 @@
-/* Cap world: one global counter over N regions in virtual time. Each region runs the product's own code (region/caps.h)
- * behind its own clock; the network loses, doubles, delays and cuts; processes restart without memory; disks forget
- * what was not synced. Everything follows from the scenario and the seed.
+/* Cap world: one global counter over N regions in virtual time. Each region runs the product's own code
+ * (region/global/strict/caps.h) behind its own clock; the network loses, doubles, delays and cuts; processes restart
+ * without memory; disks forget what was not synced. Everything follows from the scenario and the seed.
  *
  * Thread: one. Memory: from the heap, at init. */
 #ifndef HR_CHAOS_CAP_WORLD_H
@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 #include "base/rng.h"
-#include "region/caps.h"
+#include "region/global/strict/caps.h"
 
 #define CAP_FAULTS_MAX 24
 #define CAP_LABELS_MAX 64

@@ -3,7 +3,7 @@
 #include <assert.h>
 
 #include "base/bump.h"
-#include "limiter/stakes.h"
+#include "limiter/share/allocations.h"
 #include "node/core/core_state.h"
 
 /* What the keeper of caps gives to the store at once. */

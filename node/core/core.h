@@ -23,15 +23,15 @@
 #include "base/span.h"
 #include "base/units.h"
 #include "gossip/envelope.h"
-#include "gossip/facts.h"
-#include "gossip/member.h"
 #include "gossip/outbox.h"
-#include "gossip/swim.h"
-#include "node/core/cap_keeper.h"
-#include "node/core/shard.h"
-#include "region/holds.h"
-#include "region/router.h"
-#include "region/tenure.h"
+#include "gossip/replicated_map.h"
+#include "gossip/swim/member.h"
+#include "gossip/swim/swim.h"
+#include "node/shard/shard.h"
+#include "region/global/cap_keeper.h"
+#include "region/ownership/ownership.h"
+#include "region/routing/holds.h"
+#include "region/routing/router.h"
 
 #define HR_SEEDS_MAX 64
 
@@ -44,7 +44,7 @@ struct hr_core_config {
     struct hr_shard_config shard;
     struct hr_hash_key secret; /* the cluster's */
     struct hr_span cluster;    /* its name; this and all spans below are borrowed for init only */
-    struct hr_member self;     /* incarnation: the number of this life (gossip/life.h) */
+    struct hr_member self;     /* incarnation: the number of this life (gossip/generation.h) */
     bool is_alone;             /* no gossip: one node for ever */
     struct hr_core *first; /* shard.slice says with which other cores it is one node: the first of them, which is made
                               first; NULL for that one itself */
@@ -121,7 +121,7 @@ uint32_t hr_core_worker_for(const struct hr_core *core, struct hr_span packet, b
 void hr_core_receive_letter(struct hr_core *core, uint32_t from, enum hr_letter_kind kind, struct hr_span body,
                             struct hr_now now);
 
-/* The next core of this node, from *worker on, that is asked for no more than a decision (errands.h). */
+/* The next core of this node, from *worker on, that is asked for no more than a decision (cross_shard.h). */
 bool hr_core_has_errand(const struct hr_core *core, uint32_t *worker);
 
 /* Such a core need not be written to while it is not at work, and its driver's lock held: this one has it decide at
@@ -159,8 +159,8 @@ HR_MUST enum hr_err hr_core_restore_tenure(struct hr_core *core, const struct hr
 /* The same for the kind HR_RECORD_CAP, in the order of the keys. */
 HR_MUST enum hr_err hr_core_restore_cap(struct hr_core *core, const struct hr_record *record);
 
-/* Limits that were put or deleted at run time, as every node of the cluster comes to hold them (gossip/facts.h): what
- * is put here is told to the others, what others put comes out of next_fact. */
+/* Limits that were put or deleted at run time, as every node of the cluster comes to hold them
+ * (gossip/replicated_map.h): what is put here is told to the others, what others put comes out of next_fact. */
 struct hr_fact_version hr_core_next_version(const struct hr_core *core, struct hr_now now);
 bool hr_core_has_fact_room(const struct hr_core *core, struct hr_span name, size_t value_bytes);
 HR_MUST enum hr_err hr_core_write_fact(struct hr_core *core, struct hr_span name, struct hr_span value,

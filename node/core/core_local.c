@@ -1,7 +1,7 @@
 #include <string.h>
 
 #include "node/core/core_state.h"
-#include "rpc/message.h"
+#include "rpc/api/message.h"
 
 /* The result of a response that was packed for this job just now; false: it is a fault. */
 static bool strip_head(uint64_t job, struct hr_span response, struct hr_span *ret_result)

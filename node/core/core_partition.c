@@ -95,7 +95,7 @@ void hr_core_note_members(struct hr_core *core, hr_ns now)
     }
 }
 
-/* --- what moves with it besides its counters (tenure.h) --- */
+/* --- what moves with it besides its counters (ownership.h) --- */
 
 /* The node's core that the partition is of. */
 static struct hr_core *core_of(const struct hr_core *first, uint32_t partition)

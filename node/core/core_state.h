@@ -1,13 +1,13 @@
 /* Core state: what the core's own files share. Nobody else includes this.
  *
- * core.c puts the parts together. Events come in by core_request.c (a client's requests), core_letters.c (packets, and
+ * core.c puts the parts together. Events come in by core_request.c (a client's requests), core_messages.c (packets, and
  * letters of the node's other cores), core_store.c (its answers) and core_time.c. All of these may leave something to
  * be done here: core_local.c does it. core_partition.c knows who answers for a counter. */
 #ifndef HR_NODE_CORE_CORE_STATE_H
 #define HR_NODE_CORE_CORE_STATE_H
 
 #include "node/core/core.h"
-#include "node/core/errands.h"
+#include "node/core/cross_shard.h"
 
 /* The connection of calls that the shard carries out for the router: no driver's. */
 #define HR_CORE_ROUTED UINT64_MAX
@@ -80,7 +80,7 @@ static inline void hr_core_begin_event(struct hr_core *core, struct hr_now now)
  * measured. */
 struct hr_places hr_core_places(const struct hr_core *core, bool is_crew);
 
-/* What moves with a partition besides its counters (tenure.h): answers that are kept, and what the caps know. */
+/* What moves with a partition besides its counters (ownership.h): answers that are kept, and what the caps know. */
 struct hr_tenure_replies hr_core_tenure_replies(struct hr_core *core);
 
 /* Who answers for this counter? */
@@ -113,9 +113,9 @@ void hr_core_answer_routed(struct hr_core *core, uint64_t job, struct hr_span re
  * on without it; its partition may have moved meanwhile; or others hold what it lacks, and may give it back. */
 bool hr_core_is_here(void *user, const struct hr_call *call, bool has_begun, struct hr_now now);
 
-/* --- core_errands.c --- */
+/* --- core_cross_shard.c --- */
 
-/* Asks other cores of this node, where that is all that the call needs (errands.h). False: nothing was done. */
+/* Asks other cores of this node, where that is all that the call needs (cross_shard.h). False: nothing was done. */
 bool hr_core_send_errand(struct hr_core *core, const struct hr_call *call, struct hr_now now);
 
 /* Does what another core has asked, or has it done. */

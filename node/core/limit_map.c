@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/utf8.h"
-#include "rpc/frame.h"
-#include "rpc/unpack.h"
+#include "rpc/msgpack/frame.h"
+#include "rpc/msgpack/unpack.h"
 
 /* --- a limit as a map --- */
 

@@ -8,8 +8,8 @@
 
 #include "base/err.h"
 #include "base/span.h"
-#include "limiter/limit.h"
-#include "rpc/pack_msgpack.h"
+#include "limiter/policy/limit.h"
+#include "rpc/msgpack/pack_msgpack.h"
 
 /* Packs the limit as one map. Only what is not the default is in it, besides name and algorithm. */
 void hr_pack_limit(struct hr_packer *packer, const struct hr_limit *limit);

@@ -8,8 +8,8 @@
 
 #include "base/err.h"
 #include "base/span.h"
-#include "gossip/member.h"
-#include "rpc/pack_msgpack.h"
+#include "gossip/swim/member.h"
+#include "rpc/msgpack/pack_msgpack.h"
 
 /* The cluster as one node sees it. Members are named by their index; HR_MEMBER_NONE: nobody. */
 struct hr_cluster_view {

@@ -1,7 +1,7 @@
 #include "node/core/peer_wire.h"
 
-#include "rpc/told.h"
-#include "rpc/unpack.h"
+#include "rpc/api/response.h"
+#include "rpc/msgpack/unpack.h"
 
 /* [2, "peer", [{ */
 #define HEAD       \

@@ -3,8 +3,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "gossip/gossip_nng.h"
-#include "node/daemon/self.h"
+#include "gossip/transport/gossip_nng.h"
+#include "node/admin/self.h"
 
 /* What a shard holds besides what the node file says. */
 #define WAITING_MAX 16384

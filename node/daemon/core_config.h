@@ -10,8 +10,8 @@
 
 #include "base/err.h"
 #include "base/hash.h"
+#include "node/config/config_yaml.h"
 #include "node/core/core.h"
-#include "node/text/config_yaml.h"
 #include "node/text/problem.h"
 
 struct hr_core_draft {

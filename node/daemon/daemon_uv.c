@@ -14,22 +14,22 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "node/core/shard.h"
-#include "node/daemon/clock.h"
-#include "node/daemon/cluster_log.h"
-#include "node/daemon/control.h"
+#include "node/admin/cluster_log.h"
+#include "node/admin/control.h"
+#include "node/admin/log_fd.h"
+#include "node/admin/reload_uv.h"
 #include "node/daemon/core_config.h"
-#include "node/daemon/crew_uv.h"
-#include "node/daemon/http_uv.h"
-#include "node/daemon/life.h"
-#include "node/daemon/log_fd.h"
-#include "node/daemon/reload_uv.h"
+#include "node/daemon/generation.h"
 #include "node/daemon/restore.h"
 #include "node/daemon/secret.h"
 #include "node/daemon/secret_mark.h"
 #include "node/daemon/temp_folder.h"
-#include "node/daemon/worker_uv.h"
-#include "storage/storage_lmdb.h"
+#include "node/net/clock.h"
+#include "node/net/http_uv.h"
+#include "node/shard/shard.h"
+#include "node/worker/worker_pool_uv.h"
+#include "node/worker/worker_uv.h"
+#include "storage/lmdb/storage_lmdb.h"
 
 /* Of a batch that holds the record of the node's life alone. */
 #define LIFE_BYTES 256

@@ -5,8 +5,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "storage/le.h"
-#include "storage/record.h"
+#include "base/le.h"
+#include "storage/format/record.h"
 
 #define BOOT_ID_BYTES 36
 #define PAYLOAD_BYTES (BOOT_ID_BYTES + 8)

@@ -15,7 +15,7 @@
 
 #include "base/err.h"
 #include "base/units.h"
-#include "node/daemon/clock.h"
+#include "node/net/clock.h"
 #include "node/text/problem.h"
 #include "storage/storage.h"
 

@@ -1,7 +1,7 @@
 #include "node/daemon/layout.h"
 
-#include "storage/le.h"
-#include "storage/segment.h"
+#include "base/le.h"
+#include "storage/format/segment.h"
 
 /* How partitions and workers go together (slice.h) is a part of what is kept: this is added to the number of several. A
  * number alone was kept by one that spread partitions otherwise. */

@@ -9,9 +9,9 @@
 
 #include "base/err.h"
 #include "base/units.h"
+#include "node/admin/control.h"
 #include "node/core/core.h"
-#include "node/daemon/control.h"
-#include "storage/record.h"
+#include "storage/format/record.h"
 #include "storage/storage.h"
 
 /* 1 where nothing was kept; 0: for no number, a new layout was begun and not ended. Errors: of hr_store_load. */

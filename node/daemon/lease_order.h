@@ -1,5 +1,5 @@
 /* Lease order: leases as they come from the store, by ids that are hashes, in the order in which they run out. So each
- * goes to the end of its counter's list (limiter/lease.h), and none looks for its place along all of it.
+ * goes to the end of its counter's list (limiter/algorithm/lease.h), and none looks for its place along all of it.
  *
  * Thread: the caller's. Memory: heap, 88 bytes a lease and as much again. */
 #ifndef HR_NODE_DAEMON_LEASE_ORDER_H
@@ -9,7 +9,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "limiter/image.h"
+#include "limiter/persist/snapshot.h"
 
 struct hr_lease_order { /* zero-filled: none */
     struct hr_lease_image *images;

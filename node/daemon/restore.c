@@ -1,10 +1,10 @@
 #include "node/daemon/restore.h"
 
-#include "node/daemon/life.h"
+#include "node/daemon/generation.h"
 #include "node/daemon/secret_mark.h"
-#include "storage/images.h"
-#include "storage/reply_segment.h"
-#include "storage/segment.h"
+#include "storage/format/reply_segment.h"
+#include "storage/format/segment.h"
+#include "storage/format/snapshots.h"
 
 /* Of the memory of what is put right: for the records of the clock, life and secret, which are put in last. */
 #define OWN_BYTES 256

@@ -12,7 +12,7 @@
 #include <stdint.h>
 
 #include "base/hash.h"
-#include "node/daemon/control.h"
+#include "node/admin/control.h"
 #include "node/daemon/down_time.h"
 #include "node/daemon/layout.h"
 #include "node/daemon/lease_order.h"

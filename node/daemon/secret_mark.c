@@ -1,7 +1,7 @@
 #include "node/daemon/secret_mark.h"
 
-#include "storage/le.h"
-#include "storage/record.h"
+#include "base/le.h"
+#include "storage/format/record.h"
 
 #define MARK_BYTES 16
 

@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "limiter/civil.h"
-#include "limiter/limit.h"
+#include "limiter/calendar/civil.h"
+#include "limiter/policy/limit.h"
 
 /* Kept free while fields are written, so that any line can still be marked and ended. */
 #define TAIL_BYTES (sizeof(",\"cut\":true}\n") - 1)

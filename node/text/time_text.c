@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/units.h"
-#include "limiter/civil.h"
+#include "limiter/calendar/civil.h"
 
 #define US_MAX (HR_TIME_NS_MAX / HR_NS_PER_US)
 #define US_PER_S INT64_C(1000000)

@@ -4,8 +4,8 @@
 
 #include "node/text/time_text.h"
 #include "node/text/value_text.h"
-#include "rpc/pairs.h"
-#include "rpc/unpack.h"
+#include "rpc/msgpack/pairs.h"
+#include "rpc/msgpack/unpack.h"
 
 /* hr_value_print: a value for people. */
 

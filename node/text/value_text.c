@@ -5,8 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "rpc/pairs.h"
-#include "rpc/unpack.h"
+#include "rpc/msgpack/pairs.h"
+#include "rpc/msgpack/unpack.h"
 
 #define ITEM_INDENT 4
 

@@ -4,8 +4,8 @@
  * Texts of a node are held off the terminal's controls: for people, each control byte, and each that is no UTF-8,
  * becomes '?'; in JSON and YAML they are escaped, and what is no UTF-8 becomes U+FFFD.
  *
- * All: errors as in rpc/unpack.h, and then part of the value may have been written. Whether all could be written is for
- * the caller to ask of `out`. A value is nested no deeper than HR_NESTING_MAX: that is checked first.
+ * All: errors as in rpc/msgpack/unpack.h, and then part of the value may have been written. Whether all could be
+ * written is for the caller to ask of `out`. A value is nested no deeper than HR_NESTING_MAX: that is checked first.
  * Thread: any. Memory: the stack. */
 #ifndef HR_NODE_TEXT_VALUE_TEXT_H
 #define HR_NODE_TEXT_VALUE_TEXT_H

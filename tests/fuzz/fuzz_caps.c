@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "region/caps.h"
+#include "region/global/strict/caps.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

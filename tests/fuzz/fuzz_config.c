@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "limiter/limit.h"
-#include "node/text/config_yaml.h"
+#include "limiter/policy/limit.h"
+#include "node/config/config_yaml.h"
 
 #define INPUT_BYTES_MAX 8192 /* room for a path that is too long */
 

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/le.h"
 #include "gossip/envelope.h"
-#include "storage/le.h"
 
 #define SELF 0xb2
 #define LIFE 5

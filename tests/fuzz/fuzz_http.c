@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "node/daemon/http_session.h"
+#include "node/net/http_session.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/text/limits_yaml.h"
+#include "node/config/limits_yaml.h"
 
 #define INPUT_BYTES_MAX 4096 /* the grammar has no more to show in longer files */
 

@@ -2,7 +2,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "storage/pages.h"
+#include "storage/lmdb/pages.h"
 
 #define PAGE_BYTES 512
 #define FILE_BYTES_MAX ((size_t)64 * PAGE_BYTES)

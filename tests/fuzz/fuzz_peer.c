@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "node/core/peer_wire.h"
-#include "rpc/session.h"
+#include "rpc/api/session.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "storage/identity.h"
-#include "storage/images.h"
+#include "storage/format/identity.h"
+#include "storage/format/snapshots.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "chaos/results_jansson.h"
+#include "chaos/report/results_jansson.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

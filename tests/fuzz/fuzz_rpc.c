@@ -9,10 +9,10 @@
 
 #include "base/hash.h"
 #include "base/rng.h"
-#include "rpc/pairs.h"
-#include "rpc/params.h"
-#include "rpc/session.h"
-#include "rpc/told.h"
+#include "rpc/api/params.h"
+#include "rpc/api/response.h"
+#include "rpc/api/session.h"
+#include "rpc/msgpack/pairs.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

@@ -3,7 +3,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "chaos/scenario.h"
+#include "chaos/live/scenario.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

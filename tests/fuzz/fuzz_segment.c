@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "storage/segment.h"
+#include "storage/format/segment.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

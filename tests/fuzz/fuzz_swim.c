@@ -9,10 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "gossip/life.h"
-#include "gossip/swim.h"
-#include "gossip/swim_wire.h"
-#include "storage/le.h"
+#include "base/le.h"
+#include "gossip/generation.h"
+#include "gossip/swim/swim.h"
+#include "gossip/swim/swim_wire.h"
 
 #define OUTBOX_BYTES (1U << 18)
 #define OTHERS 4

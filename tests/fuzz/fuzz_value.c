@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "node/command/top.h"
+#include "node/cli/client/top.h"
 #include "node/text/value_text.h"
-#include "rpc/unpack.h"
+#include "rpc/msgpack/unpack.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

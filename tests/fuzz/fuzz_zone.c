@@ -2,8 +2,8 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "limiter/calendar.h"
-#include "limiter/zone.h"
+#include "limiter/calendar/calendar.h"
+#include "limiter/calendar/zone.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "node/daemon/http_uv.h"
+#include "node/net/http_uv.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define BIG_BYTES ((size_t)16 * 1024 * 1024) /* more than the kernel takes at once */

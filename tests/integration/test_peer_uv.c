@@ -15,8 +15,8 @@
 #include <cmocka.h>
 
 #include "node/core/peer_wire.h"
-#include "node/daemon/connection_uv.h"
-#include "node/daemon/peer_uv.h"
+#include "node/net/connection_uv.h"
+#include "node/net/peer_uv.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define WAIT_NS_MAX (20 * HR_NS_PER_S)

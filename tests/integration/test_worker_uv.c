@@ -26,13 +26,13 @@
 
 #include "node/core/peer_wire.h"
 #include "node/daemon/temp_folder.h"
-#include "node/daemon/worker_uv.h"
-#include "rpc/frame.h"
-#include "rpc/message.h"
-#include "rpc/told.h"
-#include "storage/segment.h"
-#include "storage/storage_lmdb.h"
-#include "storage/storage_memory.h"
+#include "node/worker/worker_uv.h"
+#include "rpc/api/message.h"
+#include "rpc/api/response.h"
+#include "rpc/msgpack/frame.h"
+#include "storage/format/segment.h"
+#include "storage/lmdb/storage_lmdb.h"
+#include "storage/memory/storage_memory.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define TIMEOUT_S 60 /* of a socket: a test that hangs fails */

@@ -9,8 +9,8 @@
 #include "base/hash.h"
 #include "base/rng.h"
 #include "base/u128.h"
-#include "limiter/algorithm.h"
-#include "limiter/civil.h"
+#include "limiter/algorithm/algorithm.h"
+#include "limiter/calendar/civil.h"
 
 /* ---- The definitions ---- */
 

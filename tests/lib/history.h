@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 #include "base/units.h"
-#include "limiter/limit.h"
+#include "limiter/policy/limit.h"
 
 #define HISTORY_EVENTS_MAX 512
 

@@ -9,9 +9,9 @@
 #include <cmocka.h>
 
 #include "limiter/limiter_state.h"
-#include "limiter/save.h"
-#include "storage/images.h"
-#include "storage/segment.h"
+#include "limiter/persist/save.h"
+#include "storage/format/segment.h"
+#include "storage/format/snapshots.h"
 
 #define OUTBOX_BYTES (2U << 20)
 #define BATCH_BYTES (1U << 20)

@@ -1,4 +1,4 @@
-/* Region sim: the region's part of some nodes (tenure.h, each with a limiter and a store of its own) in one process,
+/* Region sim: the region's part of some nodes (ownership.h, each with a limiter and a store of its own) in one process,
  * under virtual time, over a network that loses, delays, doubles and reorders, with cuts, pauses, crashes and restarts.
  * The same seed gives the same run.
  *
@@ -13,8 +13,8 @@
 
 #include "base/rng.h"
 #include "gossip/outbox.h"
-#include "limiter/image.h"
-#include "region/tenure.h"
+#include "limiter/persist/snapshot.h"
+#include "region/ownership/ownership.h"
 #include "storage/batch.h"
 #include "tests/lib/limiter_fixture.h"
 

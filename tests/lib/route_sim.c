@@ -11,10 +11,10 @@
 #include <cmocka.h>
 
 #include "base/bump.h"
-#include "rpc/frame.h"
-#include "rpc/message.h"
-#include "rpc/params.h"
-#include "rpc/reply.h"
+#include "rpc/api/message.h"
+#include "rpc/api/params.h"
+#include "rpc/api/reply.h"
+#include "rpc/msgpack/frame.h"
 
 #define START_NS (INT64_C(1700000000) * HR_NS_PER_S)
 #define TICK_NS (HR_NS_PER_MS / 2)

@@ -10,9 +10,9 @@
 
 #include "base/rng.h"
 #include "limiter/limiter.h"
-#include "region/holds.h"
-#include "region/router.h"
-#include "rpc/told.h"
+#include "region/routing/holds.h"
+#include "region/routing/router.h"
+#include "rpc/api/response.h"
 
 #define SIM_NODES_MAX 6
 #define SIM_LIMITS_MAX HR_TOUCHED_MAX

@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "limiter/zone.h"
+#include "limiter/calendar/zone.h"
 
 #define ZONEINFO_DIR "/usr/share/zoneinfo"
 

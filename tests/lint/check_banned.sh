@@ -34,6 +34,9 @@ grep_files() {
 
 is_pure() {
     folder=${1%/*}
+    while [ ! -f "$folder/CMakeLists.txt" ] && [ "$folder" != "${folder%/*}" ]; do
+        folder=${folder%/*}
+    done
     layer=$(echo "$folder" | tr / _)
     [ -f "$folder/CMakeLists.txt" ] && grep -qE "headroom_layer\\($layer PURE" "$folder/CMakeLists.txt"
 }

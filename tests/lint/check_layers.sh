@@ -9,7 +9,9 @@ set -eu
 cd "${1:?usage: check_layers.sh ROOT}"
 
 # Lowest first. The order is that of docs/ARCHITECTURE.md.
-layers="base limiter rpc storage gossip region node/core node/text node/daemon node/command chaos bench tests"
+layers="base limiter rpc storage gossip region
+    node/shard node/core node/text node/config node/net node/worker node/admin node/daemon node/cli
+    chaos bench tests"
 
 # A header's prefix, and what the name of a file that includes it must end in. cmocka is for tests/unit only.
 libraries="

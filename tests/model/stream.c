@@ -16,9 +16,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "limiter/limit_set.h"
 #include "limiter/limiter.h"
-#include "node/text/limits_yaml.h"
+#include "limiter/policy/limit_set.h"
+#include "node/config/limits_yaml.h"
 
 #define LEASES_REMEMBERED 65536
 #define MEMORY_ALIGNMENT 64

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "limiter/calendar.h"
+#include "limiter/calendar/calendar.h"
 
 static void load(const char *path, struct hr_zone *ret_zone)
 {

@@ -1,8 +1,8 @@
-/* What the contract promises of buckets, derived from the contracts of limiter/gcra.h alone: each function below is a
- * theorem whose proof is its assertions. Never compiled into a program.
+/* What the contract promises of buckets, derived from the contracts of limiter/algorithm/gcra.h alone: each function
+ * below is a theorem whose proof is its assertions. Never compiled into a program.
  *
  * hr_gcra_fits and its kin are called here as any caller would; the prover sees their contracts, not their bodies. */
-#include "limiter/gcra.h"
+#include "limiter/algorithm/gcra.h"
 
 /* A caller, and the cost and instant of its next request: anything. */
 /*@ assigns \nothing; */

@@ -1,6 +1,6 @@
 #!/bin/sh
-# tests/proof/run.sh [--ctest] [--self-test]: proves limiter/gcra.c with Frama-C's WP: no run-time error (overflow,
-# division by zero, memory), the contracts of limiter/gcra.h over mathematical integers, and the laws that follow from
+# tests/proof/run.sh [--ctest] [--self-test]: proves limiter/algorithm/gcra.c with Frama-C's WP: no run-time error (overflow,
+# division by zero, memory), the contracts of limiter/algorithm/gcra.h over mathematical integers, and the laws that follow from
 # them (gcra_laws.c). Prints the goals of each function, then `N of N goals proved`; exits 1 where one is not.
 #
 #   --self-test  plants faults in a copy instead, and exits 1 if one of them is not noticed
@@ -66,7 +66,7 @@ prove_all() {
     status=0
     proved_all=0
     total_all=0
-    for file in limiter/gcra.c tests/proof/gcra_laws.c; do
+    for file in limiter/algorithm/gcra.c tests/proof/gcra_laws.c; do
         echo "$file"
         functions=$(list_functions "$file")
         # shellcheck disable=SC2086 # a list of words
@@ -81,7 +81,7 @@ prove_all() {
     return "$status"
 }
 
-# plant FUNCTION FILE SED-SCRIPT: must change the file, and then FUNCTION of limiter/gcra.c must not be provable.
+# plant FUNCTION FILE SED-SCRIPT: must change the file, and then FUNCTION of limiter/algorithm/gcra.c must not be provable.
 plant() {
     rm -rf "$scratch/copy"
     mkdir "$scratch/copy"
@@ -91,7 +91,7 @@ plant() {
         printf 'NOT PLANTED in %s: %s\n' "$1" "$3"
         return 1
     fi
-    if (cd "$scratch/copy" && prove limiter/gcra.c "$1"); then
+    if (cd "$scratch/copy" && prove limiter/algorithm/gcra.c "$1"); then
         printf 'NOT NOTICED in %s: %s\n' "$1" "$3"
         return 1
     fi
@@ -106,8 +106,8 @@ plant() {
 # First that all is proved without a fault: what cannot be proved anyway notices nothing.
 plant_all() {
     status=0
-    code=limiter/gcra.c
-    contract=limiter/gcra.h
+    code=limiter/algorithm/gcra.c
+    contract=limiter/algorithm/gcra.h
     # shellcheck disable=SC2046 # a list of words
     if ! prove $code $(list_functions $code); then
         echo 'not all goals are proved, so planted faults would go unnoticed'

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "gossip/envelope.h"
-#include "gossip/life.h"
+#include "gossip/generation.h"
 #include "tests/unit/gossip/golden.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))

@@ -9,9 +9,9 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "gossip/life.h"
-#include "gossip/member.h"
+#include "gossip/generation.h"
 #include "gossip/outbox.h"
+#include "gossip/swim/member.h"
 
 static uint8_t memory[4096] __attribute__((aligned(8)));
 

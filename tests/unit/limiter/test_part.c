@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "limiter/lease.h"
+#include "limiter/algorithm/lease.h"
 #include "limiter/part.h"
 #include "tests/lib/limiter_fixture.h"
 

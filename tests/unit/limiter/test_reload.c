@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "limiter/algorithm.h"
+#include "limiter/algorithm/algorithm.h"
 #include "tests/lib/limiter_fixture.h"
 #include "tests/lib/zoneinfo.h"
 

@@ -7,5 +7,5 @@ headroom_tests(storage USES storage_suite)
 # Each of these goes through the torture test's own function first.
 foreach(function IN ITEMS env_create env_set_mapsize env_open dbi_open txn_begin txn_commit get put del cursor_open
                           cursor_get)
-  target_link_options(unit_storage_torture_lmdb PRIVATE "-Wl,--wrap=mdb_${function}")
+  target_link_options(unit_storage_lmdb_torture_lmdb PRIVATE "-Wl,--wrap=mdb_${function}")
 endforeach()

@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
+#include "base/le.h"
 #include "base/rng.h"
-#include "storage/le.h"
 
 #define ROOM_BYTES (1U << 20)
 #define RESULTS_MAX 4096

@@ -1,0 +1,494 @@
+#include "chaos/sim/node.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+
+#include "base/hash.h"
+#include "gossip/generation.h"
+#include "node/daemon/core_config.h"
+#include "storage/format/reply_segment.h"
+#include "storage/format/segment.h"
+#include "storage/format/snapshots.h"
+
+#define WAITING_MAX 64
+#define REPLIES_MAX (1U << 16)
+#define REPLIES_BYTES (32U << 20)
+#define LEASES_MAX (1U << 14)
+#define LOG_BLOCKS_MAX (1U << 15)
+#define RESERVES_MAX (1U << 14)
+#define HOT_KEYS_MAX 16
+#define SHARES_MAX 4096
+#define FACTS_MAX 64
+#define FACT_BYTES (64U << 10)
+#define SEEDS_MAX 8
+#define DRAIN_BATCHES_MAX 64 /* far more than a run fills */
+#define RING_BYTES (1U << 18)
+#define LETTER_TAKES_NS (100 * HR_NS_PER_US)
+
+static_assert(HR_CORE_LETTER_BYTES_MAX <= RING_BYTES / 2 - 16, "a letter fits a ring");
+
+/* The cluster's secret. Not secret here: counters must have the same names in each run. */
+static const struct hr_hash_key secret = {{'c', 'h', 'a', 'o', 's'}};
+
+static struct hr_shard_config shard_config(const struct hr_sim_node *node)
+{
+    return (struct hr_shard_config){
+        .sizes = {.counters_max = node->config.counters_max,
+                  .leases_max = LEASES_MAX,
+                  .log_blocks_max = LOG_BLOCKS_MAX,
+                  .reserves_max = RESERVES_MAX,
+                  .limits_max = HR_LIMITS_MAX,
+                  .shares_max = node->config.cap_regions > 1 ? SHARES_MAX : 0,
+                  .saves = true},
+        .secret = secret,
+        .node = hr_span_of(node->config.name),
+        .region = hr_span_of(node->config.region),
+        .first_serial = hr_plain_hash(node->config.name, strlen(node->config.name), node->lives) >> 24 << 24,
+        .flush_interval_ns = node->config.flush_interval_ns,
+        .waiting_max = WAITING_MAX,
+        .replies_bytes = REPLIES_BYTES,
+        .replies_max = REPLIES_MAX,
+        .hot_keys_max = HOT_KEYS_MAX,
+    };
+}
+
+typedef char address[HR_MEMBER_ADDRESS_BYTES_MAX + 1];
+
+static void write_self(const struct hr_sim_node *node, struct hr_member *self)
+{
+    const char *name = node->config.name;
+    self->weight = 1;
+    self->incarnation = node->life;
+    (void)snprintf(self->name, sizeof(self->name), "%s", name); /* names are short: nothing is cut off */
+    (void)snprintf(self->region, sizeof(self->region), "%s", node->config.region);
+    (void)snprintf(self->rpc, sizeof(self->rpc), "%s", name);
+    (void)snprintf(self->gossip, sizeof(self->gossip), HR_SIM_GOSSIP_SCHEME "%s", name);
+}
+
+/* Some of the others, the nearest by number. */
+static uint32_t write_seeds(const struct hr_sim_node *node, address seeds[SEEDS_MAX], struct hr_core_config *config)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < node->config.peer_count && count < SEEDS_MAX; i++) {
+        if (strcmp(node->config.peers[i], node->config.name) != 0) {
+            (void)snprintf(seeds[count], sizeof(address), HR_SIM_GOSSIP_SCHEME "%s", node->config.peers[i]);
+            config->seeds[count] = hr_span_of(seeds[count]);
+            count++;
+        }
+    }
+    return count;
+}
+
+/* In the order of their names, so that every node numbers them alike. */
+static void write_regions(const struct hr_sim_node *node, struct hr_core_config *config)
+{
+    config->region_count = node->config.cap_regions;
+    for (uint32_t i = 0; i < config->region_count; i++) {
+        const char *name = hr_sim_region_name(i);
+        uint32_t at = i;
+        for (; at > 0 && strcmp(config->regions[at - 1].name.at, name) > 0; at--) {
+            config->regions[at] = config->regions[at - 1];
+        }
+        config->regions[at].name = hr_span_of(name);
+        config->regions[at].weight = 1;
+    }
+}
+
+static struct hr_core_config core_config(const struct hr_sim_node *node, address seeds[SEEDS_MAX])
+{
+    struct hr_core_config config = {
+        .shard = shard_config(node),
+        .secret = secret,
+        .cluster = HR_SPAN("chaos"),
+        .is_alone = node->config.is_alone,
+        .rng_seed = hr_plain_hash(node->config.name, strlen(node->config.name), node->config.seed + node->lives),
+        .calls_max = HR_SIM_CALLS_MAX,
+        .facts_max = FACTS_MAX,
+        .fact_bytes = FACT_BYTES,
+    };
+    write_self(node, &config.self);
+    write_regions(node, &config);
+    config.seed_count = write_seeds(node, seeds, &config);
+    return config;
+}
+
+/* Fresh pages: zero-filled, and made real only where they are touched. NULL: there are none. */
+static void *map_memory(struct hr_sim_memory *memory, size_t bytes)
+{
+    void *at = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    if (bytes == 0 || at == MAP_FAILED) {
+        return NULL;
+    }
+    (void)madvise(at, bytes, MADV_NOHUGEPAGE); /* a kernel without huge pages refuses, rightly */
+    *memory = (struct hr_sim_memory){at, bytes};
+    return at;
+}
+
+struct restoring {
+    const struct hr_sim_node *node;
+    struct hr_now now;
+};
+
+/* The machine was never rebooted, so the steady clock tells how long ago a record was written. */
+static int64_t elapsed_ns(const struct restoring *restoring, hr_ns saved_at)
+{
+    return restoring->now.steady > saved_at ? restoring->now.steady - saved_at : 0;
+}
+
+static enum hr_err visit_counters(void *user, const struct hr_record *record)
+{
+    const struct restoring *restoring = user;
+    struct hr_segment_reader reader;
+    enum hr_err err = hr_segment_open(record, &reader);
+    for (uint32_t i = 0; i < restoring->node->config.workers && err == HR_OK; i++) {
+        err = hr_shard_restore_counters(hr_core_shard(restoring->node->cores[i]), record,
+                                        elapsed_ns(restoring, reader.saved_at), restoring->now);
+    }
+    return err;
+}
+
+static enum hr_err visit_lease(void *user, const struct hr_record *record)
+{
+    const struct restoring *restoring = user;
+    struct hr_lease_image image;
+    enum hr_err err = hr_lease_decode(record, &image);
+    for (uint32_t i = 0; i < restoring->node->config.workers && err == HR_OK; i++) {
+        hr_shard_restore_lease(hr_core_shard(restoring->node->cores[i]), &image, elapsed_ns(restoring, image.saved_at),
+                               restoring->now);
+    }
+    return err;
+}
+
+static enum hr_err visit_replies(void *user, const struct hr_record *record)
+{
+    const struct restoring *restoring = user;
+    struct hr_reply_segment segment;
+    enum hr_err err = hr_reply_segment_open(record, &segment);
+    for (uint32_t i = 0; i < restoring->node->config.workers && err == HR_OK; i++) {
+        err = hr_shard_restore_replies(hr_core_shard(restoring->node->cores[i]), record,
+                                       elapsed_ns(restoring, segment.saved_at), restoring->now);
+    }
+    return err;
+}
+
+static enum hr_err visit_tenure(void *user, const struct hr_record *record)
+{
+    const struct restoring *restoring = user;
+    return hr_core_restore_tenure(restoring->node->core, record, restoring->now);
+}
+
+static enum hr_err visit_cap(void *user, const struct hr_record *record)
+{
+    const struct restoring *restoring = user;
+    return hr_core_restore_cap(restoring->node->core, record);
+}
+
+static enum hr_err restore(struct hr_sim_node *node, const struct hr_sim_disk *disk, struct hr_now now)
+{
+    struct restoring restoring = {node, now};
+    struct hr_store_loaded loaded;
+    enum hr_err err = hr_platter_load(&disk->platter, HR_RECORD_COUNTER, visit_counters, &restoring, &loaded);
+    err = err != HR_OK ? err : hr_platter_load(&disk->platter, HR_RECORD_LEASE, visit_lease, &restoring, &loaded);
+    err = err != HR_OK ? err : hr_platter_load(&disk->platter, HR_RECORD_REPLY, visit_replies, &restoring, &loaded);
+    err = err != HR_OK ? err : hr_platter_load(&disk->platter, HR_RECORD_TENURE, visit_tenure, &restoring, &loaded);
+    bool has_caps = node->config.cap_regions > 1;
+    return err != HR_OK || !has_caps ? err
+                                     : hr_platter_load(&disk->platter, HR_RECORD_CAP, visit_cap, &restoring, &loaded);
+}
+
+/* As node/daemon/generation.h has it. */
+static uint64_t next_life(uint64_t last, struct hr_wall now)
+{
+    uint64_t seconds = (uint64_t)(now.ns / HR_NS_PER_S);
+    return seconds > last ? seconds : last + 1;
+}
+
+static bool make_rings(struct hr_sim_node *node)
+{
+    uint32_t count = node->config.workers * node->config.workers;
+    uint8_t *memory = map_memory(&node->memory[node->config.workers], count * (sizeof(*node->rings) + RING_BYTES));
+    node->rings = (struct hr_ring *)(void *)memory;
+    node->letters_at = INT64_MAX;
+    for (uint32_t i = 0; i < count && memory != NULL; i++) {
+        hr_ring_init(&node->rings[i], memory + count * sizeof(*node->rings) + (size_t)i * RING_BYTES, RING_BYTES);
+    }
+    return memory != NULL;
+}
+
+static enum hr_err make_core(struct hr_sim_node *node, uint32_t number, const struct hr_core_config *whole,
+                             struct hr_now now)
+{
+    struct hr_core_config config = hr_core_slice(whole, (struct hr_slice){number, node->config.workers});
+    config.first = node->core;
+    size_t bytes = hr_core_bytes(&config);
+    void *memory = map_memory(&node->memory[number], bytes);
+    node->cores[number] = memory == NULL ? NULL : hr_core_init(&config, now, memory, bytes);
+    node->core = node->cores[0];
+    return node->cores[number] == NULL ? HR_E_MEMORY : hr_core_load(node->cores[number], node->config.set, now);
+}
+
+enum hr_err hr_sim_node_start(struct hr_sim_node *node, const struct hr_sim_disk *disk, struct hr_now now)
+{
+    address seeds[SEEDS_MAX];
+    node->lives++;
+    node->life = next_life(node->life, now.wall);
+    const struct hr_core_config config = core_config(node, seeds);
+    enum hr_err err = make_rings(node) ? HR_OK : HR_E_MEMORY;
+    for (uint32_t i = 0; i < node->config.workers && err == HR_OK; i++) {
+        err = make_core(node, i, &config, now);
+    }
+    err = err != HR_OK ? err : restore(node, disk, now);
+    if (err != HR_OK) {
+        hr_sim_node_stop(node);
+    }
+    return err;
+}
+
+void hr_sim_node_stop(struct hr_sim_node *node)
+{
+    for (uint32_t i = 0; i <= node->config.workers; i++) {
+        if (node->memory[i].at != NULL) {
+            (void)munmap(node->memory[i].at, node->memory[i].bytes); /* a whole mapping of our own: cannot fail */
+        }
+        node->memory[i].at = NULL;
+    }
+    node->core = NULL;
+}
+
+/* Every other request finds the other workers at rest, so that what it asks of them is done at once. */
+enum hr_served hr_sim_node_serve(struct hr_sim_node *node, const struct hr_call *call, struct hr_now now,
+                                 struct hr_packer *out)
+{
+    uint32_t count = node->config.workers, host = 0;
+    struct hr_core *core = node->cores[call->msgid % count];
+    enum hr_served served = hr_core_serve(core, call, now, out);
+    for (; call->msgid / count % 2 == 0 && hr_core_has_errand(core, &host); host++) {
+        (void)hr_core_visit(core, host, now);
+    }
+    return served;
+}
+
+bool hr_sim_node_is_quiet(const struct hr_sim_node *node, struct hr_now now, hr_ns *ret_deadline)
+{
+    hr_ns first = node->letters_at;
+    for (uint32_t i = 0; i < node->config.workers; i++) {
+        const struct hr_core *core = node->cores[i];
+        if (!hr_core_is_quiet(core, now)) {
+            return false;
+        }
+        first = hr_min(first, hr_core_deadline(core));
+    }
+    *ret_deadline = first;
+    return true;
+}
+
+bool hr_sim_node_has_answer(const struct hr_sim_node *node)
+{
+    bool has = false;
+    for (uint32_t i = 0; i < node->config.workers && !has; i++) {
+        has = hr_core_has_answer(node->cores[i]);
+    }
+    return has;
+}
+
+bool hr_sim_node_has_packet(const struct hr_sim_node *node)
+{
+    bool has = false;
+    for (uint32_t i = 0; i < node->config.workers && !has; i++) {
+        has = hr_core_has_packet(node->cores[i]);
+    }
+    return has;
+}
+
+bool hr_sim_node_next_answer(struct hr_sim_node *node, struct hr_now now, struct hr_packer *out,
+                             struct hr_call *ret_call)
+{
+    for (uint32_t i = 0; i < node->config.workers; i++) {
+        if (hr_core_next_answer(node->cores[i], now, out, ret_call)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const struct hr_store_batch *hr_sim_node_next_batch(struct hr_sim_node *node, struct hr_now now, uint64_t *ret_ticket)
+{
+    const struct hr_store_batch *batch = NULL;
+    for (uint32_t tried = 0; tried < node->config.workers && batch == NULL; tried++) {
+        node->saving = (node->saving + 1) % node->config.workers;
+        struct hr_core *core = node->cores[node->saving];
+        batch = hr_core_has_batch(core, now) ? hr_core_next_batch(core, now, false, ret_ticket) : NULL;
+    }
+    return batch;
+}
+
+void hr_sim_node_persisted(struct hr_sim_node *node, uint64_t ticket, enum hr_err err, struct hr_now now)
+{
+    hr_core_persisted(node->cores[node->saving], ticket, err, now);
+}
+
+hr_ns hr_sim_node_deadline(const struct hr_sim_node *node)
+{
+    hr_ns first = node->letters_at;
+    for (uint32_t i = 0; i < node->config.workers; i++) {
+        first = hr_min(first, hr_core_deadline(node->cores[i]));
+    }
+    return first;
+}
+
+static void take_letters(struct hr_sim_node *node, struct hr_now now)
+{
+    uint32_t count = node->config.workers;
+    uint8_t kind;
+    struct hr_span body;
+    node->letters_at = INT64_MAX;
+    for (uint32_t i = 0; i < count * count; i++) {
+        (void)hr_ring_publish(&node->rings[i]);
+        while (hr_ring_next(&node->rings[i], &kind, &body)) {
+            hr_core_receive_letter(node->cores[i % count], i / count, (enum hr_letter_kind)kind, body, now);
+        }
+    }
+}
+
+void hr_sim_node_tick(struct hr_sim_node *node, struct hr_now now)
+{
+    if (now.steady >= node->letters_at) {
+        take_letters(node, now);
+    }
+    if (node->config.workers == 1 || hr_core_is_region_due(node->core, now)) {
+        hr_core_tick_region(node->core, now);
+    }
+    for (uint32_t i = 0; i < node->config.workers; i++) {
+        hr_core_tick(node->cores[i], now);
+    }
+}
+
+uint32_t hr_sim_node_job_count(const struct hr_sim_node *node)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < node->config.workers; i++) {
+        count += hr_router_job_count(hr_core_router(node->cores[i]));
+    }
+    return count;
+}
+
+uint32_t hr_sim_node_hold_count(const struct hr_sim_node *node)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < node->config.workers; i++) {
+        count += hr_holds_open_count(hr_core_holds(node->cores[i]));
+    }
+    return count;
+}
+
+hr_ns hr_sim_node_oldest_change(const struct hr_sim_node *node, hr_ns now)
+{
+    hr_ns oldest = now;
+    for (uint32_t i = 0; i < node->config.workers; i++) {
+        oldest = hr_min(oldest, hr_shard_oldest_change(hr_core_shard(node->cores[i]), now));
+    }
+    return oldest;
+}
+
+void hr_sim_node_receive(struct hr_sim_node *node, struct hr_span packet, struct hr_now now)
+{
+    bool is_common;
+    uint32_t worker = hr_core_worker_for(node->core, packet, &is_common);
+    (void)hr_core_receive(node->cores[worker], packet, now);
+}
+
+/* A node's rpc address is its name, and its gossip address has the scheme before it. */
+static struct hr_span name_in(struct hr_span text)
+{
+    const struct hr_span scheme = HR_SPAN(HR_SIM_GOSSIP_SCHEME);
+    bool has_scheme = text.bytes > scheme.bytes && memcmp(text.at, scheme.at, scheme.bytes) == 0;
+    return has_scheme ? (struct hr_span){text.at + scheme.bytes, text.bytes - scheme.bytes} : text;
+}
+
+/* Looks first where the member was found last. */
+static bool find_peer(struct hr_sim_node *node, const struct hr_packet *packet, uint32_t *ret_peer)
+{
+    const struct hr_span name = name_in(packet->address);
+    uint32_t *found = &node->found[packet->member % HR_SIM_FOUND];
+    for (uint32_t i = 0; i < node->config.peer_count; i++) {
+        uint32_t at = (*found + i) % node->config.peer_count;
+        const char *peer = node->config.peers[at];
+        if (name.bytes < HR_SIM_PLACE_BYTES_MAX && memcmp(peer, name.at, name.bytes) == 0 && peer[name.bytes] == '\0') {
+            *ret_peer = *found = at;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Is there room for whatever a worker may write to another? */
+static bool has_room(struct hr_sim_node *node, uint32_t from)
+{
+    bool has = true;
+    for (uint32_t to = 0; to < node->config.workers && node->config.workers > 1; to++) {
+        has &= hr_ring_has_room(&node->rings[from * node->config.workers + to], HR_CORE_LETTER_BYTES_MAX);
+    }
+    return has;
+}
+
+/* The next packet to another node; letters before it are put where their readers find them. */
+static bool next_packet(struct hr_sim_node *node, uint32_t from, struct hr_now now, struct hr_packet *ret_packet)
+{
+    while (has_room(node, from) && hr_core_next_packet(node->cores[from], now, ret_packet)) {
+        if (!ret_packet->is_inside) {
+            return true;
+        }
+        (void)hr_ring_put(&node->rings[from * node->config.workers + ret_packet->member], (uint8_t)ret_packet->kind,
+                          ret_packet->bytes); /* there is room */
+        node->letters_at = hr_min(node->letters_at, now.steady + LETTER_TAKES_NS);
+    }
+    return false;
+}
+
+bool hr_sim_node_next_packet(struct hr_sim_node *node, struct hr_now now, struct hr_packet *ret_packet,
+                             uint32_t *ret_peer)
+{
+    for (uint32_t i = 0; i < node->config.workers; i++) {
+        while (next_packet(node, i, now, ret_packet)) {
+            if (find_peer(node, ret_packet, ret_peer)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+bool hr_sim_node_leave(struct hr_sim_node *node, struct hr_now now)
+{
+    return hr_core_leave(node->core, now);
+}
+
+static enum hr_err drain(struct hr_core *core, struct hr_sim_disk *disk, struct hr_now now)
+{
+    const struct hr_store_batch *batch;
+    uint64_t ticket;
+    hr_core_drain(core, now);
+    for (int i = 0; i < DRAIN_BATCHES_MAX; i++) {
+        batch = hr_core_next_batch(core, now, true, &ticket);
+        if (batch == NULL) {
+            break;
+        }
+        enum hr_err err = hr_platter_apply(&disk->platter, batch);
+        if (err != HR_OK) {
+            return err;
+        }
+        hr_core_persisted(core, ticket, HR_OK, now);
+    }
+    return HR_OK;
+}
+
+enum hr_err hr_sim_node_drain(struct hr_sim_node *node, struct hr_sim_disk *disk, struct hr_now now)
+{
+    enum hr_err err = HR_OK;
+    for (uint32_t i = 0; i < node->config.workers && err == HR_OK; i++) {
+        err = drain(node->cores[i], disk, now);
+    }
+    return err;
+}

@@ -1,0 +1,35 @@
+/* Reload: reads the limits file anew on a thread of libuv's pool, so that no request waits for its disk, or for the
+ * YAML in it. However often that is asked for while it goes on, it is done once more.
+ *
+ * Thread: the loop's, which does not end while a file is read. Memory: the struct; the heap for what is read. */
+#ifndef HR_NODE_ADMIN_RELOAD_UV_H
+#define HR_NODE_ADMIN_RELOAD_UV_H
+
+#include <stdbool.h>
+#include <uv.h>
+
+#include "node/admin/catalog.h"
+
+/* Takes the file. NULL: *problem says why there is none. */
+typedef void hr_reload_done(void *user, struct hr_limits_file *file, const struct hr_problem *problem);
+
+struct hr_reload {
+    /* To be set before; the rest is zero-filled. */
+    uv_loop_t *loop;
+    const struct hr_catalog *catalog;
+    hr_reload_done *done;
+    void *user;
+
+    bool is_reading, is_due_again;
+    uv_work_t first, work;
+    struct hr_limits_file *file; /* this and the next are the pool's while it reads */
+    struct hr_problem problem;
+};
+
+/* Has libuv make its pool, which it does at the first use, and aborts where it gets no threads: better before a node
+ * serves. They hold the signals that this thread holds now. */
+void hr_reload_start(struct hr_reload *reload);
+
+void hr_reload_ask(struct hr_reload *reload);
+
+#endif

@@ -1,0 +1,208 @@
+#include "node/cli/cmd_config.h"
+
+#include <inttypes.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "node/cli/cmd.h"
+#include "node/config/config_yaml.h"
+#include "node/config/doc_yaml.h"
+#include "node/config/limits_yaml.h"
+
+#define NOTES_MAX 16 /* a person reads no more */
+#define NOTE_BYTES 256
+
+static const char help[] =
+    "usage: headroom config check [--json] FILE\n"
+    "\n"
+    "Reads a node file, and the limits file that it names, or a limits file, as a node does,\n"
+    "and says what is wrong with it and where. The file's own keys tell which of the two it is.\n"
+    "The secret file is not read: it may be on another machine.\n"
+    "\n"
+    "  --json     print the answer as JSON: {\"ok\":true,\"kind\":\"limits\",\"limits\":N}, or\n"
+    "             {\"ok\":true,\"kind\":\"node\",\"node\":NAME,\"region\":NAME,\"limits\":N}, with\n"
+    "             \"notes\":[TEXT...] where something is allowed, but hardly meant\n"
+    "  --help     print this\n"
+    "  --version  print the version\n"
+    "\n"
+    "Exit status: 0 the file is right, 2 it is wrong or cannot be read.\n";
+
+/* What is allowed, but hardly meant: the first NOTES_MAX sentences about it. */
+struct notes {
+    uint32_t count;
+    char texts[NOTES_MAX][NOTE_BYTES];
+};
+
+static void note_doubt(struct notes *notes, const char *doubt)
+{
+    if (doubt != NULL) {
+        (void)snprintf(notes->texts[notes->count++], NOTE_BYTES, "%s", doubt);
+    }
+}
+
+/* Each region's bucket must hold one whole request: of fewer tokens than regions not every region can have one. */
+static void note_small_cap(struct notes *notes, const struct hr_limit *limit, uint32_t region_count)
+{
+    if (limit->scope != HR_SCOPE_GLOBAL || limit->rule.capacity >= region_count || notes->count == NOTES_MAX) {
+        return;
+    }
+    (void)snprintf(notes->texts[notes->count++], NOTE_BYTES,
+                   "the global limit %.*s holds %" PRIu64 " for %" PRIu32
+                   " regions: fewer than regions, so none of them can be promised a reserve",
+                   (int)limit->name.bytes, limit->name.at, limit->rule.capacity, region_count);
+}
+
+/* A network that stands there as a text is compared as one, and no address is like it. */
+static void note_networks(struct notes *notes, const struct hr_limit *limit)
+{
+    struct hr_cidr network;
+    for (uint32_t i = 0; i < limit->when_count; i++) {
+        const struct hr_condition *condition = &limit->when[i];
+        for (uint32_t k = 0; k < condition->pattern_count && notes->count < NOTES_MAX; k++) {
+            const struct hr_pattern *pattern = &condition->patterns[k];
+            if (pattern->kind == HR_MATCH_EXACT && hr_cidr_parse(pattern->text, &network) == HR_OK) {
+                (void)snprintf(notes->texts[notes->count++], NOTE_BYTES,
+                               "%.*s compares with the text %.*s itself; for the addresses in it write {cidr: %.*s}",
+                               (int)limit->name.bytes, limit->name.at, (int)pattern->text.bytes, pattern->text.at,
+                               (int)pattern->text.bytes, pattern->text.at);
+            }
+        }
+    }
+}
+
+static void note_limits(struct notes *notes, const struct hr_limits_file *file, uint32_t region_count)
+{
+    for (uint32_t i = 0; i < file->limit_count; i++) {
+        note_small_cap(notes, &file->limits[i], region_count);
+        note_networks(notes, &file->limits[i]);
+    }
+}
+
+/* False: it cannot be read. */
+static bool read_limits(const char *path, uint32_t region_count, uint32_t *ret_count, struct notes *notes,
+                        struct hr_problem *ret_problem)
+{
+    struct hr_limits_file *file = hr_limits_file_load(path, ret_problem);
+    if (file == NULL) {
+        return false;
+    }
+    *ret_count = file->limit_count;
+    note_limits(notes, file, region_count);
+    hr_limits_file_free(file);
+    return true;
+}
+
+static void print_limits(const char *path, uint32_t count)
+{
+    (void)printf("%s: ok, %" PRIu32 " limit%s\n", path, count, count == 1 ? "" : "s");
+}
+
+static void print_notes(const struct notes *notes)
+{
+    for (uint32_t i = 0; i < notes->count; i++) {
+        (void)printf("note: %s\n", notes->texts[i]);
+    }
+}
+
+/* Names in a node file, and all that is in a note, need no escaping. */
+static void end_json(const struct notes *notes)
+{
+    for (uint32_t i = 0; i < notes->count; i++) {
+        (void)printf("%s\"%s\"", i == 0 ? ",\"notes\":[" : ",", notes->texts[i]);
+    }
+    (void)puts(notes->count > 0 ? "]}" : "}");
+}
+
+static int check_limits(const char *path, bool is_json)
+{
+    struct hr_problem problem;
+    struct notes notes = {.count = 0};
+    uint32_t count = 0;
+    if (!read_limits(path, 0, &count, &notes, &problem)) {
+        return hr_cmd_fail(&problem);
+    }
+    if (is_json) {
+        (void)printf("{\"ok\":true,\"kind\":\"limits\",\"limits\":%" PRIu32, count);
+        end_json(&notes);
+    } else {
+        print_limits(path, count);
+        print_notes(&notes);
+    }
+    return HR_EXIT_DONE;
+}
+
+static void print_node_json(const struct hr_node_config *config, uint32_t limit_count, const struct notes *notes)
+{
+    (void)printf("{\"ok\":true,\"kind\":\"node\",\"node\":\"%s\",\"region\":\"%s\",\"limits\":%" PRIu32, config->name,
+                 config->region, limit_count);
+    end_json(notes);
+}
+
+static void print_node(const struct hr_node_config *config, const char *path, uint32_t limit_count,
+                       const struct notes *notes)
+{
+    (void)printf("%s: ok, node %s in region %s\n", path, config->name, config->region);
+    if (config->limits[0] != '\0') {
+        print_limits(config->limits, limit_count);
+    }
+    print_notes(notes);
+}
+
+static int check_node(const char *path, bool is_json)
+{
+    struct hr_problem problem;
+    static struct hr_node_config config;
+    struct notes notes = {.count = 0};
+    uint32_t limit_count = 0;
+    if (!hr_node_config_load(path, &config, &problem)) {
+        return hr_cmd_fail(&problem);
+    }
+    note_doubt(&notes, hr_node_config_doubt(&config));
+    if (config.limits[0] != '\0' && !read_limits(config.limits, config.region_count, &limit_count, &notes, &problem)) {
+        return hr_cmd_fail(&problem);
+    }
+    if (is_json) {
+        print_node_json(&config, limit_count, &notes);
+    } else {
+        print_node(&config, path, limit_count, &notes);
+    }
+    return HR_EXIT_DONE;
+}
+
+/* The file is read once more by the reader of its kind, which is short work beside a person's reading of the answer. */
+static int check(const char *path, bool is_json)
+{
+    struct hr_problem problem;
+    struct hr_doc *doc = hr_doc_load(path, &problem);
+    if (doc == NULL) {
+        return hr_cmd_fail(&problem);
+    }
+    bool is_node = hr_doc_is_node_config(doc);
+    hr_doc_free(doc);
+    return is_node ? check_node(path, is_json) : check_limits(path, is_json);
+}
+
+int hr_cmd_config(int argc, char **argv)
+{
+    enum { JSON = HR_OPTION_OWN };
+    static const struct option table[] = {{"json", no_argument, NULL, JSON}, HR_OPTIONS_COMMON};
+    bool is_json = false;
+    int option = 0, status = HR_EXIT_DONE;
+    while ((option = hr_cmd_option(argc, argv, table, help, &status)) != HR_OPTION_END) {
+        if (option != JSON) {
+            return status;
+        }
+        is_json = true;
+    }
+    if (optind == argc || strcmp(argv[optind], "check") != 0) {
+        return hr_cmd_usage(argv[0], "config can only check: config check FILE");
+    }
+    if (argc - optind != 2) {
+        return hr_cmd_usage(argv[0], argc - optind < 2 ? "no file was given" : "one file at a time");
+    }
+    if (argv[optind + 1][0] == '\0') {
+        return hr_cmd_usage(argv[0], "the name of the file is empty");
+    }
+    return check(argv[optind + 1], is_json);
+}

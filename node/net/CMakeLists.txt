@@ -1,0 +1,4 @@
+# Listeners and connections, on libuv.
+headroom_layer(node_net
+  FOLDERS .
+  USES hr_node_config llhttp uv)

@@ -1,0 +1,47 @@
+/* Answer box: answers to many connections, one behind the other in one buffer, until they are written.
+ *
+ * What is for one owner may lie between what is for others. It comes out in its order, and what lies together in one
+ * piece: so all of it leaves in one write.
+ *
+ * Thread: the owner's. Pure. Memory: the struct, and a buffer that is handed in. */
+#ifndef HR_NODE_NET_ANSWER_BOX_H
+#define HR_NODE_NET_ANSWER_BOX_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#define HR_ANSWER_RUNS_MAX 512U
+
+/* A run of answers to one owner: bytes [from, to) of the buffer. */
+struct hr_answer_run {
+    void *owner; /* NULL: it has been taken, or has nobody to go to */
+    size_t from, to;
+    uint32_t next; /* of the same owner; 0: the last. Runs are numbered from 1 on */
+};
+
+struct hr_answer_box {
+    char *at;     /* the buffer; borrowed */
+    size_t bytes; /* in it */
+    uint32_t count;
+    struct hr_answer_run runs[HR_ANSWER_RUNS_MAX];
+};
+
+/* What the box has for one owner: its first and last run; 0: nothing. */
+struct hr_owed {
+    uint32_t first, last;
+};
+
+/* So many bytes, which have just been written behind those in the box, are for this owner. Requires: there is room for
+ * another run. O(1). */
+void hr_answer_box_add(struct hr_answer_box *box, struct hr_owed *owed, void *owner, size_t bytes);
+
+/* Takes out the owner's first run, whose bytes stay until the box is emptied. Requires: there is one. */
+const struct hr_answer_run *hr_answer_box_take(struct hr_answer_box *box, struct hr_owed *owed);
+
+/* The owner is gone. */
+void hr_answer_box_drop(struct hr_answer_box *box, struct hr_owed *owed);
+
+/* Requires: all has been taken or dropped. */
+void hr_answer_box_empty(struct hr_answer_box *box);
+
+#endif

@@ -1,0 +1,442 @@
+#include <netinet/tcp.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "node/net/connection_state.h"
+
+/* --- requests in --- */
+
+/* Field by field: the session has just written them one by one, and who reads two at once waits for both. */
+static inline void begin_call(const struct hr_connection *connection, const struct hr_session_event *event,
+                              struct hr_call *call)
+{
+    call->connection = connection->id;
+    call->msgid = event->msgid;
+    call->method = event->method;
+    call->params.at = event->params.at;
+    call->params.bytes = event->params.bytes;
+    call->fit = event->fit;
+    call->prepared = 0;
+}
+
+static void serve_request(struct hr_connection *connection, const struct hr_call *call, struct hr_now now,
+                          uint32_t *answered)
+{
+    struct hr_connections *all = connection->all;
+    struct hr_packer answer = hr_connections_begin_answer(all);
+    all->stats.requests[call->method]++;
+    if (all->config.serve(all->config.user, call, now, &answer) == HR_SERVED_WAITING) {
+        return;
+    }
+    hr_session_answered(&connection->session, 1);
+    hr_connection_put_answer(connection, call->msgid, &answer);
+    (*answered)++;
+}
+
+/* Answers the first of the calls at once, where they are what most are. Returns how many. */
+static uint32_t admit_some(struct hr_connection *connection, const struct hr_call *calls, uint32_t count,
+                           struct hr_now now)
+{
+    struct hr_connections *all = connection->all;
+    struct hr_packer answers = hr_connections_begin_answer(all);
+    uint32_t done = all->config.admit == NULL ? 0 : all->config.admit(all->config.user, calls, count, now, &answers);
+    if (done > 0) {
+        all->stats.requests[HR_METHOD_CHECK] += done;
+        hr_session_answered(&connection->session, done);
+        hr_connection_put_answers(connection, answers.wanted);
+    }
+    return done;
+}
+
+static void serve_checks(struct hr_connection *connection, const struct hr_call *calls, uint32_t count,
+                         struct hr_now now, uint32_t *answered)
+{
+    for (uint32_t i = 0; i < count && connection->state == HR_CONNECTION_SERVING; i++) {
+        uint32_t admitted = admit_some(connection, &calls[i], count - i, now);
+        *answered += admitted;
+        i += admitted;
+        if (i < count && connection->state == HR_CONNECTION_SERVING) {
+            serve_request(connection, &calls[i], now, answered);
+        }
+    }
+}
+
+static void prepare(struct hr_connections *all, struct hr_call *calls, uint32_t count)
+{
+    if (count > 0 && all->config.prepare != NULL) { /* also for one: what is not prepared is not admitted at once */
+        all->config.prepare(all->config.user, calls, count);
+    }
+}
+
+void hr_connection_tune_peer(uv_tcp_t *tcp)
+{
+    uv_os_fd_t fd;
+    unsigned stall_ms = (unsigned)(HR_PEER_STALL_NS_MAX / HR_NS_PER_MS);
+    (void)uv_tcp_nodelay(tcp, 1); /* without either it is only slower to send, or to notice */
+    if (uv_fileno((uv_handle_t *)tcp, &fd) == 0) {
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &stall_ms, sizeof(stall_ms));
+    }
+}
+
+static void take_peer(struct hr_connection *connection, struct hr_span params, struct hr_now now)
+{
+    const struct hr_connections *all = connection->all;
+    connection->is_node = true;
+    if (all->config.peer(all->config.user, connection->listens ? connection->id : 0, params, now)) {
+        connection->listens = true;
+        hr_connection_tune_peer(&connection->tcp);
+    }
+}
+
+/* Is carried out like a request, from a connection that does not exist, and its answer dropped. */
+static void serve_notification(struct hr_connection *connection, const struct hr_session_event *event,
+                               struct hr_now now)
+{
+    struct hr_connections *all = connection->all;
+    const struct hr_call call = {.method = event->method, .params = event->params};
+    struct hr_packer dropped = hr_connections_begin_answer(all);
+    if (event->method == HR_METHOD_UNKNOWN) {
+        return;
+    }
+    all->stats.requests[event->method]++;
+    if (event->method != HR_METHOD_PEER) {
+        (void)all->config.serve(all->config.user, &call, now, &dropped);
+    } else if (all->config.peer != NULL) {
+        take_peer(connection, event->params, now);
+    }
+}
+
+static void answer_fault(struct hr_connection *connection, const struct hr_session_event *event)
+{
+    struct hr_packer answer = hr_connections_begin_answer(connection->all);
+    connection->all->stats.requests[HR_METHOD_UNKNOWN]++;
+    hr_pack_error(&answer, event->msgid, &event->fault);
+    hr_connection_put_answer(connection, event->msgid, &answer);
+}
+
+/* A change of the limits may take some ms: whoever sends many at once has one carried out in each turn. */
+static bool rests_after(struct hr_connection *connection, enum hr_method method)
+{
+    bool is_change = method == HR_METHOD_LIMITS_PUT || method == HR_METHOD_LIMITS_DELETE;
+    if (!is_change || connection->state != HR_CONNECTION_SERVING) {
+        return false;
+    }
+    connection->is_paused = true;
+    hr_link_remove(&connection->link);
+    hr_link_append(&connection->all->later, &connection->link);
+    return true;
+}
+
+/* False: that was all for now. */
+static bool act_on(struct hr_connection *connection, const struct hr_session_event *event, struct hr_now now,
+                   uint32_t *answered)
+{
+    switch (event->kind) {
+    case HR_SESSION_REQUEST: {
+        struct hr_call call;
+        begin_call(connection, event, &call);
+        serve_request(connection, &call, now, answered);
+        return !rests_after(connection, event->method);
+    }
+    case HR_SESSION_NOTIFICATION:
+        serve_notification(connection, event, now);
+        return true;
+    case HR_SESSION_REFUSED:
+        answer_fault(connection, event);
+        return true;
+    case HR_SESSION_RESPONSE: /* we have asked nothing */
+        return true;
+    case HR_SESSION_PAUSED:
+        connection->is_paused = true;
+        connection->all->stats.paused++;
+        return false;
+    case HR_SESSION_BROKEN:
+        connection->all->stats.closed_broken++;
+        if (event->has_msgid) {
+            answer_fault(connection, event);
+        }
+        return false;
+    case HR_SESSION_MORE:
+        return false;
+    }
+    return false;
+}
+
+static void next_event(struct hr_connection *connection, struct hr_span arrived, struct hr_session_event *event)
+{
+    struct hr_connections *all = connection->all;
+    if (all->has_event) {
+        *event = all->event;
+        all->has_event = false;
+    } else {
+        hr_session_next(&connection->session, arrived, event);
+    }
+}
+
+/* The checks that come first and are like earlier ones. Returns how many bytes that were. */
+static size_t gather_alike(struct hr_connection *connection, struct hr_span arrived, struct hr_call *calls,
+                           uint32_t *ret_count)
+{
+    struct hr_check_call checks[HR_TOGETHER_MAX];
+    size_t used;
+    *ret_count = hr_session_next_checks(&connection->session, arrived, HR_TOGETHER_MAX, checks, &used);
+    for (uint32_t i = 0; i < *ret_count; i++) {
+        calls[i].connection = connection->id;
+        calls[i].msgid = checks[i].msgid;
+        calls[i].method = HR_METHOD_CHECK;
+        calls[i].params.at = checks[i].params.at;
+        calls[i].params.bytes = checks[i].params.bytes;
+        calls[i].fit = checks[i].fit;
+        calls[i].prepared = 0;
+    }
+    return used;
+}
+
+/* Takes checks off what has arrived, as many as are prepared together; *event is the first that is no check, or the
+ * last check. Returns how many bytes that were. */
+static size_t gather(struct hr_connection *connection, struct hr_span arrived, struct hr_call *calls,
+                     uint32_t *ret_count, struct hr_session_event *event)
+{
+    *ret_count = 0;
+    size_t used = connection->all->has_event ? 0 : gather_alike(connection, arrived, calls, ret_count);
+    event->kind = HR_SESSION_REQUEST;
+    event->method = HR_METHOD_CHECK;
+    while (*ret_count < HR_TOGETHER_MAX) {
+        next_event(connection, (struct hr_span){arrived.at + used, arrived.bytes - used}, event);
+        used += event->consumed;
+        if (event->kind != HR_SESSION_REQUEST || event->method != HR_METHOD_CHECK) {
+            break;
+        }
+        begin_call(connection, event, &calls[(*ret_count)++]);
+    }
+    return used;
+}
+
+/* Carries out the requests that are there, as far as the peer takes the answers. Returns how many bytes that were. */
+static size_t serve_all(struct hr_connection *connection, struct hr_span arrived, struct hr_now now, uint32_t *answered)
+{
+    struct hr_call calls[HR_TOGETHER_MAX];
+    struct hr_session_event event;
+    size_t used = 0;
+    bool goes_on = true;
+    while (goes_on && connection->state == HR_CONNECTION_SERVING && !hr_connection_is_held_up(connection)) {
+        uint32_t count;
+        struct hr_span rest = {arrived.at + used, arrived.bytes - used};
+        used += gather(connection, rest, calls, &count, &event);
+        prepare(connection->all, calls, count);
+        serve_checks(connection, calls, count, now, answered);
+        bool is_check = event.kind == HR_SESSION_REQUEST && event.method == HR_METHOD_CHECK;
+        bool may_resume = event.kind == HR_SESSION_PAUSED && count > 0; /* some of them may be answered by now */
+        if (!is_check && !may_resume && connection->state == HR_CONNECTION_SERVING) {
+            goes_on = act_on(connection, &event, now, answered);
+        }
+    }
+    return used;
+}
+
+static void note_latency(struct hr_connections *all, hr_ns since, uint32_t answered)
+{
+    if (answered > 0) {
+        hr_ns took = hr_clock_steady_now(all->config.clock) - since;
+        hr_histogram_add_many(&all->stats.latency, took > 0 ? (uint64_t)took : 0, answered);
+    }
+}
+
+/* --- bytes in --- */
+
+/* A quarter is left to other nodes: a flood of clients must not cut them off from one another. Who says that it is a
+ * node may not be one, so that they have a bound too. */
+static bool has_room(const struct hr_connection *connection, size_t room)
+{
+    const struct hr_connections *all = connection->all;
+    uint64_t most = all->config.partial_bytes_max / 4 * (connection->is_node ? 4 : 3);
+    return room <= HR_LEFT_OVER_SMALL || room <= connection->kept_room ||
+           all->stats.partial_bytes - hr_connection_counted(connection->kept_room) + room <= most;
+}
+
+static bool resize_kept(struct hr_connection *connection, size_t room)
+{
+    char *kept = has_room(connection, room) ? realloc(connection->kept, room) : NULL;
+    if (kept == NULL) {
+        return false;
+    }
+    connection->all->stats.partial_bytes += hr_connection_counted(room) - hr_connection_counted(connection->kept_room);
+    connection->kept = kept;
+    connection->kept_room = room;
+    return true;
+}
+
+/* Keeps what no event has consumed, and says where it is then. It lies in the shared buffer, or in what is kept
+ * already. A long message has room to go on. False: no memory. */
+static bool keep(struct hr_connection *connection, struct hr_span *rest, bool is_kept)
+{
+    if (rest->bytes == 0) {
+        hr_connection_drop_kept(connection);
+        return true;
+    }
+    if (!is_kept && connection->kept_room < rest->bytes && !resize_kept(connection, rest->bytes)) {
+        return false;
+    }
+    if (rest->at != connection->kept) { /* else a long message would be moved for each of its pieces */
+        memmove(connection->kept, rest->at, rest->bytes);
+    }
+    rest->at = connection->kept;
+    connection->kept_bytes = rest->bytes;
+    if (rest->bytes <= HR_LEFT_OVER_SMALL) {
+        return connection->kept_room <= HR_LEFT_OVER_SMALL || resize_kept(connection, rest->bytes);
+    }
+    return connection->kept_room - rest->bytes >= HR_LEFT_OVER_SMALL || resize_kept(connection, 2 * rest->bytes);
+}
+
+/* What is left over is the beginning of a message, whose rest must come in time; unless it is we who do not go on. */
+static void note_partial(struct hr_connection *connection, hr_ns now)
+{
+    hr_link_remove(&connection->partial);
+    if (connection->kept_bytes > 0 && !connection->is_paused && !hr_connection_is_held_up(connection)) {
+        connection->partial_ends_at = now + HR_PARTIAL_NS_MAX;
+        hr_link_append(&connection->all->partial, &connection->partial);
+    }
+}
+
+/* There is no room for a message that has arrived in part. */
+static void refuse_partial(struct hr_connection *connection, struct hr_span rest, hr_ns now)
+{
+    struct hr_session_event event;
+    connection->all->stats.closed_full++;
+    hr_session_refuse(&connection->session, rest, "no room for another message that has arrived in part", &event);
+    if (event.has_msgid) {
+        answer_fault(connection, &event);
+    }
+    if (connection->state == HR_CONNECTION_SERVING) {
+        hr_connection_end(connection, now);
+    }
+}
+
+static void serve_arrived(struct hr_connection *connection, struct hr_span arrived, struct hr_now now)
+{
+    uint32_t answered = 0;
+    size_t used = serve_all(connection, arrived, now, &answered);
+    hr_connection_send_or_wait(connection);
+    note_latency(connection->all, now.steady, answered);
+    if (connection->state != HR_CONNECTION_SERVING) {
+        return;
+    }
+    if (connection->session.is_broken) {
+        hr_connection_end(connection, now.steady);
+        return;
+    }
+    struct hr_span rest = {arrived.at + used, arrived.bytes - used};
+    if (!keep(connection, &rest, arrived.at == connection->kept)) {
+        refuse_partial(connection, rest, now.steady);
+        return;
+    }
+    note_partial(connection, now.steady);
+    hr_connection_settle_reading(connection);
+}
+
+/* True: what has arrived is a small check, and waits. */
+static bool put_small(struct hr_connection *connection, struct hr_span arrived)
+{
+    struct hr_connections *all = connection->all;
+    struct hr_session_event *event = &all->event;
+    if (arrived.bytes > HR_SMALL_READ_BYTES || connection->kept_bytes > 0 || connection->is_choked) {
+        return false;
+    }
+    hr_session_next(&connection->session, arrived, event);
+    all->has_event =
+        event->kind != HR_SESSION_REQUEST || event->method != HR_METHOD_CHECK || event->consumed < arrived.bytes;
+    if (all->has_event) {
+        return false;
+    }
+    if (all->small_count == 0) {
+        all->small_since = hr_clock_steady_now(all->config.clock);
+    }
+    begin_call(connection, event, &all->small[all->small_count++]);
+    connection->has_small = true;
+    return true;
+}
+
+void hr_connections_serve_small(struct hr_connections *all, struct hr_now now)
+{
+    uint32_t count = all->small_count, answered = 0;
+    if (count == 0) {
+        return;
+    }
+    prepare(all, all->small, count);
+    for (uint32_t i = 0; i < count; i++) {
+        struct hr_connection *connection = hr_connections_find(all, all->small[i].connection);
+        if (connection != NULL) { /* else it was closed since */
+            connection->has_small = false;
+            serve_checks(connection, &all->small[i], 1, now, &answered);
+        }
+    }
+    all->small_count = 0;
+    hr_connections_flush(all);
+    note_latency(all, all->small_since, answered);
+}
+
+/* Where the next bytes go: behind what was left over. */
+void hr_connection_on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer)
+{
+    struct hr_connection *connection = handle->data;
+    char *shared = connection->all->read_buffer + (size_t)connection->all->small_count * HR_SMALL_READ_BYTES;
+    size_t kept = connection->kept_bytes;
+    (void)suggested;
+    if (kept <= HR_LEFT_OVER_SMALL) {
+        if (kept > 0) {
+            memcpy(shared, connection->kept, kept);
+        }
+        *ret_buffer = (uv_buf_t){.base = shared + kept, .len = HR_READ_BYTES};
+        return;
+    }
+    *ret_buffer = (uv_buf_t){.base = connection->kept + kept, .len = connection->kept_room - kept};
+}
+
+void hr_connection_on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
+{
+    struct hr_connection *connection = stream->data;
+    struct hr_connections *all = connection->all;
+    if (count == 0) {
+        return; /* a false alarm */
+    }
+    if (all->config.yield != NULL) {
+        all->config.yield(all->config.user);
+    }
+    bool may_wait = !connection->has_small;
+    if (!may_wait) { /* its answer comes first */
+        hr_connections_serve_small(all, hr_clock_now(all->config.clock));
+    }
+    if (count == UV_EOF) {
+        hr_connection_note_peers_end(connection, hr_clock_steady_now(all->config.clock));
+        return;
+    }
+    if (count < 0) {
+        hr_connection_close(connection);
+        return;
+    }
+    all->stats.bytes_in += (uint64_t)count;
+    if (connection->state != HR_CONNECTION_SERVING) {
+        return; /* nobody listens any more */
+    }
+    size_t kept = connection->kept_bytes;
+    struct hr_span arrived = {buffer->base - kept, kept + (size_t)count};
+    if (!may_wait || !put_small(connection, arrived)) {
+        serve_arrived(connection, arrived, hr_clock_now(all->config.clock));
+    } else if (all->small_count == HR_TOGETHER_MAX) {
+        hr_connections_serve_small(all, hr_clock_now(all->config.clock));
+    }
+}
+
+void hr_connection_resume(struct hr_connection *connection, struct hr_now now)
+{
+    connection->is_choked = hr_connection_unsent_bytes(connection) >= HR_UNSENT_BYTES_LOW && connection->is_choked;
+    connection->is_paused = false;
+    if (connection->has_ended && connection->session.in_flight == 0) {
+        hr_connection_end(connection, now.steady);
+    } else if (connection->kept_bytes > 0 && hr_connection_may_go_on(connection)) {
+        serve_arrived(connection, (struct hr_span){connection->kept, connection->kept_bytes}, now);
+    } else {
+        hr_connection_settle_reading(connection);
+    }
+}

@@ -1,0 +1,125 @@
+#include "node/shard/reply_log.h"
+
+#include "region/global/strict/waterfill.h"
+#include "storage/format/reply_segment.h"
+
+/* A segment with its key, and the batch's own bookkeeping. The counters' log may still close a segment of its own. */
+#define ROOM_BYTES (2 * (HR_RECORD_BYTES_MAX + 2 * HR_STORE_KEY_BYTES_MAX))
+
+static_assert(HR_REPLY_MOVED_BYTES_MAX <= UINT16_MAX, "the length of an answer");
+static_assert(HR_REPLY_SEGMENT_HEAD_BYTES + HR_REPLY_SEGMENT_EACH_BYTES + HR_REPLY_MOVED_BYTES_MAX <=
+                  HR_SEGMENT_BYTES_MAX,
+              "each fits a segment");
+static_assert(HR_PARTITIONS < HR_REPLY_NO_PARTITION, "partitions are small numbers");
+
+void hr_reply_log_init(struct hr_reply_log *log, struct hr_slice slice)
+{
+    log->slice = slice;
+    log->next = hr_slice_segment_from(slice, 0);
+    log->oldest = log->count = 0;
+}
+
+static bool has_room(const struct hr_store_batch *batch)
+{
+    return batch->bytes_max - batch->bytes >= ROOM_BYTES;
+}
+
+/* --- eras --- */
+
+static struct hr_reply_era *era_at(struct hr_reply_log *log, uint32_t place)
+{
+    return &log->eras[(log->oldest + place) % HR_REPLY_ERAS_MAX];
+}
+
+/* Numbers that were skipped, as at a start, are in no era: they would be deleted one by one, and are not there. */
+static void note_segment(struct hr_reply_log *log, uint64_t number, hr_ns now)
+{
+    struct hr_reply_era *last = log->count > 0 ? era_at(log, log->count - 1) : NULL;
+    bool goes_on = last != NULL && now - last->began_at < HR_REPLY_ERA_NS &&
+                   hr_slice_segment_from(log->slice, last->beyond) == number;
+    if (last == NULL || (!goes_on && log->count < HR_REPLY_ERAS_MAX)) {
+        last = era_at(log, log->count++);
+        *last = (struct hr_reply_era){.first = number, .began_at = now};
+    }
+    last->beyond = number + 1;
+}
+
+/* What is left of an era when the batch is full goes with the next. */
+static void delete_old(struct hr_reply_log *log, struct hr_store_batch *batch, hr_ns now)
+{
+    while (log->count > 0 && era_at(log, 0)->began_at + HR_REPLY_ERA_NS + HR_REPLY_KEPT_NS <= now) {
+        struct hr_reply_era *era = era_at(log, 0);
+        while (era->first < era->beyond) {
+            struct hr_store_key key = hr_store_key_of_number(HR_RECORD_REPLY, era->first);
+            if (!has_room(batch) || hr_batch_delete(batch, &key) != HR_OK) {
+                return;
+            }
+            era->first = hr_slice_segment_from(log->slice, era->first + 1);
+        }
+        log->oldest = (log->oldest + 1) % HR_REPLY_ERAS_MAX;
+        log->count--;
+    }
+}
+
+/* --- to the store --- */
+
+/* The next segment of what the store does not know yet. */
+static void put_segment(struct hr_reply_log *log, struct hr_replies *replies, struct hr_store_batch *batch, hr_ns now)
+{
+    uint32_t partition;
+    size_t used;
+    struct hr_le_writer writer = hr_reply_segment_begin(log->memory, now);
+    while (hr_reply_segment_has_room(&writer, HR_REPLY_MOVED_BYTES_MAX) &&
+           (used = hr_replies_next_unsaved(replies, &partition, log->one)) > 0) {
+        uint16_t filed = partition < HR_PARTITIONS ? (uint16_t)partition : HR_REPLY_NO_PARTITION;
+        hr_reply_segment_put(&writer, filed, (struct hr_span){(const char *)log->one, used});
+    }
+    struct hr_store_key key = hr_store_key_of_number(HR_RECORD_REPLY, log->next);
+    if (hr_batch_put(batch, &key, (struct hr_span){(const char *)log->memory, writer.used}) == HR_OK) {
+        note_segment(log, log->next, now); /* it does not fail: room was seen to before */
+        log->next = hr_slice_segment_from(log->slice, log->next + 1);
+    }
+}
+
+bool hr_reply_log_put(struct hr_reply_log *log, struct hr_replies *replies, struct hr_store_batch *batch, hr_ns now)
+{
+    delete_old(log, batch, now);
+    hr_replies_expire(replies, now);
+    while (hr_replies_has_unsaved(replies) && has_room(batch)) {
+        put_segment(log, replies, batch, now);
+    }
+    return !hr_replies_has_unsaved(replies);
+}
+
+/* --- at start --- */
+
+/* Those without a partition are nobody's in particular, and so everybody's. */
+static bool is_own(const struct hr_reply_log *log, uint32_t partition)
+{
+    return partition >= HR_PARTITIONS || hr_slice_has(log->slice, partition);
+}
+
+enum hr_err hr_reply_log_restore(struct hr_reply_log *log, struct hr_replies *replies, const struct hr_record *record,
+                                 int64_t elapsed_ns, hr_ns now)
+{
+    struct hr_reply_segment segment;
+    uint64_t number;
+    uint16_t partition;
+    struct hr_span bytes;
+    if (hr_store_key_number(record->key, HR_RECORD_REPLY, &number) != HR_OK || number >= UINT64_MAX / 2 ||
+        hr_reply_segment_open(record, &segment) != HR_OK) {
+        return HR_E_CORRUPT;
+    }
+    log->next = hr_slice_segment_from(log->slice, number + 1);
+    if (hr_slice_has_segment(log->slice, number)) {
+        note_segment(log, number, now - hr_min(elapsed_ns, HR_REPLY_KEPT_NS + HR_REPLY_ERA_NS));
+    }
+    enum hr_err err;
+    while ((err = hr_reply_segment_next(&segment, &partition, &bytes)) == HR_OK) {
+        if (elapsed_ns < HR_REPLY_KEPT_NS && is_own(log, partition)) {
+            (void)hr_replies_apply(replies, partition, bytes, false, now - elapsed_ns);
+        }
+    }
+    hr_replies_note_restored(replies);
+    return err == HR_E_NOT_FOUND ? HR_OK : err;
+}

@@ -1,0 +1,411 @@
+#include <string.h>
+
+#include "limiter/policy/amount_text.h"
+#include "node/shard/shard_state.h"
+#include "region/place.h"
+
+/* --- decisions --- */
+
+/* Why a request was not carried out. HR_E_MEMORY and HR_E_RANGE are the shard's own: no room for an answer to keep, and
+ * no room for another rule given on the spot. */
+static void fault_of(enum hr_err err, struct hr_fault *fault)
+{
+    static const struct {
+        enum hr_err err;
+        enum hr_code code;
+        const char *words;
+    } faults[] = {
+        {HR_E_FULL, HR_CODE_RESOURCE_EXHAUSTED, "no room for another counter, lease or log entry on this node"},
+        {HR_E_TOO_MANY, HR_CODE_RESOURCE_EXHAUSTED, "the request touches more limits than one request may"},
+        {HR_E_MEMORY, HR_CODE_RESOURCE_EXHAUSTED, "too many requests with an id within 60 s for this node to remember"},
+        {HR_E_RANGE, HR_CODE_RESOURCE_EXHAUSTED, "too many different rates given on the spot at a time"},
+        {HR_E_PENDING, HR_CODE_UNAVAILABLE, "the store does not answer, and the limit spends only what it knows"},
+        {HR_E_INVALID, HR_CODE_INVALID_ARGUMENT,
+         "rate: expected a rate as in a limits file, such as 50/s; a burst goes with buckets"},
+    };
+    for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
+        if (faults[i].err == err) {
+            hr_fault_set(fault, faults[i].code, faults[i].words);
+            return;
+        }
+    }
+    hr_fault_set(fault, HR_CODE_INTERNAL, hr_err_text(err));
+}
+
+void hr_shard_refuse(uint64_t msgid, const struct hr_fault *fault, struct hr_packer *out)
+{
+    out->wanted = 0; /* whatever of an answer was begun */
+    hr_pack_error(out, msgid, fault);
+}
+
+void hr_shard_refuse_for(uint64_t msgid, enum hr_err err, struct hr_packer *out)
+{
+    struct hr_fault fault;
+    fault_of(err, &fault);
+    hr_shard_refuse(msgid, &fault, out);
+}
+
+static void note_hot_keys(struct hr_shard *shard)
+{
+    for (uint32_t i = 0; i < shard->decision.row_count; i++) {
+        const struct hr_row *row = &shard->decision.rows[i];
+        hr_topk_add(&shard->hot_keys, row->counter, (uint32_t)(row->limit - shard->limits), !row->allowed);
+    }
+}
+
+static void count_decision(struct hr_shard *shard, bool is_peek)
+{
+    if (is_peek) {
+        shard->counts.peeks++;
+        return;
+    }
+    shard->counts.decisions++;
+    shard->counts.denied += !shard->decision.allowed;
+}
+
+/* One decision by the limits that the request touches, into shard->decision. */
+static inline enum hr_err decide_request(struct hr_shard *shard, const struct hr_request *request,
+                                         const struct hr_prepared *prepared, struct hr_now now)
+{
+    enum hr_err err = hr_limiter_check_prepared(shard->limiter, request, prepared, now, &shard->decision);
+    if (err == HR_OK && (!request->is_trial || (shard->decision.allowed && !request->peek))) {
+        shard->serial++;
+        count_decision(shard, request->peek);
+        if (shard->serial % HR_HOT_KEYS_SAMPLE == 0 && !request->peek) {
+            note_hot_keys(shard);
+        }
+    }
+    return err;
+}
+
+static inline enum hr_err decide(struct hr_shard *shard, const struct hr_shard_asked *asked, struct hr_now now)
+{
+    struct hr_request request = hr_params_request(&asked->params, shard->serial);
+    request.brief = !asked->params.detail;
+    return decide_request(shard, &request, &asked->prepared, now);
+}
+
+const struct hr_decision *hr_shard_decide_prepared(struct hr_shard *shard, const struct hr_prepared *prepared,
+                                                   uint32_t cost, bool detail, bool is_denied, struct hr_now now)
+{
+    const struct hr_request request = {
+        .cost = cost, .serial = shard->serial, .peek = is_denied, .is_trial = true, .brief = !detail};
+    if (!prepared->is_known || decide_request(shard, &request, prepared, now) != HR_OK) {
+        return NULL;
+    }
+    hr_shard_note_change(shard, now.steady);
+    return &shard->decision;
+}
+
+bool hr_shard_would_admit(struct hr_shard *shard, const struct hr_prepared *prepared, uint64_t cost, struct hr_now now)
+{
+    const struct hr_request request = {.cost = cost, .peek = true, .brief = true};
+    return prepared->is_known &&
+           hr_limiter_check_prepared(shard->limiter, &request, prepared, now, &shard->decision) == HR_OK &&
+           shard->decision.allowed;
+}
+
+static enum hr_err decide_on_the_spot(struct hr_shard *shard, const struct hr_params *params, struct hr_now now,
+                                      struct hr_limit *limit)
+{
+    struct hr_rate rate;
+    enum hr_err err = hr_rate_parse(params->rate, &rate);
+    if (err != HR_OK) {
+        return HR_E_INVALID;
+    }
+    bool is_bucket =
+        params->algorithm == HR_TOKEN_BUCKET || params->algorithm == HR_GCRA || params->algorithm == HR_LEAKY_BUCKET;
+    *limit = (struct hr_limit){.name = HR_SPAN("throttle"), .scope = params->scope, .durability = HR_MEMORY};
+    limit->rule.algorithm = params->algorithm;
+    limit->rule.capacity = is_bucket && params->burst > 0 ? params->burst : rate.amount;
+    limit->rule.rate = is_bucket ? rate.amount : 0;
+    limit->rule.period_ns = rate.period_ns;
+    if (hr_rule_fault(&limit->rule) != NULL || (!is_bucket && params->burst > 0)) {
+        return HR_E_INVALID;
+    }
+    struct hr_request request = hr_params_request(params, shard->serial++);
+    err = hr_limiter_throttle(shard->limiter, limit, params->key, &request, now, &shard->decision);
+    if (err == HR_OK) {
+        count_decision(shard, params->peek);
+    }
+    return err == HR_E_TOO_MANY ? HR_E_RANGE : err;
+}
+
+static inline void pack_decision(struct hr_shard *shard, const struct hr_params *params, struct hr_packer *out)
+{
+    const struct hr_decision_form form = {.origin = &shard->origin, .detail = params->detail};
+    hr_pack_decision(out, &shard->decision, &form);
+}
+
+/* Rows of limits that are no more are left out. */
+static void fill_decision(struct hr_shard *shard, struct hr_counters counters, const struct hr_row *rows)
+{
+    struct hr_decision *decision = &shard->decision;
+    struct hr_prepared prepared;
+    decision->decided_by = NULL;
+    decision->retry_after_ms = decision->delay_ms = 0;
+    decision->row_count = 0;
+    for (uint32_t i = 0; i < counters.count; i++) {
+        hr_limiter_prepare_counters(shard->limiter, (struct hr_counters){&counters.at[i], 1}, &prepared);
+        if (prepared.is_known) {
+            struct hr_row *row = &decision->rows[decision->row_count++];
+            *row = rows[i];
+            row->limit = &shard->limits[prepared.limits[0]];
+            hr_decision_weigh_row(decision, row);
+        }
+    }
+    decision->allowed = decision->decided_by == NULL;
+    decision->action = decision->allowed ? HR_ALLOW : HR_DENY;
+}
+
+bool hr_shard_pack_rows(struct hr_shard *shard, uint64_t msgid, struct hr_counters counters, const struct hr_row *rows,
+                        bool detail, struct hr_packer *out)
+{
+    bool allowed = true;
+    for (uint32_t i = 0; i < counters.count; i++) {
+        allowed &= rows[i].allowed;
+    }
+    fill_decision(shard, counters, rows);
+    if (!allowed && shard->decision.allowed) {
+        return false;
+    }
+    if (!allowed) {
+        hr_limiter_count_denied(shard->limiter, &shard->decision);
+        count_decision(shard, false);
+    }
+    const struct hr_decision_form form = {.origin = &shard->origin, .detail = detail};
+    hr_pack_result_head(out, msgid);
+    hr_pack_decision(out, &shard->decision, &form);
+    return true;
+}
+
+/* --- requests with an id: the first answer again --- */
+
+static struct hr_id128 reply_key(const struct hr_shard *shard, const struct hr_params *params)
+{
+    return hr_keyed_hash(&shard->id_secret, params->id.at, params->id.bytes);
+}
+
+static void settle_claim(struct hr_shard *shard, const struct hr_params *params, struct hr_span answer, bool is_decided,
+                         struct hr_now now)
+{
+    struct hr_id128 key = reply_key(shard, params);
+    if (!is_decided || hr_replies_finish(&shard->replies, key, answer, now.steady) != HR_OK) {
+        hr_replies_abandon(&shard->replies, key);
+    } else if (shard->decision.row_count > 0) { /* requests go by the first counter that they touch */
+        hr_replies_file(&shard->replies, key, hr_place_partition(shard->decision.rows[0].counter));
+    }
+}
+
+/* Decides a check, or one of a check_many, and packs the decision. An id's answer has its place before anything is
+ * consumed. HR_E_PENDING: it must wait for the store, or for the first request of its id. */
+static enum hr_err check_with_id(struct hr_shard *shard, const struct hr_shard_asked *asked, struct hr_now now,
+                                 struct hr_progress *progress, struct hr_packer *out)
+{
+    const struct hr_params *params = &asked->params;
+    enum hr_reply_state state = HR_REPLY_NEW;
+    struct hr_reply reply;
+    if (!progress->has_claim) {
+        enum hr_err err = hr_replies_begin(&shard->replies, reply_key(shard, params), HR_DECISION_BYTES_MAX, now.steady,
+                                           &state, &reply);
+        if (err != HR_OK || state == HR_REPLY_PENDING) {
+            return err != HR_OK ? HR_E_MEMORY : HR_E_PENDING;
+        }
+    }
+    if (state == HR_REPLY_KNOWN) {
+        hr_pack_raw(out, reply.parts[0].at, reply.parts[0].bytes);
+        hr_pack_raw(out, reply.parts[1].at, reply.parts[1].bytes);
+        shard->counts.repeated++;
+        return HR_OK;
+    }
+    enum hr_err err = decide(shard, asked, now);
+    progress->has_claim = err == HR_E_PENDING;
+    if (progress->has_claim) {
+        return err;
+    }
+    size_t begin = out->wanted;
+    if (err == HR_OK) {
+        pack_decision(shard, params, out);
+    }
+    bool is_decided = err == HR_OK && hr_packer_fits(out);
+    settle_claim(shard, params, (struct hr_span){out->at + begin, out->wanted - begin}, is_decided, now);
+    return err;
+}
+
+void hr_shard_abandon_claim(struct hr_shard *shard, const struct hr_params *params, struct hr_progress *progress)
+{
+    if (progress->has_claim) {
+        hr_replies_abandon(&shard->replies, reply_key(shard, params));
+        progress->has_claim = false;
+    }
+}
+
+static inline enum hr_err check_one(struct hr_shard *shard, const struct hr_shard_asked *asked, struct hr_now now,
+                                    struct hr_progress *progress, struct hr_packer *out)
+{
+    const struct hr_params *params = &asked->params;
+    if (params->id.bytes > 0 && !params->peek) {
+        return check_with_id(shard, asked, now, progress, out);
+    }
+    enum hr_err err = decide(shard, asked, now);
+    if (err == HR_OK) {
+        pack_decision(shard, params, out);
+    }
+    return err;
+}
+
+/* --- methods --- */
+
+/* One of a check_many that cannot be carried out: the others are. */
+static void pack_refusal(enum hr_err err, struct hr_packer *out)
+{
+    struct hr_fault fault;
+    fault_of(err, &fault);
+    hr_pack_refusal(out, &fault);
+}
+
+/* What the rest of a check_many would spend is asked of the store at once: else each of a thousand would wait for a
+ * commit of its own. */
+static void ask_ahead(struct hr_shard *shard, struct hr_requests rest, struct hr_now now)
+{
+    while (hr_requests_next(&rest, &shard->one.params)) {
+        struct hr_request request = hr_params_request(&shard->one.params, 0);
+        request.is_ahead = request.brief = true;
+        enum hr_err err = hr_limiter_check(shard->limiter, &request, now, &shard->decision);
+        (void)err; /* it is told when its turn comes */
+    }
+}
+
+/* Decides those that are not decided yet, each on its own. HR_E_PENDING, where it may wait: one of them must. */
+static enum hr_err check_many(struct hr_shard *shard, struct hr_now now, struct hr_progress *progress, bool may_wait,
+                              struct hr_packer *out)
+{
+    struct hr_requests requests = shard->asked.params.requests;
+    for (uint32_t i = 0; hr_requests_next(&requests, &shard->one.params); i++) {
+        if (i < progress->done) {
+            continue;
+        }
+        enum hr_err err = check_one(shard, &shard->one, now, progress, out);
+        if (err == HR_E_PENDING && may_wait) {
+            ask_ahead(shard, requests, now);
+            return err;
+        }
+        if (err != HR_OK) {
+            hr_shard_abandon_claim(shard, &shard->one.params, progress);
+            pack_refusal(err, out);
+        }
+        progress->done++;
+    }
+    return HR_OK;
+}
+
+static enum hr_err throttle(struct hr_shard *shard, uint64_t msgid, struct hr_now now, struct hr_packer *out)
+{
+    struct hr_limit limit;
+    if (shard->asked.params.scope == HR_SCOPE_GLOBAL && shard->has_regions) {
+        struct hr_fault fault;
+        hr_fault_set(&fault, HR_CODE_INVALID_ARGUMENT,
+                     "a limit given on the spot cannot be global, for all regions must agree on those: put one");
+        hr_shard_refuse(msgid, &fault, out);
+        return HR_OK;
+    }
+    enum hr_err err = decide_on_the_spot(shard, &shard->asked.params, now, &limit);
+    if (err == HR_OK) {
+        pack_decision(shard, &shard->asked.params, out);
+    }
+    return err;
+}
+
+/* HR_E_NOT_FOUND: there was nothing to give back, and the answer says so. */
+static enum hr_err refund(struct hr_shard *shard, uint64_t msgid, struct hr_now now, struct hr_packer *out)
+{
+    struct hr_request request = hr_params_request(&shard->asked.params, 0);
+    enum hr_err err = hr_limiter_refund(shard->limiter, &request, now);
+    if (err == HR_OK || err == HR_E_NOT_FOUND) {
+        hr_pack_refunded(out, msgid, err == HR_OK);
+    }
+    return err;
+}
+
+/* It moves with the first counter that it touched, as a check's answer does. */
+static void file_refund(struct hr_shard *shard, struct hr_id128 key)
+{
+    struct hr_prepared touched;
+    struct hr_request request = hr_params_request(&shard->asked.params, 0);
+    hr_limiter_prepare(shard->limiter, &request, &touched);
+    if (touched.is_known && touched.count > 0) {
+        hr_replies_file(&shard->replies, key, hr_place_partition(touched.ids[0]));
+    }
+}
+
+/* A refund with an id gives back once, however often it is asked for. It never waits, so no claim outlives the call;
+ * and an id may be that of the check whose cost is given back. */
+static enum hr_err refund_once(struct hr_shard *shard, uint64_t msgid, struct hr_now now, struct hr_packer *out)
+{
+    struct hr_span id = shard->asked.params.id;
+    struct hr_id128 key = hr_keyed_hash(&shard->refund_secret, id.at, id.bytes);
+    enum hr_reply_state state;
+    struct hr_reply reply;
+    enum hr_err err = hr_replies_begin(&shard->replies, key, 0, now.steady, &state, &reply);
+    if (err != HR_OK) {
+        return HR_E_MEMORY;
+    }
+    if (state == HR_REPLY_KNOWN) {
+        shard->counts.repeated++;
+        hr_pack_refunded(out, msgid, true);
+        return HR_OK;
+    }
+    err = refund(shard, msgid, now, out);
+    if (err != HR_OK || hr_replies_finish(&shard->replies, key, (struct hr_span){"", 0}, now.steady) != HR_OK) {
+        hr_replies_abandon(&shard->replies, key);
+    } else {
+        file_refund(shard, key);
+    }
+    return err;
+}
+
+enum hr_err hr_shard_carry_out(struct hr_shard *shard, const struct hr_call *call, struct hr_now now,
+                               struct hr_progress *progress, bool may_wait, struct hr_packer *out)
+{
+    enum hr_err err;
+    int64_t ttl_ms = 0;
+    bool is_fresh = out->wanted == 0;
+    switch ((int)call->method) {
+    case HR_METHOD_CHECK:
+        hr_pack_result_head(out, call->msgid);
+        return check_one(shard, hr_shard_asked_by(shard, call), now, progress, out);
+    case HR_METHOD_CHECK_MANY:
+        if (is_fresh) {
+            hr_pack_result_head(out, call->msgid);
+            hr_pack_array(out, shard->asked.params.requests.count);
+        }
+        return check_many(shard, now, progress, may_wait, out);
+    case HR_METHOD_THROTTLE:
+        hr_pack_result_head(out, call->msgid);
+        return throttle(shard, call->msgid, now, out);
+    case HR_METHOD_RELEASE:
+        hr_pack_released(out, call->msgid, hr_limiter_release(shard->limiter, shard->asked.params.lease, now));
+        return HR_OK;
+    case HR_METHOD_RENEW: {
+        bool is_renewed = hr_limiter_renew(shard->limiter, shard->asked.params.lease, now, &ttl_ms);
+        hr_pack_renewed(out, call->msgid, is_renewed, ttl_ms);
+        return HR_OK;
+    }
+    case HR_METHOD_REFUND:
+        err = shard->asked.params.id.bytes > 0 ? refund_once(shard, call->msgid, now, out)
+                                               : refund(shard, call->msgid, now, out);
+        return err == HR_E_NOT_FOUND ? HR_OK : err;
+    default:
+        return HR_E_NOT_FOUND;
+    }
+}
+
+enum hr_err hr_shard_give_up(struct hr_shard *shard, const struct hr_call *call, struct hr_now now,
+                             struct hr_progress *progress, struct hr_packer *out)
+{
+    if (call->method == HR_METHOD_CHECK_MANY) {
+        return check_many(shard, now, progress, false, out);
+    }
+    hr_shard_abandon_claim(shard, &hr_shard_asked_by(shard, call)->params, progress);
+    return HR_E_PENDING;
+}

@@ -1,0 +1,278 @@
+#include "base/hot.h"
+#include "node/shard/shard_state.h"
+
+/* --- what is found out beforehand --- */
+
+static bool decode(struct hr_shard *shard, const struct hr_call *call, struct hr_params *ret_params,
+                   struct hr_fault *ret_fault)
+{
+    return call->method == HR_METHOD_CHECK
+               ? hr_params_decode_alike(&shard->alike, call->params, call->fit, ret_params, ret_fault)
+               : hr_params_decode(call->method, call->params, ret_params, ret_fault);
+}
+
+static void prepare(struct hr_shard *shard, struct hr_call *call, uint32_t place)
+{
+    struct hr_fault fault;
+    struct hr_shard_asked *asked = &shard->together[place];
+    bool is_valid = call->method == HR_METHOD_CHECK &&
+                    hr_params_decode_alike(&shard->alike, call->params, call->fit, &asked->params, &fault);
+    if (is_valid) { /* else it is looked at again when its turn comes, and refused */
+        struct hr_request request = hr_params_request(&asked->params, 0);
+        hr_limiter_prepare(shard->limiter, &request, &asked->prepared);
+        call->prepared = place + 1;
+    }
+}
+
+void hr_shard_prepare_one(struct hr_shard *shard, struct hr_call *call)
+{
+    prepare(shard, call, HR_TOGETHER_MAX);
+}
+
+HR_FLAT void hr_shard_prepare(struct hr_shard *shard, struct hr_call *calls, uint32_t count)
+{
+    for (uint32_t i = 0; i < count && i < HR_TOGETHER_MAX; i++) {
+        prepare(shard, &calls[i], i);
+    }
+    if (count <= 1) {
+        return; /* the memory of one by itself is wanted at once */
+    }
+    for (uint32_t i = 0; i < count && i < HR_TOGETHER_MAX; i++) {
+        if (calls[i].prepared != 0) {
+            hr_limiter_fetch(shard->limiter, &shard->together[i].prepared);
+        }
+    }
+    for (uint32_t i = 0; i < count && i < HR_TOGETHER_MAX; i++) {
+        if (calls[i].prepared != 0) {
+            hr_limiter_prepare_reserves(shard->limiter, &shard->together[i].prepared);
+        }
+    }
+}
+
+const struct hr_stencil *hr_shard_stencil(const struct hr_shard *shard)
+{
+    return &shard->alike.stencil;
+}
+
+const struct hr_prepared *hr_shard_prepared(const struct hr_shard *shard, const struct hr_call *call)
+{
+    const struct hr_prepared *prepared = call->prepared == 0 ? NULL : &shard->together[call->prepared - 1].prepared;
+    return prepared != NULL && prepared->is_known ? prepared : NULL;
+}
+
+const struct hr_params *hr_shard_params(const struct hr_shard *shard, const struct hr_call *call)
+{
+    return &shard->together[call->prepared - 1].params;
+}
+
+/* --- what buckets alone admit --- */
+
+/* Is nothing to be said of it that is not said of most? */
+static inline bool is_simple(const struct hr_call *call, const struct hr_params *params)
+{
+    return call->prepared != 0 && !params->peek && params->id.bytes == 0;
+}
+
+HR_APART static void note_hot_keys(struct hr_shard *shard, const struct hr_prepared *admitted)
+{
+    for (uint32_t i = 0; i < admitted->count; i++) {
+        hr_topk_add(&shard->hot_keys, admitted->ids[i], admitted->limits[i], false);
+    }
+}
+
+static inline bool admit_prepared(struct hr_shard *shard, const struct hr_prepared *prepared, uint64_t cost,
+                                  struct hr_now now)
+{
+    if (!hr_limiter_admit_prepared(shard->limiter, prepared, cost, now)) {
+        return false;
+    }
+    shard->counts.decisions++;
+    if (++shard->serial % HR_HOT_KEYS_SAMPLE == 0) {
+        note_hot_keys(shard, prepared);
+    }
+    return true;
+}
+
+void hr_shard_pack_admitted(const struct hr_shard *shard, uint64_t msgid, struct hr_packer *out)
+{
+    hr_pack_result_head(out, msgid);
+    hr_pack_raw(out, shard->admitted, shard->admitted_bytes);
+}
+
+/* As hr_shard_carry_out, for those alone. */
+static inline bool admit(struct hr_shard *shard, const struct hr_call *call, struct hr_now now, struct hr_packer *out)
+{
+    const struct hr_shard_asked *asked = hr_shard_asked_by(shard, call);
+    if (!is_simple(call, &asked->params) || asked->params.detail ||
+        !admit_prepared(shard, &asked->prepared, asked->params.cost, now)) {
+        return false;
+    }
+    hr_shard_pack_admitted(shard, call->msgid, out);
+    return true;
+}
+
+bool hr_shard_is_simple(const struct hr_shard *shard, const struct hr_call *call, uint32_t *ret_cost, bool *ret_detail)
+{
+    const struct hr_shard_asked *asked = hr_shard_asked_by(shard, call);
+    *ret_cost = (uint32_t)asked->params.cost;
+    *ret_detail = asked->params.detail;
+    return asked->params.cost <= UINT32_MAX && is_simple(call, &asked->params) &&
+           hr_limiter_is_yes_or_no(shard->limiter, &asked->prepared);
+}
+
+bool hr_shard_admit_prepared(struct hr_shard *shard, const struct hr_prepared *prepared, uint64_t cost,
+                             struct hr_now now)
+{
+    bool is_admitted = admit_prepared(shard, prepared, cost, now);
+    if (is_admitted) {
+        hr_shard_note_change(shard, now.steady);
+    }
+    return is_admitted;
+}
+
+HR_FLAT uint32_t hr_shard_admit(struct hr_shard *shard, const struct hr_call *calls, uint32_t count, struct hr_now now,
+                                struct hr_packer *out)
+{
+    uint32_t done = 0;
+    while (done < count && admit(shard, &calls[done], now, out)) {
+        done++;
+    }
+    if (done > 0) {
+        hr_shard_note_change(shard, now.steady);
+    }
+    return done;
+}
+
+/* --- requests that wait for the store --- */
+
+/* What of an answer there is, and is to be kept. */
+static struct hr_span answer_so_far(const struct hr_call *call, const struct hr_packer *out)
+{
+    return (struct hr_span){out->at, call->method == HR_METHOD_CHECK_MANY ? out->wanted : 0};
+}
+
+/* False: there are too many already, or it is too large to be kept. */
+static bool wait_for_store(struct hr_shard *shard, const struct hr_call *call, const struct hr_progress *progress,
+                           const struct hr_packer *out, hr_ns now)
+{
+    if (!hr_packer_fits(out) || call->params.bytes > HR_FRAME_BYTES_MAX ||
+        !hr_waiting_add(&shard->waiting, call, answer_so_far(call, out), progress, now)) {
+        return false;
+    }
+    shard->counts.waited++;
+    return true;
+}
+
+/* Brings a request that waited back to where it was. */
+static enum hr_err resume(struct hr_shard *shard, const struct hr_waiting_request *waiting, struct hr_call *call,
+                          struct hr_packer *out)
+{
+    struct hr_fault fault;
+    hr_waiting_copy(&shard->waiting, waiting->params, shard->waiting_params);
+    call->params = (struct hr_span){shard->waiting_params, waiting->params.bytes};
+    call->prepared = 0;
+    if (!hr_params_decode(call->method, call->params, &shard->asked.params, &fault)) {
+        return HR_E_CORRUPT; /* it was valid before */
+    }
+    if (out->room < waiting->answer.bytes) {
+        return HR_E_MEMORY;
+    }
+    hr_waiting_copy(&shard->waiting, waiting->answer, out->at);
+    out->wanted = waiting->answer.bytes;
+    return HR_OK;
+}
+
+enum hr_served hr_shard_serve(struct hr_shard *shard, const struct hr_call *call, struct hr_now now,
+                              struct hr_packer *out)
+{
+    if (call->method > HR_METHOD_REFUND) {
+        return HR_SERVED_ELSEWHERE;
+    }
+    struct hr_fault fault;
+    if (call->prepared == 0 && !decode(shard, call, &shard->asked.params, &fault)) {
+        hr_shard_refuse(call->msgid, &fault, out);
+        return HR_SERVED_ANSWERED;
+    }
+    struct hr_progress progress = {0};
+    enum hr_err err = hr_shard_carry_out(shard, call, now, &progress, true, out);
+    if (err == HR_E_PENDING) {
+        if (wait_for_store(shard, call, &progress, out, now.steady)) {
+            return HR_SERVED_WAITING;
+        }
+        err = hr_shard_give_up(shard, call, now, &progress, out);
+    }
+    if (err == HR_OK) {
+        hr_shard_note_change(shard, now.steady);
+    } else {
+        hr_shard_refuse_for(call->msgid, err, out);
+    }
+    return HR_SERVED_ANSWERED;
+}
+
+void hr_shard_set_is_here(struct hr_shard *shard, hr_shard_is_here *is_here, void *user)
+{
+    shard->is_here = is_here;
+    shard->is_here_user = user;
+}
+
+/* Its counters have moved. What of a check_many is decided already was charged, and cannot go elsewhere once more. */
+static void let_go(struct hr_shard *shard, const struct hr_call *call, struct hr_progress *progress,
+                   struct hr_packer *out)
+{
+    if (out->wanted > 0) {
+        hr_shard_refuse_for(call->msgid, HR_E_PENDING, out);
+    } else {
+        hr_shard_abandon_claim(shard, &shard->asked.params, progress);
+    }
+}
+
+/* Tries a request again. True: its answer has been packed, or it is let go. */
+static bool try_again(struct hr_shard *shard, uint32_t index, struct hr_now now, struct hr_packer *out)
+{
+    struct hr_waiting_request *waiting = &shard->waiting.requests[index];
+    struct hr_call call = waiting->call;
+    struct hr_progress progress = waiting->progress;
+    bool may_wait = now.steady - waiting->since <= HR_WAITING_NS_MAX;
+    enum hr_err err = resume(shard, waiting, &call, out);
+    if (err == HR_OK && shard->is_here != NULL && !shard->is_here(shard->is_here_user, &call, out->wanted > 0, now)) {
+        let_go(shard, &call, &progress, out);
+        return true;
+    }
+    if (err == HR_OK) {
+        err = hr_shard_carry_out(shard, &call, now, &progress, may_wait, out);
+    }
+    if (err == HR_E_PENDING) {
+        bool can_wait = may_wait && hr_packer_fits(out);
+        if (can_wait && hr_waiting_put_back(&shard->waiting, index, answer_so_far(&call, out), &progress)) {
+            out->wanted = 0;
+            return false;
+        }
+        err = hr_shard_give_up(shard, &call, now, &progress, out);
+    }
+    if (err == HR_OK) {
+        hr_shard_note_change(shard, now.steady);
+    } else {
+        hr_shard_refuse_for(call.msgid, err, out);
+    }
+    return true;
+}
+
+bool hr_shard_has_answer(const struct hr_shard *shard)
+{
+    return shard->waiting.ready.head != 0;
+}
+
+bool hr_shard_next_answer(struct hr_shard *shard, struct hr_now now, struct hr_packer *out, struct hr_call *ret_call)
+{
+    uint32_t index;
+    while ((index = hr_waiting_next_ready(&shard->waiting)) != 0) {
+        if (try_again(shard, index, now, out)) {
+            *ret_call = shard->waiting.requests[index].call;
+            ret_call->params = (struct hr_span){shard->waiting_params, shard->waiting.requests[index].params.bytes};
+            ret_call->prepared = 0;
+            hr_waiting_drop(&shard->waiting, index);
+            return true;
+        }
+    }
+    return false;
+}

@@ -1,0 +1,377 @@
+#include <string.h>
+
+#include "base/defect.h"
+#include "node/shard/counter_log.h"
+#include "node/shard/shard_state.h"
+#include "region/place.h"
+#include "storage/format/snapshots.h"
+
+/* A journal that fills up is emptied so many times in a flush interval at most: its counters may change again. */
+#define DEBTS_PER_FLUSH 4
+
+/* For so long raises that nobody waits for gather. Half a chunk, which is what is left then, lasts five times as long.
+ */
+#define RAISES_TOGETHER_NS (10 * HR_NS_PER_MS)
+
+/* Counters that the first batch of a flush takes from the table: requests wait while it is put together. The next takes
+ * twice as many where the store took longer than this for each, or the flush has gone on for so long: it must end. */
+#define COUNTERS_AT_FIRST 4096U
+#define DOUBLINGS_MAX 10U
+#define SLOW_NS_PER_COUNTER 1000
+#define LONG_FLUSH_NS HR_NS_PER_S
+
+/* After a batch that failed, the store gets this long before it is asked again. */
+#define STORE_PAUSE_NS (100 * HR_NS_PER_MS)
+
+/* --- what the store is to know --- */
+
+void hr_shard_note_change(struct hr_shard *shard, hr_ns now)
+{
+    if (shard->saves && shard->changed_since == 0) {
+        shard->changed_since = now;
+    }
+}
+
+/* Room for the largest thing that is put: what is taken out of the limiter must not be lost. */
+static bool has_room(const struct hr_shard *shard)
+{
+    return hr_counter_log_has_room(shard->log, &shard->batch);
+}
+
+static void put_counter(struct hr_shard *shard, const struct hr_counter_image *image)
+{
+    hr_counter_log_put(shard->log, &shard->batch, image);
+    shard->counts.records++;
+}
+
+/* What was forgotten comes first: it may have come to life again since, and its new record must be the last word. */
+static void drain_forgotten(struct hr_shard *shard, struct hr_now now)
+{
+    struct hr_id128 counter;
+    while (has_room(shard) && hr_limiter_next_forgotten(shard->limiter, &counter)) {
+        hr_counter_log_forget(shard->log, &shard->batch, counter, now.steady);
+        shard->counts.records++;
+    }
+}
+
+static void drain_raises(struct hr_shard *shard, struct hr_now now)
+{
+    struct hr_counter_image image;
+    while (has_room(shard) && hr_limiter_next_raise(shard->limiter, now, &image)) {
+        put_counter(shard, &image);
+    }
+    shard->raises_at = now.steady + RAISES_TOGETHER_NS;
+}
+
+static void drain_leases(struct hr_shard *shard, struct hr_now now)
+{
+    struct hr_lease_image lease;
+    bool is_ended;
+    while (has_room(shard) && hr_limiter_next_lease(shard->limiter, now, &lease, &is_ended)) {
+        if (is_ended) {
+            hr_batch_delete_lease(&shard->batch, lease.id);
+        } else {
+            hr_batch_put_lease(&shard->batch, &lease);
+        }
+        shard->counts.records++;
+    }
+}
+
+/* Changed buckets that stand in the journal. */
+static void drain_debts(struct hr_shard *shard, struct hr_now now)
+{
+    struct hr_counter_image shared;
+    struct hr_debt debts[HR_DEBTS_MAX];
+    uint32_t count;
+    while (has_room(shard) && (count = hr_limiter_next_debts(shard->limiter, now, &shared, debts)) > 0) {
+        hr_counter_log_put_debts(shard->log, &shard->batch, &shared, debts, count);
+        shard->counts.records += count;
+    }
+    shard->debts_at = now.steady + shard->flush_interval_ns / DEBTS_PER_FLUSH;
+}
+
+/* False: there may be more. */
+static bool drain_counters(struct hr_shard *shard, struct hr_now now)
+{
+    struct hr_counter_image image;
+    for (uint32_t left = COUNTERS_AT_FIRST << shard->doublings; left > 0 && has_room(shard); left--) {
+        if (!hr_limiter_next_changed(shard->limiter, now, &image)) {
+            return true;
+        }
+        put_counter(shard, &image);
+    }
+    return false;
+}
+
+static void drain_changes(struct hr_shard *shard, struct hr_now now)
+{
+    bool has_all_replies =
+        shard->spares_replies || hr_reply_log_put(shard->reply_log, &shard->replies, &shard->batch, now.steady);
+    drain_leases(shard, now);
+    drain_debts(shard, now);
+    bool is_all = drain_counters(shard, now) && has_all_replies;
+    shard->doublings = is_all ? 0 : shard->doublings;
+    shard->flush_at = shard->flush_at == 0 ? now.steady : shard->flush_at; /* the first one is due from now on */
+    if (is_all) { /* else the rest goes as soon as this is stored */
+        shard->flush_at = now.steady + shard->flush_interval_ns;
+        shard->sent_since = shard->changed_since;
+        shard->changed_since = 0;
+        shard->batch_ends_fold = shard->log->is_folding && !hr_limiter_is_refreshing(shard->limiter);
+    }
+}
+
+static bool has_many_debts(const struct hr_shard *shard, hr_ns now)
+{
+    return now >= shard->debts_at && hr_limiter_has_many_debts(shard->limiter);
+}
+
+/* What was forgotten can wait for the next flush, unless something goes before, and raises that nobody waits for can
+ * wait for one another: batches of their own would cost the store, and the standbys, more than all others. */
+static void fill_batch(struct hr_shard *shard, struct hr_now now, bool force)
+{
+    bool is_due = force || now.steady >= shard->flush_at, has_many = has_many_debts(shard, now.steady);
+    shard->batch_ends_fold = false;
+    shard->doublings = force ? DOUBLINGS_MAX : shard->doublings; /* nobody waits any more, or yet */
+    if (shard->batch.count > 0) { /* deletes of a batch that failed go alone: by them a full store makes room */
+        return;
+    }
+    hr_counter_log_fold(shard->log, shard->limiter, &shard->batch);
+    drain_forgotten(shard, now);
+    drain_raises(shard, now);
+    if (is_due) {
+        drain_changes(shard, now);
+    } else if (has_many) {
+        drain_debts(shard, now);
+    }
+    hr_counter_log_close(shard->log, &shard->batch);
+}
+
+static void end_fold(struct hr_shard *shard)
+{
+    if (shard->batch_ends_fold) {
+        hr_counter_log_end_fold(shard->log);
+    }
+    shard->batch_ends_fold = false;
+}
+
+bool hr_shard_has_batch(const struct hr_shard *shard, hr_ns now)
+{
+    bool may_raise = now >= shard->raises_at && hr_limiter_has_raises(shard->limiter);
+    bool is_due = now >= shard->flush_at || shard->batch.count > 0 || may_raise || has_many_debts(shard, now) ||
+                  hr_limiter_is_urgent(shard->limiter);
+    return is_due && shard->saves && !shard->in_flight && now >= shard->store_pause_until;
+}
+
+const struct hr_store_batch *hr_shard_next_batch(struct hr_shard *shard, struct hr_now now, bool force,
+                                                 uint64_t *ret_ticket)
+{
+    if (!shard->saves || shard->in_flight || (!force && !hr_shard_has_batch(shard, now.steady))) {
+        return NULL;
+    }
+    fill_batch(shard, now, force);
+    if (shard->batch.count == 0) {
+        shard->sent_since = 0;
+        end_fold(shard);
+        return NULL;
+    }
+    shard->in_flight = true;
+    shard->given_at = now.steady;
+    shard->counts.batches++;
+    *ret_ticket = ++shard->ticket;
+    return &shard->batch;
+}
+
+/* Has all that a segment held taken out of the limiter again. */
+static void save_segment_again(struct hr_shard *shard, const struct hr_batch_op *op)
+{
+    struct hr_record record;
+    struct hr_segment_reader reader;
+    struct hr_counter_image image;
+    bool is_forgotten;
+    if (hr_record_decode(op->key, op->value, &record) != HR_OK || hr_segment_open(&record, &reader) != HR_OK) {
+        return; /* it is of another kind: what we sealed is whole */
+    }
+    while (hr_segment_next(&reader, &image, &is_forgotten) == HR_OK) {
+        if (is_forgotten) {
+            hr_limiter_forget_again(shard->limiter, image.id);
+        } else {
+            hr_limiter_save_again(shard->limiter, image.id);
+        }
+    }
+}
+
+static void save_batch_again(struct hr_shard *shard)
+{
+    size_t offset = 0;
+    struct hr_batch_op op;
+    struct hr_id128 id;
+    while (hr_batch_next(&shard->batch, &offset, &op)) {
+        if (op.is_put && hr_batch_op_is_of(&op, HR_RECORD_COUNTER, &id)) {
+            save_segment_again(shard, &op);
+        } else if (op.is_put && hr_batch_op_is_of(&op, HR_RECORD_LEASE, &id)) {
+            hr_limiter_save_lease_again(shard->limiter, id);
+        }
+    }
+}
+
+/* Nobody else remembers what was to be deleted: it stays, ahead of all that comes, and nothing else does. An operation
+ * is written no further behind than where it was read. */
+static void keep_deletes(struct hr_store_batch *batch)
+{
+    struct hr_store_batch all = *batch;
+    size_t offset = 0;
+    struct hr_batch_op op;
+    hr_batch_clear(batch);
+    while (hr_batch_next(&all, &offset, &op)) {
+        struct hr_store_key key = {.bytes = (uint8_t)op.key.bytes};
+        memcpy(key.at, op.key.at, op.key.bytes);
+        if (!op.is_put && hr_batch_delete(batch, &key) != HR_OK) {
+            return; /* it was there before, so there is room */
+        }
+    }
+}
+
+static void note_failure(struct hr_shard *shard, hr_ns now)
+{
+    save_batch_again(shard);
+    keep_deletes(&shard->batch);
+    shard->changed_since = shard->sent_since != 0 ? shard->sent_since : shard->changed_since;
+    shard->sent_since = 0;
+    shard->spares_replies = true;
+    shard->counts.batches_failed++;
+    shard->store_pause_until = now + STORE_PAUSE_NS;
+}
+
+/* Where the flush goes on, which is due still then: are its batches too small? */
+static void note_pace(struct hr_shard *shard, hr_ns now)
+{
+    hr_ns quick_ns = (hr_ns)(COUNTERS_AT_FIRST << shard->doublings) * SLOW_NS_PER_COUNTER;
+    bool is_slow = now - shard->given_at > quick_ns || now - shard->flush_at > LONG_FLUSH_NS;
+    bool goes_on = shard->flush_at <= shard->given_at;
+    shard->doublings += goes_on && is_slow && shard->doublings < DOUBLINGS_MAX;
+}
+
+void hr_shard_persisted(struct hr_shard *shard, uint64_t ticket, enum hr_err err, struct hr_now now)
+{
+    if (!shard->in_flight || ticket != shard->ticket) {
+        return; /* not ours */
+    }
+    err = hr_defect(SYNC_BELIEVED) ? HR_OK : err;
+    shard->in_flight = false;
+    note_pace(shard, now.steady);
+    hr_limiter_settle_raises(shard->limiter, err == HR_OK, now.steady);
+    hr_replies_end_save(&shard->replies, err == HR_OK);
+    if (err != HR_OK) {
+        note_failure(shard, now.steady);
+        return;
+    }
+    shard->sent_since = 0;
+    shard->spares_replies &= shard->batch.put_count == 0;
+    end_fold(shard);
+    hr_batch_clear(&shard->batch);
+    hr_waiting_wake(&shard->waiting);
+}
+
+hr_ns hr_shard_oldest_change(const struct hr_shard *shard, hr_ns now)
+{
+    if (shard->sent_since != 0) {
+        return shard->sent_since;
+    }
+    return shard->changed_since == 0 ? now : shard->changed_since;
+}
+
+/* --- at start --- */
+
+/* Counters that are read before the first of them is put in its place: its memory is on its way meanwhile. */
+#define RESTORED_TOGETHER 16
+
+struct restored {
+    struct hr_counter_image image;
+    bool is_forgotten;
+};
+
+/* HR_OK: all were read, and there may be more. */
+static enum hr_err read_some(const struct hr_shard *shard, struct hr_segment_reader *reader, struct restored *some,
+                             uint32_t *ret_count)
+{
+    enum hr_err err = HR_OK;
+    uint32_t count = 0;
+    while (count < RESTORED_TOGETHER &&
+           (err = hr_segment_next(reader, &some[count].image, &some[count].is_forgotten)) == HR_OK) {
+        if (hr_slice_has(shard->log->slice, hr_place_partition(some[count].image.id))) {
+            hr_limiter_prepare_restore(shard->limiter, some[count++].image.id);
+        }
+    }
+    *ret_count = count;
+    return err;
+}
+
+static void restore_one(struct hr_shard *shard, const struct restored *one, int64_t elapsed_ns, struct hr_now now)
+{
+    if (one->is_forgotten) {
+        hr_limiter_restore_forgotten(shard->limiter, one->image.id, now);
+    } else {
+        enum hr_err err = hr_limiter_restore(shard->limiter, &one->image, elapsed_ns, now);
+        shard->counts.restored_late += err == HR_E_FULL;
+    }
+}
+
+static enum hr_err restore_segment(struct hr_shard *shard, const struct hr_record *segment, bool is_moved,
+                                   int64_t elapsed_ns, struct hr_now now)
+{
+    struct hr_segment_reader reader;
+    struct restored some[RESTORED_TOGETHER];
+    uint32_t before = hr_limiter_usage(shard->limiter).counters;
+    bool is_own = false;
+    enum hr_err err = hr_segment_open(segment, &reader);
+    err = err == HR_OK ? hr_counter_log_note_loaded(shard->log, segment, is_moved, &is_own) : err;
+    if (err == HR_OK && !is_own && !is_moved) {
+        return HR_OK; /* all in it is another shard's */
+    }
+    while (err == HR_OK) {
+        uint32_t count;
+        err = read_some(shard, &reader, some, &count);
+        for (uint32_t i = 0; i < count; i++) {
+            restore_one(shard, &some[i], elapsed_ns, now);
+            if (is_moved) {
+                hr_limiter_save_again(shard->limiter, some[i].image.id);
+            }
+        }
+    }
+    shard->counts.restored += (uint64_t)hr_limiter_usage(shard->limiter).counters - before;
+    return err == HR_E_NOT_FOUND ? HR_OK : err;
+}
+
+enum hr_err hr_shard_restore_counters(struct hr_shard *shard, const struct hr_record *segment, int64_t elapsed_ns,
+                                      struct hr_now now)
+{
+    return restore_segment(shard, segment, false, elapsed_ns, now);
+}
+
+enum hr_err hr_shard_restore_moved(struct hr_shard *shard, const struct hr_record *segment, int64_t elapsed_ns,
+                                   struct hr_now now)
+{
+    return restore_segment(shard, segment, true, elapsed_ns, now);
+}
+
+void hr_shard_restore_lease(struct hr_shard *shard, const struct hr_lease_image *image, int64_t elapsed_ns,
+                            struct hr_now now)
+{
+    if (!hr_slice_has(shard->log->slice, hr_place_partition(image->id))) {
+        return;
+    }
+    if (image->remaining_ns <= elapsed_ns && has_room(shard)) {
+        hr_batch_delete_lease(&shard->batch, image->id);
+        shard->counts.records++;
+        return;
+    }
+    enum hr_err err = hr_limiter_restore_lease(shard->limiter, image, elapsed_ns, now);
+    shard->counts.restored += err == HR_OK;
+    shard->counts.restored_late += err == HR_E_FULL;
+}
+
+enum hr_err hr_shard_restore_replies(struct hr_shard *shard, const struct hr_record *segment, int64_t elapsed_ns,
+                                     struct hr_now now)
+{
+    return hr_reply_log_restore(shard->reply_log, &shard->replies, segment, elapsed_ns, now.steady);
+}

@@ -1,0 +1,274 @@
+#include <assert.h>
+
+#include "node/core/peer_wire.h"
+#include "node/worker/worker_state.h"
+
+/* A turn that has read so much is likely to be followed by one that does, too. */
+#define MUCH_READ_BYTES 512
+
+/* Among letters between workers: a packet of another node, as it came. */
+#define PACKET 0
+
+static_assert(HR_PACKET_BYTES_MAX + HR_CORE_LETTER_BYTES_MAX <= HR_CREW_RING_BYTES / 2 - 16, "a packet fits a ring");
+
+/* --- in --- */
+
+/* On a thread of nng's. */
+static void on_gossip(void *user, struct hr_span packet)
+{
+    struct hr_worker *worker = user;
+    if (hr_inbox_put(worker->inbox, packet)) {
+        (void)uv_async_send(&worker->wake); /* fails only for what is no async handle */
+    }
+}
+
+/* Of the two connections between two nodes one is used both ways (peer_uv.h). Whose it is, a letter of SWIM does not
+ * prove: anybody may have recorded it, and the envelope takes some of them again. */
+static bool uses_connection_of(const struct hr_worker *worker, uint32_t member, struct hr_span packet)
+{
+    const struct hr_members *members = hr_core_members(worker->config.core);
+    uint64_t to;
+    enum hr_letter_kind kind;
+    return members->all[member].id < members->all[members->self].id && hr_envelope_peek(packet, &to, &kind) &&
+           kind != HR_LETTER_SWIM;
+}
+
+/* Returns from whom, as hr_core_receive. `way_back`: the connection that it came by, if that is listened to; or 0. */
+static uint32_t receive(struct hr_worker *worker, uint64_t way_back, struct hr_span packet, struct hr_now now)
+{
+    uint32_t from = hr_core_receive(worker->config.core, packet, now);
+    if (from != HR_MEMBER_NONE && worker->peers != NULL) {
+        way_back = way_back != 0 && uses_connection_of(worker, from, packet) ? way_back : 0;
+        hr_peers_heard(worker->peers, from, way_back, now);
+    }
+    return from;
+}
+
+/* Another node's connection may have come to any worker. What is for the node as a whole waits until all stand still;
+ * and whoever sends nonsense leaves room for the workers' own letters. */
+static void pass_on(struct hr_worker *worker, uint64_t way_back, struct hr_span packet, struct hr_now now)
+{
+    struct hr_crew *crew = worker->config.crew;
+    uint32_t number = worker->config.number;
+    bool is_common;
+    uint32_t to = hr_core_worker_for(worker->config.core, packet, &is_common);
+    if (to != number) {
+        bool is_put = hr_crew_has_room(crew, number, packet.bytes + HR_CORE_LETTER_BYTES_MAX) &&
+                      hr_crew_put(crew, number, to, PACKET, packet);
+        worker->dropped += !is_put;
+    } else if (is_common) {
+        (void)hr_inbox_put(worker->inbox, packet);
+        worker->is_woken = true; /* this turn looks at it yet */
+    } else {
+        (void)receive(worker, way_back, packet, now);
+    }
+}
+
+bool hr_worker_on_peer(void *user, uint64_t way_back, struct hr_span params, struct hr_now now)
+{
+    struct hr_worker *worker = user;
+    struct hr_span packet;
+    if (hr_unpack_peer(params, &packet) != HR_OK) {
+        return hr_unpack_peer_listens(params);
+    }
+    if (worker->config.crew == NULL) {
+        (void)receive(worker, way_back, packet, now);
+    } else {
+        pass_on(worker, way_back, packet, now);
+    }
+    return false;
+}
+
+/* The same on a connection that this worker has opened. */
+static void on_peer_back(void *user, struct hr_span params)
+{
+    struct hr_worker *worker = user;
+    if (worker->config.crew != NULL) {
+        hr_crew_enter(worker->config.crew, worker->config.number);
+    }
+    if (worker->phase < HR_WORKER_SAVING) { /* nothing is read from then on */
+        (void)hr_worker_on_peer(worker, 0, params, hr_clock_now(worker->config.clock));
+    }
+}
+
+/* Who is heard, but does not answer, may not hear this node. */
+static void note_heard(struct hr_worker *worker, uint32_t from)
+{
+    const struct hr_members *members = hr_core_members(worker->config.core);
+    if (from != HR_MEMBER_NONE && worker->gossip != NULL && members->all[from].state == HR_MEMBER_ALIVE) {
+        hr_gossip_heard(worker->gossip, hr_span_of(members->all[from].gossip));
+    }
+}
+
+/* It has denied that it is dead: some have not heard it. */
+static void note_doubts(struct hr_worker *worker)
+{
+    const struct hr_members *members = worker->gossip != NULL ? hr_core_members(worker->config.core) : NULL;
+    uint64_t incarnation = members != NULL ? members->all[members->self].incarnation : worker->incarnation;
+    if (worker->incarnation != incarnation) {
+        worker->incarnation = incarnation;
+        hr_gossip_renew(worker->gossip);
+    }
+}
+
+void hr_worker_take_packets(struct hr_worker *worker, struct hr_now now)
+{
+    struct hr_span packet;
+    while (worker->inbox != NULL && hr_inbox_next(worker->inbox, &packet)) {
+        note_heard(worker, receive(worker, 0, packet, now));
+    }
+    note_doubts(worker);
+}
+
+/* A letter says when it was written, and is not looked at before: the clock is read when it is there. */
+struct hr_now hr_worker_take_letters(struct hr_worker *worker, struct hr_now now)
+{
+    uint32_t from;
+    uint8_t kind;
+    struct hr_span body;
+    while (worker->config.crew != NULL &&
+           hr_crew_next(worker->config.crew, worker->config.number, &from, &kind, &body)) {
+        now = hr_clock_now(worker->config.clock);
+        if (kind == PACKET) {
+            pass_on(worker, 0, body, now);
+        } else {
+            hr_core_receive_letter(worker->config.core, from, (enum hr_letter_kind)kind, body, now);
+        }
+    }
+    return now;
+}
+
+/* --- out --- */
+
+/* What cannot be sent is dropped, and counted there. */
+static void send_packet(struct hr_worker *worker, const struct hr_packet *packet, struct hr_now now)
+{
+    if (packet->is_inside) {
+        (void)hr_crew_put(worker->config.crew, worker->config.number, packet->member, (uint8_t)packet->kind,
+                          packet->bytes); /* room was seen to */
+    } else if (packet->lane == HR_LANE_PEER) {
+        (void)hr_peers_put(worker->peers, packet->member, packet->address, packet->bytes, now);
+    } else if (worker->gossip != NULL) {
+        (void)hr_gossip_send(worker->gossip, packet->address, packet->bytes);
+    }
+}
+
+static void send_packets(struct hr_worker *worker, struct hr_now now)
+{
+    struct hr_crew *crew = worker->config.crew;
+    uint32_t number = worker->config.number;
+    struct hr_packet packet;
+    worker->is_stalled = true;
+    while (worker->is_stalled && (crew == NULL || hr_crew_has_room(crew, number, HR_CORE_LETTER_BYTES_MAX))) {
+        worker->is_stalled = hr_core_next_packet(worker->config.core, now, &packet);
+        if (worker->is_stalled) {
+            send_packet(worker, &packet, now);
+        }
+    }
+    if (worker->peers != NULL) {
+        hr_peers_turn(worker->peers, now);
+    }
+    if (crew != NULL) {
+        hr_crew_publish(crew, number);
+    }
+}
+
+/* The last letters leave with the turn in which FLUSHING begins. */
+void hr_worker_write_out(struct hr_worker *worker, struct hr_now now)
+{
+    if (worker->is_silent || (worker->config.crew == NULL && worker->peers == NULL)) {
+        return;
+    }
+    send_packets(worker, now);
+    if (worker->config.crew != NULL && worker->phase >= HR_WORKER_FLUSHING) {
+        worker->is_silent = true;
+        hr_crew_reach(worker->config.crew, HR_CREW_SILENT);
+    }
+}
+
+/* A write to another node costs more than a decision: while turns bring a lot to read, what is for other nodes waits
+ * for what the next one has for them. What a few requests brought leaves at once. */
+bool hr_worker_may_hold_packets(struct hr_worker *worker, hr_ns now)
+{
+    uint64_t bytes_in = hr_connections_stats(worker->connections)->bytes_in;
+    bytes_in += worker->peers != NULL ? hr_peers_stats(worker->peers)->bytes_in : 0;
+    bool is_busy =
+        bytes_in - worker->bytes_in >= MUCH_READ_BYTES && worker->peers != NULL && worker->phase == HR_WORKER_SERVING;
+    worker->bytes_in = bytes_in;
+    if (is_busy && (worker->held_since == 0 || now - worker->held_since < HR_PACKETS_HELD_NS_MAX)) {
+        worker->held_since = worker->held_since == 0 ? now : worker->held_since;
+        return true;
+    }
+    worker->held_since = 0;
+    return false;
+}
+
+/* Where more than one waits, others are at work for them, and may need this processor. */
+bool hr_worker_expects_answer(struct hr_worker *worker, hr_ns now)
+{
+    uint64_t sent = worker->peers != NULL ? hr_peers_stats(worker->peers)->packets : 0;
+    if (worker->sent != sent) {
+        worker->sent = sent;
+        worker->sent_at = now;
+    }
+    return worker->waiting == 1 && now - worker->sent_at < HR_ANSWER_SOUGHT_NS_MAX;
+}
+
+/* --- opening, closing and counting --- */
+
+void hr_worker_close_ways(struct hr_worker *worker)
+{
+    hr_gossip_leave(worker->gossip);
+    worker->gossip = NULL;
+    if (worker->peers != NULL) {
+        hr_peers_close(worker->peers);
+    }
+}
+
+bool hr_worker_open_ways(struct hr_worker *worker, struct hr_problem *problem)
+{
+    struct hr_gossip_config gossip = worker->config.gossip;
+    struct hr_gossip_problem why = {"out of memory"};
+    const struct hr_peers_config peers = {.loop = worker->config.loop,
+                                          .clock = worker->config.clock,
+                                          .peers_max = HR_MEMBERS_MAX,
+                                          .connections = worker->connections,
+                                          .take = on_peer_back,
+                                          .user = worker};
+    worker->peers = worker->config.has_peers ? hr_peers_new(&peers) : NULL;
+    if (gossip.listen == NULL) {
+        hr_problem_what(problem, "%s", why.what);
+        hr_problem_where(problem, "node.workers");
+        return worker->peers != NULL || !worker->config.has_peers;
+    }
+    gossip.take = on_gossip;
+    gossip.user = worker;
+    if (worker->peers != NULL) {
+        worker->gossip = hr_gossip_open(&gossip, &why);
+    }
+    if (worker->gossip == NULL) {
+        hr_problem_what(problem, "%s", why.what);
+        hr_problem_where(problem, "listen.gossip %s", gossip.listen);
+    }
+    return worker->gossip != NULL;
+}
+
+struct hr_worker_traffic hr_worker_traffic(const struct hr_worker *worker)
+{
+    struct hr_worker_traffic traffic = {.dropped = worker->dropped};
+    if (worker->gossip != NULL) {
+        struct hr_gossip_counts gossip = hr_gossip_counts(worker->gossip);
+        traffic.gossip_sent = gossip.sent;
+        traffic.gossip_received = gossip.received;
+        traffic.dropped += gossip.dropped + gossip.unreachable;
+    }
+    if (worker->peers != NULL) {
+        const struct hr_peers_stats *peers = hr_peers_stats(worker->peers);
+        traffic.peer_sent = peers->packets;
+        traffic.dropped += peers->dropped;
+    }
+    if (worker->inbox != NULL) {
+        traffic.dropped += hr_inbox_dropped(worker->inbox);
+    }
+    return traffic;
+}

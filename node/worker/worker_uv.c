@@ -1,0 +1,637 @@
+#include <poll.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "node/net/listener.h"
+#include "node/worker/worker_state.h"
+
+/* While draining, the store is asked again this long after it failed, and the loop wakes up this often. */
+#define DRAIN_STEP_NS (10 * HR_NS_PER_MS)
+
+/* However far off the shard's next deadline is: a stepped clock must not put it to sleep. */
+#define SLEEP_MS_MAX 1000
+
+/* --- requests --- */
+
+static void answer_elsewhere(struct hr_worker *worker, const struct hr_call *call, struct hr_now now,
+                             struct hr_packer *out)
+{
+    if (worker->config.control != NULL) {
+        worker->config.control(worker->config.user, call, now, out);
+    }
+    if (out->wanted == 0) {
+        struct hr_fault fault;
+        hr_fault_set(&fault, HR_CODE_UNIMPLEMENTED, "this node has no method ");
+        hr_fault_quote(&fault, hr_method_name(call->method));
+        hr_pack_error(out, call->msgid, &fault);
+    }
+}
+
+static enum hr_served serve(void *user, const struct hr_call *call, struct hr_now now, struct hr_packer *out)
+{
+    struct hr_worker *worker = user;
+    enum hr_served served = hr_core_serve(worker->config.core, call, now, out);
+    if (served == HR_SERVED_WAITING) {
+        worker->waiting++;
+        return served;
+    }
+    if (served == HR_SERVED_ELSEWHERE) {
+        answer_elsewhere(worker, call, now, out);
+    }
+    return HR_SERVED_ANSWERED;
+}
+
+static void prepare(void *user, struct hr_call *calls, uint32_t count)
+{
+    struct hr_worker *worker = user;
+    hr_core_prepare(worker->config.core, calls, count);
+}
+
+static uint32_t admit(void *user, const struct hr_call *calls, uint32_t count, struct hr_now now, struct hr_packer *out)
+{
+    struct hr_worker *worker = user;
+    return hr_core_admit(worker->config.core, calls, count, now, out);
+}
+
+static void deliver_answers(struct hr_worker *worker, struct hr_now now)
+{
+    for (;;) {
+        struct hr_packer answer = hr_connections_begin_answer(worker->connections);
+        struct hr_call call;
+        if (!hr_core_next_answer(worker->config.core, now, &answer, &call)) {
+            return;
+        }
+        worker->waiting--;
+        hr_connections_end_answer(worker->connections, &call, &answer);
+    }
+}
+
+/* --- other workers of this node --- */
+
+/* Who sleeps is not woken for an errand: it is done in that one's core meanwhile. The clock is read when that is
+ * entered, as whoever was at work there may have had a later time than this turn. Returns what it showed last. */
+static struct hr_now run_errands(struct hr_worker *worker, struct hr_now now)
+{
+    struct hr_core *core = worker->config.core;
+    bool may_visit = worker->config.crew != NULL && !worker->is_silent;
+    for (uint32_t host = 0; may_visit && hr_core_has_errand(core, &host); host++) {
+        if (hr_crew_visit(worker->config.crew, host)) {
+            now = hr_clock_now(worker->config.clock);
+            hr_crew_end_visit(worker->config.crew, host, hr_core_visit(core, host, now));
+        }
+    }
+    return now;
+}
+
+static void yield(void *user)
+{
+    struct hr_worker *worker = user;
+    hr_crew_enter(worker->config.crew, worker->config.number);
+}
+
+/* Do others rely on what this worker does? The first one acts for all in what concerns the region; and what each saves
+ * last, the first one may be reading for the standbys. */
+static bool is_for_all(const struct hr_worker *worker)
+{
+    return worker->config.crew != NULL && worker->config.has_peers &&
+           (worker->config.number == 0 || worker->phase >= HR_WORKER_SAVING);
+}
+
+/* They stand still then. Returns what time it is: they went on meanwhile. */
+static struct hr_now stop_others(struct hr_worker *worker, struct hr_now now)
+{
+    if (!is_for_all(worker)) {
+        return now;
+    }
+    hr_crew_stop(worker->config.crew, worker->config.number);
+    return hr_clock_now(worker->config.clock);
+}
+
+static void let_others_go(struct hr_worker *worker)
+{
+    if (is_for_all(worker)) {
+        hr_crew_go(worker->config.crew, worker->config.number);
+    }
+}
+
+/* Are this worker's clients answered, and those of all others, who may need it for that? Holds that they gave back are
+ * settled too then. */
+static bool has_answered(struct hr_worker *worker)
+{
+    struct hr_crew *crew = worker->config.crew;
+    if (crew == NULL) {
+        return worker->waiting == 0;
+    }
+    if (worker->waiting == 0 && !worker->has_answered) {
+        worker->has_answered = true;
+        hr_crew_reach(crew, HR_CREW_ANSWERED);
+    }
+    return hr_crew_have_reached(crew, HR_CREW_ANSWERED) && hr_holds_open_count(hr_core_holds(worker->config.core)) == 0;
+}
+
+static bool are_all_silent(const struct hr_worker *worker)
+{
+    return worker->config.crew == NULL || hr_crew_have_reached(worker->config.crew, HR_CREW_SILENT);
+}
+
+/* --- the store --- */
+
+void hr_worker_persisted(struct hr_worker *worker, const struct hr_store_result *result)
+{
+    struct hr_mailbox *mailbox = &worker->mailbox;
+    uv_mutex_lock(&mailbox->lock);
+    mailbox->result = *result;
+    mailbox->is_full = true;
+    if (mailbox->is_open) {
+        (void)uv_async_send(&worker->wake); /* fails only for what is no async handle */
+    }
+    uv_mutex_unlock(&mailbox->lock);
+}
+
+static bool take_mail(struct hr_mailbox *mailbox, struct hr_store_result *ret_result)
+{
+    uv_mutex_lock(&mailbox->lock);
+    bool is_full = mailbox->is_full;
+    *ret_result = mailbox->result;
+    mailbox->is_full = false;
+    uv_mutex_unlock(&mailbox->lock);
+    return is_full;
+}
+
+static void close_mailbox(struct hr_mailbox *mailbox)
+{
+    uv_mutex_lock(&mailbox->lock);
+    mailbox->is_open = false;
+    uv_mutex_unlock(&mailbox->lock);
+}
+
+static void settle(struct hr_worker *worker, enum hr_err err, struct hr_now now)
+{
+    worker->is_committing = false;
+    worker->retry_at = err == HR_OK ? 0 : now.steady + DRAIN_STEP_NS;
+    hr_core_persisted(worker->config.core, worker->ticket, err, now);
+}
+
+/* Is there something to do for the node as a whole? Mostly not: a turn that only takes a request on its way is spared
+ * the region's business, and the inbox's lock. */
+static bool has_common(struct hr_worker *worker, struct hr_now now)
+{
+    bool is_woken = worker->is_woken;
+    worker->is_woken = false;
+    return worker->inbox != NULL &&
+           ((is_woken && hr_inbox_has_any(worker->inbox)) || hr_core_is_region_due(worker->config.core, now));
+}
+
+/* The store's answer, what came by gossip, and the core's work that comes with time. Returns what the clock showed
+ * last. */
+static struct hr_now take_events(struct hr_worker *worker, struct hr_now now)
+{
+    struct hr_store_result result;
+    bool has_result = worker->is_committing && take_mail(&worker->mailbox, &result);
+    if (has_common(worker, now) || has_result) {
+        now = stop_others(worker, now);
+        if (has_result) {
+            settle(worker, result.err, now);
+        }
+        hr_worker_take_packets(worker, now);
+        hr_core_tick_region(worker->config.core, now);
+        let_others_go(worker);
+    }
+    hr_core_tick(worker->config.core, now);
+    return now;
+}
+
+/* The batch is the core's, which leaves it alone until it has heard of the result; and the store is closed before the
+ * core's memory goes. */
+static void commit(struct hr_worker *worker, const struct hr_store_batch *batch)
+{
+    uint64_t number = worker->config.number, ticket = number << HR_CORE_TICKET_BITS | worker->ticket;
+    struct hr_store_batch lent = *batch;
+    lent.is_lent = true;
+    worker->is_committing = true;
+    if (is_for_all(worker)) {
+        (void)uv_async_send(&worker->wake); /* the standbys are to have it at once, too */
+    }
+    const struct hr_store_result refused = {.ticket = ticket,
+                                            .err = hr_store_commit(worker->config.store, ticket, &lent)};
+    if (refused.err != HR_OK) {
+        hr_worker_persisted(worker, &refused);
+    }
+}
+
+/* Gives the store what is due; while saving, whatever there is. */
+static void commit_next(struct hr_worker *worker, struct hr_now now)
+{
+    bool is_last = worker->phase == HR_WORKER_SAVING;
+    if (worker->is_committing || worker->phase > HR_WORKER_SAVING || (is_last && now.steady < worker->retry_at)) {
+        return;
+    }
+    const struct hr_store_batch *batch = NULL;
+    if (worker->config.store != NULL && is_last) {
+        now = stop_others(worker, now);
+        batch = hr_core_next_batch(worker->config.core, now, true, &worker->ticket);
+        let_others_go(worker);
+    } else if (worker->config.store != NULL) {
+        batch = hr_core_next_batch(worker->config.core, now, false, &worker->ticket);
+    }
+    if (batch != NULL) {
+        commit(worker, batch);
+    }
+    worker->is_saved = is_last && batch == NULL;
+}
+
+/* --- the end --- */
+
+static void on_handle_closed(uv_handle_t *handle)
+{
+    struct hr_worker *worker = handle->data;
+    if (--worker->handles > 0) {
+        return;
+    }
+    worker->phase = HR_WORKER_STOPPED;
+    if (worker->is_abandoned) {
+        hr_worker_free(worker);
+    } else if (worker->config.stopped != NULL) {
+        worker->config.stopped(worker->config.user);
+    }
+}
+
+/* All but the listener, which goes first. */
+static void close_handles(struct hr_worker *worker)
+{
+    close_mailbox(&worker->mailbox);
+    if (worker->config.crew != NULL && !worker->is_abandoned) {
+        hr_crew_part(worker->config.crew, worker->config.number);
+    }
+    uv_close((uv_handle_t *)&worker->turn, on_handle_closed);
+    uv_close((uv_handle_t *)&worker->restless, on_handle_closed);
+    uv_close((uv_handle_t *)&worker->timer, on_handle_closed);
+    uv_close((uv_handle_t *)&worker->wake, on_handle_closed);
+}
+
+static bool has_left(struct hr_worker *worker, struct hr_now now)
+{
+    now = stop_others(worker, now);
+    bool has = hr_core_leave(worker->config.core, now);
+    let_others_go(worker);
+    return has;
+}
+
+/* Tens of millions of counters take longer than anybody should wait for a region that takes none. */
+static bool has_given_up_leaving(struct hr_worker *worker, hr_ns now)
+{
+    uint64_t given = hr_tenure_counts(hr_core_tenure(worker->config.core), now).given;
+    if (worker->given != given) {
+        worker->given = given;
+        worker->phase_ends_at = now + HR_LEAVE_NS_MAX;
+    }
+    return now >= worker->phase_ends_at;
+}
+
+static void drain_core(struct hr_worker *worker, struct hr_now now)
+{
+    now = stop_others(worker, now);
+    hr_core_drain(worker->config.core, now);
+    let_others_go(worker);
+}
+
+static void enter_phase(struct hr_worker *worker, enum hr_worker_phase phase, struct hr_now now)
+{
+    worker->phase = phase;
+    worker->phase_ends_at = phase == HR_WORKER_SAVING ? worker->phase_ends_at : now.steady + HR_DRAIN_NS_MAX;
+    if (phase == HR_WORKER_LEAVING) {
+        worker->phase_ends_at = now.steady + HR_LEAVE_NS_MAX;
+    } else if (phase == HR_WORKER_FAREWELL) {
+        worker->phase_ends_at = now.steady + (worker->gossip == NULL ? 0 : HR_FAREWELL_NS);
+    } else if (phase == HR_WORKER_ANSWERING) {
+        if (worker->config.crew != NULL) { /* the others served on until now */
+            hr_crew_drain(worker->config.crew);
+        }
+        uv_close((uv_handle_t *)&worker->listener, on_handle_closed);
+        hr_connections_stop_requests(worker->connections);
+    } else if (phase == HR_WORKER_SAVING) {
+        hr_connections_stop_reading(worker->connections);
+        drain_core(worker, now);
+    } else if (phase == HR_WORKER_FLUSHING) {
+        hr_connections_end_all(worker->connections, now);
+        hr_worker_close_ways(worker);
+    } else if (phase == HR_WORKER_CLOSING) {
+        close_handles(worker);
+    }
+}
+
+static bool phase_is_over(struct hr_worker *worker, struct hr_now now)
+{
+    bool is_overdue = now.steady >= worker->phase_ends_at;
+    switch (worker->phase) {
+    case HR_WORKER_LEAVING:
+        return has_left(worker, now) || has_given_up_leaving(worker, now.steady);
+    case HR_WORKER_FAREWELL:
+        return is_overdue;
+    case HR_WORKER_ANSWERING:
+        return (has_answered(worker) && !worker->is_committing) || is_overdue;
+    case HR_WORKER_SAVING:
+        return worker->is_saved || is_overdue;
+    case HR_WORKER_FLUSHING:
+        if (is_overdue) {
+            hr_connections_close_all(worker->connections);
+        }
+        return hr_connections_are_gone(worker->connections) && are_all_silent(worker) &&
+               (worker->peers == NULL || hr_peers_are_gone(worker->peers));
+    case HR_WORKER_SERVING:
+    case HR_WORKER_CLOSING:
+    case HR_WORKER_STOPPED:
+        return false;
+    }
+    return false;
+}
+
+/* Goes on to the next phase where the present one is over. A store that has stalled is not waited for: there is nothing
+ * that could be saved then. */
+static bool advance(struct hr_worker *worker, struct hr_now now)
+{
+    if (!phase_is_over(worker, now)) {
+        return false;
+    }
+    enum hr_worker_phase next = worker->phase + 1;
+    enter_phase(worker, next == HR_WORKER_SAVING && worker->is_committing ? HR_WORKER_FLUSHING : next, now);
+    return true;
+}
+
+void hr_worker_drain(struct hr_worker *worker)
+{
+    if (worker->phase != HR_WORKER_SERVING) {
+        return;
+    }
+    enter_phase(worker, HR_WORKER_LEAVING, hr_clock_now(worker->config.clock));
+}
+
+/* --- turns --- */
+
+/* The timer, the store and gossip do no more than wake the loop up: what is to be done then, the turn does. */
+static void on_timer(uv_timer_t *timer)
+{
+    (void)timer;
+}
+
+static void on_wake(uv_async_t *wake)
+{
+    struct hr_worker *worker = wake->data;
+    worker->is_woken = true;
+}
+
+static void on_restless(uv_idle_t *restless)
+{
+    (void)restless;
+}
+
+static void set_restless(struct hr_worker *worker, bool is_restless)
+{
+    if (is_restless) {
+        (void)uv_idle_start(&worker->restless, on_restless); /* fails only without a callback */
+    } else {
+        (void)uv_idle_stop(&worker->restless); /* it never fails */
+    }
+}
+
+static void set_timer(struct hr_worker *worker, hr_ns now)
+{
+    hr_ns deadline = hr_core_deadline(worker->config.core);
+    hr_ns held_until = hr_connections_deadline(worker->connections);
+    deadline = held_until < deadline ? held_until : deadline;
+    if (worker->phase != HR_WORKER_SERVING && deadline > now + DRAIN_STEP_NS) {
+        deadline = now + DRAIN_STEP_NS;
+    }
+    deadline = worker->is_stalled ? now : deadline;
+    if (uv_is_active((uv_handle_t *)&worker->timer) && deadline == worker->timer_is_for) {
+        return;
+    }
+    int64_t sleep_ms = deadline > now ? hr_ms_ceil(deadline - now) : 1;
+    worker->timer_is_for = deadline;
+    (void)uv_timer_start(&worker->timer, on_timer, (uint64_t)(sleep_ms < SLEEP_MS_MAX ? sleep_ms : SLEEP_MS_MAX), 0);
+}
+
+static void take_turn(struct hr_worker *worker)
+{
+    if (worker->config.crew != NULL && hr_crew_is_draining(worker->config.crew)) {
+        hr_worker_drain(worker);
+    }
+    struct hr_now now = take_events(worker, hr_worker_take_letters(worker, hr_clock_now(worker->config.clock)));
+    if (worker->config.turn != NULL && worker->phase < HR_WORKER_SAVING) {
+        worker->config.turn(worker->config.user, now);
+    }
+    do {
+        now = run_errands(worker, now);
+        deliver_answers(worker, now);
+    } while (hr_connections_resume(worker->connections, now));
+    hr_connections_turn(worker->connections, now);
+    do {
+        commit_next(worker, now);
+    } while (advance(worker, now));
+    bool holds_packets = hr_worker_may_hold_packets(worker, now.steady);
+    if (!holds_packets) {
+        hr_worker_write_out(worker, now);
+    }
+    if (worker->phase < HR_WORKER_CLOSING) {
+        set_restless(worker, holds_packets || hr_worker_expects_answer(worker, now.steady));
+        set_timer(worker, now.steady);
+    }
+}
+
+static void on_turn(uv_prepare_t *turn)
+{
+    take_turn(turn->data);
+}
+
+/* Sleeps until something is there for the loop. Only then may others be at work in this worker's core. */
+static void sleep_apart(const struct hr_worker *worker)
+{
+    uv_loop_t *loop = worker->config.loop;
+    struct pollfd events = {.fd = uv_backend_fd(loop), .events = POLLIN};
+    uv_update_time(loop);
+    int timeout_ms = uv_backend_timeout(loop);
+    if (timeout_ms != 0 && hr_crew_rest(worker->config.crew, worker->config.number)) {
+        (void)poll(&events, 1, timeout_ms); /* whatever it says, the loop looks again */
+    }
+    hr_crew_enter(worker->config.crew, worker->config.number);
+}
+
+void hr_worker_run(struct hr_worker *worker)
+{
+    uv_loop_t *loop = worker->config.loop;
+    if (worker->config.crew == NULL) {
+        (void)uv_run(loop, UV_RUN_DEFAULT);
+        return;
+    }
+    hr_crew_enter(worker->config.crew, worker->config.number);
+    while (uv_run(loop, UV_RUN_NOWAIT) != 0) {
+        if (worker->phase < HR_WORKER_CLOSING) {
+            take_turn(worker);
+        }
+        sleep_apart(worker);
+    }
+    hr_crew_leave(worker->config.crew, worker->config.number);
+}
+
+static void on_connection(uv_stream_t *listener, int status)
+{
+    struct hr_worker *worker = listener->data;
+    hr_connections_accept(worker->connections, listener, status);
+}
+
+/* --- the start --- */
+
+/* Of a crew the first worker opens before all others. */
+static enum hr_port_use port_use(const struct hr_worker_config *config)
+{
+    if (!config->shares_port) {
+        return HR_PORT_ALONE;
+    }
+    return config->crew != NULL && config->number == 0 ? HR_PORT_SHARED_FIRST : HR_PORT_SHARED;
+}
+
+/* It closes by itself as the loop runs on. */
+static void abandon(struct hr_worker *worker)
+{
+    worker->is_abandoned = true;
+    uv_close((uv_handle_t *)&worker->listener, on_handle_closed);
+    close_handles(worker);
+}
+
+/* False: descriptors or memory are used up. What was begun then closes by itself. */
+static bool open_handles(struct hr_worker *worker, int fd)
+{
+    uv_loop_t *loop = worker->config.loop;
+    if (uv_async_init(loop, &worker->wake, on_wake) != 0) {
+        (void)close(fd); /* no byte was written to it */
+        hr_worker_free(worker);
+        return false;
+    }
+    (void)uv_timer_init(loop, &worker->timer); /* these four never fail: they take nothing from the system yet */
+    (void)uv_prepare_init(loop, &worker->turn);
+    (void)uv_idle_init(loop, &worker->restless);
+    (void)uv_tcp_init(loop, &worker->listener);
+    worker->handles = 5;
+    worker->wake.data = worker;
+    worker->timer.data = worker;
+    worker->turn.data = worker;
+    worker->restless.data = worker;
+    worker->listener.data = worker;
+    bool is_taken = uv_tcp_open(&worker->listener, fd) == 0;
+    if (is_taken && uv_listen((uv_stream_t *)&worker->listener, HR_LISTENER_BACKLOG, on_connection) == 0) {
+        if (worker->config.crew == NULL) {                  /* else hr_worker_run takes the turns */
+            (void)uv_prepare_start(&worker->turn, on_turn); /* fails only without a callback */
+        }
+        worker->mailbox.is_open = true;
+        return true;
+    }
+    if (!is_taken) {
+        (void)close(fd);
+    }
+    abandon(worker);
+    return false;
+}
+
+static void free_parts(struct hr_worker *worker)
+{
+    if (worker->peers != NULL) {
+        hr_peers_free(worker->peers);
+    }
+    if (worker->inbox != NULL) {
+        hr_inbox_close(worker->inbox);
+        free(worker->inbox);
+    }
+    if (worker->connections != NULL) {
+        hr_connections_free(worker->connections);
+    }
+    free(worker);
+}
+
+/* NULL: no memory, or the node is alone and has no use for one. */
+static struct hr_inbox *new_inbox(const struct hr_worker_config *config)
+{
+    struct hr_inbox *inbox = config->gossip.listen == NULL ? NULL : malloc(sizeof(*inbox));
+    if (inbox != NULL && hr_inbox_open(inbox, HR_WORKER_INBOX_BYTES) != HR_OK) {
+        free(inbox);
+        return NULL;
+    }
+    return inbox;
+}
+
+static struct hr_worker *new_worker(const struct hr_worker_config *config)
+{
+    struct hr_worker *worker = calloc(1, sizeof(*worker));
+    if (worker == NULL) {
+        return NULL;
+    }
+    const struct hr_connections_config connections = {.loop = config->loop,
+                                                      .clock = config->clock,
+                                                      .connections_max = config->connections_max,
+                                                      .session = config->session,
+                                                      .stencil = hr_core_stencil(config->core),
+                                                      .partial_bytes_max = config->partial_bytes_max,
+                                                      .serve = serve,
+                                                      .prepare = prepare,
+                                                      .admit = admit,
+                                                      .yield = config->crew != NULL ? yield : NULL,
+                                                      .peer = config->has_peers ? hr_worker_on_peer : NULL,
+                                                      .user = worker};
+    worker->config = *config;
+    worker->connections = hr_connections_new(&connections);
+    worker->inbox = new_inbox(config);
+    bool is_whole = worker->connections != NULL && (worker->inbox != NULL || config->gossip.listen == NULL);
+    if (is_whole && uv_mutex_init(&worker->mailbox.lock) == 0) {
+        return worker;
+    }
+    free_parts(worker);
+    return NULL;
+}
+
+enum hr_err hr_worker_open(const struct hr_worker_config *config, struct hr_worker **ret_worker,
+                           struct hr_problem *ret_problem)
+{
+    int fd;
+    if (config->connections_max == 0 || config->connections_max > HR_CONNECTIONS_MAX) {
+        hr_listener_explain(ret_problem, &config->listen, "the number of connections is out of range");
+        return HR_E_RANGE;
+    }
+    enum hr_err err = hr_listener_open(&config->listen, port_use(config), &fd, ret_problem);
+    if (err != HR_OK) {
+        return err;
+    }
+    struct hr_worker *worker = new_worker(config);
+    if (worker == NULL) {
+        (void)close(fd); /* no byte was written to it */
+    }
+    uint16_t port = worker != NULL ? hr_listener_port(fd) : 0;
+    if (worker == NULL || !open_handles(worker, fd)) {
+        hr_listener_explain(ret_problem, &config->listen, "out of memory or descriptors");
+        return HR_E_MEMORY;
+    }
+    if (!hr_worker_open_ways(worker, ret_problem)) {
+        abandon(worker);
+        return HR_E_IO;
+    }
+    if (config->crew != NULL) {
+        hr_crew_join(config->crew, config->number, &worker->wake);
+    }
+    worker->port = port;
+    *ret_worker = worker;
+    return HR_OK;
+}
+
+void hr_worker_free(struct hr_worker *worker)
+{
+    uv_mutex_destroy(&worker->mailbox.lock);
+    free_parts(worker);
+}
+
+uint16_t hr_worker_port(const struct hr_worker *worker)
+{
+    return worker->port;
+}
+
+const struct hr_connections_stats *hr_worker_stats(const struct hr_worker *worker)
+{
+    return hr_connections_stats(worker->connections);
+}

@@ -1,0 +1,106 @@
+#include "region/ownership/ownership_state.h"
+
+/* A node that has just started waits so long for the others' word. */
+#define AWAITED_NS (10 * HR_NS_PER_S)
+
+/* To one that was met a moment ago with each pulse, for any may be the one that brings it a lease. */
+void hr_tenure_tell_clock(struct hr_tenure *tenure, struct hr_now now)
+{
+    uint8_t body[HR_CLOCK_LETTER_BYTES];
+    hr_clock_letter_encode((struct hr_wall){hr_clamp_time(now.wall.ns)}, body);
+    for (uint32_t i = 0; i < tenure->peer_count && now.steady >= tenure->bereft_until; i++) {
+        struct hr_peer *peer = &tenure->peers[i];
+        bool is_due = now.steady >= peer->tell_at || now.steady - peer->met_at < HR_LEASE_NS;
+        if (peer->id != 0 && now.steady >= peer->pulse_at && is_due) {
+            peer->tell_at = hr_next_beat(now.steady, HR_CLOCK_TOLD_NS);
+            hr_tenure_send(tenure, peer, HR_LETTER_CLOCK, (struct hr_span){(char *)body, sizeof(body)});
+        }
+    }
+}
+
+void hr_tenure_receive_clock(struct hr_tenure *tenure, struct hr_peer *peer, struct hr_span body, struct hr_now now)
+{
+    struct hr_wall wall;
+    if (hr_clock_letter_decode(body, &wall) != HR_OK) {
+        tenure->counts.refused++;
+        return;
+    }
+    peer->has_told = true;
+    peer->wall_ahead_ns = wall.ns - now.steady;
+    hr_tenure_weigh_clocks(tenure, now);
+}
+
+/* --- what time it is --- */
+
+/* The clocks of the region's nodes, this one's first. Whoever is gone, and in the charter no more, has none. */
+struct clocks {
+    int64_t ahead_ns[HR_REGION_NODES_MAX + 1];
+    uint32_t known, all;
+};
+
+static void list_clocks(const struct hr_tenure *tenure, struct hr_now now, struct clocks *ret_clocks)
+{
+    ret_clocks->ahead_ns[0] = hr_clamp_time(now.wall.ns) - now.steady;
+    ret_clocks->known = ret_clocks->all = 1;
+    for (uint32_t i = 0; i < tenure->peer_count; i++) {
+        const struct hr_peer *peer = &tenure->peers[i];
+        bool counts = peer->id != 0 &&
+                      (peer->node != HR_NODE_NONE || hr_member_is_live(&tenure->config.members->all[peer->member]));
+        ret_clocks->all += counts;
+        if (counts && peer->has_told) {
+            ret_clocks->ahead_ns[ret_clocks->known++] = peer->wall_ahead_ns;
+        }
+    }
+}
+
+static int64_t earliest_of(const struct clocks *clocks)
+{
+    int64_t earliest = clocks->ahead_ns[0];
+    for (uint32_t i = 1; i < clocks->known; i++) {
+        earliest = clocks->ahead_ns[i] < earliest ? clocks->ahead_ns[i] : earliest;
+    }
+    return earliest;
+}
+
+/* What a clock shows, within bounds: so any two may be subtracted. */
+static int64_t shown_by(int64_t ahead_ns, hr_ns now)
+{
+    return ahead_ns > HR_TIME_NS_MAX - now ? HR_TIME_NS_MAX : hr_clamp_time(now + ahead_ns);
+}
+
+/* How far this node's clock is from the one that it goes by; or, without a majority, from any other. */
+static struct hr_clock_doubt doubt_of(const struct clocks *clocks, const struct hr_common_wall *wall, bool is_agreed,
+                                      hr_ns now)
+{
+    int64_t own = clocks->ahead_ns[0], other = wall->is_known ? wall->ahead_ns : own;
+    bool is_overruled = !hr_clocks_are_near(own, other);
+    for (uint32_t i = 1; i < clocks->known && !is_agreed && hr_clocks_are_near(own, other); i++) {
+        other = clocks->ahead_ns[i];
+    }
+    bool is_off = !hr_clocks_are_near(own, other);
+    return (struct hr_clock_doubt){is_off ? shown_by(own, now) - shown_by(other, now) : 0, is_overruled};
+}
+
+/* While nobody has told, a node goes by its own clock, and later, if it has run for a while, by what that showed. */
+void hr_tenure_weigh_clocks(struct hr_tenure *tenure, struct hr_now now)
+{
+    struct hr_common_wall *wall = &tenure->wall;
+    struct clocks clocks;
+    list_clocks(tenure, now, &clocks);
+    bool is_new = now.steady - tenure->started_at < AWAITED_NS;
+    bool is_agreed = hr_clocks_agree(clocks.ahead_ns, clocks.known, clocks.all, &wall->ahead_ns);
+    if (!is_agreed && !wall->is_known) {
+        wall->ahead_ns = is_new ? earliest_of(&clocks) : clocks.ahead_ns[0];
+    }
+    wall->is_known = clocks.all > 1 && (is_agreed || wall->is_known || clocks.known > 1);
+    wall->is_awaited = is_new && !wall->is_known;
+    tenure->doubt = doubt_of(&clocks, wall, is_agreed, now.steady);
+    for (uint32_t i = 0; i < tenure->config.worker_count; i++) {
+        hr_limiter_set_common_wall(tenure->config.limiters[i], *wall);
+    }
+}
+
+struct hr_clock_doubt hr_tenure_clock_doubt(const struct hr_tenure *tenure)
+{
+    return tenure->doubt;
+}

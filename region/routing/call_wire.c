@@ -1,0 +1,321 @@
+#include "region/routing/call_wire.h"
+
+void hr_wire_begin(struct hr_le_writer *out)
+{
+    hr_le_write_u8(out, HR_CALL_WIRE_VERSION);
+}
+
+static enum hr_err open_version(struct hr_span body, uint8_t version, struct hr_le_reader *ret_in)
+{
+    *ret_in = hr_le_reader_of(body);
+    uint8_t found = hr_le_read_u8(ret_in);
+    if (ret_in->failed) {
+        return HR_E_TRUNCATED;
+    }
+    return found == version ? HR_OK : HR_E_INVALID;
+}
+
+enum hr_err hr_wire_open(struct hr_span body, struct hr_le_reader *ret_in)
+{
+    return open_version(body, HR_CALL_WIRE_VERSION, ret_in);
+}
+
+/* What reading one thing came to: `is_valid` says of each value that it is within its bounds. */
+static enum hr_err verdict(const struct hr_le_reader *in, bool is_valid)
+{
+    if (in->failed) {
+        return HR_E_TRUNCATED;
+    }
+    return is_valid ? HR_OK : HR_E_CORRUPT;
+}
+
+/* The same for a body that holds one thing: nothing may be left over. */
+static enum hr_err whole_verdict(const struct hr_le_reader *in, bool is_valid)
+{
+    return verdict(in, is_valid && in->used == in->bytes);
+}
+
+/* --- calls and answers --- */
+
+void hr_wire_begin_calls(struct hr_le_writer *out, struct hr_wire_age age)
+{
+    hr_wire_begin(out);
+    hr_le_write_i64(out, age.stamp);
+    hr_le_write_i64(out, age.ago_ns);
+}
+
+static bool is_time(hr_ns ns)
+{
+    return ns >= 0 && ns <= HR_TIME_NS_MAX;
+}
+
+enum hr_err hr_wire_open_calls(struct hr_span body, struct hr_le_reader *ret_in, struct hr_wire_age *ret_age)
+{
+    enum hr_err err = hr_wire_open(body, ret_in);
+    if (err != HR_OK) {
+        return err;
+    }
+    struct hr_wire_age age = {.stamp = hr_le_read_i64(ret_in)};
+    age.ago_ns = hr_le_read_i64(ret_in);
+    err = verdict(ret_in, is_time(age.stamp) && is_time(age.ago_ns));
+    if (err == HR_OK) {
+        *ret_age = age;
+    }
+    return err;
+}
+
+/* Of the byte that says how often a call was sent. */
+#define HOPS_SILENT 0x80U
+
+void hr_wire_put_call(struct hr_le_writer *out, struct hr_texts *texts, const struct hr_wire_call *call,
+                      struct hr_span params)
+{
+    hr_le_write_u64(out, call->id);
+    hr_le_write_u8(out, (uint8_t)(call->hops | (call->silent != 0 ? HOPS_SILENT : 0)));
+    hr_le_write_u8(out, (uint8_t)call->method);
+    hr_le_write_u32(out, call->left_us);
+    if (call->hops > 1) {
+        hr_le_write_u64(out, call->origin);
+    }
+    if (call->silent != 0) {
+        hr_le_write_u64(out, call->silent);
+    }
+    hr_texts_put(texts, params, out);
+}
+
+enum hr_err hr_wire_get_call(struct hr_le_reader *in, struct hr_texts *texts, struct hr_wire_call *ret_call,
+                             struct hr_pieces *ret_params)
+{
+    struct hr_wire_call call = {.id = hr_le_read_u64(in)};
+    uint8_t hops = hr_le_read_u8(in), method = hr_le_read_u8(in);
+    bool has_silent = (hops & HOPS_SILENT) != 0;
+    call.left_us = hr_le_read_u32(in);
+    call.method = (enum hr_method)method;
+    call.hops = hops & (uint8_t)~HOPS_SILENT;
+    call.origin = call.hops > 1 ? hr_le_read_u64(in) : 0;
+    call.silent = has_silent ? hr_le_read_u64(in) : 0;
+    bool is_valid = call.hops >= 1 && call.hops <= HR_CALL_HOPS_MAX && (call.origin != 0) == (call.hops > 1) &&
+                    (call.silent != 0) == has_silent && method <= HR_METHOD_REFUND && method != HR_METHOD_CHECK_MANY &&
+                    call.left_us <= HR_CALL_LEFT_US_MAX;
+    is_valid = is_valid && hr_texts_get(texts, in, HR_CALL_PARAMS_BYTES_MAX, ret_params);
+    enum hr_err err = verdict(in, is_valid);
+    if (err == HR_OK) {
+        *ret_call = call;
+    }
+    return err;
+}
+
+void hr_wire_put_answer(struct hr_le_writer *out, struct hr_texts *texts, const struct hr_wire_answer *answer,
+                        struct hr_span bytes)
+{
+    hr_le_write_u64(out, answer->id);
+    hr_le_write_u8(out, (uint8_t)answer->verdict);
+    hr_texts_put(texts, bytes, out);
+}
+
+enum hr_err hr_wire_get_answer(struct hr_le_reader *in, struct hr_texts *texts, struct hr_wire_answer *ret_answer,
+                               struct hr_pieces *ret_bytes)
+{
+    struct hr_wire_answer answer = {.id = hr_le_read_u64(in)};
+    uint8_t kind = hr_le_read_u8(in);
+    answer.verdict = (enum hr_call_verdict)kind;
+    bool is_valid = kind <= HR_VERDICT_NOT_NOW && hr_texts_get(texts, in, HR_CALL_ANSWER_BYTES_MAX, ret_bytes);
+    enum hr_err err = verdict(in, is_valid);
+    if (err == HR_OK) {
+        *ret_answer = answer;
+    }
+    return err;
+}
+
+/* --- holds --- */
+
+#define VERB_DETAIL 0x80U
+
+void hr_wire_put_hold(struct hr_le_writer *out, const struct hr_wire_hold *hold)
+{
+    hr_le_write_u8(out, HR_HOLD_WIRE_VERSION);
+    hr_le_write_u64(out, hold->serial);
+    hr_le_write_u64(out, hold->priority);
+    hr_le_write_u32(out, hold->left_us);
+    hr_le_write_u8(out, (uint8_t)(hold->verb | (hold->detail ? VERB_DETAIL : 0)));
+    hr_le_write_u64(out, hold->cost);
+    hr_le_write_u8(out, (uint8_t)hold->counter_count);
+    for (uint32_t i = 0; i < hold->counter_count; i++) {
+        hr_le_write_id(out, hold->counters[i].id);
+        hr_le_write_u64(out, hold->counters[i].name);
+    }
+}
+
+static bool has_counter(const struct hr_wire_hold *hold, uint32_t count, struct hr_id128 id)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (hr_id128_equal(hold->counters[i].id, id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* None may be there twice: it would be charged as two. */
+static bool get_counters(struct hr_le_reader *in, struct hr_wire_hold *hold)
+{
+    hold->counter_count = hr_le_read_u8(in);
+    if (hold->counter_count < 1 || hold->counter_count > HR_TOUCHED_MAX) {
+        return false;
+    }
+    for (uint32_t i = 0; i < hold->counter_count && !in->failed; i++) {
+        struct hr_id128 id = hr_le_read_id(in);
+        hold->counters[i] = (struct hr_counter){id, hr_le_read_u64(in)};
+        if (has_counter(hold, i, id)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+enum hr_err hr_wire_get_hold(struct hr_span body, struct hr_wire_hold *ret_hold)
+{
+    struct hr_le_reader in;
+    enum hr_err err = open_version(body, HR_HOLD_WIRE_VERSION, &in);
+    if (err != HR_OK) {
+        return err;
+    }
+    ret_hold->serial = hr_le_read_u64(&in);
+    ret_hold->priority = hr_le_read_u64(&in);
+    ret_hold->left_us = hr_le_read_u32(&in);
+    uint8_t verb = hr_le_read_u8(&in);
+    ret_hold->verb = (enum hr_hold_verb)(verb & ~VERB_DETAIL);
+    ret_hold->detail = (verb & VERB_DETAIL) != 0;
+    ret_hold->cost = hr_le_read_u64(&in);
+    bool is_valid = (verb & ~VERB_DETAIL) <= HR_HOLD_DENIED && ret_hold->left_us <= HR_CALL_LEFT_US_MAX &&
+                    ret_hold->cost <= HR_COST_MAX && get_counters(&in, ret_hold);
+    return whole_verdict(&in, is_valid);
+}
+
+#define ROW_ALLOWED 1U
+#define ROW_HAS_LEASE 2U
+#define ROW_WANTS_SHARE 4U
+#define ROW_HAS_NUMBERS 8U
+
+static bool has_numbers(const struct hr_held_row *row)
+{
+    return (row->remaining_before | row->remaining_after) != 0 || (row->reset_before_ms | row->reset_after_ms) != 0;
+}
+
+static uint8_t flags_of(const struct hr_held_row *row)
+{
+    return (uint8_t)((row->allowed ? ROW_ALLOWED : 0) | (row->has_lease ? ROW_HAS_LEASE : 0) |
+                     (row->wants_share ? ROW_WANTS_SHARE : 0) | (has_numbers(row) ? ROW_HAS_NUMBERS : 0));
+}
+
+static void put_row(struct hr_le_writer *out, const struct hr_held_row *row)
+{
+    hr_le_write_u8(out, flags_of(row));
+    if (!row->allowed) {
+        hr_le_write_i64(out, row->retry_after_ms);
+    }
+    if (row->has_lease) {
+        hr_le_write_id(out, row->lease);
+    }
+    if (has_numbers(row)) {
+        hr_le_write_u64(out, row->remaining_before);
+        hr_le_write_u64(out, row->remaining_after);
+        hr_le_write_i64(out, row->reset_before_ms);
+        hr_le_write_i64(out, row->reset_after_ms);
+    }
+}
+
+static bool is_wait(int64_t ms)
+{
+    return ms >= HR_NEVER_MS && ms <= HR_ANSWER_MAX;
+}
+
+static bool get_row(struct hr_le_reader *in, struct hr_held_row *row)
+{
+    uint8_t flags = hr_le_read_u8(in);
+    *row = (struct hr_held_row){
+        .allowed = (flags & ROW_ALLOWED) != 0,
+        .has_lease = (flags & ROW_HAS_LEASE) != 0,
+        .wants_share = (flags & ROW_WANTS_SHARE) != 0,
+    };
+    row->retry_after_ms = row->allowed ? 0 : hr_le_read_i64(in);
+    row->lease = row->has_lease ? hr_le_read_id(in) : (struct hr_id128){0, 0};
+    if ((flags & ROW_HAS_NUMBERS) != 0) {
+        row->remaining_before = hr_le_read_u64(in);
+        row->remaining_after = hr_le_read_u64(in);
+        row->reset_before_ms = hr_le_read_i64(in);
+        row->reset_after_ms = hr_le_read_i64(in);
+    }
+    return in->failed ||
+           (flags == flags_of(row) && row->remaining_before <= HR_COST_MAX && row->remaining_after <= HR_COST_MAX &&
+            is_wait(row->retry_after_ms) && is_wait(row->reset_before_ms) && is_wait(row->reset_after_ms));
+}
+
+void hr_wire_put_held(struct hr_le_writer *out, const struct hr_wire_held *held)
+{
+    hr_le_write_u8(out, HR_HOLD_WIRE_VERSION);
+    hr_le_write_u64(out, held->serial);
+    hr_le_write_u8(out, (uint8_t)held->result);
+    hr_le_write_u8(out, (uint8_t)held->code);
+    hr_le_write_i64(out, held->delay_ms);
+    hr_le_write_u8(out, (uint8_t)held->row_count);
+    for (uint32_t i = 0; i < held->row_count; i++) {
+        put_row(out, &held->rows[i]);
+    }
+}
+
+static bool get_rows(struct hr_le_reader *in, struct hr_wire_held *held)
+{
+    held->row_count = hr_le_read_u8(in);
+    if (held->row_count > HR_TOUCHED_MAX) {
+        return false;
+    }
+    for (uint32_t i = 0; i < held->row_count && !in->failed; i++) {
+        if (!get_row(in, &held->rows[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+enum hr_err hr_wire_get_held(struct hr_span body, struct hr_wire_held *ret_held)
+{
+    struct hr_le_reader in;
+    enum hr_err err = open_version(body, HR_HOLD_WIRE_VERSION, &in);
+    if (err != HR_OK) {
+        return err;
+    }
+    ret_held->serial = hr_le_read_u64(&in);
+    uint8_t result = hr_le_read_u8(&in), code = hr_le_read_u8(&in);
+    ret_held->result = (enum hr_held_result)result;
+    ret_held->code = (enum hr_code)code;
+    ret_held->delay_ms = hr_le_read_i64(&in);
+    bool is_valid = result <= HR_HELD_NOTHING && code <= HR_CODE_INTERNAL && is_wait(ret_held->delay_ms) &&
+                    ret_held->delay_ms >= 0 && get_rows(&in, ret_held);
+    return whole_verdict(&in, is_valid);
+}
+
+/* --- settling --- */
+
+#define VERB_ASKED_AGAIN 0x80U
+
+void hr_wire_put_settle(struct hr_le_writer *out, const struct hr_wire_settle *settle)
+{
+    hr_le_write_u8(out, HR_HOLD_WIRE_VERSION);
+    hr_le_write_u64(out, settle->serial);
+    hr_le_write_u8(out, (uint8_t)(settle->verb | (settle->is_asked_again ? VERB_ASKED_AGAIN : 0)));
+}
+
+enum hr_err hr_wire_get_settle(struct hr_span body, struct hr_wire_settle *ret_settle)
+{
+    struct hr_le_reader in;
+    enum hr_err err = open_version(body, HR_HOLD_WIRE_VERSION, &in);
+    if (err != HR_OK) {
+        return err;
+    }
+    ret_settle->serial = hr_le_read_u64(&in);
+    uint8_t verb = hr_le_read_u8(&in);
+    ret_settle->verb = (enum hr_settle_verb)(verb & ~VERB_ASKED_AGAIN);
+    ret_settle->is_asked_again = (verb & VERB_ASKED_AGAIN) != 0;
+    return whole_verdict(&in, (verb & ~VERB_ASKED_AGAIN) <= HR_SETTLE_ASK);
+}

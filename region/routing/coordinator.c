@@ -1,0 +1,808 @@
+#include <stddef.h>
+#include <string.h>
+
+#include "region/routing/holds_state.h"
+
+/* After a hold that must not wait, the next attempt comes this much later, and a little more by chance, so that two of
+ * them do not meet again and again. */
+#define RETRY_NS (HR_NS_PER_MS / 2)
+#define RETRY_SPREAD_NS (2 * HR_NS_PER_MS)
+#define MOVING_AGAIN_NS HR_NS_PER_MS
+
+/* Who does not answer is silent only if it had most of the time: it was asked before one part of so many was gone. */
+#define LATE_PARTS 4
+
+/* A letter that was not answered is sent again. */
+#define RESEND_NS (5 * HR_NS_PER_MS)
+
+/* A limit whose owner cannot be asked and that then denies: when to come again. */
+#define UNAVAILABLE_RETRY_MS 1000
+
+/* --- entries --- */
+
+/* A serial says in which entry it is. */
+static void begin_attempt(const struct hr_holds *holds, struct hr_lead *lead)
+{
+    uint64_t index = (uint64_t)(lead - holds->leads);
+    lead->state = HR_LEAD_PAUSED;
+    lead->serial = ++lead->generation * holds->config.leads_max + index;
+    lead->owner_count = 0;
+    lead->is_degraded = false;
+    lead->delay_ms = 0;
+    lead->asked_at = INT64_MAX;
+}
+
+static struct hr_lead *new_lead(struct hr_holds *holds)
+{
+    uint32_t index = holds->lead_free;
+    if (index != HR_NO_ENTRY) {
+        holds->lead_free = holds->leads[index].next;
+    } else if (holds->lead_fresh < holds->config.leads_max) {
+        index = holds->lead_fresh++;
+        holds->leads[index].generation = holds->config.first_serial / holds->config.leads_max;
+    } else {
+        return NULL;
+    }
+    struct hr_lead *lead = &holds->leads[index];
+    uint64_t generation = lead->generation;
+    memset(lead, 0, offsetof(struct hr_lead, owners)); /* what is counted is written when it is */
+    lead->generation = generation;
+    begin_attempt(holds, lead);
+    hr_active_add(&holds->active_leads, index, &lead->place);
+    return lead;
+}
+
+static void free_lead(struct hr_holds *holds, struct hr_lead *lead)
+{
+    struct hr_active *active = &holds->active_leads;
+    uint32_t last = active->indices[--active->count];
+    active->indices[lead->place] = last;
+    holds->leads[last].place = lead->place;
+    lead->state = HR_LEAD_FREE;
+    lead->next = holds->lead_free;
+    holds->lead_free = (uint32_t)(lead - holds->leads);
+}
+
+static struct hr_lead *find_asking(const struct hr_holds *holds, uint64_t serial)
+{
+    struct hr_lead *lead = &holds->leads[serial % holds->config.leads_max];
+    return lead->state == HR_LEAD_ASKING && lead->serial == serial ? lead : NULL;
+}
+
+/* --- settling --- */
+
+/* May the owner hold something now, or take it yet? */
+static bool may_hold(const struct hr_lead_owner *owner)
+{
+    return !owner->has_answered || owner->result == HR_HELD_YES || owner->is_asked_again;
+}
+
+/* Tells all owners what becomes of what they hold. */
+static void settle(struct hr_holds *holds, const struct hr_lead *lead, bool commits, struct hr_now now)
+{
+    for (uint32_t i = 0; i < lead->owner_count; i++) {
+        const struct hr_lead_owner *owner = &lead->owners[i];
+        bool keeps = commits && owner->has_answered && !owner->is_silent;
+        const struct hr_wire_settle settle = {lead->serial, keeps ? HR_SETTLE_COMMIT : HR_SETTLE_GIVE_BACK,
+                                              owner->is_asked_again};
+        if (!owner->takes || !may_hold(owner)) {
+            continue;
+        }
+        if (owner->member == hr_holds_self(holds)) {
+            hr_owner_settle(holds, owner->member, &settle, now);
+            continue;
+        }
+        if (!keeps) {
+            hr_recent_add(&holds->returned, owner->member, lead->serial, 0);
+        }
+        hr_holds_post_settle(holds, owner->member, &settle);
+    }
+    /* Fair parts were taken at this very time: nothing has drained, so none has to be moved up. */
+    for (uint32_t link = commits ? 0 : lead->shares; link != 0; link = holds->takings.all[link].next) {
+        (void)hr_limiter_give_back(holds->config.limiter, &holds->takings.all[link].taken, now);
+    }
+}
+
+/* An owner that held when nobody waited for it any more, or that asks. What was not taken back is kept, also where this
+ * node does not remember it: it may have been told "allowed". */
+static void tell_late(struct hr_holds *holds, uint64_t owner, uint64_t serial)
+{
+    uint8_t value;
+    bool is_returned = hr_recent_find(&holds->returned, owner, serial, &value);
+    const struct hr_wire_settle settle = {serial, is_returned ? HR_SETTLE_GIVE_BACK : HR_SETTLE_COMMIT, true};
+    hr_holds_post_settle(holds, owner, &settle);
+}
+
+void hr_lead_asked(struct hr_holds *holds, uint64_t from, uint64_t serial)
+{
+    if (find_asking(holds, serial) == NULL) { /* else it will be told */
+        tell_late(holds, from, serial);
+    }
+}
+
+/* --- telling the caller --- */
+
+/* Settles it, and queues it for its caller. */
+static void tell(struct hr_holds *holds, struct hr_lead *lead, enum hr_lead_outcome outcome, struct hr_now now)
+{
+    uint32_t number = (uint32_t)(lead - holds->leads) + 1;
+    lead->state = HR_LEAD_TOLD; /* before its holds are settled: others that wait for them may go on at once */
+    lead->outcome = outcome;
+    settle(holds, lead, outcome == HR_LEAD_ALLOWED, now);
+    hr_takings_drop(&holds->takings, &lead->shares);
+    lead->next = 0;
+    if (holds->queue_tail == 0) {
+        holds->queue_head = number;
+    } else {
+        holds->leads[holds->queue_tail - 1].next = number;
+    }
+    holds->queue_tail = number;
+}
+
+static void fail(struct hr_holds *holds, struct hr_lead *lead, enum hr_code code, const char *words, struct hr_now now)
+{
+    lead->code = code;
+    lead->words = words;
+    tell(holds, lead, HR_LEAD_FAULT, now);
+}
+
+/* --- counters that nobody can be asked for --- */
+
+/* So many parts a limit has where its owner cannot be asked: one for each live node of the region, and each worker has
+ * its own of that. */
+static uint32_t count_parts(const struct hr_members *members)
+{
+    const struct hr_member *self = &members->all[members->self];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct hr_member *member = &members->all[i];
+        count += hr_member_is_live(member) && strcmp(member->region, self->region) == 0;
+    }
+    return (count > 0 ? count : 1) * (self->last_worker + 1U);
+}
+
+static void fill_unavailable(const struct hr_touch *touch, bool allowed, struct hr_held_row *row)
+{
+    row->allowed = allowed;
+    row->remaining_before = row->remaining_after = allowed ? touch->limit->rule.capacity : 0;
+    row->retry_after_ms = allowed ? 0 : UNAVAILABLE_RETRY_MS;
+}
+
+/* Decides by a fair part, and notes what it took. False: the part could not be looked at. */
+static bool take_share(struct hr_holds *holds, struct hr_lead *lead, const struct hr_touch *touch, bool is_peek,
+                       struct hr_held_row *row, struct hr_now now)
+{
+    uint32_t taken_count;
+    const struct hr_request request = {
+        .cost = lead->request.cost, .peek = is_peek, .serial = (*holds->config.request_serial)++};
+    enum hr_err err = hr_limiter_take_share(holds->config.limiter, &request, touch, count_parts(holds->config.members),
+                                            now, &holds->after, holds->took, &taken_count);
+    if (err != HR_OK) {
+        return false;
+    }
+    if (taken_count > 0 && !hr_takings_add(&holds->takings, &holds->took[0], &lead->shares)) {
+        (void)hr_limiter_give_back(holds->config.limiter, &holds->took[0], now);
+        return false;
+    }
+    const struct hr_row *after = &holds->after.rows[0];
+    row->allowed = after->allowed;
+    row->retry_after_ms = after->retry_after_ms;
+    row->remaining_before = row->remaining_after = after->remaining;
+    row->reset_before_ms = row->reset_after_ms = after->reset_after_ms;
+    row->has_lease = after->has_lease;
+    row->wants_share = after->wants_share;
+    row->lease = after->has_lease ? after->lease : (struct hr_id128){0, 0};
+    lead->delay_ms = holds->after.delay_ms > lead->delay_ms ? holds->after.delay_ms : lead->delay_ms;
+    return true;
+}
+
+/* Decides one counter by its limit's on_unavailable. False: it cannot be admitted. */
+static bool decide_unavailable(struct hr_holds *holds, struct hr_lead *lead, struct hr_lead_counter *counter,
+                               bool is_peek, struct hr_now now)
+{
+    const struct hr_touch *touch = &counter->touch;
+    enum hr_on_unavailable way = touch->limit->on_unavailable;
+    counter->has_row = true;
+    lead->is_degraded = true;
+    if (way != HR_UNAVAILABLE_LOCAL || !take_share(holds, lead, touch, is_peek, &counter->row, now)) {
+        fill_unavailable(touch, way == HR_UNAVAILABLE_ALLOW, &counter->row);
+    }
+    return counter->row.allowed || touch->limit->mode == HR_SHADOW;
+}
+
+/* All that have no owner to be asked. True: each admits. As soon as one does not, the rest are only looked at. */
+static bool decide_all_unavailable(struct hr_holds *holds, struct hr_lead *lead, bool admits, struct hr_now now)
+{
+    for (uint32_t i = 0; i < lead->counter_count; i++) {
+        if (lead->counters[i].owner == HR_LEAD_NO_OWNER) {
+            bool is_peek = !admits || lead->request.verb == HR_HOLD_PEEK;
+            admits &= decide_unavailable(holds, lead, &lead->counters[i], is_peek, now);
+        }
+    }
+    return admits;
+}
+
+/* --- which counters --- */
+
+static bool is_up_to_date(const struct hr_holds *holds, const struct hr_lead *lead)
+{
+    return lead->limits == hr_limiter_generation(holds->config.limiter);
+}
+
+static void note_touches(const struct hr_holds *holds, struct hr_lead *lead, const struct hr_touches *touches)
+{
+    lead->limits = hr_limiter_generation(holds->config.limiter);
+    lead->counter_count = touches->count;
+    for (uint32_t i = 0; i < touches->count; i++) {
+        lead->counters[i].touch = touches->at[i];
+        lead->counters[i].is_refunded = false;
+    }
+}
+
+/* Finds what the request touches by the limits of now, into holds->touches: it is read again only where they have
+ * changed. */
+static bool look_up(struct hr_holds *holds, const struct hr_lead *lead)
+{
+    struct hr_fault fault;
+    enum hr_method method = lead->request.verb == HR_HOLD_REFUND ? HR_METHOD_REFUND : HR_METHOD_CHECK;
+    if (!is_up_to_date(holds, lead)) {
+        bool is_read = hr_params_decode(method, lead->request.params, &holds->params, &fault);
+        const struct hr_request request = hr_params_request(&holds->params, 0);
+        return is_read && hr_limiter_touches(holds->config.limiter, &request, &holds->touches) == HR_OK;
+    }
+    holds->touches.count = lead->counter_count;
+    for (uint32_t i = 0; i < lead->counter_count; i++) {
+        holds->touches.at[i] = lead->counters[i].touch;
+    }
+    return true;
+}
+
+/* --- when all have answered --- */
+
+/* Time is up, and nobody is known to be silent. A store is waited for; others' holds may stay for long. */
+static void give_up(struct hr_holds *holds, struct hr_lead *lead, struct hr_now now)
+{
+    if (lead->was_held_up && !lead->awaits_store) {
+        fail(holds, lead, HR_CODE_UNAVAILABLE, "its counters wait for other requests", now);
+    } else {
+        tell(holds, lead, HR_LEAD_MOVING, now);
+    }
+}
+
+static bool has_result(const struct hr_lead *lead, enum hr_held_result result, enum hr_code *ret_code)
+{
+    for (uint32_t i = 0; i < lead->owner_count; i++) {
+        const struct hr_lead_owner *owner = &lead->owners[i];
+        if (owner->has_answered && !owner->is_silent && owner->result == result) {
+            *ret_code = owner->code;
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_refunded(const struct hr_lead_owner *owner)
+{
+    return owner->has_answered && (owner->result == HR_HELD_GIVEN || owner->result == HR_HELD_NOTHING);
+}
+
+/* What was given back stays so, whatever becomes of the other counters. */
+static void note_refunds(struct hr_lead *lead)
+{
+    enum hr_code code;
+    lead->refunded |= has_result(lead, HR_HELD_GIVEN, &code);
+    for (uint32_t i = 0; i < lead->counter_count; i++) {
+        struct hr_lead_counter *counter = &lead->counters[i];
+        counter->is_refunded |= counter->owner != HR_LEAD_NO_OWNER && has_refunded(&lead->owners[counter->owner]);
+    }
+}
+
+/* The same request once more, a little later. */
+static bool retry(struct hr_holds *holds, struct hr_lead *lead, struct hr_now now)
+{
+    hr_ns resume_at = now.steady + RETRY_NS + (hr_ns)(lead->serial * 0x9e3779b9U % (uint64_t)RETRY_SPREAD_NS);
+    if (resume_at >= lead->request.deadline) {
+        return false;
+    }
+    lead->state = HR_LEAD_PAUSED;
+    note_refunds(lead);
+    settle(holds, lead, false, now);
+    begin_attempt(holds, lead);
+    lead->resume_at = resume_at;
+    hr_holds_wake_by(holds, resume_at);
+    holds->counts.retried++;
+    return true;
+}
+
+/* Its counters are decided without it. */
+static void do_without(struct hr_lead *lead, uint32_t owner)
+{
+    lead->owners[owner].is_silent = true;
+    for (uint32_t i = 0; i < lead->counter_count; i++) {
+        struct hr_lead_counter *counter = &lead->counters[i];
+        counter->owner = counter->owner == owner ? HR_LEAD_NO_OWNER : counter->owner;
+    }
+}
+
+/* Owners that to the last say they are none. */
+static void do_without_moved(struct hr_lead *lead)
+{
+    for (uint32_t i = 0; i < lead->owner_count; i++) {
+        if (lead->owners[i].has_answered && lead->owners[i].result == HR_HELD_MOVED) {
+            do_without(lead, i);
+        }
+    }
+}
+
+static bool has_all_owners(const struct hr_lead *lead)
+{
+    for (uint32_t i = 0; i < lead->counter_count; i++) {
+        if (lead->counters[i].owner == HR_LEAD_NO_OWNER && !lead->counters[i].is_refunded) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void conclude_refund(struct hr_holds *holds, struct hr_lead *lead, struct hr_now now)
+{
+    enum hr_code code;
+    lead->is_degraded = !has_all_owners(lead);
+    lead->refunded |= has_result(lead, HR_HELD_GIVEN, &code);
+    if (lead->is_degraded && !lead->refunded) {
+        fail(holds, lead, HR_CODE_UNAVAILABLE, "the owner of a counter cannot be asked", now);
+    } else {
+        tell(holds, lead, HR_LEAD_GIVEN, now);
+    }
+}
+
+static void conclude(struct hr_holds *holds, struct hr_lead *lead, struct hr_now now)
+{
+    enum hr_code code = HR_CODE_UNAVAILABLE;
+    if (has_result(lead, HR_HELD_FAULT, &code)) {
+        fail(holds, lead, code, "a node that owns one of its counters could not carry the request out", now);
+        return;
+    }
+    bool is_held_up = has_result(lead, HR_HELD_RETRY, &code) || has_result(lead, HR_HELD_BUSY, &code);
+    lead->was_held_up |= is_held_up;
+    lead->awaits_store = is_held_up ? code == HR_CODE_UNAVAILABLE : lead->awaits_store;
+    bool has_moved = has_result(lead, HR_HELD_MOVED, &code);
+    if ((is_held_up || has_moved) && retry(holds, lead, now)) {
+        return;
+    }
+    if (is_held_up) {
+        give_up(holds, lead, now);
+        return;
+    }
+    do_without_moved(lead);
+    if (lead->request.verb == HR_HOLD_REFUND) {
+        conclude_refund(holds, lead, now);
+        return;
+    }
+    bool admits = !has_result(lead, HR_HELD_NO, &code), has_owners = has_all_owners(lead);
+    bool has_expired = admits && now.steady >= lead->request.expires_at; /* who asked has gone on, or will ask again */
+    if (has_expired || (!has_owners && !is_up_to_date(holds, lead))) { /* or limits that say something else have come */
+        tell(holds, lead, HR_LEAD_MOVING, now);
+    } else {
+        admits = (has_owners || decide_all_unavailable(holds, lead, admits, now)) && admits;
+        tell(holds, lead, admits ? HR_LEAD_ALLOWED : HR_LEAD_DENIED, now);
+    }
+}
+
+/* --- asking --- */
+
+static uint32_t owner_index(struct hr_lead *lead, uint64_t member)
+{
+    for (uint32_t i = 0; i < lead->owner_count; i++) {
+        if (lead->owners[i].member == member) {
+            return i;
+        }
+    }
+    if (lead->owner_count == HR_HOLD_OWNERS_MAX) {
+        return HR_NO_ENTRY;
+    }
+    lead->owners[lead->owner_count] = (struct hr_lead_owner){.member = member};
+    return lead->owner_count++;
+}
+
+enum split { SPLIT_DONE, SPLIT_MOVING, SPLIT_TOO_MANY };
+
+/* Finds out who owns which of the touched counters. */
+static enum split split_by_owner(struct hr_holds *holds, struct hr_lead *lead, hr_ns now)
+{
+    for (uint32_t i = 0; i < lead->counter_count; i++) {
+        struct hr_lead_counter *counter = &lead->counters[i];
+        struct hr_place place = hr_place_of(&holds->config.places, counter->touch.counter, now);
+        counter->owner = HR_LEAD_NO_OWNER;
+        counter->has_row = false;
+        if (counter->is_refunded) {
+            continue;
+        }
+        if (place.kind == HR_PLACE_MOVING) {
+            return SPLIT_MOVING;
+        }
+        bool can_ask = place.kind == HR_PLACE_HERE ||
+                       (place.kind == HR_PLACE_AT && place.member != lead->request.silent && place.member != 0);
+        if (!can_ask) {
+            continue;
+        }
+        uint32_t owner = owner_index(lead, place.kind == HR_PLACE_HERE ? hr_holds_self(holds) : place.member);
+        if (owner == HR_NO_ENTRY) {
+            return SPLIT_TOO_MANY;
+        }
+        counter->owner = (uint8_t)owner;
+    }
+    return SPLIT_DONE;
+}
+
+/* Writes into holds->wire what is asked of one owner. */
+static void fill_hold(struct hr_holds *holds, const struct hr_lead *lead, uint32_t owner, hr_ns now)
+{
+    struct hr_wire_hold *hold = &holds->wire;
+    hr_ns left = lead->request.deadline > now ? lead->request.deadline - now : 0;
+    hold->serial = lead->serial;
+    hold->priority = lead->priority;
+    hold->left_us = (uint32_t)(left / HR_NS_PER_US);
+    hold->verb = lead->request.verb == HR_HOLD_TAKE && !lead->owners[owner].takes ? HR_HOLD_DENIED : lead->request.verb;
+    hold->detail = lead->request.detail;
+    hold->cost = lead->request.cost;
+    hold->counter_count = 0;
+    for (uint32_t i = 0; i < lead->counter_count; i++) {
+        const struct hr_touch *touch = &lead->counters[i].touch;
+        if (lead->counters[i].owner == owner) {
+            hold->counters[hold->counter_count++] = (struct hr_counter){touch->counter, touch->name};
+        }
+    }
+}
+
+static void post_hold(struct hr_holds *holds, const struct hr_lead *lead, uint32_t owner, hr_ns now)
+{
+    struct hr_le_writer out = hr_le_writer_of(holds->letter, sizeof(holds->letter));
+    fill_hold(holds, lead, owner, now);
+    hr_wire_put_hold(&out, &holds->wire);
+    hr_holds_post(holds, lead->owners[owner].member, HR_LETTER_HOLD, &out);
+}
+
+static void post_again(struct hr_holds *holds, struct hr_lead *lead, hr_ns now)
+{
+    lead->resend_at = now + RESEND_NS;
+    for (uint32_t i = 0; i < lead->owner_count; i++) {
+        struct hr_lead_owner *owner = &lead->owners[i];
+        if (owner->is_asked && !owner->has_answered && owner->member != hr_holds_self(holds)) {
+            owner->is_asked_again = true;
+            post_hold(holds, lead, i, now);
+        }
+    }
+}
+
+/* Asks those owners that were not asked yet. False: there are none. */
+static bool ask_others(struct hr_holds *holds, struct hr_lead *lead, hr_ns now)
+{
+    enum hr_code code;
+    bool any = false, is_denied = has_result(lead, HR_HELD_NO, &code);
+    for (uint32_t i = 0; i < lead->owner_count; i++) {
+        struct hr_lead_owner *owner = &lead->owners[i];
+        if (!owner->is_asked) {
+            any = owner->is_asked = true;
+            owner->takes = lead->request.verb == HR_HOLD_TAKE && !is_denied;
+            post_hold(holds, lead, i, now);
+        }
+    }
+    lead->asked_at = now;
+    lead->resend_at = now + RESEND_NS;
+    hr_holds_wake_by(holds, lead->resend_at);
+    return any;
+}
+
+/* Does an answer that has come make it useless to ask the others? */
+static bool is_hindered(const struct hr_lead *lead)
+{
+    bool is = false;
+    for (uint32_t i = 0; i < lead->owner_count; i++) {
+        enum hr_held_result result = lead->owners[i].result;
+        bool hinders =
+            result == HR_HELD_RETRY || result == HR_HELD_BUSY || result == HR_HELD_MOVED || result == HR_HELD_FAULT;
+        is |= lead->owners[i].has_answered && hinders;
+    }
+    return is;
+}
+
+/* Goes on when all that were asked have answered, or are done without. */
+static void go_on(struct hr_holds *holds, struct hr_lead *lead, struct hr_now now)
+{
+    for (uint32_t i = 0; i < lead->owner_count; i++) {
+        const struct hr_lead_owner *owner = &lead->owners[i];
+        if (owner->is_asked && !owner->has_answered && !owner->is_silent) {
+            return;
+        }
+    }
+    if (is_hindered(lead) || !ask_others(holds, lead, now.steady)) {
+        conclude(holds, lead, now);
+    }
+}
+
+/* This node's own counters come first, for they may deny. */
+static void ask(struct hr_holds *holds, struct hr_lead *lead, struct hr_now now)
+{
+    lead->state = HR_LEAD_ASKING;
+    hr_holds_wake_by(holds, lead->request.deadline);
+    for (uint32_t i = 0; i < lead->owner_count; i++) {
+        struct hr_lead_owner *owner = &lead->owners[i];
+        if (owner->member == hr_holds_self(holds)) {
+            owner->is_asked = true;
+            owner->takes = lead->request.verb == HR_HOLD_TAKE;
+            fill_hold(holds, lead, i, now.steady);
+            hr_owner_hold(holds, owner->member, now);
+            return;
+        }
+    }
+    go_on(holds, lead, now);
+}
+
+static void begin(struct hr_holds *holds, struct hr_lead *lead, struct hr_now now)
+{
+    if (!is_up_to_date(holds, lead)) {
+        if (lead->refunded) { /* by the limits before: nothing is given back twice */
+            tell(holds, lead, HR_LEAD_GIVEN, now);
+            return;
+        }
+        if (!look_up(holds, lead)) {
+            fail(holds, lead, HR_CODE_RESOURCE_EXHAUSTED, "the request touches more limits than one request may", now);
+            return;
+        }
+        note_touches(holds, lead, &holds->touches);
+    }
+    switch (split_by_owner(holds, lead, now.steady)) {
+    case SPLIT_MOVING:
+        lead->owner_count = 0;
+        lead->resume_at = now.steady + MOVING_AGAIN_NS;
+        hr_holds_wake_by(holds, lead->resume_at);
+        if (now.steady >= lead->request.deadline) {
+            tell(holds, lead, lead->refunded ? HR_LEAD_GIVEN : HR_LEAD_MOVING, now);
+        }
+        return;
+    case SPLIT_TOO_MANY:
+        lead->owner_count = 0;
+        fail(holds, lead, HR_CODE_RESOURCE_EXHAUSTED, "the request touches counters of too many nodes", now);
+        return;
+    case SPLIT_DONE:
+        ask(holds, lead, now);
+        return;
+    }
+}
+
+enum hr_err hr_holds_lead(struct hr_holds *holds, const struct hr_lead_request *request, struct hr_now now)
+{
+    struct hr_lead *lead = new_lead(holds);
+    if (lead == NULL) {
+        return HR_E_FULL;
+    }
+    lead->request = *request;
+    lead->began_at = now.steady;
+    lead->priority = ++holds->clock;
+    holds->counts.led++;
+    note_touches(holds, lead, request->touches);
+    begin(holds, lead, now);
+    hr_owner_try_due(holds, now);
+    return HR_OK;
+}
+
+/* --- answers --- */
+
+/* The rows come in the order in which the owner's counters were asked for. */
+static void note_rows(struct hr_lead *lead, uint32_t owner, const struct hr_wire_held *held)
+{
+    uint32_t row = 0;
+    for (uint32_t i = 0; i < lead->counter_count; i++) {
+        struct hr_lead_counter *counter = &lead->counters[i];
+        if (counter->owner == owner && row < held->row_count) {
+            counter->row = held->rows[row++];
+            counter->has_row = true;
+        }
+    }
+}
+
+static struct hr_lead_owner *find_owner(struct hr_lead *lead, uint64_t member)
+{
+    for (uint32_t i = 0; lead != NULL && i < lead->owner_count; i++) {
+        if (lead->owners[i].member == member) {
+            return &lead->owners[i];
+        }
+    }
+    return NULL;
+}
+
+void hr_lead_held(struct hr_holds *holds, uint64_t from, const struct hr_wire_held *held, struct hr_now now)
+{
+    struct hr_lead *lead = find_asking(holds, held->serial);
+    struct hr_lead_owner *owner = find_owner(lead, from);
+    if (owner == NULL && held->result == HR_HELD_YES && from != hr_holds_self(holds)) {
+        tell_late(holds, from, held->serial); /* nobody waits for it any more */
+    }
+    if (owner == NULL || owner->has_answered) {
+        return;
+    }
+    owner->has_answered = true;
+    owner->result = held->result;
+    owner->code = held->code;
+    lead->delay_ms = held->delay_ms > lead->delay_ms ? held->delay_ms : lead->delay_ms;
+    note_rows(lead, (uint32_t)(owner - lead->owners), held);
+    go_on(holds, lead, now);
+}
+
+/* --- time --- */
+
+/* Others are asked when this node's own part is done, which may have waited for the store. Not so a refund, and what it
+ * has given back is not to be given back again. */
+static bool were_asked_late(const struct hr_lead *lead)
+{
+    return lead->request.verb != HR_HOLD_REFUND &&
+           lead->asked_at - lead->began_at > (lead->request.deadline - lead->began_at) / LATE_PARTS;
+}
+
+static void tend_asking(struct hr_holds *holds, struct hr_lead *lead, struct hr_now now)
+{
+    if (now.steady < lead->request.deadline) {
+        if (now.steady >= lead->resend_at) {
+            post_again(holds, lead, now.steady);
+        }
+        return;
+    }
+    if (lead->was_held_up || were_asked_late(lead)) { /* who does not answer may still be waiting */
+        give_up(holds, lead, now);
+        return;
+    }
+    for (uint32_t i = 0; i < lead->owner_count; i++) {
+        if (!lead->owners[i].has_answered) {
+            do_without(lead, i);
+        }
+    }
+    conclude(holds, lead, now);
+}
+
+static hr_ns next_at(const struct hr_lead *lead)
+{
+    switch (lead->state) {
+    case HR_LEAD_PAUSED:
+        return lead->resume_at;
+    case HR_LEAD_ASKING:
+        return lead->resend_at < lead->request.deadline ? lead->resend_at : lead->request.deadline;
+    case HR_LEAD_TOLD:
+    case HR_LEAD_FREE:
+        break;
+    }
+    return INT64_MAX;
+}
+
+void hr_lead_tick(struct hr_holds *holds, struct hr_now now)
+{
+    for (uint32_t i = holds->active_leads.count; i-- > 0;) { /* none goes meanwhile */
+        struct hr_lead *lead = &holds->leads[holds->active_leads.indices[i]];
+        if (lead->state == HR_LEAD_PAUSED && now.steady >= lead->resume_at) {
+            begin(holds, lead, now);
+        } else if (lead->state == HR_LEAD_ASKING) {
+            tend_asking(holds, lead, now);
+        }
+        hr_holds_wake_by(holds, next_at(lead));
+    }
+}
+
+/* --- the decision --- */
+
+static const struct hr_lead_counter *find_counter(const struct hr_lead *lead, struct hr_id128 id)
+{
+    for (uint32_t i = 0; i < lead->counter_count; i++) {
+        if (lead->counters[i].has_row && hr_id128_equal(lead->counters[i].touch.counter, id)) {
+            return &lead->counters[i];
+        }
+    }
+    return NULL;
+}
+
+/* The caller sees what stands: after the decision if it was admitted, and before it if nothing was taken. */
+static void fill_row(const struct hr_touch *touch, const struct hr_held_row *held, bool is_taken, struct hr_row *row)
+{
+    uint64_t remaining = is_taken ? held->remaining_after : held->remaining_before, most = touch->limit->rule.capacity;
+    *row = (struct hr_row){
+        .limit = touch->limit,
+        .allowed = held->allowed,
+        .has_lease = is_taken && held->has_lease,
+        .wants_share = held->wants_share,
+        .counter = touch->counter,
+        .remaining = remaining < most ? remaining : most, /* the limit may have been another when the owner looked */
+        .retry_after_ms = held->retry_after_ms,
+        .reset_after_ms = is_taken ? held->reset_after_ms : held->reset_before_ms,
+        .lease = held->lease,
+    };
+}
+
+/* Without rows. Where they would be is left as it is, for there is room for many. */
+static void begin_decision(struct hr_decision *decision, bool is_taken)
+{
+    decision->allowed = is_taken;
+    decision->action = HR_DENY;
+    decision->decided_by = NULL;
+    decision->retry_after_ms = decision->delay_ms = 0;
+    decision->row_count = 0;
+}
+
+/* A limit that has come since, or that had no say when its owner looked and has one now. */
+static bool had_no_say(const struct hr_touch *touch, const struct hr_lead_counter *counter, bool is_taken)
+{
+    return counter == NULL || (is_taken && !counter->row.allowed && touch->limit->mode == HR_ENFORCE);
+}
+
+/* False: what denied the request is not there any more, or has no say now. Nothing was taken. */
+static bool fill_decision(struct hr_holds *holds, const struct hr_lead *lead)
+{
+    struct hr_decision *decision = &holds->after;
+    bool is_taken = lead->outcome == HR_LEAD_ALLOWED;
+    begin_decision(decision, is_taken);
+    for (uint32_t i = 0; i < holds->touches.count; i++) {
+        const struct hr_touch *touch = &holds->touches.at[i];
+        const struct hr_lead_counter *counter = find_counter(lead, touch->counter);
+        if (had_no_say(touch, counter, is_taken)) {
+            continue;
+        }
+        struct hr_row *row = &decision->rows[decision->row_count++];
+        fill_row(touch, &counter->row, is_taken, row);
+        if (!is_taken) {
+            hr_decision_weigh_row(decision, row);
+        }
+    }
+    if (is_taken) {
+        decision->delay_ms = lead->delay_ms;
+        decision->action = lead->delay_ms > 0 ? HR_DELAY : HR_ALLOW;
+    }
+    return is_taken || decision->decided_by != NULL;
+}
+
+static void count_done(struct hr_holds *holds, const struct hr_lead *lead)
+{
+    holds->counts.admitted += lead->outcome == HR_LEAD_ALLOWED;
+    holds->counts.denied += lead->outcome == HR_LEAD_DENIED;
+    holds->counts.faults += lead->outcome == HR_LEAD_FAULT;
+    holds->counts.degraded += lead->is_degraded;
+}
+
+bool hr_holds_has_done(const struct hr_holds *holds)
+{
+    return holds->queue_head != 0;
+}
+
+bool hr_holds_next_done(struct hr_holds *holds, struct hr_now now, struct hr_lead_done *ret_done)
+{
+    (void)now;
+    if (holds->queue_head == 0) {
+        return false;
+    }
+    struct hr_lead *lead = &holds->leads[holds->queue_head - 1];
+    holds->queue_head = lead->next;
+    holds->queue_tail = holds->queue_head == 0 ? 0 : holds->queue_tail;
+    bool is_moving = lead->outcome == HR_LEAD_MOVING;
+    bool is_fault = !is_moving && (lead->outcome == HR_LEAD_FAULT || !look_up(holds, lead));
+    *ret_done = (struct hr_lead_done){
+        .job = lead->request.job,
+        .verb = lead->request.verb,
+        .has_id = lead->request.has_id,
+        .params = lead->request.params,
+        .is_moving = is_moving,
+        .is_fault = is_fault,
+        .code = lead->outcome == HR_LEAD_FAULT ? lead->code : HR_CODE_INTERNAL,
+        .words = lead->outcome == HR_LEAD_FAULT ? lead->words : "the limits changed while the request was decided",
+        .degraded = lead->is_degraded,
+        .refunded = lead->refunded,
+        .detail = lead->request.detail,
+        .first_counter = lead->counter_count > 0 ? lead->counters[0].touch.counter : (struct hr_id128){0, 0},
+        .decision = &holds->after,
+    };
+    if (!is_moving && !is_fault && lead->outcome != HR_LEAD_GIVEN) {
+        /* Where the limits have changed, it may be led again by those of now. */
+        ret_done->is_moving = !fill_decision(holds, lead) && !is_up_to_date(holds, lead);
+    }
+    if (is_moving || !ret_done->is_moving) {
+        count_done(holds, lead);
+    }
+    free_lead(holds, lead);
+    return true;
+}

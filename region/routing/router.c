@@ -1,0 +1,164 @@
+#include "base/defect.h"
+#include "region/routing/router_state.h"
+
+/* So many of a check_many are on their way at a time. All at once, the last would wait for the first: their owners'
+ * answers would come too late for no other reason. */
+#define PARTS_TOGETHER 128
+
+/* --- memory --- */
+
+struct hr_router *hr_router_init(const struct hr_router_config *config, struct hr_bump *bump)
+{
+    struct hr_router parts = {.config = *config, .job_free = HR_ROUTER_NONE, .wake_at = INT64_MAX};
+    struct hr_router *router = hr_bump_take(bump, 1, sizeof(*router), 64);
+    parts.config.deadline_ns = config->deadline_ns > 0 ? config->deadline_ns : HR_CALL_DEADLINE_NS;
+    uint32_t gathers_max = config->gathers_max > 0 ? config->gathers_max : HR_ROUTER_GATHERS_MAX;
+    hr_blocks_init(&parts.blocks, 2 * config->jobs_max, bump);
+    uint32_t recent = 1024;
+    while (recent < 2 * config->jobs_max) {
+        recent *= 2;
+    }
+    hr_recent_init(&parts.seen, recent, bump);
+    parts.jobs = hr_bump_take(bump, config->jobs_max, sizeof(struct hr_job), 64);
+    parts.active = hr_bump_take(bump, config->jobs_max, sizeof(uint32_t), 64);
+    parts.gathers = hr_bump_take(bump, gathers_max, sizeof(struct hr_gather), 64);
+    parts.ready = parts.gathered = (struct hr_job_list){HR_ROUTER_NONE, HR_ROUTER_NONE};
+    for (uint32_t i = 0; i < HR_JOB_LISTS; i++) {
+        parts.answered.all[i] = parts.out.all[i] = parts.ready;
+    }
+    if (router == NULL) {
+        return NULL;
+    }
+    *router = parts;
+    for (uint32_t i = 0; i < gathers_max; i++) {
+        router->gathers[i].next = i + 1 < gathers_max ? i + 1 : HR_ROUTER_NONE;
+    }
+    return router;
+}
+
+/* --- taking requests --- */
+
+/* False: there is no room for all of it, and none of it was taken. */
+static bool take_many(struct hr_router *router, const struct hr_asker *asker, struct hr_span params, hr_ns now)
+{
+    struct hr_fault fault;
+    uint32_t index = router->gather_free;
+    if (index == HR_ROUTER_NONE || !hr_params_decode(HR_METHOD_CHECK_MANY, params, &router->params, &fault)) {
+        return false;
+    }
+    uint32_t count = router->params.requests.count;
+    struct hr_unpacker in = {router->params.requests.values};
+    struct hr_span one;
+    struct hr_gather *gather = &router->gathers[index];
+    router->gather_free = gather->next;
+    *gather = (struct hr_gather){.asker = *asker,
+                                 .first = HR_ROUTER_NONE,
+                                 .last = HR_ROUTER_NONE,
+                                 .coming = HR_ROUTER_NONE,
+                                 .count = count,
+                                 .left = count};
+    for (uint32_t i = 0; i < count && hr_unpack_skip(&in, &one) == HR_OK; i++) { /* it has been read: it is whole */
+        const struct hr_pieces text = hr_pieces_of(one);
+        struct hr_job *job = hr_job_new(router, HR_METHOD_CHECK, &text);
+        if (job == NULL) {
+            hr_gather_free(router, index);
+            return false;
+        }
+        job->gather = index;
+        if (gather->last == HR_ROUTER_NONE) {
+            gather->first = hr_job_index(router, job);
+        } else {
+            router->jobs[gather->last].next_part = hr_job_index(router, job);
+        }
+        gather->last = hr_job_index(router, job);
+    }
+    gather->coming = gather->first;
+    gather->keep_until = now + router->config.deadline_ns + HR_CALL_KEPT_NS;
+    for (uint32_t i = 0; i < PARTS_TOGETHER; i++) {
+        hr_gather_begin_part(router, gather);
+    }
+    return true;
+}
+
+bool hr_router_take(struct hr_router *router, const struct hr_asker *asker, struct hr_span params,
+                    const struct hr_known *known, struct hr_now now)
+{
+    if (asker->method == HR_METHOD_CHECK_MANY) {
+        return take_many(router, asker, params, now.steady);
+    }
+    const struct hr_pieces text = hr_pieces_of(params);
+    struct hr_job *job = hr_job_new(router, asker->method, &text);
+    if (job == NULL) {
+        return false;
+    }
+    job->asker = *asker;
+    hr_job_start(router, job, known, now.steady + router->config.deadline_ns, now.steady);
+    return true;
+}
+
+/* --- time --- */
+
+static void tend(struct hr_router *router, struct hr_job *job, hr_ns now)
+{
+    if (job->state == HR_JOB_KEPT && now >= job->resume_at) {
+        hr_job_make_ready(router, job);
+    } else if (job->state == HR_JOB_ASKING && job->hops == 0 && now >= job->deadline && !hr_defect(SILENCE_WAITS)) {
+        hr_job_do_without(router, job, now);
+    } else if (job->awaits_store && job->state == HR_JOB_LOCAL && hr_job_is_late(job, now)) {
+        hr_job_put_off(router, job);
+    }
+}
+
+static hr_ns wake_of(const struct hr_job *job)
+{
+    bool has_deadline = job->state == HR_JOB_ASKING || (job->state == HR_JOB_LOCAL && job->awaits_store);
+    return job->state == HR_JOB_KEPT ? job->resume_at : has_deadline ? job->deadline : INT64_MAX;
+}
+
+/* Mostly nothing is due: answers come long before their deadline. */
+void hr_router_tick(struct hr_router *router, struct hr_now now)
+{
+    if (now.steady < router->wake_at) {
+        return;
+    }
+    router->wake_at = INT64_MAX;
+    for (uint32_t i = router->active_count; i-- > 0;) {
+        struct hr_job *job = &router->jobs[router->active[i]];
+        tend(router, job, now.steady);
+        hr_router_wake_by(router, wake_of(job));
+    }
+}
+
+/* It may be too early: that of a job that has been answered meanwhile. */
+hr_ns hr_router_deadline(const struct hr_router *router)
+{
+    return router->active_count == 0 ? INT64_MAX : router->wake_at;
+}
+
+/* --- what it holds --- */
+
+bool hr_router_has_ready(const struct hr_router *router)
+{
+    return router->ready.head != HR_ROUTER_NONE;
+}
+
+bool hr_router_has_answer(const struct hr_router *router)
+{
+    return router->ready.head != HR_ROUTER_NONE || router->answered.mask != 0 ||
+           router->gathered.head != HR_ROUTER_NONE;
+}
+
+bool hr_router_has_letter(const struct hr_router *router)
+{
+    return router->out.mask != 0;
+}
+
+struct hr_router_counts hr_router_counts(const struct hr_router *router)
+{
+    return router->counts;
+}
+
+uint32_t hr_router_job_count(const struct hr_router *router)
+{
+    return router->active_count;
+}

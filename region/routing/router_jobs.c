@@ -1,0 +1,335 @@
+#include <string.h>
+
+#include "region/routing/router_state.h"
+#include "rpc/api/message.h"
+
+/* --- memory and lists --- */
+
+uint32_t hr_job_index(const struct hr_router *router, const struct hr_job *job)
+{
+    return (uint32_t)(job - router->jobs);
+}
+
+struct hr_job *hr_job_new(struct hr_router *router, enum hr_method method, const struct hr_pieces *params)
+{
+    uint32_t index = router->job_free;
+    struct hr_kept kept;
+    bool is_free = index != HR_ROUTER_NONE || router->job_fresh < router->config.jobs_max;
+    if (!is_free || hr_pieces_bytes(params) > HR_CALL_PARAMS_BYTES_MAX ||
+        !hr_blocks_keep_pieces(&router->blocks, params, &kept)) {
+        router->counts.refused++;
+        return NULL;
+    }
+    if (index != HR_ROUTER_NONE) {
+        router->job_free = router->jobs[index].next;
+    } else {
+        index = router->job_fresh++;
+        router->jobs[index].id = router->config.first_id / router->config.jobs_max * router->config.jobs_max + index;
+    }
+    struct hr_job *job = &router->jobs[index];
+    uint64_t id = job->id + router->config.jobs_max;
+    *job = (struct hr_job){
+        .id = id, .method = method, .params = kept, .gather = HR_ROUTER_NONE, .next_part = HR_ROUTER_NONE};
+    job->expires_at = INT64_MAX;
+    job->place = router->active_count;
+    router->active[router->active_count++] = index;
+    return job;
+}
+
+void hr_job_free(struct hr_router *router, struct hr_job *job)
+{
+    hr_blocks_free(&router->blocks, &job->params);
+    hr_blocks_free(&router->blocks, &job->answer);
+    if (job->is_out) {
+        job->state = HR_JOB_OVER; /* next_letter frees it */
+        return;
+    }
+    uint32_t last = router->active[--router->active_count];
+    router->active[job->place] = last;
+    router->jobs[last].place = job->place;
+    job->state = HR_JOB_FREE;
+    job->next = router->job_free;
+    router->job_free = hr_job_index(router, job);
+}
+
+struct hr_job *hr_job_find(struct hr_router *router, uint64_t id)
+{
+    struct hr_job *job = &router->jobs[id % router->config.jobs_max];
+    return job->state != HR_JOB_FREE && job->state != HR_JOB_OVER && job->id == id ? job : NULL;
+}
+
+static void push_job(struct hr_router *router, struct hr_job_list *list, struct hr_job *job)
+{
+    uint32_t index = hr_job_index(router, job);
+    job->next = HR_ROUTER_NONE;
+    if (list->tail == HR_ROUTER_NONE) {
+        list->head = index;
+    } else {
+        router->jobs[list->tail].next = index;
+    }
+    list->tail = index;
+}
+
+struct hr_job *hr_job_pop(struct hr_router *router, struct hr_job_list *list)
+{
+    struct hr_job *job = &router->jobs[list->head];
+    list->head = job->next;
+    list->tail = list->head == HR_ROUTER_NONE ? HR_ROUTER_NONE : list->tail;
+    return job;
+}
+
+void hr_job_make_ready(struct hr_router *router, struct hr_job *job)
+{
+    router->kept_count -= job->state == HR_JOB_KEPT;
+    job->state = HR_JOB_READY;
+    push_job(router, &router->ready, job);
+}
+
+/* Which list, of the lowest bits of a number that tells two apart. */
+static uint32_t list_of(uint64_t number)
+{
+    return (uint32_t)(number ^ number >> 32) % HR_JOB_LISTS;
+}
+
+void hr_job_append_out(struct hr_router *router, struct hr_job_list *list, struct hr_job *job)
+{
+    uint32_t index = hr_job_index(router, job);
+    job->next_out = HR_ROUTER_NONE;
+    if (list->tail == HR_ROUTER_NONE) {
+        list->head = index;
+    } else {
+        router->jobs[list->tail].next_out = index;
+    }
+    list->tail = index;
+}
+
+void hr_job_put_out(struct hr_router *router, struct hr_job *job)
+{
+    if (job->is_out) {
+        return;
+    }
+    uint32_t list = list_of(2 * job->target + (job->state == HR_JOB_ASKING));
+    job->is_out = true;
+    router->out.mask |= 1U << list;
+    hr_job_append_out(router, &router->out.all[list], job);
+}
+
+void hr_router_wake_by(struct hr_router *router, hr_ns at)
+{
+    router->wake_at = at < router->wake_at ? at : router->wake_at;
+}
+
+/* --- answers --- */
+
+void hr_gather_begin_part(struct hr_router *router, struct hr_gather *gather)
+{
+    if (gather->coming != HR_ROUTER_NONE) {
+        struct hr_job *job = &router->jobs[gather->coming];
+        gather->coming = job->next_part;
+        hr_job_make_ready(router, job);
+    }
+}
+
+static void answer_part(struct hr_router *router, struct hr_job *job)
+{
+    struct hr_gather *gather = &router->gathers[job->gather];
+    hr_gather_begin_part(router, gather);
+    if (--gather->left > 0) {
+        return;
+    }
+    gather->next = HR_ROUTER_NONE;
+    if (router->gathered.tail == HR_ROUTER_NONE) {
+        router->gathered.head = job->gather;
+    } else {
+        router->gathers[router->gathered.tail].next = job->gather;
+    }
+    router->gathered.tail = job->gather;
+}
+
+void hr_job_answer_pieces(struct hr_router *router, struct hr_job *job, const struct hr_pieces *text,
+                          enum hr_call_verdict verdict)
+{
+    static const struct hr_span no_room = {"RESOURCE_EXHAUSTED: no room for an answer", 41};
+    router->kept_count -= job->state == HR_JOB_KEPT;
+    job->state = HR_JOB_ANSWERED;
+    job->verdict = verdict;
+    hr_blocks_free(&router->blocks, &job->params);
+    hr_blocks_free(&router->blocks, &job->answer);
+    if (!hr_blocks_keep_pieces(&router->blocks, text, &job->answer)) {
+        job->verdict = HR_VERDICT_FAULT;
+        (void)hr_blocks_keep(&router->blocks, no_room, &job->answer); /* the params have just made room */
+    }
+    if (job->hops > 0) {
+        job->target = job->origin;
+        hr_job_put_out(router, job);
+    } else if (job->gather != HR_ROUTER_NONE) {
+        answer_part(router, job);
+    } else {
+        uint32_t list = list_of(job->asker.connection);
+        router->answered.mask |= 1U << list;
+        push_job(router, &router->answered.all[list], job);
+    }
+}
+
+void hr_job_answer(struct hr_router *router, struct hr_job *job, struct hr_span bytes, enum hr_call_verdict verdict)
+{
+    const struct hr_pieces text = hr_pieces_of(bytes);
+    hr_job_answer_pieces(router, job, &text, verdict);
+}
+
+void hr_job_fail(struct hr_router *router, struct hr_job *job, enum hr_code code, const char *words)
+{
+    struct hr_fault fault;
+    hr_fault_set(&fault, code, words);
+    char text[HR_CODE_BYTES_MAX + 2 + HR_FAULT_BYTES_MAX];
+    struct hr_packer out = {.at = text, .room = sizeof(text)};
+    struct hr_span name = hr_code_name(code);
+    hr_pack_raw(&out, name.at, name.bytes);
+    hr_pack_raw(&out, ": ", 2);
+    hr_pack_raw(&out, fault.text, fault.bytes);
+    hr_job_answer(router, job, hr_packer_bytes(&out), HR_VERDICT_FAULT);
+}
+
+bool hr_job_is_late(const struct hr_job *job, hr_ns now)
+{
+    return job->hops > 0 && now >= job->deadline;
+}
+
+void hr_job_put_off(struct hr_router *router, struct hr_job *job)
+{
+    router->counts.late++;
+    hr_job_answer(router, job, HR_SPAN(""), HR_VERDICT_NOT_NOW);
+}
+
+void hr_job_do_without(struct hr_router *router, struct hr_job *job, hr_ns now)
+{
+    router->counts.silent++;
+    if (job->silent != 0) {
+        hr_job_fail(router, job, HR_CODE_DEADLINE_EXCEEDED, "the nodes that own its counters did not answer in time");
+        return;
+    }
+    job->silent = job->target;
+    job->deadline = now + router->config.deadline_ns;
+    hr_job_make_ready(router, job);
+}
+
+void hr_router_done(struct hr_router *router, uint64_t id, struct hr_span bytes, bool is_fault)
+{
+    struct hr_job *job = hr_job_find(router, id);
+    if (job != NULL && job->state == HR_JOB_LOCAL) {
+        hr_job_answer(router, job, bytes, is_fault ? HR_VERDICT_FAULT : HR_VERDICT_RESULT);
+    }
+}
+
+void hr_router_fail(struct hr_router *router, uint64_t id, enum hr_code code, const char *words)
+{
+    struct hr_job *job = hr_job_find(router, id);
+    if (job != NULL && job->state == HR_JOB_LOCAL) {
+        hr_job_fail(router, job, code, words);
+    }
+}
+
+bool hr_router_is_in_time(const struct hr_router *router, uint64_t id, hr_ns now)
+{
+    const struct hr_job *job = &router->jobs[id % router->config.jobs_max];
+    return job->id == id && job->state == HR_JOB_LOCAL && !hr_job_is_late(job, now);
+}
+
+void hr_router_wait_for_store(struct hr_router *router, uint64_t id)
+{
+    struct hr_job *job = hr_job_find(router, id);
+    if (job != NULL && job->state == HR_JOB_LOCAL && job->hops > 0) {
+        job->awaits_store = true;
+        hr_router_wake_by(router, job->deadline);
+    }
+}
+
+/* The text `CODE: message` as a fault again. */
+static void read_fault(struct hr_span text, struct hr_fault *fault)
+{
+    const char *colon = text.bytes > 0 ? memchr(text.at, ':', text.bytes) : NULL;
+    size_t name_bytes = colon == NULL ? 0 : (size_t)(colon - text.at);
+    enum hr_code code = HR_CODE_INTERNAL;
+    if (colon == NULL || name_bytes + 2 > text.bytes || !hr_code_find((struct hr_span){text.at, name_bytes}, &code)) {
+        hr_fault_set(fault, HR_CODE_INTERNAL, "another node's answer makes no sense");
+        return;
+    }
+    hr_fault_begin(fault, code);
+    hr_fault_add_text(fault, (struct hr_span){colon + 2, text.bytes - name_bytes - 2});
+}
+
+static void pack_answer(const struct hr_router *router, const struct hr_job *job, struct hr_packer *out)
+{
+    struct hr_span bytes = hr_blocks_bytes(&router->blocks, job->answer);
+    if (job->verdict == HR_VERDICT_RESULT) {
+        hr_pack_result_head(out, job->asker.msgid);
+        hr_pack_raw(out, bytes.at, bytes.bytes);
+        return;
+    }
+    struct hr_fault fault;
+    read_fault(bytes, &fault);
+    hr_pack_error(out, job->asker.msgid, &fault);
+}
+
+static void pack_part(const struct hr_router *router, const struct hr_job *job, struct hr_packer *out)
+{
+    struct hr_span bytes = hr_blocks_bytes(&router->blocks, job->answer);
+    if (job->verdict == HR_VERDICT_RESULT) {
+        hr_pack_raw(out, bytes.at, bytes.bytes);
+        return;
+    }
+    struct hr_fault fault;
+    read_fault(bytes, &fault);
+    hr_pack_refusal(out, &fault);
+}
+
+void hr_gather_free(struct hr_router *router, uint32_t index)
+{
+    struct hr_gather *gather = &router->gathers[index];
+    for (uint32_t part = gather->first; part != HR_ROUTER_NONE;) {
+        uint32_t next = router->jobs[part].next_part;
+        hr_job_free(router, &router->jobs[part]);
+        part = next;
+    }
+    gather->next = router->gather_free;
+    router->gather_free = index;
+}
+
+static bool next_gathered(struct hr_router *router, struct hr_packer *out, struct hr_asker *ret_asker)
+{
+    uint32_t index = router->gathered.head;
+    if (index == HR_ROUTER_NONE) {
+        return false;
+    }
+    struct hr_gather *gather = &router->gathers[index];
+    router->gathered.head = gather->next;
+    router->gathered.tail = gather->next == HR_ROUTER_NONE ? HR_ROUTER_NONE : router->gathered.tail;
+    *ret_asker = gather->asker;
+    hr_pack_result_head(out, gather->asker.msgid);
+    hr_pack_array(out, gather->count);
+    for (uint32_t part = gather->first; part != HR_ROUTER_NONE; part = router->jobs[part].next_part) {
+        pack_part(router, &router->jobs[part], out);
+    }
+    if (!hr_packer_fits(out)) {
+        struct hr_fault fault;
+        hr_fault_set(&fault, HR_CODE_RESOURCE_EXHAUSTED, "the answer is longer than a message may be");
+        out->wanted = 0;
+        hr_pack_error(out, gather->asker.msgid, &fault);
+    }
+    hr_gather_free(router, index);
+    return true;
+}
+
+bool hr_router_next_answer(struct hr_router *router, struct hr_packer *out, struct hr_asker *ret_asker)
+{
+    if (router->answered.mask == 0) {
+        return next_gathered(router, out, ret_asker);
+    }
+    uint32_t list = (uint32_t)__builtin_ctz(router->answered.mask);
+    struct hr_job *job = hr_job_pop(router, &router->answered.all[list]);
+    router->answered.mask &= ~((uint32_t)(router->answered.all[list].head == HR_ROUTER_NONE) << list);
+    *ret_asker = job->asker;
+    pack_answer(router, job, out);
+    hr_job_free(router, job);
+    return true;
+}

@@ -1,0 +1,251 @@
+#include "region/routing/router_state.h"
+
+/* Calls and answers of one letter together; one that is longer goes alone. */
+#define LETTER_BYTES 65536U
+
+/* Of what is left of a deadline the owner has one part of so many: the rest is for the answer's way. */
+#define WAY_PARTS 2
+
+/* --- in --- */
+
+/* There is no room for a call, nor to keep an answer to it: it is answered at once, in a letter of its own. */
+static void refuse_call(struct hr_router *router, uint64_t origin, uint64_t id)
+{
+    static const struct hr_span no_room = {"RESOURCE_EXHAUSTED: too many requests are under way on this node", 64};
+    const struct hr_wire_answer wire = {id, HR_VERDICT_FAULT};
+    struct hr_texts texts; /* the router's is that of the calls */
+    struct hr_le_writer out = hr_le_writer_of(router->letter, sizeof(router->letter));
+    hr_wire_begin(&out);
+    hr_texts_begin(&texts);
+    hr_wire_put_answer(&out, &texts, &wire, no_room);
+    const struct hr_letter letter = {
+        .to = origin, .lane = HR_LANE_PEER, .kind = HR_LETTER_ANSWER, .body = {(const char *)out.at, out.used}};
+    (void)hr_outbox_put(router->config.outbox, &letter); /* one that finds no room is lost, as on the way */
+}
+
+/* May it have been carried out here already? A letter comes at most once (envelope.h), and its origin asks a node
+ * itself at most once. What it asks another node then names who was silent. So it is only what was sent on, or is asked
+ * again, that can come twice. */
+static bool has_come_before(struct hr_router *router, const struct hr_wire_call *call, uint64_t origin)
+{
+    uint8_t seen;
+    if (router->config.is_one_process || (call->hops == 1 && call->silent == 0)) {
+        return false;
+    }
+    bool has = call->silent == router->config.self || hr_recent_find(&router->seen, origin, call->id, &seen);
+    if (!has) {
+        hr_recent_add(&router->seen, origin, call->id, 1);
+    }
+    return has;
+}
+
+static void receive_call(struct hr_router *router, uint64_t from, const struct hr_wire_call *call,
+                         const struct hr_pieces *params, hr_ns age, struct hr_now now)
+{
+    hr_ns left = (hr_ns)call->left_us * HR_NS_PER_US - age;
+    uint64_t origin = call->hops > 1 ? call->origin : from;
+    router->counts.received++;
+    if (age < 0 || left <= 0) {
+        router->counts.late++;
+        return;
+    }
+    if (has_come_before(router, call, origin)) {
+        router->counts.repeated++;
+        return;
+    }
+    struct hr_job *job = hr_job_new(router, call->method, params);
+    if (job == NULL) {
+        if (router->config.is_one_process) {
+            refuse_call(router, origin, call->id);
+        }
+        return; /* who waits for it will decide without this node */
+    }
+    job->hops = call->hops;
+    job->origin = origin;
+    job->origin_id = call->id;
+    job->spared = call->silent;
+    job->via = from;
+    job->expires_at = now.steady + left;
+    hr_job_start(router, job, NULL, now.steady + left / WAY_PARTS, now.steady);
+}
+
+/* The call was not carried out, and will not be: another one, under another id, may be. The longer that takes the more
+ * time each has, so that an owner whose store is slow is not asked without end. After a call that was given up it is
+ * not known which of the two this is about. */
+static void ask_again(struct hr_router *router, struct hr_job *job, hr_ns now)
+{
+    if (job->silent != 0) {
+        return;
+    }
+    job->id += router->config.jobs_max;
+    if (now >= job->keep_until) {
+        hr_job_do_without(router, job, now);
+        return;
+    }
+    hr_job_keep_moving(router, job, now);
+    job->patience = hr_job_overdue(job, now);
+}
+
+static void receive_answer(struct hr_router *router, const struct hr_wire_answer *wire, const struct hr_pieces *bytes,
+                           hr_ns now)
+{
+    struct hr_job *job = hr_job_find(router, wire->id);
+    if (job == NULL || job->state != HR_JOB_ASKING || job->hops > 0) {
+        return;
+    }
+    if (wire->verdict == HR_VERDICT_NOT_NOW) {
+        ask_again(router, job, now);
+    } else {
+        hr_job_answer_pieces(router, job, bytes, wire->verdict);
+    }
+}
+
+static enum hr_err receive_calls(struct hr_router *router, uint64_t from, struct hr_span body, struct hr_now now)
+{
+    struct hr_wire_call call;
+    struct hr_pieces params;
+    struct hr_wire_age age = {0, 0};
+    struct hr_le_reader in;
+    enum hr_err err = hr_wire_open_calls(body, &in, &age);
+    hr_ns heard_age = hr_heard_age(age.stamp, age.ago_ns, now.steady);
+    hr_texts_begin(&router->texts);
+    while (err == HR_OK && !hr_le_is_at_end(&in)) {
+        err = hr_wire_get_call(&in, &router->texts, &call, &params);
+        if (err == HR_OK) {
+            receive_call(router, from, &call, &params, heard_age, now);
+        }
+    }
+    return err;
+}
+
+static enum hr_err receive_answers(struct hr_router *router, struct hr_span body, hr_ns now)
+{
+    struct hr_wire_answer wire;
+    struct hr_pieces bytes;
+    struct hr_le_reader in;
+    enum hr_err err = hr_wire_open(body, &in);
+    hr_texts_begin(&router->texts);
+    while (err == HR_OK && !hr_le_is_at_end(&in)) {
+        err = hr_wire_get_answer(&in, &router->texts, &wire, &bytes);
+        if (err == HR_OK) {
+            receive_answer(router, &wire, &bytes, now);
+        }
+    }
+    return err;
+}
+
+void hr_router_receive(struct hr_router *router, uint64_t from, enum hr_letter_kind kind, struct hr_span body,
+                       struct hr_now now)
+{
+    enum hr_err err =
+        kind == HR_LETTER_CALL ? receive_calls(router, from, body, now) : receive_answers(router, body, now.steady);
+    router->counts.malformed += err != HR_OK;
+}
+
+/* --- out --- */
+
+static size_t bytes_of(const struct hr_job *job)
+{
+    return job->state == HR_JOB_ASKING ? HR_CALL_HEAD_BYTES + job->params.bytes
+                                       : HR_ANSWER_HEAD_BYTES + job->answer.bytes;
+}
+
+static void write_job(struct hr_router *router, const struct hr_job *job, hr_ns now, struct hr_le_writer *out)
+{
+    if (job->state == HR_JOB_ANSWERED) {
+        const struct hr_wire_answer wire = {job->origin_id, job->verdict};
+        hr_wire_put_answer(out, &router->texts, &wire, hr_blocks_bytes(&router->blocks, job->answer));
+        return;
+    }
+    bool is_own = job->hops == 0;
+    hr_ns left = job->deadline > now ? (job->deadline - now) / HR_NS_PER_US : 0;
+    const struct hr_wire_call call = {
+        .id = is_own ? job->id : job->origin_id,
+        .origin = is_own ? 0 : job->origin,
+        .silent = is_own ? job->silent : job->spared,
+        .hops = (uint8_t)(job->hops + 1),
+        .method = job->method,
+        .left_us = left < HR_CALL_LEFT_US_MAX ? (uint32_t)left : HR_CALL_LEFT_US_MAX,
+    };
+    hr_wire_put_call(out, &router->texts, &call, hr_blocks_bytes(&router->blocks, job->params));
+}
+
+/* What has been sent for another node is over: that node waits for the answer, not this one. */
+static void sent(struct hr_router *router, struct hr_job *job)
+{
+    job->is_out = false;
+    if (job->hops > 0 || job->state == HR_JOB_OVER) {
+        hr_job_free(router, job);
+    }
+}
+
+/* Takes all that may go with the first of the list into one letter: of its kind, to the same member. What is left of
+ * the list: what goes elsewhere, or finds no room. */
+static struct hr_job_list fill_letter(struct hr_router *router, struct hr_job_list list, hr_ns now,
+                                      struct hr_le_writer *out)
+{
+    const struct hr_job first = router->jobs[list.head];
+    struct hr_job_list left = {HR_ROUTER_NONE, HR_ROUTER_NONE};
+    bool is_empty = true;
+    for (uint32_t index = list.head, next; index != HR_ROUTER_NONE; index = next) {
+        struct hr_job *job = &router->jobs[index];
+        next = job->next_out;
+        bool is_stale = job->state != HR_JOB_ASKING && !(job->state == HR_JOB_ANSWERED && job->hops > 0);
+        bool goes = !is_stale && job->state == first.state && job->target == first.target &&
+                    (is_empty || out->used + bytes_of(job) <= LETTER_BYTES);
+        if (goes) {
+            write_job(router, job, now, out);
+            is_empty = false;
+        }
+        if (goes || is_stale) {
+            sent(router, job);
+        } else {
+            hr_job_append_out(router, &left, job);
+        }
+    }
+    return left;
+}
+
+/* Without a word of the receiver's clock nothing can be said of the age; it then takes the calls for too old. */
+static void begin_letter(struct hr_router *router, const struct hr_letter *letter, hr_ns now, struct hr_le_writer *out)
+{
+    hr_texts_begin(&router->texts);
+    if (letter->kind == HR_LETTER_ANSWER) {
+        hr_wire_begin(out);
+        return;
+    }
+    const struct hr_places *places = &router->config.places;
+    struct hr_heard heard = places->heard(places->teller, letter->to, now);
+    bool is_known = heard.stamp >= 0 && heard.at <= now;
+    hr_wire_begin_calls(out, is_known ? (struct hr_wire_age){heard.stamp, now - heard.at} : (struct hr_wire_age){0, 0});
+}
+
+/* False: all that was to go is stale, and no letter comes of it. */
+static bool write_letter(struct hr_router *router, struct hr_job_list *list, hr_ns now, struct hr_letter *ret_letter)
+{
+    const struct hr_job *first = &router->jobs[list->head];
+    *ret_letter = (struct hr_letter){
+        .to = first->target,
+        .lane = HR_LANE_PEER,
+        .kind = first->state == HR_JOB_ASKING ? HR_LETTER_CALL : HR_LETTER_ANSWER,
+        .address = {"", 0},
+    };
+    struct hr_le_writer out = hr_le_writer_of(router->letter, sizeof(router->letter));
+    begin_letter(router, ret_letter, now, &out);
+    size_t head_bytes = out.used;
+    *list = fill_letter(router, *list, now, &out);
+    ret_letter->body = (struct hr_span){(const char *)out.at, out.used};
+    return out.used > head_bytes;
+}
+
+bool hr_router_next_letter(struct hr_router *router, struct hr_now now, struct hr_letter *ret_letter)
+{
+    bool has_letter = false;
+    while (router->out.mask != 0 && !has_letter) {
+        struct hr_job_list *list = &router->out.all[__builtin_ctz(router->out.mask)];
+        has_letter = list->head != HR_ROUTER_NONE && write_letter(router, list, now.steady, ret_letter);
+        router->out.mask &= list->head == HR_ROUTER_NONE ? router->out.mask - 1 : UINT32_MAX;
+    }
+    router->counts.letters += has_letter;
+    return has_letter;
+}

@@ -1,0 +1,402 @@
+#include "region/routing/router_state.h"
+
+/* What is kept is looked at again so soon; or after so great a part of the time that it has waited, if that is more. */
+#define AGAIN_NS (HR_NS_PER_MS / 2)
+#define AGAIN_PARTS 16
+
+/* --- which counters, and where --- */
+
+enum touch { TOUCH_COUNTERS, TOUCH_ONE, TOUCH_NOTHING };
+
+/* What decides where the request goes: touches, or the id of one counter or lease. TOUCH_NOTHING: it is not valid, and
+ * the shard will say so. */
+static enum touch look_at(struct hr_router *router, enum hr_method method, const struct hr_params *params,
+                          struct hr_id128 *ret_one)
+{
+    struct hr_request request = hr_params_request(params, 0);
+    switch ((int)method) {
+    case HR_METHOD_CHECK:
+    case HR_METHOD_REFUND:
+        return hr_limiter_touches(router->config.limiter, &request, &router->touches) == HR_OK ? TOUCH_COUNTERS
+                                                                                               : TOUCH_NOTHING;
+    case HR_METHOD_THROTTLE:
+        *ret_one = hr_limiter_spot_counter(router->config.limiter, params->key);
+        return TOUCH_ONE;
+    case HR_METHOD_RELEASE:
+    case HR_METHOD_RENEW:
+        *ret_one = params->lease;
+        return TOUCH_ONE;
+    default:
+        return TOUCH_NOTHING;
+    }
+}
+
+static bool are_here(const struct hr_router *router, hr_ns now)
+{
+    for (uint32_t i = 0; i < router->touches.count; i++) {
+        if (hr_place_of(&router->config.places, router->touches.at[i].counter, now).kind != HR_PLACE_HERE) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Into router->decision, with what remains. */
+static bool is_denied(struct hr_router *router, const struct hr_params *params, struct hr_now now)
+{
+    struct hr_request request = hr_params_request(params, 0);
+    request.peek = true;
+    return hr_limiter_check(router->config.limiter, &request, now, &router->decision) == HR_OK &&
+           !router->decision.allowed;
+}
+
+/* Do others hold what it needs? One check that is admitted is so whatever becomes of that; but of several the first may
+ * leave the next too little, and a refund is to find what was spent. */
+static bool may_be_hindered(struct hr_router *router, enum hr_method method, const struct hr_params *params,
+                            struct hr_now now)
+{
+    bool is_one_check = method == HR_METHOD_CHECK && params != &router->part;
+    return hr_holds_are_in_the_way(router->config.holds, &router->touches) &&
+           !(is_one_check && !is_denied(router, params, now));
+}
+
+static bool is_one_here(struct hr_router *router, enum hr_method method, const struct hr_params *params, bool has_begun,
+                        struct hr_now now)
+{
+    struct hr_id128 one = {0, 0};
+    switch (look_at(router, method, params, &one)) {
+    case TOUCH_COUNTERS:
+        return are_here(router, now.steady) && (has_begun || !may_be_hindered(router, method, params, now));
+    case TOUCH_ONE:
+        return hr_place_of(&router->config.places, one, now.steady).kind == HR_PLACE_HERE;
+    case TOUCH_NOTHING:
+        break;
+    }
+    return true;
+}
+
+bool hr_router_is_here(struct hr_router *router, enum hr_method method, struct hr_span params, bool has_begun,
+                       struct hr_now now)
+{
+    struct hr_fault fault;
+    bool is_here = true;
+    if (method <= HR_METHOD_REFUND && hr_params_decode(method, params, &router->params, &fault)) {
+        struct hr_requests requests = router->params.requests;
+        is_here = method == HR_METHOD_CHECK_MANY || is_one_here(router, method, &router->params, has_begun, now);
+        while (method == HR_METHOD_CHECK_MANY && is_here && hr_requests_next(&requests, &router->part)) {
+            is_here = is_one_here(router, HR_METHOD_CHECK, &router->part, has_begun, now);
+        }
+    }
+    router->counts.here += is_here;
+    return is_here;
+}
+
+/* --- what to do with one --- */
+
+hr_ns hr_job_overdue(const struct hr_job *job, hr_ns now)
+{
+    hr_ns first = job->keep_until - HR_CALL_KEPT_NS;
+    return now > first ? now - first : 0;
+}
+
+/* What has waited for long waits a little longer, for it is read each time that it is looked at; and what is to be
+ * looked at at about one time is looked at together, lest a crowd that waits takes a turn of the node for each. */
+static void keep(struct hr_router *router, struct hr_job *job, hr_ns now)
+{
+    hr_ns part = hr_job_overdue(job, now) / AGAIN_PARTS;
+    hr_ns wait = part > AGAIN_NS ? part : AGAIN_NS;
+    job->state = HR_JOB_KEPT;
+    job->resume_at = (now + wait) / AGAIN_NS * AGAIN_NS;
+    hr_router_wake_by(router, job->resume_at);
+    router->kept_count++;
+    router->counts.kept++;
+}
+
+/* A client's request is kept, and its time runs anew when its way is looked for again. Another node's is kept there. */
+static void keep_or_return(struct hr_router *router, struct hr_job *job, const char *why, hr_ns now)
+{
+    if (job->hops > 0) {
+        hr_job_answer(router, job, HR_SPAN(""), HR_VERDICT_NOT_NOW);
+    } else if (now >= job->keep_until) {
+        hr_job_fail(router, job, HR_CODE_UNAVAILABLE, why);
+    } else {
+        job->deadline = 0;
+        keep(router, job, now);
+    }
+}
+
+void hr_router_keep(struct hr_router *router, uint64_t id, const char *why, struct hr_now now)
+{
+    struct hr_job *job = hr_job_find(router, id);
+    if (job != NULL && job->state == HR_JOB_LOCAL) {
+        keep_or_return(router, job, why, now.steady);
+    }
+}
+
+void hr_job_keep_moving(struct hr_router *router, struct hr_job *job, hr_ns now)
+{
+    keep_or_return(router, job, "its counters are being moved, or the nodes' limits differ", now);
+}
+
+static void ask(struct hr_router *router, struct hr_job *job, uint64_t member, hr_ns now)
+{
+    if (hr_job_is_late(job, now)) {
+        hr_job_put_off(router, job);
+        return;
+    }
+    if (job->hops >= HR_CALL_HOPS_MAX || now >= job->deadline) {
+        hr_job_fail(router, job, HR_CODE_UNAVAILABLE,
+                    "the nodes do not agree yet on who owns its counters, or their limits differ");
+        return;
+    }
+    job->state = HR_JOB_ASKING;
+    job->target = member;
+    hr_router_wake_by(router, job->deadline);
+    router->counts.sent++;
+    hr_job_put_out(router, job);
+}
+
+static uint64_t self_of(const struct hr_router *router)
+{
+    return router->config.self;
+}
+
+/* Where its counters are. */
+struct course {
+    bool is_moving, is_all_here, is_any_here;
+    uint32_t count;
+    uint64_t first; /* who owns the first that somebody who can be asked owns; this node; or 0: nobody */
+};
+
+static void add_to_course(struct hr_router *router, const struct hr_job *job, struct hr_id128 id, hr_ns now,
+                          struct course *course)
+{
+    bool is_first = course->count++ == 0;
+    struct hr_place place = hr_place_of(&router->config.places, id, now);
+    /* Who sent this here, for its first counter, has just passed that on: the word of it is on its way. */
+    bool is_passed_on = is_first && hr_place_is_at_node_of(&place, job->via);
+    bool can_ask = place.kind == HR_PLACE_HERE || (place.kind == HR_PLACE_AT && place.member != job->silent);
+    course->is_moving |= place.kind == HR_PLACE_MOVING || is_passed_on;
+    course->is_all_here &= place.kind == HR_PLACE_HERE;
+    course->is_any_here |= place.kind == HR_PLACE_HERE;
+    if (can_ask && course->first == 0) {
+        course->first = place.kind == HR_PLACE_HERE ? self_of(router) : place.member;
+    }
+}
+
+/* A request that is denied now, but for another's hold would perhaps fit. */
+static bool is_held_up(struct hr_router *router, struct hr_job *job, struct hr_now now)
+{
+    return job->method == HR_METHOD_CHECK && hr_holds_are_in_the_way(router->config.holds, &router->touches) &&
+           is_denied(router, &router->params, now) &&
+           hr_holds_may_yet_fit(router->config.holds, &router->decision, router->params.cost, &job->denial);
+}
+
+/* False: it comes too late. */
+static bool hand_out(struct hr_router *router, struct hr_job *job, enum hr_local_kind kind, hr_ns now,
+                     struct hr_local *ret_local)
+{
+    if (hr_job_is_late(job, now)) {
+        hr_job_put_off(router, job);
+        return false;
+    }
+    job->state = HR_JOB_LOCAL;
+    job->awaits_store = false;
+    *ret_local = (struct hr_local){
+        .kind = kind,
+        .job = job->id,
+        .method = job->method,
+        .params = hr_blocks_bytes(&router->blocks, job->params),
+    };
+    return true;
+}
+
+static struct hr_known known_of(const struct hr_params *params)
+{
+    return (struct hr_known){
+        .cost = params->cost, .has_id = params->id.bytes > 0, .peek = params->peek, .detail = params->detail};
+}
+
+/* Requires: router->touches are the job's. */
+static bool lead(struct hr_router *router, struct hr_job *job, const struct hr_known *known, hr_ns now,
+                 struct hr_local *ret_local)
+{
+    if (!hand_out(router, job, HR_LOCAL_LEAD, now, ret_local)) {
+        return false;
+    }
+    router->counts.led++;
+    bool is_refund = job->method == HR_METHOD_REFUND;
+    ret_local->lead = (struct hr_lead_request){
+        .job = job->id,
+        .verb = is_refund     ? HR_HOLD_REFUND
+                : known->peek ? HR_HOLD_PEEK
+                              : HR_HOLD_TAKE,
+        .has_id = known->has_id,
+        .detail = known->detail,
+        .cost = known->cost,
+        .touches = &router->touches,
+        .params = ret_local->params,
+        .deadline = job->deadline,
+        .silent = job->silent,
+        .expires_at = job->expires_at,
+    };
+    return true;
+}
+
+/* All counters are here: the shard's. */
+static bool serve(struct hr_router *router, struct hr_job *job, struct hr_now now, struct hr_local *ret_local)
+{
+    if (is_held_up(router, job, now)) {
+        if (now.steady < job->deadline) {
+            keep(router, job, now.steady);
+        } else {
+            hr_job_fail(router, job, HR_CODE_UNAVAILABLE, "other requests hold its counters");
+        }
+        return false;
+    }
+    return hand_out(router, job, HR_LOCAL_SERVE, now.steady, ret_local);
+}
+
+/* Another node leads, or decides alone. */
+static bool goes_elsewhere(const struct hr_router *router, const struct course *course, bool has_id)
+{
+    bool leads = course->is_any_here && !has_id;
+    return !course->is_moving && !leads && course->first != 0 && course->first != self_of(router);
+}
+
+/* Does any hold that is open keep it from being decided? Perhaps not, but then that is to be looked at more closely. */
+static bool may_be_held_up(const struct hr_router *router, const struct hr_prepared *counters)
+{
+    for (uint32_t i = 0; i < counters->count; i++) {
+        if (hr_holds_has(router->config.holds, counters->ids[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Does without reading the request what can be done so. False: it is for this node, and is to be read where it is not
+ * known, or where all is here and a hold may be in the way. */
+static bool go_by_known(struct hr_router *router, struct hr_job *job, const struct hr_known *known, hr_ns now,
+                        struct course *ret_course)
+{
+    struct course course = {.is_all_here = true};
+    for (uint32_t i = 0; known != NULL && i < known->counters.count; i++) {
+        add_to_course(router, job, known->counters.ids[i], now, &course);
+    }
+    *ret_course = course;
+    if (known == NULL) {
+        return false;
+    }
+    if (course.is_moving) {
+        hr_job_keep_moving(router, job, now);
+        return true;
+    }
+    if (goes_elsewhere(router, &course, known->has_id)) {
+        ask(router, job, course.first, now);
+        return true;
+    }
+    return course.is_all_here && !may_be_held_up(router, &known->counters);
+}
+
+/* Reads a request, and finds out where its counters are. */
+static enum touch explore(struct hr_router *router, const struct hr_job *job, hr_ns now, struct course *course)
+{
+    struct hr_fault fault;
+    struct hr_id128 one = {0, 0};
+    struct hr_span params = hr_blocks_bytes(&router->blocks, job->params);
+    enum touch touch = hr_params_decode(job->method, params, &router->params, &fault)
+                           ? look_at(router, job->method, &router->params, &one)
+                           : TOUCH_NOTHING;
+    uint32_t count = touch == TOUCH_COUNTERS ? router->touches.count : 0;
+    for (uint32_t i = 0; i < count; i++) {
+        add_to_course(router, job, router->touches.at[i].counter, now, course);
+    }
+    if (touch == TOUCH_ONE) {
+        add_to_course(router, job, one, now, course);
+    }
+    return touch;
+}
+
+/* True: there is something to be done here. */
+static bool go(struct hr_router *router, struct hr_job *job, struct hr_now now, struct hr_local *ret_local)
+{
+    struct course course = {.is_all_here = true};
+    enum touch touch = explore(router, job, now.steady, &course);
+    if (course.is_moving) {
+        hr_job_keep_moving(router, job, now.steady);
+        return false;
+    }
+    if (course.is_all_here) {
+        return serve(router, job, now, ret_local);
+    }
+    if (goes_elsewhere(router, &course, router->params.id.bytes > 0)) {
+        ask(router, job, course.first, now.steady);
+        return false;
+    }
+    if (touch == TOUCH_ONE) {
+        hr_job_fail(router, job, job->silent != 0 ? HR_CODE_DEADLINE_EXCEEDED : HR_CODE_UNAVAILABLE,
+                    "the node that owns it cannot be asked");
+        return false;
+    }
+    const struct hr_known known = known_of(&router->params);
+    return lead(router, job, &known, now.steady, ret_local);
+}
+
+/* What was known of it when it came, while the limits are the same. */
+static const struct hr_known *known_before(const struct hr_router *router, const struct hr_job *job)
+{
+    const struct hr_prepared *counters = &job->known.counters;
+    bool is_good = counters->is_known && counters->generation == hr_limiter_generation(router->config.limiter);
+    return is_good ? &job->known : NULL;
+}
+
+bool hr_router_go(struct hr_router *router, uint64_t id, const struct hr_known *known, struct hr_now now,
+                  struct hr_local *ret_local)
+{
+    struct course course;
+    struct hr_job *job = hr_job_find(router, id);
+    if (job == NULL || job->state != HR_JOB_READY) {
+        return false;
+    }
+    if (job->deadline == 0) {
+        job->deadline = now.steady + router->config.deadline_ns + job->patience;
+        job->keep_until = job->keep_until == 0 ? router->gathers[job->gather].keep_until : job->keep_until;
+    }
+    known = known != NULL ? known : known_before(router, job);
+    if (go_by_known(router, job, known, now.steady, &course)) {
+        return course.is_all_here && hand_out(router, job, HR_LOCAL_SERVE, now.steady, ret_local);
+    }
+    bool is_led =
+        !course.is_all_here && hr_limiter_touches_prepared(router->config.limiter, &known->counters, &router->touches);
+    return is_led ? lead(router, job, known, now.steady, ret_local) : go(router, job, now, ret_local);
+}
+
+uint32_t hr_router_next_ready(struct hr_router *router, struct hr_ready *ret_ready, uint32_t count_max)
+{
+    uint32_t count = 0;
+    while (count < count_max && router->ready.head != HR_ROUTER_NONE) {
+        const struct hr_job *job = &router->jobs[router->ready.head];
+        bool is_known = known_before(router, job) != NULL;
+        if (count > 0 && is_known != ret_ready[0].is_known) {
+            break;
+        }
+        (void)hr_job_pop(router, &router->ready);
+        struct hr_span params = hr_blocks_bytes(&router->blocks, job->params);
+        ret_ready[count++] = (struct hr_ready){job->id, job->method, params, is_known};
+    }
+    return count;
+}
+
+void hr_job_start(struct hr_router *router, struct hr_job *job, const struct hr_known *known, hr_ns deadline, hr_ns now)
+{
+    struct course course;
+    if (known != NULL) {
+        job->known = *known;
+    }
+    job->deadline = deadline;
+    job->keep_until = deadline + HR_CALL_KEPT_NS;
+    if (!go_by_known(router, job, known, now, &course) || course.is_all_here) {
+        hr_job_make_ready(router, job);
+    }
+}

@@ -1,0 +1,107 @@
+#include "rpc/msgpack/template.h"
+
+#include <string.h>
+
+#include "base/load.h"
+
+/* Reads a text's head. Returns where the text begins; NULL: it is no head in its shortest form, or the text is cut off.
+ * An empty text in the last byte is not found: it is not worth a branch of its own. */
+static inline const char *read_head(const char *at, const char *end, size_t *ret_bytes)
+{
+    if (end - at < 2) {
+        return NULL;
+    }
+    uint8_t first = (uint8_t)at[0], second = (uint8_t)at[1];
+    bool is_short = (first & 0xe0) == 0xa0;
+    if (!is_short && (first != 0xd9 || second < 32)) {
+        return NULL;
+    }
+    const char *text = at + (is_short ? 1 : 2);
+    *ret_bytes = is_short ? first & 0x1fU : second;
+    return *ret_bytes <= (size_t)(end - text) ? text : NULL;
+}
+
+/* Where the text's head begins, at `from` or behind; NULL: it is not one that read_head takes. */
+static const char *find_head(struct hr_span map, const char *from, struct hr_span text)
+{
+    size_t head_bytes = hr_stencil_head_bytes(text.bytes), read_bytes = 0;
+    if (text.at < from || (size_t)(text.at - from) < head_bytes) {
+        return NULL;
+    }
+    const char *head = text.at - head_bytes;
+    bool is_found = read_head(head, map.at + map.bytes, &read_bytes) == text.at && read_bytes == text.bytes;
+    return is_found ? head : NULL;
+}
+
+static bool add_piece(struct hr_stencil *stencil, uint32_t piece, size_t *used, const char *from, const char *to)
+{
+    size_t bytes = (size_t)(to - from);
+    if (bytes > HR_STENCIL_BYTES_MAX - *used) {
+        return false;
+    }
+    memcpy(stencil->bytes + *used, from, bytes);
+    stencil->pieces[piece] = (uint32_t)bytes;
+    *used += bytes;
+    return true;
+}
+
+void hr_stencil_cut(struct hr_stencil *stencil, struct hr_span map, const struct hr_span *texts, uint32_t text_count)
+{
+    const char *from = map.at;
+    size_t used = 0;
+    stencil->text_count = 0;
+    stencil->number++;
+    if (text_count > HR_STENCIL_TEXTS_MAX) {
+        return;
+    }
+    for (uint32_t i = 0; i < text_count; i++) {
+        const char *head = find_head(map, from, texts[i]);
+        if (head == NULL || !add_piece(stencil, i, &used, from, head)) {
+            return;
+        }
+        from = texts[i].at + texts[i].bytes;
+    }
+    if (add_piece(stencil, text_count, &used, from, map.at + map.bytes)) {
+        stencil->text_count = text_count;
+    }
+}
+
+/* By words, the last of which may overlap the one before: pieces are short, and a call would cost as much. */
+static inline bool is_same(const char *a, const char *b, size_t bytes)
+{
+    if (bytes < 8) {
+        return hr_load_short(a, bytes) == hr_load_short(b, bytes);
+    }
+    for (size_t at = 0; at < bytes - 8; at += 8) {
+        if (hr_load64(a + at) != hr_load64(b + at)) {
+            return false;
+        }
+    }
+    return hr_load64(a + bytes - 8) == hr_load64(b + bytes - 8);
+}
+
+size_t hr_stencil_match(const struct hr_stencil *stencil, struct hr_span bytes, hr_fit *ret_fit)
+{
+    const char *at = bytes.at, *end = bytes.at + bytes.bytes, *piece = stencil->bytes;
+    uint32_t count = stencil->text_count;
+    hr_fit fit = (hr_fit)stencil->number << 32;
+    for (uint32_t i = 0; count > 0; i++) {
+        size_t piece_bytes = stencil->pieces[i], text_bytes = 0;
+        if (piece_bytes > (size_t)(end - at) || !is_same(piece, at, piece_bytes)) {
+            return 0;
+        }
+        at += piece_bytes;
+        if (i == count) {
+            *ret_fit = fit;
+            return (size_t)(at - bytes.at);
+        }
+        piece += piece_bytes;
+        const char *text = read_head(at, end, &text_bytes);
+        if (text == NULL) {
+            return 0;
+        }
+        fit |= (hr_fit)text_bytes << (8 * i);
+        at = text + text_bytes;
+    }
+    return 0;
+}

@@ -1,9 +1,0 @@
-# The command from outside. Each script is one test: python3 SCRIPT HEADROOM SOURCE_DIR.
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-foreach(subject IN ITEMS config usage daemon replay tables client completion readme local)
-  add_test(NAME cli/${subject}
-           COMMAND "${Python3_EXECUTABLE}" "${CMAKE_CURRENT_SOURCE_DIR}/test_${subject}.py"
-                   $<TARGET_FILE:headroom> "${PROJECT_SOURCE_DIR}")
-endforeach()
-# It starts whole clusters, as those of tests/region do.
-set_tests_properties(cli/local PROPERTIES LABELS region TIMEOUT 300 PROCESSORS 2)

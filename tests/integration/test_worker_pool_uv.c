@@ -1,0 +1,144 @@
+/* The crew of a node's workers, on threads: no letter is left lying while its reader rests, and nobody is in a core
+ * beside its worker. */
+#include <poll.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdatomic.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "node/worker/worker_pool_uv.h"
+
+#define WORKERS 2U
+#define LETTERS 6000U
+
+/* A letter that wakes nobody is found out by this. */
+#define LOST_MS 10000
+
+struct worker {
+    uv_loop_t loop;
+    uv_async_t wake;
+    struct hr_crew *crew;
+    uint32_t number;
+    uint64_t turns, visits;
+    uint64_t *in_core; /* of both: touched by whoever is in that core */
+};
+
+static _Atomic bool has_lost;
+
+static void on_wake(uv_async_t *wake)
+{
+    (void)wake;
+}
+
+/* Rests as worker_uv.c does. */
+static void rest(struct worker *worker)
+{
+    struct pollfd events = {.fd = uv_backend_fd(&worker->loop), .events = POLLIN};
+    if (hr_crew_rest(worker->crew, worker->number) && poll(&events, 1, LOST_MS) == 0) {
+        atomic_store(&has_lost, true);
+    }
+    (void)uv_run(&worker->loop, UV_RUN_NOWAIT);
+    hr_crew_enter(worker->crew, worker->number);
+}
+
+static void visit(struct worker *worker)
+{
+    uint32_t host = 1 - worker->number;
+    if (hr_crew_visit(worker->crew, host)) {
+        worker->in_core[host]++;
+        worker->visits++;
+        hr_crew_end_visit(worker->crew, host, false);
+    }
+}
+
+/* Each answers the other's letter by one. The first never rests, and answers after a while that is another each time;
+ * the second looks a few times more before it does: so now and then the letter comes just then. */
+static bool wants_rest(const struct worker *worker, uint32_t seen, uint32_t looked)
+{
+    return worker->number == 1 && looked == seen * 7919 % 16;
+}
+
+static void dawdle(const struct worker *worker, uint32_t seen)
+{
+    for (volatile uint32_t left = worker->number == 0 ? seen * 104729 % 256 : 0; left > 0; left--) {
+    }
+}
+
+static void play(void *user)
+{
+    struct worker *worker = user;
+    uint32_t from, seen = 0, looked = 0;
+    uint8_t kind;
+    struct hr_span body;
+    (void)uv_run(&worker->loop, UV_RUN_NOWAIT); /* from then on its descriptor tells of wakes */
+    hr_crew_enter(worker->crew, worker->number);
+    while (seen < LETTERS && !atomic_load(&has_lost)) {
+        worker->in_core[worker->number]++;
+        worker->turns++;
+        if (hr_crew_next(worker->crew, worker->number, &from, &kind, &body)) {
+            seen++;
+            looked = 0;
+            visit(worker);
+            dawdle(worker, seen);
+            assert_true(hr_crew_put(worker->crew, worker->number, from, kind, body));
+            hr_crew_publish(worker->crew, worker->number);
+        } else if (wants_rest(worker, seen, looked++)) {
+            rest(worker);
+        }
+    }
+    hr_crew_leave(worker->crew, worker->number);
+}
+
+static void open_worker(struct worker *worker, struct hr_crew *crew, uint32_t number, uint64_t *in_core)
+{
+    *worker = (struct worker){.crew = crew, .number = number, .in_core = in_core};
+    assert_int_equal(uv_loop_init(&worker->loop), 0);
+    assert_int_equal(uv_async_init(&worker->loop, &worker->wake, on_wake), 0);
+    hr_crew_join(crew, number, &worker->wake);
+}
+
+static void close_worker(struct worker *worker)
+{
+    hr_crew_part(worker->crew, worker->number);
+    uv_close((uv_handle_t *)&worker->wake, NULL);
+    (void)uv_run(&worker->loop, UV_RUN_DEFAULT);
+    assert_int_equal(uv_loop_close(&worker->loop), 0);
+}
+
+static void every_letter_finds_its_reader_at_work_or_wakes_it(void **state)
+{
+    (void)state;
+    struct worker workers[WORKERS];
+    uv_thread_t threads[WORKERS];
+    uint64_t in_core[WORKERS] = {0};
+    struct hr_crew *crew = hr_crew_new(WORKERS);
+    assert_non_null(crew);
+    for (uint32_t i = 0; i < WORKERS; i++) {
+        open_worker(&workers[i], crew, i, in_core);
+    }
+    assert_true(hr_crew_put(crew, 0, 1, 7, HR_SPAN("ball")));
+    hr_crew_publish(crew, 0);
+    for (uint32_t i = 0; i < WORKERS; i++) {
+        assert_int_equal(uv_thread_create(&threads[i], play, &workers[i]), 0);
+    }
+    for (uint32_t i = 0; i < WORKERS; i++) {
+        assert_int_equal(uv_thread_join(&threads[i]), 0);
+    }
+    for (uint32_t i = 0; i < WORKERS; i++) {
+        assert_false(atomic_load(&has_lost));
+        assert_int_equal(in_core[i], workers[i].turns + workers[1 - i].visits);
+        close_worker(&workers[i]);
+    }
+    hr_crew_free(crew);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_letter_finds_its_reader_at_work_or_wakes_it),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
