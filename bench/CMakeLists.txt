@@ -13,10 +13,10 @@ add_executable(echo_uv echo_uv.c)
 target_link_libraries(echo_uv PRIVATE headroom_options uv)
 
 # One client for all servers that are compared, whatever they speak.
-add_library(bench_tongue STATIC codec.c)
-target_link_libraries(bench_tongue PUBLIC headroom_options hr_rpc)
+add_library(bench_codec STATIC codec.c)
+target_link_libraries(bench_codec PUBLIC headroom_options hr_rpc)
 add_executable(load load.c)
-target_link_libraries(load PRIVATE bench_tongue hr_command)
+target_link_libraries(load PRIVATE bench_codec hr_command)
 set_target_properties(load PROPERTIES HEADROOM_LTO ON)
 
 # Instructions of a check, and of a counter that is saved, kept as figures: bench/count.sh.

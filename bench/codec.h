@@ -1,4 +1,4 @@
-/* Tongue: a protocol as a load client speaks it: one request, encoded beforehand, of which each one sent is a copy with
+/* Codec: a protocol as a load client speaks it: one request, encoded beforehand, of which each one sent is a copy with
  * its own number and keys; and answers, which are found in what arrives, told apart by number, and not looked at
  * further than to see that they are no errors.
  *

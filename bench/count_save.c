@@ -60,7 +60,7 @@ static void charge(struct hr_limiter *limiter, uint32_t key, struct hr_now now)
 
 static uint32_t drain(struct hr_limiter *limiter, struct hr_now now)
 {
-    static struct hr_counter_image image;
+    static struct hr_counter_snapshot image;
     uint32_t count = 0;
     while (hr_limiter_next_changed(limiter, now, &image)) {
         count++;

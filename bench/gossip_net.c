@@ -136,7 +136,7 @@ void gossip_net_flush(struct gossip_net *net, uint32_t index)
     static uint8_t packet[HR_PACKET_BYTES_MAX];
     struct gossip_net_node *node = &net->nodes[index];
     const struct hr_members *members = hr_swim_members(node->swim);
-    struct hr_letter letter;
+    struct hr_peer_message letter;
     while (hr_outbox_next(&node->outbox, &letter)) {
         struct hr_span address = letter.address;
         if (letter.to != 0) {
@@ -301,7 +301,7 @@ static void deliver(struct gossip_net *net, uint32_t to, struct hr_span packet)
         schedule(net, to, packet, net->now + HR_NS_PER_MS); /* it waits in the kernel */
         return;
     }
-    if (hr_envelope_open(&node->envelope, packet, &opened) == HR_REFUSED_NOT && opened.kind == HR_LETTER_SWIM) {
+    if (hr_envelope_open(&node->envelope, packet, &opened) == HR_REFUSED_NOT && opened.kind == HR_PEER_MESSAGE_SWIM) {
         hr_swim_receive(node->swim, opened.from, opened.body, gossip_net_clock(net, to));
         gossip_net_flush(net, to);
     }

@@ -258,7 +258,7 @@ static struct hr_sim_options draw_options(const struct run *run, uint64_t seed)
     static const uint64_t flushes_ms[] = {10, 100, 100, 1000};
     static const uint64_t routes[] = {0, 0, 50, 100};
     const struct wishes *wishes = &run->wishes;
-    struct hr_rng rng = hr_dice_fork(seed, 8);
+    struct hr_rng rng = hr_random_fork(seed, 8);
     uint64_t regions = 1 + hr_rng_below(&rng, 3), nodes = 1 + hr_rng_below(&rng, 3);
     uint64_t rps = 50 + hr_rng_below(&rng, 1000);
     uint64_t key_count = keys[hr_rng_below(&rng, 4)];

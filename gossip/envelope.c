@@ -100,12 +100,12 @@ static const struct hr_envelope_way *way_to(const struct hr_envelope *envelope, 
 }
 
 /* By which way a letter goes, and its number there. NULL: it can go to nobody. */
-static const struct hr_envelope_way *address(struct hr_envelope *envelope, const struct hr_letter *letter,
+static const struct hr_envelope_way *address(struct hr_envelope *envelope, const struct hr_peer_message *letter,
                                              const struct hr_members *members, uint64_t *ret_sequence)
 {
     if (letter->to == 0) {
         *ret_sequence = ++envelope->sent_to_anyone;
-        return letter->kind == HR_LETTER_SWIM ? &envelope->to_anyone : NULL;
+        return letter->kind == HR_PEER_MESSAGE_SWIM ? &envelope->to_anyone : NULL;
     }
     struct hr_envelope_peer *peer = slot_of(envelope, letter->to);
     uint32_t index = hr_members_find_node_again(members, letter->to, peer->member);
@@ -113,18 +113,18 @@ static const struct hr_envelope_way *address(struct hr_envelope *envelope, const
         return NULL;
     }
     peer->member = index;
-    uint64_t life = hr_life_of(members->all[index].incarnation);
+    uint64_t life = hr_generation_of(members->all[index].incarnation);
     *ret_sequence = ++peer->sent[letter->lane];
-    return way_to(envelope, peer, letter->kind == HR_LETTER_SWIM ? 0 : life > peer->life ? life : peer->life);
+    return way_to(envelope, peer, letter->kind == HR_PEER_MESSAGE_SWIM ? 0 : life > peer->life ? life : peer->life);
 }
 
-bool hr_envelope_peek(struct hr_span packet, uint64_t *ret_to, enum hr_letter_kind *ret_kind)
+bool hr_envelope_peek(struct hr_span packet, uint64_t *ret_to, enum hr_peer_message_kind *ret_kind)
 {
     if (packet.bytes < HR_ENVELOPE_HEAD_BYTES) {
         return false;
     }
     *ret_to = hr_load64(packet.at + TO_AT);
-    *ret_kind = (enum hr_letter_kind)(uint8_t)packet.at[KIND_AT];
+    *ret_kind = (enum hr_peer_message_kind)(uint8_t)packet.at[KIND_AT];
     return true;
 }
 
@@ -134,12 +134,12 @@ static struct hr_id128 mac_of(const struct hr_hash_key *key, const void *packet,
     return hr_keyed_hash(key, (const char *)packet + SEQUENCE_AT, bytes - SEQUENCE_AT);
 }
 
-size_t hr_envelope_seal(struct hr_envelope *envelope, const struct hr_letter *letter, const struct hr_members *members,
-                        uint8_t *out)
+size_t hr_envelope_seal(struct hr_envelope *envelope, const struct hr_peer_message *letter,
+                        const struct hr_members *members, uint8_t *out)
 {
     uint64_t sequence;
     const struct hr_envelope_way *way =
-        letter->body.bytes > HR_LETTER_BYTES_MAX ? NULL : address(envelope, letter, members, &sequence);
+        letter->body.bytes > HR_PEER_MESSAGE_BYTES_MAX ? NULL : address(envelope, letter, members, &sequence);
     if (way == NULL) {
         return 0;
     }
@@ -216,7 +216,7 @@ static enum hr_refusal unseal(const struct hr_envelope *envelope, struct hr_span
     if (!holds(envelope, &head, packet)) {
         return HR_REFUSED_SECRET;
     }
-    if (head.kind == 0 || head.kind > HR_LETTER_KIND_MAX || head.lane > HR_LANE_PEER || head.from == 0 ||
+    if (head.kind == 0 || head.kind > HR_PEER_MESSAGE_KIND_MAX || head.lane > HR_LANE_PEER || head.from == 0 ||
         head.from_life == 0) {
         return HR_REFUSED_MALFORMED;
     }
@@ -229,7 +229,7 @@ static enum hr_refusal check_receiver(const struct hr_envelope *envelope, const 
     if (head->from == envelope->self) {
         return head->from_life == envelope->life ? HR_REFUSED_OWN : HR_REFUSED_NAMESAKE;
     }
-    bool is_swim = head->kind == HR_LETTER_SWIM;
+    bool is_swim = head->kind == HR_PEER_MESSAGE_SWIM;
     if (head->to != envelope->self && !(head->to == 0 && is_swim)) {
         return HR_REFUSED_NOT_FOR_ME;
     }
@@ -289,7 +289,7 @@ enum hr_refusal hr_envelope_open(struct hr_envelope *envelope, struct hr_span pa
     if (refusal == HR_REFUSED_NOT) {
         const struct hr_span body = {packet.at + HR_ENVELOPE_HEAD_BYTES, packet.bytes - HR_ENVELOPE_BYTES};
         *ret_opened = (struct hr_opened){head.from, head.from_life, (enum hr_lane)head.lane,
-                                         (enum hr_letter_kind)head.kind, body};
+                                         (enum hr_peer_message_kind)head.kind, body};
     }
     return refusal;
 }

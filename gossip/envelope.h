@@ -4,10 +4,10 @@
  *      4  cluster         u64  plain hash of the cluster's name
  *     12  sender          u64  its member id, or that of one of its workers (member.h)
  *     20  sender's life   u64  generation.h
- *     28  receiver        u64  likewise; 0: whoever is there, for HR_LETTER_SWIM only
- *     36  receiver's life u64  as the sender knows it; 0: any, for HR_LETTER_SWIM only
+ *     28  receiver        u64  likewise; 0: whoever is there, for HR_PEER_MESSAGE_SWIM only
+ *     36  receiver's life u64  as the sender knows it; 0: any, for HR_PEER_MESSAGE_SWIM only
  *     44  sequence        u64  rises by one for each letter to this receiver on this lane
- *     52  kind            u8   enum hr_letter_kind
+ *     52  kind            u8   enum hr_peer_message_kind
  *     53  lane            u8   enum hr_lane
  *     54  body
  *   last  MAC             16 bytes, hr_keyed_hash of all from the sequence on, under the key of the letter's way
@@ -44,7 +44,7 @@
 #define HR_ENVELOPE_HEAD_BYTES 54
 #define HR_ENVELOPE_MAC_BYTES 16
 #define HR_ENVELOPE_BYTES (HR_ENVELOPE_HEAD_BYTES + HR_ENVELOPE_MAC_BYTES) /* what it adds to a body */
-#define HR_PACKET_BYTES_MAX (HR_ENVELOPE_BYTES + HR_LETTER_BYTES_MAX)
+#define HR_PACKET_BYTES_MAX (HR_ENVELOPE_BYTES + HR_PEER_MESSAGE_BYTES_MAX)
 
 /* Ids that may ever write to this one, or be written to, in its life: those of nodes, and of the workers of those of
  * its own region. */
@@ -124,17 +124,17 @@ void hr_envelope_init(struct hr_envelope *envelope, const struct hr_envelope_con
 /* Writes the packet of a letter at `out`, which has room for HR_ENVELOPE_BYTES and the body, and does not overlap it.
  * `members` knows the receiver's life. Returns its bytes; 0: the body is too long, or the receiver is no member (only a
  * letter of SWIM goes to id 0), or there were too many receivers. */
-size_t hr_envelope_seal(struct hr_envelope *envelope, const struct hr_letter *letter, const struct hr_members *members,
-                        uint8_t *out);
+size_t hr_envelope_seal(struct hr_envelope *envelope, const struct hr_peer_message *letter,
+                        const struct hr_members *members, uint8_t *out);
 
 /* For whom a packet says that it is, and its kind, for nobody has vouched for it yet. False: it is none. */
-bool hr_envelope_peek(struct hr_span packet, uint64_t *ret_to, enum hr_letter_kind *ret_kind);
+bool hr_envelope_peek(struct hr_span packet, uint64_t *ret_to, enum hr_peer_message_kind *ret_kind);
 
 struct hr_opened {
     uint64_t from; /* a member id; not necessarily a known member */
     uint64_t from_life;
     enum hr_lane lane;
-    enum hr_letter_kind kind;
+    enum hr_peer_message_kind kind;
     struct hr_span body; /* lies in the packet */
 };
 

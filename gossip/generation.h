@@ -1,4 +1,4 @@
-/* Life: one run of a node, from start to end, as a number that rises with each start.
+/* Generation: one run of a node, from start to end, as a number that rises with each start.
  *
  * A member's incarnation is its life and, below it, how many words about itself it has said in it: each refutation of a
  * suspicion is one. So an incarnation rises often and a life only with a start, and whoever must know whether it is
@@ -15,19 +15,19 @@
 
 #include <stdint.h>
 
-#define HR_LIFE_WORD_BITS 20
-#define HR_LIFE_MAX UINT32_MAX
-#define HR_INCARNATION_MAX ((UINT64_C(1) << (32 + HR_LIFE_WORD_BITS)) - 1)
+#define HR_GENERATION_WORD_BITS 20
+#define HR_GENERATION_MAX UINT32_MAX
+#define HR_INCARNATION_MAX ((UINT64_C(1) << (32 + HR_GENERATION_WORD_BITS)) - 1)
 
-/* The first incarnation of a life (1 to HR_LIFE_MAX). */
-static inline uint64_t hr_life_begin(uint64_t life)
+/* The first incarnation of a life (1 to HR_GENERATION_MAX). */
+static inline uint64_t hr_generation_begin(uint64_t life)
 {
-    return life << HR_LIFE_WORD_BITS;
+    return life << HR_GENERATION_WORD_BITS;
 }
 
-static inline uint64_t hr_life_of(uint64_t incarnation)
+static inline uint64_t hr_generation_of(uint64_t incarnation)
 {
-    return incarnation >> HR_LIFE_WORD_BITS;
+    return incarnation >> HR_GENERATION_WORD_BITS;
 }
 
 #endif

@@ -63,9 +63,9 @@ static void copy(uint8_t *to, struct hr_span from)
     }
 }
 
-bool hr_outbox_put(struct hr_outbox *outbox, const struct hr_letter *letter)
+bool hr_outbox_put(struct hr_outbox *outbox, const struct hr_peer_message *letter)
 {
-    if (letter->body.bytes > HR_LETTER_BYTES_MAX || letter->address.bytes > HR_MEMBER_ADDRESS_BYTES_MAX) {
+    if (letter->body.bytes > HR_PEER_MESSAGE_BYTES_MAX || letter->address.bytes > HR_MEMBER_ADDRESS_BYTES_MAX) {
         outbox->dropped++;
         return false;
     }
@@ -116,17 +116,17 @@ static struct head oldest(struct hr_outbox *outbox)
     return head;
 }
 
-bool hr_outbox_next(struct hr_outbox *outbox, struct hr_letter *ret_letter)
+bool hr_outbox_next(struct hr_outbox *outbox, struct hr_peer_message *ret_letter)
 {
     if (outbox->count == 0) {
         return false;
     }
     struct head head = oldest(outbox);
     const char *at = (const char *)outbox->ring + outbox->first + sizeof(head);
-    *ret_letter = (struct hr_letter){
+    *ret_letter = (struct hr_peer_message){
         .to = head.to,
         .lane = (enum hr_lane)head.lane,
-        .kind = (enum hr_letter_kind)head.kind,
+        .kind = (enum hr_peer_message_kind)head.kind,
         .address = {at, head.address_bytes},
         .body = {at + head.address_bytes, head.body_bytes},
     };

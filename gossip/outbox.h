@@ -15,36 +15,37 @@
 #include "base/bump.h"
 #include "base/span.h"
 
-/* The longest body. One sealed letter is at most HR_LETTER_BYTES_MAX and what the envelope adds (envelope.h). */
-#define HR_LETTER_BYTES_MAX (256U << 10)
+/* The longest body. One sealed letter is at most HR_PEER_MESSAGE_BYTES_MAX and what the envelope adds (envelope.h). */
+#define HR_PEER_MESSAGE_BYTES_MAX (256U << 10)
 
 /* HR_LANE_GOSSIP: nng, to any region. HR_LANE_PEER: the connection between two nodes of one region. */
 enum hr_lane { HR_LANE_GOSSIP, HR_LANE_PEER };
 
 /* On the wire: never renumbered. What a letter is about, and so which protocol reads it. */
-enum hr_letter_kind {
-    HR_LETTER_SWIM = 1,     /* gossip/swim/swim.h */
-    HR_LETTER_CAPS = 2,     /* region/global/strict/caps.h: shares of global caps */
-    HR_LETTER_PULSE = 3,    /* region/ownership/quorum.h: who hears whom within the region */
-    HR_LETTER_STREAM = 4,   /* region/ownership/stream.h: hand-over and standby copies */
-    HR_LETTER_CALL = 5,     /* region/routing/router.h: a request for the owner of its counters */
-    HR_LETTER_ANSWER = 6,   /* ... and its answer */
-    HR_LETTER_HOLD = 7,     /* region/routing/holds.h: one owner's part of a request with several owners */
-    HR_LETTER_HELD = 8,     /* ... and what became of it */
-    HR_LETTER_SETTLE = 9,   /* ... commit or give back */
-    HR_LETTER_CLOCK = 10,   /* region/ownership/clocks.h: the sender's wall clock. Older nodes take no notice of it */
-    HR_LETTER_CATALOG = 11, /* limits that were put at run time */
-    HR_LETTER_TENURE = 12,  /* region/ownership/ownership.h: votes on who owns what */
-    HR_LETTER_NUDGE = 13,   /* between the workers of one node only: there is something to be looked at */
-    HR_LETTER_ERRANDS = 14, /* likewise: node/core/cross_shard.h */
-    HR_LETTER_ERRANDS_DONE = 15,
-    HR_LETTER_KIND_MAX = 15, /* no kind is greater */
+enum hr_peer_message_kind {
+    HR_PEER_MESSAGE_SWIM = 1,      /* gossip/swim/swim.h */
+    HR_PEER_MESSAGE_CAPS = 2,      /* region/global/strict/caps.h: shares of global caps */
+    HR_PEER_MESSAGE_HEARTBEAT = 3, /* region/ownership/quorum.h: who hears whom within the region */
+    HR_PEER_MESSAGE_STREAM = 4,    /* region/ownership/stream.h: hand-over and standby copies */
+    HR_PEER_MESSAGE_CALL = 5,      /* region/routing/router.h: a request for the owner of its counters */
+    HR_PEER_MESSAGE_ANSWER = 6,    /* ... and its answer */
+    HR_PEER_MESSAGE_HOLD = 7,      /* region/routing/holds.h: one owner's part of a request with several owners */
+    HR_PEER_MESSAGE_HELD = 8,      /* ... and what became of it */
+    HR_PEER_MESSAGE_SETTLE = 9,    /* ... commit or give back */
+    HR_PEER_MESSAGE_CLOCK =
+        10, /* region/ownership/clocks.h: the sender's wall clock. Older nodes take no notice of it */
+    HR_PEER_MESSAGE_CATALOG = 11,     /* limits that were put at run time */
+    HR_PEER_MESSAGE_OWNERSHIP = 12,   /* region/ownership/ownership.h: votes on who owns what */
+    HR_PEER_MESSAGE_NUDGE = 13,       /* between the workers of one node only: there is something to be looked at */
+    HR_PEER_MESSAGE_CROSS_SHARD = 14, /* likewise: node/core/cross_shard.h */
+    HR_PEER_MESSAGE_CROSS_SHARD_DONE = 15,
+    HR_PEER_MESSAGE_KIND_MAX = 15, /* no kind is greater */
 };
 
-struct hr_letter {
+struct hr_peer_message {
     uint64_t to; /* a member's id; 0: to `address`, where nobody is known yet */
     enum hr_lane lane;
-    enum hr_letter_kind kind;
+    enum hr_peer_message_kind kind;
     struct hr_span address; /* of a seed; else empty */
     struct hr_span body;
 };
@@ -59,9 +60,9 @@ struct hr_outbox {
 void hr_outbox_init(struct hr_outbox *outbox, size_t bytes_max, struct hr_bump *bump);
 
 /* Copies the letter. False, and counted: there is no room. */
-bool hr_outbox_put(struct hr_outbox *outbox, const struct hr_letter *letter);
+bool hr_outbox_put(struct hr_outbox *outbox, const struct hr_peer_message *letter);
 
 /* Takes the oldest letter out; its spans are good until the next call on the outbox. False: there is none. */
-bool hr_outbox_next(struct hr_outbox *outbox, struct hr_letter *ret_letter);
+bool hr_outbox_next(struct hr_outbox *outbox, struct hr_peer_message *ret_letter);
 
 #endif

@@ -56,7 +56,7 @@ static inline void touch(struct hr_limiter *limiter, struct hr_touched *touched,
 static inline void fetch(const struct hr_limiter *limiter, const struct hr_version *version, struct hr_id128 id)
 {
     if (hr_limiter_has_no_cell(version)) {
-        hr_stake_prefetch(&limiter->stakes, id);
+        hr_allocation_prefetch(&limiter->stakes, id);
     } else {
         hr_table_prefetch(&limiter->table, id);
     }
@@ -108,7 +108,7 @@ static bool get_stakes(struct hr_limiter *limiter, hr_ns now)
     for (uint32_t i = 0; i < limiter->touched_count; i++) {
         struct hr_touched *touched = &limiter->touched[i];
         const struct hr_cap *cap = &touched->version->cap;
-        touched->stake = cap->number == 0 ? NULL : hr_stake_get(&limiter->stakes, touched->id, cap, now);
+        touched->stake = cap->number == 0 ? NULL : hr_allocation_get(&limiter->stakes, touched->id, cap, now);
         if (touched->stake != NULL) {
             touched->stake->version = hr_limiter_version_number(limiter, touched->version);
         } else if (cap->number != 0) {
@@ -124,7 +124,7 @@ static enum hr_err find_stakes(struct hr_limiter *limiter, struct hr_now now)
     if (get_stakes(limiter, now.steady)) {
         return HR_OK;
     }
-    hr_limiter_sweep_stakes(limiter, SWEEP_CELLS_WHEN_SHORT, now);
+    hr_limiter_sweep_allocations(limiter, SWEEP_CELLS_WHEN_SHORT, now);
     return get_stakes(limiter, now.steady) ? HR_OK : HR_E_FULL;
 }
 
@@ -183,7 +183,7 @@ static void judge_stake(struct hr_limiter *limiter, struct hr_touched *touched, 
                         const struct hr_context *context)
 {
     const struct hr_staked staked = hr_limiter_staked(touched, context);
-    struct hr_stake_pool *stakes = &limiter->stakes;
+    struct hr_allocation_pool *stakes = &limiter->stakes;
     hr_staked_advance(&staked);
     if (stakes->pricer.price != NULL && hr_staked_wants_price(stakes, &staked)) {
         stakes->pricer.price(stakes->pricer.context, touched->id, touched->version->cap.number, context->now);
@@ -599,9 +599,10 @@ static inline bool fits_plainly(struct hr_limiter *limiter, struct hr_touched *t
         touched->cell = plain_cell(limiter, touched, cost);
         return touched->cell != NULL && hr_gcra_fits(&touched->cell->state.gcra, &version->rule, cost, now);
     }
-    struct hr_stake *stake = touched->stake = hr_stake_find(&limiter->stakes, touched->id, version->cap.number);
+    struct hr_allocation *stake = touched->stake =
+        hr_allocation_find(&limiter->stakes, touched->id, version->cap.number);
     if (stake == NULL || stake->version != hr_limiter_version_number(limiter, version) ||
-        !hr_stake_is_priced(&limiter->stakes, stake) || cost > version->rule.capacity) {
+        !hr_allocation_is_priced(&limiter->stakes, stake) || cost > version->rule.capacity) {
         return false;
     }
     hr_share_advance(&stake->share, &version->cap.scale, now);

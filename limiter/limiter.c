@@ -26,7 +26,7 @@ static struct hr_limiter *lay_out(const struct hr_limiter_sizes *sizes, struct h
     uint32_t reserve_count = sizes->reserves_max + 1;
     struct hr_reserve *reserves = hr_bump_take(bump, reserve_count, sizeof(*reserves), 64);
     hr_reserve_pool_init(&parts->reserves, reserves, reserve_count);
-    hr_stake_pool_init(&parts->stakes, sizes->shares_max, bump);
+    hr_allocation_pool_init(&parts->stakes, sizes->shares_max, bump);
     parts->versions.has_stakes = sizes->shares_max > 0;
     parts->forgotten.ids = hr_bump_take(bump, sizes->saves ? HR_FORGOTTEN_MAX : 0, sizeof(struct hr_id128), 64);
     hr_versions_init(&parts->versions, sizes->limits_max, bump);
@@ -204,7 +204,7 @@ void hr_limiter_sweep(struct hr_limiter *limiter, uint32_t cells, struct hr_now 
 {
     now = hr_limiter_settle_now(limiter, now);
     hr_limiter_sweep_cells(limiter, cells, now);
-    hr_limiter_sweep_stakes(limiter, cells / 16 + 1, now);
+    hr_limiter_sweep_allocations(limiter, cells / 16 + 1, now);
 }
 
 enum hr_err hr_limiter_load(struct hr_limiter *limiter, const struct hr_limit_set *set, struct hr_now now)

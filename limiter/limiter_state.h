@@ -21,7 +21,7 @@ struct hr_touched {
     union hr_state fresh;  /* its state then; or the copy that is looked at until it is charged */
     union hr_state *state; /* in the cell, or fresh */
     const struct hr_limit *limit;
-    struct hr_stake *stake; /* of a global cap; else NULL */
+    struct hr_allocation *stake; /* of a global cap; else NULL */
     bool fits;
     bool is_charged;
 };
@@ -52,7 +52,7 @@ struct hr_limiter {
     struct hr_log_pool logs;
     struct hr_lease_pool leases;
     struct hr_reserve_pool reserves;
-    struct hr_stake_pool stakes;
+    struct hr_allocation_pool stakes;
     struct hr_forgotten forgotten;
     struct hr_journal journal;
     struct hr_refresh refresh;
@@ -172,11 +172,11 @@ static inline void hr_limiter_refresh_cell(struct hr_limiter *limiter, struct hr
 
 /* The cell's image, with no units ahead. False: the counter's limit is gone, or it is one that keeps nothing of its
  * own. */
-bool hr_limiter_image_of(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context,
-                         struct hr_counter_image *image);
+bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context,
+                            struct hr_counter_snapshot *image);
 
 /* Puts a counter back as its image says, without its units ahead: hr_limiter_restore in two steps. */
-HR_MUST enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr_counter_image *image,
+HR_MUST enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr_counter_snapshot *image,
                                              int64_t elapsed_ns, struct hr_context *context, struct hr_cell **ret_cell);
 
 /* Charges units that may have been spent, at most all that there is, to a cell of the version in force. A log for which
@@ -185,7 +185,7 @@ void hr_limiter_charge_ahead(struct hr_cell *cell, struct hr_version *version, u
                              struct hr_context *context);
 
 /* Frees idle ones among the next stakes. */
-void hr_limiter_sweep_stakes(struct hr_limiter *limiter, uint32_t stakes, struct hr_now now);
+void hr_limiter_sweep_allocations(struct hr_limiter *limiter, uint32_t stakes, struct hr_now now);
 
 /* Takes a cell out of the table, wherever the sweep is: what moves to before it then, it has not seen yet. */
 static inline void hr_limiter_erase_cell(struct hr_limiter *limiter, struct hr_cell *cell)
@@ -206,7 +206,7 @@ static inline struct hr_staked hr_limiter_staked(const struct hr_touched *touche
 /* Is its stake all that there is of a counter of this version? Else it has a cell in the table. */
 static inline bool hr_limiter_has_no_cell(const struct hr_version *version)
 {
-    return version->cap.kind == HR_STAKE_SHARE || version->cap.kind == HR_STAKE_ESCROW;
+    return version->cap.kind == HR_ALLOCATION_SHARE || version->cap.kind == HR_ALLOCATION_ESCROW;
 }
 
 /* The name of the lease that a limit gives the request of this serial (lease.h). */

@@ -92,7 +92,7 @@ static void note_bucket(const struct hr_gcra *gcra, const struct hr_rule *rule, 
 /* A share's tokens are given back less what has come in since; an escrow's in the same window. */
 static void note_stake(const struct hr_touched *touched, struct hr_now now, struct hr_taken *taken)
 {
-    bool is_share = touched->version->cap.kind == HR_STAKE_SHARE;
+    bool is_share = touched->version->cap.kind == HR_ALLOCATION_SHARE;
     taken->number = touched->version->cap.number;
     taken->mark = is_share ? now.steady : touched->stake->escrow.label;
 }
@@ -293,12 +293,12 @@ static void give_share(struct hr_share *share, const struct hr_share_scale *scal
 
 static void give_stake(struct hr_limiter *limiter, const struct hr_taken *taken)
 {
-    struct hr_stake *stake = hr_stake_find(&limiter->stakes, taken->counter, taken->number);
+    struct hr_allocation *stake = hr_allocation_find(&limiter->stakes, taken->counter, taken->number);
     const struct hr_version *version = &limiter->versions.versions[taken->version];
     if (stake == NULL || version->cap.number != taken->number) {
         return;
     }
-    if (stake->kind == HR_STAKE_SHARE) {
+    if (stake->kind == HR_ALLOCATION_SHARE) {
         give_share(&stake->share, &version->cap.scale, taken, limiter->steady);
     } else if (stake->escrow.label == taken->mark) {
         hr_escrow_give_back(&stake->escrow, taken->cost);

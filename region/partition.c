@@ -119,7 +119,7 @@ static candidate_set below(const struct build *build, bool by_too_much)
     return set;
 }
 
-static void pass_on(struct build *build, struct hr_partition_map *map, uint32_t partition, uint8_t to)
+static void pass_on(struct build *build, struct hr_placement *map, uint32_t partition, uint8_t to)
 {
     build->shares[map->owner[partition]]--;
     build->shares[to]++;
@@ -128,7 +128,7 @@ static void pass_on(struct build *build, struct hr_partition_map *map, uint32_t 
 
 /* Whoever has too much sheds to those below what is fair; whoever has too little is then filled up by those above it.
  * One pass over the partitions is enough for each: as long as one share is off, another is off the other way. */
-static void trim(struct build *build, struct hr_partition_map *map)
+static void trim(struct build *build, struct hr_placement *map)
 {
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         uint8_t owner = map->owner[p];
@@ -156,7 +156,7 @@ static uint8_t standby_of(const struct build *build, uint32_t partition, uint8_t
     return first_of(build, partition, apart != 0 ? apart : others);
 }
 
-void hr_partition_map_build(struct hr_partition_map *map, const struct hr_candidate *candidates, uint32_t count)
+void hr_placement_build(struct hr_placement *map, const struct hr_candidate *candidates, uint32_t count)
 {
     memset(map, HR_CANDIDATE_NONE, sizeof(*map));
     if (count == 0) {

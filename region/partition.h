@@ -56,13 +56,13 @@ struct hr_candidate {
 #define HR_CANDIDATE_NONE UINT8_MAX
 
 /* Indices of candidates; HR_CANDIDATE_NONE: there is none. A standby is never the owner. */
-struct hr_partition_map {
+struct hr_placement {
     uint8_t owner[HR_PARTITIONS];
     uint8_t standby[HR_PARTITIONS];
 };
 
 /* count: at most HR_REGION_NODES_MAX. O(HR_PARTITIONS x count), some ms for 50: not for the path of a request. */
-void hr_partition_map_build(struct hr_partition_map *map, const struct hr_candidate *candidates, uint32_t count);
+void hr_placement_build(struct hr_placement *map, const struct hr_candidate *candidates, uint32_t count);
 
 /* What a member counts as. */
 struct hr_candidate hr_partition_candidate(const struct hr_member *member, uint32_t index);

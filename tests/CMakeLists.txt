@@ -27,7 +27,7 @@ add_subdirectory(unit/gossip)
 headroom_tests(region USES route_sim region_sim)
 headroom_tests(node USES hr_command)
 headroom_tests(chaos USES hr_chaos)
-headroom_tests(bench USES bench_tongue)
+headroom_tests(bench USES bench_codec)
 
 # The golden vectors once more, from an encoder that shares nothing with rpc/.
 find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)

@@ -128,7 +128,7 @@ static void check_log(struct cap_world *world, uint32_t from, uint32_t to, const
     const struct cap_region *region = &world->regions[from];
     int64_t logged = 0;
     for (uint32_t w = 0; w < HR_COVER_WINDOWS; w++) {
-        const struct hr_cover_image *image = &region->disk[w].image;
+        const struct hr_cover_snapshot *image = &region->disk[w].image;
         bool is_window = region->has_disk[w] && image->label == told->label && image->life == told->life;
         logged = is_window ? hr_max(logged, image->rows[to].out) : logged;
     }
@@ -150,7 +150,7 @@ static void check_told(struct cap_world *world, uint32_t from, uint32_t to, stru
     }
 }
 
-static void send(struct cap_world *world, uint32_t from, const struct hr_letter *letter)
+static void send(struct cap_world *world, uint32_t from, const struct hr_peer_message *letter)
 {
     const struct cap_scenario *s = world->scenario;
     uint32_t to = (uint32_t)letter->to - 1;
@@ -319,7 +319,7 @@ static void end_write(struct cap_world *world, const struct cap_event *event)
 static void turn(struct cap_world *world, uint32_t k)
 {
     struct cap_region *region = &world->regions[k];
-    struct hr_letter letter;
+    struct hr_peer_message letter;
     hr_ns now = cap_world_clock(world, k);
     if (now >= hr_caps_deadline(region->caps)) {
         hr_caps_tick(region->caps, now, &region->outbox);

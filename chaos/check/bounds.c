@@ -195,7 +195,7 @@ static bool is_capped(const struct hr_bounds *bounds, const struct hr_limit *lim
 
 static bool make_room(struct hr_bounds *bounds)
 {
-    const struct hr_universe *universe = bounds->config.universe;
+    const struct hr_key_space *universe = bounds->config.universe;
     uint32_t limits = universe->limits->limit_count, counters = universe->counter_count + 1;
     uint32_t nodes = bounds->config.regions * bounds->config.nodes;
     bounds->low = calloc(limits + 1, sizeof(*bounds->low));
@@ -432,7 +432,7 @@ void hr_bounds_forget_memory(struct hr_bounds *bounds, uint32_t region)
 /* Rights have moved unasked, or a process died: what was not safe may be gone. */
 static void forgive(struct hr_bounds *bounds, struct region *region)
 {
-    const struct hr_universe *universe = bounds->config.universe;
+    const struct hr_key_space *universe = bounds->config.universe;
     for (uint32_t i = 0; i < universe->counter_count; i++) {
         enum hr_durability durability = limit_of(bounds, i)->durability;
         if (durability == HR_MEMORY || region->is_wide) {
@@ -530,7 +530,7 @@ void hr_bounds_condition(struct hr_bounds *bounds, uint32_t index, const struct 
 
 void hr_bounds_end_life(struct hr_bounds *bounds, uint32_t node)
 {
-    const struct hr_universe *universe = bounds->config.universe;
+    const struct hr_key_space *universe = bounds->config.universe;
     for (uint32_t i = 0; i < universe->counter_count; i++) {
         hr_model_deinit(&alone_of(bounds, node, i)->model, &bounds->low[universe->counter_limits[i]]);
     }
@@ -623,7 +623,7 @@ static void judge_admitted(struct hr_bounds *bounds, const struct hr_bounds_quer
                     limit->rule.capacity, low.capacity - limit->rule.capacity);
 }
 
-static struct hr_id128 lease_of(const struct hr_told_decision *told, const struct hr_limit *limit)
+static struct hr_id128 lease_of(const struct hr_response_decision *told, const struct hr_limit *limit)
 {
     for (uint32_t i = 0; limit->rule.algorithm == HR_CONCURRENCY && i < told->row_count; i++) {
         if (told->rows[i].has_lease && hr_span_equal(told->rows[i].name, limit->name)) {
@@ -745,7 +745,7 @@ static enum hr_err admitted_alone(struct hr_bounds *bounds, const struct hr_boun
 }
 
 static enum hr_err allowed(struct hr_bounds *bounds, const struct hr_bounds_query *query,
-                           const struct hr_told_decision *told)
+                           const struct hr_response_decision *told)
 {
     struct region *region = &bounds->regions[query->region];
     enum hr_err err = HR_OK;
@@ -784,7 +784,7 @@ static bool had_room(struct hr_bounds *bounds, const struct hr_bounds_query *que
 
 /* The limit that the answer names has no room, by the definition of decided_by. */
 static void judge_denied(struct hr_bounds *bounds, const struct hr_bounds_query *query,
-                         const struct hr_told_decision *told)
+                         const struct hr_response_decision *told)
 {
     bool is_right = told->degraded, is_of_cap = false;
     for (uint32_t i = 0; i < query->shape->touch_count && !is_right; i++) {
@@ -800,7 +800,7 @@ static void judge_denied(struct hr_bounds *bounds, const struct hr_bounds_query 
 }
 
 enum hr_err hr_bounds_answer(struct hr_bounds *bounds, const struct hr_bounds_query *query,
-                             const struct hr_told_decision *told)
+                             const struct hr_response_decision *told)
 {
     struct region *region = &bounds->regions[query->region];
     enum hr_err err = settle_late(bounds, region, query->at);
@@ -835,7 +835,7 @@ enum hr_err hr_bounds_lose(struct hr_bounds *bounds, const struct hr_bounds_quer
 /* --- looks --- */
 
 static void look_at(struct hr_bounds *bounds, const struct hr_bounds_query *query, const struct hr_sim_touch *touch,
-                    const struct hr_told_row *row, enum hr_check check)
+                    const struct hr_response_row *row, enum hr_check check)
 {
     struct region *region = &bounds->regions[query->region];
     struct bound *bound = &region->bounds[touch->counter];
@@ -853,8 +853,8 @@ static void look_at(struct hr_bounds *bounds, const struct hr_bounds_query *quer
                     is_few ? "few" : "many");
 }
 
-void hr_bounds_look(struct hr_bounds *bounds, const struct hr_bounds_query *query, const struct hr_told_decision *told,
-                    enum hr_check check)
+void hr_bounds_look(struct hr_bounds *bounds, const struct hr_bounds_query *query,
+                    const struct hr_response_decision *told, enum hr_check check)
 {
     let_go(&bounds->regions[query->region], query->at);
     for (uint32_t i = 0; i < query->shape->touch_count && !told->degraded; i++) {

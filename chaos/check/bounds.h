@@ -48,9 +48,9 @@ struct hr_bounds_marks {
 };
 
 struct hr_bounds_config {
-    const struct hr_universe *universe; /* borrowed, as is all below */
-    struct hr_checker *checker;         /* takes the verdicts */
-    uint32_t regions, nodes;            /* nodes in each */
+    const struct hr_key_space *universe; /* borrowed, as is all below */
+    struct hr_checker *checker;          /* takes the verdicts */
+    uint32_t regions, nodes;             /* nodes in each */
     struct hr_bounds_marks (*marks)(void *user, uint32_t region);
     void *user;
 };
@@ -74,7 +74,7 @@ void hr_bounds_ask(struct hr_bounds *bounds, const struct hr_bounds_query *query
 
 /* Its decision has come. HR_E_MEMORY. */
 HR_MUST enum hr_err hr_bounds_answer(struct hr_bounds *bounds, const struct hr_bounds_query *query,
-                                     const struct hr_told_decision *told);
+                                     const struct hr_response_decision *told);
 
 /* The answer is one that was given before: it cost nothing. */
 void hr_bounds_repeat(struct hr_bounds *bounds, const struct hr_bounds_query *query);
@@ -83,8 +83,8 @@ void hr_bounds_repeat(struct hr_bounds *bounds, const struct hr_bounds_query *qu
 HR_MUST enum hr_err hr_bounds_lose(struct hr_bounds *bounds, const struct hr_bounds_query *query);
 
 /* What a look at the counters has shown: the answer of a peek, with all its rows. */
-void hr_bounds_look(struct hr_bounds *bounds, const struct hr_bounds_query *query, const struct hr_told_decision *told,
-                    enum hr_check check);
+void hr_bounds_look(struct hr_bounds *bounds, const struct hr_bounds_query *query,
+                    const struct hr_response_decision *told, enum hr_check check);
 
 /* A lease is about to be given back. True: it is surely still there, for some seconds. */
 bool hr_bounds_release(struct hr_bounds *bounds, const struct hr_bounds_query *query, struct hr_id128 lease);

@@ -46,7 +46,7 @@ struct hr_checker {
 
 static const struct hr_limit *limit_of(const struct hr_checker *checker, uint32_t counter)
 {
-    const struct hr_universe *universe = checker->config.universe;
+    const struct hr_key_space *universe = checker->config.universe;
     return &universe->limits->limits[universe->counter_limits[counter]];
 }
 
@@ -265,7 +265,7 @@ static void judge(struct hr_checker *checker, const struct hr_decided *decided, 
                     limit->rule.capacity);
 }
 
-static struct hr_id128 find_lease(const struct hr_told_decision *told, const struct hr_limit *limit)
+static struct hr_id128 find_lease(const struct hr_response_decision *told, const struct hr_limit *limit)
 {
     for (uint32_t i = 0; i < told->row_count; i++) {
         if (told->rows[i].has_lease && hr_span_equal(told->rows[i].name, limit->name)) {
@@ -276,7 +276,7 @@ static struct hr_id128 find_lease(const struct hr_told_decision *told, const str
 }
 
 static enum hr_err charge(struct hr_checker *checker, const struct hr_decided *decided,
-                          const struct hr_sim_touch *touch, const struct hr_told_decision *told)
+                          const struct hr_sim_touch *touch, const struct hr_response_decision *told)
 {
     struct domain *domain = &checker->domains[decided->domain];
     const struct hr_limit *limit = &checker->config.universe->limits->limits[touch->limit];
@@ -293,7 +293,7 @@ static enum hr_err charge(struct hr_checker *checker, const struct hr_decided *d
 }
 
 static enum hr_err check_admitted(struct hr_checker *checker, const struct hr_decided *decided,
-                                  const struct hr_told_decision *told)
+                                  const struct hr_response_decision *told)
 {
     const struct hr_shape *shape = decided->shape;
     const struct domain *domain = &checker->domains[decided->domain];
@@ -328,7 +328,7 @@ static void check_denied(struct hr_checker *checker, const struct hr_decided *de
 }
 
 enum hr_err hr_checker_decide(struct hr_checker *checker, const struct hr_decided *decided,
-                              const struct hr_told_decision *told)
+                              const struct hr_response_decision *told)
 {
     struct domain *domain = &checker->domains[decided->domain];
     for (uint32_t i = 0; i < decided->shape->touch_count; i++) {
@@ -355,7 +355,7 @@ void hr_checker_doubt(struct hr_checker *checker, const struct hr_decided *decid
 
 /* --- audits --- */
 
-static const struct hr_told_row *find_row(const struct hr_told_decision *told, struct hr_span name)
+static const struct hr_response_row *find_row(const struct hr_response_decision *told, struct hr_span name)
 {
     for (uint32_t i = 0; i < told->row_count; i++) {
         if (hr_span_equal(told->rows[i].name, name)) {
@@ -367,14 +367,14 @@ static const struct hr_told_row *find_row(const struct hr_told_decision *told, s
 
 /* What a node says is left may never be more than what is; nor less, where that is known exactly. */
 static void audit_one(struct hr_checker *checker, const struct hr_decided *decided, const struct hr_sim_touch *touch,
-                      const struct hr_told_decision *told, enum hr_check check)
+                      const struct hr_response_decision *told, enum hr_check check)
 {
     const struct domain *domain = &checker->domains[decided->domain];
     const struct hr_limit *limit = &checker->config.universe->limits->limits[touch->limit];
     struct hr_model model = domain->models[touch->counter]; /* a look must not move it: the list is only read */
     advance(domain, &model, &limit->rule, decided->now);
     uint64_t left = hr_model_remaining(&model, &limit->rule, decided->now);
-    const struct hr_told_row *row = find_row(told, limit->name);
+    const struct hr_response_row *row = find_row(told, limit->name);
     bool holds = row != NULL && row->remaining <= left &&
                  (row->remaining == left || !is_exact(domain, &model, &limit->rule, decided->now));
     hr_checker_note(checker, check, holds, decided->at,
@@ -383,8 +383,8 @@ static void audit_one(struct hr_checker *checker, const struct hr_decided *decid
                     row == NULL ? 0 : row->remaining, left);
 }
 
-void hr_checker_audit(struct hr_checker *checker, const struct hr_decided *decided, const struct hr_told_decision *told,
-                      enum hr_check check)
+void hr_checker_audit(struct hr_checker *checker, const struct hr_decided *decided,
+                      const struct hr_response_decision *told, enum hr_check check)
 {
     for (uint32_t i = 0; i < decided->shape->touch_count; i++) {
         audit_one(checker, decided, &decided->shape->touches[i], told, check);

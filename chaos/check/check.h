@@ -63,7 +63,7 @@ struct hr_verdict {
 struct hr_checker;
 
 struct hr_checker_config {
-    const struct hr_universe *universe; /* borrowed */
+    const struct hr_key_space *universe; /* borrowed */
     uint32_t domains;
     hr_ns flush_interval_ns; /* the bound of what a crash forgets: this, and the commit's time */
 };
@@ -81,14 +81,14 @@ struct hr_decided {
 
 /* A decision. The answer's rows are looked at where the shape holds leases. HR_E_MEMORY. */
 HR_MUST enum hr_err hr_checker_decide(struct hr_checker *checker, const struct hr_decided *decided,
-                                      const struct hr_told_decision *told);
+                                      const struct hr_response_decision *told);
 
 /* An answer like the first, with a crash in between: it was kept, or the request was charged anew. */
 void hr_checker_doubt(struct hr_checker *checker, const struct hr_decided *decided);
 
 /* A decision of a peek, with all its rows: what is left is held against the models. */
-void hr_checker_audit(struct hr_checker *checker, const struct hr_decided *decided, const struct hr_told_decision *told,
-                      enum hr_check check);
+void hr_checker_audit(struct hr_checker *checker, const struct hr_decided *decided,
+                      const struct hr_response_decision *told, enum hr_check check);
 
 /* A lease was given back; was it there still? */
 void hr_checker_release(struct hr_checker *checker, const struct hr_decided *decided, struct hr_id128 lease,

@@ -21,7 +21,7 @@ struct attribute {
 };
 
 struct maker {
-    struct hr_universe *universe;
+    struct hr_key_space *universe;
     struct hr_rng rng;
     uint32_t attribute_count;
     struct attribute attributes[ATTRIBUTES_MAX];
@@ -155,7 +155,7 @@ static struct hr_span pack_params(struct maker *maker, const struct hr_params *p
 /* --- their counters --- */
 
 /* Length-prefixed values under the limit's number: no two counters have one name. */
-static struct hr_id128 name_counter(const struct hr_universe *universe, const struct hr_match *match, uint32_t limit)
+static struct hr_id128 name_counter(const struct hr_key_space *universe, const struct hr_match *match, uint32_t limit)
 {
     static const struct hr_hash_key key = {{'u'}};
     uint8_t bytes[ATTRIBUTES_MAX * (VALUE_BYTES_MAX + 1) + sizeof(limit)];
@@ -172,7 +172,7 @@ static struct hr_id128 name_counter(const struct hr_universe *universe, const st
 
 static uint32_t number_counter(struct maker *maker, const struct hr_match *match, uint32_t limit)
 {
-    struct hr_universe *universe = maker->universe;
+    struct hr_key_space *universe = maker->universe;
     struct hr_id128 name = name_counter(universe, match, limit);
     uint32_t at = (uint32_t)name.lo & maker->index_mask;
     for (; maker->index[at] != 0; at = (at + 1) & maker->index_mask) {
@@ -189,7 +189,7 @@ static uint32_t number_counter(struct maker *maker, const struct hr_match *match
 
 static bool find_touches(struct maker *maker, struct hr_shape *shape)
 {
-    struct hr_universe *universe = maker->universe;
+    struct hr_key_space *universe = maker->universe;
     struct hr_match match;
     const struct hr_request request = hr_params_request(shape->unpacked, 0);
     if (hr_limit_set_match(&universe->set, &request, &match) != HR_OK) {
@@ -220,7 +220,7 @@ static bool make_shape(struct maker *maker, struct hr_shape *shape)
 }
 
 /* Of each limit the counter that most shapes touch. */
-static bool find_watched(struct hr_universe *universe)
+static bool find_watched(struct hr_key_space *universe)
 {
     uint32_t *uses = calloc(universe->counter_count + 1, sizeof(*uses));
     if (uses == NULL) {
@@ -245,7 +245,7 @@ static bool find_watched(struct hr_universe *universe)
 
 /* --- all together --- */
 
-static bool build_set(struct hr_universe *universe)
+static bool build_set(struct hr_key_space *universe)
 {
     const struct hr_limits_file *limits = universe->limits;
     size_t bytes = hr_limit_set_bytes(limits->limits, limits->limit_count);
@@ -255,7 +255,7 @@ static bool build_set(struct hr_universe *universe)
                                                               universe->set_memory, bytes) == HR_OK;
 }
 
-static uint32_t counters_room(const struct hr_universe *universe)
+static uint32_t counters_room(const struct hr_key_space *universe)
 {
     uint32_t limits = universe->limits->limit_count;
     uint32_t each = limits < HR_TOUCHED_MAX ? limits : HR_TOUCHED_MAX;
@@ -264,7 +264,7 @@ static uint32_t counters_room(const struct hr_universe *universe)
 
 static bool make_room(struct maker *maker)
 {
-    struct hr_universe *universe = maker->universe;
+    struct hr_key_space *universe = maker->universe;
     maker->counters_room = counters_room(universe);
     maker->index_mask = 1;
     while (maker->index_mask < 2 * maker->counters_room) {
@@ -286,7 +286,7 @@ static bool make_room(struct maker *maker)
 
 static bool make(struct maker *maker)
 {
-    struct hr_universe *universe = maker->universe;
+    struct hr_key_space *universe = maker->universe;
     if (!make_room(maker) || !build_set(universe)) {
         return false;
     }
@@ -305,16 +305,16 @@ static bool make(struct maker *maker)
     return find_watched(universe);
 }
 
-struct hr_universe *hr_universe_new(const struct hr_limits_file *limits, uint32_t keys, uint64_t seed,
-                                    struct hr_problem *ret_problem)
+struct hr_key_space *hr_key_space_new(const struct hr_limits_file *limits, uint32_t keys, uint64_t seed,
+                                      struct hr_problem *ret_problem)
 {
-    struct hr_universe *universe = calloc(1, sizeof(*universe));
+    struct hr_key_space *universe = calloc(1, sizeof(*universe));
     struct maker *maker = calloc(1, sizeof(*maker));
     bool is_made = false;
     if (universe != NULL && maker != NULL) {
         universe->limits = limits;
         maker->universe = universe;
-        maker->rng = hr_dice_fork(seed, 2);
+        maker->rng = hr_random_fork(seed, 2);
         maker->keys = keys;
         is_made = make(maker);
     }
@@ -329,13 +329,13 @@ struct hr_universe *hr_universe_new(const struct hr_limits_file *limits, uint32_
                         "no requests can be made for these limits: no memory, or a request that touches "
                         "more than %d of them",
                         HR_TOUCHED_MAX);
-        hr_universe_free(universe);
+        hr_key_space_free(universe);
         return NULL;
     }
     return universe;
 }
 
-void hr_universe_free(struct hr_universe *universe)
+void hr_key_space_free(struct hr_key_space *universe)
 {
     if (universe == NULL) {
         return;

@@ -1,4 +1,4 @@
-/* Universe: the requests that a limits file can be asked, and the counters that they touch. It is made of the file
+/* Key space: the requests that a limits file can be asked, and the counters that they touch. It is made of the file
  * alone: for each attribute that some limit speaks of it knows values that the limits ask for, and for those that only
  * tell counters apart a population whose r-th member comes 1/r as often as the first (Zipf).
  *
@@ -35,7 +35,7 @@ struct hr_shape {
     struct hr_params *unpacked;   /* the same, for an id to be added: large, and seldom looked at */
 };
 
-struct hr_universe {
+struct hr_key_space {
     const struct hr_limits_file *limits; /* borrowed */
     struct hr_limit_set set;
     void *set_memory;
@@ -48,8 +48,8 @@ struct hr_universe {
 };
 
 /* The limits are borrowed until free. NULL: *ret_problem says why. */
-struct hr_universe *hr_universe_new(const struct hr_limits_file *limits, uint32_t keys, uint64_t seed,
-                                    struct hr_problem *ret_problem);
-void hr_universe_free(struct hr_universe *universe);
+struct hr_key_space *hr_key_space_new(const struct hr_limits_file *limits, uint32_t keys, uint64_t seed,
+                                      struct hr_problem *ret_problem);
+void hr_key_space_free(struct hr_key_space *universe);
 
 #endif

@@ -177,7 +177,7 @@ static uint64_t due_ms(const struct pair *pair, enum hr_proxy_way way)
     const struct hr_proxy_fault *fault = fault_of(pair, way);
     struct hr_proxy *proxy = pair->proxy;
     hr_ns delay_ns = fault->delay_ns;
-    delay_ns += fault->jitter_ns > 0 ? hr_dice_between(&proxy->rng, 0, fault->jitter_ns) : 0;
+    delay_ns += fault->jitter_ns > 0 ? hr_random_between(&proxy->rng, 0, fault->jitter_ns) : 0;
     if (fault->loss_ppm > 0 && hr_rng_chance(&proxy->rng, fault->loss_ppm, MILLION)) {
         delay_ns += HR_PROXY_RETRANSMIT_NS;
         proxy->counts.lost[way]++;
@@ -439,7 +439,7 @@ enum hr_err hr_proxy_open(const struct hr_proxy_config *config, struct hr_proxy 
         free(buffer);
         return HR_E_MEMORY;
     }
-    *proxy = (struct hr_proxy){.config = *config, .buffer = buffer, .rng = hr_dice_fork(config->seed, 9)};
+    *proxy = (struct hr_proxy){.config = *config, .buffer = buffer, .rng = hr_random_fork(config->seed, 9)};
     (void)uv_tcp_init(config->loop, &proxy->listener); /* takes nothing from the system yet */
     proxy->listener.data = proxy;
     if (!start_listening(proxy)) {

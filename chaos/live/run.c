@@ -56,7 +56,7 @@ static bool knows_all(struct hr_client *client, uint32_t wanted)
 }
 
 /* From the counter's owner, that is, whether it admits or not. */
-static bool decides(struct hr_client *client, struct hr_told_decision *ret_decision)
+static bool decides(struct hr_client *client, struct hr_response_decision *ret_decision)
 {
     static struct hr_params params = {
         .present = HR_PARAM_BIT(HR_PARAM_ATTRIBUTES) | HR_PARAM_BIT(HR_PARAM_PEEK),
@@ -76,7 +76,7 @@ static bool is_well(const struct hr_run *run)
     const struct hr_local_plan *plan = &run->local.plan;
     for (uint32_t i = 0; i < plan->node_count; i++) {
         struct hr_client client;
-        struct hr_told_decision decision;
+        struct hr_response_decision decision;
         if (!hr_client_open(&client, &plan->nodes[i].rpc, ASK_MS)) {
             return false;
         }
@@ -96,7 +96,7 @@ static bool read_ledgers(struct hr_run *run)
     uint32_t unread = (1U << plan->region_count) - 1;
     for (uint32_t i = 0; i < plan->node_count; i++) {
         struct hr_client client;
-        struct hr_told_decision decision;
+        struct hr_response_decision decision;
         if (!hr_client_open(&client, &plan->nodes[i].rpc, ASK_MS)) {
             continue;
         }

@@ -13,7 +13,7 @@
 static uint64_t burst_dice(const struct hr_load *load, uint32_t region, hr_ns at)
 {
     uint64_t slot = (uint64_t)(at / BURST_SLOT_NS);
-    struct hr_rng rng = hr_dice_fork(load->seed + slot, 16 + region);
+    struct hr_rng rng = hr_random_fork(load->seed + slot, 16 + region);
     return hr_rng_next(&rng);
 }
 
@@ -46,7 +46,7 @@ hr_ns hr_load_wait(struct hr_load *load, uint32_t region, hr_ns at)
 {
     uint64_t rate = hr_load_rate(load, region, at);
     hr_ns mean = (hr_ns)((uint64_t)HR_NS_PER_S * 1000 / (rate > 0 ? rate : 1));
-    return hr_dice_wait(&load->waits, &load->rng, mean) + 1;
+    return hr_random_wait(&load->waits, &load->rng, mean) + 1;
 }
 
 uint32_t hr_load_shape(struct hr_load *load, uint32_t region, hr_ns at)

@@ -16,7 +16,7 @@ struct hr_load {
     uint32_t rps; /* of all regions together, as the mean of a day without bursts */
     uint32_t shape_count;
     struct hr_rng rng;
-    struct hr_dice_waits waits;
+    struct hr_random_waits waits;
 };
 
 /* Of a region at `at` (since the run began), in thousandths of requests a second. */

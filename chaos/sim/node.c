@@ -152,7 +152,7 @@ static enum hr_err visit_counters(void *user, const struct hr_record *record)
 static enum hr_err visit_lease(void *user, const struct hr_record *record)
 {
     const struct restoring *restoring = user;
-    struct hr_lease_image image;
+    struct hr_lease_snapshot image;
     enum hr_err err = hr_lease_decode(record, &image);
     for (uint32_t i = 0; i < restoring->node->config.workers && err == HR_OK; i++) {
         hr_shard_restore_lease(hr_core_shard(restoring->node->cores[i]), &image, elapsed_ns(restoring, image.saved_at),
@@ -176,7 +176,7 @@ static enum hr_err visit_replies(void *user, const struct hr_record *record)
 static enum hr_err visit_tenure(void *user, const struct hr_record *record)
 {
     const struct restoring *restoring = user;
-    return hr_core_restore_tenure(restoring->node->core, record, restoring->now);
+    return hr_core_restore_ownership(restoring->node->core, record, restoring->now);
 }
 
 static enum hr_err visit_cap(void *user, const struct hr_record *record)
@@ -189,13 +189,16 @@ static enum hr_err restore(struct hr_sim_node *node, const struct hr_sim_disk *d
 {
     struct restoring restoring = {node, now};
     struct hr_store_loaded loaded;
-    enum hr_err err = hr_platter_load(&disk->platter, HR_RECORD_COUNTER, visit_counters, &restoring, &loaded);
-    err = err != HR_OK ? err : hr_platter_load(&disk->platter, HR_RECORD_LEASE, visit_lease, &restoring, &loaded);
-    err = err != HR_OK ? err : hr_platter_load(&disk->platter, HR_RECORD_REPLY, visit_replies, &restoring, &loaded);
-    err = err != HR_OK ? err : hr_platter_load(&disk->platter, HR_RECORD_TENURE, visit_tenure, &restoring, &loaded);
+    enum hr_err err = hr_disk_contents_load(&disk->platter, HR_RECORD_COUNTER, visit_counters, &restoring, &loaded);
+    err = err != HR_OK ? err : hr_disk_contents_load(&disk->platter, HR_RECORD_LEASE, visit_lease, &restoring, &loaded);
+    err =
+        err != HR_OK ? err : hr_disk_contents_load(&disk->platter, HR_RECORD_REPLY, visit_replies, &restoring, &loaded);
+    err = err != HR_OK ? err
+                       : hr_disk_contents_load(&disk->platter, HR_RECORD_OWNERSHIP, visit_tenure, &restoring, &loaded);
     bool has_caps = node->config.cap_regions > 1;
-    return err != HR_OK || !has_caps ? err
-                                     : hr_platter_load(&disk->platter, HR_RECORD_CAP, visit_cap, &restoring, &loaded);
+    return err != HR_OK || !has_caps
+               ? err
+               : hr_disk_contents_load(&disk->platter, HR_RECORD_CAP, visit_cap, &restoring, &loaded);
 }
 
 /* As node/daemon/generation.h has it. */
@@ -264,7 +267,7 @@ enum hr_served hr_sim_node_serve(struct hr_sim_node *node, const struct hr_call 
     uint32_t count = node->config.workers, host = 0;
     struct hr_core *core = node->cores[call->msgid % count];
     enum hr_served served = hr_core_serve(core, call, now, out);
-    for (; call->msgid / count % 2 == 0 && hr_core_has_errand(core, &host); host++) {
+    for (; call->msgid / count % 2 == 0 && hr_core_has_cross_request(core, &host); host++) {
         (void)hr_core_visit(core, host, now);
     }
     return served;
@@ -347,7 +350,7 @@ static void take_letters(struct hr_sim_node *node, struct hr_now now)
     for (uint32_t i = 0; i < count * count; i++) {
         (void)hr_ring_publish(&node->rings[i]);
         while (hr_ring_next(&node->rings[i], &kind, &body)) {
-            hr_core_receive_letter(node->cores[i % count], i / count, (enum hr_letter_kind)kind, body, now);
+            hr_core_receive_letter(node->cores[i % count], i / count, (enum hr_peer_message_kind)kind, body, now);
         }
     }
 }
@@ -475,7 +478,7 @@ static enum hr_err drain(struct hr_core *core, struct hr_sim_disk *disk, struct 
         if (batch == NULL) {
             break;
         }
-        enum hr_err err = hr_platter_apply(&disk->platter, batch);
+        enum hr_err err = hr_disk_contents_apply(&disk->platter, batch);
         if (err != HR_OK) {
             return err;
         }

@@ -74,23 +74,23 @@ static const int64_t ranges[HR_STRIKE_COUNT][2] = {
  * and others, Swarm Testing, 2012). */
 struct swarm {
     struct hr_rng rng;
-    struct hr_dice_waits waits;
+    struct hr_random_waits waits;
     uint32_t strikes;
     hr_ns gap, lasts; /* means */
 };
 
 static struct swarm draw_swarm(const struct hr_schedule_wish *wish)
 {
-    struct swarm swarm = {.rng = hr_dice_fork(wish->seed, 1)};
-    hr_dice_waits_init(&swarm.waits);
+    struct swarm swarm = {.rng = hr_random_fork(wish->seed, 1)};
+    hr_random_waits_init(&swarm.waits);
     for (uint32_t i = 0; i < HR_STRIKE_COUNT; i++) {
         swarm.strikes |= hr_rng_chance(&swarm.rng, 1, 2) ? wish->strikes & 1U << i : 0;
     }
     swarm.strikes = swarm.strikes == 0 ? wish->strikes : swarm.strikes;
     hr_ns gap_max = (wish->until - wish->from) / STRIKES_MIN;
     gap_max = gap_max < GAP_MIN_NS ? GAP_MIN_NS : gap_max > GAP_MAX_NS ? GAP_MAX_NS : gap_max;
-    swarm.gap = hr_dice_between(&swarm.rng, GAP_MIN_NS, gap_max);
-    swarm.lasts = hr_dice_between(&swarm.rng, HR_NS_PER_S, 60 * HR_NS_PER_S);
+    swarm.gap = hr_random_between(&swarm.rng, GAP_MIN_NS, gap_max);
+    swarm.lasts = hr_random_between(&swarm.rng, HR_NS_PER_S, 60 * HR_NS_PER_S);
     return swarm;
 }
 
@@ -117,9 +117,10 @@ static struct hr_striking draw_striking(struct swarm *swarm, const struct hr_sch
 {
     struct hr_striking striking = {.from = from, .strike = draw_strike(swarm)};
     bool is_short = hr_rng_chance(&swarm->rng, 1, 2); /* over before what it broke has healed by itself */
-    hr_ns lasts = LASTS_MIN_NS + hr_dice_wait(&swarm->waits, &swarm->rng, is_short ? swarm->lasts / 32 : swarm->lasts);
+    hr_ns lasts =
+        LASTS_MIN_NS + hr_random_wait(&swarm->waits, &swarm->rng, is_short ? swarm->lasts / 32 : swarm->lasts);
     striking.until = from + lasts < wish->until ? from + lasts : wish->until;
-    striking.number = hr_dice_between(&swarm->rng, ranges[striking.strike][0], ranges[striking.strike][1]);
+    striking.number = hr_random_between(&swarm->rng, ranges[striking.strike][0], ranges[striking.strike][1]);
     striking.places[0] = draw_place(swarm, wish->shape);
     striking.places[1] =
         hr_rng_chance(&swarm->rng, 1, 4) ? (struct hr_sim_place){HR_SIM_PLACE_ALL, 0} : draw_place(swarm, wish->shape);
@@ -145,8 +146,8 @@ static enum hr_err add_swizzle(struct hr_schedule *schedule, struct swarm *swarm
     for (uint32_t i = 0; i < wish->shape.nodes; i++) {
         struct hr_striking one = *model;
         one.places[0] = (struct hr_sim_place){HR_SIM_PLACE_NODE, region * wish->shape.nodes + i};
-        one.from += hr_dice_between(&swarm->rng, 0, lasts / 3);
-        one.until -= hr_dice_between(&swarm->rng, 0, lasts / 3);
+        one.from += hr_random_between(&swarm->rng, 0, lasts / 3);
+        one.until -= hr_random_between(&swarm->rng, 0, lasts / 3);
         enum hr_err err = hr_rng_chance(&swarm->rng, 3, 4) ? hr_schedule_add(schedule, &one) : HR_OK;
         if (err != HR_OK) {
             return err;
@@ -161,7 +162,7 @@ enum hr_err hr_schedule_draw(struct hr_schedule *schedule, const struct hr_sched
     enum hr_err err = HR_OK;
     hr_ns at = wish->from;
     while (err == HR_OK && wish->strikes != 0) {
-        at += HR_NS_PER_MS + hr_dice_wait(&swarm.waits, &swarm.rng, swarm.gap);
+        at += HR_NS_PER_MS + hr_random_wait(&swarm.waits, &swarm.rng, swarm.gap);
         if (at + LASTS_MIN_NS >= wish->until) {
             break;
         }

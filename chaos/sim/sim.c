@@ -128,7 +128,7 @@ static void end_life(struct hr_sim *sim, uint32_t node)
 {
     struct hr_sim_member *member = &sim->members[node];
     if (sim->bounds != NULL) {
-        member->inherited += hr_tenure_counts(hr_core_tenure(member->node.core), 0).inherited;
+        member->inherited += hr_ownership_counts(hr_core_ownership(member->node.core), 0).inherited;
     }
     hr_sim_node_stop(&member->node);
     member->is_committing = member->is_leaving = false;
@@ -154,7 +154,7 @@ static void end_cleanly(struct hr_sim *sim, uint32_t node)
         hr_sim_node_persisted(&member->node, result.ticket, result.err, now);
     }
     sim->err = sim->err != HR_OK ? sim->err : hr_sim_node_drain(&member->node, &member->disk, now);
-    if (sim->bounds != NULL && hr_tenure_is_last(hr_core_tenure(member->node.core))) {
+    if (sim->bounds != NULL && hr_ownership_is_last(hr_core_ownership(member->node.core))) {
         hr_bounds_forget_memory(sim->bounds, hr_sim_region_of(sim->options->shape, node));
     }
     end_life(sim, node);
@@ -390,14 +390,14 @@ static void name_members(struct hr_sim *sim)
 /* Clocks of different machines: seconds apart from the start. */
 static void init_members(struct hr_sim *sim)
 {
-    struct hr_rng rng = hr_dice_fork(sim->options->seed, 7);
+    struct hr_rng rng = hr_random_fork(sim->options->seed, 7);
     for (uint32_t i = 0; i < sim->node_count; i++) {
         struct hr_sim_member *member = &sim->members[i];
         member->turn_at = INT64_MAX;
         member->region = hr_sim_region_of(sim->options->shape, i);
         member->clock = (struct hr_sim_clock){
-            .steady_base = HR_SIM_EPOCH_NS + hr_dice_between(&rng, -5 * HR_NS_PER_S, 5 * HR_NS_PER_S),
-            .wall_ahead_ns = hr_dice_between(&rng, -HR_NS_PER_S, HR_NS_PER_S),
+            .steady_base = HR_SIM_EPOCH_NS + hr_random_between(&rng, -5 * HR_NS_PER_S, 5 * HR_NS_PER_S),
+            .wall_ahead_ns = hr_random_between(&rng, -HR_NS_PER_S, HR_NS_PER_S),
         };
         hr_sim_disk_init(&member->disk, sim->options->seed + i);
     }
@@ -432,7 +432,7 @@ static enum hr_err init_timelines(struct hr_sim *sim)
 static enum hr_err init(struct hr_sim *sim, struct hr_problem *problem)
 {
     const struct hr_sim_options *options = sim->options;
-    sim->universe = hr_universe_new(options->limits, options->keys, options->seed, problem);
+    sim->universe = hr_key_space_new(options->limits, options->keys, options->seed, problem);
     sim->members = calloc(sim->node_count, sizeof(*sim->members));
     sim->net = hr_net_new(sim->node_count, options->seed);
     if (sim->universe == NULL || sim->members == NULL || sim->net == NULL) {
@@ -466,7 +466,7 @@ static void deinit(struct hr_sim *sim)
     hr_sim_clients_deinit(sim);
     hr_bounds_free(sim->bounds);
     hr_checker_free(sim->checker);
-    hr_universe_free(sim->universe);
+    hr_key_space_free(sim->universe);
     hr_net_free(sim->net);
     hr_queue_deinit(&sim->queue);
     hr_queue_deinit(&sim->asks_later);

@@ -101,15 +101,15 @@ static void plan_arrival(struct hr_sim *sim, uint32_t region)
 
 enum hr_err hr_sim_clients_init(struct hr_sim *sim)
 {
-    sim->rng = hr_dice_fork(sim->options->seed, 4);
-    sim->routes_rng = hr_dice_fork(sim->options->seed, 10);
-    hr_dice_waits_init(&sim->waits);
+    sim->rng = hr_random_fork(sim->options->seed, 4);
+    sim->routes_rng = hr_random_fork(sim->options->seed, 10);
+    hr_random_waits_init(&sim->waits);
     sim->load = (struct hr_load){
         .seed = sim->options->seed,
         .regions = sim->options->shape.regions,
         .rps = sim->options->rps,
         .shape_count = sim->universe->shape_count,
-        .rng = hr_dice_fork(sim->options->seed, 6),
+        .rng = hr_random_fork(sim->options->seed, 6),
         .waits = sim->waits,
     };
     sim->answer = malloc(ANSWER_BYTES_MAX);
@@ -197,7 +197,7 @@ static void lose(struct hr_sim *sim, uint32_t slot)
 
 static void plan_release(struct hr_sim *sim, const struct hr_sim_query *ask, struct hr_id128 lease, uint64_t ttl_ns)
 {
-    hr_ns in = hr_dice_wait(&sim->waits, &sim->rng, (hr_ns)(ttl_ns / 2));
+    hr_ns in = hr_random_wait(&sim->waits, &sim->rng, (hr_ns)(ttl_ns / 2));
     uint32_t slot = new_ask(sim);
     if (slot == 0) {
         return;
@@ -224,7 +224,7 @@ static uint64_t ttl_of(const struct hr_sim *sim, struct hr_span name)
 
 static void act_on_decision(struct hr_sim *sim, const struct hr_sim_query *ask)
 {
-    const struct hr_told_decision *told = &sim->told;
+    const struct hr_response_decision *told = &sim->told;
     for (uint32_t i = 0; told->allowed && i < told->row_count; i++) {
         if (told->rows[i].has_lease && hr_rng_chance(&sim->rng, 3, 4)) {
             plan_release(sim, ask, told->rows[i].lease, ttl_of(sim, told->rows[i].name));
@@ -236,7 +236,7 @@ static void act_on_decision(struct hr_sim *sim, const struct hr_sim_query *ask)
         ask_again(sim, ask, ask->node, told->retry_after_ms * HR_NS_PER_MS);
     }
     if (ask->id != 0 && ask->tries < HR_SIM_TRIES_MAX && hr_rng_chance(&sim->rng, 1, AGAIN_ONE_IN)) {
-        ask_again(sim, ask, ask->node, hr_dice_between(&sim->rng, HR_NS_PER_MS, 3 * HR_NS_PER_S));
+        ask_again(sim, ask, ask->node, hr_random_between(&sim->rng, HR_NS_PER_MS, 3 * HR_NS_PER_S));
     }
 }
 
@@ -326,7 +326,7 @@ static void count_decision(struct hr_sim *sim, const struct hr_sim_query *ask)
 static void note_latency(struct hr_sim *sim, const struct hr_sim_query *ask)
 {
     hr_histogram_add(&sim->outcome->latency[hr_sim_phase(sim)],
-                     (uint64_t)(sim->at - ask->asked_at + hr_dice_wait(&sim->waits, &sim->rng, CLIENT_DELAY_NS)));
+                     (uint64_t)(sim->at - ask->asked_at + hr_random_wait(&sim->waits, &sim->rng, CLIENT_DELAY_NS)));
 }
 
 static void judge_in_cluster(struct hr_sim *sim, const struct hr_sim_query *ask, struct hr_span result)

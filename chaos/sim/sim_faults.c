@@ -22,8 +22,8 @@ static struct hr_sim_link healthy_link(const struct hr_sim *sim, uint32_t from, 
     if (a == b) {
         return (struct hr_sim_link){.delay_ns = 200 * HR_NS_PER_US, .jitter_ns = 50 * HR_NS_PER_US};
     }
-    struct hr_rng rng = hr_dice_fork(sim->options->seed, 64 + (a < b ? a * 8 + b : b * 8 + a));
-    hr_ns delay_ns = hr_dice_between(&rng, 20, 140) * HR_NS_PER_MS;
+    struct hr_rng rng = hr_random_fork(sim->options->seed, 64 + (a < b ? a * 8 + b : b * 8 + a));
+    hr_ns delay_ns = hr_random_between(&rng, 20, 140) * HR_NS_PER_MS;
     return (struct hr_sim_link){.delay_ns = delay_ns, .jitter_ns = delay_ns / 20};
 }
 

@@ -69,7 +69,7 @@ struct hr_sim_held_packet {
 #define HR_SIM_FACTS 4
 
 struct hr_sim_fact {
-    struct hr_fact_version version;
+    struct hr_replicated_entry_version version;
     uint64_t value;
 };
 
@@ -113,7 +113,7 @@ struct hr_sim {
     uint64_t trace;
     uint32_t node_count;
     struct hr_sim_member *members;
-    struct hr_universe *universe;
+    struct hr_key_space *universe;
     struct hr_checker *checker;
     struct hr_bounds *bounds; /* NULL: each node is alone, and the checker knows exactly */
     char (*names)[HR_SIM_PLACE_BYTES_MAX];
@@ -127,7 +127,7 @@ struct hr_sim {
     struct hr_rng rng;        /* of the clients */
     struct hr_rng routes_rng; /* which of them route */
     struct hr_routes routes;
-    struct hr_dice_waits waits;
+    struct hr_random_waits waits;
     uint32_t *active, active_count;               /* indices of what strikes now */
     struct hr_sim_query *asks[HR_SIM_ASK_CHUNKS]; /* in chunks, which never move; slot 0 is not used */
     uint32_t ask_count, ask_free, waiting_count;
@@ -136,7 +136,7 @@ struct hr_sim {
     uint16_t *watch; /* of each shape, the timelines that it is on */
     hr_ns slot_ns;   /* of a timeline */
     char *answer;    /* the last one */
-    struct hr_told_decision told;
+    struct hr_response_decision told;
     struct hr_params params;
     struct hr_sim_outcome *outcome;
     enum hr_err err; /* anything but HR_OK ends the run */

@@ -36,10 +36,10 @@ struct hr_bounds_marks hr_sim_marks(void *user, uint32_t region)
     uint32_t nodes = sim->options->shape.nodes;
     for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
         struct hr_sim_member *member = &sim->members[i];
-        struct hr_tenure_counts counts = {0};
+        struct hr_ownership_counts counts = {0};
         if (hr_sim_node_is_up(&member->node)) {
-            counts = hr_tenure_counts(hr_core_tenure(core_of(sim, i)), 0);
-            member->lineage = hr_tenure_lineage(hr_core_tenure(core_of(sim, i)));
+            counts = hr_ownership_counts(hr_core_ownership(core_of(sim, i)), 0);
+            member->lineage = hr_ownership_lineage(hr_core_ownership(core_of(sim, i)));
         }
         marks.moves = mix(marks.moves, member->crashes);
         marks.moves = mix(mix(marks.moves, member->inherited + counts.inherited), member->lineage);
@@ -68,7 +68,7 @@ void hr_sim_watch_region(struct hr_sim *sim, uint32_t region)
     for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
         hr_ns safe = safe_until(sim, i), wall = hr_sim_now(sim, &sim->members[i]).wall.ns;
         if (hr_sim_node_is_up(&sim->members[i].node)) {
-            condition.founders += hr_tenure_counts(hr_core_tenure(core_of(sim, i)), 0).founded;
+            condition.founders += hr_ownership_counts(hr_core_ownership(core_of(sim, i)), 0).founded;
         }
         condition.safe_until = safe < condition.safe_until ? safe : condition.safe_until;
         condition.wall_min.ns = wall < condition.wall_min.ns ? wall : condition.wall_min.ns;
@@ -97,7 +97,7 @@ static uint32_t find_owners(const struct hr_sim *sim, uint32_t region, bool want
     for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
         const struct hr_sim_member *member = &sim->members[i];
         if (hr_sim_node_is_up(&member->node)) {
-            hr_tenure_add_mine(hr_core_tenure(core_of(sim, i)), hr_sim_now(sim, member).steady, owners);
+            hr_ownership_add_mine(hr_core_ownership(core_of(sim, i)), hr_sim_now(sim, member).steady, owners);
         }
     }
     if (have_all(owners, wants_some)) {
@@ -118,7 +118,7 @@ static bool is_one_lineage(const struct hr_sim *sim, uint32_t region)
     uint64_t lineage = 0;
     for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
         uint64_t own =
-            hr_sim_node_is_up(&sim->members[i].node) ? hr_tenure_lineage(hr_core_tenure(core_of(sim, i))) : 0;
+            hr_sim_node_is_up(&sim->members[i].node) ? hr_ownership_lineage(hr_core_ownership(core_of(sim, i))) : 0;
         if (own != 0 && lineage != 0 && own != lineage) {
             return false;
         }
@@ -167,7 +167,7 @@ static void check_members(struct hr_sim *sim, uint32_t node, bool far)
         uint64_t id = hr_member_id(hr_span_of(other->config.region), hr_span_of(other->config.name));
         const struct hr_member *member = find_member(members, id);
         bool agrees =
-            member != NULL && member->state == HR_MEMBER_ALIVE && hr_life_of(member->incarnation) == other->life;
+            member != NULL && member->state == HR_MEMBER_ALIVE && hr_generation_of(member->incarnation) == other->life;
         hr_checker_note(sim->checker, HR_CHECK_VIEWS, agrees, sim->at,
                         "%s takes %s for %s, %" PRId64 " ms after the last fault", sim->members[node].name,
                         sim->members[i].name, member == NULL ? "unknown" : hr_member_state_name(member->state),
@@ -182,9 +182,9 @@ static void check_region(struct hr_sim *sim, uint32_t region)
     hr_checker_note(sim->checker, HR_CHECK_VIEWS, partition == HR_PARTITIONS, sim->at,
                     "region %u: %u nodes answer for partition %u, %" PRId64 " ms after the last fault", region, owners,
                     partition, (sim->at - sim->struck_at) / HR_NS_PER_MS);
-    uint64_t version = hr_tenure_counts(hr_core_tenure(core_of(sim, region * nodes)), 0).version;
+    uint64_t version = hr_ownership_counts(hr_core_ownership(core_of(sim, region * nodes)), 0).version;
     for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
-        uint64_t own = hr_tenure_counts(hr_core_tenure(core_of(sim, i)), 0).version;
+        uint64_t own = hr_ownership_counts(hr_core_ownership(core_of(sim, i)), 0).version;
         hr_checker_note(sim->checker, HR_CHECK_VIEWS, own == version, sim->at,
                         "%s is at version %" PRIu64 " of the charter, another node of its region at %" PRIu64,
                         sim->members[i].name, own, version);
@@ -216,7 +216,7 @@ void hr_sim_watch(struct hr_sim *sim)
 
 /* --- facts --- */
 
-static bool is_newer(struct hr_fact_version a, struct hr_fact_version b)
+static bool is_newer(struct hr_replicated_entry_version a, struct hr_replicated_entry_version b)
 {
     return a.time != b.time ? a.time > b.time : a.writer > b.writer;
 }
@@ -238,7 +238,7 @@ void hr_sim_put_fact(struct hr_sim *sim, uint32_t node)
         return;
     }
     const struct hr_span bytes = {(const char *)&value, sizeof(value)};
-    struct hr_fact_version version = hr_core_next_version(member->node.core, hr_sim_now(sim, member));
+    struct hr_replicated_entry_version version = hr_core_next_version(member->node.core, hr_sim_now(sim, member));
     if (hr_core_write_fact(member->node.core, name_fact(index, name), bytes, version) != HR_OK) {
         return; /* it knows a newer one, by another's clock */
     }

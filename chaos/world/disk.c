@@ -10,7 +10,7 @@
 
 void hr_sim_disk_init(struct hr_sim_disk *disk, uint64_t seed)
 {
-    *disk = (struct hr_sim_disk){.state = {SYNC_MIN_NS, SYNC_MAX_NS, false, false}, .rng = hr_dice_fork(seed, 3)};
+    *disk = (struct hr_sim_disk){.state = {SYNC_MIN_NS, SYNC_MAX_NS, false, false}, .rng = hr_random_fork(seed, 3)};
 }
 
 void hr_sim_disk_deinit(struct hr_sim_disk *disk)
@@ -18,7 +18,7 @@ void hr_sim_disk_deinit(struct hr_sim_disk *disk)
     for (uint32_t i = 0; i < HR_SIM_BATCHES_MAX; i++) {
         free(disk->waiting[i].batch.memory);
     }
-    hr_platter_deinit(&disk->platter);
+    hr_disk_contents_deinit(&disk->platter);
     *disk = (struct hr_sim_disk){0};
 }
 
@@ -51,7 +51,7 @@ enum hr_err hr_sim_disk_commit(struct hr_sim_disk *disk, uint64_t ticket, const 
     if (err == HR_OK) {
         waiting->ticket = ticket;
         disk->count++;
-        *ret_took_ns = hr_dice_between(&disk->rng, disk->state.sync_min_ns, disk->state.sync_max_ns);
+        *ret_took_ns = hr_random_between(&disk->rng, disk->state.sync_min_ns, disk->state.sync_max_ns);
     }
     return err;
 }
@@ -67,7 +67,7 @@ static struct hr_store_result sync_one(struct hr_sim_disk *disk)
     } else if (disk->state.is_full && waiting->batch.put_count > 0) {
         result.err = HR_E_FULL;
     } else {
-        result.err = hr_platter_apply(&disk->platter, &waiting->batch);
+        result.err = hr_disk_contents_apply(&disk->platter, &waiting->batch);
     }
     return result;
 }

@@ -28,7 +28,7 @@ struct hr_sim_batch {
 };
 
 struct hr_sim_disk {
-    struct hr_platter platter;
+    struct hr_disk_contents platter;
     struct hr_sim_disk_state state;
     struct hr_rng rng;
     struct hr_sim_batch waiting[HR_SIM_BATCHES_MAX]; /* a ring */

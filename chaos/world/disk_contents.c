@@ -8,7 +8,7 @@
 
 #define ROOM_MIN 1024
 
-struct hr_platter_record {
+struct hr_disk_contents_record {
     uint32_t hash;     /* the low bits of the key's: most other keys are told apart without a look at them */
     uint8_t key_bytes; /* 0: an empty place */
     uint32_t bytes, room;
@@ -21,10 +21,10 @@ static uint32_t hash_of(struct hr_span key)
 }
 
 /* The place of a key, or the empty one where it would be. Requires: there is an empty one. */
-static struct hr_platter_record *find(const struct hr_platter *platter, struct hr_span key, uint32_t hash)
+static struct hr_disk_contents_record *find(const struct hr_disk_contents *platter, struct hr_span key, uint32_t hash)
 {
     for (uint32_t at = hash & (platter->room - 1);; at = (at + 1) & (platter->room - 1)) {
-        struct hr_platter_record *record = &platter->records[at];
+        struct hr_disk_contents_record *record = &platter->records[at];
         if (record->key_bytes == 0) {
             return record;
         }
@@ -34,15 +34,16 @@ static struct hr_platter_record *find(const struct hr_platter *platter, struct h
     }
 }
 
-static enum hr_err grow(struct hr_platter *platter)
+static enum hr_err grow(struct hr_disk_contents *platter)
 {
-    struct hr_platter larger = {.count = platter->count, .room = platter->room == 0 ? ROOM_MIN : platter->room * 2};
+    struct hr_disk_contents larger = {.count = platter->count,
+                                      .room = platter->room == 0 ? ROOM_MIN : platter->room * 2};
     larger.records = calloc(larger.room, sizeof(*larger.records));
     if (larger.records == NULL) {
         return HR_E_MEMORY;
     }
     for (uint32_t i = 0; i < platter->room; i++) {
-        const struct hr_platter_record *record = &platter->records[i];
+        const struct hr_disk_contents_record *record = &platter->records[i];
         if (record->key_bytes > 0) {
             *find(&larger, (struct hr_span){record->at, record->key_bytes}, record->hash) = *record;
         }
@@ -52,13 +53,13 @@ static enum hr_err grow(struct hr_platter *platter)
     return HR_OK;
 }
 
-static enum hr_err put(struct hr_platter *platter, const struct hr_batch_op *op)
+static enum hr_err put(struct hr_disk_contents *platter, const struct hr_batch_op *op)
 {
     if (platter->count >= platter->room / 2 && grow(platter) != HR_OK) {
         return HR_E_MEMORY;
     }
     uint32_t hash = hash_of(op->key);
-    struct hr_platter_record *record = find(platter, op->key, hash);
+    struct hr_disk_contents_record *record = find(platter, op->key, hash);
     if (record->key_bytes == 0 || record->room < op->value.bytes) {
         char *at = realloc(record->at, HR_STORE_KEY_BYTES_MAX + op->value.bytes);
         if (at == NULL) {
@@ -77,7 +78,7 @@ static enum hr_err put(struct hr_platter *platter, const struct hr_batch_op *op)
 }
 
 /* Whatever would no longer be found moves up (Knuth, The Art of Computer Programming 3, 6.4, algorithm R). */
-static void close_gap(struct hr_platter *platter, uint32_t gap)
+static void close_gap(struct hr_disk_contents *platter, uint32_t gap)
 {
     uint32_t mask = platter->room - 1;
     for (uint32_t at = (gap + 1) & mask; platter->records[at].key_bytes > 0; at = (at + 1) & mask) {
@@ -87,12 +88,12 @@ static void close_gap(struct hr_platter *platter, uint32_t gap)
             gap = at;
         }
     }
-    platter->records[gap] = (struct hr_platter_record){0};
+    platter->records[gap] = (struct hr_disk_contents_record){0};
 }
 
-static void erase(struct hr_platter *platter, struct hr_span key)
+static void erase(struct hr_disk_contents *platter, struct hr_span key)
 {
-    struct hr_platter_record *record = platter->room == 0 ? NULL : find(platter, key, hash_of(key));
+    struct hr_disk_contents_record *record = platter->room == 0 ? NULL : find(platter, key, hash_of(key));
     if (record == NULL || record->key_bytes == 0) {
         return;
     }
@@ -101,7 +102,7 @@ static void erase(struct hr_platter *platter, struct hr_span key)
     close_gap(platter, (uint32_t)(record - platter->records));
 }
 
-enum hr_err hr_platter_apply(struct hr_platter *platter, const struct hr_store_batch *batch)
+enum hr_err hr_disk_contents_apply(struct hr_disk_contents *platter, const struct hr_store_batch *batch)
 {
     struct hr_batch_op op;
     size_t offset = 0;
@@ -115,28 +116,28 @@ enum hr_err hr_platter_apply(struct hr_platter *platter, const struct hr_store_b
     return HR_OK;
 }
 
-void hr_platter_deinit(struct hr_platter *platter)
+void hr_disk_contents_deinit(struct hr_disk_contents *platter)
 {
     for (uint32_t i = 0; i < platter->room; i++) {
         free(platter->records[i].at);
     }
     free(platter->records);
-    *platter = (struct hr_platter){0};
+    *platter = (struct hr_disk_contents){0};
 }
 
 static int compare(const void *a, const void *b)
 {
-    const struct hr_platter_record *x = *(const struct hr_platter_record *const *)a;
-    const struct hr_platter_record *y = *(const struct hr_platter_record *const *)b;
+    const struct hr_disk_contents_record *x = *(const struct hr_disk_contents_record *const *)a;
+    const struct hr_disk_contents_record *y = *(const struct hr_disk_contents_record *const *)b;
     int order = memcmp(x->at, y->at, x->key_bytes < y->key_bytes ? x->key_bytes : y->key_bytes);
     return order != 0 ? order : x->key_bytes - y->key_bytes;
 }
 
-enum hr_err hr_platter_load(const struct hr_platter *platter, enum hr_record_kind kind, hr_store_visit *visit,
-                            void *user, struct hr_store_loaded *ret_loaded)
+enum hr_err hr_disk_contents_load(const struct hr_disk_contents *platter, enum hr_record_kind kind,
+                                  hr_store_visit *visit, void *user, struct hr_store_loaded *ret_loaded)
 {
     *ret_loaded = (struct hr_store_loaded){0};
-    const struct hr_platter_record **found = calloc((size_t)platter->count + 1, sizeof(*found));
+    const struct hr_disk_contents_record **found = calloc((size_t)platter->count + 1, sizeof(*found));
     uint32_t count = 0;
     if (found == NULL) {
         return HR_E_MEMORY;
@@ -146,7 +147,7 @@ enum hr_err hr_platter_load(const struct hr_platter *platter, enum hr_record_kin
             found[count++] = &platter->records[i];
         }
     }
-    qsort(found, count, sizeof(const struct hr_platter_record *), compare);
+    qsort(found, count, sizeof(const struct hr_disk_contents_record *), compare);
     enum hr_err err = HR_OK;
     for (uint32_t i = 0; i < count && err == HR_OK; i++) {
         struct hr_span key = {found[i]->at, found[i]->key_bytes};

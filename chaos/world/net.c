@@ -43,7 +43,7 @@ struct hr_net {
     uint32_t node_count;
     struct path *paths;
     struct hr_rng rng;
-    struct hr_dice_waits waits;
+    struct hr_random_waits waits;
     struct hr_queue queue;
     struct flight **slots; /* by number; NULL: free, or its packet was dropped */
     uint32_t slot_count, slots_room;
@@ -67,8 +67,8 @@ struct hr_net *hr_net_new(uint32_t node_count, uint64_t seed)
         free(paths);
         return NULL;
     }
-    *net = (struct hr_net){.node_count = node_count, .paths = paths, .rng = hr_dice_fork(seed, 5)};
-    hr_dice_waits_init(&net->waits);
+    *net = (struct hr_net){.node_count = node_count, .paths = paths, .rng = hr_random_fork(seed, 5)};
+    hr_random_waits_init(&net->waits);
     for (size_t i = 0; i < (size_t)node_count * node_count; i++) {
         paths[i].held_end = &paths[i].held;
     }
@@ -166,7 +166,7 @@ static bool strikes(struct hr_net *net, uint32_t ppm)
 
 static hr_ns draw_delay(struct hr_net *net, const struct hr_sim_link *link)
 {
-    return link->delay_ns + (link->jitter_ns > 0 ? hr_dice_wait(&net->waits, &net->rng, link->jitter_ns) : 0);
+    return link->delay_ns + (link->jitter_ns > 0 ? hr_random_wait(&net->waits, &net->rng, link->jitter_ns) : 0);
 }
 
 /* When a packet that leaves now has left, which a narrow link takes its time for. */
@@ -192,7 +192,7 @@ static bool draw_arrival(struct hr_net *net, struct path *path, enum hr_lane lan
     hr_ns at = departure(path, bytes, now) + draw_delay(net, link);
     if (lane == HR_LANE_GOSSIP) {
         bool is_held_back = strikes(net, link->overtake_ppm);
-        *ret_at = at + (is_held_back ? hr_dice_between(&net->rng, 0, 10 * (link->delay_ns + link->jitter_ns)) : 0);
+        *ret_at = at + (is_held_back ? hr_random_between(&net->rng, 0, 10 * (link->delay_ns + link->jitter_ns)) : 0);
         return true;
     }
     at += is_lost ? RETRANSMIT_NS : 0;

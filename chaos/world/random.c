@@ -20,11 +20,11 @@ static uint64_t log2_fixed(uint64_t x)
 }
 
 /* -ln((2i + 1) / 2n) = log2(2n / (2i + 1)) ln 2, of the middle of each step. */
-void hr_dice_waits_init(struct hr_dice_waits *ret_waits)
+void hr_random_waits_init(struct hr_random_waits *ret_waits)
 {
     const uint64_t ln2 = 45426; /* ln 2 with 16 bits behind the point */
-    for (uint64_t i = 0; i < HR_DICE_STEPS; i++) {
-        uint64_t ratio = ((UINT64_C(2) * HR_DICE_STEPS) << 32) / (2 * i + 1);
+    for (uint64_t i = 0; i < HR_RANDOM_STEPS; i++) {
+        uint64_t ratio = ((UINT64_C(2) * HR_RANDOM_STEPS) << 32) / (2 * i + 1);
         ret_waits->quantile[i] = (uint32_t)(log2_fixed(ratio) * ln2 >> 16);
     }
 }

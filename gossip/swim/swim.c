@@ -19,7 +19,7 @@ static const struct hr_swim_timings defaults = {
 /* A table's rumor must fit into a letter, a few into a probe's. */
 static_assert(HR_SWIM_PROBE_BYTES_MAX > 32 + 3 * HR_MEMBER_NAME_BYTES_MAX + 2 * HR_MEMBER_ADDRESS_BYTES_MAX,
               "one fits");
-static_assert(HR_SWIM_TABLE_BYTES_MAX <= HR_LETTER_BYTES_MAX, "a part of a table is a letter");
+static_assert(HR_SWIM_TABLE_BYTES_MAX <= HR_PEER_MESSAGE_BYTES_MAX, "a part of a table is a letter");
 
 /* Start. */
 
@@ -106,7 +106,7 @@ static bool config_is_valid(const struct hr_swim_config *config)
             return false;
         }
     }
-    return self->incarnation >= 1 && self->incarnation <= HR_LIFE_MAX && self->weight >= 1 &&
+    return self->incarnation >= 1 && self->incarnation <= HR_GENERATION_MAX && self->weight >= 1 &&
            self->weight <= HR_MEMBER_WEIGHT_MAX && self->last_worker < HR_WORKERS_MAX &&
            text_is_valid(self->name, 1, HR_MEMBER_NAME_BYTES_MAX) &&
            text_is_valid(self->region, 1, HR_MEMBER_NAME_BYTES_MAX) &&
@@ -121,7 +121,7 @@ static void add_self(struct hr_swim *swim, const struct hr_member *self)
 {
     struct hr_member named = *self;
     named.id = hr_member_id(hr_span_of(self->region), hr_span_of(self->name));
-    named.incarnation = hr_life_begin(self->incarnation);
+    named.incarnation = hr_generation_begin(self->incarnation);
     named.state = HR_MEMBER_ALIVE;
     struct hr_rumor rumor = hr_rumor_of(&named, 0, true);
     swim->members.self = hr_swim_add(swim, &rumor);

@@ -94,13 +94,14 @@ struct hr_swim;
 
 size_t hr_swim_bytes(const struct hr_swim_config *config);
 
-/* NULL: memory is too small or not on a multiple of 8, or the config is out of range: a life of 0 or above HR_LIFE_MAX,
- * an empty name, region or gossip address or one that is not printable ASCII, a weight of 0, too many seeds or members,
- * a period above HR_SWIM_PERIOD_NS_MAX or a timeout that is not below it. The outbox is borrowed for the life of it. */
+/* NULL: memory is too small or not on a multiple of 8, or the config is out of range: a life of 0 or above
+ * HR_GENERATION_MAX, an empty name, region or gossip address or one that is not printable ASCII, a weight of 0, too
+ * many seeds or members, a period above HR_SWIM_PERIOD_NS_MAX or a timeout that is not below it. The outbox is borrowed
+ * for the life of it. */
 HR_MUST struct hr_swim *hr_swim_init(const struct hr_swim_config *config, struct hr_outbox *outbox, void *memory,
                                      size_t memory_bytes);
 
-/* One letter of kind HR_LETTER_SWIM, as its envelope opened. */
+/* One letter of kind HR_PEER_MESSAGE_SWIM, as its envelope opened. */
 void hr_swim_receive(struct hr_swim *swim, uint64_t from, struct hr_span body, hr_ns now);
 
 /* What time brings. Call it at the deadline, or any time before. The first call begins; letters that came earlier

@@ -56,7 +56,7 @@ static bool comes_before(struct hr_span a, struct hr_span b)
  * two has to yield, and all must see it alike, so the address decides. Only meta can tell. */
 static bool is_later_life(const struct hr_rumor *rumor, const struct hr_member *member)
 {
-    uint64_t life = hr_life_of(rumor->incarnation), known_life = hr_life_of(member->incarnation);
+    uint64_t life = hr_generation_of(rumor->incarnation), known_life = hr_generation_of(member->incarnation);
     if (life != known_life) {
         return life > known_life;
     }
@@ -146,7 +146,7 @@ uint32_t hr_swim_add(struct hr_swim *swim, const struct hr_rumor *rumor)
     struct hr_members *members = &swim->members;
     if (members->count == members->count_max) {
         swim->counts.table_full++;
-        hr_swim_report(swim, HR_SWIM_TABLE_FULL, HR_MEMBER_NONE, hr_life_of(rumor->incarnation));
+        hr_swim_report(swim, HR_SWIM_TABLE_FULL, HR_MEMBER_NONE, hr_generation_of(rumor->incarnation));
         return HR_MEMBER_NONE;
     }
     uint32_t index = members->count++;
@@ -204,7 +204,7 @@ static void meet(struct hr_swim *swim, const struct hr_rumor *rumor, hr_ns now)
         begin_suspicion(swim, index, rumor->accuser, now);
     }
     if (hr_member_is_live(&swim->members.all[index])) {
-        hr_swim_report(swim, HR_SWIM_JOINED, index, hr_life_of(rumor->incarnation));
+        hr_swim_report(swim, HR_SWIM_JOINED, index, hr_generation_of(rumor->incarnation));
     }
     hr_swim_tell(swim, index);
     hr_swim_exchange_soon(swim, now);
@@ -270,7 +270,7 @@ static void believe(struct hr_swim *swim, uint32_t index, const struct hr_rumor 
     }
     if (is_change) {
         swim->members.view++;
-        hr_swim_report(swim, event, index, hr_life_of(rumor->incarnation));
+        hr_swim_report(swim, event, index, hr_generation_of(rumor->incarnation));
     }
     hr_swim_tell(swim, index);
     if (rumor->state == HR_MEMBER_SUSPECT) {
@@ -280,7 +280,7 @@ static void believe(struct hr_swim *swim, uint32_t index, const struct hr_rumor 
 
 static void report_conflict(struct hr_swim *swim, uint32_t index, const struct hr_rumor *rumor)
 {
-    uint64_t life = hr_life_of(rumor->incarnation);
+    uint64_t life = hr_generation_of(rumor->incarnation);
     if (swim->peers[index].conflict_life != life) {
         swim->peers[index].conflict_life = life;
         hr_swim_report(swim, HR_SWIM_NAME_CONFLICT, index, life);
@@ -291,7 +291,7 @@ bool hr_swim_tell_outlived(struct hr_swim *swim, const struct hr_rumor *rumor)
 {
     uint32_t index = hr_members_find(&swim->members, rumor->id);
     if (index == HR_MEMBER_NONE || index == swim->members.self || !rumor->has_meta ||
-        hr_life_of(rumor->incarnation) >= hr_life_of(swim->members.all[index].incarnation)) {
+        hr_generation_of(rumor->incarnation) >= hr_generation_of(swim->members.all[index].incarnation)) {
         return false;
     }
     notify(swim, rumor->gossip, index);
@@ -301,7 +301,7 @@ bool hr_swim_tell_outlived(struct hr_swim *swim, const struct hr_rumor *rumor)
 static void hear_of_other(struct hr_swim *swim, uint32_t index, const struct hr_rumor *rumor, hr_ns now)
 {
     const struct hr_member *member = &swim->members.all[index];
-    uint64_t life = hr_life_of(rumor->incarnation), known_life = hr_life_of(member->incarnation);
+    uint64_t life = hr_generation_of(rumor->incarnation), known_life = hr_generation_of(member->incarnation);
     if (life > known_life && !rumor->has_meta) {
         return; /* where it is reached in that life, a rumor with meta will tell */
     }
@@ -327,13 +327,13 @@ static void refute(struct hr_swim *swim, const struct hr_rumor *rumor)
 {
     struct hr_member *self = hr_swim_self(swim);
     uint64_t incarnation = rumor->incarnation + 1;
-    if (hr_defect(NEVER_REFUTES) || hr_life_of(incarnation) != hr_life_of(self->incarnation)) {
+    if (hr_defect(NEVER_REFUTES) || hr_generation_of(incarnation) != hr_generation_of(self->incarnation)) {
         return; /* its words are used up: after a million denials it may be dead */
     }
     self->incarnation = incarnation;
     swim->counts.refutations++;
     hr_swim_worsen(swim, 1);
-    hr_swim_report(swim, HR_SWIM_REFUTED, swim->members.self, hr_life_of(incarnation));
+    hr_swim_report(swim, HR_SWIM_REFUTED, swim->members.self, hr_generation_of(incarnation));
     hr_swim_tell(swim, swim->members.self);
 }
 
@@ -341,7 +341,7 @@ static void yield_name(struct hr_swim *swim, const struct hr_rumor *rumor)
 {
     swim->is_usurped = true;
     copy_text(swim->usurper, rumor->gossip);
-    hr_swim_report(swim, HR_SWIM_USURPED, swim->members.self, hr_life_of(rumor->incarnation));
+    hr_swim_report(swim, HR_SWIM_USURPED, swim->members.self, hr_generation_of(rumor->incarnation));
 }
 
 /* A later life of this node's name. At this node's address it is its own, forgotten past; elsewhere it is another. */
@@ -364,7 +364,7 @@ static void hear_of_later_life(struct hr_swim *swim, const struct hr_rumor *rumo
 static void hear_of_self(struct hr_swim *swim, const struct hr_rumor *rumor)
 {
     const struct hr_member *self = hr_swim_self(swim);
-    uint64_t life = hr_life_of(rumor->incarnation), own_life = hr_life_of(self->incarnation);
+    uint64_t life = hr_generation_of(rumor->incarnation), own_life = hr_generation_of(self->incarnation);
     if (life > own_life) {
         hear_of_later_life(swim, rumor, life);
         return;

@@ -111,10 +111,10 @@ static void write_news(struct hr_swim *swim, struct hr_le_writer *writer, unsign
 
 static void put(struct hr_swim *swim, uint64_t to, struct hr_span address, enum hr_lane lane, size_t bytes)
 {
-    struct hr_letter letter = {
+    struct hr_peer_message letter = {
         .to = to,
         .lane = lane,
-        .kind = HR_LETTER_SWIM,
+        .kind = HR_PEER_MESSAGE_SWIM,
         .address = address,
         .body = {(const char *)swim->letter, bytes},
     };

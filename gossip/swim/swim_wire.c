@@ -151,7 +151,7 @@ bool hr_rumor_read(struct hr_le_reader *reader, struct hr_rumor *ret_rumor)
     if (rumor.has_meta) {
         read_meta(reader, &rumor);
     }
-    if (reader->failed || rumor.id == 0 || hr_life_of(rumor.incarnation) == 0 ||
+    if (reader->failed || rumor.id == 0 || hr_generation_of(rumor.incarnation) == 0 ||
         rumor.incarnation > HR_INCARNATION_MAX || (state & ~(STATE_MASK | HAS_META)) != 0) {
         return false;
     }

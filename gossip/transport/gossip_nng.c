@@ -27,7 +27,7 @@
 struct peer {
     uint64_t hash; /* of the address; 0: the slot is free */
     uint64_t used; /* by the count of sends */
-    struct hr_way *way;
+    struct hr_outbound *way;
 };
 
 struct hr_gossip {
@@ -43,7 +43,7 @@ struct hr_gossip {
     struct hr_gossip_counts counts; /* but those below, which other threads count */
     atomic_uint_least64_t received, turned_away;
     pthread_mutex_t guests_lock;
-    struct hr_guests guests; /* by the numbers of nng's pipes */
+    struct hr_inbound guests; /* by the numbers of nng's pipes */
     struct hr_gossip *next_left;
     struct peer peers[HR_GOSSIP_PEERS_MAX];
 };
@@ -201,7 +201,7 @@ static bool load_tls(struct hr_gossip *gossip, const struct hr_gossip_config *co
 static void note_heard(struct hr_gossip *gossip, nng_pipe pipe)
 {
     (void)pthread_mutex_lock(&gossip->guests_lock);
-    hr_guests_hear(&gossip->guests, pipe.id);
+    hr_inbound_hear(&gossip->guests, pipe.id);
     (void)pthread_mutex_unlock(&gossip->guests_lock);
 }
 
@@ -228,9 +228,9 @@ static void note_pipe(nng_pipe pipe, nng_pipe_ev event, void *user)
     nng_pipe leaves = {0};
     (void)pthread_mutex_lock(&gossip->guests_lock);
     if (event == NNG_PIPE_EV_REM_POST) {
-        hr_guests_leave(&gossip->guests, pipe.id);
+        hr_inbound_leave(&gossip->guests, pipe.id);
     } else {
-        leaves.id = hr_guests_enter(&gossip->guests, pipe.id);
+        leaves.id = hr_inbound_enter(&gossip->guests, pipe.id);
     }
     (void)pthread_mutex_unlock(&gossip->guests_lock);
     if (leaves.id != 0) {
@@ -325,13 +325,13 @@ static struct peer *peer_of(struct hr_gossip *gossip, struct hr_span address)
     if (!split(address, host, port) || is_secure != gossip->is_secure) {
         return NULL; /* a member may say any address of itself: only these two kinds are ever dialled */
     }
-    hr_way_close(peer->way);
+    hr_outbound_close(peer->way);
     *peer = (struct peer){.hash = 0};
     memcpy(text, address.at, address.bytes);
     text[address.bytes] = '\0';
     nng_sockaddr own;
-    const struct hr_way_config way = {text, own_address(gossip, host, &own) ? &own : NULL, gossip->client};
-    peer->way = hr_way_open(&way);
+    const struct hr_outbound_config way = {text, own_address(gossip, host, &own) ? &own : NULL, gossip->client};
+    peer->way = hr_outbound_open(&way);
     if (peer->way == NULL) {
         return NULL;
     }
@@ -347,7 +347,7 @@ bool hr_gossip_send(struct hr_gossip *gossip, struct hr_span address, struct hr_
         return false;
     }
     peer->used = ++gossip->sends;
-    bool is_sent = hr_way_put(peer->way, packet);
+    bool is_sent = hr_outbound_put(peer->way, packet);
     *(is_sent ? &gossip->counts.sent : &gossip->counts.dropped) += 1;
     return is_sent;
 }
@@ -357,7 +357,7 @@ void hr_gossip_heard(struct hr_gossip *gossip, struct hr_span address)
     uint64_t hash = hash_of(address);
     struct peer *peer = find_peer(gossip, hash);
     if (peer->hash == hash) {
-        hr_way_heard(peer->way);
+        hr_outbound_heard(peer->way);
     }
 }
 
@@ -365,7 +365,7 @@ void hr_gossip_renew(struct hr_gossip *gossip)
 {
     for (uint32_t i = 0; i < HR_GOSSIP_PEERS_MAX; i++) {
         if (gossip->peers[i].hash != 0) {
-            hr_way_renew(gossip->peers[i].way);
+            hr_outbound_renew(gossip->peers[i].way);
         }
     }
 }
@@ -440,7 +440,7 @@ void hr_gossip_close(struct hr_gossip *gossip)
     (void)nng_close(gossip->pull); /* its only error is that it is closed already */
     nng_aio_free(gossip->receiving);
     for (uint32_t i = 0; i < HR_GOSSIP_PEERS_MAX; i++) {
-        hr_way_close(gossip->peers[i].way);
+        hr_outbound_close(gossip->peers[i].way);
     }
     release(gossip);
 }

@@ -21,7 +21,7 @@ struct packet {
     nng_time put_at;
 };
 
-struct hr_way {
+struct hr_outbound {
     pthread_mutex_t lock; /* recursive: nng may call back at once */
     nng_stream_dialer *dialer;
     nng_stream *stream; /* OPEN, BROKEN */
@@ -42,14 +42,14 @@ struct hr_way {
 
 /* --- what waits --- */
 
-static void drop_first(struct hr_way *way)
+static void drop_first(struct hr_outbound *way)
 {
     free(way->waiting[way->first].at);
     way->first = (way->first + 1) % HR_GOSSIP_QUEUE_MAX;
     way->count--;
 }
 
-static bool queue(struct hr_way *way, struct hr_span packet, nng_time now)
+static bool queue(struct hr_outbound *way, struct hr_span packet, nng_time now)
 {
     uint8_t *at = way->count < HR_GOSSIP_QUEUE_MAX ? malloc(LENGTH_BYTES + packet.bytes) : NULL;
     if (at == NULL) {
@@ -66,15 +66,15 @@ static bool queue(struct hr_way *way, struct hr_span packet, nng_time now)
 
 /* --- a connection --- */
 
-static void start_dialling(struct hr_way *way)
+static void start_dialling(struct hr_outbound *way)
 {
     way->state = DIALING;
-    nng_aio_set_timeout(way->dial, HR_WAY_DIAL_MS);
+    nng_aio_set_timeout(way->dial, HR_OUTBOUND_DIAL_MS);
     nng_stream_dialer_dial(way->dialer, way->dial);
 }
 
 /* The rest of the greeting, or of the first packet that waits. */
-static void start_sending(struct hr_way *way)
+static void start_sending(struct hr_outbound *way)
 {
     const struct packet *packet = &way->waiting[way->first];
     nng_iov iov = {way->greeting, GREETING_BYTES};
@@ -89,7 +89,7 @@ static void start_sending(struct hr_way *way)
 }
 
 /* Its end is noticed by that. */
-static void start_receiving(struct hr_way *way)
+static void start_receiving(struct hr_outbound *way)
 {
     nng_iov iov = {way->unread, sizeof(way->unread)};
     way->is_receiving = true;
@@ -97,16 +97,16 @@ static void start_receiving(struct hr_way *way)
     nng_stream_recv(way->stream, way->receive);
 }
 
-static void start_pause(struct hr_way *way)
+static void start_pause(struct hr_outbound *way)
 {
-    nng_duration pause = way->pause_ms == 0 ? HR_WAY_PAUSE_MS_MIN : 2 * way->pause_ms;
-    way->pause_ms = pause < HR_WAY_PAUSE_MS_MAX ? pause : HR_WAY_PAUSE_MS_MAX;
+    nng_duration pause = way->pause_ms == 0 ? HR_OUTBOUND_PAUSE_MS_MIN : 2 * way->pause_ms;
+    way->pause_ms = pause < HR_OUTBOUND_PAUSE_MS_MAX ? pause : HR_OUTBOUND_PAUSE_MS_MAX;
     way->state = PAUSED;
     nng_sleep_aio(way->pause_ms, way->pause);
 }
 
 /* What was begun to be sent goes once more, over the next one: nobody has the whole of it. */
-static void break_off(struct hr_way *way)
+static void break_off(struct hr_outbound *way)
 {
     if (way->state == OPEN) {
         way->state = BROKEN;
@@ -114,7 +114,7 @@ static void break_off(struct hr_way *way)
     }
 }
 
-static void end_broken(struct hr_way *way)
+static void end_broken(struct hr_outbound *way)
 {
     if (way->is_sending || way->is_receiving) {
         return; /* nng has not let go of it */
@@ -125,7 +125,7 @@ static void end_broken(struct hr_way *way)
 }
 
 /* Starts what is to be done next, if anything is. */
-static void tend(struct hr_way *way)
+static void tend(struct hr_outbound *way)
 {
     if (way->is_closed) {
         return;
@@ -141,15 +141,15 @@ static void tend(struct hr_way *way)
 
 /* --- what nng has done --- */
 
-static void give_up_old(struct hr_way *way)
+static void give_up_old(struct hr_outbound *way)
 {
     nng_time now = nng_clock();
-    while (way->count > 0 && now - way->waiting[way->first].put_at > HR_WAY_WAIT_MS) {
+    while (way->count > 0 && now - way->waiting[way->first].put_at > HR_OUTBOUND_WAIT_MS) {
         drop_first(way);
     }
 }
 
-static void take_stream(struct hr_way *way)
+static void take_stream(struct hr_outbound *way)
 {
     way->stream = nng_aio_get_output(way->dial, 0);
     way->state = OPEN;
@@ -162,7 +162,7 @@ static void take_stream(struct hr_way *way)
 
 static void on_dialled(void *user)
 {
-    struct hr_way *way = user;
+    struct hr_outbound *way = user;
     (void)pthread_mutex_lock(&way->lock);
     if (nng_aio_result(way->dial) == 0) {
         take_stream(way);
@@ -176,14 +176,14 @@ static void on_dialled(void *user)
 
 static void on_paused(void *user)
 {
-    struct hr_way *way = user;
+    struct hr_outbound *way = user;
     (void)pthread_mutex_lock(&way->lock);
     way->state = IDLE;
     tend(way);
     (void)pthread_mutex_unlock(&way->lock);
 }
 
-static void note_sent(struct hr_way *way, size_t bytes)
+static void note_sent(struct hr_outbound *way, size_t bytes)
 {
     size_t whole = way->has_greeted ? way->waiting[way->first].bytes : GREETING_BYTES;
     way->done += bytes;
@@ -199,7 +199,7 @@ static void note_sent(struct hr_way *way, size_t bytes)
 
 static void on_sent(void *user)
 {
-    struct hr_way *way = user;
+    struct hr_outbound *way = user;
     (void)pthread_mutex_lock(&way->lock);
     way->is_sending = false;
     if (nng_aio_result(way->sent) != 0) {
@@ -213,7 +213,7 @@ static void on_sent(void *user)
 
 static void on_received(void *user)
 {
-    struct hr_way *way = user;
+    struct hr_outbound *way = user;
     (void)pthread_mutex_lock(&way->lock);
     way->is_receiving = false;
     if (nng_aio_result(way->receive) != 0) {
@@ -227,11 +227,11 @@ static void on_received(void *user)
 
 /* --- for the caller --- */
 
-bool hr_way_put(struct hr_way *way, struct hr_span packet)
+bool hr_outbound_put(struct hr_outbound *way, struct hr_span packet)
 {
     nng_time now = nng_clock();
     (void)pthread_mutex_lock(&way->lock);
-    if (way->unheard_since != 0 && now - way->unheard_since > HR_WAY_SILENT_MS) {
+    if (way->unheard_since != 0 && now - way->unheard_since > HR_OUTBOUND_SILENT_MS) {
         break_off(way);
         way->unheard_since = 0;
     }
@@ -242,17 +242,17 @@ bool hr_way_put(struct hr_way *way, struct hr_span packet)
     return is_queued;
 }
 
-void hr_way_heard(struct hr_way *way)
+void hr_outbound_heard(struct hr_outbound *way)
 {
     (void)pthread_mutex_lock(&way->lock);
     way->unheard_since = 0;
     (void)pthread_mutex_unlock(&way->lock);
 }
 
-void hr_way_renew(struct hr_way *way)
+void hr_outbound_renew(struct hr_outbound *way)
 {
     (void)pthread_mutex_lock(&way->lock);
-    if (way->state == OPEN && nng_clock() - way->opened_at > HR_WAY_SILENT_MS) {
+    if (way->state == OPEN && nng_clock() - way->opened_at > HR_OUTBOUND_SILENT_MS) {
         break_off(way);
         tend(way);
     }
@@ -271,7 +271,7 @@ static bool make_lock(pthread_mutex_t *lock)
     return is_made;
 }
 
-static bool make_dialer(const struct hr_way_config *config, nng_stream_dialer **ret_dialer)
+static bool make_dialer(const struct hr_outbound_config *config, nng_stream_dialer **ret_dialer)
 {
     nng_stream_dialer *dialer;
     if (nng_stream_dialer_alloc(&dialer, config->address) != 0) {
@@ -289,9 +289,9 @@ static bool make_dialer(const struct hr_way_config *config, nng_stream_dialer **
     return true;
 }
 
-struct hr_way *hr_way_open(const struct hr_way_config *config)
+struct hr_outbound *hr_outbound_open(const struct hr_outbound_config *config)
 {
-    struct hr_way *way = calloc(1, sizeof(*way));
+    struct hr_outbound *way = calloc(1, sizeof(*way));
     if (way == NULL || !make_lock(&way->lock)) {
         free(way);
         return NULL;
@@ -303,7 +303,7 @@ struct hr_way *hr_way_open(const struct hr_way_config *config)
     if (is_made) {
         return way;
     }
-    hr_way_close(way);
+    hr_outbound_close(way);
     return NULL;
 }
 
@@ -314,7 +314,7 @@ static void stop(nng_aio *aio)
     }
 }
 
-void hr_way_close(struct hr_way *way)
+void hr_outbound_close(struct hr_outbound *way)
 {
     if (way == NULL) {
         return;

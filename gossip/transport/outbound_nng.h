@@ -1,15 +1,15 @@
-/* Way: gossip's packets to one address, over a connection of nng's that is made again whenever it fails.
+/* Outbound: gossip's packets to one address, over a connection of nng's that is made again whenever it fails.
  *
  * nng's own sockets connect again by themselves, but as TCP does it: behind a cut that drops packets they try ever more
  * seldom, up to two minutes apart, also when it has healed. Here a connection is given up where it takes longer than
- * HR_WAY_DIAL_MS to make, or where for HR_WAY_SILENT_MS nothing is heard of who is written to; the next one begins with
- * a first try. What goes over it is what nng's push sockets say (SP over TCP): a greeting, then each packet behind its
- * length.
+ * HR_OUTBOUND_DIAL_MS to make, or where for HR_OUTBOUND_SILENT_MS nothing is heard of who is written to; the next one
+ * begins with a first try. What goes over it is what nng's push sockets say (SP over TCP): a greeting, then each packet
+ * behind its length.
  *
  *   IDLE -> DIALING -> OPEN -> BROKEN -> PAUSED -> IDLE; a dial that failed is PAUSED at once
  *
- * A way that has nothing to send is left as it is. What has waited for HR_WAY_WAIT_MS when no connection could be made
- * is dropped: gossip is of no use later.
+ * A way that has nothing to send is left as it is. What has waited for HR_OUTBOUND_WAIT_MS when no connection could be
+ * made is dropped: gossip is of no use later.
  *
  * Thread: all functions from any, one at a time for each way; what nng has done comes on its own threads. Memory: the
  * heap's, at most HR_GOSSIP_QUEUE_MAX packets. */
@@ -22,34 +22,34 @@
 
 #include "base/span.h"
 
-#define HR_WAY_DIAL_MS 2000
-#define HR_WAY_SILENT_MS 2000
-#define HR_WAY_WAIT_MS 5000
-#define HR_WAY_PAUSE_MS_MIN 10 /* after a failure; it doubles */
-#define HR_WAY_PAUSE_MS_MAX 250
+#define HR_OUTBOUND_DIAL_MS 2000
+#define HR_OUTBOUND_SILENT_MS 2000
+#define HR_OUTBOUND_WAIT_MS 5000
+#define HR_OUTBOUND_PAUSE_MS_MIN 10 /* after a failure; it doubles */
+#define HR_OUTBOUND_PAUSE_MS_MAX 250
 
-struct hr_way;
+struct hr_outbound;
 
-struct hr_way_config {
+struct hr_outbound_config {
     const char *address;      /* "tcp://HOST:PORT" or "tls+tcp://HOST:PORT" */
     const nng_sockaddr *from; /* an address of this machine's to call from; NULL: any */
     nng_tls_config *tls;      /* for the latter; borrowed for life */
 };
 
 /* NULL: the address is none, or no memory. Nothing is dialled yet. */
-struct hr_way *hr_way_open(const struct hr_way_config *config);
+struct hr_outbound *hr_outbound_open(const struct hr_outbound_config *config);
 
 /* Copies the packet. False: it is dropped, for as many wait as may. */
-bool hr_way_put(struct hr_way *way, struct hr_span packet);
+bool hr_outbound_put(struct hr_outbound *way, struct hr_span packet);
 
 /* Somebody at that address was heard: it can be reached, as far as is known. */
-void hr_way_heard(struct hr_way *way);
+void hr_outbound_heard(struct hr_outbound *way);
 
 /* Who is written to there does not hear it, by what others say: begins anew, unless it has just done so. */
-void hr_way_renew(struct hr_way *way);
+void hr_outbound_renew(struct hr_outbound *way);
 
 /* What waits is lost. When it returns no callback runs, and no descriptor is left but what nng is closing. NULL is
  * fine. */
-void hr_way_close(struct hr_way *way);
+void hr_outbound_close(struct hr_outbound *way);
 
 #endif

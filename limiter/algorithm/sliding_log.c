@@ -277,13 +277,13 @@ static uint32_t entry_count(const struct hr_sliding_log *log, const struct hr_lo
 }
 
 uint32_t hr_sliding_log_save(const struct hr_sliding_log *log, const struct hr_log_pool *pool, hr_ns now,
-                             struct hr_entry_image *ret_entries, uint32_t most)
+                             struct hr_entry_snapshot *ret_entries, uint32_t most)
 {
     uint32_t seen = 0, joined = entry_count(log, pool) / most + 1;
     for (uint32_t index = log->head; index != 0; index = pool->blocks[index].next) {
         const struct hr_log_block *block = &pool->blocks[index];
         for (uint32_t slot = block->first; slot < (uint32_t)block->first + block->count; slot++, seen++) {
-            struct hr_entry_image *entry = &ret_entries[seen / joined];
+            struct hr_entry_snapshot *entry = &ret_entries[seen / joined];
             entry->cost = (seen % joined == 0 ? 0 : entry->cost) + block->cost[slot];
             entry->age_ns = (uint64_t)(now - block->at_ns[slot]);
         }

@@ -70,7 +70,7 @@ int64_t hr_sliding_log_reset_ms(const struct hr_sliding_log *log, const struct h
 /* The log as at most `most` (1 or more) entries, oldest first; neighbours are joined at the time of the younger, so
  * that none ends before its time. Returns how many. */
 uint32_t hr_sliding_log_save(const struct hr_sliding_log *log, const struct hr_log_pool *pool, hr_ns now,
-                             struct hr_entry_image *ret_entries, uint32_t most);
+                             struct hr_entry_snapshot *ret_entries, uint32_t most);
 
 /* Gives all blocks back: the log is empty. */
 void hr_sliding_log_clear(struct hr_sliding_log *log, struct hr_log_pool *pool);

@@ -55,7 +55,7 @@ static uint32_t next_lease(const struct hr_limiter *limiter, const struct hr_cel
 }
 
 static bool take_lease(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_range_cursor *cursor, hr_ns now,
-                       struct hr_lease_image *ret_lease)
+                       struct hr_lease_snapshot *ret_lease)
 {
     uint32_t index = next_lease(limiter, cell, cursor);
     if (index == 0) {
@@ -65,7 +65,7 @@ static bool take_lease(struct hr_limiter *limiter, struct hr_cell *cell, struct 
     cursor->lease_index = index;
     cursor->lease = lease->id;
     cursor->expires_at = lease->expires_at;
-    *ret_lease = (struct hr_lease_image){
+    *ret_lease = (struct hr_lease_snapshot){
         .id = lease->id,
         .counter = lease->counter,
         .limit = limiter->versions.versions[cell->version].limit_id,
@@ -77,7 +77,7 @@ static bool take_lease(struct hr_limiter *limiter, struct hr_cell *cell, struct 
 }
 
 /* A rule given on the spot has no name: its capacity says what the image's own numbers do not. */
-static void mark_spot(const struct hr_limiter *limiter, const struct hr_cell *cell, struct hr_counter_image *image)
+static void mark_spot(const struct hr_limiter *limiter, const struct hr_cell *cell, struct hr_counter_snapshot *image)
 {
     if (cell->version >= limiter->versions.version_count) {
         image->limit = hr_limiter_spot_mark(limiter->versions.versions[cell->version].rule.capacity);
@@ -104,12 +104,12 @@ static void charge_copy(struct hr_limiter *limiter, struct hr_cell *cell, struct
 }
 
 static bool take_counter(struct hr_limiter *limiter, struct hr_cell *cell, enum hr_range_purpose purpose,
-                         struct hr_context *context, struct hr_counter_image *ret_counter)
+                         struct hr_context *context, struct hr_counter_snapshot *ret_counter)
 {
     if (purpose == HR_RANGE_EXACT) { /* a copy is given away by who never spent of it */
         charge_copy(limiter, cell, context);
     }
-    if (!hr_limiter_image_of(limiter, cell, context, ret_counter)) {
+    if (!hr_limiter_snapshot_of(limiter, cell, context, ret_counter)) {
         return false;
     }
     const struct hr_version *version = &limiter->versions.versions[cell->version];
@@ -120,7 +120,7 @@ static bool take_counter(struct hr_limiter *limiter, struct hr_cell *cell, enum 
 
 /* The leases of the counter at the cursor, which is brought up to date first: leases that are over do not come. */
 static bool go_on_amid(struct hr_limiter *limiter, struct hr_range_cursor *cursor, struct hr_context *context,
-                       struct hr_lease_image *ret_lease)
+                       struct hr_lease_snapshot *ret_lease)
 {
     struct hr_cell *cell = hr_table_find(&limiter->table, cursor->at);
     const struct hr_version *version = cell == NULL ? NULL : hr_limiter_bring_up_to_date(limiter, cell, context);
@@ -131,7 +131,7 @@ static bool go_on_amid(struct hr_limiter *limiter, struct hr_range_cursor *curso
 
 enum hr_range_kind hr_limiter_range_next(struct hr_limiter *limiter, struct hr_range_cursor *cursor,
                                          enum hr_range_purpose purpose, struct hr_now now,
-                                         struct hr_counter_image *ret_counter, struct hr_lease_image *ret_lease)
+                                         struct hr_counter_snapshot *ret_counter, struct hr_lease_snapshot *ret_lease)
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
     while (true) {
@@ -170,7 +170,7 @@ static void keep_ahead(struct hr_limiter *limiter, struct hr_cell *cell, uint64_
     }
 }
 
-enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter_image *image, int64_t elapsed_ns,
+enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *image, int64_t elapsed_ns,
                              struct hr_now now)
 {
     struct hr_cell *old = hr_table_find(&limiter->table, image->id);
@@ -194,8 +194,8 @@ void hr_limiter_apply_lease_end(struct hr_limiter *limiter, struct hr_id128 leas
     (void)hr_limiter_release(limiter, lease, now); /* it may be over here already */
 }
 
-enum hr_err hr_limiter_apply_lease(struct hr_limiter *limiter, const struct hr_lease_image *image, int64_t elapsed_ns,
-                                   struct hr_now now)
+enum hr_err hr_limiter_apply_lease(struct hr_limiter *limiter, const struct hr_lease_snapshot *image,
+                                   int64_t elapsed_ns, struct hr_now now)
 {
     hr_limiter_apply_lease_end(limiter, image->id, now);
     enum hr_err err = hr_limiter_restore_lease(limiter, image, elapsed_ns, now);

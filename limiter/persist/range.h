@@ -48,14 +48,14 @@ void hr_range_cursor_init(struct hr_range_cursor *cursor, struct hr_range range)
  * another: whoever puts them in place takes the counter out first (hr_limiter_apply_forgotten). */
 enum hr_range_kind hr_limiter_range_next(struct hr_limiter *limiter, struct hr_range_cursor *cursor,
                                          enum hr_range_purpose purpose, struct hr_now now,
-                                         struct hr_counter_image *ret_counter, struct hr_lease_image *ret_lease);
+                                         struct hr_counter_snapshot *ret_counter, struct hr_lease_snapshot *ret_lease);
 
 /* Put an image in place of whatever stands there, `elapsed_ns` after it was made. It is a copy: a counter is not saved
  * here (a lease is, so that its end is too), and its units ahead are charged when this node takes over. Errors as for
  * hr_limiter_restore, and then what stood there stands. */
-HR_MUST enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter_image *image,
+HR_MUST enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *image,
                                      int64_t elapsed_ns, struct hr_now now);
-HR_MUST enum hr_err hr_limiter_apply_lease(struct hr_limiter *limiter, const struct hr_lease_image *image,
+HR_MUST enum hr_err hr_limiter_apply_lease(struct hr_limiter *limiter, const struct hr_lease_snapshot *image,
                                            int64_t elapsed_ns, struct hr_now now);
 
 /* Around a whole copy of a range: what stands there and does not come with it is dropped at its end, not before, so

@@ -30,7 +30,7 @@ bool hr_limiter_next_forgotten(struct hr_limiter *limiter, struct hr_id128 *ret_
 }
 
 /* A quota's period means nothing without its unit and zone; a bucket's debt nothing without its rate. */
-static void save_rule(const struct hr_rule *rule, struct hr_counter_image *image)
+static void save_rule(const struct hr_rule *rule, struct hr_counter_snapshot *image)
 {
     image->algorithm = (uint8_t)rule->algorithm;
     image->rate = rule->rate;
@@ -42,7 +42,7 @@ static void save_rule(const struct hr_rule *rule, struct hr_counter_image *image
 }
 
 static void save_state(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context,
-                       struct hr_counter_image *image)
+                       struct hr_counter_snapshot *image)
 {
     switch (rule->algorithm) {
     case HR_TOKEN_BUCKET:
@@ -65,7 +65,7 @@ static void save_state(const union hr_state *state, const struct hr_rule *rule, 
         return;
     case HR_SLIDING_LOG:
         image->entry_count = hr_sliding_log_save(&state->sliding_log, context->logs, context->now.steady,
-                                                 image->entries, HR_IMAGE_ENTRIES_MAX);
+                                                 image->entries, HR_SNAPSHOT_ENTRIES_MAX);
         return;
     case HR_QUOTA:
         image->words[0] = (uint64_t)state->quota.period;
@@ -76,8 +76,8 @@ static void save_state(const union hr_state *state, const struct hr_rule *rule, 
     }
 }
 
-bool hr_limiter_image_of(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context,
-                         struct hr_counter_image *image)
+bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context,
+                            struct hr_counter_snapshot *image)
 {
     struct hr_version *version = hr_limiter_bring_up_to_date(limiter, cell, context);
     if (version == NULL || version->rule.algorithm == HR_CONCURRENCY) {
@@ -95,16 +95,16 @@ bool hr_limiter_image_of(struct hr_limiter *limiter, struct hr_cell *cell, struc
 }
 
 static bool save_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context,
-                      struct hr_counter_image *image)
+                      struct hr_counter_snapshot *image)
 {
-    if (!hr_limiter_image_of(limiter, cell, context, image)) {
+    if (!hr_limiter_snapshot_of(limiter, cell, context, image)) {
         return false;
     }
     cell->flags = (uint16_t)((cell->flags & ~HR_CELL_MARK) | HR_CELL_STORED | limiter->refresh.mark);
     return true;
 }
 
-bool hr_limiter_next_raise(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_image *ret_image)
+bool hr_limiter_next_raise(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_snapshot *ret_image)
 {
     now = hr_limiter_settle_now(limiter, now);
     struct hr_context context = hr_limiter_context(limiter, now);
@@ -135,7 +135,7 @@ static const struct hr_version *version_of_debt(struct hr_limiter *limiter, cons
     return debt.hi == 0 ? version : NULL;
 }
 
-uint32_t hr_limiter_next_debts(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_image *ret_shared,
+uint32_t hr_limiter_next_debts(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_snapshot *ret_shared,
                                struct hr_debt ret_debts[HR_DEBTS_MAX])
 {
     hr_ns saved_at = hr_limiter_settle_now(limiter, now).steady;
@@ -183,7 +183,7 @@ void hr_limiter_spill_notes(struct hr_limiter *limiter)
     }
 }
 
-bool hr_limiter_next_changed(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_image *ret_image)
+bool hr_limiter_next_changed(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_snapshot *ret_image)
 {
     hr_limiter_spill_notes(limiter);
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
@@ -212,7 +212,7 @@ void hr_limiter_end_reserves(struct hr_limiter *limiter)
     hr_reserve_pool_init(&limiter->reserves, limiter->reserves.reserves, limiter->reserves.reserve_count);
 }
 
-bool hr_limiter_next_lease(struct hr_limiter *limiter, struct hr_now now, struct hr_lease_image *ret_image,
+bool hr_limiter_next_lease(struct hr_limiter *limiter, struct hr_now now, struct hr_lease_snapshot *ret_image,
                            bool *ret_ended)
 {
     now = hr_limiter_settle_now(limiter, now);
@@ -223,7 +223,7 @@ bool hr_limiter_next_lease(struct hr_limiter *limiter, struct hr_now now, struct
             continue;
         }
         *ret_ended = lease.is_ended;
-        *ret_image = (struct hr_lease_image){
+        *ret_image = (struct hr_lease_snapshot){
             .id = lease.id,
             .counter = lease.counter,
             .limit = cell == NULL ? (struct hr_id128){0, 0} : limiter->versions.versions[cell->version].limit_id,
@@ -286,7 +286,7 @@ static bool period_is_sound(int64_t number)
 }
 
 /* Bytes from a disk are bounded before they are believed: no sum below may overflow. */
-static bool is_sound(const struct hr_counter_image *image, enum hr_algorithm algorithm)
+static bool is_sound(const struct hr_counter_snapshot *image, enum hr_algorithm algorithm)
 {
     bool has_period = image->period_ns >= 1 && image->period_ns <= HR_PERIOD_NS_MAX;
     bool has_index = image->words[0] <= (uint64_t)HR_TIME_NS_MAX; /* of a window */
@@ -305,19 +305,19 @@ static bool is_sound(const struct hr_counter_image *image, enum hr_algorithm alg
     case HR_QUOTA:
         return image->words[1] <= HR_COST_MAX && period_is_sound((int64_t)image->words[0]);
     case HR_SLIDING_LOG:
-        return image->entry_count <= HR_IMAGE_ENTRIES_MAX;
+        return image->entry_count <= HR_SNAPSHOT_ENTRIES_MAX;
     case HR_CONCURRENCY:
         return false; /* its leases are saved, not the counter */
     }
     return false;
 }
 
-static void restore_log(const struct hr_counter_image *image, const struct hr_rule *rule, hr_ns then,
+static void restore_log(const struct hr_counter_snapshot *image, const struct hr_rule *rule, hr_ns then,
                         const struct hr_context *context, struct hr_sliding_log *log)
 {
     uint64_t room = HR_LOG_LIMIT_MAX;
     for (uint32_t i = 0; i < image->entry_count; i++) {
-        const struct hr_entry_image *entry = &image->entries[i];
+        const struct hr_entry_snapshot *entry = &image->entries[i];
         hr_ns at = entry->age_ns < (uint64_t)then ? then - (hr_ns)entry->age_ns : 0;
         if (entry->cost > 0 && entry->cost <= room && at + (hr_ns)rule->period_ns > context->now.steady) {
             hr_sliding_log_take(log, context->logs, entry->cost, at);
@@ -333,8 +333,8 @@ struct moment {
 
 /* The state as it stood when it was saved, restated under the rule in force: as if the rule had changed there and then.
  */
-static void restore_state(const struct hr_counter_image *image, const struct hr_version *version, struct moment moment,
-                          const struct hr_context *context, union hr_state *state)
+static void restore_state(const struct hr_counter_snapshot *image, const struct hr_version *version,
+                          struct moment moment, const struct hr_context *context, union hr_state *state)
 {
     const struct hr_rule *to = &version->rule;
     const struct hr_rule from = {
@@ -381,7 +381,7 @@ struct hr_id128 hr_limiter_spot_mark(uint64_t capacity)
     return (struct hr_id128){capacity, SPOT_MARK};
 }
 
-static struct hr_version *spot_version_of(struct hr_limiter *limiter, const struct hr_counter_image *image)
+static struct hr_version *spot_version_of(struct hr_limiter *limiter, const struct hr_counter_snapshot *image)
 {
     struct hr_rule rule = {.algorithm = (enum hr_algorithm)image->algorithm,
                            .capacity = image->limit.hi,
@@ -432,7 +432,7 @@ void hr_limiter_restore_forgotten(struct hr_limiter *limiter, struct hr_id128 co
 }
 
 /* Is there a block for all of a log's entries, with those that the counter holds now? */
-static bool has_log_room(const struct hr_limiter *limiter, const struct hr_counter_image *image)
+static bool has_log_room(const struct hr_limiter *limiter, const struct hr_counter_snapshot *image)
 {
     const struct hr_cell *cell = hr_table_find(&limiter->table, image->id);
     uint32_t needed = (image->entry_count + HR_LOG_BLOCK_ENTRIES - 1) / HR_LOG_BLOCK_ENTRIES;
@@ -443,7 +443,7 @@ static bool has_log_room(const struct hr_limiter *limiter, const struct hr_count
     }
     return needed <= available;
 }
-static_assert(HR_IMAGE_ENTRIES_MAX <= 2 * HR_LOG_BLOCK_ENTRIES, "a log comes back in two blocks at most");
+static_assert(HR_SNAPSHOT_ENTRIES_MAX <= 2 * HR_LOG_BLOCK_ENTRIES, "a log comes back in two blocks at most");
 
 void hr_limiter_charge_ahead(struct hr_cell *cell, struct hr_version *version, uint64_t units,
                              struct hr_context *context)
@@ -463,7 +463,7 @@ void hr_limiter_charge_ahead(struct hr_cell *cell, struct hr_version *version, u
     }
 }
 
-enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr_counter_image *image,
+enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr_counter_snapshot *image,
                                      int64_t elapsed_ns, struct hr_context *context, struct hr_cell **ret_cell)
 {
     struct hr_now now = context->now;
@@ -497,7 +497,7 @@ enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr
     return HR_OK;
 }
 
-enum hr_err hr_limiter_restore(struct hr_limiter *limiter, const struct hr_counter_image *image, int64_t elapsed_ns,
+enum hr_err hr_limiter_restore(struct hr_limiter *limiter, const struct hr_counter_snapshot *image, int64_t elapsed_ns,
                                struct hr_now now)
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
@@ -525,8 +525,8 @@ static struct hr_cell *cell_of_leases(struct hr_limiter *limiter, struct hr_id12
     return cell;
 }
 
-enum hr_err hr_limiter_restore_lease(struct hr_limiter *limiter, const struct hr_lease_image *image, int64_t elapsed_ns,
-                                     struct hr_now now)
+enum hr_err hr_limiter_restore_lease(struct hr_limiter *limiter, const struct hr_lease_snapshot *image,
+                                     int64_t elapsed_ns, struct hr_now now)
 {
     now = hr_limiter_settle_now(limiter, now);
     struct hr_context context = hr_limiter_context(limiter, now);

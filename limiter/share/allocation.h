@@ -1,5 +1,5 @@
-/* Stake: what this region may spend of one counter of a global cap. The counters of limits with `scope: global` have
- * one each, in a pool beside the table; region/global/strict/caps.h moves shares between regions and sets what the
+/* Allocation: what this region may spend of one counter of a global cap. The counters of limits with `scope: global`
+ * have one each, in a pool beside the table; region/global/strict/caps.h moves shares between regions and sets what the
  * stakes are worth.
  *
  *   share    a bucket (token_bucket, gcra, leaky_bucket). It is all there is of the counter
@@ -26,18 +26,18 @@
 /* Stakes that want help at one time; one that finds no room is noted when it is asked for again. */
 #define HR_NOTICES_MAX 1024
 
-enum hr_stake_kind { HR_STAKE_NONE, HR_STAKE_SHARE, HR_STAKE_ESCROW, HR_STAKE_GUARD };
+enum hr_allocation_kind { HR_ALLOCATION_NONE, HR_ALLOCATION_SHARE, HR_ALLOCATION_ESCROW, HR_ALLOCATION_GUARD };
 
 /* What all stakes of a limit have in common. `number` names the limit in all regions: a hash of its name, key,
  * algorithm, period, and of the scale of its units; 0: its counters have no stakes. It is a multiple of 2: the lowest
  * bit is the pricer's own. */
 struct hr_cap {
     uint32_t number;
-    enum hr_stake_kind kind;
+    enum hr_allocation_kind kind;
     struct hr_share_scale scale;
 };
 
-struct hr_stake {
+struct hr_allocation {
     struct hr_id128 id;
     uint32_t number;
     uint32_t next;       /* of its chain, or of the free ones */
@@ -58,9 +58,9 @@ struct hr_pricer {
     void *context;
 };
 
-struct hr_stake_pool {
-    struct hr_stake *stakes; /* [0] is not used */
-    uint32_t stake_count;    /* with [0] */
+struct hr_allocation_pool {
+    struct hr_allocation *stakes; /* [0] is not used */
+    uint32_t stake_count;         /* with [0] */
     uint32_t used, fresh, free_head;
     uint32_t *heads;
     uint32_t head_mask;
@@ -72,37 +72,38 @@ struct hr_stake_pool {
 };
 
 /* stakes_max: fewer than 2^31. */
-void hr_stake_pool_init(struct hr_stake_pool *pool, uint32_t stakes_max, struct hr_bump *bump);
+void hr_allocation_pool_init(struct hr_allocation_pool *pool, uint32_t stakes_max, struct hr_bump *bump);
 
-enum hr_stake_kind hr_stake_kind_of(enum hr_algorithm algorithm);
+enum hr_allocation_kind hr_allocation_kind_of(enum hr_algorithm algorithm);
 
 /* A counter's stake; NULL: it has none. */
-struct hr_stake *hr_stake_find(const struct hr_stake_pool *pool, struct hr_id128 id, uint32_t number);
+struct hr_allocation *hr_allocation_find(const struct hr_allocation_pool *pool, struct hr_id128 id, uint32_t number);
 
 /* The same, made if it is not there. NULL: there is no room. Pointers stay good until the stake goes. */
-struct hr_stake *hr_stake_get(struct hr_stake_pool *pool, struct hr_id128 id, const struct hr_cap *cap, hr_ns now);
+struct hr_allocation *hr_allocation_get(struct hr_allocation_pool *pool, struct hr_id128 id, const struct hr_cap *cap,
+                                        hr_ns now);
 
-static inline bool hr_stake_is_priced(const struct hr_stake_pool *pool, const struct hr_stake *stake)
+static inline bool hr_allocation_is_priced(const struct hr_allocation_pool *pool, const struct hr_allocation *stake)
 {
     return stake->is_priced && stake->generation == pool->generation;
 }
 
-void hr_stake_prefetch(const struct hr_stake_pool *pool, struct hr_id128 id);
+void hr_allocation_prefetch(const struct hr_allocation_pool *pool, struct hr_id128 id);
 
 /* Where the clock of a limit with windows stands, and how long the window goes on. */
-struct hr_stake_window {
+struct hr_allocation_window {
     int64_t label;
     int64_t begin_ns, end_ns; /* Unix time */
 };
-struct hr_stake_window hr_stake_window_of(const struct hr_rule *rule, const struct hr_quota_clock *clock,
-                                          struct hr_wall wall);
+struct hr_allocation_window hr_allocation_window_of(const struct hr_rule *rule, const struct hr_quota_clock *clock,
+                                                    struct hr_wall wall);
 
 /* What a counter of a guard holds now, rounded up: its escrow's `used`. */
-uint64_t hr_stake_used_of(const union hr_state *state, const struct hr_rule *rule, hr_ns now);
+uint64_t hr_allocation_used_of(const union hr_state *state, const struct hr_rule *rule, hr_ns now);
 
 /* One counter with its stake, at one instant: what algorithm.h is to counters without. state: of a guard. */
 struct hr_staked {
-    struct hr_stake *stake;
+    struct hr_allocation *stake;
     const struct hr_cap *cap;
     const struct hr_rule *rule;
     const union hr_state *state;
@@ -113,10 +114,10 @@ struct hr_staked {
 void hr_staked_advance(const struct hr_staked *staked);
 
 /* Has it to be priced first? */
-bool hr_staked_wants_price(const struct hr_stake_pool *pool, const struct hr_staked *staked);
+bool hr_staked_wants_price(const struct hr_allocation_pool *pool, const struct hr_staked *staked);
 
 /* Notes that a request wants cost. */
-void hr_staked_ask(struct hr_stake_pool *pool, const struct hr_staked *staked, uint64_t cost);
+void hr_staked_ask(struct hr_allocation_pool *pool, const struct hr_staked *staked, uint64_t cost);
 
 /* Cost 0 always fits. A guard's own counter is asked by the caller. */
 bool hr_staked_fits(const struct hr_staked *staked, uint64_t cost);
@@ -140,13 +141,13 @@ int64_t hr_staked_reset_ms(const struct hr_staked *staked);
 int64_t hr_staked_delay_ms(const struct hr_staked *staked);
 
 /* The next stake that wants help, which is not noted any more then. False: there is none. */
-bool hr_stake_next_noted(struct hr_stake_pool *pool, struct hr_id128 *ret_id, uint32_t *ret_number);
+bool hr_allocation_next_noted(struct hr_allocation_pool *pool, struct hr_id128 *ret_id, uint32_t *ret_number);
 
 /* Forgets all that it says: the counter is another's now. Its memory stays where it is. */
-void hr_stake_reset(struct hr_stake *stake, hr_ns now);
+void hr_allocation_reset(struct hr_allocation *stake, hr_ns now);
 
 /* Frees it, if it may go. The kinds that have windows: `is_over` says that its window is. */
-bool hr_stake_free_if_idle(struct hr_stake_pool *pool, struct hr_stake *stake, const struct hr_share_scale *scale,
-                           bool is_over, hr_ns now);
+bool hr_allocation_free_if_idle(struct hr_allocation_pool *pool, struct hr_allocation *stake,
+                                const struct hr_share_scale *scale, bool is_over, hr_ns now);
 
 #endif

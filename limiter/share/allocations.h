@@ -1,4 +1,4 @@
-/* Stakes: the stakes of a limiter (allocation.h), for whoever moves shares between regions.
+/* Allocations: the stakes of a limiter (allocation.h), for whoever moves shares between regions.
  *
  * Thread: the limiter's. Pure. `number` is that of a hr_cap. */
 #ifndef HR_LIMITER_SHARE_ALLOCATIONS_H
@@ -19,7 +19,7 @@
 void hr_limiter_set_pricer(struct hr_limiter *limiter, struct hr_pricer pricer);
 
 /* Stakes priced before this call are priced anew before they are spent. */
-void hr_limiter_reprice_stakes(struct hr_limiter *limiter);
+void hr_limiter_reprice_allocations(struct hr_limiter *limiter);
 
 /* A counter's stake, made if there is none, which counts as priced from here on. It stays where it is as long as
  * is_held is set. NULL: no limit of that number in force has such a stake, or there is no room. */
@@ -27,7 +27,7 @@ struct hr_share *hr_limiter_share(struct hr_limiter *limiter, struct hr_id128 id
 struct hr_escrow *hr_limiter_escrow(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number, struct hr_now now);
 
 /* Where the clock of a limit stands; all 0: it has no windows, or there is no such limit. */
-struct hr_stake_window hr_limiter_window(struct hr_limiter *limiter, uint32_t number, struct hr_now now);
+struct hr_allocation_window hr_limiter_window(struct hr_limiter *limiter, uint32_t number, struct hr_now now);
 
 /* Brings what a guard's escrow says of the counter's own use up to date. */
 void hr_limiter_update_guard(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number, struct hr_now now);
@@ -37,16 +37,16 @@ bool hr_limiter_next_notice(struct hr_limiter *limiter, struct hr_id128 *ret_id,
 
 /* Forgets what stakes say whose counters are another node's now: those for which is_gone says so. O(stakes). Requires:
  * nobody looks after them any more. */
-void hr_limiter_drop_stakes(struct hr_limiter *limiter, bool (*is_gone)(void *context, struct hr_id128 id),
-                            void *context, struct hr_now now);
+void hr_limiter_drop_allocations(struct hr_limiter *limiter, bool (*is_gone)(void *context, struct hr_id128 id),
+                                 void *context, struct hr_now now);
 
 /* The counters of a number that somebody looks after, one after another, from *cursor (0 at first) on; pointers to
  * stakes are not touched. False: no more. O(stakes). */
-bool hr_limiter_next_stake(const struct hr_limiter *limiter, uint32_t number, uint32_t *cursor,
-                           struct hr_id128 *ret_id);
+bool hr_limiter_next_allocation(const struct hr_limiter *limiter, uint32_t number, uint32_t *cursor,
+                                struct hr_id128 *ret_id);
 
 /* A share as it goes with its counter from node to node: without what other regions lent it. */
-struct hr_share_image {
+struct hr_share_snapshot {
     struct hr_id128 id;
     uint32_t number;
     int64_t level; /* at most price.cap */
@@ -55,11 +55,11 @@ struct hr_share_image {
 
 /* The shares whose ids lie in the range, from *cursor (0 at first) on. False: no more. O(stakes). */
 bool hr_limiter_next_share(struct hr_limiter *limiter, struct hr_range range, uint32_t *cursor, struct hr_now now,
-                           struct hr_share_image *ret_image);
+                           struct hr_share_snapshot *ret_image);
 
 /* Puts one in place, which is to be priced anew before it is spent. HR_E_NOT_FOUND: no limit of that number. HR_E_FULL.
  */
-HR_MUST enum hr_err hr_limiter_put_share(struct hr_limiter *limiter, const struct hr_share_image *image,
+HR_MUST enum hr_err hr_limiter_put_share(struct hr_limiter *limiter, const struct hr_share_snapshot *image,
                                          struct hr_now now);
 
 /* The cap of a limit of the set in force; number 0: its counters have no stakes. */

@@ -106,10 +106,10 @@ static void say_unanswered(struct hr_cluster_log *said, const struct hr_swim *sw
     said->unanswered_quiet_until = now.steady + HR_CLUSTER_LOG_NS;
 }
 
-static void say_clock(struct hr_cluster_log *said, const struct hr_tenure *tenure, const struct hr_log *log,
+static void say_clock(struct hr_cluster_log *said, const struct hr_ownership *tenure, const struct hr_log *log,
                       struct hr_now now)
 {
-    struct hr_clock_doubt doubt = hr_tenure_clock_doubt(tenure);
+    struct hr_clock_doubt doubt = hr_ownership_clock_doubt(tenure);
     if (doubt.off_ns == 0 || now.steady < said->clock_quiet_until) {
         return;
     }
@@ -149,7 +149,7 @@ enum hr_cluster_word hr_cluster_log_turn(struct hr_cluster_log *said, struct hr_
         say_refusals(said, core, log, now);
         say_stranger(said, swim, log, now);
         say_unanswered(said, swim, log, now);
-        say_clock(said, hr_core_tenure(core), log, now);
+        say_clock(said, hr_core_ownership(core), log, now);
     }
     return word;
 }

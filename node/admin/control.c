@@ -804,7 +804,7 @@ static struct hr_span metrics_page(struct hr_control *control)
     }
     uint32_t limit_count = hr_catalog_set(control->catalog)->limit_count;
     struct hr_metrics_limit *limits = limit_metrics(control, limit_count);
-    const struct hr_tenure *tenure = hr_core_tenure(control->cores[0]);
+    const struct hr_ownership *tenure = hr_core_ownership(control->cores[0]);
     const struct hr_metrics_source source = {
         .version = hr_span_of(HEADROOM_VERSION),
         .started_at_unix_ns = (uint64_t)control->started.wall.ns,
@@ -815,7 +815,7 @@ static struct hr_span metrics_page(struct hr_control *control)
         .errors = {errors, HR_CODE_COUNT},
         .log_losses = control->log_fd->lost_lines,
         .degraded = sum_degraded(control),
-        .left_out = tenure == NULL ? 0 : hr_tenure_counts(tenure, now.steady).left_out,
+        .left_out = tenure == NULL ? 0 : hr_ownership_counts(tenure, now.steady).left_out,
         .counters = {usage.counters, usage.counters_max},
         .leases = {usage.leases, usage.leases_max},
         .log_blocks = {usage.log_blocks, usage.log_blocks_max},
@@ -834,7 +834,7 @@ static struct hr_span metrics_page(struct hr_control *control)
         .regions = regions,
         .region_count = region_metrics(control, now, regions),
         .view = control->cluster == NULL ? 1 : control->cluster->members->view,
-        .clock_off_s = tenure == NULL ? 0 : hr_clock_off_s(hr_tenure_clock_doubt(tenure)),
+        .clock_off_s = tenure == NULL ? 0 : hr_clock_off_s(hr_ownership_clock_doubt(tenure)),
     };
     write_page(control, &source);
     size_t bytes = hr_metrics_write(&source, 0, NULL);
@@ -850,10 +850,10 @@ static bool is_ready(struct hr_control *control)
     if (control->workers[0] == NULL || control->is_draining) {
         return false;
     }
-    const struct hr_tenure *tenure = hr_core_tenure(control->cores[0]);
+    const struct hr_ownership *tenure = hr_core_ownership(control->cores[0]);
     if (tenure != NULL && !control->has_taken_part) {
         struct hr_now now = hr_clock_now(control->clock);
-        struct hr_tenure_counts counts = hr_tenure_counts(tenure, now.steady);
+        struct hr_ownership_counts counts = hr_ownership_counts(tenure, now.steady);
         control->has_taken_part =
             (counts.has_lease && counts.held > 0) || now.steady - control->started.steady >= HR_UNREADY_NS_MAX;
     }

@@ -71,7 +71,7 @@ struct hr_control {
  * little-endian, 8 bytes each), the name's length (1), the name, and the limit as JSON; nothing more where it was
  * deleted. Its time is its ordinal among all changes. */
 struct hr_limit_record {
-    struct hr_fact_version version;
+    struct hr_replicated_entry_version version;
     struct hr_span name, json;
 };
 

@@ -36,11 +36,11 @@ static void sum_counts(struct hr_core *const *cores, uint32_t count, struct hr_r
 void hr_pack_region_status(struct hr_core *const *cores, uint32_t core_count, struct hr_worker_traffic traffic,
                            struct hr_now now, struct hr_packer *out)
 {
-    if (hr_core_tenure(cores[0]) == NULL) {
+    if (hr_core_ownership(cores[0]) == NULL) {
         hr_pack_nil(out);
         return;
     }
-    struct hr_tenure_counts tenure = hr_tenure_counts(hr_core_tenure(cores[0]), now.steady);
+    struct hr_ownership_counts tenure = hr_ownership_counts(hr_core_ownership(cores[0]), now.steady);
     struct hr_router_counts router;
     struct hr_holds_counts holds;
     sum_counts(cores, core_count, &router, &holds);
@@ -66,7 +66,7 @@ void hr_pack_region_status(struct hr_core *const *cores, uint32_t core_count, st
         {"gossip_received", traffic.gossip_received},
         {"peer_packets_sent", traffic.peer_sent},
         {"packets_dropped", traffic.dropped},
-        {"clock_off_s", hr_clock_off_s(hr_tenure_clock_doubt(hr_core_tenure(cores[0])))},
+        {"clock_off_s", hr_clock_off_s(hr_ownership_clock_doubt(hr_core_ownership(cores[0])))},
     };
     const uint32_t count = sizeof(numbers) / sizeof(numbers[0]);
     hr_pack_map(out, count + 2);

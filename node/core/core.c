@@ -44,9 +44,9 @@ static struct hr_swim_config swim_config(const struct hr_core_config *config)
     return swim;
 }
 
-static struct hr_tenure_config tenure_config(const struct hr_core_config *config)
+static struct hr_ownership_config tenure_config(const struct hr_core_config *config)
 {
-    return (struct hr_tenure_config){
+    return (struct hr_ownership_config){
         .life = config->self.incarnation,
         .lineage = config->rng_seed | 1,
         .has_seeds = config->seed_count > 0,
@@ -92,7 +92,7 @@ struct memory {
 static struct hr_core *lay_out(const struct hr_core_config *config, struct memory *ret_memory, struct hr_bump *bump)
 {
     const struct hr_swim_config swim = swim_config(config);
-    const struct hr_tenure_config tenure = tenure_config(config);
+    const struct hr_ownership_config tenure = tenure_config(config);
     struct hr_core *core = hr_bump_take(bump, 1, sizeof(*core), 64);
     ret_memory->shard_bytes = hr_shard_bytes(&config->shard);
     ret_memory->shard = hr_bump_take(bump, 1, ret_memory->shard_bytes, 64);
@@ -101,16 +101,17 @@ static struct hr_core *lay_out(const struct hr_core_config *config, struct memor
     }
     ret_memory->swim_bytes = hr_swim_bytes(&swim);
     ret_memory->swim = hr_bump_take(bump, 1, ret_memory->swim_bytes, 64);
-    ret_memory->tenure_bytes = hr_tenure_bytes(&tenure);
+    ret_memory->tenure_bytes = hr_ownership_bytes(&tenure);
     ret_memory->tenure = hr_bump_take(bump, 1, ret_memory->tenure_bytes, 64);
     return core;
 }
 
-static void lay_out_facts(const struct hr_core_config *config, struct hr_facts *facts, struct hr_bump *bump)
+static void lay_out_facts(const struct hr_core_config *config, struct hr_replicated_map *facts, struct hr_bump *bump)
 {
     uint64_t self = hr_member_id(hr_span_of(config->self.region), hr_span_of(config->self.name));
-    hr_facts_init(facts, config->facts_max > 0 ? config->facts_max : HR_CORE_FACTS_MAX,
-                  config->fact_bytes > 0 ? config->fact_bytes : HR_CORE_FACT_BYTES, self, config->rng_seed, bump);
+    hr_replicated_map_init(facts, config->facts_max > 0 ? config->facts_max : HR_CORE_FACTS_MAX,
+                           config->fact_bytes > 0 ? config->fact_bytes : HR_CORE_FACT_BYTES, self, config->rng_seed,
+                           bump);
 }
 
 static void lay_out_caps(const struct hr_core_config *config, struct hr_core *core, struct hr_bump *bump,
@@ -172,10 +173,10 @@ static void lay_out_ways(const struct hr_core_config *config, struct hr_core *co
         .is_one_process = is_crew,
     };
     struct hr_router *own_router = hr_router_init(&router, bump);
-    struct hr_errands errands = {0};
+    struct hr_cross_shard errands = {0};
     hr_outbox_init(&outbox, is_crew ? CREW_OUTBOX_BYTES : OUTBOX_BYTES, bump);
     if (config->shard.slice.count > 1) {
-        hr_errands_init(&errands, config->shard.slice.count, bump);
+        hr_cross_shard_init(&errands, config->shard.slice.count, bump);
     }
     if (core != NULL) {
         core->outbox = outbox;
@@ -194,8 +195,8 @@ static void lay_out_protocols(const struct hr_core_config *config, struct hr_cor
                                                 config->self.incarnation};
     lay_out_ways(config, core, bump);
     hr_envelope_init(&opener, &envelope, bump);
-    void *batch = hr_bump_take(bump, 1, is_of_region(config) ? HR_TENURE_BATCH_BYTES : 0, 64);
-    hr_batch_init(&records, batch, HR_TENURE_BATCH_BYTES);
+    void *batch = hr_bump_take(bump, 1, is_of_region(config) ? HR_OWNERSHIP_BATCH_BYTES : 0, 64);
+    hr_batch_init(&records, batch, HR_OWNERSHIP_BATCH_BYTES);
     if (core != NULL) {
         core->envelope = opener;
         core->store.batch = records;
@@ -211,7 +212,7 @@ size_t hr_core_bytes(const struct hr_core_config *config)
 {
     struct hr_bump bump = {0};
     struct memory memory = {0};
-    struct hr_facts facts;
+    struct hr_replicated_map facts;
     (void)lay_out(config, &memory, &bump);
     lay_out_facts(config, &facts, &bump);
     if (memory.shard_bytes == 0 || (is_of_region(config) && (memory.swim_bytes == 0 || memory.tenure_bytes == 0))) {
@@ -234,7 +235,7 @@ static bool init_region(struct hr_core *core, const struct hr_core_config *confi
                         struct hr_now now)
 {
     const struct hr_swim_config swim = swim_config(config);
-    struct hr_tenure_config tenure = tenure_config(config);
+    struct hr_ownership_config tenure = tenure_config(config);
     core->swim = hr_swim_init(&swim, &core->outbox, memory->swim, memory->swim_bytes);
     if (core->swim == NULL) {
         return false;
@@ -244,8 +245,8 @@ static bool init_region(struct hr_core *core, const struct hr_core_config *confi
     tenure.members = core->members;
     tenure.outbox = &core->outbox;
     tenure.limiters = core->limiters;
-    tenure.replies = hr_core_tenure_replies(core);
-    core->tenure = hr_tenure_init(&tenure, now.steady, memory->tenure, memory->tenure_bytes);
+    tenure.replies = hr_core_ownership_replies(core);
+    core->tenure = hr_ownership_init(&tenure, now.steady, memory->tenure, memory->tenure_bytes);
     return core->tenure != NULL;
 }
 
@@ -318,42 +319,43 @@ enum hr_err hr_core_load(struct hr_core *core, const struct hr_limit_set *set, s
         if (core->first == core) {
             hr_cap_keeper_load(core->caps, set, now);
         }
-        hr_limiter_reprice_stakes(hr_shard_limiter(core->shard)); /* those of a new version are found by their prices */
+        hr_limiter_reprice_allocations(
+            hr_shard_limiter(core->shard)); /* those of a new version are found by their prices */
     }
     return err;
 }
 
-struct hr_fact_version hr_core_next_version(const struct hr_core *core, struct hr_now now)
+struct hr_replicated_entry_version hr_core_next_version(const struct hr_core *core, struct hr_now now)
 {
-    return hr_facts_next_version(&core->facts, now);
+    return hr_replicated_map_next_version(&core->facts, now);
 }
 
 bool hr_core_has_fact_room(const struct hr_core *core, struct hr_span name, size_t value_bytes)
 {
-    return hr_facts_have_room(&core->facts, name, value_bytes);
+    return hr_replicated_map_have_room(&core->facts, name, value_bytes);
 }
 
 enum hr_err hr_core_write_fact(struct hr_core *core, struct hr_span name, struct hr_span value,
-                               struct hr_fact_version version)
+                               struct hr_replicated_entry_version version)
 {
-    return hr_facts_write(&core->facts, name, value, version, core->members, &core->outbox);
+    return hr_replicated_map_write(&core->facts, name, value, version, core->members, &core->outbox);
 }
 
 enum hr_err hr_core_restore_fact(struct hr_core *core, struct hr_span name, struct hr_span value,
-                                 struct hr_fact_version version)
+                                 struct hr_replicated_entry_version version)
 {
-    return hr_facts_restore(&core->facts, name, value, version);
+    return hr_replicated_map_restore(&core->facts, name, value, version);
 }
 
 bool hr_core_has_fact(const struct hr_core *core)
 {
-    return hr_facts_have_change(&core->facts);
+    return hr_replicated_map_have_change(&core->facts);
 }
 
 bool hr_core_next_fact(struct hr_core *core, struct hr_span *ret_name, struct hr_span *ret_value,
-                       struct hr_fact_version *ret_version)
+                       struct hr_replicated_entry_version *ret_version)
 {
-    while (hr_facts_next_change(&core->facts, ret_name, ret_value, ret_version)) {
+    while (hr_replicated_map_next_change(&core->facts, ret_name, ret_value, ret_version)) {
         if (ret_name->at[0] != HR_CAP_FACT_MARK) {
             return true;
         }
@@ -406,7 +408,7 @@ struct hr_swim *hr_core_swim(struct hr_core *core)
     return core->swim;
 }
 
-const struct hr_tenure *hr_core_tenure(const struct hr_core *core)
+const struct hr_ownership *hr_core_ownership(const struct hr_core *core)
 {
     return core->tenure;
 }

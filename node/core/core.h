@@ -76,7 +76,7 @@ HR_MUST enum hr_err hr_core_load(struct hr_core *core, const struct hr_limit_set
  * hr_core_serve is called. */
 void hr_core_prepare(struct hr_core *core, struct hr_call *calls, uint32_t count);
 
-const struct hr_stencil *hr_core_stencil(const struct hr_core *core); /* as hr_shard_stencil */
+const struct hr_template *hr_core_template(const struct hr_core *core); /* as hr_shard_template */
 
 uint32_t hr_core_admit(struct hr_core *core, const struct hr_call *calls, uint32_t count, struct hr_now now,
                        struct hr_packer *out); /* as hr_shard_admit */
@@ -100,8 +100,8 @@ bool hr_core_next_answer(struct hr_core *core, struct hr_now now, struct hr_pack
 uint32_t hr_core_receive(struct hr_core *core, struct hr_span packet, struct hr_now now);
 
 struct hr_packet {
-    bool is_inside;           /* to another core of this node: a letter, unsealed */
-    enum hr_letter_kind kind; /* of the letter */
+    bool is_inside;                 /* to another core of this node: a letter, unsealed */
+    enum hr_peer_message_kind kind; /* of the letter */
     enum hr_lane lane;
     uint32_t member;        /* index of the receiver, or that core's slice; HR_MEMBER_NONE: to `address` */
     struct hr_span address; /* where it goes: the member's gossip or rpc address by lane, or a seed */
@@ -118,11 +118,11 @@ bool hr_core_next_packet(struct hr_core *core, struct hr_now now, struct hr_pack
 uint32_t hr_core_worker_for(const struct hr_core *core, struct hr_span packet, bool *ret_is_common);
 
 /* A letter of the core of that slice. What is to be done then is done with the next answers. */
-void hr_core_receive_letter(struct hr_core *core, uint32_t from, enum hr_letter_kind kind, struct hr_span body,
+void hr_core_receive_letter(struct hr_core *core, uint32_t from, enum hr_peer_message_kind kind, struct hr_span body,
                             struct hr_now now);
 
 /* The next core of this node, from *worker on, that is asked for no more than a decision (cross_shard.h). */
-bool hr_core_has_errand(const struct hr_core *core, uint32_t *worker);
+bool hr_core_has_cross_request(const struct hr_core *core, uint32_t *worker);
 
 /* Such a core need not be written to while it is not at work, and its driver's lock held: this one has it decide at
  * once, and takes what it has for this one, too. The answers are among the next ones. Returns whether the other has
@@ -153,23 +153,23 @@ bool hr_core_leave(struct hr_core *core, struct hr_now now);
  * holds is then known to its store alone: the standbys, which may have stopped before, are not waited for. */
 void hr_core_drain(struct hr_core *core, struct hr_now now);
 
-/* At start, before the first tick: each record of the kind HR_RECORD_TENURE. HR_E_CORRUPT: not such a record. */
-HR_MUST enum hr_err hr_core_restore_tenure(struct hr_core *core, const struct hr_record *record, struct hr_now now);
+/* At start, before the first tick: each record of the kind HR_RECORD_OWNERSHIP. HR_E_CORRUPT: not such a record. */
+HR_MUST enum hr_err hr_core_restore_ownership(struct hr_core *core, const struct hr_record *record, struct hr_now now);
 
 /* The same for the kind HR_RECORD_CAP, in the order of the keys. */
 HR_MUST enum hr_err hr_core_restore_cap(struct hr_core *core, const struct hr_record *record);
 
 /* Limits that were put or deleted at run time, as every node of the cluster comes to hold them
  * (gossip/replicated_map.h): what is put here is told to the others, what others put comes out of next_fact. */
-struct hr_fact_version hr_core_next_version(const struct hr_core *core, struct hr_now now);
+struct hr_replicated_entry_version hr_core_next_version(const struct hr_core *core, struct hr_now now);
 bool hr_core_has_fact_room(const struct hr_core *core, struct hr_span name, size_t value_bytes);
 HR_MUST enum hr_err hr_core_write_fact(struct hr_core *core, struct hr_span name, struct hr_span value,
-                                       struct hr_fact_version version);
+                                       struct hr_replicated_entry_version version);
 HR_MUST enum hr_err hr_core_restore_fact(struct hr_core *core, struct hr_span name, struct hr_span value,
-                                         struct hr_fact_version version);
+                                         struct hr_replicated_entry_version version);
 bool hr_core_has_fact(const struct hr_core *core); /* may next_fact have one? */
 bool hr_core_next_fact(struct hr_core *core, struct hr_span *ret_name, struct hr_span *ret_value,
-                       struct hr_fact_version *ret_version);
+                       struct hr_replicated_entry_version *ret_version);
 
 /* The operator says that a dead member will not return: see hr_swim_forget. */
 HR_MUST enum hr_err hr_core_forget(struct hr_core *core, struct hr_span region, struct hr_span name, struct hr_now now);
@@ -183,7 +183,7 @@ HR_MUST enum hr_err hr_core_remove_region(struct hr_core *core, struct hr_span r
 struct hr_shard *hr_core_shard(struct hr_core *core);
 const struct hr_members *hr_core_members(const struct hr_core *core);
 struct hr_swim *hr_core_swim(struct hr_core *core);
-const struct hr_tenure *hr_core_tenure(const struct hr_core *core);
+const struct hr_ownership *hr_core_ownership(const struct hr_core *core);
 const struct hr_router *hr_core_router(const struct hr_core *core);
 const struct hr_holds *hr_core_holds(const struct hr_core *core);
 

@@ -11,7 +11,7 @@
 
 /* Which of its counters are this core's, and whose the first of the others is. NOBODY: none is there, or one is not
  * this node's. */
-static uint32_t find_next(const struct hr_core *core, struct hr_errand_asker *asker, struct hr_now now)
+static uint32_t find_next(const struct hr_core *core, struct hr_cross_request_asker *asker, struct hr_now now)
 {
     uint32_t next = NOBODY;
     for (uint32_t i = 0; i < asker->count; i++) {
@@ -27,13 +27,13 @@ static uint32_t find_next(const struct hr_core *core, struct hr_errand_asker *as
     return next;
 }
 
-static struct hr_errand_row row_of(const struct hr_row *row)
+static struct hr_cross_request_row row_of(const struct hr_row *row)
 {
-    return (struct hr_errand_row){row->allowed, row->retry_after_ms, row->remaining, row->reset_after_ms};
+    return (struct hr_cross_request_row){row->allowed, row->retry_after_ms, row->remaining, row->reset_after_ms};
 }
 
 /* This core's part of the counters. Returns how many there are. */
-static uint32_t list_own(const struct hr_errand_asker *asker, struct hr_counter *ret_own)
+static uint32_t list_own(const struct hr_cross_request_asker *asker, struct hr_counter *ret_own)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < asker->count; i++) {
@@ -43,7 +43,7 @@ static uint32_t list_own(const struct hr_errand_asker *asker, struct hr_counter 
     return count;
 }
 
-static void note_own_rows(struct hr_errand_asker *asker, const struct hr_decision *told)
+static void note_own_rows(struct hr_cross_request_asker *asker, const struct hr_decision *told)
 {
     const struct hr_row *row = told->rows;
     for (uint32_t i = 0; i < asker->count; i++) {
@@ -64,7 +64,8 @@ static bool is_held_up(const struct hr_core *core, const struct hr_decision *dec
 }
 
 /* What its own counters say as it stands, of a request that is denied. False: they cannot tell. */
-static bool look_at_own(struct hr_core *core, struct hr_errand_asker *asker, struct hr_counters own, struct hr_now now)
+static bool look_at_own(struct hr_core *core, struct hr_cross_request_asker *asker, struct hr_counters own,
+                        struct hr_now now)
 {
     struct hr_prepared prepared;
     hr_limiter_prepare_counters(hr_shard_limiter(core->shard), own, &prepared);
@@ -79,9 +80,9 @@ static bool look_at_own(struct hr_core *core, struct hr_errand_asker *asker, str
 }
 
 /* Holds the cost, or finds out that it is denied. False: neither can be done at once. */
-static bool ask_own(struct hr_core *core, struct hr_errand_asker *asker, struct hr_now now)
+static bool ask_own(struct hr_core *core, struct hr_cross_request_asker *asker, struct hr_now now)
 {
-    struct hr_counter at[HR_ERRAND_COUNTERS_MAX];
+    struct hr_counter at[HR_CROSS_REQUEST_COUNTERS_MAX];
     const struct hr_counters own = {at, list_own(asker, at)};
     const struct hr_decision *held;
     asker->hold = asker->is_denied ? 0 : hr_holds_take(core->holds, own, asker->cost, asker->detail, now, &held);
@@ -94,29 +95,30 @@ static bool ask_own(struct hr_core *core, struct hr_errand_asker *asker, struct 
 }
 
 /* Has the others decide the draft, and holds what is this core's until they have. False: nothing was done. */
-static bool pass_on(struct hr_core *core, struct hr_errand_asker *asker, struct hr_span params, struct hr_now now)
+static bool pass_on(struct hr_core *core, struct hr_cross_request_asker *asker, struct hr_span params,
+                    struct hr_now now)
 {
     uint32_t next = find_next(core, asker, now);
     if (next == NOBODY || (asker->own != 0 && !ask_own(core, asker, now))) {
         return false;
     }
-    bool is_asked = hr_errands_ask(&core->errands, next, params);
+    bool is_asked = hr_cross_shard_ask(&core->errands, next, params);
     if (!is_asked && asker->hold != 0) {
         hr_holds_settle(core->holds, asker->hold, false, now);
     }
     return is_asked;
 }
 
-bool hr_core_send_errand(struct hr_core *core, const struct hr_call *call, struct hr_now now)
+bool hr_core_send_cross_request(struct hr_core *core, const struct hr_call *call, struct hr_now now)
 {
     const struct hr_limiter *limiter = hr_shard_limiter(core->shard);
     const struct hr_prepared *known = hr_shard_prepared(core->shard, call);
-    struct hr_errand_asker *asker = hr_errands_draft(&core->errands);
-    if (asker == NULL || known == NULL || known->count > HR_ERRAND_COUNTERS_MAX ||
+    struct hr_cross_request_asker *asker = hr_cross_shard_draft(&core->errands);
+    if (asker == NULL || known == NULL || known->count > HR_CROSS_REQUEST_COUNTERS_MAX ||
         !hr_shard_is_simple(core->shard, call, &asker->cost, &asker->detail)) {
         return false;
     }
-    asker->worker = HR_ERRAND_OF_CLIENT;
+    asker->worker = HR_CROSS_REQUEST_OF_CLIENT;
     asker->connection = call->connection;
     asker->msgid = call->msgid;
     asker->hold = asker->own = 0;
@@ -130,33 +132,33 @@ bool hr_core_send_errand(struct hr_core *core, const struct hr_call *call, struc
 
 /* --- what another core asks --- */
 
-static void answer_rows(struct hr_core *core, uint32_t from, uint16_t slot, const struct hr_errand_row *rows,
+static void answer_rows(struct hr_core *core, uint32_t from, uint16_t slot, const struct hr_cross_request_row *rows,
                         uint32_t count)
 {
-    struct hr_errand_answer *answers = hr_errands_answer(&core->errands, from, count);
+    struct hr_cross_request_answer *answers = hr_cross_shard_answer(&core->errands, from, count);
     for (uint32_t i = 0; i < count; i++) {
-        answers[i] = (struct hr_errand_answer){.slot = slot,
-                                               .behind = (uint8_t)(count - 1 - i),
-                                               .is_decided = true,
-                                               .allowed = rows[i].allowed,
-                                               .retry_after_ms = rows[i].retry_after_ms,
-                                               .remaining = rows[i].remaining,
-                                               .reset_after_ms = rows[i].reset_after_ms};
+        answers[i] = (struct hr_cross_request_answer){.slot = slot,
+                                                      .behind = (uint8_t)(count - 1 - i),
+                                                      .is_decided = true,
+                                                      .allowed = rows[i].allowed,
+                                                      .retry_after_ms = rows[i].retry_after_ms,
+                                                      .remaining = rows[i].remaining,
+                                                      .reset_after_ms = rows[i].reset_after_ms};
     }
 }
 
 /* As a whole: where that is all there is to say, or it was not decided. */
 static void answer_whole(struct hr_core *core, uint32_t from, uint16_t slot, bool is_admitted)
 {
-    *hr_errands_answer(&core->errands, from, 1) =
-        (struct hr_errand_answer){.slot = slot, .is_decided = is_admitted, .allowed = is_admitted};
+    *hr_cross_shard_answer(&core->errands, from, 1) =
+        (struct hr_cross_request_answer){.slot = slot, .is_decided = is_admitted, .allowed = is_admitted};
 }
 
 /* All its counters are this core's. */
-static void decide(struct hr_core *core, uint32_t from, const struct hr_errand *errand,
+static void decide(struct hr_core *core, uint32_t from, const struct hr_cross_request *errand,
                    const struct hr_prepared *prepared, struct hr_now now)
 {
-    struct hr_errand_row rows[HR_ERRAND_COUNTERS_MAX];
+    struct hr_cross_request_row rows[HR_CROSS_REQUEST_COUNTERS_MAX];
     const struct hr_decision *decision =
         hr_shard_decide_prepared(core->shard, prepared, errand->cost, errand->detail, errand->is_denied, now);
     bool is_decided = decision != NULL && !is_held_up(core, decision);
@@ -171,18 +173,19 @@ static void decide(struct hr_core *core, uint32_t from, const struct hr_errand *
 }
 
 /* Some of its counters are others': so this core asks in its turn. */
-static bool pass_errand_on(struct hr_core *core, uint32_t from, const struct hr_errand *errand, struct hr_now now)
+static bool pass_errand_on(struct hr_core *core, uint32_t from, const struct hr_cross_request *errand,
+                           struct hr_now now)
 {
-    struct hr_errand_asker *asker = hr_errands_draft(&core->errands);
+    struct hr_cross_request_asker *asker = hr_cross_shard_draft(&core->errands);
     if (asker == NULL) {
         return false;
     }
-    *asker = (struct hr_errand_asker){.worker = from,
-                                      .msgid = errand->slot,
-                                      .cost = errand->cost,
-                                      .count = (uint8_t)(errand->behind + 1),
-                                      .detail = errand->detail,
-                                      .is_denied = errand->is_denied};
+    *asker = (struct hr_cross_request_asker){.worker = from,
+                                             .msgid = errand->slot,
+                                             .cost = errand->cost,
+                                             .count = (uint8_t)(errand->behind + 1),
+                                             .detail = errand->detail,
+                                             .is_denied = errand->is_denied};
     for (uint32_t i = 0; i < asker->count; i++) {
         asker->counters[i] = errand[i].counter;
     }
@@ -190,7 +193,7 @@ static bool pass_errand_on(struct hr_core *core, uint32_t from, const struct hr_
 }
 
 /* The limits may have changed while it was on its way: one may lend slots now, or delay, or only watch. */
-static void run_errand(struct hr_core *core, uint32_t from, const struct hr_errand *errand,
+static void run_errand(struct hr_core *core, uint32_t from, const struct hr_cross_request *errand,
                        const struct hr_prepared *prepared, struct hr_now now)
 {
     bool is_brief = !errand->detail && !errand->is_denied;
@@ -207,10 +210,10 @@ static void run_errand(struct hr_core *core, uint32_t from, const struct hr_erra
     }
 }
 
-static void prepare(const struct hr_core *core, const struct hr_errand *errand, struct hr_prepared *ret_prepared)
+static void prepare(const struct hr_core *core, const struct hr_cross_request *errand, struct hr_prepared *ret_prepared)
 {
     const struct hr_limiter *limiter = hr_shard_limiter(core->shard);
-    struct hr_counter counters[HR_ERRAND_COUNTERS_MAX];
+    struct hr_counter counters[HR_CROSS_REQUEST_COUNTERS_MAX];
     for (uint32_t i = 0; i <= errand->behind; i++) {
         counters[i] = errand[i].counter;
     }
@@ -218,10 +221,11 @@ static void prepare(const struct hr_core *core, const struct hr_errand *errand, 
     hr_limiter_fetch(limiter, ret_prepared);
 }
 
-void hr_core_run_errands(struct hr_core *core, uint32_t from, struct hr_span letter, struct hr_now now)
+void hr_core_run_cross_shard(struct hr_core *core, uint32_t from, struct hr_span letter, struct hr_now now)
 {
-    const struct hr_errand *errand = (const void *)letter.at; /* as it was written, and where: letters are aligned */
-    const struct hr_errand *end = errand + letter.bytes / sizeof(*errand), *next[TOGETHER];
+    const struct hr_cross_request *errand =
+        (const void *)letter.at; /* as it was written, and where: letters are aligned */
+    const struct hr_cross_request *end = errand + letter.bytes / sizeof(*errand), *next[TOGETHER];
     struct hr_prepared prepared[TOGETHER];
     while (errand < end) {
         uint32_t count = 0;
@@ -238,10 +242,10 @@ void hr_core_run_errands(struct hr_core *core, uint32_t from, struct hr_span let
 /* --- what came of it --- */
 
 /* What this core holds for it is charged, or given back. Those counters say afresh then what they have left. */
-static void settle(struct hr_core *core, const struct hr_errand_done *done, struct hr_now now)
+static void settle(struct hr_core *core, const struct hr_cross_request_done *done, struct hr_now now)
 {
-    struct hr_errand_asker *asker = done->asker;
-    struct hr_counter own[HR_ERRAND_COUNTERS_MAX];
+    struct hr_cross_request_asker *asker = done->asker;
+    struct hr_counter own[HR_CROSS_REQUEST_COUNTERS_MAX];
     if (asker->hold == 0) {
         return;
     }
@@ -253,9 +257,9 @@ static void settle(struct hr_core *core, const struct hr_errand_done *done, stru
 }
 
 /* To the core that asked. */
-static void pass_back(struct hr_core *core, const struct hr_errand_done *done)
+static void pass_back(struct hr_core *core, const struct hr_cross_request_done *done)
 {
-    const struct hr_errand_asker *asker = done->asker;
+    const struct hr_cross_request_asker *asker = done->asker;
     if (!done->is_decided || (done->allowed && !asker->detail)) {
         answer_whole(core, asker->worker, (uint16_t)asker->msgid, done->is_decided);
     } else {
@@ -264,10 +268,10 @@ static void pass_back(struct hr_core *core, const struct hr_errand_done *done)
 }
 
 /* Nothing is packed where it was not decided, or denied by limits that are no more: nothing was charged. */
-static void pack(struct hr_core *core, const struct hr_errand_done *done, struct hr_packer *out)
+static void pack(struct hr_core *core, const struct hr_cross_request_done *done, struct hr_packer *out)
 {
-    const struct hr_errand_asker *asker = done->asker;
-    struct hr_row rows[HR_ERRAND_COUNTERS_MAX];
+    const struct hr_cross_request_asker *asker = done->asker;
+    struct hr_row rows[HR_CROSS_REQUEST_COUNTERS_MAX];
     if (!done->is_decided) {
         return;
     }
@@ -286,13 +290,14 @@ static void pack(struct hr_core *core, const struct hr_errand_done *done, struct
     (void)hr_shard_pack_rows(core->shard, asker->msgid, counters, rows, asker->detail, out);
 }
 
-bool hr_core_next_errand(struct hr_core *core, struct hr_now now, struct hr_packer *out, struct hr_call *ret_call)
+bool hr_core_next_cross_request(struct hr_core *core, struct hr_now now, struct hr_packer *out,
+                                struct hr_call *ret_call)
 {
-    struct hr_errand_done done;
-    while (hr_errands_next_done(&core->errands, &done)) {
-        const struct hr_errand_asker *asker = done.asker;
+    struct hr_cross_request_done done;
+    while (hr_cross_shard_next_done(&core->errands, &done)) {
+        const struct hr_cross_request_asker *asker = done.asker;
         settle(core, &done, now);
-        if (asker->worker == HR_ERRAND_OF_CLIENT) {
+        if (asker->worker == HR_CROSS_REQUEST_OF_CLIENT) {
             *ret_call = (struct hr_call){.connection = asker->connection,
                                          .msgid = asker->msgid,
                                          .method = HR_METHOD_CHECK,
@@ -307,7 +312,7 @@ bool hr_core_next_errand(struct hr_core *core, struct hr_now now, struct hr_pack
 
 /* --- visits --- */
 
-bool hr_core_has_errand(const struct hr_core *core, uint32_t *worker)
+bool hr_core_has_cross_request(const struct hr_core *core, uint32_t *worker)
 {
     while (*worker < core->errands.worker_count && core->errands.others[*worker].asked_count == 0) {
         (*worker)++;
@@ -318,9 +323,9 @@ bool hr_core_has_errand(const struct hr_core *core, uint32_t *worker)
 /* All that one has for the other, asked and answered, as if it had been written. */
 static void hand_letters(struct hr_core *from, struct hr_core *to, struct hr_now now)
 {
-    enum hr_letter_kind kind;
+    enum hr_peer_message_kind kind;
     struct hr_span body;
-    while (hr_errands_letter_to(&from->errands, to->slice.number, &kind, &body)) {
+    while (hr_cross_shard_letter_to(&from->errands, to->slice.number, &kind, &body)) {
         hr_core_receive_letter(to, from->slice.number, kind, body, now);
     }
 }
@@ -330,6 +335,6 @@ bool hr_core_visit(struct hr_core *core, uint32_t worker, struct hr_now now)
     struct hr_core *host = core->first->all[worker];
     hand_letters(core, host, now);
     hand_letters(host, core, now);
-    return host->errands.done_count > 0 || hr_errands_has_letter(&host->errands) ||
+    return host->errands.done_count > 0 || hr_cross_shard_has_letter(&host->errands) ||
            (host->store.ticket == 0 && hr_shard_has_batch(host->shard, now.steady));
 }

@@ -107,8 +107,8 @@ static bool claim(struct hr_core *core, const struct hr_local *local, struct hr_
     return state == HR_REPLY_NEW;
 }
 
-static void settle_claim(struct hr_core *core, const struct hr_lead_done *done, bool is_decided, struct hr_span answer,
-                         hr_ns now)
+static void settle_claim(struct hr_core *core, const struct hr_coordinator_done *done, bool is_decided,
+                         struct hr_span answer, hr_ns now)
 {
     struct hr_id128 key;
     if (!done->has_id || !reply_key(core, done->verb, done->params, &key)) {
@@ -128,7 +128,7 @@ static void lead_local(struct hr_core *core, const struct hr_local *local, struc
         return;
     }
     if (hr_holds_lead(core->holds, &local->lead, now) != HR_OK) {
-        const struct hr_lead_done none = {
+        const struct hr_coordinator_done none = {
             .verb = local->lead.verb, .has_id = local->lead.has_id, .params = local->params};
         settle_claim(core, &none, false, HR_SPAN(""), now.steady);
         hr_router_fail(core->router, local->job, HR_CODE_RESOURCE_EXHAUSTED,
@@ -137,7 +137,7 @@ static void lead_local(struct hr_core *core, const struct hr_local *local, struc
     hr_shard_note_change(core->shard, now.steady);
 }
 
-static void count_led(struct hr_core *core, const struct hr_lead_done *done)
+static void count_led(struct hr_core *core, const struct hr_coordinator_done *done)
 {
     struct hr_shard_counts *counts = core->parts.counts;
     counts->peeks += done->verb == HR_HOLD_PEEK;
@@ -147,7 +147,7 @@ static void count_led(struct hr_core *core, const struct hr_lead_done *done)
 }
 
 /* A request that was led has come to its end. */
-static void answer_led(struct hr_core *core, const struct hr_lead_done *done, struct hr_now now)
+static void answer_led(struct hr_core *core, const struct hr_coordinator_done *done, struct hr_now now)
 {
     struct hr_packer out = {.at = core->answer, .room = sizeof(core->answer)};
     if (done->is_moving) {
@@ -218,7 +218,7 @@ static bool go_on(struct hr_core *core, struct hr_now now)
 /* Does all that is to be done here, until nothing is. */
 static void do_all(struct hr_core *core, struct hr_now now)
 {
-    struct hr_lead_done done;
+    struct hr_coordinator_done done;
     for (bool any = true; any;) {
         any = false;
         while (hr_router_has_ready(core->router) && go_on(core, now)) {

@@ -25,39 +25,39 @@ static uint32_t find_node(struct hr_core *core, uint64_t worker)
 static void receive_of_region(struct hr_core *core, const struct hr_opened *letter, uint32_t from, struct hr_now now)
 {
     switch ((int)letter->kind) {
-    case HR_LETTER_PULSE:
-    case HR_LETTER_STREAM:
-    case HR_LETTER_TENURE:
-    case HR_LETTER_CLOCK:
+    case HR_PEER_MESSAGE_HEARTBEAT:
+    case HR_PEER_MESSAGE_STREAM:
+    case HR_PEER_MESSAGE_OWNERSHIP:
+    case HR_PEER_MESSAGE_CLOCK:
         hr_core_share_copies(core, now);
-        hr_tenure_receive(core->tenure, letter->kind, from, letter->body, now);
+        hr_ownership_receive(core->tenure, letter->kind, from, letter->body, now);
         hr_core_share_copies(core, now);
         break;
-    case HR_LETTER_CALL:
-    case HR_LETTER_ANSWER:
+    case HR_PEER_MESSAGE_CALL:
+    case HR_PEER_MESSAGE_ANSWER:
         hr_router_receive(core->router, letter->from, letter->kind, letter->body, now);
         break;
-    case HR_LETTER_HOLD:
-    case HR_LETTER_HELD:
-    case HR_LETTER_SETTLE:
+    case HR_PEER_MESSAGE_HOLD:
+    case HR_PEER_MESSAGE_HELD:
+    case HR_PEER_MESSAGE_SETTLE:
         hr_holds_receive(core->holds, letter->from, letter->kind, letter->body, now);
         hr_shard_note_change(core->shard, now.steady);
         break;
     default:
-        break; /* HR_LETTER_CAPS goes between regions */
+        break; /* HR_PEER_MESSAGE_CAPS goes between regions */
     }
 }
 
 /* Kinds of letters that are for the node as a whole. */
-static bool is_common(enum hr_letter_kind kind)
+static bool is_common(enum hr_peer_message_kind kind)
 {
-    return kind < HR_LETTER_CALL || kind > HR_LETTER_SETTLE;
+    return kind < HR_PEER_MESSAGE_CALL || kind > HR_PEER_MESSAGE_SETTLE;
 }
 
 uint32_t hr_core_worker_for(const struct hr_core *core, struct hr_span packet, bool *ret_is_common)
 {
     uint64_t to = 0;
-    enum hr_letter_kind kind = HR_LETTER_SWIM;
+    enum hr_peer_message_kind kind = HR_PEER_MESSAGE_SWIM;
     bool is_for_one = hr_envelope_peek(packet, &to, &kind) && to - core->node < core->slice.count;
     *ret_is_common = is_common(kind);
     return is_for_one && !is_common(kind) ? (uint32_t)(to - core->node) : 0;
@@ -71,7 +71,7 @@ uint32_t hr_core_receive(struct hr_core *core, struct hr_span packet, struct hr_
         (is_common(letter.kind) && core->first != core)) {
         return HR_MEMBER_NONE;
     }
-    if (letter.kind == HR_LETTER_SWIM) {
+    if (letter.kind == HR_PEER_MESSAGE_SWIM) {
         hr_swim_receive(core->swim, letter.from, letter.body, now.steady);
         hr_core_note_members(core, now.steady);
         return hr_members_find(core->members, letter.from);
@@ -81,19 +81,19 @@ uint32_t hr_core_receive(struct hr_core *core, struct hr_span packet, struct hr_
         return HR_MEMBER_NONE; /* who is no member has no say, whatever secret it holds; one that becomes a member says
                                   it again */
     }
-    if (letter.kind == HR_LETTER_CATALOG) {
-        hr_facts_receive(&core->facts, letter.from, letter.body, &core->outbox);
+    if (letter.kind == HR_PEER_MESSAGE_CATALOG) {
+        hr_replicated_map_receive(&core->facts, letter.from, letter.body, &core->outbox);
     } else if (is_neighbour(core, from)) {
         receive_of_region(core, &letter, from, now);
         hr_core_do_local(core, now);
-    } else if (letter.kind == HR_LETTER_CAPS && core->caps != NULL) {
+    } else if (letter.kind == HR_PEER_MESSAGE_CAPS && core->caps != NULL) {
         hr_cap_keeper_receive(core->caps, letter.from, letter.body, now);
     }
     return from;
 }
 
 /* Where a letter goes. False: its receiver is not known any more. */
-static bool address_letter(struct hr_core *core, const struct hr_letter *letter, struct hr_packet *packet)
+static bool address_letter(struct hr_core *core, const struct hr_peer_message *letter, struct hr_packet *packet)
 {
     packet->lane = letter->lane;
     packet->member = letter->to == 0 ? HR_MEMBER_NONE : find_node(core, letter->to);
@@ -106,22 +106,22 @@ static bool address_letter(struct hr_core *core, const struct hr_letter *letter,
     return true;
 }
 
-static bool next_letter(struct hr_core *core, struct hr_now now, struct hr_letter *ret_letter)
+static bool next_letter(struct hr_core *core, struct hr_now now, struct hr_peer_message *ret_letter)
 {
     return hr_outbox_next(&core->outbox, ret_letter) || hr_router_next_letter(core->router, now, ret_letter);
 }
 
 bool hr_core_has_packet(const struct hr_core *core)
 {
-    return core->outbox.count > 0 || hr_errands_has_letter(&core->errands) ||
+    return core->outbox.count > 0 || hr_cross_shard_has_letter(&core->errands) ||
            (core->router != NULL && hr_router_has_letter(core->router));
 }
 
 bool hr_core_next_packet(struct hr_core *core, struct hr_now now, struct hr_packet *ret_packet)
 {
-    struct hr_letter letter;
+    struct hr_peer_message letter;
     *ret_packet = (struct hr_packet){.is_inside = true};
-    if (hr_errands_next_letter(&core->errands, &ret_packet->member, &ret_packet->kind, &ret_packet->bytes)) {
+    if (hr_cross_shard_next_letter(&core->errands, &ret_packet->member, &ret_packet->kind, &ret_packet->bytes)) {
         return true;
     }
     while (core->router != NULL && next_letter(core, now, &letter)) {
@@ -143,17 +143,17 @@ bool hr_core_next_packet(struct hr_core *core, struct hr_now now, struct hr_pack
 
 /* --- letters between the cores of the node --- */
 
-void hr_core_receive_letter(struct hr_core *core, uint32_t from, enum hr_letter_kind kind, struct hr_span body,
+void hr_core_receive_letter(struct hr_core *core, uint32_t from, enum hr_peer_message_kind kind, struct hr_span body,
                             struct hr_now now)
 {
     hr_core_begin_event(core, now);
-    if (kind == HR_LETTER_NUDGE) {
+    if (kind == HR_PEER_MESSAGE_NUDGE) {
         core->is_nudged = true;
-    } else if (kind == HR_LETTER_ERRANDS) {
-        hr_core_run_errands(core, from, body, now);
-    } else if (kind == HR_LETTER_ERRANDS_DONE) {
-        hr_errands_take_answers(&core->errands, body);
-    } else if (kind == HR_LETTER_CALL || kind == HR_LETTER_ANSWER) {
+    } else if (kind == HR_PEER_MESSAGE_CROSS_SHARD) {
+        hr_core_run_cross_shard(core, from, body, now);
+    } else if (kind == HR_PEER_MESSAGE_CROSS_SHARD_DONE) {
+        hr_cross_shard_take_answers(&core->errands, body);
+    } else if (kind == HR_PEER_MESSAGE_CALL || kind == HR_PEER_MESSAGE_ANSWER) {
         hr_router_receive(core->router, core->node + from, kind, body, now);
     } else {
         hr_holds_receive(core->holds, core->node + from, kind, body, now);

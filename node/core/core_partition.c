@@ -27,7 +27,7 @@ static struct hr_place place_of(const void *teller, uint32_t partition, hr_ns no
 {
     const struct hr_core *core = teller;
     uint32_t member = HR_MEMBER_NONE;
-    switch (hr_tenure_standing(core->tenure, partition, now, &member)) {
+    switch (hr_ownership_standing(core->tenure, partition, now, &member)) {
     case HR_STANDING_MINE:
         return place_in_crew(core, partition, now);
     case HR_STANDING_MOVING:
@@ -49,7 +49,7 @@ static struct hr_heard heard_of(const void *teller, uint64_t member, hr_ns now)
     }
     uint32_t node = hr_members_find_node(core->members, member);
     return node == HR_MEMBER_NONE ? (struct hr_heard){-1, 0}
-                                  : hr_tenure_heard(core->tenure, core->members->all[node].id);
+                                  : hr_ownership_heard(core->tenure, core->members->all[node].id);
 }
 
 struct hr_places hr_core_places(const struct hr_core *core, bool is_crew)
@@ -91,7 +91,7 @@ void hr_core_note_members(struct hr_core *core, hr_ns now)
 {
     if (core->view != core->members->view) {
         core->view = core->members->view;
-        hr_tenure_members_changed(core->tenure, now);
+        hr_ownership_members_changed(core->tenure, now);
     }
 }
 
@@ -138,7 +138,7 @@ static bool is_busy(void *user, uint32_t partition)
     return hr_holds_of_partition(core_of(user, partition)->holds, partition);
 }
 
-struct hr_tenure_replies hr_core_tenure_replies(struct hr_core *core)
+struct hr_ownership_replies hr_core_ownership_replies(struct hr_core *core)
 {
-    return (struct hr_tenure_replies){.next = next_reply, .apply = apply_reply, .is_busy = is_busy, .user = core};
+    return (struct hr_ownership_replies){.next = next_reply, .apply = apply_reply, .is_busy = is_busy, .user = core};
 }

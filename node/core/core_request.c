@@ -5,9 +5,9 @@ void hr_core_prepare(struct hr_core *core, struct hr_call *calls, uint32_t count
     hr_shard_prepare(core->shard, calls, count);
 }
 
-const struct hr_stencil *hr_core_stencil(const struct hr_core *core)
+const struct hr_template *hr_core_template(const struct hr_core *core)
 {
-    return hr_shard_stencil(core->shard);
+    return hr_shard_template(core->shard);
 }
 
 /* May the shard decide it at once? Where it is known what the call touches, that is seen without reading it again. */
@@ -45,7 +45,7 @@ static enum hr_served serve_in_region(struct hr_core *core, const struct hr_call
         }
         return served;
     }
-    if (!hr_core_send_errand(core, call, now) && !send_off(core, call, now, out)) {
+    if (!hr_core_send_cross_request(core, call, now) && !send_off(core, call, now, out)) {
         return HR_SERVED_ANSWERED;
     }
     return HR_SERVED_WAITING; /* next_answer goes on with it: what else has been prepared is not to be disturbed */
@@ -106,7 +106,7 @@ static bool take_answer(struct hr_core *core, const struct hr_call *call, struct
 /* True: it is an answer for a client. What was not decided goes on its way as any request. */
 static bool next_errand_answer(struct hr_core *core, struct hr_now now, struct hr_packer *out, struct hr_call *ret_call)
 {
-    while (hr_core_next_errand(core, now, out, ret_call)) {
+    while (hr_core_next_cross_request(core, now, out, ret_call)) {
         if (out->wanted > 0 || !send_off(core, ret_call, now, out)) {
             return true;
         }

@@ -37,7 +37,7 @@ struct hr_core {
     struct hr_shard *shard;
     struct hr_shard_parts parts;
     bool is_alone, saves;
-    struct hr_facts facts;
+    struct hr_replicated_map facts;
     struct hr_outbox outbox;
     struct hr_envelope envelope;
     struct hr_slice slice;
@@ -53,11 +53,11 @@ struct hr_core {
     const struct hr_members *members;  /* NULL: the node is alone */
     uint32_t found[HR_CORE_FOUND_MAX]; /* where in them some were found last, by id */
     uint64_t view;                     /* of the members that the tenure knows */
-    struct hr_tenure *tenure;
+    struct hr_ownership *tenure;
     struct hr_holds *holds;
-    struct hr_router *router;   /* NULL, and no holds: every counter is this core's */
-    struct hr_errands errands;  /* to the other cores of the node; worker_count is 0 where there are none */
-    struct hr_cap_keeper *caps; /* NULL: there is no other region */
+    struct hr_router *router;      /* NULL, and no holds: every counter is this core's */
+    struct hr_cross_shard errands; /* to the other cores of the node; worker_count is 0 where there are none */
+    struct hr_cap_keeper *caps;    /* NULL: there is no other region */
     struct hr_core_store store;
     bool has_left;
     hr_ns now;               /* of the event at hand */
@@ -81,7 +81,7 @@ static inline void hr_core_begin_event(struct hr_core *core, struct hr_now now)
 struct hr_places hr_core_places(const struct hr_core *core, bool is_crew);
 
 /* What moves with a partition besides its counters (ownership.h): answers that are kept, and what the caps know. */
-struct hr_tenure_replies hr_core_tenure_replies(struct hr_core *core);
+struct hr_ownership_replies hr_core_ownership_replies(struct hr_core *core);
 
 /* Who answers for this counter? */
 struct hr_place hr_core_place_for(const struct hr_core *core, struct hr_id128 counter, struct hr_now now);
@@ -116,14 +116,15 @@ bool hr_core_is_here(void *user, const struct hr_call *call, bool has_begun, str
 /* --- core_cross_shard.c --- */
 
 /* Asks other cores of this node, where that is all that the call needs (cross_shard.h). False: nothing was done. */
-bool hr_core_send_errand(struct hr_core *core, const struct hr_call *call, struct hr_now now);
+bool hr_core_send_cross_request(struct hr_core *core, const struct hr_call *call, struct hr_now now);
 
 /* Does what another core has asked, or has it done. */
-void hr_core_run_errands(struct hr_core *core, uint32_t from, struct hr_span letter, struct hr_now now);
+void hr_core_run_cross_shard(struct hr_core *core, uint32_t from, struct hr_span letter, struct hr_now now);
 
 /* The next client's call whose errand is done, and its answer; without one it was not decided, and nothing was charged.
  * False: there is none. */
-bool hr_core_next_errand(struct hr_core *core, struct hr_now now, struct hr_packer *out, struct hr_call *ret_call);
+bool hr_core_next_cross_request(struct hr_core *core, struct hr_now now, struct hr_packer *out,
+                                struct hr_call *ret_call);
 
 /* --- core_store.c --- */
 

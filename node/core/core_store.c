@@ -7,8 +7,11 @@
 /* Has another core look at what concerns it, or the first one at what concerns the region. */
 static void nudge(struct hr_core *core, uint32_t worker)
 {
-    const struct hr_letter letter = {
-        .to = core->node + worker, .lane = HR_LANE_PEER, .kind = HR_LETTER_NUDGE, .address = {"", 0}, .body = {"", 0}};
+    const struct hr_peer_message letter = {.to = core->node + worker,
+                                           .lane = HR_LANE_PEER,
+                                           .kind = HR_PEER_MESSAGE_NUDGE,
+                                           .address = {"", 0},
+                                           .body = {"", 0}};
     if (worker == core->slice.number) {
         core->is_nudged = true;
     } else {
@@ -22,9 +25,9 @@ static void share_copy(struct hr_core *core, uint32_t worker, struct hr_now now)
     struct hr_core_store *store = &core->all[worker]->store;
     if (store->is_lending) {
         store->is_lending = false;
-        hr_tenure_copy(core->tenure, worker, store->lent, store->ticket, now);
+        hr_ownership_copy(core->tenure, worker, store->lent, store->ticket, now);
     }
-    if (hr_tenure_copied(core->tenure, worker, store->ticket)) {
+    if (hr_ownership_copied(core->tenure, worker, store->ticket)) {
         store->lent = NULL;
         if (core->slice.count > 1) { /* else the tick that follows settles it */
             nudge(core, worker);
@@ -46,11 +49,11 @@ void hr_core_share_copies(struct hr_core *core, struct hr_now now)
 static const struct hr_store_batch *next_tenure_batch(struct hr_core *core, hr_ns now, uint64_t *ret_ticket)
 {
     struct hr_core_store *store = &core->store;
-    if (!store->is_ending && !hr_tenure_is_unsaved(core->tenure, now)) {
+    if (!store->is_ending && !hr_ownership_is_unsaved(core->tenure, now)) {
         return NULL;
     }
     hr_batch_clear(&store->batch);
-    if (!hr_tenure_next_record(core->tenure, &store->batch, &store->tenure_mark)) {
+    if (!hr_ownership_next_record(core->tenure, &store->batch, &store->tenure_mark)) {
         return NULL;
     }
     *ret_ticket = store->ticket = TENURE_TICKET | ++store->tenure_tickets;
@@ -116,7 +119,7 @@ bool hr_core_has_batch(const struct hr_core *core, struct hr_now now)
 {
     bool is_of_region = !core->is_alone && core->first == core;
     return hr_shard_has_batch(core->shard, now.steady) || core->caps != NULL ||
-           (is_of_region && hr_tenure_is_unsaved(core->tenure, now.steady));
+           (is_of_region && hr_ownership_is_unsaved(core->tenure, now.steady));
 }
 
 const struct hr_store_batch *hr_core_next_batch(struct hr_core *core, struct hr_now now, bool force,
@@ -186,7 +189,7 @@ void hr_core_persisted(struct hr_core *core, uint64_t ticket, enum hr_err err, s
     }
     if ((ticket & TENURE_TICKET) != 0) {
         core->store.ticket = 0;
-        hr_tenure_saved(core->tenure, core->store.tenure_mark, err == HR_OK, now.steady);
+        hr_ownership_saved(core->tenure, core->store.tenure_mark, err == HR_OK, now.steady);
         return;
     }
     core->store.is_stored = true;
@@ -194,9 +197,9 @@ void hr_core_persisted(struct hr_core *core, uint64_t ticket, enum hr_err err, s
     hr_core_settle_batch(core, now);
 }
 
-enum hr_err hr_core_restore_tenure(struct hr_core *core, const struct hr_record *record, struct hr_now now)
+enum hr_err hr_core_restore_ownership(struct hr_core *core, const struct hr_record *record, struct hr_now now)
 {
-    return core->is_alone ? HR_OK : hr_tenure_restore(core->tenure, record, now.steady);
+    return core->is_alone ? HR_OK : hr_ownership_restore(core->tenure, record, now.steady);
 }
 
 enum hr_err hr_core_restore_cap(struct hr_core *core, const struct hr_record *record)

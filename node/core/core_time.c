@@ -7,7 +7,7 @@ static hr_ns sooner(hr_ns a, hr_ns b)
 
 static hr_ns region_deadline(const struct hr_core *core)
 {
-    hr_ns first = sooner(hr_swim_deadline(core->swim), hr_tenure_deadline(core->tenure));
+    hr_ns first = sooner(hr_swim_deadline(core->swim), hr_ownership_deadline(core->tenure));
     first = core->caps == NULL ? first : sooner(first, hr_cap_keeper_deadline(core->caps));
     return core->is_nudged ? 0 : first;
 }
@@ -62,10 +62,10 @@ void hr_core_tick_region(struct hr_core *core, struct hr_now now)
         hr_swim_tick(core->swim, now.steady);
     }
     hr_core_note_members(core, now.steady);
-    hr_facts_tick(&core->facts, core->members, &core->outbox, now.steady);
+    hr_replicated_map_tick(&core->facts, core->members, &core->outbox, now.steady);
     hr_core_share_copies(core, now);
-    if (now.steady >= hr_tenure_deadline(core->tenure)) {
-        hr_tenure_tick(core->tenure, now);
+    if (now.steady >= hr_ownership_deadline(core->tenure)) {
+        hr_ownership_tick(core->tenure, now);
     }
     hr_core_share_copies(core, now);
     if (core->caps != NULL) {
@@ -99,8 +99,8 @@ bool hr_core_leave(struct hr_core *core, struct hr_now now)
     if (core->is_alone || core->first != core || core->has_left || hr_swim_is_displaced(core->swim)) {
         return true;
     }
-    if (!hr_tenure_leave(core->tenure, now.steady)) {
-        return hr_tenure_is_last(core->tenure);
+    if (!hr_ownership_leave(core->tenure, now.steady)) {
+        return hr_ownership_is_last(core->tenure);
     }
     core->has_left = true;
     hr_swim_leave(core->swim, now.steady);

@@ -1,4 +1,5 @@
-/* Errands: checks that counters of several workers of this node decide, by yes or no, which is what most are.
+/* Cross-shard requests: checks that counters of several workers of this node decide, by yes or no, which is what most
+ * are.
  *
  * They need not go the way of a call (region/routing/router.h) and of a hold over several owners
  * (region/routing/holds.h), which are ready for whatever a request may be and may meet. Instead it goes from worker to
@@ -28,12 +29,12 @@
 
 /* Counters on their way at a time, those of one errand, and the longest params that are kept for one. What is more goes
  * the way of a call. */
-#define HR_ERRANDS_MAX 2048U
-#define HR_ERRAND_COUNTERS_MAX 4U
-#define HR_ERRAND_PARAMS_BYTES_MAX 128U
+#define HR_CROSS_SHARD_MAX 2048U
+#define HR_CROSS_REQUEST_COUNTERS_MAX 4U
+#define HR_CROSS_REQUEST_PARAMS_BYTES_MAX 128U
 
 /* One counter that is asked. */
-struct hr_errand {
+struct hr_cross_request {
     struct hr_counter counter;
     uint32_t cost;
     uint16_t slot;      /* the asker's name for the errand */
@@ -43,7 +44,7 @@ struct hr_errand {
 };
 
 /* What a counter says. */
-struct hr_errand_row {
+struct hr_cross_request_row {
     bool allowed;
     int64_t retry_after_ms;
     uint64_t remaining; /* this and the next only where detail is asked for */
@@ -51,79 +52,79 @@ struct hr_errand_row {
 };
 
 /* What came of it: one for each counter; but one for all where they admit it, and no detail was asked for. */
-struct hr_errand_answer {
+struct hr_cross_request_answer {
     uint16_t slot;
     uint8_t behind;      /* so many more of the same errand follow */
     bool is_decided : 1; /* else nothing was charged, and the rest says nothing */
-    bool allowed : 1;    /* this and the rest as in hr_errand_row */
+    bool allowed : 1;    /* this and the rest as in hr_cross_request_row */
     int64_t retry_after_ms;
     uint64_t remaining;
     int64_t reset_after_ms;
 };
 
-#define HR_ERRAND_OF_CLIENT HR_WORKERS_MAX
+#define HR_CROSS_REQUEST_OF_CLIENT HR_WORKERS_MAX
 
 /* Who asked, and what. Thousands wait at a time: all that most of them need is in the first line of the cache. */
-struct hr_errand_asker {
+struct hr_cross_request_asker {
     alignas(64) uint64_t connection; /* the client's */
     uint64_t msgid;                  /* the client's; of a worker, its slot */
-    uint32_t worker;                 /* who has the errand on its hands; HR_ERRAND_OF_CLIENT: a client asked */
+    uint32_t worker;                 /* who has the errand on its hands; HR_CROSS_REQUEST_OF_CLIENT: a client asked */
     uint32_t params_bytes, cost;     /* params: what to ask anew where nothing was decided */
     uint32_t hold;                   /* on this worker's own counters among them, which are `own`: a bit for each */
     uint8_t own, count;
     uint8_t asked; /* how many of them are others' */
     bool detail, is_denied;
-    struct hr_counter counters[HR_ERRAND_COUNTERS_MAX];
-    struct hr_errand_row rows[HR_ERRAND_COUNTERS_MAX];
+    struct hr_counter counters[HR_CROSS_REQUEST_COUNTERS_MAX];
+    struct hr_cross_request_row rows[HR_CROSS_REQUEST_COUNTERS_MAX];
 };
 
-struct hr_errands {
-    struct hr_errand_asker *askers; /* by slot; so is the next */
-    char *params;                   /* HR_ERRAND_PARAMS_BYTES_MAX each: what to ask anew where nothing was decided */
+struct hr_cross_shard {
+    struct hr_cross_request_asker *askers; /* by slot; so is the next */
+    char *params; /* HR_CROSS_REQUEST_PARAMS_BYTES_MAX each: what to ask anew where nothing was decided */
     uint16_t *free_slots;
-    uint32_t free_count, on_way;   /* on_way: counters that are asked */
-    struct hr_errand_answer *done; /* not handed out yet, a ring */
+    uint32_t free_count, on_way;          /* on_way: counters that are asked */
+    struct hr_cross_request_answer *done; /* not handed out yet, a ring */
     uint32_t first_done, done_count;
     uint32_t worker_count;
     struct {
-        struct hr_errand *asked; /* what that worker is asked, and what it is answered, with the next letter */
-        struct hr_errand_answer *answers;
+        struct hr_cross_request *asked; /* what that worker is asked, and what it is answered, with the next letter */
+        struct hr_cross_request_answer *answers;
         uint32_t asked_count, answer_count;
     } others[HR_WORKERS_MAX];
 };
 
-void hr_errands_init(struct hr_errands *errands, uint32_t worker_count, struct hr_bump *bump);
+void hr_cross_shard_init(struct hr_cross_shard *errands, uint32_t worker_count, struct hr_bump *bump);
 
 /* Where the next asker is to be written: all but params_bytes and asked, and of the rows its own. NULL: there is no
  * room. */
-struct hr_errand_asker *hr_errands_draft(struct hr_errands *errands);
+struct hr_cross_request_asker *hr_cross_shard_draft(struct hr_cross_shard *errands);
 
 /* Has the other worker asked for those of the draft's counters that are not its own. False: there is no room. */
-bool hr_errands_ask(struct hr_errands *errands, uint32_t worker, struct hr_span params);
+bool hr_cross_shard_ask(struct hr_cross_shard *errands, uint32_t worker, struct hr_span params);
 
 /* What that worker asked has been looked at: where so many answers to one errand are to be written. */
-struct hr_errand_answer *hr_errands_answer(struct hr_errands *errands, uint32_t worker, uint32_t count);
+struct hr_cross_request_answer *hr_cross_shard_answer(struct hr_cross_shard *errands, uint32_t worker, uint32_t count);
 
-/* The next letter to that worker: HR_LETTER_ERRANDS, whose body is an array of struct hr_errand, or
- * HR_LETTER_ERRANDS_DONE, of struct hr_errand_answer. Its body is good until the next call of anything here. False:
- * there is none. */
-bool hr_errands_letter_to(struct hr_errands *errands, uint32_t worker, enum hr_letter_kind *ret_kind,
-                          struct hr_span *ret_body);
+/* The next letter to that worker: HR_PEER_MESSAGE_CROSS_SHARD, whose body is an array of struct hr_cross_request, or
+ * HR_PEER_MESSAGE_CROSS_SHARD_DONE, of struct hr_cross_request_answer. Its body is good until the next call of anything
+ * here. False: there is none. */
+bool hr_cross_shard_letter_to(struct hr_cross_shard *errands, uint32_t worker, enum hr_peer_message_kind *ret_kind,
+                              struct hr_span *ret_body);
 
 /* The same, to any of them. */
-bool hr_errands_has_letter(const struct hr_errands *errands);
-bool hr_errands_next_letter(struct hr_errands *errands, uint32_t *ret_worker, enum hr_letter_kind *ret_kind,
-                            struct hr_span *ret_body);
+bool hr_cross_shard_has_letter(const struct hr_cross_shard *errands);
+bool hr_cross_shard_next_letter(struct hr_cross_shard *errands, uint32_t *ret_worker,
+                                enum hr_peer_message_kind *ret_kind, struct hr_span *ret_body);
 
-/* The body of a HR_LETTER_ERRANDS_DONE. */
-void hr_errands_take_answers(struct hr_errands *errands, struct hr_span body);
+/* The body of a HR_PEER_MESSAGE_CROSS_SHARD_DONE. */
+void hr_cross_shard_take_answers(struct hr_cross_shard *errands, struct hr_span body);
 
 /* The next errand that is done; all of it is good until the next call of anything here. False: there is none. */
-struct hr_errand_done {
-    struct hr_errand_asker *asker; /* with the rows of all its counters, where it is denied or wants detail */
+struct hr_cross_request_done {
+    struct hr_cross_request_asker *asker; /* with the rows of all its counters, where it is denied or wants detail */
     struct hr_span params;
     bool is_decided, allowed; /* allowed: by all */
 };
-bool hr_errands_next_done(struct hr_errands *errands, struct hr_errand_done *ret_done);
+bool hr_cross_shard_next_done(struct hr_cross_shard *errands, struct hr_cross_request_done *ret_done);
 
 #endif

@@ -78,8 +78,8 @@ struct daemon {
     uint32_t hand_count;
     uint32_t clients_max; /* of each worker */
     struct hand hands[HR_WORKERS_MAX];
-    struct hr_crew *crew; /* NULL: there is one worker */
-    struct hr_core *core; /* the first worker's */
+    struct hr_worker_pool *crew; /* NULL: there is one worker */
+    struct hr_core *core;        /* the first worker's */
     struct hr_cluster_view view;
     struct hr_cluster_log cluster_log;
     bool is_displaced; /* it stops because others say that it must, */
@@ -247,7 +247,7 @@ static bool make_core(struct daemon *daemon, struct hand *hand, struct hr_now no
     struct hr_core_config config = hr_core_slice(&daemon->draft.core, slice);
     config.first = daemon->hands[0].core; /* NULL: this is it */
     if (daemon->hand_count > 1) {
-        config.guard = (struct hr_cap_guard){hr_crew_lock, hr_crew_unlock, daemon->crew};
+        config.guard = (struct hr_cap_guard){hr_worker_pool_lock, hr_worker_pool_unlock, daemon->crew};
     }
     if (!map_memory(&config, hand, problem)) {
         return false;
@@ -265,7 +265,7 @@ static bool make_core(struct daemon *daemon, struct hand *hand, struct hr_now no
 static bool make_crew(struct daemon *daemon, struct hr_problem *problem)
 {
     if (daemon->hand_count > 1) {
-        daemon->crew = hr_crew_new(daemon->hand_count);
+        daemon->crew = hr_worker_pool_new(daemon->hand_count);
         hr_problem_what(problem, "not enough memory for %u workers", daemon->hand_count);
         hr_problem_where(problem, "node.workers");
     }
@@ -279,7 +279,7 @@ static bool make_cores(struct daemon *daemon, struct hr_problem *problem)
     hr_problem_what(problem, "cannot draw random numbers, or read the store");
     hr_problem_where(problem, "%s", daemon->data);
     if (getrandom(&draws, sizeof(draws), 0) != sizeof(draws) ||
-        hr_life_read(daemon->store, now.wall, &daemon->life) != HR_OK ||
+        hr_generation_read(daemon->store, now.wall, &daemon->life) != HR_OK ||
         !hr_core_draft_fill(&daemon->draft, daemon->config, &daemon->secret, daemon->life, draws, problem) ||
         !make_crew(daemon, problem)) {
         return false;
@@ -299,13 +299,13 @@ static bool make_cores(struct daemon *daemon, struct hr_problem *problem)
 static uint32_t owner_of(void *context, uint32_t partition)
 {
     const struct daemon *daemon = context;
-    return hr_tenure_owner(hr_core_tenure(daemon->core), partition);
+    return hr_ownership_owner(hr_core_ownership(daemon->core), partition);
 }
 
 static uint32_t standby_of(void *context, uint32_t partition)
 {
     const struct daemon *daemon = context;
-    return hr_tenure_standby(hr_core_tenure(daemon->core), partition);
+    return hr_ownership_standby(hr_core_ownership(daemon->core), partition);
 }
 
 static enum hr_err forget(void *context, uint64_t id)
@@ -363,14 +363,14 @@ static bool prepare(struct daemon *daemon, struct hr_problem *problem)
 static void stop_others(const struct hand *hand)
 {
     if (hand->daemon->crew != NULL) {
-        hr_crew_stop(hand->daemon->crew, hand->number);
+        hr_worker_pool_stop(hand->daemon->crew, hand->number);
     }
 }
 
 static void let_others_go(const struct hand *hand)
 {
     if (hand->daemon->crew != NULL) {
-        hr_crew_go(hand->daemon->crew, hand->number);
+        hr_worker_pool_go(hand->daemon->crew, hand->number);
     }
 }
 
@@ -472,7 +472,7 @@ static void keep_life(struct daemon *daemon, uint64_t life)
     struct hr_store_batch batch;
     uint64_t ticket = HR_CONTROL_TICKETS | ++daemon->control.ticket;
     hr_batch_init(&batch, memory, sizeof(memory));
-    if (hr_life_put(life, &batch) != HR_OK ||
+    if (hr_generation_put(life, &batch) != HR_OK ||
         hr_store_watch_commit(&daemon->watch, daemon->store, ticket, &batch) != HR_OK) {
         log_event(daemon, HR_LOG_ERROR, "store_failing",
                   HR_LOG_FIELDS(hr_log_text("what", hr_span_of("the record of its life is not stored"))));
@@ -578,8 +578,8 @@ static bool open_workers(struct daemon *daemon, struct hr_problem *problem)
     for (uint32_t i = 0; i < daemon->hand_count; i++) {
         is_open = is_open && open_worker(daemon, &daemon->hands[i], problem);
         if (!is_open && daemon->crew != NULL) {
-            hr_crew_reach(daemon->crew, HR_CREW_ANSWERED);
-            hr_crew_reach(daemon->crew, HR_CREW_SILENT);
+            hr_worker_pool_reach(daemon->crew, HR_WORKER_POOL_ANSWERED);
+            hr_worker_pool_reach(daemon->crew, HR_WORKER_POOL_SILENT);
         }
     }
     return is_open;
@@ -724,7 +724,7 @@ static void close_all(struct daemon *daemon)
     for (uint32_t i = 0; i < daemon->hand_count; i++) {
         free_hand(&daemon->hands[i], daemon->hands[i].worker);
     }
-    hr_crew_free(daemon->crew);
+    hr_worker_pool_free(daemon->crew);
     hr_catalog_free(daemon->control.catalog);
     free(daemon->control.page);
     if (daemon->owns_data) {

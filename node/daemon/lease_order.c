@@ -10,7 +10,7 @@ static bool has_room(struct hr_lease_order *order)
         return true;
     }
     size_t room = order->room == 0 ? ROOM_AT_FIRST : 2 * order->room;
-    struct hr_lease_image *images = reallocarray(order->images, room, sizeof(*images));
+    struct hr_lease_snapshot *images = reallocarray(order->images, room, sizeof(*images));
     if (images != NULL) {
         order->images = images;
         order->room = room;
@@ -18,12 +18,12 @@ static bool has_room(struct hr_lease_order *order)
     return images != NULL;
 }
 
-enum hr_err hr_lease_order_add(struct hr_lease_order *order, const struct hr_lease_image *image, int64_t elapsed_ns)
+enum hr_err hr_lease_order_add(struct hr_lease_order *order, const struct hr_lease_snapshot *image, int64_t elapsed_ns)
 {
     if (!has_room(order)) {
         return HR_E_MEMORY;
     }
-    struct hr_lease_image *added = &order->images[order->count++];
+    struct hr_lease_snapshot *added = &order->images[order->count++];
     *added = *image;
     added->remaining_ns -= elapsed_ns;
     return HR_OK;
@@ -31,7 +31,7 @@ enum hr_err hr_lease_order_add(struct hr_lease_order *order, const struct hr_lea
 
 static int compare(const void *a, const void *b)
 {
-    const struct hr_lease_image *one = a, *other = b;
+    const struct hr_lease_snapshot *one = a, *other = b;
     return (one->remaining_ns > other->remaining_ns) - (one->remaining_ns < other->remaining_ns);
 }
 

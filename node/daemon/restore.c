@@ -85,7 +85,7 @@ static enum hr_err visit_counters(void *user, const struct hr_record *record)
 static enum hr_err visit_lease(void *user, const struct hr_record *record)
 {
     struct hr_restore *restore = user;
-    struct hr_lease_image image;
+    struct hr_lease_snapshot image;
     enum hr_err err = hr_lease_decode(record, &image);
     return err != HR_OK
                ? err
@@ -118,7 +118,7 @@ static enum hr_err visit_replies(void *user, const struct hr_record *record)
 static enum hr_err visit_tenure(void *user, const struct hr_record *record)
 {
     struct hr_restore *restore = user;
-    return hr_core_restore_tenure(restore->control->cores[0], record, restore->now);
+    return hr_core_restore_ownership(restore->control->cores[0], record, restore->now);
 }
 
 static enum hr_err visit_cap(void *user, const struct hr_record *record)
@@ -205,7 +205,7 @@ static void put_right(struct hr_restore *restore, uint64_t life, const struct hr
     restore->tidy.bytes_max = sizeof(restore->memory);
     enum hr_err err = hr_down_time_put(control->clock, &restore->tidy);
     if (err == HR_OK) {
-        err = hr_life_put(life, &restore->tidy);
+        err = hr_generation_put(life, &restore->tidy);
     }
     if (err == HR_OK) {
         err = hr_secret_mark_put(secret, &restore->tidy);
@@ -237,7 +237,7 @@ bool hr_restore_counters(struct hr_restore *restore, uint64_t life, const struct
         !load_kind(restore, HR_RECORD_COUNTER, visit_counters, "counter", ret_problem) ||
         !load_leases(restore, ret_problem) ||
         !load_kind(restore, HR_RECORD_REPLY, visit_replies, "reply", ret_problem) ||
-        !load_kind(restore, HR_RECORD_TENURE, visit_tenure, "partition", ret_problem) ||
+        !load_kind(restore, HR_RECORD_OWNERSHIP, visit_tenure, "partition", ret_problem) ||
         !load_kind(restore, HR_RECORD_CAP, visit_cap, "cap", ret_problem)) {
         return false;
     }

@@ -31,7 +31,7 @@ void hr_counter_log_init(struct hr_counter_log *log, struct hr_slice slice)
 bool hr_counter_log_has_room(const struct hr_counter_log *log, const struct hr_store_batch *batch)
 {
     size_t wanted = log->segment.used + 2 * SEGMENT_OVERHEAD_BYTES + HR_SEGMENT_COUNTER_BYTES_MAX;
-    return batch->bytes_max - batch->bytes >= wanted + HR_IMAGE_BATCH_BYTES_MAX;
+    return batch->bytes_max - batch->bytes >= wanted + HR_SNAPSHOT_BATCH_BYTES_MAX;
 }
 
 void hr_counter_log_close(struct hr_counter_log *log, struct hr_store_batch *batch)
@@ -55,14 +55,15 @@ static void make_room(struct hr_counter_log *log, struct hr_store_batch *batch)
     }
 }
 
-void hr_counter_log_put(struct hr_counter_log *log, struct hr_store_batch *batch, const struct hr_counter_image *image)
+void hr_counter_log_put(struct hr_counter_log *log, struct hr_store_batch *batch,
+                        const struct hr_counter_snapshot *image)
 {
     make_room(log, batch);
     hr_segment_put(&log->segment, image);
 }
 
 void hr_counter_log_put_debts(struct hr_counter_log *log, struct hr_store_batch *batch,
-                              const struct hr_counter_image *shared, const struct hr_debt *debts, uint32_t count)
+                              const struct hr_counter_snapshot *shared, const struct hr_debt *debts, uint32_t count)
 {
     make_room(log, batch);
     hr_segment_put_debts(&log->segment, shared, debts, count);

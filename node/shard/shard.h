@@ -101,7 +101,7 @@ void hr_shard_prepare_one(struct hr_shard *shard, struct hr_call *call);
 
 /* How the maps of checks are laid out that the shard has decoded: the next are likely to be alike. Stays the shard's.
  */
-const struct hr_stencil *hr_shard_stencil(const struct hr_shard *shard);
+const struct hr_template *hr_shard_template(const struct hr_shard *shard);
 
 /* Answers the first of these calls, as far as they are what most are: prepared checks without id or detail that
  * buckets alone admit. Their answers are packed one behind the other. Returns how many; hr_shard_serve is for the next.
@@ -180,7 +180,7 @@ HR_MUST enum hr_err hr_shard_restore_counters(struct hr_shard *shard, const stru
  * what this one takes will be saved anew. */
 HR_MUST enum hr_err hr_shard_restore_moved(struct hr_shard *shard, const struct hr_record *segment, int64_t elapsed_ns,
                                            struct hr_now now);
-void hr_shard_restore_lease(struct hr_shard *shard, const struct hr_lease_image *image, int64_t elapsed_ns,
+void hr_shard_restore_lease(struct hr_shard *shard, const struct hr_lease_snapshot *image, int64_t elapsed_ns,
                             struct hr_now now);
 
 /* Answers to requests with an id (reply_log.h). */

@@ -49,7 +49,7 @@ HR_FLAT void hr_shard_prepare(struct hr_shard *shard, struct hr_call *calls, uin
     }
 }
 
-const struct hr_stencil *hr_shard_stencil(const struct hr_shard *shard)
+const struct hr_template *hr_shard_template(const struct hr_shard *shard)
 {
     return &shard->alike.stencil;
 }

@@ -38,7 +38,7 @@ static bool has_room(const struct hr_shard *shard)
     return hr_counter_log_has_room(shard->log, &shard->batch);
 }
 
-static void put_counter(struct hr_shard *shard, const struct hr_counter_image *image)
+static void put_counter(struct hr_shard *shard, const struct hr_counter_snapshot *image)
 {
     hr_counter_log_put(shard->log, &shard->batch, image);
     shard->counts.records++;
@@ -56,7 +56,7 @@ static void drain_forgotten(struct hr_shard *shard, struct hr_now now)
 
 static void drain_raises(struct hr_shard *shard, struct hr_now now)
 {
-    struct hr_counter_image image;
+    struct hr_counter_snapshot image;
     while (has_room(shard) && hr_limiter_next_raise(shard->limiter, now, &image)) {
         put_counter(shard, &image);
     }
@@ -65,7 +65,7 @@ static void drain_raises(struct hr_shard *shard, struct hr_now now)
 
 static void drain_leases(struct hr_shard *shard, struct hr_now now)
 {
-    struct hr_lease_image lease;
+    struct hr_lease_snapshot lease;
     bool is_ended;
     while (has_room(shard) && hr_limiter_next_lease(shard->limiter, now, &lease, &is_ended)) {
         if (is_ended) {
@@ -80,7 +80,7 @@ static void drain_leases(struct hr_shard *shard, struct hr_now now)
 /* Changed buckets that stand in the journal. */
 static void drain_debts(struct hr_shard *shard, struct hr_now now)
 {
-    struct hr_counter_image shared;
+    struct hr_counter_snapshot shared;
     struct hr_debt debts[HR_DEBTS_MAX];
     uint32_t count;
     while (has_room(shard) && (count = hr_limiter_next_debts(shard->limiter, now, &shared, debts)) > 0) {
@@ -93,7 +93,7 @@ static void drain_debts(struct hr_shard *shard, struct hr_now now)
 /* False: there may be more. */
 static bool drain_counters(struct hr_shard *shard, struct hr_now now)
 {
-    struct hr_counter_image image;
+    struct hr_counter_snapshot image;
     for (uint32_t left = COUNTERS_AT_FIRST << shard->doublings; left > 0 && has_room(shard); left--) {
         if (!hr_limiter_next_changed(shard->limiter, now, &image)) {
             return true;
@@ -186,7 +186,7 @@ static void save_segment_again(struct hr_shard *shard, const struct hr_batch_op 
 {
     struct hr_record record;
     struct hr_segment_reader reader;
-    struct hr_counter_image image;
+    struct hr_counter_snapshot image;
     bool is_forgotten;
     if (hr_record_decode(op->key, op->value, &record) != HR_OK || hr_segment_open(&record, &reader) != HR_OK) {
         return; /* it is of another kind: what we sealed is whole */
@@ -286,7 +286,7 @@ hr_ns hr_shard_oldest_change(const struct hr_shard *shard, hr_ns now)
 #define RESTORED_TOGETHER 16
 
 struct restored {
-    struct hr_counter_image image;
+    struct hr_counter_snapshot image;
     bool is_forgotten;
 };
 
@@ -354,7 +354,7 @@ enum hr_err hr_shard_restore_moved(struct hr_shard *shard, const struct hr_recor
     return restore_segment(shard, segment, true, elapsed_ns, now);
 }
 
-void hr_shard_restore_lease(struct hr_shard *shard, const struct hr_lease_image *image, int64_t elapsed_ns,
+void hr_shard_restore_lease(struct hr_shard *shard, const struct hr_lease_snapshot *image, int64_t elapsed_ns,
                             struct hr_now now)
 {
     if (!hr_slice_has(shard->log->slice, hr_place_partition(image->id))) {

@@ -19,13 +19,13 @@ struct seat {
  * workers'. */
 enum { TURNSTILE, WAKES, SHORT, CREW_LOCKS };
 
-struct hr_crew {
+struct hr_worker_pool {
     uint32_t count;
     struct hr_ring *rings; /* [from * count + to] */
     uint8_t *memory;       /* of all rings */
     struct seat *seats;
     _Atomic bool is_draining;
-    _Atomic uint32_t reached[HR_CREW_STAGES];
+    _Atomic uint32_t reached[HR_WORKER_POOL_STAGES];
     _Atomic bool is_stopped;
     uv_mutex_t locks[CREW_LOCKS];
     uv_async_t *wakes[HR_WORKERS_MAX]; /* NULL: has not joined, or has parted. Letters read it without the lock */
@@ -33,7 +33,7 @@ struct hr_crew {
 
 /* --- memory --- */
 
-static void free_memory(struct hr_crew *crew)
+static void free_memory(struct hr_worker_pool *crew)
 {
     free(crew->rings);
     free(crew->memory);
@@ -41,22 +41,22 @@ static void free_memory(struct hr_crew *crew)
     free(crew);
 }
 
-static struct hr_ring *ring_of(const struct hr_crew *crew, uint32_t from, uint32_t to)
+static struct hr_ring *ring_of(const struct hr_worker_pool *crew, uint32_t from, uint32_t to)
 {
     return &crew->rings[from * crew->count + to];
 }
 
-static bool take_memory(struct hr_crew *crew)
+static bool take_memory(struct hr_worker_pool *crew)
 {
     size_t rings = (size_t)crew->count * crew->count;
     crew->rings = aligned_alloc(HR_RING_LINE_BYTES, rings * sizeof(*crew->rings));
-    crew->memory = malloc(rings * HR_CREW_RING_BYTES);
+    crew->memory = malloc(rings * HR_WORKER_POOL_RING_BYTES);
     crew->seats = aligned_alloc(HR_RING_LINE_BYTES, crew->count * sizeof(*crew->seats));
     if (crew->rings == NULL || crew->memory == NULL || crew->seats == NULL) {
         return false;
     }
     for (size_t i = 0; i < rings; i++) {
-        hr_ring_init(&crew->rings[i], crew->memory + i * HR_CREW_RING_BYTES, HR_CREW_RING_BYTES);
+        hr_ring_init(&crew->rings[i], crew->memory + i * HR_WORKER_POOL_RING_BYTES, HR_WORKER_POOL_RING_BYTES);
     }
     for (uint32_t i = 0; i < crew->count; i++) {
         crew->seats[i] = (struct seat){.from = 0};
@@ -65,19 +65,19 @@ static bool take_memory(struct hr_crew *crew)
 }
 
 /* All locks: those of the crew, then those of the seats. */
-static uv_mutex_t *lock_at(struct hr_crew *crew, uint32_t index)
+static uv_mutex_t *lock_at(struct hr_worker_pool *crew, uint32_t index)
 {
     return index < CREW_LOCKS ? &crew->locks[index] : &crew->seats[index - CREW_LOCKS].lock;
 }
 
-static void destroy_locks(struct hr_crew *crew, uint32_t count)
+static void destroy_locks(struct hr_worker_pool *crew, uint32_t count)
 {
     while (count-- > 0) {
         uv_mutex_destroy(lock_at(crew, count));
     }
 }
 
-static bool make_locks(struct hr_crew *crew)
+static bool make_locks(struct hr_worker_pool *crew)
 {
     for (uint32_t i = 0; i < crew->count + CREW_LOCKS; i++) {
         if (uv_mutex_init(lock_at(crew, i)) != 0) {
@@ -88,10 +88,10 @@ static bool make_locks(struct hr_crew *crew)
     return true;
 }
 
-struct hr_crew *hr_crew_new(uint32_t count)
+struct hr_worker_pool *hr_worker_pool_new(uint32_t count)
 {
     assert(count >= 2 && count <= HR_WORKERS_MAX);
-    struct hr_crew *crew = calloc(1, sizeof(*crew));
+    struct hr_worker_pool *crew = calloc(1, sizeof(*crew));
     if (crew == NULL) {
         return NULL;
     }
@@ -103,7 +103,7 @@ struct hr_crew *hr_crew_new(uint32_t count)
     return crew;
 }
 
-void hr_crew_free(struct hr_crew *crew)
+void hr_worker_pool_free(struct hr_worker_pool *crew)
 {
     if (crew != NULL) {
         destroy_locks(crew, crew->count + CREW_LOCKS);
@@ -111,26 +111,26 @@ void hr_crew_free(struct hr_crew *crew)
     }
 }
 
-static void set_wake(struct hr_crew *crew, uint32_t number, uv_async_t *wake)
+static void set_wake(struct hr_worker_pool *crew, uint32_t number, uv_async_t *wake)
 {
     uv_mutex_lock(&crew->locks[WAKES]);
     crew->wakes[number] = wake;
     uv_mutex_unlock(&crew->locks[WAKES]);
 }
 
-void hr_crew_join(struct hr_crew *crew, uint32_t number, uv_async_t *wake)
+void hr_worker_pool_join(struct hr_worker_pool *crew, uint32_t number, uv_async_t *wake)
 {
     set_wake(crew, number, wake);
 }
 
-void hr_crew_part(struct hr_crew *crew, uint32_t number)
+void hr_worker_pool_part(struct hr_worker_pool *crew, uint32_t number)
 {
     set_wake(crew, number, NULL);
 }
 
 /* --- letters --- */
 
-bool hr_crew_has_room(struct hr_crew *crew, uint32_t from, size_t bytes)
+bool hr_worker_pool_has_room(struct hr_worker_pool *crew, uint32_t from, size_t bytes)
 {
     for (uint32_t to = 0; to < crew->count; to++) {
         if (to != from && !hr_ring_has_room(ring_of(crew, from, to), bytes)) {
@@ -140,16 +140,16 @@ bool hr_crew_has_room(struct hr_crew *crew, uint32_t from, size_t bytes)
     return true;
 }
 
-bool hr_crew_put(struct hr_crew *crew, uint32_t from, uint32_t to, uint8_t kind, struct hr_span body)
+bool hr_worker_pool_put(struct hr_worker_pool *crew, uint32_t from, uint32_t to, uint8_t kind, struct hr_span body)
 {
     return hr_ring_put(ring_of(crew, from, to), kind, body);
 }
 
-/* Nobody parts before all are silent (HR_CREW_SILENT), so whoever is written to can be woken without the lock. The
- * fence: either this thread sees that the other one rests, or that one sees the letter before it does. And before
+/* Nobody parts before all are silent (HR_WORKER_POOL_SILENT), so whoever is written to can be woken without the lock.
+ * The fence: either this thread sees that the other one rests, or that one sees the letter before it does. And before
  * version 1.53 libuv looks whether a wake is on its way already by a load that may overtake the store of what was
  * published. */
-void hr_crew_publish(struct hr_crew *crew, uint32_t from)
+void hr_worker_pool_publish(struct hr_worker_pool *crew, uint32_t from)
 {
     for (uint32_t to = 0; to < crew->count; to++) {
         if (to == from || !hr_ring_publish(ring_of(crew, from, to))) {
@@ -162,7 +162,8 @@ void hr_crew_publish(struct hr_crew *crew, uint32_t from)
     }
 }
 
-bool hr_crew_next(struct hr_crew *crew, uint32_t to, uint32_t *ret_from, uint8_t *ret_kind, struct hr_span *ret_body)
+bool hr_worker_pool_next(struct hr_worker_pool *crew, uint32_t to, uint32_t *ret_from, uint8_t *ret_kind,
+                         struct hr_span *ret_body)
 {
     struct seat *seat = &crew->seats[to];
     for (uint32_t tried = 0; tried < crew->count; tried++) {
@@ -178,14 +179,14 @@ bool hr_crew_next(struct hr_crew *crew, uint32_t to, uint32_t *ret_from, uint8_t
 /* --- all together --- */
 
 /* Whoever wants all others to stand still goes first: he has the turnstile until they may go on. */
-void hr_crew_enter(struct hr_crew *crew, uint32_t number)
+void hr_worker_pool_enter(struct hr_worker_pool *crew, uint32_t number)
 {
     struct seat *seat = &crew->seats[number];
     bool is_stopped = atomic_load_explicit(&crew->is_stopped, memory_order_relaxed);
     if (seat->stops > 0 || (seat->is_in && !is_stopped)) {
         return;
     }
-    hr_crew_leave(crew, number);
+    hr_worker_pool_leave(crew, number);
     if (is_stopped) {
         uv_mutex_lock(&crew->locks[TURNSTILE]);
         uv_mutex_unlock(&crew->locks[TURNSTILE]);
@@ -195,7 +196,7 @@ void hr_crew_enter(struct hr_crew *crew, uint32_t number)
     atomic_store_explicit(&seat->is_resting, false, memory_order_relaxed);
 }
 
-void hr_crew_leave(struct hr_crew *crew, uint32_t number)
+void hr_worker_pool_leave(struct hr_worker_pool *crew, uint32_t number)
 {
     struct seat *seat = &crew->seats[number];
     if (seat->is_in) {
@@ -204,10 +205,10 @@ void hr_crew_leave(struct hr_crew *crew, uint32_t number)
     }
 }
 
-bool hr_crew_rest(struct hr_crew *crew, uint32_t number)
+bool hr_worker_pool_rest(struct hr_worker_pool *crew, uint32_t number)
 {
     bool has_letter = false;
-    hr_crew_leave(crew, number);
+    hr_worker_pool_leave(crew, number);
     atomic_store_explicit(&crew->seats[number].is_resting, true, memory_order_relaxed);
     atomic_thread_fence(memory_order_seq_cst); /* see publish */
     for (uint32_t from = 0; from < crew->count && !has_letter; from++) {
@@ -216,14 +217,14 @@ bool hr_crew_rest(struct hr_crew *crew, uint32_t number)
     return !has_letter;
 }
 
-void hr_crew_stop(struct hr_crew *crew, uint32_t number)
+void hr_worker_pool_stop(struct hr_worker_pool *crew, uint32_t number)
 {
     struct seat *seat = &crew->seats[number];
     if (seat->stops++ > 0) {
         return;
     }
     seat->was_in = seat->is_in;
-    hr_crew_leave(crew, number); /* another may be waiting for it, and have the turnstile */
+    hr_worker_pool_leave(crew, number); /* another may be waiting for it, and have the turnstile */
     uv_mutex_lock(&crew->locks[TURNSTILE]);
     atomic_store_explicit(&crew->is_stopped, true, memory_order_relaxed);
     for (uint32_t i = 0; i < crew->count; i++) {
@@ -231,7 +232,7 @@ void hr_crew_stop(struct hr_crew *crew, uint32_t number)
     }
 }
 
-void hr_crew_go(struct hr_crew *crew, uint32_t number)
+void hr_worker_pool_go(struct hr_worker_pool *crew, uint32_t number)
 {
     struct seat *seat = &crew->seats[number];
     if (--seat->stops > 0) {
@@ -247,12 +248,12 @@ void hr_crew_go(struct hr_crew *crew, uint32_t number)
     uv_mutex_unlock(&crew->locks[TURNSTILE]);
 }
 
-bool hr_crew_visit(struct hr_crew *crew, uint32_t host)
+bool hr_worker_pool_visit(struct hr_worker_pool *crew, uint32_t host)
 {
     return uv_mutex_trylock(&crew->seats[host].lock) == 0;
 }
 
-void hr_crew_end_visit(struct hr_crew *crew, uint32_t host, bool wakes)
+void hr_worker_pool_end_visit(struct hr_worker_pool *crew, uint32_t host, bool wakes)
 {
     uv_mutex_unlock(&crew->seats[host].lock);
     if (wakes && crew->wakes[host] != NULL) {
@@ -261,7 +262,7 @@ void hr_crew_end_visit(struct hr_crew *crew, uint32_t host, bool wakes)
 }
 
 /* Requires the lock: who has joined has not parted, and so its handle is not closing. */
-static void wake_all(const struct hr_crew *crew)
+static void wake_all(const struct hr_worker_pool *crew)
 {
     for (uint32_t i = 0; i < crew->count; i++) {
         if (crew->wakes[i] != NULL) {
@@ -270,17 +271,17 @@ static void wake_all(const struct hr_crew *crew)
     }
 }
 
-void hr_crew_lock(void *crew)
+void hr_worker_pool_lock(void *crew)
 {
-    uv_mutex_lock(&((struct hr_crew *)crew)->locks[SHORT]);
+    uv_mutex_lock(&((struct hr_worker_pool *)crew)->locks[SHORT]);
 }
 
-void hr_crew_unlock(void *crew)
+void hr_worker_pool_unlock(void *crew)
 {
-    uv_mutex_unlock(&((struct hr_crew *)crew)->locks[SHORT]);
+    uv_mutex_unlock(&((struct hr_worker_pool *)crew)->locks[SHORT]);
 }
 
-void hr_crew_drain(struct hr_crew *crew)
+void hr_worker_pool_drain(struct hr_worker_pool *crew)
 {
     if (atomic_exchange(&crew->is_draining, true)) {
         return;
@@ -290,17 +291,17 @@ void hr_crew_drain(struct hr_crew *crew)
     uv_mutex_unlock(&crew->locks[WAKES]);
 }
 
-bool hr_crew_is_draining(const struct hr_crew *crew)
+bool hr_worker_pool_is_draining(const struct hr_worker_pool *crew)
 {
     return atomic_load_explicit(&crew->is_draining, memory_order_relaxed);
 }
 
-void hr_crew_reach(struct hr_crew *crew, enum hr_crew_stage stage)
+void hr_worker_pool_reach(struct hr_worker_pool *crew, enum hr_worker_pool_stage stage)
 {
     (void)atomic_fetch_add(&crew->reached[stage], 1);
 }
 
-bool hr_crew_have_reached(const struct hr_crew *crew, enum hr_crew_stage stage)
+bool hr_worker_pool_have_reached(const struct hr_worker_pool *crew, enum hr_worker_pool_stage stage)
 {
     return atomic_load(&crew->reached[stage]) == crew->count;
 }

@@ -9,7 +9,8 @@
 /* Among letters between workers: a packet of another node, as it came. */
 #define PACKET 0
 
-static_assert(HR_PACKET_BYTES_MAX + HR_CORE_LETTER_BYTES_MAX <= HR_CREW_RING_BYTES / 2 - 16, "a packet fits a ring");
+static_assert(HR_PACKET_BYTES_MAX + HR_CORE_LETTER_BYTES_MAX <= HR_WORKER_POOL_RING_BYTES / 2 - 16,
+              "a packet fits a ring");
 
 /* --- in --- */
 
@@ -28,9 +29,9 @@ static bool uses_connection_of(const struct hr_worker *worker, uint32_t member, 
 {
     const struct hr_members *members = hr_core_members(worker->config.core);
     uint64_t to;
-    enum hr_letter_kind kind;
+    enum hr_peer_message_kind kind;
     return members->all[member].id < members->all[members->self].id && hr_envelope_peek(packet, &to, &kind) &&
-           kind != HR_LETTER_SWIM;
+           kind != HR_PEER_MESSAGE_SWIM;
 }
 
 /* Returns from whom, as hr_core_receive. `way_back`: the connection that it came by, if that is listened to; or 0. */
@@ -48,13 +49,13 @@ static uint32_t receive(struct hr_worker *worker, uint64_t way_back, struct hr_s
  * and whoever sends nonsense leaves room for the workers' own letters. */
 static void pass_on(struct hr_worker *worker, uint64_t way_back, struct hr_span packet, struct hr_now now)
 {
-    struct hr_crew *crew = worker->config.crew;
+    struct hr_worker_pool *crew = worker->config.crew;
     uint32_t number = worker->config.number;
     bool is_common;
     uint32_t to = hr_core_worker_for(worker->config.core, packet, &is_common);
     if (to != number) {
-        bool is_put = hr_crew_has_room(crew, number, packet.bytes + HR_CORE_LETTER_BYTES_MAX) &&
-                      hr_crew_put(crew, number, to, PACKET, packet);
+        bool is_put = hr_worker_pool_has_room(crew, number, packet.bytes + HR_CORE_LETTER_BYTES_MAX) &&
+                      hr_worker_pool_put(crew, number, to, PACKET, packet);
         worker->dropped += !is_put;
     } else if (is_common) {
         (void)hr_inbox_put(worker->inbox, packet);
@@ -84,7 +85,7 @@ static void on_peer_back(void *user, struct hr_span params)
 {
     struct hr_worker *worker = user;
     if (worker->config.crew != NULL) {
-        hr_crew_enter(worker->config.crew, worker->config.number);
+        hr_worker_pool_enter(worker->config.crew, worker->config.number);
     }
     if (worker->phase < HR_WORKER_SAVING) { /* nothing is read from then on */
         (void)hr_worker_on_peer(worker, 0, params, hr_clock_now(worker->config.clock));
@@ -127,12 +128,12 @@ struct hr_now hr_worker_take_letters(struct hr_worker *worker, struct hr_now now
     uint8_t kind;
     struct hr_span body;
     while (worker->config.crew != NULL &&
-           hr_crew_next(worker->config.crew, worker->config.number, &from, &kind, &body)) {
+           hr_worker_pool_next(worker->config.crew, worker->config.number, &from, &kind, &body)) {
         now = hr_clock_now(worker->config.clock);
         if (kind == PACKET) {
             pass_on(worker, 0, body, now);
         } else {
-            hr_core_receive_letter(worker->config.core, from, (enum hr_letter_kind)kind, body, now);
+            hr_core_receive_letter(worker->config.core, from, (enum hr_peer_message_kind)kind, body, now);
         }
     }
     return now;
@@ -144,8 +145,8 @@ struct hr_now hr_worker_take_letters(struct hr_worker *worker, struct hr_now now
 static void send_packet(struct hr_worker *worker, const struct hr_packet *packet, struct hr_now now)
 {
     if (packet->is_inside) {
-        (void)hr_crew_put(worker->config.crew, worker->config.number, packet->member, (uint8_t)packet->kind,
-                          packet->bytes); /* room was seen to */
+        (void)hr_worker_pool_put(worker->config.crew, worker->config.number, packet->member, (uint8_t)packet->kind,
+                                 packet->bytes); /* room was seen to */
     } else if (packet->lane == HR_LANE_PEER) {
         (void)hr_peers_put(worker->peers, packet->member, packet->address, packet->bytes, now);
     } else if (worker->gossip != NULL) {
@@ -155,11 +156,11 @@ static void send_packet(struct hr_worker *worker, const struct hr_packet *packet
 
 static void send_packets(struct hr_worker *worker, struct hr_now now)
 {
-    struct hr_crew *crew = worker->config.crew;
+    struct hr_worker_pool *crew = worker->config.crew;
     uint32_t number = worker->config.number;
     struct hr_packet packet;
     worker->is_stalled = true;
-    while (worker->is_stalled && (crew == NULL || hr_crew_has_room(crew, number, HR_CORE_LETTER_BYTES_MAX))) {
+    while (worker->is_stalled && (crew == NULL || hr_worker_pool_has_room(crew, number, HR_CORE_LETTER_BYTES_MAX))) {
         worker->is_stalled = hr_core_next_packet(worker->config.core, now, &packet);
         if (worker->is_stalled) {
             send_packet(worker, &packet, now);
@@ -169,7 +170,7 @@ static void send_packets(struct hr_worker *worker, struct hr_now now)
         hr_peers_turn(worker->peers, now);
     }
     if (crew != NULL) {
-        hr_crew_publish(crew, number);
+        hr_worker_pool_publish(crew, number);
     }
 }
 
@@ -182,7 +183,7 @@ void hr_worker_write_out(struct hr_worker *worker, struct hr_now now)
     send_packets(worker, now);
     if (worker->config.crew != NULL && worker->phase >= HR_WORKER_FLUSHING) {
         worker->is_silent = true;
-        hr_crew_reach(worker->config.crew, HR_CREW_SILENT);
+        hr_worker_pool_reach(worker->config.crew, HR_WORKER_POOL_SILENT);
     }
 }
 

@@ -74,10 +74,10 @@ static struct hr_now run_errands(struct hr_worker *worker, struct hr_now now)
 {
     struct hr_core *core = worker->config.core;
     bool may_visit = worker->config.crew != NULL && !worker->is_silent;
-    for (uint32_t host = 0; may_visit && hr_core_has_errand(core, &host); host++) {
-        if (hr_crew_visit(worker->config.crew, host)) {
+    for (uint32_t host = 0; may_visit && hr_core_has_cross_request(core, &host); host++) {
+        if (hr_worker_pool_visit(worker->config.crew, host)) {
             now = hr_clock_now(worker->config.clock);
-            hr_crew_end_visit(worker->config.crew, host, hr_core_visit(core, host, now));
+            hr_worker_pool_end_visit(worker->config.crew, host, hr_core_visit(core, host, now));
         }
     }
     return now;
@@ -86,7 +86,7 @@ static struct hr_now run_errands(struct hr_worker *worker, struct hr_now now)
 static void yield(void *user)
 {
     struct hr_worker *worker = user;
-    hr_crew_enter(worker->config.crew, worker->config.number);
+    hr_worker_pool_enter(worker->config.crew, worker->config.number);
 }
 
 /* Do others rely on what this worker does? The first one acts for all in what concerns the region; and what each saves
@@ -103,14 +103,14 @@ static struct hr_now stop_others(struct hr_worker *worker, struct hr_now now)
     if (!is_for_all(worker)) {
         return now;
     }
-    hr_crew_stop(worker->config.crew, worker->config.number);
+    hr_worker_pool_stop(worker->config.crew, worker->config.number);
     return hr_clock_now(worker->config.clock);
 }
 
 static void let_others_go(struct hr_worker *worker)
 {
     if (is_for_all(worker)) {
-        hr_crew_go(worker->config.crew, worker->config.number);
+        hr_worker_pool_go(worker->config.crew, worker->config.number);
     }
 }
 
@@ -118,20 +118,21 @@ static void let_others_go(struct hr_worker *worker)
  * settled too then. */
 static bool has_answered(struct hr_worker *worker)
 {
-    struct hr_crew *crew = worker->config.crew;
+    struct hr_worker_pool *crew = worker->config.crew;
     if (crew == NULL) {
         return worker->waiting == 0;
     }
     if (worker->waiting == 0 && !worker->has_answered) {
         worker->has_answered = true;
-        hr_crew_reach(crew, HR_CREW_ANSWERED);
+        hr_worker_pool_reach(crew, HR_WORKER_POOL_ANSWERED);
     }
-    return hr_crew_have_reached(crew, HR_CREW_ANSWERED) && hr_holds_open_count(hr_core_holds(worker->config.core)) == 0;
+    return hr_worker_pool_have_reached(crew, HR_WORKER_POOL_ANSWERED) &&
+           hr_holds_open_count(hr_core_holds(worker->config.core)) == 0;
 }
 
 static bool are_all_silent(const struct hr_worker *worker)
 {
-    return worker->config.crew == NULL || hr_crew_have_reached(worker->config.crew, HR_CREW_SILENT);
+    return worker->config.crew == NULL || hr_worker_pool_have_reached(worker->config.crew, HR_WORKER_POOL_SILENT);
 }
 
 /* --- the store --- */
@@ -261,7 +262,7 @@ static void close_handles(struct hr_worker *worker)
 {
     close_mailbox(&worker->mailbox);
     if (worker->config.crew != NULL && !worker->is_abandoned) {
-        hr_crew_part(worker->config.crew, worker->config.number);
+        hr_worker_pool_part(worker->config.crew, worker->config.number);
     }
     uv_close((uv_handle_t *)&worker->turn, on_handle_closed);
     uv_close((uv_handle_t *)&worker->restless, on_handle_closed);
@@ -280,7 +281,7 @@ static bool has_left(struct hr_worker *worker, struct hr_now now)
 /* Tens of millions of counters take longer than anybody should wait for a region that takes none. */
 static bool has_given_up_leaving(struct hr_worker *worker, hr_ns now)
 {
-    uint64_t given = hr_tenure_counts(hr_core_tenure(worker->config.core), now).given;
+    uint64_t given = hr_ownership_counts(hr_core_ownership(worker->config.core), now).given;
     if (worker->given != given) {
         worker->given = given;
         worker->phase_ends_at = now + HR_LEAVE_NS_MAX;
@@ -305,7 +306,7 @@ static void enter_phase(struct hr_worker *worker, enum hr_worker_phase phase, st
         worker->phase_ends_at = now.steady + (worker->gossip == NULL ? 0 : HR_FAREWELL_NS);
     } else if (phase == HR_WORKER_ANSWERING) {
         if (worker->config.crew != NULL) { /* the others served on until now */
-            hr_crew_drain(worker->config.crew);
+            hr_worker_pool_drain(worker->config.crew);
         }
         uv_close((uv_handle_t *)&worker->listener, on_handle_closed);
         hr_connections_stop_requests(worker->connections);
@@ -413,7 +414,7 @@ static void set_timer(struct hr_worker *worker, hr_ns now)
 
 static void take_turn(struct hr_worker *worker)
 {
-    if (worker->config.crew != NULL && hr_crew_is_draining(worker->config.crew)) {
+    if (worker->config.crew != NULL && hr_worker_pool_is_draining(worker->config.crew)) {
         hr_worker_drain(worker);
     }
     struct hr_now now = take_events(worker, hr_worker_take_letters(worker, hr_clock_now(worker->config.clock)));
@@ -450,10 +451,10 @@ static void sleep_apart(const struct hr_worker *worker)
     struct pollfd events = {.fd = uv_backend_fd(loop), .events = POLLIN};
     uv_update_time(loop);
     int timeout_ms = uv_backend_timeout(loop);
-    if (timeout_ms != 0 && hr_crew_rest(worker->config.crew, worker->config.number)) {
+    if (timeout_ms != 0 && hr_worker_pool_rest(worker->config.crew, worker->config.number)) {
         (void)poll(&events, 1, timeout_ms); /* whatever it says, the loop looks again */
     }
-    hr_crew_enter(worker->config.crew, worker->config.number);
+    hr_worker_pool_enter(worker->config.crew, worker->config.number);
 }
 
 void hr_worker_run(struct hr_worker *worker)
@@ -463,14 +464,14 @@ void hr_worker_run(struct hr_worker *worker)
         (void)uv_run(loop, UV_RUN_DEFAULT);
         return;
     }
-    hr_crew_enter(worker->config.crew, worker->config.number);
+    hr_worker_pool_enter(worker->config.crew, worker->config.number);
     while (uv_run(loop, UV_RUN_NOWAIT) != 0) {
         if (worker->phase < HR_WORKER_CLOSING) {
             take_turn(worker);
         }
         sleep_apart(worker);
     }
-    hr_crew_leave(worker->config.crew, worker->config.number);
+    hr_worker_pool_leave(worker->config.crew, worker->config.number);
 }
 
 static void on_connection(uv_stream_t *listener, int status)
@@ -568,7 +569,7 @@ static struct hr_worker *new_worker(const struct hr_worker_config *config)
                                                       .clock = config->clock,
                                                       .connections_max = config->connections_max,
                                                       .session = config->session,
-                                                      .stencil = hr_core_stencil(config->core),
+                                                      .stencil = hr_core_template(config->core),
                                                       .partial_bytes_max = config->partial_bytes_max,
                                                       .serve = serve,
                                                       .prepare = prepare,
@@ -613,7 +614,7 @@ enum hr_err hr_worker_open(const struct hr_worker_config *config, struct hr_work
         return HR_E_IO;
     }
     if (config->crew != NULL) {
-        hr_crew_join(config->crew, config->number, &worker->wake);
+        hr_worker_pool_join(config->crew, config->number, &worker->wake);
     }
     worker->port = port;
     *ret_worker = worker;

@@ -65,7 +65,7 @@ struct hr_worker_config {
     struct hr_store *store;         /* NULL: nothing is saved */
     uint16_t number;                /* among the node's workers */
     bool shares_port;               /* other workers listen on the same port: SO_REUSEPORT */
-    struct hr_crew *crew;           /* of all of them; NULL: it is alone */
+    struct hr_worker_pool *crew;    /* of all of them; NULL: it is alone */
     struct hr_address listen;       /* a name is looked up, which may take a while; port 0: any that is free */
     bool has_peers;                 /* the node is not alone */
     struct hr_gossip_config gossip; /* take and user are the worker's own; listen NULL: another worker listens, or the

@@ -27,7 +27,7 @@ static uint32_t read_fact(const struct hr_cap_keeper *keeper, uint64_t *ret_hash
 {
     struct hr_span value;
     *ret_hash = 0;
-    if (!hr_facts_find(keeper->config.facts, FACT_EPOCH, &value)) {
+    if (!hr_replicated_map_find(keeper->config.facts, FACT_EPOCH, &value)) {
         return 0;
     }
     struct hr_le_reader reader = hr_le_reader_of(value);
@@ -40,12 +40,12 @@ static void write_fact(struct hr_cap_keeper *keeper)
 {
     uint8_t bytes[12];
     struct hr_le_writer writer = hr_le_writer_of(bytes, sizeof(bytes));
-    struct hr_facts *facts = keeper->config.facts;
+    struct hr_replicated_map *facts = keeper->config.facts;
     hr_le_write_u32(&writer, keeper->current.number);
     hr_le_write_u64(&writer, keeper->current.hash);
-    enum hr_err err =
-        hr_facts_write(facts, FACT_EPOCH, (struct hr_span){(const char *)bytes, writer.used},
-                       hr_facts_next_version(facts, keeper->now), keeper->config.members, keeper->config.outbox);
+    enum hr_err err = hr_replicated_map_write(facts, FACT_EPOCH, (struct hr_span){(const char *)bytes, writer.used},
+                                              hr_replicated_map_next_version(facts, keeper->now),
+                                              keeper->config.members, keeper->config.outbox);
     (void)err; /* without room it is tried again at the next tick */
 }
 

@@ -55,7 +55,7 @@ static struct hr_escrow *host_escrow(void *context, struct hr_id128 id, uint32_t
 {
     struct hr_cap_keeper *keeper = context;
     (void)now;
-    if (!keeper->is_restoring && hr_cap_images_next_unrestored(&keeper->images, id, number) != NULL) {
+    if (!keeper->is_restoring && hr_cap_snapshots_next_unrestored(&keeper->images, id, number) != NULL) {
         return NULL;
     }
     return hr_limiter_escrow(limiter_of(keeper, id), id, limit_of(number), keeper->now);
@@ -67,7 +67,7 @@ static struct hr_cover_when host_when(void *context, struct hr_id128 id, uint32_
     (void)now;
     struct hr_limiter *limiter = limiter_of(keeper, id);
     hr_limiter_update_guard(limiter, id, limit_of(number), keeper->now);
-    struct hr_stake_window window = hr_limiter_window(limiter, limit_of(number), keeper->now);
+    struct hr_allocation_window window = hr_limiter_window(limiter, limit_of(number), keeper->now);
     return (struct hr_cover_when){window.label, hr_max(0, hr_limiter_wall(limiter, keeper->now).ns - window.begin_ns),
                                   window.end_ns - window.begin_ns};
 }
@@ -155,7 +155,7 @@ void hr_cap_keeper_serve(struct hr_cap_keeper *keeper, struct hr_limiter *limite
 static void reprice(const struct hr_cap_keeper *keeper)
 {
     for (uint32_t worker = 0; worker < keeper->config.worker_count; worker++) {
-        hr_limiter_reprice_stakes(keeper->config.limiters[worker]);
+        hr_limiter_reprice_allocations(keeper->config.limiters[worker]);
     }
 }
 
@@ -174,13 +174,13 @@ static void note_generation(struct hr_cap_keeper *keeper)
 static void review_copy(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     struct hr_cap_mark *mark = &keeper->images.marks[partition];
-    const struct hr_tenure *tenure = keeper->config.tenure;
+    const struct hr_ownership *tenure = keeper->config.tenure;
     uint32_t self = keeper->config.members->self;
-    bool is_close = hr_tenure_owner(tenure, partition) == self || hr_tenure_standby(tenure, partition) == self;
-    if (mark->trust != HR_CAP_TRUST_NONE && !is_close && hr_tenure_lineage(tenure) != 0) {
+    bool is_close = hr_ownership_owner(tenure, partition) == self || hr_ownership_standby(tenure, partition) == self;
+    if (mark->trust != HR_CAP_TRUST_NONE && !is_close && hr_ownership_lineage(tenure) != 0) {
         mark->trust = HR_CAP_TRUST_NONE;
         mark->is_coming = false;
-        hr_cap_images_end(&keeper->images, partition);
+        hr_cap_snapshots_end(&keeper->images, partition);
         keeper->marks_are_unsaved = true;
     }
 }
@@ -194,7 +194,7 @@ static void lose(struct hr_cap_keeper *keeper, uint32_t partition, enum hr_holdi
     hr_cap_note_gone(keeper, partition);
     if (holding == HR_HOLDING_NOT) {
         keeper->images.marks[partition].trust = HR_CAP_TRUST_NONE;
-        hr_cap_images_end(&keeper->images, partition);
+        hr_cap_snapshots_end(&keeper->images, partition);
         keeper->marks_are_unsaved = true;
     }
 }
@@ -205,12 +205,12 @@ static bool is_gone(void *context, struct hr_id128 id)
     return keeper->is_gone[hr_partition_of(id)];
 }
 
-void hr_cap_keeper_drop_stakes(struct hr_cap_keeper *keeper, uint32_t worker)
+void hr_cap_keeper_drop_allocations(struct hr_cap_keeper *keeper, uint32_t worker)
 {
     if (keeper->has_drops[worker]) {
         const struct hr_slice slice = {worker, keeper->config.worker_count};
         uint32_t first = hr_slice_first(slice);
-        hr_limiter_drop_stakes(keeper->config.limiters[worker], is_gone, keeper, keeper->now);
+        hr_limiter_drop_allocations(keeper->config.limiters[worker], is_gone, keeper, keeper->now);
         memset(&keeper->is_gone[first], 0, hr_slice_beyond(slice) - first);
         keeper->has_drops[worker] = false;
     }
@@ -218,20 +218,20 @@ void hr_cap_keeper_drop_stakes(struct hr_cap_keeper *keeper, uint32_t worker)
 
 void hr_cap_keeper_sync_partition(struct hr_cap_keeper *keeper, uint32_t partition)
 {
-    const struct hr_tenure *tenure = keeper->config.tenure;
-    enum hr_holding holding = hr_tenure_holding(tenure, partition);
+    const struct hr_ownership *tenure = keeper->config.tenure;
+    enum hr_holding holding = hr_ownership_holding(tenure, partition);
     struct hr_cap_mark *mark = &keeper->images.marks[partition];
     if (holding == keeper->holding[partition]) {
-        if (holding == HR_HOLDING && mark->epoch != hr_tenure_epoch(tenure, partition)) {
-            mark->epoch = hr_tenure_epoch(tenure, partition); /* it stays here all the same */
+        if (holding == HR_HOLDING && mark->epoch != hr_ownership_epoch(tenure, partition)) {
+            mark->epoch = hr_ownership_epoch(tenure, partition); /* it stays here all the same */
             keeper->marks_are_unsaved = true;
         }
         return;
     }
     if (holding == HR_HOLDING) {
-        hr_cap_keeper_drop_stakes(keeper, hr_cap_worker_of(keeper, partition));
+        hr_cap_keeper_drop_allocations(keeper, hr_cap_worker_of(keeper, partition));
         if (keeper->holding[partition] == HR_HOLDING_GIVING) { /* it was not given after all */
-            mark->epoch = mark->buckets_epoch = hr_tenure_epoch(tenure, partition);
+            mark->epoch = mark->buckets_epoch = hr_ownership_epoch(tenure, partition);
         }
         hr_cap_log_own(keeper, partition);
     } else {
@@ -250,7 +250,7 @@ static void sync_partitions(struct hr_cap_keeper *keeper)
         }
     }
     for (uint32_t worker = 0; worker < keeper->config.worker_count; worker++) {
-        hr_cap_keeper_drop_stakes(keeper, worker);
+        hr_cap_keeper_drop_allocations(keeper, worker);
     }
 }
 
@@ -291,7 +291,7 @@ static void follow_region(struct hr_cap_keeper *keeper, uint32_t region)
     if (keeper->contact_at < 0) {
         keeper->contact_at = keeper->now.steady;
     }
-    hr_partition_map_build(&keeper->map, candidates, count);
+    hr_placement_build(&keeper->map, candidates, count);
     set_owners(keeper, region, candidates);
 }
 
@@ -314,7 +314,7 @@ static void follow_members(struct hr_cap_keeper *keeper)
 static bool fact_name(const char *kind, struct hr_span region, char *text, struct hr_span *ret_name)
 {
     size_t bytes = strlen(kind);
-    if (bytes + region.bytes > HR_FACT_NAME_BYTES_MAX) {
+    if (bytes + region.bytes > HR_REPLICATED_ENTRY_NAME_BYTES_MAX) {
         return false;
     }
     memcpy(text, kind, bytes); /* NOLINT(bugprone-not-null-terminated-result): it is a span, with a length */
@@ -325,25 +325,26 @@ static bool fact_name(const char *kind, struct hr_span region, char *text, struc
 
 static bool find_fact(const struct hr_cap_keeper *keeper, const char *kind, uint32_t region, struct hr_span *ret_value)
 {
-    char text[HR_FACT_NAME_BYTES_MAX];
+    char text[HR_REPLICATED_ENTRY_NAME_BYTES_MAX];
     struct hr_span name;
     return fact_name(kind, keeper->config.regions.names[region], text, &name) &&
-           hr_facts_find(keeper->config.facts, name, ret_value);
+           hr_replicated_map_find(keeper->config.facts, name, ret_value);
 }
 
 static enum hr_err write_fact(struct hr_cap_keeper *keeper, const char *kind, uint32_t region, uint64_t value)
 {
-    char text[HR_FACT_NAME_BYTES_MAX];
+    char text[HR_REPLICATED_ENTRY_NAME_BYTES_MAX];
     struct hr_span name;
     uint8_t bytes[8];
     struct hr_le_writer writer = hr_le_writer_of(bytes, sizeof(bytes));
-    struct hr_facts *facts = keeper->config.facts;
+    struct hr_replicated_map *facts = keeper->config.facts;
     if (!fact_name(kind, keeper->config.regions.names[region], text, &name)) {
         return HR_E_RANGE;
     }
     hr_le_write_u64(&writer, value);
-    return hr_facts_write(facts, name, (struct hr_span){(const char *)bytes, writer.used},
-                          hr_facts_next_version(facts, keeper->now), keeper->config.members, keeper->config.outbox);
+    return hr_replicated_map_write(facts, name, (struct hr_span){(const char *)bytes, writer.used},
+                                   hr_replicated_map_next_version(facts, keeper->now), keeper->config.members,
+                                   keeper->config.outbox);
 }
 
 /* The fact names the lineage of the region's first charter: of a region that was lost and founded anew it is another.
@@ -351,7 +352,7 @@ static enum hr_err write_fact(struct hr_cap_keeper *keeper, const char *kind, ui
 static void learn_origin(struct hr_cap_keeper *keeper)
 {
     uint32_t self = keeper->config.regions.self;
-    uint64_t lineage = hr_tenure_lineage(keeper->config.tenure);
+    uint64_t lineage = hr_ownership_lineage(keeper->config.tenure);
     struct hr_span value = HR_SPAN("");
     bool has_fact = find_fact(keeper, FACT_BEGUN, self, &value);
     if (lineage == 0 || (keeper->origin != HR_CAP_ORIGIN_UNKNOWN && has_fact)) {
@@ -426,9 +427,10 @@ struct hr_cap_keeper *hr_cap_keeper_init(const struct hr_cap_keeper_config *conf
     struct hr_cap_keeper *keeper = hr_bump_take(bump, 1, sizeof(*keeper), 64);
     const struct hr_caps_config caps = caps_config(config);
     const struct hr_caps_host host = {keeper, host_share, host_escrow, host_when};
-    struct hr_cap_images images = {0};
+    struct hr_cap_snapshots images = {0};
     struct hr_caps *made = hr_caps_init(&caps, &host, bump, now.steady);
-    hr_cap_images_init(keeper == NULL ? &images : &keeper->images, config->hot_max * HR_CAP_IMAGES_PER_COUNTER, bump);
+    hr_cap_snapshots_init(keeper == NULL ? &images : &keeper->images, config->hot_max * HR_CAP_SNAPSHOTS_PER_COUNTER,
+                          bump);
     if (keeper == NULL) {
         return NULL;
     }
@@ -495,7 +497,7 @@ static void tell_regions(struct hr_cap_keeper *keeper)
 {
     hr_ns now = keeper->now.steady;
     sync_partitions(keeper);
-    hr_caps_set_seated(keeper->caps, hr_tenure_counts(keeper->config.tenure, now).has_lease);
+    hr_caps_set_seated(keeper->caps, hr_ownership_counts(keeper->config.tenure, now).has_lease);
     hr_caps_tick(keeper->caps, now, keeper->config.outbox);
     keeper->may_write = true;
 }
@@ -579,7 +581,7 @@ static void add_counters(const struct hr_cap_keeper *keeper, const struct hr_lim
     struct hr_id128 id;
     struct hr_caps_counter_state state;
     uint32_t cursor = 0;
-    while (hr_limiter_next_stake(limiter, cap->number, &cursor, &id)) {
+    while (hr_limiter_next_allocation(limiter, cap->number, &cursor, &id)) {
         if (hr_caps_counter_state(keeper->caps, id, now, &state)) {
             add_counter(cap, &state, status);
         }

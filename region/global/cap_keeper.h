@@ -48,13 +48,13 @@ struct hr_cap_guard {
 };
 
 struct hr_cap_keeper_config {
-    struct hr_limiter *const *limiters; /* of the workers, as for hr_tenure_config; this and the next four are borrowed
-                                           for life */
+    struct hr_limiter *const *limiters; /* of the workers, as for hr_ownership_config; this and the next four are
+                                           borrowed for life */
     uint32_t worker_count;              /* 0 is taken for 1 */
     struct hr_cap_guard guard;
-    const struct hr_tenure *tenure;
+    const struct hr_ownership *tenure;
     const struct hr_members *members;
-    struct hr_facts *facts;
+    struct hr_replicated_map *facts;
     struct hr_outbox *outbox;
     struct hr_cap_regions regions;
     uint64_t incarnation; /* greater than in any former life of this node */
@@ -71,7 +71,8 @@ struct hr_cap_keeper *hr_cap_keeper_init(const struct hr_cap_keeper_config *conf
 /* Each limiter but the first, as it is made. */
 void hr_cap_keeper_join(struct hr_cap_keeper *keeper, struct hr_limiter *limiter);
 
-/* The limiters have another set in force, or will have: each is told so by hr_limiter_reprice_stakes when it has. */
+/* The limiters have another set in force, or will have: each is told so by hr_limiter_reprice_allocations when it has.
+ */
 void hr_cap_keeper_load(struct hr_cap_keeper *keeper, const struct hr_limit_set *set, struct hr_now now);
 
 /* A letter of the kind CAPS. */
@@ -84,7 +85,7 @@ hr_ns hr_cap_keeper_deadline(const struct hr_cap_keeper *keeper);
 void hr_cap_keeper_tick(struct hr_cap_keeper *keeper, struct hr_now now);
 
 /* What the store is to keep, put into an empty batch. False: nothing. Answered by persisted before it is asked again.
- * The batch goes to the standbys as well (hr_tenure_copy). */
+ * The batch goes to the standbys as well (hr_ownership_copy). */
 bool hr_cap_keeper_next_batch(struct hr_cap_keeper *keeper, struct hr_store_batch *batch, struct hr_now now);
 void hr_cap_keeper_persisted(struct hr_cap_keeper *keeper, bool is_durable, struct hr_now now);
 

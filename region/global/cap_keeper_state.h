@@ -8,7 +8,7 @@
 #include "region/global/cap_snapshots.h"
 
 /* Images for each counter that may be hot. */
-#define HR_CAP_IMAGES_PER_COUNTER 2U
+#define HR_CAP_SNAPSHOTS_PER_COUNTER 2U
 
 /* Writes of the caps in one batch. */
 #define HR_CAP_WRITES_MAX 256U
@@ -41,7 +41,7 @@ struct hr_cap_keeper {
     /* who is where */
     uint64_t view; /* of the members */
     uint64_t candidates_hash[HR_REGIONS_MAX];
-    struct hr_partition_map map;
+    struct hr_placement map;
     uint8_t holding[HR_PARTITIONS]; /* enum hr_holding, as the caps know it */
     bool has_drops[HR_WORKERS_MAX]; /* stakes of partitions that went are to be dropped */
     bool is_gone[HR_PARTITIONS];
@@ -49,7 +49,7 @@ struct hr_cap_keeper {
     /* what is kept */
     enum hr_cap_origin origin;
     hr_ns contact_at; /* when a node of another region was first there; -1: not yet */
-    struct hr_cap_images images;
+    struct hr_cap_snapshots images;
     bool is_restoring;
     bool may_write; /* the caps may have something for the log */
     bool marks_are_unsaved, marks_are_writing;
@@ -70,7 +70,7 @@ static inline struct hr_limiter *hr_cap_limiter_of(const struct hr_cap_keeper *k
     return keeper->config.limiters[hr_cap_worker_of(keeper, partition)];
 }
 
-/* What stakes say of the partition is of the past: it is forgotten with hr_cap_keeper_drop_stakes. */
+/* What stakes say of the partition is of the past: it is forgotten with hr_cap_keeper_drop_allocations. */
 static inline void hr_cap_note_gone(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     keeper->is_gone[partition] = true;
@@ -81,7 +81,7 @@ static inline void hr_cap_note_gone(struct hr_cap_keeper *keeper, uint32_t parti
 void hr_cap_keeper_sync_partition(struct hr_cap_keeper *keeper, uint32_t partition);
 
 /* Forgets what the worker's stakes say of partitions that are gone. */
-void hr_cap_keeper_drop_stakes(struct hr_cap_keeper *keeper, uint32_t worker);
+void hr_cap_keeper_drop_allocations(struct hr_cap_keeper *keeper, uint32_t worker);
 
 /* cap_epoch.c */
 void hr_cap_epoch_load(struct hr_cap_keeper *keeper, const struct hr_limit_set *set);

@@ -67,7 +67,7 @@ static bool is_trusted(const struct hr_cap_mark *mark, uint32_t epoch)
 /* Whoever founds a region's first charter has all of it, and knows of nothing before. */
 static struct hr_cap_mark fresh_mark(const struct hr_cap_keeper *keeper)
 {
-    bool is_founded = hr_tenure_counts(keeper->config.tenure, keeper->now.steady).version == 1;
+    bool is_founded = hr_ownership_counts(keeper->config.tenure, keeper->now.steady).version == 1;
     return (struct hr_cap_mark){
         .log = next_log(keeper),
         .is_virgin = is_founded && keeper->origin != HR_CAP_ORIGIN_OLD,
@@ -82,7 +82,7 @@ static void tell_caps(struct hr_cap_keeper *keeper, uint32_t partition)
     hr_ns now = keeper->now.steady;
     bool is_new = mark->is_founded && keeper->origin == HR_CAP_ORIGIN_NEW;
     hr_caps_own(keeper->caps, partition, now, is_new, mark->log);
-    if (!is_new && mark->buckets_epoch == hr_tenure_epoch(keeper->config.tenure, partition)) {
+    if (!is_new && mark->buckets_epoch == hr_ownership_epoch(keeper->config.tenure, partition)) {
         hr_caps_inherit(keeper->caps, partition, mark->buckets_since);
     }
     mark->buckets_epoch = 0;
@@ -96,12 +96,12 @@ static void tell_caps(struct hr_cap_keeper *keeper, uint32_t partition)
 void hr_cap_log_own(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     struct hr_cap_mark *mark = &keeper->images.marks[partition];
-    uint32_t epoch = hr_tenure_epoch(keeper->config.tenure, partition);
+    uint32_t epoch = hr_ownership_epoch(keeper->config.tenure, partition);
     if (!is_trusted(mark, epoch)) {
-        hr_cap_images_end(&keeper->images, partition);
+        hr_cap_snapshots_end(&keeper->images, partition);
         *mark = fresh_mark(keeper);
     } else if (mark->trust == HR_CAP_TRUST_COPY) {
-        hr_cap_images_save(&keeper->images, partition);
+        hr_cap_snapshots_save(&keeper->images, partition);
     }
     if (mark->is_virgin && keeper->origin == HR_CAP_ORIGIN_NEW) {
         mark->is_virgin = false;
@@ -117,7 +117,7 @@ static void unrestore(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     uint32_t cursor = 0;
     struct hr_cap_kept *kept;
-    while (keeper->images.used > 0 && (kept = hr_cap_images_next(&keeper->images, partition, &cursor)) != NULL) {
+    while (keeper->images.used > 0 && (kept = hr_cap_snapshots_next(&keeper->images, partition, &cursor)) != NULL) {
         kept->is_restored = false;
     }
 }
@@ -152,7 +152,7 @@ bool hr_cap_log_restore_counter(struct hr_cap_keeper *keeper, struct hr_id128 id
     enum hr_err err = HR_OK;
     struct hr_cap_kept *kept;
     keeper->is_restoring = true;
-    while (err == HR_OK && (kept = hr_cap_images_next_unrestored(&keeper->images, id, limit)) != NULL) {
+    while (err == HR_OK && (kept = hr_cap_snapshots_next_unrestored(&keeper->images, id, limit)) != NULL) {
         err = hr_caps_restore(keeper->caps, &kept->write, keeper->now.steady);
         kept->is_restored = err == HR_OK;
     }
@@ -165,7 +165,7 @@ void hr_cap_log_restore_partition(struct hr_cap_keeper *keeper, uint32_t partiti
 {
     uint32_t cursor = 0;
     struct hr_cap_kept *kept;
-    while (keeper->images.used > 0 && (kept = hr_cap_images_next(&keeper->images, partition, &cursor)) != NULL) {
+    while (keeper->images.used > 0 && (kept = hr_cap_snapshots_next(&keeper->images, partition, &cursor)) != NULL) {
         if (!kept->is_restored) {
             (void)hr_cap_log_restore_counter(keeper, kept->write.id, kept->write.limit);
         }
@@ -176,7 +176,7 @@ void hr_cap_log_restore_partition(struct hr_cap_keeper *keeper, uint32_t partiti
 
 bool hr_cap_keeper_is_message(struct hr_span bytes)
 {
-    static const char tags[] = {TAG_BEGIN, TAG_END, HR_CAP_IMAGE_TAG, HR_CAP_SHARE_TAG};
+    static const char tags[] = {TAG_BEGIN, TAG_END, HR_CAP_SNAPSHOT_TAG, HR_CAP_SHARE_TAG};
     return bytes.bytes > 0 && memchr(tags, bytes.at[0], sizeof(tags)) != NULL;
 }
 
@@ -204,11 +204,11 @@ static size_t write_begin(const struct hr_cap_keeper *keeper, uint32_t partition
 /* A partition that is frozen is about to go: nothing may move any more. */
 static void cease(struct hr_cap_keeper *keeper, uint32_t partition)
 {
-    bool is_going = hr_tenure_holding(keeper->config.tenure, partition) == HR_HOLDING_GIVING;
+    bool is_going = hr_ownership_holding(keeper->config.tenure, partition) == HR_HOLDING_GIVING;
     struct hr_cap_mark *mark = &keeper->images.marks[partition];
     if (is_going && keeper->holding[partition] == HR_HOLDING) {
         keeper->holding[partition] = HR_HOLDING_GIVING;
-        mark->buckets_epoch = hr_tenure_epoch(keeper->config.tenure, partition);
+        mark->buckets_epoch = hr_ownership_epoch(keeper->config.tenure, partition);
         mark->buckets_since = hr_caps_known_since(keeper->caps, partition, keeper->now.steady);
         hr_cap_log_disown(keeper, partition);
     }
@@ -218,7 +218,7 @@ static size_t next_share(struct hr_cap_keeper *keeper, uint32_t partition, uint6
 {
     const struct hr_range range = {hr_partition_first(partition), hr_partition_last(partition)};
     uint32_t index = (uint32_t)(*cursor - CURSOR_SHARES);
-    struct hr_share_image share;
+    struct hr_share_snapshot share;
     if (!gives_buckets(keeper, partition) ||
         !hr_limiter_next_share(hr_cap_limiter_of(keeper, partition), range, &index, keeper->now, &share)) {
         return 0;
@@ -242,10 +242,10 @@ size_t hr_cap_keeper_next_message(struct hr_cap_keeper *keeper, uint32_t partiti
     }
     if (*cursor < CURSOR_SHARES) {
         uint32_t index = (uint32_t)(*cursor - CURSOR_IMAGES);
-        const struct hr_cap_kept *kept = hr_cap_images_next(&keeper->images, partition, &index);
+        const struct hr_cap_kept *kept = hr_cap_snapshots_next(&keeper->images, partition, &index);
         *cursor = kept != NULL ? CURSOR_IMAGES + index : CURSOR_SHARES;
         if (kept != NULL) {
-            return hr_cap_image_encode(&kept->write, out);
+            return hr_cap_snapshot_encode(&kept->write, out);
         }
     }
     size_t bytes = next_share(keeper, partition, cursor, out);
@@ -266,7 +266,7 @@ static void begin_copy(struct hr_cap_keeper *keeper, uint32_t partition, struct 
     uint64_t log = hr_le_read_u64(&reader);
     int64_t ago_ns = hr_le_read_i64(&reader), buckets_ago_ns = hr_le_read_i64(&reader);
     bool is_virgin = (flags & BEGIN_VIRGIN) != 0, has_buckets = (flags & BEGIN_BUCKETS) != 0;
-    hr_cap_images_end(&keeper->images, partition);
+    hr_cap_snapshots_end(&keeper->images, partition);
     *mark = (struct hr_cap_mark){
         .is_coming = hr_le_is_at_end(&reader) && log != 0,
         .is_virgin = is_virgin,
@@ -278,9 +278,9 @@ static void begin_copy(struct hr_cap_keeper *keeper, uint32_t partition, struct 
         mark->forgot_at_ns = hr_max(1, keeper->now.wall.ns - hr_clamp_time(ago_ns));
     }
     if (has_buckets) {
-        mark->buckets_epoch = hr_tenure_epoch(keeper->config.tenure, partition);
+        mark->buckets_epoch = hr_ownership_epoch(keeper->config.tenure, partition);
         hr_cap_note_gone(keeper, partition); /* what came here earlier, and was not given after all */
-        hr_cap_keeper_drop_stakes(keeper, hr_cap_worker_of(keeper, partition));
+        hr_cap_keeper_drop_allocations(keeper, hr_cap_worker_of(keeper, partition));
     }
 }
 
@@ -288,7 +288,7 @@ static void begin_copy(struct hr_cap_keeper *keeper, uint32_t partition, struct 
 static void take_share(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message)
 {
     struct hr_cap_mark *mark = &keeper->images.marks[partition];
-    struct hr_share_image share;
+    struct hr_share_snapshot share;
     if (hr_cap_share_decode(message, &share) != HR_OK || hr_partition_of(share.id) != partition ||
         hr_limiter_put_share(hr_cap_limiter_of(keeper, partition), &share, keeper->now) != HR_OK) {
         mark->is_founded = false;
@@ -301,12 +301,12 @@ static void take_image(struct hr_cap_keeper *keeper, uint32_t partition, struct 
 {
     struct hr_cap_mark *mark = &keeper->images.marks[partition];
     struct hr_caps_write write;
-    if (hr_cap_image_decode(message, &write) != HR_OK || hr_partition_of(write.id) != partition) {
+    if (hr_cap_snapshot_decode(message, &write) != HR_OK || hr_partition_of(write.id) != partition) {
         mark->is_coming = false;
         mark->trust = HR_CAP_TRUST_NONE;
         return;
     }
-    mark->is_coming &= hr_cap_images_put(&keeper->images, &write) != NULL;
+    mark->is_coming &= hr_cap_snapshots_put(&keeper->images, &write) != NULL;
 }
 
 void hr_cap_keeper_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message, struct hr_now now)
@@ -319,7 +319,7 @@ void hr_cap_keeper_apply(struct hr_cap_keeper *keeper, uint32_t partition, struc
     }
     if (message.at[0] == TAG_BEGIN) {
         begin_copy(keeper, partition, message);
-    } else if (message.at[0] == HR_CAP_IMAGE_TAG) {
+    } else if (message.at[0] == HR_CAP_SNAPSHOT_TAG) {
         take_image(keeper, partition, message);
     } else if (message.at[0] == HR_CAP_SHARE_TAG) {
         take_share(keeper, partition, message);
@@ -338,15 +338,15 @@ static bool put(struct hr_store_batch *batch, const struct hr_store_key *key, co
 
 static bool put_image(struct hr_store_batch *batch, const struct hr_caps_write *write)
 {
-    uint8_t bytes[HR_CAP_IMAGE_BYTES_MAX];
+    uint8_t bytes[HR_CAP_SNAPSHOT_BYTES_MAX];
     struct hr_store_key key = key_of_image(write);
-    return put(batch, &key, bytes, hr_cap_image_encode(write, bytes));
+    return put(batch, &key, bytes, hr_cap_snapshot_encode(write, bytes));
 }
 
 /* False: the batch is full. */
 static bool put_work(struct hr_cap_keeper *keeper, struct hr_store_batch *batch)
 {
-    struct hr_cap_images *images = &keeper->images;
+    struct hr_cap_snapshots *images = &keeper->images;
     for (uint32_t i = 1; images->has_work && i < images->fresh; i++) {
         struct hr_cap_kept *kept = &images->all[i];
         struct hr_store_key key = key_of_image(&kept->write);
@@ -354,7 +354,7 @@ static bool put_work(struct hr_cap_keeper *keeper, struct hr_store_batch *batch)
             if (hr_batch_delete(batch, &key) != HR_OK) {
                 return false;
             }
-            hr_cap_images_free(images, kept);
+            hr_cap_snapshots_free(images, kept);
         } else if (kept->write.limit != 0 && kept->is_unsaved) {
             if (!put_image(batch, &kept->write)) {
                 return false;
@@ -371,9 +371,10 @@ static void put_writes(struct hr_cap_keeper *keeper, struct hr_store_batch *batc
     struct hr_caps_write *write = &keeper->writes[0];
     keeper->write_count = 0;
     keeper->may_write = false;
-    while (keeper->write_count < HR_CAP_WRITES_MAX && batch->bytes_max - batch->bytes > HR_CAP_IMAGE_BYTES_MAX + 256 &&
+    while (keeper->write_count < HR_CAP_WRITES_MAX &&
+           batch->bytes_max - batch->bytes > HR_CAP_SNAPSHOT_BYTES_MAX + 256 &&
            hr_caps_next_write(keeper->caps, write)) {
-        struct hr_cap_kept *kept = hr_cap_images_put(&keeper->images, write);
+        struct hr_cap_kept *kept = hr_cap_snapshots_put(&keeper->images, write);
         if (kept != NULL) {
             kept->is_restored = true;
             kept->is_unsaved = false;
@@ -454,7 +455,7 @@ static void save_again(struct hr_cap_keeper *keeper)
     keeper->next_is_writing = keeper->adopted_is_writing = keeper->marks_are_writing = false;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         if (keeper->holding[p] == HR_HOLDING) {
-            hr_cap_images_save(&keeper->images, p);
+            hr_cap_snapshots_save(&keeper->images, p);
         }
     }
 }
@@ -524,10 +525,10 @@ static enum hr_err restore_epoch(struct hr_cap_keeper *keeper, uint32_t slot, st
 static enum hr_err restore_image(struct hr_cap_keeper *keeper, struct hr_span payload)
 {
     struct hr_caps_write write;
-    if (hr_cap_image_decode(payload, &write) != HR_OK) {
+    if (hr_cap_snapshot_decode(payload, &write) != HR_OK) {
         return HR_E_CORRUPT;
     }
-    struct hr_cap_kept *kept = hr_cap_images_put(&keeper->images, &write);
+    struct hr_cap_kept *kept = hr_cap_snapshots_put(&keeper->images, &write);
     if (kept != NULL && keeper->images.marks[hr_partition_of(write.id)].trust != HR_CAP_TRUST_OWN) {
         kept->is_over = keeper->images.has_work = true;
     }
@@ -555,11 +556,11 @@ enum hr_err hr_cap_keeper_restore(struct hr_cap_keeper *keeper, const struct hr_
 /* --- what says nothing any more --- */
 
 /* Units that went from region to region are never forgotten; nor what was lost. */
-static bool is_blank(const struct hr_cover_image *image)
+static bool is_blank(const struct hr_cover_snapshot *image)
 {
     bool is_blank = image->lost == 0;
     for (uint32_t k = 0; k < image->count; k++) {
-        const struct hr_cover_image_row *row = &image->rows[k];
+        const struct hr_cover_snapshot_row *row = &image->rows[k];
         is_blank &= row->out == 0 && row->out_base == 0 && row->in_base == 0;
     }
     return is_blank;
@@ -581,7 +582,7 @@ static bool is_over(struct hr_cap_keeper *keeper, const struct hr_caps_write *wr
 
 void hr_cap_log_sweep(struct hr_cap_keeper *keeper)
 {
-    struct hr_cap_images *images = &keeper->images;
+    struct hr_cap_snapshots *images = &keeper->images;
     for (uint32_t i = 0; i < SWEEP_IMAGES && images->used > 0; i++) {
         keeper->sweep_at = keeper->sweep_at + 1 >= images->fresh ? 1 : keeper->sweep_at + 1;
         struct hr_cap_kept *kept = &images->all[keeper->sweep_at];

@@ -10,9 +10,11 @@
 #define FLAG_DECAYS 1U
 #define FLAG_HAS_LOG 2U
 
-static enum hr_cap_kind kind_of(enum hr_stake_kind kind)
+static enum hr_cap_kind kind_of(enum hr_allocation_kind kind)
 {
-    return kind == HR_STAKE_SHARE ? HR_CAP_LEND : kind == HR_STAKE_ESCROW ? HR_CAP_COVER_WINDOWS : HR_CAP_COVER_HELD;
+    return kind == HR_ALLOCATION_SHARE    ? HR_CAP_LEND
+           : kind == HR_ALLOCATION_ESCROW ? HR_CAP_COVER_WINDOWS
+                                          : HR_CAP_COVER_HELD;
 }
 
 static struct hr_cap_rule rule_of(const struct hr_limit *limit, const struct hr_cap *cap, bool saves)
@@ -21,11 +23,12 @@ static struct hr_cap_rule rule_of(const struct hr_limit *limit, const struct hr_
         .number = cap->number,
         .kind = (uint8_t)kind_of(cap->kind),
         .decays = limit->rule.algorithm == HR_QUOTA,
-        .has_log = saves && cap->kind != HR_STAKE_SHARE && limit->durability != HR_MEMORY && limit->mode == HR_ENFORCE,
+        .has_log =
+            saves && cap->kind != HR_ALLOCATION_SHARE && limit->durability != HR_MEMORY && limit->mode == HR_ENFORCE,
         .reserve_permille = limit->reserve_ppm / PPM_PER_PERMILLE,
         .slack_permille = limit->slack_ppm / PPM_PER_PERMILLE,
-        .rate = cap->kind == HR_STAKE_SHARE ? limit->rule.rate : 0,
-        .period_ns = cap->kind == HR_STAKE_SHARE ? limit->rule.period_ns : 0,
+        .rate = cap->kind == HR_ALLOCATION_SHARE ? limit->rule.rate : 0,
+        .period_ns = cap->kind == HR_ALLOCATION_SHARE ? limit->rule.period_ns : 0,
         .total = limit->rule.capacity,
     };
 }

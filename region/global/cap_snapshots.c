@@ -6,7 +6,7 @@
 
 #define UNITS_MAX (INT64_C(1) << 56)
 
-void hr_cap_images_init(struct hr_cap_images *images, uint32_t count_max, struct hr_bump *bump)
+void hr_cap_snapshots_init(struct hr_cap_snapshots *images, uint32_t count_max, struct hr_bump *bump)
 {
     uint32_t heads = 16;
     while (heads < count_max) {
@@ -19,7 +19,7 @@ void hr_cap_images_init(struct hr_cap_images *images, uint32_t count_max, struct
     images->fresh = 1;
 }
 
-static uint32_t *head_of(struct hr_cap_images *images, struct hr_id128 id)
+static uint32_t *head_of(struct hr_cap_snapshots *images, struct hr_id128 id)
 {
     return &images->heads[(uint32_t)id.lo & images->head_mask];
 }
@@ -31,7 +31,7 @@ static bool is_of(const struct hr_cap_kept *kept, const struct hr_caps_write *wr
            kept->write.window == write->window;
 }
 
-static struct hr_cap_kept *find(struct hr_cap_images *images, const struct hr_caps_write *write)
+static struct hr_cap_kept *find(struct hr_cap_snapshots *images, const struct hr_caps_write *write)
 {
     uint32_t index = *head_of(images, write->id);
     while (index != 0 && !is_of(&images->all[index], write)) {
@@ -40,7 +40,7 @@ static struct hr_cap_kept *find(struct hr_cap_images *images, const struct hr_ca
     return index == 0 ? NULL : &images->all[index];
 }
 
-struct hr_cap_kept *hr_cap_images_put(struct hr_cap_images *images, const struct hr_caps_write *write)
+struct hr_cap_kept *hr_cap_snapshots_put(struct hr_cap_snapshots *images, const struct hr_caps_write *write)
 {
     struct hr_cap_kept *kept = find(images, write);
     if (kept != NULL) {
@@ -65,7 +65,8 @@ struct hr_cap_kept *hr_cap_images_put(struct hr_cap_images *images, const struct
     return kept;
 }
 
-struct hr_cap_kept *hr_cap_images_next_unrestored(struct hr_cap_images *images, struct hr_id128 id, uint32_t limit)
+struct hr_cap_kept *hr_cap_snapshots_next_unrestored(struct hr_cap_snapshots *images, struct hr_id128 id,
+                                                     uint32_t limit)
 {
     for (uint32_t i = *head_of(images, id); i != 0; i = images->all[i].next) {
         struct hr_cap_kept *kept = &images->all[i];
@@ -77,7 +78,7 @@ struct hr_cap_kept *hr_cap_images_next_unrestored(struct hr_cap_images *images, 
 }
 
 /* Free ones have no limit. */
-struct hr_cap_kept *hr_cap_images_next(struct hr_cap_images *images, uint32_t partition, uint32_t *cursor)
+struct hr_cap_kept *hr_cap_snapshots_next(struct hr_cap_snapshots *images, uint32_t partition, uint32_t *cursor)
 {
     for (uint32_t i = *cursor + 1; i < images->fresh; i++) {
         struct hr_cap_kept *kept = &images->all[i];
@@ -89,7 +90,7 @@ struct hr_cap_kept *hr_cap_images_next(struct hr_cap_images *images, uint32_t pa
     return NULL;
 }
 
-void hr_cap_images_free(struct hr_cap_images *images, struct hr_cap_kept *kept)
+void hr_cap_snapshots_free(struct hr_cap_snapshots *images, struct hr_cap_kept *kept)
 {
     uint32_t index = (uint32_t)(kept - images->all), *place = head_of(images, kept->write.id);
     while (*place != index) {
@@ -101,29 +102,29 @@ void hr_cap_images_free(struct hr_cap_images *images, struct hr_cap_kept *kept)
     images->used--;
 }
 
-void hr_cap_images_end(struct hr_cap_images *images, uint32_t partition)
+void hr_cap_snapshots_end(struct hr_cap_snapshots *images, uint32_t partition)
 {
     uint32_t cursor = 0;
     struct hr_cap_kept *kept;
-    while (images->used > 0 && (kept = hr_cap_images_next(images, partition, &cursor)) != NULL) {
+    while (images->used > 0 && (kept = hr_cap_snapshots_next(images, partition, &cursor)) != NULL) {
         kept->is_over = images->has_work = true;
     }
 }
 
-void hr_cap_images_save(struct hr_cap_images *images, uint32_t partition)
+void hr_cap_snapshots_save(struct hr_cap_snapshots *images, uint32_t partition)
 {
     uint32_t cursor = 0;
     struct hr_cap_kept *kept;
-    while (images->used > 0 && (kept = hr_cap_images_next(images, partition, &cursor)) != NULL) {
+    while (images->used > 0 && (kept = hr_cap_snapshots_next(images, partition, &cursor)) != NULL) {
         kept->is_unsaved = images->has_work = true;
     }
 }
 
-size_t hr_cap_image_encode(const struct hr_caps_write *write, uint8_t out[HR_CAP_IMAGE_BYTES_MAX])
+size_t hr_cap_snapshot_encode(const struct hr_caps_write *write, uint8_t out[HR_CAP_SNAPSHOT_BYTES_MAX])
 {
-    const struct hr_cover_image *image = &write->image;
-    struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_IMAGE_BYTES_MAX);
-    hr_le_write_u8(&writer, HR_CAP_IMAGE_TAG);
+    const struct hr_cover_snapshot *image = &write->image;
+    struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_SNAPSHOT_BYTES_MAX);
+    hr_le_write_u8(&writer, HR_CAP_SNAPSHOT_TAG);
     hr_le_write_id(&writer, write->id);
     hr_le_write_u32(&writer, write->limit);
     hr_le_write_u8(&writer, (uint8_t)write->window);
@@ -149,16 +150,16 @@ static bool is_units(int64_t units)
 /* Windows without a charge say so by the greatest number there is. */
 static bool is_sound(const struct hr_caps_write *write)
 {
-    const struct hr_cover_image *image = &write->image;
+    const struct hr_cover_snapshot *image = &write->image;
     return write->limit != 0 && write->window < HR_COVER_WINDOWS && image->label != HR_COVER_NO_LABEL &&
            image->life != 0 && is_units(image->lost) && is_units(image->charged);
 }
 
-enum hr_err hr_cap_image_decode(struct hr_span bytes, struct hr_caps_write *ret_write)
+enum hr_err hr_cap_snapshot_decode(struct hr_span bytes, struct hr_caps_write *ret_write)
 {
     struct hr_le_reader reader = hr_le_reader_of(bytes);
-    struct hr_cover_image *image = &ret_write->image;
-    bool is_image = hr_le_read_u8(&reader) == HR_CAP_IMAGE_TAG;
+    struct hr_cover_snapshot *image = &ret_write->image;
+    bool is_image = hr_le_read_u8(&reader) == HR_CAP_SNAPSHOT_TAG;
     *ret_write = (struct hr_caps_write){.id = hr_le_read_id(&reader)};
     ret_write->limit = hr_le_read_u32(&reader);
     ret_write->window = hr_le_read_u8(&reader);
@@ -169,7 +170,7 @@ enum hr_err hr_cap_image_decode(struct hr_span bytes, struct hr_caps_write *ret_
     image->count = hr_le_read_u8(&reader);
     bool is_valid = is_image && image->count <= HR_REGIONS_MAX && is_sound(ret_write);
     for (uint32_t k = 0; is_valid && k < image->count; k++) {
-        struct hr_cover_image_row *row = &image->rows[k];
+        struct hr_cover_snapshot_row *row = &image->rows[k];
         row->life = hr_le_read_u64(&reader);
         row->out = hr_le_read_i64(&reader);
         row->out_base = hr_le_read_i64(&reader);
@@ -179,7 +180,7 @@ enum hr_err hr_cap_image_decode(struct hr_span bytes, struct hr_caps_write *ret_
     return is_valid && hr_le_is_at_end(&reader) ? HR_OK : HR_E_CORRUPT;
 }
 
-size_t hr_cap_share_encode(const struct hr_share_image *share, uint8_t out[HR_CAP_SHARE_BYTES])
+size_t hr_cap_share_encode(const struct hr_share_snapshot *share, uint8_t out[HR_CAP_SHARE_BYTES])
 {
     struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_SHARE_BYTES);
     hr_le_write_u8(&writer, HR_CAP_SHARE_TAG);
@@ -192,17 +193,17 @@ size_t hr_cap_share_encode(const struct hr_share_image *share, uint8_t out[HR_CA
 }
 
 /* With the greatest slack a bucket holds twice its burst. */
-static bool is_bucket(const struct hr_share_image *share)
+static bool is_bucket(const struct hr_share_snapshot *share)
 {
     return share->price.mint >= 0 && share->price.mint <= HR_SHARE_UNITS_MAX && share->level >= 0 &&
            share->level <= share->price.cap && share->price.cap <= 2 * HR_SHARE_UNITS_MAX;
 }
 
-enum hr_err hr_cap_share_decode(struct hr_span bytes, struct hr_share_image *ret_share)
+enum hr_err hr_cap_share_decode(struct hr_span bytes, struct hr_share_snapshot *ret_share)
 {
     struct hr_le_reader reader = hr_le_reader_of(bytes);
     bool is_share = hr_le_read_u8(&reader) == HR_CAP_SHARE_TAG;
-    struct hr_share_image share = {.id = hr_le_read_id(&reader)};
+    struct hr_share_snapshot share = {.id = hr_le_read_id(&reader)};
     share.number = hr_le_read_u32(&reader);
     share.level = hr_le_read_i64(&reader);
     share.price.mint = hr_le_read_i64(&reader);

@@ -1,4 +1,4 @@
-/* Cap images: what the log knows of counts over all regions (region/global/strict/cover.h), as it is to outlive this
+/* Cap snapshots: what the log knows of counts over all regions (region/global/strict/cover.h), as it is to outlive this
  * node: of the partitions that it answers for, as it was written to the store; of those that it is the standby of, as
  * their owner wrote it; and what comes with a partition that is handed over.
  *
@@ -51,7 +51,7 @@ struct hr_cap_kept {
     bool is_restored; /* region/global/strict/caps.h has taken it up in this tenure, or gave it */
 };
 
-struct hr_cap_images {
+struct hr_cap_snapshots {
     struct hr_cap_kept *all; /* [0] is not used */
     uint32_t count_max, fresh, free_head, used;
     bool has_work; /* some may be unsaved, or over */
@@ -60,35 +60,36 @@ struct hr_cap_images {
     struct hr_cap_mark marks[HR_PARTITIONS];
 };
 
-void hr_cap_images_init(struct hr_cap_images *images, uint32_t count_max, struct hr_bump *bump);
+void hr_cap_snapshots_init(struct hr_cap_snapshots *images, uint32_t count_max, struct hr_bump *bump);
 
 /* Keeps an image in place of the one of the same counter and window. NULL: no room; the partition is not whole then. */
-struct hr_cap_kept *hr_cap_images_put(struct hr_cap_images *images, const struct hr_caps_write *write);
+struct hr_cap_kept *hr_cap_snapshots_put(struct hr_cap_snapshots *images, const struct hr_caps_write *write);
 
 /* One of the counter's images that was not taken up yet; NULL: none. */
-struct hr_cap_kept *hr_cap_images_next_unrestored(struct hr_cap_images *images, struct hr_id128 id, uint32_t limit);
+struct hr_cap_kept *hr_cap_snapshots_next_unrestored(struct hr_cap_snapshots *images, struct hr_id128 id,
+                                                     uint32_t limit);
 
 /* The images of a partition, from *cursor (0 at first) on; NULL: no more. O(images). */
-struct hr_cap_kept *hr_cap_images_next(struct hr_cap_images *images, uint32_t partition, uint32_t *cursor);
+struct hr_cap_kept *hr_cap_snapshots_next(struct hr_cap_snapshots *images, uint32_t partition, uint32_t *cursor);
 
 /* Those of a partition are over, or to be saved; one is freed. */
-void hr_cap_images_end(struct hr_cap_images *images, uint32_t partition);
-void hr_cap_images_save(struct hr_cap_images *images, uint32_t partition);
-void hr_cap_images_free(struct hr_cap_images *images, struct hr_cap_kept *kept);
+void hr_cap_snapshots_end(struct hr_cap_snapshots *images, uint32_t partition);
+void hr_cap_snapshots_save(struct hr_cap_snapshots *images, uint32_t partition);
+void hr_cap_snapshots_free(struct hr_cap_snapshots *images, struct hr_cap_kept *kept);
 
-/* Bytes of an image, little-endian: HR_CAP_IMAGE_TAG 1, id 16, limit 4, window 1, label 8, life 8, lost 8, charged 8,
- * count 1, then for each region life 8, out 8, out_base 8, in_base 8. */
-#define HR_CAP_IMAGE_TAG 'I'
-#define HR_CAP_IMAGE_BYTES_MAX (55U + 32U * HR_REGIONS_MAX)
-size_t hr_cap_image_encode(const struct hr_caps_write *write, uint8_t out[HR_CAP_IMAGE_BYTES_MAX]);
+/* Bytes of an image, little-endian: HR_CAP_SNAPSHOT_TAG 1, id 16, limit 4, window 1, label 8, life 8, lost 8, charged
+ * 8, count 1, then for each region life 8, out 8, out_base 8, in_base 8. */
+#define HR_CAP_SNAPSHOT_TAG 'I'
+#define HR_CAP_SNAPSHOT_BYTES_MAX (55U + 32U * HR_REGIONS_MAX)
+size_t hr_cap_snapshot_encode(const struct hr_caps_write *write, uint8_t out[HR_CAP_SNAPSHOT_BYTES_MAX]);
 
 /* HR_E_CORRUPT: too short or too long, or a number is out of its range. */
-HR_MUST enum hr_err hr_cap_image_decode(struct hr_span bytes, struct hr_caps_write *ret_write);
+HR_MUST enum hr_err hr_cap_snapshot_decode(struct hr_span bytes, struct hr_caps_write *ret_write);
 
 /* Bytes of a share, little-endian: HR_CAP_SHARE_TAG 1, id 16, number 4, level 8, mint 8, cap 8. Errors as above. */
 #define HR_CAP_SHARE_TAG 'S'
 #define HR_CAP_SHARE_BYTES 45U
-size_t hr_cap_share_encode(const struct hr_share_image *share, uint8_t out[HR_CAP_SHARE_BYTES]);
-HR_MUST enum hr_err hr_cap_share_decode(struct hr_span bytes, struct hr_share_image *ret_share);
+size_t hr_cap_share_encode(const struct hr_share_snapshot *share, uint8_t out[HR_CAP_SHARE_BYTES]);
+HR_MUST enum hr_err hr_cap_share_decode(struct hr_span bytes, struct hr_share_snapshot *ret_share);
 
 #endif

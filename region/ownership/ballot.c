@@ -21,7 +21,7 @@ size_t hr_vote_encode(const struct hr_vote *vote, uint8_t out[HR_VOTE_BYTES_MAX]
 
 static bool has_charter(const struct hr_vote *vote)
 {
-    return vote->kind == HR_VOTE_ACCEPT || vote->kind == HR_VOTE_CHARTER ||
+    return vote->kind == HR_VOTE_ACCEPT || vote->kind == HR_VOTE_PARTITION_MAP ||
            (vote->kind == HR_VOTE_PROMISE && vote->accepted != 0);
 }
 
@@ -35,11 +35,11 @@ enum hr_err hr_vote_decode(struct hr_span body, struct hr_vote *ret_vote)
     vote.number = hr_le_read_u64(&reader);
     vote.accepted = hr_le_read_u64(&reader);
     if (reader.failed || version != VOTE_VERSION || is_adopted > 1 || kind < HR_VOTE_PREPARE ||
-        kind > HR_VOTE_CHARTER || vote.lineage == 0 || vote.version == 0) {
+        kind > HR_VOTE_PARTITION_MAP || vote.lineage == 0 || vote.version == 0) {
         return HR_E_CORRUPT;
     }
     vote.charter = hr_le_read_bytes(&reader, reader.bytes - reader.used);
-    if ((vote.charter.bytes > 0) != has_charter(&vote) || vote.charter.bytes > HR_CHARTER_BYTES_MAX) {
+    if ((vote.charter.bytes > 0) != has_charter(&vote) || vote.charter.bytes > HR_PARTITION_MAP_BYTES_MAX) {
         return HR_E_CORRUPT;
     }
     *ret_vote = vote;
@@ -69,8 +69,8 @@ bool hr_ballot_promise(struct hr_ballot *ballot, uint64_t number)
     return true;
 }
 
-bool hr_ballot_accept(struct hr_ballot *ballot, uint64_t number, const struct hr_charter *charter, bool is_adopted,
-                      hr_node_set lapsed, hr_ns now)
+bool hr_ballot_accept(struct hr_ballot *ballot, uint64_t number, const struct hr_partition_map *charter,
+                      bool is_adopted, hr_node_set lapsed, hr_ns now)
 {
     if (!hr_ballot_promise(ballot, number)) {
         return false;
@@ -83,7 +83,7 @@ bool hr_ballot_accept(struct hr_ballot *ballot, uint64_t number, const struct hr
         ballot->accepted_at = now;
     }
     ballot->accepted = number;
-    hr_charter_copy(&ballot->vote, charter);
+    hr_partition_map_copy(&ballot->vote, charter);
     return true;
 }
 
@@ -108,8 +108,8 @@ void hr_ballot_begin(struct hr_ballot *ballot, uint8_t self, hr_ns now)
     see(ballot, ballot->number);
 }
 
-bool hr_ballot_promised(struct hr_ballot *ballot, const struct hr_charter *in_force, uint8_t from,
-                        const struct hr_vote *promise, const struct hr_charter *vote, hr_node_set gone)
+bool hr_ballot_promised(struct hr_ballot *ballot, const struct hr_partition_map *in_force, uint8_t from,
+                        const struct hr_vote *promise, const struct hr_partition_map *vote, hr_node_set gone)
 {
     if (ballot->phase != HR_BALLOT_PREPARING || promise->number != ballot->number) {
         return false;
@@ -118,9 +118,9 @@ bool hr_ballot_promised(struct hr_ballot *ballot, const struct hr_charter *in_fo
     if (promise->accepted > ballot->best) {
         ballot->best = promise->accepted;
         ballot->is_adopted = true;
-        hr_charter_copy(&ballot->proposal, vote);
+        hr_partition_map_copy(&ballot->proposal, vote);
     }
-    if (!hr_charter_is_majority(in_force, ballot->answered, gone)) {
+    if (!hr_partition_map_is_majority(in_force, ballot->answered, gone)) {
         return false;
     }
     ballot->phase = HR_BALLOT_ACCEPTING;
@@ -128,14 +128,14 @@ bool hr_ballot_promised(struct hr_ballot *ballot, const struct hr_charter *in_fo
     return true;
 }
 
-bool hr_ballot_accepted(struct hr_ballot *ballot, const struct hr_charter *in_force, uint8_t from, uint64_t number,
-                        hr_node_set gone)
+bool hr_ballot_accepted(struct hr_ballot *ballot, const struct hr_partition_map *in_force, uint8_t from,
+                        uint64_t number, hr_node_set gone)
 {
     if (ballot->phase != HR_BALLOT_ACCEPTING || number != ballot->number) {
         return false;
     }
     ballot->answered |= hr_node_bit(from);
-    return hr_charter_is_majority(in_force, ballot->answered, gone);
+    return hr_partition_map_is_majority(in_force, ballot->answered, gone);
 }
 
 void hr_ballot_refused(struct hr_ballot *ballot, uint8_t from, uint64_t promised)

@@ -30,12 +30,12 @@
 
 /* On the wire: never renumbered. */
 enum hr_vote_kind {
-    HR_VOTE_PREPARE = 1,  /* promise me this number */
-    HR_VOTE_PROMISE = 2,  /* I do, and here is what I voted for, if anything */
-    HR_VOTE_ACCEPT = 3,   /* vote for this charter under this number */
-    HR_VOTE_ACCEPTED = 4, /* I have */
-    HR_VOTE_REFUSED = 5,  /* I have promised a greater number, or grants have not lapsed */
-    HR_VOTE_CHARTER = 6,  /* this charter was agreed on */
+    HR_VOTE_PREPARE = 1,       /* promise me this number */
+    HR_VOTE_PROMISE = 2,       /* I do, and here is what I voted for, if anything */
+    HR_VOTE_ACCEPT = 3,        /* vote for this charter under this number */
+    HR_VOTE_ACCEPTED = 4,      /* I have */
+    HR_VOTE_REFUSED = 5,       /* I have promised a greater number, or grants have not lapsed */
+    HR_VOTE_PARTITION_MAP = 6, /* this charter was agreed on */
 };
 
 /* A letter of the kind TENURE. */
@@ -50,9 +50,9 @@ struct hr_vote {
 
 /* version 1, kind 1, adopted 1, lineage 8, version 8, number 8, accepted 8, charter */
 #define HR_VOTE_HEAD_BYTES 35
-#define HR_VOTE_BYTES_MAX (HR_VOTE_HEAD_BYTES + HR_CHARTER_BYTES_MAX)
+#define HR_VOTE_BYTES_MAX (HR_VOTE_HEAD_BYTES + HR_PARTITION_MAP_BYTES_MAX)
 
-/* Requires: the charter's bytes are within HR_CHARTER_BYTES_MAX. */
+/* Requires: the charter's bytes are within HR_PARTITION_MAP_BYTES_MAX. */
 size_t hr_vote_encode(const struct hr_vote *vote, uint8_t out[HR_VOTE_BYTES_MAX]);
 
 /* HR_E_CORRUPT: too short, a kind that is not known, a charter where there is to be none. The charter is not looked
@@ -63,8 +63,8 @@ enum hr_ballot_phase { HR_BALLOT_IDLE, HR_BALLOT_PREPARING, HR_BALLOT_ACCEPTING 
 
 struct hr_ballot {
     /* as a member: what must survive */
-    uint64_t promised, accepted; /* numbers; 0: none */
-    struct hr_charter vote;      /* where accepted is not 0 */
+    uint64_t promised, accepted;  /* numbers; 0: none */
+    struct hr_partition_map vote; /* where accepted is not 0 */
     /* as a member: what need not */
     hr_node_set suspended; /* granted nothing until the ballot is over */
     hr_ns accepted_at;
@@ -75,7 +75,7 @@ struct hr_ballot {
     uint64_t best; /* the greatest number of a vote that a promise told of */
     bool is_adopted;
     hr_ns began_at, resend_at;
-    struct hr_charter proposal;
+    struct hr_partition_map proposal;
 };
 
 /* A charter was agreed on: the next ballot begins with nothing. */
@@ -87,8 +87,8 @@ void hr_ballot_reset(struct hr_ballot *ballot);
 bool hr_ballot_promise(struct hr_ballot *ballot, uint64_t number);
 
 /* Votes for charter under number. lapsed: members of the charter in force whose grants have lapsed. False: refused. */
-bool hr_ballot_accept(struct hr_ballot *ballot, uint64_t number, const struct hr_charter *charter, bool is_adopted,
-                      hr_node_set lapsed, hr_ns now);
+bool hr_ballot_accept(struct hr_ballot *ballot, uint64_t number, const struct hr_partition_map *charter,
+                      bool is_adopted, hr_node_set lapsed, hr_ns now);
 
 /* Those that are to be granted nothing: a vote is under way that concerns them. */
 hr_node_set hr_ballot_denied(const struct hr_ballot *ballot);
@@ -100,12 +100,12 @@ void hr_ballot_begin(struct hr_ballot *ballot, uint8_t self, hr_ns now);
 
 /* A promise, whose charter, where it tells of one, is in *vote. True: a majority has promised, and votes are asked for
  * from now on. */
-bool hr_ballot_promised(struct hr_ballot *ballot, const struct hr_charter *in_force, uint8_t from,
-                        const struct hr_vote *promise, const struct hr_charter *vote, hr_node_set gone);
+bool hr_ballot_promised(struct hr_ballot *ballot, const struct hr_partition_map *in_force, uint8_t from,
+                        const struct hr_vote *promise, const struct hr_partition_map *vote, hr_node_set gone);
 
 /* A vote under number. True: a majority has voted for ballot->proposal, it is agreed on. */
-bool hr_ballot_accepted(struct hr_ballot *ballot, const struct hr_charter *in_force, uint8_t from, uint64_t number,
-                        hr_node_set gone);
+bool hr_ballot_accepted(struct hr_ballot *ballot, const struct hr_partition_map *in_force, uint8_t from,
+                        uint64_t number, hr_node_set gone);
 
 /* A refusal. */
 void hr_ballot_refused(struct hr_ballot *ballot, uint8_t from, uint64_t promised);

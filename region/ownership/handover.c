@@ -32,7 +32,7 @@
 static_assert(HR_HAND_HEAD_BYTES + 4 + HR_SEGMENT_BYTES_MAX + HR_HAND_LEASE_BYTES_MAX <= HR_STREAM_MESSAGE_BYTES_MAX,
               "a message of images");
 static_assert(HR_HAND_HEAD_BYTES + HR_SEGMENT_BYTES_MAX <= HR_STREAM_MESSAGE_BYTES_MAX, "a message of replies");
-static_assert(HR_HAND_HEAD_BYTES + HR_TENURE_REPLY_BYTES_MAX <= HR_STREAM_MESSAGE_BYTES_MAX, "a message of a reply");
+static_assert(HR_HAND_HEAD_BYTES + HR_OWNERSHIP_REPLY_BYTES_MAX <= HR_STREAM_MESSAGE_BYTES_MAX, "a message of a reply");
 
 struct head {
     uint8_t kind, flags;
@@ -42,7 +42,7 @@ struct head {
 
 /* --- messages --- */
 
-static void write_head(struct hr_le_writer *writer, const struct hr_tenure *tenure, enum hr_hand_kind kind,
+static void write_head(struct hr_le_writer *writer, const struct hr_ownership *tenure, enum hr_hand_kind kind,
                        const struct hr_departure *out)
 {
     uint32_t flags = (out->is_give ? HR_HAND_GIVES : 0) | (out->is_empty ? HR_HAND_EMPTY : 0);
@@ -66,18 +66,18 @@ static bool read_head(struct hr_le_reader *reader, struct head *head)
            head->partition < HR_PARTITIONS && head->lineage != 0;
 }
 
-static uint64_t put(struct hr_tenure *tenure, struct hr_peer *peer, const struct hr_le_writer *writer)
+static uint64_t put(struct hr_ownership *tenure, struct hr_peer *peer, const struct hr_le_writer *writer)
 {
     return hr_stream_put(&peer->stream, (struct hr_span){(char *)tenure->letter, writer->used},
                          (struct hr_span){"", 0});
 }
 
-static struct hr_le_writer begin_message(struct hr_tenure *tenure)
+static struct hr_le_writer begin_message(struct hr_ownership *tenure)
 {
     return hr_le_writer_of(tenure->letter, HR_STREAM_MESSAGE_BYTES_MAX);
 }
 
-static void put_bare(struct hr_tenure *tenure, struct hr_peer *peer, enum hr_hand_kind kind)
+static void put_bare(struct hr_ownership *tenure, struct hr_peer *peer, enum hr_hand_kind kind)
 {
     struct hr_le_writer writer = begin_message(tenure);
     write_head(&writer, tenure, kind, &peer->out);
@@ -91,7 +91,7 @@ static void clear_images(struct hr_handover_scratch *hand)
 }
 
 /* Puts what was gathered, if anything was; the number of its message, or 0. */
-static uint64_t put_images(struct hr_tenure *tenure, struct hr_peer *peer, enum hr_hand_kind kind,
+static uint64_t put_images(struct hr_ownership *tenure, struct hr_peer *peer, enum hr_hand_kind kind,
                            const struct hr_departure *out)
 {
     struct hr_handover_scratch *hand = &tenure->hand;
@@ -121,7 +121,7 @@ static void gather_lease_id(struct hr_handover_scratch *hand, enum hr_hand_lease
     hand->lease_bytes += writer.used;
 }
 
-static void gather_lease(struct hr_handover_scratch *hand, const struct hr_lease_image *lease)
+static void gather_lease(struct hr_handover_scratch *hand, const struct hr_lease_snapshot *lease)
 {
     gather_lease_id(hand, HR_HAND_LEASE_PUT, lease->id);
     hand->lease_bytes += hr_lease_encode(lease, hand->leases + hand->lease_bytes);
@@ -129,48 +129,48 @@ static void gather_lease(struct hr_handover_scratch *hand, const struct hr_lease
 
 /* --- a whole partition, out --- */
 
-static const struct hr_seat *seat_of(const struct hr_tenure *tenure, uint32_t partition)
+static const struct hr_assignment *seat_of(const struct hr_ownership *tenure, uint32_t partition)
 {
     return &tenure->current.seats[partition];
 }
 
-static bool holds(const struct hr_tenure *tenure, uint32_t partition)
+static bool holds(const struct hr_ownership *tenure, uint32_t partition)
 {
     return (tenure->parts[partition] & HR_PART_HOLDS) != 0;
 }
 
-static bool is_to_be_given(const struct hr_tenure *tenure, const struct hr_peer *peer, uint32_t p)
+static bool is_to_be_given(const struct hr_ownership *tenure, const struct hr_peer *peer, uint32_t p)
 {
-    const struct hr_seat *seat = seat_of(tenure, p);
-    return seat->giver == tenure->self && seat->owner == peer->node && hr_seat_is_moving(seat) &&
+    const struct hr_assignment *seat = seat_of(tenure, p);
+    return seat->giver == tenure->self && seat->owner == peer->node && hr_assignment_is_moving(seat) &&
            !(tenure->parts[p] & HR_PART_GIVEN);
 }
 
 /* Which HR_PART_... of a holder says that the peer has a copy; 0: it is to have none. */
-static uint8_t copy_of(const struct hr_tenure *tenure, const struct hr_peer *peer, uint32_t p)
+static uint8_t copy_of(const struct hr_ownership *tenure, const struct hr_peer *peer, uint32_t p)
 {
-    const struct hr_seat *seat = seat_of(tenure, p);
-    if (hr_seat_keeper(seat, tenure->self) == peer->node) {
+    const struct hr_assignment *seat = seat_of(tenure, p);
+    if (hr_assignment_keeper(seat, tenure->self) == peer->node) {
         return HR_PART_COPIED;
     }
-    return hr_seat_relief(seat) == peer->node ? HR_PART_COPIED_TOO : 0;
+    return hr_assignment_relief(seat) == peer->node ? HR_PART_COPIED_TOO : 0;
 }
 
 /* An owner that is yet to take over gets no whole copy beside what it is given. */
-static bool may_be_copied(const struct hr_tenure *tenure, const struct hr_peer *peer, uint32_t p)
+static bool may_be_copied(const struct hr_ownership *tenure, const struct hr_peer *peer, uint32_t p)
 {
-    const struct hr_seat *seat = seat_of(tenure, p);
-    return holds(tenure, p) && (seat->standby == peer->node || hr_seat_relief(seat) == peer->node);
+    const struct hr_assignment *seat = seat_of(tenure, p);
+    return holds(tenure, p) && (seat->standby == peer->node || hr_assignment_relief(seat) == peer->node);
 }
 
-static bool is_to_be_copied(const struct hr_tenure *tenure, const struct hr_peer *peer, uint32_t p)
+static bool is_to_be_copied(const struct hr_ownership *tenure, const struct hr_peer *peer, uint32_t p)
 {
     return may_be_copied(tenure, peer, p) && !(tenure->parts[p] & copy_of(tenure, peer, p));
 }
 
-static void depart(struct hr_tenure *tenure, struct hr_peer *peer, uint32_t p, bool is_give)
+static void depart(struct hr_ownership *tenure, struct hr_peer *peer, uint32_t p, bool is_give)
 {
-    const struct hr_seat *seat = seat_of(tenure, p);
+    const struct hr_assignment *seat = seat_of(tenure, p);
     peer->out = (struct hr_departure){
         .is_active = true,
         .is_give = is_give,
@@ -187,7 +187,7 @@ static void depart(struct hr_tenure *tenure, struct hr_peer *peer, uint32_t p, b
 }
 
 /* The next partition that is to go to a peer, from where the last one was. */
-static bool find(struct hr_tenure *tenure, struct hr_peer *peer, bool is_give)
+static bool find(struct hr_ownership *tenure, struct hr_peer *peer, bool is_give)
 {
     for (uint32_t i = 0; i < HR_PARTITIONS; i++) {
         uint32_t p = (peer->out.scan + i) % HR_PARTITIONS;
@@ -201,14 +201,14 @@ static bool find(struct hr_tenure *tenure, struct hr_peer *peer, bool is_give)
 
 /* A newcomer has no lease until others have granted it one by the new charter: what it was given before that, nobody
  * could answer for. */
-static bool can_answer(const struct hr_tenure *tenure, const struct hr_peer *peer)
+static bool can_answer(const struct hr_ownership *tenure, const struct hr_peer *peer)
 {
     return peer->has_lease && peer->lineage == tenure->current.lineage && peer->version == tenure->current.version;
 }
 
 /* Those to be given go before those to be copied. What is given must be known to the own store, lest a restart took it
  * for its own again. */
-static bool find_departure(struct hr_tenure *tenure, struct hr_peer *peer, hr_ns now)
+static bool find_departure(struct hr_ownership *tenure, struct hr_peer *peer, hr_ns now)
 {
     struct hr_departure *out = &peer->out;
     peer->is_resting = !out->has_given && peer->rested_at - now > REST_NS_MAX;
@@ -230,17 +230,17 @@ static void wake(struct hr_peer *peer)
     peer->out.has_given = peer->out.has_copied = false;
 }
 
-static bool is_valid(const struct hr_tenure *tenure, const struct hr_peer *peer)
+static bool is_valid(const struct hr_ownership *tenure, const struct hr_peer *peer)
 {
     const struct hr_departure *out = &peer->out;
-    const struct hr_seat *seat = seat_of(tenure, out->partition);
+    const struct hr_assignment *seat = seat_of(tenure, out->partition);
     if (seat->epoch != out->epoch) {
         return false;
     }
     return out->is_give ? is_to_be_given(tenure, peer, out->partition) : may_be_copied(tenure, peer, out->partition);
 }
 
-static void stop(struct hr_tenure *tenure, struct hr_peer *peer)
+static void stop(struct hr_ownership *tenure, struct hr_peer *peer)
 {
     struct hr_departure *out = &peer->out;
     if (out->is_active) { /* what it was is to go again, if it is to go at all */
@@ -251,18 +251,18 @@ static void stop(struct hr_tenure *tenure, struct hr_peer *peer)
     wake(peer);
 }
 
-static bool is_busy(const struct hr_tenure *tenure, uint32_t partition)
+static bool is_busy(const struct hr_ownership *tenure, uint32_t partition)
 {
-    const struct hr_tenure_replies *replies = &tenure->config.replies;
+    const struct hr_ownership_replies *replies = &tenure->config.replies;
     return replies->is_busy != NULL && holds(tenure, partition) && replies->is_busy(replies->user, partition);
 }
 
 /* As many images as go into one message. */
-static void send_images(struct hr_tenure *tenure, struct hr_peer *peer, struct hr_now now)
+static void send_images(struct hr_ownership *tenure, struct hr_peer *peer, struct hr_now now)
 {
     struct hr_handover_scratch *hand = &tenure->hand;
     struct hr_departure *out = &peer->out;
-    struct hr_limiter *limiter = hr_tenure_limiter_of(tenure, out->partition);
+    struct hr_limiter *limiter = hr_ownership_limiter_of(tenure, out->partition);
     enum hr_range_purpose purpose = out->is_give ? HR_RANGE_EXACT : HR_RANGE_UPPER_BOUND;
     clear_images(hand);
     while (hand->segment.used < CHUNK_BYTES && has_lease_room(hand)) {
@@ -285,12 +285,12 @@ static void send_images(struct hr_tenure *tenure, struct hr_peer *peer, struct h
         gather_lease(hand, &hand->lease);
     }
     out->bytes += hand->segment.used + hand->lease_bytes;
-    (void)put_images(tenure, peer, HR_HAND_IMAGES, out);
+    (void)put_images(tenure, peer, HR_HAND_SNAPSHOTS, out);
 }
 
-static bool send_reply(struct hr_tenure *tenure, struct hr_peer *peer)
+static bool send_reply(struct hr_ownership *tenure, struct hr_peer *peer)
 {
-    const struct hr_tenure_replies *replies = &tenure->config.replies;
+    const struct hr_ownership_replies *replies = &tenure->config.replies;
     struct hr_departure *out = &peer->out;
     struct hr_span reply;
     if (replies->next == NULL || !replies->next(replies->user, out->partition, &out->reply_cursor, &reply)) {
@@ -304,7 +304,7 @@ static bool send_reply(struct hr_tenure *tenure, struct hr_peer *peer)
 }
 
 /* With the END of a give the partition is the other's: this node has ceased before the message can leave. */
-static void end_departure(struct hr_tenure *tenure, struct hr_peer *peer)
+static void end_departure(struct hr_ownership *tenure, struct hr_peer *peer)
 {
     struct hr_departure *out = &peer->out;
     if (out->is_give) {
@@ -312,7 +312,7 @@ static void end_departure(struct hr_tenure *tenure, struct hr_peer *peer)
         tenure->counts.given += holds(tenure, out->partition);
         tenure->parts[out->partition] &= (uint8_t) ~(HR_PART_HOLDS | HR_PART_FROZEN | HR_PART_COPIED);
         tenure->parts[out->partition] |= HR_PART_GIVEN;
-        hr_tenure_note_change(tenure, false);
+        hr_ownership_note_change(tenure, false);
     }
     put_bare(tenure, peer, HR_HAND_END);
     out->is_active = false;
@@ -320,7 +320,7 @@ static void end_departure(struct hr_tenure *tenure, struct hr_peer *peer)
 
 /* Not for one whose owner has died, for which nobody answers until it has arrived; nor for a copy, without which a
  * crash would forget. */
-static void earn_rest(const struct hr_tenure *tenure, struct hr_peer *peer, hr_ns now)
+static void earn_rest(const struct hr_ownership *tenure, struct hr_peer *peer, hr_ns now)
 {
     bool has_time = peer->out.is_give && holds(tenure, peer->out.partition);
     hr_ns rest = has_time ? (hr_ns)peer->out.bytes * REST_NS_PER_BYTE : 0;
@@ -334,7 +334,7 @@ static bool is_queue_short(const struct hr_stream *stream)
 }
 
 /* One message of the partition on its way. False: it has to wait. */
-static bool go_on(struct hr_tenure *tenure, struct hr_peer *peer, struct hr_now now)
+static bool go_on(struct hr_ownership *tenure, struct hr_peer *peer, struct hr_now now)
 {
     struct hr_departure *out = &peer->out;
     if (!is_valid(tenure, peer)) {
@@ -367,7 +367,7 @@ static bool has_whole(const struct hr_peer *peer)
     return peer->out.is_active || !(peer->out.has_given && peer->out.has_copied);
 }
 
-static void pump_whole(struct hr_tenure *tenure, struct hr_peer *peer, struct hr_now now)
+static void pump_whole(struct hr_ownership *tenure, struct hr_peer *peer, struct hr_now now)
 {
     while (has_whole(peer) && hr_stream_room(&peer->stream) == HR_STREAM_MESSAGE_BYTES_MAX) {
         bool has_one = peer->out.is_active ||
@@ -381,7 +381,7 @@ static void pump_whole(struct hr_tenure *tenure, struct hr_peer *peer, struct hr
 /* --- what changed, out --- */
 
 /* Images of a partition that is being given are later than a batch that was built before. */
-static bool goes_to(const struct hr_tenure *tenure, const struct hr_peer *peer, uint32_t p)
+static bool goes_to(const struct hr_ownership *tenure, const struct hr_peer *peer, uint32_t p)
 {
     const struct hr_departure *out = &peer->out;
     bool is_on_its_way = out->is_active && out->is_give && out->is_begun && out->partition == p;
@@ -389,14 +389,14 @@ static bool goes_to(const struct hr_tenure *tenure, const struct hr_peer *peer, 
            !hr_defect(COPY_DROPPED);
 }
 
-static void flush_copy(struct hr_tenure *tenure, struct hr_peer *peer)
+static void flush_copy(struct hr_ownership *tenure, struct hr_peer *peer)
 {
     const struct hr_departure none = {.partition = 0};
     uint64_t number = put_images(tenure, peer, HR_HAND_COPY, &none);
     peer->copy_number = number != 0 ? number : peer->copy_number;
 }
 
-static void copy_segment(struct hr_tenure *tenure, struct hr_peer *peer, const struct hr_record *record)
+static void copy_segment(struct hr_ownership *tenure, struct hr_peer *peer, const struct hr_record *record)
 {
     struct hr_handover_scratch *hand = &tenure->hand;
     bool is_forgotten;
@@ -421,7 +421,7 @@ static void copy_segment(struct hr_tenure *tenure, struct hr_peer *peer, const s
 }
 
 /* Records of caps go by the id of their counter, behind one byte; others of that kind are the node's own affair. */
-static void copy_cap(struct hr_tenure *tenure, struct hr_peer *peer, const struct hr_record *record)
+static void copy_cap(struct hr_ownership *tenure, struct hr_peer *peer, const struct hr_record *record)
 {
     struct hr_le_reader reader = hr_le_reader_of(record->key);
     (void)hr_le_read_u16(&reader);
@@ -437,7 +437,7 @@ static void copy_cap(struct hr_tenure *tenure, struct hr_peer *peer, const struc
     peer->copy_number = put(tenure, peer, &writer);
 }
 
-static void copy_replies(struct hr_tenure *tenure, struct hr_peer *peer, const struct hr_record *record)
+static void copy_replies(struct hr_ownership *tenure, struct hr_peer *peer, const struct hr_record *record)
 {
     const struct hr_departure none = {.partition = 0};
     struct hr_reply_segment segment;
@@ -461,7 +461,7 @@ static void copy_replies(struct hr_tenure *tenure, struct hr_peer *peer, const s
     }
 }
 
-static void copy_op(struct hr_tenure *tenure, struct hr_peer *peer, const struct hr_batch_op *op)
+static void copy_op(struct hr_ownership *tenure, struct hr_peer *peer, const struct hr_batch_op *op)
 {
     struct hr_handover_scratch *hand = &tenure->hand;
     struct hr_record record = {.key = {"", 0}};
@@ -497,7 +497,7 @@ static void copy_op(struct hr_tenure *tenure, struct hr_peer *peer, const struct
     }
 }
 
-static bool has_all(const struct hr_tenure *tenure, const struct hr_peer *peer, uint32_t worker)
+static bool has_all(const struct hr_ownership *tenure, const struct hr_peer *peer, uint32_t worker)
 {
     return peer->id == 0 || peer->node == HR_NODE_NONE || peer->is_lost || peer->stream.peer_life == 0 ||
            peer->copying[worker].offset >= tenure->lent[worker].batch->bytes;
@@ -511,7 +511,7 @@ static bool has_copy_room(const struct hr_stream *stream)
            stream->next - stream->first <= HR_STREAM_MESSAGES_MAX - HR_COPY_MESSAGES - 1;
 }
 
-static void pump_copy(struct hr_tenure *tenure, struct hr_peer *peer, uint32_t worker)
+static void pump_copy(struct hr_ownership *tenure, struct hr_peer *peer, uint32_t worker)
 {
     struct hr_copying *copying = &peer->copying[worker];
     struct hr_batch_op op;
@@ -526,7 +526,7 @@ static void pump_copy(struct hr_tenure *tenure, struct hr_peer *peer, uint32_t w
 }
 
 /* Has every standby that is not lost got the worker's batch? */
-static bool is_copied(const struct hr_tenure *tenure, uint32_t worker)
+static bool is_copied(const struct hr_ownership *tenure, uint32_t worker)
 {
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
         const struct hr_peer *peer = &tenure->peers[i];
@@ -541,7 +541,7 @@ static bool is_copied(const struct hr_tenure *tenure, uint32_t worker)
 }
 
 /* What is copied is its worker's again. */
-static void give_batches_back(struct hr_tenure *tenure)
+static void give_batches_back(struct hr_ownership *tenure)
 {
     for (uint32_t worker = 0; worker < tenure->config.worker_count; worker++) {
         if (tenure->lent[worker].batch != NULL && is_copied(tenure, worker)) {
@@ -550,7 +550,7 @@ static void give_batches_back(struct hr_tenure *tenure)
     }
 }
 
-void hr_handover_pump(struct hr_tenure *tenure, struct hr_now now)
+void hr_handover_pump(struct hr_ownership *tenure, struct hr_now now)
 {
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
         struct hr_peer *peer = &tenure->peers[i];
@@ -570,10 +570,10 @@ void hr_handover_pump(struct hr_tenure *tenure, struct hr_now now)
 
 /* --- in --- */
 
-static bool is_wanted(const struct hr_tenure *tenure, const struct hr_peer *peer, uint32_t partition, uint32_t epoch,
+static bool is_wanted(const struct hr_ownership *tenure, const struct hr_peer *peer, uint32_t partition, uint32_t epoch,
                       bool is_give)
 {
-    const struct hr_seat *seat = seat_of(tenure, partition);
+    const struct hr_assignment *seat = seat_of(tenure, partition);
     if (tenure->self == HR_NODE_NONE || peer->node == HR_NODE_NONE || seat->epoch != epoch ||
         holds(tenure, partition)) {
         return false;
@@ -581,11 +581,12 @@ static bool is_wanted(const struct hr_tenure *tenure, const struct hr_peer *peer
     if (is_give) {
         return seat->owner == tenure->self && seat->giver == peer->node;
     }
-    bool is_keeper = hr_seat_keeper(seat, peer->node) == tenure->self || hr_seat_relief(seat) == tenure->self;
+    bool is_keeper =
+        hr_assignment_keeper(seat, peer->node) == tenure->self || hr_assignment_relief(seat) == tenure->self;
     return is_keeper && (seat->owner == peer->node || seat->giver == peer->node);
 }
 
-static bool goes_on(const struct hr_tenure *tenure, const struct hr_peer *peer, const struct head *head)
+static bool goes_on(const struct hr_ownership *tenure, const struct hr_peer *peer, const struct head *head)
 {
     const struct hr_arrival *in = &peer->in;
     return in->is_active && in->is_wanted && in->partition == head->partition && in->epoch == head->epoch &&
@@ -593,34 +594,34 @@ static bool goes_on(const struct hr_tenure *tenure, const struct hr_peer *peer, 
 }
 
 /* May the peer say what of a partition changed? */
-static bool is_copy_from(const struct hr_tenure *tenure, const struct hr_peer *peer, uint32_t partition)
+static bool is_copy_from(const struct hr_ownership *tenure, const struct hr_peer *peer, uint32_t partition)
 {
     return is_wanted(tenure, peer, partition, seat_of(tenure, partition)->epoch, false);
 }
 
 /* Is this id's partition one that the message may speak of? */
-static bool may_apply(const struct hr_tenure *tenure, const struct hr_peer *peer, const struct head *head,
+static bool may_apply(const struct hr_ownership *tenure, const struct hr_peer *peer, const struct head *head,
                       struct hr_id128 id)
 {
     uint32_t partition = hr_partition_of(id);
     return head->kind == HR_HAND_COPY ? is_copy_from(tenure, peer, partition) : partition == head->partition;
 }
 
-static struct hr_limiter *limiter_of(const struct hr_tenure *tenure, struct hr_id128 id)
+static struct hr_limiter *limiter_of(const struct hr_ownership *tenure, struct hr_id128 id)
 {
-    return hr_tenure_limiter_of(tenure, hr_partition_of(id));
+    return hr_ownership_limiter_of(tenure, hr_partition_of(id));
 }
 
-static void note_applied(struct hr_tenure *tenure, enum hr_err err)
+static void note_applied(struct hr_ownership *tenure, enum hr_err err)
 {
     tenure->counts.left_out += err != HR_OK && err != HR_E_NOT_FOUND; /* without a limit it decides nothing */
 }
 
 /* What is a copy goes to this node's store, too: after a restart it is to be there, where the holder is out of reach.
  */
-static void apply_counter(struct hr_tenure *tenure, const struct head *head, struct hr_now now)
+static void apply_counter(struct hr_ownership *tenure, const struct head *head, struct hr_now now)
 {
-    const struct hr_counter_image *counter = &tenure->hand.counter;
+    const struct hr_counter_snapshot *counter = &tenure->hand.counter;
     struct hr_limiter *limiter = limiter_of(tenure, counter->id);
     enum hr_err err = hr_limiter_apply(limiter, counter, 0, now);
     note_applied(tenure, err);
@@ -629,7 +630,7 @@ static void apply_counter(struct hr_tenure *tenure, const struct head *head, str
     }
 }
 
-static void apply_counters(struct hr_tenure *tenure, const struct hr_peer *peer, const struct head *head,
+static void apply_counters(struct hr_ownership *tenure, const struct hr_peer *peer, const struct head *head,
                            struct hr_span payload, struct hr_now now)
 {
     struct hr_handover_scratch *hand = &tenure->hand;
@@ -652,10 +653,10 @@ static void apply_counters(struct hr_tenure *tenure, const struct hr_peer *peer,
     tenure->counts.refused += err == HR_E_CORRUPT;
 }
 
-static bool apply_lease(struct hr_tenure *tenure, const struct hr_peer *peer, const struct head *head,
+static bool apply_lease(struct hr_ownership *tenure, const struct hr_peer *peer, const struct head *head,
                         struct hr_le_reader *reader, struct hr_now now)
 {
-    struct hr_lease_image *lease = &tenure->hand.lease;
+    struct hr_lease_snapshot *lease = &tenure->hand.lease;
     uint8_t kind = hr_le_read_u8(reader);
     struct hr_id128 id = hr_le_read_id(reader);
     struct hr_store_key key = hr_store_key_of_id(HR_RECORD_LEASE, id);
@@ -686,7 +687,7 @@ static bool apply_lease(struct hr_tenure *tenure, const struct hr_peer *peer, co
     }
 }
 
-static void take_images(struct hr_tenure *tenure, struct hr_peer *peer, const struct head *head,
+static void take_images(struct hr_ownership *tenure, struct hr_peer *peer, const struct head *head,
                         struct hr_le_reader *reader, struct hr_now now)
 {
     uint32_t bytes = hr_le_read_u32(reader);
@@ -698,10 +699,10 @@ static void take_images(struct hr_tenure *tenure, struct hr_peer *peer, const st
         }
     }
     tenure->counts.refused += reader->failed;
-    peer->in.is_short |= head->kind == HR_HAND_IMAGES && tenure->counts.left_out != left_out;
+    peer->in.is_short |= head->kind == HR_HAND_SNAPSHOTS && tenure->counts.left_out != left_out;
 }
 
-static void begin_arrival(struct hr_tenure *tenure, struct hr_peer *peer, const struct head *head)
+static void begin_arrival(struct hr_ownership *tenure, struct hr_peer *peer, const struct head *head)
 {
     bool is_give = (head->flags & HR_HAND_GIVES) != 0;
     peer->in = (struct hr_arrival){
@@ -713,27 +714,27 @@ static void begin_arrival(struct hr_tenure *tenure, struct hr_peer *peer, const 
     };
     tenure->parts[head->partition] &= (uint8_t) ~(peer->in.is_wanted ? HR_PART_WHOLE : 0);
     if (peer->in.is_wanted && !(head->flags & HR_HAND_EMPTY)) {
-        hr_limiter_range_begin(hr_tenure_limiter_of(tenure, head->partition), hr_partition_range(head->partition));
+        hr_limiter_range_begin(hr_ownership_limiter_of(tenure, head->partition), hr_partition_range(head->partition));
     }
 }
 
 /* From here on the partition is this node's. Its standby gets a copy of what came. */
-static void hold(struct hr_tenure *tenure, uint32_t partition, hr_ns now)
+static void hold(struct hr_ownership *tenure, uint32_t partition, hr_ns now)
 {
     tenure->parts[partition] = HR_PART_HOLDS;
     tenure->counts.held++;
     tenure->counts.taken++;
-    hr_limiter_range_take_over(hr_tenure_limiter_of(tenure, partition), hr_partition_range(partition), now);
-    hr_tenure_note_change(tenure, false);
+    hr_limiter_range_take_over(hr_ownership_limiter_of(tenure, partition), hr_partition_range(partition), now);
+    hr_ownership_note_change(tenure, false);
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
         wake(&tenure->peers[i]);
         tenure->peers[i].pulse_at = 0; /* so that the leader learns of it, and whoever has a request for it */
     }
 }
 
-static void end_arrival(struct hr_tenure *tenure, struct hr_peer *peer, const struct head *head, struct hr_now now)
+static void end_arrival(struct hr_ownership *tenure, struct hr_peer *peer, const struct head *head, struct hr_now now)
 {
-    struct hr_limiter *limiter = hr_tenure_limiter_of(tenure, head->partition);
+    struct hr_limiter *limiter = hr_ownership_limiter_of(tenure, head->partition);
     bool is_done = goes_on(tenure, peer, head);
     peer->in.is_active = false;
     if (!is_done) {
@@ -750,9 +751,9 @@ static void end_arrival(struct hr_tenure *tenure, struct hr_peer *peer, const st
     }
 }
 
-static void take_reply(struct hr_tenure *tenure, const struct head *head, struct hr_le_reader *reader, hr_ns now)
+static void take_reply(struct hr_ownership *tenure, const struct head *head, struct hr_le_reader *reader, hr_ns now)
 {
-    const struct hr_tenure_replies *replies = &tenure->config.replies;
+    const struct hr_ownership_replies *replies = &tenure->config.replies;
     if (replies->apply != NULL) {
         struct hr_span reply = hr_le_read_bytes(reader, reader->bytes - reader->used);
         replies->apply(replies->user, head->partition, reply, now);
@@ -760,9 +761,9 @@ static void take_reply(struct hr_tenure *tenure, const struct head *head, struct
 }
 
 /* Of a copy's age nothing is said: its answers are kept for the whole time from now. */
-static void take_replies(struct hr_tenure *tenure, const struct hr_peer *peer, struct hr_span payload, hr_ns now)
+static void take_replies(struct hr_ownership *tenure, const struct hr_peer *peer, struct hr_span payload, hr_ns now)
 {
-    const struct hr_tenure_replies *replies = &tenure->config.replies;
+    const struct hr_ownership_replies *replies = &tenure->config.replies;
     const struct hr_record record = {HR_RECORD_REPLY, {"", 0}, payload};
     struct hr_reply_segment segment;
     struct hr_span bytes;
@@ -776,16 +777,16 @@ static void take_replies(struct hr_tenure *tenure, const struct hr_peer *peer, s
     tenure->counts.refused += err == HR_E_CORRUPT;
 }
 
-bool hr_handover_take(struct hr_tenure *tenure, struct hr_peer *peer, struct hr_span message, struct hr_now now)
+bool hr_handover_take(struct hr_ownership *tenure, struct hr_peer *peer, struct hr_span message, struct hr_now now)
 {
-    const struct hr_charter *current = &tenure->current;
+    const struct hr_partition_map *current = &tenure->current;
     struct hr_le_reader reader = hr_le_reader_of(message);
     struct head head;
     if (!read_head(&reader, &head)) {
         tenure->counts.refused++;
         return true;
     }
-    if (hr_charter_outranks(head.lineage, head.version, current->lineage, current->version)) {
+    if (hr_partition_map_outranks(head.lineage, head.version, current->lineage, current->version)) {
         return false;
     }
     if (head.lineage != current->lineage) {
@@ -795,7 +796,7 @@ bool hr_handover_take(struct hr_tenure *tenure, struct hr_peer *peer, struct hr_
     case HR_HAND_BEGIN:
         begin_arrival(tenure, peer, &head);
         break;
-    case HR_HAND_IMAGES:
+    case HR_HAND_SNAPSHOTS:
         if (goes_on(tenure, peer, &head)) {
             take_images(tenure, peer, &head, &reader, now);
         }
@@ -825,14 +826,14 @@ bool hr_handover_take(struct hr_tenure *tenure, struct hr_peer *peer, struct hr_
 
 /* --- ends --- */
 
-void hr_tenure_spare_copies(struct hr_peer *peer)
+void hr_ownership_spare_copies(struct hr_peer *peer)
 {
     for (uint32_t worker = 0; worker < HR_WORKERS_MAX; worker++) {
         peer->copying[worker] = (struct hr_copying){.offset = SIZE_MAX};
     }
 }
 
-void hr_tenure_lose_copies(struct hr_tenure *tenure, struct hr_peer *peer)
+void hr_ownership_lose_copies(struct hr_ownership *tenure, struct hr_peer *peer)
 {
     for (uint32_t p = 0; p < HR_PARTITIONS && peer->node != HR_NODE_NONE; p++) {
         tenure->parts[p] &= (uint8_t)~copy_of(tenure, peer, p);
@@ -841,10 +842,10 @@ void hr_tenure_lose_copies(struct hr_tenure *tenure, struct hr_peer *peer)
         peer->out.is_active = false;
     }
     wake(peer);
-    hr_tenure_spare_copies(peer);
+    hr_ownership_spare_copies(peer);
 }
 
-void hr_handover_restart(struct hr_tenure *tenure, struct hr_peer *peer)
+void hr_handover_restart(struct hr_ownership *tenure, struct hr_peer *peer)
 {
     stop(tenure, peer);
     peer->in.is_active = false;
@@ -854,10 +855,10 @@ void hr_handover_restart(struct hr_tenure *tenure, struct hr_peer *peer)
         }
         tenure->parts[p] &= (uint8_t) ~(seat_of(tenure, p)->owner == peer->node ? HR_PART_WHOLE : 0);
     }
-    hr_tenure_lose_copies(tenure, peer);
+    hr_ownership_lose_copies(tenure, peer);
 }
 
-void hr_handover_review(struct hr_tenure *tenure)
+void hr_handover_review(struct hr_ownership *tenure)
 {
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
         struct hr_peer *peer = &tenure->peers[i];
@@ -868,16 +869,16 @@ void hr_handover_review(struct hr_tenure *tenure)
     }
 }
 
-static uint64_t drops_max(const struct hr_tenure *tenure)
+static uint64_t drops_max(const struct hr_ownership *tenure)
 {
-    uint64_t cells = hr_limiter_cell_count(hr_tenure_limiter_of(tenure, 0)) * tenure->config.worker_count;
+    uint64_t cells = hr_limiter_cell_count(hr_ownership_limiter_of(tenure, 0)) * tenure->config.worker_count;
     uint64_t drops = 1 + (uint64_t)DROPPED_CELLS_MAX * HR_PARTITIONS / cells;
     return drops < DROPS_MAX ? drops : DROPS_MAX;
 }
 
-void hr_handover_drop(struct hr_tenure *tenure, struct hr_now now)
+void hr_handover_drop(struct hr_ownership *tenure, struct hr_now now)
 {
-    const struct hr_tenure_replies *replies = &tenure->config.replies;
+    const struct hr_ownership_replies *replies = &tenure->config.replies;
     uint64_t tries = tenure->dropped_count > 0 ? drops_max(tenure) : 0;
     for (uint32_t i = 0; i < HR_PARTITIONS && tries > 0; i++) {
         uint32_t p = tenure->drop_at++ % HR_PARTITIONS;
@@ -885,7 +886,7 @@ void hr_handover_drop(struct hr_tenure *tenure, struct hr_now now)
             continue;
         }
         tries--;
-        if (!hr_limiter_range_drop(hr_tenure_limiter_of(tenure, p), hr_partition_range(p), now)) {
+        if (!hr_limiter_range_drop(hr_ownership_limiter_of(tenure, p), hr_partition_range(p), now)) {
             continue;
         }
         if (replies->drop != NULL) {

@@ -34,13 +34,13 @@
 #include "limiter/persist/range.h"
 #include "storage/format/segment.h"
 
-struct hr_tenure;
+struct hr_ownership;
 struct hr_peer;
 
 /* On the wire: never renumbered. */
 enum hr_hand_kind {
     HR_HAND_BEGIN = 1,
-    HR_HAND_IMAGES = 2,
+    HR_HAND_SNAPSHOTS = 2,
     HR_HAND_REPLY = 3,
     HR_HAND_END = 4,
     HR_HAND_COPY = 5,
@@ -84,24 +84,24 @@ struct hr_handover_scratch {
     uint8_t memory[HR_SEGMENT_BYTES_MAX];
     uint8_t leases[HR_HAND_LEASE_BYTES_MAX];
     size_t lease_bytes;
-    struct hr_counter_image counter;
-    struct hr_lease_image lease;
+    struct hr_counter_snapshot counter;
+    struct hr_lease_snapshot lease;
     struct hr_segment_reader reader;
 };
 
 /* Puts into the streams what is to go and has room there. */
-void hr_handover_pump(struct hr_tenure *tenure, struct hr_now now);
+void hr_handover_pump(struct hr_ownership *tenure, struct hr_now now);
 
 /* Carries one message out. False: it is by a charter that is not known here yet, and is to come again. */
-bool hr_handover_take(struct hr_tenure *tenure, struct hr_peer *peer, struct hr_span message, struct hr_now now);
+bool hr_handover_take(struct hr_ownership *tenure, struct hr_peer *peer, struct hr_span message, struct hr_now now);
 
 /* Another charter is in force: stops what it does not call for any more. */
-void hr_handover_review(struct hr_tenure *tenure);
+void hr_handover_review(struct hr_ownership *tenure);
 
 /* The peer is in another life: what was on its way is to go again. */
-void hr_handover_restart(struct hr_tenure *tenure, struct hr_peer *peer);
+void hr_handover_restart(struct hr_ownership *tenure, struct hr_peer *peer);
 
 /* Drops some of what this node has no part in any more. */
-void hr_handover_drop(struct hr_tenure *tenure, struct hr_now now);
+void hr_handover_drop(struct hr_ownership *tenure, struct hr_now now);
 
 #endif

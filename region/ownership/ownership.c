@@ -19,7 +19,7 @@
 
 /* --- start --- */
 
-static bool is_valid(const struct hr_tenure_config *config)
+static bool is_valid(const struct hr_ownership_config *config)
 {
     bool has_stream =
         config->stream_bytes == 0 || (config->stream_bytes >= (HR_COPY_MESSAGES + 1) * HR_STREAM_MESSAGE_BYTES_MAX &&
@@ -28,11 +28,11 @@ static bool is_valid(const struct hr_tenure_config *config)
            config->nodes_max <= HR_REGION_NODES_MAX && has_stream && config->life != 0;
 }
 
-static struct hr_tenure *lay_out(const struct hr_tenure_config *config, struct hr_peer **ret_peers,
-                                 struct hr_bump *bump)
+static struct hr_ownership *lay_out(const struct hr_ownership_config *config, struct hr_peer **ret_peers,
+                                    struct hr_bump *bump)
 {
-    uint32_t stream_bytes = config->stream_bytes == 0 ? HR_TENURE_STREAM_BYTES : config->stream_bytes;
-    struct hr_tenure *tenure = hr_bump_take(bump, 1, sizeof(*tenure), 64);
+    uint32_t stream_bytes = config->stream_bytes == 0 ? HR_OWNERSHIP_STREAM_BYTES : config->stream_bytes;
+    struct hr_ownership *tenure = hr_bump_take(bump, 1, sizeof(*tenure), 64);
     struct hr_peer *peers = hr_bump_take(bump, config->nodes_max, sizeof(*peers), 64);
     for (uint32_t i = 0; i < config->nodes_max; i++) {
         struct hr_stream stream;
@@ -45,7 +45,7 @@ static struct hr_tenure *lay_out(const struct hr_tenure_config *config, struct h
     return tenure;
 }
 
-size_t hr_tenure_bytes(const struct hr_tenure_config *config)
+size_t hr_ownership_bytes(const struct hr_ownership_config *config)
 {
     struct hr_bump bump = {0};
     struct hr_peer *peers;
@@ -56,15 +56,16 @@ size_t hr_tenure_bytes(const struct hr_tenure_config *config)
     return bump.taken;
 }
 
-struct hr_tenure *hr_tenure_init(const struct hr_tenure_config *config, hr_ns now, void *memory, size_t memory_bytes)
+struct hr_ownership *hr_ownership_init(const struct hr_ownership_config *config, hr_ns now, void *memory,
+                                       size_t memory_bytes)
 {
-    size_t needed = hr_tenure_bytes(config);
+    size_t needed = hr_ownership_bytes(config);
     if (needed == 0 || memory_bytes < needed) {
         return NULL;
     }
     struct hr_bump bump = {.at = memory};
     struct hr_peer *peers;
-    struct hr_tenure *tenure = lay_out(config, &peers, &bump);
+    struct hr_ownership *tenure = lay_out(config, &peers, &bump);
     tenure->config = *config;
     tenure->config.worker_count = config->worker_count == 0 ? 1 : config->worker_count;
     tenure->self_id = config->members->all[config->members->self].id;
@@ -73,12 +74,12 @@ struct hr_tenure *hr_tenure_init(const struct hr_tenure_config *config, hr_ns no
     tenure->started_at = tenure->remade_at = tenure->adopted_at = now;
     tenure->self_granted = INT64_MAX;
     tenure->lease_until = INT64_MIN;
-    hr_tenure_members_changed(tenure, now);
+    hr_ownership_members_changed(tenure, now);
     return tenure;
 }
 
 /* A node asks for the deadline in each of its turns, and most have nothing to do with this. */
-void hr_tenure_set_deadline(struct hr_tenure *tenure)
+void hr_ownership_set_deadline(struct hr_ownership *tenure)
 {
     hr_ns deadline = tenure->tick_at;
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
@@ -95,20 +96,20 @@ void hr_tenure_set_deadline(struct hr_tenure *tenure)
 
 /* --- who is there --- */
 
-static bool is_of_region(const struct hr_tenure *tenure, uint32_t member)
+static bool is_of_region(const struct hr_ownership *tenure, uint32_t member)
 {
     const struct hr_members *members = tenure->config.members;
     return member != members->self && strcmp(members->all[member].region, members->all[members->self].region) == 0;
 }
 
 /* Whoever is in no charter and gone makes way. */
-static bool may_be_replaced(const struct hr_tenure *tenure, const struct hr_peer *peer)
+static bool may_be_replaced(const struct hr_ownership *tenure, const struct hr_peer *peer)
 {
-    return peer->id == 0 || (hr_charter_find(&tenure->current, peer->id) == HR_NODE_NONE &&
+    return peer->id == 0 || (hr_partition_map_find(&tenure->current, peer->id) == HR_NODE_NONE &&
                              !hr_member_is_live(&tenure->config.members->all[peer->member]));
 }
 
-static struct hr_peer *slot_for(struct hr_tenure *tenure, uint64_t id)
+static struct hr_peer *slot_for(struct hr_ownership *tenure, uint64_t id)
 {
     struct hr_peer *slot = NULL;
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
@@ -125,7 +126,7 @@ static struct hr_peer *slot_for(struct hr_tenure *tenure, uint64_t id)
     return slot;
 }
 
-static void note_member(struct hr_tenure *tenure, uint32_t member, hr_ns now)
+static void note_member(struct hr_ownership *tenure, uint32_t member, hr_ns now)
 {
     const struct hr_member *of = &tenure->config.members->all[member];
     struct hr_peer *peer = slot_for(tenure, of->id);
@@ -139,7 +140,7 @@ static void note_member(struct hr_tenure *tenure, uint32_t member, hr_ns now)
             .id = of->id, .heard_at = -1, .contact_at = -1, .stamp = -1, .clock = {-1, 0}, .acked = -1};
         peer->node = HR_NODE_NONE;
         peer->granted_at = now;
-        hr_tenure_spare_copies(peer);
+        hr_ownership_spare_copies(peer);
         peer->stream = stream;
     }
     peer->member = member;
@@ -147,7 +148,7 @@ static void note_member(struct hr_tenure *tenure, uint32_t member, hr_ns now)
 
 /* Whoever has left votes no more. But it may have voted before, for a charter that this node has not heard of: where
  * others took this node out meanwhile, and left then, their going must not make it a majority by itself. */
-static void note_left(const struct hr_tenure *tenure, struct hr_peer *peer, hr_ns now)
+static void note_left(const struct hr_ownership *tenure, struct hr_peer *peer, hr_ns now)
 {
     bool has_left = peer->id != 0 && tenure->config.members->all[peer->member].state == HR_MEMBER_LEFT;
     if (has_left && !peer->has_left) {
@@ -158,11 +159,11 @@ static void note_left(const struct hr_tenure *tenure, struct hr_peer *peer, hr_n
     peer->is_gone &= has_left;
 }
 
-void hr_tenure_members_changed(struct hr_tenure *tenure, hr_ns now)
+void hr_ownership_members_changed(struct hr_ownership *tenure, hr_ns now)
 {
     const struct hr_members *members = tenure->config.members;
     for (uint32_t i = 0; i < members->count; i++) {
-        bool is_known = hr_charter_find(&tenure->current, members->all[i].id) != HR_NODE_NONE;
+        bool is_known = hr_partition_map_find(&tenure->current, members->all[i].id) != HR_NODE_NONE;
         if (is_of_region(tenure, i) && (hr_member_is_live(&members->all[i]) || is_known)) {
             note_member(tenure, i, now);
         }
@@ -170,12 +171,12 @@ void hr_tenure_members_changed(struct hr_tenure *tenure, hr_ns now)
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
         note_left(tenure, &tenure->peers[i], now);
     }
-    hr_tenure_seat_peers(tenure);
-    hr_tenure_renew_lease(tenure);
-    hr_tenure_set_deadline(tenure);
+    hr_ownership_assignment_peers(tenure);
+    hr_ownership_renew_lease(tenure);
+    hr_ownership_set_deadline(tenure);
 }
 
-static struct hr_peer *peer_of_member(struct hr_tenure *tenure, uint32_t member)
+static struct hr_peer *peer_of_member(struct hr_ownership *tenure, uint32_t member)
 {
     uint64_t id = tenure->config.members->all[member].id;
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
@@ -188,22 +189,23 @@ static struct hr_peer *peer_of_member(struct hr_tenure *tenure, uint32_t member)
 
 /* --- events --- */
 
-void hr_tenure_send(struct hr_tenure *tenure, const struct hr_peer *peer, enum hr_letter_kind kind, struct hr_span body)
+void hr_ownership_send(struct hr_ownership *tenure, const struct hr_peer *peer, enum hr_peer_message_kind kind,
+                       struct hr_span body)
 {
-    const struct hr_letter letter = {
+    const struct hr_peer_message letter = {
         .to = peer->id, .lane = HR_LANE_PEER, .kind = kind, .address = {"", 0}, .body = body};
     (void)hr_outbox_put(tenure->config.outbox, &letter); /* one that has no room is as one that is lost */
 }
 
-static void send_stream(struct hr_tenure *tenure, struct hr_peer *peer, hr_ns now)
+static void send_stream(struct hr_ownership *tenure, struct hr_peer *peer, hr_ns now)
 {
     size_t bytes;
     while ((bytes = hr_stream_next_letter(&peer->stream, now, tenure->letter)) > 0) {
-        hr_tenure_send(tenure, peer, HR_LETTER_STREAM, (struct hr_span){(char *)tenure->letter, bytes});
+        hr_ownership_send(tenure, peer, HR_PEER_MESSAGE_STREAM, (struct hr_span){(char *)tenure->letter, bytes});
     }
 }
 
-static void send_streams(struct hr_tenure *tenure, hr_ns now)
+static void send_streams(struct hr_ownership *tenure, hr_ns now)
 {
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
         struct hr_peer *peer = &tenure->peers[i];
@@ -213,7 +215,7 @@ static void send_streams(struct hr_tenure *tenure, hr_ns now)
     }
 }
 
-static void receive_stream(struct hr_tenure *tenure, struct hr_peer *peer, struct hr_span body, struct hr_now now)
+static void receive_stream(struct hr_ownership *tenure, struct hr_peer *peer, struct hr_span body, struct hr_now now)
 {
     uint64_t life = hr_stream_peer_life(body);
     struct hr_stream_letter letter;
@@ -228,10 +230,10 @@ static void receive_stream(struct hr_tenure *tenure, struct hr_peer *peer, struc
     }
 }
 
-static bool is_alone(struct hr_tenure *tenure, hr_ns now)
+static bool is_alone(struct hr_ownership *tenure, hr_ns now)
 {
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
-        if (tenure->peers[i].id != 0 && hr_tenure_is_in_contact(&tenure->peers[i], now)) {
+        if (tenure->peers[i].id != 0 && hr_ownership_is_in_contact(&tenure->peers[i], now)) {
             return false;
         }
     }
@@ -239,11 +241,12 @@ static bool is_alone(struct hr_tenure *tenure, hr_ns now)
 }
 
 /* Is it the one to make a charter among those that it sees, none of which has one? */
-static bool is_first(struct hr_tenure *tenure, hr_ns now)
+static bool is_first(struct hr_ownership *tenure, hr_ns now)
 {
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
         const struct hr_peer *peer = &tenure->peers[i];
-        if (peer->id != 0 && hr_tenure_is_in_contact(peer, now) && (peer->lineage != 0 || peer->id < tenure->self_id)) {
+        if (peer->id != 0 && hr_ownership_is_in_contact(peer, now) &&
+            (peer->lineage != 0 || peer->id < tenure->self_id)) {
             return false;
         }
     }
@@ -251,41 +254,41 @@ static bool is_first(struct hr_tenure *tenure, hr_ns now)
 }
 
 /* A node that knows of no charter waits for one; or makes one, when it is its turn. */
-static void look_for_charter(struct hr_tenure *tenure, hr_ns now)
+static void look_for_charter(struct hr_ownership *tenure, hr_ns now)
 {
     bool was_silent = tenure->bereft_until > tenure->started_at; /* so nobody has spoken to it */
     hr_ns waited = now - (was_silent ? tenure->bereft_until : tenure->started_at);
     bool is_turn = (!tenure->config.has_seeds && waited >= 0) ||
-                   (is_first(tenure, now) && waited >= (is_alone(tenure, now) ? HR_TENURE_ALONE_NS : FOUND_NS));
+                   (is_first(tenure, now) && waited >= (is_alone(tenure, now) ? HR_OWNERSHIP_ALONE_NS : FOUND_NS));
     if (tenure->current.lineage == 0 && is_turn && !tenure->is_leaving) {
-        hr_charter_found(&tenure->scratch, tenure->config.lineage, tenure->self_id);
-        hr_tenure_adopt(tenure, &tenure->scratch, now);
+        hr_partition_map_found(&tenure->scratch, tenure->config.lineage, tenure->self_id);
+        hr_ownership_adopt(tenure, &tenure->scratch, now);
         tenure->counts.founded++;
     }
 }
 
 /* Silence does not tell who is cut off. If it is this node, its standbys will take over from their copies: so it goes
  * on without one only when a majority has answered it since, or when it has ceased to spend. */
-static bool may_do_without(const struct hr_tenure *tenure, const struct hr_peer *peer, hr_ns now)
+static bool may_do_without(const struct hr_ownership *tenure, const struct hr_peer *peer, hr_ns now)
 {
     bool is_renewed = tenure->lease_until > peer->heard_at + HR_HEARD_NS / 2 + HR_LEASE_NS;
     return now - peer->heard_at > HR_HEARD_NS &&
            (is_renewed || now >= tenure->lease_until || hr_defect(STANDBY_SPARED));
 }
 
-static void look_for_lost(struct hr_tenure *tenure, hr_ns now)
+static void look_for_lost(struct hr_ownership *tenure, hr_ns now)
 {
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
         struct hr_peer *peer = &tenure->peers[i];
         bool is_lost = peer->id != 0 && (peer->heard_at < 0 || may_do_without(tenure, peer, now));
         if (is_lost && !peer->is_lost) {
             peer->is_lost = true;
-            hr_tenure_lose_copies(tenure, peer);
+            hr_ownership_lose_copies(tenure, peer);
         }
     }
 }
 
-static void note_lapse(struct hr_tenure *tenure, hr_ns now)
+static void note_lapse(struct hr_ownership *tenure, hr_ns now)
 {
     bool has_lease = now < tenure->lease_until;
     tenure->counts.lapses += tenure->had_lease && !has_lease;
@@ -293,7 +296,7 @@ static void note_lapse(struct hr_tenure *tenure, hr_ns now)
 }
 
 /* What was restored may have taken long: its time begins when it can hear others. */
-static void begin_time(struct hr_tenure *tenure, hr_ns now)
+static void begin_time(struct hr_ownership *tenure, hr_ns now)
 {
     if (!tenure->has_begun) {
         tenure->has_begun = true;
@@ -301,76 +304,76 @@ static void begin_time(struct hr_tenure *tenure, hr_ns now)
     }
 }
 
-void hr_tenure_tick(struct hr_tenure *tenure, struct hr_now now)
+void hr_ownership_tick(struct hr_ownership *tenure, struct hr_now now)
 {
     begin_time(tenure, now.steady);
     look_for_charter(tenure, now.steady);
     look_for_lost(tenure, now.steady);
     note_lapse(tenure, now.steady);
-    hr_tenure_pay_owed(tenure, now.steady);
-    hr_tenure_lead(tenure, now.steady);
+    hr_ownership_pay_owed(tenure, now.steady);
+    hr_ownership_lead(tenure, now.steady);
     if (now.steady >= tenure->tick_at) {
         hr_handover_drop(tenure, now);
     }
     hr_handover_pump(tenure, now);
-    hr_tenure_weigh_clocks(tenure, now);
-    hr_tenure_tell_clock(tenure, now);
-    hr_tenure_pulse(tenure, now.steady);
+    hr_ownership_weigh_clocks(tenure, now);
+    hr_ownership_tell_clock(tenure, now);
+    hr_ownership_heartbeat(tenure, now.steady);
     send_streams(tenure, now.steady);
     tenure->tick_at = hr_next_beat(now.steady, TICK_NS);
-    hr_tenure_set_deadline(tenure);
+    hr_ownership_set_deadline(tenure);
 }
 
-void hr_tenure_receive(struct hr_tenure *tenure, enum hr_letter_kind kind, uint32_t from, struct hr_span body,
-                       struct hr_now now)
+void hr_ownership_receive(struct hr_ownership *tenure, enum hr_peer_message_kind kind, uint32_t from,
+                          struct hr_span body, struct hr_now now)
 {
     struct hr_peer *peer =
         from < tenure->config.members->count && is_of_region(tenure, from) ? peer_of_member(tenure, from) : NULL;
     if (peer == NULL) {
         return; /* of another region, or not in the table yet: it will come again */
     }
-    if (kind == HR_LETTER_PULSE) {
-        hr_tenure_receive_pulse(tenure, peer, body, now.steady);
-    } else if (kind == HR_LETTER_CLOCK) {
-        hr_tenure_receive_clock(tenure, peer, body, now);
-    } else if (kind == HR_LETTER_TENURE) {
-        hr_tenure_receive_vote(tenure, peer, body, now.steady);
-    } else if (kind == HR_LETTER_STREAM) {
+    if (kind == HR_PEER_MESSAGE_HEARTBEAT) {
+        hr_ownership_receive_heartbeat(tenure, peer, body, now.steady);
+    } else if (kind == HR_PEER_MESSAGE_CLOCK) {
+        hr_ownership_receive_clock(tenure, peer, body, now);
+    } else if (kind == HR_PEER_MESSAGE_OWNERSHIP) {
+        hr_ownership_receive_vote(tenure, peer, body, now.steady);
+    } else if (kind == HR_PEER_MESSAGE_STREAM) {
         receive_stream(tenure, peer, body, now);
     }
     hr_handover_pump(tenure, now);
     send_streams(tenure, now.steady);
-    hr_tenure_set_deadline(tenure);
+    hr_ownership_set_deadline(tenure);
 }
 
-hr_ns hr_tenure_deadline(const struct hr_tenure *tenure)
+hr_ns hr_ownership_deadline(const struct hr_ownership *tenure)
 {
     return tenure->deadline;
 }
 
 /* Out of the charter; and do so many of the others know that they get on without this node's vote? */
-static bool is_out(struct hr_tenure *tenure, hr_ns now)
+static bool is_out(struct hr_ownership *tenure, hr_ns now)
 {
     hr_node_set knowing = 0;
     for (uint8_t i = 0; i < tenure->current.count; i++) {
-        const struct hr_peer *peer = hr_tenure_peer_of(tenure, i);
-        bool knows = peer != NULL && hr_tenure_is_in_contact(peer, now) && peer->lineage == tenure->current.lineage &&
-                     peer->version >= tenure->current.version;
+        const struct hr_peer *peer = hr_ownership_peer_of(tenure, i);
+        bool knows = peer != NULL && hr_ownership_is_in_contact(peer, now) &&
+                     peer->lineage == tenure->current.lineage && peer->version >= tenure->current.version;
         knowing |= knows ? hr_node_bit(i) : 0;
     }
-    return hr_charter_is_majority(&tenure->current, knowing, tenure->gone);
+    return hr_partition_map_is_majority(&tenure->current, knowing, tenure->gone);
 }
 
-static void begin_to_leave(struct hr_tenure *tenure)
+static void begin_to_leave(struct hr_ownership *tenure)
 {
     for (uint32_t i = 0; i < tenure->peer_count && !tenure->is_leaving; i++) {
         tenure->peers[i].pulse_at = 0; /* to be told at once */
     }
     tenure->is_leaving = true;
-    hr_tenure_set_deadline(tenure);
+    hr_ownership_set_deadline(tenure);
 }
 
-bool hr_tenure_is_last(const struct hr_tenure *tenure)
+bool hr_ownership_is_last(const struct hr_ownership *tenure)
 {
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
         const struct hr_peer *peer = &tenure->peers[i];
@@ -381,7 +384,7 @@ bool hr_tenure_is_last(const struct hr_tenure *tenure)
     return true;
 }
 
-bool hr_tenure_leave(struct hr_tenure *tenure, hr_ns now)
+bool hr_ownership_leave(struct hr_ownership *tenure, hr_ns now)
 {
     begin_to_leave(tenure);
     if (tenure->current.lineage == 0) {
@@ -395,7 +398,7 @@ bool hr_tenure_leave(struct hr_tenure *tenure, hr_ns now)
 
 /* --- the path of a request --- */
 
-static uint32_t member_of(const struct hr_tenure *tenure, uint8_t node)
+static uint32_t member_of(const struct hr_ownership *tenure, uint8_t node)
 {
     if (node == HR_NODE_NONE) {
         return HR_MEMBER_NONE;
@@ -408,7 +411,7 @@ static uint32_t member_of(const struct hr_tenure *tenure, uint8_t node)
 }
 
 /* Just started, it does not know yet who can be asked. */
-static enum hr_standing nobody(const struct hr_tenure *tenure, hr_ns now)
+static enum hr_standing nobody(const struct hr_ownership *tenure, hr_ns now)
 {
     bool is_starting = tenure->config.has_seeds && now - tenure->started_at < STARTING_NS;
     return is_starting ? HR_STANDING_MOVING : HR_STANDING_NOBODY;
@@ -420,7 +423,8 @@ static inline bool is_free(uint8_t part)
     return (part & (HR_PART_HOLDS | HR_PART_FROZEN)) == HR_PART_HOLDS;
 }
 
-enum hr_standing hr_tenure_standing(const struct hr_tenure *tenure, uint32_t partition, hr_ns now, uint32_t *ret_member)
+enum hr_standing hr_ownership_standing(const struct hr_ownership *tenure, uint32_t partition, hr_ns now,
+                                       uint32_t *ret_member)
 {
     uint8_t part = tenure->parts[partition];
     if (part & HR_PART_HOLDS) {
@@ -441,7 +445,7 @@ enum hr_standing hr_tenure_standing(const struct hr_tenure *tenure, uint32_t par
     return HR_STANDING_AT;
 }
 
-struct hr_heard hr_tenure_heard(const struct hr_tenure *tenure, uint64_t member)
+struct hr_heard hr_ownership_heard(const struct hr_ownership *tenure, uint64_t member)
 {
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
         if (tenure->peers[i].id == member) {
@@ -451,43 +455,43 @@ struct hr_heard hr_tenure_heard(const struct hr_tenure *tenure, uint64_t member)
     return (struct hr_heard){-1, 0};
 }
 
-void hr_tenure_add_mine(const struct hr_tenure *tenure, hr_ns now, uint8_t counts[HR_PARTITIONS])
+void hr_ownership_add_mine(const struct hr_ownership *tenure, hr_ns now, uint8_t counts[HR_PARTITIONS])
 {
     for (uint32_t p = 0; p < HR_PARTITIONS && now < tenure->lease_until; p++) {
         counts[p] = (uint8_t)(counts[p] + is_free(tenure->parts[p]));
     }
 }
 
-enum hr_holding hr_tenure_holding(const struct hr_tenure *tenure, uint32_t partition)
+enum hr_holding hr_ownership_holding(const struct hr_ownership *tenure, uint32_t partition)
 {
     uint8_t part = tenure->parts[partition];
     return !(part & HR_PART_HOLDS) ? HR_HOLDING_NOT : part & HR_PART_FROZEN ? HR_HOLDING_GIVING : HR_HOLDING;
 }
 
-uint32_t hr_tenure_epoch(const struct hr_tenure *tenure, uint32_t partition)
+uint32_t hr_ownership_epoch(const struct hr_ownership *tenure, uint32_t partition)
 {
     return tenure->current.seats[partition].epoch;
 }
 
-uint64_t hr_tenure_lineage(const struct hr_tenure *tenure)
+uint64_t hr_ownership_lineage(const struct hr_ownership *tenure)
 {
     return tenure->current.lineage;
 }
 
-uint32_t hr_tenure_owner(const struct hr_tenure *tenure, uint32_t partition)
+uint32_t hr_ownership_owner(const struct hr_ownership *tenure, uint32_t partition)
 {
     return tenure->current.lineage == 0 ? HR_MEMBER_NONE : member_of(tenure, tenure->current.seats[partition].owner);
 }
 
-uint32_t hr_tenure_standby(const struct hr_tenure *tenure, uint32_t partition)
+uint32_t hr_ownership_standby(const struct hr_ownership *tenure, uint32_t partition)
 {
     return tenure->current.lineage == 0 ? HR_MEMBER_NONE : member_of(tenure, tenure->current.seats[partition].standby);
 }
 
 /* --- standby copies --- */
 
-void hr_tenure_copy(struct hr_tenure *tenure, uint32_t worker, const struct hr_store_batch *batch, uint64_t ticket,
-                    struct hr_now now)
+void hr_ownership_copy(struct hr_ownership *tenure, uint32_t worker, const struct hr_store_batch *batch,
+                       uint64_t ticket, struct hr_now now)
 {
     tenure->lent[worker] = (struct hr_lent_batch){batch, ticket};
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
@@ -495,17 +499,17 @@ void hr_tenure_copy(struct hr_tenure *tenure, uint32_t worker, const struct hr_s
     }
     hr_handover_pump(tenure, now);
     send_streams(tenure, now.steady);
-    hr_tenure_set_deadline(tenure);
+    hr_ownership_set_deadline(tenure);
 }
 
-bool hr_tenure_copied(const struct hr_tenure *tenure, uint32_t worker, uint64_t ticket)
+bool hr_ownership_copied(const struct hr_ownership *tenure, uint32_t worker, uint64_t ticket)
 {
     return tenure->lent[worker].batch == NULL || tenure->lent[worker].ticket != ticket;
 }
 
-struct hr_tenure_counts hr_tenure_counts(const struct hr_tenure *tenure, hr_ns now)
+struct hr_ownership_counts hr_ownership_counts(const struct hr_ownership *tenure, hr_ns now)
 {
-    struct hr_tenure_counts counts = tenure->counts;
+    struct hr_ownership_counts counts = tenure->counts;
     counts.version = tenure->current.version;
     counts.has_lease = now < tenure->lease_until;
     return counts;

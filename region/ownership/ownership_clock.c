@@ -4,7 +4,7 @@
 #define AWAITED_NS (10 * HR_NS_PER_S)
 
 /* To one that was met a moment ago with each pulse, for any may be the one that brings it a lease. */
-void hr_tenure_tell_clock(struct hr_tenure *tenure, struct hr_now now)
+void hr_ownership_tell_clock(struct hr_ownership *tenure, struct hr_now now)
 {
     uint8_t body[HR_CLOCK_LETTER_BYTES];
     hr_clock_letter_encode((struct hr_wall){hr_clamp_time(now.wall.ns)}, body);
@@ -13,12 +13,13 @@ void hr_tenure_tell_clock(struct hr_tenure *tenure, struct hr_now now)
         bool is_due = now.steady >= peer->tell_at || now.steady - peer->met_at < HR_LEASE_NS;
         if (peer->id != 0 && now.steady >= peer->pulse_at && is_due) {
             peer->tell_at = hr_next_beat(now.steady, HR_CLOCK_TOLD_NS);
-            hr_tenure_send(tenure, peer, HR_LETTER_CLOCK, (struct hr_span){(char *)body, sizeof(body)});
+            hr_ownership_send(tenure, peer, HR_PEER_MESSAGE_CLOCK, (struct hr_span){(char *)body, sizeof(body)});
         }
     }
 }
 
-void hr_tenure_receive_clock(struct hr_tenure *tenure, struct hr_peer *peer, struct hr_span body, struct hr_now now)
+void hr_ownership_receive_clock(struct hr_ownership *tenure, struct hr_peer *peer, struct hr_span body,
+                                struct hr_now now)
 {
     struct hr_wall wall;
     if (hr_clock_letter_decode(body, &wall) != HR_OK) {
@@ -27,7 +28,7 @@ void hr_tenure_receive_clock(struct hr_tenure *tenure, struct hr_peer *peer, str
     }
     peer->has_told = true;
     peer->wall_ahead_ns = wall.ns - now.steady;
-    hr_tenure_weigh_clocks(tenure, now);
+    hr_ownership_weigh_clocks(tenure, now);
 }
 
 /* --- what time it is --- */
@@ -38,7 +39,7 @@ struct clocks {
     uint32_t known, all;
 };
 
-static void list_clocks(const struct hr_tenure *tenure, struct hr_now now, struct clocks *ret_clocks)
+static void list_clocks(const struct hr_ownership *tenure, struct hr_now now, struct clocks *ret_clocks)
 {
     ret_clocks->ahead_ns[0] = hr_clamp_time(now.wall.ns) - now.steady;
     ret_clocks->known = ret_clocks->all = 1;
@@ -82,7 +83,7 @@ static struct hr_clock_doubt doubt_of(const struct clocks *clocks, const struct 
 }
 
 /* While nobody has told, a node goes by its own clock, and later, if it has run for a while, by what that showed. */
-void hr_tenure_weigh_clocks(struct hr_tenure *tenure, struct hr_now now)
+void hr_ownership_weigh_clocks(struct hr_ownership *tenure, struct hr_now now)
 {
     struct hr_common_wall *wall = &tenure->wall;
     struct clocks clocks;
@@ -100,7 +101,7 @@ void hr_tenure_weigh_clocks(struct hr_tenure *tenure, struct hr_now now)
     }
 }
 
-struct hr_clock_doubt hr_tenure_clock_doubt(const struct hr_tenure *tenure)
+struct hr_clock_doubt hr_ownership_clock_doubt(const struct hr_ownership *tenure)
 {
     return tenure->doubt;
 }

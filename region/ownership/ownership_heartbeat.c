@@ -4,7 +4,7 @@
 
 #define WINDOW_PULSES 10
 
-bool hr_tenure_is_in_contact(const struct hr_peer *peer, hr_ns now)
+bool hr_ownership_is_in_contact(const struct hr_peer *peer, hr_ns now)
 {
     return peer->contact_at >= 0 && now - peer->contact_at <= HR_HEARD_NS;
 }
@@ -15,7 +15,7 @@ static bool is_heard(const struct hr_peer *peer, hr_ns now)
 }
 
 /* Grants by `self` to itself end with a vote that concerns it, as those to others do. */
-void hr_tenure_renew_lease(struct hr_tenure *tenure)
+void hr_ownership_renew_lease(struct hr_ownership *tenure)
 {
     hr_ns granted[HR_REGION_NODES_MAX];
     if (tenure->self == HR_NODE_NONE) {
@@ -23,7 +23,7 @@ void hr_tenure_renew_lease(struct hr_tenure *tenure)
         return;
     }
     for (uint8_t i = 0; i < tenure->current.count; i++) {
-        const struct hr_peer *peer = hr_tenure_peer_of(tenure, i);
+        const struct hr_peer *peer = hr_ownership_peer_of(tenure, i);
         granted[i] = peer == NULL ? -1 : peer->acked;
     }
     granted[tenure->self] = tenure->self_granted;
@@ -32,15 +32,15 @@ void hr_tenure_renew_lease(struct hr_tenure *tenure)
 
 /* --- hearing --- */
 
-static bool is_denied(const struct hr_tenure *tenure, const struct hr_peer *peer)
+static bool is_denied(const struct hr_ownership *tenure, const struct hr_peer *peer)
 {
     hr_node_set denied = hr_ballot_denied(&tenure->ballot);
     return peer->node == HR_NODE_NONE ? denied == UINT64_MAX : (denied & hr_node_bit(peer->node)) != 0;
 }
 
-static void note_contact(struct hr_tenure *tenure, struct hr_peer *peer, const struct hr_pulse *pulse, hr_ns now)
+static void note_contact(struct hr_ownership *tenure, struct hr_peer *peer, const struct hr_heartbeat *pulse, hr_ns now)
 {
-    if (!hr_tenure_is_in_contact(peer, now)) {
+    if (!hr_ownership_is_in_contact(peer, now)) {
         peer->contact_since = now;
     }
     peer->contact_at = now;
@@ -52,7 +52,7 @@ static void note_contact(struct hr_tenure *tenure, struct hr_peer *peer, const s
 }
 
 /* Its grant counts where it knows of no later charter than this node does. */
-static void note_grant(struct hr_tenure *tenure, struct hr_peer *peer, const struct hr_pulse *pulse, hr_ns now)
+static void note_grant(struct hr_ownership *tenure, struct hr_peer *peer, const struct hr_heartbeat *pulse, hr_ns now)
 {
     bool is_own = pulse->granted_life == tenure->config.life && pulse->granted <= now;
     bool counts = pulse->lineage == tenure->current.lineage && pulse->version <= tenure->current.version;
@@ -62,7 +62,7 @@ static void note_grant(struct hr_tenure *tenure, struct hr_peer *peer, const str
 }
 
 /* What was sent by a later charter than it knew, it left; now it may know it. */
-static void note_words(struct hr_tenure *tenure, struct hr_peer *peer, const struct hr_pulse *pulse)
+static void note_words(struct hr_ownership *tenure, struct hr_peer *peer, const struct hr_heartbeat *pulse)
 {
     if (peer->lineage != pulse->lineage || peer->version != pulse->version) {
         hr_stream_hurry(&peer->stream);
@@ -77,7 +77,7 @@ static void note_words(struct hr_tenure *tenure, struct hr_peer *peer, const str
     peer->has_held = pulse->held != NULL;
     if (pulse->held != NULL) {
         memcpy(peer->held, pulse->held, HR_PARTITION_SET_BYTES);
-        hr_tenure_note_held(tenure, peer);
+        hr_ownership_note_held(tenure, peer);
     }
 }
 
@@ -102,7 +102,7 @@ static void note_clock(struct hr_peer *peer, hr_ns stamp, hr_ns now)
 }
 
 /* Whoever was heard a moment ago in another life is met anew all the same. */
-static void meet(struct hr_tenure *tenure, struct hr_peer *peer, uint64_t life)
+static void meet(struct hr_ownership *tenure, struct hr_peer *peer, uint64_t life)
 {
     if (life > peer->life) {
         peer->life = life;
@@ -115,10 +115,10 @@ static void meet(struct hr_tenure *tenure, struct hr_peer *peer, uint64_t life)
     }
 }
 
-void hr_tenure_receive_pulse(struct hr_tenure *tenure, struct hr_peer *peer, struct hr_span body, hr_ns now)
+void hr_ownership_receive_heartbeat(struct hr_ownership *tenure, struct hr_peer *peer, struct hr_span body, hr_ns now)
 {
-    struct hr_pulse pulse;
-    if (hr_pulse_decode(body, &pulse) != HR_OK) {
+    struct hr_heartbeat pulse;
+    if (hr_heartbeat_decode(body, &pulse) != HR_OK) {
         tenure->counts.refused++;
         return;
     }
@@ -142,30 +142,30 @@ void hr_tenure_receive_pulse(struct hr_tenure *tenure, struct hr_peer *peer, str
         note_contact(tenure, peer, &pulse, now);
     }
     note_grant(tenure, peer, &pulse, now);
-    hr_tenure_renew_lease(tenure);
-    const struct hr_charter *current = &tenure->current;
-    if (hr_charter_outranks(current->lineage, current->version, peer->lineage, peer->version)) {
-        hr_tenure_push_charter(tenure, peer, now);
+    hr_ownership_renew_lease(tenure);
+    const struct hr_partition_map *current = &tenure->current;
+    if (hr_partition_map_outranks(current->lineage, current->version, peer->lineage, peer->version)) {
+        hr_ownership_push_partition_map(tenure, peer, now);
     }
 }
 
 /* --- being heard --- */
 
-hr_node_set hr_tenure_heard_nodes(struct hr_tenure *tenure, hr_ns now)
+hr_node_set hr_ownership_heard_nodes(struct hr_ownership *tenure, hr_ns now)
 {
     hr_node_set set = hr_node_bit(tenure->self);
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
         const struct hr_peer *peer = &tenure->peers[i];
-        if (peer->id != 0 && hr_tenure_is_in_contact(peer, now)) {
+        if (peer->id != 0 && hr_ownership_is_in_contact(peer, now)) {
             set |= hr_node_bit(peer->node);
         }
     }
     return set;
 }
 
-bool hr_tenure_is_any_moving(struct hr_tenure *tenure)
+bool hr_ownership_is_any_moving(struct hr_ownership *tenure)
 {
-    const struct hr_charter *current = &tenure->current;
+    const struct hr_partition_map *current = &tenure->current;
     struct hr_moving *moving = &tenure->moving;
     if (moving->lineage != current->lineage || moving->version != current->version) {
         *moving = (struct hr_moving){current->lineage, current->version, false};
@@ -177,16 +177,16 @@ bool hr_tenure_is_any_moving(struct hr_tenure *tenure)
 }
 
 /* After a silence the owner copies all again, which takes a while. */
-static bool is_kept_up(struct hr_tenure *tenure, const struct hr_seat *seat, hr_ns now)
+static bool is_kept_up(struct hr_ownership *tenure, const struct hr_assignment *seat, hr_ns now)
 {
-    const struct hr_peer *owner = hr_tenure_peer_of(tenure, seat->owner);
-    return owner != NULL && hr_tenure_is_in_contact(owner, now) && now - owner->contact_since >= HR_HEARD_NS;
+    const struct hr_peer *owner = hr_ownership_peer_of(tenure, seat->owner);
+    return owner != NULL && hr_ownership_is_in_contact(owner, now) && now - owner->contact_since >= HR_HEARD_NS;
 }
 
-bool hr_tenure_has_awaited(struct hr_tenure *tenure, uint32_t partition, hr_ns now)
+bool hr_ownership_has_awaited(struct hr_ownership *tenure, uint32_t partition, hr_ns now)
 {
-    const struct hr_seat *seat = &tenure->current.seats[partition];
-    if (hr_seat_relief(seat) == tenure->self) {
+    const struct hr_assignment *seat = &tenure->current.seats[partition];
+    if (hr_assignment_relief(seat) == tenure->self) {
         return (tenure->parts[partition] & HR_PART_WHOLE) && is_kept_up(tenure, seat, now);
     }
     return (tenure->parts[partition] & HR_PART_HOLDS) != 0;
@@ -194,24 +194,24 @@ bool hr_tenure_has_awaited(struct hr_tenure *tenure, uint32_t partition, hr_ns n
 
 /* What this node has of what the leader waits for: of some partition it is named the owner, and another the giver or
  * the relief; or it is the relief. */
-static bool list_held(struct hr_tenure *tenure, uint8_t held[HR_PARTITION_SET_BYTES], hr_ns now)
+static bool list_held(struct hr_ownership *tenure, uint8_t held[HR_PARTITION_SET_BYTES], hr_ns now)
 {
     bool is_awaited = false;
     memset(held, 0, HR_PARTITION_SET_BYTES);
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        const struct hr_seat *seat = &tenure->current.seats[p];
+        const struct hr_assignment *seat = &tenure->current.seats[p];
         bool is_owner = seat->owner == tenure->self && seat->giver != HR_NODE_NONE;
-        if (is_owner || hr_seat_relief(seat) == tenure->self) {
+        if (is_owner || hr_assignment_relief(seat) == tenure->self) {
             is_awaited = true;
-            held[p / 8] |= (uint8_t)(hr_tenure_has_awaited(tenure, p, now) << (p % 8));
+            held[p / 8] |= (uint8_t)(hr_ownership_has_awaited(tenure, p, now) << (p % 8));
         }
     }
     return is_awaited;
 }
 
-void hr_tenure_pulse(struct hr_tenure *tenure, hr_ns now)
+void hr_ownership_heartbeat(struct hr_ownership *tenure, hr_ns now)
 {
-    uint8_t held[HR_PARTITION_SET_BYTES], body[HR_PULSE_BYTES_MAX];
+    uint8_t held[HR_PARTITION_SET_BYTES], body[HR_HEARTBEAT_BYTES_MAX];
     bool has_charter = tenure->current.lineage != 0, is_held_listed = false, is_awaited = false;
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
         struct hr_peer *peer = &tenure->peers[i];
@@ -223,27 +223,27 @@ void hr_tenure_pulse(struct hr_tenure *tenure, hr_ns now)
             continue;
         }
         if (!is_held_listed) {
-            is_awaited = has_charter && tenure->self != HR_NODE_NONE && hr_tenure_is_any_moving(tenure) &&
+            is_awaited = has_charter && tenure->self != HR_NODE_NONE && hr_ownership_is_any_moving(tenure) &&
                          list_held(tenure, held, now);
             is_held_listed = true;
         }
-        peer->pulse_at = hr_next_beat(now, HR_PULSE_NS);
-        const struct hr_pulse pulse = {
+        peer->pulse_at = hr_next_beat(now, HR_HEARTBEAT_NS);
+        const struct hr_heartbeat pulse = {
             .life = tenure->config.life,
             .stamp = now,
             .hears_receiver = is_heard(peer, now),
             .is_leaving = tenure->is_leaving,
             .is_stuck = tenure->ballot.accepted != 0 && now - tenure->ballot.accepted_at > HR_BALLOT_NS_MAX / 4,
-            .is_mute = !hr_tenure_may_vote(tenure, now),
+            .is_mute = !hr_ownership_may_vote(tenure, now),
             .has_lease = now < tenure->lease_until,
             .granted_life = peer->granted_life,
             .granted = peer->granted,
             .lineage = tenure->current.lineage,
             .version = tenure->current.version,
-            .hears = has_charter ? hr_tenure_heard_nodes(tenure, now) : 0,
+            .hears = has_charter ? hr_ownership_heard_nodes(tenure, now) : 0,
             .held = is_awaited ? held : NULL,
         };
-        size_t bytes = hr_pulse_encode(&pulse, body);
-        hr_tenure_send(tenure, peer, HR_LETTER_PULSE, (struct hr_span){(char *)body, bytes});
+        size_t bytes = hr_heartbeat_encode(&pulse, body);
+        hr_ownership_send(tenure, peer, HR_PEER_MESSAGE_HEARTBEAT, (struct hr_span){(char *)body, bytes});
     }
 }

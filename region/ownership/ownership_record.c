@@ -14,17 +14,17 @@
 #define WRITE_AGAIN_NS (100 * HR_NS_PER_MS)
 
 static const struct hr_store_key charter_key = {.bytes = 8,
-                                                .at = {HR_RECORD_TENURE, 'c', 'h', 'a', 'r', 't', 'e', 'r'}};
-static const struct hr_store_key vote_key = {.bytes = 5, .at = {HR_RECORD_TENURE, 'v', 'o', 't', 'e'}};
+                                                .at = {HR_RECORD_OWNERSHIP, 'c', 'h', 'a', 'r', 't', 'e', 'r'}};
+static const struct hr_store_key vote_key = {.bytes = 5, .at = {HR_RECORD_OWNERSHIP, 'v', 'o', 't', 'e'}};
 
-#define RECORD_BYTES_MAX (64 + HR_PARTITION_SET_BYTES + HR_CHARTER_BYTES_MAX)
+#define RECORD_BYTES_MAX (64 + HR_PARTITION_SET_BYTES + HR_PARTITION_MAP_BYTES_MAX)
 
-static void write_held(struct hr_le_writer *writer, const struct hr_tenure *tenure)
+static void write_held(struct hr_le_writer *writer, const struct hr_ownership *tenure)
 {
     for (uint32_t i = 0; i < HR_PARTITION_SET_BYTES; i++) {
         uint32_t byte = 0;
         for (uint32_t k = 0; k < 8; k++) {
-            const struct hr_seat *seat = &tenure->current.seats[8 * i + k];
+            const struct hr_assignment *seat = &tenure->current.seats[8 * i + k];
             bool counts = seat->owner == tenure->self && (tenure->parts[8 * i + k] & HR_PART_HOLDS);
             byte |= (uint32_t)counts << k;
         }
@@ -38,17 +38,17 @@ static void put(struct hr_store_batch *batch, const struct hr_store_key *key, co
     (void)err; /* there is room */
 }
 
-static void put_charter(struct hr_tenure *tenure, struct hr_store_batch *batch)
+static void put_charter(struct hr_ownership *tenure, struct hr_store_batch *batch)
 {
     static_assert(sizeof(tenure->letter) >= RECORD_BYTES_MAX, "a record");
     struct hr_le_writer writer = hr_le_writer_of(tenure->letter, RECORD_BYTES_MAX);
     hr_le_write_u8(&writer, RECORD_VERSION);
     write_held(&writer, tenure);
-    size_t bytes = writer.used + hr_charter_encode(&tenure->current, tenure->letter + writer.used);
+    size_t bytes = writer.used + hr_partition_map_encode(&tenure->current, tenure->letter + writer.used);
     put(batch, &charter_key, tenure->letter, bytes);
 }
 
-static void put_vote(struct hr_tenure *tenure, struct hr_store_batch *batch)
+static void put_vote(struct hr_ownership *tenure, struct hr_store_batch *batch)
 {
     const struct hr_ballot *ballot = &tenure->ballot;
     struct hr_le_writer writer = hr_le_writer_of(tenure->letter, RECORD_BYTES_MAX);
@@ -59,15 +59,15 @@ static void put_vote(struct hr_tenure *tenure, struct hr_store_batch *batch)
     hr_le_write_u64(&writer, ballot->accepted);
     size_t bytes = writer.used;
     if (ballot->accepted != 0) {
-        bytes += hr_charter_encode(&ballot->vote, tenure->letter + bytes);
+        bytes += hr_partition_map_encode(&ballot->vote, tenure->letter + bytes);
     }
     put(batch, &vote_key, tenure->letter, bytes);
 }
 
-bool hr_tenure_next_record(struct hr_tenure *tenure, struct hr_store_batch *batch, uint64_t *ret_mark)
+bool hr_ownership_next_record(struct hr_ownership *tenure, struct hr_store_batch *batch, uint64_t *ret_mark)
 {
     bool has_news = tenure->written_seq < tenure->change_seq && tenure->current.lineage != 0;
-    if (!has_news || batch->bytes_max - batch->bytes < HR_TENURE_BATCH_BYTES) {
+    if (!has_news || batch->bytes_max - batch->bytes < HR_OWNERSHIP_BATCH_BYTES) {
         return false;
     }
     put_charter(tenure, batch);
@@ -77,47 +77,47 @@ bool hr_tenure_next_record(struct hr_tenure *tenure, struct hr_store_batch *batc
     return true;
 }
 
-bool hr_tenure_is_unsaved(const struct hr_tenure *tenure, hr_ns now)
+bool hr_ownership_is_unsaved(const struct hr_ownership *tenure, hr_ns now)
 {
     return tenure->written_seq < tenure->urgent_seq && now >= tenure->write_at;
 }
 
 /* The counters were put back by whoever loads the store. What this node owned outright it holds again; of what was on
  * its way to it, what it had noted as held. */
-static void restore_parts(struct hr_tenure *tenure, const uint8_t *held)
+static void restore_parts(struct hr_ownership *tenure, const uint8_t *held)
 {
     tenure->dropped_count = tenure->counts.held = 0;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        const struct hr_seat *seat = &tenure->current.seats[p];
+        const struct hr_assignment *seat = &tenure->current.seats[p];
         uint8_t self = tenure->self;
         bool is_owner = self != HR_NODE_NONE && seat->owner == self;
         bool has_part = self != HR_NODE_NONE && (is_owner || seat->giver == self || seat->standby == self);
         bool had = (held[p / 8] >> (p % 8) & 1) != 0;
-        bool holds = is_owner && (!hr_seat_is_moving(seat) || had);
+        bool holds = is_owner && (!hr_assignment_is_moving(seat) || had);
         tenure->parts[p] = holds ? HR_PART_HOLDS : has_part ? 0 : HR_PART_DROPPED;
         tenure->counts.held += holds;
         tenure->dropped_count += !has_part;
     }
 }
 
-static enum hr_err restore_charter(struct hr_tenure *tenure, struct hr_span payload, hr_ns now)
+static enum hr_err restore_charter(struct hr_ownership *tenure, struct hr_span payload, hr_ns now)
 {
     struct hr_le_reader reader = hr_le_reader_of(payload);
     uint8_t version = hr_le_read_u8(&reader);
     struct hr_span held = hr_le_read_bytes(&reader, HR_PARTITION_SET_BYTES);
     struct hr_span bytes = hr_le_read_bytes(&reader, reader.bytes - reader.used);
-    if (reader.failed || version != RECORD_VERSION || hr_charter_decode(bytes, &tenure->scratch) != HR_OK) {
+    if (reader.failed || version != RECORD_VERSION || hr_partition_map_decode(bytes, &tenure->scratch) != HR_OK) {
         return HR_E_CORRUPT;
     }
-    hr_charter_copy(&tenure->current, &tenure->scratch);
+    hr_partition_map_copy(&tenure->current, &tenure->scratch);
     tenure->remade_at = tenure->adopted_at = now;
-    hr_tenure_seat_peers(tenure);
+    hr_ownership_assignment_peers(tenure);
     restore_parts(tenure, (const uint8_t *)held.at);
     return HR_OK;
 }
 
 /* A vote on another charter than the next one is over. */
-static enum hr_err restore_vote(struct hr_tenure *tenure, struct hr_span payload, hr_ns now)
+static enum hr_err restore_vote(struct hr_ownership *tenure, struct hr_span payload, hr_ns now)
 {
     struct hr_le_reader reader = hr_le_reader_of(payload);
     uint8_t version = hr_le_read_u8(&reader);
@@ -127,7 +127,7 @@ static enum hr_err restore_vote(struct hr_tenure *tenure, struct hr_span payload
     if (reader.failed || version != RECORD_VERSION || (accepted != 0) != (bytes.bytes > 0) || accepted > promised) {
         return HR_E_CORRUPT;
     }
-    if (accepted != 0 && hr_charter_decode(bytes, &tenure->scratch) != HR_OK) {
+    if (accepted != 0 && hr_partition_map_decode(bytes, &tenure->scratch) != HR_OK) {
         return HR_E_CORRUPT;
     }
     if (lineage != tenure->current.lineage || charter_version != tenure->current.version + 1) {
@@ -136,7 +136,7 @@ static enum hr_err restore_vote(struct hr_tenure *tenure, struct hr_span payload
     tenure->ballot.promised = promised;
     tenure->ballot.accepted = accepted;
     if (accepted != 0) {
-        hr_charter_copy(&tenure->ballot.vote, &tenure->scratch);
+        hr_partition_map_copy(&tenure->ballot.vote, &tenure->scratch);
         tenure->ballot.accepted_at = now;
         bool is_denied = (hr_ballot_denied(&tenure->ballot) & hr_node_bit(tenure->self)) != 0;
         tenure->self_granted = is_denied ? -1 : tenure->self_granted;
@@ -149,20 +149,20 @@ static bool is_key(struct hr_span key, const struct hr_store_key *of)
     return hr_span_equal(key, hr_store_key_span(of));
 }
 
-enum hr_err hr_tenure_restore(struct hr_tenure *tenure, const struct hr_record *record, hr_ns now)
+enum hr_err hr_ownership_restore(struct hr_ownership *tenure, const struct hr_record *record, hr_ns now)
 {
     enum hr_err err = HR_E_CORRUPT;
-    if (record->kind == HR_RECORD_TENURE && is_key(record->key, &charter_key)) {
+    if (record->kind == HR_RECORD_OWNERSHIP && is_key(record->key, &charter_key)) {
         err = restore_charter(tenure, record->payload, now);
-    } else if (record->kind == HR_RECORD_TENURE && is_key(record->key, &vote_key)) {
+    } else if (record->kind == HR_RECORD_OWNERSHIP && is_key(record->key, &vote_key)) {
         err = restore_vote(tenure, record->payload, now);
     }
-    hr_tenure_renew_lease(tenure);
-    hr_tenure_set_deadline(tenure);
+    hr_ownership_renew_lease(tenure);
+    hr_ownership_set_deadline(tenure);
     return err;
 }
 
-void hr_tenure_note_change(struct hr_tenure *tenure, bool is_urgent)
+void hr_ownership_note_change(struct hr_ownership *tenure, bool is_urgent)
 {
     tenure->change_seq++;
     tenure->urgent_seq = is_urgent ? tenure->change_seq : tenure->urgent_seq;
@@ -171,7 +171,7 @@ void hr_tenure_note_change(struct hr_tenure *tenure, bool is_urgent)
     }
 }
 
-void hr_tenure_saved(struct hr_tenure *tenure, uint64_t mark, bool is_stored, hr_ns now)
+void hr_ownership_saved(struct hr_ownership *tenure, uint64_t mark, bool is_stored, hr_ns now)
 {
     if (!is_stored) {
         tenure->written_seq = tenure->saved_seq;
@@ -179,6 +179,6 @@ void hr_tenure_saved(struct hr_tenure *tenure, uint64_t mark, bool is_stored, hr
         return;
     }
     tenure->saved_seq = mark > tenure->saved_seq ? mark : tenure->saved_seq;
-    hr_tenure_pay_owed(tenure, now);
-    hr_tenure_set_deadline(tenure);
+    hr_ownership_pay_owed(tenure, now);
+    hr_ownership_set_deadline(tenure);
 }

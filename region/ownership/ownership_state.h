@@ -1,4 +1,4 @@
-/* Tenure state: what the files of ownership.h share. Nobody else includes this, tests apart.
+/* Ownership state: what the files of ownership.h share. Nobody else includes this, tests apart.
  *
  * ownership.c is the face; ownership_heartbeat.c hears and is heard; ownership_clock.c finds out what time it is;
  * ownership_vote.c votes, leads and adopts charters; handover.c moves and copies partitions; ownership_record.c is what
@@ -73,8 +73,8 @@ struct hr_owed {
     uint64_t number, seq;
 };
 
-struct hr_tenure {
-    struct hr_tenure_config config;
+struct hr_ownership {
+    struct hr_ownership_config config;
     uint64_t self_id;
     uint8_t self; /* node in the charter in force */
     bool is_leaving;
@@ -83,7 +83,7 @@ struct hr_tenure {
     uint32_t peer_of[HR_REGION_NODES_MAX]; /* slot of each node; UINT32_MAX: none */
     hr_node_set gone;                      /* nodes whose votes are not missed: see hr_peer.is_gone */
 
-    struct hr_charter current;
+    struct hr_partition_map current;
     struct hr_moving {
         uint64_t lineage, version; /* of the charter that was looked at */
         bool is_any;               /* a partition of it has a giver */
@@ -110,7 +110,7 @@ struct hr_tenure {
     uint8_t holders[HR_PARTITIONS]; /* by charter and pulses: who has what is not held here. Each request asks for it */
     uint32_t dropped_count;         /* partitions with HR_PART_DROPPED */
     uint32_t drop_at;               /* where to look for the next of them */
-    struct hr_tenure_counts counts;
+    struct hr_ownership_counts counts;
 
     uint64_t change_seq, urgent_seq,
         charter_seq; /* of the last change, of one that somebody waits for, of an adoption */
@@ -122,19 +122,19 @@ struct hr_tenure {
         uint64_t ticket;
     } lent[HR_WORKERS_MAX];
 
-    struct hr_charter scratch;
+    struct hr_partition_map scratch;
     uint8_t letter[HR_VOTE_BYTES_MAX > HR_STREAM_LETTER_BYTES_MAX ? HR_VOTE_BYTES_MAX : HR_STREAM_LETTER_BYTES_MAX];
     struct hr_handover_scratch hand;
 };
 
-static inline struct hr_peer *hr_tenure_peer_of(struct hr_tenure *tenure, uint8_t node)
+static inline struct hr_peer *hr_ownership_peer_of(struct hr_ownership *tenure, uint8_t node)
 {
     uint32_t slot = node == HR_NODE_NONE ? UINT32_MAX : tenure->peer_of[node];
     return slot == UINT32_MAX ? NULL : &tenure->peers[slot];
 }
 
 /* Counters of the partition are there. */
-static inline struct hr_limiter *hr_tenure_limiter_of(const struct hr_tenure *tenure, uint32_t partition)
+static inline struct hr_limiter *hr_ownership_limiter_of(const struct hr_ownership *tenure, uint32_t partition)
 {
     return tenure->config.limiters[hr_slice_of(partition, tenure->config.worker_count)];
 }
@@ -145,54 +145,55 @@ static inline struct hr_range hr_partition_range(uint32_t partition)
 }
 
 /* Letters go to the lane of the region's nodes. */
-void hr_tenure_send(struct hr_tenure *tenure, const struct hr_peer *peer, enum hr_letter_kind kind,
-                    struct hr_span body);
+void hr_ownership_send(struct hr_ownership *tenure, const struct hr_peer *peer, enum hr_peer_message_kind kind,
+                       struct hr_span body);
 
-void hr_tenure_set_deadline(struct hr_tenure *tenure);
+void hr_ownership_set_deadline(struct hr_ownership *tenure);
 
 /* Something that must survive has changed. */
-void hr_tenure_note_change(struct hr_tenure *tenure, bool is_urgent);
+void hr_ownership_note_change(struct hr_ownership *tenure, bool is_urgent);
 
 /* ownership_heartbeat.c */
-void hr_tenure_receive_pulse(struct hr_tenure *tenure, struct hr_peer *peer, struct hr_span body, hr_ns now);
-void hr_tenure_pulse(struct hr_tenure *tenure, hr_ns now);
-void hr_tenure_renew_lease(struct hr_tenure *tenure);
-bool hr_tenure_is_in_contact(const struct hr_peer *peer, hr_ns now);
-hr_node_set hr_tenure_heard_nodes(struct hr_tenure *tenure, hr_ns now); /* this node hears them, and itself */
+void hr_ownership_receive_heartbeat(struct hr_ownership *tenure, struct hr_peer *peer, struct hr_span body, hr_ns now);
+void hr_ownership_heartbeat(struct hr_ownership *tenure, hr_ns now);
+void hr_ownership_renew_lease(struct hr_ownership *tenure);
+bool hr_ownership_is_in_contact(const struct hr_peer *peer, hr_ns now);
+hr_node_set hr_ownership_heard_nodes(struct hr_ownership *tenure, hr_ns now); /* this node hears them, and itself */
 
 /* Has any partition of the charter in force a giver? Looked up once for each charter: most of the time none has. */
-bool hr_tenure_is_any_moving(struct hr_tenure *tenure);
+bool hr_ownership_is_any_moving(struct hr_ownership *tenure);
 
 /* Has this node what the leader waits for: as owner, the partition; as relief, a copy that its owner keeps up? */
-bool hr_tenure_has_awaited(struct hr_tenure *tenure, uint32_t partition, hr_ns now);
+bool hr_ownership_has_awaited(struct hr_ownership *tenure, uint32_t partition, hr_ns now);
 
 /* ownership_clock.c: `now` by this node's own clocks. Comes before pulses: a lease that these bring is not used before
  * it is known what time it is. */
-void hr_tenure_tell_clock(struct hr_tenure *tenure, struct hr_now now);
-void hr_tenure_receive_clock(struct hr_tenure *tenure, struct hr_peer *peer, struct hr_span body, struct hr_now now);
-void hr_tenure_weigh_clocks(struct hr_tenure *tenure, struct hr_now now);
+void hr_ownership_tell_clock(struct hr_ownership *tenure, struct hr_now now);
+void hr_ownership_receive_clock(struct hr_ownership *tenure, struct hr_peer *peer, struct hr_span body,
+                                struct hr_now now);
+void hr_ownership_weigh_clocks(struct hr_ownership *tenure, struct hr_now now);
 
 /* ownership_vote.c */
-void hr_tenure_receive_vote(struct hr_tenure *tenure, struct hr_peer *peer, struct hr_span body, hr_ns now);
-void hr_tenure_pay_owed(struct hr_tenure *tenure, hr_ns now);
-void hr_tenure_lead(struct hr_tenure *tenure, hr_ns now);
-bool hr_tenure_may_vote(const struct hr_tenure *tenure, hr_ns now);
-void hr_tenure_push_charter(struct hr_tenure *tenure, struct hr_peer *peer, hr_ns now);
+void hr_ownership_receive_vote(struct hr_ownership *tenure, struct hr_peer *peer, struct hr_span body, hr_ns now);
+void hr_ownership_pay_owed(struct hr_ownership *tenure, hr_ns now);
+void hr_ownership_lead(struct hr_ownership *tenure, hr_ns now);
+bool hr_ownership_may_vote(const struct hr_ownership *tenure, hr_ns now);
+void hr_ownership_push_partition_map(struct hr_ownership *tenure, struct hr_peer *peer, hr_ns now);
 
 /* Puts a charter in force; it is not tenure->current. */
-void hr_tenure_adopt(struct hr_tenure *tenure, const struct hr_charter *charter, hr_ns now);
+void hr_ownership_adopt(struct hr_ownership *tenure, const struct hr_partition_map *charter, hr_ns now);
 
 /* Finds this node, each peer, and the holders of partitions among the members of the charter in force. */
-void hr_tenure_seat_peers(struct hr_tenure *tenure);
+void hr_ownership_assignment_peers(struct hr_ownership *tenure);
 
 /* By its last pulse, the peer holds what it is to own by the charter in force: it is asked for that, and no giver is.
  */
-void hr_tenure_note_held(struct hr_tenure *tenure, const struct hr_peer *peer);
+void hr_ownership_note_held(struct hr_ownership *tenure, const struct hr_peer *peer);
 
 /* Nothing of the batches that are being copied is to go to the peer, or is awaited of it. */
-void hr_tenure_spare_copies(struct hr_peer *peer);
+void hr_ownership_spare_copies(struct hr_peer *peer);
 
 /* The peer is in another life, or was not heard for long: it has no copies of this node's any more. */
-void hr_tenure_lose_copies(struct hr_tenure *tenure, struct hr_peer *peer);
+void hr_ownership_lose_copies(struct hr_ownership *tenure, struct hr_peer *peer);
 
 #endif

@@ -27,37 +27,37 @@
 /* A charter is sent to one who lacks it at most so often. */
 #define PUSH_NS (100 * HR_NS_PER_MS)
 
-static bool is_node(const struct hr_tenure *tenure)
+static bool is_node(const struct hr_ownership *tenure)
 {
     return tenure->self != HR_NODE_NONE;
 }
 
 /* --- letters --- */
 
-static void send_vote(struct hr_tenure *tenure, const struct hr_peer *peer, struct hr_vote *vote,
-                      const struct hr_charter *charter)
+static void send_vote(struct hr_ownership *tenure, const struct hr_peer *peer, struct hr_vote *vote,
+                      const struct hr_partition_map *charter)
 {
     static_assert(sizeof(tenure->letter) >= HR_VOTE_BYTES_MAX, "a vote's letter");
     vote->charter = (struct hr_span){"", 0};
     size_t bytes = hr_vote_encode(vote, tenure->letter);
     if (charter != NULL) { /* behind the head, in place */
-        bytes += hr_charter_encode(charter, tenure->letter + bytes);
+        bytes += hr_partition_map_encode(charter, tenure->letter + bytes);
     }
-    hr_tenure_send(tenure, peer, HR_LETTER_TENURE, (struct hr_span){(char *)tenure->letter, bytes});
+    hr_ownership_send(tenure, peer, HR_PEER_MESSAGE_OWNERSHIP, (struct hr_span){(char *)tenure->letter, bytes});
 }
 
-void hr_tenure_push_charter(struct hr_tenure *tenure, struct hr_peer *peer, hr_ns now)
+void hr_ownership_push_partition_map(struct hr_ownership *tenure, struct hr_peer *peer, hr_ns now)
 {
     if (tenure->current.lineage == 0 || now < peer->push_at) {
         return;
     }
     peer->push_at = now + PUSH_NS;
     struct hr_vote vote = {
-        .kind = HR_VOTE_CHARTER, .lineage = tenure->current.lineage, .version = tenure->current.version};
+        .kind = HR_VOTE_PARTITION_MAP, .lineage = tenure->current.lineage, .version = tenure->current.version};
     send_vote(tenure, peer, &vote, &tenure->current);
 }
 
-static struct hr_vote vote_of(const struct hr_tenure *tenure, enum hr_vote_kind kind, uint64_t number)
+static struct hr_vote vote_of(const struct hr_ownership *tenure, enum hr_vote_kind kind, uint64_t number)
 {
     return (struct hr_vote){
         .kind = kind, .lineage = tenure->current.lineage, .version = tenure->current.version + 1, .number = number};
@@ -66,15 +66,15 @@ static struct hr_vote vote_of(const struct hr_tenure *tenure, enum hr_vote_kind 
 /* --- adopting a charter --- */
 
 /* Who has a partition that is not held here. */
-static uint8_t holder_of(const struct hr_tenure *tenure, const struct hr_seat *seat)
+static uint8_t holder_of(const struct hr_ownership *tenure, const struct hr_assignment *seat)
 {
-    bool may_be_giver = hr_seat_is_moving(seat) && seat->mode != HR_GIVER_COPY && seat->giver != tenure->self;
+    bool may_be_giver = hr_assignment_is_moving(seat) && seat->mode != HR_GIVER_COPY && seat->giver != tenure->self;
     return may_be_giver ? seat->giver : seat->owner;
 }
 
-void hr_tenure_note_held(struct hr_tenure *tenure, const struct hr_peer *peer)
+void hr_ownership_note_held(struct hr_ownership *tenure, const struct hr_peer *peer)
 {
-    const struct hr_charter *charter = &tenure->current;
+    const struct hr_partition_map *charter = &tenure->current;
     bool is_current = peer->lineage == charter->lineage && peer->version == charter->version;
     for (uint32_t p = 0; p < HR_PARTITIONS && is_current && peer->has_held && peer->node != HR_NODE_NONE; p++) {
         bool holds = (peer->held[p / 8] >> (p % 8) & 1) != 0;
@@ -82,10 +82,10 @@ void hr_tenure_note_held(struct hr_tenure *tenure, const struct hr_peer *peer)
     }
 }
 
-void hr_tenure_seat_peers(struct hr_tenure *tenure)
+void hr_ownership_assignment_peers(struct hr_ownership *tenure)
 {
-    const struct hr_charter *charter = &tenure->current;
-    tenure->self = hr_charter_find(charter, tenure->self_id);
+    const struct hr_partition_map *charter = &tenure->current;
+    tenure->self = hr_partition_map_find(charter, tenure->self_id);
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         tenure->holders[p] = holder_of(tenure, &charter->seats[p]);
     }
@@ -95,50 +95,52 @@ void hr_tenure_seat_peers(struct hr_tenure *tenure)
     tenure->gone = 0;
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
         struct hr_peer *peer = &tenure->peers[i];
-        peer->node = peer->id == 0 ? HR_NODE_NONE : hr_charter_find(charter, peer->id);
+        peer->node = peer->id == 0 ? HR_NODE_NONE : hr_partition_map_find(charter, peer->id);
         if (peer->node != HR_NODE_NONE) {
             tenure->peer_of[peer->node] = i;
-            hr_tenure_note_held(tenure, peer);
+            hr_ownership_note_held(tenure, peer);
             tenure->gone |= peer->is_gone ? hr_node_bit(peer->node) : 0;
         }
     }
 }
 
-static bool has_same_members(const struct hr_charter *a, const struct hr_charter *b)
+static bool has_same_members(const struct hr_partition_map *a, const struct hr_partition_map *b)
 {
     return a->lineage == b->lineage && a->count == b->count &&
            memcmp(a->members, b->members, a->count * sizeof(a->members[0])) == 0;
 }
 
-static uint64_t name_of(const struct hr_charter *charter, uint8_t node)
+static uint64_t name_of(const struct hr_partition_map *charter, uint8_t node)
 {
     return node == HR_NODE_NONE ? 0 : charter->members[node];
 }
 
 /* Has a member the copies that this node made as holder, as standby or as relief? */
-static bool has_copy(const struct hr_tenure *tenure, uint32_t p, uint64_t member)
+static bool has_copy(const struct hr_ownership *tenure, uint32_t p, uint64_t member)
 {
-    const struct hr_charter *charter = &tenure->current;
-    const struct hr_seat *seat = &charter->seats[p];
+    const struct hr_partition_map *charter = &tenure->current;
+    const struct hr_assignment *seat = &charter->seats[p];
     uint8_t part = tenure->parts[p];
     return member != 0 &&
-           (((part & HR_PART_COPIED) && name_of(charter, hr_seat_keeper(seat, tenure->self)) == member) ||
-            ((part & HR_PART_COPIED_TOO) && name_of(charter, hr_seat_relief(seat)) == member));
+           (((part & HR_PART_COPIED) && name_of(charter, hr_assignment_keeper(seat, tenure->self)) == member) ||
+            ((part & HR_PART_COPIED_TOO) && name_of(charter, hr_assignment_relief(seat)) == member));
 }
 
 /* Those of its copies that are of use under the next charter, where it holds the partition under both. */
-static uint8_t copies_of(const struct hr_tenure *tenure, const struct hr_charter *charter, uint8_t self, uint32_t p)
+static uint8_t copies_of(const struct hr_ownership *tenure, const struct hr_partition_map *charter, uint8_t self,
+                         uint32_t p)
 {
-    const struct hr_seat *seat = &charter->seats[p];
-    bool has_keeper = has_copy(tenure, p, name_of(charter, hr_seat_keeper(seat, self)));
-    bool has_relief = has_copy(tenure, p, name_of(charter, hr_seat_relief(seat)));
+    const struct hr_assignment *seat = &charter->seats[p];
+    bool has_keeper = has_copy(tenure, p, name_of(charter, hr_assignment_keeper(seat, self)));
+    bool has_relief = has_copy(tenure, p, name_of(charter, hr_assignment_relief(seat)));
     return (uint8_t)((has_keeper ? HR_PART_COPIED : 0) | (has_relief ? HR_PART_COPIED_TOO : 0));
 }
 
 /* What is this node's part in a partition, given what it was and what the two charters say? */
-static uint8_t part_of(const struct hr_tenure *tenure, const struct hr_charter *charter, uint8_t self, uint32_t p)
+static uint8_t part_of(const struct hr_ownership *tenure, const struct hr_partition_map *charter, uint8_t self,
+                       uint32_t p)
 {
-    const struct hr_seat *old = &tenure->current.seats[p], *seat = &charter->seats[p];
+    const struct hr_assignment *old = &tenure->current.seats[p], *seat = &charter->seats[p];
     bool is_lineage = tenure->current.lineage == charter->lineage;
     uint8_t part = is_lineage ? tenure->parts[p] : 0;
     bool is_same_right = is_lineage && old->epoch == seat->epoch;
@@ -146,10 +148,10 @@ static uint8_t part_of(const struct hr_tenure *tenure, const struct hr_charter *
     bool is_giver = self != HR_NODE_NONE && seat->giver == self;
     bool is_standby = self != HR_NODE_NONE && seat->standby == self;
     bool held = (part & HR_PART_HOLDS) != 0;
-    bool holds = (is_owner && (!hr_seat_is_moving(seat) || (held && is_same_right))) ||
-                 (is_giver && held && hr_seat_is_moving(seat) && seat->mode != HR_GIVER_COPY);
+    bool holds = (is_owner && (!hr_assignment_is_moving(seat) || (held && is_same_right))) ||
+                 (is_giver && held && hr_assignment_is_moving(seat) && seat->mode != HR_GIVER_COPY);
     bool stays_relief =
-        is_same_right && is_giver && hr_seat_relief(seat) == self && hr_seat_relief(old) == tenure->self;
+        is_same_right && is_giver && hr_assignment_relief(seat) == self && hr_assignment_relief(old) == tenure->self;
     bool keeps_given = is_giver && !holds && is_same_right &&
                        name_of(&tenure->current, old->giver) == name_of(charter, seat->giver) &&
                        name_of(&tenure->current, old->owner) == name_of(charter, seat->owner);
@@ -162,16 +164,16 @@ static uint8_t part_of(const struct hr_tenure *tenure, const struct hr_charter *
     return next;
 }
 
-static void take_parts(struct hr_tenure *tenure, const struct hr_charter *charter, hr_ns now)
+static void take_parts(struct hr_ownership *tenure, const struct hr_partition_map *charter, hr_ns now)
 {
-    uint8_t self = hr_charter_find(charter, tenure->self_id);
+    uint8_t self = hr_partition_map_find(charter, tenure->self_id);
     tenure->dropped_count = 0;
     tenure->counts.held = 0;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         uint8_t part = part_of(tenure, charter, self, p);
         bool is_new = (part & HR_PART_HOLDS) && !(tenure->parts[p] & HR_PART_HOLDS);
         if (is_new) { /* by charter alone: its owner died, or it is the first */
-            hr_limiter_range_take_over(hr_tenure_limiter_of(tenure, p), hr_partition_range(p), now);
+            hr_limiter_range_take_over(hr_ownership_limiter_of(tenure, p), hr_partition_range(p), now);
             tenure->counts.inherited += tenure->current.lineage != 0;
         }
         tenure->parts[p] = part;
@@ -181,7 +183,7 @@ static void take_parts(struct hr_tenure *tenure, const struct hr_charter *charte
 }
 
 /* Votes in a life that is forgotten may have been cast under any charter of which this node is no new member. */
-static void mind_forgotten_votes(struct hr_tenure *tenure, const struct hr_charter *charter, hr_ns now)
+static void mind_forgotten_votes(struct hr_ownership *tenure, const struct hr_partition_map *charter, hr_ns now)
 {
     bool is_stranger = tenure->current.lineage != charter->lineage;
     bool may_have_voted = charter->version > 1 && !charter->has_other_members;
@@ -191,47 +193,47 @@ static void mind_forgotten_votes(struct hr_tenure *tenure, const struct hr_chart
     }
 }
 
-static void begin_support(struct hr_tenure *tenure, bool is_remade, hr_ns now)
+static void begin_support(struct hr_ownership *tenure, bool is_remade, hr_ns now)
 {
     for (uint32_t i = 0; i < HR_REGION_NODES_MAX && is_remade; i++) {
         tenure->supported_at[i] = tenure->supported_since[i] = now;
     }
 }
 
-void hr_tenure_adopt(struct hr_tenure *tenure, const struct hr_charter *charter, hr_ns now)
+void hr_ownership_adopt(struct hr_ownership *tenure, const struct hr_partition_map *charter, hr_ns now)
 {
     bool is_remade = !has_same_members(&tenure->current, charter);
     mind_forgotten_votes(tenure, charter, now);
     take_parts(tenure, charter, now);
-    hr_charter_copy(&tenure->current, charter);
+    hr_partition_map_copy(&tenure->current, charter);
     tenure->remade_at = is_remade ? now : tenure->remade_at;
     tenure->adopted_at = now;
     tenure->bereft_until = 0;
     hr_ballot_reset(&tenure->ballot);
     tenure->owed.is_owed = false;
     tenure->self_granted = INT64_MAX;
-    hr_tenure_seat_peers(tenure);
+    hr_ownership_assignment_peers(tenure);
     begin_support(tenure, is_remade, now);
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
         tenure->peers[i].has_held = false; /* said under the charter before */
         tenure->peers[i].pulse_at = 0;
     }
     hr_handover_review(tenure);
-    hr_tenure_renew_lease(tenure);
-    hr_tenure_note_change(tenure, true);
+    hr_ownership_renew_lease(tenure);
+    hr_ownership_note_change(tenure, true);
     tenure->charter_seq = tenure->change_seq;
 }
 
 /* --- as a member --- */
 
-bool hr_tenure_may_vote(const struct hr_tenure *tenure, hr_ns now)
+bool hr_ownership_may_vote(const struct hr_ownership *tenure, hr_ns now)
 {
     bool is_forgetful = tenure->current.version == tenure->forgetful_version && now < tenure->forgetful_until;
     return is_node(tenure) && !is_forgetful && (tenure->config.saves || now - tenure->started_at > HR_LAPSE_NS);
 }
 
 /* Nodes to which nothing was granted for longer than a lease lasts, by whatever charter. */
-static hr_node_set lapsed_nodes(struct hr_tenure *tenure, hr_ns now)
+static hr_node_set lapsed_nodes(struct hr_ownership *tenure, hr_ns now)
 {
     hr_node_set set = 0;
     if (hr_defect(EVICTS_EARLY)) {
@@ -241,7 +243,7 @@ static hr_node_set lapsed_nodes(struct hr_tenure *tenure, hr_ns now)
         return 0;
     }
     for (uint8_t i = 0; i < tenure->current.count; i++) {
-        const struct hr_peer *peer = hr_tenure_peer_of(tenure, i);
+        const struct hr_peer *peer = hr_ownership_peer_of(tenure, i);
         bool has_lapsed =
             i == tenure->self ? tenure->lease_until <= now : peer == NULL || now - peer->granted_at > HR_LAPSE_NS;
         set |= has_lapsed ? hr_node_bit(i) : 0;
@@ -250,19 +252,19 @@ static hr_node_set lapsed_nodes(struct hr_tenure *tenure, hr_ns now)
 }
 
 /* A word on a vote goes out when the store knows of it. Whoever asks again meanwhile does not put it off. */
-static void owe(struct hr_tenure *tenure, uint8_t to, enum hr_vote_kind kind, uint64_t number)
+static void owe(struct hr_ownership *tenure, uint8_t to, enum hr_vote_kind kind, uint64_t number)
 {
     const struct hr_owed *owed = &tenure->owed;
     if (owed->is_owed && owed->to == to && owed->kind == kind && owed->number == number) {
         return;
     }
-    hr_tenure_note_change(tenure, true);
+    hr_ownership_note_change(tenure, true);
     tenure->owed = (struct hr_owed){true, to, kind, number, tenure->change_seq};
 }
 
 /* A vote that concerns this node ends its grants to itself, too. Where it is its own eviction that it has voted for,
  * not even those before the vote count: they were made until just now. */
-static void note_own_denial(struct hr_tenure *tenure, hr_ns now)
+static void note_own_denial(struct hr_ownership *tenure, hr_ns now)
 {
     const struct hr_ballot *ballot = &tenure->ballot;
     hr_node_set self = hr_node_bit(tenure->self);
@@ -271,24 +273,24 @@ static void note_own_denial(struct hr_tenure *tenure, hr_ns now)
     } else if ((hr_ballot_denied(ballot) & self) && tenure->self_granted == INT64_MAX) {
         tenure->self_granted = now;
     }
-    hr_tenure_renew_lease(tenure);
+    hr_ownership_renew_lease(tenure);
 }
 
 /* A plan of its own is given up when it cannot win any more. One that it is bound to is asked for until it does, or
  * time is up. */
-static void take_refusal(struct hr_tenure *tenure, uint8_t from, uint64_t promised)
+static void take_refusal(struct hr_ownership *tenure, uint8_t from, uint64_t promised)
 {
     struct hr_ballot *ballot = &tenure->ballot;
     hr_ballot_refused(ballot, from, promised);
-    hr_node_set rest = hr_charter_all(&tenure->current) & ~ballot->refused;
-    if (!ballot->is_adopted && !hr_charter_is_majority(&tenure->current, rest, tenure->gone)) {
+    hr_node_set rest = hr_partition_map_all(&tenure->current) & ~ballot->refused;
+    if (!ballot->is_adopted && !hr_partition_map_is_majority(&tenure->current, rest, tenure->gone)) {
         ballot->phase = HR_BALLOT_IDLE;
     }
 }
 
-static void refuse(struct hr_tenure *tenure, uint8_t to, uint64_t number)
+static void refuse(struct hr_ownership *tenure, uint8_t to, uint64_t number)
 {
-    const struct hr_peer *peer = hr_tenure_peer_of(tenure, to);
+    const struct hr_peer *peer = hr_ownership_peer_of(tenure, to);
     if (to == tenure->self) {
         take_refusal(tenure, to, tenure->ballot.promised);
         tenure->ballot.phase = tenure->ballot.is_adopted ? tenure->ballot.phase : HR_BALLOT_IDLE;
@@ -301,7 +303,7 @@ static void refuse(struct hr_tenure *tenure, uint8_t to, uint64_t number)
     }
 }
 
-static void promise(struct hr_tenure *tenure, uint8_t to, uint64_t number)
+static void promise(struct hr_ownership *tenure, uint8_t to, uint64_t number)
 {
     if (hr_ballot_promise(&tenure->ballot, number)) {
         owe(tenure, to, HR_VOTE_PROMISE, number);
@@ -310,8 +312,8 @@ static void promise(struct hr_tenure *tenure, uint8_t to, uint64_t number)
     }
 }
 
-static void accept(struct hr_tenure *tenure, uint8_t to, const struct hr_vote *vote, const struct hr_charter *charter,
-                   hr_ns now)
+static void accept(struct hr_ownership *tenure, uint8_t to, const struct hr_vote *vote,
+                   const struct hr_partition_map *charter, hr_ns now)
 {
     bool is_done =
         hr_ballot_accept(&tenure->ballot, vote->number, charter, vote->is_adopted, lapsed_nodes(tenure, now), now);
@@ -325,28 +327,28 @@ static void accept(struct hr_tenure *tenure, uint8_t to, const struct hr_vote *v
 
 /* --- as a proposer --- */
 
-static void agree(struct hr_tenure *tenure, hr_ns now)
+static void agree(struct hr_ownership *tenure, hr_ns now)
 {
-    hr_charter_copy(&tenure->scratch, &tenure->ballot.proposal);
-    hr_tenure_adopt(tenure, &tenure->scratch, now);
+    hr_partition_map_copy(&tenure->scratch, &tenure->ballot.proposal);
+    hr_ownership_adopt(tenure, &tenure->scratch, now);
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
         if (tenure->peers[i].id != 0) {
             tenure->peers[i].push_at = 0;
-            hr_tenure_push_charter(tenure, &tenure->peers[i], now);
+            hr_ownership_push_partition_map(tenure, &tenure->peers[i], now);
         }
     }
 }
 
 /* This node's own vote is the first. */
-static void vote_self(struct hr_tenure *tenure, hr_ns now)
+static void vote_self(struct hr_ownership *tenure, hr_ns now)
 {
     struct hr_vote vote = vote_of(tenure, HR_VOTE_ACCEPT, tenure->ballot.number);
     vote.is_adopted = tenure->ballot.is_adopted;
     accept(tenure, tenure->self, &vote, &tenure->ballot.proposal, now);
 }
 
-static void take_promise(struct hr_tenure *tenure, uint8_t from, const struct hr_vote *vote,
-                         const struct hr_charter *charter, hr_ns now)
+static void take_promise(struct hr_ownership *tenure, uint8_t from, const struct hr_vote *vote,
+                         const struct hr_partition_map *charter, hr_ns now)
 {
     if (hr_ballot_promised(&tenure->ballot, &tenure->current, from, vote, charter, tenure->gone)) {
         tenure->ballot.resend_at = now;
@@ -354,7 +356,7 @@ static void take_promise(struct hr_tenure *tenure, uint8_t from, const struct hr
     }
 }
 
-static void take_accepted(struct hr_tenure *tenure, uint8_t from, uint64_t number, hr_ns now)
+static void take_accepted(struct hr_ownership *tenure, uint8_t from, uint64_t number, hr_ns now)
 {
     if (hr_ballot_accepted(&tenure->ballot, &tenure->current, from, number, tenure->gone)) {
         agree(tenure, now);
@@ -363,7 +365,7 @@ static void take_accepted(struct hr_tenure *tenure, uint8_t from, uint64_t numbe
 
 /* Asks those that have not answered. Its own promise comes before all others': a number that was used is known to its
  * store, and is never used again. */
-static void ask(struct hr_tenure *tenure, hr_ns now)
+static void ask(struct hr_ownership *tenure, hr_ns now)
 {
     struct hr_ballot *ballot = &tenure->ballot;
     bool is_preparing = ballot->phase == HR_BALLOT_PREPARING;
@@ -377,14 +379,14 @@ static void ask(struct hr_tenure *tenure, hr_ns now)
     struct hr_vote vote = vote_of(tenure, is_preparing ? HR_VOTE_PREPARE : HR_VOTE_ACCEPT, ballot->number);
     vote.is_adopted = !is_preparing && ballot->is_adopted;
     for (uint8_t i = 0; i < tenure->current.count; i++) {
-        const struct hr_peer *peer = hr_tenure_peer_of(tenure, i);
+        const struct hr_peer *peer = hr_ownership_peer_of(tenure, i);
         if (peer != NULL && !(ballot->answered & hr_node_bit(i))) {
             send_vote(tenure, peer, &vote, is_preparing ? NULL : &ballot->proposal);
         }
     }
 }
 
-void hr_tenure_pay_owed(struct hr_tenure *tenure, hr_ns now)
+void hr_ownership_pay_owed(struct hr_ownership *tenure, hr_ns now)
 {
     const struct hr_owed owed = tenure->owed;
     if (!owed.is_owed || owed.seq > tenure->saved_seq) {
@@ -394,7 +396,7 @@ void hr_tenure_pay_owed(struct hr_tenure *tenure, hr_ns now)
     struct hr_vote vote = vote_of(tenure, owed.kind, owed.number);
     bool has_voted = owed.kind == HR_VOTE_PROMISE && tenure->ballot.accepted != 0;
     vote.accepted = has_voted ? tenure->ballot.accepted : 0;
-    const struct hr_peer *peer = hr_tenure_peer_of(tenure, owed.to);
+    const struct hr_peer *peer = hr_ownership_peer_of(tenure, owed.to);
     if (owed.to == tenure->self && owed.kind == HR_VOTE_PROMISE) {
         tenure->ballot.resend_at = now;
         take_promise(tenure, owed.to, &vote, &tenure->ballot.vote, now);
@@ -408,39 +410,39 @@ void hr_tenure_pay_owed(struct hr_tenure *tenure, hr_ns now)
 /* --- leading --- */
 
 /* Whom each node hears, by what it says. Only words about the same members count. */
-static void list_heard(struct hr_tenure *tenure, hr_ns now, hr_node_set heard[HR_REGION_NODES_MAX])
+static void list_heard(struct hr_ownership *tenure, hr_ns now, hr_node_set heard[HR_REGION_NODES_MAX])
 {
-    const struct hr_charter *current = &tenure->current;
+    const struct hr_partition_map *current = &tenure->current;
     for (uint8_t i = 0; i < current->count; i++) {
-        const struct hr_peer *peer = hr_tenure_peer_of(tenure, i);
+        const struct hr_peer *peer = hr_ownership_peer_of(tenure, i);
         bool counts = peer != NULL && peer->lineage == current->lineage && peer->version == current->version &&
-                      hr_tenure_is_in_contact(peer, now);
+                      hr_ownership_is_in_contact(peer, now);
         heard[i] = counts ? peer->hears : 0;
     }
-    heard[tenure->self] = hr_tenure_heard_nodes(tenure, now);
+    heard[tenure->self] = hr_ownership_heard_nodes(tenure, now);
 }
 
 /* Does a majority hear a node? */
-static bool is_supported(const struct hr_tenure *tenure, uint8_t node, const hr_node_set heard[HR_REGION_NODES_MAX])
+static bool is_supported(const struct hr_ownership *tenure, uint8_t node, const hr_node_set heard[HR_REGION_NODES_MAX])
 {
     hr_node_set hearers = hr_node_bit(node);
     for (uint8_t i = 0; i < tenure->current.count; i++) {
         hearers |= (heard[i] >> node & 1) << i;
     }
-    return hr_charter_is_majority(&tenure->current, hearers, tenure->gone);
+    return hr_partition_map_is_majority(&tenure->current, hearers, tenure->gone);
 }
 
 /* Mostly all hear all. */
-static bool is_whole(const struct hr_tenure *tenure, const hr_node_set heard[HR_REGION_NODES_MAX])
+static bool is_whole(const struct hr_ownership *tenure, const hr_node_set heard[HR_REGION_NODES_MAX])
 {
-    hr_node_set all = hr_charter_all(&tenure->current), by_all = all;
+    hr_node_set all = hr_partition_map_all(&tenure->current), by_all = all;
     for (uint8_t i = 0; i < tenure->current.count; i++) {
         by_all &= heard[i] | hr_node_bit(i);
     }
     return by_all == all;
 }
 
-static void note_support(struct hr_tenure *tenure, hr_ns now)
+static void note_support(struct hr_ownership *tenure, hr_ns now)
 {
     hr_node_set heard[HR_REGION_NODES_MAX];
     list_heard(tenure, now, heard);
@@ -454,19 +456,19 @@ static void note_support(struct hr_tenure *tenure, hr_ns now)
     }
 }
 
-static bool is_present(const struct hr_tenure *tenure, uint8_t node, hr_ns now)
+static bool is_present(const struct hr_ownership *tenure, uint8_t node, hr_ns now)
 {
     return now - tenure->supported_at[node] <= HR_HEARD_NS;
 }
 
-static bool is_mute(struct hr_tenure *tenure, uint8_t node)
+static bool is_mute(struct hr_ownership *tenure, uint8_t node)
 {
-    const struct hr_peer *peer = hr_tenure_peer_of(tenure, node);
+    const struct hr_peer *peer = hr_ownership_peer_of(tenure, node);
     return peer != NULL && peer->is_mute;
 }
 
 /* The member of the least id that is heard by a majority, and votes, leads. */
-static bool is_leader(struct hr_tenure *tenure, hr_ns now)
+static bool is_leader(struct hr_ownership *tenure, hr_ns now)
 {
     hr_node_set heard[HR_REGION_NODES_MAX];
     if (!is_node(tenure)) {
@@ -484,7 +486,7 @@ static bool is_leader(struct hr_tenure *tenure, hr_ns now)
     return true;
 }
 
-static bool owns_any(const struct hr_tenure *tenure, uint8_t node)
+static bool owns_any(const struct hr_ownership *tenure, uint8_t node)
 {
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         if (tenure->current.seats[p].owner == node) {
@@ -494,9 +496,9 @@ static bool owns_any(const struct hr_tenure *tenure, uint8_t node)
     return false;
 }
 
-static struct hr_plan_node plan_node(struct hr_tenure *tenure, uint8_t node, hr_ns now)
+static struct hr_plan_node plan_node(struct hr_ownership *tenure, uint8_t node, hr_ns now)
 {
-    const struct hr_peer *peer = hr_tenure_peer_of(tenure, node);
+    const struct hr_peer *peer = hr_ownership_peer_of(tenure, node);
     bool is_self = node == tenure->self;
     uint32_t member = is_self ? tenure->config.members->self : peer == NULL ? HR_MEMBER_NONE : peer->member;
     struct hr_plan_node plan = {.candidate = {.id = tenure->current.members[node]}};
@@ -506,7 +508,7 @@ static struct hr_plan_node plan_node(struct hr_tenure *tenure, uint8_t node, hr_
     bool is_leaving = is_self ? tenure->is_leaving : peer != NULL && peer->is_leaving;
     plan.is_gone = is_leaving || (peer != NULL && peer->has_left); /* or the operator says that it will not return */
     bool is_sought = tenure->current.count == 2 && (peer == NULL || peer->heard_at < 0) &&
-                     now - tenure->started_at < HR_TENURE_SEEKS_NS;
+                     now - tenure->started_at < HR_OWNERSHIP_SEEKS_NS;
     plan.is_dead = !is_self && !is_sought && now - tenure->supported_at[node] > (hr_defect(EVICTS_EARLY) ? 0 : DEAD_NS);
     bool is_steady = is_present(tenure, node, now) && now - tenure->supported_since[node] >= STEADY_NS;
     plan.is_eligible = !plan.is_dead && !plan.is_gone && (is_self || is_steady || owns_any(tenure, node));
@@ -518,11 +520,11 @@ static struct hr_plan_node plan_node(struct hr_tenure *tenure, uint8_t node, hr_
 
 static bool is_newcomer(const struct hr_peer *peer, hr_ns now)
 {
-    return peer->id != 0 && peer->node == HR_NODE_NONE && !peer->is_leaving && hr_tenure_is_in_contact(peer, now) &&
+    return peer->id != 0 && peer->node == HR_NODE_NONE && !peer->is_leaving && hr_ownership_is_in_contact(peer, now) &&
            now - peer->contact_since >= HR_HEARD_NS;
 }
 
-static void add_newcomers(struct hr_tenure *tenure, hr_ns now)
+static void add_newcomers(struct hr_ownership *tenure, hr_ns now)
 {
     struct hr_plan *plan = &tenure->plan;
     for (uint32_t i = 0; i < tenure->peer_count && plan->count < tenure->config.nodes_max; i++) {
@@ -536,25 +538,26 @@ static void add_newcomers(struct hr_tenure *tenure, hr_ns now)
 }
 
 /* What this node itself holds is known without a word. */
-static void list_own_held(struct hr_tenure *tenure, uint8_t held[HR_PARTITION_SET_BYTES], hr_ns now)
+static void list_own_held(struct hr_ownership *tenure, uint8_t held[HR_PARTITION_SET_BYTES], hr_ns now)
 {
     memset(held, 0, HR_PARTITION_SET_BYTES);
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        held[p / 8] |= (uint8_t)(hr_tenure_has_awaited(tenure, p, now) << (p % 8));
+        held[p / 8] |= (uint8_t)(hr_ownership_has_awaited(tenure, p, now) << (p % 8));
     }
 }
 
-static bool is_anybody_stuck(const struct hr_tenure *tenure, hr_ns now)
+static bool is_anybody_stuck(const struct hr_ownership *tenure, hr_ns now)
 {
     bool is_stuck = tenure->ballot.accepted != 0 && now - tenure->ballot.accepted_at > HR_BALLOT_NS_MAX / 4;
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
         const struct hr_peer *peer = &tenure->peers[i];
-        is_stuck |= peer->id != 0 && peer->node != HR_NODE_NONE && peer->is_stuck && hr_tenure_is_in_contact(peer, now);
+        is_stuck |=
+            peer->id != 0 && peer->node != HR_NODE_NONE && peer->is_stuck && hr_ownership_is_in_contact(peer, now);
     }
     return is_stuck;
 }
 
-static bool make_plan(struct hr_tenure *tenure, hr_ns now)
+static bool make_plan(struct hr_ownership *tenure, hr_ns now)
 {
     struct hr_plan *plan = &tenure->plan;
     uint8_t held[HR_PARTITION_SET_BYTES];
@@ -564,7 +567,7 @@ static bool make_plan(struct hr_tenure *tenure, hr_ns now)
     for (uint8_t i = 0; i < tenure->current.count; i++) {
         plan->nodes[i] = plan_node(tenure, i, now);
     }
-    if (hr_tenure_is_any_moving(tenure)) { /* else nobody asks */
+    if (hr_ownership_is_any_moving(tenure)) { /* else nobody asks */
         list_own_held(tenure, held, now);
         plan->nodes[tenure->self].held = held;
     }
@@ -574,7 +577,7 @@ static bool make_plan(struct hr_tenure *tenure, hr_ns now)
     return is_changed && (is_urgent || now - tenure->adopted_at >= SETTLE_NS);
 }
 
-void hr_tenure_lead(struct hr_tenure *tenure, hr_ns now)
+void hr_ownership_lead(struct hr_ownership *tenure, hr_ns now)
 {
     if (tenure->current.lineage == 0 || !is_node(tenure)) {
         return;
@@ -585,7 +588,7 @@ void hr_tenure_lead(struct hr_tenure *tenure, hr_ns now)
         return;
     }
     tenure->plan_at = now + PLAN_NS + tenure->self * (PLAN_NS / 8);
-    if (!is_leader(tenure, now) || !hr_tenure_may_vote(tenure, now)) {
+    if (!is_leader(tenure, now) || !hr_ownership_may_vote(tenure, now)) {
         return;
     }
     bool is_stuck = is_anybody_stuck(tenure, now);
@@ -593,27 +596,27 @@ void hr_tenure_lead(struct hr_tenure *tenure, hr_ns now)
         if (!is_stuck) {
             return;
         }
-        hr_charter_copy(&tenure->ballot.proposal, &tenure->current); /* as it is, unless a vote was begun */
+        hr_partition_map_copy(&tenure->ballot.proposal, &tenure->current); /* as it is, unless a vote was begun */
         tenure->ballot.proposal.version++;
         tenure->ballot.proposal.evicted = 0;
         tenure->ballot.proposal.has_other_members = false;
     }
     hr_ballot_begin(&tenure->ballot, tenure->self, now);
     promise(tenure, tenure->self, tenure->ballot.number);
-    hr_tenure_pay_owed(tenure, now);
+    hr_ownership_pay_owed(tenure, now);
 }
 
 /* --- what comes --- */
 
 /* Does the charter, which this node knows nothing of, say that it holds something? Then its store was lost, and it came
  * back before it was missed. */
-static bool is_bereft(const struct hr_tenure *tenure, const struct hr_charter *charter)
+static bool is_bereft(const struct hr_ownership *tenure, const struct hr_partition_map *charter)
 {
-    uint8_t self = hr_charter_find(charter, tenure->self_id);
+    uint8_t self = hr_partition_map_find(charter, tenure->self_id);
     bool holds = false;
     for (uint32_t p = 0; p < HR_PARTITIONS && self != HR_NODE_NONE; p++) {
-        const struct hr_seat *seat = &charter->seats[p];
-        bool is_moving = hr_seat_is_moving(seat);
+        const struct hr_assignment *seat = &charter->seats[p];
+        bool is_moving = hr_assignment_is_moving(seat);
         holds |=
             (seat->owner == self && !is_moving) || (seat->giver == self && is_moving && seat->mode != HR_GIVER_COPY);
     }
@@ -621,24 +624,24 @@ static bool is_bereft(const struct hr_tenure *tenure, const struct hr_charter *c
 }
 
 /* As at the start, before there was a charter: what it made by itself since is void. */
-static void forget_charter(struct hr_tenure *tenure)
+static void forget_charter(struct hr_ownership *tenure)
 {
     memset(&tenure->current, 0, sizeof(tenure->current));
     memset(tenure->parts, 0, sizeof(tenure->parts));
     tenure->dropped_count = tenure->counts.held = 0;
     hr_ballot_reset(&tenure->ballot);
     tenure->owed.is_owed = false;
-    hr_tenure_seat_peers(tenure);
+    hr_ownership_assignment_peers(tenure);
     hr_handover_review(tenure);
-    hr_tenure_renew_lease(tenure);
+    hr_ownership_renew_lease(tenure);
 }
 
 /* The standbys have copies of what it held. So it says nothing, as if it were dead, until a charter comes by which they
  * have taken over; if the others can make one. */
-static bool must_wait(struct hr_tenure *tenure, const struct hr_charter *charter, hr_ns now)
+static bool must_wait(struct hr_ownership *tenure, const struct hr_partition_map *charter, hr_ns now)
 {
-    hr_node_set others = hr_charter_all(charter) & ~hr_node_bit(hr_charter_find(charter, tenure->self_id));
-    if (!is_bereft(tenure, charter) || !hr_charter_is_majority(charter, others, 0)) {
+    hr_node_set others = hr_partition_map_all(charter) & ~hr_node_bit(hr_partition_map_find(charter, tenure->self_id));
+    if (!is_bereft(tenure, charter) || !hr_partition_map_is_majority(charter, others, 0)) {
         return false;
     }
     if (tenure->bereft_until == 0) {
@@ -648,26 +651,27 @@ static bool must_wait(struct hr_tenure *tenure, const struct hr_charter *charter
     return now < tenure->bereft_until;
 }
 
-static void take_charter(struct hr_tenure *tenure, const struct hr_charter *charter, hr_ns now)
+static void take_charter(struct hr_ownership *tenure, const struct hr_partition_map *charter, hr_ns now)
 {
-    if (hr_charter_outranks(charter->lineage, charter->version, tenure->current.lineage, tenure->current.version) &&
+    if (hr_partition_map_outranks(charter->lineage, charter->version, tenure->current.lineage,
+                                  tenure->current.version) &&
         !must_wait(tenure, charter, now)) {
-        hr_tenure_adopt(tenure, charter, now);
+        hr_ownership_adopt(tenure, charter, now);
     }
 }
 
 /* A ballot on the charter after the one in force, among its members. */
-static void take_vote(struct hr_tenure *tenure, uint8_t from, const struct hr_vote *vote, hr_ns now)
+static void take_vote(struct hr_ownership *tenure, uint8_t from, const struct hr_vote *vote, hr_ns now)
 {
-    const struct hr_charter *charter = vote->charter.bytes > 0 ? &tenure->scratch : NULL;
+    const struct hr_partition_map *charter = vote->charter.bytes > 0 ? &tenure->scratch : NULL;
     switch (vote->kind) {
     case HR_VOTE_PREPARE:
-        if (hr_tenure_may_vote(tenure, now)) {
+        if (hr_ownership_may_vote(tenure, now)) {
             promise(tenure, from, vote->number);
         }
         break;
     case HR_VOTE_ACCEPT:
-        if (hr_tenure_may_vote(tenure, now)) {
+        if (hr_ownership_may_vote(tenure, now)) {
             accept(tenure, from, vote, charter, now);
         }
         break;
@@ -680,34 +684,34 @@ static void take_vote(struct hr_tenure *tenure, uint8_t from, const struct hr_vo
     case HR_VOTE_REFUSED:
         take_refusal(tenure, from, vote->accepted);
         break;
-    case HR_VOTE_CHARTER:
+    case HR_VOTE_PARTITION_MAP:
         break;
     }
-    hr_tenure_pay_owed(tenure, now);
+    hr_ownership_pay_owed(tenure, now);
     ask(tenure, now);
 }
 
-void hr_tenure_receive_vote(struct hr_tenure *tenure, struct hr_peer *peer, struct hr_span body, hr_ns now)
+void hr_ownership_receive_vote(struct hr_ownership *tenure, struct hr_peer *peer, struct hr_span body, hr_ns now)
 {
     struct hr_vote vote;
-    struct hr_charter *charter = &tenure->scratch;
+    struct hr_partition_map *charter = &tenure->scratch;
     bool is_sound = hr_vote_decode(body, &vote) == HR_OK;
     if (is_sound && vote.charter.bytes > 0) {
-        is_sound = hr_charter_decode(vote.charter, charter) == HR_OK && charter->lineage == vote.lineage &&
+        is_sound = hr_partition_map_decode(vote.charter, charter) == HR_OK && charter->lineage == vote.lineage &&
                    charter->version == vote.version;
     }
     if (!is_sound) {
         tenure->counts.refused++;
         return;
     }
-    if (vote.kind == HR_VOTE_CHARTER) {
+    if (vote.kind == HR_VOTE_PARTITION_MAP) {
         take_charter(tenure, charter, now);
         return;
     }
-    const struct hr_charter *current = &tenure->current;
+    const struct hr_partition_map *current = &tenure->current;
     if (vote.lineage != current->lineage || vote.version <= current->version) {
-        if (hr_charter_outranks(current->lineage, current->version, vote.lineage, vote.version - 1)) {
-            hr_tenure_push_charter(tenure, peer, now);
+        if (hr_partition_map_outranks(current->lineage, current->version, vote.lineage, vote.version - 1)) {
+            hr_ownership_push_partition_map(tenure, peer, now);
         }
         return;
     }

@@ -5,7 +5,7 @@
 #include "base/defect.h"
 #include "base/le.h"
 
-uint8_t hr_charter_find(const struct hr_charter *charter, uint64_t member)
+uint8_t hr_partition_map_find(const struct hr_partition_map *charter, uint64_t member)
 {
     for (uint32_t i = 0; i < charter->count; i++) {
         if (charter->members[i] == member) {
@@ -15,7 +15,7 @@ uint8_t hr_charter_find(const struct hr_charter *charter, uint64_t member)
     return HR_NODE_NONE;
 }
 
-static uint8_t least_of(const struct hr_charter *charter, hr_node_set nodes)
+static uint8_t least_of(const struct hr_partition_map *charter, hr_node_set nodes)
 {
     uint8_t least = HR_NODE_NONE;
     for (uint8_t i = 0; i < charter->count; i++) {
@@ -25,9 +25,9 @@ static uint8_t least_of(const struct hr_charter *charter, hr_node_set nodes)
     return least;
 }
 
-bool hr_charter_is_majority(const struct hr_charter *charter, hr_node_set nodes, hr_node_set gone)
+bool hr_partition_map_is_majority(const struct hr_partition_map *charter, hr_node_set nodes, hr_node_set gone)
 {
-    hr_node_set counted = hr_charter_all(charter) & ~gone;
+    hr_node_set counted = hr_partition_map_all(charter) & ~gone;
     if ((nodes & counted) == counted) {
         return counted != 0; /* mostly all are in favour */
     }
@@ -38,7 +38,7 @@ bool hr_charter_is_majority(const struct hr_charter *charter, hr_node_set nodes,
     return all > 0 && (nodes & hr_node_bit(least_of(charter, counted))) != 0;
 }
 
-bool hr_charter_outranks(uint64_t lineage, uint64_t version, uint64_t other_lineage, uint64_t other_version)
+bool hr_partition_map_outranks(uint64_t lineage, uint64_t version, uint64_t other_lineage, uint64_t other_version)
 {
     if (lineage == 0 || other_lineage == 0) {
         return lineage != 0 && other_lineage == 0;
@@ -49,7 +49,7 @@ bool hr_charter_outranks(uint64_t lineage, uint64_t version, uint64_t other_line
     return version != other_version ? version > other_version : lineage < other_lineage;
 }
 
-void hr_charter_found(struct hr_charter *charter, uint64_t lineage, uint64_t member)
+void hr_partition_map_found(struct hr_partition_map *charter, uint64_t lineage, uint64_t member)
 {
     charter->lineage = lineage;
     charter->version = 1;
@@ -58,18 +58,19 @@ void hr_charter_found(struct hr_charter *charter, uint64_t lineage, uint64_t mem
     charter->count = 1;
     charter->members[0] = member;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        charter->seats[p] = (struct hr_seat){.epoch = 1, .owner = 0, .giver = HR_NODE_NONE, .standby = HR_NODE_NONE};
+        charter->seats[p] =
+            (struct hr_assignment){.epoch = 1, .owner = 0, .giver = HR_NODE_NONE, .standby = HR_NODE_NONE};
     }
 }
 
-void hr_charter_copy(struct hr_charter *to, const struct hr_charter *from)
+void hr_partition_map_copy(struct hr_partition_map *to, const struct hr_partition_map *from)
 {
     memcpy(to, from, sizeof(*to));
 }
 
-size_t hr_charter_encode(const struct hr_charter *charter, uint8_t out[HR_CHARTER_BYTES_MAX])
+size_t hr_partition_map_encode(const struct hr_partition_map *charter, uint8_t out[HR_PARTITION_MAP_BYTES_MAX])
 {
-    struct hr_le_writer writer = hr_le_writer_of(out, HR_CHARTER_BYTES_MAX);
+    struct hr_le_writer writer = hr_le_writer_of(out, HR_PARTITION_MAP_BYTES_MAX);
     hr_le_write_u64(&writer, charter->lineage);
     hr_le_write_u64(&writer, charter->version);
     hr_le_write_u64(&writer, charter->evicted);
@@ -79,7 +80,7 @@ size_t hr_charter_encode(const struct hr_charter *charter, uint8_t out[HR_CHARTE
         hr_le_write_u64(&writer, charter->members[i]);
     }
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        const struct hr_seat *seat = &charter->seats[p];
+        const struct hr_assignment *seat = &charter->seats[p];
         const uint8_t names[4] = {seat->owner, seat->giver, seat->standby, seat->mode};
         hr_le_write_u32(&writer, seat->epoch);
         hr_le_write_bytes(&writer, names, sizeof(names));
@@ -87,12 +88,12 @@ size_t hr_charter_encode(const struct hr_charter *charter, uint8_t out[HR_CHARTE
     return writer.used;
 }
 
-static bool is_name(const struct hr_charter *charter, uint8_t node)
+static bool is_name(const struct hr_partition_map *charter, uint8_t node)
 {
     return node < charter->count || node == HR_NODE_NONE;
 }
 
-static bool is_sound(const struct hr_charter *charter, const struct hr_seat *seat)
+static bool is_sound(const struct hr_partition_map *charter, const struct hr_assignment *seat)
 {
     bool has_owner = seat->owner < charter->count;
     bool is_apart = seat->owner != seat->giver && seat->owner != seat->standby;
@@ -100,7 +101,7 @@ static bool is_sound(const struct hr_charter *charter, const struct hr_seat *sea
     return has_owner && is_apart && has_mode && is_name(charter, seat->giver) && is_name(charter, seat->standby);
 }
 
-static bool read_members(struct hr_le_reader *reader, struct hr_charter *charter)
+static bool read_members(struct hr_le_reader *reader, struct hr_partition_map *charter)
 {
     uint8_t count = hr_le_read_u8(reader);
     charter->count = 0;
@@ -109,7 +110,7 @@ static bool read_members(struct hr_le_reader *reader, struct hr_charter *charter
     }
     for (uint8_t i = 0; i < count; i++) {
         uint64_t member = hr_le_read_u64(reader);
-        if (member == 0 || hr_charter_find(charter, member) != HR_NODE_NONE) {
+        if (member == 0 || hr_partition_map_find(charter, member) != HR_NODE_NONE) {
             return false;
         }
         charter->members[charter->count++] = member;
@@ -117,10 +118,10 @@ static bool read_members(struct hr_le_reader *reader, struct hr_charter *charter
     return true;
 }
 
-static bool read_seats(struct hr_le_reader *reader, struct hr_charter *charter)
+static bool read_seats(struct hr_le_reader *reader, struct hr_partition_map *charter)
 {
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        struct hr_seat *seat = &charter->seats[p];
+        struct hr_assignment *seat = &charter->seats[p];
         seat->epoch = hr_le_read_u32(reader);
         seat->owner = hr_le_read_u8(reader);
         seat->giver = hr_le_read_u8(reader);
@@ -133,7 +134,7 @@ static bool read_seats(struct hr_le_reader *reader, struct hr_charter *charter)
     return true;
 }
 
-enum hr_err hr_charter_decode(struct hr_span bytes, struct hr_charter *ret_charter)
+enum hr_err hr_partition_map_decode(struct hr_span bytes, struct hr_partition_map *ret_charter)
 {
     struct hr_le_reader reader = hr_le_reader_of(bytes);
     ret_charter->lineage = hr_le_read_u64(&reader);

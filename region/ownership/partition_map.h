@@ -1,4 +1,4 @@
-/* Charter: what the nodes of a region have agreed on: who they are, and who has which right over each partition.
+/* Partition map: what the nodes of a region have agreed on: who they are, and who has which right over each partition.
  *
  * Charters come one after another, by version; ballot.h agrees on each. All charters of one lineage go back to one that
  * a single node made by itself. A partition's seat names
@@ -38,7 +38,7 @@ enum hr_giver_mode {
     HR_GIVER_MODE_COUNT = 3,
 };
 
-struct hr_seat {
+struct hr_assignment {
     uint32_t epoch; /* version of the charter that last changed who may hold it */
     uint8_t owner, giver, standby;
     uint8_t mode; /* enum hr_giver_mode; 0 where there is no giver */
@@ -46,37 +46,37 @@ struct hr_seat {
 
 /* The relief stands where a giver would that has nothing to give. So nodes of earlier versions, which know of none, can
  * read the charter: whatever they make of it, the owner, or else the standby, goes on with what it has. */
-static inline uint8_t hr_seat_relief(const struct hr_seat *seat)
+static inline uint8_t hr_assignment_relief(const struct hr_assignment *seat)
 {
     return seat->mode == HR_GIVER_ASKED && seat->giver != seat->standby ? seat->giver : HR_NODE_NONE;
 }
 
 /* Does the partition go from a giver to its owner? */
-static inline bool hr_seat_is_moving(const struct hr_seat *seat)
+static inline bool hr_assignment_is_moving(const struct hr_assignment *seat)
 {
-    return seat->giver != HR_NODE_NONE && hr_seat_relief(seat) == HR_NODE_NONE;
+    return seat->giver != HR_NODE_NONE && hr_assignment_relief(seat) == HR_NODE_NONE;
 }
 
 /* Who keeps a copy of what a holder of the partition, its owner or its giver, spends. */
-static inline uint8_t hr_seat_keeper(const struct hr_seat *seat, uint8_t holder)
+static inline uint8_t hr_assignment_keeper(const struct hr_assignment *seat, uint8_t holder)
 {
     return seat->standby == holder ? seat->owner : seat->standby;
 }
 
-struct hr_charter {
+struct hr_partition_map {
     uint64_t lineage;       /* 0: there is no charter */
     uint64_t version;       /* 1 and up */
     hr_node_set evicted;    /* members of the charter before that lost rights unasked, by their indices there */
     bool has_other_members; /* than the charter before */
     uint8_t count;
     uint64_t members[HR_REGION_NODES_MAX]; /* ids */
-    struct hr_seat seats[HR_PARTITIONS];
+    struct hr_assignment seats[HR_PARTITIONS];
 };
 
 /* HR_NODE_NONE: it is none of the members. */
-uint8_t hr_charter_find(const struct hr_charter *charter, uint64_t member);
+uint8_t hr_partition_map_find(const struct hr_partition_map *charter, uint64_t member);
 
-static inline hr_node_set hr_charter_all(const struct hr_charter *charter)
+static inline hr_node_set hr_partition_map_all(const struct hr_partition_map *charter)
 {
     return charter->count == 0 ? 0 : UINT64_MAX >> (64 - charter->count);
 }
@@ -88,26 +88,26 @@ static inline hr_node_set hr_node_bit(uint8_t node)
 
 /* Are these a majority of the charter's members, those in `gone` not counted? Half of them is one where it has the
  * member of the least id. Any two majorities of the same members share one. */
-bool hr_charter_is_majority(const struct hr_charter *charter, hr_node_set nodes, hr_node_set gone);
+bool hr_partition_map_is_majority(const struct hr_partition_map *charter, hr_node_set nodes, hr_node_set gone);
 
 /* Does the one stand above the other? None stands below any; of two of one lineage the later; of two lineages the one
  * of the higher version, or of the lesser lineage. */
-bool hr_charter_outranks(uint64_t lineage, uint64_t version, uint64_t other_lineage, uint64_t other_version);
+bool hr_partition_map_outranks(uint64_t lineage, uint64_t version, uint64_t other_lineage, uint64_t other_version);
 
 /* A first charter: one node owns all. */
-void hr_charter_found(struct hr_charter *charter, uint64_t lineage, uint64_t member);
+void hr_partition_map_found(struct hr_partition_map *charter, uint64_t lineage, uint64_t member);
 
 /* Copies no more than is in use. */
-void hr_charter_copy(struct hr_charter *to, const struct hr_charter *from);
+void hr_partition_map_copy(struct hr_partition_map *to, const struct hr_partition_map *from);
 
 /* Bytes, little-endian: lineage 8, version 8, evicted 8, has other members 1, count 1, members 8 each, then 4,096 seats
  * of epoch 4, owner 1, giver 1, standby 1, mode 1. */
-#define HR_CHARTER_BYTES_MAX (26 + 8 * HR_REGION_NODES_MAX + 8 * HR_PARTITIONS)
+#define HR_PARTITION_MAP_BYTES_MAX (26 + 8 * HR_REGION_NODES_MAX + 8 * HR_PARTITIONS)
 
-size_t hr_charter_encode(const struct hr_charter *charter, uint8_t out[HR_CHARTER_BYTES_MAX]);
+size_t hr_partition_map_encode(const struct hr_partition_map *charter, uint8_t out[HR_PARTITION_MAP_BYTES_MAX]);
 
 /* HR_E_CORRUPT: too short or too long, or something in it names what is not there. *ret_charter may have been written
  * in part then. */
-HR_MUST enum hr_err hr_charter_decode(struct hr_span bytes, struct hr_charter *ret_charter);
+HR_MUST enum hr_err hr_partition_map_decode(struct hr_span bytes, struct hr_partition_map *ret_charter);
 
 #endif

@@ -7,7 +7,7 @@ struct draft {
     struct hr_plan *plan;
     uint32_t partition;
     uint8_t first, second; /* the owner and the standby by the map */
-    struct hr_seat *seat;
+    struct hr_assignment *seat;
     uint32_t epoch; /* the new one */
 };
 
@@ -48,7 +48,7 @@ static uint8_t standby_for(const struct draft *draft, uint8_t owner)
 
 static void settle_standby(const struct draft *draft)
 {
-    struct hr_seat *seat = draft->seat;
+    struct hr_assignment *seat = draft->seat;
     uint8_t better = standby_for(draft, seat->owner);
     bool stays = seat->standby != seat->owner && may_stand_by(draft->plan, seat->standby);
     if (stays && is_named(better) && share_host(draft->plan, seat->owner, seat->standby)) {
@@ -83,7 +83,7 @@ static uint8_t heir_of(const struct draft *draft)
  * that has it leaves: should the giver die, the standby is asked for the copy, unless the owner has it. */
 static void keep_copy(const struct draft *draft)
 {
-    struct hr_seat *seat = draft->seat;
+    struct hr_assignment *seat = draft->seat;
     if (seat->standby == seat->owner || !is_alive(draft->plan, seat->standby)) {
         seat->standby = seat->giver; /* which has it all */
     }
@@ -91,7 +91,7 @@ static void keep_copy(const struct draft *draft)
 
 static void begin_move(const struct draft *draft)
 {
-    struct hr_seat *seat = draft->seat;
+    struct hr_assignment *seat = draft->seat;
     seat->giver = seat->owner;
     seat->mode = HR_GIVER_HOLDS;
     seat->owner = draft->first;
@@ -101,7 +101,7 @@ static void begin_move(const struct draft *draft)
 
 static void plan_settled(const struct draft *draft)
 {
-    struct hr_seat *seat = draft->seat;
+    struct hr_assignment *seat = draft->seat;
     if (!is_alive(draft->plan, seat->owner)) {
         uint8_t heir = heir_of(draft);
         if (is_named(heir)) {
@@ -118,7 +118,7 @@ static void plan_settled(const struct draft *draft)
  * does not hold it after all. */
 static void find_other_giver(const struct draft *draft)
 {
-    struct hr_seat *seat = draft->seat;
+    struct hr_assignment *seat = draft->seat;
     if (seat->standby == seat->owner || seat->standby == seat->giver || !is_alive(draft->plan, seat->standby)) {
         seat->epoch = draft->epoch;
         end_move(draft);
@@ -131,7 +131,7 @@ static void find_other_giver(const struct draft *draft)
 /* The owner died before it was known to hold the partition, and the giver is alive: either may have held it last. */
 static void find_other_owner(const struct draft *draft)
 {
-    struct hr_seat *seat = draft->seat;
+    struct hr_assignment *seat = draft->seat;
     uint8_t giver = seat->giver, standby = seat->standby;
     if (!is_alive(draft->plan, standby) || standby == giver) {
         give_outright(draft, giver);
@@ -145,7 +145,7 @@ static void find_other_owner(const struct draft *draft)
 
 static void plan_moving(const struct draft *draft)
 {
-    struct hr_seat *seat = draft->seat;
+    struct hr_assignment *seat = draft->seat;
     bool has_owner = is_alive(draft->plan, seat->owner), has_giver = is_alive(draft->plan, seat->giver);
     if (has_owner && holds(draft, seat->owner)) {
         end_move(draft);
@@ -164,8 +164,8 @@ static void plan_moving(const struct draft *draft)
  * to the standby, which surely has all. */
 static void plan_relief(const struct draft *draft)
 {
-    struct hr_seat *seat = draft->seat;
-    uint8_t relief = hr_seat_relief(seat);
+    struct hr_assignment *seat = draft->seat;
+    uint8_t relief = hr_assignment_relief(seat);
     bool has_owner = is_alive(draft->plan, seat->owner), may_come = may_stand_by(draft->plan, relief);
     bool has_copy = holds(draft, relief);
     if (has_owner && seat->owner == draft->first && may_come && may_stand_by(draft->plan, seat->standby) && !has_copy) {
@@ -179,7 +179,7 @@ static void plan_relief(const struct draft *draft)
     plan_settled(draft);
 }
 
-static bool is_same(const struct hr_seat *a, const struct hr_seat *b)
+static bool is_same(const struct hr_assignment *a, const struct hr_assignment *b)
 {
     return a->owner == b->owner && a->giver == b->giver && a->standby == b->standby && a->mode == b->mode &&
            a->epoch == b->epoch;
@@ -202,7 +202,7 @@ static uint32_t draw_map(struct hr_plan *plan)
     }
     plan->drawn_count = count;
     memcpy(plan->drawn, eligible, sizeof(eligible));
-    hr_partition_map_build(&plan->map, eligible, count);
+    hr_placement_build(&plan->map, eligible, count);
     for (uint32_t p = 0; p < HR_PARTITIONS && count > 0; p++) {
         uint8_t standby = plan->map.standby[p];
         plan->map.owner[p] = (uint8_t)eligible[plan->map.owner[p]].member;
@@ -211,14 +211,14 @@ static uint32_t draw_map(struct hr_plan *plan)
     return count;
 }
 
-static bool plan_seats(struct hr_plan *plan, struct hr_charter *next, bool *ret_is_urgent)
+static bool plan_seats(struct hr_plan *plan, struct hr_partition_map *next, bool *ret_is_urgent)
 {
     bool is_changed = false;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        struct hr_seat *seat = &next->seats[p];
+        struct hr_assignment *seat = &next->seats[p];
         struct draft draft = {plan, p, plan->map.owner[p], plan->map.standby[p], seat, (uint32_t)next->version};
-        const struct hr_seat before = *seat;
-        if (is_named(hr_seat_relief(seat))) {
+        const struct hr_assignment before = *seat;
+        if (is_named(hr_assignment_relief(seat))) {
             plan_relief(&draft);
         } else if (is_named(seat->giver)) {
             plan_moving(&draft);
@@ -238,11 +238,12 @@ struct standbys {
 };
 
 /* False: something is on its way already, or there are no two nodes. */
-static bool count_standbys(const struct hr_plan *plan, const struct hr_charter *next, struct standbys *ret_standbys)
+static bool count_standbys(const struct hr_plan *plan, const struct hr_partition_map *next,
+                           struct standbys *ret_standbys)
 {
     memset(ret_standbys, 0, sizeof(*ret_standbys));
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        const struct hr_seat *seat = &next->seats[p];
+        const struct hr_assignment *seat = &next->seats[p];
         if (is_named(seat->giver) || !is_named(seat->standby) || !is_named(plan->map.standby[p])) {
             return false;
         }
@@ -263,11 +264,12 @@ static bool is_better(const struct standbys *standbys, uint8_t from, uint8_t to,
     return (has_too_much || has_too_little) && (is_by_way || (have > fair && to_have < to_fair));
 }
 
-static bool name_reliefs(const struct hr_plan *plan, struct hr_charter *next, struct standbys *standbys, bool is_by_way)
+static bool name_reliefs(const struct hr_plan *plan, struct hr_partition_map *next, struct standbys *standbys,
+                         bool is_by_way)
 {
     uint32_t count = 0;
     for (uint32_t p = 0; p < HR_PARTITIONS && count < HR_PLAN_RELIEFS_MAX; p++) {
-        struct hr_seat *seat = &next->seats[p];
+        struct hr_assignment *seat = &next->seats[p];
         uint8_t from = seat->standby, to = plan->map.standby[p];
         if (from != to && to != seat->owner && is_better(standbys, from, to, is_by_way)) {
             seat->giver = to;
@@ -281,7 +283,7 @@ static bool name_reliefs(const struct hr_plan *plan, struct hr_charter *next, st
 }
 
 /* When all owners are where they should be, and the reliefs before these are standbys. */
-static bool spread_standbys(const struct hr_plan *plan, struct hr_charter *next)
+static bool spread_standbys(const struct hr_plan *plan, struct hr_partition_map *next)
 {
     struct standbys standbys;
     return count_standbys(plan, next, &standbys) &&
@@ -289,11 +291,11 @@ static bool spread_standbys(const struct hr_plan *plan, struct hr_charter *next)
 }
 
 /* Whom some seat of a charter names. */
-static hr_node_set named_by(const struct hr_charter *charter, bool with_standbys)
+static hr_node_set named_by(const struct hr_partition_map *charter, bool with_standbys)
 {
     hr_node_set named = 0;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        const struct hr_seat *seat = &charter->seats[p];
+        const struct hr_assignment *seat = &charter->seats[p];
         named |= hr_node_bit(seat->owner) | hr_node_bit(seat->giver);
         named |= with_standbys ? hr_node_bit(seat->standby) : 0;
     }
@@ -307,7 +309,7 @@ static uint8_t moved(const uint8_t *places, uint8_t node)
 
 /* Those that are gone and that nothing names. But who leaves stays a member where the others would be no majority
  * without it, as some of them are dead: they could agree on nothing any more, not even to take it in again. */
-static hr_node_set list_going(const struct hr_plan *plan, const struct hr_charter *next)
+static hr_node_set list_going(const struct hr_plan *plan, const struct hr_partition_map *next)
 {
     hr_node_set gone = 0, dead = 0;
     for (uint8_t i = 0; i < next->count && i < HR_REGION_NODES_MAX; i++) {
@@ -315,11 +317,11 @@ static hr_node_set list_going(const struct hr_plan *plan, const struct hr_charte
         dead |= plan->nodes[i].is_dead ? hr_node_bit(i) : 0;
     }
     hr_node_set going = gone & ~named_by(next, true);
-    return hr_charter_is_majority(next, hr_charter_all(next) & ~dead, going) ? going : going & dead;
+    return hr_partition_map_is_majority(next, hr_partition_map_all(next) & ~dead, going) ? going : going & dead;
 }
 
 /* Takes them out; the others close ranks. */
-static bool take_out_gone(const struct hr_plan *plan, struct hr_charter *next)
+static bool take_out_gone(const struct hr_plan *plan, struct hr_partition_map *next)
 {
     uint8_t places[HR_REGION_NODES_MAX];
     uint8_t count = 0;
@@ -334,7 +336,7 @@ static bool take_out_gone(const struct hr_plan *plan, struct hr_charter *next)
     }
     next->count = count;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        struct hr_seat *seat = &next->seats[p];
+        struct hr_assignment *seat = &next->seats[p];
         seat->owner = moved(places, seat->owner);
         seat->giver = moved(places, seat->giver);
         seat->standby = moved(places, seat->standby);
@@ -374,14 +376,14 @@ static void note_settled(struct hr_plan *plan)
     memcpy(plan->settled, plan->nodes, plan->count * sizeof(plan->nodes[0]));
 }
 
-bool hr_plan_next(struct hr_plan *plan, struct hr_charter *ret_next, bool *ret_is_urgent)
+bool hr_plan_next(struct hr_plan *plan, struct hr_partition_map *ret_next, bool *ret_is_urgent)
 {
-    const struct hr_charter *current = plan->current;
+    const struct hr_partition_map *current = plan->current;
     *ret_is_urgent = false;
     if (is_settled(plan)) {
         return false;
     }
-    hr_charter_copy(ret_next, current);
+    hr_partition_map_copy(ret_next, current);
     if (draw_map(plan) == 0) {
         return false;
     }

@@ -28,10 +28,10 @@ struct hr_plan_node {
 };
 
 struct hr_plan {
-    const struct hr_charter *current;
+    const struct hr_partition_map *current;
     uint32_t count; /* members of the charter, in its order, then newcomers */
     struct hr_plan_node nodes[HR_REGION_NODES_MAX];
-    struct hr_partition_map map; /* of those that are eligible, as they were at the last plan */
+    struct hr_placement map; /* of those that are eligible, as they were at the last plan */
     uint32_t drawn_count;
     struct hr_candidate drawn[HR_REGION_NODES_MAX];
     /* The charter and the nodes under which nothing was to be done, nor on its way; lineage 0: none yet. */
@@ -42,6 +42,6 @@ struct hr_plan {
 
 /* Writes the charter that should follow. False: the one in force is as it should be. *ret_is_urgent: it takes rights
  * from the dead, or somebody waits for it. */
-bool hr_plan_next(struct hr_plan *plan, struct hr_charter *ret_next, bool *ret_is_urgent);
+bool hr_plan_next(struct hr_plan *plan, struct hr_partition_map *ret_next, bool *ret_is_urgent);
 
 #endif

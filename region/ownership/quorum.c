@@ -12,9 +12,9 @@
 #define FLAG_LEASE 32U
 #define FLAGS_ALL 63U
 
-size_t hr_pulse_encode(const struct hr_pulse *pulse, uint8_t out[HR_PULSE_BYTES_MAX])
+size_t hr_heartbeat_encode(const struct hr_heartbeat *pulse, uint8_t out[HR_HEARTBEAT_BYTES_MAX])
 {
-    struct hr_le_writer writer = hr_le_writer_of(out, HR_PULSE_BYTES_MAX);
+    struct hr_le_writer writer = hr_le_writer_of(out, HR_HEARTBEAT_BYTES_MAX);
     uint32_t flags = (pulse->hears_receiver ? FLAG_HEARS : 0) | (pulse->is_leaving ? FLAG_LEAVING : 0) |
                      (pulse->held != NULL ? FLAG_HELD : 0) | (pulse->is_stuck ? FLAG_STUCK : 0) |
                      (pulse->is_mute ? FLAG_MUTE : 0) | (pulse->has_lease ? FLAG_LEASE : 0);
@@ -38,11 +38,11 @@ static bool is_time(hr_ns at)
     return at >= 0 && at <= HR_TIME_NS_MAX;
 }
 
-enum hr_err hr_pulse_decode(struct hr_span body, struct hr_pulse *ret_pulse)
+enum hr_err hr_heartbeat_decode(struct hr_span body, struct hr_heartbeat *ret_pulse)
 {
     struct hr_le_reader reader = hr_le_reader_of(body);
     uint8_t version = hr_le_read_u8(&reader), flags = hr_le_read_u8(&reader);
-    struct hr_pulse pulse = {
+    struct hr_heartbeat pulse = {
         .life = hr_le_read_u64(&reader),
         .hears_receiver = (flags & FLAG_HEARS) != 0,
         .is_leaving = (flags & FLAG_LEAVING) != 0,
@@ -68,7 +68,7 @@ enum hr_err hr_pulse_decode(struct hr_span body, struct hr_pulse *ret_pulse)
     return HR_OK;
 }
 
-static hr_node_set granters(const struct hr_charter *charter, const hr_ns *granted, hr_ns since)
+static hr_node_set granters(const struct hr_partition_map *charter, const hr_ns *granted, hr_ns since)
 {
     hr_node_set set = 0;
     for (uint32_t i = 0; i < charter->count; i++) {
@@ -78,11 +78,12 @@ static hr_node_set granters(const struct hr_charter *charter, const hr_ns *grant
 }
 
 /* The latest stamp that makes a majority with all that are as late. */
-hr_ns hr_quorum_lease(const struct hr_charter *charter, const hr_ns granted[HR_REGION_NODES_MAX], hr_node_set gone)
+hr_ns hr_quorum_lease(const struct hr_partition_map *charter, const hr_ns granted[HR_REGION_NODES_MAX],
+                      hr_node_set gone)
 {
     hr_ns best = hr_defect(LEASE_ALONE) ? INT64_MAX : -1;
     for (uint32_t i = 0; i < charter->count; i++) {
-        if (granted[i] > best && hr_charter_is_majority(charter, granters(charter, granted, granted[i]), gone)) {
+        if (granted[i] > best && hr_partition_map_is_majority(charter, granters(charter, granted, granted[i]), gone)) {
             best = granted[i];
         }
     }

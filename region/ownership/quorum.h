@@ -1,6 +1,6 @@
 /* Quorum: who hears whom in the region, and the lease that every answer needs.
  *
- * Each node sends each other one a pulse every HR_PULSE_NS: a stamp of its own clock, and the newest stamp of the
+ * Each node sends each other one a pulse every HR_HEARTBEAT_NS: a stamp of its own clock, and the newest stamp of the
  * receiver that it *granted*. A node has a lease while a majority of the charter's members, itself included, has
  * granted it stamps that it sent within the last HR_LEASE_NS, by its own clock. So a node that was stopped has none
  * when it wakes, and no clock is ever compared with another.
@@ -31,7 +31,7 @@
 #include "base/units.h"
 #include "region/ownership/partition_map.h"
 
-#define HR_PULSE_NS (100 * HR_NS_PER_MS)
+#define HR_HEARTBEAT_NS (100 * HR_NS_PER_MS)
 #define HR_LEASE_NS HR_NS_PER_S
 
 /* 2 x 1000 ppm, and some more. */
@@ -42,7 +42,7 @@
 
 #define HR_PARTITION_SET_BYTES (HR_PARTITIONS / 8)
 
-struct hr_pulse {
+struct hr_heartbeat {
     uint64_t life;             /* of the sender */
     hr_ns stamp;               /* the sender's clock */
     bool hears_receiver;       /* within HR_HEARD_NS */
@@ -59,16 +59,17 @@ struct hr_pulse {
 };
 
 /* version 1, flags 1, life 8, stamp 8, granted life 8, granted 8, lineage 8, version 8, hears 8, held 0 or 512 */
-#define HR_PULSE_BYTES_MAX (58 + HR_PARTITION_SET_BYTES)
+#define HR_HEARTBEAT_BYTES_MAX (58 + HR_PARTITION_SET_BYTES)
 
-size_t hr_pulse_encode(const struct hr_pulse *pulse, uint8_t out[HR_PULSE_BYTES_MAX]);
+size_t hr_heartbeat_encode(const struct hr_heartbeat *pulse, uint8_t out[HR_HEARTBEAT_BYTES_MAX]);
 
 /* HR_E_CORRUPT: too short or too long, a flag or a version that is not known, a stamp that is no time. */
-HR_MUST enum hr_err hr_pulse_decode(struct hr_span body, struct hr_pulse *ret_pulse);
+HR_MUST enum hr_err hr_heartbeat_decode(struct hr_span body, struct hr_heartbeat *ret_pulse);
 
 /* Until when the lease holds: granted[i] is this node's newest stamp that member i has granted, itself included (it
  * grants itself INT64_MAX; before 0: none). INT64_MIN: it does not hold. INT64_MAX: this node alone is a majority.
  * Members in `gone` are not counted. */
-hr_ns hr_quorum_lease(const struct hr_charter *charter, const hr_ns granted[HR_REGION_NODES_MAX], hr_node_set gone);
+hr_ns hr_quorum_lease(const struct hr_partition_map *charter, const hr_ns granted[HR_REGION_NODES_MAX],
+                      hr_node_set gone);
 
 #endif

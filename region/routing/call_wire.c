@@ -67,7 +67,7 @@ enum hr_err hr_wire_open_calls(struct hr_span body, struct hr_le_reader *ret_in,
 /* Of the byte that says how often a call was sent. */
 #define HOPS_SILENT 0x80U
 
-void hr_wire_put_call(struct hr_le_writer *out, struct hr_texts *texts, const struct hr_wire_call *call,
+void hr_wire_put_call(struct hr_le_writer *out, struct hr_delta_coding *texts, const struct hr_wire_call *call,
                       struct hr_span params)
 {
     hr_le_write_u64(out, call->id);
@@ -80,10 +80,10 @@ void hr_wire_put_call(struct hr_le_writer *out, struct hr_texts *texts, const st
     if (call->silent != 0) {
         hr_le_write_u64(out, call->silent);
     }
-    hr_texts_put(texts, params, out);
+    hr_delta_coding_put(texts, params, out);
 }
 
-enum hr_err hr_wire_get_call(struct hr_le_reader *in, struct hr_texts *texts, struct hr_wire_call *ret_call,
+enum hr_err hr_wire_get_call(struct hr_le_reader *in, struct hr_delta_coding *texts, struct hr_wire_call *ret_call,
                              struct hr_pieces *ret_params)
 {
     struct hr_wire_call call = {.id = hr_le_read_u64(in)};
@@ -97,7 +97,7 @@ enum hr_err hr_wire_get_call(struct hr_le_reader *in, struct hr_texts *texts, st
     bool is_valid = call.hops >= 1 && call.hops <= HR_CALL_HOPS_MAX && (call.origin != 0) == (call.hops > 1) &&
                     (call.silent != 0) == has_silent && method <= HR_METHOD_REFUND && method != HR_METHOD_CHECK_MANY &&
                     call.left_us <= HR_CALL_LEFT_US_MAX;
-    is_valid = is_valid && hr_texts_get(texts, in, HR_CALL_PARAMS_BYTES_MAX, ret_params);
+    is_valid = is_valid && hr_delta_coding_get(texts, in, HR_CALL_PARAMS_BYTES_MAX, ret_params);
     enum hr_err err = verdict(in, is_valid);
     if (err == HR_OK) {
         *ret_call = call;
@@ -105,21 +105,21 @@ enum hr_err hr_wire_get_call(struct hr_le_reader *in, struct hr_texts *texts, st
     return err;
 }
 
-void hr_wire_put_answer(struct hr_le_writer *out, struct hr_texts *texts, const struct hr_wire_answer *answer,
+void hr_wire_put_answer(struct hr_le_writer *out, struct hr_delta_coding *texts, const struct hr_wire_answer *answer,
                         struct hr_span bytes)
 {
     hr_le_write_u64(out, answer->id);
     hr_le_write_u8(out, (uint8_t)answer->verdict);
-    hr_texts_put(texts, bytes, out);
+    hr_delta_coding_put(texts, bytes, out);
 }
 
-enum hr_err hr_wire_get_answer(struct hr_le_reader *in, struct hr_texts *texts, struct hr_wire_answer *ret_answer,
-                               struct hr_pieces *ret_bytes)
+enum hr_err hr_wire_get_answer(struct hr_le_reader *in, struct hr_delta_coding *texts,
+                               struct hr_wire_answer *ret_answer, struct hr_pieces *ret_bytes)
 {
     struct hr_wire_answer answer = {.id = hr_le_read_u64(in)};
     uint8_t kind = hr_le_read_u8(in);
     answer.verdict = (enum hr_call_verdict)kind;
-    bool is_valid = kind <= HR_VERDICT_NOT_NOW && hr_texts_get(texts, in, HR_CALL_ANSWER_BYTES_MAX, ret_bytes);
+    bool is_valid = kind <= HR_VERDICT_NOT_NOW && hr_delta_coding_get(texts, in, HR_CALL_ANSWER_BYTES_MAX, ret_bytes);
     enum hr_err err = verdict(in, is_valid);
     if (err == HR_OK) {
         *ret_answer = answer;

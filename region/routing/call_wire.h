@@ -1,5 +1,5 @@
-/* Call wire: the bytes of the letters by which nodes of a region decide together (kinds HR_LETTER_CALL to
- * HR_LETTER_SETTLE). Integers are little-endian; each body begins with its version.
+/* Call wire: the bytes of the letters by which nodes of a region decide together (kinds HR_PEER_MESSAGE_CALL to
+ * HR_PEER_MESSAGE_SETTLE). Integers are little-endian; each body begins with its version.
  *
  *   CALL     version u8, stamp i64, ago_ns i64, then
  *            calls:   id u64, hops u8, method u8, left_us u32, origin u64 if hops > 1, silent u64 if the highest bit of
@@ -142,9 +142,9 @@ struct hr_wire_settle {
  * with hr_wire_begin; `texts` is of one letter, written or read. */
 void hr_wire_begin(struct hr_le_writer *out);
 void hr_wire_begin_calls(struct hr_le_writer *out, struct hr_wire_age age);
-void hr_wire_put_call(struct hr_le_writer *out, struct hr_texts *texts, const struct hr_wire_call *call,
+void hr_wire_put_call(struct hr_le_writer *out, struct hr_delta_coding *texts, const struct hr_wire_call *call,
                       struct hr_span params);
-void hr_wire_put_answer(struct hr_le_writer *out, struct hr_texts *texts, const struct hr_wire_answer *answer,
+void hr_wire_put_answer(struct hr_le_writer *out, struct hr_delta_coding *texts, const struct hr_wire_answer *answer,
                         struct hr_span bytes);
 void hr_wire_put_hold(struct hr_le_writer *out, const struct hr_wire_hold *hold);
 void hr_wire_put_held(struct hr_le_writer *out, const struct hr_wire_held *held);
@@ -155,9 +155,9 @@ void hr_wire_put_settle(struct hr_le_writer *out, const struct hr_wire_settle *s
  * and hr_wire_open. */
 HR_MUST enum hr_err hr_wire_open(struct hr_span body, struct hr_le_reader *ret_in);
 HR_MUST enum hr_err hr_wire_open_calls(struct hr_span body, struct hr_le_reader *ret_in, struct hr_wire_age *ret_age);
-HR_MUST enum hr_err hr_wire_get_call(struct hr_le_reader *in, struct hr_texts *texts, struct hr_wire_call *ret_call,
-                                     struct hr_pieces *ret_params);
-HR_MUST enum hr_err hr_wire_get_answer(struct hr_le_reader *in, struct hr_texts *texts,
+HR_MUST enum hr_err hr_wire_get_call(struct hr_le_reader *in, struct hr_delta_coding *texts,
+                                     struct hr_wire_call *ret_call, struct hr_pieces *ret_params);
+HR_MUST enum hr_err hr_wire_get_answer(struct hr_le_reader *in, struct hr_delta_coding *texts,
                                        struct hr_wire_answer *ret_answer, struct hr_pieces *ret_bytes);
 HR_MUST enum hr_err hr_wire_get_hold(struct hr_span body, struct hr_wire_hold *ret_hold);
 HR_MUST enum hr_err hr_wire_get_held(struct hr_span body, struct hr_wire_held *ret_held);

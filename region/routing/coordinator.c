@@ -21,10 +21,10 @@
 /* --- entries --- */
 
 /* A serial says in which entry it is. */
-static void begin_attempt(const struct hr_holds *holds, struct hr_lead *lead)
+static void begin_attempt(const struct hr_holds *holds, struct hr_coordinator *lead)
 {
     uint64_t index = (uint64_t)(lead - holds->leads);
-    lead->state = HR_LEAD_PAUSED;
+    lead->state = HR_COORDINATOR_PAUSED;
     lead->serial = ++lead->generation * holds->config.leads_max + index;
     lead->owner_count = 0;
     lead->is_degraded = false;
@@ -32,7 +32,7 @@ static void begin_attempt(const struct hr_holds *holds, struct hr_lead *lead)
     lead->asked_at = INT64_MAX;
 }
 
-static struct hr_lead *new_lead(struct hr_holds *holds)
+static struct hr_coordinator *new_lead(struct hr_holds *holds)
 {
     uint32_t index = holds->lead_free;
     if (index != HR_NO_ENTRY) {
@@ -43,45 +43,45 @@ static struct hr_lead *new_lead(struct hr_holds *holds)
     } else {
         return NULL;
     }
-    struct hr_lead *lead = &holds->leads[index];
+    struct hr_coordinator *lead = &holds->leads[index];
     uint64_t generation = lead->generation;
-    memset(lead, 0, offsetof(struct hr_lead, owners)); /* what is counted is written when it is */
+    memset(lead, 0, offsetof(struct hr_coordinator, owners)); /* what is counted is written when it is */
     lead->generation = generation;
     begin_attempt(holds, lead);
     hr_active_add(&holds->active_leads, index, &lead->place);
     return lead;
 }
 
-static void free_lead(struct hr_holds *holds, struct hr_lead *lead)
+static void free_lead(struct hr_holds *holds, struct hr_coordinator *lead)
 {
     struct hr_active *active = &holds->active_leads;
     uint32_t last = active->indices[--active->count];
     active->indices[lead->place] = last;
     holds->leads[last].place = lead->place;
-    lead->state = HR_LEAD_FREE;
+    lead->state = HR_COORDINATOR_FREE;
     lead->next = holds->lead_free;
     holds->lead_free = (uint32_t)(lead - holds->leads);
 }
 
-static struct hr_lead *find_asking(const struct hr_holds *holds, uint64_t serial)
+static struct hr_coordinator *find_asking(const struct hr_holds *holds, uint64_t serial)
 {
-    struct hr_lead *lead = &holds->leads[serial % holds->config.leads_max];
-    return lead->state == HR_LEAD_ASKING && lead->serial == serial ? lead : NULL;
+    struct hr_coordinator *lead = &holds->leads[serial % holds->config.leads_max];
+    return lead->state == HR_COORDINATOR_ASKING && lead->serial == serial ? lead : NULL;
 }
 
 /* --- settling --- */
 
 /* May the owner hold something now, or take it yet? */
-static bool may_hold(const struct hr_lead_owner *owner)
+static bool may_hold(const struct hr_coordinator_owner *owner)
 {
     return !owner->has_answered || owner->result == HR_HELD_YES || owner->is_asked_again;
 }
 
 /* Tells all owners what becomes of what they hold. */
-static void settle(struct hr_holds *holds, const struct hr_lead *lead, bool commits, struct hr_now now)
+static void settle(struct hr_holds *holds, const struct hr_coordinator *lead, bool commits, struct hr_now now)
 {
     for (uint32_t i = 0; i < lead->owner_count; i++) {
-        const struct hr_lead_owner *owner = &lead->owners[i];
+        const struct hr_coordinator_owner *owner = &lead->owners[i];
         bool keeps = commits && owner->has_answered && !owner->is_silent;
         const struct hr_wire_settle settle = {lead->serial, keeps ? HR_SETTLE_COMMIT : HR_SETTLE_GIVE_BACK,
                                               owner->is_asked_again};
@@ -113,7 +113,7 @@ static void tell_late(struct hr_holds *holds, uint64_t owner, uint64_t serial)
     hr_holds_post_settle(holds, owner, &settle);
 }
 
-void hr_lead_asked(struct hr_holds *holds, uint64_t from, uint64_t serial)
+void hr_coordinator_asked(struct hr_holds *holds, uint64_t from, uint64_t serial)
 {
     if (find_asking(holds, serial) == NULL) { /* else it will be told */
         tell_late(holds, from, serial);
@@ -123,13 +123,14 @@ void hr_lead_asked(struct hr_holds *holds, uint64_t from, uint64_t serial)
 /* --- telling the caller --- */
 
 /* Settles it, and queues it for its caller. */
-static void tell(struct hr_holds *holds, struct hr_lead *lead, enum hr_lead_outcome outcome, struct hr_now now)
+static void tell(struct hr_holds *holds, struct hr_coordinator *lead, enum hr_coordinator_outcome outcome,
+                 struct hr_now now)
 {
     uint32_t number = (uint32_t)(lead - holds->leads) + 1;
-    lead->state = HR_LEAD_TOLD; /* before its holds are settled: others that wait for them may go on at once */
+    lead->state = HR_COORDINATOR_TOLD; /* before its holds are settled: others that wait for them may go on at once */
     lead->outcome = outcome;
-    settle(holds, lead, outcome == HR_LEAD_ALLOWED, now);
-    hr_takings_drop(&holds->takings, &lead->shares);
+    settle(holds, lead, outcome == HR_COORDINATOR_ALLOWED, now);
+    hr_undo_log_drop(&holds->takings, &lead->shares);
     lead->next = 0;
     if (holds->queue_tail == 0) {
         holds->queue_head = number;
@@ -139,11 +140,12 @@ static void tell(struct hr_holds *holds, struct hr_lead *lead, enum hr_lead_outc
     holds->queue_tail = number;
 }
 
-static void fail(struct hr_holds *holds, struct hr_lead *lead, enum hr_code code, const char *words, struct hr_now now)
+static void fail(struct hr_holds *holds, struct hr_coordinator *lead, enum hr_code code, const char *words,
+                 struct hr_now now)
 {
     lead->code = code;
     lead->words = words;
-    tell(holds, lead, HR_LEAD_FAULT, now);
+    tell(holds, lead, HR_COORDINATOR_FAULT, now);
 }
 
 /* --- counters that nobody can be asked for --- */
@@ -169,7 +171,7 @@ static void fill_unavailable(const struct hr_touch *touch, bool allowed, struct 
 }
 
 /* Decides by a fair part, and notes what it took. False: the part could not be looked at. */
-static bool take_share(struct hr_holds *holds, struct hr_lead *lead, const struct hr_touch *touch, bool is_peek,
+static bool take_share(struct hr_holds *holds, struct hr_coordinator *lead, const struct hr_touch *touch, bool is_peek,
                        struct hr_held_row *row, struct hr_now now)
 {
     uint32_t taken_count;
@@ -180,7 +182,7 @@ static bool take_share(struct hr_holds *holds, struct hr_lead *lead, const struc
     if (err != HR_OK) {
         return false;
     }
-    if (taken_count > 0 && !hr_takings_add(&holds->takings, &holds->took[0], &lead->shares)) {
+    if (taken_count > 0 && !hr_undo_log_add(&holds->takings, &holds->took[0], &lead->shares)) {
         (void)hr_limiter_give_back(holds->config.limiter, &holds->took[0], now);
         return false;
     }
@@ -197,8 +199,8 @@ static bool take_share(struct hr_holds *holds, struct hr_lead *lead, const struc
 }
 
 /* Decides one counter by its limit's on_unavailable. False: it cannot be admitted. */
-static bool decide_unavailable(struct hr_holds *holds, struct hr_lead *lead, struct hr_lead_counter *counter,
-                               bool is_peek, struct hr_now now)
+static bool decide_unavailable(struct hr_holds *holds, struct hr_coordinator *lead,
+                               struct hr_coordinator_counter *counter, bool is_peek, struct hr_now now)
 {
     const struct hr_touch *touch = &counter->touch;
     enum hr_on_unavailable way = touch->limit->on_unavailable;
@@ -211,10 +213,10 @@ static bool decide_unavailable(struct hr_holds *holds, struct hr_lead *lead, str
 }
 
 /* All that have no owner to be asked. True: each admits. As soon as one does not, the rest are only looked at. */
-static bool decide_all_unavailable(struct hr_holds *holds, struct hr_lead *lead, bool admits, struct hr_now now)
+static bool decide_all_unavailable(struct hr_holds *holds, struct hr_coordinator *lead, bool admits, struct hr_now now)
 {
     for (uint32_t i = 0; i < lead->counter_count; i++) {
-        if (lead->counters[i].owner == HR_LEAD_NO_OWNER) {
+        if (lead->counters[i].owner == HR_COORDINATOR_NO_OWNER) {
             bool is_peek = !admits || lead->request.verb == HR_HOLD_PEEK;
             admits &= decide_unavailable(holds, lead, &lead->counters[i], is_peek, now);
         }
@@ -224,12 +226,12 @@ static bool decide_all_unavailable(struct hr_holds *holds, struct hr_lead *lead,
 
 /* --- which counters --- */
 
-static bool is_up_to_date(const struct hr_holds *holds, const struct hr_lead *lead)
+static bool is_up_to_date(const struct hr_holds *holds, const struct hr_coordinator *lead)
 {
     return lead->limits == hr_limiter_generation(holds->config.limiter);
 }
 
-static void note_touches(const struct hr_holds *holds, struct hr_lead *lead, const struct hr_touches *touches)
+static void note_touches(const struct hr_holds *holds, struct hr_coordinator *lead, const struct hr_touches *touches)
 {
     lead->limits = hr_limiter_generation(holds->config.limiter);
     lead->counter_count = touches->count;
@@ -241,7 +243,7 @@ static void note_touches(const struct hr_holds *holds, struct hr_lead *lead, con
 
 /* Finds what the request touches by the limits of now, into holds->touches: it is read again only where they have
  * changed. */
-static bool look_up(struct hr_holds *holds, const struct hr_lead *lead)
+static bool look_up(struct hr_holds *holds, const struct hr_coordinator *lead)
 {
     struct hr_fault fault;
     enum hr_method method = lead->request.verb == HR_HOLD_REFUND ? HR_METHOD_REFUND : HR_METHOD_CHECK;
@@ -260,19 +262,19 @@ static bool look_up(struct hr_holds *holds, const struct hr_lead *lead)
 /* --- when all have answered --- */
 
 /* Time is up, and nobody is known to be silent. A store is waited for; others' holds may stay for long. */
-static void give_up(struct hr_holds *holds, struct hr_lead *lead, struct hr_now now)
+static void give_up(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
 {
     if (lead->was_held_up && !lead->awaits_store) {
         fail(holds, lead, HR_CODE_UNAVAILABLE, "its counters wait for other requests", now);
     } else {
-        tell(holds, lead, HR_LEAD_MOVING, now);
+        tell(holds, lead, HR_COORDINATOR_MOVING, now);
     }
 }
 
-static bool has_result(const struct hr_lead *lead, enum hr_held_result result, enum hr_code *ret_code)
+static bool has_result(const struct hr_coordinator *lead, enum hr_held_result result, enum hr_code *ret_code)
 {
     for (uint32_t i = 0; i < lead->owner_count; i++) {
-        const struct hr_lead_owner *owner = &lead->owners[i];
+        const struct hr_coordinator_owner *owner = &lead->owners[i];
         if (owner->has_answered && !owner->is_silent && owner->result == result) {
             *ret_code = owner->code;
             return true;
@@ -281,30 +283,31 @@ static bool has_result(const struct hr_lead *lead, enum hr_held_result result, e
     return false;
 }
 
-static bool has_refunded(const struct hr_lead_owner *owner)
+static bool has_refunded(const struct hr_coordinator_owner *owner)
 {
     return owner->has_answered && (owner->result == HR_HELD_GIVEN || owner->result == HR_HELD_NOTHING);
 }
 
 /* What was given back stays so, whatever becomes of the other counters. */
-static void note_refunds(struct hr_lead *lead)
+static void note_refunds(struct hr_coordinator *lead)
 {
     enum hr_code code;
     lead->refunded |= has_result(lead, HR_HELD_GIVEN, &code);
     for (uint32_t i = 0; i < lead->counter_count; i++) {
-        struct hr_lead_counter *counter = &lead->counters[i];
-        counter->is_refunded |= counter->owner != HR_LEAD_NO_OWNER && has_refunded(&lead->owners[counter->owner]);
+        struct hr_coordinator_counter *counter = &lead->counters[i];
+        counter->is_refunded |=
+            counter->owner != HR_COORDINATOR_NO_OWNER && has_refunded(&lead->owners[counter->owner]);
     }
 }
 
 /* The same request once more, a little later. */
-static bool retry(struct hr_holds *holds, struct hr_lead *lead, struct hr_now now)
+static bool retry(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
 {
     hr_ns resume_at = now.steady + RETRY_NS + (hr_ns)(lead->serial * 0x9e3779b9U % (uint64_t)RETRY_SPREAD_NS);
     if (resume_at >= lead->request.deadline) {
         return false;
     }
-    lead->state = HR_LEAD_PAUSED;
+    lead->state = HR_COORDINATOR_PAUSED;
     note_refunds(lead);
     settle(holds, lead, false, now);
     begin_attempt(holds, lead);
@@ -315,17 +318,17 @@ static bool retry(struct hr_holds *holds, struct hr_lead *lead, struct hr_now no
 }
 
 /* Its counters are decided without it. */
-static void do_without(struct hr_lead *lead, uint32_t owner)
+static void do_without(struct hr_coordinator *lead, uint32_t owner)
 {
     lead->owners[owner].is_silent = true;
     for (uint32_t i = 0; i < lead->counter_count; i++) {
-        struct hr_lead_counter *counter = &lead->counters[i];
-        counter->owner = counter->owner == owner ? HR_LEAD_NO_OWNER : counter->owner;
+        struct hr_coordinator_counter *counter = &lead->counters[i];
+        counter->owner = counter->owner == owner ? HR_COORDINATOR_NO_OWNER : counter->owner;
     }
 }
 
 /* Owners that to the last say they are none. */
-static void do_without_moved(struct hr_lead *lead)
+static void do_without_moved(struct hr_coordinator *lead)
 {
     for (uint32_t i = 0; i < lead->owner_count; i++) {
         if (lead->owners[i].has_answered && lead->owners[i].result == HR_HELD_MOVED) {
@@ -334,17 +337,17 @@ static void do_without_moved(struct hr_lead *lead)
     }
 }
 
-static bool has_all_owners(const struct hr_lead *lead)
+static bool has_all_owners(const struct hr_coordinator *lead)
 {
     for (uint32_t i = 0; i < lead->counter_count; i++) {
-        if (lead->counters[i].owner == HR_LEAD_NO_OWNER && !lead->counters[i].is_refunded) {
+        if (lead->counters[i].owner == HR_COORDINATOR_NO_OWNER && !lead->counters[i].is_refunded) {
             return false;
         }
     }
     return true;
 }
 
-static void conclude_refund(struct hr_holds *holds, struct hr_lead *lead, struct hr_now now)
+static void conclude_refund(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
 {
     enum hr_code code;
     lead->is_degraded = !has_all_owners(lead);
@@ -352,11 +355,11 @@ static void conclude_refund(struct hr_holds *holds, struct hr_lead *lead, struct
     if (lead->is_degraded && !lead->refunded) {
         fail(holds, lead, HR_CODE_UNAVAILABLE, "the owner of a counter cannot be asked", now);
     } else {
-        tell(holds, lead, HR_LEAD_GIVEN, now);
+        tell(holds, lead, HR_COORDINATOR_GIVEN, now);
     }
 }
 
-static void conclude(struct hr_holds *holds, struct hr_lead *lead, struct hr_now now)
+static void conclude(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
 {
     enum hr_code code = HR_CODE_UNAVAILABLE;
     if (has_result(lead, HR_HELD_FAULT, &code)) {
@@ -382,16 +385,16 @@ static void conclude(struct hr_holds *holds, struct hr_lead *lead, struct hr_now
     bool admits = !has_result(lead, HR_HELD_NO, &code), has_owners = has_all_owners(lead);
     bool has_expired = admits && now.steady >= lead->request.expires_at; /* who asked has gone on, or will ask again */
     if (has_expired || (!has_owners && !is_up_to_date(holds, lead))) { /* or limits that say something else have come */
-        tell(holds, lead, HR_LEAD_MOVING, now);
+        tell(holds, lead, HR_COORDINATOR_MOVING, now);
     } else {
         admits = (has_owners || decide_all_unavailable(holds, lead, admits, now)) && admits;
-        tell(holds, lead, admits ? HR_LEAD_ALLOWED : HR_LEAD_DENIED, now);
+        tell(holds, lead, admits ? HR_COORDINATOR_ALLOWED : HR_COORDINATOR_DENIED, now);
     }
 }
 
 /* --- asking --- */
 
-static uint32_t owner_index(struct hr_lead *lead, uint64_t member)
+static uint32_t owner_index(struct hr_coordinator *lead, uint64_t member)
 {
     for (uint32_t i = 0; i < lead->owner_count; i++) {
         if (lead->owners[i].member == member) {
@@ -401,19 +404,19 @@ static uint32_t owner_index(struct hr_lead *lead, uint64_t member)
     if (lead->owner_count == HR_HOLD_OWNERS_MAX) {
         return HR_NO_ENTRY;
     }
-    lead->owners[lead->owner_count] = (struct hr_lead_owner){.member = member};
+    lead->owners[lead->owner_count] = (struct hr_coordinator_owner){.member = member};
     return lead->owner_count++;
 }
 
 enum split { SPLIT_DONE, SPLIT_MOVING, SPLIT_TOO_MANY };
 
 /* Finds out who owns which of the touched counters. */
-static enum split split_by_owner(struct hr_holds *holds, struct hr_lead *lead, hr_ns now)
+static enum split split_by_owner(struct hr_holds *holds, struct hr_coordinator *lead, hr_ns now)
 {
     for (uint32_t i = 0; i < lead->counter_count; i++) {
-        struct hr_lead_counter *counter = &lead->counters[i];
+        struct hr_coordinator_counter *counter = &lead->counters[i];
         struct hr_place place = hr_place_of(&holds->config.places, counter->touch.counter, now);
-        counter->owner = HR_LEAD_NO_OWNER;
+        counter->owner = HR_COORDINATOR_NO_OWNER;
         counter->has_row = false;
         if (counter->is_refunded) {
             continue;
@@ -436,7 +439,7 @@ static enum split split_by_owner(struct hr_holds *holds, struct hr_lead *lead, h
 }
 
 /* Writes into holds->wire what is asked of one owner. */
-static void fill_hold(struct hr_holds *holds, const struct hr_lead *lead, uint32_t owner, hr_ns now)
+static void fill_hold(struct hr_holds *holds, const struct hr_coordinator *lead, uint32_t owner, hr_ns now)
 {
     struct hr_wire_hold *hold = &holds->wire;
     hr_ns left = lead->request.deadline > now ? lead->request.deadline - now : 0;
@@ -455,19 +458,19 @@ static void fill_hold(struct hr_holds *holds, const struct hr_lead *lead, uint32
     }
 }
 
-static void post_hold(struct hr_holds *holds, const struct hr_lead *lead, uint32_t owner, hr_ns now)
+static void post_hold(struct hr_holds *holds, const struct hr_coordinator *lead, uint32_t owner, hr_ns now)
 {
     struct hr_le_writer out = hr_le_writer_of(holds->letter, sizeof(holds->letter));
     fill_hold(holds, lead, owner, now);
     hr_wire_put_hold(&out, &holds->wire);
-    hr_holds_post(holds, lead->owners[owner].member, HR_LETTER_HOLD, &out);
+    hr_holds_post(holds, lead->owners[owner].member, HR_PEER_MESSAGE_HOLD, &out);
 }
 
-static void post_again(struct hr_holds *holds, struct hr_lead *lead, hr_ns now)
+static void post_again(struct hr_holds *holds, struct hr_coordinator *lead, hr_ns now)
 {
     lead->resend_at = now + RESEND_NS;
     for (uint32_t i = 0; i < lead->owner_count; i++) {
-        struct hr_lead_owner *owner = &lead->owners[i];
+        struct hr_coordinator_owner *owner = &lead->owners[i];
         if (owner->is_asked && !owner->has_answered && owner->member != hr_holds_self(holds)) {
             owner->is_asked_again = true;
             post_hold(holds, lead, i, now);
@@ -476,12 +479,12 @@ static void post_again(struct hr_holds *holds, struct hr_lead *lead, hr_ns now)
 }
 
 /* Asks those owners that were not asked yet. False: there are none. */
-static bool ask_others(struct hr_holds *holds, struct hr_lead *lead, hr_ns now)
+static bool ask_others(struct hr_holds *holds, struct hr_coordinator *lead, hr_ns now)
 {
     enum hr_code code;
     bool any = false, is_denied = has_result(lead, HR_HELD_NO, &code);
     for (uint32_t i = 0; i < lead->owner_count; i++) {
-        struct hr_lead_owner *owner = &lead->owners[i];
+        struct hr_coordinator_owner *owner = &lead->owners[i];
         if (!owner->is_asked) {
             any = owner->is_asked = true;
             owner->takes = lead->request.verb == HR_HOLD_TAKE && !is_denied;
@@ -495,7 +498,7 @@ static bool ask_others(struct hr_holds *holds, struct hr_lead *lead, hr_ns now)
 }
 
 /* Does an answer that has come make it useless to ask the others? */
-static bool is_hindered(const struct hr_lead *lead)
+static bool is_hindered(const struct hr_coordinator *lead)
 {
     bool is = false;
     for (uint32_t i = 0; i < lead->owner_count; i++) {
@@ -508,10 +511,10 @@ static bool is_hindered(const struct hr_lead *lead)
 }
 
 /* Goes on when all that were asked have answered, or are done without. */
-static void go_on(struct hr_holds *holds, struct hr_lead *lead, struct hr_now now)
+static void go_on(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
 {
     for (uint32_t i = 0; i < lead->owner_count; i++) {
-        const struct hr_lead_owner *owner = &lead->owners[i];
+        const struct hr_coordinator_owner *owner = &lead->owners[i];
         if (owner->is_asked && !owner->has_answered && !owner->is_silent) {
             return;
         }
@@ -522,12 +525,12 @@ static void go_on(struct hr_holds *holds, struct hr_lead *lead, struct hr_now no
 }
 
 /* This node's own counters come first, for they may deny. */
-static void ask(struct hr_holds *holds, struct hr_lead *lead, struct hr_now now)
+static void ask(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
 {
-    lead->state = HR_LEAD_ASKING;
+    lead->state = HR_COORDINATOR_ASKING;
     hr_holds_wake_by(holds, lead->request.deadline);
     for (uint32_t i = 0; i < lead->owner_count; i++) {
-        struct hr_lead_owner *owner = &lead->owners[i];
+        struct hr_coordinator_owner *owner = &lead->owners[i];
         if (owner->member == hr_holds_self(holds)) {
             owner->is_asked = true;
             owner->takes = lead->request.verb == HR_HOLD_TAKE;
@@ -539,11 +542,11 @@ static void ask(struct hr_holds *holds, struct hr_lead *lead, struct hr_now now)
     go_on(holds, lead, now);
 }
 
-static void begin(struct hr_holds *holds, struct hr_lead *lead, struct hr_now now)
+static void begin(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
 {
     if (!is_up_to_date(holds, lead)) {
         if (lead->refunded) { /* by the limits before: nothing is given back twice */
-            tell(holds, lead, HR_LEAD_GIVEN, now);
+            tell(holds, lead, HR_COORDINATOR_GIVEN, now);
             return;
         }
         if (!look_up(holds, lead)) {
@@ -558,7 +561,7 @@ static void begin(struct hr_holds *holds, struct hr_lead *lead, struct hr_now no
         lead->resume_at = now.steady + MOVING_AGAIN_NS;
         hr_holds_wake_by(holds, lead->resume_at);
         if (now.steady >= lead->request.deadline) {
-            tell(holds, lead, lead->refunded ? HR_LEAD_GIVEN : HR_LEAD_MOVING, now);
+            tell(holds, lead, lead->refunded ? HR_COORDINATOR_GIVEN : HR_COORDINATOR_MOVING, now);
         }
         return;
     case SPLIT_TOO_MANY:
@@ -571,9 +574,9 @@ static void begin(struct hr_holds *holds, struct hr_lead *lead, struct hr_now no
     }
 }
 
-enum hr_err hr_holds_lead(struct hr_holds *holds, const struct hr_lead_request *request, struct hr_now now)
+enum hr_err hr_holds_lead(struct hr_holds *holds, const struct hr_coordinator_request *request, struct hr_now now)
 {
-    struct hr_lead *lead = new_lead(holds);
+    struct hr_coordinator *lead = new_lead(holds);
     if (lead == NULL) {
         return HR_E_FULL;
     }
@@ -590,11 +593,11 @@ enum hr_err hr_holds_lead(struct hr_holds *holds, const struct hr_lead_request *
 /* --- answers --- */
 
 /* The rows come in the order in which the owner's counters were asked for. */
-static void note_rows(struct hr_lead *lead, uint32_t owner, const struct hr_wire_held *held)
+static void note_rows(struct hr_coordinator *lead, uint32_t owner, const struct hr_wire_held *held)
 {
     uint32_t row = 0;
     for (uint32_t i = 0; i < lead->counter_count; i++) {
-        struct hr_lead_counter *counter = &lead->counters[i];
+        struct hr_coordinator_counter *counter = &lead->counters[i];
         if (counter->owner == owner && row < held->row_count) {
             counter->row = held->rows[row++];
             counter->has_row = true;
@@ -602,7 +605,7 @@ static void note_rows(struct hr_lead *lead, uint32_t owner, const struct hr_wire
     }
 }
 
-static struct hr_lead_owner *find_owner(struct hr_lead *lead, uint64_t member)
+static struct hr_coordinator_owner *find_owner(struct hr_coordinator *lead, uint64_t member)
 {
     for (uint32_t i = 0; lead != NULL && i < lead->owner_count; i++) {
         if (lead->owners[i].member == member) {
@@ -612,10 +615,10 @@ static struct hr_lead_owner *find_owner(struct hr_lead *lead, uint64_t member)
     return NULL;
 }
 
-void hr_lead_held(struct hr_holds *holds, uint64_t from, const struct hr_wire_held *held, struct hr_now now)
+void hr_coordinator_held(struct hr_holds *holds, uint64_t from, const struct hr_wire_held *held, struct hr_now now)
 {
-    struct hr_lead *lead = find_asking(holds, held->serial);
-    struct hr_lead_owner *owner = find_owner(lead, from);
+    struct hr_coordinator *lead = find_asking(holds, held->serial);
+    struct hr_coordinator_owner *owner = find_owner(lead, from);
     if (owner == NULL && held->result == HR_HELD_YES && from != hr_holds_self(holds)) {
         tell_late(holds, from, held->serial); /* nobody waits for it any more */
     }
@@ -634,13 +637,13 @@ void hr_lead_held(struct hr_holds *holds, uint64_t from, const struct hr_wire_he
 
 /* Others are asked when this node's own part is done, which may have waited for the store. Not so a refund, and what it
  * has given back is not to be given back again. */
-static bool were_asked_late(const struct hr_lead *lead)
+static bool were_asked_late(const struct hr_coordinator *lead)
 {
     return lead->request.verb != HR_HOLD_REFUND &&
            lead->asked_at - lead->began_at > (lead->request.deadline - lead->began_at) / LATE_PARTS;
 }
 
-static void tend_asking(struct hr_holds *holds, struct hr_lead *lead, struct hr_now now)
+static void tend_asking(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
 {
     if (now.steady < lead->request.deadline) {
         if (now.steady >= lead->resend_at) {
@@ -660,27 +663,27 @@ static void tend_asking(struct hr_holds *holds, struct hr_lead *lead, struct hr_
     conclude(holds, lead, now);
 }
 
-static hr_ns next_at(const struct hr_lead *lead)
+static hr_ns next_at(const struct hr_coordinator *lead)
 {
     switch (lead->state) {
-    case HR_LEAD_PAUSED:
+    case HR_COORDINATOR_PAUSED:
         return lead->resume_at;
-    case HR_LEAD_ASKING:
+    case HR_COORDINATOR_ASKING:
         return lead->resend_at < lead->request.deadline ? lead->resend_at : lead->request.deadline;
-    case HR_LEAD_TOLD:
-    case HR_LEAD_FREE:
+    case HR_COORDINATOR_TOLD:
+    case HR_COORDINATOR_FREE:
         break;
     }
     return INT64_MAX;
 }
 
-void hr_lead_tick(struct hr_holds *holds, struct hr_now now)
+void hr_coordinator_tick(struct hr_holds *holds, struct hr_now now)
 {
     for (uint32_t i = holds->active_leads.count; i-- > 0;) { /* none goes meanwhile */
-        struct hr_lead *lead = &holds->leads[holds->active_leads.indices[i]];
-        if (lead->state == HR_LEAD_PAUSED && now.steady >= lead->resume_at) {
+        struct hr_coordinator *lead = &holds->leads[holds->active_leads.indices[i]];
+        if (lead->state == HR_COORDINATOR_PAUSED && now.steady >= lead->resume_at) {
             begin(holds, lead, now);
-        } else if (lead->state == HR_LEAD_ASKING) {
+        } else if (lead->state == HR_COORDINATOR_ASKING) {
             tend_asking(holds, lead, now);
         }
         hr_holds_wake_by(holds, next_at(lead));
@@ -689,7 +692,7 @@ void hr_lead_tick(struct hr_holds *holds, struct hr_now now)
 
 /* --- the decision --- */
 
-static const struct hr_lead_counter *find_counter(const struct hr_lead *lead, struct hr_id128 id)
+static const struct hr_coordinator_counter *find_counter(const struct hr_coordinator *lead, struct hr_id128 id)
 {
     for (uint32_t i = 0; i < lead->counter_count; i++) {
         if (lead->counters[i].has_row && hr_id128_equal(lead->counters[i].touch.counter, id)) {
@@ -727,20 +730,20 @@ static void begin_decision(struct hr_decision *decision, bool is_taken)
 }
 
 /* A limit that has come since, or that had no say when its owner looked and has one now. */
-static bool had_no_say(const struct hr_touch *touch, const struct hr_lead_counter *counter, bool is_taken)
+static bool had_no_say(const struct hr_touch *touch, const struct hr_coordinator_counter *counter, bool is_taken)
 {
     return counter == NULL || (is_taken && !counter->row.allowed && touch->limit->mode == HR_ENFORCE);
 }
 
 /* False: what denied the request is not there any more, or has no say now. Nothing was taken. */
-static bool fill_decision(struct hr_holds *holds, const struct hr_lead *lead)
+static bool fill_decision(struct hr_holds *holds, const struct hr_coordinator *lead)
 {
     struct hr_decision *decision = &holds->after;
-    bool is_taken = lead->outcome == HR_LEAD_ALLOWED;
+    bool is_taken = lead->outcome == HR_COORDINATOR_ALLOWED;
     begin_decision(decision, is_taken);
     for (uint32_t i = 0; i < holds->touches.count; i++) {
         const struct hr_touch *touch = &holds->touches.at[i];
-        const struct hr_lead_counter *counter = find_counter(lead, touch->counter);
+        const struct hr_coordinator_counter *counter = find_counter(lead, touch->counter);
         if (had_no_say(touch, counter, is_taken)) {
             continue;
         }
@@ -757,11 +760,11 @@ static bool fill_decision(struct hr_holds *holds, const struct hr_lead *lead)
     return is_taken || decision->decided_by != NULL;
 }
 
-static void count_done(struct hr_holds *holds, const struct hr_lead *lead)
+static void count_done(struct hr_holds *holds, const struct hr_coordinator *lead)
 {
-    holds->counts.admitted += lead->outcome == HR_LEAD_ALLOWED;
-    holds->counts.denied += lead->outcome == HR_LEAD_DENIED;
-    holds->counts.faults += lead->outcome == HR_LEAD_FAULT;
+    holds->counts.admitted += lead->outcome == HR_COORDINATOR_ALLOWED;
+    holds->counts.denied += lead->outcome == HR_COORDINATOR_DENIED;
+    holds->counts.faults += lead->outcome == HR_COORDINATOR_FAULT;
     holds->counts.degraded += lead->is_degraded;
 }
 
@@ -770,33 +773,34 @@ bool hr_holds_has_done(const struct hr_holds *holds)
     return holds->queue_head != 0;
 }
 
-bool hr_holds_next_done(struct hr_holds *holds, struct hr_now now, struct hr_lead_done *ret_done)
+bool hr_holds_next_done(struct hr_holds *holds, struct hr_now now, struct hr_coordinator_done *ret_done)
 {
     (void)now;
     if (holds->queue_head == 0) {
         return false;
     }
-    struct hr_lead *lead = &holds->leads[holds->queue_head - 1];
+    struct hr_coordinator *lead = &holds->leads[holds->queue_head - 1];
     holds->queue_head = lead->next;
     holds->queue_tail = holds->queue_head == 0 ? 0 : holds->queue_tail;
-    bool is_moving = lead->outcome == HR_LEAD_MOVING;
-    bool is_fault = !is_moving && (lead->outcome == HR_LEAD_FAULT || !look_up(holds, lead));
-    *ret_done = (struct hr_lead_done){
+    bool is_moving = lead->outcome == HR_COORDINATOR_MOVING;
+    bool is_fault = !is_moving && (lead->outcome == HR_COORDINATOR_FAULT || !look_up(holds, lead));
+    *ret_done = (struct hr_coordinator_done){
         .job = lead->request.job,
         .verb = lead->request.verb,
         .has_id = lead->request.has_id,
         .params = lead->request.params,
         .is_moving = is_moving,
         .is_fault = is_fault,
-        .code = lead->outcome == HR_LEAD_FAULT ? lead->code : HR_CODE_INTERNAL,
-        .words = lead->outcome == HR_LEAD_FAULT ? lead->words : "the limits changed while the request was decided",
+        .code = lead->outcome == HR_COORDINATOR_FAULT ? lead->code : HR_CODE_INTERNAL,
+        .words =
+            lead->outcome == HR_COORDINATOR_FAULT ? lead->words : "the limits changed while the request was decided",
         .degraded = lead->is_degraded,
         .refunded = lead->refunded,
         .detail = lead->request.detail,
         .first_counter = lead->counter_count > 0 ? lead->counters[0].touch.counter : (struct hr_id128){0, 0},
         .decision = &holds->after,
     };
-    if (!is_moving && !is_fault && lead->outcome != HR_LEAD_GIVEN) {
+    if (!is_moving && !is_fault && lead->outcome != HR_COORDINATOR_GIVEN) {
         /* Where the limits have changed, it may be led again by those of now. */
         ret_done->is_moving = !fill_decision(holds, lead) && !is_up_to_date(holds, lead);
     }

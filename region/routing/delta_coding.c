@@ -4,27 +4,27 @@
 
 #include "base/load.h"
 
-static_assert(HR_TEXTS_SHARED_MAX <= UINT8_MAX, "what is shared is told by a byte");
+static_assert(HR_DELTA_CODING_SHARED_MAX <= UINT8_MAX, "what is shared is told by a byte");
 
-void hr_texts_begin(struct hr_texts *texts)
+void hr_delta_coding_begin(struct hr_delta_coding *texts)
 {
     texts->has_first = false;
     texts->first = (struct hr_span){"", 0};
 }
 
-static void note_first(struct hr_texts *texts, struct hr_span text)
+static void note_first(struct hr_delta_coding *texts, struct hr_span text)
 {
     if (!texts->has_first) {
         texts->has_first = true;
-        texts->first = text.bytes <= HR_TEXTS_SHARED_MAX ? text : (struct hr_span){"", 0};
+        texts->first = text.bytes <= HR_DELTA_CODING_SHARED_MAX ? text : (struct hr_span){"", 0};
     }
 }
 
 /* How many bytes a text may share with the first. */
-static uint32_t shared_max(const struct hr_texts *texts, size_t bytes)
+static uint32_t shared_max(const struct hr_delta_coding *texts, size_t bytes)
 {
     size_t least = texts->first.bytes < bytes ? texts->first.bytes : bytes;
-    return bytes <= HR_TEXTS_SHARED_MAX ? (uint32_t)least : 0;
+    return bytes <= HR_DELTA_CODING_SHARED_MAX ? (uint32_t)least : 0;
 }
 
 /* How many of the first bytes are the same, of at most so many. */
@@ -64,7 +64,7 @@ static const char *end_of(struct hr_span text)
     return text.at + text.bytes;
 }
 
-void hr_texts_put(struct hr_texts *texts, struct hr_span text, struct hr_le_writer *out)
+void hr_delta_coding_put(struct hr_delta_coding *texts, struct hr_span text, struct hr_le_writer *out)
 {
     uint32_t most = shared_max(texts, text.bytes);
     uint32_t front = same_front(texts->first.at, text.at, most);
@@ -74,7 +74,7 @@ void hr_texts_put(struct hr_texts *texts, struct hr_span text, struct hr_le_writ
     hr_le_write_u8(out, (uint8_t)back);
     hr_le_write_u16(out, (uint16_t)between);
     hr_le_write_bytes(out, text.at + front, between);
-    if (!texts->has_first && text.bytes <= HR_TEXTS_SHARED_MAX) {
+    if (!texts->has_first && text.bytes <= HR_DELTA_CODING_SHARED_MAX) {
         memcpy(texts->copy, text.at, text.bytes);
         text.at = texts->copy;
     }
@@ -90,7 +90,8 @@ static bool is_most(const struct hr_pieces *text, struct hr_span first, uint32_t
            (front + back == most || first.at[first.bytes - back - 1] != *(end_of(text->between) - 1));
 }
 
-bool hr_texts_get(struct hr_texts *texts, struct hr_le_reader *in, uint32_t bytes_max, struct hr_pieces *ret_text)
+bool hr_delta_coding_get(struct hr_delta_coding *texts, struct hr_le_reader *in, uint32_t bytes_max,
+                         struct hr_pieces *ret_text)
 {
     const struct hr_span first = texts->first;
     uint32_t front = hr_le_read_u8(in), back = hr_le_read_u8(in), bytes = hr_le_read_u16(in);

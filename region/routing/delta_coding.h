@@ -1,11 +1,11 @@
-/* Texts: those of one letter, each written by what tells it from the first.
+/* Delta coding: those of one letter, each written by what tells it from the first.
  *
  *   text     front u8, back u8, bytes u16, then as many bytes: what lies between the first `front` bytes of the
  * letter's first text and its last `back`
  *
  * Requests that go together mostly differ in a few bytes, and so do their answers: what is not written need not be
- * sealed, carried and opened. A text longer than HR_TEXTS_SHARED_MAX shares nothing with any. There is one way to write
- * a text: as much as can be is shared, at the front first; and a reader takes nothing else.
+ * sealed, carried and opened. A text longer than HR_DELTA_CODING_SHARED_MAX shares nothing with any. There is one way
+ * to write a text: as much as can be is shared, at the front first; and a reader takes nothing else.
  *
  * Thread: the owner's. Pure. Memory: the caller's. Every call is O(bytes of the text). */
 #ifndef HR_REGION_ROUTING_DELTA_CODING_H
@@ -18,7 +18,7 @@
 #include "base/le.h"
 #include "base/span.h"
 
-#define HR_TEXTS_SHARED_MAX 255U
+#define HR_DELTA_CODING_SHARED_MAX 255U
 
 /* What a text may add to a letter, besides its bytes. */
 #define HR_TEXT_HEAD_BYTES 4U
@@ -29,10 +29,10 @@ struct hr_pieces {
 };
 
 /* What is known of a letter. */
-struct hr_texts {
+struct hr_delta_coding {
     bool has_first;
-    struct hr_span first;           /* a reader's lies in the letter */
-    char copy[HR_TEXTS_SHARED_MAX]; /* a writer's here, where it may be shared */
+    struct hr_span first;                  /* a reader's lies in the letter */
+    char copy[HR_DELTA_CODING_SHARED_MAX]; /* a writer's here, where it may be shared */
 };
 
 static inline struct hr_pieces hr_pieces_of(struct hr_span whole)
@@ -56,13 +56,14 @@ static inline void hr_pieces_copy(const struct hr_pieces *text, char *to)
 }
 
 /* Of a letter that has no text yet. */
-void hr_texts_begin(struct hr_texts *texts);
+void hr_delta_coding_begin(struct hr_delta_coding *texts);
 
 /* Requires: the text has at most UINT16_MAX bytes. */
-void hr_texts_put(struct hr_texts *texts, struct hr_span text, struct hr_le_writer *out);
+void hr_delta_coding_put(struct hr_delta_coding *texts, struct hr_span text, struct hr_le_writer *out);
 
 /* False: more than bytes_max, or not what put writes; of a letter that ends early the reader has failed, as with
  * base/le.h. The pieces are borrowed from the letter. */
-bool hr_texts_get(struct hr_texts *texts, struct hr_le_reader *in, uint32_t bytes_max, struct hr_pieces *ret_text);
+bool hr_delta_coding_get(struct hr_delta_coding *texts, struct hr_le_reader *in, uint32_t bytes_max,
+                         struct hr_pieces *ret_text);
 
 #endif

@@ -28,7 +28,7 @@ struct hr_holds *hr_holds_init(const struct hr_holds_config *config, struct hr_b
     struct hr_holds parts = {.config = *config, .clock = 1, .wake_at = INT64_MAX};
     struct hr_holds *holds = hr_bump_take(bump, 1, sizeof(*holds), 64);
     hr_blocks_init(&parts.blocks, 2 * config->holds_max, bump);
-    hr_takings_init(&parts.takings, 4 * config->holds_max + 2 * HR_TOUCHED_MAX, bump);
+    hr_undo_log_init(&parts.takings, 4 * config->holds_max + 2 * HR_TOUCHED_MAX, bump);
     uint32_t bucket_count = 64;
     while (bucket_count < config->holds_max) {
         bucket_count *= 2;
@@ -40,7 +40,7 @@ struct hr_holds *hr_holds_init(const struct hr_holds_config *config, struct hr_b
     parts.buckets = hr_bump_take(bump, bucket_count, sizeof(uint32_t), 64);
     parts.active_holds.indices = hr_bump_take(bump, config->holds_max, sizeof(uint32_t), 64);
     parts.due = hr_bump_take(bump, config->holds_max, sizeof(uint32_t), 64);
-    parts.leads = hr_bump_take(bump, config->leads_max, sizeof(struct hr_lead), 64);
+    parts.leads = hr_bump_take(bump, config->leads_max, sizeof(struct hr_coordinator), 64);
     parts.active_leads.indices = hr_bump_take(bump, config->leads_max, sizeof(uint32_t), 64);
     parts.hold_free = parts.lead_free = HR_NO_ENTRY;
     if (holds != NULL) {
@@ -109,9 +109,9 @@ static struct hr_hold *find_hold(struct hr_holds *holds, struct hr_hold_key key)
 
 /* --- letters --- */
 
-void hr_holds_post(struct hr_holds *holds, uint64_t to, enum hr_letter_kind kind, const struct hr_le_writer *body)
+void hr_holds_post(struct hr_holds *holds, uint64_t to, enum hr_peer_message_kind kind, const struct hr_le_writer *body)
 {
-    const struct hr_letter letter = {
+    const struct hr_peer_message letter = {
         .to = to, .lane = HR_LANE_PEER, .kind = kind, .body = {(const char *)body->at, body->used}};
     (void)hr_outbox_put(holds->config.outbox, &letter); /* one that finds no room is lost, as on the way */
 }
@@ -121,7 +121,7 @@ void hr_holds_post_settle(struct hr_holds *holds, uint64_t to, const struct hr_w
     uint8_t bytes[HR_SETTLE_BYTES];
     struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
     hr_wire_put_settle(&out, settle);
-    hr_holds_post(holds, to, HR_LETTER_SETTLE, &out);
+    hr_holds_post(holds, to, HR_PEER_MESSAGE_SETTLE, &out);
 }
 
 bool hr_holds_of_partition(const struct hr_holds *holds, uint32_t partition)
@@ -145,11 +145,11 @@ static struct hr_span tell_lead(struct hr_holds *holds, struct hr_hold_key key, 
     struct hr_le_writer out = hr_le_writer_of(holds->letter, sizeof(holds->letter));
     holds->held.serial = key.serial;
     if (key.lead == hr_holds_self(holds)) {
-        hr_lead_held(holds, key.lead, &holds->held, now);
+        hr_coordinator_held(holds, key.lead, &holds->held, now);
         return HR_SPAN("");
     }
     hr_wire_put_held(&out, &holds->held);
-    hr_holds_post(holds, key.lead, HR_LETTER_HELD, &out);
+    hr_holds_post(holds, key.lead, HR_PEER_MESSAGE_HELD, &out);
     return (struct hr_span){(const char *)out.at, out.used};
 }
 
@@ -253,17 +253,17 @@ static bool deny_or_wait(struct hr_holds *holds, struct hr_hold *hold, struct hr
             return fail(holds, hold, err, now);
         }
     }
-    enum hr_way way = hr_hold_way(holds, hold, &whom);
-    way = way == HR_WAY_DIE && holds->wire.verb != HR_HOLD_TAKE ? HR_WAY_WAIT
-                                                                : way; /* nobody waits for who holds nothing */
-    hr_ns until = way == HR_WAY_DIE && hold->die_at < hold->wait_until ? hold->die_at : hold->wait_until;
-    if (way != HR_WAY_FREE && now.steady < until) {
+    enum hr_outbound way = hr_hold_way(holds, hold, &whom);
+    way = way == HR_OUTBOUND_DIE && holds->wire.verb != HR_HOLD_TAKE ? HR_OUTBOUND_WAIT
+                                                                     : way; /* nobody waits for who holds nothing */
+    hr_ns until = way == HR_OUTBOUND_DIE && hold->die_at < hold->wait_until ? hold->die_at : hold->wait_until;
+    if (way != HR_OUTBOUND_FREE && now.steady < until) {
         hr_hold_wait_for(holds, hold, whom, until);
         return false;
     }
-    if (way != HR_WAY_FREE) {
+    if (way != HR_OUTBOUND_FREE) {
         holds->counts.died++;
-        return answer_plainly(holds, hold, way == HR_WAY_DIE ? HR_HELD_RETRY : HR_HELD_BUSY, 0, now);
+        return answer_plainly(holds, hold, way == HR_OUTBOUND_DIE ? HR_HELD_RETRY : HR_HELD_BUSY, 0, now);
     }
     if (holds->wire.verb != HR_HOLD_PEEK) { /* once more, for the tally alone: it consumes nothing */
         request->peek = false;
@@ -278,9 +278,9 @@ static bool deny_or_wait(struct hr_holds *holds, struct hr_hold *hold, struct hr
 static void open_hold(struct hr_holds *holds, struct hr_hold *hold, uint32_t taken_count, hr_ns now)
 {
     for (uint32_t i = 0; i < taken_count; i++) {
-        (void)hr_takings_add(&holds->takings, &holds->took[i], &hold->taken); /* there is room: take has looked */
+        (void)hr_undo_log_add(&holds->takings, &holds->took[i], &hold->taken); /* there is room: take has looked */
     }
-    hr_takings_file(&holds->takings, hold->taken, (uint32_t)(hold - holds->holds));
+    hr_undo_log_file(&holds->takings, hold->taken, (uint32_t)(hold - holds->holds));
     hold->state = HR_HOLD_OPEN;
     holds->waiting_count--;
     /* The lead is here, and will settle it; or it is as good as here. */
@@ -296,7 +296,7 @@ static void open_hold(struct hr_holds *holds, struct hr_hold *hold, uint32_t tak
 static bool take(struct hr_holds *holds, struct hr_hold *hold, struct hr_request *request, struct hr_now now)
 {
     uint32_t taken_count;
-    if (!hr_takings_has_room(&holds->takings, holds->wire.counter_count)) {
+    if (!hr_undo_log_has_room(&holds->takings, holds->wire.counter_count)) {
         return fail(holds, hold, HR_E_FULL, now);
     }
     request->peek = false;
@@ -383,7 +383,8 @@ static void try_again(struct hr_holds *holds, struct hr_hold *hold, struct hr_no
 static void post_again(struct hr_holds *holds, const struct hr_hold *hold)
 {
     struct hr_span held = hr_blocks_bytes(&holds->blocks, hold->held);
-    const struct hr_letter letter = {.to = hold->key.lead, .lane = HR_LANE_PEER, .kind = HR_LETTER_HELD, .body = held};
+    const struct hr_peer_message letter = {
+        .to = hold->key.lead, .lane = HR_LANE_PEER, .kind = HR_PEER_MESSAGE_HELD, .body = held};
     if (held.bytes > 0) {
         (void)hr_outbox_put(holds->config.outbox, &letter);
     }
@@ -449,8 +450,8 @@ static void close_hold(struct hr_holds *holds, struct hr_hold *hold, bool is_ask
         hr_recent_add(&holds->settled, hold->key.lead, hold->key.serial, HR_SETTLED);
     }
     if (hold->state == HR_HOLD_OPEN) {
-        hr_takings_unfile(&holds->takings, hold->taken);
-        hr_takings_drop(&holds->takings, &hold->taken);
+        hr_undo_log_unfile(&holds->takings, hold->taken);
+        hr_undo_log_drop(&holds->takings, &hold->taken);
         holds->open_count--;
     }
     while (hold->waiters != 0) {
@@ -463,7 +464,7 @@ static void give_back(struct hr_holds *holds, uint32_t chain, struct hr_now now)
 {
     for (uint32_t number = chain; number != 0; number = holds->takings.all[number].next) {
         const struct hr_taken *taken = &holds->takings.all[number].taken;
-        hr_takings_give_back(&holds->takings, number, holds->config.limiter, now);
+        hr_undo_log_give_back(&holds->takings, number, holds->config.limiter, now);
         holds->returns[taken->counter.lo % HR_RETURNS_COUNT] = ++holds->events;
     }
 }
@@ -495,7 +496,7 @@ static void receive_settle(struct hr_holds *holds, uint64_t from, struct hr_span
         return;
     }
     if (settle.verb == HR_SETTLE_ASK) {
-        hr_lead_asked(holds, from, settle.serial);
+        hr_coordinator_asked(holds, from, settle.serial);
     } else {
         hr_owner_settle(holds, from, &settle, now);
     }
@@ -536,7 +537,7 @@ uint32_t hr_holds_take(struct hr_holds *holds, struct hr_counters part, uint64_t
     uint32_t count;
     const struct hr_request request = {
         .cost = cost, .serial = (*holds->config.request_serial)++, .is_trial = true, .brief = !detail};
-    if (holds->active_holds.count == holds->config.holds_max || !hr_takings_has_room(&holds->takings, part.count)) {
+    if (holds->active_holds.count == holds->config.holds_max || !hr_undo_log_has_room(&holds->takings, part.count)) {
         return 0;
     }
     enum hr_err err =
@@ -575,21 +576,21 @@ void hr_owner_try_due(struct hr_holds *holds, struct hr_now now)
     }
 }
 
-void hr_holds_receive(struct hr_holds *holds, uint64_t from, enum hr_letter_kind kind, struct hr_span body,
+void hr_holds_receive(struct hr_holds *holds, uint64_t from, enum hr_peer_message_kind kind, struct hr_span body,
                       struct hr_now now)
 {
     switch ((int)kind) {
-    case HR_LETTER_HOLD:
+    case HR_PEER_MESSAGE_HOLD:
         if (hr_wire_get_hold(body, &holds->wire) == HR_OK) {
             hr_owner_hold(holds, from, now);
         }
         break;
-    case HR_LETTER_HELD:
+    case HR_PEER_MESSAGE_HELD:
         if (hr_wire_get_held(body, &holds->held) == HR_OK) {
-            hr_lead_held(holds, from, &holds->held, now);
+            hr_coordinator_held(holds, from, &holds->held, now);
         }
         break;
-    case HR_LETTER_SETTLE:
+    case HR_PEER_MESSAGE_SETTLE:
         receive_settle(holds, from, body, now);
         break;
     default:
@@ -629,7 +630,7 @@ void hr_holds_tick(struct hr_holds *holds, struct hr_now now)
             hr_holds_wake_by(holds, hold->ask_at);
         }
     }
-    hr_lead_tick(holds, now);
+    hr_coordinator_tick(holds, now);
     hr_holds_stir(holds, now);
 }
 

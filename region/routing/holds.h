@@ -56,7 +56,7 @@ struct hr_holds_config {
 struct hr_holds;
 
 /* A request to be led. Its params are borrowed until it is done. */
-struct hr_lead_request {
+struct hr_coordinator_request {
     uint64_t job; /* the caller's name for it */
     enum hr_hold_verb verb;
     bool has_id, detail; /* come back when it is done */
@@ -68,7 +68,7 @@ struct hr_lead_request {
     hr_ns expires_at; /* whoever asked may have gone on without an answer: nothing is committed from then on */
 };
 
-struct hr_lead_done {
+struct hr_coordinator_done {
     uint64_t job;
     enum hr_hold_verb verb;
     bool has_id;           /* as it was said */
@@ -95,16 +95,17 @@ struct hr_holds_counts {
 struct hr_holds *hr_holds_init(const struct hr_holds_config *config, struct hr_bump *bump);
 
 /* HR_E_FULL: too many requests are led already. */
-HR_MUST enum hr_err hr_holds_lead(struct hr_holds *holds, const struct hr_lead_request *request, struct hr_now now);
+HR_MUST enum hr_err hr_holds_lead(struct hr_holds *holds, const struct hr_coordinator_request *request,
+                                  struct hr_now now);
 
 /* Has next_done any? */
 bool hr_holds_has_done(const struct hr_holds *holds);
 
 /* The next request that has come to its end. False: none has. */
-bool hr_holds_next_done(struct hr_holds *holds, struct hr_now now, struct hr_lead_done *ret_done);
+bool hr_holds_next_done(struct hr_holds *holds, struct hr_now now, struct hr_coordinator_done *ret_done);
 
 /* A letter of kind HOLD, HELD or SETTLE. What cannot be read is ignored. */
-void hr_holds_receive(struct hr_holds *holds, uint64_t from, enum hr_letter_kind kind, struct hr_span body,
+void hr_holds_receive(struct hr_holds *holds, uint64_t from, enum hr_peer_message_kind kind, struct hr_span body,
                       struct hr_now now);
 
 /* Takes what a request costs in these counters of this node, until the caller settles that, which is soon: others may

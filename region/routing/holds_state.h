@@ -60,11 +60,17 @@ struct hr_hold {
  *   PAUSED <--> ASKING --> TOLD (settled, and to be handed to the caller) --> gone
  *
  * Each attempt has a serial of its own. */
-enum hr_lead_state { HR_LEAD_FREE, HR_LEAD_PAUSED, HR_LEAD_ASKING, HR_LEAD_TOLD };
+enum hr_coordinator_state { HR_COORDINATOR_FREE, HR_COORDINATOR_PAUSED, HR_COORDINATOR_ASKING, HR_COORDINATOR_TOLD };
 
-enum hr_lead_outcome { HR_LEAD_ALLOWED, HR_LEAD_DENIED, HR_LEAD_GIVEN, HR_LEAD_FAULT, HR_LEAD_MOVING };
+enum hr_coordinator_outcome {
+    HR_COORDINATOR_ALLOWED,
+    HR_COORDINATOR_DENIED,
+    HR_COORDINATOR_GIVEN,
+    HR_COORDINATOR_FAULT,
+    HR_COORDINATOR_MOVING
+};
 
-struct hr_lead_owner {
+struct hr_coordinator_owner {
     uint64_t member;
     bool is_asked, is_asked_again, has_answered, is_silent;
     bool takes; /* was asked to take, and not only to look */
@@ -72,25 +78,25 @@ struct hr_lead_owner {
     enum hr_code code;
 };
 
-struct hr_lead_counter {
-    uint8_t owner; /* index; HR_LEAD_NO_OWNER: nobody can be asked */
+struct hr_coordinator_counter {
+    uint8_t owner; /* index; HR_COORDINATOR_NO_OWNER: nobody can be asked */
     bool has_row;
     bool is_refunded;      /* in an attempt before: its owner is not asked again */
-    struct hr_touch touch; /* its limit is good while the limits are those of hr_lead */
+    struct hr_touch touch; /* its limit is good while the limits are those of hr_coordinator */
     struct hr_held_row row;
 };
 
 /* Owners of the counters of one request. */
 #define HR_HOLD_OWNERS_MAX 32U
 
-#define HR_LEAD_NO_OWNER UINT8_MAX
+#define HR_COORDINATOR_NO_OWNER UINT8_MAX
 
-struct hr_lead {
-    enum hr_lead_state state;
-    enum hr_lead_outcome outcome;
+struct hr_coordinator {
+    enum hr_coordinator_state state;
+    enum hr_coordinator_outcome outcome;
     enum hr_code code;
     const char *words;
-    struct hr_lead_request request;
+    struct hr_coordinator_request request;
     uint64_t serial;
     uint64_t generation; /* of this entry: makes its serials differ */
     uint32_t limits;     /* the generation of those that its counters are touched by */
@@ -105,14 +111,14 @@ struct hr_lead {
     uint32_t shares;      /* chain of what was taken of fair parts */
     uint32_t next, place; /* of the free list; in `active` */
     uint32_t owner_count, counter_count;
-    struct hr_lead_owner owners[HR_HOLD_OWNERS_MAX]; /* good up to their counts */
-    struct hr_lead_counter counters[HR_TOUCHED_MAX];
+    struct hr_coordinator_owner owners[HR_HOLD_OWNERS_MAX]; /* good up to their counts */
+    struct hr_coordinator_counter counters[HR_TOUCHED_MAX];
 };
 
 struct hr_holds {
     struct hr_holds_config config;
     struct hr_blocks blocks;
-    struct hr_takings takings;
+    struct hr_undo_log takings;
     struct hr_recent settled;  /* by key, where the HOLD may yet come: HR_SETTLED, or what a refund came to */
     struct hr_recent returned; /* by owner and serial: what it is not to keep */
     struct hr_hold *holds;
@@ -122,7 +128,7 @@ struct hr_holds {
     uint32_t hold_fresh, hold_free, open_count, waiting_count;
     uint32_t *due, due_count; /* to be tried again: a heap of indices, the oldest request first */
     uint64_t events;          /* holds opened, and counters given back to */
-    struct hr_lead *leads;
+    struct hr_coordinator *leads;
     struct hr_active active_leads;
     uint32_t lead_fresh, lead_free;
     uint32_t queue_head, queue_tail;    /* leads to be told, by number (index + 1) */
@@ -165,8 +171,8 @@ static inline void hr_active_add(struct hr_active *active, uint32_t index, uint3
 
 /* What a request that is denied may do about others' holds, by holds->before: they are not in its way; it may wait for
  * them; it is to give way soon (wait-die). *ret_whom: one of them, by number. */
-enum hr_way { HR_WAY_FREE, HR_WAY_WAIT, HR_WAY_DIE };
-enum hr_way hr_hold_way(const struct hr_holds *holds, struct hr_hold *hold, uint32_t *ret_whom);
+enum hr_outbound { HR_OUTBOUND_FREE, HR_OUTBOUND_WAIT, HR_OUTBOUND_DIE };
+enum hr_outbound hr_hold_way(const struct hr_holds *holds, struct hr_hold *hold, uint32_t *ret_whom);
 
 /* The hold is to be looked at again at that time; or when that one, by number, is settled, if that is sooner. */
 void hr_hold_wait(struct hr_holds *holds, struct hr_hold *hold, hr_ns again_at);
@@ -178,7 +184,8 @@ void hr_hold_stop_waiting(struct hr_holds *holds, struct hr_hold *hold);
 
 /* --- holds.c --- */
 
-void hr_holds_post(struct hr_holds *holds, uint64_t to, enum hr_letter_kind kind, const struct hr_le_writer *body);
+void hr_holds_post(struct hr_holds *holds, uint64_t to, enum hr_peer_message_kind kind,
+                   const struct hr_le_writer *body);
 void hr_holds_post_settle(struct hr_holds *holds, uint64_t to, const struct hr_wire_settle *settle);
 
 /* What stands in holds->wire is asked of this node, as an owner. */
@@ -189,8 +196,8 @@ void hr_owner_settle(struct hr_holds *holds, uint64_t lead, const struct hr_wire
 void hr_owner_try_due(struct hr_holds *holds, struct hr_now now);
 
 /* --- coordinator.c --- */
-void hr_lead_held(struct hr_holds *holds, uint64_t from, const struct hr_wire_held *held, struct hr_now now);
-void hr_lead_asked(struct hr_holds *holds, uint64_t from, uint64_t serial);
-void hr_lead_tick(struct hr_holds *holds, struct hr_now now);
+void hr_coordinator_held(struct hr_holds *holds, uint64_t from, const struct hr_wire_held *held, struct hr_now now);
+void hr_coordinator_asked(struct hr_holds *holds, uint64_t from, uint64_t serial);
+void hr_coordinator_tick(struct hr_holds *holds, struct hr_now now);
 
 #endif

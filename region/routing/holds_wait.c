@@ -86,29 +86,29 @@ void hr_hold_wait_for(struct hr_holds *holds, struct hr_hold *hold, uint32_t who
 
 /* May a request that this counter denies wait for those who held it when it was first denied? Only if it is older than
  * all of them: so waiting goes one way, and never round. *ret_whom: the last of them, by number. */
-static enum hr_way way_of(const struct hr_holds *holds, struct hr_id128 counter, const struct hr_hold *hold,
-                          uint32_t *ret_whom)
+static enum hr_outbound way_of(const struct hr_holds *holds, struct hr_id128 counter, const struct hr_hold *hold,
+                               uint32_t *ret_whom)
 {
-    enum hr_way way = HR_WAY_FREE;
-    uint32_t number = hr_takings_of(&holds->takings, counter);
+    enum hr_outbound way = HR_OUTBOUND_FREE;
+    uint32_t number = hr_undo_log_of(&holds->takings, counter);
     for (; number != 0; number = holds->takings.all[number].older) {
         uint32_t owner = holds->takings.all[number].owner;
         const struct hr_hold *other = &holds->holds[owner];
         if (other->opened > hold->denial.at) {
             continue;
         }
-        *ret_whom = way == HR_WAY_FREE ? owner + 1 : *ret_whom;
+        *ret_whom = way == HR_OUTBOUND_FREE ? owner + 1 : *ret_whom;
         if (!is_older(hold->priority, hold->key.lead, other)) {
-            return HR_WAY_DIE;
+            return HR_OUTBOUND_DIE;
         }
-        way = HR_WAY_WAIT;
+        way = HR_OUTBOUND_WAIT;
     }
     return way;
 }
 
 bool hr_holds_has(const struct hr_holds *holds, struct hr_id128 counter)
 {
-    return holds->open_count > 0 && hr_takings_of(&holds->takings, counter) != 0;
+    return holds->open_count > 0 && hr_undo_log_of(&holds->takings, counter) != 0;
 }
 
 static uint64_t returned_at(const struct hr_holds *holds, struct hr_id128 counter)
@@ -151,7 +151,7 @@ bool hr_holds_never_fits(const struct hr_decision *denied)
 static bool is_held(const struct hr_holds *holds, const struct hr_row *row, uint64_t cost)
 {
     uint64_t free = row->limit->scope == HR_SCOPE_GLOBAL ? cost : row->remaining;
-    uint32_t number = hr_takings_of(&holds->takings, row->counter);
+    uint32_t number = hr_undo_log_of(&holds->takings, row->counter);
     for (; number != 0 && free < cost; number = holds->takings.all[number].older) {
         free += holds->takings.all[number].taken.cost;
     }
@@ -187,7 +187,7 @@ static void note_denial(const struct hr_holds *holds, const struct hr_decision *
 /* Does anybody hold it who did so at that time? */
 static bool was_held(const struct hr_holds *holds, struct hr_id128 counter, uint64_t at)
 {
-    uint32_t number = hr_takings_of(&holds->takings, counter);
+    uint32_t number = hr_undo_log_of(&holds->takings, counter);
     while (number != 0 && holds->holds[holds->takings.all[number].owner].opened > at) {
         number = holds->takings.all[number].older;
     }
@@ -209,17 +209,17 @@ bool hr_holds_may_yet_fit(const struct hr_holds *holds, const struct hr_decision
     return false;
 }
 
-enum hr_way hr_hold_way(const struct hr_holds *holds, struct hr_hold *hold, uint32_t *ret_whom)
+enum hr_outbound hr_hold_way(const struct hr_holds *holds, struct hr_hold *hold, uint32_t *ret_whom)
 {
-    enum hr_way way = HR_WAY_FREE;
+    enum hr_outbound way = HR_OUTBOUND_FREE;
     if (is_final(holds, &holds->before, holds->wire.cost)) {
         return way;
     }
     note_denial(holds, &holds->before, &hold->denial);
-    for (uint32_t i = 0; i < holds->before.row_count && way != HR_WAY_DIE; i++) {
+    for (uint32_t i = 0; i < holds->before.row_count && way != HR_OUTBOUND_DIE; i++) {
         const struct hr_row *row = &holds->before.rows[i];
         if (denies(row)) {
-            enum hr_way one = way_of(holds, row->counter, hold, ret_whom);
+            enum hr_outbound one = way_of(holds, row->counter, hold, ret_whom);
             way = one > way ? one : way;
         }
     }

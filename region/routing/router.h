@@ -100,8 +100,8 @@ struct hr_local {
     enum hr_local_kind kind;
     uint64_t job;
     enum hr_method method;
-    struct hr_span params;       /* good until done */
-    struct hr_lead_request lead; /* of a lead */
+    struct hr_span params;              /* good until done */
+    struct hr_coordinator_request lead; /* of a lead */
 };
 
 struct hr_router_counts {
@@ -131,7 +131,7 @@ bool hr_router_take(struct hr_router *router, const struct hr_asker *asker, stru
                     const struct hr_known *known, struct hr_now now);
 
 /* A letter of kind CALL or ANSWER. */
-void hr_router_receive(struct hr_router *router, uint64_t from, enum hr_letter_kind kind, struct hr_span body,
+void hr_router_receive(struct hr_router *router, uint64_t from, enum hr_peer_message_kind kind, struct hr_span body,
                        struct hr_now now);
 
 /* Has next_ready any? And that or next_answer? And next_letter? */
@@ -168,7 +168,7 @@ bool hr_router_next_answer(struct hr_router *router, struct hr_packer *out, stru
 
 /* The next letter to another member: after each turn, until there is none. Its body is good until the next call on the
  * router. */
-bool hr_router_next_letter(struct hr_router *router, struct hr_now now, struct hr_letter *ret_letter);
+bool hr_router_next_letter(struct hr_router *router, struct hr_now now, struct hr_peer_message *ret_letter);
 
 void hr_router_tick(struct hr_router *router, struct hr_now now);
 hr_ns hr_router_deadline(const struct hr_router *router);

@@ -13,13 +13,13 @@ static void refuse_call(struct hr_router *router, uint64_t origin, uint64_t id)
 {
     static const struct hr_span no_room = {"RESOURCE_EXHAUSTED: too many requests are under way on this node", 64};
     const struct hr_wire_answer wire = {id, HR_VERDICT_FAULT};
-    struct hr_texts texts; /* the router's is that of the calls */
+    struct hr_delta_coding texts; /* the router's is that of the calls */
     struct hr_le_writer out = hr_le_writer_of(router->letter, sizeof(router->letter));
     hr_wire_begin(&out);
-    hr_texts_begin(&texts);
+    hr_delta_coding_begin(&texts);
     hr_wire_put_answer(&out, &texts, &wire, no_room);
-    const struct hr_letter letter = {
-        .to = origin, .lane = HR_LANE_PEER, .kind = HR_LETTER_ANSWER, .body = {(const char *)out.at, out.used}};
+    const struct hr_peer_message letter = {
+        .to = origin, .lane = HR_LANE_PEER, .kind = HR_PEER_MESSAGE_ANSWER, .body = {(const char *)out.at, out.used}};
     (void)hr_outbox_put(router->config.outbox, &letter); /* one that finds no room is lost, as on the way */
 }
 
@@ -108,7 +108,7 @@ static enum hr_err receive_calls(struct hr_router *router, uint64_t from, struct
     struct hr_le_reader in;
     enum hr_err err = hr_wire_open_calls(body, &in, &age);
     hr_ns heard_age = hr_heard_age(age.stamp, age.ago_ns, now.steady);
-    hr_texts_begin(&router->texts);
+    hr_delta_coding_begin(&router->texts);
     while (err == HR_OK && !hr_le_is_at_end(&in)) {
         err = hr_wire_get_call(&in, &router->texts, &call, &params);
         if (err == HR_OK) {
@@ -124,7 +124,7 @@ static enum hr_err receive_answers(struct hr_router *router, struct hr_span body
     struct hr_pieces bytes;
     struct hr_le_reader in;
     enum hr_err err = hr_wire_open(body, &in);
-    hr_texts_begin(&router->texts);
+    hr_delta_coding_begin(&router->texts);
     while (err == HR_OK && !hr_le_is_at_end(&in)) {
         err = hr_wire_get_answer(&in, &router->texts, &wire, &bytes);
         if (err == HR_OK) {
@@ -134,11 +134,11 @@ static enum hr_err receive_answers(struct hr_router *router, struct hr_span body
     return err;
 }
 
-void hr_router_receive(struct hr_router *router, uint64_t from, enum hr_letter_kind kind, struct hr_span body,
+void hr_router_receive(struct hr_router *router, uint64_t from, enum hr_peer_message_kind kind, struct hr_span body,
                        struct hr_now now)
 {
-    enum hr_err err =
-        kind == HR_LETTER_CALL ? receive_calls(router, from, body, now) : receive_answers(router, body, now.steady);
+    enum hr_err err = kind == HR_PEER_MESSAGE_CALL ? receive_calls(router, from, body, now)
+                                                   : receive_answers(router, body, now.steady);
     router->counts.malformed += err != HR_OK;
 }
 
@@ -207,10 +207,11 @@ static struct hr_job_list fill_letter(struct hr_router *router, struct hr_job_li
 }
 
 /* Without a word of the receiver's clock nothing can be said of the age; it then takes the calls for too old. */
-static void begin_letter(struct hr_router *router, const struct hr_letter *letter, hr_ns now, struct hr_le_writer *out)
+static void begin_letter(struct hr_router *router, const struct hr_peer_message *letter, hr_ns now,
+                         struct hr_le_writer *out)
 {
-    hr_texts_begin(&router->texts);
-    if (letter->kind == HR_LETTER_ANSWER) {
+    hr_delta_coding_begin(&router->texts);
+    if (letter->kind == HR_PEER_MESSAGE_ANSWER) {
         hr_wire_begin(out);
         return;
     }
@@ -221,13 +222,14 @@ static void begin_letter(struct hr_router *router, const struct hr_letter *lette
 }
 
 /* False: all that was to go is stale, and no letter comes of it. */
-static bool write_letter(struct hr_router *router, struct hr_job_list *list, hr_ns now, struct hr_letter *ret_letter)
+static bool write_letter(struct hr_router *router, struct hr_job_list *list, hr_ns now,
+                         struct hr_peer_message *ret_letter)
 {
     const struct hr_job *first = &router->jobs[list->head];
-    *ret_letter = (struct hr_letter){
+    *ret_letter = (struct hr_peer_message){
         .to = first->target,
         .lane = HR_LANE_PEER,
-        .kind = first->state == HR_JOB_ASKING ? HR_LETTER_CALL : HR_LETTER_ANSWER,
+        .kind = first->state == HR_JOB_ASKING ? HR_PEER_MESSAGE_CALL : HR_PEER_MESSAGE_ANSWER,
         .address = {"", 0},
     };
     struct hr_le_writer out = hr_le_writer_of(router->letter, sizeof(router->letter));
@@ -238,7 +240,7 @@ static bool write_letter(struct hr_router *router, struct hr_job_list *list, hr_
     return out.used > head_bytes;
 }
 
-bool hr_router_next_letter(struct hr_router *router, struct hr_now now, struct hr_letter *ret_letter)
+bool hr_router_next_letter(struct hr_router *router, struct hr_now now, struct hr_peer_message *ret_letter)
 {
     bool has_letter = false;
     while (router->out.mask != 0 && !has_letter) {

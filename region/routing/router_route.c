@@ -226,7 +226,7 @@ static bool lead(struct hr_router *router, struct hr_job *job, const struct hr_k
     }
     router->counts.led++;
     bool is_refund = job->method == HR_METHOD_REFUND;
-    ret_local->lead = (struct hr_lead_request){
+    ret_local->lead = (struct hr_coordinator_request){
         .job = job->id,
         .verb = is_refund     ? HR_HOLD_REFUND
                 : known->peek ? HR_HOLD_PEEK

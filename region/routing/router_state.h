@@ -80,8 +80,8 @@ struct hr_router {
     struct hr_params params, part; /* scratch */
     struct hr_touches touches;
     struct hr_decision decision;
-    struct hr_texts texts; /* of the letter at hand */
-    uint8_t letter[HR_LETTER_BYTES_MAX];
+    struct hr_delta_coding texts; /* of the letter at hand */
+    uint8_t letter[HR_PEER_MESSAGE_BYTES_MAX];
 };
 
 /* --- router_jobs.c --- */

@@ -1,17 +1,17 @@
 #include "region/routing/undo_log.h"
 
-void hr_takings_init(struct hr_takings *takings, uint32_t count, struct hr_bump *bump)
+void hr_undo_log_init(struct hr_undo_log *takings, uint32_t count, struct hr_bump *bump)
 {
     uint32_t bucket_count = 64;
     while (bucket_count < count) {
         bucket_count *= 2;
     }
-    *takings = (struct hr_takings){.count = count, .fresh = 1, .bucket_mask = bucket_count - 1};
-    takings->all = hr_bump_take(bump, count, sizeof(struct hr_taking), 64);
+    *takings = (struct hr_undo_log){.count = count, .fresh = 1, .bucket_mask = bucket_count - 1};
+    takings->all = hr_bump_take(bump, count, sizeof(struct hr_undo_entry), 64);
     takings->buckets = hr_bump_take(bump, bucket_count, sizeof(uint32_t), 64);
 }
 
-bool hr_takings_add(struct hr_takings *takings, const struct hr_taken *taken, uint32_t *chain)
+bool hr_undo_log_add(struct hr_undo_log *takings, const struct hr_taken *taken, uint32_t *chain)
 {
     uint32_t number = takings->free;
     if (number != 0) {
@@ -28,7 +28,7 @@ bool hr_takings_add(struct hr_takings *takings, const struct hr_taken *taken, ui
     return true;
 }
 
-void hr_takings_drop(struct hr_takings *takings, uint32_t *chain)
+void hr_undo_log_drop(struct hr_undo_log *takings, uint32_t *chain)
 {
     while (*chain != 0) {
         uint32_t number = *chain;
@@ -42,7 +42,7 @@ void hr_takings_drop(struct hr_takings *takings, uint32_t *chain)
 /* --- by counter --- */
 
 /* Where the number of the counter's last one stands, or would. */
-static uint32_t *place_of(const struct hr_takings *takings, struct hr_id128 counter)
+static uint32_t *place_of(const struct hr_undo_log *takings, struct hr_id128 counter)
 {
     uint32_t *place = &takings->buckets[counter.lo & takings->bucket_mask];
     while (*place != 0 && !hr_id128_equal(takings->all[*place].taken.counter, counter)) {
@@ -51,15 +51,15 @@ static uint32_t *place_of(const struct hr_takings *takings, struct hr_id128 coun
     return place;
 }
 
-uint32_t hr_takings_of(const struct hr_takings *takings, struct hr_id128 counter)
+uint32_t hr_undo_log_of(const struct hr_undo_log *takings, struct hr_id128 counter)
 {
     return *place_of(takings, counter);
 }
 
-void hr_takings_file(struct hr_takings *takings, uint32_t chain, uint32_t owner)
+void hr_undo_log_file(struct hr_undo_log *takings, uint32_t chain, uint32_t owner)
 {
     for (uint32_t number = chain; number != 0; number = takings->all[number].next) {
-        struct hr_taking *one = &takings->all[number];
+        struct hr_undo_entry *one = &takings->all[number];
         uint32_t *place = place_of(takings, one->taken.counter);
         one->owner = owner;
         one->newer = 0;
@@ -74,10 +74,10 @@ void hr_takings_file(struct hr_takings *takings, uint32_t chain, uint32_t owner)
     }
 }
 
-void hr_takings_unfile(struct hr_takings *takings, uint32_t chain)
+void hr_undo_log_unfile(struct hr_undo_log *takings, uint32_t chain)
 {
     for (uint32_t number = chain; number != 0; number = takings->all[number].next) {
-        const struct hr_taking *one = &takings->all[number];
+        const struct hr_undo_entry *one = &takings->all[number];
         if (one->newer != 0) {
             takings->all[one->newer].older = one->older;
         } else if (one->older != 0) {
@@ -106,16 +106,17 @@ static struct hr_u128 wrapping_sub(struct hr_u128 a, struct hr_u128 b)
 }
 
 /* Mostly the oldest goes first. So all move up at once, by the sum, and the few before it are set back. */
-void hr_takings_give_back(struct hr_takings *takings, uint32_t number, struct hr_limiter *limiter, struct hr_now now)
+void hr_undo_log_give_back(struct hr_undo_log *takings, uint32_t number, struct hr_limiter *limiter, struct hr_now now)
 {
-    struct hr_taking *one = &takings->all[number], *last = &takings->all[hr_takings_of(takings, one->taken.counter)];
+    struct hr_undo_entry *one = &takings->all[number],
+                         *last = &takings->all[hr_undo_log_of(takings, one->taken.counter)];
     one->taken.before = hr_u128_sub_floor(one->taken.before, wrapping_sub(last->given, one->given_aside));
     const struct hr_u128 moved = hr_limiter_give_back(limiter, &one->taken, now);
     if (hr_u128_is_zero(moved)) {
         return;
     }
     last->given = wrapping_add(last->given, moved);
-    for (uint32_t passed = 0; one->older != 0 && passed < HR_TAKINGS_PASSED_MAX; passed++) {
+    for (uint32_t passed = 0; one->older != 0 && passed < HR_UNDO_LOG_PASSED_MAX; passed++) {
         one = &takings->all[one->older];
         one->given_aside = wrapping_add(one->given_aside, moved);
     }

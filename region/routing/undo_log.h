@@ -1,4 +1,4 @@
-/* Takings: what counters gave to requests that are not over yet, in chains, one for each request; and, for each
+/* Undo log: what counters gave to requests that are not over yet, in chains, one for each request; and, for each
  * counter, who has taken from it. A counter that all requests share is held by thousands of them at a time: whether
  * anybody holds it must not take longer for that.
  *
@@ -13,7 +13,7 @@
 #include "base/bump.h"
 #include "limiter/part.h"
 
-struct hr_taking {
+struct hr_undo_entry {
     struct hr_taken taken;
     uint32_t next;  /* of the same request; 0: none */
     uint32_t owner; /* who holds it, where it is filed */
@@ -24,35 +24,35 @@ struct hr_taking {
     struct hr_u128 given, given_aside;
 };
 
-struct hr_takings {
-    struct hr_taking *all; /* [0] is not used */
+struct hr_undo_log {
+    struct hr_undo_entry *all; /* [0] is not used */
     uint32_t count, fresh, free, free_count;
     uint32_t *buckets, bucket_mask;
 };
 
-void hr_takings_init(struct hr_takings *takings, uint32_t count, struct hr_bump *bump);
+void hr_undo_log_init(struct hr_undo_log *takings, uint32_t count, struct hr_bump *bump);
 
-static inline bool hr_takings_has_room(const struct hr_takings *takings, uint32_t count)
+static inline bool hr_undo_log_has_room(const struct hr_undo_log *takings, uint32_t count)
 {
     return takings->free_count + (takings->count - takings->fresh) >= count;
 }
 
 /* Puts one more in front of the chain. False: there is no room. */
-bool hr_takings_add(struct hr_takings *takings, const struct hr_taken *taken, uint32_t *chain);
+bool hr_undo_log_add(struct hr_undo_log *takings, const struct hr_taken *taken, uint32_t *chain);
 
 /* Files all of a chain by their counters, in the name of `owner`; and takes them out again. */
-void hr_takings_file(struct hr_takings *takings, uint32_t chain, uint32_t owner);
-void hr_takings_unfile(struct hr_takings *takings, uint32_t chain);
+void hr_undo_log_file(struct hr_undo_log *takings, uint32_t chain, uint32_t owner);
+void hr_undo_log_unfile(struct hr_undo_log *takings, uint32_t chain);
 
 /* The last filed one of a counter, from which `older` leads on; 0: nobody holds it. */
-uint32_t hr_takings_of(const struct hr_takings *takings, struct hr_id128 counter);
+uint32_t hr_undo_log_of(const struct hr_undo_log *takings, struct hr_id128 counter);
 
-/* Gives a filed one back to its counter, and moves up those behind it. With more than HR_TAKINGS_PASSED_MAX before it,
+/* Gives a filed one back to its counter, and moves up those behind it. With more than HR_UNDO_LOG_PASSED_MAX before it,
  * the oldest move up too: they may get less back then, by what drained while they were held. */
-#define HR_TAKINGS_PASSED_MAX 128
-void hr_takings_give_back(struct hr_takings *takings, uint32_t number, struct hr_limiter *limiter, struct hr_now now);
+#define HR_UNDO_LOG_PASSED_MAX 128
+void hr_undo_log_give_back(struct hr_undo_log *takings, uint32_t number, struct hr_limiter *limiter, struct hr_now now);
 
 /* Empties the chain. Requires: none of it is filed. */
-void hr_takings_drop(struct hr_takings *takings, uint32_t *chain);
+void hr_undo_log_drop(struct hr_undo_log *takings, uint32_t *chain);
 
 #endif

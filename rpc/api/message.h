@@ -47,7 +47,7 @@ HR_MUST enum hr_err hr_message_decode(struct hr_span frame, struct hr_message *r
  * request's map matches the stencil, or is plain (hr_frame_plain_bytes); a notification's holds one text. It is what
  * hr_frame_scan and hr_message_decode would find, in one go. False: they are to be asked. stencil: cut out of the map
  * of such a request, or NULL; it makes it quicker, no more. */
-bool hr_message_read_plain(struct hr_span arrived, const struct hr_stencil *stencil, struct hr_message *ret_message,
+bool hr_message_read_plain(struct hr_span arrived, const struct hr_template *stencil, struct hr_message *ret_message,
                            size_t *ret_bytes);
 
 /* A check whose map matches a stencil. */
@@ -58,7 +58,8 @@ struct hr_check_call {
 };
 
 /* The same, and quicker, for a check that matches. Returns its size; 0: what comes is to be read by read_plain. */
-size_t hr_message_read_check(struct hr_span arrived, const struct hr_stencil *stencil, struct hr_check_call *ret_check);
+size_t hr_message_read_check(struct hr_span arrived, const struct hr_template *stencil,
+                             struct hr_check_call *ret_check);
 
 /* The msgid of a request of which only the first bytes are there. False: it is not among them, or it is no request. */
 bool hr_message_find_msgid(struct hr_span beginning, uint64_t *ret_msgid);

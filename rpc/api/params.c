@@ -450,8 +450,8 @@ bool hr_params_decode(enum hr_method method, struct hr_span map, struct hr_param
 
 static void learn(struct hr_alike *alike, struct hr_span map, const struct hr_params *params)
 {
-    struct hr_span values[HR_STENCIL_TEXTS_MAX];
-    if (params->attribute_count > HR_STENCIL_TEXTS_MAX || (params->present & ~ALIKE_KEYS) != 0) {
+    struct hr_span values[HR_TEMPLATE_TEXTS_MAX];
+    if (params->attribute_count > HR_TEMPLATE_TEXTS_MAX || (params->present & ~ALIKE_KEYS) != 0) {
         return;
     }
     for (uint32_t i = 0; i < params->attribute_count; i++) {
@@ -462,7 +462,7 @@ static void learn(struct hr_alike *alike, struct hr_span map, const struct hr_pa
     alike->cost = params->cost;
     alike->peek = params->peek;
     alike->detail = params->detail;
-    hr_stencil_cut(&alike->stencil, map, values, params->attribute_count);
+    hr_template_cut(&alike->stencil, map, values, params->attribute_count);
 }
 
 /* The attributes of a map that fits: their names stand right before their values' heads. False: a value is not valid.
@@ -477,7 +477,7 @@ static bool read_attributes_alike(const struct hr_alike *alike, struct hr_span m
         size_t bytes = hr_fit_text_bytes(fit, i);
         at += alike->stencil.pieces[i];
         attribute->name = (struct hr_span){at - alike->name_bytes[i], alike->name_bytes[i]};
-        at += hr_stencil_head_bytes(bytes);
+        at += hr_template_head_bytes(bytes);
         attribute->value = (struct hr_span){at, bytes};
         at += bytes;
         if (!hr_attribute_value_is_valid(attribute->value)) {
@@ -491,7 +491,7 @@ static bool read_attributes_alike(const struct hr_alike *alike, struct hr_span m
 static bool read_alike(const struct hr_alike *alike, struct hr_span map, hr_fit fit, struct hr_params *params)
 {
     if (!hr_fit_is_to(fit, &alike->stencil) &&
-        (map.bytes == 0 || hr_stencil_match(&alike->stencil, map, &fit) != map.bytes)) {
+        (map.bytes == 0 || hr_template_match(&alike->stencil, map, &fit) != map.bytes)) {
         return false;
     }
     params->names = alike->stencil.number;

@@ -93,8 +93,8 @@ HR_MUST bool hr_params_decode(enum hr_method method, struct hr_span map, struct 
 /* What the check before was, but for its attributes' values: the next is likely to be alike. Zero-filled: nothing.
  * Belongs to who decodes checks one after another. */
 struct hr_alike {
-    struct hr_stencil stencil;
-    uint32_t name_bytes[HR_STENCIL_TEXTS_MAX];
+    struct hr_template stencil;
+    uint32_t name_bytes[HR_TEMPLATE_TEXTS_MAX];
     unsigned present;
     uint64_t cost;
     bool peek, detail;

@@ -93,7 +93,7 @@ static enum hr_err read_action(struct hr_unpacker *in, enum hr_action *ret_actio
     return err;
 }
 
-static enum hr_err read_lease(struct hr_unpacker *in, struct hr_told_row *row)
+static enum hr_err read_lease(struct hr_unpacker *in, struct hr_response_row *row)
 {
     struct hr_span digits;
     enum hr_err err = hr_unpack_text(in, &digits);
@@ -104,7 +104,7 @@ static enum hr_err read_lease(struct hr_unpacker *in, struct hr_told_row *row)
     return row->has_lease ? HR_OK : HR_E_INVALID;
 }
 
-static enum hr_err read_row_value(struct hr_unpacker *in, unsigned key, struct hr_told_row *row)
+static enum hr_err read_row_value(struct hr_unpacker *in, unsigned key, struct hr_response_row *row)
 {
     struct hr_span unknown;
     switch (key) {
@@ -131,7 +131,7 @@ static enum hr_err read_row_value(struct hr_unpacker *in, unsigned key, struct h
     }
 }
 
-static enum hr_err read_row(struct hr_unpacker *in, struct hr_told_row *row)
+static enum hr_err read_row(struct hr_unpacker *in, struct hr_response_row *row)
 {
     uint32_t count = 0;
     unsigned seen = 0;
@@ -149,7 +149,7 @@ static enum hr_err read_row(struct hr_unpacker *in, struct hr_told_row *row)
     return err == HR_OK && (seen & ROW_REQUIRED) != ROW_REQUIRED ? HR_E_INVALID : err;
 }
 
-static enum hr_err read_rows(struct hr_unpacker *in, struct hr_told_decision *decision)
+static enum hr_err read_rows(struct hr_unpacker *in, struct hr_response_decision *decision)
 {
     uint32_t count = 0;
     enum hr_err err = hr_unpack_array(in, &count);
@@ -169,7 +169,7 @@ static enum hr_err read_decided_by(struct hr_unpacker *in, struct hr_span *ret_n
     return hr_unpack_text(in, ret_name) == HR_OK ? HR_OK : hr_unpack_nil(in);
 }
 
-static enum hr_err read_value(struct hr_unpacker *in, unsigned key, struct hr_told_decision *decision)
+static enum hr_err read_value(struct hr_unpacker *in, unsigned key, struct hr_response_decision *decision)
 {
     struct hr_span unknown;
     switch (key) {
@@ -216,7 +216,7 @@ static inline bool step_over(struct hr_unpacker *in, const char *packed, size_t 
     return true;
 }
 
-static bool read_admitted(struct hr_unpacker *in, struct hr_told_decision *decision)
+static bool read_admitted(struct hr_unpacker *in, struct hr_response_decision *decision)
 {
     if (!STEP_OVER(in, HR_REPLY_ADMITTED)) {
         return false;
@@ -228,7 +228,7 @@ static bool read_admitted(struct hr_unpacker *in, struct hr_told_decision *decis
     return true;
 }
 
-static bool read_denied(struct hr_unpacker *in, struct hr_told_decision *decision)
+static bool read_denied(struct hr_unpacker *in, struct hr_response_decision *decision)
 {
     decision->allowed = false;
     decision->action = HR_DENY;
@@ -243,7 +243,7 @@ static bool read_denied(struct hr_unpacker *in, struct hr_told_decision *decisio
 
 /* All pairs that must be there, where they come first and in the order in which nodes write them if no detail is asked
  * for. False: none was read. */
-static bool read_usual(struct hr_unpacker *unpacker, struct hr_told_decision *decision)
+static bool read_usual(struct hr_unpacker *unpacker, struct hr_response_decision *decision)
 {
     struct hr_unpacker in = *unpacker;
     bool is_read = (read_admitted(&in, decision) || read_denied(&in, decision)) &&
@@ -257,7 +257,7 @@ static bool read_usual(struct hr_unpacker *unpacker, struct hr_told_decision *de
     return is_read;
 }
 
-enum hr_err hr_unpack_decision(struct hr_unpacker *unpacker, struct hr_told_decision *ret_decision)
+enum hr_err hr_unpack_decision(struct hr_unpacker *unpacker, struct hr_response_decision *ret_decision)
 {
     uint32_t count = 0;
     enum hr_err err = hr_unpack_map(unpacker, &count);
@@ -293,7 +293,7 @@ static enum hr_err find_value(struct hr_span map, struct hr_span key, struct hr_
     return err;
 }
 
-enum hr_err hr_unpack_outcome(struct hr_unpacker *unpacker, struct hr_told_decision *ret_decision,
+enum hr_err hr_unpack_outcome(struct hr_unpacker *unpacker, struct hr_response_decision *ret_decision,
                               struct hr_fault *ret_fault, bool *ret_is_fault)
 {
     struct hr_unpacker after = *unpacker, value;

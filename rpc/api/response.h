@@ -1,4 +1,4 @@
-/* Told: what a node has answered, read by those who asked it: the command, and other nodes.
+/* Response: what a node has answered, read by those who asked it: the command, and other nodes.
  *
  * Nodes may be newer than their callers: keys that are not known are stepped over. Errors are those of
  * rpc/msgpack/unpack.h.
@@ -18,7 +18,7 @@
 #include "rpc/msgpack/unpack.h"
 
 /* One limit that the request touched. */
-struct hr_told_row {
+struct hr_response_row {
     struct hr_span name;
     bool allowed;
     bool has_lease;
@@ -29,7 +29,7 @@ struct hr_told_row {
     bool wants_share; /* a global cap denies for want of this region's share of it */
 };
 
-struct hr_told_decision {
+struct hr_response_decision {
     bool allowed;
     bool degraded;
     enum hr_action action;
@@ -37,16 +37,16 @@ struct hr_told_decision {
     struct hr_span node, region;
     int64_t retry_after_ms, delay_ms;
     uint32_t row_count;
-    struct hr_told_row rows[HR_TOUCHED_MAX];
+    struct hr_response_row rows[HR_TOUCHED_MAX];
 };
 
 /* Reads the decision that comes next. HR_E_INVALID: it is none, or a key is missing. HR_E_TOO_MANY: more than
  * HR_TOUCHED_MAX rows. After an error neither *ret_decision nor the unpacker is to be used. */
-HR_MUST enum hr_err hr_unpack_decision(struct hr_unpacker *unpacker, struct hr_told_decision *ret_decision);
+HR_MUST enum hr_err hr_unpack_decision(struct hr_unpacker *unpacker, struct hr_response_decision *ret_decision);
 
 /* Reads what comes next in the answer to a check_many: a decision, or why there is none (*ret_is_fault). Errors are
  * those of hr_unpack_decision. */
-HR_MUST enum hr_err hr_unpack_outcome(struct hr_unpacker *unpacker, struct hr_told_decision *ret_decision,
+HR_MUST enum hr_err hr_unpack_outcome(struct hr_unpacker *unpacker, struct hr_response_decision *ret_decision,
                                       struct hr_fault *ret_fault, bool *ret_is_fault);
 
 /* The boolean, the number, or the text under this key of a map. HR_E_NOT_FOUND: there is no such key. */

@@ -126,7 +126,7 @@ static uint32_t free_flights(const struct hr_session *session)
 HR_FLAT uint32_t hr_session_next_checks(struct hr_session *session, struct hr_span arrived, uint32_t max,
                                         struct hr_check_call *ret_checks, size_t *ret_consumed)
 {
-    const struct hr_stencil *stencil = session->stencil;
+    const struct hr_template *stencil = session->stencil;
     uint32_t most = stencil == NULL ? 0 : free_flights(session), count = 0;
     size_t used = 0;
     for (most = most < max ? most : max; count < most; count++) {

@@ -34,8 +34,8 @@ struct hr_session_limits {
 
 struct hr_session {
     struct hr_session_limits limits;
-    struct hr_frame frame;            /* the one that is arriving */
-    const struct hr_stencil *stencil; /* of maps that are likely to come (hr_message_read_plain), to be set after init
+    struct hr_frame frame;             /* the one that is arriving */
+    const struct hr_template *stencil; /* of maps that are likely to come (hr_message_read_plain), to be set after init
                                        by who has it: borrowed. NULL: none. It never changes the events */
     uint32_t in_flight;
     bool is_broken;

@@ -24,7 +24,7 @@ static inline const char *read_head(const char *at, const char *end, size_t *ret
 /* Where the text's head begins, at `from` or behind; NULL: it is not one that read_head takes. */
 static const char *find_head(struct hr_span map, const char *from, struct hr_span text)
 {
-    size_t head_bytes = hr_stencil_head_bytes(text.bytes), read_bytes = 0;
+    size_t head_bytes = hr_template_head_bytes(text.bytes), read_bytes = 0;
     if (text.at < from || (size_t)(text.at - from) < head_bytes) {
         return NULL;
     }
@@ -33,10 +33,10 @@ static const char *find_head(struct hr_span map, const char *from, struct hr_spa
     return is_found ? head : NULL;
 }
 
-static bool add_piece(struct hr_stencil *stencil, uint32_t piece, size_t *used, const char *from, const char *to)
+static bool add_piece(struct hr_template *stencil, uint32_t piece, size_t *used, const char *from, const char *to)
 {
     size_t bytes = (size_t)(to - from);
-    if (bytes > HR_STENCIL_BYTES_MAX - *used) {
+    if (bytes > HR_TEMPLATE_BYTES_MAX - *used) {
         return false;
     }
     memcpy(stencil->bytes + *used, from, bytes);
@@ -45,13 +45,13 @@ static bool add_piece(struct hr_stencil *stencil, uint32_t piece, size_t *used, 
     return true;
 }
 
-void hr_stencil_cut(struct hr_stencil *stencil, struct hr_span map, const struct hr_span *texts, uint32_t text_count)
+void hr_template_cut(struct hr_template *stencil, struct hr_span map, const struct hr_span *texts, uint32_t text_count)
 {
     const char *from = map.at;
     size_t used = 0;
     stencil->text_count = 0;
     stencil->number++;
-    if (text_count > HR_STENCIL_TEXTS_MAX) {
+    if (text_count > HR_TEMPLATE_TEXTS_MAX) {
         return;
     }
     for (uint32_t i = 0; i < text_count; i++) {
@@ -80,7 +80,7 @@ static inline bool is_same(const char *a, const char *b, size_t bytes)
     return hr_load64(a + bytes - 8) == hr_load64(b + bytes - 8);
 }
 
-size_t hr_stencil_match(const struct hr_stencil *stencil, struct hr_span bytes, hr_fit *ret_fit)
+size_t hr_template_match(const struct hr_template *stencil, struct hr_span bytes, hr_fit *ret_fit)
 {
     const char *at = bytes.at, *end = bytes.at + bytes.bytes, *piece = stencil->bytes;
     uint32_t count = stencil->text_count;

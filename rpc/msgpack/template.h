@@ -1,4 +1,4 @@
-/* Stencil: a map whose texts differ from request to request while all else in it stays: the bytes before, between and
+/* Template: a map whose texts differ from request to request while all else in it stays: the bytes before, between and
  * behind those texts. Clients write the same map again and again; where it matches the stencil of an earlier one, a
  * comparison tells its end and its texts, and no head in it need be read.
  *
@@ -12,18 +12,18 @@
 
 #include "base/span.h"
 
-#define HR_STENCIL_TEXTS_MAX 4
-#define HR_STENCIL_BYTES_MAX 192 /* of all that stays */
+#define HR_TEMPLATE_TEXTS_MAX 4
+#define HR_TEMPLATE_BYTES_MAX 192 /* of all that stays */
 
-struct hr_stencil {
-    uint32_t number;                           /* another one each time it is cut */
-    uint32_t text_count;                       /* 0: it matches nothing */
-    uint32_t pieces[HR_STENCIL_TEXTS_MAX + 1]; /* their sizes; they stand in `bytes`, one behind the other */
-    char bytes[HR_STENCIL_BYTES_MAX];
+struct hr_template {
+    uint32_t number;                            /* another one each time it is cut */
+    uint32_t text_count;                        /* 0: it matches nothing */
+    uint32_t pieces[HR_TEMPLATE_TEXTS_MAX + 1]; /* their sizes; they stand in `bytes`, one behind the other */
+    char bytes[HR_TEMPLATE_BYTES_MAX];
 };
 
 /* The bytes of the head of a text of so many, below 256, in its shortest form as str. */
-static inline size_t hr_stencil_head_bytes(size_t text_bytes)
+static inline size_t hr_template_head_bytes(size_t text_bytes)
 {
     return text_bytes < 32 ? 1 : 2;
 }
@@ -33,7 +33,7 @@ static inline size_t hr_stencil_head_bytes(size_t text_bytes)
 typedef uint64_t hr_fit;
 #define HR_FIT_UNKNOWN 0
 
-static inline bool hr_fit_is_to(hr_fit fit, const struct hr_stencil *stencil)
+static inline bool hr_fit_is_to(hr_fit fit, const struct hr_template *stencil)
 {
     return fit != HR_FIT_UNKNOWN && fit >> 32 == stencil->number;
 }
@@ -46,10 +46,10 @@ static inline size_t hr_fit_text_bytes(hr_fit fit, uint32_t text)
 /* Cuts it out of `map`: a whole value, whose texts, which lie in it and in this order, may differ. Where it cannot, as
  * there are more texts or bytes than it holds, or a text that is no str below 256 bytes in its shortest form, it
  * matches nothing. O(bytes). */
-void hr_stencil_cut(struct hr_stencil *stencil, struct hr_span map, const struct hr_span *texts, uint32_t text_count);
+void hr_template_cut(struct hr_template *stencil, struct hr_span map, const struct hr_span *texts, uint32_t text_count);
 
 /* The size of the value that the bytes begin with, if it is there whole and matches, with text_count texts that
  * are str below 256 bytes in their shortest form; any bytes may be in them. Else 0. O(bytes of it that stay). */
-size_t hr_stencil_match(const struct hr_stencil *stencil, struct hr_span bytes, hr_fit *ret_fit);
+size_t hr_template_match(const struct hr_template *stencil, struct hr_span bytes, hr_fit *ret_fit);
 
 #endif

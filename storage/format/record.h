@@ -31,13 +31,13 @@
 
 /* On disk: never renumbered. */
 enum hr_record_kind {
-    HR_RECORD_META = 1,    /* about the store itself */
-    HR_RECORD_LIMIT = 2,   /* a limit that was put at run time, by the limit's id */
-    HR_RECORD_COUNTER = 3, /* a segment of the log of counters, by its number */
-    HR_RECORD_LEASE = 4,   /* by the lease's id */
-    HR_RECORD_REPLY = 5,   /* a segment of the log of answers to requests with an id, by its number */
-    HR_RECORD_TENURE = 6,  /* what a node of a region has agreed to (region/ownership/ownership.h) */
-    HR_RECORD_CAP = 7,     /* what a node knows of global caps (region/global/cap_keeper.h) */
+    HR_RECORD_META = 1,      /* about the store itself */
+    HR_RECORD_LIMIT = 2,     /* a limit that was put at run time, by the limit's id */
+    HR_RECORD_COUNTER = 3,   /* a segment of the log of counters, by its number */
+    HR_RECORD_LEASE = 4,     /* by the lease's id */
+    HR_RECORD_REPLY = 5,     /* a segment of the log of answers to requests with an id, by its number */
+    HR_RECORD_OWNERSHIP = 6, /* what a node of a region has agreed to (region/ownership/ownership.h) */
+    HR_RECORD_CAP = 7,       /* what a node knows of global caps (region/global/cap_keeper.h) */
 };
 
 struct hr_store_key {

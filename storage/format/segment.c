@@ -14,7 +14,7 @@
 
 static_assert(HR_SEGMENT_COUNTER_BYTES_MAX >= (1 + 16 + 1 + 2 * VARINT_BYTES_MAX) +
                                                   (1 + 16 + 4 * VARINT_BYTES_MAX + 1) +
-                                                  HR_IMAGE_ENTRIES_MAX * (VARINT_BYTES_MAX + 5),
+                                                  HR_SNAPSHOT_ENTRIES_MAX * (VARINT_BYTES_MAX + 5),
               "a rule, a counter and its entries");
 static_assert(HR_SEGMENT_COUNTER_BYTES_MAX >= 8 + (1 + 16 + 1 + 2 * VARINT_BYTES_MAX) + HR_DEBTS_MAX * (1 + 16 + 8),
               "the head, a rule and some debts");
@@ -68,14 +68,14 @@ static uint8_t *begin(struct hr_segment_writer *writer, hr_ns saved_at)
     return writer->used == 0 ? put_u64(at, (uint64_t)saved_at) : at;
 }
 
-static bool is_rule_of(const struct hr_segment_rule *rule, const struct hr_counter_image *image)
+static bool is_rule_of(const struct hr_segment_rule *rule, const struct hr_counter_snapshot *image)
 {
     return hr_id128_equal(rule->limit, image->limit) && rule->algorithm == image->algorithm &&
            rule->rate == image->rate && rule->period_ns == image->period_ns;
 }
 
 /* Turns to the image's rule, which as a rule is the one before's; files it where it is new, over the oldest. */
-static uint8_t *put_rule(struct hr_segment_writer *writer, uint8_t *at, const struct hr_counter_image *image)
+static uint8_t *put_rule(struct hr_segment_writer *writer, uint8_t *at, const struct hr_counter_snapshot *image)
 {
     uint32_t filed = writer->rule_count < HR_SEGMENT_RULES_MAX ? writer->rule_count : HR_SEGMENT_RULES_MAX;
     for (uint32_t i = 0; i < filed; i++, writer->slot = (writer->slot + 1) % filed) {
@@ -92,7 +92,7 @@ static uint8_t *put_rule(struct hr_segment_writer *writer, uint8_t *at, const st
     return put_varint(put_varint(at, image->rate), image->period_ns);
 }
 
-static uint8_t *put_entries(uint8_t *at, const struct hr_counter_image *image)
+static uint8_t *put_entries(uint8_t *at, const struct hr_counter_snapshot *image)
 {
     *at++ = (uint8_t)image->entry_count;
     for (uint32_t i = 0; i < image->entry_count; i++) {
@@ -101,7 +101,7 @@ static uint8_t *put_entries(uint8_t *at, const struct hr_counter_image *image)
     return at;
 }
 
-void hr_segment_put(struct hr_segment_writer *writer, const struct hr_counter_image *image)
+void hr_segment_put(struct hr_segment_writer *writer, const struct hr_counter_snapshot *image)
 {
     uint8_t *at = put_rule(writer, begin(writer, image->saved_at), image);
     *at++ = (uint8_t)(writer->slot | (image->entry_count > 0 ? TAG_ENTRIES : 0));
@@ -115,7 +115,7 @@ void hr_segment_put(struct hr_segment_writer *writer, const struct hr_counter_im
     writer->used = (size_t)(at - writer->at);
 }
 
-void hr_segment_put_debts(struct hr_segment_writer *writer, const struct hr_counter_image *shared,
+void hr_segment_put_debts(struct hr_segment_writer *writer, const struct hr_counter_snapshot *shared,
                           const struct hr_debt *debts, uint32_t count)
 {
     uint8_t *at = put_rule(writer, begin(writer, shared->saved_at), shared);
@@ -182,10 +182,10 @@ static void read_rule(struct hr_segment_reader *reader, uint32_t slot)
     reader->filed |= 1U << slot;
 }
 
-static void read_entries(struct hr_le_reader *in, struct hr_counter_image *image)
+static void read_entries(struct hr_le_reader *in, struct hr_counter_snapshot *image)
 {
     uint32_t count = hr_le_read_u8(in);
-    in->failed |= count > HR_IMAGE_ENTRIES_MAX;
+    in->failed |= count > HR_SNAPSHOT_ENTRIES_MAX;
     for (uint32_t i = 0; i < count && !in->failed; i++) {
         image->entries[i].age_ns = read_varint(in);
         uint64_t cost = read_varint(in);
@@ -195,7 +195,7 @@ static void read_entries(struct hr_le_reader *in, struct hr_counter_image *image
     image->entry_count = in->failed ? 0 : count;
 }
 
-static void read_numbers(struct hr_le_reader *in, struct hr_counter_image *image)
+static void read_numbers(struct hr_le_reader *in, struct hr_counter_snapshot *image)
 {
     image->ahead = read_varint(in);
     for (size_t i = 0; i < 3; i++) {
@@ -203,13 +203,13 @@ static void read_numbers(struct hr_le_reader *in, struct hr_counter_image *image
     }
 }
 
-static void read_debt(struct hr_le_reader *in, struct hr_counter_image *image)
+static void read_debt(struct hr_le_reader *in, struct hr_counter_snapshot *image)
 {
     image->ahead = image->words[0] = image->words[2] = 0;
     image->words[1] = hr_le_read_u64(in);
 }
 
-static void read_counter(struct hr_segment_reader *reader, uint8_t tag, struct hr_counter_image *image)
+static void read_counter(struct hr_segment_reader *reader, uint8_t tag, struct hr_counter_snapshot *image)
 {
     struct hr_le_reader *in = &reader->in;
     const struct hr_segment_rule *rule = &reader->rules[tag & SLOT_MASK];
@@ -234,7 +234,7 @@ static void read_counter(struct hr_segment_reader *reader, uint8_t tag, struct h
     }
 }
 
-enum hr_err hr_segment_next(struct hr_segment_reader *reader, struct hr_counter_image *ret_image,
+enum hr_err hr_segment_next(struct hr_segment_reader *reader, struct hr_counter_snapshot *ret_image,
                             bool *ret_is_forgotten)
 {
     struct hr_le_reader *in = &reader->in;

@@ -25,7 +25,7 @@ static bool is_instant(hr_ns at)
     return at >= 0 && at <= HR_TIME_NS_MAX;
 }
 
-size_t hr_lease_encode(const struct hr_lease_image *image, uint8_t out[HR_LEASE_BYTES])
+size_t hr_lease_encode(const struct hr_lease_snapshot *image, uint8_t out[HR_LEASE_BYTES])
 {
     struct hr_le_writer writer = hr_le_writer_of(out, HR_LEASE_BYTES);
     hr_le_write_id(&writer, image->counter);
@@ -36,13 +36,13 @@ size_t hr_lease_encode(const struct hr_lease_image *image, uint8_t out[HR_LEASE_
     return writer.used;
 }
 
-enum hr_err hr_lease_decode(const struct hr_record *record, struct hr_lease_image *ret_image)
+enum hr_err hr_lease_decode(const struct hr_record *record, struct hr_lease_snapshot *ret_image)
 {
     if (!is_of(record, HR_RECORD_LEASE)) {
         return HR_E_CORRUPT;
     }
     struct hr_le_reader reader = hr_le_reader_of(record->payload);
-    struct hr_lease_image image = {.id = id_of_key(record->key)};
+    struct hr_lease_snapshot image = {.id = id_of_key(record->key)};
     image.counter = hr_le_read_id(&reader);
     image.limit = hr_le_read_id(&reader);
     image.slots = hr_le_read_u64(&reader);
@@ -57,7 +57,7 @@ enum hr_err hr_lease_decode(const struct hr_record *record, struct hr_lease_imag
     return HR_OK;
 }
 
-void hr_batch_put_lease(struct hr_store_batch *batch, const struct hr_lease_image *image)
+void hr_batch_put_lease(struct hr_store_batch *batch, const struct hr_lease_snapshot *image)
 {
     uint8_t payload[HR_LEASE_BYTES];
     struct hr_store_key key = hr_store_key_of_id(HR_RECORD_LEASE, image->id);

@@ -1,5 +1,5 @@
-/* Images on disk: the payload of a lease (limiter/persist/snapshot.h), and what of a batch it takes. Counters are kept
- * in segments (segment.h).
+/* Snapshots on disk: the payload of a lease (limiter/persist/snapshot.h), and what of a batch it takes. Counters are
+ * kept in segments (segment.h).
  *
  * Encode and decode stand side by side. Integers are little-endian and of fixed width; the id is in the key and not in
  * the payload again. A decoder takes a record whose checksum held and says HR_E_CORRUPT where kind, length or a bound
@@ -21,13 +21,13 @@
 #define HR_LEASE_BYTES 56
 
 /* What one image takes of a batch at most, with its key and the batch's own bookkeeping. */
-#define HR_IMAGE_BATCH_BYTES_MAX 128
+#define HR_SNAPSHOT_BATCH_BYTES_MAX 128
 
-size_t hr_lease_encode(const struct hr_lease_image *image, uint8_t out[HR_LEASE_BYTES]);
-HR_MUST enum hr_err hr_lease_decode(const struct hr_record *record, struct hr_lease_image *ret_image);
+size_t hr_lease_encode(const struct hr_lease_snapshot *image, uint8_t out[HR_LEASE_BYTES]);
+HR_MUST enum hr_err hr_lease_decode(const struct hr_record *record, struct hr_lease_snapshot *ret_image);
 
-/* Add to a batch. Requires: it has HR_IMAGE_BATCH_BYTES_MAX of room, so that nothing can fail. */
-void hr_batch_put_lease(struct hr_store_batch *batch, const struct hr_lease_image *image);
+/* Add to a batch. Requires: it has HR_SNAPSHOT_BATCH_BYTES_MAX of room, so that nothing can fail. */
+void hr_batch_put_lease(struct hr_store_batch *batch, const struct hr_lease_snapshot *image);
 void hr_batch_delete_lease(struct hr_store_batch *batch, struct hr_id128 lease);
 
 /* The id that an operation of a batch is about. False: it is of another kind. */

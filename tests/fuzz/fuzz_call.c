@@ -31,11 +31,11 @@ static bool again_calls(struct hr_span body, struct hr_le_writer *out)
     struct hr_le_reader in;
     struct hr_wire_call call;
     struct hr_wire_age age = {0, 0};
-    struct hr_texts read, written;
+    struct hr_delta_coding read, written;
     struct hr_pieces text;
     enum hr_err err = hr_wire_open_calls(body, &in, &age);
-    hr_texts_begin(&read);
-    hr_texts_begin(&written);
+    hr_delta_coding_begin(&read);
+    hr_delta_coding_begin(&written);
     hr_wire_begin_calls(out, age);
     while (err == HR_OK && !hr_le_is_at_end(&in)) {
         err = hr_wire_get_call(&in, &read, &call, &text);
@@ -50,11 +50,11 @@ static bool again_answers(struct hr_span body, struct hr_le_writer *out)
 {
     struct hr_le_reader in;
     struct hr_wire_answer answer;
-    struct hr_texts read, written;
+    struct hr_delta_coding read, written;
     struct hr_pieces text;
     enum hr_err err = hr_wire_open(body, &in);
-    hr_texts_begin(&read);
-    hr_texts_begin(&written);
+    hr_delta_coding_begin(&read);
+    hr_delta_coding_begin(&written);
     hr_wire_begin(out);
     while (err == HR_OK && !hr_le_is_at_end(&in)) {
         err = hr_wire_get_answer(&in, &read, &answer, &text);

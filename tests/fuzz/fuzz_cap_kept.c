@@ -23,7 +23,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     static uint8_t again[HR_CAP_RULES_BYTES_MAX];
     static struct hr_cap_limit limit;
     struct hr_caps_write write;
-    struct hr_share_image share;
+    struct hr_share_snapshot share;
     struct hr_span input = {(const char *)data, bytes};
     if (hr_cap_rules_decode(input, &rules) == HR_OK) {
         require(hr_cap_rules_encode(&rules, again) == bytes && memcmp(again, data, bytes) == 0);
@@ -32,8 +32,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
             require((limit.number & ~UINT32_C(1)) == rules.at[i].number);
         }
     }
-    if (hr_cap_image_decode(input, &write) == HR_OK) {
-        require(hr_cap_image_encode(&write, again) == bytes && memcmp(again, data, bytes) == 0);
+    if (hr_cap_snapshot_decode(input, &write) == HR_OK) {
+        require(hr_cap_snapshot_encode(&write, again) == bytes && memcmp(again, data, bytes) == 0);
     }
     if (hr_cap_share_decode(input, &share) == HR_OK) {
         require(hr_cap_share_encode(&share, again) == bytes && memcmp(again, data, bytes) == 0);

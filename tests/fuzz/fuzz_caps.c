@@ -66,7 +66,7 @@ static void expect(bool holds)
 
 static void feed(struct hr_caps *caps, struct hr_outbox *outbox, struct hr_span letter, hr_ns now)
 {
-    struct hr_letter out;
+    struct hr_peer_message out;
     for (int i = 0; i < 2; i++) {
         if (hr_caps_receive(caps, 2, letter, now) == HR_OK) {
             hr_caps_tick(caps, now + i, outbox);

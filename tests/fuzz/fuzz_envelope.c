@@ -54,7 +54,7 @@ static void open_sealed(struct hr_envelope *envelope, struct hr_span packet)
     require(opened.body.at == packet.at + HR_ENVELOPE_HEAD_BYTES);
     require(opened.body.bytes == packet.bytes - HR_ENVELOPE_BYTES);
     require(opened.from != 0 && opened.from != SELF && opened.from_life != 0);
-    require(opened.kind >= 1 && opened.kind <= HR_LETTER_KIND_MAX && opened.lane <= HR_LANE_PEER);
+    require(opened.kind >= 1 && opened.kind <= HR_PEER_MESSAGE_KIND_MAX && opened.lane <= HR_LANE_PEER);
     require(hr_envelope_open(envelope, packet, &opened) == HR_REFUSED_REPLAYED);
 }
 

@@ -26,13 +26,13 @@ static void require_same(struct hr_span body, const uint8_t *out, size_t bytes)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
     static uint8_t out[HR_VOTE_BYTES_MAX];
-    static struct hr_charter charter;
+    static struct hr_partition_map charter;
     const struct hr_span body = {(const char *)data, bytes};
-    struct hr_pulse pulse;
+    struct hr_heartbeat pulse;
     struct hr_vote vote;
     struct hr_wall wall;
-    if (hr_pulse_decode(body, &pulse) == HR_OK) {
-        require_same(body, out, hr_pulse_encode(&pulse, out));
+    if (hr_heartbeat_decode(body, &pulse) == HR_OK) {
+        require_same(body, out, hr_heartbeat_encode(&pulse, out));
     }
     if (hr_clock_letter_decode(body, &wall) == HR_OK) {
         hr_clock_letter_encode(wall, out);
@@ -41,10 +41,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     if (hr_vote_decode(body, &vote) == HR_OK) {
         require_same(body, out, hr_vote_encode(&vote, out));
     }
-    if (hr_charter_decode(body, &charter) == HR_OK) {
-        require_same(body, out, hr_charter_encode(&charter, out));
+    if (hr_partition_map_decode(body, &charter) == HR_OK) {
+        require_same(body, out, hr_partition_map_encode(&charter, out));
         require(charter.count >= 1 && charter.count <= HR_REGION_NODES_MAX);
-        require(hr_charter_is_majority(&charter, hr_charter_all(&charter), 0));
+        require(hr_partition_map_is_majority(&charter, hr_partition_map_all(&charter), 0));
     }
     return 0;
 }

@@ -20,7 +20,7 @@ struct world {
     struct hr_members members;
     struct hr_outbox outbox;
     struct hr_limiter *limiter;
-    struct hr_tenure *tenure;
+    struct hr_ownership *tenure;
     void *outbox_memory, *limiter_memory, *tenure_memory;
     struct hr_now now;
 };
@@ -36,13 +36,13 @@ static void *zeroed(size_t bytes)
 }
 
 /* The other node owns a half, and gives this one some of it. */
-static void make_charter(struct hr_charter *charter)
+static void make_charter(struct hr_partition_map *charter)
 {
-    hr_charter_found(charter, 5, 1);
+    hr_partition_map_found(charter, 5, 1);
     charter->count = 2;
     charter->members[1] = 2;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        struct hr_seat *seat = &charter->seats[p];
+        struct hr_assignment *seat = &charter->seats[p];
         seat->owner = p % 2;
         seat->standby = 1 - seat->owner;
         seat->giver = p % 4 == 0 ? 1 : HR_NODE_NONE;
@@ -52,7 +52,7 @@ static void make_charter(struct hr_charter *charter)
 static void open_world(struct world *world)
 {
     static const struct hr_hash_key secret = {"fuzz"};
-    static struct hr_charter charter;
+    static struct hr_partition_map charter;
     const struct hr_limiter_sizes sizes = {
         .counters_max = 64, .leases_max = 8, .log_blocks_max = 8, .limits_max = 1, .reserves_max = 1, .saves = true};
     memset(world, 0, sizeof(*world));
@@ -66,18 +66,18 @@ static void open_world(struct world *world)
     hr_outbox_init(&world->outbox, OUTBOX_BYTES, &bump);
     world->limiter_memory = zeroed(hr_limiter_bytes(&sizes));
     world->limiter = hr_limiter_init(&sizes, &secret, world->limiter_memory, hr_limiter_bytes(&sizes));
-    const struct hr_tenure_config config = {.members = &world->members,
-                                            .outbox = &world->outbox,
-                                            .limiters = &world->limiter,
-                                            .life = 3,
-                                            .lineage = 4,
-                                            .has_seeds = true,
-                                            .nodes_max = 2,
-                                            .stream_bytes = 4 * HR_STREAM_MESSAGE_BYTES_MAX};
-    world->tenure_memory = zeroed(hr_tenure_bytes(&config));
-    world->tenure = hr_tenure_init(&config, START_NS, world->tenure_memory, hr_tenure_bytes(&config));
+    const struct hr_ownership_config config = {.members = &world->members,
+                                               .outbox = &world->outbox,
+                                               .limiters = &world->limiter,
+                                               .life = 3,
+                                               .lineage = 4,
+                                               .has_seeds = true,
+                                               .nodes_max = 2,
+                                               .stream_bytes = 4 * HR_STREAM_MESSAGE_BYTES_MAX};
+    world->tenure_memory = zeroed(hr_ownership_bytes(&config));
+    world->tenure = hr_ownership_init(&config, START_NS, world->tenure_memory, hr_ownership_bytes(&config));
     make_charter(&charter);
-    hr_tenure_adopt(world->tenure, &charter, START_NS);
+    hr_ownership_adopt(world->tenure, &charter, START_NS);
     (void)hr_stream_open(&world->tenure->peers[0].stream, 6);
 }
 
@@ -88,11 +88,11 @@ static void close_world(struct world *world)
     free(world->tenure_memory);
 }
 
-static void feed(struct world *world, enum hr_letter_kind kind, const uint8_t *body, size_t bytes)
+static void feed(struct world *world, enum hr_peer_message_kind kind, const uint8_t *body, size_t bytes)
 {
     char *copy = malloc(bytes + 1); /* of its own size */
     memcpy(copy, body, bytes);
-    hr_tenure_receive(world->tenure, kind, 1, (struct hr_span){copy, bytes}, world->now);
+    hr_ownership_receive(world->tenure, kind, 1, (struct hr_span){copy, bytes}, world->now);
     free(copy);
 }
 
@@ -100,7 +100,7 @@ static void feed(struct world *world, enum hr_letter_kind kind, const uint8_t *b
 static void feed_message(struct world *world, const uint8_t *message, size_t bytes)
 {
     static uint8_t letter[HR_STREAM_HEAD_BYTES + 4 + UINT16_MAX];
-    const struct hr_tenure *tenure = world->tenure;
+    const struct hr_ownership *tenure = world->tenure;
     const uint64_t head[4] = {tenure->peers[0].stream.peer_life, 3, tenure->peers[0].stream.awaited, 1};
     const uint64_t charter[2] = {tenure->current.lineage, tenure->current.version};
     uint32_t length = (uint32_t)bytes;
@@ -110,15 +110,15 @@ static void feed_message(struct world *world, const uint8_t *message, size_t byt
     if (bytes >= HR_HAND_HEAD_BYTES) {
         memcpy(letter + HR_STREAM_HEAD_BYTES + 5, charter, sizeof(charter));
     }
-    feed(world, HR_LETTER_STREAM, letter, HR_STREAM_HEAD_BYTES + 4 + bytes);
+    feed(world, HR_PEER_MESSAGE_STREAM, letter, HR_STREAM_HEAD_BYTES + 4 + bytes);
 }
 
 static void feed_record(struct world *world, const char *name, const uint8_t *payload, size_t bytes)
 {
     struct hr_store_key key;
-    if (hr_store_key_make(HR_RECORD_TENURE, hr_span_of(name), &key) == HR_OK) {
-        const struct hr_record record = {HR_RECORD_TENURE, hr_store_key_span(&key), {(const char *)payload, bytes}};
-        enum hr_err err = hr_tenure_restore(world->tenure, &record, world->now.steady);
+    if (hr_store_key_make(HR_RECORD_OWNERSHIP, hr_span_of(name), &key) == HR_OK) {
+        const struct hr_record record = {HR_RECORD_OWNERSHIP, hr_store_key_span(&key), {(const char *)payload, bytes}};
+        enum hr_err err = hr_ownership_restore(world->tenure, &record, world->now.steady);
         (void)err; /* whatever it says, it has to hold */
     }
 }
@@ -127,13 +127,13 @@ static void feed_part(struct world *world, uint8_t kind, const uint8_t *part, si
 {
     switch (kind % 6) {
     case 0:
-        feed(world, HR_LETTER_PULSE, part, bytes);
+        feed(world, HR_PEER_MESSAGE_HEARTBEAT, part, bytes);
         break;
     case 1:
-        feed(world, HR_LETTER_TENURE, part, bytes);
+        feed(world, HR_PEER_MESSAGE_OWNERSHIP, part, bytes);
         break;
     case 2:
-        feed(world, HR_LETTER_STREAM, part, bytes);
+        feed(world, HR_PEER_MESSAGE_STREAM, part, bytes);
         break;
     case 3:
         feed_message(world, part, bytes);
@@ -147,11 +147,11 @@ static void feed_part(struct world *world, uint8_t kind, const uint8_t *part, si
     }
 }
 
-static void check(const struct hr_tenure *tenure)
+static void check(const struct hr_ownership *tenure)
 {
     uint32_t held = 0;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        const struct hr_seat *seat = &tenure->current.seats[p];
+        const struct hr_assignment *seat = &tenure->current.seats[p];
         bool holds = (tenure->parts[p] & HR_PART_HOLDS) != 0;
         held += holds;
         if (holds && seat->owner != tenure->self && seat->giver != tenure->self) {
@@ -166,14 +166,14 @@ static void check(const struct hr_tenure *tenure)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
     struct world world;
-    struct hr_letter letter;
+    struct hr_peer_message letter;
     open_world(&world);
     for (uint32_t i = 0; i < PARTS_MAX && bytes >= 3; i++) {
         size_t length = data[1] | (size_t)data[2] << 8;
         length = length > bytes - 3 ? bytes - 3 : length;
         feed_part(&world, data[0], data + 3, length);
         world.now.steady += (hr_ns)data[0] * HR_NS_PER_MS;
-        hr_tenure_tick(world.tenure, world.now);
+        hr_ownership_tick(world.tenure, world.now);
         while (hr_outbox_next(&world.outbox, &letter)) {
         }
         data += 3 + length;

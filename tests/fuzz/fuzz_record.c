@@ -26,7 +26,7 @@ static void require_same(const struct hr_record *record, const uint8_t *payload,
 static void try_payload(const struct hr_record *record)
 {
     static uint8_t payload[HR_LEASE_BYTES + HR_SAVED_IDENTITY_BYTES_MAX];
-    struct hr_lease_image lease;
+    struct hr_lease_snapshot lease;
     struct hr_saved_identity identity;
     if (hr_lease_decode(record, &lease) == HR_OK) {
         require_same(record, payload, hr_lease_encode(&lease, payload));

@@ -119,7 +119,7 @@ static void check_params(enum hr_method method, struct hr_span map)
 
 static void check_value(struct hr_span value)
 {
-    static struct hr_told_decision told;
+    static struct hr_response_decision told;
     struct hr_unpacker in = {value};
     struct hr_pairs pairs;
     struct hr_pair pair;

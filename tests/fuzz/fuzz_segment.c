@@ -16,7 +16,7 @@ static void require(bool holds)
     }
 }
 
-static bool is_same(const struct hr_counter_image *a, const struct hr_counter_image *b)
+static bool is_same(const struct hr_counter_snapshot *a, const struct hr_counter_snapshot *b)
 {
     bool same = hr_id128_equal(a->id, b->id) && hr_id128_equal(a->limit, b->limit) && a->algorithm == b->algorithm &&
                 a->rate == b->rate && a->period_ns == b->period_ns && a->saved_at == b->saved_at &&
@@ -35,12 +35,13 @@ static void open_segment(const struct hr_store_key *key, struct hr_span payload,
 }
 
 /* One counter written alone. */
-static void require_comes_back(const struct hr_store_key *key, const struct hr_counter_image *image, bool is_forgotten)
+static void require_comes_back(const struct hr_store_key *key, const struct hr_counter_snapshot *image,
+                               bool is_forgotten)
 {
     static uint8_t memory[HR_SEGMENT_BYTES_MAX];
     struct hr_segment_writer writer;
     struct hr_segment_reader reader;
-    struct hr_counter_image back;
+    struct hr_counter_snapshot back;
     bool was_forgotten;
     hr_segment_clear(&writer, memory);
     if (is_forgotten) {
@@ -60,7 +61,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     const struct hr_store_key key = hr_segment_key(1);
     const struct hr_record record = {HR_RECORD_COUNTER, hr_store_key_span(&key), {(const char *)data, bytes}};
     struct hr_segment_reader reader;
-    struct hr_counter_image image;
+    struct hr_counter_snapshot image;
     bool is_forgotten;
     if (bytes > HR_SEGMENT_BYTES_MAX || hr_segment_open(&record, &reader) != HR_OK) {
         return 0;

@@ -35,7 +35,7 @@ static void require(bool holds)
 
 static struct hr_member member_of(unsigned number)
 {
-    struct hr_member member = {.incarnation = hr_life_begin(1), .weight = 1};
+    struct hr_member member = {.incarnation = hr_generation_begin(1), .weight = 1};
     (void)snprintf(member.name, sizeof(member.name), "n%u", number);
     (void)snprintf(member.region, sizeof(member.region), number % 2 == 0 ? "eu" : "us");
     (void)snprintf(member.gossip, sizeof(member.gossip), "tcp://10.0.0.%u:7401", number);
@@ -75,13 +75,13 @@ static void introduce(struct node *node, unsigned number)
 
 static void check_letters(struct node *node)
 {
-    struct hr_letter letter;
+    struct hr_peer_message letter;
     while (hr_outbox_next(&node->outbox, &letter)) {
         struct hr_le_reader reader = hr_le_reader_of(letter.body);
         struct hr_swim_head head;
         struct hr_rumor rumor;
         uint16_t count;
-        require(letter.kind == HR_LETTER_SWIM);
+        require(letter.kind == HR_PEER_MESSAGE_SWIM);
         require((letter.to == 0) == (letter.address.bytes > 0));
         require(hr_swim_read_head(&reader, &head, &count));
         require(letter.lane == HR_LANE_GOSSIP || (head.type == HR_SWIM_TABLE && letter.to != 0));

@@ -20,7 +20,7 @@
 struct worker {
     uv_loop_t loop;
     uv_async_t wake;
-    struct hr_crew *crew;
+    struct hr_worker_pool *crew;
     uint32_t number;
     uint64_t turns, visits;
     uint64_t *in_core; /* of both: touched by whoever is in that core */
@@ -37,20 +37,20 @@ static void on_wake(uv_async_t *wake)
 static void rest(struct worker *worker)
 {
     struct pollfd events = {.fd = uv_backend_fd(&worker->loop), .events = POLLIN};
-    if (hr_crew_rest(worker->crew, worker->number) && poll(&events, 1, LOST_MS) == 0) {
+    if (hr_worker_pool_rest(worker->crew, worker->number) && poll(&events, 1, LOST_MS) == 0) {
         atomic_store(&has_lost, true);
     }
     (void)uv_run(&worker->loop, UV_RUN_NOWAIT);
-    hr_crew_enter(worker->crew, worker->number);
+    hr_worker_pool_enter(worker->crew, worker->number);
 }
 
 static void visit(struct worker *worker)
 {
     uint32_t host = 1 - worker->number;
-    if (hr_crew_visit(worker->crew, host)) {
+    if (hr_worker_pool_visit(worker->crew, host)) {
         worker->in_core[host]++;
         worker->visits++;
-        hr_crew_end_visit(worker->crew, host, false);
+        hr_worker_pool_end_visit(worker->crew, host, false);
     }
 }
 
@@ -74,35 +74,35 @@ static void play(void *user)
     uint8_t kind;
     struct hr_span body;
     (void)uv_run(&worker->loop, UV_RUN_NOWAIT); /* from then on its descriptor tells of wakes */
-    hr_crew_enter(worker->crew, worker->number);
+    hr_worker_pool_enter(worker->crew, worker->number);
     while (seen < LETTERS && !atomic_load(&has_lost)) {
         worker->in_core[worker->number]++;
         worker->turns++;
-        if (hr_crew_next(worker->crew, worker->number, &from, &kind, &body)) {
+        if (hr_worker_pool_next(worker->crew, worker->number, &from, &kind, &body)) {
             seen++;
             looked = 0;
             visit(worker);
             dawdle(worker, seen);
-            assert_true(hr_crew_put(worker->crew, worker->number, from, kind, body));
-            hr_crew_publish(worker->crew, worker->number);
+            assert_true(hr_worker_pool_put(worker->crew, worker->number, from, kind, body));
+            hr_worker_pool_publish(worker->crew, worker->number);
         } else if (wants_rest(worker, seen, looked++)) {
             rest(worker);
         }
     }
-    hr_crew_leave(worker->crew, worker->number);
+    hr_worker_pool_leave(worker->crew, worker->number);
 }
 
-static void open_worker(struct worker *worker, struct hr_crew *crew, uint32_t number, uint64_t *in_core)
+static void open_worker(struct worker *worker, struct hr_worker_pool *crew, uint32_t number, uint64_t *in_core)
 {
     *worker = (struct worker){.crew = crew, .number = number, .in_core = in_core};
     assert_int_equal(uv_loop_init(&worker->loop), 0);
     assert_int_equal(uv_async_init(&worker->loop, &worker->wake, on_wake), 0);
-    hr_crew_join(crew, number, &worker->wake);
+    hr_worker_pool_join(crew, number, &worker->wake);
 }
 
 static void close_worker(struct worker *worker)
 {
-    hr_crew_part(worker->crew, worker->number);
+    hr_worker_pool_part(worker->crew, worker->number);
     uv_close((uv_handle_t *)&worker->wake, NULL);
     (void)uv_run(&worker->loop, UV_RUN_DEFAULT);
     assert_int_equal(uv_loop_close(&worker->loop), 0);
@@ -114,13 +114,13 @@ static void every_letter_finds_its_reader_at_work_or_wakes_it(void **state)
     struct worker workers[WORKERS];
     uv_thread_t threads[WORKERS];
     uint64_t in_core[WORKERS] = {0};
-    struct hr_crew *crew = hr_crew_new(WORKERS);
+    struct hr_worker_pool *crew = hr_worker_pool_new(WORKERS);
     assert_non_null(crew);
     for (uint32_t i = 0; i < WORKERS; i++) {
         open_worker(&workers[i], crew, i, in_core);
     }
-    assert_true(hr_crew_put(crew, 0, 1, 7, HR_SPAN("ball")));
-    hr_crew_publish(crew, 0);
+    assert_true(hr_worker_pool_put(crew, 0, 1, 7, HR_SPAN("ball")));
+    hr_worker_pool_publish(crew, 0);
     for (uint32_t i = 0; i < WORKERS; i++) {
         assert_int_equal(uv_thread_create(&threads[i], play, &workers[i]), 0);
     }
@@ -132,7 +132,7 @@ static void every_letter_finds_its_reader_at_work_or_wakes_it(void **state)
         assert_int_equal(in_core[i], workers[i].turns + workers[1 - i].visits);
         close_worker(&workers[i]);
     }
-    hr_crew_free(crew);
+    hr_worker_pool_free(crew);
 }
 
 int main(void)

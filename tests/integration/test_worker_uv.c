@@ -458,7 +458,7 @@ static struct hr_message next_answer(struct client *client)
 static bool next_is_allowed(struct client *client, uint64_t msgid)
 {
     struct hr_message answer = next_answer(client);
-    struct hr_told_decision decision;
+    struct hr_response_decision decision;
     struct hr_unpacker unpacker = {answer.result};
     assert_int_equal(answer.msgid, msgid);
     assert_int_equal(hr_unpack_decision(&unpacker, &decision), HR_OK);
@@ -538,7 +538,7 @@ static void bytes_by_hand_get_the_right_decisions(void **state)
                               "cost\x0a"));
     struct hr_message answer = next_answer(&client);
     struct hr_unpacker unpacker = {answer.result};
-    struct hr_told_decision decision;
+    struct hr_response_decision decision;
     assert_int_equal(answer.msgid, 7);
     assert_int_equal(hr_unpack_decision(&unpacker, &decision), HR_OK);
     assert_true(decision.allowed);
@@ -1329,7 +1329,7 @@ static void send_many(struct client *client, uint64_t msgid, uint32_t count, con
  * is: those that have waited come in any order. */
 static uint64_t next_is_many(struct client *client, uint32_t count)
 {
-    static struct hr_told_decision decision;
+    static struct hr_response_decision decision;
     struct hr_message answer = next_answer(client);
     struct hr_unpacker in = {answer.result};
     uint32_t got;
@@ -1492,7 +1492,7 @@ static void a_drain_answers_what_waits_and_saves_all(void **state)
 {
     struct rig rig = {.kind = MEMORY_STORE};
     struct client client;
-    struct hr_counter_image last = {.ahead = 1};
+    struct hr_counter_snapshot last = {.ahead = 1};
     struct hr_store_loaded loaded;
     (void)state;
     open_rig(&rig);

@@ -24,7 +24,7 @@
 struct sim_letter {
     uint32_t from, to;
     uint64_t from_life, to_life;
-    enum hr_letter_kind kind;
+    enum hr_peer_message_kind kind;
     hr_ns at;
     uint64_t number;
     uint8_t *body;
@@ -163,7 +163,7 @@ static void load_disk(struct sim *sim, struct sim_node *node, hr_ns down_ns)
     }
     while (hr_batch_next(&node->disk.tenure, &offset, &op)) {
         assert_int_equal(hr_record_decode(op.key, op.value, &record), HR_OK);
-        assert_int_equal(hr_tenure_restore(node->tenure, &record, now.steady), HR_OK);
+        assert_int_equal(hr_ownership_restore(node->tenure, &record, now.steady), HR_OK);
     }
 }
 
@@ -180,7 +180,7 @@ static void set_state(struct sim *sim, uint32_t index, enum hr_member_state stat
         struct sim_node *node = &sim->nodes[i];
         if (node->is_up && i != index && node->all[index].state != state) {
             node->all[index].state = state;
-            hr_tenure_members_changed(node->tenure, clock_of(sim, node));
+            hr_ownership_members_changed(node->tenure, clock_of(sim, node));
         }
     }
 }
@@ -201,7 +201,7 @@ void region_start(struct sim *sim, uint32_t index)
     struct hr_bump bump = {.at = node->outbox_memory};
     hr_outbox_init(&node->outbox, OUTBOX_BYTES, &bump);
     open_limiter(sim, node);
-    struct hr_tenure_config config = {
+    struct hr_ownership_config config = {
         .members = &node->members,
         .outbox = &node->outbox,
         .limiters = &node->fixture.limiter,
@@ -212,11 +212,11 @@ void region_start(struct sim *sim, uint32_t index)
         .saves = true,
         .nodes_max = SIM_NODES_MAX,
     };
-    size_t bytes = (hr_tenure_bytes(&config) + 63) & ~(size_t)63;
+    size_t bytes = (hr_ownership_bytes(&config) + 63) & ~(size_t)63;
     node->memory = aligned_alloc(64, bytes);
     assert_non_null(node->memory);
     memset(node->memory, 0, bytes);
-    node->tenure = hr_tenure_init(&config, clock_of(sim, node), node->memory, bytes);
+    node->tenure = hr_ownership_init(&config, clock_of(sim, node), node->memory, bytes);
     assert_non_null(node->tenure);
     load_disk(sim, node, 0);
     node->is_up = true;
@@ -279,7 +279,7 @@ void region_forget(struct sim *sim, uint32_t index)
 
 /* --- the network --- */
 
-static void post_one(struct sim *sim, uint32_t from, uint32_t to, const struct hr_letter *letter)
+static void post_one(struct sim *sim, uint32_t from, uint32_t to, const struct hr_peer_message *letter)
 {
     if (sim->letter_count == LETTERS_MAX) {
         return; /* as if lost */
@@ -304,7 +304,7 @@ static void post_one(struct sim *sim, uint32_t from, uint32_t to, const struct h
 
 static void post(struct sim *sim, uint32_t from)
 {
-    struct hr_letter letter;
+    struct hr_peer_message letter;
     while (hr_outbox_next(&sim->nodes[from].outbox, &letter)) {
         for (uint32_t to = 0; to < sim->node_count; to++) {
             if (sim->nodes[from].all[to].id != letter.to || sim->is_cut[from][to] ||
@@ -330,8 +330,8 @@ static void deliver(struct sim *sim, const struct sim_letter *letter)
     uint8_t *body = malloc(letter->bytes + (letter->bytes == 0)); /* of its own size: no read beyond it goes unseen */
     assert_non_null(body);
     memcpy(body, letter->body, letter->bytes);
-    hr_tenure_receive(node->tenure, letter->kind, letter->from, (struct hr_span){(char *)body, letter->bytes},
-                      now_of(sim, node));
+    hr_ownership_receive(node->tenure, letter->kind, letter->from, (struct hr_span){(char *)body, letter->bytes},
+                         now_of(sim, node));
     free(body);
 }
 
@@ -366,7 +366,7 @@ static void deliver_due(struct sim *sim)
 
 /* --- stores --- */
 
-static void keep_counter(struct sim_disk *disk, const struct hr_counter_image *image, bool is_forgotten)
+static void keep_counter(struct sim_disk *disk, const struct hr_counter_snapshot *image, bool is_forgotten)
 {
     uint32_t i = 0;
     while (i < disk->counter_count && !hr_id128_equal(disk->counters[i].id, image->id)) {
@@ -381,7 +381,7 @@ static void keep_counter(struct sim_disk *disk, const struct hr_counter_image *i
     }
 }
 
-static void keep_lease(struct sim_disk *disk, struct hr_id128 id, const struct hr_lease_image *image)
+static void keep_lease(struct sim_disk *disk, struct hr_id128 id, const struct hr_lease_snapshot *image)
 {
     uint32_t i = 0;
     while (i < disk->lease_count && !hr_id128_equal(disk->leases[i].id, id)) {
@@ -400,11 +400,11 @@ static void commit_put(struct sim_disk *disk, const struct hr_batch_op *op)
 {
     struct hr_record record;
     struct hr_segment_reader reader;
-    struct hr_counter_image counter;
-    struct hr_lease_image lease;
+    struct hr_counter_snapshot counter;
+    struct hr_lease_snapshot lease;
     bool is_forgotten;
     assert_int_equal(hr_record_decode(op->key, op->value, &record), HR_OK);
-    if (record.kind == HR_RECORD_TENURE) {
+    if (record.kind == HR_RECORD_OWNERSHIP) {
         struct hr_store_key key = {.bytes = (uint8_t)op->key.bytes};
         memcpy(key.at, op->key.at, op->key.bytes);
         assert_int_equal(hr_batch_put(&disk->tenure, &key, record.payload), HR_OK);
@@ -436,7 +436,7 @@ static void commit(struct sim *sim, struct sim_node *node)
     }
     node->is_committed = true;
     if (node->has_mark) {
-        hr_tenure_saved(node->tenure, node->mark, true, clock_of(sim, node));
+        hr_ownership_saved(node->tenure, node->mark, true, clock_of(sim, node));
     }
 }
 
@@ -444,8 +444,8 @@ static void fill_batch(struct sim *sim, struct sim_node *node)
 {
     static uint8_t memory[HR_SEGMENT_BYTES_MAX];
     struct hr_segment_writer writer;
-    struct hr_counter_image counter;
-    struct hr_lease_image lease;
+    struct hr_counter_snapshot counter;
+    struct hr_lease_snapshot lease;
     struct hr_id128 id;
     struct hr_now now = now_of(sim, node);
     bool has_ended;
@@ -482,12 +482,12 @@ static void begin_batch(struct sim *sim, uint32_t index)
 {
     struct sim_node *node = &sim->nodes[index];
     bool is_due = clock_of(sim, node) >= node->flush_at;
-    if (!is_due && !hr_tenure_is_unsaved(node->tenure, clock_of(sim, node))) {
+    if (!is_due && !hr_ownership_is_unsaved(node->tenure, clock_of(sim, node))) {
         return;
     }
     node->ticket++;
     hr_batch_init(&node->batch, node->batch_memory, BATCH_BYTES);
-    node->has_mark = hr_tenure_next_record(node->tenure, &node->batch, &node->mark);
+    node->has_mark = hr_ownership_next_record(node->tenure, &node->batch, &node->mark);
     if (is_due) {
         node->flush_at = clock_of(sim, node) + FLUSH_NS;
         note_spent(sim, index);
@@ -499,7 +499,7 @@ static void begin_batch(struct sim *sim, uint32_t index)
     node->in_flight = true;
     node->is_committed = false;
     node->commit_at = sim->now + (hr_ns)hr_rng_below(&sim->rng, COMMIT_NS_MAX);
-    hr_tenure_copy(node->tenure, 0, &node->batch, node->ticket, now_of(sim, node));
+    hr_ownership_copy(node->tenure, 0, &node->batch, node->ticket, now_of(sim, node));
 }
 
 static void run_store(struct sim *sim, uint32_t index)
@@ -508,7 +508,7 @@ static void run_store(struct sim *sim, uint32_t index)
     if (node->in_flight && !node->is_committed && sim->now >= node->commit_at) {
         commit(sim, node);
     }
-    if (node->in_flight && node->is_committed && hr_tenure_copied(node->tenure, 0, node->ticket)) {
+    if (node->in_flight && node->is_committed && hr_ownership_copied(node->tenure, 0, node->ticket)) {
         node->in_flight = false;
         memcpy(node->safe_spent, node->batch_spent, sizeof(node->safe_spent));
     }
@@ -532,7 +532,8 @@ static bool answers(const struct sim *sim, uint32_t index, uint32_t partition)
 {
     const struct sim_node *node = &sim->nodes[index];
     uint32_t member;
-    return node->is_up && hr_tenure_standing(node->tenure, partition, clock_of(sim, node), &member) == HR_STANDING_MINE;
+    return node->is_up &&
+           hr_ownership_standing(node->tenure, partition, clock_of(sim, node), &member) == HR_STANDING_MINE;
 }
 
 uint32_t region_owner(struct sim *sim, uint32_t partition)
@@ -553,7 +554,7 @@ uint32_t region_owner(struct sim *sim, uint32_t partition)
 hr_ns region_age(const struct sim *sim, uint32_t from, uint32_t to)
 {
     const struct sim_node *writer = &sim->nodes[from], *reader = &sim->nodes[to];
-    struct hr_heard heard = hr_tenure_heard(writer->tenure, writer->all[to].id);
+    struct hr_heard heard = hr_ownership_heard(writer->tenure, writer->all[to].id);
     return heard.stamp < 0 ? INT64_MAX
                            : hr_heard_age(heard.stamp, clock_of(sim, writer) - heard.at, clock_of(sim, reader));
 }
@@ -588,8 +589,8 @@ static void check(struct sim *sim)
 static void go_on_leaving(struct sim *sim, uint32_t index, hr_ns now)
 {
     struct sim_node *node = &sim->nodes[index];
-    bool has_left = hr_tenure_leave(node->tenure, now);
-    bool is_last = hr_tenure_is_last(node->tenure);
+    bool has_left = hr_ownership_leave(node->tenure, now);
+    bool is_last = hr_ownership_is_last(node->tenure);
     node->farewell_until = !is_last ? 0 : node->farewell_until == 0 ? now + FAREWELL_NS : node->farewell_until;
     if (has_left || (is_last && now >= node->farewell_until)) {
         region_crash(sim, index);
@@ -607,8 +608,8 @@ static void step_node(struct sim *sim, uint32_t index)
     }
     hr_ns now = clock_of(sim, node);
     node->fixture.now = now_of(sim, node);
-    if (hr_tenure_deadline(node->tenure) <= now) {
-        hr_tenure_tick(node->tenure, now_of(sim, node));
+    if (hr_ownership_deadline(node->tenure) <= now) {
+        hr_ownership_tick(node->tenure, now_of(sim, node));
     }
     run_store(sim, index);
     post(sim, index);
@@ -641,7 +642,7 @@ bool region_is_settled(struct sim *sim)
         if (!sim->nodes[i].is_up) {
             continue;
         }
-        struct hr_tenure_counts counts = hr_tenure_counts(sim->nodes[i].tenure, clock_of(sim, &sim->nodes[i]));
+        struct hr_ownership_counts counts = hr_ownership_counts(sim->nodes[i].tenure, clock_of(sim, &sim->nodes[i]));
         if (version != 0 && counts.version != version) {
             return false;
         }
@@ -664,7 +665,7 @@ bool region_settle(struct sim *sim, hr_ns ns)
         uint64_t now_version = 0;
         for (uint32_t i = 0; i < sim->node_count; i++) {
             if (sim->nodes[i].is_up) {
-                now_version += hr_tenure_counts(sim->nodes[i].tenure, 0).version;
+                now_version += hr_ownership_counts(sim->nodes[i].tenure, 0).version;
             }
         }
         calm_since = now_version == version ? calm_since : sim->now;

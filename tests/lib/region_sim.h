@@ -27,10 +27,10 @@
 /* What a node's disk holds: the last committed records of the tenure, counters, leases. */
 struct sim_disk {
     struct hr_store_batch tenure; /* at most the two records */
-    uint8_t tenure_memory[HR_TENURE_BATCH_BYTES];
+    uint8_t tenure_memory[HR_OWNERSHIP_BATCH_BYTES];
     uint32_t counter_count, lease_count;
-    struct hr_counter_image counters[4 * SIM_USERS];
-    struct hr_lease_image leases[SIM_LEASES_MAX];
+    struct hr_counter_snapshot counters[4 * SIM_USERS];
+    struct hr_lease_snapshot leases[SIM_LEASES_MAX];
 };
 
 struct sim_node {
@@ -41,7 +41,7 @@ struct sim_node {
     struct hr_members members;
     struct hr_outbox outbox;
     struct fixture fixture; /* the limiter */
-    struct hr_tenure *tenure;
+    struct hr_ownership *tenure;
     void *memory, *outbox_memory;
     uint64_t seen_life[SIM_NODES_MAX];
     struct sim_disk disk;

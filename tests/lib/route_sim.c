@@ -25,7 +25,7 @@ struct sim_letter {
     hr_ns at;
     uint64_t order; /* ties go by it */
     uint32_t from, to, life;
-    enum hr_letter_kind kind;
+    enum hr_peer_message_kind kind;
     size_t bytes;
     char *body;
 };
@@ -109,7 +109,7 @@ static struct sim_letter pop(struct sim *sim)
     return first;
 }
 
-static void post(struct sim *sim, const struct sim_node *from, const struct hr_letter *letter)
+static void post(struct sim *sim, const struct sim_node *from, const struct hr_peer_message *letter)
 {
     uint32_t to = hr_members_find(&from->table, letter->to);
     assert_true(to < sim->node_count);
@@ -117,7 +117,7 @@ static void post(struct sim *sim, const struct sim_node *from, const struct hr_l
         return;
     }
     /* Calls and holds count on it that an envelope opens once; all other letters bear to come twice. */
-    bool counts = letter->kind == HR_LETTER_CALL || letter->kind == HR_LETTER_HOLD;
+    bool counts = letter->kind == HR_PEER_MESSAGE_CALL || letter->kind == HR_PEER_MESSAGE_HOLD;
     bool is_doubled = hr_rng_chance(&sim->rng, sim->net.double_percent, 100) && !counts;
     uint32_t copies = is_doubled ? 2 : 1;
     for (uint32_t i = 0; i < copies; i++) {
@@ -376,7 +376,7 @@ static void lead(struct sim_node *node, const struct hr_local *local)
     }
 }
 
-static void done(struct sim_node *node, const struct hr_lead_done *result)
+static void done(struct sim_node *node, const struct hr_coordinator_done *result)
 {
     struct hr_packer out = {.at = node->sim->answer, .room = sizeof(node->sim->answer)};
     if (result->is_moving) {
@@ -481,9 +481,9 @@ static bool go_on(struct sim_node *node)
 static void turn(struct sim_node *node)
 {
     struct sim *sim = node->sim;
-    struct hr_lead_done result;
+    struct hr_coordinator_done result;
     struct hr_asker asker;
-    struct hr_letter letter;
+    struct hr_peer_message letter;
     bool any = true;
     while (any) {
         any = false;
@@ -618,7 +618,7 @@ static void deliver(struct sim *sim)
     const struct hr_span body = {letter.body, letter.bytes};
     uint64_t from = 1000 + letter.from;
     if (node->is_up && node->life == letter.life) {
-        if (letter.kind == HR_LETTER_CALL || letter.kind == HR_LETTER_ANSWER) {
+        if (letter.kind == HR_PEER_MESSAGE_CALL || letter.kind == HR_PEER_MESSAGE_ANSWER) {
             hr_router_receive(node->router, from, letter.kind, body, sim->now);
         } else {
             hr_holds_receive(node->holds, from, letter.kind, body, sim->now);

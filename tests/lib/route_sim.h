@@ -32,8 +32,8 @@ struct sim_request {
     uint32_t node;
     char attributes[256];
     enum hr_code code;
-    struct hr_told_decision decision; /* without rows */
-    struct hr_told_row rows[SIM_ROWS_MAX];
+    struct hr_response_decision decision; /* without rows */
+    struct hr_response_row rows[SIM_ROWS_MAX];
     char decided_by[HR_LIMIT_NAME_BYTES_MAX + 1];
     bool flag;       /* of a release, a renew or a refund */
     char text[4096]; /* of a check_many: the result */

@@ -1,6 +1,6 @@
 #!/bin/sh
-# tests/proof/run.sh [--ctest] [--self-test]: proves limiter/algorithm/gcra.c with Frama-C's WP: no run-time error (overflow,
-# division by zero, memory), the contracts of limiter/algorithm/gcra.h over mathematical integers, and the laws that follow from
+# tests/proof/run.sh [--ctest] [--self-test]: proves gcra.c with Frama-C's WP: no run-time error (overflow,
+# division by zero, memory), the contracts of gcra.h over mathematical integers, and the laws that follow from
 # them (gcra_laws.c). Prints the goals of each function, then `N of N goals proved`; exits 1 where one is not.
 #
 #   --self-test  plants faults in a copy instead, and exits 1 if one of them is not noticed
@@ -81,7 +81,7 @@ prove_all() {
     return "$status"
 }
 
-# plant FUNCTION FILE SED-SCRIPT: must change the file, and then FUNCTION of limiter/algorithm/gcra.c must not be provable.
+# plant FUNCTION FILE SED-SCRIPT: must change the file, and then FUNCTION of gcra.c must not be provable.
 plant() {
     rm -rf "$scratch/copy"
     mkdir "$scratch/copy"

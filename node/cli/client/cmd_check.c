@@ -82,7 +82,7 @@ static bool parse(const struct command *command, int argc, char **argv, struct h
 
 static int print_decision(const struct hr_ask *ask, struct hr_client *client, bool peek, struct hr_span result)
 {
-    static struct hr_told_decision decision; /* 16 KiB */
+    static struct hr_response_decision decision; /* 16 KiB */
     struct hr_unpacker in = {result};
     if (hr_unpack_decision(&in, &decision) != HR_OK) {
         return hr_ask_garbage(client);

@@ -33,7 +33,7 @@ static void print_painted(FILE *out, bool colour, const char *paint, const char 
     (void)fprintf(out, "%s%s%s", colour ? paint : "", text, colour ? PLAIN : "");
 }
 
-static void print_denial(FILE *out, const struct hr_told_decision *decision)
+static void print_denial(FILE *out, const struct hr_response_decision *decision)
 {
     char retry[HR_WAIT_TEXT_BYTES];
     if (decision->decided_by.bytes > 0) {
@@ -48,7 +48,7 @@ static void print_denial(FILE *out, const struct hr_told_decision *decision)
     }
 }
 
-static void print_verdict(FILE *out, const struct hr_told_decision *decision, const struct hr_decision_look *look)
+static void print_verdict(FILE *out, const struct hr_response_decision *decision, const struct hr_decision_look *look)
 {
     if (!decision->allowed) {
         print_painted(out, look->colour, RED, look->peek ? "would be denied" : "denied");
@@ -87,12 +87,12 @@ static int wait_width(int64_t wait_ms)
     return (int)strlen(text);
 }
 
-static struct widths measure(const struct hr_told_decision *decision)
+static struct widths measure(const struct hr_response_decision *decision)
 {
     struct widths widths = {sizeof("limit") - 1, sizeof("remaining") - 1, sizeof("of") - 1, sizeof("retry") - 1,
                             sizeof("reset") - 1};
     for (uint32_t i = 0; i < decision->row_count; i++) {
-        const struct hr_told_row *row = &decision->rows[i];
+        const struct hr_response_row *row = &decision->rows[i];
         widths.name = wider(
             widths.name, (int)(row->name.bytes < HR_LIMIT_NAME_BYTES_MAX ? row->name.bytes : HR_LIMIT_NAME_BYTES_MAX));
         widths.remaining = wider(widths.remaining, number_width(row->remaining));
@@ -104,7 +104,7 @@ static struct widths measure(const struct hr_told_decision *decision)
 }
 
 /* What only some rows have. */
-static void print_notes(FILE *out, const struct hr_told_row *row)
+static void print_notes(FILE *out, const struct hr_response_row *row)
 {
     if (row->mode == HR_SHADOW) {
         (void)fputs("  shadow", out);
@@ -119,7 +119,7 @@ static void print_notes(FILE *out, const struct hr_told_row *row)
     }
 }
 
-static void print_row(FILE *out, const struct hr_told_row *row, const struct widths *widths, bool colour)
+static void print_row(FILE *out, const struct hr_response_row *row, const struct widths *widths, bool colour)
 {
     char retry[HR_WAIT_TEXT_BYTES], reset[HR_WAIT_TEXT_BYTES];
     hr_wait_text(row->retry_after_ms, retry);
@@ -138,7 +138,7 @@ static void print_row(FILE *out, const struct hr_told_row *row, const struct wid
     (void)fputc('\n', out);
 }
 
-static void print_rows(FILE *out, const struct hr_told_decision *decision, bool colour)
+static void print_rows(FILE *out, const struct hr_response_decision *decision, bool colour)
 {
     const struct widths widths = measure(decision);
     if (decision->row_count == 0) {
@@ -152,7 +152,7 @@ static void print_rows(FILE *out, const struct hr_told_decision *decision, bool 
     }
 }
 
-void hr_decision_print(FILE *out, const struct hr_told_decision *decision, const struct hr_decision_look *look)
+void hr_decision_print(FILE *out, const struct hr_response_decision *decision, const struct hr_decision_look *look)
 {
     print_verdict(out, decision, look);
     print_rows(out, decision, look->colour);
@@ -170,7 +170,7 @@ static const char *bool_text(bool value)
     return value ? "true" : "false";
 }
 
-static void print_row_json(FILE *out, const struct hr_told_row *row)
+static void print_row_json(FILE *out, const struct hr_response_row *row)
 {
     (void)fputs("{\"name\":", out);
     hr_text_print_json(out, row->name);
@@ -188,7 +188,7 @@ static void print_row_json(FILE *out, const struct hr_told_row *row)
     (void)fputc('}', out);
 }
 
-void hr_decision_print_json(FILE *out, const struct hr_told_decision *decision)
+void hr_decision_print_json(FILE *out, const struct hr_response_decision *decision)
 {
     (void)fprintf(out, "{\"allowed\":%s,\"action\":\"%s\",\"decided_by\":", bool_text(decision->allowed),
                   hr_action_name(decision->action));

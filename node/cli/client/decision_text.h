@@ -15,9 +15,9 @@ struct hr_decision_look {
     bool colour; /* a terminal that shows it */
 };
 
-void hr_decision_print(FILE *out, const struct hr_told_decision *decision, const struct hr_decision_look *look);
+void hr_decision_print(FILE *out, const struct hr_response_decision *decision, const struct hr_decision_look *look);
 
-void hr_decision_print_json(FILE *out, const struct hr_told_decision *decision);
+void hr_decision_print_json(FILE *out, const struct hr_response_decision *decision);
 
 /* Does a person see colour here? NO_COLOR (no-color.org) and TERM=dumb say no. */
 bool hr_colour_is_wanted(FILE *out);

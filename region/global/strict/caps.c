@@ -57,7 +57,7 @@ struct hr_caps *hr_caps_init(const struct hr_caps_config *config, const struct h
     memset(caps->owners, 0, sizeof caps->owners[0] * HR_REGIONS_MAX * HR_PARTITIONS);
     memset(caps->heads, 0xff, sizeof caps->heads[0] << caps->head_bits);
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        caps->tenures[p] = (struct hr_caps_tenure){.since = HR_CAP_LONG_AGO};
+        caps->tenures[p] = (struct hr_caps_ownership){.since = HR_CAP_LONG_AGO};
     }
     return caps;
 }
@@ -144,7 +144,7 @@ void hr_caps_let_go(struct hr_caps *caps, struct hr_caps_counter *counter)
 }
 
 /* Loans of a former life here, or of the node that had the partition before, may be in force until then. */
-static hr_ns quarantine_of(const struct hr_caps *caps, const struct hr_caps_tenure *tenure, hr_ns now)
+static hr_ns quarantine_of(const struct hr_caps *caps, const struct hr_caps_ownership *tenure, hr_ns now)
 {
     hr_ns until = tenure->known_since + caps->times.lease_void;
     return until <= now ? HR_CAP_LONG_AGO : until;
@@ -152,7 +152,7 @@ static hr_ns quarantine_of(const struct hr_caps *caps, const struct hr_caps_tenu
 
 /* A bucket that is new here begins full if nobody had it before; else with what would have come in since somebody may
  * have left it empty. */
-static void fill_fresh(struct hr_share *share, const struct hr_lend *lend, const struct hr_caps_tenure *tenure,
+static void fill_fresh(struct hr_share *share, const struct hr_lend *lend, const struct hr_caps_ownership *tenure,
                        hr_ns now)
 {
     const struct hr_share_scale *scale = &lend->rule->scale;
@@ -173,7 +173,7 @@ static const struct hr_cap_limit *rules_before(const struct hr_caps *caps, const
 static bool begin_lend(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_lend_rule *rule,
                        hr_ns now)
 {
-    const struct hr_caps_tenure *tenure = &caps->tenures[hr_partition_of(counter->id)];
+    const struct hr_caps_ownership *tenure = &caps->tenures[hr_partition_of(counter->id)];
     struct hr_share *share = caps->host.share(caps->host.context, counter->id, counter->number, now);
     struct hr_caps_at at;
     if (share == NULL) {
@@ -214,7 +214,7 @@ static int64_t last_of_former_life(hr_ns since, const struct hr_cover_when *when
 }
 
 /* The last window of which what was spent is not known here. */
-static int64_t forfeits_until(const struct hr_caps_tenure *tenure, bool has_log, const struct hr_cover_when *when,
+static int64_t forfeits_until(const struct hr_caps_ownership *tenure, bool has_log, const struct hr_cover_when *when,
                               hr_ns now)
 {
     if (tenure->is_new || (has_log && !tenure->is_forgetful)) {
@@ -226,7 +226,7 @@ static int64_t forfeits_until(const struct hr_caps_tenure *tenure, bool has_log,
 static bool begin_cover(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_cover_rule *rule,
                         hr_ns now)
 {
-    const struct hr_caps_tenure *tenure = &caps->tenures[hr_partition_of(counter->id)];
+    const struct hr_caps_ownership *tenure = &caps->tenures[hr_partition_of(counter->id)];
     struct hr_escrow *escrow = caps->host.escrow(caps->host.context, counter->id, counter->number, now);
     struct hr_caps_at at;
     if (escrow == NULL) {
@@ -370,7 +370,7 @@ uint32_t hr_caps_generation(const struct hr_caps *caps)
 
 void hr_caps_own(struct hr_caps *caps, uint32_t partition, hr_ns since, bool is_new, uint64_t log)
 {
-    caps->tenures[partition] = (struct hr_caps_tenure){
+    caps->tenures[partition] = (struct hr_caps_ownership){
         .since = since, .is_new = is_new, .known_since = is_new ? HR_CAP_LONG_AGO : since, .log = log};
     caps->generation++; /* shares that are known here from earlier are priced anew */
 }
@@ -414,7 +414,7 @@ static void cut_links(struct hr_caps *caps, const struct hr_caps_counter *counte
 
 void hr_caps_disown(struct hr_caps *caps, uint32_t partition)
 {
-    caps->tenures[partition] = (struct hr_caps_tenure){.since = HR_CAP_LONG_AGO};
+    caps->tenures[partition] = (struct hr_caps_ownership){.since = HR_CAP_LONG_AGO};
     struct hr_caps_counter *counter;
     while ((counter = hr_caps_next_of(caps, partition, NULL)) != NULL) {
         cut_links(caps, counter);

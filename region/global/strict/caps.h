@@ -14,7 +14,7 @@
  *   sliding_log                                        refused: no region can know what falls out of another's log
  *
  * Regions have places 0 to region_count - 1, the same in every region: sorted by name. Thread: the shard's. Pure: time
- * and memory are handed in. Effects: letters into the outbox (HR_LETTER_CAPS, lane gossip), writes by
+ * and memory are handed in. Effects: letters into the outbox (HR_PEER_MESSAGE_CAPS, lane gossip), writes by
  * hr_caps_next_write. */
 #ifndef HR_REGION_GLOBAL_STRICT_CAPS_H
 #define HR_REGION_GLOBAL_STRICT_CAPS_H
@@ -122,7 +122,7 @@ void hr_caps_tick(struct hr_caps *caps, hr_ns now, struct hr_outbox *outbox);
 struct hr_caps_write {
     struct hr_id128 id;
     uint32_t limit, window;
-    struct hr_cover_image image;
+    struct hr_cover_snapshot image;
 };
 bool hr_caps_next_write(struct hr_caps *caps, struct hr_caps_write *ret_write);
 void hr_caps_written(struct hr_caps *caps, const struct hr_caps_write *write, bool is_durable, hr_ns now);

@@ -190,10 +190,10 @@ static void write_letter(struct hr_caps *caps, struct hr_caps_partner *partner, 
     fill_header(caps, partner, &header, now);
     struct hr_cap_writer first;
     hr_cap_write_header(&first, caps->letter, &header);
-    struct hr_letter letter = {
+    struct hr_peer_message letter = {
         .to = partner->member,
         .lane = HR_LANE_GOSSIP,
-        .kind = HR_LETTER_CAPS,
+        .kind = HR_PEER_MESSAGE_CAPS,
         .body = hr_cap_write_end(&writer),
     };
     caps->counts.letters_out++;
@@ -412,7 +412,7 @@ static void begin_again(struct hr_caps *caps, uint64_t known, hr_ns now)
         caps->partners[i].link.lives = lives + 1; /* so that counters tell all anew */
     }
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        struct hr_caps_tenure *tenure = &caps->tenures[p];
+        struct hr_caps_ownership *tenure = &caps->tenures[p];
         if (tenure->since != HR_CAP_LONG_AGO) {
             tenure->since = now;
             tenure->is_new = false;

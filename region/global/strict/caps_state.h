@@ -50,7 +50,7 @@ struct hr_caps_counter {
     };
 };
 
-struct hr_caps_tenure {
+struct hr_caps_ownership {
     hr_ns since; /* HR_CAP_LONG_AGO: not this node's */
     bool is_new, is_forgetful;
     hr_ns known_since; /* a bucket that is not known here may have been spent or lent then; HR_CAP_LONG_AGO: never */
@@ -87,7 +87,7 @@ struct hr_caps {
     uint32_t *heads;                /* of chains, by the first bits of the id: a partition's stand together */
     uint32_t head_bits;
     uint16_t *owners; /* by region and partition: place in partners + 1; 0: nobody is known */
-    struct hr_caps_tenure *tenures;
+    struct hr_caps_ownership *tenures;
     uint8_t *letter; /* being written */
     struct hr_caps_counts counts;
 };

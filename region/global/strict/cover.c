@@ -328,13 +328,13 @@ bool hr_cover_receive(struct hr_cover *cover, uint32_t from, const struct hr_cov
     return is_richer || record->spare < record->demand / 2048;
 }
 
-bool hr_cover_next_write(struct hr_cover *cover, uint32_t place, struct hr_cover_image *ret_image)
+bool hr_cover_next_write(struct hr_cover *cover, uint32_t place, struct hr_cover_snapshot *ret_image)
 {
     struct hr_cover_window *window = &cover->windows[place];
     if (window->label == HR_COVER_NO_LABEL || !window->is_dirty || window->is_writing || !cover->rule->has_log) {
         return false;
     }
-    *ret_image = (struct hr_cover_image){
+    *ret_image = (struct hr_cover_snapshot){
         .label = window->label,
         .life = window->life,
         .lost = window->lost,
@@ -343,7 +343,7 @@ bool hr_cover_next_write(struct hr_cover *cover, uint32_t place, struct hr_cover
     };
     for (uint32_t k = 0; k < cover->rule->count; k++) {
         struct hr_cover_row *row = &window->rows[k];
-        ret_image->rows[k] = (struct hr_cover_image_row){row->life, row->out, row->out_base, row->in_base};
+        ret_image->rows[k] = (struct hr_cover_snapshot_row){row->life, row->out, row->out_base, row->in_base};
         row->out_writing = row->out;
     }
     window->charged_writing = window->charged_wanted;
@@ -372,7 +372,7 @@ void hr_cover_written(struct hr_cover *cover, uint32_t place, int64_t label, boo
     hr_cover_expose(cover);
 }
 
-void hr_cover_restore(struct hr_cover *cover, const struct hr_cover_image *image,
+void hr_cover_restore(struct hr_cover *cover, const struct hr_cover_snapshot *image,
                       const struct hr_cover_context *context)
 {
     struct hr_cover_window *window = find_or_open(cover, image->label);
@@ -387,7 +387,7 @@ void hr_cover_restore(struct hr_cover *cover, const struct hr_cover_image *image
     }
     for (uint32_t k = 0; k < image->count; k++) {
         struct hr_cover_row *row = &window->rows[k];
-        const struct hr_cover_image_row *saved = &image->rows[k];
+        const struct hr_cover_snapshot_row *saved = &image->rows[k];
         row->life = saved->life;
         row->out = row->out_durable = saved->out;
         row->out_base = saved->out_base;

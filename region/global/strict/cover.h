@@ -146,19 +146,19 @@ bool hr_cover_tell(struct hr_cover *cover, uint32_t window, uint32_t to, uint32_
                    const struct hr_cover_context *context, struct hr_cover_record *ret_record);
 
 /* What a log keeps of a window. */
-struct hr_cover_image {
+struct hr_cover_snapshot {
     int64_t label;
     uint64_t life;
     int64_t lost, charged;
     uint32_t count;
-    struct hr_cover_image_row {
+    struct hr_cover_snapshot_row {
         uint64_t life;
         int64_t out, out_base, in_base;
     } rows[HR_REGIONS_MAX];
 };
 
 /* Has the window changed since the log was told, and is no write of it on its way? Then what to write. */
-bool hr_cover_next_write(struct hr_cover *cover, uint32_t window, struct hr_cover_image *ret_image);
+bool hr_cover_next_write(struct hr_cover *cover, uint32_t window, struct hr_cover_snapshot *ret_image);
 
 /* That write has ended. */
 void hr_cover_written(struct hr_cover *cover, uint32_t place, int64_t label, bool is_durable,
@@ -166,7 +166,7 @@ void hr_cover_written(struct hr_cover *cover, uint32_t place, int64_t label, boo
 
 /* At start, once for each image. Windows without one have not been touched: all that is spent is in the log before.
  * Requires: the rule has a log. */
-void hr_cover_restore(struct hr_cover *cover, const struct hr_cover_image *image,
+void hr_cover_restore(struct hr_cover *cover, const struct hr_cover_snapshot *image,
                       const struct hr_cover_context *context);
 
 /* May be forgotten when it is not. */

@@ -30,7 +30,7 @@ COST_MAX = 200
 FLUSH_S = 0.1
 COMMITS_S = 0.3
 COMMITS_S_MAX = 0.9
-# A chunk (limiter/persist/reserve.h): 64 requests like the largest; for a busy counter up to four times what it spent in a
+# A chunk (reserve.h): 64 requests like the largest; for a busy counter up to four times what it spent in a
 # tenth of a second and the commits of its raise, for the chunk is doubled while half of one is spent faster; never more
 # than an eighth of the quota.
 CHUNK_REQUESTS = 64

@@ -24,22 +24,22 @@ static struct hr_outbox outbox_of(size_t bytes)
     return outbox;
 }
 
-static struct hr_letter letter_of(uint64_t number, size_t address_bytes, size_t body_bytes)
+static struct hr_peer_message letter_of(uint64_t number, size_t address_bytes, size_t body_bytes)
 {
     static char text[2048];
     memset(text, (int)('a' + number % 26), sizeof(text));
-    return (struct hr_letter){
+    return (struct hr_peer_message){
         .to = number,
         .lane = number % 2 == 0 ? HR_LANE_GOSSIP : HR_LANE_PEER,
-        .kind = (enum hr_letter_kind)(1 + number % HR_LETTER_KIND_MAX),
+        .kind = (enum hr_peer_message_kind)(1 + number % HR_PEER_MESSAGE_KIND_MAX),
         .address = {text, address_bytes},
         .body = {text, body_bytes},
     };
 }
 
-static void check(const struct hr_letter *letter, uint64_t number, size_t address_bytes, size_t body_bytes)
+static void check(const struct hr_peer_message *letter, uint64_t number, size_t address_bytes, size_t body_bytes)
 {
-    struct hr_letter wanted = letter_of(number, address_bytes, body_bytes);
+    struct hr_peer_message wanted = letter_of(number, address_bytes, body_bytes);
     assert_int_equal(letter->to, number);
     assert_int_equal(letter->lane, wanted.lane);
     assert_int_equal(letter->kind, wanted.kind);
@@ -65,7 +65,7 @@ static void letters_come_out_as_they_went_in(void **state)
     for (size_t bytes = 64; bytes <= sizeof(memory); bytes += 61) {
         struct hr_outbox outbox = outbox_of(bytes);
         struct hr_rng rng = {bytes};
-        struct hr_letter letter;
+        struct hr_peer_message letter;
         uint64_t in[64] = {0}, put = 0, taken = 0, held = 0;
         for (uint64_t number = 1; number < 3000; number++) {
             letter = letter_of(number, address_bytes_of(number), body_bytes_of(number));
@@ -94,7 +94,7 @@ static void what_finds_no_room_is_dropped_and_counted(void **state)
 {
     (void)state;
     struct hr_outbox outbox = outbox_of(256);
-    struct hr_letter letter = letter_of(1, 0, 100);
+    struct hr_peer_message letter = letter_of(1, 0, 100);
     unsigned put = 0;
     while (hr_outbox_put(&outbox, &letter)) {
         put++;
@@ -111,7 +111,7 @@ static void a_full_ring_can_be_emptied_and_filled_again(void **state)
 {
     (void)state;
     struct hr_outbox outbox = outbox_of(3 * 32);
-    struct hr_letter letter;
+    struct hr_peer_message letter;
     for (uint64_t round = 0; round < 100; round++) {
         for (uint64_t i = 0; i < 3; i++) {
             letter = letter_of(i, 0, 16); /* exactly a third */
@@ -132,14 +132,14 @@ static void a_full_ring_can_be_emptied_and_filled_again(void **state)
 static void a_letter_too_long_is_never_taken(void **state)
 {
     (void)state;
-    static uint8_t large[2 * HR_LETTER_BYTES_MAX] __attribute__((aligned(8)));
-    static char body[HR_LETTER_BYTES_MAX + 1];
+    static uint8_t large[2 * HR_PEER_MESSAGE_BYTES_MAX] __attribute__((aligned(8)));
+    static char body[HR_PEER_MESSAGE_BYTES_MAX + 1];
     struct hr_outbox outbox;
     struct hr_bump bump = {large, 0};
     hr_outbox_init(&outbox, sizeof(large), &bump);
-    struct hr_letter letter = {.to = 1, .kind = HR_LETTER_STREAM, .body = {body, sizeof(body)}};
+    struct hr_peer_message letter = {.to = 1, .kind = HR_PEER_MESSAGE_STREAM, .body = {body, sizeof(body)}};
     assert_false(hr_outbox_put(&outbox, &letter));
-    letter.body.bytes = HR_LETTER_BYTES_MAX;
+    letter.body.bytes = HR_PEER_MESSAGE_BYTES_MAX;
     assert_true(hr_outbox_put(&outbox, &letter));
     letter.body.bytes = 0;
     letter.address = (struct hr_span){body, HR_MEMBER_ADDRESS_BYTES_MAX + 1};
@@ -199,10 +199,10 @@ static void a_member_is_found_wherever_it_was_last(void **state)
 static void a_word_raises_the_incarnation_and_not_the_life(void **state)
 {
     (void)state;
-    assert_int_equal(hr_life_of(hr_life_begin(5)), 5);
-    assert_int_equal(hr_life_of(hr_life_begin(5) + 1), 5);
-    assert_true(hr_life_begin(6) > hr_life_begin(5) + 1000000);
-    assert_true(hr_life_begin(HR_LIFE_MAX) < HR_INCARNATION_MAX);
+    assert_int_equal(hr_generation_of(hr_generation_begin(5)), 5);
+    assert_int_equal(hr_generation_of(hr_generation_begin(5) + 1), 5);
+    assert_true(hr_generation_begin(6) > hr_generation_begin(5) + 1000000);
+    assert_true(hr_generation_begin(HR_GENERATION_MAX) < HR_INCARNATION_MAX);
     assert_true(HR_INCARNATION_MAX < UINT64_C(1) << 53);
 }
 

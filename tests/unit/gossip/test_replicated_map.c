@@ -1,4 +1,5 @@
-/* Facts: every node comes to hold the newest of each, whatever order they come in and whatever is lost on the way. */
+/* Replicated map: every node comes to hold the newest of each, whatever order they come in and whatever is lost on the
+ * way. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -17,7 +18,7 @@
 
 struct node {
     void *memory;
-    struct hr_facts facts;
+    struct hr_replicated_map facts;
     struct hr_outbox outbox;
     struct hr_member all[NODES];
     struct hr_members members;
@@ -33,11 +34,11 @@ struct world {
 static void set_up_node(struct node *node, uint32_t self)
 {
     struct hr_bump measure = {0}, bump = {0};
-    hr_facts_init(&node->facts, FACTS_MAX, ARENA_BYTES, self + 1, self, &measure);
+    hr_replicated_map_init(&node->facts, FACTS_MAX, ARENA_BYTES, self + 1, self, &measure);
     hr_outbox_init(&node->outbox, OUTBOX_BYTES, &measure);
     node->memory = bump.at = aligned_alloc(64, (measure.taken + 63) & ~(size_t)63);
     assert_non_null(bump.at);
-    hr_facts_init(&node->facts, FACTS_MAX, ARENA_BYTES, self + 1, self, &bump);
+    hr_replicated_map_init(&node->facts, FACTS_MAX, ARENA_BYTES, self + 1, self, &bump);
     hr_outbox_init(&node->outbox, OUTBOX_BYTES, &bump);
     for (uint32_t i = 0; i < NODES; i++) {
         node->all[i] = (struct hr_member){.id = i + 1, .state = HR_MEMBER_ALIVE};
@@ -63,13 +64,13 @@ static void tear_down(struct world *world)
 /* Delivers what there is, each letter twice in one case of ten. */
 static void deliver(struct world *world)
 {
-    struct hr_letter letter;
+    struct hr_peer_message letter;
     for (uint32_t i = 0; i < NODES; i++) {
         while (hr_outbox_next(&world->nodes[i].outbox, &letter)) {
             struct node *to = &world->nodes[letter.to - 1];
             for (uint32_t n = hr_rng_chance(&world->rng, 1, 10) ? 2 : 1; n > 0; n--) {
                 if (!hr_rng_chance(&world->rng, world->loss_percent, 100)) {
-                    hr_facts_receive(&to->facts, i + 1, letter.body, &to->outbox);
+                    hr_replicated_map_receive(&to->facts, i + 1, letter.body, &to->outbox);
                 }
             }
         }
@@ -79,10 +80,10 @@ static void deliver(struct world *world)
 static void run(struct world *world, uint32_t seconds)
 {
     for (uint32_t s = 0; s < seconds; s++) {
-        world->now += HR_FACTS_COMPARE_NS;
+        world->now += HR_REPLICATED_MAP_COMPARE_NS;
         for (uint32_t i = 0; i < NODES; i++) {
             struct node *node = &world->nodes[i];
-            hr_facts_tick(&node->facts, &node->members, &node->outbox, world->now);
+            hr_replicated_map_tick(&node->facts, &node->members, &node->outbox, world->now);
         }
         for (uint32_t i = 0; i < 6; i++) {
             deliver(world);
@@ -94,16 +95,16 @@ static enum hr_err write_at(struct world *world, uint32_t node, const char *name
 {
     struct node *at = &world->nodes[node];
     const struct hr_now now = {world->now, {world->now}};
-    struct hr_fact_version version = hr_facts_next_version(&at->facts, now);
-    return hr_facts_write(&at->facts, hr_span_of(name), hr_span_of(value), version, &at->members, &at->outbox);
+    struct hr_replicated_entry_version version = hr_replicated_map_next_version(&at->facts, now);
+    return hr_replicated_map_write(&at->facts, hr_span_of(name), hr_span_of(value), version, &at->members, &at->outbox);
 }
 
 /* The bytes of a fact at a node; NULL: it has none of that name. */
 static const char *value_at(const struct world *world, uint32_t node, const char *name, char text[64])
 {
-    const struct hr_facts *facts = &world->nodes[node].facts;
+    const struct hr_replicated_map *facts = &world->nodes[node].facts;
     for (uint32_t i = 0; i < facts->count; i++) {
-        const struct hr_fact *fact = &facts->all[i];
+        const struct hr_replicated_entry *fact = &facts->all[i];
         const char *at = (const char *)facts->arena + fact->at;
         if (fact->name_bytes == strlen(name) && memcmp(at, name, fact->name_bytes) == 0) {
             assert_true(fact->value_bytes < 64);
@@ -183,16 +184,16 @@ static void what_another_node_wrote_is_told_once_and_own_writes_never(void **sta
     (void)state;
     struct world world;
     struct hr_span name, value;
-    struct hr_fact_version version;
+    struct hr_replicated_entry_version version;
     set_up(&world, 1, 0);
     assert_int_equal(write_at(&world, 0, "rate", "50/s"), HR_OK);
     deliver(&world);
     run(&world, 5);
-    assert_false(hr_facts_next_change(&world.nodes[0].facts, &name, &value, &version));
-    assert_true(hr_facts_next_change(&world.nodes[1].facts, &name, &value, &version));
+    assert_false(hr_replicated_map_next_change(&world.nodes[0].facts, &name, &value, &version));
+    assert_true(hr_replicated_map_next_change(&world.nodes[1].facts, &name, &value, &version));
     assert_true(hr_span_equal(name, HR_SPAN("rate")) && hr_span_equal(value, HR_SPAN("50/s")));
     assert_int_equal(version.writer, 1);
-    assert_false(hr_facts_next_change(&world.nodes[1].facts, &name, &value, &version));
+    assert_false(hr_replicated_map_next_change(&world.nodes[1].facts, &name, &value, &version));
     tear_down(&world);
 }
 
@@ -223,10 +224,10 @@ static void a_fact_too_many_is_refused_and_nothing_is_lost(void **state)
     set_up(&world, 1, 0);
     for (uint32_t i = 0; i <= FACTS_MAX; i++) {
         (void)snprintf(name, sizeof(name), "n%u", i);
-        assert_int_equal(hr_facts_have_room(&world.nodes[0].facts, hr_span_of(name), 1), i < FACTS_MAX);
+        assert_int_equal(hr_replicated_map_have_room(&world.nodes[0].facts, hr_span_of(name), 1), i < FACTS_MAX);
         assert_int_equal(write_at(&world, 0, name, "v"), i < FACTS_MAX ? HR_OK : HR_E_FULL);
     }
-    assert_true(hr_facts_have_room(&world.nodes[0].facts, HR_SPAN("n0"), 1));
+    assert_true(hr_replicated_map_have_room(&world.nodes[0].facts, HR_SPAN("n0"), 1));
     assert_string_equal(value_at(&world, 0, "n0", text), "v");
     tear_down(&world);
 }
@@ -235,7 +236,7 @@ static void a_letter_that_is_cut_short_changes_nothing(void **state)
 {
     (void)state;
     struct world world;
-    struct hr_letter letter;
+    struct hr_peer_message letter;
     static char body[4096];
     set_up(&world, 1, 0);
     assert_int_equal(write_at(&world, 0, "rate", "50/s"), HR_OK);
@@ -243,10 +244,10 @@ static void a_letter_that_is_cut_short_changes_nothing(void **state)
     memcpy(body, letter.body.at, letter.body.bytes);
     struct node *to = &world.nodes[1];
     for (size_t bytes = 0; bytes < letter.body.bytes; bytes++) {
-        hr_facts_receive(&to->facts, 1, (struct hr_span){body, bytes}, &to->outbox);
+        hr_replicated_map_receive(&to->facts, 1, (struct hr_span){body, bytes}, &to->outbox);
         assert_int_equal(to->facts.count, 0);
     }
-    hr_facts_receive(&to->facts, 1, (struct hr_span){body, letter.body.bytes}, &to->outbox);
+    hr_replicated_map_receive(&to->facts, 1, (struct hr_span){body, letter.body.bytes}, &to->outbox);
     assert_int_equal(to->facts.count, 1);
     tear_down(&world);
 }

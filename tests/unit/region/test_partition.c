@@ -20,7 +20,7 @@ static void make(struct hr_candidate *candidates, uint32_t count, uint64_t seed)
     }
 }
 
-static void count_shares(const struct hr_partition_map *map, uint32_t shares[HR_REGION_NODES_MAX])
+static void count_shares(const struct hr_placement *map, uint32_t shares[HR_REGION_NODES_MAX])
 {
     memset(shares, 0, HR_REGION_NODES_MAX * sizeof(shares[0]));
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
@@ -33,12 +33,12 @@ static void equal_nodes_have_equal_shares_within_ten_percent(void **state)
 {
     (void)state;
     struct hr_candidate candidates[COUNT_MAX];
-    struct hr_partition_map map;
+    struct hr_placement map;
     uint32_t shares[HR_REGION_NODES_MAX];
     for (uint32_t count = 1; count <= COUNT_MAX; count++) {
         for (uint64_t seed = 1; seed <= 4; seed++) {
             make(candidates, count, seed * 1000 + count);
-            hr_partition_map_build(&map, candidates, count);
+            hr_placement_build(&map, candidates, count);
             count_shares(&map, shares);
             for (uint32_t i = 0; i < count; i++) {
                 if (shares[i] * count * 10 > HR_PARTITIONS * 11 || shares[i] * count * 10 < HR_PARTITIONS * 9) {
@@ -54,7 +54,7 @@ static void weights_are_respected(void **state)
     (void)state;
     static const uint32_t weights[][4] = {{1, 2, 3, 4}, {1, 1, 1, 13}, {100, 1, 50, 49}, {5, 5, 5, 1}};
     struct hr_candidate candidates[4];
-    struct hr_partition_map map;
+    struct hr_placement map;
     uint32_t shares[HR_REGION_NODES_MAX];
     for (uint32_t row = 0; row < 4; row++) {
         uint32_t sum = 0;
@@ -63,7 +63,7 @@ static void weights_are_respected(void **state)
             candidates[i].weight = weights[row][i];
             sum += weights[row][i];
         }
-        hr_partition_map_build(&map, candidates, 4);
+        hr_placement_build(&map, candidates, 4);
         count_shares(&map, shares);
         for (uint32_t i = 0; i < 4; i++) {
             uint32_t fair = HR_PARTITIONS * weights[row][i] / sum, slack = fair / 10 + 2;
@@ -80,12 +80,12 @@ static void only_its_share_moves(void **state)
 {
     (void)state;
     struct hr_candidate candidates[COUNT_MAX];
-    struct hr_partition_map with, without;
+    struct hr_placement with, without;
     for (uint32_t count = 2; count <= COUNT_MAX; count++) {
         uint32_t others = 0;
         make(candidates, count, count);
-        hr_partition_map_build(&with, candidates, count);
-        hr_partition_map_build(&without, candidates, count - 1);
+        hr_placement_build(&with, candidates, count);
+        hr_placement_build(&without, candidates, count - 1);
         for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
             others += with.owner[p] != without.owner[p] && with.owner[p] != count - 1;
         }
@@ -100,13 +100,13 @@ static void a_standby_is_another_and_on_another_host_where_there_is_one(void **s
 {
     (void)state;
     struct hr_candidate candidates[8];
-    struct hr_partition_map map;
+    struct hr_placement map;
     for (uint32_t hosts = 0; hosts <= 4; hosts++) { /* 0: unknown */
         make(candidates, 8, hosts + 1);
         for (uint32_t i = 0; i < 8; i++) {
             candidates[i].host = hosts == 0 ? 0 : i % hosts + 1;
         }
-        hr_partition_map_build(&map, candidates, 8);
+        hr_placement_build(&map, candidates, 8);
         for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
             assert_true(map.standby[p] < 8);
             assert_int_not_equal(map.standby[p], map.owner[p]);
@@ -121,7 +121,7 @@ static void every_node_draws_the_same_map(void **state)
 {
     (void)state;
     struct hr_candidate a[20], b[20];
-    struct hr_partition_map map_a, map_b;
+    struct hr_placement map_a, map_b;
     for (uint64_t seed = 1; seed <= 10; seed++) {
         struct hr_rng rng = {seed};
         make(a, 20, seed);
@@ -135,8 +135,8 @@ static void every_node_draws_the_same_map(void **state)
             b[i] = b[k];
             b[k] = held;
         }
-        hr_partition_map_build(&map_a, a, 20);
-        hr_partition_map_build(&map_b, b, 20);
+        hr_placement_build(&map_a, a, 20);
+        hr_placement_build(&map_b, b, 20);
         for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
             assert_true(a[map_a.owner[p]].id == b[map_b.owner[p]].id);
             assert_true(a[map_a.standby[p]].id == b[map_b.standby[p]].id);
@@ -148,10 +148,10 @@ static void few_or_no_nodes_have_a_map_too(void **state)
 {
     (void)state;
     struct hr_candidate one = {.id = 5, .weight = 1};
-    struct hr_partition_map map;
-    hr_partition_map_build(&map, &one, 0);
+    struct hr_placement map;
+    hr_placement_build(&map, &one, 0);
     assert_int_equal(map.owner[7], HR_CANDIDATE_NONE);
-    hr_partition_map_build(&map, &one, 1);
+    hr_placement_build(&map, &one, 1);
     assert_int_equal(map.owner[7], 0);
     assert_int_equal(map.standby[7], HR_CANDIDATE_NONE);
 }

@@ -22,7 +22,7 @@ static const char log_text[] = "limits:\n  - {name: jobs, key: [tenant], algorit
 
 struct fixture {
     struct hr_limits_file *limits;
-    struct hr_universe *universe;
+    struct hr_key_space *universe;
     struct hr_checker *checker;
     struct hr_bounds *bounds;
     const struct hr_shape *shape; /* a request of cost 1 */
@@ -36,7 +36,7 @@ static struct hr_bounds_marks marks_of(void *user, uint32_t region)
     return fixture->marks;
 }
 
-static const struct hr_shape *find_shape(const struct hr_universe *universe)
+static const struct hr_shape *find_shape(const struct hr_key_space *universe)
 {
     for (uint32_t i = 0; i < universe->shape_count; i++) {
         if (universe->shapes[i].cost == 1 && universe->shapes[i].touch_count == 1) {
@@ -54,7 +54,7 @@ static int set_up_with(void **state, const char *text, uint32_t regions)
     fixture->marks = (struct hr_bounds_marks){1, 1};
     fixture->limits = hr_limits_file_parse(hr_span_of(text), "here", &problem);
     assert_non_null(fixture->limits);
-    fixture->universe = hr_universe_new(fixture->limits, 10, 1, &problem);
+    fixture->universe = hr_key_space_new(fixture->limits, 10, 1, &problem);
     assert_non_null(fixture->universe);
     const struct hr_checker_config checker = {fixture->universe, 3, 100 * HR_NS_PER_MS};
     fixture->checker = hr_checker_new(&checker);
@@ -93,7 +93,7 @@ static int tear_down(void **state)
     struct fixture *fixture = *state;
     hr_bounds_free(fixture->bounds);
     hr_checker_free(fixture->checker);
-    hr_universe_free(fixture->universe);
+    hr_key_space_free(fixture->universe);
     hr_limits_file_free(fixture->limits);
     free(fixture);
     return 0;
@@ -113,17 +113,17 @@ static struct hr_bounds_query query(const struct fixture *fixture, hr_ns at)
     return (struct hr_bounds_query){.shape = fixture->shape, .sent = at - HR_NS_PER_MS, .at = at};
 }
 
-static struct hr_told_decision told(bool degraded, uint64_t remaining)
+static struct hr_response_decision told(bool degraded, uint64_t remaining)
 {
-    struct hr_told_decision told = {.allowed = true, .degraded = degraded, .row_count = 1};
-    told.rows[0] = (struct hr_told_row){.name = HR_SPAN("jobs"), .allowed = true, .remaining = remaining};
+    struct hr_response_decision told = {.allowed = true, .degraded = degraded, .row_count = 1};
+    told.rows[0] = (struct hr_response_row){.name = HR_SPAN("jobs"), .allowed = true, .remaining = remaining};
     return told;
 }
 
 static void answer(struct fixture *fixture, hr_ns at, bool degraded)
 {
     const struct hr_bounds_query asked = query(fixture, at);
-    const struct hr_told_decision decision = told(degraded, 19);
+    const struct hr_response_decision decision = told(degraded, 19);
     hr_bounds_ask(fixture->bounds, &asked);
     assert_int_equal(hr_bounds_answer(fixture->bounds, &asked, &decision), HR_OK);
 }
@@ -131,7 +131,7 @@ static void answer(struct fixture *fixture, hr_ns at, bool degraded)
 static uint64_t violations_of_slow_look(struct fixture *fixture, hr_ns sent, hr_ns at, uint64_t remaining)
 {
     const struct hr_bounds_query looked = {.shape = fixture->shape, .sent = sent, .at = at};
-    const struct hr_told_decision decision = told(false, remaining);
+    const struct hr_response_decision decision = told(false, remaining);
     const struct hr_verdict *verdict = &hr_checker_verdicts(fixture->checker)[HR_CHECK_HEALS];
     uint64_t before = verdict->violated;
     hr_bounds_look(fixture->bounds, &looked, &decision, HR_CHECK_HEALS);
@@ -253,7 +253,7 @@ static void what_a_node_decided_alone_is_over_a_period_after_it_was_asked(void *
         for (uint32_t i = 0; i < 2 * LOG_ENTRIES; i++) {
             const struct hr_bounds_query asked = {
                 .shape = fixture->shape, .sent = sent, .at = sent == 60 * S ? 62 * S : sent + 1};
-            const struct hr_told_decision decision = told(true, 0);
+            const struct hr_response_decision decision = told(true, 0);
             hr_bounds_ask(fixture->bounds, &asked);
             assert_int_equal(hr_bounds_answer(fixture->bounds, &asked, &decision), HR_OK);
         }

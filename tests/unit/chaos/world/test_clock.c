@@ -71,15 +71,15 @@ static void a_step_moves_the_wall_clock_alone(void **state)
 static void waits_have_the_mean_and_the_median_that_they_should(void **state)
 {
     (void)state;
-    struct hr_dice_waits waits;
-    hr_dice_waits_init(&waits);
+    struct hr_random_waits waits;
+    hr_random_waits_init(&waits);
     uint64_t sum = 0;
-    for (int i = 0; i < HR_DICE_STEPS; i++) {
+    for (int i = 0; i < HR_RANDOM_STEPS; i++) {
         sum += waits.quantile[i];
         assert_true(i == 0 || waits.quantile[i] <= waits.quantile[i - 1]);
     }
-    assert_in_range(sum / HR_DICE_STEPS, 65536 - 200, 65536 + 200);
-    assert_in_range(waits.quantile[HR_DICE_STEPS / 2], 45426 - 200, 45426 + 200);
+    assert_in_range(sum / HR_RANDOM_STEPS, 65536 - 200, 65536 + 200);
+    assert_in_range(waits.quantile[HR_RANDOM_STEPS / 2], 45426 - 200, 45426 + 200);
 }
 
 int main(void)

@@ -40,11 +40,11 @@ static enum hr_err visit(void *user, const struct hr_record *record)
     return HR_OK;
 }
 
-static void check_all(const struct hr_platter *platter, struct expected *expected)
+static void check_all(const struct hr_disk_contents *platter, struct expected *expected)
 {
     struct hr_store_loaded loaded;
     expected->next = 0;
-    assert_int_equal(hr_platter_load(platter, HR_RECORD_COUNTER, visit, expected, &loaded), HR_OK);
+    assert_int_equal(hr_disk_contents_load(platter, HR_RECORD_COUNTER, visit, expected, &loaded), HR_OK);
     while (expected->next < KEYS) {
         assert_false(expected->is_there[expected->next++]);
     }
@@ -75,7 +75,7 @@ static void a_platter_holds_the_last_value_of_each_key_in_the_order_of_keys(void
 {
     (void)state;
     static uint8_t memory[1U << 20];
-    struct hr_platter platter = {0};
+    struct hr_disk_contents platter = {0};
     struct expected *expected = calloc(1, sizeof(*expected));
     struct hr_rng rng = {SEED};
     assert_non_null(expected);
@@ -83,10 +83,10 @@ static void a_platter_holds_the_last_value_of_each_key_in_the_order_of_keys(void
         struct hr_store_batch batch;
         hr_batch_init(&batch, memory, sizeof(memory));
         put_some(&batch, expected, &rng);
-        assert_int_equal(hr_platter_apply(&platter, &batch), HR_OK);
+        assert_int_equal(hr_disk_contents_apply(&platter, &batch), HR_OK);
         check_all(&platter, expected);
     }
-    hr_platter_deinit(&platter);
+    hr_disk_contents_deinit(&platter);
     free(expected);
 }
 
@@ -101,7 +101,7 @@ static uint32_t count_of(const struct hr_sim_disk *disk)
 {
     struct hr_store_loaded loaded;
     uint32_t count = 0;
-    assert_int_equal(hr_platter_load(&disk->platter, HR_RECORD_COUNTER, count_one, &count, &loaded), HR_OK);
+    assert_int_equal(hr_disk_contents_load(&disk->platter, HR_RECORD_COUNTER, count_one, &count, &loaded), HR_OK);
     return count;
 }
 

@@ -354,7 +354,7 @@ static void a_node_that_restarts_is_known_in_its_later_life(void **state)
         gossip_net_run(net, 2 * S);
         assert_true(gossip_net_is_agreed(net, NULL));
         for (uint32_t i = 0; i < 5; i++) {
-            assert_int_equal(hr_life_of(incarnation_of(net, i, of)), 2);
+            assert_int_equal(hr_generation_of(incarnation_of(net, i, of)), 2);
         }
         assert_false(hr_swim_is_unanswered(net->nodes[of].swim));
         assert_int_equal(events_of(net, HR_SWIM_DIED), 0);
@@ -400,7 +400,7 @@ static void spread(struct gossip_net *net, uint32_t by, const struct hr_rumor *r
     hr_le_write_u16(&writer, 1);
     hr_rumor_write(&writer, rumor);
     for (uint32_t i = 0; i < members->count; i++) {
-        struct hr_letter letter = {.to = members->all[i].id, .kind = HR_LETTER_SWIM};
+        struct hr_peer_message letter = {.to = members->all[i].id, .kind = HR_PEER_MESSAGE_SWIM};
         letter.body = (struct hr_span){(const char *)body, writer.used};
         if (i != members->self) {
             assert_true(hr_outbox_put(&net->nodes[by].outbox, &letter));

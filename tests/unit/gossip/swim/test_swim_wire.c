@@ -18,7 +18,7 @@
 
 static struct hr_member member_of(const char *region, const char *name, enum hr_member_state state)
 {
-    struct hr_member member = {.incarnation = hr_life_begin(7) + 2, .state = state, .weight = 3};
+    struct hr_member member = {.incarnation = hr_generation_begin(7) + 2, .state = state, .weight = 3};
     member.id = hr_member_id(hr_span_of(region), hr_span_of(name));
     (void)snprintf(member.name, sizeof(member.name), "%s", name);
     (void)snprintf(member.region, sizeof(member.region), "%s", region);
@@ -104,7 +104,7 @@ static void what_was_written_is_read(void **state)
         assert_int_equal(rumors[1].accuser, 0xacc);
         assert_false(rumors[1].has_meta);
         assert_int_equal(rumors[3].state, HR_MEMBER_LEFT);
-        assert_int_equal(rumors[3].incarnation, hr_life_begin(7) + 2);
+        assert_int_equal(rumors[3].incarnation, hr_generation_begin(7) + 2);
     }
 }
 
@@ -230,7 +230,7 @@ static void a_config_out_of_range_is_refused(void **state)
     for (unsigned row = 0; row < 13; row++) {
         struct hr_swim_config config = config_of();
         struct node node;
-        config.self.incarnation = row == 1 ? 0 : row == 2 ? (uint64_t)HR_LIFE_MAX + 1 : 1;
+        config.self.incarnation = row == 1 ? 0 : row == 2 ? (uint64_t)HR_GENERATION_MAX + 1 : 1;
         config.self.name[0] = row == 3 ? '\0' : 'x';
         config.self.gossip[0] = row == 4 ? '\0' : row == 5 ? ' ' : 't';
         config.self.weight = row == 6 ? 0 : row == 11 ? HR_MEMBER_WEIGHT_MAX + 1 : HR_MEMBER_WEIGHT_MAX;

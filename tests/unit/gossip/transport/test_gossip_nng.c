@@ -227,7 +227,7 @@ static void who_is_written_to_and_not_heard_is_connected_to_anew(void **state)
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
-static int crowd[HR_GUESTS_MAX + 8]; /* some more than may stay */
+static int crowd[HR_INBOUND_MAX + 8]; /* some more than may stay */
 
 /* Connects, says what a push socket says first, if anything, and hears that it was taken. */
 static int open_silent(const struct end *to, bool greets)

@@ -166,7 +166,7 @@ static void what_is_given_back_leaves_the_oldest_as_they_were(void **state)
     for (int round = 0; round < 3000; round++) {
         struct hr_sliding_log log = {.head = 0}, kept = {.head = 0};
         uint32_t taken = 1 + (uint32_t)hr_rng_below(&rng, 400), given = (uint32_t)hr_rng_below(&rng, taken + 2);
-        struct hr_entry_image entries[2][400];
+        struct hr_entry_snapshot entries[2][400];
         open_pool(&pool);
         open_pool(&other);
         for (uint32_t i = 0; i < taken; i++) {

@@ -55,8 +55,8 @@ static struct hr_id128 counter_of(struct fixture *fixture, uint32_t user)
 static uint32_t move(struct fixture *from, struct fixture *to, struct hr_range range)
 {
     struct hr_range_cursor cursor;
-    struct hr_counter_image counter;
-    struct hr_lease_image lease;
+    struct hr_counter_snapshot counter;
+    struct hr_lease_snapshot lease;
     struct hr_id128 lease_counter = {0, 0};
     enum hr_range_kind kind;
     uint32_t count = 0;
@@ -123,8 +123,8 @@ static void a_walk_survives_whatever_happens_between_its_steps(void **state)
         struct hr_rng rng = {seed};
         struct fixture fixture;
         struct hr_range_cursor cursor;
-        struct hr_counter_image counter;
-        struct hr_lease_image lease;
+        struct hr_counter_snapshot counter;
+        struct hr_lease_snapshot lease;
         bool was_there[USERS] = {false}, came[USERS] = {false};
         struct hr_id128 ids[USERS];
         open_pair_member(&fixture, has_leases ? HR_CONCURRENCY : HR_FIXED_WINDOW);
@@ -163,8 +163,8 @@ static void ids_that_share_their_first_word_all_come_once(void **state)
     (void)state;
     struct fixture fixture;
     struct hr_range_cursor cursor;
-    struct hr_counter_image counter;
-    struct hr_lease_image lease;
+    struct hr_counter_snapshot counter;
+    struct hr_lease_snapshot lease;
     open_pair_member(&fixture, HR_FIXED_WINDOW);
     assert_true(fixture_take(&fixture, "user=a", 1));
     struct hr_id128 id = counter_of(&fixture, 0);
@@ -215,7 +215,7 @@ static void what_becomes_own_is_saved_and_a_copy_is_not(void **state)
 {
     (void)state;
     struct fixture from, to;
-    struct hr_counter_image counter;
+    struct hr_counter_snapshot counter;
     uint32_t count = 0;
     open_pair_member(&from, HR_TOKEN_BUCKET);
     open_pair_member(&to, HR_TOKEN_BUCKET);
@@ -246,7 +246,7 @@ static void open_reserved(struct fixture *fixture, enum hr_algorithm algorithm)
 /* As one node's store and its standby would take them: a copy of each record, and then all are stored. */
 static void store_raises(struct fixture *from, struct fixture *to)
 {
-    struct hr_counter_image image;
+    struct hr_counter_snapshot image;
     while (hr_limiter_next_raise(from->limiter, from->now, &image)) {
         assert_int_equal(hr_limiter_apply(to->limiter, &image, 0, to->now), HR_OK);
     }
@@ -284,7 +284,7 @@ static void who_takes_over_a_copy_has_no_more_left_than_who_spent_of_it(void **s
     for (size_t i = 0; i < 2 * COUNT(reserved_ones); i++) {
         enum hr_algorithm algorithm = reserved_ones[i / 2];
         struct fixture from, to, heir;
-        struct hr_counter_image image;
+        struct hr_counter_snapshot image;
         open_reserved(&from, algorithm);
         open_reserved(&to, algorithm);
         open_reserved(&heir, algorithm);
@@ -313,7 +313,7 @@ static void a_copy_ends_with_its_owners_word(void **state)
 {
     (void)state;
     struct fixture from, to;
-    struct hr_counter_image image;
+    struct hr_counter_snapshot image;
     open_reserved(&from, HR_TOKEN_BUCKET);
     open_reserved(&to, HR_TOKEN_BUCKET);
     (void)spend_unheard(&from, &to);
@@ -333,7 +333,7 @@ static void a_stored_counter_that_is_dropped_has_its_record_forgotten(void **sta
 {
     (void)state;
     struct fixture fixture;
-    struct hr_counter_image counter;
+    struct hr_counter_snapshot counter;
     struct hr_id128 id;
     open_pair_member(&fixture, HR_TOKEN_BUCKET);
     assert_true(fixture_take(&fixture, "user=a", 1));
@@ -386,7 +386,7 @@ static void leases_that_come_again_need_no_room_beside_what_they_were(void **sta
         (void)move(&from, &to, all);
         assert_int_equal(fixture_remaining(&to, "user=a", "l"), 0);
     }
-    struct hr_lease_image lease;
+    struct hr_lease_snapshot lease;
     uint32_t saved = 0;
     bool is_ended;
     while (hr_limiter_next_lease(to.limiter, to.now, &lease, &is_ended)) {
@@ -445,8 +445,8 @@ static void a_lease_comes_to_a_counter_that_was_of_another_algorithm(void **stat
         }
         fixture_load(&to, &limit, 1);
         struct hr_range_cursor cursor;
-        struct hr_counter_image counter;
-        struct hr_lease_image lease;
+        struct hr_counter_snapshot counter;
+        struct hr_lease_snapshot lease;
         hr_range_cursor_init(&cursor, all);
         assert_int_equal(hr_limiter_range_next(from.limiter, &cursor, HR_RANGE_EXACT, from.now, &counter, &lease),
                          HR_RANGE_LEASE);
@@ -554,7 +554,7 @@ static void open_crowded(struct fixture *fixture, struct hr_rule rule)
 static void what_is_dropped_hides_no_other_counter_from_a_refresh(void **state)
 {
     (void)state;
-    struct hr_counter_image image;
+    struct hr_counter_snapshot image;
     for (uint32_t cells = 1; cells < 100; cells++) {
         struct fixture fixture;
         open_crowded(&fixture, any_rule(HR_QUOTA, CAPACITY));

@@ -31,7 +31,7 @@ static void open_with(struct fixture *fixture, struct hr_rule rule)
     fixture_load(fixture, &limit, 1);
 }
 
-static uint32_t drain(struct fixture *fixture, struct hr_counter_image *images)
+static uint32_t drain(struct fixture *fixture, struct hr_counter_snapshot *images)
 {
     uint32_t count = 0;
     while (hr_limiter_next_changed(fixture->limiter, fixture->now, &images[count])) {
@@ -44,7 +44,7 @@ static void what_changed_comes_out_once_and_again_if_it_was_not_stored(void **st
 {
     (void)state;
     struct fixture fixture;
-    struct hr_counter_image images[IMAGES_MAX];
+    struct hr_counter_snapshot images[IMAGES_MAX];
     open_with(&fixture, any_rule(HR_TOKEN_BUCKET, 100));
     assert_true(fixture_take(&fixture, "user=a", 1));
     assert_true(fixture_take(&fixture, "user=b", 1));
@@ -63,7 +63,7 @@ static void a_stored_counter_that_is_dropped_has_its_record_deleted(void **state
 {
     (void)state;
     struct fixture fixture;
-    struct hr_counter_image images[IMAGES_MAX];
+    struct hr_counter_snapshot images[IMAGES_MAX];
     struct hr_id128 forgotten;
     open_with(&fixture, any_rule(HR_TOKEN_BUCKET, 100));
     assert_true(fixture_take(&fixture, "user=a", 1));
@@ -87,7 +87,7 @@ static void put_back_it_is_never_fuller(void **state)
         struct hr_rng rng = {seed};
         enum hr_algorithm algorithm = (enum hr_algorithm)(seed % HR_CONCURRENCY);
         struct fixture whole, back;
-        struct hr_counter_image images[IMAGES_MAX];
+        struct hr_counter_snapshot images[IMAGES_MAX];
         open_with(&whole, any_rule(algorithm, 100));
         open_with(&back, any_rule(algorithm, 100));
         for (int i = 0; i < 60; i++) {
@@ -132,11 +132,11 @@ static void no_image_breaks_a_limiter(void **state)
     for (uint32_t round = 0; round < 20000; round++) {
         struct fixture fixture;
         struct hr_rule rule = any_rule((enum hr_algorithm)(round % ALGORITHM_COUNT), 100);
-        struct hr_counter_image image;
-        struct hr_counter_image images[IMAGES_MAX];
+        struct hr_counter_snapshot image;
+        struct hr_counter_snapshot images[IMAGES_MAX];
         open_with(&fixture, rule);
         (void)fixture_take(&fixture, "user=b", 1);
-        image = drain(&fixture, images) == 1 ? images[0] : (struct hr_counter_image){.limit = {1, 1}};
+        image = drain(&fixture, images) == 1 ? images[0] : (struct hr_counter_snapshot){.limit = {1, 1}};
         image.id.lo++;
         uint64_t *const fields[] = {&image.rate,     &image.period_ns, &image.ahead,
                                     &image.words[0], &image.words[1],  &image.words[2]};
@@ -146,10 +146,10 @@ static void no_image_breaks_a_limiter(void **state)
         }
         image.saved_at = hr_rng_chance(&rng, 1, 2) ? image.saved_at : (hr_ns)hr_rng_next(&rng);
         image.algorithm = hr_rng_chance(&rng, 1, 8) ? (uint8_t)hr_rng_next(&rng) : image.algorithm;
-        image.entry_count = (uint32_t)hr_rng_below(&rng, HR_IMAGE_ENTRIES_MAX + 2);
-        for (uint32_t i = 0; i < image.entry_count && i < HR_IMAGE_ENTRIES_MAX; i++) {
+        image.entry_count = (uint32_t)hr_rng_below(&rng, HR_SNAPSHOT_ENTRIES_MAX + 2);
+        for (uint32_t i = 0; i < image.entry_count && i < HR_SNAPSHOT_ENTRIES_MAX; i++) {
             image.entries[i] =
-                (struct hr_entry_image){hr_rng_next(&rng) >> hr_rng_below(&rng, 64), (uint32_t)hr_rng_next(&rng)};
+                (struct hr_entry_snapshot){hr_rng_next(&rng) >> hr_rng_below(&rng, 64), (uint32_t)hr_rng_next(&rng)};
         }
         int64_t elapsed_ns = (int64_t)hr_rng_next(&rng) >> hr_rng_below(&rng, 64);
         enum hr_err err = hr_limiter_restore(fixture.limiter, &image, elapsed_ns, fixture.now);
@@ -168,7 +168,7 @@ static void what_has_no_limit_any_more_or_no_room_is_left_out(void **state)
 {
     (void)state;
     struct fixture fixture, small;
-    struct hr_counter_image images[IMAGES_MAX];
+    struct hr_counter_snapshot images[IMAGES_MAX];
     const struct fixture_limit other = {.name = "other", .key = "user", .rule = any_rule(HR_QUOTA, 5)};
     const struct fixture_limit same = {.name = "l", .key = "user", .rule = any_rule(HR_TOKEN_BUCKET, 100)};
     char user[] = "user=a";
@@ -195,7 +195,7 @@ static void a_change_of_rate_before_a_crash_gives_nothing_back(void **state)
 {
     (void)state;
     struct fixture fixture, back;
-    struct hr_counter_image images[IMAGES_MAX];
+    struct hr_counter_snapshot images[IMAGES_MAX];
     const struct fixture_limit slow = {.name = "l", .key = "user", .rule = bucket(HR_TOKEN_BUCKET, 1, SECONDS(1), 100)};
     const struct fixture_limit fast = {
         .name = "l", .key = "user", .rule = bucket(HR_TOKEN_BUCKET, 10, SECONDS(1), 100)};
@@ -225,7 +225,7 @@ static void a_refresh_brings_out_every_record_that_is_older(void **state)
 {
     (void)state;
     struct fixture fixture;
-    struct hr_counter_image images[IMAGES_MAX];
+    struct hr_counter_snapshot images[IMAGES_MAX];
     char user[8];
     open_with(&fixture, any_rule(HR_QUOTA, 100));
     for (int refresh = 0; refresh < 5; refresh++) {
@@ -255,7 +255,7 @@ static void the_last_record_of_a_counter_counts(void **state)
     (void)state;
     for (int kind = 0; kind < HR_CONCURRENCY; kind++) {
         struct fixture fixture, back;
-        struct hr_counter_image early[IMAGES_MAX], late[IMAGES_MAX];
+        struct hr_counter_snapshot early[IMAGES_MAX], late[IMAGES_MAX];
         open_with(&fixture, any_rule((enum hr_algorithm)kind, 100));
         open_with(&back, any_rule((enum hr_algorithm)kind, 100));
         assert_true(fixture_take(&fixture, "user=a", 30));
@@ -278,11 +278,11 @@ static void the_last_record_of_a_counter_counts(void **state)
 
 /* What a store would know: the last record of each counter. */
 struct known {
-    struct hr_counter_image images[IMAGES_MAX];
+    struct hr_counter_snapshot images[IMAGES_MAX];
     uint32_t count;
 };
 
-static struct hr_counter_image *known_of(struct known *known, struct hr_id128 id)
+static struct hr_counter_snapshot *known_of(struct known *known, struct hr_id128 id)
 {
     for (uint32_t i = 0; i < known->count; i++) {
         if (hr_id128_equal(known->images[i].id, id)) {
@@ -292,9 +292,9 @@ static struct hr_counter_image *known_of(struct known *known, struct hr_id128 id
     return NULL;
 }
 
-static void learn(struct known *known, const struct hr_counter_image *image)
+static void learn(struct known *known, const struct hr_counter_snapshot *image)
 {
-    struct hr_counter_image *old = known_of(known, image->id);
+    struct hr_counter_snapshot *old = known_of(known, image->id);
     assert_true(old != NULL || known->count < IMAGES_MAX);
     *(old != NULL ? old : &known->images[known->count++]) = *image;
 }
@@ -302,7 +302,7 @@ static void learn(struct known *known, const struct hr_counter_image *image)
 static void save(struct fixture *fixture, struct known *known, bool by_journal)
 {
     struct hr_id128 forgotten;
-    struct hr_counter_image image = {.entry_count = 0}, *old;
+    struct hr_counter_snapshot image = {.entry_count = 0}, *old;
     struct hr_debt debts[HR_DEBTS_MAX];
     uint32_t count;
     while (hr_limiter_next_forgotten(fixture->limiter, &forgotten)) {
@@ -375,7 +375,8 @@ static void what_comes_by_the_journal_is_what_comes_without(void **state)
         }
         assert_int_equal(by_journal.count, without.count);
         for (uint32_t i = 0; i < without.count; i++) {
-            const struct hr_counter_image *expected = &without.images[i], *found = known_of(&by_journal, expected->id);
+            const struct hr_counter_snapshot *expected = &without.images[i],
+                                             *found = known_of(&by_journal, expected->id);
             if (found == NULL || found->words[1] != expected->words[1] || found->words[0] != expected->words[0] ||
                 found->rate != expected->rate || found->saved_at != expected->saved_at ||
                 !hr_id128_equal(found->limit, expected->limit)) {
@@ -391,7 +392,7 @@ static void a_bucket_that_changes_again_keeps_its_place_in_the_journal(void **st
 {
     (void)state;
     struct fixture fixture;
-    struct hr_counter_image shared;
+    struct hr_counter_snapshot shared;
     struct hr_debt debts[HR_DEBTS_MAX];
     open_with(&fixture, any_rule(HR_TOKEN_BUCKET, 100));
     for (int i = 0; i < 3; i++) {
@@ -412,7 +413,7 @@ static void units_ahead_never_leave_a_counter_owing_more_than_it_holds(void **st
     (void)state;
     for (enum hr_algorithm algorithm = HR_TOKEN_BUCKET; algorithm < HR_CONCURRENCY; algorithm++) {
         struct fixture from, to;
-        struct hr_counter_image images[IMAGES_MAX];
+        struct hr_counter_snapshot images[IMAGES_MAX];
         open_with(&from, any_rule(algorithm, 100));
         open_with(&to, any_rule(algorithm, 100));
         assert_true(fixture_take(&from, "user=a", 90));
@@ -437,7 +438,7 @@ static void what_is_put_back_by_a_clock_that_is_ahead_stays_in_its_period(void *
 {
     (void)state;
     struct fixture from, to;
-    struct hr_counter_image images[IMAGES_MAX];
+    struct hr_counter_snapshot images[IMAGES_MAX];
     open_with(&from, any_rule(HR_QUOTA, 100));
     open_with(&to, any_rule(HR_QUOTA, 100));
     assert_true(fixture_take(&from, "user=a", 90));

@@ -199,7 +199,7 @@ static void a_quota_waits_for_its_log(void **state)
     assert_int_equal(try(&world, "quota", 1, true), HR_OK); /* a peek need not */
     assert_true(world.decision.allowed);
     world.charged = UNITS;
-    hr_limiter_reprice_stakes(world.limiter);
+    hr_limiter_reprice_allocations(world.limiter);
     assert_true(take(&world, "quota", 1));
     assert_false(take(&world, "quota", UNITS / 2));
     assert_true(row(&world)->wants_share);
@@ -236,7 +236,7 @@ static void slots_are_bounded_by_permission_and_by_their_own_count(void **state)
     assert_true(hr_limiter_release(world.limiter, lease, world.now));
     assert_true(take(&world, "slots", 1));
     world.permission = 20;
-    hr_limiter_reprice_stakes(world.limiter);
+    hr_limiter_reprice_allocations(world.limiter);
     assert_true(take(&world, "slots", 7));
     assert_false(take(&world, "slots", 1));
     assert_false(row(&world)->wants_share); /* all of them are held */
@@ -252,7 +252,7 @@ static void the_pricer_is_asked_once_for_each_generation(void **state)
         assert_true(take(&world, "bucket", 1));
     }
     assert_int_equal(world.priced, 1);
-    hr_limiter_reprice_stakes(world.limiter);
+    hr_limiter_reprice_allocations(world.limiter);
     assert_true(take(&world, "bucket", 1));
     assert_true(take(&world, "bucket", 1));
     assert_int_equal(world.priced, 2);
@@ -360,7 +360,7 @@ static void a_stake_that_went_to_another_node_says_nothing_any_more(void **state
     struct world world;
     open_world(&world, 8);
     assert_true(take(&world, "bucket", 10));
-    hr_limiter_drop_stakes(world.limiter, is_any, NULL, world.now);
+    hr_limiter_drop_allocations(world.limiter, is_any, NULL, world.now);
     world.price = tokens(0, 0);
     assert_false(take(&world, "bucket", 1));
     assert_int_equal(row(&world)->remaining, 0);
@@ -456,8 +456,8 @@ static void buckets_that_are_admitted_by_the_short_way_are_as_after_the_long_one
         worlds[1].now = worlds[0].now;
         if (hr_rng_chance(&rng, 1, 50)) {
             worlds[0].price = worlds[1].price = tokens((int64_t)hr_rng_below(&rng, RATE), RATE / 2);
-            hr_limiter_reprice_stakes(worlds[0].limiter);
-            hr_limiter_reprice_stakes(worlds[1].limiter);
+            hr_limiter_reprice_allocations(worlds[0].limiter);
+            hr_limiter_reprice_allocations(worlds[1].limiter);
         }
         admitted += take(&worlds[0], "bucket", request.cost);
         assert_int_equal(hr_limiter_touch(worlds[1].limiter, &request), HR_OK);

@@ -19,44 +19,44 @@ static struct {
     uint64_t version;
 } said;
 
-enum hr_holding hr_tenure_holding(const struct hr_tenure *tenure, uint32_t partition)
+enum hr_holding hr_ownership_holding(const struct hr_ownership *tenure, uint32_t partition)
 {
     (void)tenure;
     return partition == PARTITION ? HR_HOLDING : HR_HOLDING_NOT;
 }
 
-uint32_t hr_tenure_epoch(const struct hr_tenure *tenure, uint32_t partition)
+uint32_t hr_ownership_epoch(const struct hr_ownership *tenure, uint32_t partition)
 {
     (void)tenure;
     (void)partition;
     return said.epoch;
 }
 
-uint64_t hr_tenure_lineage(const struct hr_tenure *tenure)
+uint64_t hr_ownership_lineage(const struct hr_ownership *tenure)
 {
     (void)tenure;
     return 1;
 }
 
-uint32_t hr_tenure_owner(const struct hr_tenure *tenure, uint32_t partition)
+uint32_t hr_ownership_owner(const struct hr_ownership *tenure, uint32_t partition)
 {
     (void)tenure;
     (void)partition;
     return 0;
 }
 
-uint32_t hr_tenure_standby(const struct hr_tenure *tenure, uint32_t partition)
+uint32_t hr_ownership_standby(const struct hr_ownership *tenure, uint32_t partition)
 {
     (void)tenure;
     (void)partition;
     return 0;
 }
 
-struct hr_tenure_counts hr_tenure_counts(const struct hr_tenure *tenure, hr_ns now)
+struct hr_ownership_counts hr_ownership_counts(const struct hr_ownership *tenure, hr_ns now)
 {
     (void)tenure;
     (void)now;
-    return (struct hr_tenure_counts){.version = said.version};
+    return (struct hr_ownership_counts){.version = said.version};
 }
 
 static struct hr_limiter *make_limiter(void **ret_memory)
@@ -111,14 +111,14 @@ static void keep_image(struct hr_cap_keeper *keeper, enum hr_cap_trust trust, ui
                                   .limit = 8,
                                   .image = {.label = 3, .life = LOG, .charged = 10, .count = 2}};
     assert_int_equal(hr_partition_of(write.id), PARTITION);
-    assert_non_null(hr_cap_images_put(&keeper->images, &write));
+    assert_non_null(hr_cap_snapshots_put(&keeper->images, &write));
     keeper->images.marks[PARTITION] = (struct hr_cap_mark){.trust = (uint8_t)trust, .epoch = epoch, .log = LOG};
 }
 
 static bool has_image(struct hr_cap_keeper *keeper)
 {
     uint32_t cursor = 0;
-    const struct hr_cap_kept *kept = hr_cap_images_next(&keeper->images, PARTITION, &cursor);
+    const struct hr_cap_kept *kept = hr_cap_snapshots_next(&keeper->images, PARTITION, &cursor);
     return kept != NULL && !kept->is_over;
 }
 

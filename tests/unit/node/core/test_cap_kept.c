@@ -137,12 +137,12 @@ static void rules_out_of_range_are_refused(void **state)
 static void an_image_is_these_bytes_and_no_others(void **state)
 {
     (void)state;
-    uint8_t bytes[HR_CAP_IMAGE_BYTES_MAX];
+    uint8_t bytes[HR_CAP_SNAPSHOT_BYTES_MAX];
     struct hr_caps_write read;
-    assert_int_equal(hr_cap_image_encode(&some_image, bytes), sizeof(golden_image));
+    assert_int_equal(hr_cap_snapshot_encode(&some_image, bytes), sizeof(golden_image));
     assert_memory_equal(bytes, golden_image, sizeof(golden_image));
-    assert_int_equal(hr_cap_image_decode(span_of(golden_image, sizeof(golden_image)), &read), HR_OK);
-    assert_int_equal(hr_cap_image_encode(&read, bytes), sizeof(golden_image));
+    assert_int_equal(hr_cap_snapshot_decode(span_of(golden_image, sizeof(golden_image)), &read), HR_OK);
+    assert_int_equal(hr_cap_snapshot_encode(&read, bytes), sizeof(golden_image));
     assert_memory_equal(bytes, golden_image, sizeof(golden_image));
 }
 
@@ -154,20 +154,20 @@ static void no_shorter_or_longer_image_is_read(void **state)
         uint8_t *copy = malloc(bytes + 1);
         assert_non_null(copy);
         memcpy(copy, golden_image, bytes);
-        if (hr_cap_image_decode(span_of(copy, bytes), &read) != HR_E_CORRUPT) {
+        if (hr_cap_snapshot_decode(span_of(copy, bytes), &read) != HR_E_CORRUPT) {
             fail_msg("%zu bytes were read", bytes);
         }
         free(copy);
     }
     uint8_t longer[sizeof(golden_image) + 1] = {0};
     memcpy(longer, golden_image, sizeof(golden_image));
-    assert_int_equal(hr_cap_image_decode(span_of(longer, sizeof(longer)), &read), HR_E_CORRUPT);
+    assert_int_equal(hr_cap_snapshot_decode(span_of(longer, sizeof(longer)), &read), HR_E_CORRUPT);
 }
 
-static const struct hr_share_image some_share = {.id = {UINT64_C(0x1122334455667788), UINT64_C(0x99aabbccddeeff00)},
-                                                 .number = 0x20,
-                                                 .level = 500,
-                                                 .price = {.mint = 7, .cap = 501}};
+static const struct hr_share_snapshot some_share = {.id = {UINT64_C(0x1122334455667788), UINT64_C(0x99aabbccddeeff00)},
+                                                    .number = 0x20,
+                                                    .level = 500,
+                                                    .price = {.mint = 7, .cap = 501}};
 
 static const uint8_t golden_share[] = {
     'S',  0x88, 0x77, 0x66, 0x55, 0x44, 0x33, 0x22, 0x11, /* tag, id */
@@ -182,7 +182,7 @@ static void a_share_is_these_bytes_and_no_others(void **state)
 {
     (void)state;
     uint8_t bytes[HR_CAP_SHARE_BYTES + 1] = {0};
-    struct hr_share_image read;
+    struct hr_share_snapshot read;
     assert_int_equal(sizeof(golden_share), HR_CAP_SHARE_BYTES);
     assert_int_equal(hr_cap_share_encode(&some_share, bytes), HR_CAP_SHARE_BYTES);
     assert_memory_equal(bytes, golden_share, sizeof(golden_share));
@@ -200,16 +200,16 @@ static void a_share_is_these_bytes_and_no_others(void **state)
     assert_int_equal(hr_cap_share_decode(span_of(bytes, HR_CAP_SHARE_BYTES), &read), HR_E_CORRUPT);
 }
 
-static struct hr_cap_images *new_images(uint32_t count_max, void **ret_memory)
+static struct hr_cap_snapshots *new_images(uint32_t count_max, void **ret_memory)
 {
-    struct hr_cap_images *images = calloc(1, sizeof(*images));
+    struct hr_cap_snapshots *images = calloc(1, sizeof(*images));
     struct hr_bump measure = {0};
     assert_non_null(images);
-    hr_cap_images_init(images, count_max, &measure);
+    hr_cap_snapshots_init(images, count_max, &measure);
     *ret_memory = calloc(1, measure.taken);
     assert_non_null(*ret_memory);
     struct hr_bump bump = {.at = *ret_memory};
-    hr_cap_images_init(images, count_max, &bump);
+    hr_cap_snapshots_init(images, count_max, &bump);
     return images;
 }
 
@@ -225,15 +225,15 @@ static void an_image_takes_the_place_of_the_one_before(void **state)
 {
     (void)state;
     void *memory;
-    struct hr_cap_images *images = new_images(4, &memory);
+    struct hr_cap_snapshots *images = new_images(4, &memory);
     struct hr_caps_write write = image_of(3, 1, 0);
-    hr_cap_images_put(images, &write)->is_restored = true;
+    hr_cap_snapshots_put(images, &write)->is_restored = true;
     write.image.charged = 900;
-    struct hr_cap_kept *kept = hr_cap_images_put(images, &write);
+    struct hr_cap_kept *kept = hr_cap_snapshots_put(images, &write);
     assert_int_equal(images->used, 1);
     assert_int_equal(kept->write.image.charged, 900);
-    assert_ptr_equal(hr_cap_images_next_unrestored(images, write.id, write.limit), kept);
-    assert_null(hr_cap_images_next_unrestored(images, write.id, write.limit + 2));
+    assert_ptr_equal(hr_cap_snapshots_next_unrestored(images, write.id, write.limit), kept);
+    assert_null(hr_cap_snapshots_next_unrestored(images, write.id, write.limit + 2));
     free(memory);
     free(images);
 }
@@ -242,21 +242,21 @@ static void without_room_a_partition_is_not_whole(void **state)
 {
     (void)state;
     void *memory;
-    struct hr_cap_images *images = new_images(2, &memory);
+    struct hr_cap_snapshots *images = new_images(2, &memory);
     images->marks[3].trust = images->marks[4].trust = HR_CAP_TRUST_COPY;
     for (uint64_t i = 0; i < 2; i++) {
         struct hr_caps_write write = image_of(3, i, 0);
-        assert_non_null(hr_cap_images_put(images, &write));
+        assert_non_null(hr_cap_snapshots_put(images, &write));
     }
     struct hr_caps_write write = image_of(4, 9, 0);
-    assert_null(hr_cap_images_put(images, &write));
+    assert_null(hr_cap_snapshots_put(images, &write));
     assert_int_equal(images->marks[4].trust, HR_CAP_TRUST_NONE);
     assert_int_equal(images->marks[3].trust, HR_CAP_TRUST_COPY);
     uint32_t cursor = 0;
-    struct hr_cap_kept *kept = hr_cap_images_next(images, 3, &cursor);
+    struct hr_cap_kept *kept = hr_cap_snapshots_next(images, 3, &cursor);
     assert_non_null(kept);
-    hr_cap_images_free(images, kept);
-    assert_non_null(hr_cap_images_put(images, &write));
+    hr_cap_snapshots_free(images, kept);
+    assert_non_null(hr_cap_snapshots_put(images, &write));
     free(memory);
     free(images);
 }
@@ -265,15 +265,15 @@ static void a_partitions_images_end_together(void **state)
 {
     (void)state;
     void *memory;
-    struct hr_cap_images *images = new_images(8, &memory);
+    struct hr_cap_snapshots *images = new_images(8, &memory);
     for (uint64_t i = 0; i < 6; i++) {
         struct hr_caps_write write = image_of(i % 2, i, 0);
-        assert_non_null(hr_cap_images_put(images, &write));
+        assert_non_null(hr_cap_snapshots_put(images, &write));
     }
-    hr_cap_images_end(images, 0);
+    hr_cap_snapshots_end(images, 0);
     uint32_t cursor = 0, count = 0;
-    assert_null(hr_cap_images_next(images, 0, &cursor));
-    while (hr_cap_images_next(images, 1, &cursor) != NULL) {
+    assert_null(hr_cap_snapshots_next(images, 0, &cursor));
+    while (hr_cap_snapshots_next(images, 1, &cursor) != NULL) {
         count++;
     }
     assert_int_equal(count, 3);

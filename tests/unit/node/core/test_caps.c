@@ -92,7 +92,7 @@ static hr_ns steady_of(const struct world *world, uint32_t index)
 static enum hr_err visit_tenure(void *user, const struct hr_record *record)
 {
     struct node *node = user;
-    return hr_core_restore_tenure(node->core, record, (struct hr_now){0});
+    return hr_core_restore_ownership(node->core, record, (struct hr_now){0});
 }
 
 static enum hr_err visit_cap(void *user, const struct hr_record *record)
@@ -131,7 +131,7 @@ static void describe(struct world *world, uint32_t index, struct hr_core_config 
                   .hot_keys_max = 8},
         .secret = {{1}},
         .cluster = HR_SPAN("prod"),
-        .self = {.incarnation = hr_life_begin(1000 + (uint64_t)node->life), .weight = 1},
+        .self = {.incarnation = hr_generation_begin(1000 + (uint64_t)node->life), .weight = 1},
         .seed_count = 1,
         .seeds = {index == 0 ? HR_SPAN("g2") : HR_SPAN("g0")},
         .rng_seed = hr_rng_next(&world->rng),
@@ -166,7 +166,7 @@ static void begin_life(struct world *world, uint32_t index)
     assert_int_equal(hr_core_load(node->core, world->read[index], now_of(world, index)), HR_OK);
     node->store = hr_store_memory_open(node->disk, stored, NULL);
     assert_non_null(node->store);
-    assert_int_equal(hr_store_load(node->store, HR_RECORD_TENURE, visit_tenure, node, &loaded), HR_OK);
+    assert_int_equal(hr_store_load(node->store, HR_RECORD_OWNERSHIP, visit_tenure, node, &loaded), HR_OK);
     assert_int_equal(loaded.bad, 0);
     assert_int_equal(hr_store_load(node->store, HR_RECORD_CAP, visit_cap, node, &loaded), HR_OK);
     assert_int_equal(loaded.bad, 0);
@@ -244,7 +244,7 @@ static void close_world(struct world *world)
 }
 
 /* Every admission, in the order of time, into a bucket that drains at the rate of the cap. */
-static void count(struct world *world, int which, const struct hr_told_decision *decision)
+static void count(struct world *world, int which, const struct hr_response_decision *decision)
 {
     if (!decision->allowed) {
         world->denied[which]++;
@@ -262,7 +262,7 @@ static void count(struct world *world, int which, const struct hr_told_decision 
 
 static void note_answer(struct world *world, const struct hr_call *call, struct hr_span frame)
 {
-    static struct hr_told_decision decision;
+    static struct hr_response_decision decision;
     struct hr_message message;
     struct hr_fault fault;
     assert_int_equal(hr_message_decode(frame, &message), HR_OK);

@@ -172,7 +172,7 @@ static void close_cluster(struct cluster *cluster)
 
 static void note_answer(struct cluster *cluster, const struct hr_call *call, struct hr_span frame)
 {
-    static struct hr_told_decision decision;
+    static struct hr_response_decision decision;
     struct hr_message message;
     struct hr_fault fault;
     assert_true(call->msgid < cluster->request_count && call->connection == 1);
@@ -380,14 +380,14 @@ static void settle(struct cluster *cluster)
         run(cluster, MS(200));
         for (uint32_t n = 0; n < cluster->count; n++) {
             if (cluster->nodes[n].core != NULL) {
-                held += hr_tenure_counts(hr_core_tenure(cluster->nodes[n].core), cluster->now.steady).held;
+                held += hr_ownership_counts(hr_core_ownership(cluster->nodes[n].core), cluster->now.steady).held;
                 live++;
             }
         }
         uint32_t most = 0;
         for (uint32_t n = 0; n < cluster->count; n++) {
             if (cluster->nodes[n].core != NULL) {
-                uint32_t own = hr_tenure_counts(hr_core_tenure(cluster->nodes[n].core), cluster->now.steady).held;
+                uint32_t own = hr_ownership_counts(hr_core_ownership(cluster->nodes[n].core), cluster->now.steady).held;
                 most = own > most ? own : most;
             }
         }
@@ -995,7 +995,7 @@ static uint32_t owner_of_user(struct cluster *cluster)
 static uint64_t used_by(const struct hr_store_batch *batch)
 {
     struct hr_segment_reader reader;
-    struct hr_counter_image image;
+    struct hr_counter_snapshot image;
     struct hr_record record;
     struct hr_batch_op op;
     size_t offset = 0;
@@ -1051,19 +1051,19 @@ static void what_is_left_to_be_saved_is_saved_at_a_stop_though_no_standby_answer
 
 static uint32_t held_by(const struct cluster *cluster, uint32_t node)
 {
-    return hr_tenure_counts(hr_core_tenure(cluster->nodes[node].core), cluster->now.steady).held;
+    return hr_ownership_counts(hr_core_ownership(cluster->nodes[node].core), cluster->now.steady).held;
 }
 
 /* The record of the charter, if a batch has it, is copied into the bytes. */
-static bool take_charter(const struct hr_store_batch *batch, char bytes[HR_TENURE_BATCH_BYTES],
+static bool take_charter(const struct hr_store_batch *batch, char bytes[HR_OWNERSHIP_BATCH_BYTES],
                          struct hr_record *ret_record)
 {
     struct hr_record record;
     struct hr_batch_op op;
     for (size_t offset = 0; hr_batch_next(batch, &offset, &op);) {
         bool is_decoded = op.is_put && hr_record_decode(op.key, op.value, &record) == HR_OK;
-        if (is_decoded && record.kind == HR_RECORD_TENURE) { /* the vote comes behind it */
-            assert_true(record.key.bytes + record.payload.bytes <= HR_TENURE_BATCH_BYTES);
+        if (is_decoded && record.kind == HR_RECORD_OWNERSHIP) { /* the vote comes behind it */
+            assert_true(record.key.bytes + record.payload.bytes <= HR_OWNERSHIP_BATCH_BYTES);
             memcpy(bytes, record.key.at, record.key.bytes);
             memcpy(bytes + record.key.bytes, record.payload.at, record.payload.bytes);
             record.key.at = bytes;
@@ -1078,7 +1078,7 @@ static bool take_charter(const struct hr_store_batch *batch, char bytes[HR_TENUR
 static void a_stop_while_partitions_come_forgets_none_that_has_come(void **state)
 {
     (void)state;
-    static char bytes[HR_TENURE_BATCH_BYTES];
+    static char bytes[HR_OWNERSHIP_BATCH_BYTES];
     const struct hr_limit limit = limit_of("user", &user_key, quota_of(1000));
     struct cluster *cluster = open_cluster_with(13, 3, &limit, 1, true);
     settle(cluster);
@@ -1103,7 +1103,7 @@ static void a_stop_while_partitions_come_forgets_none_that_has_come(void **state
     }
     end_life(cluster, 0);
     begin_life(cluster, 0);
-    assert_int_equal(hr_core_restore_tenure(cluster->nodes[0].core, &charter, cluster->now), HR_OK);
+    assert_int_equal(hr_core_restore_ownership(cluster->nodes[0].core, &charter, cluster->now), HR_OK);
     assert_int_equal(held_by(cluster, 0), held);
     close_cluster(cluster);
 }
@@ -1168,11 +1168,11 @@ static void a_node_that_starts_with_a_wrong_clock_moves_no_quota_to_another_peri
         must_be_in_this_year(cluster);
         restart_with_clock(cluster, 1, after, wrong_clocks[i / 2].off_ns);
         must_be_in_this_year(cluster);
-        struct hr_clock_doubt doubt = hr_tenure_clock_doubt(hr_core_tenure(cluster->nodes[1].core));
+        struct hr_clock_doubt doubt = hr_ownership_clock_doubt(hr_core_ownership(cluster->nodes[1].core));
         assert_true(doubt.is_overruled && hr_clock_off_s(doubt) / (uint64_t)HR_S_PER_DAY >= 399);
         restart_with_clock(cluster, 1, after, 0);
         must_be_in_this_year(cluster);
-        assert_int_equal(hr_tenure_clock_doubt(hr_core_tenure(cluster->nodes[1].core)).off_ns, 0);
+        assert_int_equal(hr_ownership_clock_doubt(hr_core_ownership(cluster->nodes[1].core)).off_ns, 0);
         close_cluster(cluster);
     }
 }
@@ -1202,7 +1202,7 @@ static void where_no_majority_agrees_both_nodes_say_so(void **state)
     run(cluster, MS(10000));
     restart_with_clock(cluster, 1, MS(100), -DAYS(400));
     for (uint32_t i = 0; i < 2; i++) {
-        struct hr_clock_doubt doubt = hr_tenure_clock_doubt(hr_core_tenure(cluster->nodes[i].core));
+        struct hr_clock_doubt doubt = hr_ownership_clock_doubt(hr_core_ownership(cluster->nodes[i].core));
         assert_false(doubt.is_overruled);
         assert_in_range(hr_clock_off_s(doubt), 399 * HR_S_PER_DAY, 401 * HR_S_PER_DAY);
     }

@@ -12,55 +12,55 @@
 #define WORKERS 3U
 
 struct rig {
-    struct hr_errands errands;
+    struct hr_cross_shard errands;
     void *memory;
 };
 
 static void open_rig(struct rig *rig)
 {
     struct hr_bump bump = {0};
-    hr_errands_init(&rig->errands, WORKERS, &bump);
+    hr_cross_shard_init(&rig->errands, WORKERS, &bump);
     rig->memory = aligned_alloc(64, (bump.taken + 63) / 64 * 64);
     assert_non_null(rig->memory);
     memset(rig->memory, 0, bump.taken);
     bump = (struct hr_bump){.at = rig->memory};
-    hr_errands_init(&rig->errands, WORKERS, &bump);
+    hr_cross_shard_init(&rig->errands, WORKERS, &bump);
 }
 
 static bool ask(struct rig *rig, uint32_t worker, uint64_t msgid, struct hr_span params)
 {
-    struct hr_errand_asker *asker = hr_errands_draft(&rig->errands);
+    struct hr_cross_request_asker *asker = hr_cross_shard_draft(&rig->errands);
     if (asker == NULL) {
         return false;
     }
-    *asker = (struct hr_errand_asker){.worker = HR_ERRAND_OF_CLIENT,
-                                      .connection = msgid + 1,
-                                      .msgid = msgid,
-                                      .cost = (uint32_t)msgid,
-                                      .count = 1,
-                                      .detail = msgid % 2 == 0,
-                                      .counters = {{{msgid, 7}, 9}}};
-    return hr_errands_ask(&rig->errands, worker, params);
+    *asker = (struct hr_cross_request_asker){.worker = HR_CROSS_REQUEST_OF_CLIENT,
+                                             .connection = msgid + 1,
+                                             .msgid = msgid,
+                                             .cost = (uint32_t)msgid,
+                                             .count = 1,
+                                             .detail = msgid % 2 == 0,
+                                             .counters = {{{msgid, 7}, 9}}};
+    return hr_cross_shard_ask(&rig->errands, worker, params);
 }
 
 /* As another worker would: every third is decided. Returns how many were asked. */
 static uint32_t answer_all(struct rig *rig)
 {
-    static struct hr_errand_answer answers[HR_ERRANDS_MAX];
+    static struct hr_cross_request_answer answers[HR_CROSS_SHARD_MAX];
     uint32_t worker, asked = 0;
-    enum hr_letter_kind kind;
+    enum hr_peer_message_kind kind;
     struct hr_span body;
-    struct hr_errand errand;
-    while (hr_errands_next_letter(&rig->errands, &worker, &kind, &body)) {
-        assert_int_equal(kind, HR_LETTER_ERRANDS);
+    struct hr_cross_request errand;
+    while (hr_cross_shard_next_letter(&rig->errands, &worker, &kind, &body)) {
+        assert_int_equal(kind, HR_PEER_MESSAGE_CROSS_SHARD);
         assert_true(body.bytes <= 96U << 10);
         for (size_t at = 0; at < body.bytes; at += sizeof(errand), asked++) {
             memcpy(&errand, body.at + at, sizeof(errand));
-            answers[asked] = (struct hr_errand_answer){
+            answers[asked] = (struct hr_cross_request_answer){
                 .slot = errand.slot, .is_decided = errand.cost % 3 == 0, .remaining = errand.counter.id.hi};
         }
     }
-    hr_errands_take_answers(&rig->errands, (struct hr_span){(const char *)answers, asked * sizeof(*answers)});
+    hr_cross_shard_take_answers(&rig->errands, (struct hr_span){(const char *)answers, asked * sizeof(*answers)});
     return asked;
 }
 
@@ -68,18 +68,18 @@ static void each_errand_comes_back_once_with_its_request(void **state)
 {
     (void)state;
     struct rig rig;
-    struct hr_errand_done done;
+    struct hr_cross_request_done done;
     open_rig(&rig);
     for (uint64_t round = 0; round < 5; round++) { /* places are used again */
-        for (uint64_t i = 0; i < HR_ERRANDS_MAX; i++) {
+        for (uint64_t i = 0; i < HR_CROSS_SHARD_MAX; i++) {
             assert_true(ask(&rig, (uint32_t)(i % WORKERS), i, HR_SPAN("params")));
         }
         assert_false(ask(&rig, 0, 0, HR_SPAN("one too many")));
-        assert_int_equal(answer_all(&rig), HR_ERRANDS_MAX);
-        static bool has_come[HR_ERRANDS_MAX];
+        assert_int_equal(answer_all(&rig), HR_CROSS_SHARD_MAX);
+        static bool has_come[HR_CROSS_SHARD_MAX];
         memset(has_come, 0, sizeof(has_come));
-        for (uint32_t i = 0; i < HR_ERRANDS_MAX; i++) {
-            assert_true(hr_errands_next_done(&rig.errands, &done));
+        for (uint32_t i = 0; i < HR_CROSS_SHARD_MAX; i++) {
+            assert_true(hr_cross_shard_next_done(&rig.errands, &done));
             uint64_t msgid = done.asker->msgid;
             assert_false(has_come[msgid]);
             has_come[msgid] = true;
@@ -90,7 +90,7 @@ static void each_errand_comes_back_once_with_its_request(void **state)
             assert_int_equal(done.asker->detail, msgid % 2 == 0);
             assert_true(hr_span_equal(done.params, HR_SPAN("params")));
         }
-        assert_false(hr_errands_next_done(&rig.errands, &done));
+        assert_false(hr_cross_shard_next_done(&rig.errands, &done));
     }
     free(rig.memory);
 }
@@ -98,7 +98,7 @@ static void each_errand_comes_back_once_with_its_request(void **state)
 static void a_long_request_is_no_errand(void **state)
 {
     (void)state;
-    static const char text[HR_ERRAND_PARAMS_BYTES_MAX + 1];
+    static const char text[HR_CROSS_REQUEST_PARAMS_BYTES_MAX + 1];
     struct rig rig;
     open_rig(&rig);
     assert_true(ask(&rig, 1, 1, (struct hr_span){text, sizeof(text) - 1}));
@@ -111,18 +111,18 @@ static void answers_go_to_the_worker_that_asked(void **state)
     (void)state;
     struct rig rig;
     uint32_t worker;
-    enum hr_letter_kind kind;
+    enum hr_peer_message_kind kind;
     struct hr_span body;
-    const struct hr_errand_answer answers[] = {{.slot = 5, .is_decided = true}, {.slot = 6}};
+    const struct hr_cross_request_answer answers[] = {{.slot = 5, .is_decided = true}, {.slot = 6}};
     open_rig(&rig);
-    memcpy(hr_errands_answer(&rig.errands, 2, 1), &answers[0], sizeof(*answers));
-    memcpy(hr_errands_answer(&rig.errands, 2, 1), &answers[1], sizeof(*answers));
-    assert_true(hr_errands_next_letter(&rig.errands, &worker, &kind, &body));
+    memcpy(hr_cross_shard_answer(&rig.errands, 2, 1), &answers[0], sizeof(*answers));
+    memcpy(hr_cross_shard_answer(&rig.errands, 2, 1), &answers[1], sizeof(*answers));
+    assert_true(hr_cross_shard_next_letter(&rig.errands, &worker, &kind, &body));
     assert_int_equal(worker, 2);
-    assert_int_equal(kind, HR_LETTER_ERRANDS_DONE);
+    assert_int_equal(kind, HR_PEER_MESSAGE_CROSS_SHARD_DONE);
     assert_int_equal(body.bytes, sizeof(answers));
     assert_memory_equal(body.at, answers, sizeof(answers));
-    assert_false(hr_errands_next_letter(&rig.errands, &worker, &kind, &body));
+    assert_false(hr_cross_shard_next_letter(&rig.errands, &worker, &kind, &body));
     free(rig.memory);
 }
 

@@ -135,7 +135,7 @@ static void close_crew(struct crew *crew)
 
 static void note_decision(struct request *request, struct hr_span result)
 {
-    static struct hr_told_decision decision;
+    static struct hr_response_decision decision;
     struct hr_unpacker in = {result};
     assert_int_equal(hr_unpack_decision(&in, &decision), HR_OK);
     request->allowed = decision.allowed;
@@ -148,7 +148,7 @@ static void note_decision(struct request *request, struct hr_span result)
 
 static void note_many(struct request *request, struct hr_span result)
 {
-    static struct hr_told_decision decision;
+    static struct hr_response_decision decision;
     struct hr_unpacker in = {result};
     uint32_t count;
     assert_int_equal(hr_unpack_array(&in, &count), HR_OK);
@@ -193,7 +193,7 @@ static void take_letters(struct crew *crew, uint32_t number)
         uint8_t kind;
         struct hr_span body;
         while (hr_ring_next(&crew->rings[from][number], &kind, &body)) {
-            hr_core_receive_letter(crew->mates[number].core, from, (enum hr_letter_kind)kind, body, crew->now);
+            hr_core_receive_letter(crew->mates[number].core, from, (enum hr_peer_message_kind)kind, body, crew->now);
         }
     }
 }
@@ -237,7 +237,7 @@ static void tend_store(struct crew *crew, struct mate *mate)
 static uint32_t run_errands(struct crew *crew, uint32_t number, bool is_any_at_work)
 {
     uint32_t visits = 0;
-    for (uint32_t host = 0; hr_core_has_errand(crew->mates[number].core, &host); host++) {
+    for (uint32_t host = 0; hr_core_has_cross_request(crew->mates[number].core, &host); host++) {
         if (!is_any_at_work || hr_rng_below(&crew->rng, 2) == 0) {
             (void)hr_core_visit(crew->mates[number].core, host, crew->now);
             visits++;

@@ -23,7 +23,7 @@ static void put(struct hr_store *store, uint64_t life)
     uint8_t memory[256];
     struct hr_store_batch batch;
     hr_batch_init(&batch, memory, sizeof(memory));
-    assert_int_equal(hr_life_put(life, &batch), HR_OK);
+    assert_int_equal(hr_generation_put(life, &batch), HR_OK);
     assert_int_equal(hr_store_commit(store, 1, &batch), HR_OK);
     hr_store_settle(store);
 }
@@ -32,7 +32,7 @@ static uint64_t next(struct hr_store *store, uint64_t seconds)
 {
     uint64_t life = 0;
     struct hr_wall wall = {(int64_t)seconds * HR_NS_PER_S};
-    assert_int_equal(hr_life_read(store, wall, &life), HR_OK);
+    assert_int_equal(hr_generation_read(store, wall, &life), HR_OK);
     return life;
 }
 
@@ -47,7 +47,7 @@ static void a_life_is_above_those_before_and_no_less_than_the_clock(void **state
         {NOW_S, NOW_S, NOW_S + 1},
         {NOW_S + 5000, NOW_S, NOW_S + 5001}, /* the clock went back */
         {1, 0, 2},
-        {HR_LIFE_MAX, NOW_S, HR_LIFE_MAX}, /* no further */
+        {HR_GENERATION_MAX, NOW_S, HR_GENERATION_MAX}, /* no further */
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         struct hr_memory_disk *disk = hr_memory_disk_new();
@@ -68,7 +68,7 @@ static void a_record_that_makes_no_sense_is_no_life(void **state)
     (void)state;
     struct hr_memory_disk *disk = hr_memory_disk_new();
     struct hr_store *store = hr_store_memory_open(disk, ignore, NULL);
-    put(store, (uint64_t)HR_LIFE_MAX + 1);
+    put(store, (uint64_t)HR_GENERATION_MAX + 1);
     assert_int_equal(next(store, NOW_S), NOW_S);
     hr_store_close(store);
     hr_memory_disk_free(disk);

@@ -131,7 +131,7 @@ static void end_life(struct life *life)
 static uint64_t left_after(struct life *life, uint32_t user, uint64_t cost)
 {
     static struct hr_params params;
-    static struct hr_told_decision decision;
+    static struct hr_response_decision decision;
     char name[16], bytes[256], answer[4096];
     (void)snprintf(name, sizeof(name), "u%u", user);
     params = (struct hr_params){.cost = cost, .peek = cost == 0, .detail = true, .attribute_count = 1};

@@ -53,7 +53,7 @@ struct rig {
     char answer[HR_FRAME_BYTES_MAX + 65536];
     struct hr_packer out;
     char params[65536];
-    struct hr_told_decision decision; /* the last */
+    struct hr_response_decision decision; /* the last */
     struct hr_fault fault;
 };
 
@@ -122,7 +122,7 @@ static enum hr_err visit_counter(void *user, const struct hr_record *record)
 static enum hr_err visit_lease(void *user, const struct hr_record *record)
 {
     struct rig *rig = user;
-    struct hr_lease_image image;
+    struct hr_lease_snapshot image;
     assert_int_equal(hr_lease_decode(record, &image), HR_OK);
     hr_shard_restore_lease(rig->shard, &image, hr_clamp_time(rig->now.steady - image.saved_at), rig->now);
     return HR_OK;

@@ -53,7 +53,7 @@ static void nodes_that_start_together_share_all_partitions(void **state)
         start_all(sim);
         must_settle(sim, "at the start");
         for (uint32_t i = 0; i < count; i++) {
-            uint32_t held = hr_tenure_counts(sim->nodes[i].tenure, 0).held;
+            uint32_t held = hr_ownership_counts(sim->nodes[i].tenure, 0).held;
             assert_in_range(held, HR_PARTITIONS / count * 90 / 100, HR_PARTITIONS / count * 110 / 100 + 1);
         }
         region_free(sim);
@@ -283,10 +283,10 @@ static void note_wrong(const struct sim *sim, uint32_t index, uint32_t partition
     const struct sim_node *node = &sim->nodes[index];
     uint32_t asked, other;
     bool is_wrong = false;
-    if (hr_tenure_standing(node->tenure, partition, node->fixture.now.steady, &asked) == HR_STANDING_AT) {
+    if (hr_ownership_standing(node->tenure, partition, node->fixture.now.steady, &asked) == HR_STANDING_AT) {
         const struct sim_node *at = &sim->nodes[asked];
         is_wrong =
-            at->is_up && hr_tenure_standing(at->tenure, partition, at->fixture.now.steady, &other) >= HR_STANDING_AT;
+            at->is_up && hr_ownership_standing(at->tenure, partition, at->fixture.now.steady, &other) >= HR_STANDING_AT;
     }
     wrong[index][partition] = is_wrong ? wrong[index][partition] + 1 : 0;
 }
@@ -385,10 +385,10 @@ static void a_region_with_a_dead_node_outlives_the_restart_of_the_others(void **
 /* Partitions of which a node has the counters, as owner or as standby. */
 static uint32_t kept_by(const struct sim *sim, uint32_t node)
 {
-    const struct hr_tenure *tenure = sim->nodes[0].tenure;
+    const struct hr_ownership *tenure = sim->nodes[0].tenure;
     uint32_t count = 0;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        count += hr_tenure_owner(tenure, p) == node || hr_tenure_standby(tenure, p) == node;
+        count += hr_ownership_owner(tenure, p) == node || hr_ownership_standby(tenure, p) == node;
     }
     return count;
 }
@@ -448,7 +448,7 @@ static bool knows_nobody(const struct sim *sim, uint32_t index, uint32_t partiti
 {
     const struct sim_node *node = &sim->nodes[index];
     uint32_t member;
-    return hr_tenure_standing(node->tenure, partition, node->fixture.now.steady, &member) == HR_STANDING_NOBODY;
+    return hr_ownership_standing(node->tenure, partition, node->fixture.now.steady, &member) == HR_STANDING_NOBODY;
 }
 
 static void a_node_that_has_just_started_gives_nobody_up(void **state)
@@ -489,7 +489,7 @@ static void a_node_that_returns_is_answered_at_once(void **state)
         region_start(sim, node);
         region_run(sim, 6 * SIM_STEP_NS);
         for (uint32_t i = 0; i < 3; i++) {
-            if (i != node && hr_tenure_heard(sim->nodes[node].tenure, sim->nodes[i].all[i].id).stamp < 0) {
+            if (i != node && hr_ownership_heard(sim->nodes[node].tenure, sim->nodes[i].all[i].id).stamp < 0) {
                 fail_msg("seed %lu: node %u has not heard node %u", (unsigned long)seed, node, i);
             }
         }
@@ -571,10 +571,10 @@ static void an_acknowledged_copy_outlives_an_owner_that_dies_while_it_leaves(voi
         sim->faults.delay_max = MS(20);
         run_spending(sim, SECONDS(2));
         uint32_t dead = (uint32_t)hr_rng_below(&sim->rng, sim->node_count), other = (dead + 1) % sim->node_count;
-        uint64_t version = hr_tenure_counts(sim->nodes[other].tenure, 0).version;
+        uint64_t version = hr_ownership_counts(sim->nodes[other].tenure, 0).version;
         sim->is_busy = true;
         region_leave(sim, dead);
-        while (hr_tenure_counts(sim->nodes[other].tenure, 0).version == version) {
+        while (hr_ownership_counts(sim->nodes[other].tenure, 0).version == version) {
             region_run(sim, SIM_STEP_NS);
         }
         run_spending(sim, seed % 2 == 0 ? 0 : MS(300));
@@ -587,9 +587,9 @@ static void an_acknowledged_copy_outlives_an_owner_that_dies_while_it_leaves(voi
 
 static bool has_reliefs(const struct sim *sim, uint32_t node)
 {
-    const struct hr_charter *charter = &sim->nodes[node].tenure->current;
+    const struct hr_partition_map *charter = &sim->nodes[node].tenure->current;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        if (hr_seat_relief(&charter->seats[p]) != HR_NODE_NONE) {
+        if (hr_assignment_relief(&charter->seats[p]) != HR_NODE_NONE) {
             return true;
         }
     }

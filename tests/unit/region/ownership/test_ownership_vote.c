@@ -16,12 +16,12 @@
 #include "region/ownership/stream.h"
 #include "tests/lib/region_sim.h"
 
-static struct hr_charter charter, other;
+static struct hr_partition_map charter, other;
 static struct hr_ballot ballot;
 
-static void make_charter(struct hr_charter *of, uint32_t count)
+static void make_charter(struct hr_partition_map *of, uint32_t count)
 {
-    hr_charter_found(of, 5, 11);
+    hr_partition_map_found(of, 5, 11);
     for (uint32_t i = 1; i < count; i++) {
         of->members[i] = 11 + i;
     }
@@ -35,26 +35,26 @@ static void make_charter(struct hr_charter *of, uint32_t count)
 static void a_charter_comes_back_and_no_part_of_it_does(void **state)
 {
     (void)state;
-    static uint8_t bytes[HR_CHARTER_BYTES_MAX], again[HR_CHARTER_BYTES_MAX];
+    static uint8_t bytes[HR_PARTITION_MAP_BYTES_MAX], again[HR_PARTITION_MAP_BYTES_MAX];
     make_charter(&charter, 3);
     charter.version = 9;
     charter.evicted = 2;
-    charter.seats[7] = (struct hr_seat){.epoch = 8, .owner = 0, .giver = 2, .standby = 2, .mode = HR_GIVER_COPY};
-    size_t used = hr_charter_encode(&charter, bytes);
+    charter.seats[7] = (struct hr_assignment){.epoch = 8, .owner = 0, .giver = 2, .standby = 2, .mode = HR_GIVER_COPY};
+    size_t used = hr_partition_map_encode(&charter, bytes);
     assert_int_equal(used, 26 + 3 * 8 + 8 * HR_PARTITIONS);
-    assert_int_equal(hr_charter_decode((struct hr_span){(char *)bytes, used}, &other), HR_OK);
-    assert_int_equal(hr_charter_encode(&other, again), used);
+    assert_int_equal(hr_partition_map_decode((struct hr_span){(char *)bytes, used}, &other), HR_OK);
+    assert_int_equal(hr_partition_map_encode(&other, again), used);
     assert_memory_equal(bytes, again, used);
     for (size_t i = 0; i < used; i += i < 200 ? 1 : 7) {
-        assert_int_equal(hr_charter_decode((struct hr_span){(char *)bytes, i}, &other), HR_E_CORRUPT);
+        assert_int_equal(hr_partition_map_decode((struct hr_span){(char *)bytes, i}, &other), HR_E_CORRUPT);
     }
-    assert_int_equal(hr_charter_decode((struct hr_span){(char *)bytes, used + 1}, &other), HR_E_CORRUPT);
+    assert_int_equal(hr_partition_map_decode((struct hr_span){(char *)bytes, used + 1}, &other), HR_E_CORRUPT);
 }
 
 static void a_charter_that_names_what_is_not_there_is_refused(void **state)
 {
     (void)state;
-    static uint8_t bytes[HR_CHARTER_BYTES_MAX];
+    static uint8_t bytes[HR_PARTITION_MAP_BYTES_MAX];
     static const struct {
         size_t at;
         uint8_t value;
@@ -72,9 +72,9 @@ static void a_charter_that_names_what_is_not_there_is_refused(void **state)
     };
     for (size_t i = 0; i < COUNT(damages); i++) {
         make_charter(&charter, 3);
-        size_t used = hr_charter_encode(&charter, bytes);
+        size_t used = hr_partition_map_encode(&charter, bytes);
         bytes[damages[i].at] = damages[i].value;
-        if (hr_charter_decode((struct hr_span){(char *)bytes, used}, &other) != HR_E_CORRUPT) {
+        if (hr_partition_map_decode((struct hr_span){(char *)bytes, used}, &other) != HR_E_CORRUPT) {
             fail_msg("damage %lu", (unsigned long)i);
         }
     }
@@ -134,7 +134,7 @@ static void nobody_votes_to_evict_one_whose_grants_have_not_lapsed(void **state)
 static void a_proposer_is_bound_to_what_was_voted_for(void **state)
 {
     (void)state;
-    static struct hr_charter in_force;
+    static struct hr_partition_map in_force;
     make_charter(&in_force, 3);
     make_charter(&ballot.proposal, 3);
     hr_ballot_reset(&ballot);
@@ -159,7 +159,7 @@ static void a_plan_makes_sound_charters_and_comes_to_rest(void **state)
 {
     (void)state;
     static struct hr_plan plan;
-    static uint8_t bytes[HR_CHARTER_BYTES_MAX], held[HR_PARTITION_SET_BYTES];
+    static uint8_t bytes[HR_PARTITION_MAP_BYTES_MAX], held[HR_PARTITION_SET_BYTES];
     for (uint64_t seed = 1; seed <= 30; seed++) {
         struct hr_rng rng = {seed};
         uint32_t rounds = 0;
@@ -177,18 +177,18 @@ static void a_plan_makes_sound_charters_and_comes_to_rest(void **state)
         }
         memset(held, 0xff, sizeof(held)); /* what is given arrives by the next round */
         while (hr_plan_next(&plan, &other, &is_urgent)) {
-            size_t used = hr_charter_encode(&other, bytes);
-            assert_int_equal(hr_charter_decode((struct hr_span){(char *)bytes, used}, &charter), HR_OK);
+            size_t used = hr_partition_map_encode(&other, bytes);
+            assert_int_equal(hr_partition_map_decode((struct hr_span){(char *)bytes, used}, &charter), HR_OK);
             assert_true(++rounds < 6 + HR_PARTITIONS / HR_PLAN_RELIEFS_MAX);
             for (uint32_t i = 0, k = 0; i < plan.count; i++) { /* those that went are out of the plan, too */
-                if (hr_charter_find(&charter, plan.nodes[i].candidate.id) != HR_NODE_NONE) {
+                if (hr_partition_map_find(&charter, plan.nodes[i].candidate.id) != HR_NODE_NONE) {
                     plan.nodes[k++] = plan.nodes[i];
                 }
                 plan.count = i + 1 == plan.count ? k : plan.count;
             }
         }
         for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-            const struct hr_seat *seat = &charter.seats[p];
+            const struct hr_assignment *seat = &charter.seats[p];
             assert_int_equal(seat->giver, HR_NODE_NONE);
             assert_true(plan.nodes[seat->owner].is_eligible);
             assert_true(seat->standby == HR_NODE_NONE || plan.nodes[seat->standby].is_eligible);
@@ -214,7 +214,7 @@ static void follow_plan(struct hr_plan *plan)
     bool is_urgent;
     for (uint32_t rounds = 0; hr_plan_next(plan, &other, &is_urgent); rounds++) {
         assert_true(rounds < 30);
-        hr_charter_copy(&charter, &other);
+        hr_partition_map_copy(&charter, &other);
     }
 }
 
@@ -222,13 +222,13 @@ static void follow_plan(struct hr_plan *plan)
 static void take_standbys_from(uint8_t node)
 {
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        struct hr_seat *seat = &charter.seats[p];
+        struct hr_assignment *seat = &charter.seats[p];
         seat->standby = seat->standby == node ? (uint8_t)(3 - node - seat->owner) : seat->standby;
     }
     charter.version++;
 }
 
-static uint32_t standbys_of(const struct hr_charter *of, uint8_t node)
+static uint32_t standbys_of(const struct hr_partition_map *of, uint8_t node)
 {
     uint32_t count = 0;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
@@ -237,11 +237,11 @@ static uint32_t standbys_of(const struct hr_charter *of, uint8_t node)
     return count;
 }
 
-static uint32_t reliefs_of(const struct hr_charter *of)
+static uint32_t reliefs_of(const struct hr_partition_map *of)
 {
     uint32_t count = 0;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        count += hr_seat_relief(&of->seats[p]) != HR_NODE_NONE;
+        count += hr_assignment_relief(&of->seats[p]) != HR_NODE_NONE;
     }
     return count;
 }
@@ -261,10 +261,10 @@ static void a_standby_is_replaced_only_by_one_that_has_a_copy(void **state)
         assert_in_range(reliefs_of(&other), 0, HR_PLAN_RELIEFS_MAX);
         for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
             uint8_t before = charter.seats[p].standby, after = other.seats[p].standby;
-            assert_true(after == before || after == hr_seat_relief(&charter.seats[p]));
+            assert_true(after == before || after == hr_assignment_relief(&charter.seats[p]));
             assert_int_equal(other.seats[p].epoch, charter.seats[p].epoch); /* nobody loses a right */
         }
-        hr_charter_copy(&charter, &other);
+        hr_partition_map_copy(&charter, &other);
         plan.nodes[2].held = NULL;
         assert_false(hr_plan_next(&plan, &other, &is_urgent));
         plan.nodes[2].held = held;
@@ -290,24 +290,24 @@ static void a_relief_without_a_copy_inherits_nothing(void **state)
         take_standbys_from(2);
         assert_true(hr_plan_next(&plan, &other, &is_urgent));
         assert_int_equal(reliefs_of(&other), HR_PLAN_RELIEFS_MAX);
-        hr_charter_copy(&charter, &other);
+        hr_partition_map_copy(&charter, &other);
         plan.nodes[2].held = NULL;
         plan.nodes[dead].is_dead = true;
         plan.nodes[dead].is_eligible = false;
         assert_true(hr_plan_next(&plan, &other, &is_urgent));
         for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-            const struct hr_seat *seat = &charter.seats[p];
+            const struct hr_assignment *seat = &charter.seats[p];
             assert_int_equal(other.seats[p].owner, seat->owner == dead ? seat->standby : seat->owner);
         }
     }
 }
 
 /* Places that have a copy by the one charter and had none by the other. */
-static uint32_t copies_made(const struct hr_charter *before, const struct hr_charter *after)
+static uint32_t copies_made(const struct hr_partition_map *before, const struct hr_partition_map *after)
 {
     uint32_t count = 0;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        const struct hr_seat *old = &before->seats[p], *seat = &after->seats[p];
+        const struct hr_assignment *old = &before->seats[p], *seat = &after->seats[p];
         count += seat->owner != old->owner && seat->owner != old->standby;
         count += seat->standby != old->owner && seat->standby != old->standby;
     }
@@ -318,7 +318,7 @@ static void a_node_that_comes_gets_its_share_of_copies_and_others_get_none(void 
 {
     (void)state;
     static struct hr_plan plan;
-    static struct hr_charter before;
+    static struct hr_partition_map before;
     static uint8_t held[HR_PARTITION_SET_BYTES];
     bool is_urgent;
     memset(held, 0xff, sizeof(held));
@@ -326,7 +326,7 @@ static void a_node_that_comes_gets_its_share_of_copies_and_others_get_none(void 
         make_plan(&plan, count, held);
         follow_plan(&plan);
         assert_false(hr_plan_next(&plan, &other, &is_urgent));
-        hr_charter_copy(&before, &charter);
+        hr_partition_map_copy(&before, &charter);
         plan.count++;
         follow_plan(&plan);
         uint32_t share = 2 * HR_PARTITIONS / (count + 1);
@@ -338,19 +338,19 @@ static void a_node_that_goes_leaves_its_share_of_copies_to_be_made(void **state)
 {
     (void)state;
     static struct hr_plan plan;
-    static struct hr_charter before;
+    static struct hr_partition_map before;
     static uint8_t held[HR_PARTITION_SET_BYTES];
     memset(held, 0xff, sizeof(held));
     for (uint32_t count = 4; count <= 9; count++) {
         make_plan(&plan, count, held);
         follow_plan(&plan);
-        hr_charter_copy(&before, &charter);
+        hr_partition_map_copy(&before, &charter);
         plan.nodes[count - 1].is_gone = true;
         plan.nodes[count - 1].is_eligible = false;
         while (charter.count == count) {
             bool is_urgent;
             assert_true(hr_plan_next(&plan, &other, &is_urgent));
-            hr_charter_copy(&charter, &other);
+            hr_partition_map_copy(&charter, &other);
         }
         plan.count--;
         follow_plan(&plan);
@@ -371,21 +371,21 @@ static void records_bring_a_node_back_and_no_part_of_one_does(void **state)
     region_start(sim, 0);
     region_start(sim, 1);
     assert_true(region_settle(sim, SECONDS(20)));
-    uint64_t version = hr_tenure_counts(sim->nodes[1].tenure, 0).version;
-    uint32_t held = hr_tenure_counts(sim->nodes[1].tenure, 0).held;
+    uint64_t version = hr_ownership_counts(sim->nodes[1].tenure, 0).version;
+    uint32_t held = hr_ownership_counts(sim->nodes[1].tenure, 0).held;
     region_crash(sim, 1);
     region_start(sim, 1);
-    assert_int_equal(hr_tenure_counts(sim->nodes[1].tenure, 0).version, version);
-    assert_int_equal(hr_tenure_counts(sim->nodes[1].tenure, 0).held, held);
+    assert_int_equal(hr_ownership_counts(sim->nodes[1].tenure, 0).version, version);
+    assert_int_equal(hr_ownership_counts(sim->nodes[1].tenure, 0).held, held);
     while (hr_batch_next(&sim->nodes[1].disk.tenure, &offset, &op)) {
         assert_int_equal(hr_record_decode(op.key, op.value, &record), HR_OK);
         struct hr_span whole = record.payload;
         for (size_t bytes = 0; bytes < whole.bytes; bytes += bytes < 100 ? 1 : 97) {
             record.payload.bytes = bytes;
-            assert_int_equal(hr_tenure_restore(sim->nodes[1].tenure, &record, SECONDS(1)), HR_E_CORRUPT);
+            assert_int_equal(hr_ownership_restore(sim->nodes[1].tenure, &record, SECONDS(1)), HR_E_CORRUPT);
         }
     }
-    assert_int_equal(hr_tenure_counts(sim->nodes[1].tenure, 0).held, held);
+    assert_int_equal(hr_ownership_counts(sim->nodes[1].tenure, 0).held, held);
     region_free(sim);
 }
 
@@ -429,7 +429,7 @@ struct one {
     struct hr_members members;
     struct hr_outbox outbox;
     struct fixture fixture;
-    struct hr_tenure *tenure;
+    struct hr_ownership *tenure;
     void *memory, *outbox_memory;
     hr_ns now, stamps[3];
     uint64_t lives[3];   /* beyond the first */
@@ -443,9 +443,9 @@ static void know_nothing_held(struct one *one)
     make_charter(&charter, 3);
     charter.version = 1;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        charter.seats[p] = (struct hr_seat){.epoch = 1, .owner = 0, .giver = HR_NODE_NONE, .standby = 2};
+        charter.seats[p] = (struct hr_assignment){.epoch = 1, .owner = 0, .giver = HR_NODE_NONE, .standby = 2};
     }
-    hr_tenure_adopt(one->tenure, &charter, one->now);
+    hr_ownership_adopt(one->tenure, &charter, one->now);
 }
 
 static void one_open(struct one *one)
@@ -461,19 +461,19 @@ static void one_open(struct one *one)
     fixture_open_ample(&one->fixture);
     one->now = SECONDS(1000);
     one->has_lease = true;
-    struct hr_tenure_config config = {.members = &one->members,
-                                      .outbox = &one->outbox,
-                                      .limiters = &one->fixture.limiter,
-                                      .life = 7,
-                                      .lineage = 4,
-                                      .has_seeds = true,
-                                      .saves = true,
-                                      .nodes_max = 3};
-    size_t bytes = (hr_tenure_bytes(&config) + 63) & ~(size_t)63;
+    struct hr_ownership_config config = {.members = &one->members,
+                                         .outbox = &one->outbox,
+                                         .limiters = &one->fixture.limiter,
+                                         .life = 7,
+                                         .lineage = 4,
+                                         .has_seeds = true,
+                                         .saves = true,
+                                         .nodes_max = 3};
+    size_t bytes = (hr_ownership_bytes(&config) + 63) & ~(size_t)63;
     one->memory = aligned_alloc(64, bytes);
     assert_non_null(one->memory);
     memset(one->memory, 0, bytes);
-    one->tenure = hr_tenure_init(&config, one->now, one->memory, bytes);
+    one->tenure = hr_ownership_init(&config, one->now, one->memory, bytes);
     assert_non_null(one->tenure);
     know_nothing_held(one);
 }
@@ -493,16 +493,16 @@ static struct hr_now one_now(const struct one *one)
 /* Its store keeps what it wants kept, and its letters are read. */
 static void one_settle(struct one *one)
 {
-    static uint8_t memory[HR_TENURE_BATCH_BYTES];
+    static uint8_t memory[HR_OWNERSHIP_BATCH_BYTES];
     struct hr_store_batch batch;
-    struct hr_letter letter;
+    struct hr_peer_message letter;
     uint64_t mark;
     hr_batch_init(&batch, memory, sizeof(memory));
-    if (hr_tenure_next_record(one->tenure, &batch, &mark)) {
-        hr_tenure_saved(one->tenure, mark, true, one->now);
+    if (hr_ownership_next_record(one->tenure, &batch, &mark)) {
+        hr_ownership_saved(one->tenure, mark, true, one->now);
     }
     while (hr_outbox_next(&one->outbox, &letter)) {
-        if (letter.kind == HR_LETTER_TENURE && letter.to == 11) {
+        if (letter.kind == HR_PEER_MESSAGE_OWNERSHIP && letter.to == 11) {
             assert_int_equal(hr_vote_decode(letter.body, &one->said), HR_OK);
         }
     }
@@ -510,42 +510,44 @@ static void one_settle(struct one *one)
 
 /* Member `from` says this about a charter. */
 static void one_hear(struct one *one, uint32_t from, enum hr_vote_kind kind, uint64_t number,
-                     const struct hr_charter *of)
+                     const struct hr_partition_map *of)
 {
     static uint8_t bytes[HR_VOTE_BYTES_MAX];
     struct hr_vote vote = {.kind = kind, .lineage = of->lineage, .version = of->version, .number = number};
     size_t used = hr_vote_encode(&vote, bytes);
-    if (kind == HR_VOTE_ACCEPT || kind == HR_VOTE_CHARTER) {
-        used += hr_charter_encode(of, bytes + used);
+    if (kind == HR_VOTE_ACCEPT || kind == HR_VOTE_PARTITION_MAP) {
+        used += hr_partition_map_encode(of, bytes + used);
     }
     memset(&one->said, 0, sizeof(one->said));
-    hr_tenure_receive(one->tenure, HR_LETTER_TENURE, from, (struct hr_span){(char *)bytes, used}, one_now(one));
+    hr_ownership_receive(one->tenure, HR_PEER_MESSAGE_OWNERSHIP, from, (struct hr_span){(char *)bytes, used},
+                         one_now(one));
     one_settle(one);
 }
 
 /* A pulse of a member that hears the node, knows its charter, and has granted its newest stamp. */
 static void one_feel(struct one *one, uint32_t from)
 {
-    uint8_t bytes[HR_PULSE_BYTES_MAX];
+    uint8_t bytes[HR_HEARTBEAT_BYTES_MAX];
     one->stamps[from] += 1;
-    struct hr_pulse pulse = {.life = 5 + one->lives[from],
-                             .stamp = one->stamps[from],
-                             .hears_receiver = true,
-                             .has_lease = one->has_lease,
-                             .granted_life = 7,
-                             .granted = one->now,
-                             .lineage = 5,
-                             .version = hr_tenure_counts(one->tenure, 0).version};
-    size_t used = hr_pulse_encode(&pulse, bytes);
-    hr_tenure_receive(one->tenure, HR_LETTER_PULSE, from, (struct hr_span){(char *)bytes, used}, one_now(one));
-    hr_tenure_tick(one->tenure, one_now(one));
+    struct hr_heartbeat pulse = {.life = 5 + one->lives[from],
+                                 .stamp = one->stamps[from],
+                                 .hears_receiver = true,
+                                 .has_lease = one->has_lease,
+                                 .granted_life = 7,
+                                 .granted = one->now,
+                                 .lineage = 5,
+                                 .version = hr_ownership_counts(one->tenure, 0).version};
+    size_t used = hr_heartbeat_encode(&pulse, bytes);
+    hr_ownership_receive(one->tenure, HR_PEER_MESSAGE_HEARTBEAT, from, (struct hr_span){(char *)bytes, used},
+                         one_now(one));
+    hr_ownership_tick(one->tenure, one_now(one));
     one_settle(one);
 }
 
 static enum hr_standing one_standing(const struct one *one, uint32_t partition)
 {
     uint32_t member;
-    return hr_tenure_standing(one->tenure, partition, one->now, &member);
+    return hr_ownership_standing(one->tenure, partition, one->now, &member);
 }
 
 /* A charter of the three; partition p is owned by member p % 3. Its members are new by default, so that a node that
@@ -562,12 +564,12 @@ static void make_eviction(uint64_t version, uint8_t loser)
     charter.has_other_members = false;
     charter.evicted = hr_node_bit(loser);
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        struct hr_seat *seat = &charter.seats[p];
+        struct hr_assignment *seat = &charter.seats[p];
         if (seat->owner == loser) {
-            *seat = (struct hr_seat){.epoch = (uint32_t)version,
-                                     .owner = seat->standby,
-                                     .giver = HR_NODE_NONE,
-                                     .standby = (uint8_t)(3 - loser - seat->standby)};
+            *seat = (struct hr_assignment){.epoch = (uint32_t)version,
+                                           .owner = seat->standby,
+                                           .giver = HR_NODE_NONE,
+                                           .standby = (uint8_t)(3 - loser - seat->standby)};
         }
     }
 }
@@ -578,8 +580,8 @@ static void a_node_answers_only_while_a_majority_has_lately_granted(void **state
     struct one one;
     one_open(&one);
     make_three(2);
-    one_hear(&one, 0, HR_VOTE_CHARTER, 0, &charter);
-    hr_tenure_tick(one.tenure, one_now(&one));
+    one_hear(&one, 0, HR_VOTE_PARTITION_MAP, 0, &charter);
+    hr_ownership_tick(one.tenure, one_now(&one));
     assert_int_equal(one_standing(&one, 1), HR_STANDING_MOVING); /* it has just started */
     one.now += HR_NS_PER_S / 2;
     assert_int_equal(one_standing(&one, 1), HR_STANDING_NOBODY); /* it is the owner, but nobody has granted */
@@ -611,16 +613,16 @@ static void a_node_just_started_or_in_new_company_evicts_nobody(void **state)
     struct one one;
     one_open(&one);
     make_three(2);
-    one_hear(&one, 0, HR_VOTE_CHARTER, 0, &charter);
+    one_hear(&one, 0, HR_VOTE_PARTITION_MAP, 0, &charter);
     make_eviction(3, 2);
     accepts_only_after_a_lapse(&one); /* member 2 was never heard */
 
     make_three(3); /* others were agreed on meanwhile */
     charter.count = 2;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        charter.seats[p] = (struct hr_seat){.owner = p % 2, .giver = HR_NODE_NONE, .standby = 1 - p % 2};
+        charter.seats[p] = (struct hr_assignment){.owner = p % 2, .giver = HR_NODE_NONE, .standby = 1 - p % 2};
     }
-    one_hear(&one, 0, HR_VOTE_CHARTER, 0, &charter);
+    one_hear(&one, 0, HR_VOTE_PARTITION_MAP, 0, &charter);
     charter.version = 4;
     charter.evicted = 1;
     accepts_only_after_a_lapse(&one);
@@ -633,7 +635,7 @@ static void a_node_that_is_granted_is_not_evicted_until_that_has_lapsed(void **s
     struct one one;
     one_open(&one);
     make_three(2);
-    one_hear(&one, 0, HR_VOTE_CHARTER, 0, &charter);
+    one_hear(&one, 0, HR_VOTE_PARTITION_MAP, 0, &charter);
     one.now += 2 * HR_LAPSE_NS;
     one_feel(&one, 2);
     make_eviction(3, 2);
@@ -647,7 +649,7 @@ static void who_voted_for_its_own_eviction_answers_for_nothing(void **state)
     struct one one;
     one_open(&one);
     make_three(2);
-    one_hear(&one, 0, HR_VOTE_CHARTER, 0, &charter);
+    one_hear(&one, 0, HR_VOTE_PARTITION_MAP, 0, &charter);
     one_feel(&one, 2);
     one.now += 2 * HR_LAPSE_NS; /* its lease is over */
     make_eviction(3, SELF);
@@ -663,26 +665,27 @@ static void one_is_asked(struct one *one)
 {
     static uint8_t bytes[HR_VOTE_BYTES_MAX];
     make_three(2);
-    one_hear(one, 0, HR_VOTE_CHARTER, 0, &charter);
+    one_hear(one, 0, HR_VOTE_PARTITION_MAP, 0, &charter);
     struct hr_vote prepare = {.kind = HR_VOTE_PREPARE, .lineage = 5, .version = 3, .number = 256};
     size_t used = hr_vote_encode(&prepare, bytes);
-    hr_tenure_receive(one->tenure, HR_LETTER_TENURE, 0, (struct hr_span){(char *)bytes, used}, one_now(one));
+    hr_ownership_receive(one->tenure, HR_PEER_MESSAGE_OWNERSHIP, 0, (struct hr_span){(char *)bytes, used},
+                         one_now(one));
 }
 
 static void a_word_on_a_vote_waits_for_the_store(void **state)
 {
     (void)state;
     struct one one;
-    struct hr_letter letter;
+    struct hr_peer_message letter;
     one_open(&one);
     one_is_asked(&one);
     while (hr_outbox_next(&one.outbox, &letter)) {
-        assert_int_not_equal(letter.kind, HR_LETTER_TENURE);
+        assert_int_not_equal(letter.kind, HR_PEER_MESSAGE_OWNERSHIP);
     }
-    assert_true(hr_tenure_is_unsaved(one.tenure, one.now));
+    assert_true(hr_ownership_is_unsaved(one.tenure, one.now));
     one_settle(&one);
     assert_int_equal(one.said.kind, HR_VOTE_PROMISE);
-    assert_false(hr_tenure_is_unsaved(one.tenure, one.now));
+    assert_false(hr_ownership_is_unsaved(one.tenure, one.now));
     one_close(&one);
 }
 
@@ -691,20 +694,20 @@ static void a_store_that_refuses_is_left_alone_for_a_while(void **state)
 {
     (void)state;
     struct one one;
-    static uint8_t memory[HR_TENURE_BATCH_BYTES];
+    static uint8_t memory[HR_OWNERSHIP_BATCH_BYTES];
     struct hr_store_batch batch;
     uint64_t mark;
     one_open(&one);
     one_is_asked(&one);
-    assert_true(hr_tenure_is_unsaved(one.tenure, one.now));
+    assert_true(hr_ownership_is_unsaved(one.tenure, one.now));
     hr_batch_init(&batch, memory, sizeof(memory));
-    assert_true(hr_tenure_next_record(one.tenure, &batch, &mark));
-    hr_tenure_saved(one.tenure, mark, false, one.now);
-    assert_false(hr_tenure_is_unsaved(one.tenure, one.now));
+    assert_true(hr_ownership_next_record(one.tenure, &batch, &mark));
+    hr_ownership_saved(one.tenure, mark, false, one.now);
+    assert_false(hr_ownership_is_unsaved(one.tenure, one.now));
     one.now += HR_NS_PER_S;
-    assert_true(hr_tenure_is_unsaved(one.tenure, one.now));
+    assert_true(hr_ownership_is_unsaved(one.tenure, one.now));
     one_settle(&one);
-    assert_false(hr_tenure_is_unsaved(one.tenure, one.now));
+    assert_false(hr_ownership_is_unsaved(one.tenure, one.now));
     one_close(&one);
 }
 
@@ -715,14 +718,14 @@ static void an_old_right_is_no_right_under_a_later_charter(void **state)
     struct one one;
     one_open(&one);
     make_three(2);
-    one_hear(&one, 0, HR_VOTE_CHARTER, 0, &charter);
+    one_hear(&one, 0, HR_VOTE_PARTITION_MAP, 0, &charter);
     one_feel(&one, 2);
     assert_int_equal(one_standing(&one, 1), HR_STANDING_MINE);
     make_three(5);
     charter.has_other_members = false;
-    charter.seats[1] = (struct hr_seat){.epoch = 5, .owner = SELF, .giver = 2, .standby = 0};
+    charter.seats[1] = (struct hr_assignment){.epoch = 5, .owner = SELF, .giver = 2, .standby = 0};
     charter.seats[4].epoch = 4; /* lost and given back outright: that is a right */
-    one_hear(&one, 0, HR_VOTE_CHARTER, 0, &charter);
+    one_hear(&one, 0, HR_VOTE_PARTITION_MAP, 0, &charter);
     one_feel(&one, 2);
     assert_int_equal(one_standing(&one, 1), HR_STANDING_AT);
     assert_int_equal(one_standing(&one, 4), HR_STANDING_MINE);
@@ -733,21 +736,21 @@ static void an_old_right_is_no_right_under_a_later_charter(void **state)
 static void a_promise_is_not_put_off_by_who_asks_again(void **state)
 {
     (void)state;
-    static uint8_t bytes[HR_VOTE_BYTES_MAX], memory[HR_TENURE_BATCH_BYTES];
+    static uint8_t bytes[HR_VOTE_BYTES_MAX], memory[HR_OWNERSHIP_BATCH_BYTES];
     struct one one;
     struct hr_store_batch batch;
     uint64_t mark;
     one_open(&one);
     make_three(2);
-    one_hear(&one, 0, HR_VOTE_CHARTER, 0, &charter);
+    one_hear(&one, 0, HR_VOTE_PARTITION_MAP, 0, &charter);
     const struct hr_vote vote = {.kind = HR_VOTE_PREPARE, .lineage = 5, .version = 3, .number = 256};
     const struct hr_span letter = {(char *)bytes, hr_vote_encode(&vote, bytes)};
-    hr_tenure_receive(one.tenure, HR_LETTER_TENURE, 0, letter, one_now(&one));
+    hr_ownership_receive(one.tenure, HR_PEER_MESSAGE_OWNERSHIP, 0, letter, one_now(&one));
     assert_true(one.tenure->owed.is_owed);
     hr_batch_init(&batch, memory, sizeof(memory));
-    assert_true(hr_tenure_next_record(one.tenure, &batch, &mark));
-    hr_tenure_receive(one.tenure, HR_LETTER_TENURE, 0, letter, one_now(&one));
-    hr_tenure_saved(one.tenure, mark, true, one.now);
+    assert_true(hr_ownership_next_record(one.tenure, &batch, &mark));
+    hr_ownership_receive(one.tenure, HR_PEER_MESSAGE_OWNERSHIP, 0, letter, one_now(&one));
+    hr_ownership_saved(one.tenure, mark, true, one.now);
     assert_false(one.tenure->owed.is_owed);
     one_close(&one);
 }
@@ -757,11 +760,11 @@ static void begin_giving(struct one *one)
 {
     one_open(one);
     make_three(2);
-    one_hear(one, 0, HR_VOTE_CHARTER, 0, &charter);
+    one_hear(one, 0, HR_VOTE_PARTITION_MAP, 0, &charter);
     one_feel(one, 0);
     make_three(3);
     charter.has_other_members = false;
-    charter.seats[1] = (struct hr_seat){.epoch = 3, .owner = 0, .giver = SELF, .standby = 2};
+    charter.seats[1] = (struct hr_assignment){.epoch = 3, .owner = 0, .giver = SELF, .standby = 2};
 }
 
 /* Were it started anew right after, it would take what it gave for its own. */
@@ -771,15 +774,16 @@ static void nothing_is_given_before_the_store_knows_the_charter(void **state)
     static uint8_t bytes[HR_VOTE_BYTES_MAX];
     struct one one;
     begin_giving(&one);
-    struct hr_vote vote = {.kind = HR_VOTE_CHARTER, .lineage = 5, .version = 3};
+    struct hr_vote vote = {.kind = HR_VOTE_PARTITION_MAP, .lineage = 5, .version = 3};
     size_t used = hr_vote_encode(&vote, bytes);
-    used += hr_charter_encode(&charter, bytes + used);
-    hr_tenure_receive(one.tenure, HR_LETTER_TENURE, 0, (struct hr_span){(char *)bytes, used}, one_now(&one));
+    used += hr_partition_map_encode(&charter, bytes + used);
+    hr_ownership_receive(one.tenure, HR_PEER_MESSAGE_OWNERSHIP, 0, (struct hr_span){(char *)bytes, used},
+                         one_now(&one));
     one.tenure->peers[one.tenure->peer_of[0]].version = 3; /* as a pulse would say: but that would be stored first */
-    hr_tenure_tick(one.tenure, one_now(&one));
+    hr_ownership_tick(one.tenure, one_now(&one));
     assert_int_equal(one_standing(&one, 1), HR_STANDING_MINE);
     one_settle(&one);
-    hr_tenure_tick(one.tenure, one_now(&one));
+    hr_ownership_tick(one.tenure, one_now(&one));
     assert_int_equal(one_standing(&one, 1), HR_STANDING_AT);
     one_close(&one);
 }
@@ -791,13 +795,13 @@ static void nothing_is_given_to_one_that_cannot_answer_for_it_yet(void **state)
     struct one one;
     begin_giving(&one);
     one.has_lease = false;
-    one_hear(&one, 0, HR_VOTE_CHARTER, 0, &charter);
+    one_hear(&one, 0, HR_VOTE_PARTITION_MAP, 0, &charter);
     one_feel(&one, 0);
-    hr_tenure_tick(one.tenure, one_now(&one));
+    hr_ownership_tick(one.tenure, one_now(&one));
     assert_int_equal(one_standing(&one, 1), HR_STANDING_MINE);
     one.has_lease = true;
     one_feel(&one, 0);
-    hr_tenure_tick(one.tenure, one_now(&one));
+    hr_ownership_tick(one.tenure, one_now(&one));
     assert_int_equal(one_standing(&one, 1), HR_STANDING_AT);
     one_close(&one);
 }
@@ -811,8 +815,8 @@ static void a_relief_answers_for_nothing_that_it_once_held(void **state)
     assert_int_equal(one_standing(&one, 1), HR_STANDING_MINE);
     charter.version = 4;
     charter.seats[1].mode = HR_GIVER_ASKED;
-    one_hear(&one, 0, HR_VOTE_CHARTER, 0, &charter);
-    assert_int_equal(hr_seat_relief(&one.tenure->current.seats[1]), SELF);
+    one_hear(&one, 0, HR_VOTE_PARTITION_MAP, 0, &charter);
+    assert_int_equal(hr_assignment_relief(&one.tenure->current.seats[1]), SELF);
     assert_int_equal(one_standing(&one, 1), HR_STANDING_AT);
     one_close(&one);
 }
@@ -824,8 +828,8 @@ static void an_owner_that_was_started_anew_is_given_the_partition_again(void **s
     struct one one;
     one_open(&one);
     make_three(3);
-    charter.seats[1] = (struct hr_seat){.epoch = 3, .owner = 0, .giver = SELF, .standby = 2};
-    one_hear(&one, 0, HR_VOTE_CHARTER, 0, &charter);
+    charter.seats[1] = (struct hr_assignment){.epoch = 3, .owner = 0, .giver = SELF, .standby = 2};
+    one_hear(&one, 0, HR_VOTE_PARTITION_MAP, 0, &charter);
     one_feel(&one, 0);
     const struct hr_peer *peer = &one.tenure->peers[one.tenure->peer_of[0]];
     assert_true(one.tenure->parts[1] & HR_PART_GIVEN);
@@ -852,10 +856,10 @@ static void a_standby_keeps_its_copy_under_the_next_charter(void **state)
             make_three(version);
             charter.seats[p].owner = 0;
             charter.seats[p].standby = is_standby || version == 2 ? SELF : 2;
-            one_hear(&one, 0, HR_VOTE_CHARTER, 0, &charter);
+            one_hear(&one, 0, HR_VOTE_PARTITION_MAP, 0, &charter);
             for (int i = 0; i < 64; i++) { /* some partitions are dropped on each beat */
                 one.now += MS(25);
-                hr_tenure_tick(one.tenure, one_now(&one));
+                hr_ownership_tick(one.tenure, one_now(&one));
             }
         }
         assert_int_equal(fixture_counters(&one.fixture), is_standby);
@@ -881,7 +885,8 @@ static void one_hand(struct one *one, enum hr_hand_kind kind, uint64_t number, s
     hr_le_write_u32(&writer, what.epoch);
     hr_le_write_u8(&writer, what.flags);
     assert_int_equal(writer.used, sizeof(bytes));
-    hr_tenure_receive(one->tenure, HR_LETTER_STREAM, 2, (struct hr_span){(char *)bytes, writer.used}, one_now(one));
+    hr_ownership_receive(one->tenure, HR_PEER_MESSAGE_STREAM, 2, (struct hr_span){(char *)bytes, writer.used},
+                         one_now(one));
     one_settle(one);
 }
 
@@ -892,8 +897,8 @@ static void what_is_handed_over_late_or_early_is_not_taken(void **state)
     struct hr_arrival what = {.flags = HR_HAND_GIVES | HR_HAND_EMPTY, .partition = 1, .epoch = 2};
     one_open(&one);
     make_three(3);
-    charter.seats[1] = (struct hr_seat){.epoch = 3, .owner = SELF, .giver = 2, .standby = 0};
-    one_hear(&one, 0, HR_VOTE_CHARTER, 0, &charter);
+    charter.seats[1] = (struct hr_assignment){.epoch = 3, .owner = SELF, .giver = 2, .standby = 0};
+    one_hear(&one, 0, HR_VOTE_PARTITION_MAP, 0, &charter);
     one_feel(&one, 2);
     /* On its way since before: the giver was given it back meanwhile, and holds it. */
     one_hand(&one, HR_HAND_BEGIN, 1, what);
@@ -920,8 +925,8 @@ static void what_does_not_come_with_a_partition_is_not_kept(void **state)
         uint32_t p = hr_partition_of(one.fixture.decision.rows[0].counter);
         struct hr_arrival what = {.flags = HR_HAND_GIVES | (is_empty ? HR_HAND_EMPTY : 0), .partition = p, .epoch = 3};
         make_three(3);
-        charter.seats[p] = (struct hr_seat){.epoch = 3, .owner = SELF, .giver = 2, .standby = 0};
-        one_hear(&one, 0, HR_VOTE_CHARTER, 0, &charter);
+        charter.seats[p] = (struct hr_assignment){.epoch = 3, .owner = SELF, .giver = 2, .standby = 0};
+        one_hear(&one, 0, HR_VOTE_PARTITION_MAP, 0, &charter);
         one_feel(&one, 2);
         one_hand(&one, HR_HAND_BEGIN, 1, what);
         one_hand(&one, HR_HAND_END, 2, what);
@@ -935,19 +940,20 @@ static void grants_by_one_who_knows_a_later_charter_do_not_count(void **state)
 {
     (void)state;
     struct one one;
-    uint8_t bytes[HR_PULSE_BYTES_MAX];
+    uint8_t bytes[HR_HEARTBEAT_BYTES_MAX];
     one_open(&one);
     make_three(2);
-    one_hear(&one, 0, HR_VOTE_CHARTER, 0, &charter);
+    one_hear(&one, 0, HR_VOTE_PARTITION_MAP, 0, &charter);
     for (uint64_t version = 3; version > 0; version--) {
-        struct hr_pulse pulse = {.life = 5,
-                                 .stamp = (hr_ns)(10 - version),
-                                 .granted_life = 7,
-                                 .granted = one.now,
-                                 .lineage = 5,
-                                 .version = version};
-        size_t used = hr_pulse_encode(&pulse, bytes);
-        hr_tenure_receive(one.tenure, HR_LETTER_PULSE, 2, (struct hr_span){(char *)bytes, used}, one_now(&one));
+        struct hr_heartbeat pulse = {.life = 5,
+                                     .stamp = (hr_ns)(10 - version),
+                                     .granted_life = 7,
+                                     .granted = one.now,
+                                     .lineage = 5,
+                                     .version = version};
+        size_t used = hr_heartbeat_encode(&pulse, bytes);
+        hr_ownership_receive(one.tenure, HR_PEER_MESSAGE_HEARTBEAT, 2, (struct hr_span){(char *)bytes, used},
+                             one_now(&one));
         assert_int_equal(one_standing(&one, 1), version == 3 ? HR_STANDING_MOVING : HR_STANDING_MINE);
     }
     one_close(&one);

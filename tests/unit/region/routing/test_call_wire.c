@@ -23,7 +23,7 @@ static const struct hr_span params = {"\x81\xa1"
 static void put_calls(struct hr_le_writer *out)
 {
     static const struct hr_span other = {"\x81\xa1z\x01", 4}, none = {"", 0};
-    struct hr_texts texts;
+    struct hr_delta_coding texts;
     const struct {
         struct hr_wire_call call;
         struct hr_span params;
@@ -34,7 +34,7 @@ static void put_calls(struct hr_le_writer *out)
         {{9, 0, 64, 1, HR_METHOD_CHECK, 1}, other},
         {{10, 1002, 1004, 2, HR_METHOD_CHECK, 1}, other},
     };
-    hr_texts_begin(&texts);
+    hr_delta_coding_begin(&texts);
     hr_wire_begin_calls(out, (struct hr_wire_age){0x0102030405060708, 50000000});
     for (size_t i = 0; i < COUNT(all); i++) {
         hr_wire_put_call(out, &texts, &all[i].call, all[i].params);
@@ -43,7 +43,7 @@ static void put_calls(struct hr_le_writer *out)
 
 static void put_answers(struct hr_le_writer *out)
 {
-    struct hr_texts texts;
+    struct hr_delta_coding texts;
     const struct {
         struct hr_wire_answer answer;
         struct hr_span bytes;
@@ -53,7 +53,7 @@ static void put_answers(struct hr_le_writer *out)
         {{8, HR_VERDICT_FAULT}, {"UNAVAILABLE: so", 15}},
         {{9, HR_VERDICT_NOT_NOW}, {"", 0}},
     };
-    hr_texts_begin(&texts);
+    hr_delta_coding_begin(&texts);
     hr_wire_begin(out);
     for (size_t i = 0; i < COUNT(all); i++) {
         hr_wire_put_answer(out, &texts, &all[i].answer, all[i].bytes);
@@ -115,11 +115,11 @@ static enum hr_err again_calls(struct hr_span body, struct hr_le_writer *out)
     struct hr_le_reader in;
     struct hr_wire_call call;
     struct hr_wire_age age = {0, 0};
-    struct hr_texts read, written;
+    struct hr_delta_coding read, written;
     struct hr_pieces text;
     enum hr_err err = hr_wire_open_calls(body, &in, &age);
-    hr_texts_begin(&read);
-    hr_texts_begin(&written);
+    hr_delta_coding_begin(&read);
+    hr_delta_coding_begin(&written);
     hr_wire_begin_calls(out, age);
     while (err == HR_OK && !hr_le_is_at_end(&in)) {
         err = hr_wire_get_call(&in, &read, &call, &text);
@@ -134,11 +134,11 @@ static enum hr_err again_answers(struct hr_span body, struct hr_le_writer *out)
 {
     struct hr_le_reader in;
     struct hr_wire_answer answer;
-    struct hr_texts read, written;
+    struct hr_delta_coding read, written;
     struct hr_pieces text;
     enum hr_err err = hr_wire_open(body, &in);
-    hr_texts_begin(&read);
-    hr_texts_begin(&written);
+    hr_delta_coding_begin(&read);
+    hr_delta_coding_begin(&written);
     hr_wire_begin(out);
     while (err == HR_OK && !hr_le_is_at_end(&in)) {
         err = hr_wire_get_answer(&in, &read, &answer, &text);

@@ -14,11 +14,11 @@
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define BYTES_MAX 1000U
 
-static bool is_read(struct hr_texts *texts, struct hr_le_reader *in, struct hr_span wanted)
+static bool is_read(struct hr_delta_coding *texts, struct hr_le_reader *in, struct hr_span wanted)
 {
     static char at[2 * BYTES_MAX];
     struct hr_pieces pieces;
-    if (!hr_texts_get(texts, in, BYTES_MAX, &pieces) || hr_pieces_bytes(&pieces) != wanted.bytes) {
+    if (!hr_delta_coding_get(texts, in, BYTES_MAX, &pieces) || hr_pieces_bytes(&pieces) != wanted.bytes) {
         return false;
     }
     hr_pieces_copy(&pieces, at);
@@ -47,16 +47,16 @@ static void what_is_shared_with_the_first_is_not_written(void **state)
     };
     for (size_t i = 0; i < COUNT(rows); i++) {
         uint8_t bytes[64];
-        struct hr_texts texts;
+        struct hr_delta_coding texts;
         struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
         struct hr_span first = hr_span_of(rows[i].first), second = hr_span_of(rows[i].second);
-        hr_texts_begin(&texts);
-        hr_texts_put(&texts, first, &out);
+        hr_delta_coding_begin(&texts);
+        hr_delta_coding_put(&texts, first, &out);
         size_t begin = out.used;
-        hr_texts_put(&texts, second, &out);
+        hr_delta_coding_put(&texts, second, &out);
         size_t wanted = HR_TEXT_HEAD_BYTES + (size_t)rows[i].written[2];
         struct hr_le_reader in = hr_le_reader_of((struct hr_span){(const char *)bytes, out.used});
-        hr_texts_begin(&texts);
+        hr_delta_coding_begin(&texts);
         if (out.used - begin != wanted || memcmp(bytes + begin, rows[i].written, wanted) != 0 ||
             !is_read(&texts, &in, first) || !is_read(&texts, &in, second) || !hr_le_is_at_end(&in)) {
             fail_msg("row %zu", i);
@@ -67,7 +67,7 @@ static void what_is_shared_with_the_first_is_not_written(void **state)
 /* Of few letters, so that much is shared; now and then longer than may be. */
 static struct hr_span draw(struct hr_rng *rng, char at[BYTES_MAX])
 {
-    uint64_t most = hr_rng_chance(rng, 1, 8) ? BYTES_MAX : HR_TEXTS_SHARED_MAX + 2;
+    uint64_t most = hr_rng_chance(rng, 1, 8) ? BYTES_MAX : HR_DELTA_CODING_SHARED_MAX + 2;
     size_t bytes = hr_rng_below(rng, most);
     memset(at, 'a', bytes);
     for (uint64_t i = hr_rng_below(rng, 4); i > 0 && bytes > 0; i--) {
@@ -83,16 +83,16 @@ static void any_texts_are_read_as_they_were_written(void **state)
     static uint8_t bytes[8 * BYTES_MAX];
     for (uint64_t seed = 1; seed <= 2000; seed++) {
         struct hr_rng rng = {seed};
-        struct hr_texts texts;
+        struct hr_delta_coding texts;
         struct hr_span drawn[5];
         struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
-        hr_texts_begin(&texts);
+        hr_delta_coding_begin(&texts);
         for (size_t i = 0; i < COUNT(drawn); i++) {
             drawn[i] = draw(&rng, at[i]);
-            hr_texts_put(&texts, drawn[i], &out);
+            hr_delta_coding_put(&texts, drawn[i], &out);
         }
         struct hr_le_reader in = hr_le_reader_of((struct hr_span){(const char *)bytes, out.used});
-        hr_texts_begin(&texts);
+        hr_delta_coding_begin(&texts);
         for (size_t i = 0; i < COUNT(drawn); i++) {
             if (!is_read(&texts, &in, drawn[i])) {
                 fail_msg("seed %llu, text %zu", (unsigned long long)seed, i);
@@ -119,13 +119,13 @@ static void a_text_in_another_form_is_refused(void **state)
     };
     for (size_t i = 0; i < COUNT(rows); i++) {
         char bytes[32] = "\0\0\4\0abcd";
-        struct hr_texts texts;
+        struct hr_delta_coding texts;
         struct hr_pieces pieces;
         memcpy(bytes + 8, rows[i].bytes, rows[i].count);
         struct hr_le_reader in = hr_le_reader_of((struct hr_span){bytes, 8 + rows[i].count});
-        hr_texts_begin(&texts);
+        hr_delta_coding_begin(&texts);
         assert_true(is_read(&texts, &in, HR_SPAN("abcd")));
-        if (hr_texts_get(&texts, &in, BYTES_MAX, &pieces) != rows[i].is_valid) {
+        if (hr_delta_coding_get(&texts, &in, BYTES_MAX, &pieces) != rows[i].is_valid) {
             fail_msg("row %zu", i);
         }
     }
@@ -134,15 +134,15 @@ static void a_text_in_another_form_is_refused(void **state)
 static void a_text_longer_than_asked_for_is_refused(void **state)
 {
     (void)state;
-    struct hr_texts texts;
+    struct hr_delta_coding texts;
     struct hr_pieces pieces;
     struct hr_le_reader in = hr_le_reader_of(HR_SPAN("\0\0\4\0abcd"));
-    hr_texts_begin(&texts);
-    assert_false(hr_texts_get(&texts, &in, 3, &pieces));
+    hr_delta_coding_begin(&texts);
+    assert_false(hr_delta_coding_get(&texts, &in, 3, &pieces));
     in = hr_le_reader_of(HR_SPAN("\0\0\4\0abcd\4\0\2\0ef"));
-    hr_texts_begin(&texts);
-    assert_true(hr_texts_get(&texts, &in, 5, &pieces));
-    assert_false(hr_texts_get(&texts, &in, 5, &pieces));
+    hr_delta_coding_begin(&texts);
+    assert_true(hr_delta_coding_get(&texts, &in, 5, &pieces));
+    assert_false(hr_delta_coding_get(&texts, &in, 5, &pieces));
 }
 
 int main(void)

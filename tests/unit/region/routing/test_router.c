@@ -230,7 +230,7 @@ static void a_long_check_many_sets_out_by_and_by(void **state)
 static void the_answers_of_a_check_many_stand_in_its_order(void **state)
 {
     (void)state;
-    static struct hr_told_decision decision;
+    static struct hr_response_decision decision;
     struct sim *sim = open_quotas(9, 3, 1, wild);
     const char *many[] = {"k0=a", "k1=b", "k0=a", "k2=c", "k3=d", "k1=b", "k4=e k5=f", "k5=f"};
     const bool allowed[] = {true, true, false, true, true, false, true, false};
@@ -385,7 +385,7 @@ static bool agrees_with_itself(const struct sim_request *request)
 {
     bool is_denied = false, fits = true;
     for (uint32_t i = 0; i < request->decision.row_count; i++) {
-        const struct hr_told_row *row = &request->rows[i];
+        const struct hr_response_row *row = &request->rows[i];
         fits &= row->remaining <= row->limit;
         is_denied |= row->mode == HR_ENFORCE && !row->allowed;
     }

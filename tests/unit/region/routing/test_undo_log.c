@@ -1,4 +1,4 @@
-/* Takings: who has taken from a counter, however many come and go. */
+/* Undo log: who has taken from a counter, however many come and go. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -22,9 +22,9 @@ static struct hr_id128 counter_of(uint64_t number)
 }
 
 /* Are they the owners that have taken from this counter, the last first? */
-static void expect_holders(const struct hr_takings *takings, uint64_t counter, const uint32_t *owners, uint32_t count)
+static void expect_holders(const struct hr_undo_log *takings, uint64_t counter, const uint32_t *owners, uint32_t count)
 {
-    uint32_t number = hr_takings_of(takings, counter_of(counter));
+    uint32_t number = hr_undo_log_of(takings, counter_of(counter));
     for (; count > 0; count--, number = takings->all[number].older) {
         assert_int_not_equal(number, 0);
         assert_int_equal(takings->all[number].owner, owners[count - 1]);
@@ -37,20 +37,20 @@ struct model {
     uint32_t owners[COUNTERS][ROOM], counts[COUNTERS]; /* in the order in which they came */
 };
 
-static void take(struct hr_takings *takings, struct model *model, uint32_t owner, struct hr_rng *rng)
+static void take(struct hr_undo_log *takings, struct model *model, uint32_t owner, struct hr_rng *rng)
 {
     for (uint64_t counter = hr_rng_below(rng, COUNTERS); counter < COUNTERS; counter += 3) {
         const struct hr_taken taken = {.counter = counter_of(counter)};
-        assert_true(hr_takings_add(takings, &taken, &model->chains[owner]));
+        assert_true(hr_undo_log_add(takings, &taken, &model->chains[owner]));
         model->owners[counter][model->counts[counter]++] = owner;
     }
-    hr_takings_file(takings, model->chains[owner], owner);
+    hr_undo_log_file(takings, model->chains[owner], owner);
 }
 
-static void drop(struct hr_takings *takings, struct model *model, uint32_t owner)
+static void drop(struct hr_undo_log *takings, struct model *model, uint32_t owner)
 {
-    hr_takings_unfile(takings, model->chains[owner]);
-    hr_takings_drop(takings, &model->chains[owner]);
+    hr_undo_log_unfile(takings, model->chains[owner]);
+    hr_undo_log_drop(takings, &model->chains[owner]);
     for (uint32_t counter = 0; counter < COUNTERS; counter++) {
         uint32_t kept = 0;
         for (uint32_t i = 0; i < model->counts[counter]; i++) {
@@ -63,14 +63,14 @@ static void drop(struct hr_takings *takings, struct model *model, uint32_t owner
 }
 
 /* Returns their memory. */
-static void *open_takings(struct hr_takings *takings)
+static void *open_takings(struct hr_undo_log *takings)
 {
     struct hr_bump bump = {0};
-    hr_takings_init(takings, ROOM, &bump);
+    hr_undo_log_init(takings, ROOM, &bump);
     void *memory = calloc(1, bump.taken);
     assert_non_null(memory);
     bump = (struct hr_bump){.at = memory};
-    hr_takings_init(takings, ROOM, &bump);
+    hr_undo_log_init(takings, ROOM, &bump);
     return memory;
 }
 
@@ -79,7 +79,7 @@ static void a_counter_knows_who_has_taken_from_it(void **state)
     (void)state;
     static struct model model;
     struct hr_rng rng = {11};
-    struct hr_takings takings;
+    struct hr_undo_log takings;
     void *memory = open_takings(&takings);
     for (int round = 0; round < 20000; round++) {
         uint32_t owner = (uint32_t)hr_rng_below(&rng, OWNERS);
@@ -101,7 +101,7 @@ static void a_counter_knows_who_has_taken_from_it(void **state)
 
 struct held_bucket {
     struct fixture fixture;
-    struct hr_takings takings;
+    struct hr_undo_log takings;
     uint32_t chains[ROOM];
     uint32_t queue[BURST], count; /* owners, or KEPT */
 };
@@ -121,8 +121,8 @@ static void hold(struct held_bucket *held, uint32_t owner, uint64_t cost)
         hr_limiter_take_part(held->fixture.limiter, &asked.request, part, held->fixture.now, &decision, &taken, &count),
         HR_OK);
     if (count == 1) {
-        assert_true(hr_takings_add(&held->takings, &taken, &held->chains[owner]));
-        hr_takings_file(&held->takings, held->chains[owner], owner);
+        assert_true(hr_undo_log_add(&held->takings, &taken, &held->chains[owner]));
+        hr_undo_log_file(&held->takings, held->chains[owner], owner);
         while (cost-- > 0) {
             held->queue[held->count++] = owner;
         }
@@ -133,10 +133,10 @@ static void settle(struct held_bucket *held, uint32_t owner, bool keeps)
 {
     uint32_t left = 0;
     if (!keeps) {
-        hr_takings_give_back(&held->takings, held->chains[owner], held->fixture.limiter, held->fixture.now);
+        hr_undo_log_give_back(&held->takings, held->chains[owner], held->fixture.limiter, held->fixture.now);
     }
-    hr_takings_unfile(&held->takings, held->chains[owner]);
-    hr_takings_drop(&held->takings, &held->chains[owner]);
+    hr_undo_log_unfile(&held->takings, held->chains[owner]);
+    hr_undo_log_drop(&held->takings, &held->chains[owner]);
     for (uint32_t i = 0; i < held->count; i++) {
         if (keeps || held->queue[i] != owner) {
             held->queue[left++] = held->queue[i] == owner ? KEPT : held->queue[i];
@@ -171,7 +171,7 @@ static void holds_that_overlap_get_back_their_own_units_and_nobody_elses(void **
         for (uint32_t i = 0; i < 5000; i++) {
             step(&held, (uint32_t)hr_rng_below(&rng, owners), &rng);
             uint32_t debt = BURST - (uint32_t)fixture_remaining(&held.fixture, "user=ann", "a");
-            if (debt < held.count || (debt > held.count && owners <= HR_TAKINGS_PASSED_MAX)) {
+            if (debt < held.count || (debt > held.count && owners <= HR_UNDO_LOG_PASSED_MAX)) {
                 fail_msg("seed %u, step %u: %u are owed, not %u", owners, i, debt, held.count);
             }
         }

@@ -15,7 +15,7 @@
 #include "rpc/api/reply.h"
 #include "rpc/api/response.h"
 #include "rpc/api/session.h"
-#include "tests/unit/rpc/api/golden.h"
+#include "tests/unit/rpc/golden.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define BIT(param) HR_PARAM_BIT(HR_PARAM_##param)
@@ -323,7 +323,7 @@ static const struct {
     {"answer_brief", 2, &nothing, false, false}, {"answer_degraded", 2, &nothing, true, true},
 };
 
-static void assert_told_row(const struct hr_told_row *got, const struct hr_row *wanted)
+static void assert_told_row(const struct hr_response_row *got, const struct hr_row *wanted)
 {
     assert_spans(got->name, wanted->limit->name);
     assert_int_equal(got->allowed, wanted->allowed);
@@ -336,7 +336,7 @@ static void assert_told_row(const struct hr_told_row *got, const struct hr_row *
     assert_true(!wanted->has_lease || hr_id128_equal(got->lease, wanted->lease));
 }
 
-static void assert_told(const struct hr_told_decision *got, const struct hr_decision *wanted, bool degraded)
+static void assert_told(const struct hr_response_decision *got, const struct hr_decision *wanted, bool degraded)
 {
     assert_int_equal(got->allowed, wanted->allowed);
     assert_int_equal(got->action, wanted->action);
@@ -379,7 +379,7 @@ static void a_decision_is_its_golden_file_in_both_directions(void **state)
         char bytes[GOLDEN_BYTES_MAX];
         struct hr_packer packer = {.at = bytes, .room = sizeof(bytes)};
         struct hr_decision_form form = {&origin, decisions[i].detail, decisions[i].degraded};
-        struct hr_told_decision told;
+        struct hr_response_decision told;
         print_message("%s\n", decisions[i].name);
         hr_pack_result_head(&packer, decisions[i].msgid);
         hr_pack_decision(&packer, decisions[i].decision, &form);
@@ -406,7 +406,7 @@ static void the_decisions_of_many_are_their_golden_file_in_both_directions(void 
     hr_pack_decision(&packer, &deny, &form);
     assert_spans(hr_packer_bytes(&packer), golden);
     struct hr_unpacker in = result_of(golden, 3);
-    struct hr_told_decision told;
+    struct hr_response_decision told;
     uint32_t count;
     assert_int_equal(hr_unpack_array(&in, &count), HR_OK);
     assert_int_equal(count, 2);
@@ -511,7 +511,7 @@ static void members_are_their_golden_file(void **state)
 
 static void read_all(const struct hr_session_event *event)
 {
-    static struct hr_told_decision told; /* too large for a stack of many frames */
+    static struct hr_response_decision told; /* too large for a stack of many frames */
     struct hr_fault fault;
     struct hr_params params;
     struct hr_unpacker in = {event->result};
@@ -552,7 +552,7 @@ static void every_prefix_wants_more(void **state)
 static void every_prefix_of_a_body_is_refused(void **state)
 {
     (void)state;
-    static struct hr_told_decision told;
+    static struct hr_response_decision told;
     for (size_t i = 0; i < COUNT(names); i++) {
         struct hr_span golden = golden_load(names[i]);
         struct hr_session_event event = only_event(golden);

@@ -10,7 +10,7 @@
 
 #include "rpc/api/hex.h"
 #include "rpc/api/params.h"
-#include "tests/unit/rpc/api/golden.h"
+#include "tests/unit/rpc/golden.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define KEY \

@@ -12,7 +12,7 @@
 #include "rpc/api/message.h"
 #include "rpc/api/reply.h"
 #include "rpc/api/response.h"
-#include "tests/unit/rpc/api/golden.h"
+#include "tests/unit/rpc/golden.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
@@ -81,7 +81,7 @@ static void the_largest_decision_has_room_and_is_read_back(void **state)
                                           .retry_after_ms = HR_ANSWER_MAX,
                                           .delay_ms = HR_ANSWER_MAX,
                                           .row_count = HR_TOUCHED_MAX};
-    static struct hr_told_decision told;
+    static struct hr_response_decision told;
     struct hr_origin origin;
     struct hr_packer packer = {.at = bytes, .room = sizeof(bytes)};
     for (uint32_t i = 0; i < HR_TOUCHED_MAX; i++) {
@@ -112,7 +112,7 @@ static void a_decision_without_detail_is_read_back_and_cut_short_it_is_none(void
         {.allowed = true, .action = HR_ALLOW},
         {.allowed = false, .action = HR_DENY, .decided_by = &limit, .retry_after_ms = 300},
     };
-    static struct hr_told_decision told;
+    static struct hr_response_decision told;
     struct hr_origin origin;
     assert_int_equal(hr_origin_init(&origin, HR_SPAN("eu-1"), HR_SPAN("eu")), HR_OK);
     for (size_t i = 0; i < sizeof(decisions) / sizeof(decisions[0]); i++) {
@@ -211,7 +211,7 @@ static void a_newer_nodes_decision_is_read_and_a_flawed_one_is_not(void **state)
         [NO_MAP] = HR_E_INVALID,
     };
     static char bytes[HR_DECISION_BYTES_MAX];
-    static struct hr_told_decision told;
+    static struct hr_response_decision told;
     for (int flaw = NONE; flaw < FLAWS; flaw++) {
         struct hr_packer packer = {.at = bytes, .room = sizeof(bytes)};
         pack_told(&packer, (enum flaw)flaw);
@@ -233,7 +233,7 @@ static void a_check_manys_answer_holds_decisions_and_refusals(void **state)
 {
     (void)state;
     static char bytes[HR_DECISION_BYTES_MAX];
-    static struct hr_told_decision told;
+    static struct hr_response_decision told;
     struct hr_packer packer = {.at = bytes, .room = sizeof(bytes)};
     struct hr_fault fault;
     hr_fault_set(&fault, HR_CODE_RESOURCE_EXHAUSTED, "no room");

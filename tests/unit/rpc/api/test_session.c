@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "rpc/api/session.h"
-#include "tests/unit/rpc/api/golden.h"
+#include "tests/unit/rpc/golden.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define NO_MSGID UINT64_MAX
@@ -305,7 +305,7 @@ static void checks_like_an_earlier_one_are_taken_together(void **state)
                               "attributes\x81\xa1x\xa3yz!";
     const size_t size = sizeof(one) - 1, map_at = 10;
     const struct hr_span value = {one + size - 3, 3};
-    struct hr_stencil stencil = {0};
+    struct hr_template stencil = {0};
     struct hr_check_call checks[8];
     struct hr_session session;
     char bytes[6 * sizeof(one)];
@@ -314,7 +314,7 @@ static void checks_like_an_earlier_one_are_taken_together(void **state)
         memcpy(bytes + i * size, one, size);
         bytes[i * size + 2] = (char)i;
     }
-    hr_stencil_cut(&stencil, (struct hr_span){one + map_at, size - map_at}, &value, 1);
+    hr_template_cut(&stencil, (struct hr_span){one + map_at, size - map_at}, &value, 1);
     hr_session_init(&session, &limits);
     assert_int_equal(hr_session_next_checks(&session, (struct hr_span){bytes, 3 * size}, 8, checks, &used), 0);
     session.stencil = &stencil;

@@ -9,7 +9,7 @@
 
 #include "rpc/api/message.h"
 #include "rpc/api/method.h"
-#include "tests/unit/rpc/api/golden.h"
+#include "tests/unit/rpc/golden.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 

@@ -12,7 +12,7 @@
 #include "base/rng.h"
 #include "rpc/api/params.h"
 #include "rpc/api/session.h"
-#include "tests/unit/rpc/api/golden.h"
+#include "tests/unit/rpc/golden.h"
 
 #define ROUNDS 60000
 #define SEEDS 4
@@ -28,7 +28,7 @@ struct program {
 
 static struct program random_program(struct hr_rng *rng)
 {
-    return (struct program){.attribute_count = 1 + (uint32_t)hr_rng_below(rng, HR_STENCIL_TEXTS_MAX + 1),
+    return (struct program){.attribute_count = 1 + (uint32_t)hr_rng_below(rng, HR_TEMPLATE_TEXTS_MAX + 1),
                             .has_cost = hr_rng_chance(rng, 1, 2),
                             .has_peek = hr_rng_chance(rng, 1, 4),
                             .has_detail = hr_rng_chance(rng, 1, 2),
@@ -271,14 +271,14 @@ static void a_stencil_matches_what_differs_in_its_texts_alone(void **state)
                                             "api_key\xa2") -
                                      1,
                                  2};
-    struct hr_stencil stencil = {0};
+    struct hr_template stencil = {0};
     hr_fit fit;
-    assert_int_equal(hr_stencil_match(&stencil, map, &fit), 0);
-    hr_stencil_cut(&stencil, map, &text, 1);
+    assert_int_equal(hr_template_match(&stencil, map, &fit), 0);
+    hr_template_cut(&stencil, map, &text, 1);
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         size_t bytes = rows[i].left == SIZE_MAX ? 0 : rows[i].bytes.bytes - rows[i].left;
         print_message("row %zu\n", i);
-        assert_int_equal(hr_stencil_match(&stencil, rows[i].bytes, &fit), bytes);
+        assert_int_equal(hr_template_match(&stencil, rows[i].bytes, &fit), bytes);
     }
 }
 

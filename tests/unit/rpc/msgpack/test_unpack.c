@@ -11,7 +11,7 @@
 #include "rpc/msgpack/frame.h"
 #include "rpc/msgpack/pairs.h"
 #include "rpc/msgpack/unpack.h"
-#include "tests/unit/rpc/api/golden.h"
+#include "tests/unit/rpc/golden.h"
 
 #define BYTES(literal) HR_SPAN(literal)
 

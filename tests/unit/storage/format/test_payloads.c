@@ -27,7 +27,7 @@ static struct hr_record record_of(const struct draft *draft)
                               {(const char *)draft->payload, draft->bytes}};
 }
 
-static void draft_lease(struct draft *draft, struct hr_lease_image lease)
+static void draft_lease(struct draft *draft, struct hr_lease_snapshot lease)
 {
     draft->key = hr_store_key_of_id(HR_RECORD_LEASE, lease.id);
     draft->bytes = hr_lease_encode(&lease, draft->payload);
@@ -41,7 +41,7 @@ static void draft_identity(struct draft *draft, struct hr_saved_identity identit
 
 static enum hr_err take_lease(const struct hr_record *record)
 {
-    struct hr_lease_image lease;
+    struct hr_lease_snapshot lease;
     return hr_lease_decode(record, &lease);
 }
 
@@ -57,7 +57,7 @@ static void draft_of(struct draft *draft, size_t taker)
 {
     switch (taker) {
     case 0:
-        draft_lease(draft, (struct hr_lease_image){.id = id, .slots = 1});
+        draft_lease(draft, (struct hr_lease_snapshot){.id = id, .slots = 1});
         break;
     default:
         draft_identity(draft, (struct hr_saved_identity){1, HR_SPAN("prod"), HR_SPAN("eu-1")});
@@ -68,7 +68,7 @@ static void draft_of(struct draft *draft, size_t taker)
 static void a_lease_comes_back_as_it_was(void **state)
 {
     (void)state;
-    struct hr_lease_image lease = {id, {3, 4}, {5, 6}, 7, 8, 9}, found;
+    struct hr_lease_snapshot lease = {id, {3, 4}, {5, 6}, 7, 8, 9}, found;
     struct draft draft;
     draft_lease(&draft, lease);
     struct hr_record record = record_of(&draft);
@@ -153,7 +153,7 @@ static void what_is_out_of_range_is_corrupt(void **state)
     };
     for (size_t i = 0; i < COUNT(rows); i++) {
         struct draft draft;
-        draft_lease(&draft, (struct hr_lease_image){.slots = rows[i].slots, .remaining_ns = rows[i].at});
+        draft_lease(&draft, (struct hr_lease_snapshot){.slots = rows[i].slots, .remaining_ns = rows[i].at});
         struct hr_record record = record_of(&draft);
         if (take_lease(&record) != rows[i].lease) {
             fail_msg("row %zu", i);

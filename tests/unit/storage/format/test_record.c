@@ -46,9 +46,9 @@ static enum hr_err decode(const struct sealed *sealed, struct hr_record *ret_rec
     return hr_record_decode(hr_store_key_span(&sealed->key), value_of(sealed), ret_record);
 }
 
-static struct hr_counter_image counter(void)
+static struct hr_counter_snapshot counter(void)
 {
-    return (struct hr_counter_image){
+    return (struct hr_counter_snapshot){
         .id = id,
         .limit = other_id,
         .algorithm = 6,
@@ -62,15 +62,15 @@ static struct hr_counter_image counter(void)
     };
 }
 
-static struct hr_lease_image lease(void)
+static struct hr_lease_snapshot lease(void)
 {
-    return (struct hr_lease_image){id, other_id, id, HR_COST_MAX, HR_PERIOD_NS_MAX, HR_TIME_NS_MAX};
+    return (struct hr_lease_snapshot){id, other_id, id, HR_COST_MAX, HR_PERIOD_NS_MAX, HR_TIME_NS_MAX};
 }
 
 static void seal_counter(struct sealed *sealed)
 {
     uint8_t payload[HR_SEGMENT_BYTES_MAX];
-    struct hr_counter_image saved = counter();
+    struct hr_counter_snapshot saved = counter();
     struct hr_segment_writer writer;
     hr_segment_clear(&writer, payload);
     hr_segment_put(&writer, &saved);
@@ -84,7 +84,7 @@ static void seal_counter(struct sealed *sealed)
 static void seal_lease(struct sealed *sealed)
 {
     uint8_t payload[HR_LEASE_BYTES];
-    struct hr_lease_image saved = lease();
+    struct hr_lease_snapshot saved = lease();
     assert_int_equal(hr_lease_encode(&saved, payload), sizeof(payload));
     seal(sealed, hr_store_key_of_id(HR_RECORD_LEASE, id), payload, sizeof(payload));
 }

@@ -18,7 +18,7 @@ struct rig {
     struct hr_store_key key;
     struct hr_segment_writer writer;
     uint8_t memory[HR_SEGMENT_BYTES_MAX + 1];
-    struct hr_counter_image images[IMAGES_MAX];
+    struct hr_counter_snapshot images[IMAGES_MAX];
     bool forgotten[IMAGES_MAX];
     uint32_t count;
 };
@@ -37,24 +37,24 @@ static struct hr_record record_of(size_t bytes)
     return (struct hr_record){HR_RECORD_COUNTER, hr_store_key_span(&rig.key), {(const char *)rig.memory, bytes}};
 }
 
-static struct hr_counter_image image_of(uint64_t limit, uint32_t entry_count)
+static struct hr_counter_snapshot image_of(uint64_t limit, uint32_t entry_count)
 {
-    struct hr_counter_image image = {.id = id,
-                                     .limit = {limit, 1},
-                                     .algorithm = 255,
-                                     .rate = UINT64_MAX,
-                                     .period_ns = UINT64_MAX,
-                                     .saved_at = HR_TIME_NS_MAX,
-                                     .ahead = UINT64_MAX,
-                                     .words = {UINT64_MAX, UINT64_MAX, UINT64_MAX},
-                                     .entry_count = entry_count};
+    struct hr_counter_snapshot image = {.id = id,
+                                        .limit = {limit, 1},
+                                        .algorithm = 255,
+                                        .rate = UINT64_MAX,
+                                        .period_ns = UINT64_MAX,
+                                        .saved_at = HR_TIME_NS_MAX,
+                                        .ahead = UINT64_MAX,
+                                        .words = {UINT64_MAX, UINT64_MAX, UINT64_MAX},
+                                        .entry_count = entry_count};
     for (uint32_t i = 0; i < entry_count; i++) {
-        image.entries[i] = (struct hr_entry_image){UINT64_MAX - i, UINT32_MAX - i};
+        image.entries[i] = (struct hr_entry_snapshot){UINT64_MAX - i, UINT32_MAX - i};
     }
     return image;
 }
 
-static void put(const struct hr_counter_image *image, bool is_forgotten)
+static void put(const struct hr_counter_snapshot *image, bool is_forgotten)
 {
     assert_true(hr_segment_has_room(&rig.writer));
     rig.images[rig.count] = *image;
@@ -66,7 +66,7 @@ static void put(const struct hr_counter_image *image, bool is_forgotten)
     }
 }
 
-static bool is_same(const struct hr_counter_image *a, const struct hr_counter_image *b)
+static bool is_same(const struct hr_counter_snapshot *a, const struct hr_counter_snapshot *b)
 {
     bool same = hr_id128_equal(a->id, b->id) && hr_id128_equal(a->limit, b->limit) && a->algorithm == b->algorithm &&
                 a->rate == b->rate && a->period_ns == b->period_ns && a->saved_at == b->saved_at &&
@@ -83,13 +83,13 @@ static enum hr_err read_back(size_t bytes, uint32_t *ret_count)
 {
     struct hr_record record = record_of(bytes);
     struct hr_segment_reader reader;
-    struct hr_counter_image image;
+    struct hr_counter_snapshot image;
     bool is_forgotten;
     *ret_count = 0;
     enum hr_err err = hr_segment_open(&record, &reader);
     while (err == HR_OK && (err = hr_segment_next(&reader, &image, &is_forgotten)) == HR_OK) {
         assert_true(*ret_count < rig.count);
-        const struct hr_counter_image *expected = &rig.images[*ret_count];
+        const struct hr_counter_snapshot *expected = &rig.images[*ret_count];
         assert_int_equal(is_forgotten, rig.forgotten[*ret_count]);
         assert_true(is_forgotten ? hr_id128_equal(image.id, expected->id) : is_same(&image, expected));
         ++*ret_count;
@@ -102,19 +102,19 @@ static void fill_at_random(struct hr_rng *rng)
     uint64_t rules = 1 + hr_rng_below(rng, 40); /* more than are filed at a time */
     while (rig.count < IMAGES_MAX && hr_segment_has_room(&rig.writer)) {
         uint64_t limit = hr_rng_below(rng, rules);
-        struct hr_counter_image image = {.id = {hr_rng_next(rng), hr_rng_next(rng)},
-                                         .limit = {limit, 1},
-                                         .algorithm = (uint8_t)limit,
-                                         .rate = limit << 40,
-                                         .period_ns = limit,
-                                         .saved_at = 1700000000,
-                                         .ahead = hr_rng_next(rng) >> hr_rng_below(rng, 64)};
+        struct hr_counter_snapshot image = {.id = {hr_rng_next(rng), hr_rng_next(rng)},
+                                            .limit = {limit, 1},
+                                            .algorithm = (uint8_t)limit,
+                                            .rate = limit << 40,
+                                            .period_ns = limit,
+                                            .saved_at = 1700000000,
+                                            .ahead = hr_rng_next(rng) >> hr_rng_below(rng, 64)};
         for (size_t i = 0; i < COUNT(image.words); i++) {
             image.words[i] = hr_rng_next(rng) >> hr_rng_below(rng, 64);
         }
-        image.entry_count = hr_rng_chance(rng, 1, 8) ? (uint32_t)hr_rng_below(rng, HR_IMAGE_ENTRIES_MAX + 1) : 0;
+        image.entry_count = hr_rng_chance(rng, 1, 8) ? (uint32_t)hr_rng_below(rng, HR_SNAPSHOT_ENTRIES_MAX + 1) : 0;
         for (uint32_t i = 0; i < image.entry_count; i++) {
-            image.entries[i] = (struct hr_entry_image){hr_rng_next(rng), (uint32_t)hr_rng_next(rng)};
+            image.entries[i] = (struct hr_entry_snapshot){hr_rng_next(rng), (uint32_t)hr_rng_next(rng)};
         }
         put(&image, hr_rng_chance(rng, 1, 10));
     }
@@ -137,7 +137,7 @@ static void the_largest_counter_takes_no_more_than_was_asked_for(void **state)
 {
     (void)state;
     for (uint64_t limit = 0; limit < 2 * HR_SEGMENT_RULES_MAX; limit++) {
-        struct hr_counter_image image = image_of(limit, HR_IMAGE_ENTRIES_MAX);
+        struct hr_counter_snapshot image = image_of(limit, HR_SNAPSHOT_ENTRIES_MAX);
         if (limit == 0) {
             open_rig();
         }
@@ -156,7 +156,7 @@ static void debts_come_back_as_counters_and_take_no_more_room_than_one(void **st
     struct hr_debt debts[HR_DEBTS_MAX];
     uint32_t found = 0;
     for (uint32_t count = 1; count <= HR_DEBTS_MAX; count++) {
-        struct hr_counter_image shared = image_of(count, 0);
+        struct hr_counter_snapshot shared = image_of(count, 0);
         open_rig();
         shared.ahead = shared.words[0] = shared.words[2] = 0;
         for (uint32_t i = 0; i < count; i++) {
@@ -187,7 +187,8 @@ static void a_debt_has_these_bytes(void **state)
                                  "\x10\x07\0\0\0\0\0\0\0\x01\0\0\0\0\0\0\0\x02\x03\x04" /* the rule */
                                  "\x60\xef\xcd\xab\x89\x67\x45\x23\x01\x10\x32\x54\x76\x98\xba\xdc\xfe"
                                  "\x05\0\0\0\0\0\0\x80";
-    const struct hr_counter_image shared = {.limit = {7, 1}, .algorithm = 2, .rate = 3, .period_ns = 4, .saved_at = 9};
+    const struct hr_counter_snapshot shared = {
+        .limit = {7, 1}, .algorithm = 2, .rate = 3, .period_ns = 4, .saved_at = 9};
     const struct hr_debt debt = {id, UINT64_C(0x8000000000000005)};
     open_rig();
     hr_segment_put_debts(&rig.writer, &shared, &debt, 1);
@@ -200,7 +201,7 @@ static void each_truncated_prefix_gives_what_is_whole_and_no_more(void **state)
 {
     (void)state;
     size_t ends[4] = {0};
-    struct hr_counter_image image = image_of(1, 2);
+    struct hr_counter_snapshot image = image_of(1, 2);
     open_rig();
     for (size_t i = 0; i < COUNT(ends); i++) {
         put(&image, i == 1);
@@ -294,7 +295,7 @@ static void a_time_or_key_out_of_bounds_is_not_believed(void **state)
         assert_int_equal(read_back(rig.writer.used, &count), i < 2 ? HR_E_NOT_FOUND : HR_E_CORRUPT);
     }
     open_rig();
-    struct hr_counter_image image = image_of(1, 0);
+    struct hr_counter_snapshot image = image_of(1, 0);
     put(&image, false);
     rig.key = hr_store_key_of_id(HR_RECORD_COUNTER, (struct hr_id128){1, 7}); /* no number */
     assert_int_equal(read_back(rig.writer.used, &count), HR_E_CORRUPT);

@@ -15,14 +15,14 @@
 static const struct hr_id128 id = {UINT64_C(0x0123456789abcdef), UINT64_C(0xfedcba9876543210)};
 static const struct hr_id128 limit_id = {UINT64_C(0x1122334455667788), 1};
 
-static struct hr_lease_image golden_lease(void)
+static struct hr_lease_snapshot golden_lease(void)
 {
-    return (struct hr_lease_image){.id = id,
-                                   .counter = limit_id,
-                                   .limit = {2, 3},
-                                   .slots = HR_COST_MAX,
-                                   .remaining_ns = HR_PERIOD_NS_MAX,
-                                   .saved_at = 1700000000000000000};
+    return (struct hr_lease_snapshot){.id = id,
+                                      .counter = limit_id,
+                                      .limit = {2, 3},
+                                      .slots = HR_COST_MAX,
+                                      .remaining_ns = HR_PERIOD_NS_MAX,
+                                      .saved_at = 1700000000000000000};
 }
 
 /* A payload under its key. */
@@ -39,13 +39,13 @@ static struct hr_record record_of(const struct stored *stored)
         stored->kind, hr_store_key_span(&stored->key), {(const char *)stored->payload, stored->bytes}};
 }
 
-static void store_lease(const struct hr_lease_image *image, struct stored *stored)
+static void store_lease(const struct hr_lease_snapshot *image, struct stored *stored)
 {
     *stored = (struct stored){.key = hr_store_key_of_id(HR_RECORD_LEASE, image->id), .kind = HR_RECORD_LEASE};
     stored->bytes = hr_lease_encode(image, stored->payload);
 }
 
-static enum hr_err decode_lease(const struct stored *stored, struct hr_lease_image *ret_image)
+static enum hr_err decode_lease(const struct stored *stored, struct hr_lease_snapshot *ret_image)
 {
     struct hr_record record = record_of(stored);
     return hr_lease_decode(&record, ret_image);
@@ -82,7 +82,7 @@ static void assert_golden(const char *name, const struct stored *stored)
 static void images_have_the_golden_bytes(void **state)
 {
     (void)state;
-    struct hr_lease_image lease = golden_lease();
+    struct hr_lease_snapshot lease = golden_lease();
     struct stored stored;
     store_lease(&lease, &stored);
     assert_golden("lease_image", &stored);
@@ -94,13 +94,13 @@ static void random_images_come_back_as_they_were(void **state)
     struct hr_rng rng = {20};
     for (int round = 0; round < 3000; round++) {
         struct stored stored;
-        struct hr_lease_image lease = {.id = {hr_rng_next(&rng), hr_rng_next(&rng)},
-                                       .counter = {hr_rng_next(&rng), 1},
-                                       .limit = {hr_rng_next(&rng), hr_rng_next(&rng)},
-                                       .slots = 1 + hr_rng_below(&rng, HR_COST_MAX),
-                                       .remaining_ns = (int64_t)hr_rng_below(&rng, (uint64_t)HR_PERIOD_NS_MAX + 1),
-                                       .saved_at = (hr_ns)hr_rng_below(&rng, (uint64_t)HR_TIME_NS_MAX + 1)};
-        struct hr_lease_image lease_back = {.slots = 0};
+        struct hr_lease_snapshot lease = {.id = {hr_rng_next(&rng), hr_rng_next(&rng)},
+                                          .counter = {hr_rng_next(&rng), 1},
+                                          .limit = {hr_rng_next(&rng), hr_rng_next(&rng)},
+                                          .slots = 1 + hr_rng_below(&rng, HR_COST_MAX),
+                                          .remaining_ns = (int64_t)hr_rng_below(&rng, (uint64_t)HR_PERIOD_NS_MAX + 1),
+                                          .saved_at = (hr_ns)hr_rng_below(&rng, (uint64_t)HR_TIME_NS_MAX + 1)};
+        struct hr_lease_snapshot lease_back = {.slots = 0};
         store_lease(&lease, &stored);
         assert_int_equal(stored.bytes, HR_LEASE_BYTES);
         assert_int_equal(decode_lease(&stored, &lease_back), HR_OK);
@@ -113,7 +113,7 @@ static void random_images_come_back_as_they_were(void **state)
 static void no_other_length_is_believed(void **state)
 {
     (void)state;
-    struct hr_lease_image lease = golden_lease(), lease_back;
+    struct hr_lease_snapshot lease = golden_lease(), lease_back;
     struct stored stored;
     store_lease(&lease, &stored);
     for (stored.bytes = 0; stored.bytes <= HR_LEASE_BYTES + 1; stored.bytes++) {
@@ -132,7 +132,7 @@ static void what_is_out_of_bounds_is_not_believed(void **state)
                 {1, 1, -1}, {1, 1, HR_TIME_NS_MAX + 1}, {1, 1, INT64_MIN}};
     struct stored stored;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        struct hr_lease_image lease = golden_lease(), lease_back;
+        struct hr_lease_snapshot lease = golden_lease(), lease_back;
         lease.slots = rows[i].slots;
         lease.remaining_ns = rows[i].remaining_ns;
         lease.saved_at = rows[i].saved_at;
@@ -146,7 +146,7 @@ static void what_is_out_of_bounds_is_not_believed(void **state)
 static void a_record_of_another_kind_or_key_is_not_believed(void **state)
 {
     (void)state;
-    struct hr_lease_image lease = golden_lease();
+    struct hr_lease_snapshot lease = golden_lease();
     struct stored stored;
     store_lease(&lease, &stored);
     stored.kind = HR_RECORD_COUNTER;
@@ -159,8 +159,8 @@ static void a_record_of_another_kind_or_key_is_not_believed(void **state)
 static void the_largest_images_fit_into_the_room_that_is_asked_for(void **state)
 {
     (void)state;
-    uint8_t memory[HR_IMAGE_BATCH_BYTES_MAX];
-    struct hr_lease_image lease = golden_lease();
+    uint8_t memory[HR_SNAPSHOT_BATCH_BYTES_MAX];
+    struct hr_lease_snapshot lease = golden_lease();
     struct hr_store_batch batch;
     struct hr_batch_op op;
     struct hr_id128 found;

@@ -15,7 +15,7 @@
         (literal), sizeof(literal) - 1 \
     }
 
-static const struct hr_told_decision allowed = {
+static const struct hr_response_decision allowed = {
     .allowed = true,
     .action = HR_ALLOW,
     .node = TEXT("eu-1"),
@@ -25,7 +25,7 @@ static const struct hr_told_decision allowed = {
              {TEXT("jobs"), true, true, HR_ENFORCE, 9007199254740991, 4, 0, 60000, {0x0123456789abcdef, 1}, false}},
 };
 
-static const struct hr_told_decision denied = {
+static const struct hr_response_decision denied = {
     .action = HR_DENY,
     .decided_by = TEXT("key-rps"),
     .retry_after_ms = 1200,
@@ -37,7 +37,7 @@ static const struct hr_told_decision denied = {
              {TEXT("trial"), false, false, HR_SHADOW, 50, 0, HR_NEVER_MS, 0, {0, 0}, false}},
 };
 
-static const struct hr_told_decision never = {
+static const struct hr_response_decision never = {
     .action = HR_DENY,
     .decided_by = TEXT("k"),
     .retry_after_ms = HR_NEVER_MS,
@@ -45,7 +45,7 @@ static const struct hr_told_decision never = {
     .region = TEXT("r"),
 };
 
-static const struct hr_told_decision delayed = {
+static const struct hr_response_decision delayed = {
     .allowed = true,
     .action = HR_DELAY,
     .delay_ms = 500,
@@ -53,7 +53,7 @@ static const struct hr_told_decision delayed = {
     .region = TEXT("r\"\\\xc3\xa9"),
 };
 
-static void assert_prints(const struct hr_told_decision *decision, const struct hr_decision_look *look,
+static void assert_prints(const struct hr_response_decision *decision, const struct hr_decision_look *look,
                           const char *wanted)
 {
     char *text = NULL;

@@ -146,7 +146,7 @@ static void count_records(struct region *region, struct hr_span letter)
 static void turn(struct pair *pair)
 {
     for (uint32_t k = 0; k < 2; k++) {
-        struct hr_letter letter;
+        struct hr_peer_message letter;
         struct region *region = &pair->regions[k];
         hr_caps_tick(region->caps, pair->now, &region->outbox);
         while (hr_outbox_next(&region->outbox, &letter)) {
