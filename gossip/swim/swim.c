@@ -5,6 +5,7 @@
 
 #include "base/bump.h"
 #include "gossip/generation.h"
+#include "gossip/protocol_level.h"
 #include "gossip/swim/swim_state.h"
 
 #define FAREWELLS_MAX 16 /* members that are told at once that this node leaves */
@@ -121,7 +122,7 @@ static void add_self(struct hr_swim *swim, const struct hr_member *self)
 {
     struct hr_member named = *self;
     named.id = hr_member_id(hr_span_of(self->region), hr_span_of(self->name));
-    named.incarnation = hr_generation_begin(self->incarnation);
+    named.incarnation = hr_first_incarnation(self->incarnation, HR_PROTOCOL_LEVEL);
     named.state = HR_MEMBER_ALIVE;
     struct hr_rumor rumor = hr_rumor_of(&named, 0, true);
     swim->members.self = hr_swim_add(swim, &rumor);

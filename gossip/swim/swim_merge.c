@@ -3,6 +3,7 @@
 
 #include "base/defect.h"
 #include "gossip/generation.h"
+#include "gossip/protocol_level.h"
 #include "gossip/swim/swim_state.h"
 
 /* Of log(1 + confirmations) / log(1 + confirmations wanted), in thousandths: how far suspicion has shrunk towards its
@@ -327,8 +328,9 @@ static void refute(struct hr_swim *swim, const struct hr_rumor *rumor)
 {
     struct hr_member *self = hr_swim_self(swim);
     uint64_t incarnation = rumor->incarnation + 1;
-    if (hr_defect(NEVER_REFUTES) || hr_generation_of(incarnation) != hr_generation_of(self->incarnation)) {
-        return; /* its words are used up: after a million denials it may be dead */
+    if (hr_defect(NEVER_REFUTES) || hr_generation_of(incarnation) != hr_generation_of(self->incarnation) ||
+        hr_incarnation_level(incarnation) != HR_PROTOCOL_LEVEL) {
+        return; /* the refutation count of this run is used up */
     }
     self->incarnation = incarnation;
     swim->counts.refutations++;
