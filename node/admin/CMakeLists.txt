@@ -2,4 +2,4 @@
 headroom_layer(node_admin
   FOLDERS .
   USES hr_node_worker)
-set_source_files_properties(control.c PROPERTIES COMPILE_DEFINITIONS HEADROOM_VERSION="${HEADROOM_BUILD}")
+set_source_files_properties(metrics_page.c status.c PROPERTIES COMPILE_DEFINITIONS HEADROOM_VERSION="${HEADROOM_BUILD}")

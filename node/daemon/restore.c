@@ -1,5 +1,6 @@
 #include "node/daemon/restore.h"
 
+#include "node/admin/limits_api.h"
 #include "node/daemon/generation.h"
 #include "node/daemon/secret_mark.h"
 #include "storage/format/reply_segment.h"
@@ -13,13 +14,6 @@ void hr_restore_init(struct hr_restore *restore, struct hr_control *control, con
 {
     *restore = (struct hr_restore){.control = control, .data = data};
     hr_batch_init(&restore->tidy, restore->memory, sizeof(restore->memory) - OWN_BYTES);
-}
-
-static void say_error(const struct hr_control *control, const char *name, size_t count,
-                      const struct hr_log_field *fields)
-{
-    struct hr_now now = hr_clock_now(control->clock);
-    hr_log_write(control->log, &(struct hr_log_event){now.wall, HR_LOG_ERROR, name, count, fields});
 }
 
 /* A limit that was deleted, and that the file has no longer either: there is nothing left that it could hide. Where
@@ -46,9 +40,9 @@ static enum hr_err visit_limit(void *user, const struct hr_record *record)
         return HR_OK;
     }
     if (!hr_catalog_restore(catalog, change.version.time, change.name, change.json, &problem)) {
-        say_error(restore->control, "limit_left_out",
-                  HR_LOG_FIELDS(hr_log_text("what", hr_span_of(problem.what)),
-                                hr_log_text("where", hr_span_of(problem.where))));
+        hr_control_log(restore->control, HR_LOG_ERROR, "limit_left_out",
+                       HR_LOG_FIELDS(hr_log_text("what", hr_span_of(problem.what)),
+                                     hr_log_text("where", hr_span_of(problem.where))));
     }
     return HR_OK;
 }
@@ -135,10 +129,10 @@ static void tell_of_damage(struct hr_control *control, enum hr_record_kind kind,
     control->damaged_records += loaded->bad;
     control->damaged_bytes += loaded->bad_bytes;
     if (loaded->bad > 0) {
-        say_error(control, "records_damaged",
-                  HR_LOG_FIELDS(hr_log_text("kind", hr_span_of(what)), hr_log_uint("count", loaded->bad),
-                                hr_log_uint("bytes", loaded->bad_bytes),
-                                hr_log_uint("lost_at_most", kind == HR_RECORD_COUNTER ? counters : loaded->bad)));
+        hr_control_log(control, HR_LOG_ERROR, "records_damaged",
+                       HR_LOG_FIELDS(hr_log_text("kind", hr_span_of(what)), hr_log_uint("count", loaded->bad),
+                                     hr_log_uint("bytes", loaded->bad_bytes),
+                                     hr_log_uint("lost_at_most", kind == HR_RECORD_COUNTER ? counters : loaded->bad)));
     }
 }
 
@@ -214,8 +208,8 @@ static void put_right(struct hr_restore *restore, uint64_t life, const struct hr
         err = hr_store_watch_commit(control->watch, control->store, HR_CONTROL_TICKETS, &restore->tidy);
     }
     if (err != HR_OK) {
-        say_error(
-            control, "store_failing",
+        hr_control_log(
+            control, HR_LOG_ERROR, "store_failing",
             HR_LOG_FIELDS(hr_log_text("what", hr_span_of("the records of its clock, life and secret are not stored")),
                           hr_log_text("why", hr_span_of(hr_err_text(err)))));
     }

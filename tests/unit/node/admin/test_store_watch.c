@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "node/admin/control.h"
+#include "node/admin/store_watch_uv.h"
 
 #define MS(n) ((n)*HR_NS_PER_MS)
 #define FLUSH_NS MS(100)

@@ -1,0 +1,19 @@
+/* Fields: helpers that pack the responses of admin methods. Pure. */
+#ifndef HR_NODE_ADMIN_FIELDS_H
+#define HR_NODE_ADMIN_FIELDS_H
+
+#include "node/shard/shard.h"
+
+void hr_pack_key(struct hr_packer *out, const char *key);
+void hr_pack_number_field(struct hr_packer *out, const char *key, uint64_t number);
+void hr_pack_text_field(struct hr_packer *out, const char *key, const char *words);
+
+/* A time span in milliseconds; none below 0, for the clocks may disagree. */
+uint64_t hr_ms_between(hr_ns from, hr_ns to);
+
+void hr_pack_failure(struct hr_packer *out, uint64_t msgid, enum hr_code code, const char *words);
+
+/* The response {key: true}. */
+void hr_pack_success(struct hr_packer *out, uint64_t msgid, const char *key);
+
+#endif

@@ -1,0 +1,107 @@
+#include "node/admin/members_api.h"
+
+#include "node/admin/fields.h"
+#include "node/admin/self.h"
+
+static uint32_t owner_of(void *context, uint32_t partition)
+{
+    const struct hr_control *control = context;
+    return hr_ownership_owner(hr_core_ownership(control->cores[0]), partition);
+}
+
+static uint32_t standby_of(void *context, uint32_t partition)
+{
+    const struct hr_control *control = context;
+    return hr_ownership_standby(hr_core_ownership(control->cores[0]), partition);
+}
+
+static enum hr_err forget(void *context, uint64_t id)
+{
+    struct hr_control *control = context;
+    const struct hr_members *members = hr_core_members(control->cores[0]);
+    uint32_t i = hr_members_find(members, id);
+    if (i == HR_MEMBER_NONE) {
+        return HR_E_NOT_FOUND;
+    }
+    struct hr_span region = hr_span_of(members->all[i].region), name = hr_span_of(members->all[i].name);
+    return hr_core_forget(control->cores[0], region, name, hr_clock_now(control->clock));
+}
+
+struct hr_cluster_view hr_members_api_view(struct hr_control *control)
+{
+    return (struct hr_cluster_view){.members = hr_core_members(control->cores[0]),
+                                    .partition_count = HR_PARTITIONS,
+                                    .owner = owner_of,
+                                    .standby = standby_of,
+                                    .forget = forget,
+                                    .context = control};
+}
+
+static uint32_t own_place(void *context, uint32_t partition)
+{
+    (void)context;
+    (void)partition;
+    return 0;
+}
+
+static uint32_t no_place(void *context, uint32_t partition)
+{
+    (void)context;
+    (void)partition;
+    return HR_MEMBER_NONE;
+}
+
+void hr_members_api_list(struct hr_control *control, const struct hr_params *params, uint64_t msgid,
+                         struct hr_packer *out)
+{
+    struct hr_member self = {.incarnation = 0};
+    const struct hr_members alone_members = {.all = &self, .count = 1, .count_max = 1, .view = 1};
+    const struct hr_cluster_view alone = {
+        .members = &alone_members, .partition_count = HR_PARTITIONS, .owner = own_place, .standby = no_place};
+    struct hr_self_ports ports = {.rpc = control->workers[0] == NULL ? 0 : hr_worker_port(control->workers[0])};
+    if (control->cluster == NULL && !hr_self_describe(control->config, ports, &self)) {
+        hr_pack_failure(out, msgid, HR_CODE_INTERNAL, "this node's address is too long to be told");
+        return;
+    }
+    hr_pack_result_head(out, msgid);
+    hr_pack_members(out, control->cluster == NULL ? &alone : control->cluster, params->partitions);
+}
+
+void hr_members_api_remove_region(struct hr_control *control, const struct hr_params *params, uint64_t msgid,
+                                  struct hr_now now, struct hr_packer *out)
+{
+    enum hr_err err = hr_core_remove_region(control->cores[0], params->name, now);
+    if (err == HR_E_NOT_FOUND) {
+        hr_pack_failure(out, msgid, HR_CODE_NOT_FOUND, "there is no other region of that name");
+        return;
+    }
+    if (err != HR_OK) {
+        hr_pack_failure(out, msgid, HR_CODE_RESOURCE_EXHAUSTED, "this node has no room to tell the others");
+        return;
+    }
+    hr_log_write(control->log, &(struct hr_log_event){now.wall, HR_LOG_WARN, "region_removed",
+                                                      HR_LOG_FIELDS(hr_log_text("region", params->name))});
+    hr_pack_success(out, msgid, "removed");
+}
+
+void hr_members_api_forget(struct hr_control *control, const struct hr_params *params, uint64_t msgid,
+                           struct hr_packer *out)
+{
+    const struct hr_cluster_view *cluster = control->cluster;
+    uint64_t id = 0;
+    enum hr_err err = HR_E_NOT_FOUND;
+    if (cluster != NULL && cluster->forget != NULL) {
+        err = hr_members_find_gone(cluster->members, params->name, &id);
+        err = err == HR_OK ? cluster->forget(cluster->context, id) : err;
+    }
+    if (err == HR_E_INVALID) {
+        hr_pack_failure(out, msgid, HR_CODE_INVALID_ARGUMENT,
+                        "that member is not dead and has not left: stop it first");
+        return;
+    }
+    if (err != HR_OK) {
+        hr_pack_failure(out, msgid, HR_CODE_NOT_FOUND, "there is no member of that name that is dead or has left");
+        return;
+    }
+    hr_pack_success(out, msgid, "forgotten");
+}

@@ -1,0 +1,52 @@
+#include "node/daemon/signals_uv.h"
+
+#include <signal.h>
+#include <unistd.h>
+
+void hr_signals_block_reloads(bool holds)
+{
+    sigset_t hangup;
+    (void)sigemptyset(&hangup); /* none of these can fail */
+    (void)sigaddset(&hangup, SIGHUP);
+    (void)pthread_sigmask(holds ? SIG_BLOCK : SIG_UNBLOCK, &hangup, NULL);
+}
+
+static void on_signal(uv_signal_t *handle, int number)
+{
+    struct hr_signals *signals = handle->data;
+    if (number == SIGHUP) {
+        hr_reload_ask(&signals->reload);
+        return;
+    }
+    if (signals->control->is_draining) {
+        _exit(1); /* told twice: at once */
+    }
+    signals->control->is_draining = true;
+    hr_control_log(signals->control, HR_LOG_INFO, "draining", HR_LOG_FIELDS(hr_log_int("signal", number)));
+    hr_worker_drain(signals->control->workers[0]);
+}
+
+bool hr_signals_open(struct hr_signals *signals)
+{
+    static const int numbers[3] = {SIGHUP, SIGTERM, SIGINT};
+    hr_reload_start(&signals->reload);
+    for (size_t i = 0; i < 3; i++) {
+        if (uv_signal_init(signals->reload.loop, &signals->handles[i]) != 0) {
+            return false;
+        }
+        signals->handles[i].data = signals;
+        if (uv_signal_start(&signals->handles[i], on_signal, numbers[i]) != 0) {
+            return false;
+        }
+    }
+    signals->is_open = true;
+    return true;
+}
+
+void hr_signals_close(struct hr_signals *signals)
+{
+    hr_signals_block_reloads(true);
+    for (size_t i = 0; signals->is_open && i < 3; i++) {
+        uv_close((uv_handle_t *)&signals->handles[i], NULL);
+    }
+}
