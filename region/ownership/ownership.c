@@ -6,6 +6,7 @@
 #include "base/bump.h"
 #include "base/defect.h"
 #include "region/ownership/ownership_state.h"
+#include "region/ownership/replication.h"
 
 /* A node that sees others which know of no charter either makes one sooner than one that sees nobody, if it is the one
  * of the least id. */
@@ -140,7 +141,7 @@ static void note_member(struct hr_ownership *tenure, uint32_t member, hr_ns now)
             .id = of->id, .heard_at = -1, .contact_at = -1, .stamp = -1, .clock = {-1, 0}, .acked = -1};
         peer->node = HR_NODE_NONE;
         peer->granted_at = now;
-        hr_ownership_spare_copies(peer);
+        hr_replication_skip_batches(peer);
         peer->stream = stream;
     }
     peer->member = member;

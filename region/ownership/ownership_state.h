@@ -55,7 +55,7 @@ struct hr_peer {
     bool is_lost;          /* not waited for with copies: it will get whole ones */
     struct hr_stream stream;
     struct hr_departure out;
-    hr_ns rested_at; /* when it has had the rest that given partitions have earned (handover.c) */
+    hr_ns rested_at; /* when it has had the rest that given partitions have earned (migration.c) */
     bool is_resting; /* the next one waits for that */
     struct hr_arrival in;
     struct hr_copying {
@@ -144,6 +144,26 @@ static inline struct hr_range hr_partition_range(uint32_t partition)
     return (struct hr_range){hr_partition_first(partition), hr_partition_last(partition)};
 }
 
+static inline const struct hr_assignment *hr_ownership_assignment(const struct hr_ownership *tenure, uint32_t partition)
+{
+    return &tenure->current.seats[partition];
+}
+
+static inline bool hr_ownership_holds(const struct hr_ownership *tenure, uint32_t partition)
+{
+    return (tenure->parts[partition] & HR_PART_HOLDS) != 0;
+}
+
+/* Which HR_PART_... of a holder says that the peer has a copy; 0: it is to have none. */
+static inline uint8_t hr_ownership_copy_flag(const struct hr_ownership *tenure, const struct hr_peer *peer, uint32_t p)
+{
+    const struct hr_assignment *seat = hr_ownership_assignment(tenure, p);
+    if (hr_assignment_keeper(seat, tenure->self) == peer->node) {
+        return HR_PART_COPIED;
+    }
+    return hr_assignment_relief(seat) == peer->node ? HR_PART_COPIED_TOO : 0;
+}
+
 /* Letters go to the lane of the region's nodes. */
 void hr_ownership_send(struct hr_ownership *tenure, const struct hr_peer *peer, enum hr_peer_message_kind kind,
                        struct hr_span body);
@@ -189,9 +209,6 @@ void hr_ownership_assignment_peers(struct hr_ownership *tenure);
 /* By its last pulse, the peer holds what it is to own by the charter in force: it is asked for that, and no giver is.
  */
 void hr_ownership_note_held(struct hr_ownership *tenure, const struct hr_peer *peer);
-
-/* Nothing of the batches that are being copied is to go to the peer, or is awaited of it. */
-void hr_ownership_spare_copies(struct hr_peer *peer);
 
 /* The peer is in another life, or was not heard for long: it has no copies of this node's any more. */
 void hr_ownership_lose_copies(struct hr_ownership *tenure, struct hr_peer *peer);
