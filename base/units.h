@@ -8,6 +8,7 @@
 #ifndef HR_BASE_UNITS_H
 #define HR_BASE_UNITS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 typedef int64_t hr_ns;
@@ -61,6 +62,19 @@ static inline hr_ns hr_next_beat(hr_ns now, hr_ns every)
 static inline int64_t hr_ms_ceil(int64_t ns)
 {
     return ns / HR_NS_PER_MS + (ns % HR_NS_PER_MS != 0);
+}
+
+static inline bool hr_period_is_valid(uint64_t period_ns)
+{
+    return period_ns >= 1 && period_ns <= (uint64_t)HR_PERIOD_NS_MAX;
+}
+
+/* Subtracts down to 0 at most. Returns what was subtracted. */
+static inline uint64_t hr_subtract(uint64_t *from, uint64_t amount)
+{
+    amount = amount < *from ? amount : *from;
+    *from -= amount;
+    return amount;
 }
 
 #endif

@@ -1,3 +1,7 @@
 headroom_layer(limiter PURE
   FOLDERS . algorithm calendar persist policy share table
   USES hr_base)
+
+# All algorithms implement the same signatures, and none needs every parameter.
+file(GLOB algorithms CONFIGURE_DEPENDS algorithm/*.c)
+set_source_files_properties(${algorithms} PROPERTIES COMPILE_OPTIONS -Wno-unused-parameter)

@@ -83,8 +83,8 @@ static bool find_cells(struct hr_limiter *limiter)
         bool has_no_cell = hr_limiter_has_no_cell(touched->version);
         touched->cell = has_no_cell ? NULL : hr_table_find(&limiter->table, touched->id);
         cells += touched->cell == NULL && !has_no_cell;
-        log_blocks += touched->version->rule.algorithm == HR_SLIDING_LOG;
-        leases += touched->version->rule.algorithm == HR_CONCURRENCY;
+        log_blocks += hr_algorithm(touched->version->rule.algorithm)->has_log;
+        leases += hr_algorithm(touched->version->rule.algorithm)->has_leases;
     }
     limiter->draws_room = cells + log_blocks + leases > 0;
     return !limiter->draws_room ||
@@ -265,7 +265,7 @@ static void weigh(const struct hr_touched *touched, uint64_t cost, struct hr_con
     }
     if (!touched->fits) {
         weigh_denial(touched, row->retry_after_ms, decision);
-    } else if (touched->version->rule.algorithm == HR_LEAKY_BUCKET) {
+    } else if (hr_algorithm(touched->version->rule.algorithm)->delays) {
         int64_t wait_ms = delay_ms(touched, context);
         decision->delay_ms = wait_ms > decision->delay_ms ? wait_ms : decision->delay_ms;
     }
@@ -347,7 +347,7 @@ static void charge(struct hr_limiter *limiter, struct hr_touched *touched, const
         .counter = touched->id,
         .is_saved = hr_limiter_durability(limiter, touched->version) != HR_MEMORY,
     };
-    row->has_lease = touched->version->rule.algorithm == HR_CONCURRENCY;
+    row->has_lease = hr_algorithm(touched->version->rule.algorithm)->has_leases;
     if (row->has_lease) {
         struct hr_id128 name = hr_limiter_lease_name(limiter, request->serial, touched->version);
         row->lease = grant.lease = hr_lease_id_of(name, touched->id);
@@ -364,7 +364,7 @@ static void charge(struct hr_limiter *limiter, struct hr_touched *touched, const
  * whose leases are records of their own. */
 static bool is_reserved(const struct hr_limiter *limiter, const struct hr_touched *touched)
 {
-    return touched->limit->mode == HR_ENFORCE && touched->version->rule.algorithm != HR_CONCURRENCY &&
+    return touched->limit->mode == HR_ENFORCE && !hr_algorithm(touched->version->rule.algorithm)->has_leases &&
            hr_limiter_durability(limiter, touched->version) == HR_RESERVED;
 }
 
@@ -775,7 +775,7 @@ bool hr_limiter_is_yes_or_no(const struct hr_limiter *limiter, const struct hr_p
         const struct hr_version *version = version_of(limiter, prepared->limits[i]);
         enum hr_algorithm algorithm = version->rule.algorithm;
         is = limiter->set->limits[prepared->limits[i]].mode == HR_ENFORCE && version->cap.number == 0 &&
-             algorithm != HR_LEAKY_BUCKET && algorithm != HR_CONCURRENCY;
+             !hr_algorithm(algorithm)->delays && !hr_algorithm(algorithm)->has_leases;
     }
     return is;
 }
@@ -853,7 +853,7 @@ enum hr_err hr_limiter_refund_touched(struct hr_limiter *limiter, const struct h
         judge_any(limiter, touched, request->cost, false, &context);
         context.clock = &touched->version->clock;
         any |= request->cost > 0 && refund_stake(touched, request->cost, &context);
-        bool is_given = touched->cell != NULL && request->cost > 0 && rule->algorithm != HR_CONCURRENCY &&
+        bool is_given = touched->cell != NULL && request->cost > 0 && !hr_algorithm(rule->algorithm)->has_leases &&
                         !hr_state_is_untouched(touched->state, rule, &context);
         if (is_given) {
             write_back(touched);

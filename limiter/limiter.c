@@ -282,7 +282,7 @@ bool hr_limiter_release_serial(struct hr_limiter *limiter, uint64_t serial, stru
     now = hr_limiter_settle_now(limiter, now);
     for (uint32_t i = 0; limiter->set != NULL && i < limiter->set->limit_count; i++) {
         const struct hr_version *version = &limiter->versions.versions[limiter->versions.of_limit[i]];
-        bool has_leases = version->rule.algorithm == HR_CONCURRENCY;
+        bool has_leases = hr_algorithm(version->rule.algorithm)->has_leases;
         uint32_t lease =
             has_leases ? hr_lease_find_named(&limiter->leases, hr_limiter_lease_name(limiter, serial, version)) : 0;
         any |= lease != 0 && hr_limiter_release(limiter, limiter->leases.leases[lease].id, now);

@@ -83,12 +83,6 @@ static enum hr_err touch_part(struct hr_limiter *limiter, struct hr_counters par
 
 /* --- what was taken --- */
 
-/* A bucket's arrival time less this cost is what it would have been, were the cost not taken: take added just that. */
-static void note_bucket(const struct hr_gcra *gcra, const struct hr_rule *rule, struct hr_taken *taken)
-{
-    taken->before = hr_u128_sub_floor(gcra->arrival, hr_u128_mul(taken->cost, rule->period_ns));
-}
-
 /* A share's tokens are given back less what has come in since; an escrow's in the same window. */
 static void note_stake(const struct hr_touched *touched, struct hr_now now, struct hr_taken *taken)
 {
@@ -107,30 +101,13 @@ static void note_taken(struct hr_limiter *limiter, const struct hr_touched *touc
         note_stake(touched, (struct hr_now){.steady = now}, taken);
         return;
     }
-    const union hr_state *state = &touched->cell->state;
-    const struct hr_rule *rule = &touched->version->rule;
-    switch (rule->algorithm) {
-    case HR_TOKEN_BUCKET:
-    case HR_GCRA:
-    case HR_LEAKY_BUCKET:
-        note_bucket(&state->gcra, rule, taken);
-        taken->mark = now;
-        return;
-    case HR_FIXED_WINDOW:
-        taken->mark = state->fixed_window.index;
-        return;
-    case HR_SLIDING_WINDOW:
-        taken->mark = state->sliding_window.index;
-        return;
-    case HR_SLIDING_LOG:
-        taken->mark = now;
-        return;
-    case HR_QUOTA:
-        taken->mark = state->quota.period;
-        return;
-    case HR_CONCURRENCY:
+    const struct hr_algorithm_ops *ops = hr_algorithm(touched->version->rule.algorithm);
+    taken->mark = now;
+    if (row->has_lease) {
         taken->lease = row->lease;
-        return;
+    }
+    if (ops->mark != NULL) {
+        ops->mark(&touched->cell->state, &touched->version->rule, taken);
     }
 }
 
@@ -210,74 +187,6 @@ void hr_decision_weigh_row(struct hr_decision *decision, const struct hr_row *ro
 
 /* --- giving back --- */
 
-static struct hr_u128 greater(struct hr_u128 a, struct hr_u128 b)
-{
-    return hr_u128_le(a, b) ? b : a;
-}
-
-/* The cost has delayed every later arrival by as much, less the time for which the bucket would have stood full without
- * it: from `before` to now, if nobody else came. Others only shorten that, so no more is given back than is owed. */
-static bool give_bucket(struct hr_gcra *gcra, const struct hr_rule *rule, const struct hr_taken *taken, hr_ns now,
-                        struct hr_u128 *ret_owed)
-{
-    struct hr_u128 present = hr_u128_mul((uint64_t)now, rule->rate);
-    struct hr_u128 before = greater(taken->before, hr_u128_mul((uint64_t)taken->mark, rule->rate));
-    struct hr_u128 stood_full = hr_u128_sub_floor(present, before);
-    *ret_owed = hr_u128_sub_floor(hr_u128_mul(taken->cost, rule->period_ns), stood_full);
-    if (hr_u128_is_zero(*ret_owed)) {
-        return false;
-    }
-    gcra->arrival = greater(hr_u128_sub_floor(gcra->arrival, *ret_owed), present);
-    return true;
-}
-
-static bool give_from(uint64_t *used, uint64_t cost)
-{
-    *used -= *used < cost ? *used : cost;
-    return true;
-}
-
-/* The window before still weighs. */
-static bool give_sliding(struct hr_sliding_window *window, const struct hr_taken *taken)
-{
-    if (window->index == taken->mark) {
-        return give_from(&window->current, taken->cost);
-    }
-    return window->index == taken->mark + 1 && give_from(&window->previous, taken->cost);
-}
-
-static bool give_lease(struct hr_limiter *limiter, struct hr_concurrency *slots, struct hr_id128 lease)
-{
-    uint32_t index = hr_lease_find(&limiter->leases, lease);
-    if (index == 0) {
-        return false;
-    }
-    hr_concurrency_end(slots, &limiter->leases, index);
-    return true;
-}
-
-static bool give(struct hr_limiter *limiter, union hr_state *state, const struct hr_rule *rule,
-                 const struct hr_taken *taken, struct hr_u128 *ret_moved)
-{
-    switch (rule->algorithm) {
-    case HR_TOKEN_BUCKET:
-    case HR_GCRA:
-    case HR_LEAKY_BUCKET:
-        return give_bucket(&state->gcra, rule, taken, limiter->steady, ret_moved);
-    case HR_FIXED_WINDOW:
-        return state->fixed_window.index == taken->mark && give_from(&state->fixed_window.used, taken->cost);
-    case HR_SLIDING_WINDOW:
-        return give_sliding(&state->sliding_window, taken);
-    case HR_SLIDING_LOG:
-        return hr_sliding_log_give_back_at(&state->sliding_log, &limiter->logs, taken->cost, taken->mark);
-    case HR_QUOTA:
-        return state->quota.period == taken->mark && give_from(&state->quota.used, taken->cost);
-    case HR_CONCURRENCY:
-        return give_lease(limiter, &state->concurrency, taken->lease);
-    }
-    return false;
-}
-
 /* What has come in since the take would have overflowed without it, at worst: only the rest is owed. */
 static void give_share(struct hr_share *share, const struct hr_share_scale *scale, const struct hr_taken *taken,
                        hr_ns now)
@@ -330,7 +239,10 @@ struct hr_u128 hr_limiter_give_back(struct hr_limiter *limiter, const struct hr_
     bool is_same = version != NULL && hr_limiter_version_number(limiter, version) == taken->version;
     if (is_same) {
         version->tally.returned += !taken->is_trial;
-        if (give(limiter, &cell->state, &version->rule, taken, &moved)) {
+        if (hr_algorithm_is_bucket(version->rule.algorithm)) {
+            moved = hr_bucket_owed(&version->rule, taken, limiter->steady);
+        }
+        if (hr_algorithm(version->rule.algorithm)->undo(&cell->state, &version->rule, taken, &context)) {
             hr_limiter_note_change(limiter, cell, version);
         }
     }

@@ -18,6 +18,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/u128.h"
+#include "limiter/algorithm/algorithm.h"
 #include "limiter/limiter.h"
 
 /* One limit that a request touches: where it stands in the set in force, and which counter of it. */
@@ -42,17 +43,6 @@ struct hr_counter {
 struct hr_counters {
     const struct hr_counter *at;
     uint32_t count;
-};
-
-/* What one counter gave: enough to give it back. */
-struct hr_taken {
-    struct hr_id128 counter, lease; /* lease: where its limit counts slots */
-    uint64_t cost;
-    struct hr_u128 before; /* buckets: the arrival time without this cost, at the time of the take or later */
-    int64_t mark;          /* windows and quotas: the window's number; log, buckets: the time of the take */
-    uint16_t version;
-    bool is_trial;   /* not counted as admitted before it is kept */
-    uint32_t number; /* of a global cap's stake (allocation.h); else 0 */
 };
 
 /* Nothing is decided or consumed. HR_E_TOO_MANY: as for hr_limiter_check. */

@@ -1,6 +1,7 @@
 #include "limiter/algorithm/concurrency.h"
 
 #include "base/defect.h"
+#include "limiter/algorithm/algorithm.h"
 
 static void unlink_lease(struct hr_concurrency *slots, struct hr_lease_pool *pool, uint32_t index)
 {
@@ -57,23 +58,6 @@ void hr_concurrency_end(struct hr_concurrency *slots, struct hr_lease_pool *pool
     hr_lease_free(pool, lease);
 }
 
-void hr_concurrency_advance(struct hr_concurrency *slots, struct hr_lease_pool *pool, hr_ns now)
-{
-    while (slots->head != 0 && pool->leases[slots->head].expires_at <= now && !hr_defect(SLOT_STAYS)) {
-        hr_concurrency_end(slots, pool, slots->head);
-    }
-}
-
-uint64_t hr_concurrency_remaining(const struct hr_concurrency *slots, const struct hr_rule *rule)
-{
-    return rule->capacity > slots->held ? rule->capacity - slots->held : 0;
-}
-
-bool hr_concurrency_fits(const struct hr_concurrency *slots, const struct hr_rule *rule, uint64_t cost)
-{
-    return cost <= hr_concurrency_remaining(slots, rule);
-}
-
 void hr_concurrency_take(struct hr_concurrency *slots, const struct hr_rule *rule, struct hr_lease_pool *pool,
                          uint64_t cost, struct hr_grant grant, hr_ns now)
 {
@@ -87,24 +71,6 @@ void hr_concurrency_take(struct hr_concurrency *slots, const struct hr_rule *rul
     link_lease(slots, pool, index);
     hr_lease_mark_changed(pool, index);
     slots->held += cost;
-}
-
-/* Each lease holds at least one slot, so this walks at most `cost` of them (more only after N was lowered). */
-int64_t hr_concurrency_retry_ms(const struct hr_concurrency *slots, const struct hr_rule *rule,
-                                const struct hr_lease_pool *pool, uint64_t cost, hr_ns now)
-{
-    uint64_t needed = slots->held - (rule->capacity - cost);
-    uint32_t index = slots->head;
-    while (pool->leases[index].slots < needed) {
-        needed -= pool->leases[index].slots;
-        index = pool->leases[index].next;
-    }
-    return hr_ms_ceil(pool->leases[index].expires_at - now);
-}
-
-int64_t hr_concurrency_reset_ms(const struct hr_concurrency *slots, const struct hr_lease_pool *pool, hr_ns now)
-{
-    return slots->tail == 0 ? 0 : hr_ms_ceil(pool->leases[slots->tail].expires_at - now);
 }
 
 void hr_concurrency_renew(struct hr_concurrency *slots, const struct hr_rule *rule, struct hr_lease_pool *pool,
@@ -122,3 +88,67 @@ void hr_concurrency_clear(struct hr_concurrency *slots, struct hr_lease_pool *po
         hr_concurrency_end(slots, pool, slots->head);
     }
 }
+
+static void advance(union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
+{
+    while (state->concurrency.head != 0 &&
+           context->leases->leases[state->concurrency.head].expires_at <= context->now.steady &&
+           !hr_defect(SLOT_STAYS)) {
+        hr_concurrency_end(&state->concurrency, context->leases, state->concurrency.head);
+    }
+}
+
+static uint64_t spent(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
+{
+    return state->concurrency.held;
+}
+
+static void take(union hr_state *state, const struct hr_rule *rule, uint64_t cost, struct hr_grant grant,
+                 const struct hr_context *context)
+{
+    hr_concurrency_take(&state->concurrency, rule, context->leases, cost, grant, context->now.steady);
+}
+
+/* If no lease is renewed. Walks at most `cost` leases (more only after N was lowered). */
+static int64_t retry_ms(const union hr_state *state, const struct hr_rule *rule, uint64_t cost,
+                        const struct hr_context *context)
+{
+    uint64_t needed = state->concurrency.held - (rule->capacity - cost);
+    uint32_t index = state->concurrency.head;
+    while (context->leases->leases[index].slots < needed) {
+        needed -= context->leases->leases[index].slots;
+        index = context->leases->leases[index].next;
+    }
+    return hr_ms_ceil(context->leases->leases[index].expires_at - context->now.steady);
+}
+
+static int64_t reset_ms(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
+{
+    return hr_ms_ceil(context->leases->leases[state->concurrency.tail].expires_at - context->now.steady);
+}
+
+static bool undo(union hr_state *state, const struct hr_rule *rule, const struct hr_taken *taken,
+                 const struct hr_context *context)
+{
+    uint32_t lease = hr_lease_find(context->leases, taken->lease);
+    if (lease != 0) {
+        hr_concurrency_end(&state->concurrency, context->leases, lease);
+    }
+    return lease != 0;
+}
+
+static void clear(union hr_state *state, const struct hr_context *context)
+{
+    hr_concurrency_clear(&state->concurrency, context->leases);
+}
+
+const struct hr_algorithm_ops hr_concurrency_ops = {.form = HR_FORM_SLOTS,
+                                                    .allocation = HR_ALLOCATION_GUARD,
+                                                    .has_leases = true,
+                                                    .advance = advance,
+                                                    .spent = spent,
+                                                    .take = take,
+                                                    .retry_ms = retry_ms,
+                                                    .reset_ms = reset_ms,
+                                                    .undo = undo,
+                                                    .clear = clear};

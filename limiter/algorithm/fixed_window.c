@@ -1,48 +1,92 @@
-#include "limiter/algorithm/fixed_window.h"
+/* Fixed window: N in each window [kP, (k+1)P) of Unix time, on the steady clock. */
+#include "limiter/algorithm/algorithm.h"
 
 static int64_t index_at(const struct hr_rule *rule, hr_ns now)
 {
     return now / (int64_t)rule->period_ns;
 }
 
-void hr_fixed_window_advance(struct hr_fixed_window *window, const struct hr_rule *rule, hr_ns now)
+static void advance(union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
 {
-    int64_t index = index_at(rule, now);
-    if (window->index != index) {
-        *window = (struct hr_fixed_window){.index = index};
+    int64_t index = index_at(rule, context->now.steady);
+    if (state->fixed_window.index != index) {
+        state->fixed_window = (struct hr_fixed_window){.index = index};
     }
 }
 
-/* Subtractions, for a sum of used and cost need not be formed: used may be above N after N was lowered. */
-bool hr_fixed_window_fits(const struct hr_fixed_window *window, const struct hr_rule *rule, uint64_t cost)
+static uint64_t spent(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
 {
-    return cost <= hr_fixed_window_remaining(window, rule);
+    return state->fixed_window.used;
 }
 
-void hr_fixed_window_take(struct hr_fixed_window *window, uint64_t cost)
+static void take(union hr_state *state, const struct hr_rule *rule, uint64_t cost, struct hr_grant grant,
+                 const struct hr_context *context)
 {
-    window->used += cost;
+    state->fixed_window.used += cost;
 }
 
-void hr_fixed_window_give_back(struct hr_fixed_window *window, uint64_t cost)
+static void give_back(union hr_state *state, const struct hr_rule *rule, uint64_t cost,
+                      const struct hr_context *context)
 {
-    window->used = window->used > cost ? window->used - cost : 0;
+    hr_subtract(&state->fixed_window.used, cost);
 }
 
-uint64_t hr_fixed_window_remaining(const struct hr_fixed_window *window, const struct hr_rule *rule)
+static int64_t reset_ms(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
 {
-    return rule->capacity > window->used ? rule->capacity - window->used : 0;
+    return hr_ms_ceil((int64_t)rule->period_ns -
+                      (context->now.steady - state->fixed_window.index * (int64_t)rule->period_ns));
 }
 
-int64_t hr_fixed_window_end_ms(const struct hr_fixed_window *window, const struct hr_rule *rule, hr_ns now)
+/* What the old window admitted stays charged to the new one. */
+static void adopt(union hr_state *state, const struct hr_rule *from, const struct hr_rule *to, int64_t to_period,
+                  const struct hr_context *context)
 {
-    int64_t begin = window->index * (int64_t)rule->period_ns;
-    return hr_ms_ceil((int64_t)rule->period_ns - (now - begin));
+    advance(state, from, context);
+    state->fixed_window.index = index_at(to, context->now.steady);
 }
 
-void hr_fixed_window_adopt(struct hr_fixed_window *window, const struct hr_rule *from, const struct hr_rule *to,
-                           hr_ns now)
+static void mark(const union hr_state *state, const struct hr_rule *rule, struct hr_taken *taken)
 {
-    hr_fixed_window_advance(window, from, now);
-    window->index = index_at(to, now);
+    taken->mark = state->fixed_window.index;
 }
+
+static bool undo(union hr_state *state, const struct hr_rule *rule, const struct hr_taken *taken,
+                 const struct hr_context *context)
+{
+    return state->fixed_window.index == taken->mark && hr_subtract(&state->fixed_window.used, taken->cost) > 0;
+}
+
+static void save(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context,
+                 struct hr_counter_snapshot *snapshot)
+{
+    snapshot->words[0] = (uint64_t)state->fixed_window.index;
+    snapshot->words[1] = state->fixed_window.used;
+}
+
+static bool is_valid(const struct hr_counter_snapshot *snapshot)
+{
+    return hr_period_is_valid(snapshot->period_ns) && snapshot->words[0] <= (uint64_t)HR_TIME_NS_MAX &&
+           snapshot->words[1] <= HR_COST_MAX;
+}
+
+static void restore(union hr_state *state, const struct hr_rule *rule, const struct hr_restoring *saved,
+                    const struct hr_context *context)
+{
+    bool is_current = (int64_t)saved->snapshot->words[0] == index_at(&saved->rule, saved->old_now);
+    state->fixed_window.index = index_at(rule, context->now.steady);
+    state->fixed_window.used = is_current ? saved->snapshot->words[1] : 0;
+}
+
+const struct hr_algorithm_ops hr_fixed_window_ops = {.form = HR_FORM_WINDOW,
+                                                     .allocation = HR_ALLOCATION_ESCROW,
+                                                     .advance = advance,
+                                                     .spent = spent,
+                                                     .take = take,
+                                                     .give_back = give_back,
+                                                     .reset_ms = reset_ms,
+                                                     .adopt = adopt,
+                                                     .mark = mark,
+                                                     .undo = undo,
+                                                     .save = save,
+                                                     .is_valid = is_valid,
+                                                     .restore = restore};

@@ -1,6 +1,7 @@
 #include "limiter/algorithm/quota.h"
 
 #include "base/defect.h"
+#include "limiter/algorithm/algorithm.h"
 
 static int64_t wall_s(struct hr_wall wall)
 {
@@ -35,60 +36,109 @@ static int64_t entry_period(const struct hr_quota_clock *clock)
     return clock->has_floor && clock->floor > clock->current.number ? clock->floor : clock->current.number;
 }
 
-void hr_quota_advance(struct hr_quota *quota, const struct hr_quota_clock *clock)
+static uint64_t zone_id(const struct hr_rule *rule)
 {
-    int64_t entry = entry_period(clock);
-    bool is_new = quota->period == 0 && quota->used == 0;
+    return rule->zone == NULL ? 0 : rule->zone->digest;
+}
+
+/* Enters the clock's period unless the counter is in a later one. */
+static void advance(union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
+{
+    int64_t entry = entry_period(context->clock);
+    bool is_new = state->quota.period == 0 && state->quota.used == 0;
     if (hr_defect(QUOTA_REOPENS)) {
-        entry = clock->current.number;
-        is_new = quota->period != entry;
+        entry = context->clock->current.number;
+        is_new = state->quota.period != entry;
     }
-    if (quota->period < entry || is_new) {
-        *quota = (struct hr_quota){.period = entry};
-    }
-}
-
-/* Subtractions, for used may be above the quota after the quota was lowered. */
-uint64_t hr_quota_remaining(const struct hr_quota *quota, const struct hr_rule *rule)
-{
-    return rule->capacity > quota->used ? rule->capacity - quota->used : 0;
-}
-
-bool hr_quota_fits(const struct hr_quota *quota, const struct hr_rule *rule, uint64_t cost)
-{
-    return cost <= hr_quota_remaining(quota, rule);
-}
-
-void hr_quota_take(struct hr_quota *quota, uint64_t cost)
-{
-    quota->used += cost;
-}
-
-void hr_quota_give_back(struct hr_quota *quota, uint64_t cost)
-{
-    quota->used = quota->used > cost ? quota->used - cost : 0;
-}
-
-bool hr_quota_is_untouched(const struct hr_quota *quota, const struct hr_quota_clock *clock)
-{
-    return quota->used == 0 || quota->period < entry_period(clock);
-}
-
-int64_t hr_quota_end_ms(const struct hr_quota *quota, const struct hr_rule *rule, const struct hr_quota_clock *clock,
-                        struct hr_wall wall)
-{
-    struct hr_period period = clock->current;
-    if (quota->period != period.number) {
-        period = hr_period_numbered(rule->zone, rule->unit, quota->period);
-    }
-    int64_t seconds = period.end_s - wall_s(wall); /* apart from the rest, for end_s may lie past HR_TIME_NS_MAX */
-    return seconds * (HR_NS_PER_S / HR_NS_PER_MS) - wall.ns % HR_NS_PER_S / HR_NS_PER_MS;
-}
-
-void hr_quota_adopt(struct hr_quota *quota, const struct hr_quota_clock *from, int64_t to)
-{
-    if (to != HR_PERIOD_SAME) {
-        hr_quota_advance(quota, from);
-        quota->period = to;
+    if (state->quota.period < entry || is_new) {
+        state->quota = (struct hr_quota){.period = entry};
     }
 }
+
+/* Also right before advance, which a quota gets only when it is charged. */
+static uint64_t spent(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
+{
+    return state->quota.period < entry_period(context->clock) ? 0 : state->quota.used;
+}
+
+static void take(union hr_state *state, const struct hr_rule *rule, uint64_t cost, struct hr_grant grant,
+                 const struct hr_context *context)
+{
+    state->quota.used += cost;
+}
+
+static void give_back(union hr_state *state, const struct hr_rule *rule, uint64_t cost,
+                      const struct hr_context *context)
+{
+    hr_subtract(&state->quota.used, cost);
+}
+
+static int64_t reset_ms(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
+{
+    struct hr_period period = context->clock->current;
+    if (state->quota.period != period.number) {
+        period = hr_period_numbered(rule->zone, rule->unit, state->quota.period);
+    }
+    int64_t seconds = period.end_s - wall_s(context->now.wall); /* end_s may lie past HR_TIME_NS_MAX */
+    return seconds * (HR_NS_PER_S / HR_NS_PER_MS) - context->now.wall.ns % HR_NS_PER_S / HR_NS_PER_MS;
+}
+
+static void adopt(union hr_state *state, const struct hr_rule *from, const struct hr_rule *to, int64_t to_period,
+                  const struct hr_context *context)
+{
+    if (to_period != HR_PERIOD_SAME) {
+        advance(state, from, context);
+        state->quota.period = to_period;
+    }
+}
+
+static void mark(const union hr_state *state, const struct hr_rule *rule, struct hr_taken *taken)
+{
+    taken->mark = state->quota.period;
+}
+
+static bool undo(union hr_state *state, const struct hr_rule *rule, const struct hr_taken *taken,
+                 const struct hr_context *context)
+{
+    return state->quota.period == taken->mark && hr_subtract(&state->quota.used, taken->cost) > 0;
+}
+
+/* A period's number means nothing without its unit and zone. */
+static void save(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context,
+                 struct hr_counter_snapshot *snapshot)
+{
+    snapshot->rate = (uint64_t)rule->unit;
+    snapshot->period_ns = zone_id(rule);
+    snapshot->words[0] = (uint64_t)state->quota.period;
+    snapshot->words[1] = state->quota.used;
+}
+
+/* Hours are numbered in seconds, longer periods lower; a zone west of Greenwich begins its first before 1970. */
+static bool is_valid(const struct hr_counter_snapshot *snapshot)
+{
+    int64_t period = (int64_t)snapshot->words[0];
+    return snapshot->words[1] <= HR_COST_MAX && period > -2 * HR_S_PER_DAY && period <= HR_TIME_NS_MAX / HR_NS_PER_S;
+}
+
+static void restore(union hr_state *state, const struct hr_rule *rule, const struct hr_restoring *saved,
+                    const struct hr_context *context)
+{
+    const struct hr_counter_snapshot *snapshot = saved->snapshot;
+    bool is_same = snapshot->rate == (uint64_t)rule->unit && snapshot->period_ns == zone_id(rule);
+    state->quota.period = is_same ? (int64_t)snapshot->words[0] : context->clock->current.number;
+    state->quota.used = snapshot->words[1];
+}
+
+const struct hr_algorithm_ops hr_quota_ops = {.form = HR_FORM_QUOTA,
+                                              .allocation = HR_ALLOCATION_ESCROW,
+                                              .advance = advance,
+                                              .spent = spent,
+                                              .take = take,
+                                              .give_back = give_back,
+                                              .reset_ms = reset_ms,
+                                              .adopt = adopt,
+                                              .mark = mark,
+                                              .undo = undo,
+                                              .save = save,
+                                              .is_valid = is_valid,
+                                              .restore = restore};

@@ -2,6 +2,9 @@
 
 #include <assert.h>
 
+#include "base/defect.h"
+#include "limiter/algorithm/algorithm.h"
+
 static_assert(sizeof(struct hr_log_block) == 256, "four cache lines");
 
 void hr_log_pool_init(struct hr_log_pool *pool, struct hr_log_block *blocks, uint32_t block_count)
@@ -63,16 +66,6 @@ void hr_sliding_log_advance(struct hr_sliding_log *log, const struct hr_rule *ru
     while (log->head != 0 && expire_block(&pool->blocks[log->head], &log->used, expired_at)) {
         drop_oldest_block(log, pool);
     }
-}
-
-uint64_t hr_sliding_log_remaining(const struct hr_sliding_log *log, const struct hr_rule *rule)
-{
-    return rule->capacity > log->used ? rule->capacity - log->used : 0;
-}
-
-bool hr_sliding_log_fits(const struct hr_sliding_log *log, const struct hr_rule *rule, uint64_t cost)
-{
-    return cost <= hr_sliding_log_remaining(log, rule);
 }
 
 /* The entry that an admission at now can be added to, or NULL. */
@@ -202,37 +195,6 @@ static void remove_entry(struct hr_log_block *block, uint32_t slot)
     block->count--;
 }
 
-bool hr_sliding_log_give_back_at(struct hr_sliding_log *log, struct hr_log_pool *pool, uint64_t cost, hr_ns at)
-{
-    uint32_t before = 0, index = log->head;
-    while (index != 0 && ends_before(&pool->blocks[index], at)) {
-        before = index;
-        index = pool->blocks[index].next;
-    }
-    if (index == 0) {
-        return false;
-    }
-    struct hr_log_block *block = &pool->blocks[index];
-    uint32_t slot = block->first;
-    while (block->at_ns[slot] < at) {
-        slot++; /* the block does not end before `at` */
-    }
-    if (block->at_ns[slot] != at) {
-        return false;
-    }
-    uint32_t given = cost < block->cost[slot] ? (uint32_t)cost : block->cost[slot];
-    block->cost[slot] -= given;
-    block->cost_sum -= given;
-    log->used -= given;
-    if (block->cost[slot] == 0) {
-        remove_entry(block, slot);
-    }
-    if (block->count == 0) {
-        unlink_block(log, pool, before, index);
-    }
-    return true;
-}
-
 /* The time of the entry with which the oldest entries together cost at least `needed` (1 to used). */
 static hr_ns time_of_oldest(const struct hr_sliding_log *log, const struct hr_log_pool *pool, uint64_t needed)
 {
@@ -247,24 +209,6 @@ static hr_ns time_of_oldest(const struct hr_sliding_log *log, const struct hr_lo
         slot++;
     }
     return block->at_ns[slot];
-}
-
-int64_t hr_sliding_log_retry_ms(const struct hr_sliding_log *log, const struct hr_rule *rule,
-                                const struct hr_log_pool *pool, uint64_t cost, hr_ns now)
-{
-    uint64_t room = rule->capacity - cost;
-    return hr_ms_ceil(time_of_oldest(log, pool, log->used - room) + (hr_ns)rule->period_ns - now);
-}
-
-int64_t hr_sliding_log_reset_ms(const struct hr_sliding_log *log, const struct hr_rule *rule,
-                                const struct hr_log_pool *pool, hr_ns now)
-{
-    if (log->used == 0) {
-        return 0;
-    }
-    const struct hr_log_block *block = &pool->blocks[log->tail];
-    hr_ns newest = block->at_ns[block->first + block->count - 1];
-    return hr_ms_ceil(newest + (hr_ns)rule->period_ns - now);
 }
 
 static uint32_t entry_count(const struct hr_sliding_log *log, const struct hr_log_pool *pool)
@@ -297,3 +241,120 @@ void hr_sliding_log_clear(struct hr_sliding_log *log, struct hr_log_pool *pool)
         drop_oldest_block(log, pool);
     }
 }
+
+static void advance(union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
+{
+    hr_ns now = context->now.steady + (hr_defect(LOG_FORGETS) ? (hr_ns)rule->period_ns / 2 : 0);
+    hr_sliding_log_advance(&state->sliding_log, rule, context->logs, now);
+}
+
+static uint64_t spent(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
+{
+    return state->sliding_log.used;
+}
+
+static void take(union hr_state *state, const struct hr_rule *rule, uint64_t cost, struct hr_grant grant,
+                 const struct hr_context *context)
+{
+    hr_sliding_log_take(&state->sliding_log, context->logs, cost, context->now.steady);
+}
+
+static void give_back(union hr_state *state, const struct hr_rule *rule, uint64_t cost,
+                      const struct hr_context *context)
+{
+    hr_sliding_log_give_back(&state->sliding_log, context->logs, cost);
+}
+
+/* Until enough of the oldest entries have expired. O(blocks), O(1) for a cost of 1. */
+static int64_t retry_ms(const union hr_state *state, const struct hr_rule *rule, uint64_t cost,
+                        const struct hr_context *context)
+{
+    hr_ns at = time_of_oldest(&state->sliding_log, context->logs, state->sliding_log.used - (rule->capacity - cost));
+    return hr_ms_ceil(at + (hr_ns)rule->period_ns - context->now.steady);
+}
+
+static int64_t reset_ms(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
+{
+    const struct hr_log_block *block = &context->logs->blocks[state->sliding_log.tail];
+    return hr_ms_ceil(block->at_ns[block->first + block->count - 1] + (hr_ns)rule->period_ns - context->now.steady);
+}
+
+static bool undo(union hr_state *state, const struct hr_rule *rule, const struct hr_taken *taken,
+                 const struct hr_context *context)
+{
+    struct hr_sliding_log *log = &state->sliding_log;
+    struct hr_log_pool *pool = context->logs;
+    hr_ns at = taken->mark;
+    uint32_t before = 0, index = log->head;
+    while (index != 0 && ends_before(&pool->blocks[index], at)) {
+        before = index;
+        index = pool->blocks[index].next;
+    }
+    if (index == 0) {
+        return false;
+    }
+    struct hr_log_block *block = &pool->blocks[index];
+    uint32_t slot = block->first;
+    while (block->at_ns[slot] < at) {
+        slot++; /* the block does not end before `at` */
+    }
+    if (block->at_ns[slot] != at) {
+        return false;
+    }
+    uint32_t given = taken->cost < block->cost[slot] ? (uint32_t)taken->cost : block->cost[slot];
+    block->cost[slot] -= given;
+    block->cost_sum -= given;
+    log->used -= given;
+    if (block->cost[slot] == 0) {
+        remove_entry(block, slot);
+    }
+    if (block->count == 0) {
+        unlink_block(log, pool, before, index);
+    }
+    return true;
+}
+
+static void clear(union hr_state *state, const struct hr_context *context)
+{
+    hr_sliding_log_clear(&state->sliding_log, context->logs);
+}
+
+static void save(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context,
+                 struct hr_counter_snapshot *snapshot)
+{
+    snapshot->entry_count = hr_sliding_log_save(&state->sliding_log, context->logs, context->now.steady,
+                                                snapshot->entries, HR_SNAPSHOT_ENTRIES_MAX);
+}
+
+static bool is_valid(const struct hr_counter_snapshot *snapshot)
+{
+    return snapshot->entry_count <= HR_SNAPSHOT_ENTRIES_MAX;
+}
+
+static void restore(union hr_state *state, const struct hr_rule *rule, const struct hr_restoring *saved,
+                    const struct hr_context *context)
+{
+    uint64_t room = HR_LOG_LIMIT_MAX;
+    for (uint32_t i = 0; i < saved->snapshot->entry_count; i++) {
+        const struct hr_entry_snapshot *entry = &saved->snapshot->entries[i];
+        hr_ns at = entry->age_ns < (uint64_t)saved->at ? saved->at - (hr_ns)entry->age_ns : 0;
+        if (entry->cost > 0 && entry->cost <= room && at + (hr_ns)rule->period_ns > context->now.steady) {
+            hr_sliding_log_take(&state->sliding_log, context->logs, entry->cost, at);
+            room -= entry->cost;
+        }
+    }
+}
+
+const struct hr_algorithm_ops hr_sliding_log_ops = {.form = HR_FORM_WINDOW,
+                                                    .has_log = true,
+                                                    .advance = advance,
+                                                    .spent = spent,
+                                                    .take = take,
+                                                    .give_back = give_back,
+                                                    .retry_ms = retry_ms,
+                                                    .reset_ms = reset_ms,
+                                                    .undo = undo,
+                                                    .clear = clear,
+                                                    .save = save,
+                                                    .is_valid = is_valid,
+                                                    .restore = restore};

@@ -4,7 +4,7 @@
  * and last block. An entry costs at least 1, so a log has at most N <= HR_LOG_LIMIT_MAX of them; entries of one instant
  * are one entry. Block 0 is no block: a zero-filled state is an empty log.
  *
- * Thread: the caller's. Pure. Same conditions as fixed_window.h. */
+ * Thread: the caller's. Pure. Conditions as in algorithm.h. */
 #ifndef HR_LIMITER_ALGORITHM_SLIDING_LOG_H
 #define HR_LIMITER_ALGORITHM_SLIDING_LOG_H
 
@@ -45,7 +45,6 @@ uint32_t hr_log_pool_available(const struct hr_log_pool *pool);
 /* Drops what is P old. */
 void hr_sliding_log_advance(struct hr_sliding_log *log, const struct hr_rule *rule, struct hr_log_pool *pool,
                             hr_ns now);
-bool hr_sliding_log_fits(const struct hr_sliding_log *log, const struct hr_rule *rule, uint64_t cost);
 
 /* Would take need a block? */
 bool hr_sliding_log_needs_block(const struct hr_sliding_log *log, const struct hr_log_pool *pool, hr_ns now);
@@ -55,17 +54,6 @@ void hr_sliding_log_take(struct hr_sliding_log *log, struct hr_log_pool *pool, u
 
 /* Gives cost back, of the newest entries first; never above untouched. O(blocks) for each block that it empties. */
 void hr_sliding_log_give_back(struct hr_sliding_log *log, struct hr_log_pool *pool, uint64_t cost);
-
-/* Gives back what was taken at that instant; false: the entry is not there any more. O(blocks). */
-bool hr_sliding_log_give_back_at(struct hr_sliding_log *log, struct hr_log_pool *pool, uint64_t cost, hr_ns at);
-uint64_t hr_sliding_log_remaining(const struct hr_sliding_log *log, const struct hr_rule *rule);
-
-/* Until cost (1 to N, does not fit) fits: until enough of the oldest entries are P old. O(blocks), O(1) for a cost
- * of 1. */
-int64_t hr_sliding_log_retry_ms(const struct hr_sliding_log *log, const struct hr_rule *rule,
-                                const struct hr_log_pool *pool, uint64_t cost, hr_ns now);
-int64_t hr_sliding_log_reset_ms(const struct hr_sliding_log *log, const struct hr_rule *rule,
-                                const struct hr_log_pool *pool, hr_ns now);
 
 /* The log as at most `most` (1 or more) entries, oldest first; neighbours are joined at the time of the younger, so
  * that none ends before its time. Returns how many. */

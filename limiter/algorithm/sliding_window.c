@@ -1,13 +1,15 @@
-#include "limiter/algorithm/sliding_window.h"
-
-#include "base/u128.h"
+/* Sliding window: the previous window counts by the part of it that the last P still covers. With e the time since the
+ * current window began, a cost c fits if previous x (P - e) + (current + c) x P <= N x P. Each product is below 2^108.
+ * The left side never grows while nothing is taken, so a wait once served stays served. */
+#include "base/defect.h"
+#include "limiter/algorithm/algorithm.h"
 
 static uint64_t elapsed_ns(const struct hr_rule *rule, hr_ns now)
 {
     return (uint64_t)now % rule->period_ns;
 }
 
-void hr_sliding_window_advance(struct hr_sliding_window *window, const struct hr_rule *rule, hr_ns now)
+static void slide(struct hr_sliding_window *window, const struct hr_rule *rule, hr_ns now)
 {
     int64_t index = now / (int64_t)rule->period_ns;
     if (index == window->index) {
@@ -24,33 +26,6 @@ static struct hr_u128 weight(const struct hr_sliding_window *window, const struc
     return hr_u128_add(previous, hr_u128_mul(window->current, rule->period_ns));
 }
 
-bool hr_sliding_window_fits(const struct hr_sliding_window *window, const struct hr_rule *rule, uint64_t cost,
-                            hr_ns now)
-{
-    struct hr_u128 after = hr_u128_add(weight(window, rule, now), hr_u128_mul(cost, rule->period_ns));
-    return hr_u128_le(after, hr_u128_mul(rule->capacity, rule->period_ns));
-}
-
-void hr_sliding_window_take(struct hr_sliding_window *window, uint64_t cost)
-{
-    window->current += cost;
-}
-
-void hr_sliding_window_give_back(struct hr_sliding_window *window, uint64_t cost)
-{
-    uint64_t to_current = cost < window->current ? cost : window->current;
-    window->current -= to_current;
-    cost -= to_current;
-    window->previous = window->previous > cost ? window->previous - cost : 0;
-}
-
-uint64_t hr_sliding_window_remaining(const struct hr_sliding_window *window, const struct hr_rule *rule, hr_ns now)
-{
-    struct hr_u128 full = hr_u128_mul(rule->capacity, rule->period_ns);
-    struct hr_u128 room = hr_u128_sub_floor(full, weight(window, rule, now));
-    return hr_u128_saturate(hr_u128_div(room, rule->period_ns), rule->capacity);
-}
-
 /* The least e in [0, P] at which a window before of `weighing` leaves `room`: weighing x (P - e) <= room x P. */
 static int64_t least_elapsed_ns(uint64_t weighing, uint64_t room, uint64_t period_ns)
 {
@@ -61,36 +36,10 @@ static int64_t least_elapsed_ns(uint64_t weighing, uint64_t room, uint64_t perio
     return (int64_t)(period_ns - covered_max.lo); /* room < weighing, so covered_max < P fits a word */
 }
 
-int64_t hr_sliding_window_retry_ms(const struct hr_sliding_window *window, const struct hr_rule *rule, uint64_t cost,
-                                   hr_ns now)
+/* Under another period, what still weighs now is charged to the current window, rounded up. */
+static void restate(struct hr_sliding_window *window, const struct hr_rule *from, const struct hr_rule *to, hr_ns now)
 {
-    uint64_t room = rule->capacity - cost;
-    int64_t elapsed = (int64_t)elapsed_ns(rule, now);
-    if (window->current <= room) { /* it will fit before this window is over, or just as it ends */
-        return hr_ms_ceil(least_elapsed_ns(window->previous, room - window->current, rule->period_ns) - elapsed);
-    }
-    int64_t this_window = (int64_t)rule->period_ns - elapsed;
-    return hr_ms_ceil(this_window + least_elapsed_ns(window->current, room, rule->period_ns));
-}
-
-int64_t hr_sliding_window_reset_ms(const struct hr_sliding_window *window, const struct hr_rule *rule, hr_ns now)
-{
-    if (hr_sliding_window_is_untouched(window)) {
-        return 0;
-    }
-    int64_t this_window = (int64_t)(rule->period_ns - elapsed_ns(rule, now));
-    return hr_ms_ceil(window->current == 0 ? this_window : this_window + (int64_t)rule->period_ns);
-}
-
-bool hr_sliding_window_is_untouched(const struct hr_sliding_window *window)
-{
-    return window->previous == 0 && window->current == 0;
-}
-
-void hr_sliding_window_adopt(struct hr_sliding_window *window, const struct hr_rule *from, const struct hr_rule *to,
-                             hr_ns now)
-{
-    hr_sliding_window_advance(window, from, now);
+    slide(window, from, now);
     if (from->period_ns == to->period_ns) {
         return;
     }
@@ -100,3 +49,108 @@ void hr_sliding_window_adopt(struct hr_sliding_window *window, const struct hr_r
         .current = hr_u128_saturate(weighs, HR_COST_MAX),
     };
 }
+
+static void advance(union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
+{
+    slide(&state->sliding_window, rule, context->now.steady);
+    if (hr_defect(WINDOW_FORGETS)) {
+        state->sliding_window.previous = 0;
+    }
+}
+
+static uint64_t spent(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
+{
+    struct hr_u128 both = weight(&state->sliding_window, rule, context->now.steady);
+    return hr_u128_saturate(hr_u128_div_ceil(both, rule->period_ns), HR_COST_MAX);
+}
+
+static void take(union hr_state *state, const struct hr_rule *rule, uint64_t cost, struct hr_grant grant,
+                 const struct hr_context *context)
+{
+    state->sliding_window.current += cost;
+}
+
+static void give_back(union hr_state *state, const struct hr_rule *rule, uint64_t cost,
+                      const struct hr_context *context)
+{
+    cost -= hr_subtract(&state->sliding_window.current, cost);
+    hr_subtract(&state->sliding_window.previous, cost);
+}
+
+static int64_t retry_ms(const union hr_state *state, const struct hr_rule *rule, uint64_t cost,
+                        const struct hr_context *context)
+{
+    const struct hr_sliding_window *window = &state->sliding_window;
+    uint64_t room = rule->capacity - cost;
+    int64_t elapsed = (int64_t)elapsed_ns(rule, context->now.steady);
+    if (window->current <= room) { /* it will fit before this window is over, or just as it ends */
+        return hr_ms_ceil(least_elapsed_ns(window->previous, room - window->current, rule->period_ns) - elapsed);
+    }
+    int64_t this_window = (int64_t)rule->period_ns - elapsed;
+    return hr_ms_ceil(this_window + least_elapsed_ns(window->current, room, rule->period_ns));
+}
+
+static int64_t reset_ms(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
+{
+    int64_t this_window = (int64_t)(rule->period_ns - elapsed_ns(rule, context->now.steady));
+    return hr_ms_ceil(state->sliding_window.current == 0 ? this_window : this_window + (int64_t)rule->period_ns);
+}
+
+static void adopt(union hr_state *state, const struct hr_rule *from, const struct hr_rule *to, int64_t to_period,
+                  const struct hr_context *context)
+{
+    restate(&state->sliding_window, from, to, context->now.steady);
+}
+
+static void mark(const union hr_state *state, const struct hr_rule *rule, struct hr_taken *taken)
+{
+    taken->mark = state->sliding_window.index;
+}
+
+static bool undo(union hr_state *state, const struct hr_rule *rule, const struct hr_taken *taken,
+                 const struct hr_context *context)
+{
+    struct hr_sliding_window *window = &state->sliding_window;
+    if (window->index == taken->mark) {
+        return hr_subtract(&window->current, taken->cost) > 0;
+    }
+    return window->index == taken->mark + 1 && hr_subtract(&window->previous, taken->cost) > 0;
+}
+
+static void save(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context,
+                 struct hr_counter_snapshot *snapshot)
+{
+    snapshot->words[0] = (uint64_t)state->sliding_window.index;
+    snapshot->words[1] = state->sliding_window.previous;
+    snapshot->words[2] = state->sliding_window.current;
+}
+
+static bool is_valid(const struct hr_counter_snapshot *snapshot)
+{
+    return hr_period_is_valid(snapshot->period_ns) && snapshot->words[0] <= (uint64_t)HR_TIME_NS_MAX &&
+           snapshot->words[1] <= HR_COST_MAX && snapshot->words[2] <= HR_COST_MAX;
+}
+
+static void restore(union hr_state *state, const struct hr_rule *rule, const struct hr_restoring *saved,
+                    const struct hr_context *context)
+{
+    const uint64_t *words = saved->snapshot->words;
+    state->sliding_window = (struct hr_sliding_window){(int64_t)words[0], words[1], words[2]};
+    restate(&state->sliding_window, &saved->rule, rule, saved->old_now);
+    state->sliding_window.index = context->now.steady / (int64_t)rule->period_ns;
+}
+
+const struct hr_algorithm_ops hr_sliding_window_ops = {.form = HR_FORM_WINDOW,
+                                                       .allocation = HR_ALLOCATION_GUARD,
+                                                       .advance = advance,
+                                                       .spent = spent,
+                                                       .take = take,
+                                                       .give_back = give_back,
+                                                       .retry_ms = retry_ms,
+                                                       .reset_ms = reset_ms,
+                                                       .adopt = adopt,
+                                                       .mark = mark,
+                                                       .undo = undo,
+                                                       .save = save,
+                                                       .is_valid = is_valid,
+                                                       .restore = restore};

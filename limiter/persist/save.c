@@ -29,58 +29,18 @@ bool hr_limiter_next_forgotten(struct hr_limiter *limiter, struct hr_id128 *ret_
     return true;
 }
 
-/* A quota's period means nothing without its unit and zone; a bucket's debt nothing without its rate. */
 static void save_rule(const struct hr_rule *rule, struct hr_counter_snapshot *image)
 {
     image->algorithm = (uint8_t)rule->algorithm;
     image->rate = rule->rate;
     image->period_ns = rule->period_ns;
-    if (rule->algorithm == HR_QUOTA) {
-        image->rate = (uint64_t)rule->unit;
-        image->period_ns = rule->zone == NULL ? 0 : rule->zone->digest;
-    }
-}
-
-static void save_state(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context,
-                       struct hr_counter_snapshot *image)
-{
-    switch (rule->algorithm) {
-    case HR_TOKEN_BUCKET:
-    case HR_GCRA:
-    case HR_LEAKY_BUCKET: {
-        struct hr_u128 paid = hr_u128_mul((uint64_t)context->now.steady, rule->rate);
-        struct hr_u128 debt = hr_u128_sub_floor(state->gcra.arrival, paid);
-        image->words[0] = debt.hi;
-        image->words[1] = debt.lo;
-        return;
-    }
-    case HR_FIXED_WINDOW:
-        image->words[0] = (uint64_t)state->fixed_window.index;
-        image->words[1] = state->fixed_window.used;
-        return;
-    case HR_SLIDING_WINDOW:
-        image->words[0] = (uint64_t)state->sliding_window.index;
-        image->words[1] = state->sliding_window.previous;
-        image->words[2] = state->sliding_window.current;
-        return;
-    case HR_SLIDING_LOG:
-        image->entry_count = hr_sliding_log_save(&state->sliding_log, context->logs, context->now.steady,
-                                                 image->entries, HR_SNAPSHOT_ENTRIES_MAX);
-        return;
-    case HR_QUOTA:
-        image->words[0] = (uint64_t)state->quota.period;
-        image->words[1] = state->quota.used;
-        return;
-    case HR_CONCURRENCY:
-        return; /* its leases say it all */
-    }
 }
 
 bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context,
                             struct hr_counter_snapshot *image)
 {
     struct hr_version *version = hr_limiter_bring_up_to_date(limiter, cell, context);
-    if (version == NULL || version->rule.algorithm == HR_CONCURRENCY) {
+    if (version == NULL || hr_algorithm(version->rule.algorithm)->has_leases) {
         return false;
     }
     image->id = cell->id;
@@ -90,7 +50,7 @@ bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, st
     image->words[0] = image->words[1] = image->words[2] = 0;
     image->entry_count = 0; /* the entries themselves are not cleared for each of many counters that have none */
     save_rule(&version->rule, image);
-    save_state(&cell->state, &version->rule, context, image);
+    hr_algorithm(version->rule.algorithm)->save(&cell->state, &version->rule, context, image);
     return true;
 }
 
@@ -278,101 +238,6 @@ void hr_limiter_save_lease_again(struct hr_limiter *limiter, struct hr_id128 lea
     }
 }
 
-/* Numbers of hours are seconds, those of longer periods are smaller; a zone west of Greenwich begins its first before
- * 1970. */
-static bool period_is_sound(int64_t number)
-{
-    return number > -2 * HR_S_PER_DAY && number <= HR_TIME_NS_MAX / HR_NS_PER_S;
-}
-
-/* Bytes from a disk are bounded before they are believed: no sum below may overflow. */
-static bool is_sound(const struct hr_counter_snapshot *image, enum hr_algorithm algorithm)
-{
-    bool has_period = image->period_ns >= 1 && image->period_ns <= HR_PERIOD_NS_MAX;
-    bool has_index = image->words[0] <= (uint64_t)HR_TIME_NS_MAX; /* of a window */
-    switch (algorithm) {
-    case HR_TOKEN_BUCKET:
-    case HR_GCRA:
-    case HR_LEAKY_BUCKET: {
-        struct hr_u128 most = hr_u128_mul(HR_COST_MAX, image->period_ns);
-        bool has_rate = image->rate >= 1 && image->rate <= HR_COST_MAX;
-        return has_period && has_rate && hr_u128_le((struct hr_u128){image->words[0], image->words[1]}, most);
-    }
-    case HR_FIXED_WINDOW:
-        return has_period && has_index && image->words[1] <= HR_COST_MAX;
-    case HR_SLIDING_WINDOW:
-        return has_period && has_index && image->words[1] <= HR_COST_MAX && image->words[2] <= HR_COST_MAX;
-    case HR_QUOTA:
-        return image->words[1] <= HR_COST_MAX && period_is_sound((int64_t)image->words[0]);
-    case HR_SLIDING_LOG:
-        return image->entry_count <= HR_SNAPSHOT_ENTRIES_MAX;
-    case HR_CONCURRENCY:
-        return false; /* its leases are saved, not the counter */
-    }
-    return false;
-}
-
-static void restore_log(const struct hr_counter_snapshot *image, const struct hr_rule *rule, hr_ns then,
-                        const struct hr_context *context, struct hr_sliding_log *log)
-{
-    uint64_t room = HR_LOG_LIMIT_MAX;
-    for (uint32_t i = 0; i < image->entry_count; i++) {
-        const struct hr_entry_snapshot *entry = &image->entries[i];
-        hr_ns at = entry->age_ns < (uint64_t)then ? then - (hr_ns)entry->age_ns : 0;
-        if (entry->cost > 0 && entry->cost <= room && at + (hr_ns)rule->period_ns > context->now.steady) {
-            hr_sliding_log_take(log, context->logs, entry->cost, at);
-            room -= entry->cost;
-        }
-    }
-}
-
-/* When a restored counter was saved: in this limiter's steady time, and what the old one's would be now. */
-struct moment {
-    hr_ns then, old_now;
-};
-
-/* The state as it stood when it was saved, restated under the rule in force: as if the rule had changed there and then.
- */
-static void restore_state(const struct hr_counter_snapshot *image, const struct hr_version *version,
-                          struct moment moment, const struct hr_context *context, union hr_state *state)
-{
-    const struct hr_rule *to = &version->rule;
-    const struct hr_rule from = {
-        .algorithm = to->algorithm, .capacity = to->capacity, .rate = image->rate, .period_ns = image->period_ns};
-    const uint64_t *words = image->words;
-    switch (to->algorithm) {
-    case HR_TOKEN_BUCKET:
-    case HR_GCRA:
-    case HR_LEAKY_BUCKET: {
-        struct hr_u128 paid = hr_u128_mul((uint64_t)moment.then, from.rate);
-        state->gcra.arrival = hr_u128_add(paid, (struct hr_u128){words[0], words[1]});
-        hr_gcra_adopt(&state->gcra, &from, to, moment.then);
-        return;
-    }
-    case HR_FIXED_WINDOW:
-        state->fixed_window = (struct hr_fixed_window){(int64_t)words[0], words[1]};
-        hr_fixed_window_adopt(&state->fixed_window, &from, to, moment.old_now);
-        state->fixed_window.index = context->now.steady / (int64_t)to->period_ns;
-        return;
-    case HR_SLIDING_WINDOW:
-        state->sliding_window = (struct hr_sliding_window){(int64_t)words[0], words[1], words[2]};
-        hr_sliding_window_adopt(&state->sliding_window, &from, to, moment.old_now);
-        state->sliding_window.index = context->now.steady / (int64_t)to->period_ns;
-        return;
-    case HR_SLIDING_LOG:
-        restore_log(image, to, moment.then, context, &state->sliding_log);
-        return;
-    case HR_QUOTA: {
-        bool is_same = image->rate == (uint64_t)to->unit && image->period_ns == (to->zone ? to->zone->digest : 0);
-        state->quota.period = is_same ? (int64_t)words[0] : version->clock.current.number;
-        state->quota.used = words[1];
-        return;
-    }
-    case HR_CONCURRENCY:
-        return;
-    }
-}
-
 /* No limit's id ends in this: ids are keyed hashes. */
 #define SPOT_MARK UINT64_C(0x6f6e207468652073)
 
@@ -387,7 +252,7 @@ static struct hr_version *spot_version_of(struct hr_limiter *limiter, const stru
                            .capacity = image->limit.hi,
                            .rate = image->rate,
                            .period_ns = image->period_ns};
-    if (image->algorithm > HR_SLIDING_LOG || hr_rule_fault(&rule) != NULL) {
+    if (!hr_algorithm_has_rate(rule.algorithm) || hr_rule_fault(&rule) != NULL) {
         return NULL;
     }
     uint16_t number = hr_versions_spot(&limiter->versions, &rule, limiter->spot_key, limiter->sweep_pass);
@@ -437,7 +302,7 @@ static bool has_log_room(const struct hr_limiter *limiter, const struct hr_count
     const struct hr_cell *cell = hr_table_find(&limiter->table, image->id);
     uint32_t needed = (image->entry_count + HR_LOG_BLOCK_ENTRIES - 1) / HR_LOG_BLOCK_ENTRIES;
     uint32_t available = hr_log_pool_available(&limiter->logs);
-    if (cell != NULL && limiter->versions.versions[cell->version].rule.algorithm == HR_SLIDING_LOG) {
+    if (cell != NULL && hr_algorithm(limiter->versions.versions[cell->version].rule.algorithm)->has_log) {
         const struct hr_sliding_log *log = &cell->state.sliding_log;
         available += log->head == 0 ? 0 : log->head == log->tail ? 1 : 2; /* or more, which are not needed */
     }
@@ -456,11 +321,7 @@ void hr_limiter_charge_ahead(struct hr_cell *cell, struct hr_version *version, u
     hr_state_advance(&cell->state, rule, context);
     /* Nobody spent more than there was; of a bucket what is left of a token, too. */
     uint64_t left = hr_state_remaining(&cell->state, rule, context) + hr_algorithm_is_bucket(rule->algorithm);
-    units = units < left ? units : left;
-    bool has_room = rule->algorithm != HR_SLIDING_LOG || hr_log_pool_available(context->logs) > 0;
-    if (units > 0 && has_room) {
-        hr_state_take(&cell->state, rule, units, (struct hr_grant){.counter = cell->id}, context);
-    }
+    (void)hr_state_book(&cell->state, rule, units < left ? units : left, context);
 }
 
 enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr_counter_snapshot *image,
@@ -472,10 +333,11 @@ enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr
     if (version == NULL) {
         return HR_E_NOT_FOUND;
     }
-    if (!is_sound(image, version->rule.algorithm)) {
+    const struct hr_algorithm_ops *ops = hr_algorithm(version->rule.algorithm);
+    if (ops->has_leases || !ops->is_valid(image)) {
         return HR_E_CORRUPT;
     }
-    if (version->rule.algorithm == HR_SLIDING_LOG && !has_log_room(limiter, image)) {
+    if (ops->has_log && !has_log_room(limiter, image)) {
         return HR_E_FULL;
     }
     struct hr_cell *cell = fresh_cell(limiter, image->id, version, context);
@@ -485,11 +347,15 @@ enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr
     elapsed_ns = hr_clamp_time(hr_defect(RESTORE_DRAINS) ? 2 * elapsed_ns : elapsed_ns);
     hr_ns saved_at = hr_clamp_time(image->saved_at);
     bool is_in_bounds = elapsed_ns < HR_TIME_NS_MAX - saved_at;
-    struct moment moment = {hr_clamp_time(now.steady - elapsed_ns),
-                            is_in_bounds ? saved_at + elapsed_ns : HR_TIME_NS_MAX};
+    const struct hr_restoring saved = {
+        .snapshot = image,
+        .rule = {.capacity = version->rule.capacity, .rate = image->rate, .period_ns = image->period_ns},
+        .at = hr_clamp_time(now.steady - elapsed_ns),
+        .old_now = is_in_bounds ? saved_at + elapsed_ns : HR_TIME_NS_MAX,
+    };
     cell->flags = (uint16_t)(HR_CELL_STORED | limiter->refresh.mark);
     hr_limiter_face(context, version);
-    restore_state(image, version, moment, context, &cell->state);
+    ops->restore(&cell->state, &version->rule, &saved, context);
     if (!hr_limiter_moves_when_charged(version)) {
         hr_state_advance(&cell->state, &version->rule, context);
     }

@@ -4,11 +4,12 @@
 #include <string.h>
 
 #include "base/utf8.h"
+#include "limiter/algorithm/algorithm.h"
 
 const char *hr_algorithm_name(enum hr_algorithm algorithm)
 {
     static const char *const names[] = {
-#define X(value, name) [value] = (name),
+#define X(value, name, operations) [value] = (name),
         HR_ALGORITHM_LIST(X)
 #undef X
     };
@@ -17,23 +18,13 @@ const char *hr_algorithm_name(enum hr_algorithm algorithm)
 
 static const char *period_fault(uint64_t period_ns)
 {
-    return period_ns >= 1 && period_ns <= (uint64_t)HR_PERIOD_NS_MAX
-               ? NULL
-               : "the period must be above 0 and at most 366 days";
+    return hr_period_is_valid(period_ns) ? NULL : "the period must be above 0 and at most 366 days";
 }
 
 static const char *bucket_fault(const struct hr_rule *rule)
 {
     if (rule->rate < 1 || rule->rate > HR_COST_MAX) {
         return "the rate must be a whole number from 1 to 2^53 - 1";
-    }
-    return period_fault(rule->period_ns);
-}
-
-static const char *log_fault(const struct hr_rule *rule)
-{
-    if (rule->capacity > HR_LOG_LIMIT_MAX) {
-        return "a sliding_log remembers each request: its rate may be at most 100000 per period";
     }
     return period_fault(rule->period_ns);
 }
@@ -55,22 +46,17 @@ const char *hr_rule_fault(const struct hr_rule *rule)
     if (rule->capacity < 1 || rule->capacity > HR_COST_MAX) {
         return "the limit must be a whole number from 1 to 2^53 - 1";
     }
-    switch (rule->algorithm) {
-    case HR_TOKEN_BUCKET:
-    case HR_GCRA:
-    case HR_LEAKY_BUCKET:
-        return bucket_fault(rule);
-    case HR_FIXED_WINDOW:
-    case HR_SLIDING_WINDOW:
-        return period_fault(rule->period_ns);
-    case HR_SLIDING_LOG:
-        return log_fault(rule);
-    case HR_QUOTA:
-        return unit_fault(rule);
-    case HR_CONCURRENCY:
-        return ttl_fault(rule);
+    if (!hr_algorithm_is_known(rule->algorithm)) {
+        return "the algorithm is unknown";
     }
-    return "the algorithm is unknown";
+    const struct hr_algorithm_ops *ops = hr_algorithm(rule->algorithm);
+    if (ops->has_log && rule->capacity > HR_LOG_LIMIT_MAX) {
+        return "a sliding_log remembers each request: its rate may be at most 100000 per period";
+    }
+    return ops->form == HR_FORM_BUCKET  ? bucket_fault(rule)
+           : ops->form == HR_FORM_QUOTA ? unit_fault(rule)
+           : ops->form == HR_FORM_SLOTS ? ttl_fault(rule)
+                                        : period_fault(rule->period_ns);
 }
 
 /* Which names each byte may be a part of. */

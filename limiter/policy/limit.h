@@ -31,19 +31,19 @@
 #define HR_PATTERNS_MAX 1024 /* patterns in one condition's list */
 #define HR_TOUCHED_MAX 128   /* limits that one request may touch */
 
-/* value of the enum, name in files and answers */
-#define HR_ALGORITHM_LIST(X)               \
-    X(HR_TOKEN_BUCKET, "token_bucket")     \
-    X(HR_GCRA, "gcra")                     \
-    X(HR_LEAKY_BUCKET, "leaky_bucket")     \
-    X(HR_FIXED_WINDOW, "fixed_window")     \
-    X(HR_SLIDING_WINDOW, "sliding_window") \
-    X(HR_SLIDING_LOG, "sliding_log")       \
-    X(HR_QUOTA, "quota")                   \
-    X(HR_CONCURRENCY, "concurrency")
+/* Enum value (stored: append only), name in files and answers, operations (algorithm.h). */
+#define HR_ALGORITHM_LIST(X)                                      \
+    X(HR_TOKEN_BUCKET, "token_bucket", hr_token_bucket_ops)       \
+    X(HR_GCRA, "gcra", hr_token_bucket_ops)                       \
+    X(HR_LEAKY_BUCKET, "leaky_bucket", hr_leaky_bucket_ops)       \
+    X(HR_FIXED_WINDOW, "fixed_window", hr_fixed_window_ops)       \
+    X(HR_SLIDING_WINDOW, "sliding_window", hr_sliding_window_ops) \
+    X(HR_SLIDING_LOG, "sliding_log", hr_sliding_log_ops)          \
+    X(HR_QUOTA, "quota", hr_quota_ops)                            \
+    X(HR_CONCURRENCY, "concurrency", hr_concurrency_ops)
 
 enum hr_algorithm {
-#define X(value, name) value,
+#define X(value, name, operations) value,
     HR_ALGORITHM_LIST(X)
 #undef X
 };

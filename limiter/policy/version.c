@@ -107,7 +107,7 @@ static bool rule_is_same(const struct hr_rule *a, const struct hr_rule *b)
 static struct hr_cap cap_of(const struct hr_limit *limit, struct hr_id128 limit_id, struct hr_id128 key_shape)
 {
     const struct hr_rule *rule = &limit->rule;
-    struct hr_cap cap = {.kind = hr_allocation_kind_of(rule->algorithm)};
+    struct hr_cap cap = {.kind = hr_algorithm(rule->algorithm)->allocation};
     bool is_bucket = cap.kind == HR_ALLOCATION_SHARE, is_quota = rule->algorithm == HR_QUOTA;
     if (is_bucket) {
         cap.scale = (struct hr_share_scale){rule->period_ns, hr_share_shift(rule->rate, rule->capacity)};

@@ -18,25 +18,6 @@ void hr_allocation_pool_init(struct hr_allocation_pool *pool, uint32_t stakes_ma
     pool->fresh = 1;
 }
 
-enum hr_allocation_kind hr_allocation_kind_of(enum hr_algorithm algorithm)
-{
-    switch (algorithm) {
-    case HR_TOKEN_BUCKET:
-    case HR_GCRA:
-    case HR_LEAKY_BUCKET:
-        return HR_ALLOCATION_SHARE;
-    case HR_QUOTA:
-    case HR_FIXED_WINDOW:
-        return HR_ALLOCATION_ESCROW;
-    case HR_SLIDING_WINDOW:
-    case HR_CONCURRENCY:
-        return HR_ALLOCATION_GUARD;
-    case HR_SLIDING_LOG:
-        break; /* no limits file may have it global */
-    }
-    return HR_ALLOCATION_NONE;
-}
-
 static uint32_t *head_of(const struct hr_allocation_pool *pool, struct hr_id128 id)
 {
     return &pool->heads[(uint32_t)id.lo & pool->head_mask];
@@ -122,7 +103,7 @@ uint64_t hr_allocation_used_of(const union hr_state *state, const struct hr_rule
     if (rule->algorithm == HR_CONCURRENCY) {
         return state->concurrency.held;
     }
-    uint64_t remaining = hr_sliding_window_remaining(&state->sliding_window, rule, now);
+    uint64_t remaining = hr_state_remaining(state, rule, &(struct hr_context){.now.steady = now});
     return remaining > 0 ? rule->capacity - remaining : state->sliding_window.previous + state->sliding_window.current;
 }
 

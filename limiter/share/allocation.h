@@ -26,8 +26,6 @@
 /* Stakes that want help at one time; one that finds no room is noted when it is asked for again. */
 #define HR_NOTICES_MAX 1024
 
-enum hr_allocation_kind { HR_ALLOCATION_NONE, HR_ALLOCATION_SHARE, HR_ALLOCATION_ESCROW, HR_ALLOCATION_GUARD };
-
 /* What all stakes of a limit have in common. `number` names the limit in all regions: a hash of its name, key,
  * algorithm, period, and of the scale of its units; 0: its counters have no stakes. It is a multiple of 2: the lowest
  * bit is the pricer's own. */
@@ -73,8 +71,6 @@ struct hr_allocation_pool {
 
 /* stakes_max: fewer than 2^31. */
 void hr_allocation_pool_init(struct hr_allocation_pool *pool, uint32_t stakes_max, struct hr_bump *bump);
-
-enum hr_allocation_kind hr_allocation_kind_of(enum hr_algorithm algorithm);
 
 /* A counter's stake; NULL: it has none. */
 struct hr_allocation *hr_allocation_find(const struct hr_allocation_pool *pool, struct hr_id128 id, uint32_t number);

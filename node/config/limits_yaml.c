@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "limiter/algorithm/algorithm.h"
 #include "limiter/policy/amount_text.h"
 #include "node/config/doc_yaml.h"
 #include "node/config/zone_file.h"
@@ -55,19 +56,15 @@ static const char *const field_names[FIELD_COUNT] = {
     "slots", "ttl", "scope", "reserve",   "slack", "mode",  "durability", "on_unavailable",
 };
 
-/* The parameters of each algorithm, the one that it cannot do without first. */
+/* The parameters of each form of algorithm, the one that it cannot do without first. */
 static const struct parameters {
     const char *names;
     enum field needed, optional;
 } parameters_of[] = {
-    [HR_TOKEN_BUCKET] = {"rate, burst", FIELD_RATE, FIELD_BURST},
-    [HR_GCRA] = {"rate, burst", FIELD_RATE, FIELD_BURST},
-    [HR_LEAKY_BUCKET] = {"rate, burst", FIELD_RATE, FIELD_BURST},
-    [HR_FIXED_WINDOW] = {"rate", FIELD_RATE, FIELD_RATE},
-    [HR_SLIDING_WINDOW] = {"rate", FIELD_RATE, FIELD_RATE},
-    [HR_SLIDING_LOG] = {"rate", FIELD_RATE, FIELD_RATE},
-    [HR_QUOTA] = {"quota, time_zone", FIELD_QUOTA, FIELD_TIME_ZONE},
-    [HR_CONCURRENCY] = {"slots, ttl", FIELD_SLOTS, FIELD_TTL},
+    [HR_FORM_BUCKET] = {"rate, burst", FIELD_RATE, FIELD_BURST},
+    [HR_FORM_WINDOW] = {"rate", FIELD_RATE, FIELD_RATE},
+    [HR_FORM_QUOTA] = {"quota, time_zone", FIELD_QUOTA, FIELD_TIME_ZONE},
+    [HR_FORM_SLOTS] = {"slots, ttl", FIELD_SLOTS, FIELD_TTL},
 };
 
 /* Zero-filled memory for `count` items of the limit at node; NULL with the problem filled in. */
@@ -349,7 +346,7 @@ static bool read_rate(struct reader *r, const hr_doc_node *fields, struct hr_rul
     }
     rule->period_ns = rate.period_ns;
     rule->capacity = rate.amount;
-    if (parameters_of[rule->algorithm].optional != FIELD_BURST) {
+    if (parameters_of[hr_algorithm(rule->algorithm)->form].optional != FIELD_BURST) {
         return true;
     }
     rule->rate = rate.amount;
@@ -411,7 +408,7 @@ static bool read_concurrency(struct reader *r, const hr_doc_node *fields, struct
 static bool has_right_parameters(struct reader *r, hr_doc_node node, const hr_doc_node *fields,
                                  enum hr_algorithm algorithm)
 {
-    const struct parameters *parameters = &parameters_of[algorithm];
+    const struct parameters *parameters = &parameters_of[hr_algorithm(algorithm)->form];
     for (enum field field = FIELD_RATE; field <= FIELD_TTL; field++) {
         if (fields[field] != 0 && field != parameters->needed && field != parameters->optional) {
             return hr_doc_fault(r->doc, fields[field], r->problem, "%s takes no %s; it takes: %s",
@@ -425,7 +422,7 @@ static bool has_right_parameters(struct reader *r, hr_doc_node node, const hr_do
 
 static bool read_numbers(struct reader *r, const hr_doc_node *fields, struct hr_rule *rule)
 {
-    enum field needed = parameters_of[rule->algorithm].needed;
+    enum field needed = parameters_of[hr_algorithm(rule->algorithm)->form].needed;
     return needed == FIELD_RATE    ? read_rate(r, fields, rule)
            : needed == FIELD_QUOTA ? read_quota(r, fields, rule)
                                    : read_concurrency(r, fields, rule);
@@ -434,7 +431,7 @@ static bool read_numbers(struct reader *r, const hr_doc_node *fields, struct hr_
 static bool read_rule(struct reader *r, hr_doc_node node, const hr_doc_node *fields, struct hr_rule *rule)
 {
     static const char *const names[] = {
-#define X(value, name) name,
+#define X(value, name, operations) name,
         HR_ALGORITHM_LIST(X)
 #undef X
     };
@@ -451,8 +448,8 @@ static bool read_rule(struct reader *r, hr_doc_node node, const hr_doc_node *fie
         return false;
     }
     const char *fault = hr_rule_fault(rule);
-    return fault == NULL ||
-           hr_doc_fault(r->doc, fields[parameters_of[rule->algorithm].needed], r->problem, "%s", fault);
+    return fault == NULL || hr_doc_fault(r->doc, fields[parameters_of[hr_algorithm(rule->algorithm)->form].needed],
+                                         r->problem, "%s", fault);
 }
 
 /* Limits. */
@@ -528,7 +525,7 @@ static bool read_global(struct reader *r, const hr_doc_node *fields, struct hr_l
         return own == 0 || hr_doc_fault(r->doc, own, r->problem, "%s needs \"scope: global\"",
                                         own == fields[FIELD_RESERVE] ? "reserve" : "slack");
     }
-    if (limit->rule.algorithm == HR_SLIDING_LOG) {
+    if (hr_algorithm(limit->rule.algorithm)->allocation == HR_ALLOCATION_NONE) {
         return hr_doc_fault(r->doc, fields[FIELD_SCOPE], r->problem,
                             "a sliding_log cannot be global: each region would need every request of the others; "
                             "take sliding_window or token_bucket");

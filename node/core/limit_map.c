@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/utf8.h"
+#include "limiter/algorithm/algorithm.h"
 #include "rpc/msgpack/frame.h"
 #include "rpc/msgpack/unpack.h"
 
@@ -105,23 +106,19 @@ static void pack_slots(struct hr_packer *packer, const struct hr_rule *rule)
 
 static void pack_rule(struct hr_packer *packer, const struct hr_rule *rule)
 {
-    switch (rule->algorithm) {
-    case HR_TOKEN_BUCKET:
-    case HR_GCRA:
-    case HR_LEAKY_BUCKET:
+    switch (hr_algorithm(rule->algorithm)->form) {
+    case HR_FORM_BUCKET:
         pack_rate(packer, rule->rate, rule->period_ns);
         pack_words(packer, "burst");
         hr_pack_whole(packer, rule->capacity);
         return;
-    case HR_FIXED_WINDOW:
-    case HR_SLIDING_WINDOW:
-    case HR_SLIDING_LOG:
+    case HR_FORM_WINDOW:
         pack_rate(packer, rule->capacity, rule->period_ns);
         return;
-    case HR_QUOTA:
+    case HR_FORM_QUOTA:
         pack_quota(packer, rule);
         return;
-    case HR_CONCURRENCY:
+    case HR_FORM_SLOTS:
         pack_slots(packer, rule);
         return;
     }
@@ -129,8 +126,7 @@ static void pack_rule(struct hr_packer *packer, const struct hr_rule *rule)
 
 static uint32_t rule_pairs(const struct hr_rule *rule)
 {
-    bool is_window =
-        rule->algorithm == HR_FIXED_WINDOW || rule->algorithm == HR_SLIDING_WINDOW || rule->algorithm == HR_SLIDING_LOG;
+    bool is_window = hr_algorithm(rule->algorithm)->form == HR_FORM_WINDOW;
     return is_window || (rule->algorithm == HR_QUOTA && rule->zone == NULL) ? 1 : 2;
 }
 

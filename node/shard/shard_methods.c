@@ -113,8 +113,7 @@ static enum hr_err decide_on_the_spot(struct hr_shard *shard, const struct hr_pa
     if (err != HR_OK) {
         return HR_E_INVALID;
     }
-    bool is_bucket =
-        params->algorithm == HR_TOKEN_BUCKET || params->algorithm == HR_GCRA || params->algorithm == HR_LEAKY_BUCKET;
+    bool is_bucket = hr_algorithm_is_bucket(params->algorithm);
     *limit = (struct hr_limit){.name = HR_SPAN("throttle"), .scope = params->scope, .durability = HR_MEMORY};
     limit->rule.algorithm = params->algorithm;
     limit->rule.capacity = is_bucket && params->burst > 0 ? params->burst : rate.amount;

@@ -1,6 +1,7 @@
 #include "rpc/api/params.h"
 
 #include "base/hot.h"
+#include "limiter/algorithm/algorithm.h"
 #include "rpc/api/hex.h"
 
 /* What one map is read into. */
@@ -162,25 +163,20 @@ static bool read_rate(struct reading *r)
     return true;
 }
 
-static bool has_rate(enum hr_algorithm algorithm)
-{
-    return algorithm != HR_QUOTA && algorithm != HR_CONCURRENCY;
-}
-
 static bool read_algorithm(struct reading *r)
 {
     static const struct {
         struct hr_span name;
         enum hr_algorithm algorithm;
     } algorithms[] = {
-#define X(value, name) {{(name), sizeof(name) - 1}, (value)},
+#define X(value, name, operations) {{(name), sizeof(name) - 1}, (value)},
         HR_ALGORITHM_LIST(X)
 #undef X
     };
     struct hr_span name = HR_SPAN("");
     bool is_text = hr_unpack_text(&r->in, &name) == HR_OK;
     for (size_t i = 0; is_text && i < sizeof(algorithms) / sizeof(algorithms[0]); i++) {
-        if (hr_span_equal(algorithms[i].name, name) && has_rate(algorithms[i].algorithm)) {
+        if (hr_span_equal(algorithms[i].name, name) && hr_algorithm_has_rate(algorithms[i].algorithm)) {
             r->params->algorithm = algorithms[i].algorithm;
             return true;
         }

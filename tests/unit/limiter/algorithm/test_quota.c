@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "limiter/algorithm/quota.h"
+#include "limiter/algorithm/algorithm.h"
 #include "tests/lib/history.h"
 #include "tests/lib/limiter_fixture.h"
 #include "tests/lib/zoneinfo.h"
@@ -59,13 +59,15 @@ static void every_number_follows_from_the_calendar(void **state)
 struct counter {
     struct hr_rule rule;
     struct hr_quota_clock clock;
-    struct hr_quota quota;
+    union hr_state state;
+    struct hr_context context;
 };
 
 static void look(struct counter *counter, struct hr_wall wall)
 {
     hr_quota_clock_set(&counter->clock, &counter->rule, wall);
-    hr_quota_advance(&counter->quota, &counter->clock);
+    counter->context = (struct hr_context){.now.wall = wall, .clock = &counter->clock};
+    hr_state_advance(&counter->state, &counter->rule, &counter->context);
 }
 
 static void a_wall_clock_that_steps_back_does_not_reopen_a_spent_period(void **state)
@@ -75,14 +77,14 @@ static void a_wall_clock_that_steps_back_does_not_reopen_a_spent_period(void **s
         struct counter counter = {.rule = quota(5, (enum hr_calendar_unit)unit, NULL)};
         struct hr_wall now = {SECONDS(FIXTURE_START_S)}, back = {SECONDS(FIXTURE_START_S) - DAYS(366)};
         look(&counter, now);
-        hr_quota_take(&counter.quota, 5);
+        hr_state_book(&counter.state, &counter.rule, 5, &counter.context);
         look(&counter, back);
-        assert_int_equal(hr_quota_remaining(&counter.quota, &counter.rule), 0);
-        int64_t end_ms = hr_quota_end_ms(&counter.quota, &counter.rule, &counter.clock, back);
+        assert_int_equal(hr_state_remaining(&counter.state, &counter.rule, &counter.context), 0);
+        int64_t end_ms = hr_state_reset_ms(&counter.state, &counter.rule, &counter.context);
         look(&counter, (struct hr_wall){back.ns + MS(end_ms) - 1});
-        assert_int_equal(hr_quota_remaining(&counter.quota, &counter.rule), 0);
+        assert_int_equal(hr_state_remaining(&counter.state, &counter.rule, &counter.context), 0);
         look(&counter, (struct hr_wall){back.ns + MS(end_ms)});
-        assert_int_equal(hr_quota_remaining(&counter.quota, &counter.rule), 5);
+        assert_int_equal(hr_state_remaining(&counter.state, &counter.rule, &counter.context), 5);
     }
 }
 
@@ -92,19 +94,19 @@ static void a_counter_that_was_forgotten_does_not_reopen_its_period_either(void 
     struct counter counter = {.rule = quota(5, HR_DAY, NULL)};
     struct hr_wall now = {SECONDS(FIXTURE_START_S)}, tomorrow = {now.ns + DAYS(1)}, yesterday = {now.ns - DAYS(1)};
     look(&counter, now);
-    hr_quota_take(&counter.quota, 5);
+    hr_state_book(&counter.state, &counter.rule, 5, &counter.context);
     hr_quota_clock_set(&counter.clock, &counter.rule, tomorrow);
-    assert_true(hr_quota_is_untouched(&counter.quota, &counter.clock));
-    hr_quota_clock_forget(&counter.clock, &counter.rule, &counter.quota);
-    counter.quota = (struct hr_quota){.period = 0};
+    assert_true(hr_state_is_untouched(&counter.state, &counter.rule, &counter.context));
+    hr_quota_clock_forget(&counter.clock, &counter.rule, &counter.state.quota);
+    counter.state = (union hr_state){0};
     look(&counter, now);
-    hr_quota_take(&counter.quota, 5);
+    hr_state_book(&counter.state, &counter.rule, 5, &counter.context);
     look(&counter, yesterday);
-    assert_int_equal(hr_quota_remaining(&counter.quota, &counter.rule), 0);
+    assert_int_equal(hr_state_remaining(&counter.state, &counter.rule, &counter.context), 0);
     look(&counter, tomorrow);
-    assert_int_equal(hr_quota_remaining(&counter.quota, &counter.rule), 0);
+    assert_int_equal(hr_state_remaining(&counter.state, &counter.rule, &counter.context), 0);
     look(&counter, (struct hr_wall){now.ns + DAYS(2)});
-    assert_int_equal(hr_quota_remaining(&counter.quota, &counter.rule), 5);
+    assert_int_equal(hr_state_remaining(&counter.state, &counter.rule, &counter.context), 5);
 }
 
 /* West of Greenwich the first hours of Unix time are still 1969. */
@@ -123,9 +125,9 @@ static void the_first_hours_of_unix_time_are_a_period_of_their_own(void **state)
         zoneinfo_load(rows[i].zone, &zone);
         struct counter counter = {.rule = quota(5, rows[i].unit, &zone)};
         look(&counter, (struct hr_wall){0});
-        hr_quota_take(&counter.quota, 5);
+        hr_state_book(&counter.state, &counter.rule, 5, &counter.context);
         look(&counter, (struct hr_wall){SECONDS(rows[i].next_s)});
-        if (hr_quota_remaining(&counter.quota, &counter.rule) != 5) {
+        if (hr_state_remaining(&counter.state, &counter.rule, &counter.context) != 5) {
             fail_msg("row %zu: the period before 1970 and the one after share a count", i);
         }
     }
@@ -138,10 +140,10 @@ static void a_quota_of_the_largest_number_does_not_overflow(void **state)
         struct counter counter = {.rule = quota(HR_COST_MAX, (enum hr_calendar_unit)unit, NULL)};
         struct hr_wall last = {HR_TIME_NS_MAX};
         look(&counter, last);
-        hr_quota_take(&counter.quota, HR_COST_MAX);
-        assert_false(hr_quota_fits(&counter.quota, &counter.rule, 1));
-        assert_false(hr_quota_fits(&counter.quota, &counter.rule, HR_COST_MAX));
-        int64_t end_ms = hr_quota_end_ms(&counter.quota, &counter.rule, &counter.clock, last);
+        hr_state_book(&counter.state, &counter.rule, HR_COST_MAX, &counter.context);
+        assert_false(hr_state_fits(&counter.state, &counter.rule, 1, &counter.context));
+        assert_false(hr_state_fits(&counter.state, &counter.rule, HR_COST_MAX, &counter.context));
+        int64_t end_ms = hr_state_reset_ms(&counter.state, &counter.rule, &counter.context);
         assert_in_range(end_ms, 1, 366 * 86400 * INT64_C(1000));
     }
 }

@@ -59,9 +59,9 @@ static void an_entry_leaves_exactly_when_it_is_one_period_old(void **state)
     struct hr_sliding_log log = {.used = 0};
     hr_sliding_log_take(&log, &pool.pool, 1, 5000);
     hr_sliding_log_advance(&log, &rule, &pool.pool, 5999);
-    assert_false(hr_sliding_log_fits(&log, &rule, 1));
+    assert_false(log.used < rule.capacity);
     hr_sliding_log_advance(&log, &rule, &pool.pool, 6000);
-    assert_true(hr_sliding_log_fits(&log, &rule, 1));
+    assert_true(log.used < rule.capacity);
     assert_int_equal(hr_log_pool_available(&pool.pool), BLOCKS);
 }
 
@@ -115,7 +115,7 @@ static void blocks_are_neither_lost_nor_shared(void **state)
         hr_sliding_log_advance(log, &rule, &pool.pool, now);
         uint64_t cost = 1 + hr_rng_below(&rng, 3);
         bool has_room = !hr_sliding_log_needs_block(log, &pool.pool, now) || hr_log_pool_available(&pool.pool) > 0;
-        if (has_room && hr_sliding_log_fits(log, &rule, cost)) {
+        if (has_room && log->used + cost <= rule.capacity) {
             hr_sliding_log_take(log, &pool.pool, cost, now);
         }
         bool owned[BLOCKS + 1] = {false};

@@ -7,10 +7,11 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "limiter/algorithm/fixed_window.h"
-#include "limiter/algorithm/sliding_window.h"
+#include "limiter/algorithm/algorithm.h"
 #include "tests/lib/history.h"
 #include "tests/lib/limiter_fixture.h"
+
+#define AT(instant) (&(struct hr_context){.now.steady = (instant)})
 
 static const struct {
     uint64_t n;
@@ -63,19 +64,19 @@ static void fixed_windows_begin_at_multiples_of_the_period_in_unix_time(void **s
     (void)state;
     struct hr_rule rule = window(HR_FIXED_WINDOW, 1, SECONDS(60));
     hr_ns boundary = SECONDS(1700000040); /* 60 x 28333334 */
-    struct hr_fixed_window counter = {.index = 0};
+    union hr_state counter = {.fixed_window = {.index = 0}};
     static const struct {
         hr_ns from_boundary;
         bool fits;
     } asks[] = {{-SECONDS(60), true}, {-SECONDS(30), false}, {-1, false}, {0, true}, {1, false}, {SECONDS(60), true}};
     for (size_t i = 0; i < COUNT(asks); i++) {
-        hr_fixed_window_advance(&counter, &rule, boundary + asks[i].from_boundary);
-        bool fits = hr_fixed_window_fits(&counter, &rule, 1);
+        hr_state_advance(&counter, &rule, AT(boundary + asks[i].from_boundary));
+        bool fits = hr_state_fits(&counter, &rule, 1, AT(0));
         if (fits != asks[i].fits) {
             fail_msg("ask %zu", i);
         }
         if (fits) {
-            hr_fixed_window_take(&counter, 1);
+            hr_state_take(&counter, &rule, 1, (struct hr_grant){.is_saved = false}, AT(0));
         }
     }
 }
@@ -86,11 +87,11 @@ static void the_window_before_weighs_less_as_this_one_goes_on(void **state)
     (void)state;
     struct hr_rule rule = window(HR_SLIDING_WINDOW, 10, 1000);
     for (hr_ns elapsed = 0; elapsed <= 1000; elapsed++) {
-        struct hr_sliding_window counter = {.index = 0};
-        hr_sliding_window_advance(&counter, &rule, 500);
-        hr_sliding_window_take(&counter, 10);
-        hr_sliding_window_advance(&counter, &rule, 1000 + elapsed);
-        assert_int_equal(hr_sliding_window_remaining(&counter, &rule, 1000 + elapsed), elapsed / 100);
+        union hr_state counter = {.sliding_window = {.index = 0}};
+        hr_state_advance(&counter, &rule, AT(500));
+        hr_state_take(&counter, &rule, 10, (struct hr_grant){.is_saved = false}, AT(0));
+        hr_state_advance(&counter, &rule, AT(1000 + elapsed));
+        assert_int_equal(hr_state_remaining(&counter, &rule, AT(1000 + elapsed)), elapsed / 100);
     }
 }
 
@@ -101,19 +102,20 @@ static void no_window_overflows_at_the_bounds_of_every_number(void **state)
     for (size_t i = 0; i < 2 * COUNT(periods); i++) {
         struct hr_rule rule = window(HR_SLIDING_WINDOW, HR_COST_MAX, periods[i / 2]);
         hr_ns now = instants[i % 2];
-        struct hr_sliding_window sliding = {.index = now / periods[i / 2], .previous = HR_COST_MAX};
-        hr_sliding_window_advance(&sliding, &rule, now);
-        uint64_t room = hr_sliding_window_remaining(&sliding, &rule, now);
-        assert_true(hr_sliding_window_fits(&sliding, &rule, room, now));
-        assert_false(hr_sliding_window_fits(&sliding, &rule, room + 1, now));
-        hr_sliding_window_take(&sliding, room);
-        assert_true(hr_sliding_window_retry_ms(&sliding, &rule, HR_COST_MAX, now) > 0);
-        assert_true(hr_sliding_window_reset_ms(&sliding, &rule, now) > 0);
-        struct hr_fixed_window fixed = {.index = 0};
-        hr_fixed_window_advance(&fixed, &rule, now);
-        hr_fixed_window_take(&fixed, HR_COST_MAX);
-        assert_false(hr_fixed_window_fits(&fixed, &rule, 1));
-        assert_true(hr_fixed_window_end_ms(&fixed, &rule, now) > 0);
+        union hr_state sliding = {.sliding_window = {.index = now / periods[i / 2], .previous = HR_COST_MAX}};
+        hr_state_advance(&sliding, &rule, AT(now));
+        uint64_t room = hr_state_remaining(&sliding, &rule, AT(now));
+        assert_true(hr_state_fits(&sliding, &rule, room, AT(now)));
+        assert_false(hr_state_fits(&sliding, &rule, room + 1, AT(now)));
+        hr_state_take(&sliding, &rule, room, (struct hr_grant){.is_saved = false}, AT(0));
+        assert_true(hr_state_retry_ms(&sliding, &rule, HR_COST_MAX, AT(now)) > 0);
+        assert_true(hr_state_reset_ms(&sliding, &rule, AT(now)) > 0);
+        rule.algorithm = HR_FIXED_WINDOW;
+        union hr_state fixed = {.fixed_window = {.index = 0}};
+        hr_state_advance(&fixed, &rule, AT(now));
+        hr_state_take(&fixed, &rule, HR_COST_MAX, (struct hr_grant){.is_saved = false}, AT(0));
+        assert_false(hr_state_fits(&fixed, &rule, 1, AT(0)));
+        assert_true(hr_state_reset_ms(&fixed, &rule, AT(now)) > 0);
     }
 }
 
@@ -123,16 +125,16 @@ static void a_window_that_is_overspent_waits_as_long_as_it_must(void **state)
     (void)state;
     struct hr_rule lowered = window(HR_SLIDING_WINDOW, 10, 1000 * HR_NS_PER_MS);
     hr_ns now = SECONDS(FIXTURE_START_S) + MS(250);
-    struct hr_sliding_window counter = {.index = FIXTURE_START_S, .previous = 40, .current = 25};
-    assert_int_equal(hr_sliding_window_remaining(&counter, &lowered, now), 0);
+    union hr_state counter = {.sliding_window = {.index = FIXTURE_START_S, .previous = 40, .current = 25}};
+    assert_int_equal(hr_state_remaining(&counter, &lowered, AT(now)), 0);
     for (uint64_t cost = 1; cost <= 10; cost++) {
-        int64_t retry_ms = hr_sliding_window_retry_ms(&counter, &lowered, cost, now);
+        int64_t retry_ms = hr_state_retry_ms(&counter, &lowered, cost, AT(now));
         hr_ns after = now + MS(retry_ms), before = after - MS(1);
-        struct hr_sliding_window then = counter, sooner = counter;
-        hr_sliding_window_advance(&then, &lowered, after);
-        hr_sliding_window_advance(&sooner, &lowered, before);
-        assert_true(hr_sliding_window_fits(&then, &lowered, cost, after));
-        assert_false(hr_sliding_window_fits(&sooner, &lowered, cost, before));
+        union hr_state then = counter, sooner = counter;
+        hr_state_advance(&then, &lowered, AT(after));
+        hr_state_advance(&sooner, &lowered, AT(before));
+        assert_true(hr_state_fits(&then, &lowered, cost, AT(after)));
+        assert_false(hr_state_fits(&sooner, &lowered, cost, AT(before)));
     }
 }
 
