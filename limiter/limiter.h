@@ -12,6 +12,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/units.h"
+#include "limiter/decision.h"
 #include "limiter/policy/limit.h"
 #include "limiter/policy/limit_set.h"
 
@@ -26,31 +27,6 @@ struct hr_limiter_sizes {
     uint32_t shares_max;     /* counters of global caps (allocation.h); 0: those are decided as if they were regional */
     bool saves;              /* somebody drains what is to be saved (save.h); else durability is as `memory` */
     uint64_t first_id, last_id; /* first words of the ids that nearly all counters will have; 0 and 0: all there are */
-};
-
-enum hr_action { HR_ALLOW, HR_DELAY, HR_DENY };
-
-/* One limit that the request touched. */
-struct hr_row {
-    const struct hr_limit *limit;
-    bool allowed;            /* would this limit alone admit? */
-    bool has_lease;          /* a concurrency limit that granted slots */
-    bool wants_share;        /* a global cap denies, and this region holds less than the whole of it */
-    struct hr_id128 counter; /* its identity */
-    uint64_t remaining;
-    int64_t retry_after_ms; /* 0 if allowed, HR_NEVER_MS if no wait helps */
-    int64_t reset_after_ms;
-    struct hr_id128 lease;
-};
-
-struct hr_decision {
-    bool allowed;
-    enum hr_action action;
-    const struct hr_limit *decided_by; /* the first enforced limit that denies, or NULL */
-    int64_t retry_after_ms;
-    int64_t delay_ms;
-    uint32_t row_count;
-    struct hr_row rows[HR_TOUCHED_MAX];
 };
 
 /* How much memory these sizes want, for init to be handed. 0: the sizes are out of range. */

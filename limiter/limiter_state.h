@@ -1,6 +1,7 @@
 /* Limiter state: what the limiter's own files share. Nobody else includes this, but tests.
  *
- * limiter.c lays it out, loads limits, sweeps and ends leases; check.c decides requests. */
+ * limiter.c lays it out, loads limits, sweeps and ends leases. A request goes through resolve.h (which counters, at
+ * what cost), then fast_path.h or check.c, then the reducer in decision.h. */
 #ifndef HR_LIMITER_LIMITER_STATE_H
 #define HR_LIMITER_LIMITER_STATE_H
 
@@ -21,10 +22,14 @@ struct hr_touched {
     union hr_state fresh;  /* its state then; or the copy that is looked at until it is charged */
     union hr_state *state; /* in the cell, or fresh */
     const struct hr_limit *limit;
+    uint64_t cost;               /* what the request costs this counter */
     struct hr_allocation *stake; /* of a global cap; else NULL */
     bool fits;
     bool is_charged;
 };
+
+/* Cells that a check sweeps when room is short: enough to find what is untouched soon, and a bound on the check. */
+#define HR_SWEEP_CELLS_WHEN_SHORT 256
 
 /* Stored counters that were forgotten, oldest first: a ring. */
 #define HR_FORGOTTEN_MAX 65536
@@ -124,6 +129,14 @@ static inline enum hr_durability hr_limiter_durability(const struct hr_limiter *
                                                        const struct hr_version *version)
 {
     return limiter->sizes.saves ? version->durability : HR_MEMORY;
+}
+
+/* Does this limit spend only what the store knows? Not in shadow, which must never make an answer wait; nor slots,
+ * whose leases are records of their own. */
+static inline bool hr_limiter_is_reserved(const struct hr_limiter *limiter, const struct hr_touched *touched)
+{
+    return touched->limit->mode == HR_ENFORCE && !hr_algorithm(touched->version->rule.algorithm)->has_leases &&
+           hr_limiter_durability(limiter, touched->version) == HR_RESERVED;
 }
 
 /* Notes that the cell's state has changed, for those who save it. The record of a counter with a reserve stays an upper

@@ -171,20 +171,6 @@ enum hr_err hr_limiter_refund_part(struct hr_limiter *limiter, const struct hr_r
     return err != HR_OK ? err : hr_limiter_refund_touched(limiter, request, now);
 }
 
-void hr_decision_weigh_row(struct hr_decision *decision, const struct hr_row *row)
-{
-    if (row->allowed || row->limit->mode == HR_SHADOW) {
-        return;
-    }
-    if (decision->decided_by == NULL) {
-        decision->decided_by = row->limit;
-        decision->retry_after_ms = row->retry_after_ms;
-    } else if (decision->retry_after_ms != HR_NEVER_MS) {
-        bool is_longer = row->retry_after_ms == HR_NEVER_MS || row->retry_after_ms > decision->retry_after_ms;
-        decision->retry_after_ms = is_longer ? row->retry_after_ms : decision->retry_after_ms;
-    }
-}
-
 /* --- giving back --- */
 
 /* What has come in since the take would have overflowed without it, at worst: only the rest is owed. */

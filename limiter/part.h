@@ -91,10 +91,6 @@ struct hr_u128 hr_limiter_give_back(struct hr_limiter *limiter, const struct hr_
 HR_MUST enum hr_err hr_limiter_refund_part(struct hr_limiter *limiter, const struct hr_request *request,
                                            struct hr_counters part, struct hr_now now);
 
-/* Takes into a decision that several have made what one of its rows says: the first enforced limit that denies is who
- * decided it, and the longest wait counts. Requires: the rows come in the file's order. */
-void hr_decision_weigh_row(struct hr_decision *decision, const struct hr_row *row);
-
 /* The part of a rule that is one node's of `nodes` (1 or more): capacity and rate divided, each at least 1. */
 struct hr_rule hr_rule_share(const struct hr_rule *rule, uint32_t nodes);
 

@@ -59,6 +59,31 @@ const char *hr_rule_fault(const struct hr_rule *rule)
                                         : period_fault(rule->period_ns);
 }
 
+/* Fields opt in: only those copied here are known to the shortcuts. Any other that is set, such as one added later,
+ * makes the copy differ. So might padding, which would cost only speed. */
+enum hr_path hr_limit_path(const struct hr_limit *limit)
+{
+    struct hr_limit known;
+    memset(&known, 0, sizeof(known));
+    known.name = limit->name;
+    known.key = limit->key;
+    known.key_count = limit->key_count;
+    known.when = limit->when;
+    known.when_count = limit->when_count;
+    known.rule = limit->rule;
+    known.scope = limit->scope;
+    known.reserve_ppm = limit->reserve_ppm;
+    known.slack_ppm = limit->slack_ppm;
+    known.durability = limit->durability;
+    known.on_unavailable = limit->on_unavailable;
+
+    const struct hr_algorithm_ops *ops = hr_algorithm(limit->rule.algorithm);
+    if (memcmp((const char *)&known, (const char *)limit, sizeof(known)) != 0 || ops->delays || ops->has_leases) {
+        return HR_PATH_GENERAL;
+    }
+    return ops->has_fast_path ? HR_PATH_FAST : HR_PATH_YES_OR_NO;
+}
+
 /* Which names each byte may be a part of. */
 enum { LIMIT = 1, ATTRIBUTE = 2, BOTH = LIMIT | ATTRIBUTE };
 

@@ -126,6 +126,14 @@ struct hr_request {
     uint64_t names;  /* requests that share a number have the same names in the same order; 0: it is not known */
 };
 
+/* The shortest way by which a limit may be decided. The general path (check.c) implements everything. */
+enum hr_path {
+    HR_PATH_GENERAL,
+    HR_PATH_YES_OR_NO, /* another worker needs only the counter and the request's cost (cross_shard.h) */
+    HR_PATH_FAST,      /* that, and fast_path.h */
+};
+enum hr_path hr_limit_path(const struct hr_limit *limit);
+
 const char *hr_algorithm_name(enum hr_algorithm algorithm);
 
 /* What is wrong with a rule's numbers: NULL where nothing is, else what was expected, in words for the person who wrote

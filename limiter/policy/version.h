@@ -27,6 +27,7 @@ struct hr_version {
     struct hr_hash_key name_key; /* made of the limit's name: the key for its counters' identities */
     struct hr_id128 limit_id;    /* made of the limit's name: says in the store whose counter a record is */
     enum hr_durability durability;
+    enum hr_path path;
     struct hr_cap cap;         /* of a limit that holds over all regions (allocation.h) */
     struct hr_id128 key_shape; /* hash of the key's attribute names */
     struct hr_tally tally;

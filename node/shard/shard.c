@@ -56,7 +56,8 @@ size_t hr_shard_bytes(const struct hr_shard_config *config)
 
 static void pack_admitted(struct hr_shard *shard)
 {
-    const struct hr_decision decision = {.allowed = true, .action = HR_ALLOW};
+    struct hr_decision decision = {.row_count = 0};
+    hr_decision_reduce(&decision, 0);
     const struct hr_decision_form form = {.origin = &shard->origin};
     struct hr_packer out = {.at = shard->admitted, .room = sizeof(shard->admitted)};
     hr_pack_decision(&out, &decision, &form);

@@ -141,8 +141,6 @@ static void fill_decision(struct hr_shard *shard, struct hr_counters counters, c
 {
     struct hr_decision *decision = &shard->decision;
     struct hr_prepared prepared;
-    decision->decided_by = NULL;
-    decision->retry_after_ms = decision->delay_ms = 0;
     decision->row_count = 0;
     for (uint32_t i = 0; i < counters.count; i++) {
         hr_limiter_prepare_counters(shard->limiter, (struct hr_counters){&counters.at[i], 1}, &prepared);
@@ -150,11 +148,9 @@ static void fill_decision(struct hr_shard *shard, struct hr_counters counters, c
             struct hr_row *row = &decision->rows[decision->row_count++];
             *row = rows[i];
             row->limit = &shard->limits[prepared.limits[0]];
-            hr_decision_weigh_row(decision, row);
         }
     }
-    decision->allowed = decision->decided_by == NULL;
-    decision->action = decision->allowed ? HR_ALLOW : HR_DENY;
+    hr_decision_reduce(decision, 0);
 }
 
 bool hr_shard_pack_rows(struct hr_shard *shard, uint64_t msgid, struct hr_counters counters, const struct hr_row *rows,

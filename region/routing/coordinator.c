@@ -719,16 +719,6 @@ static void fill_row(const struct hr_touch *touch, const struct hr_held_row *hel
     };
 }
 
-/* Without rows. Where they would be is left as it is, for there is room for many. */
-static void begin_decision(struct hr_decision *decision, bool is_taken)
-{
-    decision->allowed = is_taken;
-    decision->action = HR_DENY;
-    decision->decided_by = NULL;
-    decision->retry_after_ms = decision->delay_ms = 0;
-    decision->row_count = 0;
-}
-
 /* A limit that has come since, or that had no say when its owner looked and has one now. */
 static bool had_no_say(const struct hr_touch *touch, const struct hr_coordinator_counter *counter, bool is_taken)
 {
@@ -740,7 +730,7 @@ static bool fill_decision(struct hr_holds *holds, const struct hr_coordinator *l
 {
     struct hr_decision *decision = &holds->after;
     bool is_taken = lead->outcome == HR_COORDINATOR_ALLOWED;
-    begin_decision(decision, is_taken);
+    decision->row_count = 0;
     for (uint32_t i = 0; i < holds->touches.count; i++) {
         const struct hr_touch *touch = &holds->touches.at[i];
         const struct hr_coordinator_counter *counter = find_counter(lead, touch->counter);
@@ -749,15 +739,9 @@ static bool fill_decision(struct hr_holds *holds, const struct hr_coordinator *l
         }
         struct hr_row *row = &decision->rows[decision->row_count++];
         fill_row(touch, &counter->row, is_taken, row);
-        if (!is_taken) {
-            hr_decision_weigh_row(decision, row);
-        }
     }
-    if (is_taken) {
-        decision->delay_ms = lead->delay_ms;
-        decision->action = lead->delay_ms > 0 ? HR_DELAY : HR_ALLOW;
-    }
-    return is_taken || decision->decided_by != NULL;
+    hr_decision_reduce(decision, lead->delay_ms);
+    return decision->allowed == is_taken;
 }
 
 static void count_done(struct hr_holds *holds, const struct hr_coordinator *lead)

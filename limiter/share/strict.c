@@ -1,0 +1,84 @@
+#include "limiter/share/strict.h"
+
+/* False: there is no room for one more. */
+static bool get_stakes(struct hr_limiter *limiter, hr_ns now)
+{
+    for (uint32_t i = 0; i < limiter->touched_count; i++) {
+        struct hr_touched *touched = &limiter->touched[i];
+        const struct hr_cap *cap = &touched->version->cap;
+        touched->stake = cap->number == 0 ? NULL : hr_allocation_get(&limiter->stakes, touched->id, cap, now);
+        if (touched->stake != NULL) {
+            touched->stake->version = hr_limiter_version_number(limiter, touched->version);
+        } else if (cap->number != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+enum hr_err hr_strict_find(struct hr_limiter *limiter, struct hr_now now)
+{
+    if (get_stakes(limiter, now.steady)) {
+        return HR_OK;
+    }
+    hr_limiter_sweep_allocations(limiter, HR_SWEEP_CELLS_WHEN_SHORT, now);
+    return get_stakes(limiter, now.steady) ? HR_OK : HR_E_FULL;
+}
+
+void hr_strict_judge(struct hr_limiter *limiter, struct hr_touched *touched, uint64_t cost, bool asks,
+                     const struct hr_context *context)
+{
+    const struct hr_staked staked = hr_limiter_staked(touched, context);
+    struct hr_allocation_pool *stakes = &limiter->stakes;
+    hr_staked_advance(&staked);
+    if (stakes->pricer.price != NULL && hr_staked_wants_price(stakes, &staked)) {
+        stakes->pricer.price(stakes->pricer.context, touched->id, touched->version->cap.number, context->now);
+    }
+    if (asks && cost > 0) {
+        hr_staked_ask(stakes, &staked, cost);
+    }
+    touched->fits &= hr_staked_fits(&staked, cost);
+}
+
+bool hr_strict_wants_share(const struct hr_touched *touched, uint64_t cost, const struct hr_context *context)
+{
+    const struct hr_staked staked = hr_limiter_staked(touched, context);
+    return touched->stake != NULL && !touched->fits && hr_state_fits(touched->state, staked.rule, cost, context) &&
+           hr_staked_is_short(&staked);
+}
+
+enum hr_err hr_strict_await_logs(struct hr_limiter *limiter, const struct hr_context *context)
+{
+    for (uint32_t i = 0; i < limiter->touched_count; i++) {
+        const struct hr_touched *touched = &limiter->touched[i];
+        const struct hr_staked staked = hr_limiter_staked(touched, context);
+        if (touched->is_charged && touched->stake != NULL && hr_staked_waits(&staked, touched->cost)) {
+            return HR_E_PENDING;
+        }
+    }
+    return HR_OK;
+}
+
+void hr_strict_charge(const struct hr_touched *touched, uint64_t cost, const struct hr_context *context)
+{
+    const struct hr_staked staked = hr_limiter_staked(touched, context);
+    hr_staked_take(&staked, cost);
+}
+
+void hr_strict_report(const struct hr_touched *touched, const struct hr_context *context, struct hr_row *row)
+{
+    const struct hr_staked staked = hr_limiter_staked(touched, context);
+    row->remaining = hr_staked_remaining(&staked);
+    row->reset_after_ms = hr_staked_reset_ms(&staked);
+}
+
+bool hr_strict_refund(const struct hr_touched *touched, uint64_t cost, const struct hr_context *context)
+{
+    const struct hr_staked staked = hr_limiter_staked(touched, context);
+    bool is_given =
+        touched->stake != NULL && hr_limiter_has_no_cell(touched->version) && hr_staked_reset_ms(&staked) > 0;
+    if (is_given) {
+        hr_staked_give_back(&staked, cost);
+    }
+    return is_given;
+}
