@@ -75,7 +75,7 @@ uint32_t hr_core_admit(struct hr_core *core, const struct hr_call *calls, uint32
 
 enum hr_served hr_core_serve(struct hr_core *core, const struct hr_call *call, struct hr_now now, struct hr_packer *out)
 {
-    if (core->router == NULL || call->method > HR_METHOD_REFUND) {
+    if (core->router == NULL || hr_method_info(call->method)->routing == HR_ROUTING_NONE) {
         return hr_shard_serve(core->shard, call, now, out);
     }
     if (call->method == HR_METHOD_CHECK && call->prepared == 0) {

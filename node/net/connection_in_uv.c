@@ -115,11 +115,10 @@ static void answer_fault(struct hr_connection *connection, const struct hr_sessi
     hr_connection_put_answer(connection, event->msgid, &answer);
 }
 
-/* A change of the limits may take some ms: whoever sends many at once has one carried out in each turn. */
+/* An administrative change may take some ms: whoever sends many at once has one carried out in each turn. */
 static bool rests_after(struct hr_connection *connection, enum hr_method method)
 {
-    bool is_change = method == HR_METHOD_LIMITS_PUT || method == HR_METHOD_LIMITS_DELETE;
-    if (!is_change || connection->state != HR_CONNECTION_SERVING) {
+    if (hr_method_info(method)->role != HR_ROLE_ADMIN || connection->state != HR_CONNECTION_SERVING) {
         return false;
     }
     connection->is_paused = true;

@@ -185,7 +185,7 @@ static enum hr_err resume(struct hr_shard *shard, const struct hr_waiting_reques
 enum hr_served hr_shard_serve(struct hr_shard *shard, const struct hr_call *call, struct hr_now now,
                               struct hr_packer *out)
 {
-    if (call->method > HR_METHOD_REFUND) {
+    if (hr_method_info(call->method)->routing == HR_ROUTING_NONE) {
         return HR_SERVED_ELSEWHERE;
     }
     struct hr_fault fault;

@@ -94,8 +94,9 @@ enum hr_err hr_wire_get_call(struct hr_le_reader *in, struct hr_delta_coding *te
     call.hops = hops & (uint8_t)~HOPS_SILENT;
     call.origin = call.hops > 1 ? hr_le_read_u64(in) : 0;
     call.silent = has_silent ? hr_le_read_u64(in) : 0;
+    enum hr_routing routing = hr_method_info((enum hr_method)method)->routing;
     bool is_valid = call.hops >= 1 && call.hops <= HR_CALL_HOPS_MAX && (call.origin != 0) == (call.hops > 1) &&
-                    (call.silent != 0) == has_silent && method <= HR_METHOD_REFUND && method != HR_METHOD_CHECK_MANY &&
+                    (call.silent != 0) == has_silent && routing != HR_ROUTING_NONE && routing != HR_ROUTING_EACH &&
                     call.left_us <= HR_CALL_LEFT_US_MAX;
     is_valid = is_valid && hr_delta_coding_get(texts, in, HR_CALL_PARAMS_BYTES_MAX, ret_params);
     enum hr_err err = verdict(in, is_valid);

@@ -14,21 +14,21 @@ static enum touch look_at(struct hr_router *router, enum hr_method method, const
                           struct hr_id128 *ret_one)
 {
     struct hr_request request = hr_params_request(params, 0);
-    switch ((int)method) {
-    case HR_METHOD_CHECK:
-    case HR_METHOD_REFUND:
+    switch (hr_method_info(method)->routing) {
+    case HR_ROUTING_ATTRIBUTES:
         return hr_limiter_touches(router->config.limiter, &request, &router->touches) == HR_OK ? TOUCH_COUNTERS
                                                                                                : TOUCH_NOTHING;
-    case HR_METHOD_THROTTLE:
+    case HR_ROUTING_KEY:
         *ret_one = hr_limiter_spot_counter(router->config.limiter, params->key);
         return TOUCH_ONE;
-    case HR_METHOD_RELEASE:
-    case HR_METHOD_RENEW:
+    case HR_ROUTING_LEASE:
         *ret_one = params->lease;
         return TOUCH_ONE;
-    default:
-        return TOUCH_NOTHING;
+    case HR_ROUTING_NONE:
+    case HR_ROUTING_EACH:
+        break;
     }
+    return TOUCH_NOTHING;
 }
 
 static bool are_here(const struct hr_router *router, hr_ns now)
@@ -80,7 +80,8 @@ bool hr_router_is_here(struct hr_router *router, enum hr_method method, struct h
 {
     struct hr_fault fault;
     bool is_here = true;
-    if (method <= HR_METHOD_REFUND && hr_params_decode(method, params, &router->params, &fault)) {
+    if (hr_method_info(method)->routing != HR_ROUTING_NONE &&
+        hr_params_decode(method, params, &router->params, &fault)) {
         struct hr_requests requests = router->params.requests;
         is_here = method == HR_METHOD_CHECK_MANY || is_one_here(router, method, &router->params, has_begun, now);
         while (method == HR_METHOD_CHECK_MANY && is_here && hr_requests_next(&requests, &router->part)) {

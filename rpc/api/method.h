@@ -1,41 +1,90 @@
-/* Method: what a request may ask for (contract, section 3), by name.
+/* Method: the table of RPC methods, with their parameters, routing and role.
  * Thread: any. Pure. */
 #ifndef HR_RPC_API_METHOD_H
 #define HR_RPC_API_METHOD_H
 
 #include "base/span.h"
 
-/* HR_METHOD_ before it in C, name on the wire */
-#define HR_METHOD_LIST(X)               \
-    X(CHECK, "check")                   \
-    X(CHECK_MANY, "check_many")         \
-    X(THROTTLE, "throttle")             \
-    X(RELEASE, "release")               \
-    X(RENEW, "renew")                   \
-    X(REFUND, "refund")                 \
-    X(LIMITS_LIST, "limits.list")       \
-    X(LIMITS_GET, "limits.get")         \
-    X(LIMITS_PUT, "limits.put")         \
-    X(LIMITS_DELETE, "limits.delete")   \
-    X(MEMBERS, "members")               \
-    X(MEMBERS_FORGET, "members.forget") \
-    X(REGIONS_REMOVE, "regions.remove") \
-    X(STATUS, "status")                 \
-    X(HOT_KEYS, "hot_keys")             \
-    X(CHAOS_CLOCK, "chaos.clock")       \
-    X(PEER, "peer") /* a notification between nodes: node/core/peer_wire.h */
+/* HR_PARAM_ before it in C, key on the wire */
+#define HR_PARAM_LIST(X)                    \
+    X(ATTRIBUTES, "attributes")             \
+    X(COST, "cost")                         \
+    X(ID, "id")                             \
+    X(PEEK, "peek")                         \
+    X(DETAIL, "detail")                     \
+    X(REQUESTS, "requests")                 \
+    X(KEY, "key")                           \
+    X(RATE, "rate")                         \
+    X(BURST, "burst")                       \
+    X(ALGORITHM, "algorithm")               \
+    X(SCOPE, "scope")                       \
+    X(LEASE, "lease")                       \
+    X(NAME, "name")                         \
+    X(PARTITIONS, "partitions")             \
+    X(STEADY_OFFSET_MS, "steady_offset_ms") \
+    X(WALL_OFFSET_MS, "wall_offset_ms")
+
+enum hr_param {
+#define X(param, key) HR_PARAM_##param,
+    HR_PARAM_LIST(X)
+#undef X
+        HR_PARAM_COUNT,
+};
+
+#define HR_PARAM_BIT(param) (1U << (param))
+
+/* What determines the node and worker that carry a request out. */
+enum hr_routing {
+    HR_ROUTING_NONE,       /* no counter is involved: the node that was asked answers */
+    HR_ROUTING_ATTRIBUTES, /* the owners of the counters that its attributes touch */
+    HR_ROUTING_KEY,        /* the owner of its key */
+    HR_ROUTING_LEASE,      /* the owner of its lease */
+    HR_ROUTING_EACH,       /* a batch: each request in it is routed separately */
+};
+
+/* Who calls it: an application, a monitor, an administrator, or another node (peer_wire.h). */
+enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER };
+
+/* Enum value (sent between nodes: append only), name, routing, role, required and optional parameters. limits.put also
+ * takes every key of a limit. */
+#define HR_METHOD_LIST(X)                                                                               \
+    X(CHECK, "check", ATTRIBUTES, CHECK, P(ATTRIBUTES), P(COST) | P(ID) | P(PEEK) | P(DETAIL))          \
+    X(CHECK_MANY, "check_many", EACH, CHECK, P(REQUESTS), 0)                                            \
+    X(THROTTLE, "throttle", KEY, CHECK, P(KEY) | P(RATE), P(BURST) | P(COST) | P(ALGORITHM) | P(SCOPE)) \
+    X(RELEASE, "release", LEASE, CHECK, P(LEASE), 0)                                                    \
+    X(RENEW, "renew", LEASE, CHECK, P(LEASE), 0)                                                        \
+    X(REFUND, "refund", ATTRIBUTES, CHECK, P(ATTRIBUTES) | P(COST), P(ID))                              \
+    X(LIMITS_LIST, "limits.list", NONE, READ, 0, 0)                                                     \
+    X(LIMITS_GET, "limits.get", NONE, READ, P(NAME), 0)                                                 \
+    X(LIMITS_PUT, "limits.put", NONE, ADMIN, P(NAME), 0)                                                \
+    X(LIMITS_DELETE, "limits.delete", NONE, ADMIN, P(NAME), 0)                                          \
+    X(MEMBERS, "members", NONE, READ, 0, P(PARTITIONS))                                                 \
+    X(MEMBERS_FORGET, "members.forget", NONE, ADMIN, P(NAME), 0)                                        \
+    X(REGIONS_REMOVE, "regions.remove", NONE, ADMIN, P(NAME), 0)                                        \
+    X(STATUS, "status", NONE, READ, 0, 0)                                                               \
+    X(HOT_KEYS, "hot_keys", NONE, READ, 0, 0)                                                           \
+    X(CHAOS_CLOCK, "chaos.clock", NONE, ADMIN, 0, P(STEADY_OFFSET_MS) | P(WALL_OFFSET_MS))              \
+    X(PEER, "peer", NONE, PEER, 0, 0)
 
 enum hr_method {
-#define X(method, name) HR_METHOD_##method,
+#define X(method, ...) HR_METHOD_##method,
     HR_METHOD_LIST(X)
 #undef X
         HR_METHOD_UNKNOWN, /* and how many there are */
 };
 
-/* HR_METHOD_UNKNOWN: there is none of that name. A few comparisons, whatever the name. */
-enum hr_method hr_method_find(struct hr_span name);
+struct hr_method_info {
+    struct hr_span name;
+    enum hr_routing routing;
+    enum hr_role role;
+    unsigned required, optional; /* HR_PARAM_BIT of each */
+};
 
-/* Empty for HR_METHOD_UNKNOWN. */
+/* Takes any number: an unknown method has an empty name, no routing and no parameters. */
+const struct hr_method_info *hr_method_info(enum hr_method method);
 struct hr_span hr_method_name(enum hr_method method);
+
+/* HR_METHOD_UNKNOWN: there is none of that name. */
+enum hr_method hr_method_find(struct hr_span name);
 
 #endif

@@ -21,25 +21,6 @@ static const struct hr_span keys[HR_PARAM_COUNT] = {
 
 #define BIT(param) HR_PARAM_BIT(HR_PARAM_##param)
 
-/* Which keys each method takes, and which of them it needs. limits.put takes any, and is read on its own. */
-static const struct shape {
-    unsigned allowed, required;
-} shapes[HR_METHOD_UNKNOWN + 1] = {
-    [HR_METHOD_CHECK] = {BIT(ATTRIBUTES) | BIT(COST) | BIT(ID) | BIT(PEEK) | BIT(DETAIL), BIT(ATTRIBUTES)},
-    [HR_METHOD_CHECK_MANY] = {BIT(REQUESTS), BIT(REQUESTS)},
-    [HR_METHOD_THROTTLE] = {BIT(KEY) | BIT(RATE) | BIT(BURST) | BIT(COST) | BIT(ALGORITHM) | BIT(SCOPE),
-                            BIT(KEY) | BIT(RATE)},
-    [HR_METHOD_RELEASE] = {BIT(LEASE), BIT(LEASE)},
-    [HR_METHOD_RENEW] = {BIT(LEASE), BIT(LEASE)},
-    [HR_METHOD_REFUND] = {BIT(ATTRIBUTES) | BIT(COST) | BIT(ID), BIT(ATTRIBUTES) | BIT(COST)},
-    [HR_METHOD_LIMITS_GET] = {BIT(NAME), BIT(NAME)},
-    [HR_METHOD_LIMITS_DELETE] = {BIT(NAME), BIT(NAME)},
-    [HR_METHOD_MEMBERS] = {BIT(PARTITIONS), 0},
-    [HR_METHOD_MEMBERS_FORGET] = {BIT(NAME), BIT(NAME)},
-    [HR_METHOD_REGIONS_REMOVE] = {BIT(NAME), BIT(NAME)},
-    [HR_METHOD_CHAOS_CLOCK] = {BIT(STEADY_OFFSET_MS) | BIT(WALL_OFFSET_MS), 0},
-};
-
 /* Not by assigning one to the next: the compiler would read back in one piece what it has just written in two, and
  * wait for it. */
 static inline void set_empty(struct hr_span *span)
@@ -374,12 +355,13 @@ static bool read_map(struct reading *r, enum hr_method method)
     if (hr_unpack_map(&r->in, &count) != HR_OK) {
         return refuse(r, r->is_one_of_many ? "a request must be a map" : "params must be an array holding one map");
     }
+    const struct hr_method_info *info = hr_method_info(method);
     for (uint32_t i = 0; i < count; i++) {
-        if (!read_pair(r, shapes[method].allowed)) {
+        if (!read_pair(r, info->required | info->optional)) {
             return false;
         }
     }
-    unsigned missing = shapes[method].required & ~r->params->present;
+    unsigned missing = info->required & ~r->params->present;
     for (unsigned i = 0; missing != 0 && i < HR_PARAM_COUNT; i++) {
         if ((missing & HR_PARAM_BIT(i)) != 0) {
             return refuse_quoting(r, "a key is missing: ", keys[i]);

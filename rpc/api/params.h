@@ -28,34 +28,6 @@
 #define HR_LIMIT_KEYS_MAX 32                               /* of a limit as a map */
 #define HR_OFFSET_MS_MAX (HR_PERIOD_NS_MAX / HR_NS_PER_MS) /* of a clock, either way */
 
-/* HR_PARAM_ before it in C, key on the wire */
-#define HR_PARAM_LIST(X)                    \
-    X(ATTRIBUTES, "attributes")             \
-    X(COST, "cost")                         \
-    X(ID, "id")                             \
-    X(PEEK, "peek")                         \
-    X(DETAIL, "detail")                     \
-    X(REQUESTS, "requests")                 \
-    X(KEY, "key")                           \
-    X(RATE, "rate")                         \
-    X(BURST, "burst")                       \
-    X(ALGORITHM, "algorithm")               \
-    X(SCOPE, "scope")                       \
-    X(LEASE, "lease")                       \
-    X(NAME, "name")                         \
-    X(PARTITIONS, "partitions")             \
-    X(STEADY_OFFSET_MS, "steady_offset_ms") \
-    X(WALL_OFFSET_MS, "wall_offset_ms")
-
-enum hr_param {
-#define X(param, key) HR_PARAM_##param,
-    HR_PARAM_LIST(X)
-#undef X
-        HR_PARAM_COUNT,
-};
-
-#define HR_PARAM_BIT(param) (1U << (param))
-
 /* The requests of a check_many, one to be decoded at a time. */
 struct hr_requests {
     struct hr_span values; /* not read yet */
