@@ -264,7 +264,7 @@ enum hr_err hr_limiter_take_share(struct hr_limiter *limiter, const struct hr_re
                                   uint32_t *ret_taken_count)
 {
     *ret_taken_count = 0;
-    if (limiter->versions.has_stakes && touch->limit->scope == HR_SCOPE_GLOBAL) {
+    if (limiter->versions.has_stakes && hr_limit_is_strict(touch->limit)) {
         return HR_E_NOT_FOUND; /* whatever this node admitted would come on top of the cap */
     }
     struct hr_rule rule = hr_rule_share(&touch->limit->rule, nodes);

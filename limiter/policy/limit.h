@@ -50,6 +50,8 @@ enum hr_algorithm {
 
 enum hr_mode { HR_ENFORCE, HR_SHADOW };
 enum hr_scope { HR_SCOPE_REGION, HR_SCOPE_GLOBAL };
+enum hr_cap_mode { HR_CAP_STRICT, HR_CAP_LOOSE };
+enum hr_on_partition { HR_PARTITION_SHARE, HR_PARTITION_WHOLE };
 enum hr_durability { HR_PERIODIC, HR_MEMORY, HR_RESERVED };
 enum hr_on_unavailable { HR_UNAVAILABLE_LOCAL, HR_UNAVAILABLE_ALLOW, HR_UNAVAILABLE_DENY };
 
@@ -101,7 +103,19 @@ struct hr_limit {
     uint32_t slack_ppm;   /* global: how much above the cap all regions together may hold, 0 to HR_PPM; else 0 */
     enum hr_durability durability;
     enum hr_on_unavailable on_unavailable;
+    enum hr_cap_mode cap;              /* loose only with scope global */
+    enum hr_on_partition on_partition; /* of a loose cap */
 };
+
+static inline bool hr_limit_is_loose(const struct hr_limit *limit)
+{
+    return limit->cap == HR_CAP_LOOSE;
+}
+
+static inline bool hr_limit_is_strict(const struct hr_limit *limit)
+{
+    return limit->scope == HR_SCOPE_GLOBAL && limit->cap == HR_CAP_STRICT;
+}
 
 /* What one limit has decided: requests that it was charged for, and requests that it denied (in
  * shadow: would have). One that it had room for and another limit denied is neither; peeks are not counted. */

@@ -137,7 +137,7 @@ static struct hr_version new_version(const struct hr_limit *limit, const struct 
         .limit_id = hr_versions_limit_id(secret, limit->name),
         .durability = limit->durability,
     };
-    if (has_stakes && limit->scope == HR_SCOPE_GLOBAL) {
+    if (has_stakes && hr_limit_is_strict(limit)) {
         version.cap = cap_of(limit, version.limit_id, version.key_shape);
     }
     if (limit->rule.algorithm == HR_QUOTA) {

@@ -55,12 +55,12 @@ static void pack_limits(struct hr_cap_keeper *keeper, const struct hr_limit_set 
     uint32_t count = 0;
     struct hr_cap_limit_status status;
     for (uint32_t i = 0; i < set->limit_count; i++) {
-        count += set->limits[i].scope == HR_SCOPE_GLOBAL;
+        count += hr_limit_is_strict(&set->limits[i]);
     }
     hr_pack_text(out, HR_SPAN("limits"));
     hr_pack_array(out, count);
     for (uint32_t i = 0; i < set->limit_count; i++) {
-        if (set->limits[i].scope == HR_SCOPE_GLOBAL) {
+        if (hr_limit_is_strict(&set->limits[i])) {
             hr_cap_keeper_limit_status(keeper, i, now, &status);
             pack_limit(out, set->limits[i].name, &status);
         }

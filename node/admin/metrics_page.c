@@ -18,7 +18,7 @@ static struct hr_metrics_limit *limit_metrics(struct hr_control *control, uint32
         limits[i] = (struct hr_metrics_limit){.name = set->limits[i].name, .allowed = tally.admitted};
         limits[i].denied = is_shadow ? 0 : tally.denied;
         limits[i].shadow_denied = is_shadow ? tally.denied : 0;
-        if (hr_core_caps(control->cores[0]) != NULL && set->limits[i].scope == HR_SCOPE_GLOBAL) {
+        if (hr_core_caps(control->cores[0]) != NULL && hr_limit_is_strict(&set->limits[i])) {
             struct hr_cap_limit_status status;
             hr_cap_keeper_limit_status(hr_core_caps(control->cores[0]), i, hr_clock_now(control->clock), &status);
             limits[i].cap = (struct hr_metrics_cap){true, status.share, status.reserve, status.lent, status.borrowed};

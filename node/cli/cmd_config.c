@@ -44,7 +44,7 @@ static void note_doubt(struct notes *notes, const char *doubt)
 /* Each region's bucket must hold one whole request: of fewer tokens than regions not every region can have one. */
 static void note_small_cap(struct notes *notes, const struct hr_limit *limit, uint32_t region_count)
 {
-    if (limit->scope != HR_SCOPE_GLOBAL || limit->rule.capacity >= region_count || notes->count == NOTES_MAX) {
+    if (!hr_limit_is_strict(limit) || limit->rule.capacity >= region_count || notes->count == NOTES_MAX) {
         return;
     }
     (void)snprintf(notes->texts[notes->count++], NOTE_BYTES,

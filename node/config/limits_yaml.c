@@ -48,12 +48,14 @@ enum field {
     FIELD_MODE,
     FIELD_DURABILITY,
     FIELD_ON_UNAVAILABLE,
+    FIELD_CAP,
+    FIELD_ON_PARTITION,
     FIELD_COUNT,
 };
 
 static const char *const field_names[FIELD_COUNT] = {
-    "name",  "key", "when",  "algorithm", "rate",  "burst", "quota",      "time_zone",
-    "slots", "ttl", "scope", "reserve",   "slack", "mode",  "durability", "on_unavailable",
+    "name", "key",   "when",    "algorithm", "rate", "burst",      "quota",          "time_zone", "slots",
+    "ttl",  "scope", "reserve", "slack",     "mode", "durability", "on_unavailable", "cap",       "on_partition",
 };
 
 /* The parameters of each form of algorithm, the one that it cannot do without first. */
@@ -517,13 +519,34 @@ static bool read_percent(struct reader *r, hr_doc_node node, const char *what, u
     return err == HR_OK || fault_of_amount(r, node, err, &words);
 }
 
-/* What only a cap over all regions has. */
+static bool read_cap(struct reader *r, const hr_doc_node *fields, struct hr_limit *limit)
+{
+    static const char *const caps[] = {[HR_CAP_STRICT] = "strict", [HR_CAP_LOOSE] = "loose"};
+    static const char *const policies[] = {[HR_PARTITION_SHARE] = "share", [HR_PARTITION_WHOLE] = "whole"};
+    static const struct hr_doc_keys cap_words = {"cap", COUNT_OF(caps), caps};
+    static const struct hr_doc_keys policy_words = {"on_partition", COUNT_OF(policies), policies};
+    uint32_t cap, policy;
+    if (!read_word(r, fields[FIELD_CAP], &cap_words, &cap) ||
+        !read_word(r, fields[FIELD_ON_PARTITION], &policy_words, &policy)) {
+        return false;
+    }
+    limit->cap = (enum hr_cap_mode)cap;
+    limit->on_partition = (enum hr_on_partition)policy;
+    if (fields[FIELD_CAP] != 0 && limit->scope != HR_SCOPE_GLOBAL) {
+        return hr_doc_fault(r->doc, fields[FIELD_CAP], r->problem, "cap needs \"scope: global\"");
+    }
+    return fields[FIELD_ON_PARTITION] == 0 || hr_limit_is_loose(limit) ||
+           hr_doc_fault(r->doc, fields[FIELD_ON_PARTITION], r->problem, "on_partition needs \"cap: loose\"");
+}
+
+/* What only a strict cap has. */
 static bool read_global(struct reader *r, const hr_doc_node *fields, struct hr_limit *limit)
 {
     hr_doc_node own = fields[FIELD_RESERVE] != 0 ? fields[FIELD_RESERVE] : fields[FIELD_SLACK];
-    if (limit->scope != HR_SCOPE_GLOBAL) {
-        return own == 0 || hr_doc_fault(r->doc, own, r->problem, "%s needs \"scope: global\"",
-                                        own == fields[FIELD_RESERVE] ? "reserve" : "slack");
+    if (!hr_limit_is_strict(limit)) {
+        return own == 0 || hr_doc_fault(r->doc, own, r->problem, "%s needs \"%s\"",
+                                        own == fields[FIELD_RESERVE] ? "reserve" : "slack",
+                                        hr_limit_is_loose(limit) ? "cap: strict" : "scope: global");
     }
     if (hr_algorithm(limit->rule.algorithm)->allocation == HR_ALLOCATION_NONE) {
         return hr_doc_fault(r->doc, fields[FIELD_SCOPE], r->problem,
@@ -546,7 +569,7 @@ static bool read_limit(struct reader *r, hr_doc_node node, struct hr_limit *limi
     return read_name(r, node, fields, limit) && read_rule(r, node, fields, &limit->rule) &&
            (fields[FIELD_KEY] == 0 || read_key(r, fields[FIELD_KEY], limit)) &&
            (fields[FIELD_WHEN] == 0 || read_when(r, fields[FIELD_WHEN], limit)) && read_words(r, fields, limit) &&
-           read_global(r, fields, limit);
+           read_cap(r, fields, limit) && read_global(r, fields, limit);
 }
 
 /* The names seen so far: a hash table, at most half full. */

@@ -192,7 +192,7 @@ static void pack_percent(struct hr_packer *packer, const char *key, uint32_t ppm
 
 static bool has_own_reserve(const struct hr_limit *limit)
 {
-    return limit->scope == HR_SCOPE_GLOBAL && limit->reserve_ppm != HR_RESERVE_PPM_DEFAULT;
+    return hr_limit_is_strict(limit) && limit->reserve_ppm != HR_RESERVE_PPM_DEFAULT;
 }
 
 static void pack_global(struct hr_packer *packer, const struct hr_limit *limit)
@@ -215,6 +215,8 @@ void hr_pack_limit(struct hr_packer *packer, const struct hr_limit *limit)
         bool is_default;
     } words[] = {
         {"scope", scopes[limit->scope], limit->scope == HR_SCOPE_REGION},
+        {"cap", "loose", limit->cap == HR_CAP_STRICT},
+        {"on_partition", "whole", limit->on_partition == HR_PARTITION_SHARE},
         {"mode", modes[limit->mode], limit->mode == HR_ENFORCE},
         {"durability", durabilities[limit->durability], limit->durability == HR_PERIODIC},
         {"on_unavailable", unavailables[limit->on_unavailable], limit->on_unavailable == HR_UNAVAILABLE_LOCAL},

@@ -134,7 +134,7 @@ static bool denies(const struct hr_row *row)
 /* A global cap also says never where its share has no income now: that may change. */
 static bool is_above(const struct hr_row *row)
 {
-    return row->retry_after_ms == HR_NEVER_MS && row->limit->scope != HR_SCOPE_GLOBAL;
+    return row->retry_after_ms == HR_NEVER_MS && !hr_limit_is_strict(row->limit);
 }
 
 bool hr_holds_never_fits(const struct hr_decision *denied)
@@ -150,7 +150,7 @@ bool hr_holds_never_fits(const struct hr_decision *denied)
  * does not say what remains to this share. */
 static bool is_held(const struct hr_holds *holds, const struct hr_row *row, uint64_t cost)
 {
-    uint64_t free = row->limit->scope == HR_SCOPE_GLOBAL ? cost : row->remaining;
+    uint64_t free = hr_limit_is_strict(row->limit) ? cost : row->remaining;
     uint32_t number = hr_undo_log_of(&holds->takings, row->counter);
     for (; number != 0 && free < cost; number = holds->takings.all[number].older) {
         free += holds->takings.all[number].taken.cost;
