@@ -1,4 +1,4 @@
-/* Units of time, and the bounds of every number that crosses the outside contract.
+/* Units of time, and the bounds of every number that users can send or receive.
  *
  * Two clocks, two types:
  *   hr_ns          steady time: nanoseconds, anchored to Unix time once at start, never runs backwards.

@@ -14,7 +14,7 @@
 #include "limiter/calendar/calendar.h"
 #include "limiter/calendar/zone.h"
 
-/* Bounds of the contract, section 2. */
+/* Bounds of docs/LIMITS.md. */
 #define HR_LIMIT_NAME_BYTES_MAX 64
 #define HR_ATTRIBUTES_MAX 32
 #define HR_ATTRIBUTE_NAME_BYTES_MAX 64
@@ -154,7 +154,7 @@ const char *hr_algorithm_name(enum hr_algorithm algorithm);
  * it. */
 const char *hr_rule_fault(const struct hr_rule *rule);
 
-/* The shapes of the contract: a limit's name [a-z0-9-]{1,64}, an attribute's name [a-z0-9_.-]{1,64}, and an attribute's
+/* The valid shapes: a limit's name [a-z0-9-]{1,64}, an attribute's name [a-z0-9_.-]{1,64}, and an attribute's
  * value: 0 to 1,024 bytes of UTF-8 (RFC 3629) without NUL. */
 bool hr_limit_name_is_valid(struct hr_span name);
 bool hr_attribute_name_is_valid(struct hr_span name);

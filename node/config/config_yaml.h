@@ -1,4 +1,4 @@
-/* Node file: what one node is, where it listens, whom it joins, and how much it may use (contract, section 4, and
+/* Node file: what one node is, where it listens, whom it joins, and how much it may use (see
  * docs/OPERATIONS.md). Strict: an unknown key, a key given twice or an impossible value is a problem with file, line
  * and column; nothing half-loaded is ever returned.
  *

@@ -1,4 +1,4 @@
-/* Limits file: limits.yaml (contract, section 2) to an array of valid limits. Strict: an unknown key, a duplicate name
+/* Limits file: limits.yaml (docs/LIMITS.md) to an array of valid limits. Strict: an unknown key, a duplicate name
  * or an impossible value is a problem with file, line and column; nothing half-loaded is ever returned.
  *
  * Thread: any, one call at a time. Memory: heap, freed by hr_limits_file_free. Reads the file and the machine's

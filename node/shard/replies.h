@@ -1,5 +1,5 @@
 /* Replies: the answers of requests that carried an idempotency id, so that a retry gets the first answer again and
- * consumes nothing (contract, section 3). Whoever answers a request with an id goes through
+ * consumes nothing (docs/PROTOCOL.md). Whoever answers a request with an id goes through
  *
  *   hr_replies_begin   the id is new: it is claimed, and room for its answer is set aside
  *                      the id is pending: its first request is still being answered; the retry must wait, or be told

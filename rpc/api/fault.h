@@ -1,4 +1,4 @@
-/* Fault: why a request was not carried out, as the caller gets it: one of the contract's codes, and words that name
+/* Fault: why a request was not carried out, as the caller gets it: one of the protocol's codes, and words that name
  * what was expected and where. (A denial is an answer, not a fault.) On the wire it is the text `CODE: message`.
  *
  * The words are built piece by piece in the struct; what outgrows it is cut off. They are always printable ASCII: what

@@ -19,7 +19,7 @@
 #include "rpc/msgpack/template.h"
 #include "rpc/msgpack/unpack.h"
 
-/* Bounds of the contract, section 3. */
+/* Bounds of docs/PROTOCOL.md. */
 #define HR_REQUESTS_MAX 1000 /* in one check_many */
 
 /* Bounds of our own. */

@@ -28,7 +28,7 @@
 #include "rpc/msgpack/frame.h"
 
 struct hr_session_limits {
-    uint32_t frame_bytes_max; /* HR_FRAME_BYTES_MAX is the contract's, for what clients send */
+    uint32_t frame_bytes_max; /* HR_FRAME_BYTES_MAX is the protocol's, for what clients send */
     uint32_t in_flight_max;   /* requests that were handed over and are not answered yet, 1 or more */
 };
 

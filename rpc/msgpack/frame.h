@@ -14,7 +14,7 @@
 #include "base/err.h"
 #include "base/span.h"
 
-/* Bounds of the contract, section 3. */
+/* Bounds of docs/PROTOCOL.md. */
 #define HR_FRAME_BYTES_MAX (UINT32_C(1) << 20)
 #define HR_NESTING_MAX 16
 

@@ -1,4 +1,4 @@
-/* Feeds arbitrary bytes to the decoder of request lines. What it accepts must be within the contract's bounds, and
+/* Feeds arbitrary bytes to the decoder of request lines. What it accepts must be within the protocol's bounds, and
  * what it refuses must come with words. */
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,4 +1,4 @@
-/* Answer: a decision as the one line of compact JSON that users and scripts read (contract, section 3, without node and
+/* Answer: a decision as the one line of compact JSON that users and scripts read (docs/PROTOCOL.md, without node and
  * region).
  *
  * Thread: any. Memory: the caller's. Integers only; every name in an answer is [a-z0-9-], so nothing needs escaping. */

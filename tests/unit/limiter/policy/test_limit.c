@@ -15,7 +15,7 @@
 #define SECOND_NS UINT64_C(1000000000)
 #define PERIOD_MAX ((uint64_t)HR_PERIOD_NS_MAX)
 
-static void every_algorithm_has_the_name_of_the_contract(void **state)
+static void every_algorithm_has_the_name_of_the_manual(void **state)
 {
     (void)state;
     static const char *const names[] = {"token_bucket",   "gcra",        "leaky_bucket", "fixed_window",
@@ -242,7 +242,7 @@ static void a_byte_that_is_no_text_is_found_wherever_it_stands(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_algorithm_has_the_name_of_the_contract),
+        cmocka_unit_test(every_algorithm_has_the_name_of_the_manual),
         cmocka_unit_test(each_number_out_of_its_range_is_named),
         cmocka_unit_test(names_hold_their_bytes_and_lengths_and_no_others),
         cmocka_unit_test(utf8_of_two_and_three_bytes_is_valid_exactly_where_the_rfc_says),

@@ -9,7 +9,7 @@
 
 #define YEAR_NS (INT64_C(366) * HR_S_PER_DAY * HR_NS_PER_S)
 
-static void every_rate_and_burst_of_the_contract_has_a_unit(void **state)
+static void every_rate_and_burst_of_the_manual_has_a_unit(void **state)
 {
     static const struct {
         uint64_t rate, burst;
@@ -130,7 +130,7 @@ static void an_escrow_spends_what_is_permitted_and_known_to_the_log(void **state
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_rate_and_burst_of_the_contract_has_a_unit),
+        cmocka_unit_test(every_rate_and_burst_of_the_manual_has_a_unit),
         cmocka_unit_test(nothing_drifts_however_often_it_is_looked_at),
         cmocka_unit_test(the_largest_numbers_do_not_overflow),
         cmocka_unit_test(a_borrowed_price_ends_at_its_time_whoever_looks_when),

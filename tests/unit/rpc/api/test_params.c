@@ -326,7 +326,7 @@ static void every_key_is_found_by_its_name_alone(void **state)
     }
 }
 
-static void the_bounds_of_a_check_are_the_contracts(void **state)
+static void the_bounds_of_a_check_are_as_documented(void **state)
 {
     (void)state;
     static const struct {
@@ -444,7 +444,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_is_refused_is_named),
         cmocka_unit_test(every_key_is_found_by_its_name_alone),
-        cmocka_unit_test(the_bounds_of_a_check_are_the_contracts),
+        cmocka_unit_test(the_bounds_of_a_check_are_as_documented),
         cmocka_unit_test(a_thousand_requests_are_the_most),
         cmocka_unit_test(a_request_for_the_limiter_has_the_attributes_and_the_cost),
         cmocka_unit_test(every_algorithm_with_a_rate_can_throttle),

@@ -122,7 +122,7 @@ static void colour_marks_the_verdicts_alone(void **state)
                   "answered by eu-1 in eu, without a counter's owner, who could not be asked\n");
 }
 
-static void scripts_get_the_fields_in_the_order_of_the_contract(void **state)
+static void scripts_get_the_fields_in_the_order_of_the_manual(void **state)
 {
     (void)state;
     assert_prints(&denied, NULL,
@@ -145,7 +145,7 @@ int main(void)
         cmocka_unit_test(a_denial_for_ever_says_so),
         cmocka_unit_test(a_delay_is_told_and_controls_are_held_off),
         cmocka_unit_test(colour_marks_the_verdicts_alone),
-        cmocka_unit_test(scripts_get_the_fields_in_the_order_of_the_contract),
+        cmocka_unit_test(scripts_get_the_fields_in_the_order_of_the_manual),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

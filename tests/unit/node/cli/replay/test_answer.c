@@ -14,7 +14,7 @@ static void assert_line(const char *line, size_t bytes, const char *wanted)
     assert_memory_equal(line, wanted, bytes);
 }
 
-static void a_decision_has_its_fields_in_the_order_of_the_contract(void **state)
+static void a_decision_has_its_fields_in_the_order_of_the_manual(void **state)
 {
     static const struct hr_limit jobs = {.name = {"jobs", 4}, .rule = {.capacity = 10}};
     static const struct hr_limit trial = {.name = {"trial", 5}, .rule = {.capacity = 2}, .mode = HR_SHADOW};
@@ -86,7 +86,7 @@ static void the_largest_answer_fits_its_room(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_decision_has_its_fields_in_the_order_of_the_contract),
+        cmocka_unit_test(a_decision_has_its_fields_in_the_order_of_the_manual),
         cmocka_unit_test(a_denial_names_the_limit_that_decided),
         cmocka_unit_test(a_release_says_whether_there_was_a_lease),
         cmocka_unit_test(the_largest_answer_fits_its_room),
