@@ -1,11 +1,11 @@
 #include "chaos/cmd_chaos.h"
 
 static const struct hr_command commands[] = {
-    {"links", "stand between the regions of a local cluster", hr_chaos_links},
+    {"links", "delay and cut the links of a local cluster", hr_chaos_links},
     {"list", "list the scenarios, the faults and the invariants", hr_chaos_list},
-    {"report", "sum up what many runs have printed as JSON", hr_chaos_report},
+    {"report", "summarise the JSON output of many runs", hr_chaos_report},
     {"run", "run a cluster of real processes under faults", hr_chaos_run},
-    {"sim", "run whole clusters under virtual time and faults", hr_chaos_sim},
+    {"sim", "simulate a cluster under faults in virtual time", hr_chaos_sim},
 };
 
 int main(int argc, char **argv)

@@ -13,14 +13,14 @@
 static const char help[] =
     "usage: headroom-chaos links FILE\n"
     "\n"
-    "Stands between the regions of a cluster on loopback, as FILE says, until it is told to stop; goes by\n"
-    "FILE anew whenever that is replaced. `headroom local --wan-delay` writes such a file and starts this.\n"
-    "An entry a line:\n"
+    "Relays the traffic between the regions of a local cluster, with the delay, loss and cuts in FILE.\n"
+    "Reloads FILE when it is replaced. `headroom local --wan-delay` writes the file and starts this command.\n"
+    "One entry per line:\n"
     "\n"
-    "  delay 80ms          between regions, each way\n"
-    "  loss 20%            of what goes between regions: late by a retransmission\n"
-    "  region NAME ADDRESS who connects from there is of the region\n"
-    "  relay NAME FROM TO  of a node of the region: listens at FROM, leads to TO (HOST:PORT, IPv4)\n"
+    "  delay 80ms          one-way delay between regions\n"
+    "  loss 20%            share of the traffic that is delayed by a retransmission\n"
+    "  region NAME ADDRESS connections from ADDRESS belong to the region\n"
+    "  relay NAME FROM TO  listen on FROM and forward to the region's node at TO (HOST:PORT, IPv4)\n"
     "  cut NAME            nothing passes between the region and the others\n"
     "  mute NAME           nothing that the region sends reaches the others\n"
     "  deaf NAME           nothing that the others send reaches the region\n"
@@ -28,7 +28,7 @@ static const char help[] =
     "  --help     print this\n"
     "  --version  print the version\n"
     "\n"
-    "Exit status: 2 wrong usage, an invalid file, or an address that cannot be listened at.\n";
+    "Exit status: 2 wrong usage, an invalid file, or an address that cannot be bound.\n";
 
 struct program {
     const char *path;

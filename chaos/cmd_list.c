@@ -10,8 +10,7 @@
 static const char help[] =
     "usage: headroom-chaos list [--json]\n"
     "\n"
-    "Prints the scenarios of `headroom-chaos run`; and for `headroom-chaos sim` the faults that can strike a\n"
-    "cluster, and the invariants that must hold all the same.\n"
+    "Lists the scenarios of `headroom-chaos run`, and the faults and invariants of `headroom-chaos sim`.\n"
     "\n"
     "  --json     print the same as JSON, on one line\n"
     "  --help     print this\n"
@@ -20,12 +19,12 @@ static const char help[] =
 /* The second line: of what cluster, and what must hold besides the cap. */
 static void print_wants(const struct hr_scenario *scenario)
 {
-    (void)printf("  %-16s %s: %u nodes each, %lld s;", "", scenario->regions, scenario->nodes_each,
+    (void)printf("  %-16s %s: %u nodes each, %lld s; expects", "", scenario->regions, scenario->nodes_each,
                  (long long)(scenario->lasts / HR_NS_PER_S));
     if (scenario->reserve_part_ppm > 0) {
         (void)printf(" %u %% of each reserve,", scenario->reserve_part_ppm / 10000);
     }
-    (void)printf(" %u %% of the answers, well again within %lld s\n", scenario->answers_ppm / 10000,
+    (void)printf(" %u %% answered, recovery within %lld s\n", scenario->answers_ppm / 10000,
                  (long long)(scenario->heals / HR_NS_PER_S));
 }
 
@@ -33,7 +32,7 @@ static void print_scenarios(void)
 {
     static struct hr_scenario scenario;
     struct hr_problem problem;
-    (void)puts("scenarios on real processes (run SCENARIO); of all, the cap must hold, and no node end by itself:");
+    (void)puts("scenarios on real processes (run SCENARIO):");
     for (uint32_t i = 0; i < hr_scenario_count; i++) {
         bool is_read = hr_scenario_parse(hr_scenarios[i].text, hr_scenarios[i].name, &scenario, &problem);
         (void)printf("  %-16s %s\n", hr_scenarios[i].name, is_read ? scenario.about : problem.what);

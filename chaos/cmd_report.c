@@ -11,10 +11,9 @@
 static const char help[] =
     "usage: headroom-chaos report [--json] [FILE...]\n"
     "\n"
-    "Sums up what `sim --json` and `run --json` have printed into the FILEs, or on standard input: how many\n"
-    "clusters were simulated for how long under which faults, how often each invariant was looked at, which\n"
-    "runs failed and how to repeat them; and of each scenario on real processes bound, measured, verdict.\n"
-    "The page of a single run is made by the run itself: sim and run take --report FILE.html.\n"
+    "Summarises the output of `sim --json` and `run --json`, read from the FILEs or standard input:\n"
+    "totals, wrong admissions and denials, the verdict of each check, and a command that reproduces\n"
+    "each failure. For an HTML page of one run, pass --report FILE to sim or run.\n"
     "\n"
     "  --json     print the sum as JSON, on one line\n"
     "  --help     print this\n"
@@ -89,6 +88,12 @@ static void print_strikes(const struct hr_results *results)
     (void)puts(is_first ? "none" : "");
 }
 
+static void print_comparison(uint64_t wrongly_admitted, uint64_t wrongly_denied)
+{
+    (void)printf("compared with a central limiter: wrongly admitted %" PRIu64 ", wrongly denied %" PRIu64 "\n",
+                 wrongly_admitted, wrongly_denied);
+}
+
 static void print_sims(const struct hr_results *results)
 {
     (void)printf("%" PRIu64 " simulated clusters, %" PRIu64 ".%" PRIu64 " hours, %" PRIu64 " failed\n", results->sims,
@@ -96,10 +101,11 @@ static void print_sims(const struct hr_results *results)
     (void)printf("asked %" PRIu64 ", admitted %" PRIu64 ", denied %" PRIu64 ", refused %" PRIu64 ", lost %" PRIu64
                  "; crashes %" PRIu64 "\n",
                  results->asked, results->admitted, results->denied, results->refused, results->lost, results->crashes);
+    print_comparison(results->wrongly_admitted, results->wrongly_denied);
     print_strikes(results);
     for (enum hr_check check = 0; check < HR_CHECK_COUNT; check++) {
         uint64_t violated = results->violated[check], checked = results->checked[check];
-        const char *word = violated > 0 ? "VIOLATED" : checked > 0 ? "held" : "not asked";
+        const char *word = violated > 0 ? "VIOLATED" : checked > 0 ? "held" : "unchecked";
         (void)printf("  %-24s %-9s %14" PRIu64 " checks", hr_check_forms[check].name, word, checked);
         (void)(violated > 0 ? printf(", %" PRIu64 " violations\n", violated) : putchar('\n'));
     }
@@ -118,6 +124,10 @@ static void print_scenarios(const struct hr_results *results)
             const struct hr_results_check *check = &scenario->checks[k];
             (void)printf("%-16s %-10s %-34s %-26s %s\n", k == 0 ? scenario->name : "", check->name, check->bound,
                          check->measured, check->is_held ? "held" : "VIOLATED");
+        }
+        if (scenario->is_compared) {
+            (void)printf("%-16s ", "");
+            print_comparison(scenario->wrongly_admitted, scenario->wrongly_denied);
         }
     }
 }
@@ -143,6 +153,12 @@ static void print_text(const char *key, const char *text)
     hr_text_print_json(stdout, hr_span_of(text));
 }
 
+static void print_comparison_json(uint64_t wrongly_admitted, uint64_t wrongly_denied)
+{
+    (void)printf(",\"central\":{\"wrongly_admitted\":%" PRIu64 ",\"wrongly_denied\":%" PRIu64 "}", wrongly_admitted,
+                 wrongly_denied);
+}
+
 static void print_sims_json(const struct hr_results *results)
 {
     (void)printf("{\"clusters\":%" PRIu64 ",\"failed\":%" PRIu64 ",\"seconds\":%" PRIu64 ",\"asked\":%" PRIu64
@@ -165,13 +181,18 @@ static void print_sims_json(const struct hr_results *results)
         print_text("command", results->failures[i].command);
         (void)putchar('}');
     }
-    (void)fputs("]}", stdout);
+    (void)putchar(']');
+    print_comparison_json(results->wrongly_admitted, results->wrongly_denied);
+    (void)putchar('}');
 }
 
 static void print_scenario_json(const struct hr_results_scenario *scenario)
 {
     (void)putchar('{');
     print_text("scenario", scenario->name);
+    if (scenario->is_compared) {
+        print_comparison_json(scenario->wrongly_admitted, scenario->wrongly_denied);
+    }
     (void)fputs(",\"checks\":[", stdout);
     for (uint32_t i = 0; i < scenario->check_count; i++) {
         const struct hr_results_check *check = &scenario->checks[i];

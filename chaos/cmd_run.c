@@ -9,24 +9,22 @@
 static const char help[] =
     "usage: headroom-chaos run SCENARIO [OPTION...]\n"
     "\n"
-    "Starts a cluster of real nodes on loopback, loads it, breaks it as SCENARIO says, and tells what was\n"
-    "promised, what was measured, and whether that held. SCENARIO is one of `headroom-chaos list`, or a\n"
-    "YAML file.\n"
+    "Starts real nodes on loopback, sends them load, injects the faults of SCENARIO, checks the results\n"
+    "and compares them with a central limiter. SCENARIO is a name from `headroom-chaos list` or a YAML file.\n"
     "\n"
-    "  --seconds N    run it in N seconds instead: its faults strike sooner, and last shorter\n"
-    "  --data DIR     keep the nodes' files and logs there (default: a fresh temporary folder, which\n"
-    "                 is removed where all was held)\n"
-    "  --report FILE  write the result as a page of HTML\n"
-    "  --json         print the result as JSON, on one line\n"
-    "  --netns        as root: in a network namespace of its own, where cuts and losses are packets that\n"
-    "                 nftables drops; without it relays hold up what passes\n"
-    "  --faketime     wall clocks go wrong by libfaketime; without it by the nodes' own word\n"
-    "  --print        print the scenario's text and do nothing: to begin one's own from\n"
+    "  --seconds N    scale the scenario and its faults to N seconds\n"
+    "  --data DIR     keep the nodes' files and logs in DIR (default: a temporary folder, removed if\n"
+    "                 every check holds)\n"
+    "  --report FILE  write an HTML report\n"
+    "  --json         print the result as one line of JSON\n"
+    "  --netns        drop real packets with nftables, in a new network namespace (needs root)\n"
+    "  --faketime     shift wall clocks with libfaketime instead of the chaos.clock method\n"
+    "  --print        print a built-in scenario as YAML and exit\n"
     "  --help         print this\n"
     "  --version      print the version\n"
     "\n"
-    "Exit status: 0 all was held, 1 something was not, 2 wrong usage or an invalid scenario, 3 the cluster\n"
-    "did not come up.\n";
+    "Exit status: 0 every check held, 1 one was violated, 2 wrong usage or an invalid scenario,\n"
+    "3 the cluster did not start.\n";
 
 #define SECONDS_MAX 3600
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/defect.h"
+#include "chaos/check/customers.h"
 #include "chaos/cmd_chaos.h"
 #include "chaos/report/page.h"
 #include "chaos/report/sim_text.h"
@@ -21,32 +22,34 @@
 static const char help[] =
     "usage: headroom-chaos sim [OPTION...]\n"
     "\n"
-    "Runs whole clusters in one thread under virtual time, strikes them with faults, and holds every\n"
-    "answer against the invariants. What it prints is a function of its options alone.\n"
+    "Simulates a cluster in virtual time, injects faults, checks every answer against the invariants\n"
+    "and compares it with a central limiter. The same options always give the same output.\n"
     "\n"
     "  --seed N         the first seed (default 1)\n"
-    "  --seeds N        how many seeds, one after another (default 1)\n"
-    "  --hours H        how long each runs, in hours of the cluster's time\n"
-    "  --lasts D        the same as a duration: 90s, 10m (default 300s; at least 20s)\n"
+    "  --seeds N        number of consecutive seeds to run (default 1)\n"
+    "  --lasts D        simulated time of each run, such as 90s or 10m (default 300s, at least 20s)\n"
+    "  --hours H        the same in hours\n"
     "  --limits FILE    the limits file (default: one limit of each algorithm)\n"
-    "  --caps           without a file: limits with caps over all regions\n"
-    "  --schedule FILE  the faults, instead of those that the seed draws\n"
-    "  --faults LIST    only these kinds may be drawn, as in cut,crash; none: no faults at all\n"
-    "  --report FILE    write the last run as a page of HTML\n"
+    "  --caps           use built-in limits with strict global caps\n"
+    "  --workload NAME  mixed (default): any key in any region, with varying costs\n"
+    "                   customers: 90 % stay in one region, 8 % roam, 2 % abuse all regions\n"
+    "  --workers N      workers per node, 1 to 8 (default 1)\n"
+    "  --schedule FILE  inject the faults in FILE instead of random ones\n"
+    "  --faults LIST    inject only these kinds of faults, such as cut,crash; or none\n"
+    "  --report FILE    write an HTML report of the last run\n"
     "  --json           print each run as a line of JSON\n"
-    "  --no-shrink      do not make a failing schedule small\n"
+    "  --no-shrink      do not minimise the fault schedule of a failed run\n"
 #ifdef HEADROOM_DEFECTS
     "  --defect NAME    put this defect into every node\n"
 #endif
     "\n"
-    "Drawn for each seed, where they are not given:\n"
-    "  --regions N      1 to 8\n"
-    "  --nodes N        in each region, 1 to 20\n"
-    "  --rps N          requests a second, of all clients\n"
-    "  --keys N         different values of each attribute that tells counters apart\n"
+    "Chosen by the seed unless given:\n"
+    "  --regions N      regions, 1 to 8\n"
+    "  --nodes N        nodes per region, 1 to 20\n"
+    "  --rps N          requests per second, over all regions\n"
+    "  --keys N         distinct values of each key attribute; or customers, 50 to 100000\n"
     "  --flush D        the nodes' flush interval\n"
-    "  --workers N      of each node of a cluster, 1 to 8 (default 1)\n"
-    "  --route PERCENT  requests that go to the node that decided the last one like it, not to any\n"
+    "  --route PERCENT  share of requests sent straight to the counter's last known owner\n"
     "\n"
     "  --help           print this\n"
     "  --version        print the version\n"
@@ -63,7 +66,8 @@ struct wishes {
     uint64_t lasts_ns, flush_ns;
     uint32_t strikes;
     const char *limits_path, *schedule_path, *report_path;
-    bool json, no_shrink, caps;
+    bool json, no_shrink, caps, has_customers;
+    const char *faults; /* as given */
 };
 
 struct run {
@@ -143,6 +147,7 @@ enum {
     LASTS,
     LIMITS,
     CAPS,
+    WORKLOAD,
     SCHEDULE,
     FAULTS,
     REPORT,
@@ -176,10 +181,14 @@ static bool take_option(struct wishes *wishes, int option)
     case CAPS:
         wishes->caps = true;
         return true;
+    case WORKLOAD:
+        wishes->has_customers = strcmp(optarg, "customers") == 0;
+        return wishes->has_customers || strcmp(optarg, "mixed") == 0;
     case SCHEDULE:
         wishes->schedule_path = optarg;
         return true;
     case FAULTS:
+        wishes->faults = optarg;
         return parse_strikes(optarg, &wishes->strikes);
     case REPORT:
         wishes->report_path = optarg;
@@ -213,16 +222,27 @@ static bool take_option(struct wishes *wishes, int option)
 static bool parse_arguments(int argc, char **argv, struct wishes *wishes, int *ret_exit)
 {
     static const struct option table[] = {
-        {"seed", required_argument, NULL, SEED},         {"seeds", required_argument, NULL, SEEDS},
-        {"hours", required_argument, NULL, HOURS},       {"lasts", required_argument, NULL, LASTS},
-        {"limits", required_argument, NULL, LIMITS},     {"caps", no_argument, NULL, CAPS},
-        {"schedule", required_argument, NULL, SCHEDULE}, {"faults", required_argument, NULL, FAULTS},
-        {"report", required_argument, NULL, REPORT},     {"json", no_argument, NULL, JSON},
-        {"no-shrink", no_argument, NULL, NO_SHRINK},     {"defect", required_argument, NULL, DEFECT},
-        {"regions", required_argument, NULL, REGIONS},   {"nodes", required_argument, NULL, NODES},
-        {"rps", required_argument, NULL, RPS},           {"keys", required_argument, NULL, KEYS},
-        {"flush", required_argument, NULL, FLUSH},       {"workers", required_argument, NULL, WORKERS},
-        {"route", required_argument, NULL, ROUTE},       HR_OPTIONS_COMMON,
+        {"seed", required_argument, NULL, SEED},
+        {"seeds", required_argument, NULL, SEEDS},
+        {"hours", required_argument, NULL, HOURS},
+        {"lasts", required_argument, NULL, LASTS},
+        {"limits", required_argument, NULL, LIMITS},
+        {"caps", no_argument, NULL, CAPS},
+        {"schedule", required_argument, NULL, SCHEDULE},
+        {"faults", required_argument, NULL, FAULTS},
+        {"report", required_argument, NULL, REPORT},
+        {"json", no_argument, NULL, JSON},
+        {"no-shrink", no_argument, NULL, NO_SHRINK},
+        {"defect", required_argument, NULL, DEFECT},
+        {"regions", required_argument, NULL, REGIONS},
+        {"nodes", required_argument, NULL, NODES},
+        {"rps", required_argument, NULL, RPS},
+        {"keys", required_argument, NULL, KEYS},
+        {"flush", required_argument, NULL, FLUSH},
+        {"workers", required_argument, NULL, WORKERS},
+        {"route", required_argument, NULL, ROUTE},
+        {"workload", required_argument, NULL, WORKLOAD},
+        HR_OPTIONS_COMMON,
     };
     int option, index = 0;
     while ((option = hr_cmd_option(argc, argv, table, help, ret_exit)) != HR_OPTION_END) {
@@ -235,6 +255,12 @@ static bool parse_arguments(int argc, char **argv, struct wishes *wishes, int *r
             *ret_exit = hr_cmd_usage(argv[0], "--%s cannot be %s", table[index].name, optarg);
             return false;
         }
+    }
+    if (wishes->has_customers && wishes->keys != 0 &&
+        (wishes->keys < HR_CUSTOMERS_MIN || wishes->keys > HR_SIM_CUSTOMERS_MAX)) {
+        *ret_exit = hr_cmd_usage(argv[0], "--keys must be %d to %d for the customer workload", HR_CUSTOMERS_MIN,
+                                 HR_SIM_CUSTOMERS_MAX);
+        return false;
     }
     if (optind < argc) {
         *ret_exit = hr_cmd_usage(argv[0], "sim takes options only, not %s", argv[optind]);
@@ -255,13 +281,14 @@ static uint64_t wish_or(uint64_t wish, uint64_t drawn)
 static struct hr_sim_options draw_options(const struct run *run, uint64_t seed)
 {
     static const uint64_t keys[] = {1, 10, 100, 1000};
+    static const uint64_t customers[] = {200, 1000, 5000, 5000};
     static const uint64_t flushes_ms[] = {10, 100, 100, 1000};
     static const uint64_t routes[] = {0, 0, 50, 100};
     const struct wishes *wishes = &run->wishes;
     struct hr_rng rng = hr_random_fork(seed, 8);
     uint64_t regions = 1 + hr_rng_below(&rng, 3), nodes = 1 + hr_rng_below(&rng, 3);
     uint64_t rps = 50 + hr_rng_below(&rng, 1000);
-    uint64_t key_count = keys[hr_rng_below(&rng, 4)];
+    uint64_t key_count = (wishes->has_customers ? customers : keys)[hr_rng_below(&rng, 4)];
     uint64_t flush_ns = flushes_ms[hr_rng_below(&rng, 4)] * (uint64_t)HR_NS_PER_MS;
     uint64_t route = routes[hr_rng_below(&rng, 4)];
     return (struct hr_sim_options){
@@ -274,6 +301,7 @@ static struct hr_sim_options draw_options(const struct run *run, uint64_t seed)
         .workers = (uint32_t)wish_or(wishes->workers, 1),
         .route_percent = (uint32_t)(wishes->route == ROUTE_DRAWN ? route : wishes->route),
         .limits = run->limits,
+        .has_customers = wishes->has_customers,
     };
 }
 
@@ -291,34 +319,40 @@ static bool make_schedule(struct run *run, const struct hr_sim_options *options,
     return hr_schedule_draw(ret_schedule, &wish) == HR_OK;
 }
 
+/* Appends an option if it has a value. A command that is too long is truncated. */
+static void append_option(char *text, size_t bytes, const char *option, const char *value)
+{
+    size_t used = strlen(text);
+    if (value != NULL) {
+        (void)snprintf(text + used, bytes - used, " %s%s", option, value);
+    }
+}
+
 static void write_command(const struct run *run, const struct hr_sim_options *options, char *text, size_t bytes)
 {
     const struct wishes *wishes = &run->wishes;
-    int used = snprintf(text, bytes,
-                        "headroom-chaos sim --seed %" PRIu64 " --regions %u --nodes %u --lasts %" PRId64
-                        "s --rps %u --keys %u --flush %" PRId64 "ms --workers %u --route %u",
-                        options->seed, options->shape.regions, options->shape.nodes, options->lasts_ns / HR_NS_PER_S,
-                        options->rps, options->keys, options->flush_interval_ns / HR_NS_PER_MS, options->workers,
-                        options->route_percent);
-    if (used > 0 && (size_t)used < bytes && wishes->limits_path != NULL) {
-        used += snprintf(text + used, bytes - (size_t)used, " --limits %s", wishes->limits_path);
-    }
-    if (used > 0 && (size_t)used < bytes && wishes->limits_path == NULL && wishes->caps) {
-        used += snprintf(text + used, bytes - (size_t)used, " --caps");
-    }
-    if (used > 0 && (size_t)used < bytes && wishes->schedule_path != NULL) {
-        (void)snprintf(text + used, bytes - (size_t)used, " --schedule %s", wishes->schedule_path);
-    }
+    (void)snprintf(text, bytes,
+                   "headroom-chaos sim --seed %" PRIu64 " --regions %u --nodes %u --lasts %" PRId64
+                   "s --rps %u --keys %u --flush %" PRId64 "ms --workers %u --route %u",
+                   options->seed, options->shape.regions, options->shape.nodes, options->lasts_ns / HR_NS_PER_S,
+                   options->rps, options->keys, options->flush_interval_ns / HR_NS_PER_MS, options->workers,
+                   options->route_percent);
+    append_option(text, bytes, "--limits ", wishes->limits_path);
+    append_option(text, bytes, "--caps", wishes->limits_path == NULL && wishes->caps ? "" : NULL);
+    append_option(text, bytes, "--workload ", wishes->has_customers ? "customers" : NULL);
+    append_option(text, bytes, "--faults ", wishes->faults);
+    append_option(text, bytes, "--schedule ", wishes->schedule_path);
 }
 
 static void print_shrunk(const struct hr_sim_options *options, const struct hr_sim_told *told)
 {
     struct hr_shrunk shrunk;
     if (hr_shrink(options, told->schedule, told->outcome, &shrunk) == HR_OK) {
-        (void)printf("\n# %s, violated at %" PRId64 " ms by %u of %u faults, after %u runs; repeat it with\n",
+        (void)printf("\n# %s, violated at %" PRId64
+                     " ms by %u of %u faults, found in %u runs; to reproduce, save this as FILE and run\n",
                      hr_check_forms[told->outcome->first].name, shrunk.violated_at / HR_NS_PER_MS,
                      shrunk.schedule.count, told->schedule->count, shrunk.runs);
-        (void)printf("#   %s --schedule THIS-TEXT\n", told->command);
+        (void)printf("#   %s --schedule FILE\n", told->command);
         hr_schedule_print(&shrunk.schedule, options->shape, stdout);
         (void)putchar('\n');
     }
@@ -392,8 +426,8 @@ static void print_speed(const struct run *run, hr_ns began_at)
 {
     int64_t took_ms = (hr_clock_steady() - began_at) / HR_NS_PER_MS;
     int64_t simulated_ms = run->simulated_ns / HR_NS_PER_MS;
-    (void)fprintf(stderr, "%" PRId64 ".%03" PRId64 " s; %" PRId64 " times as fast as the cluster's time\n",
-                  took_ms / 1000, took_ms % 1000, simulated_ms / (took_ms > 0 ? took_ms : 1));
+    (void)fprintf(stderr, "%" PRId64 ".%03" PRId64 " s; %" PRId64 " times real time\n", took_ms / 1000, took_ms % 1000,
+                  simulated_ms / (took_ms > 0 ? took_ms : 1));
 }
 
 static void print_sum(const struct run *run)
@@ -401,7 +435,7 @@ static void print_sum(const struct run *run)
     if (run->wishes.json || run->wishes.seeds == 1) {
         return;
     }
-    (void)printf("\n%" PRIu64 " seeds passed, %" PRIu64 " failed; faults that never struck:", run->passed, run->failed);
+    (void)printf("\n%" PRIu64 " seeds passed, %" PRIu64 " failed; faults never injected:", run->passed, run->failed);
     bool struck_all = true;
     for (enum hr_strike strike = 0; strike < HR_STRIKE_COUNT; strike++) {
         if (run->strikes[strike] == 0) {

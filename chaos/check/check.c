@@ -265,7 +265,7 @@ static void judge(struct hr_checker *checker, const struct hr_decided *decided, 
                     limit->rule.capacity);
 }
 
-static struct hr_id128 find_lease(const struct hr_response_decision *told, const struct hr_limit *limit)
+struct hr_id128 hr_decision_lease(const struct hr_response_decision *told, const struct hr_limit *limit)
 {
     for (uint32_t i = 0; i < told->row_count; i++) {
         if (told->rows[i].has_lease && hr_span_equal(told->rows[i].name, limit->name)) {
@@ -284,7 +284,7 @@ static enum hr_err charge(struct hr_checker *checker, const struct hr_decided *d
         .at = decided->now.steady,
         .counter = touch->counter,
         .cost = decided->shape->cost,
-        .lease = limit->rule.algorithm == HR_CONCURRENCY ? find_lease(told, limit) : (struct hr_id128){0, 0},
+        .lease = limit->rule.algorithm == HR_CONCURRENCY ? hr_decision_lease(told, limit) : (struct hr_id128){0, 0},
     };
     enum hr_err err =
         hr_model_charge(&domain->models[touch->counter], &limit->rule, charge.cost, decided->now, charge.lease);
@@ -355,7 +355,7 @@ void hr_checker_doubt(struct hr_checker *checker, const struct hr_decided *decid
 
 /* --- audits --- */
 
-static const struct hr_response_row *find_row(const struct hr_response_decision *told, struct hr_span name)
+const struct hr_response_row *hr_decision_row(const struct hr_response_decision *told, struct hr_span name)
 {
     for (uint32_t i = 0; i < told->row_count; i++) {
         if (hr_span_equal(told->rows[i].name, name)) {
@@ -374,7 +374,7 @@ static void audit_one(struct hr_checker *checker, const struct hr_decided *decid
     struct hr_model model = domain->models[touch->counter]; /* a look must not move it: the list is only read */
     advance(domain, &model, &limit->rule, decided->now);
     uint64_t left = hr_model_remaining(&model, &limit->rule, decided->now);
-    const struct hr_response_row *row = find_row(told, limit->name);
+    const struct hr_response_row *row = hr_decision_row(told, limit->name);
     bool holds = row != NULL && row->remaining <= left &&
                  (row->remaining == left || !is_exact(domain, &model, &limit->rule, decided->now));
     hr_checker_note(checker, check, holds, decided->at,

@@ -23,22 +23,22 @@
 
 /* HR_CHECK_ before it in C, name, what must hold */
 #define HR_CHECK_LIST(X)                                                                                            \
-    X(ADMITS, "admits-no-more", "over no interval does a counter admit more than its definition")                   \
+    X(ADMITS, "admits-no-more", "a counter never admits more than its limit, in any interval")                      \
     X(DENIES, "denies-no-less", "a counter that has room admits: nothing is charged twice, lost, or held back")     \
     X(DURABLE, "crash-forgets-no-more", "after a crash a counter has forgotten no more than its durability allows") \
     X(CLOCKS, "clocks-mint-nothing", "no step of a wall clock and no drift makes a counter admit more")             \
     X(LEASES, "slots-held-once", "no more slots are held than there are, and none beyond its ttl")                  \
     X(ONCE, "charged-once", "a request that is sent again with its id gets its first answer again")                 \
-    X(ANSWERS, "every-request-answered", "a node that runs answers every request, within its deadline")             \
+    X(ANSWERS, "every-request-answered", "a running node answers every request within its deadline")                \
     X(QUEUES, "queues-bounded", "no queue of a node grows beyond its bound")                                        \
     X(DEGRADED, "alone-no-more", "a node that cannot ask others admits no more by itself than twice the limit")     \
-    X(OWNER, "one-owner", "at no instant do two nodes answer for one partition")                                    \
-    X(VIEWS, "views-agree", "once all faults are over, members and owners are agreed on within a bound")            \
-    X(HOLDS, "holds-end", "once all faults are over, no hold stays unsettled")                                      \
-    X(FACTS, "facts-agree", "a fact never goes back, and once all faults are over every node has the latest")       \
-    X(CAP, "cap-holds", "over no interval do all regions together admit more than a global cap")                    \
-    X(RESERVE, "reserve-serves", "a region whose nodes are well admits as much as its reserve of a global cap")     \
-    X(HEALS, "heals", "once all faults are over, every node answers, and every counter is what its model says it is")
+    X(OWNER, "one-owner", "a partition never has two owners at once")                                               \
+    X(VIEWS, "views-agree", "after the faults, nodes agree on members and owners in time")                          \
+    X(HOLDS, "holds-end", "after the faults, every hold is committed or aborted")                                   \
+    X(FACTS, "facts-agree", "replicated entries never revert, and reach every node after the faults")               \
+    X(CAP, "cap-holds", "all regions together never exceed a strict cap, in any interval")                          \
+    X(RESERVE, "reserve-serves", "a healthy region can always use its reserve of a strict cap")                     \
+    X(HEALS, "heals", "after the faults, every node answers and every counter matches its model")
 
 enum hr_check {
 #define X(check, name, text) HR_CHECK_##check,
@@ -59,6 +59,10 @@ struct hr_verdict {
     hr_ns first_at; /* since the run began; where violated */
     char first[HR_VIOLATION_BYTES_MAX];
 };
+
+/* The row of a limit in a decision, or NULL; and the lease in that row, or zeros. */
+const struct hr_response_row *hr_decision_row(const struct hr_response_decision *told, struct hr_span name);
+struct hr_id128 hr_decision_lease(const struct hr_response_decision *told, const struct hr_limit *limit);
 
 struct hr_checker;
 

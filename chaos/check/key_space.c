@@ -26,6 +26,8 @@ struct maker {
     uint32_t attribute_count;
     struct attribute attributes[ATTRIBUTES_MAX];
     uint32_t keys;
+    bool is_per_customer;
+    uint32_t shape;         /* that is being made */
     uint64_t *weights;      /* cumulative, of the keys */
     struct hr_id128 *names; /* of the counters */
     uint32_t *index;        /* hash table of counters, by name, each plus one */
@@ -97,6 +99,9 @@ static void note_limits(struct maker *maker)
 
 static uint32_t draw_key(struct maker *maker)
 {
+    if (maker->is_per_customer) {
+        return maker->shape + 1;
+    }
     uint64_t wanted = hr_rng_below(&maker->rng, maker->weights[maker->keys - 1]);
     uint32_t low = 0, high = maker->keys - 1;
     while (low < high) {
@@ -136,12 +141,12 @@ static void draw_params(struct maker *maker, struct hr_params *params)
                                             HR_PARAM_BIT(HR_PARAM_DETAIL)};
     for (uint32_t i = 0; i < maker->attribute_count; i++) {
         bool is_last_chance = i + 1 == maker->attribute_count && params->attribute_count == 0;
-        if (is_last_chance || hr_rng_chance(&maker->rng, 31, 32)) {
+        if (is_last_chance || maker->is_per_customer || hr_rng_chance(&maker->rng, 31, 32)) {
             params->attributes[params->attribute_count++] =
                 (struct hr_attribute){maker->attributes[i].name, draw_value(maker, &maker->attributes[i])};
         }
     }
-    params->cost = draw_cost(&maker->rng);
+    params->cost = maker->is_per_customer ? 1 : draw_cost(&maker->rng);
 }
 
 static struct hr_span pack_params(struct maker *maker, const struct hr_params *params)
@@ -259,7 +264,7 @@ static uint32_t counters_room(const struct hr_key_space *universe)
 {
     uint32_t limits = universe->limits->limit_count;
     uint32_t each = limits < HR_TOUCHED_MAX ? limits : HR_TOUCHED_MAX;
-    return HR_SHAPES_MAX * (each > 0 ? each : 1);
+    return universe->shape_count * (each > 0 ? each : 1);
 }
 
 static bool make_room(struct maker *maker)
@@ -276,9 +281,9 @@ static bool make_room(struct maker *maker)
     maker->weights = calloc(maker->keys, sizeof(*maker->weights));
     universe->counter_limits = calloc(maker->counters_room, sizeof(*universe->counter_limits));
     universe->watched = calloc(universe->limits->limit_count + 1, sizeof(*universe->watched));
-    universe->shapes = calloc(HR_SHAPES_MAX, sizeof(*universe->shapes));
-    universe->unpacked = calloc(HR_SHAPES_MAX, sizeof(*universe->unpacked));
-    universe->text = malloc((size_t)HR_SHAPES_MAX * (SHAPE_TEXT_BYTES + SHAPE_PACKED_BYTES));
+    universe->shapes = calloc(universe->shape_count, sizeof(*universe->shapes));
+    universe->unpacked = calloc(universe->shape_count, sizeof(*universe->unpacked));
+    universe->text = malloc((size_t)universe->shape_count * (SHAPE_TEXT_BYTES + SHAPE_PACKED_BYTES));
     return maker->index != NULL && maker->names != NULL && maker->weights != NULL && universe->counter_limits != NULL &&
            universe->watched != NULL && universe->shapes != NULL && universe->unpacked != NULL &&
            universe->text != NULL;
@@ -296,17 +301,17 @@ static bool make(struct maker *maker)
         maker->weights[i] = sum;
     }
     note_limits(maker);
-    for (; universe->shape_count < HR_SHAPES_MAX; universe->shape_count++) {
-        universe->shapes[universe->shape_count].unpacked = &universe->unpacked[universe->shape_count];
-        if (!make_shape(maker, &universe->shapes[universe->shape_count])) {
+    for (; maker->shape < universe->shape_count; maker->shape++) {
+        universe->shapes[maker->shape].unpacked = &universe->unpacked[maker->shape];
+        if (!make_shape(maker, &universe->shapes[maker->shape])) {
             return false;
         }
     }
     return find_watched(universe);
 }
 
-struct hr_key_space *hr_key_space_new(const struct hr_limits_file *limits, uint32_t keys, uint64_t seed,
-                                      struct hr_problem *ret_problem)
+static struct hr_key_space *new_space(const struct hr_limits_file *limits, uint32_t keys, bool is_per_customer,
+                                      uint64_t seed, struct hr_problem *ret_problem)
 {
     struct hr_key_space *universe = calloc(1, sizeof(*universe));
     struct maker *maker = calloc(1, sizeof(*maker));
@@ -316,6 +321,8 @@ struct hr_key_space *hr_key_space_new(const struct hr_limits_file *limits, uint3
         maker->universe = universe;
         maker->rng = hr_random_fork(seed, 2);
         maker->keys = keys;
+        maker->is_per_customer = is_per_customer;
+        universe->shape_count = is_per_customer ? keys : HR_SHAPES_MAX;
         is_made = make(maker);
     }
     if (maker != NULL) {
@@ -326,7 +333,7 @@ struct hr_key_space *hr_key_space_new(const struct hr_limits_file *limits, uint3
     }
     if (!is_made) {
         hr_problem_what(ret_problem,
-                        "no requests can be made for these limits: no memory, or a request that touches "
+                        "cannot generate requests for these limits: out of memory, or a request matches "
                         "more than %d of them",
                         HR_TOUCHED_MAX);
         hr_key_space_free(universe);
@@ -335,12 +342,24 @@ struct hr_key_space *hr_key_space_new(const struct hr_limits_file *limits, uint3
     return universe;
 }
 
+struct hr_key_space *hr_key_space_new(const struct hr_limits_file *limits, uint32_t keys, uint64_t seed,
+                                      struct hr_problem *ret_problem)
+{
+    return new_space(limits, keys, false, seed, ret_problem);
+}
+
+struct hr_key_space *hr_key_space_of_customers(const struct hr_limits_file *limits, uint32_t customers, uint64_t seed,
+                                               struct hr_problem *ret_problem)
+{
+    return new_space(limits, customers, true, seed, ret_problem);
+}
+
 void hr_key_space_free(struct hr_key_space *universe)
 {
     if (universe == NULL) {
         return;
     }
-    for (uint32_t i = 0; universe->shapes != NULL && i < HR_SHAPES_MAX; i++) {
+    for (uint32_t i = 0; universe->shapes != NULL && i < universe->shape_count; i++) {
         free(universe->shapes[i].touches);
     }
     free(universe->shapes);

@@ -19,7 +19,7 @@
 #include "node/text/problem.h"
 #include "rpc/api/params.h"
 
-/* How many different requests a run draws from: a power of two. */
+/* How many different requests the mixed workload draws from. */
 #define HR_SHAPES_MAX 4096
 
 struct hr_sim_touch {
@@ -50,6 +50,11 @@ struct hr_key_space {
 /* The limits are borrowed until free. NULL: *ret_problem says why. */
 struct hr_key_space *hr_key_space_new(const struct hr_limits_file *limits, uint32_t keys, uint64_t seed,
                                       struct hr_problem *ret_problem);
+
+/* The same for the customer workload (customers.h): shape n is the request of customer n, at cost 1. */
+struct hr_key_space *hr_key_space_of_customers(const struct hr_limits_file *limits, uint32_t customers, uint64_t seed,
+                                               struct hr_problem *ret_problem);
+
 void hr_key_space_free(struct hr_key_space *universe);
 
 #endif

@@ -196,7 +196,7 @@ static int set_clock(const struct hr_run *run, uint32_t node, int64_t steady_ms,
     hr_client_close(&client);
     if (!is_set) {
         struct hr_problem problem;
-        hr_problem_what(&problem, "the node did not take other clocks");
+        hr_problem_what(&problem, "the node refused to shift its clocks");
         hr_problem_where(&problem, "%s", run->local.plan.nodes[node].name);
         (void)hr_cmd_fail(&problem);
         return HR_EXIT_UNREACHABLE;
@@ -321,7 +321,7 @@ static int wait_until_well(struct hr_run *run)
         }
         if (waited > WELL_NS_MAX) {
             struct hr_problem problem;
-            hr_problem_what(&problem, "the nodes do not become a cluster");
+            hr_problem_what(&problem, "the nodes did not form a cluster");
             hr_problem_where(&problem, "their logs are in %s", run->local.folder);
             (void)hr_cmd_fail(&problem);
             return HR_EXIT_UNREACHABLE;

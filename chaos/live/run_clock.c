@@ -46,7 +46,7 @@ int hr_run_clock_open(struct hr_run *run)
     }
     if (!find_library(&run->local)) {
         errno = ENOENT;
-        (void)hr_cmd_fail_errno("not run: wall clocks go wrong by libfaketime", LIBRARY);
+        (void)hr_cmd_fail_errno("--faketime needs libfaketime", LIBRARY);
         return HR_EXIT_UNREACHABLE;
     }
     int status = HR_EXIT_DONE;

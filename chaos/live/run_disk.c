@@ -44,7 +44,7 @@ static int mount_one(struct hr_run *run, uint32_t node)
         return hr_cmd_fail_errno("cannot make the folder", path);
     }
     if (mount("tmpfs", path, "tmpfs", MS_NODEV | MS_NOSUID, options) != 0) {
-        (void)hr_cmd_fail_errno("not run: a disk that can be filled is mounted, which only root may do", path);
+        (void)hr_cmd_fail_errno("the fault `fill` needs root to mount a tmpfs", path);
         return HR_EXIT_UNREACHABLE;
     }
     run->has_disk[node] = true;
@@ -58,7 +58,7 @@ static int watch_syncs(struct hr_run *run)
         is_any_slow |= run->scenario.faults[i].deed == HR_DEED_SLOW;
     }
     if (is_any_slow && !hr_syncs_open(&run->syncs, &run->local)) {
-        (void)hr_cmd_fail_errno("not run: disks are slowed down by a filter of system calls", "seccomp");
+        (void)hr_cmd_fail_errno("the fault `slow` cannot install its system call filter", "seccomp");
         return HR_EXIT_UNREACHABLE;
     }
     return HR_EXIT_DONE;

@@ -77,7 +77,7 @@ static int apply(const struct hr_run *run)
     if (pclose(nft) == 0) {
         return HR_EXIT_DONE;
     }
-    hr_problem_what(&problem, "not run: packets cannot be dropped");
+    hr_problem_what(&problem, "cannot install the nftables rules");
     hr_problem_where(&problem, "nft");
     (void)hr_cmd_fail(&problem);
     return HR_EXIT_UNREACHABLE;
@@ -89,7 +89,7 @@ int hr_run_net_open(const struct hr_run *run)
         return HR_EXIT_DONE;
     }
     if (unshare(CLONE_NEWNET) != 0 || !raise_loopback()) {
-        return refuse("not run: a network of its own is for root only", "--netns");
+        return refuse("creating a network namespace needs root", "--netns");
     }
     return apply(run);
 }

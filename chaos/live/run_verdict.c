@@ -275,7 +275,7 @@ static void check_healed(struct hr_run *run)
                    (long long)(run->scenario.heals / HR_NS_PER_S),
                    (long long)(run->scenario.heals % HR_NS_PER_S / HR_NS_PER_MS));
     if (healed < 0) {
-        (void)snprintf(check->measured, sizeof(check->measured), "not");
+        (void)snprintf(check->measured, sizeof(check->measured), "never");
         return;
     }
     (void)snprintf(check->measured, sizeof(check->measured), "%lld.%03lld s", (long long)(healed / HR_NS_PER_S),
@@ -285,8 +285,8 @@ static void check_healed(struct hr_run *run)
 static void check_processes(struct hr_run *run)
 {
     struct hr_run_check *check = add_check(run, "processes", !run->local.has_failed);
-    (void)snprintf(check->bound, sizeof(check->bound), "none ends by itself");
-    (void)snprintf(check->measured, sizeof(check->measured), run->local.has_failed ? "one did" : "none did");
+    (void)snprintf(check->bound, sizeof(check->bound), "no unexpected exit");
+    (void)snprintf(check->measured, sizeof(check->measured), run->local.has_failed ? "a node exited" : "none");
 }
 
 void hr_run_judge(struct hr_run *run)

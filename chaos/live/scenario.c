@@ -66,7 +66,7 @@ static bool read_time(const struct reader *r, hr_doc_node node, const char *what
     }
     bool is_zero = hr_span_equal(text, HR_SPAN("0s"));
     if ((!is_zero && hr_period_parse(text, &ns) != HR_OK) || ns > (uint64_t)HR_SCENARIO_LASTS_NS_MAX) {
-        return hr_doc_fault(r->doc, node, r->problem, "%s must be a time as 500ms or 30s, 1h at most", what);
+        return hr_doc_fault(r->doc, node, r->problem, "%s must be a duration such as 500ms or 30s, 1h at most", what);
     }
     *ret_ns = (hr_ns)ns;
     return true;
@@ -86,7 +86,7 @@ static bool read_offset(const struct reader *r, hr_doc_node node, const char *wh
     bool is_back = text.bytes > 0 && text.at[0] == '-';
     struct hr_span amount = {text.at + is_back, text.bytes - is_back};
     if (hr_period_parse(amount, &ns) != HR_OK) {
-        return hr_doc_fault(r->doc, node, r->problem, "%s must be a time as 5s or -1h", what);
+        return hr_doc_fault(r->doc, node, r->problem, "%s must be a duration such as 5s or -1h", what);
     }
     int64_t ms = (int64_t)ns / HR_NS_PER_MS;
     *ret_ms = is_back ? -ms : ms;
@@ -110,7 +110,7 @@ static bool read_drift(const struct reader *r, hr_doc_node node, int32_t *ret_pp
     long ppm = strtol(number, &end, 10);
     bool is_number = (number[0] >= '0' && number[0] <= '9') || (number[0] == '-' && end != number);
     if (!is_number || strcmp(end, "ppm") != 0 || labs(ppm) > HR_SCENARIO_DRIFT_PPM_MAX) {
-        return hr_doc_fault(r->doc, node, r->problem, "drift must be as 200ppm or -200ppm, %dppm at most",
+        return hr_doc_fault(r->doc, node, r->problem, "drift must be a value such as 200ppm or -200ppm, %dppm at most",
                             HR_SCENARIO_DRIFT_PPM_MAX);
     }
     *ret_ppm = (int32_t)ppm;
@@ -142,7 +142,7 @@ static bool read_rate(const struct reader *r, hr_doc_node node, const char *what
         return false;
     }
     if (hr_rate_parse(text, &rate) != HR_OK || rate.period_ns != (uint64_t)HR_NS_PER_S || rate.amount > 100000) {
-        return hr_doc_fault(r->doc, node, r->problem, "%s must be a rate as 900/s, 100k/s at most", what);
+        return hr_doc_fault(r->doc, node, r->problem, "%s must be a rate such as 900/s, 100k/s at most", what);
     }
     *ret_per_second = rate.amount;
     return true;
@@ -289,7 +289,7 @@ static bool check_subject(const struct reader *r, hr_doc_node node, struct hr_fa
     }
     if (fault->deed <= HR_DEED_DEAF || !is_node(r->scenario, fault->subject)) {
         return hr_doc_fault(r->doc, node, r->problem, "%s needs %s of the cluster", hr_deed_name(fault->deed),
-                            fault->deed <= HR_DEED_DEAF ? "a region" : "a node, as us-1 or us-owner, or a region");
+                            fault->deed <= HR_DEED_DEAF ? "a region" : "a node (such as us-1 or us-owner) or a region");
     }
     return r->scenario->ledger == HR_LEDGER_NONE || strcmp(strrchr(fault->subject, '-'), "-owner") != 0 ||
            hr_doc_fault(r->doc, node, r->problem, "with a ledger there are two owners: name a node or a region");
@@ -324,7 +324,7 @@ static bool read_slow(const struct reader *r, hr_doc_node map, struct hr_fault_p
         return false;
     }
     if (values[0] == 0 || values[1] == 0) {
-        return hr_doc_fault(r->doc, map, r->problem, "slow needs a node, and by how much each sync is late");
+        return hr_doc_fault(r->doc, map, r->problem, "slow needs `node` and `sync`, the added delay");
     }
     return read_subject(r, values[0], "node", fault) && read_time(r, values[1], "sync", &fault->sync_delay);
 }
@@ -353,13 +353,13 @@ static bool read_deed(const struct reader *r, hr_doc_node map, const hr_doc_node
 static bool check_times(const struct reader *r, hr_doc_node map, const struct hr_fault_plan *fault)
 {
     if (fault->every == 0) {
-        return fault->until == 0 || hr_doc_fault(r->doc, map, r->problem, "until needs every");
+        return fault->until == 0 || hr_doc_fault(r->doc, map, r->problem, "`until` needs `every`");
     }
     if (fault->every < 100 * HR_NS_PER_MS || fault->until <= fault->at) {
-        return hr_doc_fault(r->doc, map, r->problem, "every must be 100ms or more, and until later than at");
+        return hr_doc_fault(r->doc, map, r->problem, "`every` must be 100ms or more, and `until` later than `at`");
     }
     return (fault->lasts > 0 && fault->lasts < fault->every) ||
-           hr_doc_fault(r->doc, map, r->problem, "a fault that repeats needs a for that is shorter than every");
+           hr_doc_fault(r->doc, map, r->problem, "a fault that repeats needs `for`, shorter than `every`");
 }
 
 /* What befalls nodes, and names a region, befalls each of its nodes. */
@@ -370,7 +370,7 @@ static bool add_fault(const struct reader *r, hr_doc_node map, const struct hr_f
     uint32_t count = is_of_each ? scenario->nodes_each : 1;
     size_t bytes = strlen(fault->subject);
     if (scenario->fault_count + count > HR_SCENARIO_FAULTS_MAX) {
-        return hr_doc_fault(r->doc, map, r->problem, "at most %d faults, one for each node that is struck",
+        return hr_doc_fault(r->doc, map, r->problem, "at most %d faults, counting one for each affected node",
                             HR_SCENARIO_FAULTS_MAX);
     }
     for (uint32_t number = 1; number <= count; number++) {

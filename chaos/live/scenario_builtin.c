@@ -14,14 +14,14 @@ static const char partition[] = "name: partition\n"
                                 "expect: {reserve: 90%, answers: 99%, heals: 30s}\n";
 
 static const char one_way[] = "name: one-way\n"
-                              "about: nothing that one region says is heard by the others, though it hears them\n"
+                              "about: one region receives from the others but cannot send to them\n"
                               "lasts: 60s\n"
                               "faults:\n"
                               "  - {at: 15s, for: 30s, mute: us}\n"
                               "expect: {reserve: 90%, answers: 99%, heals: 30s}\n";
 
 static const char clock_skew[] = "name: clock-skew\n"
-                                 "about: the machine's clock of one node is 5 s ahead and behind, then an hour\n"
+                                 "about: the wall clock of one node is stepped both ways, by 5 s and then by an hour\n"
                                  "lasts: 60s\n"
                                  "faults:\n"
                                  "  - {at: 6s, for: 8s, clock: {node: us-owner, wall: 5s}}\n"
@@ -31,7 +31,7 @@ static const char clock_skew[] = "name: clock-skew\n"
                                  "expect: {reserve: 90%, answers: 99%, heals: 30s}\n";
 
 static const char clock_jump[] = "name: clock-jump\n"
-                                 "about: the clock that rates go by jumps 5 s ahead on one node, and back\n"
+                                 "about: the monotonic clock jumps 5 s ahead on one node, and back\n"
                                  "lasts: 60s\n"
                                  "faults:\n"
                                  "  - {at: 15s, for: 20s, clock: {node: us-owner, steady: 5s}}\n"
@@ -72,21 +72,19 @@ static const char region_loss[] = "name: region-loss\n"
                                   "  - {at: 15s, for: 20s, kill: us}\n"
                                   "expect: {answers: 75%, heals: 30s}\n";
 
-static const char kill_owner[] =
-    "name: kill-owner\n"
-    "about: the node that answers for the cap in one region is killed every 2 s for a minute\n"
-    "" THREE "lasts: 90s\n"
-    "faults:\n"
-    "  - {at: 10s, every: 2s, until: 70s, for: 1s, kill: us-owner}\n"
-    "expect: {answers: 60%, heals: 30s}\n";
+static const char kill_owner[] = "name: kill-owner\n"
+                                 "about: the cap's owner in one region is killed every 2 s for a minute\n"
+                                 "" THREE "lasts: 90s\n"
+                                 "faults:\n"
+                                 "  - {at: 10s, every: 2s, until: 70s, for: 1s, kill: us-owner}\n"
+                                 "expect: {answers: 60%, heals: 30s}\n";
 
-static const char standstill[] =
-    "name: standstill\n"
-    "about: the node that answers for the cap in one region stands still for 10 s (SIGSTOP)\n"
-    "" THREE "lasts: 50s\n"
-    "faults:\n"
-    "  - {at: 15s, for: 10s, pause: us-owner}\n"
-    "expect: {answers: 85%, heals: 30s}\n";
+static const char standstill[] = "name: standstill\n"
+                                 "about: the cap's owner in one region is paused for 10 s (SIGSTOP)\n"
+                                 "" THREE "lasts: 50s\n"
+                                 "faults:\n"
+                                 "  - {at: 15s, for: 10s, pause: us-owner}\n"
+                                 "expect: {answers: 85%, heals: 30s}\n";
 
 static const char rolling[] = "name: rolling-restart\n"
                               "about: the nodes of one region are stopped and started again, one after another\n"
@@ -99,7 +97,7 @@ static const char rolling[] = "name: rolling-restart\n"
                               "expect: {answers: 85%, heals: 30s}\n";
 
 static const char lossy[] = "name: lossy\n"
-                            "about: a fifth of all that goes between regions is lost, at a delay of 80 ms each way\n"
+                            "about: 20 % of the traffic between regions is lost, at a delay of 80 ms each way\n"
                             "lasts: 60s\n"
                             "faults:\n"
                             "  - {at: 10s, for: 40s, loss: 20%}\n"

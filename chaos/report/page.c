@@ -152,6 +152,15 @@ void hr_page_table(const char *id, const char *const *columns, uint32_t count, F
     (void)fputs("</tr></thead><tbody>", out);
 }
 
+void hr_page_numbers(const uint64_t *numbers, uint32_t count, FILE *out)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        (void)fputs("<td class=\"n\">", out);
+        hr_page_whole(numbers[i], out);
+        (void)fputs("</td>", out);
+    }
+}
+
 void hr_page_table_end(FILE *out)
 {
     (void)fputs("</tbody></table></div>", out);
@@ -415,8 +424,8 @@ static void put_figures(const struct hr_page_chart *chart, FILE *out)
     uint64_t used = possible == 0 ? 1000 : admitted / (possible / 1000 + (possible < 1000));
     (void)fprintf(out,
                   "<div class=\"figures\"><span><b data-figure=\"utilisation\">%" PRIu64 ".%" PRIu64
-                  " %%</b>of what the cap allows of what was offered</span><span><b data-figure=\"overshoot\">%" PRIu64
-                  "</b>beyond rate and burst, at worst</span>",
+                  " %%</b>utilisation of the cap</span><span><b data-figure=\"overshoot\">%" PRIu64
+                  "</b>largest overshoot</span>",
                   used / 10, used % 10, worst > full ? (worst - full) / 1000000 : 0);
     for (uint32_t i = 0; i < chart->region_count; i++) {
         (void)fprintf(out, "<span><i style=\"background:var(--r%u)\"></i>%s</span>", i, chart->regions[i]);
@@ -428,9 +437,9 @@ void hr_page_legend(FILE *out)
 {
     (void)fputs("<div class=\"legend\" style=\"margin-top:10px\">"
                 "<span><i style=\"background:var(--offered)\"></i>offered</span>"
-                "<span><i style=\"background:var(--accent)\"></i>admitted; of a cap by region</span>"
-                "<span><i style=\"background:var(--cap);height:3px;vertical-align:4px\"></i>what the definition allows "
-                "for long</span><span><i style=\"background:var(--shade);opacity:.4\"></i>faults</span>",
+                "<span><i style=\"background:var(--accent)\"></i>admitted (global caps: by region)</span>"
+                "<span><i style=\"background:var(--cap);height:3px;vertical-align:4px\"></i>sustained rate"
+                "</span><span><i style=\"background:var(--shade);opacity:.4\"></i>faults</span>",
                 out);
     for (uint32_t lane = 0; lane < HR_PAGE_LANES; lane++) {
         (void)fprintf(out, "<span><i style=\"background:var(--%s)\"></i>%s</span>", lanes[lane].colour,

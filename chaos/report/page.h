@@ -37,6 +37,7 @@ HR_MUST bool hr_page_write(const char *path, void (*put)(const void *of, FILE *o
 
 /* A table's beginning, up to its first row. columns: "Name", or ">Name" where numbers are below it. */
 void hr_page_table(const char *id, const char *const *columns, uint32_t count, FILE *out);
+void hr_page_numbers(const uint64_t *numbers, uint32_t count, FILE *out); /* a cell for each */
 void hr_page_table_end(FILE *out);
 
 /* "Latency, by phase": a row for each. */

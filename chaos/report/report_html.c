@@ -1,5 +1,6 @@
 #include <inttypes.h>
 
+#include "chaos/report/comparison.h"
 #include "chaos/report/page.h"
 #include "chaos/report/sim_text.h"
 
@@ -28,7 +29,7 @@ static void put_head(const struct hr_sim_told *told, FILE *out)
     hr_page_fact(counts->admitted, "admitted", out);
     hr_page_fact(counts->denied, "denied", out);
     hr_page_fact(counts->refused, "refused with an error", out);
-    hr_page_fact(counts->lost, "lost with their node", out);
+    hr_page_fact(counts->lost, "unanswered", out);
     hr_page_fact(counts->crashes, "crashes", out);
     hr_page_fact(told->schedule->count, "faults", out);
     hr_page_facts_end(out);
@@ -36,7 +37,7 @@ static void put_head(const struct hr_sim_told *told, FILE *out)
 
 static void put_verdict(enum hr_check check, const struct hr_verdict *verdict, FILE *out)
 {
-    const char *word = verdict->violated > 0 ? "violated" : verdict->checked > 0 ? "held" : "not asked";
+    const char *word = verdict->violated > 0 ? "violated" : verdict->checked > 0 ? "held" : "unchecked";
     const char *colour = verdict->violated > 0 ? "bad" : verdict->checked > 0 ? "good" : "soft";
     (void)fprintf(out, "<tr><td><code>%s</code></td><td class=\"%s\">%s</td><td class=\"n\">",
                   hr_check_forms[check].name, colour, word);
@@ -131,14 +132,13 @@ static void put_caption(const struct hr_sim_told *told, const struct hr_limit *l
         admitted += chart->slots[i].admitted;
     }
     bool is_capped = chart->region_count > 0;
-    (void)fprintf(out, "%s%s, at most ", is_capped ? "a cap over all regions, " : "",
-                  hr_algorithm_name(limit->rule.algorithm));
+    (void)fprintf(out, "%s%s, capacity ", is_capped ? "global, " : "", hr_algorithm_name(limit->rule.algorithm));
     hr_page_whole(limit->rule.capacity, out);
     if (chart->line_milli > 0) {
-        (void)fprintf(out, ", for long %" PRIu64 ".%" PRIu64 "/s", chart->line_milli / 1000,
+        (void)fprintf(out, ", sustained rate %" PRIu64 ".%" PRIu64 "/s", chart->line_milli / 1000,
                       chart->line_milli % 1000 / 100);
         if (!is_capped && told->outcome->domains > 1) {
-            (void)fprintf(out, " in all %u places", told->outcome->domains);
+            (void)fprintf(out, " summed over %u regions", told->outcome->domains);
         }
     }
     (void)fputs("; offered ", out);
@@ -161,8 +161,8 @@ static void put_charts(const struct hr_sim_told *told, FILE *out)
                                            .fault_count = told->schedule->count,
                                            .fault_at = fault_at,
                                            .of = told};
-    (void)fputs("<h2>Timelines</h2><p class=\"soft\">Of each limit the counter that most requests touch, in cost a "
-                "second. What was offered beyond the top of a chart is cut off.</p>",
+    (void)fputs("<h2>Timelines</h2><p class=\"soft\">The busiest counter of each limit, in cost per second. Offered "
+                "load above the top of a chart is clipped.</p>",
                 out);
     hr_page_legend(out);
     for (uint32_t i = 0; i < told->outcome->timeline_count; i++) {
@@ -179,7 +179,7 @@ static void put_charts(const struct hr_sim_told *told, FILE *out)
 
 static void put_faults(const struct hr_sim_told *told, FILE *out)
 {
-    static const char *const columns[] = {"Kind", ">Struck", "What it does"};
+    static const char *const columns[] = {"Kind", ">Injected", "What it does"};
     (void)fputs("<h2>Faults</h2>", out);
     hr_page_table("faults", columns, sizeof(columns) / sizeof(columns[0]), out);
     for (enum hr_strike strike = 0; strike < HR_STRIKE_COUNT; strike++) {
@@ -197,11 +197,13 @@ static void put_faults(const struct hr_sim_told *told, FILE *out)
 void hr_sim_print_html(const struct hr_sim_told *told, FILE *out)
 {
     put_head(told, out);
+    hr_comparison_print_html((struct hr_comparison_table){HR_PHASE_COUNT, hr_phase_names, told->outcome->comparison},
+                             out);
     put_verdicts(told->outcome, out);
     put_charts(told, out);
     hr_page_latency(hr_phase_names, told->outcome->latency, HR_PHASE_COUNT, out);
     put_faults(told, out);
-    (void)fputs("<h2>Again</h2><pre id=\"command\">", out);
+    (void)fputs("<h2>Reproduce</h2><pre id=\"command\">", out);
     put_string(told->command, out);
     (void)fprintf(out,
                   "</pre><p class=\"soft\" style=\"margin-top:8px\">Trace <code>%016" PRIx64 "</code>: the same "

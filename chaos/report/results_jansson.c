@@ -27,6 +27,14 @@ static bool add(const json_t *object, const char *key, uint64_t *sum)
     return true;
 }
 
+/* Lines of older versions have no comparison with a central limiter. */
+static bool add_comparison(const json_t *run, uint64_t *wrongly_admitted, uint64_t *wrongly_denied)
+{
+    const json_t *central = json_object_get(run, "central");
+    return central == NULL ||
+           (add(central, "wrongly_admitted", wrongly_admitted) && add(central, "wrongly_denied", wrongly_denied));
+}
+
 /* Room for one more of `bytes` each in an array of `count`, which grows by doubling. NULL: there are too many, or there
  * is no memory. */
 static void *grow(void *array, uint32_t count, size_t bytes)
@@ -110,6 +118,7 @@ static enum hr_err add_sim(struct hr_results *results, const json_t *run)
                    add(run, "asked", &results->asked) && add(run, "admitted", &results->admitted) &&
                    add(run, "denied", &results->denied) && add(run, "refused", &results->refused) &&
                    add(run, "lost", &results->lost) && add(run, "crashes", &results->crashes) &&
+                   add_comparison(run, &results->wrongly_admitted, &results->wrongly_denied) &&
                    add_invariants(results, json_object_get(run, "invariants"), &first) &&
                    add_strikes(results, json_object_get(run, "faults"));
     if (!is_good) {
@@ -134,9 +143,11 @@ static bool read_check(const json_t *check, struct hr_results_check *ret_check)
 static bool read_scenario(const json_t *run, struct hr_results_scenario *ret_scenario)
 {
     const json_t *held = json_object_get(run, "held"), *checks = json_object_get(run, "checks");
-    ret_scenario->is_held = json_is_true(held);
+    *ret_scenario = (struct hr_results_scenario){.is_held = json_is_true(held),
+                                                 .is_compared = json_object_get(run, "central") != NULL};
     ret_scenario->check_count = (uint32_t)json_array_size(checks);
     bool is_good = json_is_boolean(held) && json_array_size(checks) <= HR_RESULTS_CHECKS_MAX &&
+                   add_comparison(run, &ret_scenario->wrongly_admitted, &ret_scenario->wrongly_denied) &&
                    copy(json_object_get(run, "scenario"), ret_scenario->name, sizeof(ret_scenario->name));
     for (uint32_t i = 0; is_good && i < ret_scenario->check_count; i++) {
         is_good = read_check(json_array_get(checks, i), &ret_scenario->checks[i]);

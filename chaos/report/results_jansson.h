@@ -16,7 +16,7 @@
 
 #define HR_RESULTS_LINE_BYTES_MAX ((size_t)64 << 20) /* a run of many days has tens of thousands of faults */
 #define HR_RESULTS_KEPT_MAX 10000                    /* failed runs, and scenarios, each */
-#define HR_RESULTS_CHECKS_MAX 8
+#define HR_RESULTS_CHECKS_MAX 12
 
 struct hr_results_check {
     char name[32], bound[64], measured[64];
@@ -26,6 +26,8 @@ struct hr_results_check {
 struct hr_results_scenario {
     char name[64];
     bool is_held;
+    bool is_compared; /* older versions print no comparison with a central limiter */
+    uint64_t wrongly_admitted, wrongly_denied;
     uint32_t check_count;
     struct hr_results_check checks[HR_RESULTS_CHECKS_MAX];
 };
@@ -39,6 +41,7 @@ struct hr_results {
     uint64_t sims, sims_failed;
     uint64_t seconds; /* of the clusters' time */
     uint64_t asked, admitted, denied, refused, lost, crashes;
+    uint64_t wrongly_admitted, wrongly_denied;
     uint64_t checked[HR_CHECK_COUNT], violated[HR_CHECK_COUNT];
     uint64_t strikes[HR_STRIKE_COUNT]; /* of the schedules */
     uint32_t failure_count, scenario_count;

@@ -177,15 +177,6 @@ static void put_timeline(struct page *page, FILE *out)
 
 /* --- the rest --- */
 
-static void put_numbers(const uint64_t *numbers, uint32_t count, FILE *out)
-{
-    for (uint32_t i = 0; i < count; i++) {
-        (void)fputs("<td class=\"n\">", out);
-        hr_page_whole(numbers[i], out);
-        (void)fputs("</td>", out);
-    }
-}
-
 static void put_phase(const struct hr_run *run, const struct hr_run_phase *phase, FILE *out)
 {
     uint64_t all[4] = {0};
@@ -195,7 +186,7 @@ static void put_phase(const struct hr_run *run, const struct hr_run_phase *phase
         const uint64_t numbers[4] = {slot->offered, slot->admitted, slot->denied,
                                      slot->offered > answered ? slot->offered - answered : 0};
         (void)fprintf(out, "<tr><td>%s</td><td>%s</td>", phase->name, run->local.plan.regions[region]);
-        put_numbers(numbers, 4, out);
+        hr_page_numbers(numbers, 4, out);
         (void)fputs("<td></td><td></td></tr>", out);
         for (uint32_t i = 0; i < 4; i++) {
             all[i] += numbers[i];
@@ -203,8 +194,8 @@ static void put_phase(const struct hr_run *run, const struct hr_run_phase *phase
     }
     const uint64_t cap[2] = {phase->bound, phase->admitted > phase->bound ? phase->admitted - phase->bound : 0};
     (void)fprintf(out, "<tr><td>%s</td><td><b>all</b></td>", phase->name);
-    put_numbers(all, 4, out);
-    put_numbers(cap, 2, out);
+    hr_page_numbers(all, 4, out);
+    hr_page_numbers(cap, 2, out);
     (void)fputs("</tr>", out);
 }
 

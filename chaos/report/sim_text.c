@@ -2,6 +2,8 @@
 
 #include <inttypes.h>
 
+#include "chaos/report/comparison.h"
+
 #define MS(ns) ((ns) / HR_NS_PER_MS)
 
 static void print_strikes(const struct hr_sim_outcome *outcome, FILE *out)
@@ -23,10 +25,10 @@ static void print_counts(const struct hr_sim_outcome *outcome, FILE *out)
     const struct hr_sim_counts *counts = &outcome->counts;
     (void)fprintf(out,
                   "asked %" PRIu64 ", admitted %" PRIu64 ", denied %" PRIu64 ", refused %" PRIu64 ", lost %" PRIu64
-                  ", repeated %" PRIu64 ", waited %" PRIu64 ", degraded %" PRIu64 "\n",
+                  ", repeated %" PRIu64 ", waited %" PRIu64 ", degraded %" PRIu64 ", fast path %" PRIu64 "\n",
                   counts->asked, counts->admitted, counts->denied, counts->refused, counts->lost, counts->repeated,
-                  counts->waited, counts->degraded);
-    (void)fprintf(out, "crashes %" PRIu64 ", syncs %" PRIu64 ", failed %" PRIu64 ", batches lost %" PRIu64 "\n",
+                  counts->waited, counts->degraded, counts->fast_path);
+    (void)fprintf(out, "crashes %" PRIu64 ", syncs %" PRIu64 ", failed syncs %" PRIu64 ", batches lost %" PRIu64 "\n",
                   counts->crashes, counts->syncs, counts->syncs_failed, counts->batches_lost);
 }
 
@@ -42,7 +44,7 @@ void hr_sim_print(const struct hr_sim_told *told, FILE *out)
     print_counts(outcome, out);
     for (enum hr_check check = 0; check < HR_CHECK_COUNT; check++) {
         const struct hr_verdict *verdict = &outcome->verdicts[check];
-        const char *word = verdict->violated > 0 ? "VIOLATED" : verdict->checked > 0 ? "held" : "not asked";
+        const char *word = verdict->violated > 0 ? "VIOLATED" : verdict->checked > 0 ? "held" : "unchecked";
         (void)fprintf(out, "  %-24s %-9s %12" PRIu64 " checks", hr_check_forms[check].name, word, verdict->checked);
         if (verdict->violated > 0) {
             (void)fprintf(out, ", %" PRIu64 " violations, first at %" PRId64 " ms: %s", verdict->violated,
@@ -50,6 +52,7 @@ void hr_sim_print(const struct hr_sim_told *told, FILE *out)
         }
         (void)fputc('\n', out);
     }
+    hr_comparison_print((struct hr_comparison_table){HR_PHASE_COUNT, hr_phase_names, told->outcome->comparison}, out);
 }
 
 /* --- JSON --- */
@@ -160,6 +163,10 @@ void hr_sim_print_json(const struct hr_sim_told *told, FILE *out)
                   ",\"lost\":%" PRIu64 ",\"repeated\":%" PRIu64 ",\"waited\":%" PRIu64 ",\"crashes\":%" PRIu64 ",",
                   counts->asked, counts->admitted, counts->denied, counts->refused, counts->lost, counts->repeated,
                   counts->waited, counts->crashes);
+    (void)fprintf(out, "\"fast_path\":%" PRIu64 ",", counts->fast_path);
+    hr_comparison_print_json((struct hr_comparison_table){HR_PHASE_COUNT, hr_phase_names, told->outcome->comparison},
+                             out);
+    (void)fputc(',', out);
     json_verdicts(told->outcome, out);
     json_strikes(told, out);
     json_timelines(told, out);

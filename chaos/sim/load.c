@@ -1,6 +1,6 @@
 #include "chaos/sim/load.h"
 
-#include <stdbool.h>
+#include "chaos/check/customers.h"
 
 #define DAY_NS (INT64_C(86400) * HR_NS_PER_S)
 
@@ -51,6 +51,9 @@ hr_ns hr_load_wait(struct hr_load *load, uint32_t region, hr_ns at)
 
 uint32_t hr_load_shape(struct hr_load *load, uint32_t region, hr_ns at)
 {
+    if (load->has_customers) {
+        return hr_customers_draw((struct hr_customers){load->shape_count, load->regions}, &load->rng, region, at);
+    }
     uint64_t draw = hr_rng_next(&load->rng);
     uint64_t dice;
     if ((draw & 1) == 0 && is_burst(load, region, at, &dice)) {

@@ -5,6 +5,7 @@
 #ifndef HR_CHAOS_SIM_LOAD_H
 #define HR_CHAOS_SIM_LOAD_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/units.h"
@@ -15,6 +16,7 @@ struct hr_load {
     uint32_t regions;
     uint32_t rps; /* of all regions together, as the mean of a day without bursts */
     uint32_t shape_count;
+    bool has_customers; /* each shape is a customer of chaos/check/customers.h */
     struct hr_rng rng;
     struct hr_random_waits waits;
 };

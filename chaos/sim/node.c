@@ -260,13 +260,29 @@ void hr_sim_node_stop(struct hr_sim_node *node)
     node->core = NULL;
 }
 
+/* Takes a call the way a connection of the daemon does: parse template, prepare, fast path, then the general path. */
+static enum hr_served serve(struct hr_sim_node *node, struct hr_core *core, struct hr_call call, struct hr_now now,
+                            struct hr_packer *out)
+{
+    if (call.method == HR_METHOD_CHECK) {
+        hr_fit fit = HR_FIT_UNKNOWN;
+        call.fit = hr_template_match(hr_core_template(core), call.params, &fit) > 0 ? fit : HR_FIT_UNKNOWN;
+        hr_core_prepare(core, &call, 1);
+        if (hr_core_admit(core, &call, 1, now, out) == 1) {
+            node->fast_path_count++;
+            return HR_SERVED_ANSWERED;
+        }
+    }
+    return hr_core_serve(core, &call, now, out);
+}
+
 /* Every other request finds the other workers at rest, so that what it asks of them is done at once. */
 enum hr_served hr_sim_node_serve(struct hr_sim_node *node, const struct hr_call *call, struct hr_now now,
                                  struct hr_packer *out)
 {
     uint32_t count = node->config.workers, host = 0;
     struct hr_core *core = node->cores[call->msgid % count];
-    enum hr_served served = hr_core_serve(core, call, now, out);
+    enum hr_served served = serve(node, core, *call, now, out);
     for (; call->msgid / count % 2 == 0 && hr_core_has_cross_request(core, &host); host++) {
         (void)hr_core_visit(core, host, now);
     }

@@ -51,6 +51,7 @@ struct hr_sim_node {
     hr_ns letters_at;                                    /* when those that were written are there; INT64_MAX: none */
     uint32_t saving;                                     /* whose batch the disk had last */
     uint32_t found[HR_SIM_FOUND];                        /* which peers members are, by their number */
+    uint64_t fast_path_count;                            /* checks answered by the fast path, over all restarts */
     uint64_t lives;                                      /* so far */
     uint64_t life; /* the number of this one (gossip/generation.h); its disk has it before anybody hears of it */
 };

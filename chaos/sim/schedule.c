@@ -283,7 +283,7 @@ static const char *parse_words(const struct hr_span *words, uint32_t count, stru
 {
     hr_ns lasts;
     if (count < 3 || !parse_ms(words[0], &ret_striking->from) || !parse_ms(words[1], &lasts)) {
-        return "expected FROM_MS FOR_MS KIND, then where, then a number where the kind has one";
+        return "expected FROM_MS FOR_MS KIND PLACE [PLACE] [NUMBER]";
     }
     ret_striking->until = ret_striking->from + lasts;
     if (!hr_strike_find(words[2], &ret_striking->strike)) {
@@ -292,7 +292,7 @@ static const char *parse_words(const struct hr_span *words, uint32_t count, stru
     const struct hr_strike_form *form = &hr_strike_forms[ret_striking->strike];
     bool has_number = form->unit[0] != '\0';
     if (count != 3 + form->places + (has_number ? 1 : 0)) {
-        return "this kind has another number of places, or a number too many or too few";
+        return "wrong number of arguments for this kind of fault";
     }
     for (uint32_t i = 0; i < form->places; i++) {
         if (!hr_sim_place_parse(words[3 + i], shape, &ret_striking->places[i])) {

@@ -26,26 +26,25 @@
 #include "node/text/problem.h"
 
 /* HR_STRIKE_ before it in C, name, places, unit of the number or "", what it does */
-#define HR_STRIKE_LIST(X)                                                                             \
-    X(CRASH, "crash", 1, "", "the process is killed, and started again when the time is over")        \
-    X(STOP, "stop", 1, "", "the process is stopped cleanly, and started again when the time is over") \
-    X(PAUSE, "pause", 1, "", "the process stands still, as on SIGSTOP; its clocks go on")             \
-    X(SLOW, "slow", 1, "us", "each request waits this long before it is looked at")                   \
-    X(STEP_WALL, "step-wall", 1, "ms", "the wall clock is stepped, and back when the time is over")   \
-    X(DRIFT, "drift", 1, "ppm", "the steady clock runs too fast, or too slow where negative")         \
-    X(DISK_SLOW, "disk-slow", 1, "ms", "each sync of the disk takes this long")                       \
-    X(DISK_FAIL, "disk-fail", 1, "", "each sync of the disk fails")                                   \
-    X(DISK_FULL, "disk-full", 1, "", "no record fits on the disk")                                    \
-    X(CUT, "cut", 2, "", "nothing passes between two places")                                         \
-    X(CUT_ONE_WAY, "cut-one-way", 2, "", "nothing passes from the first place to the second")         \
-    X(LOSS, "loss", 2, "ppm", "packets between two places are lost")                                  \
-    X(DELAY, "delay", 2, "ms", "packets between two places take longer")                              \
-    X(TWICE, "twice", 2, "ppm", "packets between two places arrive twice")                            \
-    X(OVERTAKE, "overtake", 2, "ppm", "packets between two places arrive behind later ones")          \
-    X(NARROW, "narrow", 2, "B/s", "only so many bytes a second pass between two places, each way")    \
-    X(CLOG, "clog", 2, "", "packets between two places are held back until the time is over")         \
-    X(SWIZZLE, "swizzle", 1, "",                                                                      \
-      "a node's links are clogged; the nodes of a region in turn, and freed in another order")
+#define HR_STRIKE_LIST(X)                                                                     \
+    X(CRASH, "crash", 1, "", "the process is killed and later restarted")                     \
+    X(STOP, "stop", 1, "", "the process is stopped cleanly and later restarted")              \
+    X(PAUSE, "pause", 1, "", "the process is paused, as by SIGSTOP; its clocks keep running") \
+    X(SLOW, "slow", 1, "us", "each request waits this long before the node reads it")         \
+    X(STEP_WALL, "step-wall", 1, "ms", "the wall clock is stepped and later stepped back")    \
+    X(DRIFT, "drift", 1, "ppm", "the steady clock runs too fast, or too slow if negative")    \
+    X(DISK_SLOW, "disk-slow", 1, "ms", "each sync of the disk takes this long")               \
+    X(DISK_FAIL, "disk-fail", 1, "", "each sync of the disk fails")                           \
+    X(DISK_FULL, "disk-full", 1, "", "the disk is full")                                      \
+    X(CUT, "cut", 2, "", "nothing passes between two places")                                 \
+    X(CUT_ONE_WAY, "cut-one-way", 2, "", "nothing passes from the first place to the second") \
+    X(LOSS, "loss", 2, "ppm", "packets between two places are lost")                          \
+    X(DELAY, "delay", 2, "ms", "packets between two places take longer")                      \
+    X(TWICE, "twice", 2, "ppm", "packets between two places arrive twice")                    \
+    X(OVERTAKE, "overtake", 2, "ppm", "packets between two places are reordered")             \
+    X(NARROW, "narrow", 2, "B/s", "the bandwidth between two places is limited")              \
+    X(CLOG, "clog", 2, "", "packets between two places are held back until the fault ends")   \
+    X(SWIZZLE, "swizzle", 1, "", "the nodes of a region are clogged one by one, and released in another order")
 
 enum hr_strike {
 #define X(strike, name, places, unit, text) HR_STRIKE_##strike,

@@ -432,7 +432,9 @@ static enum hr_err init_timelines(struct hr_sim *sim)
 static enum hr_err init(struct hr_sim *sim, struct hr_problem *problem)
 {
     const struct hr_sim_options *options = sim->options;
-    sim->universe = hr_key_space_new(options->limits, options->keys, options->seed, problem);
+    sim->universe = options->has_customers
+                        ? hr_key_space_of_customers(options->limits, options->keys, options->seed, problem)
+                        : hr_key_space_new(options->limits, options->keys, options->seed, problem);
     sim->members = calloc(sim->node_count, sizeof(*sim->members));
     sim->net = hr_net_new(sim->node_count, options->seed);
     if (sim->universe == NULL || sim->members == NULL || sim->net == NULL) {
@@ -625,6 +627,7 @@ static void report(struct hr_sim *sim)
     memcpy(outcome->verdicts, hr_checker_verdicts(sim->checker), sizeof(outcome->verdicts));
     for (uint32_t i = 0; i < sim->node_count; i++) {
         outcome->counts.batches_lost += sim->members[i].disk.lost;
+        outcome->counts.fast_path += sim->members[i].node.fast_path_count;
     }
 }
 

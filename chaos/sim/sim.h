@@ -14,6 +14,7 @@
 #include "base/err.h"
 #include "base/histogram.h"
 #include "base/units.h"
+#include "chaos/check/central.h"
 #include "chaos/check/check.h"
 #include "chaos/sim/schedule.h"
 #include "chaos/world/net.h"
@@ -31,12 +32,14 @@ struct hr_sim_options {
     uint32_t workers;                    /* of each node that is not alone, 1 to HR_SIM_WORKERS_MAX */
     uint32_t route_percent;              /* requests whose clients ask who decided the last one like it; 0 to 100 */
     const struct hr_limits_file *limits; /* borrowed */
+    bool has_customers;                  /* the customer workload; `keys` is the number of customers */
 };
 
 #define HR_SIM_NS_MIN (20 * HR_NS_PER_S)
 #define HR_SIM_NS_MAX (INT64_C(100000) * 3600 * HR_NS_PER_S)
 #define HR_SIM_RPS_MAX 1000000
 #define HR_SIM_KEYS_MAX 1000000
+#define HR_SIM_CUSTOMERS_MAX 100000
 
 /* The phases of a run of this length: faults strike in [faults_from, healed_from). */
 struct hr_sim_phases {
@@ -64,11 +67,12 @@ struct hr_sim_timeline {
 struct hr_sim_counts {
     uint64_t asked; /* by clients, each retry too */
     uint64_t admitted, denied;
-    uint64_t refused;  /* answered with an error */
-    uint64_t lost;     /* no answer: the node was down, or died */
-    uint64_t repeated; /* the first answer again, by id */
-    uint64_t degraded; /* decided by a node that could not ask the owner */
-    uint64_t waited;   /* answered only after the store was */
+    uint64_t refused;   /* answered with an error */
+    uint64_t lost;      /* no answer: the node was down, or died */
+    uint64_t repeated;  /* the first answer again, by id */
+    uint64_t degraded;  /* decided by a node that could not ask the owner */
+    uint64_t waited;    /* answered only after the store was */
+    uint64_t fast_path; /* answered by hr_core_admit */
     uint64_t crashes, syncs, syncs_failed, batches_lost;
     uint64_t events;
 };
@@ -82,6 +86,7 @@ struct hr_sim_outcome {
     struct hr_sim_net_counts net;
     uint64_t strikes[HR_STRIKE_COUNT]; /* how often each kind struck */
     struct hr_histogram latency[HR_PHASE_COUNT];
+    struct hr_comparison comparison[HR_PHASE_COUNT];
     uint32_t domains;
     uint32_t timeline_count;           /* at most HR_SIM_TIMELINES_MAX */
     struct hr_sim_timeline *timelines; /* freed by hr_sim_outcome_deinit */

@@ -109,12 +109,14 @@ enum hr_err hr_sim_clients_init(struct hr_sim *sim)
         .regions = sim->options->shape.regions,
         .rps = sim->options->rps,
         .shape_count = sim->universe->shape_count,
+        .has_customers = sim->options->has_customers,
         .rng = hr_random_fork(sim->options->seed, 6),
         .waits = sim->waits,
     };
     sim->answer = malloc(ANSWER_BYTES_MAX);
     sim->ids = calloc(HR_SIM_IDS, sizeof(*sim->ids));
-    if (sim->answer == NULL || sim->ids == NULL ||
+    sim->central = hr_central_new(sim->options->shape.regions * sim->universe->counter_count);
+    if (sim->answer == NULL || sim->central == NULL || sim->ids == NULL ||
         hr_routes_init(&sim->routes, sim->options->shape, (const char(*)[HR_SIM_PLACE_BYTES_MAX])sim->names,
                        sim->universe->shape_count) != HR_OK) {
         return HR_E_MEMORY;
@@ -128,6 +130,7 @@ enum hr_err hr_sim_clients_init(struct hr_sim *sim)
 void hr_sim_clients_deinit(struct hr_sim *sim)
 {
     hr_routes_deinit(&sim->routes);
+    hr_central_free(sim->central);
     free(sim->answer);
     free(sim->ids);
     for (uint32_t i = 0; i < HR_SIM_ASK_CHUNKS; i++) {
@@ -317,6 +320,7 @@ static bool is_repeat_in_cluster(struct hr_sim *sim, const struct hr_sim_query *
 
 static void count_decision(struct hr_sim *sim, const struct hr_sim_query *ask)
 {
+    hr_sim_compare(sim, ask);
     count_on_timelines(sim, ask, sim->told.allowed);
     sim->outcome->counts.admitted += sim->told.allowed;
     sim->outcome->counts.denied += !sim->told.allowed;
@@ -426,7 +430,7 @@ static void judge(struct hr_sim *sim, uint32_t slot, struct hr_span answer)
     bool is_result = has_result(answer, slot, &message.result);
     bool is_answer = is_result || (hr_message_decode(answer, &message) == HR_OK &&
                                    message.kind == HR_MESSAGE_RESPONSE && message.msgid == slot);
-    hr_checker_note(sim->checker, HR_CHECK_ANSWERS, is_answer, sim->at, "%s gave an answer that is no answer",
+    hr_checker_note(sim->checker, HR_CHECK_ANSWERS, is_answer, sim->at, "%s sent a message that is not a response",
                     sim->members[ask->node].name);
     if (!is_answer) {
         free_ask(sim, slot);
@@ -438,6 +442,7 @@ static void judge(struct hr_sim *sim, uint32_t slot, struct hr_span answer)
         note_lost(sim, ask);
         hr_routes_forget(&sim->routes, ask->node, ask->shape);
     } else if (ask->is_release) {
+        hr_sim_compare_release(sim, ask);
         judge_release(sim, ask, message.result);
     } else if (sim->bounds != NULL) {
         judge_in_cluster(sim, ask, message.result);

@@ -114,6 +114,7 @@ struct hr_sim {
     uint32_t node_count;
     struct hr_sim_member *members;
     struct hr_key_space *universe;
+    struct hr_central *central;
     struct hr_checker *checker;
     struct hr_bounds *bounds; /* NULL: each node is alone, and the checker knows exactly */
     char (*names)[HR_SIM_PLACE_BYTES_MAX];
@@ -198,6 +199,10 @@ void hr_sim_lose_asks(struct hr_sim *sim, uint32_t node);   /* the node died */
 void hr_sim_resume_asks(struct hr_sim *sim, uint32_t node); /* it goes on after a pause */
 void hr_sim_audit(struct hr_sim *sim, uint32_t node, enum hr_check check, uint32_t shapes);
 void hr_sim_watch_asks(struct hr_sim *sim);
+
+/* sim_central.c: the decision is in sim->told */
+void hr_sim_compare(struct hr_sim *sim, const struct hr_sim_query *ask);
+void hr_sim_compare_release(struct hr_sim *sim, const struct hr_sim_query *ask);
 
 /* sim_watch.c: what a cluster's nodes know of each other */
 void hr_sim_watch(struct hr_sim *sim);

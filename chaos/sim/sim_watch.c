@@ -169,7 +169,7 @@ static void check_members(struct hr_sim *sim, uint32_t node, bool far)
         bool agrees =
             member != NULL && member->state == HR_MEMBER_ALIVE && hr_generation_of(member->incarnation) == other->life;
         hr_checker_note(sim->checker, HR_CHECK_VIEWS, agrees, sim->at,
-                        "%s takes %s for %s, %" PRId64 " ms after the last fault", sim->members[node].name,
+                        "%s sees %s as %s, %" PRId64 " ms after the last fault", sim->members[node].name,
                         sim->members[i].name, member == NULL ? "unknown" : hr_member_state_name(member->state),
                         (sim->at - sim->struck_at) / HR_NS_PER_MS);
     }
@@ -186,7 +186,7 @@ static void check_region(struct hr_sim *sim, uint32_t region)
     for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
         uint64_t own = hr_ownership_counts(hr_core_ownership(core_of(sim, i)), 0).version;
         hr_checker_note(sim->checker, HR_CHECK_VIEWS, own == version, sim->at,
-                        "%s is at version %" PRIu64 " of the charter, another node of its region at %" PRIu64,
+                        "%s is at version %" PRIu64 " of the partition map, another node of its region at %" PRIu64,
                         sim->members[i].name, own, version);
     }
 }
@@ -252,7 +252,7 @@ void hr_sim_put_fact(struct hr_sim *sim, uint32_t node)
 static void take_fact(struct hr_sim *sim, struct hr_sim_member *member, uint32_t index, const struct hr_sim_fact *fact)
 {
     hr_checker_note(sim->checker, HR_CHECK_FACTS, !is_newer(member->facts[index].version, fact->version), sim->at,
-                    "%s was told a fact that is older than what it had", member->name);
+                    "%s replaced a replicated entry with an older version", member->name);
     member->facts[index] = *fact;
 }
 
@@ -294,8 +294,8 @@ static void check_facts(struct hr_sim *sim, uint32_t node)
         const struct hr_sim_fact *own = &sim->members[node].facts[i], *latest = &sim->facts[i];
         bool agrees = own->version.time == latest->version.time && own->version.writer == latest->version.writer &&
                       own->value == latest->value;
-        hr_checker_note(sim->checker, HR_CHECK_FACTS, agrees, sim->at, "%s does not know the latest of fact %u",
-                        sim->members[node].name, i);
+        hr_checker_note(sim->checker, HR_CHECK_FACTS, agrees, sim->at,
+                        "%s lacks the latest version of replicated entry %u", sim->members[node].name, i);
     }
 }
 

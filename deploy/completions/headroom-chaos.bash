@@ -8,7 +8,7 @@ _headroom_chaos_options() {
     run) echo "--seconds --data --report --json --print --netns --faketime $common" ;;
     sim)
         echo "--seed --seeds --hours --lasts --limits --caps --schedule --faults --report --json --no-shrink" \
-            "--regions --nodes --rps --keys --flush --workers --route $common"
+            "--regions --nodes --rps --keys --flush --workers --route --workload $common"
         ;;
     *) echo "$common" ;;
     esac
@@ -24,6 +24,10 @@ _headroom_chaos() {
     case $previous in
     --limits | --schedule | --report)
         mapfile -t COMPREPLY < <(compgen -f -- "$word")
+        return
+        ;;
+    --workload)
+        mapfile -t COMPREPLY < <(compgen -W 'mixed customers' -- "$word")
         return
         ;;
     --data)

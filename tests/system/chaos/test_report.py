@@ -73,7 +73,15 @@ def whole(text):
     return int(text.replace(",", ""))
 
 
+def check_comparison(page, central):
+    keys = ("decided", "admitted", "central_admitted", "wrongly_admitted", "wrongly_denied", "denied_under_85")
+    assert central["central_admitted"] > 0, central
+    assert [[row[0], *map(whole, row[1:])] for row in page.tables["central"][1:]] == \
+        [[row.get("phase", "total"), *(row[key] for key in keys)] for row in [*central["phases"], central]]
+
+
 def check_page(page, run):
+    check_comparison(page, run["central"])
     assert page.texts["verdict"] == ("Every invariant held" if run["passed"] else "Violated"), page.texts
     assert f"--seed {run['seed']} " in page.texts["command"], page.texts
     told = {row[0]: (row[1], whole(row[2])) for row in page.tables["invariants"][1:]}

@@ -76,6 +76,9 @@ class Usage(unittest.TestCase):
             ("sim takes options only, not 3 (see headroom-chaos sim --help)", "sim", "3"),
             ("--faults cannot be fire (see headroom-chaos sim --help)", "sim", "--faults", "fire"),
             ("--regions cannot be 9 (see headroom-chaos sim --help)", "sim", "--regions", "9"),
+            ("--workload cannot be bots (see headroom-chaos sim --help)", "sim", "--workload", "bots"),
+            ("--keys must be 50 to 100000 for the customer workload (see headroom-chaos sim --help)",
+             "sim", "--workload", "customers", "--keys", "49"),
             ("option --report needs a value (see headroom-chaos run --help)", "run", "--report"),
         ]:
             with self.subTest(arguments=arguments):
@@ -139,6 +142,9 @@ class Usage(unittest.TestCase):
         self.assertEqual((told["sim"]["clusters"], told["sim"]["failed"], told["sim"]["seconds"]), (3, 0, 60))
         for key in ("asked", "admitted", "denied", "refused", "lost", "crashes"):
             self.assertEqual(told["sim"][key], sum(run[key] for run in runs), key)
+        for key in ("wrongly_admitted", "wrongly_denied"):
+            changed = "".join(json.dumps({**run, "central": {**run["central"], key: 7}}) + "\n" for run in runs)
+            self.assertEqual(json.loads(self.prints("report", "--json", stdin=changed))["sim"]["central"][key], 21)
         for kind, count in told["sim"]["faults"].items():
             self.assertEqual(count, sum(fault["kind"] == kind for run in runs for fault in run["faults"]), kind)
         for i, invariant in enumerate(told["sim"]["invariants"]):

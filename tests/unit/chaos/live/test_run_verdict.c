@@ -236,7 +236,7 @@ static void healing_is_held_to_its_time(void **state)
     } rows[] = {{0, true, "0.000 s"},
                 {2 * HR_NS_PER_S, true, "2.000 s"},
                 {2001 * HR_NS_PER_MS, false, "2.001 s"},
-                {-1, false, "not"}};
+                {-1, false, "never"}};
     (void)state;
     run.scenario.heals = 2 * HR_NS_PER_S;
     for (size_t i = 0; i < COUNT_OF(rows); i++) {

@@ -98,6 +98,10 @@ static void calm_nodes_lose_nothing_and_every_invariant_is_asked(void **state)
     assert_int_equal(outcome.counts.lost + outcome.counts.refused + outcome.counts.crashes, 0);
     assert_in_range(outcome.counts.asked, 1000, 6000);
     assert_true(outcome.counts.denied > 100);
+    for (enum hr_phase phase = 0; phase < HR_PHASE_COUNT; phase++) {
+        assert_true(outcome.comparison[phase].central_admitted > 0);
+        assert_int_equal(outcome.comparison[phase].wrongly_admitted + outcome.comparison[phase].wrongly_denied, 0);
+    }
     for (enum hr_check check = 0; check < HR_CHECK_COUNT; check++) {
         bool needs_faults = check == HR_CHECK_DURABLE || check == HR_CHECK_CLOCKS;
         if ((outcome.verdicts[check].checked == 0) != (needs_faults || is_of_clusters(check))) {
@@ -255,6 +259,7 @@ static void clients_that_route_find_who_decides(void **state)
     }
     assert_true(outcomes[0].counts.waited > outcomes[0].counts.asked / 2);
     assert_true(outcomes[1].counts.waited < outcomes[1].counts.asked / 5);
+    assert_true(outcomes[1].counts.fast_path > outcomes[1].counts.admitted / 4);
     hr_sim_outcome_deinit(&outcomes[0]);
     hr_sim_outcome_deinit(&outcomes[1]);
 }
