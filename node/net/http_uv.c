@@ -300,11 +300,12 @@ static void make_room(struct hr_http_server *server)
 static void accept_waiting(struct hr_http_server *server)
 {
     struct connection *connection = free_connection(server);
-    server->has_waiting = connection == NULL;
     if (connection == NULL) {
+        server->has_waiting = true;
         make_room(server);
         return;
     }
+    server->has_waiting = false;
     (void)uv_tcp_init(server->listener.loop, &connection->tcp); /* it cannot fail: no socket is made yet */
     connection->tcp.data = connection;
     connection->server = server;
