@@ -182,6 +182,7 @@ static void end_departure(struct hr_ownership *tenure, struct hr_peer *peer)
 {
     struct hr_departure *out = &peer->out;
     if (out->is_give) {
+        tenure->has_copy[out->partition] |= hr_ownership_holds(tenure, out->partition);
         tenure->counts.held -= hr_ownership_holds(tenure, out->partition);
         tenure->counts.given += hr_ownership_holds(tenure, out->partition);
         tenure->parts[out->partition] &= (uint8_t) ~(HR_PART_HOLDS | HR_PART_FROZEN | HR_PART_COPIED);
@@ -282,6 +283,7 @@ static void begin_arrival(struct hr_ownership *tenure, struct hr_peer *peer, con
 static void hold(struct hr_ownership *tenure, uint32_t partition, hr_ns now)
 {
     tenure->parts[partition] = HR_PART_HOLDS;
+    tenure->has_copy[partition] = false;
     tenure->counts.held++;
     tenure->counts.taken++;
     hr_limiter_range_take_over(hr_ownership_limiter_of(tenure, partition), hr_partition_range(partition), now);
@@ -309,6 +311,7 @@ static void end_arrival(struct hr_ownership *tenure, struct hr_peer *peer, const
     } else {
         hr_limiter_range_own(limiter, hr_partition_range(head->partition));
         tenure->parts[head->partition] |= peer->in.is_short ? 0 : HR_PART_WHOLE;
+        tenure->has_copy[head->partition] = !peer->in.is_short;
     }
 }
 

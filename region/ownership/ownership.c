@@ -411,6 +411,12 @@ static uint32_t member_of(const struct hr_ownership *tenure, uint8_t node)
     return slot == UINT32_MAX ? HR_MEMBER_NONE : tenure->peers[slot].member;
 }
 
+static inline bool is_reachable(const struct hr_ownership *tenure, uint8_t node, hr_ns now)
+{
+    uint32_t slot = tenure->peer_of[node];
+    return slot != UINT32_MAX && tenure->peers[slot].heard_at >= 0 && now - tenure->peers[slot].heard_at <= HR_LEASE_NS;
+}
+
 /* Just started, it does not know yet who can be asked. */
 static enum hr_standing nobody(const struct hr_ownership *tenure, hr_ns now)
 {
@@ -438,11 +444,10 @@ enum hr_standing hr_ownership_standing(const struct hr_ownership *tenure, uint32
     if (holder == tenure->self) {
         return HR_STANDING_MOVING; /* a copy is on its way here, and nobody holds it */
     }
-    uint32_t slot = tenure->peer_of[holder];
-    if (slot == UINT32_MAX || tenure->peers[slot].heard_at < 0 || now - tenure->peers[slot].heard_at > HR_LEASE_NS) {
+    if (!is_reachable(tenure, holder, now)) {
         return nobody(tenure, now);
     }
-    *ret_member = tenure->peers[slot].member;
+    *ret_member = tenure->peers[tenure->peer_of[holder]].member;
     return HR_STANDING_AT;
 }
 
@@ -490,6 +495,21 @@ uint32_t hr_ownership_standby(const struct hr_ownership *tenure, uint32_t partit
 }
 
 /* --- standby copies --- */
+
+bool hr_ownership_has_copy(const struct hr_ownership *tenure, uint32_t partition)
+{
+    return hr_ownership_holds(tenure, partition) || tenure->has_copy[partition];
+}
+
+uint32_t hr_ownership_copy_member(const struct hr_ownership *tenure, uint32_t partition, hr_ns now)
+{
+    uint8_t holder = hr_ownership_holds(tenure, partition) ? tenure->self : tenure->holders[partition];
+    uint8_t keeper = hr_assignment_keeper(hr_ownership_assignment(tenure, partition), holder);
+    if (tenure->current.lineage == 0 || keeper == HR_NODE_NONE) {
+        return HR_MEMBER_NONE;
+    }
+    return keeper == tenure->self || is_reachable(tenure, keeper, now) ? member_of(tenure, keeper) : HR_MEMBER_NONE;
+}
 
 void hr_ownership_copy(struct hr_ownership *tenure, uint32_t worker, const struct hr_store_batch *batch,
                        uint64_t ticket, struct hr_now now)

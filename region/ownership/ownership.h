@@ -160,6 +160,14 @@ uint64_t hr_ownership_lineage(const struct hr_ownership *tenure);
 
 /* --- standby copies --- */
 
+/* Are all of the partition's counters here? This node holds it, or since it started has handed it over or received a
+ * full copy, and has had a role in it ever since. A copy is only as recent as the last contact with the holder. */
+bool hr_ownership_has_copy(const struct hr_ownership *tenure, uint32_t partition);
+
+/* Index of the member, possibly this node, that the partition's holder replicates to. HR_MEMBER_NONE: there is none, or
+ * it has been silent for longer than a lease. */
+uint32_t hr_ownership_copy_member(const struct hr_ownership *tenure, uint32_t partition, hr_ns now);
+
 /* A worker's batch goes to the standbys of its records too. Borrowed until copied says true; one at a time of each
  * worker: calling it again gives the one before up, and NULL only that. */
 void hr_ownership_copy(struct hr_ownership *tenure, uint32_t worker, const struct hr_store_batch *batch,

@@ -108,6 +108,7 @@ struct hr_ownership {
 
     uint8_t parts[HR_PARTITIONS];   /* HR_PART_... */
     uint8_t holders[HR_PARTITIONS]; /* by charter and pulses: who has what is not held here. Each request asks for it */
+    bool has_copy[HR_PARTITIONS];   /* of those not held: see hr_ownership_has_copy */
     uint32_t dropped_count;         /* partitions with HR_PART_DROPPED */
     uint32_t drop_at;               /* where to look for the next of them */
     struct hr_ownership_counts counts;

@@ -176,6 +176,8 @@ static void take_parts(struct hr_ownership *tenure, const struct hr_partition_ma
             hr_limiter_range_take_over(hr_ownership_limiter_of(tenure, p), hr_partition_range(p), now);
             tenure->counts.inherited += tenure->current.lineage != 0;
         }
+        tenure->has_copy[p] &=
+            tenure->current.lineage == charter->lineage && !(part & (HR_PART_HOLDS | HR_PART_DROPPED));
         tenure->parts[p] = part;
         tenure->counts.held += (part & HR_PART_HOLDS) != 0;
         tenure->dropped_count += (part & HR_PART_DROPPED) != 0;
@@ -628,6 +630,7 @@ static void forget_charter(struct hr_ownership *tenure)
 {
     memset(&tenure->current, 0, sizeof(tenure->current));
     memset(tenure->parts, 0, sizeof(tenure->parts));
+    memset(tenure->has_copy, 0, sizeof(tenure->has_copy));
     tenure->dropped_count = tenure->counts.held = 0;
     hr_ballot_reset(&tenure->ballot);
     tenure->owed.is_owed = false;
