@@ -29,7 +29,7 @@ set_target_properties(count_save PROPERTIES HEADROOM_LTO ON)
 
 # Membership among many nodes, under virtual time. The network is for the tests of gossip/, too.
 add_library(gossip_net STATIC gossip_net.c)
-target_link_libraries(gossip_net PUBLIC headroom_options hr_gossip)
+target_link_libraries(gossip_net PUBLIC headroom_options hr_gossip hr_world)
 add_executable(bench_gossip bench_gossip.c)
 target_link_libraries(bench_gossip PRIVATE gossip_net)
 

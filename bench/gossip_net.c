@@ -7,14 +7,6 @@
 #define OUTBOX_BYTES (1U << 20)
 #define QUESTION_NS HR_NS_PER_MS /* between two questions: to ask after each packet would take too long */
 
-struct gossip_net_packet {
-    hr_ns at;
-    uint64_t order; /* ties break as they were sent */
-    uint32_t to;
-    char *bytes;
-    size_t count;
-};
-
 static _Noreturn void give_up(const char *what)
 {
     (void)fprintf(stderr, "gossip_net: %s\n", what);
@@ -30,68 +22,7 @@ static void *take(size_t bytes)
     return memory;
 }
 
-/* Packets on their way, the next to arrive on top. */
-
-static bool is_before(const struct gossip_net_packet *a, const struct gossip_net_packet *b)
-{
-    return a->at != b->at ? a->at < b->at : a->order < b->order;
-}
-
-static void swap(struct gossip_net_packet *a, struct gossip_net_packet *b)
-{
-    struct gossip_net_packet c = *a;
-    *a = *b;
-    *b = c;
-}
-
-static void push(struct gossip_net *net, struct gossip_net_packet packet)
-{
-    if (net->heap_count == net->heap_max) {
-        net->heap_max = net->heap_max == 0 ? 1024 : 2 * net->heap_max;
-        net->heap = realloc(net->heap, net->heap_max * sizeof(*net->heap));
-        if (net->heap == NULL) {
-            give_up("out of memory");
-        }
-    }
-    size_t at = net->heap_count++;
-    net->heap[at] = packet;
-    for (; at > 0 && is_before(&net->heap[at], &net->heap[(at - 1) / 2]); at = (at - 1) / 2) {
-        swap(&net->heap[at], &net->heap[(at - 1) / 2]);
-    }
-}
-
-static struct gossip_net_packet pop(struct gossip_net *net)
-{
-    struct gossip_net_packet top = net->heap[0];
-    net->heap[0] = net->heap[--net->heap_count];
-    for (size_t at = 0;;) {
-        size_t least = at;
-        for (size_t child = 2 * at + 1; child <= 2 * at + 2 && child < net->heap_count; child++) {
-            least = is_before(&net->heap[child], &net->heap[least]) ? child : least;
-        }
-        if (least == at) {
-            return top;
-        }
-        swap(&net->heap[at], &net->heap[least]);
-        at = least;
-    }
-}
-
-static void schedule(struct gossip_net *net, uint32_t to, struct hr_span packet, hr_ns at)
-{
-    char *bytes = take(packet.bytes + 1);
-    memcpy(bytes, packet.at, packet.bytes);
-    push(net, (struct gossip_net_packet){at, net->order++, to, bytes, packet.bytes});
-}
-
 /* Sending. */
-
-static hr_ns draw_delay(struct gossip_net *net, uint32_t from, uint32_t to)
-{
-    bool is_near = strcmp(net->nodes[from].region, net->nodes[to].region) == 0;
-    hr_ns least = is_near ? net->near_min : net->far_min, most = is_near ? net->near_max : net->far_max;
-    return least + (hr_ns)hr_rng_below(&net->rng, (uint64_t)(most - least) + 1);
-}
 
 static void transmit(struct gossip_net *net, uint32_t from, uint32_t to, struct hr_span packet)
 {
@@ -101,15 +32,13 @@ static void transmit(struct gossip_net *net, uint32_t from, uint32_t to, struct 
     if (net->tap != NULL) {
         net->tap(net->tap_user, from, to, packet);
     }
-    if (net->is_cut[from][to]) {
-        return;
-    }
-    if (!hr_rng_chance(&net->rng, net->loss_milli, 1000)) {
-        schedule(net, to, packet, net->now + draw_delay(net, from, to));
-    }
-    if (hr_rng_chance(&net->rng, net->twice_milli, 1000)) {
-        schedule(net, to, packet, net->now + draw_delay(net, from, to));
-    }
+    bool is_near = strcmp(node->region, net->nodes[to].region) == 0;
+    struct hr_sim_link *link = hr_net_link(net->links, from, to);
+    link->delay_ns = is_near ? net->near_min : net->far_min;
+    link->spread_ns = (is_near ? net->near_max : net->far_max) - link->delay_ns;
+    link->loss_ppm = net->loss_milli * HR_SIM_PPM_PER_MILLE;
+    link->twice_ppm = net->twice_milli * HR_SIM_PPM_PER_MILLE;
+    hr_net_send(net->links, &(struct hr_sim_packet){from, to, HR_LANE_GOSSIP, packet}, net->now);
 }
 
 /* GOSSIP_NET_NODES_MAX: nobody is there. */
@@ -156,6 +85,10 @@ void gossip_net_flush(struct gossip_net *net, uint32_t index)
 struct gossip_net *gossip_net_new(uint64_t seed)
 {
     struct gossip_net *net = take(sizeof(*net));
+    net->links = hr_net_new(GOSSIP_NET_NODES_MAX, seed);
+    if (net->links == NULL) {
+        give_up("out of memory");
+    }
     net->rng.state = seed;
     net->near_min = 200 * HR_NS_PER_US;
     net->near_max = 2 * HR_NS_PER_MS;
@@ -166,13 +99,10 @@ struct gossip_net *gossip_net_new(uint64_t seed)
 
 void gossip_net_free(struct gossip_net *net)
 {
-    while (net->heap_count > 0) {
-        free(pop(net).bytes);
-    }
     for (uint32_t i = 0; i < net->count; i++) {
         free(net->nodes[i].memory);
     }
-    free(net->heap);
+    hr_net_free(net->links);
     free(net);
 }
 
@@ -280,12 +210,13 @@ void gossip_net_restart(struct gossip_net *net, uint32_t index)
 void gossip_net_pause(struct gossip_net *net, uint32_t index, bool is_paused)
 {
     net->nodes[index].is_paused = is_paused;
+    hr_net_pause(net->links, index, is_paused);
 }
 
 void gossip_net_cut(struct gossip_net *net, uint32_t a, uint32_t b, bool is_cut)
 {
-    net->is_cut[a][b] = is_cut;
-    net->is_cut[b][a] = is_cut;
+    hr_net_link(net->links, a, b)->cuts = is_cut;
+    hr_net_link(net->links, b, a)->cuts = is_cut;
 }
 
 /* Time. */
@@ -295,10 +226,6 @@ static void deliver(struct gossip_net *net, uint32_t to, struct hr_span packet)
     struct gossip_net_node *node = &net->nodes[to];
     struct hr_opened opened;
     if (!node->is_up) {
-        return;
-    }
-    if (node->is_paused) {
-        schedule(net, to, packet, net->now + HR_NS_PER_MS); /* it waits in the kernel */
         return;
     }
     if (hr_envelope_open(&node->envelope, packet, &opened) == HR_REFUSED_NOT && opened.kind == HR_PEER_MESSAGE_SWIM) {
@@ -336,16 +263,17 @@ static bool step(struct gossip_net *net, hr_ns until)
 {
     hr_ns node_at_ns = INT64_MAX;
     uint32_t index = next_node(net, &node_at_ns);
-    hr_ns packet_at_ns = net->heap_count > 0 ? net->heap[0].at : INT64_MAX;
+    hr_ns packet_at_ns = hr_net_deadline(net->links);
     hr_ns at = node_at_ns < packet_at_ns ? node_at_ns : packet_at_ns;
     if (at > until) {
         return false;
     }
     net->now = at > net->now ? at : net->now;
     if (packet_at_ns <= node_at_ns) {
-        struct gossip_net_packet packet = pop(net);
-        deliver(net, packet.to, (struct hr_span){packet.bytes, packet.count});
-        free(packet.bytes);
+        struct hr_sim_packet packet;
+        if (hr_net_receive(net->links, net->now, &packet)) {
+            deliver(net, packet.to, packet.bytes);
+        }
         return true;
     }
     hr_swim_tick(net->nodes[index].swim, gossip_net_clock(net, index));

@@ -12,6 +12,7 @@
 
 #include "base/rng.h"
 #include "base/units.h"
+#include "chaos/world/net.h"
 #include "gossip/envelope.h"
 #include "gossip/outbox.h"
 #include "gossip/swim/swim.h"
@@ -34,8 +35,6 @@ struct gossip_net_node {
     uint64_t events[HR_SWIM_TABLE_FULL + 1]; /* how often, by kind, in this life */
 };
 
-struct gossip_net_packet;
-
 struct gossip_net {
     struct gossip_net_node nodes[GOSSIP_NET_NODES_MAX];
     uint32_t count;
@@ -44,10 +43,7 @@ struct gossip_net {
     uint32_t loss_milli, twice_milli;           /* of 1,000 packets */
     hr_ns near_min, near_max, far_min, far_max; /* delay within a region, and between two */
     struct hr_swim_timings timings;
-    bool is_cut[GOSSIP_NET_NODES_MAX][GOSSIP_NET_NODES_MAX]; /* from, to */
-    struct gossip_net_packet *heap;
-    size_t heap_count, heap_max;
-    uint64_t order;
+    struct hr_net *links;
     void (*tap)(void *user, uint32_t from, uint32_t to, struct hr_span packet); /* sees all that is sent; may be NULL */
     void *tap_user;
 };

@@ -1,7 +1,10 @@
+# The network, clocks and disks under every simulator.
+headroom_layer(world FOLDERS world USES hr_storage)
+
 # The simulator, its checkers and reports; and what breaks real processes (docs/CHAOS.md).
 headroom_layer(chaos
-  FOLDERS . check live report sim world
-  USES hr_command jansson)
+  FOLDERS . check live report sim
+  USES hr_world hr_command jansson)
 
 headroom_program(headroom-chaos SOURCES chaos_main.c USES hr_chaos)
 install(FILES "${PROJECT_SOURCE_DIR}/deploy/completions/headroom-chaos.bash"

@@ -13,11 +13,11 @@ target_link_libraries(limiter_fixture PUBLIC hr_limiter headroom_cmocka)
 
 # Several routers on one virtual network.
 add_library(route_sim STATIC lib/route_sim.c)
-target_link_libraries(route_sim PUBLIC hr_region headroom_cmocka)
+target_link_libraries(route_sim PUBLIC hr_region hr_world headroom_cmocka)
 
 # The tenure of several nodes of a region under virtual time.
 add_library(region_sim STATIC lib/region_sim.c)
-target_link_libraries(region_sim PUBLIC hr_region limiter_fixture)
+target_link_libraries(region_sim PUBLIC hr_region hr_world limiter_fixture)
 
 headroom_tests(base USES hr_base)
 headroom_tests(limiter USES limiter_fixture)

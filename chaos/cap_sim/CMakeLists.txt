@@ -3,13 +3,13 @@
 set(sources cap_audit.c cap_load.c cap_main.c cap_rest.c cap_table.c cap_world.c)
 
 add_executable(cap_sim ${sources})
-target_link_libraries(cap_sim PRIVATE headroom_options hr_region m)
+target_link_libraries(cap_sim PRIVATE headroom_options hr_world hr_region m)
 
 list(TRANSFORM sources PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/")
 file(GLOB rules CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/region/global/strict/*.c")
 add_executable(cap_sim_mutants ${sources} ${rules})
 target_compile_definitions(cap_sim_mutants PRIVATE HEADROOM_MUTANTS)
-target_link_libraries(cap_sim_mutants PRIVATE headroom_options hr_gossip hr_storage hr_limiter m)
+target_link_libraries(cap_sim_mutants PRIVATE headroom_options hr_world hr_gossip hr_storage hr_limiter m)
 
 if(BUILD_TESTING)
   add_test(NAME cap_sim/table COMMAND cap_sim quick)

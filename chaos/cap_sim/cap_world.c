@@ -14,8 +14,7 @@
 /* A clock of its own origin, and slightly of its own rate. */
 hr_ns cap_world_clock(const struct cap_world *world, uint32_t k)
 {
-    const struct cap_region *region = &world->regions[k];
-    return world->now + region->offset + world->now * region->rate_ppm / 1000000;
+    return hr_sim_clock_read(&world->regions[k].clock, world->now).steady;
 }
 
 /* When a region's clock will show a time: at the earliest instant at which it does. */
@@ -28,47 +27,11 @@ static hr_ns when_shown(const struct cap_world *world, uint32_t k, hr_ns shown)
     return world->now + left + left / 1000 + HR_NS_PER_US; /* a little late, whatever the clock's rate */
 }
 
-static bool is_before(const struct cap_event *a, const struct cap_event *b)
+static void push(struct cap_world *world, struct hr_sim_event event)
 {
-    return a->at < b->at || (a->at == b->at && a->order < b->order);
-}
-
-static void push(struct cap_world *world, struct cap_event event)
-{
-    if (world->heap_count == world->heap_max) {
-        world->heap_max = world->heap_max == 0 ? 256 : 2 * world->heap_max;
-        world->heap = realloc(world->heap, world->heap_max * sizeof world->heap[0]);
-        assert(world->heap != NULL);
+    if (hr_queue_put(&world->events, event) != HR_OK) {
+        cap_world_note(world, "out of memory", 0);
     }
-    event.order = world->order++;
-    uint32_t i = world->heap_count++;
-    while (i > 0 && is_before(&event, &world->heap[(i - 1) / 2])) {
-        world->heap[i] = world->heap[(i - 1) / 2];
-        i = (i - 1) / 2;
-    }
-    world->heap[i] = event;
-}
-
-static struct cap_event pop(struct cap_world *world)
-{
-    struct cap_event top = world->heap[0], last = world->heap[--world->heap_count];
-    uint32_t i = 0;
-    for (;;) {
-        uint32_t child = 2 * i + 1;
-        if (child >= world->heap_count) {
-            break;
-        }
-        if (child + 1 < world->heap_count && is_before(&world->heap[child + 1], &world->heap[child])) {
-            child++;
-        }
-        if (!is_before(&world->heap[child], &last)) {
-            break;
-        }
-        world->heap[i] = world->heap[child];
-        i = child;
-    }
-    world->heap[i] = last;
-    return top;
 }
 
 void cap_world_note(struct cap_world *world, const char *what, int64_t by)
@@ -94,32 +57,6 @@ static bool is_cut(const struct cap_world *world, uint32_t from, uint32_t to)
         }
     }
     return false;
-}
-
-static uint8_t *copy_of(const void *data, size_t bytes)
-{
-    uint8_t *copy = malloc(bytes);
-    assert(copy != NULL);
-    memcpy(copy, data, bytes);
-    return copy;
-}
-
-static void send_copy(struct cap_world *world, uint32_t from, uint32_t to, struct hr_span body)
-{
-    const struct cap_scenario *s = world->scenario;
-    hr_ns way = world->ways[from][to];
-    uint64_t swing = (uint64_t)way / 1000 * s->jitter_permille;
-    way += (hr_ns)hr_rng_below(&world->net_rng, 2 * swing + 1) - (hr_ns)swing;
-    if (world->now < s->duration && hr_rng_chance(&world->net_rng, s->reorder_permille, 1000)) {
-        hr_ns most = hr_rng_chance(&world->net_rng, 3, 4) ? 4 * s->tick : 3 * s->lease;
-        way += (hr_ns)hr_rng_below(&world->net_rng, (uint64_t)most);
-    }
-    push(world, (struct cap_event){.at = world->now + way,
-                                   .kind = CAP_EVENT_LETTER,
-                                   .who = to,
-                                   .from = from,
-                                   .body = copy_of(body.at, body.bytes),
-                                   .body_bytes = body.bytes});
 }
 
 /* J4: no region tells of units that it has given before its log knows. */
@@ -154,16 +91,19 @@ static void send(struct cap_world *world, uint32_t from, const struct hr_peer_me
 {
     const struct cap_scenario *s = world->scenario;
     uint32_t to = (uint32_t)letter->to - 1;
-    uint32_t loss = world->now < s->duration ? s->loss_permille : 0;
     if (world->checks && s->has_log) {
         check_told(world, from, to, letter->body);
     }
-    uint32_t copies = 1 + hr_rng_chance(&world->net_rng, s->double_permille, 1000);
-    for (uint32_t i = 0; i < copies && !is_cut(world, from, to); i++) {
-        if (!hr_rng_chance(&world->net_rng, loss, 1000)) {
-            send_copy(world, from, to, letter->body);
-        }
+    if (is_cut(world, from, to)) {
+        return;
     }
+    struct hr_sim_link *link = hr_net_link(world->net, from, to);
+    bool is_faulty = world->now < s->duration;
+    link->loss_ppm = is_faulty ? s->loss_permille * HR_SIM_PPM_PER_MILLE : 0;
+    link->overtake_ppm = is_faulty ? s->reorder_permille * HR_SIM_PPM_PER_MILLE : 0;
+    link->overtake_ns = hr_rng_chance(&world->net_rng, 3, 4) ? 4 * s->tick : 3 * s->lease;
+    const struct hr_sim_message message = {.from = from, .to = to, .body = letter->body};
+    hr_net_send_message(world->net, &message, world->now);
 }
 
 /* ---- regions ---- */
@@ -230,7 +170,7 @@ static void start_region(struct cap_world *world, uint32_t k, bool is_first)
     struct cap_region *region = &world->regions[k];
     region->life++;
     region->is_up = true;
-    region->offset = (int64_t)hr_rng_below(&world->net_rng, 1000) * HR_NS_PER_S;
+    region->clock.steady_base = (int64_t)hr_rng_below(&world->net_rng, 1000) * HR_NS_PER_S;
     region->has_share = false;
     region->escrow = (struct hr_escrow){.label = INT64_MIN};
     hr_ns now = cap_world_clock(world, k);
@@ -283,7 +223,7 @@ static void note_zombies(struct cap_world *world, uint32_t k)
         if (link != NULL && hr_cap_link_may_use(link, now) && lend->debts[j].rate > 0 && zombie->until <= world->now) {
             hr_ns left = link->lease_until - now;
             *zombie = (struct cap_zombie){lend->debts[j].rate, lend->debts[j].depth,
-                                          world->now + left - left / 1000000 * region->rate_ppm};
+                                          world->now + left - left / 1000000 * region->clock.drift_ppm};
         }
     }
 }
@@ -293,27 +233,38 @@ static void start_writes(struct cap_world *world, uint32_t k)
     struct cap_region *region = &world->regions[k];
     struct hr_caps_write write;
     while (world->scenario->has_log && hr_caps_next_write(region->caps, &write)) {
-        hr_ns took = 1 + (hr_ns)hr_rng_below(&world->net_rng, (uint64_t)WRITE_NS_MAX);
-        push(world, (struct cap_event){.at = world->now + took,
-                                       .kind = CAP_EVENT_WRITTEN,
-                                       .who = k,
-                                       .life = region->life,
-                                       .body = copy_of(&write, sizeof write)});
+        const struct hr_sim_message message = {
+            .from = k, .to = k, .to_generation = region->life, .body = {(const char *)&write, sizeof write}};
+        hr_net_send_message(world->net, &message, world->now);
     }
 }
 
 /* What is on the disk when a write ends; one that was on its way at a crash may or may not have got there. */
-static void end_write(struct cap_world *world, const struct cap_event *event)
+static void end_write(struct cap_world *world, const struct hr_sim_message *message)
 {
-    struct cap_region *region = &world->regions[event->who];
-    if (region->life != event->life || !region->is_up) {
+    struct cap_region *region = &world->regions[message->to];
+    if (region->life != message->to_generation) {
         return;
     }
     struct hr_caps_write write;
-    memcpy(&write, event->body, sizeof write);
+    memcpy(&write, message->body.at, sizeof write);
     region->disk[write.window] = write;
     region->has_disk[write.window] = true;
-    hr_caps_written(region->caps, &write, true, cap_world_clock(world, event->who));
+    hr_caps_written(region->caps, &write, true, cap_world_clock(world, message->to));
+}
+
+static void deliver(struct cap_world *world, const struct hr_sim_message *message)
+{
+    struct cap_region *region = &world->regions[message->to];
+    if (!region->is_up) {
+        return;
+    }
+    if (message->from == message->to) {
+        end_write(world, message);
+    } else if (hr_caps_receive(region->caps, message->from + 1, message->body, cap_world_clock(world, message->to)) !=
+               HR_OK) {
+        cap_world_note(world, "a message was refused", 0);
+    }
 }
 
 static void turn(struct cap_world *world, uint32_t k)
@@ -344,7 +295,7 @@ static void begin_fault(struct cap_world *world, uint32_t i)
     }
     for (uint32_t k = 0; k < world->scenario->regions && fault->kind == CAP_NEW_EPOCH; k++) {
         hr_ns seen = (hr_ns)hr_rng_below(&world->net_rng, (uint64_t)(3 * HR_NS_PER_S));
-        push(world, (struct cap_event){.at = world->now + seen, .kind = CAP_EVENT_EPOCH, .who = k});
+        push(world, (struct hr_sim_event){.at = world->now + seen, .kind = CAP_EVENT_EPOCH, .who = k});
     }
 }
 
@@ -420,14 +371,19 @@ static void set_limits(struct cap_world *world, struct hr_rng *rng)
     }
 }
 
-static void set_ways(struct cap_world *world, struct hr_rng *rng)
+static void set_links(struct cap_world *world, struct hr_rng *rng)
 {
     const struct cap_scenario *s = world->scenario;
     for (uint32_t i = 0; i < s->regions; i++) {
         for (uint32_t j = 0; j < s->regions; j++) {
             uint64_t permille = s->is_uneven ? 200 + hr_rng_below(rng, 1600) : 1000;
-            world->ways[i][j] = s->delay / 1000 * (hr_ns)permille;
+            hr_ns delay = s->delay / 1000 * (hr_ns)permille, swing = delay / 1000 * s->jitter_permille;
+            *hr_net_link(world->net, i, j) =
+                (struct hr_sim_link){.delay_ns = delay - swing,
+                                     .spread_ns = 2 * swing,
+                                     .twice_ppm = s->double_permille * HR_SIM_PPM_PER_MILLE};
         }
+        *hr_net_link(world->net, i, i) = (struct hr_sim_link){.delay_ns = 1, .spread_ns = WRITE_NS_MAX};
     }
 }
 
@@ -438,44 +394,35 @@ static void begin(struct cap_world *world)
     world->load_rng.state = world->seed * 1000003 + 1;
     world->net_rng.state = world->seed * 7919 + 13;
     world->id = (struct hr_id128){world->seed % 1000, world->seed};
+    world->net = hr_net_new(s->regions, world->seed);
+    assert(world->net != NULL);
     set_limits(world, &rng);
-    set_ways(world, &rng);
+    set_links(world, &rng);
     world->central_level = s->is_cover ? 0 : world->limits[0].lend.depth;
     for (uint32_t k = 0; k < s->regions; k++) {
         struct cap_region *region = &world->regions[k];
         region->world = world;
         region->place = k;
         region->epoch = 1;
-        region->rate_ppm = s->drift_ppm == 0 ? 0 : (int64_t)hr_rng_below(&rng, 2 * s->drift_ppm + 1) - s->drift_ppm;
+        region->clock.drift_ppm =
+            s->drift_ppm == 0 ? 0 : (int32_t)hr_random_between(&rng, -(int64_t)s->drift_ppm, s->drift_ppm);
         region->wall_skew = s->skew == 0 ? 0 : (hr_ns)hr_rng_below(&rng, (uint64_t)(2 * s->skew)) - s->skew;
         start_region(world, k, true);
     }
-    push(world, (struct cap_event){.at = 0, .kind = CAP_EVENT_LOAD});
+    push(world, (struct hr_sim_event){.at = 0, .kind = CAP_EVENT_LOAD});
     for (uint32_t i = 0; i < s->fault_count; i++) {
-        push(world, (struct cap_event){.at = s->faults[i].from, .kind = CAP_EVENT_FAULT, .who = i});
-        push(world, (struct cap_event){.at = s->faults[i].until, .kind = CAP_EVENT_FAULT_END, .who = i});
+        push(world, (struct hr_sim_event){.at = s->faults[i].from, .kind = CAP_EVENT_FAULT, .who = i});
+        push(world, (struct hr_sim_event){.at = s->faults[i].until, .kind = CAP_EVENT_FAULT_END, .who = i});
     }
 }
 
-static void carry_out(struct cap_world *world, struct cap_event *event)
+static void carry_out(struct cap_world *world, const struct hr_sim_event *event)
 {
-    switch (event->kind) {
+    switch ((enum cap_event_kind)event->kind) {
     case CAP_EVENT_LOAD:
         cap_load_step(world);
         cap_rest_look(world);
-        push(world, (struct cap_event){.at = world->now + cap_rest_step(world), .kind = CAP_EVENT_LOAD});
-        break;
-    case CAP_EVENT_LETTER:
-        if (world->regions[event->who].is_up) {
-            enum hr_err err = hr_caps_receive(world->regions[event->who].caps, event->from + 1,
-                                              (struct hr_span){(const char *)event->body, event->body_bytes},
-                                              cap_world_clock(world, event->who));
-            assert(err == HR_OK);
-            (void)err;
-        }
-        break;
-    case CAP_EVENT_WRITTEN:
-        end_write(world, event);
+        push(world, (struct hr_sim_event){.at = world->now + cap_rest_step(world), .kind = CAP_EVENT_LOAD});
         break;
     case CAP_EVENT_FAULT:
         begin_fault(world, event->who);
@@ -486,6 +433,26 @@ static void carry_out(struct cap_world *world, struct cap_event *event)
     case CAP_EVENT_EPOCH:
         learn_epoch(world, event->who);
         break;
+    }
+}
+
+/* The message or the event that is due now. */
+static void take_event(struct cap_world *world)
+{
+    struct hr_sim_message message;
+    struct hr_sim_event event;
+    if (hr_net_receive_message(world->net, world->now, &message)) {
+        deliver(world, &message);
+    } else if (hr_queue_take(&world->events, &event)) {
+        carry_out(world, &event);
+        if (event.kind == CAP_EVENT_LOAD) {
+            return;
+        }
+    }
+    for (uint32_t i = 0; i < world->scenario->regions; i++) {
+        if (world->regions[i].is_up) {
+            start_writes(world, i);
+        }
     }
 }
 
@@ -516,9 +483,9 @@ void cap_world_run(struct cap_world *world, const struct cap_scenario *scenario,
     world->checks = checks;
     begin(world);
     hr_ns end = cap_rest_end(scenario);
-    while (world->heap_count > 0 && world->violation[0] == '\0') {
+    while (world->violation[0] == '\0') {
         hr_ns at = 0;
-        uint32_t k = next_turn(world, world->heap[0].at, &at);
+        uint32_t k = next_turn(world, hr_min(hr_queue_deadline(&world->events), hr_net_deadline(world->net)), &at);
         if (at > end) {
             break;
         }
@@ -526,14 +493,7 @@ void cap_world_run(struct cap_world *world, const struct cap_scenario *scenario,
         if (k < HR_REGIONS_MAX) {
             turn(world, k);
         } else {
-            struct cap_event event = pop(world);
-            carry_out(world, &event);
-            free(event.body);
-            for (uint32_t i = 0; i < scenario->regions && event.kind != CAP_EVENT_LOAD; i++) {
-                if (world->regions[i].is_up) {
-                    start_writes(world, i);
-                }
-            }
+            take_event(world);
         }
         if (checks) {
             cap_audit(world);
@@ -543,14 +503,11 @@ void cap_world_run(struct cap_world *world, const struct cap_scenario *scenario,
 
 void cap_world_free(struct cap_world *world)
 {
-    for (uint32_t i = 0; i < world->heap_count; i++) {
-        free(world->heap[i].body);
-    }
-    free(world->heap);
+    hr_queue_deinit(&world->events);
+    hr_net_free(world->net);
+    world->net = NULL;
     for (uint32_t k = 0; k < HR_REGIONS_MAX; k++) {
         free(world->regions[k].memory);
         world->regions[k].memory = NULL;
     }
-    world->heap = NULL;
-    world->heap_count = 0;
 }

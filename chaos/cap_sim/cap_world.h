@@ -10,6 +10,9 @@
 #include <stdint.h>
 
 #include "base/rng.h"
+#include "chaos/world/clock.h"
+#include "chaos/world/message.h"
+#include "chaos/world/queue.h"
 #include "region/global/strict/caps.h"
 
 #define CAP_FAULTS_MAX 24
@@ -66,23 +69,7 @@ struct cap_scenario {
     hr_ns moves[4]; /* when the load moves */
 };
 
-enum cap_event_kind {
-    CAP_EVENT_LOAD,
-    CAP_EVENT_LETTER,
-    CAP_EVENT_WRITTEN,
-    CAP_EVENT_FAULT,
-    CAP_EVENT_FAULT_END,
-    CAP_EVENT_EPOCH
-};
-
-struct cap_event {
-    hr_ns at;
-    uint64_t order;
-    enum cap_event_kind kind;
-    uint32_t who, from, life; /* a region, or a fault's place; of a letter: its sender */
-    uint8_t *body;            /* of a letter; or the write that has ended. From the heap */
-    size_t body_bytes;
-};
+enum cap_event_kind { CAP_EVENT_LOAD, CAP_EVENT_FAULT, CAP_EVENT_FAULT_END, CAP_EVENT_EPOCH };
 
 /* What a dead life may still be using: for the invariants. */
 struct cap_zombie {
@@ -97,8 +84,7 @@ struct cap_region {
     uint32_t place;
     bool is_up;
     uint32_t life;
-    int64_t offset; /* of its clock */
-    int64_t rate_ppm;
+    struct hr_sim_clock clock;
     hr_ns wall_skew;
     struct hr_caps *caps;
     void *memory;
@@ -132,12 +118,10 @@ struct cap_world {
     struct hr_cap_limit limits[2]; /* by epoch, 1 and 2 */
     struct hr_lend_homes homes[2];
     struct cap_region regions[HR_REGIONS_MAX];
-    hr_ns ways[HR_REGIONS_MAX][HR_REGIONS_MAX];
+    struct hr_net *net; /* a region's link to itself delays its disk writes */
     uint32_t deaf[HR_REGIONS_MAX], mute[HR_REGIONS_MAX];
     bool is_split[CAP_FAULTS_MAX];
-    struct cap_event *heap;
-    uint32_t heap_count, heap_max;
-    uint64_t order;
+    struct hr_queue events; /* who: a region, or a fault's index */
     /* the ideal central bucket, and the backlog that shows what was admitted too much */
     int64_t central_level, central_rest, backlog, backlog_rest, backlog_peak;
     hr_ns counted_at;

@@ -39,9 +39,16 @@ struct path {
     struct flight *held, **held_end;
 };
 
+/* What has arrived at a node while it is paused. */
+struct inbox {
+    bool is_paused;
+    struct flight *first, *last;
+};
+
 struct hr_net {
     uint32_t node_count;
     struct path *paths;
+    struct inbox *inboxes;
     struct hr_rng rng;
     struct hr_random_waits waits;
     struct hr_queue queue;
@@ -62,12 +69,15 @@ struct hr_net *hr_net_new(uint32_t node_count, uint64_t seed)
 {
     struct hr_net *net = calloc(1, sizeof(*net));
     struct path *paths = calloc((size_t)node_count * node_count, sizeof(*paths));
-    if (net == NULL || paths == NULL) {
+    struct inbox *inboxes = calloc(node_count, sizeof(*inboxes));
+    if (net == NULL || paths == NULL || inboxes == NULL) {
+        free(inboxes);
         free(net);
         free(paths);
         return NULL;
     }
-    *net = (struct hr_net){.node_count = node_count, .paths = paths, .rng = hr_random_fork(seed, 5)};
+    *net =
+        (struct hr_net){.node_count = node_count, .paths = paths, .inboxes = inboxes, .rng = hr_random_fork(seed, 5)};
     hr_random_waits_init(&net->waits);
     for (size_t i = 0; i < (size_t)node_count * node_count; i++) {
         paths[i].held_end = &paths[i].held;
@@ -105,6 +115,10 @@ void hr_net_free(struct hr_net *net)
     for (uint32_t i = 0; i < net->slot_count; i++) {
         free(net->slots[i]);
     }
+    for (uint32_t i = 0; i < net->node_count; i++) {
+        free_all(net->inboxes[i].first);
+    }
+    free(net->inboxes);
     free_all(net->spare);
     free(net->handed_out);
     free(net->slots);
@@ -166,7 +180,9 @@ static bool strikes(struct hr_net *net, uint32_t ppm)
 
 static hr_ns draw_delay(struct hr_net *net, const struct hr_sim_link *link)
 {
-    return link->delay_ns + (link->jitter_ns > 0 ? hr_random_wait(&net->waits, &net->rng, link->jitter_ns) : 0);
+    hr_ns spread = link->spread_ns > 0 ? hr_random_between(&net->rng, 0, link->spread_ns) : 0;
+    return link->delay_ns + spread +
+           (link->jitter_ns > 0 ? hr_random_wait(&net->waits, &net->rng, link->jitter_ns) : 0);
 }
 
 /* When a packet that leaves now has left, which a narrow link takes its time for. */
@@ -190,9 +206,10 @@ static bool draw_arrival(struct hr_net *net, struct path *path, enum hr_lane lan
         return false;
     }
     hr_ns at = departure(path, bytes, now) + draw_delay(net, link);
-    if (lane == HR_LANE_GOSSIP) {
+    if (lane == HR_LANE_GOSSIP && !link->keeps_order) {
+        hr_ns most = link->overtake_ns > 0 ? link->overtake_ns : 10 * (link->delay_ns + link->jitter_ns);
         bool is_held_back = strikes(net, link->overtake_ppm);
-        *ret_at = at + (is_held_back ? hr_random_between(&net->rng, 0, 10 * (link->delay_ns + link->jitter_ns)) : 0);
+        *ret_at = at + (is_held_back ? hr_random_between(&net->rng, 0, most) : 0);
         return true;
     }
     at += is_lost ? RETRANSMIT_NS : 0;
@@ -277,6 +294,32 @@ static struct flight *land(struct hr_net *net, uint64_t slot)
     return flight;
 }
 
+static void park(struct inbox *inbox, struct flight *flight)
+{
+    flight->next = NULL;
+    *(inbox->first == NULL ? &inbox->first : &inbox->last->next) = flight;
+    inbox->last = flight;
+}
+
+void hr_net_pause(struct hr_net *net, uint32_t node, bool is_paused)
+{
+    struct inbox *inbox = &net->inboxes[node];
+    inbox->is_paused = is_paused;
+    while (!is_paused && inbox->first != NULL) {
+        struct flight *flight = inbox->first;
+        inbox->first = flight->next;
+        path_of(net, flight->from, node)->bytes += flight->bytes;
+        launch(net, flight, flight->arrives);
+    }
+}
+
+void hr_net_heal(struct hr_net *net)
+{
+    for (size_t i = 0; i < (size_t)net->node_count * net->node_count; i++) {
+        net->paths[i].link.cuts = 0;
+    }
+}
+
 bool hr_net_receive(struct hr_net *net, hr_ns now, struct hr_sim_packet *ret_packet)
 {
     struct hr_sim_event event;
@@ -284,6 +327,10 @@ bool hr_net_receive(struct hr_net *net, hr_ns now, struct hr_sim_packet *ret_pac
         struct flight *flight = land(net, event.what);
         if (flight == NULL) {
             continue; /* dropped while it was under way */
+        }
+        if (net->inboxes[flight->to].is_paused) {
+            park(&net->inboxes[flight->to], flight);
+            continue;
         }
         let_go(net, net->handed_out);
         net->handed_out = flight;
@@ -377,6 +424,8 @@ static void drop_held(struct hr_net *net, uint32_t from, uint32_t to)
 
 void hr_net_drop_node(struct hr_net *net, uint32_t node)
 {
+    free_all(net->inboxes[node].first);
+    net->inboxes[node].first = NULL;
     for (uint32_t other = 0; other < net->node_count; other++) {
         drop_held(net, node, other);
         drop_held(net, other, node);

@@ -19,13 +19,19 @@
 #include "chaos/world/random.h"
 #include "gossip/outbox.h"
 
+#define HR_SIM_PPM_PER_PERCENT 10000U
+#define HR_SIM_PPM_PER_MILLE 1000U
+
 /* All zero: a perfect link. */
 struct hr_sim_link {
     hr_ns delay_ns;        /* the least there is */
     hr_ns jitter_ns;       /* on top of it, exponential with this mean */
+    hr_ns spread_ns;       /* on top of both, uniform from 0 to this */
     uint32_t loss_ppm;     /* of packets */
     uint32_t twice_ppm;    /* delivered a second time, later */
-    uint32_t overtake_ppm; /* held back for up to ten times delay and jitter */
+    uint32_t overtake_ppm; /* held back for up to overtake_ns */
+    hr_ns overtake_ns;     /* 0: ten times delay and jitter */
+    bool keeps_order;      /* the gossip lane loses and doubles packets, but does not reorder them */
     uint64_t bytes_per_s;  /* 0: no bound */
     uint32_t cuts;         /* faults that cut it now; 0: none does */
     uint32_t clogs;        /* faults that hold all packets back; they are delivered when none does any more */
@@ -64,6 +70,12 @@ void hr_net_unclog(struct hr_net *net, uint32_t from, uint32_t to, hr_ns now);
 
 /* The link is wider than it was: what queued up before it goes on at once. */
 void hr_net_widen(struct hr_net *net, uint32_t from, uint32_t to, hr_ns now);
+
+/* Packets that arrive at a paused node wait, as in its kernel, and are received in order when it resumes. */
+void hr_net_pause(struct hr_net *net, uint32_t node, bool is_paused);
+
+/* Ends every cut. */
+void hr_net_heal(struct hr_net *net);
 
 /* All that is under way to or from a node is lost, as its connections are. */
 void hr_net_drop_node(struct hr_net *net, uint32_t node);

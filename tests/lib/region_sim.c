@@ -8,6 +8,8 @@
 
 #include <cmocka.h>
 
+#include "chaos/world/clock.h"
+#include "chaos/world/message.h"
 #include "limiter/limiter_state.h"
 #include "limiter/persist/save.h"
 #include "storage/format/segment.h"
@@ -15,27 +17,16 @@
 
 #define OUTBOX_BYTES (2U << 20)
 #define BATCH_BYTES (1U << 20)
-#define LETTERS_MAX 16384
 #define COMMIT_NS_MAX (20 * HR_NS_PER_MS)
 #define FAREWELL_NS (100 * HR_NS_PER_MS) /* the others are to hear from it */
 #define FLUSH_NS (50 * HR_NS_PER_MS)
-
-/* One on its way. */
-struct sim_letter {
-    uint32_t from, to;
-    uint64_t from_life, to_life;
-    enum hr_peer_message_kind kind;
-    hr_ns at;
-    uint64_t number;
-    uint8_t *body;
-    size_t bytes;
-};
 
 /* --- clocks --- */
 
 static hr_ns clock_of(const struct sim *sim, const struct sim_node *node)
 {
-    return node->offset_ns + sim->now + sim->now / 1000000 * node->drift_ppm;
+    const struct hr_sim_clock clock = {.steady_base = node->offset_ns, .drift_ppm = (int32_t)node->drift_ppm};
+    return hr_sim_clock_read(&clock, sim->now).steady;
 }
 
 static struct hr_now now_of(const struct sim *sim, const struct sim_node *node)
@@ -119,8 +110,8 @@ struct sim *region_new(uint64_t seed, uint32_t node_count)
     sim->node_count = node_count;
     sim->now = SECONDS(1000);
     sim->faults.delay_max = HR_NS_PER_MS;
-    sim->letters = calloc(LETTERS_MAX, sizeof(*sim->letters));
-    assert_non_null(sim->letters);
+    sim->net = hr_net_new(SIM_NODES_MAX, seed);
+    assert_non_null(sim->net);
     name_counters(sim);
     for (uint32_t i = 0; i < node_count; i++) {
         struct sim_node *node = &sim->nodes[i];
@@ -134,16 +125,13 @@ struct sim *region_new(uint64_t seed, uint32_t node_count)
 
 void region_free(struct sim *sim)
 {
-    for (uint32_t i = 0; i < sim->letter_count; i++) {
-        free(sim->letters[i].body);
-    }
     for (uint32_t i = 0; i < sim->node_count; i++) {
         if (sim->nodes[i].is_up) {
             region_crash(sim, i);
         }
         free(sim->nodes[i].batch_memory);
     }
-    free(sim->letters);
+    hr_net_free(sim->net);
     free(sim);
 }
 
@@ -220,7 +208,8 @@ void region_start(struct sim *sim, uint32_t index)
     assert_non_null(node->tenure);
     load_disk(sim, node, 0);
     node->is_up = true;
-    node->is_paused = node->in_flight = node->has_mark = node->has_left = false;
+    region_set_pause(sim, index, false);
+    node->in_flight = node->has_mark = node->has_left = false;
     node->restart_at = node->farewell_until = 0;
     node->flush_at = clock_of(sim, node);
     set_state(sim, index, HR_MEMBER_ALIVE);
@@ -248,19 +237,20 @@ void region_wipe(struct sim *sim, uint32_t index)
 void region_set_pause(struct sim *sim, uint32_t node, bool is_paused)
 {
     sim->nodes[node].is_paused = is_paused;
+    hr_net_pause(sim->net, node, is_paused);
 }
 
 void region_cut(struct sim *sim, uint32_t from, uint32_t to, bool is_cut)
 {
-    sim->is_cut[from][to] = is_cut;
+    hr_net_link(sim->net, from, to)->cuts = is_cut;
 }
 
 void region_heal(struct sim *sim)
 {
-    memset(sim->is_cut, 0, sizeof(sim->is_cut));
+    hr_net_heal(sim->net);
     sim->faults = (struct sim_faults){.delay_max = HR_NS_PER_MS};
     for (uint32_t i = 0; i < sim->node_count; i++) {
-        sim->nodes[i].is_paused = false;
+        region_set_pause(sim, i, false);
         if (!sim->nodes[i].is_up) {
             region_start(sim, i);
         }
@@ -279,88 +269,35 @@ void region_forget(struct sim *sim, uint32_t index)
 
 /* --- the network --- */
 
-static void post_one(struct sim *sim, uint32_t from, uint32_t to, const struct hr_peer_message *letter)
-{
-    if (sim->letter_count == LETTERS_MAX) {
-        return; /* as if lost */
-    }
-    struct sim_letter *flight = &sim->letters[sim->letter_count++];
-    hr_ns *last_at = &sim->last_at[from][to];
-    hr_ns at = sim->now + (hr_ns)hr_rng_below(&sim->rng, (uint64_t)sim->faults.delay_max + 1);
-    at = sim->faults.reorders || at > *last_at ? at : *last_at;
-    *last_at = at;
-    *flight = (struct sim_letter){.from = from,
-                                  .to = to,
-                                  .from_life = sim->nodes[from].life,
-                                  .to_life = sim->nodes[to].life,
-                                  .kind = letter->kind,
-                                  .at = at,
-                                  .number = sim->letters_posted++,
-                                  .bytes = letter->body.bytes};
-    flight->body = malloc(letter->body.bytes + 1);
-    assert_non_null(flight->body);
-    memcpy(flight->body, letter->body.at, letter->body.bytes);
-}
-
 static void post(struct sim *sim, uint32_t from)
 {
-    struct hr_peer_message letter;
-    while (hr_outbox_next(&sim->nodes[from].outbox, &letter)) {
-        for (uint32_t to = 0; to < sim->node_count; to++) {
-            if (sim->nodes[from].all[to].id != letter.to || sim->is_cut[from][to] ||
-                hr_rng_chance(&sim->rng, sim->faults.loss_percent, 100)) {
-                continue;
-            }
-            post_one(sim, from, to, &letter);
-            if (hr_rng_chance(&sim->rng, sim->faults.double_percent, 100)) {
-                post_one(sim, from, to, &letter);
-            }
-        }
-    }
-}
-
-static void deliver(struct sim *sim, const struct sim_letter *letter)
-{
-    struct sim_node *node = &sim->nodes[letter->to];
-    bool is_refused = letter->to_life != node->life || letter->from_life < node->seen_life[letter->from];
-    if (!node->is_up || is_refused || sim->is_cut[letter->from][letter->to]) {
-        return;
-    }
-    node->seen_life[letter->from] = letter->from_life;
-    uint8_t *body = malloc(letter->bytes + (letter->bytes == 0)); /* of its own size: no read beyond it goes unseen */
-    assert_non_null(body);
-    memcpy(body, letter->body, letter->bytes);
-    hr_ownership_receive(node->tenure, letter->kind, letter->from, (struct hr_span){(char *)body, letter->bytes},
-                         now_of(sim, node));
-    free(body);
-}
-
-static int is_later(const void *a, const void *b)
-{
-    const struct sim_letter *x = a, *y = b;
-    if (x->at != y->at) {
-        return x->at < y->at ? -1 : 1;
-    }
-    return x->number < y->number ? -1 : 1;
-}
-
-/* Those that are due, in the order of their times. */
-static void deliver_due(struct sim *sim)
-{
-    static struct sim_letter due[LETTERS_MAX];
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < sim->letter_count;) {
-        if (sim->letters[i].at > sim->now || sim->nodes[sim->letters[i].to].is_paused) {
-            i++;
+    struct sim_node *node = &sim->nodes[from];
+    struct hr_peer_message out;
+    while (hr_outbox_next(&node->outbox, &out)) {
+        uint32_t to = hr_members_find(&node->members, out.to);
+        if (to == HR_MEMBER_NONE) {
             continue;
         }
-        due[count++] = sim->letters[i];
-        sim->letters[i] = sim->letters[--sim->letter_count];
+        struct hr_sim_link *link = hr_net_link(sim->net, from, to);
+        link->spread_ns = sim->faults.delay_max;
+        link->loss_ppm = sim->faults.loss_percent * HR_SIM_PPM_PER_PERCENT;
+        link->twice_ppm = sim->faults.double_percent * HR_SIM_PPM_PER_PERCENT;
+        link->keeps_order = !sim->faults.reorders;
+        const struct hr_sim_message message = {from, to, node->life, sim->nodes[to].life, out.kind, out.body};
+        hr_net_send_message(sim->net, &message, sim->now);
     }
-    qsort(due, count, sizeof(due[0]), is_later);
-    for (uint32_t i = 0; i < count; i++) {
-        deliver(sim, &due[i]);
-        free(due[i].body);
+}
+
+static void deliver_due(struct sim *sim)
+{
+    struct hr_sim_message message;
+    while (hr_net_receive_message(sim->net, sim->now, &message)) {
+        struct sim_node *node = &sim->nodes[message.to];
+        bool is_stale = message.to_generation != node->life || message.from_generation < node->seen_life[message.from];
+        if (node->is_up && !is_stale) {
+            node->seen_life[message.from] = message.from_generation;
+            hr_ownership_receive(node->tenure, message.kind, message.from, message.body, now_of(sim, node));
+        }
     }
 }
 

@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "base/rng.h"
+#include "chaos/world/net.h"
 #include "gossip/outbox.h"
 #include "limiter/persist/snapshot.h"
 #include "region/ownership/ownership.h"
@@ -67,13 +68,9 @@ struct sim {
     uint32_t node_count;
     uint64_t life; /* the last that was given out */
     struct sim_node nodes[SIM_NODES_MAX];
-    bool is_cut[SIM_NODES_MAX][SIM_NODES_MAX]; /* from, to */
+    struct hr_net *net;
     struct sim_faults faults;
     bool is_busy; /* something is under way everywhere, so that nothing can be handed over yet */
-    uint32_t letter_count;
-    uint64_t letters_posted;
-    hr_ns last_at[SIM_NODES_MAX][SIM_NODES_MAX];
-    struct sim_letter *letters;
     uint64_t spent[SIM_USERS];
     struct hr_id128 counters[SIM_USERS];
     uint32_t hosts;                /* distinct ones; 0: unknown */

@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "base/bump.h"
+#include "chaos/world/message.h"
 #include "rpc/api/message.h"
 #include "rpc/api/params.h"
 #include "rpc/api/reply.h"
@@ -20,15 +21,6 @@
 #define TICK_NS (HR_NS_PER_MS / 2)
 #define OUTBOX_BYTES (4U << 20)
 #define PARTITIONS 4096U
-
-struct sim_letter {
-    hr_ns at;
-    uint64_t order; /* ties go by it */
-    uint32_t from, to, life;
-    enum hr_peer_message_kind kind;
-    size_t bytes;
-    char *body;
-};
 
 struct sim_node {
     struct sim *sim;
@@ -58,84 +50,27 @@ struct sim {
     uint32_t limit_count;
     struct hr_limit_set set;
     void *set_memory;
-    struct sim_letter *letters; /* a heap by time */
-    size_t letter_count, letter_max;
-    uint64_t order;
+    struct hr_net *network;
     struct sim_request *requests;
     uint32_t request_count;
     char answer[HR_FRAME_BYTES_MAX];
 };
 
-/* --- letters on their way: a binary heap --- */
-
-static bool is_before(const struct sim_letter *a, const struct sim_letter *b)
+/* A cut loses what is sent during it; what is already under way arrives. */
+static void post(struct sim *sim, const struct sim_node *from, const struct hr_peer_message *out)
 {
-    return a->at != b->at ? a->at < b->at : a->order < b->order;
-}
-
-static void swap(struct sim_letter *a, struct sim_letter *b)
-{
-    struct sim_letter c = *a;
-    *a = *b;
-    *b = c;
-}
-
-static void push(struct sim *sim, struct sim_letter letter)
-{
-    if (sim->letter_count == sim->letter_max) {
-        sim->letter_max = sim->letter_max * 2 + 64;
-        sim->letters = realloc(sim->letters, sim->letter_max * sizeof(*sim->letters));
-        assert_non_null(sim->letters);
-    }
-    size_t i = sim->letter_count++;
-    sim->letters[i] = letter;
-    for (; i > 0 && is_before(&sim->letters[i], &sim->letters[(i - 1) / 2]); i = (i - 1) / 2) {
-        swap(&sim->letters[i], &sim->letters[(i - 1) / 2]);
-    }
-}
-
-static struct sim_letter pop(struct sim *sim)
-{
-    struct sim_letter first = sim->letters[0];
-    sim->letters[0] = sim->letters[--sim->letter_count];
-    for (size_t i = 0, child; (child = 2 * i + 1) < sim->letter_count; i = child) {
-        bool is_right = child + 1 < sim->letter_count && is_before(&sim->letters[child + 1], &sim->letters[child]);
-        child += is_right;
-        if (!is_before(&sim->letters[child], &sim->letters[i])) {
-            break;
-        }
-        swap(&sim->letters[child], &sim->letters[i]);
-    }
-    return first;
-}
-
-static void post(struct sim *sim, const struct sim_node *from, const struct hr_peer_message *letter)
-{
-    uint32_t to = hr_members_find(&from->table, letter->to);
+    uint32_t to = hr_members_find(&from->table, out->to);
     assert_true(to < sim->node_count);
-    if (hr_rng_chance(&sim->rng, sim->net.loss_percent, 100) || sim->is_cut[from->index][to]) {
-        return;
-    }
-    /* Calls and holds count on it that an envelope opens once; all other letters bear to come twice. */
-    bool counts = letter->kind == HR_PEER_MESSAGE_CALL || letter->kind == HR_PEER_MESSAGE_HOLD;
-    bool is_doubled = hr_rng_chance(&sim->rng, sim->net.double_percent, 100) && !counts;
-    uint32_t copies = is_doubled ? 2 : 1;
-    for (uint32_t i = 0; i < copies; i++) {
-        uint64_t spread = (uint64_t)(sim->net.delay_max - sim->net.delay_min + 1);
-        struct sim_letter copy = {
-            .at = sim->now.steady + sim->net.delay_min + (hr_ns)hr_rng_below(&sim->rng, spread),
-            .order = sim->order++,
-            .from = from->index,
-            .to = to,
-            .life = sim->nodes[to].life,
-            .kind = letter->kind,
-            .bytes = letter->body.bytes,
-            .body = malloc(letter->body.bytes + 1),
-        };
-        assert_non_null(copy.body);
-        memcpy(copy.body, letter->body.at, letter->body.bytes);
-        push(sim, copy);
-    }
+    /* Calls and holds rely on the envelope to reject duplicates; every other message may arrive twice. */
+    bool is_unique = out->kind == HR_PEER_MESSAGE_CALL || out->kind == HR_PEER_MESSAGE_HOLD;
+    *hr_net_link(sim->network, from->index, to) = (struct hr_sim_link){
+        .delay_ns = sim->net.delay_min,
+        .spread_ns = sim->net.delay_max - sim->net.delay_min,
+        .loss_ppm = (sim->is_cut[from->index][to] ? 100 : sim->net.loss_percent) * HR_SIM_PPM_PER_PERCENT,
+        .twice_ppm = is_unique ? 0 : sim->net.double_percent * HR_SIM_PPM_PER_PERCENT,
+    };
+    const struct hr_sim_message message = {from->index, to, from->life, sim->nodes[to].life, out->kind, out->body};
+    hr_net_send_message(sim->network, &message, sim->now.steady);
 }
 
 /* --- nodes --- */
@@ -240,6 +175,8 @@ struct sim *sim_open(uint64_t seed, uint32_t nodes, const struct hr_limit *limit
     assert_non_null(sim);
     sim->requests = calloc(SIM_REQUESTS_MAX, sizeof(*sim->requests));
     assert_non_null(sim->requests);
+    sim->network = hr_net_new(nodes, seed);
+    assert_non_null(sim->network);
     sim->rng.state = seed;
     sim->now = (struct hr_now){START_NS, {START_NS}};
     sim->node_count = nodes;
@@ -273,10 +210,7 @@ void sim_close(struct sim *sim)
     for (uint32_t i = 0; i < sim->node_count; i++) {
         end_life(&sim->nodes[i]);
     }
-    for (size_t i = 0; i < sim->letter_count; i++) {
-        free(sim->letters[i].body);
-    }
-    free(sim->letters);
+    hr_net_free(sim->network);
     free(sim->set_memory);
     free(sim->requests);
     free(sim);
@@ -613,19 +547,18 @@ uint32_t sim_request_count(const struct sim *sim)
 
 static void deliver(struct sim *sim)
 {
-    struct sim_letter letter = pop(sim);
-    struct sim_node *node = &sim->nodes[letter.to];
-    const struct hr_span body = {letter.body, letter.bytes};
-    uint64_t from = 1000 + letter.from;
-    if (node->is_up && node->life == letter.life) {
-        if (letter.kind == HR_PEER_MESSAGE_CALL || letter.kind == HR_PEER_MESSAGE_ANSWER) {
-            hr_router_receive(node->router, from, letter.kind, body, sim->now);
+    struct hr_sim_message message;
+    assert_true(hr_net_receive_message(sim->network, sim->now.steady, &message));
+    struct sim_node *node = &sim->nodes[message.to];
+    uint64_t from = 1000 + message.from;
+    if (node->is_up && node->life == message.to_generation) {
+        if (message.kind == HR_PEER_MESSAGE_CALL || message.kind == HR_PEER_MESSAGE_ANSWER) {
+            hr_router_receive(node->router, from, message.kind, message.body, sim->now);
         } else {
-            hr_holds_receive(node->holds, from, letter.kind, body, sim->now);
+            hr_holds_receive(node->holds, from, message.kind, message.body, sim->now);
         }
         turn(node);
     }
-    free(letter.body); /* NOLINT(clang-analyzer-unix.Malloc): it takes two letters of the heap for one */
 }
 
 static void set_time(struct sim *sim, hr_ns at)
@@ -648,7 +581,7 @@ void sim_run(struct sim *sim, hr_ns ns)
 {
     hr_ns end = sim->now.steady + ns, tick_at = (sim->now.steady / TICK_NS + 1) * TICK_NS;
     for (;;) {
-        hr_ns next = sim->letter_count > 0 && sim->letters[0].at < tick_at ? sim->letters[0].at : tick_at;
+        hr_ns arrival = hr_net_deadline(sim->network), next = arrival < tick_at ? arrival : tick_at;
         if (next > end) {
             set_time(sim, end);
             return;

@@ -94,6 +94,33 @@ static void the_peer_lane_is_late_but_whole_and_in_order(void **state)
     hr_net_free(net);
 }
 
+static void a_link_that_keeps_order_still_loses_and_doubles(void **state)
+{
+    (void)state;
+    struct hr_net *net = hr_net_new(2, SEED);
+    *hr_net_link(net, 0, 1) = bad_link;
+    hr_net_link(net, 0, 1)->keeps_order = true;
+    send_all(net, HR_LANE_GOSSIP);
+    struct received received = receive_all(net);
+    assert_int_equal(received.out_of_order, 0);
+    assert_true(received.twice > 0 && received.count - received.twice < COUNT);
+    hr_net_free(net);
+}
+
+static void a_paused_node_receives_everything_in_order_when_it_resumes(void **state)
+{
+    (void)state;
+    struct hr_net *net = hr_net_new(2, SEED);
+    hr_net_pause(net, 1, true);
+    send_all(net, HR_LANE_GOSSIP);
+    assert_int_equal(receive_all(net).count, 0);
+    hr_net_pause(net, 1, false);
+    struct received received = receive_all(net);
+    assert_int_equal(received.count, COUNT);
+    assert_int_equal(received.out_of_order + received.twice, 0);
+    hr_net_free(net);
+}
+
 static void a_cut_is_of_one_direction_and_loses_what_is_under_way(void **state)
 {
     (void)state;
@@ -196,6 +223,8 @@ int main(void)
         cmocka_unit_test(a_perfect_link_delivers_all_in_order_after_its_delay),
         cmocka_unit_test(a_bad_link_loses_doubles_and_reorders_gossip),
         cmocka_unit_test(the_peer_lane_is_late_but_whole_and_in_order),
+        cmocka_unit_test(a_link_that_keeps_order_still_loses_and_doubles),
+        cmocka_unit_test(a_paused_node_receives_everything_in_order_when_it_resumes),
         cmocka_unit_test(a_cut_is_of_one_direction_and_loses_what_is_under_way),
         cmocka_unit_test(a_clog_holds_everything_back_and_then_lets_it_go),
         cmocka_unit_test(a_narrow_link_takes_its_time_for_each_byte),

@@ -301,7 +301,7 @@ static void a_cut_region_is_dead_and_comes_back_when_healed(void **state)
         for (uint32_t i = 0; i < 9; i++) {
             for (uint32_t j = 0; j < 9; j++) {
                 if ((i % 3 == 0) != (j % 3 == 0)) {
-                    net->is_cut[i][j] = true;
+                    hr_net_link(net->links, i, j)->cuts = 1;
                 }
             }
         }
@@ -314,7 +314,7 @@ static void a_cut_region_is_dead_and_comes_back_when_healed(void **state)
                 }
             }
         }
-        memset(net->is_cut, 0, sizeof(net->is_cut));
+        hr_net_heal(net->links);
         agree_within(net, seed, 5 * S);
         gossip_net_free(net);
     }
@@ -460,10 +460,14 @@ static void a_suspicion_does_not_run_out_while_a_node_stands_still(void **state)
                              .incarnation = before,
                              .state = HR_MEMBER_SUSPECT,
                              .accuser = 1};
+    for (uint32_t i = 0; i < 4; i++) {
+        gossip_net_cut(net, 2, i, true); /* or its refutation may overtake the rumor */
+    }
     spread(net, 1, &rumor);
     struct pair pair = {3, 2, HR_MEMBER_SUSPECT};
     assert_true(gossip_net_run_until(net, is_viewed, &pair, S) >= 0);
     gossip_net_pause(net, 3, true);
+    hr_net_heal(net->links);
     gossip_net_run(net, 15 * S);
     gossip_net_pause(net, 3, false);
     gossip_net_run(net, 5 * S);
@@ -731,7 +735,7 @@ static void a_member_that_lives_denies_being_forgotten(void **state)
     gossip_net_run(net, 20 * S);
     assert_int_equal(forget(net, 0, "eu", "n3"), HR_OK);
     gossip_net_run(net, 5 * S);
-    memset(net->is_cut, 0, sizeof(net->is_cut));
+    hr_net_heal(net->links);
     agree_within(net, 4, 6 * S);
     gossip_net_free(net);
 }
