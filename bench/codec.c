@@ -53,7 +53,7 @@ static bool frame_read(struct hr_span bytes, struct frame *ret_frame)
     return bytes.bytes - FRAME_HEAD_BYTES >= ret_frame->bytes;
 }
 
-static void reply(struct tongue_answer *answer, unsigned kind, unsigned flags, const void *payload, size_t bytes)
+static void reply(struct codec_answer *answer, unsigned kind, unsigned flags, const void *payload, size_t bytes)
 {
     unsigned char *at = answer->reply + answer->reply_bytes;
     write_u32(at, (uint32_t)bytes << 8 | kind);
@@ -65,9 +65,9 @@ static void reply(struct tongue_answer *answer, unsigned kind, unsigned flags, c
     answer->reply_bytes += FRAME_HEAD_BYTES + bytes;
 }
 
-static void take_data(struct tongue_wire *wire, const struct frame *frame, struct tongue_answer *answer)
+static void take_data(struct codec_stream *wire, const struct frame *frame, struct codec_answer *answer)
 {
-    wire->has_data[(frame->stream >> 1) % TONGUE_FLIGHT_MAX] |= frame->bytes > 0;
+    wire->has_data[(frame->stream >> 1) % CODEC_FLIGHT_MAX] |= frame->bytes > 0;
     wire->unreturned += frame->bytes;
     if (wire->unreturned >= WINDOW_MORE) {
         char more[4];
@@ -77,9 +77,9 @@ static void take_data(struct tongue_wire *wire, const struct frame *frame, struc
     }
 }
 
-static void end_stream(struct tongue_wire *wire, const struct frame *frame, bool is_reset, struct tongue_answer *answer)
+static void end_stream(struct codec_stream *wire, const struct frame *frame, bool is_reset, struct codec_answer *answer)
 {
-    bool *has_data = &wire->has_data[(frame->stream >> 1) % TONGUE_FLIGHT_MAX];
+    bool *has_data = &wire->has_data[(frame->stream >> 1) % CODEC_FLIGHT_MAX];
     answer->is_answer = true;
     answer->is_error = is_reset || !*has_data;
     answer->number = frame->stream >> 1;
@@ -87,7 +87,7 @@ static void end_stream(struct tongue_wire *wire, const struct frame *frame, bool
 }
 
 /* A frame that is about the whole connection. */
-static enum tongue_took take_control(struct tongue_wire *wire, const struct frame *frame, struct tongue_answer *answer)
+static enum codec_took take_control(struct codec_stream *wire, const struct frame *frame, struct codec_answer *answer)
 {
     if (frame->kind == FRAME_SETTINGS && (frame->flags & FLAG_ACK) == 0) {
         reply(answer, FRAME_SETTINGS, FLAG_ACK, NULL, 0);
@@ -96,15 +96,15 @@ static enum tongue_took take_control(struct tongue_wire *wire, const struct fram
     } else if (frame->kind == FRAME_WINDOW && frame->stream == 0 && frame->bytes == 4) {
         wire->window += read_u32(frame->payload) & INT32_MAX;
     }
-    return frame->kind == FRAME_GOAWAY ? TONGUE_BROKEN : TONGUE_TOOK;
+    return frame->kind == FRAME_GOAWAY ? CODEC_BROKEN : CODEC_TOOK;
 }
 
-static enum tongue_took take_frame(struct tongue_wire *wire, struct hr_span arrived, size_t *ret_consumed,
-                                   struct tongue_answer *answer)
+static enum codec_took take_frame(struct codec_stream *wire, struct hr_span arrived, size_t *ret_consumed,
+                                  struct codec_answer *answer)
 {
     struct frame frame;
     if (!frame_read(arrived, &frame)) {
-        return TONGUE_MORE;
+        return CODEC_MORE;
     }
     *ret_consumed = FRAME_HEAD_BYTES + frame.bytes;
     if (frame.kind == FRAME_DATA) {
@@ -113,24 +113,24 @@ static enum tongue_took take_frame(struct tongue_wire *wire, struct hr_span arri
     bool may_end = frame.kind == FRAME_DATA || frame.kind == FRAME_HEADERS;
     if (frame.kind == FRAME_RST || (may_end && (frame.flags & FLAG_END_STREAM) != 0)) {
         end_stream(wire, &frame, frame.kind == FRAME_RST, answer);
-        return TONGUE_TOOK;
+        return CODEC_TOOK;
     }
-    return may_end ? TONGUE_TOOK : take_control(wire, &frame, answer);
+    return may_end ? CODEC_TOOK : take_control(wire, &frame, answer);
 }
 
 /* Where the stream's number stands in each frame of the request. */
-static bool find_streams(struct tongue *tongue, struct hr_span request)
+static bool find_streams(struct codec *codec, struct hr_span request)
 {
     struct frame frame;
     for (size_t at = 0; at < request.bytes; at += FRAME_HEAD_BYTES + frame.bytes) {
         if (!frame_read((struct hr_span){request.at + at, request.bytes - at}, &frame) ||
-            tongue->place_count == TONGUE_PLACES_MAX) {
+            codec->place_count == CODEC_PLACES_MAX) {
             return false;
         }
-        tongue->places[tongue->place_count++] = at + FRAME_STREAM_AT;
-        tongue->window_bytes += frame.kind == FRAME_DATA ? frame.bytes : 0;
+        codec->places[codec->place_count++] = at + FRAME_STREAM_AT;
+        codec->window_bytes += frame.kind == FRAME_DATA ? frame.bytes : 0;
     }
-    return tongue->window_bytes <= WINDOW_FIRST; /* a stream's own window is not kept count of */
+    return codec->window_bytes <= WINDOW_FIRST; /* a stream's own window is not kept count of */
 }
 
 /* --- RESP --- */
@@ -155,13 +155,13 @@ static size_t line_number(struct hr_span line)
     return number > 0 ? (size_t)number : 0;
 }
 
-static enum tongue_took take_values(struct hr_span arrived, size_t *ret_consumed, struct tongue_answer *answer)
+static enum codec_took take_values(struct hr_span arrived, size_t *ret_consumed, struct codec_answer *answer)
 {
     size_t at = 0;
     for (size_t owed = 1; owed > 0; owed--) {
         struct hr_span line;
         if (!take_line(arrived, &at, &line)) {
-            return TONGUE_MORE;
+            return CODEC_MORE;
         }
         answer->is_error |= line.at[0] == '-';
         if (line.at[0] == '*') {
@@ -169,15 +169,15 @@ static enum tongue_took take_values(struct hr_span arrived, size_t *ret_consumed
         } else if (line.at[0] == '$' && line.at[1] != '-') {
             at += line_number(line) + 2;
         } else if (strchr("+-:$", line.at[0]) == NULL) {
-            return TONGUE_BROKEN;
+            return CODEC_BROKEN;
         }
     }
     if (at > arrived.bytes) {
-        return TONGUE_MORE;
+        return CODEC_MORE;
     }
     *ret_consumed = at;
     answer->is_answer = true;
-    return TONGUE_TOOK;
+    return CODEC_TOOK;
 }
 
 /* --- MessagePack-RPC --- */
@@ -185,7 +185,7 @@ static enum tongue_took take_values(struct hr_span arrived, size_t *ret_consumed
 /* Most results are the one before, byte for byte. To step through each would keep the client as busy as the server,
  * while the echo's answers, which it is compared with, are only counted. Returns its bytes; 0: it is another, or not
  * whole. */
-static size_t take_alike(const struct tongue_wire *wire, struct hr_span arrived, uint64_t *ret_msgid)
+static size_t take_alike(const struct codec_stream *wire, struct hr_span arrived, uint64_t *ret_msgid)
 {
     struct hr_unpacker in = {arrived};
     if (wire->result_bytes == 0 || wire->session.frame.at > 0 || arrived.bytes < 2 ||
@@ -200,14 +200,14 @@ static size_t take_alike(const struct tongue_wire *wire, struct hr_span arrived,
     return arrived.bytes - in.left.bytes + wire->result_bytes;
 }
 
-static enum tongue_took take_any_response(struct tongue_wire *wire, struct hr_span arrived, size_t *ret_consumed,
-                                          struct tongue_answer *answer)
+static enum codec_took take_any_response(struct codec_stream *wire, struct hr_span arrived, size_t *ret_consumed,
+                                         struct codec_answer *answer)
 {
     struct hr_session_event event;
     hr_session_next(&wire->session, arrived, &event);
     *ret_consumed = event.consumed;
     if (event.kind == HR_SESSION_MORE) {
-        return TONGUE_MORE;
+        return CODEC_MORE;
     }
     struct hr_unpacker error = {event.error};
     answer->is_answer = event.kind == HR_SESSION_RESPONSE;
@@ -217,48 +217,48 @@ static enum tongue_took take_any_response(struct tongue_wire *wire, struct hr_sp
         wire->result_bytes = event.result.bytes;
         memcpy(wire->result, event.result.at, event.result.bytes);
     }
-    return answer->is_answer ? TONGUE_TOOK : TONGUE_BROKEN;
+    return answer->is_answer ? CODEC_TOOK : CODEC_BROKEN;
 }
 
-static enum tongue_took take_response(struct tongue_wire *wire, struct hr_span arrived, size_t *ret_consumed,
-                                      struct tongue_answer *answer)
+static enum codec_took take_response(struct codec_stream *wire, struct hr_span arrived, size_t *ret_consumed,
+                                     struct codec_answer *answer)
 {
     uint64_t msgid = 0;
     *ret_consumed = take_alike(wire, arrived, &msgid);
     answer->is_answer = *ret_consumed > 0;
     answer->number = (uint32_t)msgid;
-    return answer->is_answer ? TONGUE_TOOK : take_any_response(wire, arrived, ret_consumed, answer);
+    return answer->is_answer ? CODEC_TOOK : take_any_response(wire, arrived, ret_consumed, answer);
 }
 
 /* --- all of them --- */
 
-static bool find_msgid(struct tongue *tongue, struct hr_span request)
+static bool find_msgid(struct codec *codec, struct hr_span request)
 {
-    tongue->places[tongue->place_count++] = 3;
+    codec->places[codec->place_count++] = 3;
     return request.bytes > 7 && memcmp(request.at, "\x94\x00\xce", 3) == 0;
 }
 
-bool tongue_init(struct tongue *tongue, const char *name, struct hr_span request)
+bool codec_init(struct codec *codec, const char *name, struct hr_span request)
 {
     static const char fixed[] = "fixed:";
-    *tongue = (struct tongue){.kind = TONGUE_FIXED};
+    *codec = (struct codec){.kind = CODEC_FIXED};
     if (strncmp(name, fixed, strlen(fixed)) == 0) {
-        tongue->answer_bytes = strtoul(name + strlen(fixed), NULL, 10);
-        return tongue->answer_bytes > 0 && tongue->answer_bytes <= ANSWER_BYTES_MAX;
+        codec->answer_bytes = strtoul(name + strlen(fixed), NULL, 10);
+        return codec->answer_bytes > 0 && codec->answer_bytes <= ANSWER_BYTES_MAX;
     }
     if (strcmp(name, "rpc") == 0) {
-        tongue->kind = TONGUE_RPC;
-        return find_msgid(tongue, request);
+        codec->kind = CODEC_RPC;
+        return find_msgid(codec, request);
     }
     if (strcmp(name, "grpc") == 0) {
-        tongue->kind = TONGUE_GRPC;
-        return find_streams(tongue, request);
+        codec->kind = CODEC_GRPC;
+        return find_streams(codec, request);
     }
-    tongue->kind = TONGUE_RESP;
+    codec->kind = CODEC_RESP;
     return strcmp(name, "resp") == 0;
 }
 
-struct hr_span tongue_hello(const struct tongue *tongue)
+struct hr_span codec_hello(const struct codec *codec)
 {
     /* The preface; settings: no pushes, and each stream may send all at once; and so may the connection. */
     static const char http2[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
@@ -267,53 +267,53 @@ struct hr_span tongue_hello(const struct tongue *tongue)
                                 "\0\4\x7f\xff\xff\xff"
                                 "\0\0\4\x8\0\0\0\0\0"
                                 "\x7f\xff\0\0";
-    return tongue->kind == TONGUE_GRPC ? HR_SPAN(http2) : (struct hr_span){NULL, 0};
+    return codec->kind == CODEC_GRPC ? HR_SPAN(http2) : (struct hr_span){NULL, 0};
 }
 
-void tongue_wire_init(struct tongue_wire *wire, const struct tongue *tongue)
+void codec_stream_init(struct codec_stream *wire, const struct codec *codec)
 {
     const struct hr_session_limits limits = {.frame_bytes_max = ANSWER_BYTES_MAX, .in_flight_max = 1};
-    *wire = (struct tongue_wire){.tongue = tongue, .window = WINDOW_FIRST};
+    *wire = (struct codec_stream){.codec = codec, .window = WINDOW_FIRST};
     hr_session_init(&wire->session, &limits);
 }
 
-bool tongue_number(struct tongue_wire *wire, char *request, uint32_t number)
+bool codec_number(struct codec_stream *wire, char *request, uint32_t number)
 {
-    const struct tongue *tongue = wire->tongue;
-    if (number > NUMBER_MAX || (tongue->kind == TONGUE_GRPC && wire->window < (int64_t)tongue->window_bytes)) {
+    const struct codec *codec = wire->codec;
+    if (number > NUMBER_MAX || (codec->kind == CODEC_GRPC && wire->window < (int64_t)codec->window_bytes)) {
         return false;
     }
-    wire->window -= tongue->window_bytes;
-    for (uint32_t i = 0; i < tongue->place_count; i++) {
-        write_u32(request + tongue->places[i], tongue->kind == TONGUE_GRPC ? number << 1 | 1 : number);
+    wire->window -= codec->window_bytes;
+    for (uint32_t i = 0; i < codec->place_count; i++) {
+        write_u32(request + codec->places[i], codec->kind == CODEC_GRPC ? number << 1 | 1 : number);
     }
     return true;
 }
 
-enum tongue_took tongue_take(struct tongue_wire *wire, struct hr_span arrived, size_t *ret_consumed,
-                             struct tongue_answer *ret_answer)
+enum codec_took codec_take(struct codec_stream *wire, struct hr_span arrived, size_t *ret_consumed,
+                           struct codec_answer *ret_answer)
 {
     *ret_consumed = 0;
     ret_answer->is_answer = ret_answer->is_error = false;
     ret_answer->reply_bytes = 0;
     if (arrived.bytes == 0) {
-        return TONGUE_MORE;
+        return CODEC_MORE;
     }
-    if (wire->tongue->kind == TONGUE_RPC) {
+    if (wire->codec->kind == CODEC_RPC) {
         return take_response(wire, arrived, ret_consumed, ret_answer);
     }
-    if (wire->tongue->kind == TONGUE_GRPC) {
+    if (wire->codec->kind == CODEC_GRPC) {
         return take_frame(wire, arrived, ret_consumed, ret_answer);
     }
     ret_answer->number = wire->next;
-    enum tongue_took took = TONGUE_MORE;
-    if (wire->tongue->kind == TONGUE_RESP) {
+    enum codec_took took = CODEC_MORE;
+    if (wire->codec->kind == CODEC_RESP) {
         took = take_values(arrived, ret_consumed, ret_answer);
-    } else if (arrived.bytes >= wire->tongue->answer_bytes) {
-        *ret_consumed = wire->tongue->answer_bytes;
+    } else if (arrived.bytes >= wire->codec->answer_bytes) {
+        *ret_consumed = wire->codec->answer_bytes;
         ret_answer->is_answer = true;
-        took = TONGUE_TOOK;
+        took = CODEC_TOOK;
     }
-    wire->next += took == TONGUE_TOOK;
+    wire->next += took == CODEC_TOOK;
     return took;
 }

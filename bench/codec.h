@@ -9,8 +9,8 @@
  *            Headers are stepped over: an answer is a stream that ended, and an error one that brought no data
  *
  * Thread: one. Memory: the structs; the request is the caller's. */
-#ifndef BENCH_TONGUE_H
-#define BENCH_TONGUE_H
+#ifndef BENCH_CODEC_H
+#define BENCH_CODEC_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -19,32 +19,32 @@
 #include "base/span.h"
 #include "rpc/api/session.h"
 
-#define TONGUE_FLIGHT_MAX 4096U /* requests of one connection, from the oldest to the newest that is not answered */
-#define TONGUE_PLACES_MAX 16    /* where a request's number stands */
+#define CODEC_FLIGHT_MAX 4096U /* requests of one connection, from the oldest to the newest that is not answered */
+#define CODEC_PLACES_MAX 16    /* where a request's number stands */
 
-enum tongue_kind { TONGUE_FIXED, TONGUE_RPC, TONGUE_RESP, TONGUE_GRPC };
+enum codec_kind { CODEC_FIXED, CODEC_RPC, CODEC_RESP, CODEC_GRPC };
 
-struct tongue {
-    enum tongue_kind kind;
-    size_t answer_bytes;   /* TONGUE_FIXED */
-    uint32_t window_bytes; /* TONGUE_GRPC: of a request, what counts against the peer's window */
+struct codec {
+    enum codec_kind kind;
+    size_t answer_bytes;   /* CODEC_FIXED */
+    uint32_t window_bytes; /* CODEC_GRPC: of a request, what counts against the peer's window */
     uint32_t place_count;
-    size_t places[TONGUE_PLACES_MAX]; /* of numbers, in the request */
+    size_t places[CODEC_PLACES_MAX]; /* of numbers, in the request */
 };
 
 /* One connection. */
-struct tongue_wire {
-    const struct tongue *tongue;
-    struct hr_session session; /* TONGUE_RPC */
-    char result[256];          /* TONGUE_RPC: the last one that fits */
+struct codec_stream {
+    const struct codec *codec;
+    struct hr_session session; /* CODEC_RPC */
+    char result[256];          /* CODEC_RPC: the last one that fits */
     size_t result_bytes;
     uint32_t next;       /* the number of the next answer, where they come in order */
-    int64_t window;      /* TONGUE_GRPC: what the peer will take */
-    uint64_t unreturned; /* TONGUE_GRPC: what we have taken and not said so */
-    bool has_data[TONGUE_FLIGHT_MAX];
+    int64_t window;      /* CODEC_GRPC: what the peer will take */
+    uint64_t unreturned; /* CODEC_GRPC: what we have taken and not said so */
+    bool has_data[CODEC_FLIGHT_MAX];
 };
 
-struct tongue_answer {
+struct codec_answer {
     bool is_answer; /* else something that is none, such as a setting */
     bool is_error;
     uint32_t number;         /* as the request's; from 0 on, one by one */
@@ -52,21 +52,21 @@ struct tongue_answer {
     unsigned char reply[32]; /* an acknowledgement */
 };
 
-enum tongue_took { TONGUE_TOOK, TONGUE_MORE, TONGUE_BROKEN };
+enum codec_took { CODEC_TOOK, CODEC_MORE, CODEC_BROKEN };
 
-/* name: as above. False: no such tongue, or the request is not one of it. */
-bool tongue_init(struct tongue *tongue, const char *name, struct hr_span request);
+/* name: as above. False: no such codec, or the request is not one of it. */
+bool codec_init(struct codec *codec, const char *name, struct hr_span request);
 
 /* What a connection begins with. */
-struct hr_span tongue_hello(const struct tongue *tongue);
+struct hr_span codec_hello(const struct codec *codec);
 
-void tongue_wire_init(struct tongue_wire *wire, const struct tongue *tongue);
+void codec_stream_init(struct codec_stream *wire, const struct codec *codec);
 
 /* May the peer be sent one request more? If so, writes the number into the copy of the request. */
-bool tongue_number(struct tongue_wire *wire, char *request, uint32_t number);
+bool codec_number(struct codec_stream *wire, char *request, uint32_t number);
 
-/* The next answer of what has arrived; *ret_consumed are its bytes. TONGUE_MORE: it is not whole yet. */
-enum tongue_took tongue_take(struct tongue_wire *wire, struct hr_span arrived, size_t *ret_consumed,
-                             struct tongue_answer *ret_answer);
+/* The next answer of what has arrived; *ret_consumed are its bytes. CODEC_MORE: it is not whole yet. */
+enum codec_took codec_take(struct codec_stream *wire, struct hr_span arrived, size_t *ret_consumed,
+                           struct codec_answer *ret_answer);
 
 #endif

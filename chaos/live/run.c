@@ -375,7 +375,8 @@ static int wait_for_ledgers(struct hr_run *run)
 
 static int run_loaded(struct hr_run *run)
 {
-    struct hr_run_load_plan plan = {&run->local.plan, run->scenario.load_per_second, run->scenario.lasts, 0, 0};
+    struct hr_run_load_plan plan = {
+        .cluster = &run->local.plan, .per_second = run->scenario.load_per_second, .lasts = run->scenario.lasts};
     struct hr_problem problem;
     run->strike_count = hr_scenario_strikes(&run->scenario, run->strikes);
     hr_run_find_faults(run, &plan.faults_from, &plan.faults_until);

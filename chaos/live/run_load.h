@@ -1,9 +1,9 @@
 /* Run load: asks all nodes of a cluster at a steady rate, on a thread of its own, whatever becomes of the nodes: a
  * connection that ends is made anew, and a request that finds none is one that got no answer.
  *
- * Each request is a check of {tenant: k0000000000} at cost 1. What is counted is cut into slots of time: a request
- * belongs to the slot in which it was due, an answer to the one in which it came. An answer's latency counts from when
- * its request was due, however late it was sent.
+ * Each request is a check of {tenant: k and its key in ten digits} at cost 1. What is counted is cut into slots of
+ * time: a request belongs to the slot in which it was due, an answer to the one in which it came. An answer's latency
+ * counts from when its request was due, however late it was sent.
  *
  * Thread: all functions on the one that starts it; the counts are read when it was stopped. Memory: heap. */
 #ifndef HR_CHAOS_LIVE_RUN_LOAD_H
@@ -30,11 +30,24 @@ struct hr_run_slot {
 /* Before the first fault, until the last is over, and after. */
 enum hr_run_time { HR_RUN_CALM, HR_RUN_FAULTS, HR_RUN_AFTER, HR_RUN_TIMES };
 
+/* A request that was answered. Times count from the start. */
+struct hr_run_outcome {
+    uint32_t node;
+    uint64_t key;
+    hr_ns due, answered;
+    bool is_error, allowed, degraded;
+};
+
 struct hr_run_load_plan {
     const struct hr_local_plan *cluster;
     uint64_t per_second; /* in each region, over all its nodes */
     hr_ns lasts;         /* then nothing more is sent, and answers may come for a while */
     hr_ns faults_from, faults_until;
+    /* Optional, and called on the load's thread. next_key sees every request in the order of their times, sent or not;
+     * without it the key is 0. */
+    uint64_t (*next_key)(void *user, uint32_t node, hr_ns due);
+    void (*on_outcome)(void *user, const struct hr_run_outcome *outcome);
+    void *user;
 };
 
 struct hr_run_load;
@@ -45,7 +58,7 @@ struct hr_run_load *hr_run_load_start(const struct hr_run_load_plan *plan, struc
 /* Since the start. */
 hr_ns hr_run_load_elapsed(const struct hr_run_load *load);
 
-/* The node that has answered last for the counter in a region, by its place in the plan; node_count: none has. */
+/* The node that has answered last in a region, by its place in the plan; node_count: none has. */
 uint32_t hr_run_load_owner(struct hr_run_load *load, uint32_t region);
 
 /* Ends the thread. */

@@ -6,10 +6,12 @@
 #include "base/units.h"
 #include "node/cli/client/ask.h"
 #include "node/cli/load/loadgen_uv.h"
+#include "rpc/api/response.h"
 
 #define SECONDS_MAX 86400
 #define REQUESTS_MAX UINT64_C(1000000000000)
 #define RATE_MAX UINT64_C(1000000000)
+#define DRAWS_MAX 64     /* of a key, until one suits the node */
 #define SEED UINT64_C(1) /* each run asks for the same keys */
 
 static const char help[] =
@@ -211,23 +213,62 @@ static struct hr_load_plan plan_of(const struct options *options)
     };
 }
 
-static int run(const struct options *options, const struct hr_load_plan *partial)
-{
-    struct hr_load_plan plan = *partial;
-    struct hr_load_request request = {.bytes = 0};
+struct workload {
+    struct hr_load_nodes nodes;
     struct hr_load_keys keys;
+    struct hr_load_owners owners; /* only with --route */
+    uint64_t elsewhere;
+};
+
+/* With --route, a key that the node owns or whose owner is unknown. The draws are bounded: it may own none. */
+static uint64_t next_key(void *user, uint32_t node, uint64_t due_ns)
+{
+    struct workload *workload = user;
+    const struct hr_load_owners *owners = &workload->owners;
+    uint64_t key = hr_load_keys_next(&workload->keys);
+    (void)due_ns;
+    for (uint32_t i = 0; owners->of != NULL && i < DRAWS_MAX && !hr_load_owners_suits(owners, key, node); i++) {
+        key = hr_load_keys_next(&workload->keys);
+    }
+    return key;
+}
+
+static void note_owner(void *user, const struct hr_load_call *call, const struct hr_load_answer *answer,
+                       uint64_t now_ns)
+{
+    struct workload *workload = user;
+    struct hr_span name;
+    (void)now_ns;
+    if (workload->nodes.count < 2 || hr_unpack_word(answer->result, HR_SPAN("node"), &name) != HR_OK) {
+        return;
+    }
+    uint32_t node = hr_load_nodes_find(&workload->nodes, name);
+    workload->elsewhere += node != call->node;
+    if (workload->owners.of != NULL && node != HR_LOAD_NO_NODE) {
+        hr_load_owners_learn(&workload->owners, call->key, node);
+    }
+}
+
+static int run(const struct options *options, struct workload *workload)
+{
+    struct hr_load_plan plan = plan_of(options);
+    struct hr_load_request request = {.bytes = 0};
     struct hr_load_result result;
     struct hr_problem problem;
-    hr_load_keys_init(&keys, options->keys, options->skew, SEED);
     if (hr_load_request_init(&request, &options->check) != HR_OK) {
         return HR_EXIT_INVALID; /* the name was valid */
     }
-    plan.request = &request;
-    plan.keys = &keys;
-    if (!hr_load_run(&plan, &result, &problem)) {
+    plan.nodes = &workload->nodes;
+    plan.codec = hr_load_codec_rpc(&request);
+    plan.workload = (struct hr_load_workload){workload, next_key, note_owner};
+    struct hr_load *load = hr_load_open(&plan, &problem);
+    bool is_done = load != NULL && hr_load_run(load, &result, &problem);
+    hr_load_close(load);
+    if (!is_done) {
         (void)hr_cmd_fail(&problem);
         return HR_EXIT_UNREACHABLE;
     }
+    result.elsewhere = workload->elsewhere;
     if (options->ask.json) {
         print_result_json(&result);
     } else {
@@ -238,23 +279,19 @@ static int run(const struct options *options, const struct hr_load_plan *partial
 
 static int bench(const struct options *options)
 {
-    static struct hr_load_nodes nodes;
-    struct hr_load_owners owners = {.of = NULL};
-    struct hr_load_plan plan = plan_of(options);
+    static struct workload workload;
     bool is_region = options->spread || options->route;
-    int status = is_region ? hr_load_nodes_region(&options->ask, &nodes) : hr_load_nodes_one(&options->ask, &nodes);
+    int status = is_region ? hr_load_nodes_region(&options->ask, &workload.nodes)
+                           : hr_load_nodes_one(&options->ask, &workload.nodes);
     if (status != HR_EXIT_DONE) {
         return status;
     }
-    plan.nodes = &nodes;
-    if (options->route) {
-        if (hr_load_owners_init(&owners, options->keys) != HR_OK) {
-            return hr_cmd_usage(options->ask.command, "no memory for so many keys");
-        }
-        plan.owners = &owners;
+    if (options->route && hr_load_owners_init(&workload.owners, options->keys) != HR_OK) {
+        return hr_cmd_usage(options->ask.command, "no memory for so many keys");
     }
-    status = run(options, &plan);
-    hr_load_owners_free(&owners);
+    hr_load_keys_init(&workload.keys, options->keys, options->skew, SEED);
+    status = run(options, &workload);
+    hr_load_owners_free(&workload.owners);
     return status;
 }
 

@@ -1,5 +1,7 @@
 #include "node/cli/load/load_nodes.h"
 
+#include <arpa/inet.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -118,6 +120,15 @@ int hr_load_nodes_region(const struct hr_ask *ask, struct hr_load_nodes *ret_nod
         status = reach(&other, &ret_nodes->all[i]);
     }
     return status;
+}
+
+void hr_load_nodes_add(struct hr_load_nodes *nodes, struct hr_span name, const char *host, uint16_t port)
+{
+    struct hr_load_node *node = &nodes->all[nodes->count++];
+    const struct sockaddr_in at = {.sin_family = AF_INET, .sin_port = htons(port), .sin_addr = {inet_addr(host)}};
+    copy(name, sizeof(node->name), node->name);
+    (void)snprintf(node->where, sizeof(node->where), "%s:%u", host, port);
+    memcpy(&node->at, &at, sizeof(at));
 }
 
 uint32_t hr_load_nodes_find(const struct hr_load_nodes *nodes, struct hr_span name)

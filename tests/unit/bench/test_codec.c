@@ -1,4 +1,4 @@
-/* The load client's tongues: each finds the answers in what arrives, however it was cut into pieces. */
+/* The load client's codecs: each finds the answers in what arrives, however it was cut into pieces. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -79,12 +79,12 @@ static const struct row rows[] = {
      {.answers = 3, .replies = 2, .reply_bytes = 9 + 17, .numbers = {0, 1, 2}, .errors = {false, true, true}}},
 };
 
-static void take_all(struct tongue_wire *wire, struct hr_span arrived, size_t *begin, struct seen *seen)
+static void take_all(struct codec_stream *wire, struct hr_span arrived, size_t *begin, struct seen *seen)
 {
-    struct tongue_answer answer;
+    struct codec_answer answer;
     size_t consumed;
-    while (tongue_take(wire, (struct hr_span){arrived.at + *begin, arrived.bytes - *begin}, &consumed, &answer) ==
-           TONGUE_TOOK) {
+    while (codec_take(wire, (struct hr_span){arrived.at + *begin, arrived.bytes - *begin}, &consumed, &answer) ==
+           CODEC_TOOK) {
         *begin += consumed;
         seen->replies += answer.reply_bytes > 0;
         seen->reply_bytes += answer.reply_bytes;
@@ -106,15 +106,15 @@ static bool is_same(const struct seen *a, const struct seen *b)
 /* What is seen when the bytes come in two pieces; the first one stands in memory of just its size. */
 static void assert_seen(const struct row *row, size_t cut)
 {
-    static struct tongue_wire wire;
-    struct tongue tongue;
+    static struct codec_stream wire;
+    struct codec codec;
     struct seen seen = {.answers = 0};
     size_t begin = 0;
     char *piece = malloc(cut + 1);
     assert_non_null(piece);
     memcpy(piece, row->arrives.at, cut);
-    assert_true(tongue_init(&tongue, row->name, row->request));
-    tongue_wire_init(&wire, &tongue);
+    assert_true(codec_init(&codec, row->name, row->request));
+    codec_stream_init(&wire, &codec);
     take_all(&wire, (struct hr_span){piece, cut}, &begin, &seen);
     free(piece);
     take_all(&wire, row->arrives, &begin, &seen);
@@ -134,7 +134,7 @@ static void answers_are_the_same_however_they_were_cut(void **state)
     }
 }
 
-static void a_request_gets_its_number_where_its_tongue_has_it(void **state)
+static void a_request_gets_its_number_where_its_codec_has_it(void **state)
 {
     static const struct {
         const char *name;
@@ -149,15 +149,15 @@ static void a_request_gets_its_number_where_its_tongue_has_it(void **state)
          ROW("\0\0\1\1\4\0\0\2\5\x83"
              "\0\0\2\0\1\0\0\2\5xx")},
     };
-    static struct tongue_wire wire;
+    static struct codec_stream wire;
     (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
-        struct tongue tongue;
+        struct codec codec;
         char sent[64];
-        assert_true(tongue_init(&tongue, cases[i].name, cases[i].request));
-        tongue_wire_init(&wire, &tongue);
+        assert_true(codec_init(&codec, cases[i].name, cases[i].request));
+        codec_stream_init(&wire, &codec);
         memcpy(sent, cases[i].request.at, cases[i].request.bytes);
-        assert_true(tongue_number(&wire, sent, 258));
+        assert_true(codec_number(&wire, sent, 258));
         if (memcmp(sent, cases[i].sent.at, cases[i].sent.bytes) != 0) {
             fail_msg("%s", cases[i].name);
         }
@@ -167,23 +167,23 @@ static void a_request_gets_its_number_where_its_tongue_has_it(void **state)
 static void a_peer_is_sent_no_more_than_its_window(void **state)
 {
     static const char more[] = "\0\0\4\x8\0\0\0\0\0\0\0\0\2";
-    static struct tongue_wire wire;
-    struct tongue tongue;
-    struct tongue_answer answer;
+    static struct codec_stream wire;
+    struct codec codec;
+    struct codec_answer answer;
     char request[] = GRPC_REQUEST;
     size_t consumed;
     uint32_t sent = 0;
     (void)state;
-    assert_true(tongue_init(&tongue, "grpc", HR_SPAN(GRPC_REQUEST)));
-    tongue_wire_init(&wire, &tongue);
-    while (tongue_number(&wire, request, sent)) {
+    assert_true(codec_init(&codec, "grpc", HR_SPAN(GRPC_REQUEST)));
+    codec_stream_init(&wire, &codec);
+    while (codec_number(&wire, request, sent)) {
         sent++;
     }
     assert_int_equal(sent, 65535 / 2); /* each has two bytes of data */
-    assert_int_equal(tongue_take(&wire, HR_SPAN(more), &consumed, &answer), TONGUE_TOOK);
+    assert_int_equal(codec_take(&wire, HR_SPAN(more), &consumed, &answer), CODEC_TOOK);
     assert_false(answer.is_answer);
-    assert_true(tongue_number(&wire, request, sent));
-    assert_false(tongue_number(&wire, request, sent + 1));
+    assert_true(codec_number(&wire, request, sent));
+    assert_false(codec_number(&wire, request, sent + 1));
 }
 
 static void what_is_no_request_or_no_answer_is_refused(void **state)
@@ -198,26 +198,26 @@ static void what_is_no_request_or_no_answer_is_refused(void **state)
                     "check\x91\x80")},
         {"grpc", ROW("\0\0\x9\0\1\0\0\0\1xx")},
     };
-    static struct tongue_wire wire;
-    struct tongue tongue;
-    struct tongue_answer answer;
+    static struct codec_stream wire;
+    struct codec codec;
+    struct codec_answer answer;
     size_t consumed;
     (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
-        if (tongue_init(&tongue, cases[i].name, cases[i].request)) {
+        if (codec_init(&codec, cases[i].name, cases[i].request)) {
             fail_msg("case %zu", i);
         }
     }
-    assert_true(tongue_init(&tongue, "resp", HR_SPAN("k")));
-    tongue_wire_init(&wire, &tongue);
-    assert_int_equal(tongue_take(&wire, HR_SPAN("HTTP/1.1 400 Bad Request\r\n"), &consumed, &answer), TONGUE_BROKEN);
+    assert_true(codec_init(&codec, "resp", HR_SPAN("k")));
+    codec_stream_init(&wire, &codec);
+    assert_int_equal(codec_take(&wire, HR_SPAN("HTTP/1.1 400 Bad Request\r\n"), &consumed, &answer), CODEC_BROKEN);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(answers_are_the_same_however_they_were_cut),
-        cmocka_unit_test(a_request_gets_its_number_where_its_tongue_has_it),
+        cmocka_unit_test(a_request_gets_its_number_where_its_codec_has_it),
         cmocka_unit_test(a_peer_is_sent_no_more_than_its_window),
         cmocka_unit_test(what_is_no_request_or_no_answer_is_refused),
     };
