@@ -5,6 +5,7 @@
 #include "limiter/resolve.h"
 #include "limiter/room.h"
 #include "limiter/share/strict.h"
+#include "limiter/throttle.h"
 
 /* The period that a quota's count is charged to under another rule. Of quotas only a node's parts come here, and all
  * of those go by UTC (part.h). */
@@ -281,7 +282,7 @@ enum hr_err hr_limiter_throttle(struct hr_limiter *limiter, const struct hr_limi
     touched->limit = limit;
     touched->version = &limiter->versions.versions[number];
     touched->version->path = hr_limit_path(limit);
-    touched->id = hr_keyed_hash(&limiter->spot_key, key.at, key.bytes);
+    touched->id = hr_throttle_counter(limiter, key, &limit->rule);
     limiter->touched_count = 1;
     return decide(limiter, request, now, ret_decision);
 }

@@ -196,6 +196,7 @@ void hr_limiter_sweep_cells(struct hr_limiter *limiter, uint64_t cells, struct h
             limiter->sweep_at = 0;
             limiter->sweep_pass++;
             hr_versions_free_passed(&limiter->versions, limiter->sweep_pass);
+            hr_versions_free_idle_spots(&limiter->versions, limiter->sweep_pass);
         }
     }
 }

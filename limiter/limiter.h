@@ -95,7 +95,8 @@ bool hr_limiter_is_yes_or_no(const struct hr_limiter *limiter, const struct hr_p
 
 /* Decides a request by a limit given on the spot, whose counters go by a text: `limit` has a rule with a rate, and
  * lives as long as the decision. The request's attributes are not looked at. A counter keeps what it has spent when its
- * rule changes. Such counters are not saved. HR_E_TOO_MANY: too many different rules at a time. Else as check. */
+ * amount or burst changes; its durability is periodic. HR_E_TOO_MANY: too many different rules at a time. Else as
+ * check. */
 HR_MUST enum hr_err hr_limiter_throttle(struct hr_limiter *limiter, const struct hr_limit *limit, struct hr_span key,
                                         const struct hr_request *request, struct hr_now now,
                                         struct hr_decision *ret_decision);

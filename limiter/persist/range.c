@@ -76,14 +76,6 @@ static bool take_lease(struct hr_limiter *limiter, struct hr_cell *cell, struct 
     return true;
 }
 
-/* A rule given on the spot has no name: its capacity says what the image's own numbers do not. */
-static void mark_spot(const struct hr_limiter *limiter, const struct hr_cell *cell, struct hr_counter_snapshot *image)
-{
-    if (cell->version >= limiter->versions.version_count) {
-        image->limit = hr_limiter_spot_mark(limiter->versions.versions[cell->version].rule.capacity);
-    }
-}
-
 static uint64_t units_ahead(const struct hr_limiter *limiter, const struct hr_cell *cell)
 {
     const struct hr_reserve *reserve = &limiter->reserves.reserves[cell->reserve];
@@ -114,7 +106,6 @@ static bool take_counter(struct hr_limiter *limiter, struct hr_cell *cell, enum 
     }
     const struct hr_version *version = &limiter->versions.versions[cell->version];
     ret_counter->ahead = purpose == HR_RANGE_UPPER_BOUND ? units_ahead(limiter, cell) : 0;
-    mark_spot(limiter, cell, ret_counter);
     return ret_counter->ahead > 0 || !hr_state_is_untouched(&cell->state, &version->rule, context);
 }
 

@@ -5,6 +5,7 @@
 
 /* A version in force, one that just retired, one that retired just before and waits for the sweep. */
 #define VERSIONS_PER_LIMIT 3
+#define SPOT_RULES_MIN 1280
 
 void hr_versions_init(struct hr_versions *versions, uint32_t limits_max, struct hr_bump *bump)
 {
@@ -12,12 +13,14 @@ void hr_versions_init(struct hr_versions *versions, uint32_t limits_max, struct 
     while (names < 4 * limits_max) { /* while a set is loaded, the old limits and the new stand in it */
         names <<= 1;
     }
-    versions->version_count = VERSIONS_PER_LIMIT * limits_max + 1;
+    uint32_t numbers = (VERSIONS_PER_LIMIT + 1) * limits_max + SPOT_RULES_MIN;
+    versions->spot_first = versions->spot_end = numbers <= UINT16_MAX ? numbers : UINT16_MAX + 1;
+    versions->version_count = versions->limit_versions_max = VERSIONS_PER_LIMIT * limits_max + 1;
     versions->end = 1;
     versions->name_mask = names - 1;
-    versions->versions = hr_bump_take(bump, versions->version_count + HR_SPOT_RULES_MAX, sizeof(struct hr_version),
-                                      alignof(struct hr_version));
+    versions->versions = hr_bump_take(bump, versions->spot_end, sizeof(struct hr_version), alignof(struct hr_version));
     versions->of_limit = hr_bump_take(bump, limits_max, sizeof(uint16_t), alignof(uint16_t));
+    versions->by_rule = hr_bump_take(bump, names, sizeof(uint16_t), alignof(uint16_t));
     versions->by_name = hr_bump_take(bump, names, sizeof(uint16_t), alignof(uint16_t));
 }
 
@@ -97,7 +100,7 @@ static bool zone_is_same(const struct hr_zone *a, const struct hr_zone *b)
     return a == b || (a != NULL && b != NULL && a->digest == b->digest);
 }
 
-static bool rule_is_same(const struct hr_rule *a, const struct hr_rule *b)
+bool hr_rule_is_same(const struct hr_rule *a, const struct hr_rule *b)
 {
     return a->algorithm == b->algorithm && a->unit == b->unit && a->capacity == b->capacity && a->rate == b->rate &&
            a->period_ns == b->period_ns && a->ttl_ns == b->ttl_ns && zone_is_same(a->zone, b->zone);
@@ -196,7 +199,7 @@ static uint16_t settle(struct hr_versions *versions, const struct hr_version *ve
 {
     uint16_t *place = place_of(versions, version->limit_id);
     struct hr_version *old = &versions->versions[*place];
-    if (*place != 0 && has_shape(old, version) && rule_is_same(&old->rule, &version->rule)) {
+    if (*place != 0 && has_shape(old, version) && hr_rule_is_same(&old->rule, &version->rule)) {
         old->rule.zone = version->rule.zone;
         old->durability = version->durability;
         return *place;
@@ -232,6 +235,7 @@ enum hr_err hr_versions_load(struct hr_versions *versions, const struct hr_limit
     }
     index_by_name(versions);
     versions->generation++;
+    versions->limit_count = set->limit_count;
     uint32_t free_from = 1;
     for (uint32_t i = 0; i < set->limit_count; i++) {
         struct hr_version version = new_version(&set->limits[i], secret, now, versions->has_stakes);
@@ -243,61 +247,6 @@ enum hr_err hr_versions_load(struct hr_versions *versions, const struct hr_limit
     retire_left_over(versions, now, pass);
     index_by_name(versions); /* without those that just retired */
     return HR_OK;
-}
-
-/* How far from its hash's place a rule may stand. */
-#define SPOT_PROBES_MAX 32
-
-static bool spot_is_free(const struct hr_version *version, uint32_t pass)
-{
-    return !version->in_use || pass - version->generation >= 2;
-}
-
-static uint16_t number_of(struct hr_versions *versions, const struct hr_rule *rule, bool is_share,
-                          struct hr_hash_key name_key, uint32_t pass)
-{
-    const uint64_t numbers[4] = {(uint64_t)rule->algorithm, rule->capacity, rule->rate, rule->period_ns};
-    uint64_t home = hr_plain_hash(numbers, sizeof(numbers), 0);
-    uint16_t free_number = 0;
-    for (uint32_t i = 0; i < SPOT_PROBES_MAX; i++) {
-        uint16_t number = (uint16_t)(versions->version_count + (home + i) % HR_SPOT_RULES_MAX);
-        struct hr_version *version = &versions->versions[number];
-        if (version->in_use && version->is_share == is_share && rule_is_same(&version->rule, rule)) {
-            version->generation = pass;
-            return number;
-        }
-        if (free_number == 0 && spot_is_free(version, pass)) {
-            free_number = number;
-        }
-    }
-    if (free_number != 0) {
-        versions->versions[free_number] = (struct hr_version){.in_use = true,
-                                                              .is_share = is_share,
-                                                              .rule = *rule,
-                                                              .name_key = name_key,
-                                                              .generation = pass,
-                                                              .durability = HR_MEMORY};
-    }
-    return free_number;
-}
-
-uint16_t hr_versions_spot(struct hr_versions *versions, const struct hr_rule *rule, struct hr_hash_key name_key,
-                          uint32_t pass)
-{
-    return number_of(versions, rule, false, name_key, pass);
-}
-
-uint16_t hr_versions_share(struct hr_versions *versions, const struct hr_rule *rule, struct hr_hash_key name_key,
-                           uint32_t pass)
-{
-    return number_of(versions, rule, true, name_key, pass);
-}
-
-void hr_versions_keep_spot(struct hr_versions *versions, uint16_t number, uint32_t pass)
-{
-    if (number >= versions->version_count) {
-        versions->versions[number].generation = pass;
-    }
 }
 
 uint16_t hr_versions_newest(const struct hr_versions *versions, uint16_t from)

@@ -36,21 +36,25 @@ struct hr_version {
     uint32_t generation;   /* the last load that had it in force */
     uint32_t limit;        /* of one in force: which of the set's */
     uint16_t successor;    /* of a retired version: the one that took its place; 0: the limit is gone */
+    uint16_t next;         /* of a spot rule: in its chain, or in the free list */
     bool in_use, is_retired;
     bool is_share;      /* of a node's part of a limit (part.h) */
     bool same_calendar; /* quota: the successor has the same unit and zone */
 };
 
-/* Rules given on the spot, with a request, stand behind the limits' versions: as many different ones at a time. */
-#define HR_SPOT_RULES_MAX 1024
-
+/* Limits take version numbers from the bottom. Spot rules, which are in no limit set, take them from the top: about
+ * 57,000 on a node, fewer if it has thousands of limits. */
 struct hr_versions {
     struct hr_version *versions; /* [0] is not used */
-    uint32_t version_count;      /* of limits, with [0]; HR_SPOT_RULES_MAX more follow */
+    uint32_t version_count;      /* limits have numbers below this, spot rules none */
     uint32_t end;                /* of those, none from here on was ever used */
     uint16_t *of_limit;          /* the version of each limit of the set in force */
     uint16_t *by_name;           /* hash table over the versions in force, by limit_id */
+    uint16_t *by_rule;           /* chains of spot rules; as many as by_name has places */
     uint32_t name_mask;
+    uint32_t limit_count, limit_versions_max;
+    uint32_t spot_first, spot_end, free_spot_count;
+    uint16_t free_spot;
     uint32_t generation; /* loads so far */
     bool has_stakes;     /* else limits of scope global are decided as if they were regional */
 };
@@ -73,7 +77,7 @@ uint16_t hr_versions_named(const struct hr_versions *versions, uint64_t name);
 /* Frees what retired two passes ago or earlier. */
 void hr_versions_free_passed(struct hr_versions *versions, uint32_t pass);
 
-/* The version of a rule given on the spot; 0: there are HR_SPOT_RULES_MAX others, or nearly. hr_versions_keep_spot says
+/* The version of a rule given on the spot; 0: no number is free. hr_versions_keep_spot says
  * at each sweep that a counter still refers to one: one that nothing referred to for a whole pass makes way for another
  * rule. hr_versions_share: the same of a rule that is this node's part of a limit. */
 uint16_t hr_versions_spot(struct hr_versions *versions, const struct hr_rule *rule, struct hr_hash_key name_key,
@@ -81,6 +85,11 @@ uint16_t hr_versions_spot(struct hr_versions *versions, const struct hr_rule *ru
 uint16_t hr_versions_share(struct hr_versions *versions, const struct hr_rule *rule, struct hr_hash_key name_key,
                            uint32_t pass);
 void hr_versions_keep_spot(struct hr_versions *versions, uint16_t number, uint32_t pass);
+void hr_versions_free_idle_spots(struct hr_versions *versions, uint32_t pass);
+uint32_t hr_versions_spot_count(const struct hr_versions *versions);
+uint32_t hr_versions_spot_count_max(const struct hr_versions *versions);
+
+bool hr_rule_is_same(const struct hr_rule *a, const struct hr_rule *b);
 
 /* What has taken the place of version `from`, or that itself where it is in force; 0: the limit is gone. */
 uint16_t hr_versions_newest(const struct hr_versions *versions, uint16_t from);

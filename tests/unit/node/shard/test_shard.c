@@ -1563,7 +1563,7 @@ static void a_large_flush_goes_in_small_batches_where_the_store_is_quick(void **
 
 /* --- throttle, leases --- */
 
-static void throttle_decides_by_the_rate_that_came_with_it_and_saves_nothing(void **state)
+static void throttle_decides_by_the_rate_that_came_with_it_and_is_saved(void **state)
 {
     (void)state;
     struct hr_limit limit = limit_of("q", quota_rule(100), HR_RESERVED);
@@ -1585,7 +1585,8 @@ static void throttle_decides_by_the_rate_that_came_with_it_and_saves_nothing(voi
             assert_int_equal(rig->fault.code, HR_CODE_INVALID_ARGUMENT);
         }
     }
-    assert_false(commit(rig, true));
+    assert_true(commit(rig, true));
+    assert_int_equal(rig->batch_records, 1);
     close_rig(rig);
 }
 
@@ -1756,7 +1757,7 @@ int main(void)
         cmocka_unit_test(a_log_that_is_folded_stays_small_and_loses_nothing),
         cmocka_unit_test(a_large_flush_goes_in_small_batches_where_the_store_is_quick),
         cmocka_unit_test(a_lease_that_is_over_at_start_is_deleted),
-        cmocka_unit_test(throttle_decides_by_the_rate_that_came_with_it_and_saves_nothing),
+        cmocka_unit_test(throttle_decides_by_the_rate_that_came_with_it_and_is_saved),
         cmocka_unit_test(leases_outlive_a_crash_and_end_by_release_or_ttl),
         cmocka_unit_test(a_lease_that_was_released_stays_released_though_the_store_failed),
         cmocka_unit_test(a_lease_that_ran_out_before_it_was_saved_is_no_damage),
