@@ -71,14 +71,13 @@ static void pack_refunded(struct hr_packer *out, bool refunded)
 }
 
 /* What a request of this id has been answered before. Of a refund nothing is kept but that it was one. */
-static void repeat(struct hr_core *core, const struct hr_local *local, const struct hr_reply *reply)
+static void repeat(struct hr_core *core, const struct hr_local *local, const struct hr_span *reply)
 {
     struct hr_packer out = {.at = core->answer, .room = sizeof(core->answer)};
     if (local->lead.verb == HR_HOLD_REFUND) {
         pack_refunded(&out, true);
     } else {
-        hr_pack_raw(&out, reply->parts[0].at, reply->parts[0].bytes);
-        hr_pack_raw(&out, reply->parts[1].at, reply->parts[1].bytes);
+        hr_pack_raw(&out, reply->at, reply->bytes);
     }
     core->parts.counts->repeated++;
     hr_router_done(core->router, local->job, hr_packer_bytes(&out), false);
@@ -88,15 +87,14 @@ static void repeat(struct hr_core *core, const struct hr_local *local, const str
 static bool claim(struct hr_core *core, const struct hr_local *local, struct hr_now now)
 {
     struct hr_id128 key;
-    struct hr_reply reply;
+    struct hr_span reply;
     enum hr_reply_state state;
     if (!local->lead.has_id || !reply_key(core, local->lead.verb, local->params, &key)) {
         return true;
     }
     uint32_t bytes = local->lead.verb == HR_HOLD_REFUND ? 0 : (uint32_t)HR_DECISION_BYTES_MAX;
     if (hr_replies_begin(core->parts.replies, key, bytes, now.steady, &state, &reply) != HR_OK) {
-        hr_router_fail(core->router, local->job, HR_CODE_RESOURCE_EXHAUSTED,
-                       "too many requests with an id within 60 s for this node to remember");
+        hr_router_fail(core->router, local->job, HR_CODE_RESOURCE_EXHAUSTED, HR_REPLIES_FULL_TEXT);
         return false;
     }
     if (state == HR_REPLY_KNOWN) {
@@ -115,7 +113,7 @@ static void settle_claim(struct hr_core *core, const struct hr_coordinator_done 
         return;
     }
     answer = done->verb == HR_HOLD_REFUND ? HR_SPAN("") : answer;
-    if (!is_decided || hr_replies_finish(core->parts.replies, key, answer, now) != HR_OK) {
+    if (!is_decided || hr_replies_finish(core->parts.replies, key, core->params.id_ttl_ms, answer, now) != HR_OK) {
         hr_replies_abandon(core->parts.replies, key);
     } else if (done->first_counter.hi != 0) {
         hr_replies_file(core->parts.replies, key, hr_place_partition(done->first_counter));

@@ -10,6 +10,7 @@
 #define WAITING_MAX 16384
 #define REPLY_BYTES 256 /* on average, of those kept */
 #define REPLIES_BYTES_MIN (UINT64_C(64) << 20)
+#define WORKER_REPLIES_MIN 128000
 #define HOT_KEYS_MAX 256
 #define SHARES_MAX 65536 /* counters of global caps */
 
@@ -132,8 +133,11 @@ struct hr_core_config hr_core_slice(const struct hr_core_config *whole, struct h
     sizes->log_blocks_max = part_of(sizes->log_blocks_max, slice.count);
     sizes->reserves_max = part_of(sizes->reserves_max, slice.count);
     sizes->shares_max = part_of(sizes->shares_max, slice.count);
-    core.shard.replies_max = part_of(core.shard.replies_max, slice.count);
-    core.shard.replies_bytes /= slice.count;
+    /* All ids of one busy counter go to one worker, so a worker's part has a minimum. */
+    uint32_t reply_parts = core.shard.replies_max / WORKER_REPLIES_MIN;
+    reply_parts = reply_parts < 2 ? 2 : reply_parts < slice.count ? reply_parts : slice.count;
+    core.shard.replies_max = part_of(core.shard.replies_max, reply_parts);
+    core.shard.replies_bytes /= reply_parts;
     core.shard.slice = slice;
     sizes->first_id = hr_partition_first(hr_slice_first(slice));
     sizes->last_id = hr_partition_last(hr_slice_beyond(slice) - 1);

@@ -1,84 +1,191 @@
 #include "node/shard/replies.h"
 
+#include <assert.h>
 #include <stdalign.h>
 #include <string.h>
 
 #include "base/defect.h"
 #include "base/le.h"
 
+#define CHUNK_BYTES 60U
+
+struct hr_reply_chunk {
+    uint32_t next; /* of the same answer, or of the free list */
+    char bytes[CHUNK_BYTES];
+};
+
+#define TICK_NS (20 * HR_NS_PER_MS)
+#define WHEEL_TICKS 4096U
+static_assert(HR_REPLY_KEPT_NS / TICK_NS < WHEEL_TICKS, "an answer expires within one turn of the wheel");
+static_assert(HR_ID_TTL_MS_MAX <= UINT16_MAX, "a ttl is encoded in two bytes");
+
+static const struct hr_reply_list empty_list = {HR_SLOT_NONE, HR_SLOT_NONE};
+
+static struct hr_reply_list *take_lists(struct hr_bump *bump, uint32_t count)
+{
+    struct hr_reply_list *lists = hr_bump_take(bump, count, sizeof(*lists), alignof(struct hr_reply_list));
+    for (uint32_t i = 0; lists != NULL && i < count; i++) {
+        lists[i] = empty_list;
+    }
+    return lists;
+}
+
 void hr_replies_init(struct hr_replies *replies, const struct hr_replies_sizes *sizes, struct hr_bump *bump)
 {
     *replies = (struct hr_replies){
         .sizes = *sizes,
-        .oldest = HR_SLOT_NONE,
-        .youngest = HR_SLOT_NONE,
+        .by_age = empty_list,
         .unsaved = HR_SLOT_NONE,
         .unsettled = HR_SLOT_NONE,
         .free = HR_SLOT_NONE,
+        .free_chunk = HR_SLOT_NONE,
     };
+    /* One spare chunk per answer covers partly filled chunks, and chunk numbers have 32 bits. */
+    uint64_t bytes_max = (uint64_t)(HR_SLOT_NONE - sizes->count_max) * CHUNK_BYTES;
+    replies->sizes.bytes_max = sizes->bytes_max < bytes_max ? sizes->bytes_max : bytes_max;
+    uint64_t chunk_count = replies->sizes.bytes_max / CHUNK_BYTES + sizes->count_max;
     replies->slots = hr_bump_take(bump, sizes->count_max, sizeof(struct hr_reply_slot), alignof(struct hr_reply_slot));
     hr_id_index_init(&replies->index, sizes->count_max, bump);
-    replies->files = hr_bump_take(bump, HR_PARTITIONS, sizeof(struct hr_reply_file), alignof(struct hr_reply_file));
-    replies->ring = hr_bump_take(bump, sizes->bytes_max, 1, 1);
-    for (uint32_t i = 0; replies->files != NULL && i < HR_PARTITIONS; i++) {
-        replies->files[i] = (struct hr_reply_file){HR_SLOT_NONE, HR_SLOT_NONE};
+    replies->by_partition = take_lists(bump, HR_PARTITIONS);
+    replies->wheel = take_lists(bump, WHEEL_TICKS);
+    replies->chunks = hr_bump_take(bump, chunk_count, sizeof(struct hr_reply_chunk), alignof(struct hr_reply_chunk));
+    replies->answer = hr_bump_take(bump, HR_REPLY_BYTES_MAX, 1, 1);
+}
+
+/* --- lists --- */
+
+static void list_append(struct hr_replies *replies, struct hr_reply_list *list, enum hr_reply_order order,
+                        uint32_t slot)
+{
+    struct hr_reply_slot *slots = replies->slots;
+    slots[slot].links[order] = (struct hr_reply_link){list->last, HR_SLOT_NONE};
+    *(list->last != HR_SLOT_NONE ? &slots[list->last].links[order].next : &list->first) = slot;
+    list->last = slot;
+}
+
+static void list_remove(struct hr_replies *replies, struct hr_reply_list *list, enum hr_reply_order order,
+                        uint32_t slot)
+{
+    struct hr_reply_slot *slots = replies->slots;
+    struct hr_reply_link link = slots[slot].links[order];
+    *(link.previous != HR_SLOT_NONE ? &slots[link.previous].links[order].next : &list->first) = link.next;
+    *(link.next != HR_SLOT_NONE ? &slots[link.next].links[order].previous : &list->last) = link.previous;
+}
+
+static void unfile(struct hr_replies *replies, uint32_t slot)
+{
+    uint32_t partition = replies->slots[slot].partition;
+    if (partition != HR_REPLY_UNFILED) {
+        list_remove(replies, &replies->by_partition[partition], HR_REPLY_BY_PARTITION, slot);
+        replies->slots[slot].partition = HR_REPLY_UNFILED;
     }
 }
 
-static void take_from_file(struct hr_replies *replies, uint32_t slot)
+/* --- the bytes of answers --- */
+
+static size_t chunk_bytes(size_t left)
 {
-    struct hr_reply_slot *slots = replies->slots;
-    struct hr_reply_slot *taken = &slots[slot];
-    if (taken->partition == HR_REPLY_UNFILED) {
-        return;
+    return left < CHUNK_BYTES ? left : CHUNK_BYTES;
+}
+
+/* Returns the first chunk. The bytes that begin set aside guarantee the room. */
+static uint32_t store_answer(struct hr_replies *replies, struct hr_span answer)
+{
+    uint32_t first = HR_SLOT_NONE, *link = &first;
+    for (size_t at = 0; at < answer.bytes; at += CHUNK_BYTES) {
+        uint32_t chunk = replies->free_chunk;
+        if (chunk == HR_SLOT_NONE) {
+            chunk = replies->fresh_chunk++;
+        } else {
+            replies->free_chunk = replies->chunks[chunk].next;
+        }
+        memcpy(replies->chunks[chunk].bytes, answer.at + at, chunk_bytes(answer.bytes - at));
+        *link = chunk;
+        link = &replies->chunks[chunk].next;
     }
-    struct hr_reply_file *file = &replies->files[taken->partition];
-    *(taken->before != HR_SLOT_NONE ? &slots[taken->before].after : &file->first) = taken->after;
-    *(taken->after != HR_SLOT_NONE ? &slots[taken->after].before : &file->last) = taken->before;
-    taken->partition = HR_REPLY_UNFILED;
+    *link = HR_SLOT_NONE;
+    return first;
+}
+
+static struct hr_span load_answer(struct hr_replies *replies, const struct hr_reply_slot *slot)
+{
+    uint32_t chunk = slot->chunk;
+    for (size_t at = 0; at < slot->bytes; at += CHUNK_BYTES) {
+        memcpy(replies->answer + at, replies->chunks[chunk].bytes, chunk_bytes(slot->bytes - at));
+        chunk = replies->chunks[chunk].next;
+    }
+    return (struct hr_span){replies->answer, slot->bytes};
+}
+
+static void free_answer(struct hr_replies *replies, uint32_t first)
+{
+    uint32_t *link = &first;
+    while (*link != HR_SLOT_NONE) {
+        link = &replies->chunks[*link].next;
+    }
+    *link = replies->free_chunk;
+    replies->free_chunk = first;
+}
+
+/* --- expiry --- */
+
+static int64_t tick_of(hr_ns expires_at)
+{
+    return (expires_at + TICK_NS - 1) / TICK_NS;
+}
+
+static struct hr_reply_list *wheel_at(const struct hr_replies *replies, int64_t tick)
+{
+    return &replies->wheel[(uint64_t)tick % WHEEL_TICKS];
 }
 
 static void free_slot(struct hr_replies *replies, uint32_t slot)
 {
-    take_from_file(replies, slot);
-    if (replies->slots[slot].is_guest) {
-        replies->guest_count--;
-        replies->guest_bytes -= replies->slots[slot].bytes;
-    }
     hr_id_index_erase(&replies->index, replies->slots[slot].id);
-    replies->slots[slot].next = replies->free;
+    replies->slots[slot].links[HR_REPLY_BY_AGE].next = replies->free;
     replies->free = slot;
+}
+
+static void forget(struct hr_replies *replies, uint32_t slot)
+{
+    const struct hr_reply_slot *known = &replies->slots[slot];
+    uint32_t younger = known->links[HR_REPLY_BY_AGE].next;
+    replies->unsaved = replies->unsaved == slot ? younger : replies->unsaved;
+    replies->unsettled = replies->unsettled == slot ? younger : replies->unsettled;
+    list_remove(replies, &replies->by_age, HR_REPLY_BY_AGE, slot);
+    list_remove(replies, wheel_at(replies, tick_of(known->expires_at)), HR_REPLY_BY_EXPIRY, slot);
+    unfile(replies, slot);
+    replies->known_count--;
+    replies->known_bytes -= known->bytes;
+    replies->guest_count -= known->is_guest;
+    replies->guest_bytes -= known->is_guest ? known->bytes : 0;
+    free_answer(replies, known->chunk);
+    free_slot(replies, slot);
 }
 
 void hr_replies_expire(struct hr_replies *replies, hr_ns now)
 {
-    while (replies->oldest != HR_SLOT_NONE && replies->slots[replies->oldest].expires_at <= now) {
-        uint32_t slot = replies->oldest, next = replies->slots[slot].next;
-        replies->begin += replies->slots[slot].bytes;
-        replies->oldest = next;
-        replies->unsaved = replies->unsaved == slot ? next : replies->unsaved;
-        replies->unsettled = replies->unsettled == slot ? next : replies->unsettled;
-        replies->known_count--;
-        free_slot(replies, slot);
+    int64_t last = now / TICK_NS;
+    int64_t tick = last - replies->tick > WHEEL_TICKS ? last - WHEEL_TICKS : replies->tick;
+    while (tick < last && replies->known_count > 0) {
+        uint32_t slot = wheel_at(replies, ++tick)->first;
+        while (slot != HR_SLOT_NONE) {
+            uint32_t next = replies->slots[slot].links[HR_REPLY_BY_EXPIRY].next;
+            if (replies->slots[slot].expires_at <= now) {
+                forget(replies, slot);
+            }
+            slot = next;
+        }
     }
-    if (replies->oldest == HR_SLOT_NONE) {
-        replies->youngest = HR_SLOT_NONE;
-    }
+    replies->tick = last; /* it moves back while old answers are restored */
 }
 
-static struct hr_reply reply_at(const struct hr_replies *replies, const struct hr_reply_slot *slot)
-{
-    uint64_t at = slot->begin % replies->sizes.bytes_max;
-    uint64_t to_end = replies->sizes.bytes_max - at;
-    size_t first = slot->bytes < to_end ? slot->bytes : (size_t)to_end;
-    return (struct hr_reply){{{replies->ring + at, first}, {replies->ring, slot->bytes - first}}};
-}
+/* --- claims --- */
 
 static bool has_room(const struct hr_replies *replies, uint32_t bytes)
 {
-    uint64_t taken = replies->end - replies->begin + replies->set_aside;
     bool has_slot = replies->free != HR_SLOT_NONE || replies->fresh < replies->sizes.count_max;
-    return has_slot && bytes <= replies->sizes.bytes_max - taken;
+    return has_slot && bytes <= replies->sizes.bytes_max - replies->known_bytes - replies->set_aside;
 }
 
 static void claim(struct hr_replies *replies, struct hr_id128 id, uint32_t bytes_max)
@@ -87,82 +194,74 @@ static void claim(struct hr_replies *replies, struct hr_id128 id, uint32_t bytes
     if (slot == HR_SLOT_NONE) {
         slot = replies->fresh++;
     } else {
-        replies->free = replies->slots[slot].next;
+        replies->free = replies->slots[slot].links[HR_REPLY_BY_AGE].next;
     }
     replies->slots[slot] =
-        (struct hr_reply_slot){.id = id, .bytes = bytes_max, .state = HR_REPLY_PENDING, .partition = HR_REPLY_UNFILED};
+        (struct hr_reply_slot){.id = id, .bytes = bytes_max, .is_pending = true, .partition = HR_REPLY_UNFILED};
     replies->set_aside += bytes_max;
     replies->pending_count++;
     hr_id_index_insert(&replies->index, id, slot);
 }
 
-enum hr_err hr_replies_begin(struct hr_replies *replies, struct hr_id128 id, uint32_t bytes_max, hr_ns now,
-                             enum hr_reply_state *ret_state, struct hr_reply *ret_reply)
+/* The wheel frees an answer up to one tick late, so a lookup checks the exact time. */
+static const struct hr_reply_slot *find_live(struct hr_replies *replies, struct hr_id128 id, hr_ns now)
 {
-    hr_replies_expire(replies, now);
     uint32_t slot = hr_id_index_find(&replies->index, id);
     if (slot == HR_SLOT_NONE) {
+        return NULL;
+    }
+    if (!replies->slots[slot].is_pending && replies->slots[slot].expires_at <= now) {
+        forget(replies, slot);
+        return NULL;
+    }
+    return &replies->slots[slot];
+}
+
+enum hr_err hr_replies_begin(struct hr_replies *replies, struct hr_id128 id, uint32_t bytes_max, hr_ns now,
+                             enum hr_reply_state *ret_state, struct hr_span *ret_answer)
+{
+    hr_replies_expire(replies, now);
+    const struct hr_reply_slot *slot = find_live(replies, id, now);
+    if (slot == NULL) {
         if (!has_room(replies, bytes_max)) {
             return HR_E_FULL;
         }
         claim(replies, id, bytes_max);
         *ret_state = HR_REPLY_NEW;
-        return HR_OK;
-    }
-    *ret_state = (enum hr_reply_state)replies->slots[slot].state;
-    if (*ret_state == HR_REPLY_KNOWN) {
-        *ret_reply = reply_at(replies, &replies->slots[slot]);
+    } else if (slot->is_pending) {
+        *ret_state = HR_REPLY_PENDING;
+    } else {
+        *ret_state = HR_REPLY_KNOWN;
+        *ret_answer = load_answer(replies, slot);
     }
     return HR_OK;
 }
 
-/* Behind the bytes that are there; what was set aside guarantees the room. */
-static void copy_in(struct hr_replies *replies, struct hr_span answer)
-{
-    uint64_t at = replies->end % replies->sizes.bytes_max;
-    uint64_t to_end = replies->sizes.bytes_max - at;
-    size_t first = answer.bytes < to_end ? answer.bytes : (size_t)to_end;
-    if (answer.bytes > 0) {
-        memcpy(replies->ring + at, answer.at, first);
-        memcpy(replies->ring, answer.at + first, answer.bytes - first);
-    }
-    replies->end += answer.bytes;
-}
-
-static void append_known(struct hr_replies *replies, uint32_t slot)
-{
-    if (replies->youngest == HR_SLOT_NONE) {
-        replies->oldest = slot;
-    } else {
-        replies->slots[replies->youngest].next = slot;
-    }
-    replies->youngest = slot;
-    replies->unsaved = replies->unsaved == HR_SLOT_NONE ? slot : replies->unsaved;
-    replies->unsettled = replies->unsettled == HR_SLOT_NONE ? slot : replies->unsettled;
-    replies->known_count++;
-}
-
-enum hr_err hr_replies_finish(struct hr_replies *replies, struct hr_id128 id, struct hr_span answer, hr_ns now)
+enum hr_err hr_replies_finish(struct hr_replies *replies, struct hr_id128 id, uint16_t ttl_ms, struct hr_span answer,
+                              hr_ns now)
 {
     uint32_t slot = hr_id_index_find(&replies->index, id);
-    struct hr_reply_slot *pending = &replies->slots[slot];
-    if (answer.bytes > pending->bytes) {
+    struct hr_reply_slot *entry = &replies->slots[slot];
+    if (answer.bytes > entry->bytes) {
         return HR_E_RANGE;
     }
     hr_replies_expire(replies, now);
-    replies->set_aside -= pending->bytes;
+    replies->set_aside -= entry->bytes;
     replies->pending_count--;
-    *pending = (struct hr_reply_slot){
+    *entry = (struct hr_reply_slot){
         .id = id,
-        .expires_at = now + (hr_defect(ID_FORGETS) ? HR_NS_PER_S : HR_REPLY_KEPT_NS),
-        .begin = replies->end,
+        .expires_at = now + (hr_defect(ID_FORGETS) ? HR_NS_PER_S : ttl_ms * HR_NS_PER_MS),
+        .ttl_ms = ttl_ms,
+        .chunk = store_answer(replies, answer),
         .bytes = (uint32_t)answer.bytes,
-        .state = HR_REPLY_KNOWN,
-        .next = HR_SLOT_NONE,
         .partition = HR_REPLY_UNFILED,
     };
-    copy_in(replies, answer);
-    append_known(replies, slot);
+    list_append(replies, &replies->by_age, HR_REPLY_BY_AGE, slot);
+    list_append(replies, wheel_at(replies, tick_of(entry->expires_at)), HR_REPLY_BY_EXPIRY, slot);
+    replies->unsaved = replies->unsaved == HR_SLOT_NONE ? slot : replies->unsaved;
+    replies->unsettled = replies->unsettled == HR_SLOT_NONE ? slot : replies->unsettled;
+    replies->known_count++;
+    replies->known_bytes += answer.bytes;
     return HR_OK;
 }
 
@@ -174,59 +273,80 @@ void hr_replies_abandon(struct hr_replies *replies, struct hr_id128 id)
     free_slot(replies, slot);
 }
 
+/* --- encoding --- */
+
+static size_t encode(struct hr_replies *replies, const struct hr_reply_slot *slot, uint8_t *out)
+{
+    struct hr_span answer = load_answer(replies, slot);
+    struct hr_le_writer writer = hr_le_writer_of(out, HR_REPLY_MOVED_BYTES_MAX);
+    if (slot->ttl_ms == HR_ID_TTL_MS_MAX) {
+        hr_le_write_u8(&writer, HR_REPLY_TAG);
+    } else {
+        hr_le_write_u8(&writer, HR_REPLY_TTL_TAG);
+        hr_le_write_u16(&writer, slot->ttl_ms);
+    }
+    hr_le_write_id(&writer, slot->id);
+    hr_le_write_bytes(&writer, answer.at, answer.bytes);
+    return writer.failed ? 0 : writer.used;
+}
+
+/* 0: the tag or the ttl is invalid. */
+static uint16_t read_ttl_ms(struct hr_le_reader *in)
+{
+    uint8_t tag = hr_le_read_u8(in);
+    uint16_t ttl_ms = tag == HR_REPLY_TTL_TAG ? hr_le_read_u16(in) : HR_ID_TTL_MS_MAX;
+    bool is_valid = !in->failed && (tag == HR_REPLY_TAG || tag == HR_REPLY_TTL_TAG) && ttl_ms <= HR_ID_TTL_MS_MAX;
+    return is_valid ? ttl_ms : 0;
+}
+
+hr_ns hr_reply_ttl_ns(struct hr_span bytes)
+{
+    struct hr_le_reader in = hr_le_reader_of(bytes);
+    return read_ttl_ms(&in) * HR_NS_PER_MS;
+}
+
 /* --- moving with their partition --- */
 
 void hr_replies_file(struct hr_replies *replies, struct hr_id128 id, uint32_t partition)
 {
     uint32_t slot = hr_id_index_find(&replies->index, id);
-    if (slot == HR_SLOT_NONE || partition >= HR_PARTITIONS || replies->slots[slot].state != HR_REPLY_KNOWN) {
+    if (slot == HR_SLOT_NONE || partition >= HR_PARTITIONS || replies->slots[slot].is_pending) {
         return;
     }
-    take_from_file(replies, slot);
-    struct hr_reply_slot *filed = &replies->slots[slot];
-    struct hr_reply_file *file = &replies->files[partition];
-    filed->partition = partition;
-    filed->number = ++replies->filed;
-    filed->before = file->last;
-    filed->after = HR_SLOT_NONE;
-    *(file->last != HR_SLOT_NONE ? &replies->slots[file->last].after : &file->first) = slot;
-    file->last = slot;
+    unfile(replies, slot);
+    replies->slots[slot].partition = partition;
+    replies->slots[slot].number = ++replies->filed;
+    list_append(replies, &replies->by_partition[partition], HR_REPLY_BY_PARTITION, slot);
 }
 
-static size_t write_moved(const struct hr_replies *replies, const struct hr_reply_slot *slot, uint8_t *out)
-{
-    struct hr_reply reply = reply_at(replies, slot);
-    struct hr_le_writer writer = hr_le_writer_of(out, HR_REPLY_MOVED_BYTES_MAX);
-    hr_le_write_u8(&writer, HR_REPLY_TAG);
-    hr_le_write_id(&writer, slot->id);
-    hr_le_write_bytes(&writer, reply.parts[0].at, reply.parts[0].bytes);
-    hr_le_write_bytes(&writer, reply.parts[1].at, reply.parts[1].bytes);
-    return writer.failed ? 0 : writer.used;
-}
-
-/* The cursor says which slot came last, and the low bits of its number: whether it is still the same one. */
+/* A cursor holds the slot that came last and the low 31 bits of its number. */
 static uint64_t cursor_of(const struct hr_replies *replies, uint32_t slot)
 {
     return (replies->slots[slot].number & INT32_MAX) << 32 | (slot + UINT64_C(1));
 }
 
-/* Behind the one that came last. Where that has expired, all that came before it has too. */
-static uint32_t next_filed(const struct hr_replies *replies, uint32_t partition, uint64_t cursor)
+static bool is_passed(const struct hr_reply_slot *slot, uint64_t cursor)
+{
+    return cursor != 0 && (((cursor >> 32) - slot->number) & INT32_MAX) < INT32_MAX / 2;
+}
+
+/* The slot that came last, or the partition's first if that one has expired. */
+static uint32_t resume_at(const struct hr_replies *replies, uint32_t partition, uint64_t cursor)
 {
     uint32_t last = (uint32_t)cursor - 1U;
     bool is_there = cursor != 0 && last < replies->fresh && replies->slots[last].partition == partition &&
                     cursor_of(replies, last) == cursor;
-    return is_there ? replies->slots[last].after : replies->files[partition].first;
+    return is_there ? last : replies->by_partition[partition].first;
 }
 
 size_t hr_replies_next(struct hr_replies *replies, uint32_t partition, hr_ns now, uint64_t *cursor, uint8_t *out)
 {
-    uint32_t slot = partition < HR_PARTITIONS ? next_filed(replies, partition, *cursor) : HR_SLOT_NONE;
+    uint32_t slot = partition < HR_PARTITIONS ? resume_at(replies, partition, *cursor) : HR_SLOT_NONE;
     size_t used = 0;
-    for (; used == 0 && slot != HR_SLOT_NONE; slot = replies->slots[slot].after) {
-        if (replies->slots[slot].expires_at > now) {
+    for (; used == 0 && slot != HR_SLOT_NONE; slot = replies->slots[slot].links[HR_REPLY_BY_PARTITION].next) {
+        if (replies->slots[slot].expires_at > now && !is_passed(&replies->slots[slot], *cursor)) {
             *cursor = cursor_of(replies, slot);
-            used = write_moved(replies, &replies->slots[slot], out);
+            used = encode(replies, &replies->slots[slot], out);
         }
     }
     return used;
@@ -238,39 +358,33 @@ static bool has_guest_room(const struct hr_replies *replies, size_t bytes)
            replies->guest_bytes + bytes <= replies->sizes.bytes_max / 2;
 }
 
-static bool put(struct hr_replies *replies, struct hr_id128 id, struct hr_span answer, bool is_guest, hr_ns now)
+static void mark_guest(struct hr_replies *replies, struct hr_reply_slot *slot)
 {
-    if (hr_replies_finish(replies, id, answer, now) != HR_OK) {
-        hr_replies_abandon(replies, id);
-        return false;
-    }
-    replies->slots[replies->youngest].is_guest = is_guest;
-    replies->guest_count += is_guest;
-    replies->guest_bytes += is_guest ? answer.bytes : 0;
-    return true;
+    slot->is_guest = true;
+    replies->guest_count++;
+    replies->guest_bytes += slot->bytes;
 }
 
 bool hr_replies_apply(struct hr_replies *replies, uint32_t partition, struct hr_span bytes, bool is_guest, hr_ns now)
 {
     enum hr_reply_state state;
-    struct hr_reply reply;
+    struct hr_span known;
     struct hr_le_reader in = hr_le_reader_of(bytes);
-    uint8_t tag = hr_le_read_u8(&in);
+    uint16_t ttl_ms = read_ttl_ms(&in);
     struct hr_id128 id = hr_le_read_id(&in);
-    if (in.failed || tag != HR_REPLY_TAG || bytes.bytes > HR_REPLY_MOVED_BYTES_MAX) {
+    if (in.failed || ttl_ms == 0 || bytes.bytes > HR_REPLY_MOVED_BYTES_MAX) {
         return false;
     }
     struct hr_span answer = hr_le_read_bytes(&in, in.bytes - in.used);
     if ((is_guest && !has_guest_room(replies, answer.bytes)) ||
-        hr_replies_begin(replies, id, (uint32_t)answer.bytes, now, &state, &reply) != HR_OK) {
+        hr_replies_begin(replies, id, (uint32_t)answer.bytes, now, &state, &known) != HR_OK) {
         return false;
     }
-    if (state == HR_REPLY_NEW && !put(replies, id, answer, is_guest, now)) {
-        return false;
+    /* finish cannot fail: exactly these bytes were set aside. */
+    if (state == HR_REPLY_NEW && hr_replies_finish(replies, id, ttl_ms, answer, now) == HR_OK && is_guest) {
+        mark_guest(replies, &replies->slots[replies->by_age.last]);
     }
-    if (state != HR_REPLY_PENDING) {
-        hr_replies_file(replies, id, partition);
-    }
+    hr_replies_file(replies, id, partition);
     return true;
 }
 
@@ -282,8 +396,8 @@ size_t hr_replies_next_unsaved(struct hr_replies *replies, uint32_t *ret_partiti
     while (used == 0 && replies->unsaved != HR_SLOT_NONE) {
         const struct hr_reply_slot *slot = &replies->slots[replies->unsaved];
         *ret_partition = slot->partition;
-        used = write_moved(replies, slot, out);
-        replies->unsaved = slot->next;
+        used = encode(replies, slot, out);
+        replies->unsaved = slot->links[HR_REPLY_BY_AGE].next;
     }
     return used;
 }

@@ -32,7 +32,7 @@ static struct hr_reply_era *era_at(struct hr_reply_log *log, uint32_t place)
 }
 
 /* Numbers that were skipped, as at a start, are in no era: they would be deleted one by one, and are not there. */
-static void note_segment(struct hr_reply_log *log, uint64_t number, hr_ns now)
+static struct hr_reply_era *note_segment(struct hr_reply_log *log, uint64_t number, hr_ns now)
 {
     struct hr_reply_era *last = log->count > 0 ? era_at(log, log->count - 1) : NULL;
     bool goes_on = last != NULL && now - last->began_at < HR_REPLY_ERA_NS &&
@@ -42,12 +42,13 @@ static void note_segment(struct hr_reply_log *log, uint64_t number, hr_ns now)
         *last = (struct hr_reply_era){.first = number, .began_at = now};
     }
     last->beyond = number + 1;
+    return last;
 }
 
 /* What is left of an era when the batch is full goes with the next. */
 static void delete_old(struct hr_reply_log *log, struct hr_store_batch *batch, hr_ns now)
 {
-    while (log->count > 0 && era_at(log, 0)->began_at + HR_REPLY_ERA_NS + HR_REPLY_KEPT_NS <= now) {
+    while (log->count > 0 && era_at(log, 0)->began_at + HR_REPLY_ERA_NS + era_at(log, 0)->ttl_ns <= now) {
         struct hr_reply_era *era = era_at(log, 0);
         while (era->first < era->beyond) {
             struct hr_store_key key = hr_store_key_of_number(HR_RECORD_REPLY, era->first);
@@ -68,15 +69,19 @@ static void put_segment(struct hr_reply_log *log, struct hr_replies *replies, st
 {
     uint32_t partition;
     size_t used;
+    hr_ns ttl_ns = 0;
     struct hr_le_writer writer = hr_reply_segment_begin(log->memory, now);
     while (hr_reply_segment_has_room(&writer, HR_REPLY_MOVED_BYTES_MAX) &&
            (used = hr_replies_next_unsaved(replies, &partition, log->one)) > 0) {
         uint16_t filed = partition < HR_PARTITIONS ? (uint16_t)partition : HR_REPLY_NO_PARTITION;
-        hr_reply_segment_put(&writer, filed, (struct hr_span){(const char *)log->one, used});
+        const struct hr_span bytes = {(const char *)log->one, used};
+        hr_reply_segment_put(&writer, filed, bytes);
+        ttl_ns = hr_max(ttl_ns, hr_reply_ttl_ns(bytes));
     }
     struct hr_store_key key = hr_store_key_of_number(HR_RECORD_REPLY, log->next);
     if (hr_batch_put(batch, &key, (struct hr_span){(const char *)log->memory, writer.used}) == HR_OK) {
-        note_segment(log, log->next, now); /* it does not fail: room was seen to before */
+        struct hr_reply_era *era = note_segment(log, log->next, now); /* the caller has checked for room */
+        era->ttl_ns = hr_max(era->ttl_ns, ttl_ns);
         log->next = hr_slice_segment_from(log->slice, log->next + 1);
     }
 }
@@ -112,11 +117,12 @@ enum hr_err hr_reply_log_restore(struct hr_reply_log *log, struct hr_replies *re
     }
     log->next = hr_slice_segment_from(log->slice, number + 1);
     if (hr_slice_has_segment(log->slice, number)) {
-        note_segment(log, number, now - hr_min(elapsed_ns, HR_REPLY_KEPT_NS + HR_REPLY_ERA_NS));
+        note_segment(log, number, now - hr_min(elapsed_ns, HR_REPLY_KEPT_NS + HR_REPLY_ERA_NS))->ttl_ns =
+            HR_REPLY_KEPT_NS;
     }
     enum hr_err err;
     while ((err = hr_reply_segment_next(&segment, &partition, &bytes)) == HR_OK) {
-        if (elapsed_ns < HR_REPLY_KEPT_NS && is_own(log, partition)) {
+        if (elapsed_ns < hr_reply_ttl_ns(bytes) && is_own(log, partition)) {
             (void)hr_replies_apply(replies, partition, bytes, false, now - elapsed_ns);
         }
     }

@@ -1,6 +1,6 @@
 /* Reply log: how the answers that are kept for retries (replies.h) come to the store, and out of it again at start.
  * Segments (storage/format/reply_segment.h) of what was answered since the last batch, under numbers that go up; each
- * is deleted when all in it is older than an answer is kept. So the log holds about a minute, and nothing is rewritten.
+ * is deleted when all in it has expired. So the log holds about a minute at most, and nothing is rewritten.
  *
  * The shards of a node share the numbers as they do those of the segments of counters (region/slice.h). Who deletes a
  * segment need not be who wrote it: after a start with another number of shards it goes by the number alone.
@@ -29,6 +29,7 @@ static_assert(HR_REPLY_KEPT_NS / HR_REPLY_ERA_NS + 2 < HR_REPLY_ERAS_MAX, "there
 struct hr_reply_era {
     uint64_t first, beyond;
     hr_ns began_at;
+    hr_ns ttl_ns; /* the longest of its answers */
 };
 
 struct hr_reply_log {

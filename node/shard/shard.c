@@ -146,7 +146,7 @@ struct hr_limiter *hr_shard_limiter(struct hr_shard *shard)
 struct hr_metrics_use hr_shard_replies(const struct hr_shard *shard)
 {
     const struct hr_replies *replies = &shard->replies;
-    return (struct hr_metrics_use){replies->end - replies->begin + replies->set_aside, replies->sizes.bytes_max};
+    return (struct hr_metrics_use){replies->known_bytes + replies->set_aside, replies->sizes.bytes_max};
 }
 
 const struct hr_topk *hr_shard_hot_keys(const struct hr_shard *shard)

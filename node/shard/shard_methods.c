@@ -17,8 +17,8 @@ static void fault_of(enum hr_err err, struct hr_fault *fault)
     } faults[] = {
         {HR_E_FULL, HR_CODE_RESOURCE_EXHAUSTED, "no room for another counter, lease or log entry on this node"},
         {HR_E_TOO_MANY, HR_CODE_RESOURCE_EXHAUSTED, "the request touches more limits than one request may"},
-        {HR_E_MEMORY, HR_CODE_RESOURCE_EXHAUSTED, "too many requests with an id within 60 s for this node to remember"},
-        {HR_E_RANGE, HR_CODE_RESOURCE_EXHAUSTED, "too many different rates given on the spot at a time"},
+        {HR_E_MEMORY, HR_CODE_RESOURCE_EXHAUSTED, HR_REPLIES_FULL_TEXT},
+        {HR_E_RANGE, HR_CODE_RESOURCE_EXHAUSTED, "too many distinct throttle rates are in use"},
         {HR_E_PENDING, HR_CODE_UNAVAILABLE, "the store does not answer, and the limit spends only what it knows"},
         {HR_E_INVALID, HR_CODE_INVALID_ARGUMENT,
          "rate: expected a rate as in a limits file, such as 50/s; a burst goes with buckets"},
@@ -114,7 +114,7 @@ static enum hr_err decide_on_the_spot(struct hr_shard *shard, const struct hr_pa
         return HR_E_INVALID;
     }
     bool is_bucket = hr_algorithm_is_bucket(params->algorithm);
-    *limit = (struct hr_limit){.name = HR_SPAN("throttle"), .scope = params->scope, .durability = HR_MEMORY};
+    *limit = (struct hr_limit){.name = HR_SPAN("throttle"), .scope = params->scope};
     limit->rule.algorithm = params->algorithm;
     limit->rule.capacity = is_bucket && params->burst > 0 ? params->burst : rate.amount;
     limit->rule.rate = is_bucket ? rate.amount : 0;
@@ -185,7 +185,7 @@ static void settle_claim(struct hr_shard *shard, const struct hr_params *params,
                          struct hr_now now)
 {
     struct hr_id128 key = reply_key(shard, params);
-    if (!is_decided || hr_replies_finish(&shard->replies, key, answer, now.steady) != HR_OK) {
+    if (!is_decided || hr_replies_finish(&shard->replies, key, params->id_ttl_ms, answer, now.steady) != HR_OK) {
         hr_replies_abandon(&shard->replies, key);
     } else if (shard->decision.row_count > 0) { /* requests go by the first counter that they touch */
         hr_replies_file(&shard->replies, key, hr_place_partition(shard->decision.rows[0].counter));
@@ -199,7 +199,7 @@ static enum hr_err check_with_id(struct hr_shard *shard, const struct hr_shard_a
 {
     const struct hr_params *params = &asked->params;
     enum hr_reply_state state = HR_REPLY_NEW;
-    struct hr_reply reply;
+    struct hr_span reply;
     if (!progress->has_claim) {
         enum hr_err err = hr_replies_begin(&shard->replies, reply_key(shard, params), HR_DECISION_BYTES_MAX, now.steady,
                                            &state, &reply);
@@ -208,8 +208,7 @@ static enum hr_err check_with_id(struct hr_shard *shard, const struct hr_shard_a
         }
     }
     if (state == HR_REPLY_KNOWN) {
-        hr_pack_raw(out, reply.parts[0].at, reply.parts[0].bytes);
-        hr_pack_raw(out, reply.parts[1].at, reply.parts[1].bytes);
+        hr_pack_raw(out, reply.at, reply.bytes);
         shard->counts.repeated++;
         return HR_OK;
     }
@@ -340,7 +339,7 @@ static enum hr_err refund_once(struct hr_shard *shard, uint64_t msgid, struct hr
     struct hr_span id = shard->asked.params.id;
     struct hr_id128 key = hr_keyed_hash(&shard->refund_secret, id.at, id.bytes);
     enum hr_reply_state state;
-    struct hr_reply reply;
+    struct hr_span reply;
     enum hr_err err = hr_replies_begin(&shard->replies, key, 0, now.steady, &state, &reply);
     if (err != HR_OK) {
         return HR_E_MEMORY;
@@ -351,7 +350,8 @@ static enum hr_err refund_once(struct hr_shard *shard, uint64_t msgid, struct hr
         return HR_OK;
     }
     err = refund(shard, msgid, now, out);
-    if (err != HR_OK || hr_replies_finish(&shard->replies, key, (struct hr_span){"", 0}, now.steady) != HR_OK) {
+    if (err != HR_OK ||
+        hr_replies_finish(&shard->replies, key, shard->asked.params.id_ttl_ms, HR_SPAN(""), now.steady) != HR_OK) {
         hr_replies_abandon(&shard->replies, key);
     } else {
         file_refund(shard, key);

@@ -10,6 +10,7 @@
     X(ATTRIBUTES, "attributes")             \
     X(COST, "cost")                         \
     X(ID, "id")                             \
+    X(ID_TTL_MS, "id_ttl_ms")               \
     X(PEEK, "peek")                         \
     X(DETAIL, "detail")                     \
     X(REQUESTS, "requests")                 \
@@ -47,23 +48,23 @@ enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER };
 
 /* Enum value (sent between nodes: append only), name, routing, role, required and optional parameters. limits.put also
  * takes every key of a limit. */
-#define HR_METHOD_LIST(X)                                                                               \
-    X(CHECK, "check", ATTRIBUTES, CHECK, P(ATTRIBUTES), P(COST) | P(ID) | P(PEEK) | P(DETAIL))          \
-    X(CHECK_MANY, "check_many", EACH, CHECK, P(REQUESTS), 0)                                            \
-    X(THROTTLE, "throttle", KEY, CHECK, P(KEY) | P(RATE), P(BURST) | P(COST) | P(ALGORITHM) | P(SCOPE)) \
-    X(RELEASE, "release", LEASE, CHECK, P(LEASE), 0)                                                    \
-    X(RENEW, "renew", LEASE, CHECK, P(LEASE), 0)                                                        \
-    X(REFUND, "refund", ATTRIBUTES, CHECK, P(ATTRIBUTES) | P(COST), P(ID))                              \
-    X(LIMITS_LIST, "limits.list", NONE, READ, 0, 0)                                                     \
-    X(LIMITS_GET, "limits.get", NONE, READ, P(NAME), 0)                                                 \
-    X(LIMITS_PUT, "limits.put", NONE, ADMIN, P(NAME), 0)                                                \
-    X(LIMITS_DELETE, "limits.delete", NONE, ADMIN, P(NAME), 0)                                          \
-    X(MEMBERS, "members", NONE, READ, 0, P(PARTITIONS))                                                 \
-    X(MEMBERS_FORGET, "members.forget", NONE, ADMIN, P(NAME), 0)                                        \
-    X(REGIONS_REMOVE, "regions.remove", NONE, ADMIN, P(NAME), 0)                                        \
-    X(STATUS, "status", NONE, READ, 0, 0)                                                               \
-    X(HOT_KEYS, "hot_keys", NONE, READ, 0, 0)                                                           \
-    X(CHAOS_CLOCK, "chaos.clock", NONE, ADMIN, 0, P(STEADY_OFFSET_MS) | P(WALL_OFFSET_MS))              \
+#define HR_METHOD_LIST(X)                                                                                     \
+    X(CHECK, "check", ATTRIBUTES, CHECK, P(ATTRIBUTES), P(COST) | P(ID) | P(ID_TTL_MS) | P(PEEK) | P(DETAIL)) \
+    X(CHECK_MANY, "check_many", EACH, CHECK, P(REQUESTS), 0)                                                  \
+    X(THROTTLE, "throttle", KEY, CHECK, P(KEY) | P(RATE), P(BURST) | P(COST) | P(ALGORITHM) | P(SCOPE))       \
+    X(RELEASE, "release", LEASE, CHECK, P(LEASE), 0)                                                          \
+    X(RENEW, "renew", LEASE, CHECK, P(LEASE), 0)                                                              \
+    X(REFUND, "refund", ATTRIBUTES, CHECK, P(ATTRIBUTES) | P(COST), P(ID) | P(ID_TTL_MS))                     \
+    X(LIMITS_LIST, "limits.list", NONE, READ, 0, 0)                                                           \
+    X(LIMITS_GET, "limits.get", NONE, READ, P(NAME), 0)                                                       \
+    X(LIMITS_PUT, "limits.put", NONE, ADMIN, P(NAME), 0)                                                      \
+    X(LIMITS_DELETE, "limits.delete", NONE, ADMIN, P(NAME), 0)                                                \
+    X(MEMBERS, "members", NONE, READ, 0, P(PARTITIONS))                                                       \
+    X(MEMBERS_FORGET, "members.forget", NONE, ADMIN, P(NAME), 0)                                              \
+    X(REGIONS_REMOVE, "regions.remove", NONE, ADMIN, P(NAME), 0)                                              \
+    X(STATUS, "status", NONE, READ, 0, 0)                                                                     \
+    X(HOT_KEYS, "hot_keys", NONE, READ, 0, 0)                                                                 \
+    X(CHAOS_CLOCK, "chaos.clock", NONE, ADMIN, 0, P(STEADY_OFFSET_MS) | P(WALL_OFFSET_MS))                    \
     X(PEER, "peer", NONE, PEER, 0, 0)
 
 enum hr_method {

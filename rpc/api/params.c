@@ -35,6 +35,7 @@ static void init_params(struct hr_params *params)
     params->attribute_count = 0;
     params->names = 0;
     params->cost = 1;
+    params->id_ttl_ms = HR_ID_TTL_MS_MAX;
     params->peek = params->partitions = false;
     params->detail = true;
     params->requests.count = 0;
@@ -109,6 +110,16 @@ static bool read_id(struct reading *r)
     if (hr_unpack_text(&r->in, id) != HR_OK || id->bytes < 1 || id->bytes > HR_ID_BYTES_MAX) {
         return refuse_range(r, "id must be text, its bytes", 1, HR_ID_BYTES_MAX);
     }
+    return true;
+}
+
+static bool read_id_ttl(struct reading *r)
+{
+    uint64_t ttl_ms;
+    if (hr_unpack_whole(&r->in, &ttl_ms) != HR_OK || ttl_ms < 1 || ttl_ms > HR_ID_TTL_MS_MAX) {
+        return refuse_range(r, "id_ttl_ms must be a whole number", 1, HR_ID_TTL_MS_MAX);
+    }
+    r->params->id_ttl_ms = (uint16_t)ttl_ms;
     return true;
 }
 
@@ -279,6 +290,7 @@ static bool (*const readers[HR_PARAM_COUNT])(struct reading *r) = {
     [HR_PARAM_ATTRIBUTES] = read_attributes,
     [HR_PARAM_COST] = read_cost,
     [HR_PARAM_ID] = read_id,
+    [HR_PARAM_ID_TTL_MS] = read_id_ttl,
     [HR_PARAM_PEEK] = read_peek,
     [HR_PARAM_DETAIL] = read_detail,
     [HR_PARAM_REQUESTS] = read_requests,
@@ -318,7 +330,9 @@ static enum hr_param find_param(struct hr_span key)
     case 8:
         return HR_SPAN_IS(key, "requests") ? HR_PARAM_REQUESTS : HR_PARAM_COUNT;
     case 9:
-        return HR_SPAN_IS(key, "algorithm") ? HR_PARAM_ALGORITHM : HR_PARAM_COUNT;
+        return HR_SPAN_IS(key, "algorithm")   ? HR_PARAM_ALGORITHM
+               : HR_SPAN_IS(key, "id_ttl_ms") ? HR_PARAM_ID_TTL_MS
+                                              : HR_PARAM_COUNT;
     case 10:
         return HR_SPAN_IS(key, "attributes")   ? HR_PARAM_ATTRIBUTES
                : HR_SPAN_IS(key, "partitions") ? HR_PARAM_PARTITIONS
@@ -366,6 +380,9 @@ static bool read_map(struct reading *r, enum hr_method method)
         if ((missing & HR_PARAM_BIT(i)) != 0) {
             return refuse_quoting(r, "a key is missing: ", keys[i]);
         }
+    }
+    if ((r->params->present & (BIT(ID) | BIT(ID_TTL_MS))) == BIT(ID_TTL_MS)) {
+        return refuse(r, "id_ttl_ms needs an id");
     }
     if (r->params->scope == HR_SCOPE_GLOBAL && r->params->algorithm == HR_SLIDING_LOG) {
         return refuse(r, "a sliding_log cannot be global"); /* as in a limits file */
@@ -555,6 +572,9 @@ static void pack_value(struct hr_packer *packer, const struct hr_params *params,
         return;
     case HR_PARAM_ID:
         hr_pack_bin(packer, params->id); /* any bytes: it need not be UTF-8 */
+        return;
+    case HR_PARAM_ID_TTL_MS:
+        hr_pack_whole(packer, params->id_ttl_ms);
         return;
     case HR_PARAM_PEEK:
         hr_pack_bool(packer, params->peek);

@@ -24,6 +24,7 @@
 
 /* Bounds of our own. */
 #define HR_ID_BYTES_MAX 128
+#define HR_ID_TTL_MS_MAX 60000
 #define HR_RATE_BYTES_MAX 64
 #define HR_LIMIT_KEYS_MAX 32                               /* of a limit as a map */
 #define HR_OFFSET_MS_MAX (HR_PERIOD_NS_MAX / HR_NS_PER_MS) /* of a clock, either way */
@@ -38,12 +39,13 @@ struct hr_params {
     unsigned
         present; /* HR_PARAM_BIT of each key that the map had. Of the rest, each is as empty as the next lines say */
     uint32_t attribute_count;
-    uint64_t names;    /* as in a request (limit.h) */
-    uint64_t cost;     /* 1, but where refund requires it */
-    struct hr_span id; /* 1 to HR_ID_BYTES_MAX bytes of any value; or none */
-    bool peek;         /* false */
-    bool detail;       /* true */
-    bool partitions;   /* false */
+    uint64_t names;     /* as in a request (limit.h) */
+    uint64_t cost;      /* 1, but where refund requires it */
+    struct hr_span id;  /* 1 to HR_ID_BYTES_MAX bytes of any value; or none */
+    uint16_t id_ttl_ms; /* with an id: 1 to HR_ID_TTL_MS_MAX, which is the default */
+    bool peek;          /* false */
+    bool detail;        /* true */
+    bool partitions;    /* false */
     struct hr_requests requests;
     struct hr_span key;          /* a valid attribute value */
     struct hr_span rate;         /* as in a limits file, "50/s": 1 to HR_RATE_BYTES_MAX bytes, not parsed yet */

@@ -58,7 +58,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     open_kept(&second);
     hr_batch_init(&batch, memory, sizeof(memory));
     (void)!restore(&first, hr_store_key_span(&key), (struct hr_span){(const char *)data, bytes});
-    first.replies.unsaved = first.replies.oldest; /* as if they were new */
+    first.replies.unsaved = first.replies.by_age.first; /* as if they were new */
     require(hr_reply_log_put(&first.log, &first.replies, &batch, NOW));
     while (hr_batch_next(&batch, &offset, &op)) {
         require(hr_record_decode(op.key, op.value, &record) == HR_OK);

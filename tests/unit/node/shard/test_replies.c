@@ -56,13 +56,12 @@ static void fill(char *answer, uint32_t bytes, uint32_t salt)
     }
 }
 
-static void expect_answer(const struct hr_reply *reply, uint32_t bytes, uint32_t salt)
+static void expect_answer(const struct hr_span *reply, uint32_t bytes, uint32_t salt)
 {
     static char expected[HR_REPLY_BYTES_MAX];
     fill(expected, bytes, salt);
-    assert_int_equal(reply->parts[0].bytes + reply->parts[1].bytes, bytes);
-    assert_memory_equal(reply->parts[0].at, expected, reply->parts[0].bytes);
-    assert_memory_equal(reply->parts[1].at, expected + reply->parts[0].bytes, reply->parts[1].bytes);
+    assert_int_equal(reply->bytes, bytes);
+    assert_memory_equal(reply->at, expected, reply->bytes);
 }
 
 static void model_expire(struct model *model)
@@ -89,7 +88,7 @@ static void begin_both(struct opened *opened, struct model *model, uint64_t numb
 {
     struct model_id *expected = &model->ids[number];
     enum hr_reply_state state = HR_REPLY_NEW;
-    struct hr_reply reply;
+    struct hr_span reply;
     model_expire(model);
     enum hr_err err = hr_replies_begin(&opened->replies, id_of(number), bytes, model->now, &state, &reply);
     if (expected->state == HR_REPLY_NEW && !model_has_room(model, bytes)) {
@@ -119,12 +118,15 @@ static void finish_both(struct opened *opened, struct model *model, uint64_t num
         return;
     }
     struct hr_span too_long = {answer, expected->bytes + 1};
-    assert_int_equal(hr_replies_finish(&opened->replies, id_of(number), too_long, model->now), HR_E_RANGE);
+    assert_int_equal(hr_replies_finish(&opened->replies, id_of(number), HR_ID_TTL_MS_MAX, too_long, model->now),
+                     HR_E_RANGE);
     uint32_t bytes = (uint32_t)hr_rng_below(rng, expected->bytes + 1);
-    *expected = (struct model_id){HR_REPLY_KNOWN, bytes, (uint32_t)hr_rng_next(rng), model->now + HR_REPLY_KEPT_NS};
+    uint16_t ttl_ms = (uint16_t)(1000 * (1 + hr_rng_below(rng, 60)));
+    *expected =
+        (struct model_id){HR_REPLY_KNOWN, bytes, (uint32_t)hr_rng_next(rng), model->now + ttl_ms * HR_NS_PER_MS};
     fill(answer, bytes, expected->salt);
     struct hr_span span = {answer, bytes};
-    assert_int_equal(hr_replies_finish(&opened->replies, id_of(number), span, model->now), HR_OK);
+    assert_int_equal(hr_replies_finish(&opened->replies, id_of(number), ttl_ms, span, model->now), HR_OK);
 }
 
 static void expect_sums(const struct hr_replies *replies, struct model *model)
@@ -140,7 +142,7 @@ static void expect_sums(const struct hr_replies *replies, struct model *model)
     assert_int_equal(replies->pending_count, pending);
     assert_int_equal(replies->set_aside, aside);
     assert_int_equal(replies->known_count, known);
-    assert_int_equal(replies->end - replies->begin, kept);
+    assert_int_equal(replies->known_bytes, kept);
 }
 
 static void run_against_model(uint64_t seed)
@@ -178,7 +180,7 @@ static void replies_agree_with_a_naive_model(void **state)
 static enum hr_reply_state state_of(struct hr_replies *replies, uint64_t number, hr_ns now)
 {
     enum hr_reply_state state = HR_REPLY_NEW;
-    struct hr_reply reply;
+    struct hr_span reply;
     assert_int_equal(hr_replies_begin(replies, id_of(number), 10, now, &state, &reply), HR_OK);
     return state;
 }
@@ -191,7 +193,7 @@ static void an_answer_is_known_for_sixty_seconds_from_its_end(void **state)
     assert_int_equal(state_of(&opened.replies, 1, START), HR_REPLY_NEW);
     hr_ns finished = START + 5 * HR_REPLY_KEPT_NS;
     assert_int_equal(state_of(&opened.replies, 1, finished), HR_REPLY_PENDING);
-    assert_int_equal(hr_replies_finish(&opened.replies, id_of(1), HR_SPAN("yes"), finished), HR_OK);
+    assert_int_equal(hr_replies_finish(&opened.replies, id_of(1), HR_ID_TTL_MS_MAX, HR_SPAN("yes"), finished), HR_OK);
     assert_int_equal(state_of(&opened.replies, 1, finished + HR_REPLY_KEPT_NS - 1), HR_REPLY_KNOWN);
     assert_int_equal(state_of(&opened.replies, 1, finished + HR_REPLY_KEPT_NS), HR_REPLY_NEW);
     free(opened.memory);
@@ -202,7 +204,7 @@ static void room_that_is_set_aside_is_never_given_away(void **state)
     (void)state;
     struct opened opened;
     enum hr_reply_state found;
-    struct hr_reply reply;
+    struct hr_span reply;
     static char big[HR_REPLY_BYTES_MAX];
     open_replies(&opened, 8, HR_REPLY_BYTES_MAX + 5);
     struct hr_replies *replies = &opened.replies;
@@ -210,10 +212,45 @@ static void room_that_is_set_aside_is_never_given_away(void **state)
     assert_int_equal(hr_replies_begin(replies, id_of(2), 6, START, &found, &reply), HR_E_FULL);
     assert_int_equal(hr_replies_begin(replies, id_of(2), 5, START, &found, &reply), HR_OK);
     assert_int_equal(hr_replies_begin(replies, id_of(3), 1, START, &found, &reply), HR_E_FULL);
-    assert_int_equal(hr_replies_finish(replies, id_of(2), HR_SPAN("12345"), START), HR_OK);
-    assert_int_equal(hr_replies_finish(replies, id_of(1), (struct hr_span){big, sizeof(big)}, START), HR_OK);
+    assert_int_equal(hr_replies_finish(replies, id_of(2), HR_ID_TTL_MS_MAX, HR_SPAN("12345"), START), HR_OK);
+    assert_int_equal(hr_replies_finish(replies, id_of(1), HR_ID_TTL_MS_MAX, (struct hr_span){big, sizeof(big)}, START),
+                     HR_OK);
     assert_int_equal(hr_replies_begin(replies, id_of(3), 1, START, &found, &reply), HR_E_FULL);
     assert_int_equal(hr_replies_begin(replies, id_of(3), 1, START + HR_REPLY_KEPT_NS, &found, &reply), HR_OK);
+    free(opened.memory);
+}
+
+static void a_shorter_ttl_is_exact(void **state)
+{
+    (void)state;
+    struct opened opened;
+    open_replies(&opened, 2, HR_REPLY_BYTES_MAX);
+    assert_int_equal(state_of(&opened.replies, 1, START), HR_REPLY_NEW);
+    assert_int_equal(hr_replies_finish(&opened.replies, id_of(1), 7, HR_SPAN("yes"), START), HR_OK);
+    assert_int_equal(state_of(&opened.replies, 1, START + 7 * HR_NS_PER_MS - 1), HR_REPLY_KNOWN);
+    assert_int_equal(state_of(&opened.replies, 1, START + 7 * HR_NS_PER_MS), HR_REPLY_NEW);
+    free(opened.memory);
+}
+
+/* One in a hundred keeps the default ttl, and must not hold on to the memory of the others. */
+static void fifty_thousand_a_second_at_two_seconds_fit_the_default_pool(void **state)
+{
+    (void)state;
+    static const char answer[400];
+    struct opened opened;
+    struct hr_rng rng = {1};
+    open_replies(&opened, 256000, UINT64_C(64) << 20);
+    for (hr_ns i = 0; i < 65 * INT64_C(50000); i++) {
+        enum hr_reply_state found;
+        struct hr_span reply;
+        const struct hr_id128 id = {hr_rng_next(&rng), hr_rng_next(&rng)};
+        hr_ns now = START + i * (HR_NS_PER_S / 50000);
+        uint16_t ttl_ms = i % 100 == 0 ? HR_ID_TTL_MS_MAX : 2000;
+        assert_int_equal(hr_replies_begin(&opened.replies, id, HR_DECISION_BYTES_MAX, now, &found, &reply), HR_OK);
+        assert_int_equal(hr_replies_finish(&opened.replies, id, ttl_ms, (struct hr_span){answer, sizeof(answer)}, now),
+                         HR_OK);
+    }
+    assert_in_range(opened.replies.known_count, 129000, 130000);
     free(opened.memory);
 }
 
@@ -221,6 +258,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(replies_agree_with_a_naive_model),
+        cmocka_unit_test(a_shorter_ttl_is_exact),
+        cmocka_unit_test(fifty_thousand_a_second_at_two_seconds_fit_the_default_pool),
         cmocka_unit_test(an_answer_is_known_for_sixty_seconds_from_its_end),
         cmocka_unit_test(room_that_is_set_aside_is_never_given_away),
     };

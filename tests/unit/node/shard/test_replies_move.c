@@ -36,10 +36,10 @@ static struct hr_id128 id_of(uint64_t n)
 static void keep(struct kept *kept, uint64_t n, uint32_t partition, const char *answer, hr_ns now)
 {
     enum hr_reply_state state;
-    struct hr_reply reply;
+    struct hr_span reply;
     assert_int_equal(hr_replies_begin(&kept->replies, id_of(n), 256, now, &state, &reply), HR_OK);
     assert_int_equal(state, HR_REPLY_NEW);
-    assert_int_equal(hr_replies_finish(&kept->replies, id_of(n), hr_span_of(answer), now), HR_OK);
+    assert_int_equal(hr_replies_finish(&kept->replies, id_of(n), HR_ID_TTL_MS_MAX, hr_span_of(answer), now), HR_OK);
     hr_replies_file(&kept->replies, id_of(n), partition);
 }
 
@@ -60,15 +60,14 @@ static uint32_t move(struct kept *from, struct kept *to, uint32_t partition, hr_
 static enum hr_reply_state state_of(struct kept *kept, uint64_t n, hr_ns now, char ret_answer[64])
 {
     enum hr_reply_state state;
-    struct hr_reply reply;
+    struct hr_span reply;
     assert_int_equal(hr_replies_begin(&kept->replies, id_of(n), 256, now, &state, &reply), HR_OK);
     ret_answer[0] = '\0';
     if (state == HR_REPLY_NEW) {
         hr_replies_abandon(&kept->replies, id_of(n));
     } else if (state == HR_REPLY_KNOWN) {
-        memcpy(ret_answer, reply.parts[0].at, reply.parts[0].bytes);
-        memcpy(ret_answer + reply.parts[0].bytes, reply.parts[1].at, reply.parts[1].bytes);
-        ret_answer[reply.parts[0].bytes + reply.parts[1].bytes] = '\0';
+        memcpy(ret_answer, reply.at, reply.bytes);
+        ret_answer[reply.bytes] = '\0';
     }
     return state;
 }
@@ -204,9 +203,33 @@ static void what_comes_from_others_takes_half_of_the_room(void **state)
     free(to.memory);
 }
 
+static void a_short_ttl_moves_with_its_answer_and_does_not_restart_the_move(void **state)
+{
+    (void)state;
+    static const char two_seconds[] = "R\xd0\x07"
+                                      "0123456789abcdefshort";
+    const struct hr_span encoded = {two_seconds, sizeof(two_seconds) - 1};
+    uint8_t bytes[HR_REPLY_MOVED_BYTES_MAX];
+    uint64_t cursor = 0;
+    struct kept kept;
+    open_kept(&kept);
+    keep(&kept, 1, 7, "one", S(1));
+    assert_true(hr_replies_apply(&kept.replies, 7, encoded, true, S(1)));
+    keep(&kept, 3, 7, "three", S(1));
+    assert_int_equal(hr_replies_next(&kept.replies, 7, S(2), &cursor, bytes), 1 + 16 + 3);
+    assert_int_equal(hr_replies_next(&kept.replies, 7, S(2), &cursor, bytes), encoded.bytes);
+    assert_memory_equal(bytes, encoded.at, encoded.bytes);
+    hr_replies_expire(&kept.replies, S(3));
+    assert_int_equal(kept.replies.known_count, 2);
+    assert_int_equal(hr_replies_next(&kept.replies, 7, S(3), &cursor, bytes), 1 + 16 + 5);
+    assert_int_equal(hr_replies_next(&kept.replies, 7, S(3), &cursor, bytes), 0);
+    free(kept.memory);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_short_ttl_moves_with_its_answer_and_does_not_restart_the_move),
         cmocka_unit_test(what_is_moved_goes_on_behind_the_one_that_came_last),
         cmocka_unit_test(what_comes_from_others_takes_half_of_the_room),
         cmocka_unit_test(the_answers_of_a_partition_move_and_no_others),

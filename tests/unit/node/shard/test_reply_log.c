@@ -45,7 +45,7 @@ static struct hr_span answer_of(uint32_t n)
     return (struct hr_span){text, sizeof(text) - 1};
 }
 
-static enum hr_reply_state ask(struct kept *kept, uint32_t n, hr_ns now, struct hr_reply *ret_reply)
+static enum hr_reply_state ask(struct kept *kept, uint32_t n, hr_ns now, struct hr_span *ret_reply)
 {
     enum hr_reply_state state;
     assert_int_equal(hr_replies_begin(&kept->replies, id_of(n), 256, now, &state, ret_reply), HR_OK);
@@ -55,9 +55,9 @@ static enum hr_reply_state ask(struct kept *kept, uint32_t n, hr_ns now, struct 
 /* Those of odd numbers go by no partition. */
 static void keep(struct kept *kept, uint32_t n, hr_ns now)
 {
-    struct hr_reply reply;
+    struct hr_span reply;
     assert_int_equal(ask(kept, n, now, &reply), HR_REPLY_NEW);
-    assert_int_equal(hr_replies_finish(&kept->replies, id_of(n), answer_of(n), now), HR_OK);
+    assert_int_equal(hr_replies_finish(&kept->replies, id_of(n), HR_ID_TTL_MS_MAX, answer_of(n), now), HR_OK);
     if (n % 2 == 0) {
         hr_replies_file(&kept->replies, id_of(n), n % HR_PARTITIONS);
     }
@@ -65,15 +65,14 @@ static void keep(struct kept *kept, uint32_t n, hr_ns now)
 
 static bool knows(struct kept *kept, uint32_t n, hr_ns now)
 {
-    struct hr_reply reply;
+    struct hr_span reply;
     if (ask(kept, n, now, &reply) == HR_REPLY_NEW) {
         hr_replies_abandon(&kept->replies, id_of(n));
         return false;
     }
     struct hr_span answer = answer_of(n);
-    assert_int_equal(reply.parts[0].bytes + reply.parts[1].bytes, answer.bytes);
-    assert_memory_equal(reply.parts[0].at, answer.at, reply.parts[0].bytes);
-    assert_memory_equal(reply.parts[1].at, answer.at + reply.parts[0].bytes, reply.parts[1].bytes);
+    assert_int_equal(reply.bytes, answer.bytes);
+    assert_memory_equal(reply.at, answer.at, reply.bytes);
     return true;
 }
 

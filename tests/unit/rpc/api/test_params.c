@@ -321,7 +321,8 @@ static void every_key_is_found_by_its_name_alone(void **state)
             memcpy(changed, keys[i].at, keys[i].bytes);
             changed[at] ^= 0x20;
             assert_false(is_key((struct hr_span){changed, keys[i].bytes}));
-            assert_false(is_key((struct hr_span){keys[i].at, at}));
+            const struct hr_span prefix = {keys[i].at, at};
+            assert_int_equal(is_key(prefix), hr_span_equal(prefix, HR_SPAN("id"))); /* of id_ttl_ms */
         }
     }
 }
