@@ -33,4 +33,11 @@ static inline bool hr_utf8_is_plain(struct hr_span text)
     return is_plain;
 }
 
+/* Editors on Windows begin a file with a byte order mark. */
+static inline struct hr_span hr_utf8_skip_bom(struct hr_span text)
+{
+    bool has_bom = text.bytes >= 3 && hr_span_equal((struct hr_span){text.at, 3}, HR_SPAN("\xef\xbb\xbf"));
+    return has_bom ? (struct hr_span){text.at + 3, text.bytes - 3} : text;
+}
+
 #endif

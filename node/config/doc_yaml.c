@@ -5,22 +5,26 @@
 #include <string.h>
 #include <yaml.h>
 
+#include "base/utf8.h"
 #include "node/text/file_bytes.h"
 
 #define NODES_COUNT_FIRST 256
+#define ANCHORS_MAX 1024
+#define MERGED_KEYS_MAX 64
 #define SHOWN_BYTES_MAX 64  /* of the input in a message: leaves room for the rest of it */
 #define NAMES_BYTES_MAX 384 /* of a list of expected words in a message */
 
 struct node {
     uint8_t kind; /* enum hr_doc_kind */
     bool is_plain;
+    bool is_copy;          /* made by an alias or a merge: it shares text and children with the original */
     uint32_t line, column; /* from 1 */
     uint32_t count;        /* items or pairs */
     hr_doc_node first;     /* item or key of a list or map */
     hr_doc_node next;      /* item or key beside this one */
     hr_doc_node value;     /* of a key */
     uint32_t text_bytes;
-    char *text; /* owned by the node; NULL for a list or map */
+    char *text; /* owned unless is_copy; NULL for a list or map */
 };
 
 struct hr_doc {
@@ -29,11 +33,25 @@ struct hr_doc {
     uint32_t node_count, node_room;
 };
 
+/* How much a value stands for with its aliases expanded. A few nested aliases could stand for a billion values. */
+struct extent {
+    uint64_t values, bytes;
+    uint32_t depth;
+};
+
+struct anchor {
+    char *name;
+    hr_doc_node node;
+    struct extent extent; /* zero until the value has ended */
+};
+
 /* A list or map whose end has not come yet. */
 struct level {
     hr_doc_node node;
     hr_doc_node last; /* item or key */
     bool is_value_due;
+    struct extent extent;  /* so far */
+    struct anchor *anchor; /* or NULL */
 };
 
 struct builder {
@@ -43,6 +61,8 @@ struct builder {
     yaml_parser_t parser;
     uint32_t depth, document_count;
     struct level levels[HR_DOC_DEPTH_MAX];
+    uint32_t anchor_count;
+    struct anchor anchors[ANCHORS_MAX];
 };
 
 static const struct node *node_of(const struct hr_doc *doc, hr_doc_node node)
@@ -221,6 +241,131 @@ static bool add(struct builder *builder, hr_doc_node node)
     return true;
 }
 
+/* Takes the anchor's name out of the event. *ret_anchor is NULL if there is none. */
+static bool add_anchor(struct builder *builder, yaml_char_t **name, hr_doc_node node, struct anchor **ret_anchor)
+{
+    *ret_anchor = NULL;
+    if (*name == NULL) {
+        return true;
+    }
+    if (builder->anchor_count == ANCHORS_MAX) {
+        return hr_doc_fault(builder->doc, node, builder->problem, "the file has more than %d anchors", ANCHORS_MAX);
+    }
+    *ret_anchor = &builder->anchors[builder->anchor_count++];
+    **ret_anchor = (struct anchor){.name = (char *)*name, .node = node};
+    *name = NULL;
+    return true;
+}
+
+/* A value has ended: it counts towards the list or map around it. */
+static bool end_value(struct builder *builder, hr_doc_node node, struct extent extent, struct anchor *anchor)
+{
+    if (anchor != NULL) {
+        anchor->extent = extent;
+    }
+    if (builder->depth == 0) {
+        return true;
+    }
+    struct extent *sum = &builder->levels[builder->depth - 1].extent;
+    sum->values += extent.values;
+    sum->bytes += extent.bytes;
+    sum->depth = extent.depth < sum->depth ? sum->depth : extent.depth + 1;
+    if (sum->values > HR_DOC_NODES_MAX || sum->bytes > 2 * (uint64_t)HR_DOC_BYTES_MAX ||
+        builder->depth + extent.depth > HR_DOC_DEPTH_MAX) {
+        return hr_doc_fault(builder->doc, node, builder->problem, "aliases make the file too large or too deep");
+    }
+    return true;
+}
+
+/* Adds a copy to the open list or map. Problems with it are reported at the original. */
+static bool add_copy(struct builder *builder, const yaml_event_t *event, hr_doc_node original)
+{
+    hr_doc_node node;
+    if (!node_new(builder, event, HR_DOC_SCALAR, &node)) {
+        return false;
+    }
+    struct node *copy = &builder->doc->nodes[node];
+    *copy = builder->doc->nodes[original];
+    copy->is_copy = true;
+    copy->next = copy->value = 0;
+    return add(builder, node);
+}
+
+static bool on_alias(struct builder *builder, const yaml_event_t *event)
+{
+    const char *name = (const char *)event->data.alias.anchor;
+    for (uint32_t i = builder->anchor_count; i-- > 0;) {
+        const struct anchor *anchor = &builder->anchors[i];
+        if (anchor->extent.values > 0 && strcmp(anchor->name, name) == 0) {
+            return add_copy(builder, event, anchor->node) && end_value(builder, anchor->node, anchor->extent, NULL);
+        }
+    }
+    hr_problem_what(builder->problem, "the alias *%.*s names no anchor that ends before it; a pattern needs quotes",
+                    hr_doc_shown(hr_span_of(name)), name);
+    return fault_at_mark(builder, event->start_mark);
+}
+
+static bool has_key(const struct hr_doc *doc, hr_doc_node map, struct hr_span text)
+{
+    hr_doc_node key = hr_doc_first(doc, map);
+    while (key != 0 && !hr_span_equal(hr_doc_text(doc, key), text)) {
+        key = hr_doc_next(doc, key);
+    }
+    return key != 0;
+}
+
+/* Adds to the open map those pairs of `source` whose keys it does not have yet. */
+static bool merge(struct builder *builder, const yaml_event_t *event, hr_doc_node map, hr_doc_node source)
+{
+    const struct hr_doc *doc = builder->doc;
+    if (hr_doc_kind(doc, source) != HR_DOC_MAP) {
+        return hr_doc_fault(doc, source, builder->problem, "<< takes a map or a list of maps");
+    }
+    for (hr_doc_node key = hr_doc_first(doc, source); key != 0; key = hr_doc_next(doc, key)) {
+        if (hr_doc_count(doc, map) > MERGED_KEYS_MAX) {
+            return hr_doc_fault(doc, map, builder->problem, "a map with << may have at most %d keys", MERGED_KEYS_MAX);
+        }
+        if (!has_key(doc, map, hr_doc_text(doc, key)) &&
+            !(add_copy(builder, event, key) && add_copy(builder, event, hr_doc_value(doc, key)))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Removes the key << from a map, and returns its value; 0: there is none. */
+static hr_doc_node take_merge_key(struct hr_doc *doc, struct level *map)
+{
+    hr_doc_node before = 0;
+    for (hr_doc_node *link = &doc->nodes[map->node].first; *link != 0; link = &doc->nodes[before].next) {
+        const struct node *key = &doc->nodes[*link];
+        if (key->is_plain && hr_span_equal(hr_doc_text(doc, *link), HR_SPAN("<<"))) {
+            map->last = map->last == *link ? before : map->last;
+            doc->nodes[map->node].count--;
+            *link = key->next;
+            return key->value;
+        }
+        before = *link;
+    }
+    return 0;
+}
+
+static bool on_end(struct builder *builder, const yaml_event_t *event)
+{
+    struct level *level = &builder->levels[builder->depth - 1];
+    hr_doc_node source = event->type == YAML_MAPPING_END_EVENT ? take_merge_key(builder->doc, level) : 0;
+    if (source != 0 && hr_doc_kind(builder->doc, source) == HR_DOC_LIST) {
+        source = hr_doc_first(builder->doc, source);
+    }
+    for (; source != 0; source = hr_doc_next(builder->doc, source)) {
+        if (!merge(builder, event, level->node, source)) {
+            return false;
+        }
+    }
+    builder->depth--;
+    return end_value(builder, level->node, level->extent, level->anchor);
+}
+
 static bool on_scalar(struct builder *builder, yaml_event_t *event)
 {
     hr_doc_node node;
@@ -232,10 +377,12 @@ static bool on_scalar(struct builder *builder, yaml_event_t *event)
     scalar->text_bytes = (uint32_t)event->data.scalar.length; /* no longer than the file */
     scalar->text = (char *)event->data.scalar.value;
     event->data.scalar.value = NULL; /* moved */
-    return add(builder, node);
+    struct anchor *anchor;
+    return add(builder, node) && add_anchor(builder, &event->data.scalar.anchor, node, &anchor) &&
+           end_value(builder, node, (struct extent){.values = 1, .bytes = scalar->text_bytes}, anchor);
 }
 
-static bool on_start(struct builder *builder, const yaml_event_t *event, enum hr_doc_kind kind)
+static bool on_start(struct builder *builder, yaml_event_t *event, enum hr_doc_kind kind)
 {
     if (builder->depth == HR_DOC_DEPTH_MAX) {
         hr_problem_what(builder->problem, "lists and maps are nested deeper than %d", HR_DOC_DEPTH_MAX);
@@ -245,8 +392,10 @@ static bool on_start(struct builder *builder, const yaml_event_t *event, enum hr
     if (!node_new(builder, event, kind, &node) || !add(builder, node)) {
         return false;
     }
-    builder->levels[builder->depth++] = (struct level){.node = node};
-    return true;
+    struct level *level = &builder->levels[builder->depth++];
+    *level = (struct level){.node = node, .extent = {.values = 1, .depth = 1}};
+    yaml_char_t **name = kind == HR_DOC_MAP ? &event->data.mapping_start.anchor : &event->data.sequence_start.anchor;
+    return add_anchor(builder, name, node, &level->anchor);
 }
 
 static bool on_document(struct builder *builder, const yaml_event_t *event)
@@ -282,9 +431,8 @@ static bool on_event(struct builder *builder, yaml_event_t *event)
     switch ((int)event->type) {
     case YAML_DOCUMENT_START_EVENT:
         return on_document(builder, event);
-    case YAML_ALIAS_EVENT: /* a few of them, nested, stand for a billion nodes */
-        hr_problem_what(builder->problem, "YAML aliases (*...) are not supported");
-        return fault_at_mark(builder, event->start_mark);
+    case YAML_ALIAS_EVENT:
+        return on_alias(builder, event);
     case YAML_SCALAR_EVENT:
         return on_scalar(builder, event);
     case YAML_SEQUENCE_START_EVENT:
@@ -293,8 +441,7 @@ static bool on_event(struct builder *builder, yaml_event_t *event)
         return on_start(builder, event, HR_DOC_MAP);
     case YAML_SEQUENCE_END_EVENT:
     case YAML_MAPPING_END_EVENT:
-        builder->depth--;
-        return true;
+        return on_end(builder, event);
     default:
         return true;
     }
@@ -353,6 +500,7 @@ struct hr_doc *hr_doc_parse(struct hr_span text, const char *path, struct hr_pro
     if (text.bytes > HR_DOC_BYTES_MAX) {
         return fail(NULL, path, ret_problem, "the file is too long");
     }
+    text = hr_utf8_skip_bom(text);
     struct hr_doc *doc = doc_new(path);
     struct builder builder = {.doc = doc, .problem = ret_problem, .text = text};
     if (doc == NULL || yaml_parser_initialize(&builder.parser) == 0) {
@@ -363,6 +511,9 @@ struct hr_doc *hr_doc_parse(struct hr_span text, const char *path, struct hr_pro
     yaml_parser_set_input_string(&builder.parser, (const unsigned char *)text.at, text.bytes);
     bool is_built = build(&builder);
     yaml_parser_delete(&builder.parser);
+    for (uint32_t i = 0; i < builder.anchor_count; i++) {
+        free(builder.anchors[i].name);
+    }
     if (!is_built) {
         hr_doc_free(doc);
         return NULL;
@@ -387,7 +538,9 @@ void hr_doc_free(struct hr_doc *doc)
         return;
     }
     for (uint32_t i = 1; i < doc->node_count; i++) {
-        free(doc->nodes[i].text);
+        if (!doc->nodes[i].is_copy) {
+            free(doc->nodes[i].text);
+        }
     }
     free(doc->nodes);
     free(doc->path);

@@ -1,9 +1,9 @@
 /* Doc: one YAML document as a small read-only tree whose nodes know their line and column, for files that people
  * write: limits, test cases, a node's own file.
  *
- * Strict on purpose: one document for each file, no aliases, no tags, nothing deeper than HR_DOC_DEPTH_MAX, keys are
- * text. A scalar stays text as written; what it means is the reader's to say. Everything that is wrong comes back as
- * one problem with FILE:LINE:COLUMN (from 1, columns in characters).
+ * Strict on purpose: one document for each file, bounded aliases, no tags, nothing deeper than HR_DOC_DEPTH_MAX, keys
+ * are text. A scalar stays text as written; what it means is the reader's to say. Everything that is wrong comes back
+ * as one problem with FILE:LINE:COLUMN (from 1, columns in characters).
  *
  * Thread: any, one call at a time for each doc. Memory: heap, bounded by HR_DOC_NODES_MAX and the text, freed by
  * hr_doc_free. The text handed in is not kept; spans that come out live as long as the doc. */

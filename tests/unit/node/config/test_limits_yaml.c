@@ -91,7 +91,7 @@ static const struct {
     {"limits: []\nversion: 1\n", "unknown key \"version\" in a limits file; expected: limits", "f:2:1"},
     {"limits: []\nlimits: []\n", "\"limits\" is given twice; it stands already in line 1", "f:2:1"},
     {"limits: []\n---\nlimits: []\n", "a second YAML document begins here; a file holds one", "f:2:1"},
-    {"limits: &a []\nx: *a\n", "YAML aliases (*...) are not supported", "f:2:4"},
+    {"limits: &a []\nx: *b\n", "the alias *b names no anchor that ends before it; a pattern needs quotes", "f:2:4"},
     {"limits: !!seq []\n", "YAML tags (!...) are not supported", "f:1:9"},
     {"limits: [\n", "not valid YAML: did not find expected node content while parsing a flow node", "f:2:1"},
     {"limits:\n\t- name: a\n", "not valid YAML: a tab where YAML wants spaces", "f:2:1"},
