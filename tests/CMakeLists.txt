@@ -3,6 +3,11 @@ if(HEADROOM_FUZZ)
   return() # this build is for the fuzzers alone
 endif()
 
+# A store without a disk, for all tests below.
+add_library(storage_memory STATIC lib/storage_memory.c)
+target_link_libraries(storage_memory PUBLIC hr_storage)
+link_libraries(storage_memory)
+
 # A folder for a test's own files.
 add_library(temp_dir STATIC lib/temp_dir.c)
 target_link_libraries(temp_dir PUBLIC headroom_options headroom_cmocka)

@@ -68,16 +68,6 @@ static inline bool hr_journal_note(struct hr_journal *journal, struct hr_cell *c
     return true;
 }
 
-/* Asks for the memory of the cell's copy, if there may be one, ahead of a note. A state that is no bucket's may say
- * anything here. */
-static inline void hr_journal_prefetch(const struct hr_journal *journal, const struct hr_cell *cell)
-{
-    const struct hr_bucket *bucket = &cell->state.bucket;
-    if (bucket->round == journal->round && bucket->place < journal->count) {
-        __builtin_prefetch(&journal->noted[bucket->place], 1);
-    }
-}
-
 /* Should it be emptied soon, though not all of the interval has passed? */
 static inline bool hr_journal_is_filling(const struct hr_journal *journal)
 {

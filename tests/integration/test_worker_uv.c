@@ -32,7 +32,7 @@
 #include "rpc/msgpack/frame.h"
 #include "storage/format/segment.h"
 #include "storage/lmdb/storage_lmdb.h"
-#include "storage/memory/storage_memory.h"
+#include "tests/lib/storage_memory.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define TIMEOUT_S 60 /* of a socket: a test that hangs fails */

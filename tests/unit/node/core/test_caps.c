@@ -15,7 +15,7 @@
 #include "gossip/generation.h"
 #include "node/core/core.h"
 #include "rpc/api/response.h"
-#include "storage/memory/storage_memory.h"
+#include "tests/lib/storage_memory.h"
 
 #define MS(n) ((n)*HR_NS_PER_MS)
 #define START_NS (INT64_C(1700000100) * HR_NS_PER_S) /* well within an hour of Unix time */

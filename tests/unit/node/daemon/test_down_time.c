@@ -11,7 +11,7 @@
 #include "base/le.h"
 #include "node/admin/control.h"
 #include "node/daemon/down_time.h"
-#include "storage/memory/storage_memory.h"
+#include "tests/lib/storage_memory.h"
 
 #define HOUR_NS (3600 * HR_NS_PER_S)
 #define SLACK_NS (5 * HR_NS_PER_S) /* of a slow machine, between two readings of a clock */

@@ -7,7 +7,7 @@
 
 #include "gossip/generation.h"
 #include "node/daemon/generation.h"
-#include "storage/memory/storage_memory.h"
+#include "tests/lib/storage_memory.h"
 
 #define NOW_S UINT64_C(1700000000)
 

@@ -13,7 +13,7 @@
 #include "node/daemon/core_config.h"
 #include "node/daemon/layout.h"
 #include "rpc/api/response.h"
-#include "storage/memory/storage_memory.h"
+#include "tests/lib/storage_memory.h"
 
 #define CORES_MAX 5
 #define USERS 300U

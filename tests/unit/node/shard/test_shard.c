@@ -18,7 +18,7 @@
 #include "storage/format/reply_segment.h"
 #include "storage/format/segment.h"
 #include "storage/format/snapshots.h"
-#include "storage/memory/storage_memory.h"
+#include "tests/lib/storage_memory.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define MS(n) ((n)*HR_NS_PER_MS)

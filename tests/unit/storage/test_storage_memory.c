@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "storage/memory/storage_memory.h"
+#include "tests/lib/storage_memory.h"
 #include "tests/unit/storage/suite.h"
 
 static void *new_disk(void)

@@ -1,12 +1,12 @@
-/* Storage in memory: for tests, for the simulator, and for a node that keeps nothing.
+/* Storage in memory: for tests. It passes the same suite as the store on LMDB.
  *
  * The disk is an object of its own, so that it can outlive the store that writes on it: close the store, or crash it,
  * and open another one on the same disk. Nothing happens on its own: what was committed waits until run or settle, and
  * only then takes effect and is answered, on the thread that called. So a simulator decides when a disk is done.
  *
  * Thread: one at a time for a disk and its store (narrower than storage.h allows). Memory: heap. */
-#ifndef HR_STORAGE_MEMORY_STORAGE_MEMORY_H
-#define HR_STORAGE_MEMORY_STORAGE_MEMORY_H
+#ifndef HR_TESTS_LIB_STORAGE_MEMORY_H
+#define HR_TESTS_LIB_STORAGE_MEMORY_H
 
 #include <stdbool.h>
 #include <stddef.h>

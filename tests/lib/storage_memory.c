@@ -1,4 +1,4 @@
-#include "storage/memory/storage_memory.h"
+#include "tests/lib/storage_memory.h"
 
 #include <search.h>
 #include <stdlib.h>
