@@ -117,12 +117,12 @@ static void print_sims(const struct hr_results *results)
 
 static void print_scenarios(const struct hr_results *results)
 {
-    (void)printf("%-16s %-10s %-34s %-26s %s\n", "scenario", "check", "bound", "measured", "verdict");
+    (void)printf("%-16s %-16s %-34s %-26s %s\n", "scenario", "check", "bound", "measured", "verdict");
     for (uint32_t i = 0; i < results->scenario_count; i++) {
         const struct hr_results_scenario *scenario = &results->scenarios[i];
         for (uint32_t k = 0; k < scenario->check_count; k++) {
             const struct hr_results_check *check = &scenario->checks[k];
-            (void)printf("%-16s %-10s %-34s %-26s %s\n", k == 0 ? scenario->name : "", check->name, check->bound,
+            (void)printf("%-16s %-16s %-34s %-26s %s\n", k == 0 ? scenario->name : "", check->name, check->bound,
                          check->measured, check->is_held ? "held" : "VIOLATED");
         }
         if (scenario->is_compared) {

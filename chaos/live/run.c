@@ -261,6 +261,26 @@ static int strike(struct hr_run *run, const struct hr_strike_plan *plan)
 /* --- from start to end --- */
 
 /* Where a counter's owner cannot be asked, nothing is admitted: else the cap would not bind (docs/LIMITS.md). */
+static void write_cap(const struct hr_scenario *scenario, FILE *out)
+{
+    (void)fprintf(
+        out,
+        "limits:\n  - {name: world, when: {tenant: \"*\"}, algorithm: token_bucket, rate: %llu/s, burst: %llu,\n"
+        "     scope: global, reserve: \"%u.%04u%%\", on_unavailable: deny}\n",
+        (unsigned long long)scenario->cap_per_second, (unsigned long long)scenario->burst,
+        scenario->reserve_ppm / 10000, scenario->reserve_ppm % 10000);
+}
+
+static void write_customer_limit(const struct hr_scenario *scenario, FILE *out)
+{
+    const struct hr_scenario_customers *customers = &scenario->customers;
+    (void)fprintf(out,
+                  "limits:\n  - {name: per-customer, key: [tenant], algorithm: token_bucket, rate: %s, burst: %llu,\n"
+                  "     scope: global, cap: %s}\n",
+                  customers->rate_text, (unsigned long long)customers->burst,
+                  customers->is_strict ? "strict" : "loose");
+}
+
 static int write_limits(struct hr_run *run)
 {
     const struct hr_scenario *scenario = &run->scenario;
@@ -270,12 +290,7 @@ static int write_limits(struct hr_run *run)
     if (out == NULL) {
         return hr_cmd_fail_errno("cannot write the file", path);
     }
-    (void)fprintf(
-        out,
-        "limits:\n  - {name: world, when: {tenant: \"*\"}, algorithm: token_bucket, rate: %llu/s, burst: %llu,\n"
-        "     scope: global, reserve: \"%u.%04u%%\", on_unavailable: deny}\n",
-        (unsigned long long)scenario->cap_per_second, (unsigned long long)scenario->burst,
-        scenario->reserve_ppm / 10000, scenario->reserve_ppm % 10000);
+    (scenario->customers.count > 0 ? write_customer_limit : write_cap)(scenario, out);
     if (scenario->ledger != HR_LEDGER_NONE) { /* no run is long enough to use it up, or to see a unit come back */
         (void)fprintf(out,
                       "  - {name: ledger, when: {tenant: \"*\"}, algorithm: token_bucket, rate: 1/d, burst: 1000M,\n"
@@ -380,6 +395,9 @@ static int run_loaded(struct hr_run *run)
     struct hr_problem problem;
     run->strike_count = hr_scenario_strikes(&run->scenario, run->strikes);
     hr_run_find_faults(run, &plan.faults_from, &plan.faults_until);
+    if (!hr_run_central_open(run, &plan)) {
+        return hr_cmd_fail_errno("cannot create the central limiter", run->scenario.name);
+    }
     run->load = hr_run_load_start(&plan, &problem);
     if (run->load == NULL) {
         return hr_cmd_fail(&problem);
@@ -426,6 +444,7 @@ int hr_run(struct hr_run *run)
         hr_run_judge(run);
         status = has_held(run) ? HR_EXIT_DONE : HR_EXIT_FAILED;
     }
+    hr_run_central_close(run);
     hr_run_disks_close(run);
     if (run->folder == NULL && status == HR_EXIT_DONE) { /* else its logs may tell why */
         hr_local_remove_folder(&run->local);

@@ -15,9 +15,11 @@
 #include <stdio.h>
 
 #include "base/err.h"
+#include "base/rng.h"
 #include "chaos/live/run_load.h"
 #include "chaos/live/scenario.h"
 #include "chaos/live/syncs.h"
+#include "chaos/report/comparison.h"
 #include "node/cli/local/local_links.h"
 #include "node/cli/local/local_run.h"
 
@@ -32,12 +34,21 @@ struct hr_run_phase {
     uint64_t admitted, bound;                         /* of all regions; what the cap allows for the phase by itself */
 };
 
-#define HR_RUN_CHECKS_MAX 7
+#define HR_RUN_CHECKS_MAX 12
 
 struct hr_run_check {
     const char *name;
     char bound[64], measured[64]; /* in words */
     bool is_held;
+};
+
+/* Belongs to the load's thread until the load is stopped. */
+struct hr_run_central {
+    struct hr_central *limiter;
+    struct hr_rule rule;
+    struct hr_rng rng;
+    hr_ns faults_from, faults_until;
+    struct hr_comparison comparison[HR_RUN_TIMES];
 };
 
 struct hr_run {
@@ -57,6 +68,7 @@ struct hr_run {
     bool has_disk[HR_LOCAL_NODES_MAX]; /* a small one is mounted for its data */
     struct hr_syncs syncs;
     struct hr_run_load *load;
+    struct hr_run_central central;
     uint32_t strike_count;
     struct hr_strike_plan strikes[HR_SCENARIO_STRIKES_MAX];
     struct {
@@ -98,14 +110,21 @@ int hr_run_net_lose(struct hr_run *run, uint32_t loss_ppm);
 int hr_run_clock_open(struct hr_run *run);
 int hr_run_clock_set(const struct hr_run *run, uint32_t node, int64_t wall_ms);
 
+/* (run_central.c) Connects the load's plan to the workload and the central limiter. False: no memory. */
+HR_MUST bool hr_run_central_open(struct hr_run *run, struct hr_run_load_plan *plan);
+void hr_run_central_close(struct hr_run *run);
+
 /* (run_verdict.c) From when until when its strikes go on, in whole slots; without any, never. */
 void hr_run_find_faults(const struct hr_run *run, hr_ns *ret_from, hr_ns *ret_until);
+
+struct hr_comparison_table hr_run_comparison(const struct hr_run *run);
 
 /* Fills in phases and checks from what was counted. */
 void hr_run_judge(struct hr_run *run);
 
 /* (run_report.c) */
 void hr_run_print_strike(const struct hr_run *run, const struct hr_strike_plan *strike);
+void hr_run_print_limit(const struct hr_run *run, FILE *out); /* one line, which is valid HTML too */
 void hr_run_print(const struct hr_run *run);
 void hr_run_print_json(const struct hr_run *run);
 

@@ -37,6 +37,13 @@ static uint64_t refill(const struct hr_run *run, hr_ns time)
 
 /* --- phases --- */
 
+static const char *const phase_names[HR_RUN_TIMES] = {"calm", "faults", "after"};
+
+struct hr_comparison_table hr_run_comparison(const struct hr_run *run)
+{
+    return (struct hr_comparison_table){HR_RUN_TIMES, phase_names, run->central.comparison};
+}
+
 /* Until the last answer. */
 static hr_ns end_of_answers(const struct hr_run *run)
 {
@@ -51,12 +58,11 @@ static hr_ns end_of_answers(const struct hr_run *run)
 
 static void add_phase(struct hr_run *run, enum hr_run_time time, hr_ns from, hr_ns to)
 {
-    static const char *const names[] = {"calm", "faults", "after"};
     if (to - from < HR_RUN_SLOT_NS) {
         return;
     }
     struct hr_run_phase *phase = &run->phases[run->phase_count++];
-    *phase = (struct hr_run_phase){.name = names[time], .latency = &run->latency[time], .from = from, .to = to};
+    *phase = (struct hr_run_phase){.name = phase_names[time], .latency = &run->latency[time], .from = from, .to = to};
     for (uint32_t region = 0; region < run->local.plan.region_count; region++) {
         phase->regions[region] = count(run, region, from, to);
         phase->admitted += phase->regions[region].admitted;
@@ -267,6 +273,31 @@ static void check_answers(struct hr_run *run)
     print_percent(check->measured, sizeof(check->measured), "", ppm);
 }
 
+static void check_tolerance(struct hr_run *run, const char *name, struct hr_scenario_tolerance tolerance,
+                            uint64_t wrong, uint64_t of)
+{
+    if (tolerance.is_set) {
+        struct hr_run_check *check = add_check(run, name, wrong * MILLION <= of * tolerance.ppm);
+        print_percent(check->bound, sizeof(check->bound), "at most ", tolerance.ppm);
+        print_percent(check->measured, sizeof(check->measured), "", of > 0 ? wrong * MILLION / of : 0);
+    }
+}
+
+static void check_comparison(struct hr_run *run)
+{
+    const struct hr_scenario *scenario = &run->scenario;
+    const struct hr_comparison total = hr_comparison_total(hr_run_comparison(run));
+    if (scenario->customers.count > 0 && !scenario->customers.is_strict) {
+        uint64_t denied = run->central.comparison[HR_RUN_CALM].denied_under_85;
+        struct hr_run_check *check = add_check(run, "denied_under_85", denied == 0);
+        (void)snprintf(check->bound, sizeof(check->bound), "none before the first fault");
+        (void)snprintf(check->measured, sizeof(check->measured), "%llu", (unsigned long long)denied);
+    }
+    check_tolerance(run, "wrongly_admitted", scenario->wrongly_admitted, total.wrongly_admitted,
+                    total.central_admitted);
+    check_tolerance(run, "wrongly_denied", scenario->wrongly_denied, total.wrongly_denied, total.central_admitted);
+}
+
 static void check_healed(struct hr_run *run)
 {
     hr_ns healed = run->healed;
@@ -293,8 +324,11 @@ void hr_run_judge(struct hr_run *run)
 {
     run->phase_count = run->check_count = 0;
     find_phases(run);
-    check_cap(run);
-    check_burst(run);
+    if (run->scenario.customers.count == 0) {
+        check_cap(run);
+        check_burst(run);
+    }
+    check_comparison(run);
     if (run->scenario.ledger != HR_LEDGER_NONE) {
         check_ledger(run);
     }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "chaos/check/customers.h"
 #include "node/config/doc_yaml.h"
 
 #define MILLION 1000000
@@ -221,6 +222,33 @@ static bool read_cap(const struct reader *r, hr_doc_node map)
     return values[1] == 0 || hr_doc_number(r->doc, values[1], "burst", 1000000, &scenario->burst, r->problem);
 }
 
+static bool read_customers(const struct reader *r, hr_doc_node map)
+{
+    static const char *const names[] = {"count", "rate", "burst", "cap"}, *const caps[] = {"loose", "strict"};
+    static const struct hr_doc_keys keys = {"customers", COUNT_OF(names), names}, kinds = {"cap", COUNT_OF(caps), caps};
+    struct hr_scenario_customers *customers = &r->scenario->customers;
+    hr_doc_node values[COUNT_OF(names)];
+    uint64_t count = 10000;
+    uint32_t kind = 0;
+    *customers = (struct hr_scenario_customers){.rate_text = "100/m"};
+    if (!hr_doc_fields(r->doc, map, &keys, values, r->problem) ||
+        (values[0] != 0 && !hr_doc_number(r->doc, values[0], "count", HR_SCENARIO_CUSTOMERS_MAX, &count, r->problem)) ||
+        !read_text(r, values[1], "rate", sizeof(customers->rate_text), customers->rate_text) ||
+        (values[3] != 0 && !hr_doc_choice(r->doc, values[3], &kinds, &kind, r->problem))) {
+        return false;
+    }
+    if (count < HR_CUSTOMERS_MIN) {
+        return hr_doc_fault(r->doc, values[0], r->problem, "count must be %d or more", HR_CUSTOMERS_MIN);
+    }
+    if (hr_rate_parse(hr_span_of(customers->rate_text), &customers->rate) != HR_OK) {
+        return hr_doc_fault(r->doc, values[1], r->problem, "rate must be a rate such as 100/m");
+    }
+    customers->count = (uint32_t)count;
+    customers->is_strict = kind == 1;
+    customers->burst = customers->rate.amount;
+    return values[2] == 0 || hr_doc_number(r->doc, values[2], "burst", MILLION, &customers->burst, r->problem);
+}
+
 static bool read_ledger(const struct reader *r, hr_doc_node node)
 {
     static const struct hr_doc_keys words = {"ledger", COUNT_OF(ledgers), ledgers};
@@ -230,15 +258,24 @@ static bool read_ledger(const struct reader *r, hr_doc_node node)
     return is_read;
 }
 
+static bool read_tolerance(const struct reader *r, hr_doc_node node, const char *what,
+                           struct hr_scenario_tolerance *tolerance)
+{
+    tolerance->is_set = node != 0;
+    return read_percent(r, node, what, &tolerance->ppm);
+}
+
 static bool read_expect(const struct reader *r, hr_doc_node map)
 {
-    static const char *const names[] = {"reserve", "answers", "heals"};
+    static const char *const names[] = {"reserve", "answers", "heals", "wrongly_admitted", "wrongly_denied"};
     static const struct hr_doc_keys keys = {"expect", COUNT_OF(names), names};
     hr_doc_node values[COUNT_OF(names)];
     return hr_doc_fields(r->doc, map, &keys, values, r->problem) &&
            read_percent(r, values[0], "reserve", &r->scenario->reserve_part_ppm) &&
            read_percent(r, values[1], "answers", &r->scenario->answers_ppm) &&
-           read_time(r, values[2], "heals", &r->scenario->heals);
+           read_time(r, values[2], "heals", &r->scenario->heals) &&
+           read_tolerance(r, values[3], names[3], &r->scenario->wrongly_admitted) &&
+           read_tolerance(r, values[4], names[4], &r->scenario->wrongly_denied);
 }
 
 /* --- faults --- */
@@ -290,6 +327,9 @@ static bool check_subject(const struct reader *r, hr_doc_node node, struct hr_fa
     if (fault->deed <= HR_DEED_DEAF || !is_node(r->scenario, fault->subject)) {
         return hr_doc_fault(r->doc, node, r->problem, "%s needs %s of the cluster", hr_deed_name(fault->deed),
                             fault->deed <= HR_DEED_DEAF ? "a region" : "a node (such as us-1 or us-owner) or a region");
+    }
+    if (r->scenario->customers.count > 0 && strcmp(strrchr(fault->subject, '-'), "-owner") == 0) {
+        return hr_doc_fault(r->doc, node, r->problem, "with customers every node is an owner: name a node or a region");
     }
     return r->scenario->ledger == HR_LEDGER_NONE || strcmp(strrchr(fault->subject, '-'), "-owner") != 0 ||
            hr_doc_fault(r->doc, node, r->problem, "with a ledger there are two owners: name a node or a region");
@@ -409,8 +449,8 @@ static bool read_faults(const struct reader *r, hr_doc_node list)
 
 static bool read_all(const struct reader *r)
 {
-    static const char *const names[] = {"name",  "about",  "cluster", "cap",   "load",
-                                        "lasts", "ledger", "faults",  "expect"};
+    static const char *const names[] = {"name",  "about",  "cluster", "cap",    "load",
+                                        "lasts", "ledger", "faults",  "expect", "customers"};
     static const struct hr_doc_keys keys = {"a scenario", COUNT_OF(names), names};
     struct hr_scenario *scenario = r->scenario;
     hr_doc_node values[COUNT_OF(names)], root = hr_doc_root(r->doc);
@@ -420,8 +460,13 @@ static bool read_all(const struct reader *r)
         (values[2] != 0 && !read_cluster(r, values[2])) || (values[3] != 0 && !read_cap(r, values[3])) ||
         !read_rate(r, values[4], "load", &scenario->load_per_second) ||
         !read_time(r, values[5], "lasts", &scenario->lasts) || !read_ledger(r, values[6]) ||
-        (values[7] != 0 && !read_faults(r, values[7])) || (values[8] != 0 && !read_expect(r, values[8]))) {
+        (values[9] != 0 && !read_customers(r, values[9])) || (values[7] != 0 && !read_faults(r, values[7])) ||
+        (values[8] != 0 && !read_expect(r, values[8]))) {
         return false;
+    }
+    if (values[9] != 0 && (values[3] != 0 || scenario->reserve_part_ppm > 0)) {
+        return hr_doc_fault(r->doc, values[9], r->problem,
+                            "`customers` replaces `cap`: remove `cap` and `expect.reserve`");
     }
     return scenario->lasts >= HR_NS_PER_S || hr_doc_fault(r->doc, root, r->problem, "lasts must be 1s or more");
 }
@@ -457,6 +502,21 @@ bool hr_scenario_parse(struct hr_span text, const char *path, struct hr_scenario
                        struct hr_problem *ret_problem)
 {
     return read_doc(hr_doc_parse(text, path, ret_problem), ret_scenario, ret_problem);
+}
+
+struct hr_rule hr_scenario_rule(const struct hr_scenario *scenario)
+{
+    const struct hr_scenario_customers *customers = &scenario->customers;
+    if (customers->count > 0) {
+        return (struct hr_rule){.algorithm = HR_TOKEN_BUCKET,
+                                .capacity = customers->burst,
+                                .rate = customers->rate.amount,
+                                .period_ns = customers->rate.period_ns};
+    }
+    return (struct hr_rule){.algorithm = HR_TOKEN_BUCKET,
+                            .capacity = scenario->burst,
+                            .rate = scenario->cap_per_second,
+                            .period_ns = HR_NS_PER_S};
 }
 
 /* --- in time --- */

@@ -20,6 +20,7 @@
 #include "base/span.h"
 #include "base/units.h"
 #include "limiter/policy/amount_text.h"
+#include "limiter/policy/limit.h"
 #include "node/cli/local/local_plan.h"
 #include "node/text/problem.h"
 
@@ -65,6 +66,22 @@ enum hr_ledger { HR_LEDGER_NONE, HR_LEDGER_PERIODIC, HR_LEDGER_RESERVED };
 /* As a file says it, which for a ledger is its durability. */
 const char *hr_ledger_name(enum hr_ledger ledger);
 
+/* A global token bucket per customer instead of the one cap, loaded by chaos/check/customers.h. */
+struct hr_scenario_customers {
+    uint32_t count; /* 0: the scenario has the one cap */
+    char rate_text[32];
+    struct hr_rate rate;
+    uint64_t burst;
+    bool is_strict;
+};
+#define HR_SCENARIO_CUSTOMERS_MAX 10000000
+
+/* The most wrong decisions of one kind, as a part of what a central limiter admits. */
+struct hr_scenario_tolerance {
+    bool is_set;
+    uint32_t ppm;
+};
+
 struct hr_scenario {
     char name[HR_CONFIG_NAME_BYTES_MAX + 1], about[HR_SCENARIO_TEXT_BYTES_MAX + 1];
     char regions[HR_SCENARIO_TEXT_BYTES_MAX + 1]; /* as --regions takes them */
@@ -72,6 +89,7 @@ struct hr_scenario {
     char delay[32]; /* between regions, as written */
     uint64_t cap_per_second, burst;
     uint32_t reserve_ppm;
+    struct hr_scenario_customers customers;
     enum hr_ledger ledger;
     uint64_t load_per_second; /* in each region */
     hr_ns lasts;
@@ -81,12 +99,16 @@ struct hr_scenario {
     uint32_t reserve_part_ppm; /* of its reserve, each region has at least so much at all times */
     uint32_t answers_ppm;      /* of the requests, so many are answered */
     hr_ns heals;               /* after the last fault all is well within this */
+    struct hr_scenario_tolerance wrongly_admitted, wrongly_denied;
 };
 
 /* A file; or a text that problems call `path`. False: *ret_problem says what is wrong. */
 HR_MUST bool hr_scenario_load(const char *path, struct hr_scenario *ret_scenario, struct hr_problem *ret_problem);
 HR_MUST bool hr_scenario_parse(struct hr_span text, const char *path, struct hr_scenario *ret_scenario,
                                struct hr_problem *ret_problem);
+
+/* The limit under test: the cap, or that of each customer. */
+struct hr_rule hr_scenario_rule(const struct hr_scenario *scenario);
 
 /* The same in other time: when faults strike and how long they last, but not how often those that repeat do. */
 void hr_scenario_scale(struct hr_scenario *scenario, hr_ns lasts);

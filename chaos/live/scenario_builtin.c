@@ -103,6 +103,35 @@ static const char lossy[] = "name: lossy\n"
                             "  - {at: 10s, for: 40s, loss: 20%}\n"
                             "expect: {reserve: 90%, answers: 99%, heals: 30s}\n";
 
+#define CUSTOMERS(nodes, cap)                                           \
+    "cluster: {regions: [eu, us, ap], nodes: " nodes ", delay: 40ms}\n" \
+    "customers: {count: 10000, rate: 100/m, cap: " cap "}\n"            \
+    "load: 300/s\n"                                                     \
+    "lasts: 60s\n"
+
+static const char customers[] =
+    "name: customers\n"
+    "about: 10,000 customers with a loose limit each; one region is cut off, and healed\n"
+    "" CUSTOMERS("2", "loose") "faults:\n"
+                               "  - {at: 25s, for: 20s, cut: us}\n"
+                               "expect: {wrongly_admitted: 5%, wrongly_denied: 10%, answers: 99%, heals: 30s}\n";
+
+static const char customers_strict[] =
+    "name: customers-strict\n"
+    "about: the same customers and cut with a strict limit each\n"
+    "" CUSTOMERS("2", "strict") "faults:\n"
+                                "  - {at: 25s, for: 20s, cut: us}\n"
+                                "expect: {wrongly_admitted: 5%, answers: 99%, heals: 30s}\n";
+
+static const char customers_crash[] =
+    "name: customers-crash\n"
+    "about: customers with a loose limit each; a node is killed, one restarted, and one has a wrong clock\n"
+    "" CUSTOMERS("3", "loose") "faults:\n"
+                               "  - {at: 15s, for: 10s, kill: us-1}\n"
+                               "  - {at: 20s, for: 20s, clock: {node: ap-1, wall: 1h}}\n"
+                               "  - {at: 35s, for: 3s, stop: eu-2}\n"
+                               "expect: {wrongly_admitted: 5%, wrongly_denied: 5%, answers: 90%, heals: 30s}\n";
+
 #define TEXT(name, text)             \
     {                                \
         (name),                      \
@@ -112,9 +141,20 @@ static const char lossy[] = "name: lossy\n"
     }
 
 const struct hr_scenario_text hr_scenarios[] = {
-    TEXT("partition", partition),     TEXT("one-way", one_way),       TEXT("clock-skew", clock_skew),
-    TEXT("clock-jump", clock_jump),   TEXT("kill-owner", kill_owner), TEXT("standstill", standstill),
-    TEXT("rolling-restart", rolling), TEXT("lossy", lossy),           TEXT("clock-drift", clock_drift),
-    TEXT("disk-full", disk_full),     TEXT("slow-disk", slow_disk),   TEXT("region-loss", region_loss),
+    TEXT("partition", partition),
+    TEXT("one-way", one_way),
+    TEXT("clock-skew", clock_skew),
+    TEXT("clock-jump", clock_jump),
+    TEXT("kill-owner", kill_owner),
+    TEXT("standstill", standstill),
+    TEXT("rolling-restart", rolling),
+    TEXT("lossy", lossy),
+    TEXT("clock-drift", clock_drift),
+    TEXT("disk-full", disk_full),
+    TEXT("slow-disk", slow_disk),
+    TEXT("region-loss", region_loss),
+    TEXT("customers", customers),
+    TEXT("customers-strict", customers_strict),
+    TEXT("customers-crash", customers_crash),
 };
 const uint32_t hr_scenario_count = sizeof(hr_scenarios) / sizeof(hr_scenarios[0]);

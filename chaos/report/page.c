@@ -423,10 +423,18 @@ static void put_figures(const struct hr_page_chart *chart, FILE *out)
     }
     uint64_t used = possible == 0 ? 1000 : admitted / (possible / 1000 + (possible < 1000));
     (void)fprintf(out,
-                  "<div class=\"figures\"><span><b data-figure=\"utilisation\">%" PRIu64 ".%" PRIu64
+                  "<span><b data-figure=\"utilisation\">%" PRIu64 ".%" PRIu64
                   " %%</b>utilisation of the cap</span><span><b data-figure=\"overshoot\">%" PRIu64
                   "</b>largest overshoot</span>",
                   used / 10, used % 10, worst > full ? (worst - full) / 1000000 : 0);
+}
+
+static void put_summary(const struct hr_page_chart *chart, FILE *out)
+{
+    (void)fputs("<div class=\"figures\">", out);
+    if (chart->line_milli > 0) {
+        put_figures(chart, out);
+    }
     for (uint32_t i = 0; i < chart->region_count; i++) {
         (void)fprintf(out, "<span><i style=\"background:var(--r%u)\"></i>%s</span>", i, chart->regions[i]);
     }
@@ -459,8 +467,8 @@ void hr_page_chart(const struct hr_page_chart *chart, FILE *out)
 {
     const struct drawing drawing = {chart, find_top(chart), out};
     (void)fputs("</p>", out);
-    if (chart->region_count > 0 && chart->line_milli > 0) {
-        put_figures(chart, out);
+    if (chart->region_count > 0) {
+        put_summary(chart, out);
     }
     (void)fprintf(out, "<svg viewBox=\"0 0 %d %d\" role=\"img\" aria-label=\"offered and admitted over time\">",
                   (LEFT + WIDTH + 60) / 10, (TOP + HEIGHT + 60 + HR_PAGE_LANES * LANE + 160) / 10);

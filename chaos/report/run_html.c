@@ -11,6 +11,12 @@ struct page {
     struct hr_sim_slot slots[HR_SIM_SLOTS];
 };
 
+/* The alternative is a limit per customer, which sets no bound on the sum. */
+static bool has_cap(const struct hr_run *run)
+{
+    return run->scenario.customers.count == 0;
+}
+
 /* --- faults --- */
 
 static enum hr_page_lane lane_of(enum hr_deed deed)
@@ -155,23 +161,17 @@ static void put_timeline(struct page *page, FILE *out)
     struct hr_page_chart chart = {.time = &time,
                                   .slots = page->slots,
                                   .burst = scenario->burst,
-                                  .line_milli = scenario->cap_per_second * 1000,
+                                  .line_milli = has_cap(run) ? scenario->cap_per_second * 1000 : 0,
                                   .region_count = run->local.plan.region_count};
     for (uint32_t i = 0; i < chart.region_count; i++) {
         chart.regions[i] = run->local.plan.regions[i];
     }
-    (void)fputs("<h2>Timeline</h2><p class=\"soft\">By when answers came. What was offered beyond the top of the chart "
-                "is cut off.</p>",
-                out);
+    (void)fputs(
+        "<h2>Timeline</h2><p class=\"soft\">By time of answer. Offered load above the top of the chart is clipped.</p>",
+        out);
     hr_page_legend(out);
-    hr_page_card(HR_SPAN("world"), out);
-    (void)fputs("a cap over all regions, token_bucket, at most ", out);
-    hr_page_whole(scenario->burst, out);
-    (void)fputs(", for long ", out);
-    hr_page_whole(scenario->cap_per_second, out);
-    (void)fputs("/s; asked in each region ", out);
-    hr_page_whole(scenario->load_per_second, out);
-    (void)fputs("/s", out);
+    hr_page_card(hr_span_of(has_cap(run) ? "world" : "per-customer"), out);
+    hr_run_print_limit(run, out);
     hr_page_chart(&chart, out);
 }
 
@@ -187,7 +187,7 @@ static void put_phase(const struct hr_run *run, const struct hr_run_phase *phase
                                      slot->offered > answered ? slot->offered - answered : 0};
         (void)fprintf(out, "<tr><td>%s</td><td>%s</td>", phase->name, run->local.plan.regions[region]);
         hr_page_numbers(numbers, 4, out);
-        (void)fputs("<td></td><td></td></tr>", out);
+        (void)fputs(has_cap(run) ? "<td></td><td></td></tr>" : "</tr>", out);
         for (uint32_t i = 0; i < 4; i++) {
             all[i] += numbers[i];
         }
@@ -195,7 +195,7 @@ static void put_phase(const struct hr_run *run, const struct hr_run_phase *phase
     const uint64_t cap[2] = {phase->bound, phase->admitted > phase->bound ? phase->admitted - phase->bound : 0};
     (void)fprintf(out, "<tr><td>%s</td><td><b>all</b></td>", phase->name);
     hr_page_numbers(all, 4, out);
-    hr_page_numbers(cap, 2, out);
+    hr_page_numbers(cap, has_cap(run) ? 2 : 0, out);
     (void)fputs("</tr>", out);
 }
 
@@ -206,7 +206,7 @@ static void put_phases(const struct hr_run *run, FILE *out)
     const char *names[HR_RUN_PHASES_MAX];
     struct hr_histogram latency[HR_RUN_PHASES_MAX];
     (void)fputs("<h2>By phase and region</h2>", out);
-    hr_page_table("phases", columns, sizeof(columns) / sizeof(columns[0]), out);
+    hr_page_table("phases", columns, has_cap(run) ? 8 : 6, out);
     for (uint32_t i = 0; i < run->phase_count; i++) {
         names[i] = run->phases[i].name;
         latency[i] = *run->phases[i].latency;
@@ -243,10 +243,11 @@ void hr_run_print_html(const struct hr_run *run, FILE *out)
     find_faults(&page);
     put_head(&page, out);
     put_checks(run, out);
+    hr_comparison_print_html(hr_run_comparison(run), out);
     put_timeline(&page, out);
     put_phases(run, out);
     put_faults(&page, out);
-    (void)fputs("<h2>Again</h2><pre id=\"command\">", out);
+    (void)fputs("<h2>Reproduce</h2><pre id=\"command\">", out);
     hr_page_text(hr_span_of(run->command), out);
     (void)fputs("</pre>", out);
     hr_page_end(out);

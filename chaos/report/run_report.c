@@ -33,25 +33,44 @@ static void print_phase(const struct hr_run *run, const struct hr_run_phase *pha
         (void)printf("%-8s %-8s %9u %9u %9u %9u\n", phase->name, run->local.plan.regions[region], slot->offered,
                      slot->admitted, slot->denied, lost(slot));
     }
+    if (run->scenario.customers.count > 0) {
+        return;
+    }
     unsigned long long over = phase->admitted > phase->bound ? phase->admitted - phase->bound : 0;
     (void)printf("%-8s %-8s %9s %9llu %31s%llu, overshoot %llu\n", phase->name, "all", "",
                  (unsigned long long)phase->admitted, "cap ", (unsigned long long)phase->bound, over);
 }
 
-void hr_run_print(const struct hr_run *run)
+void hr_run_print_limit(const struct hr_run *run, FILE *out)
 {
     const struct hr_scenario *scenario = &run->scenario;
-    (void)printf("\n%s: %s\ncap %llu/s, burst %llu, over %u regions; %llu/s asked in each\n\n", scenario->name,
-                 scenario->about, (unsigned long long)scenario->cap_per_second, (unsigned long long)scenario->burst,
-                 run->local.plan.region_count, (unsigned long long)scenario->load_per_second);
+    const struct hr_scenario_customers *customers = &scenario->customers;
+    if (customers->count > 0) {
+        (void)fprintf(out, "%s global limit for each of %u customers: burst %llu, sustained rate %s",
+                      customers->is_strict ? "strict" : "loose", customers->count, (unsigned long long)customers->burst,
+                      customers->rate_text);
+    } else {
+        (void)fprintf(out, "strict global cap: burst %llu, sustained rate %llu/s", (unsigned long long)scenario->burst,
+                      (unsigned long long)scenario->cap_per_second);
+    }
+    (void)fprintf(out, "; load %llu/s per region", (unsigned long long)scenario->load_per_second);
+}
+
+void hr_run_print(const struct hr_run *run)
+{
+    (void)printf("\n%s: %s\n", run->scenario.name, run->scenario.about);
+    hr_run_print_limit(run, stdout);
+    (void)fputs("\n\n", stdout);
     (void)printf("%-8s %-8s %9s %9s %9s %9s\n", "phase", "region", "offered", "admitted", "denied", "no answer");
     for (uint32_t i = 0; i < run->phase_count; i++) {
         print_phase(run, &run->phases[i]);
     }
-    (void)printf("\n%-10s %-34s %-26s %s\n", "check", "bound", "measured", "verdict");
+    (void)putchar('\n');
+    hr_comparison_print(hr_run_comparison(run), stdout);
+    (void)printf("\n%-16s %-34s %-26s %s\n", "check", "bound", "measured", "verdict");
     for (uint32_t i = 0; i < run->check_count; i++) {
         const struct hr_run_check *check = &run->checks[i];
-        (void)printf("%-10s %-34s %-26s %s\n", check->name, check->bound, check->measured,
+        (void)printf("%-16s %-34s %-26s %s\n", check->name, check->bound, check->measured,
                      check->is_held ? "held" : "VIOLATED");
     }
 }
@@ -68,9 +87,13 @@ static void print_phase_json(const struct hr_run *run, const struct hr_run_phase
                      slot->denied, lost(slot), slot->degraded);
     }
     const struct hr_histogram *latency = phase->latency;
-    (void)printf("],\"admitted\":%llu,\"cap\":%llu,\"latency_us\":{\"count\":%llu,\"p50\":%llu,\"p99\":%llu,"
+    (void)printf("],\"admitted\":%llu", (unsigned long long)phase->admitted);
+    if (run->scenario.customers.count == 0) {
+        (void)printf(",\"cap\":%llu", (unsigned long long)phase->bound);
+    }
+    (void)printf(",\"latency_us\":{\"count\":%llu,\"p50\":%llu,\"p99\":%llu,"
                  "\"p999\":%llu,\"max\":%llu}}",
-                 (unsigned long long)phase->admitted, (unsigned long long)phase->bound,
+
                  (unsigned long long)latency->count, (unsigned long long)hr_histogram_quantile(latency, 500) / 1000,
                  (unsigned long long)hr_histogram_quantile(latency, 990) / 1000,
                  (unsigned long long)hr_histogram_quantile(latency, 999) / 1000,
@@ -89,7 +112,9 @@ void hr_run_print_json(const struct hr_run *run)
         (void)fputs(i == 0 ? "" : ",", stdout);
         print_phase_json(run, &run->phases[i]);
     }
-    (void)fputs("],\"checks\":[", stdout);
+    (void)fputs("],", stdout);
+    hr_comparison_print_json(hr_run_comparison(run), stdout);
+    (void)fputs(",\"checks\":[", stdout);
     for (uint32_t i = 0; i < run->check_count; i++) {
         const struct hr_run_check *check = &run->checks[i];
         has_held = has_held && check->is_held;

@@ -103,6 +103,7 @@ def check_page(page, run):
 
 
 def check_run_page(page, run):
+    check_comparison(page, run["central"])
     assert page.texts["verdict"] == ("Everything held" if run["held"] else "Violated"), page.texts
     assert page.texts["command"] == run["command"], page.texts
     assert [(row[0], row[1] == "held", row[2], row[3]) for row in page.tables["checks"][1:]] == \

@@ -73,6 +73,25 @@ static void the_cap_holds_up_to_its_bound_and_not_beyond(void **state)
     assert_string_equal(judge("cap")->measured, "1053, overshoot 1");
 }
 
+static void wrong_decisions_are_tolerated_up_to_the_expected_part(void **state)
+{
+    struct hr_comparison *comparison = run.central.comparison;
+    (void)state;
+    run.scenario.customers.count = 100;
+    run.scenario.wrongly_admitted = (struct hr_scenario_tolerance){true, 50000};
+    run.scenario.wrongly_denied = (struct hr_scenario_tolerance){true, 0};
+    comparison[HR_RUN_FAULTS] =
+        (struct hr_comparison){.central_admitted = 1000, .wrongly_admitted = 50, .denied_under_85 = 9};
+    assert_true(judge("wrongly_admitted")->is_held);
+    assert_true(judge("wrongly_denied")->is_held);
+    assert_true(judge("denied_under_85")->is_held);
+    comparison[HR_RUN_CALM] = (struct hr_comparison){.wrongly_admitted = 1, .wrongly_denied = 1, .denied_under_85 = 1};
+    assert_false(judge("wrongly_admitted")->is_held);
+    assert_false(judge("wrongly_denied")->is_held);
+    assert_false(judge("denied_under_85")->is_held);
+    assert_string_equal(judge("wrongly_admitted")->measured, "5.10 %");
+}
+
 static void an_answer_that_comes_late_is_within_a_longer_time(void **state)
 {
     (void)state;
@@ -259,6 +278,7 @@ static void a_process_that_ends_by_itself_is_a_violation(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(wrong_decisions_are_tolerated_up_to_the_expected_part, set_up),
         cmocka_unit_test_setup(the_cap_holds_up_to_its_bound_and_not_beyond, set_up),
         cmocka_unit_test_setup(an_answer_that_comes_late_is_within_a_longer_time, set_up),
         cmocka_unit_test_setup(a_kill_may_have_forgotten_what_its_region_admitted_just_before, set_up),

@@ -94,6 +94,10 @@ static void a_mistake_is_refused_at_its_place(void **state)
     } rows[] = {
         {"nmae: x\n", "nmae", "s.yaml:1:1"},
         {"lasts: 0s\n", "lasts must be 1s or more", "s.yaml:1:1"},
+        {"customers: {count: 49}\n", "count must be 50 or more", "s.yaml:1:20"},
+        {"customers: {rate: <b>}\n", "rate must be a rate such as 100/m", "s.yaml:1:19"},
+        {"customers: {}\ncap: {rate: 1/s}\n", "`customers` replaces `cap`", "s.yaml:1:12"},
+        {"customers: {}\nfaults: [{kill: us-owner}]\n", "every node is an owner", "s.yaml:2:17"},
         {"lasts: 2h\n", "lasts must be a duration such as 500ms or 30s, 1h at most", "s.yaml:1:8"},
         {"load: 100/m\n", "load must be a rate such as 900/s", "s.yaml:1:7"},
         {"load: 200k/s\n", "load must be a rate such as 900/s", "s.yaml:1:7"},
