@@ -31,6 +31,7 @@ static const char help[] =
     "  --hours H        the same in hours\n"
     "  --limits FILE    the limits file (default: one limit of each algorithm)\n"
     "  --caps           use built-in limits with strict global caps\n"
+    "  --loose          use built-in limits with loose global caps\n"
     "  --workload NAME  mixed (default): any key in any region, with varying costs\n"
     "                   customers: 90 % stay in one region, 8 % roam, 2 % abuse all regions\n"
     "  --workers N      workers per node, 1 to 8 (default 1)\n"
@@ -58,6 +59,14 @@ static const char help[] =
 
 #define ROUTE_DRAWN 101
 
+struct builtin {
+    const char *option, *name;
+    const struct hr_span *text;
+};
+static const struct builtin builtin_regional = {NULL, "built in", &hr_limits_builtin};
+static const struct builtin builtin_strict = {"--caps", "built in, with global caps", &hr_limits_builtin_caps};
+static const struct builtin builtin_loose = {"--loose", "built in, with loose caps", &hr_limits_builtin_loose};
+
 /* 0 where it was not given, but for route. */
 struct wishes {
     uint64_t seed, seeds;
@@ -66,7 +75,8 @@ struct wishes {
     uint64_t lasts_ns, flush_ns;
     uint32_t strikes;
     const char *limits_path, *schedule_path, *report_path;
-    bool json, no_shrink, caps, has_customers;
+    const struct builtin *builtin; /* the limits without a file */
+    bool json, no_shrink, has_customers;
     const char *faults; /* as given */
 };
 
@@ -147,6 +157,7 @@ enum {
     LASTS,
     LIMITS,
     CAPS,
+    LOOSE,
     WORKLOAD,
     SCHEDULE,
     FAULTS,
@@ -179,7 +190,8 @@ static bool take_option(struct wishes *wishes, int option)
         wishes->limits_path = optarg;
         return true;
     case CAPS:
-        wishes->caps = true;
+    case LOOSE:
+        wishes->builtin = option == CAPS ? &builtin_strict : &builtin_loose;
         return true;
     case WORKLOAD:
         wishes->has_customers = strcmp(optarg, "customers") == 0;
@@ -242,6 +254,7 @@ static bool parse_arguments(int argc, char **argv, struct wishes *wishes, int *r
         {"workers", required_argument, NULL, WORKERS},
         {"route", required_argument, NULL, ROUTE},
         {"workload", required_argument, NULL, WORKLOAD},
+        {"loose", no_argument, NULL, LOOSE},
         HR_OPTIONS_COMMON,
     };
     int option, index = 0;
@@ -338,7 +351,7 @@ static void write_command(const struct run *run, const struct hr_sim_options *op
                    options->rps, options->keys, options->flush_interval_ns / HR_NS_PER_MS, options->workers,
                    options->route_percent);
     append_option(text, bytes, "--limits ", wishes->limits_path);
-    append_option(text, bytes, "--caps", wishes->limits_path == NULL && wishes->caps ? "" : NULL);
+    append_option(text, bytes, "", wishes->limits_path == NULL ? wishes->builtin->option : NULL);
     append_option(text, bytes, "--workload ", wishes->has_customers ? "customers" : NULL);
     append_option(text, bytes, "--faults ", wishes->faults);
     append_option(text, bytes, "--schedule ", wishes->schedule_path);
@@ -396,8 +409,7 @@ static bool run_seed(struct run *run, uint64_t seed, bool is_last)
         make_schedule(run, &options, &schedule) && hr_sim_run(&options, &schedule, false, &outcome, &run->problem);
     if (is_good) {
         write_command(run, &options, command, sizeof(command));
-        const char *built_in = run->wishes.caps ? "built in, with global caps" : "built in";
-        const char *limits = run->wishes.limits_path == NULL ? built_in : run->wishes.limits_path;
+        const char *limits = run->wishes.limits_path == NULL ? run->wishes.builtin->name : run->wishes.limits_path;
         const struct hr_sim_told told = {&options, &schedule, &outcome, limits, command};
         is_good = tell(run, &told, is_last);
         hr_sim_outcome_deinit(&outcome);
@@ -412,8 +424,7 @@ static bool open_inputs(struct run *run)
 {
     const struct wishes *wishes = &run->wishes;
     run->limits = wishes->limits_path == NULL
-                      ? hr_limits_file_parse(wishes->caps ? hr_limits_builtin_caps : hr_limits_builtin,
-                                             "built-in limits", &run->problem)
+                      ? hr_limits_file_parse(*wishes->builtin->text, "built-in limits", &run->problem)
                       : hr_limits_file_load(wishes->limits_path, &run->problem);
     if (run->limits == NULL || wishes->schedule_path == NULL) {
         return run->limits != NULL;
@@ -448,7 +459,11 @@ static void print_sum(const struct run *run)
 
 int hr_chaos_sim(int argc, char **argv)
 {
-    struct run run = {.wishes = {.seed = 1, .seeds = 1, .route = ROUTE_DRAWN, .strikes = (1U << HR_STRIKE_COUNT) - 1}};
+    struct run run = {.wishes = {.seed = 1,
+                                 .seeds = 1,
+                                 .builtin = &builtin_regional,
+                                 .route = ROUTE_DRAWN,
+                                 .strikes = (1U << HR_STRIKE_COUNT) - 1}};
     int status = HR_EXIT_DONE;
     if (!parse_arguments(argc, argv, &run.wishes, &status)) {
         return status;

@@ -188,7 +188,7 @@ static const struct hr_limit *limit_of(const struct hr_bounds *bounds, uint32_t 
 
 static bool is_capped(const struct hr_bounds *bounds, const struct hr_limit *limit)
 {
-    return limit->scope == HR_SCOPE_GLOBAL && bounds->config.regions > 1;
+    return hr_limit_is_strict(limit) && bounds->config.regions > 1;
 }
 
 /* --- memory --- */
@@ -771,6 +771,9 @@ static bool had_room(struct hr_bounds *bounds, const struct hr_bounds_query *que
     bool has_share = is_capped(bounds, &bounds->config.universe->limits->limits[touch->limit]);
     const struct hr_rule *rule = has_share ? &bounds->reserve[touch->limit] : &bounds->high[touch->limit];
     struct hr_model *model = has_share ? &bound->kept : &bound->high;
+    if (hr_limit_is_loose(limit_of(bounds, touch->counter)) && bounds->config.regions > 1) {
+        return false; /* that depends on the other regions: loose.h checks it */
+    }
     if (rule->capacity == 0 || !is_known(region, rule, query->sent) || bound->freed_at >= query->sent) {
         return false;
     }

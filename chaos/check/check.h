@@ -38,7 +38,9 @@
     X(FACTS, "facts-agree", "replicated entries never revert, and reach every node after the faults")               \
     X(CAP, "cap-holds", "all regions together never exceed a strict cap, in any interval")                          \
     X(RESERVE, "reserve-serves", "a healthy region can always use its reserve of a strict cap")                     \
-    X(HEALS, "heals", "after the faults, every node answers and every counter matches its model")
+    X(HEALS, "heals", "after the faults, every node answers and every counter matches its model")                   \
+    X(LOOSE_BOUND, "loose-bounded", "a loose cap is exceeded by no more than its stated bound: no usage is lost")   \
+    X(LOOSE_SERVES, "loose-serves", "a loose cap that has room admits: no usage is counted twice")
 
 enum hr_check {
 #define X(check, name, text) HR_CHECK_##check,

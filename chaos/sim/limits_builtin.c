@@ -29,5 +29,19 @@ static const char text_with_caps[] =
     "  - {name: route-rps, key: [route], when: {route: [payments.read, payments.write]},\n"
     "     algorithm: gcra, rate: 40/s, burst: 80, durability: reserved}\n";
 
+#define LOOSE "key: [customer], scope: global, cap: loose}\n"
+
+static const char text_loose[] =
+    "limits:\n"
+    "  - {name: rate, algorithm: token_bucket, rate: 5/s, burst: 100, " LOOSE
+    "  - {name: day, algorithm: quota, quota: 1000/day, durability: periodic, " LOOSE
+    "  - {name: month, when: {plan: metered}, algorithm: quota, quota: 400/month, " LOOSE
+    "  - {name: fixed, when: {plan: free}, algorithm: fixed_window, rate: 150/m, " LOOSE
+    "  - {name: sliding, when: {plan: team}, algorithm: sliding_window, rate: 150/m, " LOOSE
+    "  - {name: log, when: {plan: trial}, algorithm: sliding_log, rate: 50 per 20s, " LOOSE
+    "  - {name: jobs, when: {plan: batch}, algorithm: concurrency, slots: 30, ttl: 10s, " LOOSE
+    "  - {name: whole, when: {plan: pro}, algorithm: gcra, rate: 100/m, on_partition: whole, " LOOSE;
+
+const struct hr_span hr_limits_builtin_loose = {text_loose, sizeof(text_loose) - 1};
 const struct hr_span hr_limits_builtin = {text, sizeof(text) - 1};
 const struct hr_span hr_limits_builtin_caps = {text_with_caps, sizeof(text_with_caps) - 1};

@@ -12,4 +12,7 @@ extern const struct hr_span hr_limits_builtin;
 /* Global caps, and a few limits of each region beside them. */
 extern const struct hr_span hr_limits_builtin_caps;
 
+/* Loose global caps per customer, one of each family of algorithms. */
+extern const struct hr_span hr_limits_builtin_loose;
+
 #endif

@@ -453,6 +453,7 @@ static enum hr_err init(struct hr_sim *sim, struct hr_problem *problem)
     init_members(sim);
     name_members(sim);
     enum hr_err err = init_timelines(sim);
+    err = err != HR_OK ? err : hr_sim_loose_init(sim);
     err = err != HR_OK ? err : hr_sim_clients_init(sim);
     return err != HR_OK ? err : hr_sim_faults_init(sim);
 }
@@ -466,6 +467,7 @@ static void deinit(struct hr_sim *sim)
         hr_sim_disk_deinit(&sim->members[i].disk);
     }
     hr_sim_clients_deinit(sim);
+    hr_loose_checker_free(sim->loose.checker);
     hr_bounds_free(sim->bounds);
     hr_checker_free(sim->checker);
     hr_key_space_free(sim->universe);

@@ -76,6 +76,7 @@ static void note_lost(struct hr_sim *sim, const struct hr_sim_query *ask)
 {
     if (costs(sim, ask) && ask->served_at > 0) {
         const struct hr_bounds_query query = query_of(sim, ask);
+        hr_sim_loose_note(sim, HR_LOOSE_LOST, &query);
         enum hr_err err = hr_bounds_lose(sim->bounds, &query);
         sim->err = sim->err != HR_OK ? sim->err : err;
     }
@@ -345,15 +346,18 @@ static void judge_in_cluster(struct hr_sim *sim, const struct hr_sim_query *ask,
         return;
     }
     if (ask->is_look) {
+        hr_sim_loose_note(sim, HR_LOOSE_PEEKED, &query);
         hr_bounds_look(sim->bounds, &query, &sim->told, ask->check);
         return;
     }
     learn_route(sim, ask);
     note_latency(sim, ask);
     if (ask->id != 0 && is_repeat_in_cluster(sim, ask, result)) {
+        hr_sim_loose_note(sim, HR_LOOSE_REPEATED, &query);
         hr_bounds_repeat(sim->bounds, &query);
         return;
     }
+    hr_sim_loose_note(sim, HR_LOOSE_DECIDED, &query);
     enum hr_err err = hr_bounds_answer(sim->bounds, &query, &sim->told);
     sim->err = sim->err != HR_OK ? sim->err : err;
     count_decision(sim, ask);
@@ -520,8 +524,12 @@ static void note_sent(struct hr_sim *sim, struct hr_sim_query *ask)
     }
     const struct hr_bounds_query query = query_of(sim, ask);
     if (ask->is_release) {
+        if (sim->loose.checker != NULL) {
+            hr_loose_checker_release(sim->loose.checker, query.shape, ask->lease);
+        }
         ask->is_surely_there = hr_bounds_release(sim->bounds, &query, ask->lease);
     } else if (!ask->is_look) {
+        hr_sim_loose_note(sim, HR_LOOSE_SENT, &query);
         hr_bounds_ask(sim->bounds, &query);
     }
 }

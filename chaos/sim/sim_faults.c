@@ -221,6 +221,7 @@ static bool is_of_links(enum hr_strike strike)
 static void note_regions(struct hr_sim *sim)
 {
     sim->struck_at = sim->at;
+    hr_sim_loose_watch(sim);
     for (uint32_t i = 0; sim->bounds != NULL && i < sim->options->shape.regions; i++) {
         hr_sim_watch_region(sim, i);
     }

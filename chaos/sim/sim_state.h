@@ -4,6 +4,7 @@
 #define HR_CHAOS_SIM_SIM_STATE_H
 
 #include "chaos/check/bounds.h"
+#include "chaos/check/loose.h"
 #include "chaos/sim/load.h"
 #include "chaos/sim/node.h"
 #include "chaos/sim/routes.h"
@@ -105,6 +106,19 @@ struct hr_sim_member {
 
 #define HR_SIM_IDS 8192 /* first answers that are remembered: a power of two */
 
+struct hr_sim_loose {
+    struct hr_loose_checker *checker; /* NULL: no loose cap is shared between regions */
+    struct hr_loose_condition condition;
+    uint32_t cuts;      /* between whole regions */
+    hr_ns cut_at;       /* when the latest of them began */
+    hr_ns disturbed_at; /* when anything else could last hold up a report */
+    struct hr_sim_loose_region {
+        struct hr_bounds_marks marks;
+        uint32_t faults;
+        bool had_fault, is_wide; /* in this outage: a fault; faults of several nodes */
+    } regions[HR_SIM_REGIONS_MAX];
+};
+
 struct hr_sim {
     const struct hr_sim_options *options;
     const struct hr_schedule *schedule;
@@ -114,6 +128,7 @@ struct hr_sim {
     uint32_t node_count;
     struct hr_sim_member *members;
     struct hr_key_space *universe;
+    struct hr_sim_loose loose;
     struct hr_central *central;
     struct hr_checker *checker;
     struct hr_bounds *bounds; /* NULL: each node is alone, and the checker knows exactly */
@@ -203,6 +218,11 @@ void hr_sim_watch_asks(struct hr_sim *sim);
 /* sim_central.c: the decision is in sim->told */
 void hr_sim_compare(struct hr_sim *sim, const struct hr_sim_query *ask);
 void hr_sim_compare_release(struct hr_sim *sim, const struct hr_sim_query *ask);
+
+/* sim_loose.c: these do nothing without a loose cap */
+HR_MUST enum hr_err hr_sim_loose_init(struct hr_sim *sim);
+void hr_sim_loose_watch(struct hr_sim *sim);
+void hr_sim_loose_note(struct hr_sim *sim, enum hr_loose_event event, const struct hr_bounds_query *query);
 
 /* sim_watch.c: what a cluster's nodes know of each other */
 void hr_sim_watch(struct hr_sim *sim);

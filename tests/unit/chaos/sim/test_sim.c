@@ -86,7 +86,7 @@ static void the_same_options_give_the_same_trace_and_another_seed_another(void *
 
 static bool is_of_clusters(enum hr_check check)
 {
-    return check >= HR_CHECK_DEGRADED && check <= HR_CHECK_RESERVE;
+    return check >= HR_CHECK_DEGRADED && check != HR_CHECK_HEALS;
 }
 
 static void calm_nodes_lose_nothing_and_every_invariant_is_asked(void **state)
@@ -166,7 +166,7 @@ static void a_calm_region_loses_nothing_and_every_invariant_is_asked(void **stat
     assert_int_equal(outcome.counts.lost + outcome.counts.crashes, 0);
     assert_true(outcome.net.delivered > 1000);
     for (enum hr_check check = 0; check < HR_CHECK_COUNT; check++) {
-        bool is_of_caps = check == HR_CHECK_CAP || check == HR_CHECK_RESERVE;
+        bool is_of_caps = check == HR_CHECK_CAP || check == HR_CHECK_RESERVE || check >= HR_CHECK_LOOSE_BOUND;
         if (outcome.verdicts[check].checked == 0 && check != HR_CHECK_CLOCKS && !is_of_caps) {
             fail_msg("%s was never checked", hr_check_forms[check].name);
         }

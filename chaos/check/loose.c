@@ -1,0 +1,484 @@
+#include "chaos/check/loose.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "chaos/check/model.h"
+#include "chaos/world/place.h"
+#include "region/routing/router.h"
+
+/* A slower answer does not show when it was decided, and is not checked. */
+#define ANSWER_NS (50 * HR_NS_PER_MS)
+#define TICK_NS (100 * HR_NS_PER_MS)
+#define DELAY_NS (200 * HR_NS_PER_MS) /* the slowest healthy link, with its jitter */
+#define SKEW_NS (15 * HR_NS_PER_S)    /* between clocks that were never stepped */
+
+#define NO_LEASE ((struct hr_id128){0, 0})
+
+/* Usage is IN_TRANSIT until an urgent report must have arrived, and UNREPORTED until a periodic one must have. */
+enum age { IN_TRANSIT, UNREPORTED, AGE_COUNT };
+static const hr_ns age_ns[AGE_COUNT] = {TICK_NS + DELAY_NS + ANSWER_NS,
+                                        5 * HR_NS_PER_S + TICK_NS + DELAY_NS + ANSWER_NS};
+
+struct usage {
+    struct usage *next;
+    hr_ns at;
+    uint32_t counter, region;
+    uint64_t certain, possible;
+    uint64_t held; /* by a request that another limit denied: it is given back, but may be reported first */
+};
+
+struct recent {
+    uint64_t certain[HR_SIM_REGIONS_MAX], possible, held;
+};
+
+/* Usage during the current outage, and what was unreported when it began. */
+struct outage {
+    uint64_t certain, possible;
+    uint64_t unheard; /* of `certain`: other regions may neither know nor presume it */
+    uint64_t late;    /* of `possible`: other regions may book it at any time */
+};
+
+struct counter {
+    const struct hr_limit *limit; /* NULL: not loose */
+    struct hr_rule certain_rule, possible_rule;
+    struct hr_model certain, possible;
+    int64_t period;   /* that `certain` counts, for windows and quotas */
+    uint64_t pending; /* sent, and not answered yet */
+    uint64_t cost_max;
+    struct recent recent[AGE_COUNT];
+    struct outage outage;
+};
+
+struct hr_loose_checker {
+    struct hr_checker *checker;
+    uint32_t regions, counter_count;
+    struct hr_loose_condition condition;
+    bool was_stepped;
+    hr_ns at;
+    struct usage *oldest[AGE_COUNT], *newest; /* one list, in the order of time */
+    enum hr_err err;
+    struct counter counters[];
+};
+
+static uint64_t min(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* --- models --- */
+
+static bool is_bucket(const struct counter *counter)
+{
+    enum hr_algorithm algorithm = counter->limit->rule.algorithm;
+    return algorithm == HR_TOKEN_BUCKET || algorithm == HR_GCRA || algorithm == HR_LEAKY_BUCKET;
+}
+
+static bool is_window(const struct counter *counter)
+{
+    return counter->limit->rule.algorithm == HR_FIXED_WINDOW || counter->limit->rule.algorithm == HR_SLIDING_WINDOW;
+}
+
+static bool is_quota(const struct counter *counter)
+{
+    return counter->limit->rule.algorithm == HR_QUOTA;
+}
+
+static bool has_periods(const struct counter *counter)
+{
+    return is_window(counter) || is_quota(counter);
+}
+
+/* A total is a bucket that never drains. Usage that expires is a log, long enough for every clock and a late report. */
+static void init_counter(struct counter *counter, const struct hr_limit *limit)
+{
+    const struct hr_rule *rule = &limit->rule;
+    uint64_t lasts_ns = rule->ttl_ns + rule->period_ns * (rule->algorithm == HR_SLIDING_WINDOW ? 2 : 1);
+    const struct hr_rule total = {.algorithm = HR_TOKEN_BUCKET, .capacity = rule->capacity, .period_ns = 1};
+    const struct hr_rule log = {
+        .algorithm = HR_SLIDING_LOG, .capacity = rule->capacity, .period_ns = lasts_ns + SKEW_NS};
+    counter->limit = limit;
+    counter->certain_rule = has_periods(counter) ? total : *rule;
+    counter->possible_rule = is_bucket(counter) ? *rule : is_quota(counter) ? total : log;
+}
+
+/* The nodes' clocks run at most 1000 ppm fast or slow. */
+static struct hr_now fast_clock(hr_ns at)
+{
+    return (struct hr_now){.steady = at + at / 1000};
+}
+
+static struct hr_now slow_clock(hr_ns at)
+{
+    return (struct hr_now){.steady = at - at / 1000};
+}
+
+static int64_t period_at(const struct counter *counter, hr_ns clock)
+{
+    const struct hr_rule *rule = &counter->limit->rule;
+    return is_quota(counter) ? hr_period_at(rule->zone, rule->unit, clock / HR_NS_PER_S).number
+                             : clock / (hr_ns)rule->period_ns;
+}
+
+/* False: the nodes may disagree on the period of a request sent at that time. */
+static bool advance_certain(const struct hr_loose_checker *loose, struct counter *counter, hr_ns sent)
+{
+    if (!has_periods(counter)) {
+        hr_model_advance(&counter->certain, &counter->certain_rule, fast_clock(loose->at));
+        return true;
+    }
+    int64_t period = period_at(counter, loose->condition.clock_max);
+    if (period != counter->period) {
+        counter->period = period;
+        hr_model_deinit(&counter->certain, &counter->certain_rule);
+    }
+    return period == period_at(counter, loose->condition.clock_min - (loose->at - sent));
+}
+
+static uint64_t presumption(const struct hr_loose_checker *loose, const struct counter *counter)
+{
+    bool presumes = loose->condition.links != HR_LOOSE_CONNECTED && counter->limit->on_partition == HR_PARTITION_SHARE;
+    return presumes ? loose->regions : 1;
+}
+
+/* Usage starts to drain from another region's bucket only when it is booked there. */
+static void advance_possible(const struct hr_loose_checker *loose, struct counter *counter)
+{
+    const struct hr_rule *rule = &counter->possible_rule;
+    hr_model_advance(&counter->possible, rule, slow_clock(loose->at));
+    if (is_bucket(counter)) {
+        uint64_t unbooked = counter->recent[IN_TRANSIT].possible +
+                            min(counter->recent[UNREPORTED].possible, rule->capacity / 8) + counter->outage.late;
+        struct hr_u128 debt = hr_u128_mul(unbooked * presumption(loose, counter), rule->period_ns);
+        if (hr_u128_le(counter->possible.bucket.debt, debt)) {
+            counter->possible.bucket.debt = debt;
+        }
+    }
+}
+
+static void keep_error(struct hr_loose_checker *loose, enum hr_err err)
+{
+    loose->err = loose->err != HR_OK ? loose->err : err;
+}
+
+static void charge_possible(struct hr_loose_checker *loose, struct counter *counter, uint64_t cost)
+{
+    advance_possible(loose, counter);
+    keep_error(loose,
+               hr_model_charge(&counter->possible, &counter->possible_rule, cost, slow_clock(loose->at), NO_LEASE));
+}
+
+/* --- recent usage --- */
+
+static void add_to_outage(const struct hr_loose_checker *loose, struct counter *counter, const struct usage *usage)
+{
+    bool is_presumed = loose->condition.links == HR_LOOSE_CUT && counter->limit->on_partition == HR_PARTITION_SHARE;
+    counter->outage.certain += usage->certain;
+    counter->outage.possible += usage->possible;
+    counter->outage.unheard += is_presumed ? 0 : usage->certain;
+    counter->outage.late += is_presumed ? 0 : usage->possible;
+}
+
+static void add_usage(struct hr_loose_checker *loose, const struct usage *usage)
+{
+    struct counter *counter = &loose->counters[usage->counter];
+    struct usage *added = malloc(sizeof(*added));
+    if (added == NULL) {
+        keep_error(loose, HR_E_MEMORY);
+        return;
+    }
+    *added = *usage;
+    added->at = loose->at;
+    charge_possible(loose, counter, usage->possible * presumption(loose, counter));
+    if (loose->condition.links != HR_LOOSE_CONNECTED) {
+        add_to_outage(loose, counter, usage);
+    }
+    if (loose->oldest[UNREPORTED] != NULL) {
+        loose->newest->next = added;
+    }
+    loose->newest = added;
+    for (enum age age = 0; age < AGE_COUNT; age++) {
+        loose->oldest[age] = loose->oldest[age] != NULL ? loose->oldest[age] : added;
+        counter->recent[age].certain[usage->region] += usage->certain;
+        counter->recent[age].possible += usage->possible;
+        counter->recent[age].held += usage->held;
+    }
+}
+
+static void expire(struct hr_loose_checker *loose, enum age age)
+{
+    while (loose->oldest[age] != NULL && loose->oldest[age]->at + age_ns[age] < loose->at) {
+        struct usage *usage = loose->oldest[age];
+        struct counter *counter = &loose->counters[usage->counter];
+        advance_possible(loose, counter);
+        counter->recent[age].certain[usage->region] -= usage->certain;
+        counter->recent[age].possible -= usage->possible;
+        counter->recent[age].held -= usage->held;
+        loose->oldest[age] = usage->next;
+        if (age == UNREPORTED) {
+            free(usage);
+        }
+    }
+}
+
+/* --- outages --- */
+
+static bool may_be_forgotten(const struct hr_loose_checker *loose, const struct counter *counter)
+{
+    return loose->condition.may_lose_all || (loose->condition.failovers > 0 && counter->limit->durability == HR_MEMORY);
+}
+
+static void begin_outage(struct hr_loose_checker *loose)
+{
+    for (const struct usage *usage = loose->oldest[UNREPORTED]; usage != NULL; usage = usage->next) {
+        struct counter *counter = &loose->counters[usage->counter];
+        charge_possible(loose, counter, usage->possible * (presumption(loose, counter) - 1));
+        add_to_outage(loose, counter, usage);
+    }
+}
+
+static void end_outage(struct hr_loose_checker *loose, struct counter *counter)
+{
+    if (!has_periods(counter) || may_be_forgotten(loose, counter)) {
+        hr_model_deinit(&counter->certain, &counter->certain_rule);
+    } else if (loose->condition.failovers > 0 && counter->limit->durability == HR_PERIODIC) {
+        hr_model_forgive(&counter->certain, &counter->certain_rule, counter->outage.certain, NO_LEASE);
+    }
+    advance_possible(loose, counter);
+    if (is_quota(counter)) {
+        uint64_t presumed = counter->outage.possible * (presumption(loose, counter) - 1);
+        hr_model_forgive(&counter->possible, &counter->possible_rule, presumed, NO_LEASE);
+    } else if (!is_bucket(counter) && !is_window(counter)) {
+        charge_possible(loose, counter, counter->outage.possible);
+    }
+    counter->outage = (struct outage){0};
+}
+
+static void change_condition(struct hr_loose_checker *loose, uint32_t index, const struct hr_loose_condition *next)
+{
+    struct counter *counter = &loose->counters[index];
+    if (next->links == HR_LOOSE_CONNECTED) {
+        end_outage(loose, counter);
+        return;
+    }
+    if (loose->condition.links == HR_LOOSE_CUT) {
+        counter->outage.unheard = counter->outage.certain;
+    }
+    if (next->failovers > loose->condition.failovers && counter->limit->durability == HR_RESERVED) {
+        uint64_t chunk = counter->limit->rule.capacity / 8 + counter->cost_max; /* reserved ahead, and now charged */
+        add_usage(loose, &(struct usage){.counter = index,
+                                         .possible = chunk * (next->failovers - loose->condition.failovers)});
+    }
+}
+
+void hr_loose_checker_update(struct hr_loose_checker *loose, const struct hr_loose_condition *condition, hr_ns at)
+{
+    bool was_connected = loose->condition.links == HR_LOOSE_CONNECTED;
+    bool has_changed = condition->links != loose->condition.links || condition->failovers != loose->condition.failovers;
+    loose->at = at;
+    expire(loose, IN_TRANSIT);
+    expire(loose, UNREPORTED);
+    for (uint32_t i = 0; has_changed && i < loose->counter_count; i++) {
+        if (loose->counters[i].cost_max > 0) {
+            change_condition(loose, i, condition);
+        }
+    }
+    loose->condition = *condition;
+    loose->was_stepped |= condition->clock_max - condition->clock_min > SKEW_NS;
+    if (was_connected && condition->links != HR_LOOSE_CONNECTED) {
+        begin_outage(loose);
+    }
+}
+
+/* --- the invariants --- */
+
+static uint64_t refill(const struct counter *counter, hr_ns span)
+{
+    const struct hr_rule *rule = &counter->limit->rule;
+    return is_bucket(counter)
+               ? hr_u128_saturate(hr_u128_div_ceil(hr_u128_mul((uint64_t)span, rule->rate), rule->period_ns),
+                                  HR_COST_MAX)
+               : 0;
+}
+
+/* The stated bound: how much of the certain usage this region may not have counted. */
+static uint64_t overshoot_max(const struct hr_loose_checker *loose, const struct counter *counter, uint32_t region)
+{
+    bool is_cut = loose->condition.links == HR_LOOSE_CUT;
+    uint64_t threshold = counter->limit->rule.capacity / 8 / loose->regions;
+    uint64_t sum = counter->outage.unheard + refill(counter, TICK_NS + 2 * DELAY_NS);
+    for (uint32_t other = 0; other < loose->regions; other++) {
+        uint64_t in_transit = counter->recent[IN_TRANSIT].certain[other];
+        uint64_t unreported = counter->recent[UNREPORTED].certain[other] - in_transit;
+        if (other != region || is_cut) {
+            sum += in_transit + (is_bucket(counter) ? threshold : min(unreported, threshold));
+        }
+    }
+    return sum + (is_cut ? loose->regions * counter->cost_max : 0);
+}
+
+/* The region had room for `units`. */
+static void check_bounded(struct hr_loose_checker *loose, const struct hr_bounds_query *query, struct counter *counter,
+                          uint64_t units)
+{
+    if (query->at - query->sent > ANSWER_NS || !advance_certain(loose, counter, query->sent) ||
+        may_be_forgotten(loose, counter)) {
+        return;
+    }
+    const struct hr_limit *limit = counter->limit;
+    const struct hr_now now = fast_clock(query->at);
+    struct hr_rule rule = counter->certain_rule;
+    rule.capacity += overshoot_max(loose, counter, query->region);
+    hr_checker_note(
+        loose->checker, HR_CHECK_LOOSE_BOUND, hr_model_fits(&counter->certain, &rule, units, now), query->at,
+        "%.*s, counter %td: region %u had room for %" PRIu64 ", but at most %" PRIu64 " of %" PRIu64
+        " were left, including %" PRIu64 " of allowed overshoot",
+        (int)limit->name.bytes, limit->name.at, counter - loose->counters, query->region, units,
+        hr_model_remaining(&counter->certain, &rule, now), limit->rule.capacity, rule.capacity - limit->rule.capacity);
+}
+
+/* The region had no room for `units`. */
+static void check_serves(struct hr_loose_checker *loose, const struct hr_bounds_query *query, struct counter *counter,
+                         uint64_t units)
+{
+    if (query->at - query->sent > ANSWER_NS || (loose->was_stepped && is_window(counter))) {
+        return;
+    }
+    const struct hr_limit *limit = counter->limit;
+    uint64_t booked_late = is_bucket(counter) || has_periods(counter) ? 0 : counter->outage.possible;
+    uint64_t unsure =
+        (counter->pending + counter->recent[UNREPORTED].held + booked_late) * presumption(loose, counter) +
+        refill(counter, ANSWER_NS);
+    advance_possible(loose, counter);
+    uint64_t left = hr_model_remaining(&counter->possible, &counter->possible_rule, slow_clock(query->at));
+    hr_checker_note(loose->checker, HR_CHECK_LOOSE_SERVES, left < units + unsure, query->at,
+                    "%.*s, counter %td: region %u had no room for %" PRIu64 ", but at least %" PRIu64 " of %" PRIu64
+                    " were left",
+                    (int)limit->name.bytes, limit->name.at, counter - loose->counters, query->region, units,
+                    left - unsure, limit->rule.capacity);
+}
+
+/* --- events --- */
+
+/* A peek may have overtaken requests of its own region. In a cut, `remaining` says nothing about the other side. */
+static void note_peek(struct hr_loose_checker *loose, const struct hr_bounds_query *query, struct counter *counter,
+                      const struct hr_response_decision *decision)
+{
+    const struct hr_response_row *row = hr_decision_row(decision, counter->limit->name);
+    if (row == NULL || decision->degraded) {
+        return;
+    }
+    check_serves(loose, query, counter, row->remaining + 1);
+    if (loose->condition.links != HR_LOOSE_CUT) {
+        check_bounded(loose, query, counter,
+                      row->remaining - min(row->remaining, counter->recent[IN_TRANSIT].certain[query->region]));
+    }
+}
+
+/* A request that lost contact with an owner may be charged by that owner and again by whoever decided instead. */
+static void note_decision(struct hr_loose_checker *loose, const struct hr_bounds_query *query, uint32_t index,
+                          const struct hr_response_decision *decision)
+{
+    struct counter *counter = &loose->counters[index];
+    uint64_t cost = query->shape->cost;
+    bool was_retried = decision->degraded || query->at - query->sent >= HR_CALL_DEADLINE_NS - HR_NS_PER_MS;
+    struct usage usage = {.counter = index, .region = query->region, .possible = was_retried ? cost : 0};
+    if (decision->allowed) {
+        usage.possible += cost;
+    } else if (!decision->degraded && hr_span_equal(decision->decided_by, counter->limit->name)) {
+        check_serves(loose, query, counter, cost);
+    } else if (loose->condition.links == HR_LOOSE_UNRELIABLE) {
+        usage.possible += cost; /* a hold whose abort is lost stays charged */
+    } else {
+        usage.held = cost;
+    }
+    if (decision->allowed && !decision->degraded && advance_certain(loose, counter, query->sent)) {
+        check_bounded(loose, query, counter, cost);
+        usage.certain = cost;
+        keep_error(loose, hr_model_charge(&counter->certain, &counter->certain_rule, cost, fast_clock(query->sent),
+                                          hr_decision_lease(decision, counter->limit)));
+    }
+    add_usage(loose, &usage);
+}
+
+enum hr_err hr_loose_checker_note(struct hr_loose_checker *loose, enum hr_loose_event event,
+                                  const struct hr_bounds_query *query, const struct hr_response_decision *decision)
+{
+    uint64_t cost = query->shape->cost;
+    for (uint32_t i = 0; i < query->shape->touch_count; i++) {
+        uint32_t index = query->shape->touches[i].counter;
+        struct counter *counter = &loose->counters[index];
+        if (counter->limit == NULL) {
+            continue;
+        }
+        switch (event) {
+        case HR_LOOSE_SENT:
+            counter->pending += cost;
+            counter->cost_max = cost > counter->cost_max ? cost : counter->cost_max;
+            break;
+        case HR_LOOSE_DECIDED:
+            counter->pending -= cost;
+            note_decision(loose, query, index, decision);
+            break;
+        case HR_LOOSE_REPEATED:
+            counter->pending -= cost;
+            break;
+        case HR_LOOSE_LOST:
+            counter->pending -= cost;
+            add_usage(loose, &(struct usage){.counter = index, .possible = cost});
+            break;
+        case HR_LOOSE_PEEKED:
+            note_peek(loose, query, counter, decision);
+            break;
+        }
+    }
+    return loose->err;
+}
+
+void hr_loose_checker_release(struct hr_loose_checker *loose, const struct hr_shape *shape, struct hr_id128 lease)
+{
+    for (uint32_t i = 0; i < shape->touch_count; i++) {
+        struct counter *counter = &loose->counters[shape->touches[i].counter];
+        if (counter->certain_rule.algorithm == HR_CONCURRENCY) {
+            (void)hr_model_release(&counter->certain, lease);
+        }
+    }
+}
+
+/* --- life cycle --- */
+
+struct hr_loose_checker *hr_loose_checker_new(const struct hr_key_space *space, struct hr_checker *checker,
+                                              uint32_t regions)
+{
+    struct hr_loose_checker *loose = calloc(1, sizeof(*loose) + space->counter_count * sizeof(struct counter));
+    if (loose == NULL) {
+        return NULL;
+    }
+    loose->checker = checker;
+    loose->regions = regions;
+    loose->counter_count = space->counter_count;
+    for (uint32_t i = 0; i < space->counter_count; i++) {
+        const struct hr_limit *limit = &space->limits->limits[space->counter_limits[i]];
+        if (hr_limit_is_loose(limit)) {
+            init_counter(&loose->counters[i], limit);
+        }
+    }
+    return loose;
+}
+
+void hr_loose_checker_free(struct hr_loose_checker *loose)
+{
+    if (loose == NULL) {
+        return;
+    }
+    while (loose->oldest[UNREPORTED] != NULL) {
+        struct usage *usage = loose->oldest[UNREPORTED];
+        loose->oldest[UNREPORTED] = usage->next;
+        free(usage);
+    }
+    for (uint32_t i = 0; i < loose->counter_count; i++) {
+        hr_model_deinit(&loose->counters[i].certain, &loose->counters[i].certain_rule);
+        hr_model_deinit(&loose->counters[i].possible, &loose->counters[i].possible_rule);
+    }
+    free(loose);
+}

@@ -1,0 +1,61 @@
+/* The invariants of loose caps. Each counter has two models of the usage of all regions together (model.h):
+ *
+ *   certain   what owners admitted. A region must have counted it, except what other regions admitted in the last tick
+ *             and delay, and less than capacity / (8 x regions) from each of them for 5 s (`loose-bounded`).
+ *   possible  everything that may have been charged. No region may count more (`loose-serves`).
+ *
+ * Admissions, denials and the `remaining` of peeks are all checked, so usage that is lost or counted twice shows long
+ * before a limit is reached.
+ *
+ * During an outage, new usage may be unknown to other regions and may count once per region. The exception is a clean
+ * cut that the regions have noticed: with `on_partition: share` the overshoot must stop growing. After the outage,
+ * quotas and windows must again count everything that their durability keeps.
+ *
+ * Thread: one at a time. Memory: heap. Time: since the run began. */
+#ifndef HR_CHAOS_CHECK_LOOSE_H
+#define HR_CHAOS_CHECK_LOOSE_H
+
+#include "chaos/check/bounds.h"
+
+enum hr_loose_links {
+    HR_LOOSE_UNRELIABLE, /* start-up, or any fault that can hold up a report, and the recovery from it */
+    HR_LOOSE_CUT,        /* regions are healthy, and have noticed that they are cut off from each other */
+    HR_LOOSE_CONNECTED,
+};
+
+/* The state of the cluster. An outage lasts as long as links are not HR_LOOSE_CONNECTED. */
+struct hr_loose_condition {
+    enum hr_loose_links links;
+    uint32_t failovers; /* crashes and takeovers in this outage */
+    bool may_lose_all;  /* an owner and its standby may both have failed in this outage */
+    hr_ns clock_min;    /* the earliest time that a clock of any node shows now */
+    hr_ns clock_max;    /* the latest that one has ever shown */
+};
+
+enum hr_loose_event {
+    HR_LOOSE_SENT,
+    HR_LOOSE_DECIDED,
+    HR_LOOSE_REPEATED, /* an earlier answer again, which cost nothing */
+    HR_LOOSE_LOST,     /* an error or no answer: its cost is unknown */
+    HR_LOOSE_PEEKED,
+};
+
+struct hr_loose_checker;
+
+/* Borrows both. NULL: no memory. */
+struct hr_loose_checker *hr_loose_checker_new(const struct hr_key_space *space, struct hr_checker *checker,
+                                              uint32_t regions);
+void hr_loose_checker_free(struct hr_loose_checker *loose);
+
+/* To be called before each event, and whenever a fault begins or ends. */
+void hr_loose_checker_update(struct hr_loose_checker *loose, const struct hr_loose_condition *condition, hr_ns at);
+
+/* The decision is read for DECIDED and PEEKED only. HR_E_MEMORY, of this call or an earlier update. */
+HR_MUST enum hr_err hr_loose_checker_note(struct hr_loose_checker *loose, enum hr_loose_event event,
+                                          const struct hr_bounds_query *query,
+                                          const struct hr_response_decision *decision);
+
+/* The release of a concurrency lease is being sent. */
+void hr_loose_checker_release(struct hr_loose_checker *loose, const struct hr_shape *shape, struct hr_id128 lease);
+
+#endif
