@@ -3,7 +3,7 @@ project(headroom VERSION 0.1.0 LANGUAGES C)
 
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/cmake")
 include(GNUInstallDirs)
-include(CTest)
+include(HeadroomTesting) # BUILD_TESTING
 include(HeadroomOptions) # standard, warnings, sanitizers
 include(HeadroomVersion) # HEADROOM_BUILD
 include(HeadroomLlhttp)  # the library llhttp

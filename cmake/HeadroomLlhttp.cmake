@@ -1,5 +1,14 @@
-# The library `llhttp`, compiled from the C source that Debian's node-llhttp ships: there is no package of it in binary
-# form. Strict, and without our warnings: it is generated.
+# The library `llhttp`. Debian 13 has it as libllhttp-dev.
+find_library(LLHTTP_LIBRARY llhttp)
+if(LLHTTP_LIBRARY)
+  find_path(LLHTTP_INCLUDE_DIR llhttp.h REQUIRED)
+  add_library(llhttp INTERFACE)
+  target_include_directories(llhttp SYSTEM INTERFACE "${LLHTTP_INCLUDE_DIR}")
+  target_link_libraries(llhttp INTERFACE "${LLHTTP_LIBRARY}")
+  return()
+endif()
+
+# Debian 12 only has its C source, in node-llhttp. Strict, and without our warnings: it is generated.
 find_path(LLHTTP_SOURCE_DIR llhttp.c PATHS /usr/local/share /usr/share PATH_SUFFIXES llhttp REQUIRED)
 find_path(LLHTTP_INCLUDE_DIR llhttp.h PATHS /usr/local/share/include /usr/share/include PATH_SUFFIXES llhttp REQUIRED)
 add_library(llhttp STATIC

@@ -37,7 +37,7 @@ packages_of() {
 
 missing=
 for package in $(for section in "$@"; do packages_of "$section"; done); do
-    is_installed "$package" || missing="$missing $package"
+    is_installed "${package%|*}" || is_installed "${package#*|}" || missing="$missing $package"
 done
 if [ -z "$missing" ]; then
     echo 'packages: all are installed'
@@ -50,5 +50,10 @@ if [ "$(id -u)" -ne 0 ] && ! command -v sudo >/dev/null; then
     exit 1
 fi
 retry apt update
+chosen=
+for package in $missing; do
+    apt-cache show "${package%|*}" 2>/dev/null | grep -q '^Package:' || package=${package#*|}
+    chosen="$chosen ${package%|*}"
+done
 # shellcheck disable=SC2086 # one word for each package
-retry apt install --no-install-recommends $missing
+retry apt install --no-install-recommends $chosen
