@@ -129,13 +129,16 @@ static void add_self(struct hr_swim *swim, const struct hr_member *self)
     swim->peers[swim->members.self].is_near = true;
 }
 
-static void copy_seeds(struct hr_swim *swim, const struct hr_swim_config *config)
+void hr_swim_set_seeds(struct hr_swim *swim, const struct hr_span *seeds, uint32_t count)
 {
-    for (uint32_t i = 0; i < config->seed_count; i++) {
-        if (config->seeds[i].bytes > 0) {
-            memcpy(swim->seeds[swim->seed_count++], config->seeds[i].at, config->seeds[i].bytes);
+    memset(swim->seeds, 0, sizeof(swim->seeds));
+    swim->seed_count = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (seeds[i].bytes > 0) {
+            memcpy(swim->seeds[swim->seed_count++], seeds[i].at, seeds[i].bytes);
         }
     }
+    swim->retry_at = 0;
 }
 
 static void copy_regions(struct hr_swim *swim, const struct hr_swim_config *config)
@@ -167,7 +170,7 @@ struct hr_swim *hr_swim_init(const struct hr_swim_config *config, struct hr_outb
     swim->seq = (uint32_t)hr_rng_next(&swim->rng);
     swim->answers_left = HR_SWIM_ANSWERS_MAX;
     add_self(swim, &config->self);
-    copy_seeds(swim, config);
+    hr_swim_set_seeds(swim, config->seeds, config->seed_count);
     copy_regions(swim, config);
     return swim;
 }

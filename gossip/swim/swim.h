@@ -141,4 +141,7 @@ bool hr_swim_next_event(struct hr_swim *swim, struct hr_swim_event *ret_event);
 struct hr_swim_counts hr_swim_counts(const struct hr_swim *swim);
 const char *hr_swim_event_text(enum hr_swim_event_kind kind);
 
+/* Replaces the seeds, which are bounded as in the config. They are contacted at the next tick. */
+void hr_swim_set_seeds(struct hr_swim *swim, const struct hr_span *seeds, uint32_t count);
+
 #endif

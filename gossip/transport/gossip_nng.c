@@ -1,24 +1,16 @@
 #include "gossip/transport/gossip_nng.h"
 
-#include <arpa/inet.h>
-#include <errno.h>
-#include <netdb.h>
 #include <nng/nng.h>
-#include <nng/protocol/pipeline0/pull.h>
 #include <nng/supplemental/tls/tls.h>
 #include <pthread.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 
 #include "base/hash.h"
-#include "gossip/envelope.h"
-#include "gossip/transport/inbound.h"
+#include "gossip/transport/acceptor_nng.h"
+#include "gossip/transport/credentials_mbedtls.h"
 #include "gossip/transport/outbound_nng.h"
-
-#define RECEIVED_MAX 256 /* packets that wait for `take` */
 
 #define PLAIN "tcp://"
 #define SECURE "tls+tcp://"
@@ -27,23 +19,16 @@
 struct peer {
     uint64_t hash; /* of the address; 0: the slot is free */
     uint64_t used; /* by the count of sends */
-    struct hr_outbound *way;
+    struct hr_outbound *outbound;
 };
 
 struct hr_gossip {
-    hr_gossip_take *take;
-    void *user;
     bool is_secure;
-    char loopback[INET_ADDRSTRLEN]; /* the host listened at, where that is on IPv4's loopback; else empty */
-    uint16_t port;
-    nng_socket pull;
-    nng_aio *receiving;
+    char own_host[HR_MEMBER_ADDRESS_BYTES_MAX + 1];
+    struct hr_acceptor *acceptor;
     nng_tls_config *server, *client; /* NULL over plain TCP */
     uint64_t sends;
-    struct hr_gossip_counts counts; /* but those below, which other threads count */
-    atomic_uint_least64_t received, turned_away;
-    pthread_mutex_t guests_lock;
-    struct hr_inbound guests; /* by the numbers of nng's pipes */
+    struct hr_gossip_counts counts; /* of sending */
     struct hr_gossip *next_left;
     struct peer peers[HR_GOSSIP_PEERS_MAX];
 };
@@ -97,202 +82,32 @@ static bool split(struct hr_span address, char host[HR_MEMBER_ADDRESS_BYTES_MAX 
     return host[0] != '\0' && port[0] != '\0' && strspn(port, "0123456789") == strlen(port);
 }
 
-static bool write_numeric(struct hr_span scheme, const struct addrinfo *info,
-                          char ret_address[HR_MEMBER_ADDRESS_BYTES_MAX + 1])
-{
-    char host[INET6_ADDRSTRLEN + 16], port[6];
-    if (getnameinfo(info->ai_addr, info->ai_addrlen, host, sizeof(host), port, sizeof(port),
-                    NI_NUMERICHOST | NI_NUMERICSERV) != 0) {
-        return false;
-    }
-    bool is_6 = info->ai_family == AF_INET6;
-    (void)snprintf(ret_address, HR_MEMBER_ADDRESS_BYTES_MAX + 1, "%.*s%s%s%s:%s", (int)scheme.bytes, scheme.at,
-                   is_6 ? "[" : "", host, is_6 ? "]" : "", port);
-    return true;
-}
-
-uint32_t hr_gossip_resolve(struct hr_span address, char (*ret_addresses)[HR_MEMBER_ADDRESS_BYTES_MAX + 1],
-                           uint32_t count_max)
-{
-    char host[HR_MEMBER_ADDRESS_BYTES_MAX + 1], port[6];
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV}, *infos;
-    if (!split(address, host, port) || getaddrinfo(host, port, &hints, &infos) != 0) {
-        return 0;
-    }
-    uint32_t count = 0;
-    for (const struct addrinfo *info = infos; info != NULL && count < count_max; info = info->ai_next) {
-        bool is_internet = info->ai_family == AF_INET || info->ai_family == AF_INET6;
-        count += is_internet && write_numeric(scheme_of(address), info, ret_addresses[count]) ? 1 : 0;
-    }
-    freeaddrinfo(infos);
-    return count;
-}
-
 /* TLS. */
 
-/* The text of a file, to be freed. NULL: *ret_why says why not. */
-static char *read_pem(const char *path, const char **ret_why)
+/* Mbed TLS 3.6 fails a client that requires verification but has no server name, and nodes' certificates need no
+ * particular name. So a client checks the result of the verification itself (outbound_nng.c). */
+static int make_tls(nng_tls_mode mode, const struct hr_credentials *credentials, nng_tls_config **config)
 {
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        *ret_why = strerror(errno);
-        return NULL;
-    }
-    *ret_why = "no PEM file";
-    char *text = calloc(1, HR_GOSSIP_PEM_BYTES_MAX + 1);
-    size_t bytes = text == NULL ? 0 : fread(text, 1, HR_GOSSIP_PEM_BYTES_MAX + 1, file);
-    (void)fclose(file); /* it was only read */
-    if (bytes == 0 || bytes > HR_GOSSIP_PEM_BYTES_MAX) {
-        free(text);
-        return NULL;
-    }
-    return text;
-}
-
-static int make_tls(nng_tls_mode mode, const char *ca, const char *certificate, const char *key,
-                    nng_tls_config **ret_config)
-{
-    nng_tls_config *config;
-    int rc = nng_tls_config_alloc(&config, mode);
-    if (rc != 0) {
-        return rc;
-    }
-    rc = nng_tls_config_ca_chain(config, ca, NULL);
-    if (rc == 0) {
-        rc = nng_tls_config_own_cert(config, certificate, key, NULL);
-    }
-    if (rc == 0) {
-        rc = nng_tls_config_auth_mode(config, NNG_TLS_AUTH_MODE_REQUIRED);
-    }
-    if (rc != 0) {
-        nng_tls_config_free(config);
-        return rc;
-    }
-    *ret_config = config;
-    return 0;
+    nng_tls_auth_mode auth = mode == NNG_TLS_MODE_SERVER ? NNG_TLS_AUTH_MODE_REQUIRED : NNG_TLS_AUTH_MODE_OPTIONAL;
+    int rc = nng_tls_config_alloc(config, mode);
+    rc = rc != 0 ? rc : nng_tls_config_ca_chain(*config, credentials->ca, NULL);
+    rc = rc != 0 ? rc : nng_tls_config_own_cert(*config, credentials->certificate, credentials->key, NULL);
+    return rc != 0 ? rc : nng_tls_config_auth_mode(*config, auth);
 }
 
 static bool load_tls(struct hr_gossip *gossip, const struct hr_gossip_config *config, struct hr_gossip_problem *problem)
 {
-    const char *const paths[] = {config->ca, config->certificate, config->key};
-    char *texts[3] = {0};
-    bool is_good = true;
-    for (size_t i = 0; i < 3 && is_good; i++) {
-        const char *why = "none is named";
-        texts[i] = paths[i] == NULL ? NULL : read_pem(paths[i], &why);
-        is_good = texts[i] != NULL ||
-                  fail(problem, "cannot read", paths[i] == NULL ? "a file of cluster.tls" : paths[i], why);
+    struct hr_credentials credentials;
+    if (!hr_credentials_load(config, &credentials, problem)) {
+        return false;
     }
-    if (is_good) {
-        int rc = make_tls(NNG_TLS_MODE_SERVER, texts[0], texts[1], texts[2], &gossip->server);
-        if (rc == 0) {
-            rc = make_tls(NNG_TLS_MODE_CLIENT, texts[0], texts[1], texts[2], &gossip->client);
-        }
-        is_good = rc == 0 || fail(problem, "cannot use", config->certificate, nng_strerror(rc));
-    }
-    for (size_t i = 0; i < 3; i++) {
-        free(texts[i]);
-    }
-    return is_good;
-}
-
-/* Receiving, on nng's threads. */
-
-static void note_heard(struct hr_gossip *gossip, nng_pipe pipe)
-{
-    (void)pthread_mutex_lock(&gossip->guests_lock);
-    hr_inbound_hear(&gossip->guests, pipe.id);
-    (void)pthread_mutex_unlock(&gossip->guests_lock);
-}
-
-static void take_received(void *user)
-{
-    struct hr_gossip *gossip = user;
-    int rc = nng_aio_result(gossip->receiving);
-    if (rc == NNG_ECLOSED || rc == NNG_ECANCELED) {
-        return;
-    }
-    if (rc == 0) {
-        nng_msg *msg = nng_aio_get_msg(gossip->receiving);
-        atomic_fetch_add(&gossip->received, 1);
-        note_heard(gossip, nng_msg_get_pipe(msg));
-        gossip->take(gossip->user, (struct hr_span){nng_msg_body(msg), nng_msg_len(msg)});
-        nng_msg_free(msg);
-    }
-    nng_recv_aio(gossip->pull, gossip->receiving);
-}
-
-static void note_pipe(nng_pipe pipe, nng_pipe_ev event, void *user)
-{
-    struct hr_gossip *gossip = user;
-    nng_pipe leaves = {0};
-    (void)pthread_mutex_lock(&gossip->guests_lock);
-    if (event == NNG_PIPE_EV_REM_POST) {
-        hr_inbound_leave(&gossip->guests, pipe.id);
-    } else {
-        leaves.id = hr_inbound_enter(&gossip->guests, pipe.id);
-    }
-    (void)pthread_mutex_unlock(&gossip->guests_lock);
-    if (leaves.id != 0) {
-        atomic_fetch_add(&gossip->turned_away, 1);
-        (void)nng_pipe_close(leaves); /* its only error is that it is closed already */
-    }
-}
-
-/* Zero or the first error. */
-static int start_listening(struct hr_gossip *gossip, const char *address)
-{
-    nng_listener listener;
-    int port = 0;
-    int rc = nng_pipe_notify(gossip->pull, NNG_PIPE_EV_ADD_PRE, note_pipe, gossip);
-    rc = rc != 0 ? rc : nng_pipe_notify(gossip->pull, NNG_PIPE_EV_REM_POST, note_pipe, gossip);
-    rc = rc != 0 ? rc : nng_socket_set_size(gossip->pull, NNG_OPT_RECVMAXSZ, HR_PACKET_BYTES_MAX);
-    rc = rc != 0 ? rc : nng_socket_set_int(gossip->pull, NNG_OPT_RECVBUF, RECEIVED_MAX);
-    rc = rc != 0 ? rc : nng_listener_create(&listener, gossip->pull, address);
-    if (rc == 0 && gossip->is_secure) {
-        rc = nng_listener_set_ptr(listener, NNG_OPT_TLS_CONFIG, gossip->server);
-    }
-    rc = rc != 0 ? rc : nng_listener_start(listener, 0);
-    rc = rc != 0 ? rc : nng_listener_get_int(listener, NNG_OPT_TCP_BOUND_PORT, &port);
-    gossip->port = (uint16_t)port;
-    return rc;
-}
-
-static bool listen_at(struct hr_gossip *gossip, const char *address, struct hr_gossip_problem *problem)
-{
-    int rc = nng_pull0_open(&gossip->pull);
-    if (rc != 0) {
-        return fail(problem, "cannot listen on", address, nng_strerror(rc));
-    }
-    rc = start_listening(gossip, address);
-    rc = rc != 0 ? rc : nng_aio_alloc(&gossip->receiving, take_received, gossip);
-    if (rc != 0) {
-        (void)nng_close(gossip->pull);
-        return fail(problem, "cannot listen on", address, nng_strerror(rc));
-    }
-    nng_recv_aio(gossip->pull, gossip->receiving);
-    return true;
+    int rc = make_tls(NNG_TLS_MODE_SERVER, &credentials, &gossip->server);
+    rc = rc != 0 ? rc : make_tls(NNG_TLS_MODE_CLIENT, &credentials, &gossip->client);
+    hr_credentials_free(&credentials);
+    return rc == 0 || fail(problem, "cannot use", config->certificate, nng_strerror(rc));
 }
 
 /* Sending. */
-
-static bool is_loopback(const char *host)
-{
-    struct in_addr at;
-    return inet_pton(AF_INET, host, &at) == 1 && ntohl(at.s_addr) >> 24 == IN_LOOPBACKNET;
-}
-
-/* On a machine's loopback a node calls from where it listens, so that who stands between nodes can tell them apart.
- * False: from anywhere. */
-static bool own_address(const struct hr_gossip *gossip, const char *host, nng_sockaddr *ret_own)
-{
-    struct in_addr own;
-    if (gossip->loopback[0] == '\0' || !is_loopback(host) || inet_pton(AF_INET, gossip->loopback, &own) != 1) {
-        return false;
-    }
-    *ret_own = (nng_sockaddr){.s_in = {.sa_family = NNG_AF_INET, .sa_addr = own.s_addr}};
-    return true;
-}
 
 static uint64_t hash_of(struct hr_span address)
 {
@@ -315,24 +130,20 @@ static struct peer *find_peer(struct hr_gossip *gossip, uint64_t hash)
 
 static struct peer *peer_of(struct hr_gossip *gossip, struct hr_span address)
 {
-    char text[HR_MEMBER_ADDRESS_BYTES_MAX + 1], host[HR_MEMBER_ADDRESS_BYTES_MAX + 1], port[6];
     uint64_t hash = hash_of(address);
     struct peer *peer = find_peer(gossip, hash);
     if (peer->hash == hash) {
         return peer;
     }
     bool is_secure = scheme_of(address).bytes == sizeof(SECURE) - 1;
-    if (!split(address, host, port) || is_secure != gossip->is_secure) {
+    struct hr_outbound_config config = {.own_host = gossip->own_host, .tls = gossip->client};
+    if (!split(address, config.host, config.port) || is_secure != gossip->is_secure) {
         return NULL; /* a member may say any address of itself: only these two kinds are ever dialled */
     }
-    hr_outbound_close(peer->way);
+    hr_outbound_close(peer->outbound);
     *peer = (struct peer){.hash = 0};
-    memcpy(text, address.at, address.bytes);
-    text[address.bytes] = '\0';
-    nng_sockaddr own;
-    const struct hr_outbound_config way = {text, own_address(gossip, host, &own) ? &own : NULL, gossip->client};
-    peer->way = hr_outbound_open(&way);
-    if (peer->way == NULL) {
+    peer->outbound = hr_outbound_open(&config);
+    if (peer->outbound == NULL) {
         return NULL;
     }
     peer->hash = hash;
@@ -347,7 +158,7 @@ bool hr_gossip_send(struct hr_gossip *gossip, struct hr_span address, struct hr_
         return false;
     }
     peer->used = ++gossip->sends;
-    bool is_sent = hr_outbound_put(peer->way, packet);
+    bool is_sent = hr_outbound_put(peer->outbound, packet);
     *(is_sent ? &gossip->counts.sent : &gossip->counts.dropped) += 1;
     return is_sent;
 }
@@ -357,7 +168,7 @@ void hr_gossip_heard(struct hr_gossip *gossip, struct hr_span address)
     uint64_t hash = hash_of(address);
     struct peer *peer = find_peer(gossip, hash);
     if (peer->hash == hash) {
-        hr_outbound_heard(peer->way);
+        hr_outbound_heard(peer->outbound);
     }
 }
 
@@ -365,7 +176,7 @@ void hr_gossip_renew(struct hr_gossip *gossip)
 {
     for (uint32_t i = 0; i < HR_GOSSIP_PEERS_MAX; i++) {
         if (gossip->peers[i].hash != 0) {
-            hr_outbound_renew(gossip->peers[i].way);
+            hr_outbound_renew(gossip->peers[i].outbound);
         }
     }
 }
@@ -378,15 +189,14 @@ static bool start(struct hr_gossip *gossip, const struct hr_gossip_config *confi
     if (scheme.bytes == 0) {
         return fail(problem, "cannot listen on", config->listen, "it must begin with tcp:// or tls+tcp://");
     }
-    char host[HR_MEMBER_ADDRESS_BYTES_MAX + 1], port[6];
-    if (split(hr_span_of(config->listen), host, port) && is_loopback(host)) {
-        (void)snprintf(gossip->loopback, sizeof(gossip->loopback), "%.15s", host); /* an address is no longer */
-    }
+    char port[6];
+    (void)split(hr_span_of(config->listen), gossip->own_host, port); /* nng reports a malformed address */
     gossip->is_secure = scheme.bytes == sizeof(SECURE) - 1;
     if (gossip->is_secure && !load_tls(gossip, config, problem)) {
         return false;
     }
-    return listen_at(gossip, config->listen, problem);
+    int rc = hr_acceptor_open(config, gossip->server, &gossip->acceptor);
+    return rc == 0 || fail(problem, "cannot listen on", config->listen, nng_strerror(rc));
 }
 
 static void release(struct hr_gossip *gossip)
@@ -397,20 +207,16 @@ static void release(struct hr_gossip *gossip)
     if (gossip->client != NULL) {
         nng_tls_config_free(gossip->client);
     }
-    (void)pthread_mutex_destroy(&gossip->guests_lock);
     free(gossip);
 }
 
 struct hr_gossip *hr_gossip_open(const struct hr_gossip_config *config, struct hr_gossip_problem *ret_problem)
 {
     struct hr_gossip *gossip = calloc(1, sizeof(*gossip));
-    if (gossip == NULL || pthread_mutex_init(&gossip->guests_lock, NULL) != 0) {
-        free(gossip);
+    if (gossip == NULL) {
         (void)fail(ret_problem, "cannot listen on", config->listen, "out of memory");
         return NULL;
     }
-    gossip->take = config->take;
-    gossip->user = config->user;
     if (!start(gossip, config, ret_problem)) {
         release(gossip);
         return NULL;
@@ -420,14 +226,13 @@ struct hr_gossip *hr_gossip_open(const struct hr_gossip_config *config, struct h
 
 uint16_t hr_gossip_port(const struct hr_gossip *gossip)
 {
-    return gossip->port;
+    return hr_acceptor_port(gossip->acceptor);
 }
 
 struct hr_gossip_counts hr_gossip_counts(struct hr_gossip *gossip)
 {
     struct hr_gossip_counts counts = gossip->counts;
-    counts.received = atomic_load(&gossip->received);
-    counts.turned_away = atomic_load(&gossip->turned_away);
+    hr_acceptor_count(gossip->acceptor, &counts);
     return counts;
 }
 
@@ -436,11 +241,9 @@ void hr_gossip_close(struct hr_gossip *gossip)
     if (gossip == NULL) {
         return;
     }
-    nng_aio_stop(gossip->receiving);
-    (void)nng_close(gossip->pull); /* its only error is that it is closed already */
-    nng_aio_free(gossip->receiving);
+    hr_acceptor_close(gossip->acceptor);
     for (uint32_t i = 0; i < HR_GOSSIP_PEERS_MAX; i++) {
-        hr_outbound_close(gossip->peers[i].way);
+        hr_outbound_close(gossip->peers[i].outbound);
     }
     release(gossip);
 }
@@ -450,7 +253,7 @@ void hr_gossip_leave(struct hr_gossip *gossip)
     if (gossip == NULL) {
         return;
     }
-    nng_aio_stop(gossip->receiving);
+    hr_acceptor_stop(gossip->acceptor);
     (void)pthread_mutex_lock(&left_lock);
     gossip->next_left = first_left;
     first_left = gossip;

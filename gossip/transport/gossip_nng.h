@@ -1,11 +1,11 @@
-/* Gossip's way over the network: sealed packets to and from other nodes, over TCP, or TLS on TCP, by nng.
+/* Gossip transport: sealed packets to and from other nodes, over TCP or TLS, by nng.
  *
- * One pull socket listens. For each address that is written to there is one way (outbound_nng.h), which connects by
- * itself, again and again, and queues a bounded number of packets meanwhile. Sending never waits: what finds no room is
- * dropped and counted. No packet is answered on the connection that it came by.
+ * One acceptor listens (acceptor_nng.h). Each address that is written to has one outbound connection (outbound_nng.h),
+ * which reconnects by itself and queues a bounded number of packets meanwhile. Sending never waits: what finds no room
+ * is dropped and counted. No packet is answered on the connection that it came by.
  *
  * Over TLS both sides must show a certificate under the CA that is given. Names in certificates are not compared with
- * addresses: the CA is to be the cluster's own, and whoever has a key under it is a node. (TLS 1.2, RFC 5246.)
+ * addresses: the CA is to be the cluster's own, and whoever has a key under it is a node.
  *
  * Thread: all functions from one at a time; `take` is called on a thread of nng's, one packet at a time. Memory: the
  * heap's. The process must not fork between open and close. */
@@ -74,10 +74,5 @@ void hr_gossip_close(struct hr_gossip *gossip);
  * system, for nng 1.5 can wait without end while it closes a socket that is just being connected. What is queued may
  * still go out. NULL is fine. */
 void hr_gossip_leave(struct hr_gossip *gossip);
-
-/* The addresses that a gossip address stands for, with numbers for names: a name may have many. Blocks on DNS, as long
- * as that takes. Returns how many of count_max; 0: the name is not known, or the address is none. */
-uint32_t hr_gossip_resolve(struct hr_span address, char (*ret_addresses)[HR_MEMBER_ADDRESS_BYTES_MAX + 1],
-                           uint32_t count_max);
 
 #endif

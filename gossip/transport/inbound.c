@@ -2,51 +2,51 @@
 
 #include <stddef.h>
 
-static struct hr_inbound_connection *find(struct hr_inbound *guests, uint32_t id)
+static struct hr_inbound_connection *find(struct hr_inbound *inbound, uint32_t id)
 {
-    for (uint32_t i = 0; i < guests->count; i++) {
-        if (guests->all[i].id == id) {
-            return &guests->all[i];
+    for (uint32_t i = 0; i < inbound->count; i++) {
+        if (inbound->all[i].id == id) {
+            return &inbound->all[i];
         }
     }
     return NULL;
 }
 
-static struct hr_inbound_connection *find_most_silent(struct hr_inbound *guests)
+static struct hr_inbound_connection *find_most_silent(struct hr_inbound *inbound)
 {
-    struct hr_inbound_connection *silent = &guests->all[0];
-    for (uint32_t i = 1; i < guests->count; i++) {
-        silent = guests->all[i].heard < silent->heard ? &guests->all[i] : silent;
+    struct hr_inbound_connection *silent = &inbound->all[0];
+    for (uint32_t i = 1; i < inbound->count; i++) {
+        silent = inbound->all[i].heard < silent->heard ? &inbound->all[i] : silent;
     }
     return silent;
 }
 
-uint32_t hr_inbound_enter(struct hr_inbound *guests, uint32_t id)
+uint32_t hr_inbound_enter(struct hr_inbound *inbound, uint32_t id)
 {
     uint32_t leaves = 0;
-    struct hr_inbound_connection *place = &guests->all[guests->count];
-    if (guests->count < HR_INBOUND_MAX) {
-        guests->count++;
+    struct hr_inbound_connection *place = &inbound->all[inbound->count];
+    if (inbound->count < HR_INBOUND_MAX) {
+        inbound->count++;
     } else {
-        place = find_most_silent(guests);
+        place = find_most_silent(inbound);
         leaves = place->id;
     }
-    *place = (struct hr_inbound_connection){++guests->heard, id};
+    *place = (struct hr_inbound_connection){++inbound->heard, id};
     return leaves;
 }
 
-void hr_inbound_hear(struct hr_inbound *guests, uint32_t id)
+void hr_inbound_hear(struct hr_inbound *inbound, uint32_t id)
 {
-    struct hr_inbound_connection *guest = find(guests, id);
-    if (guest != NULL) {
-        guest->heard = ++guests->heard;
+    struct hr_inbound_connection *connection = find(inbound, id);
+    if (connection != NULL) {
+        connection->heard = ++inbound->heard;
     }
 }
 
-void hr_inbound_leave(struct hr_inbound *guests, uint32_t id)
+void hr_inbound_leave(struct hr_inbound *inbound, uint32_t id)
 {
-    struct hr_inbound_connection *guest = find(guests, id);
-    if (guest != NULL) {
-        *guest = guests->all[--guests->count];
+    struct hr_inbound_connection *connection = find(inbound, id);
+    if (connection != NULL) {
+        *connection = inbound->all[--inbound->count];
     }
 }

@@ -22,12 +22,12 @@ struct hr_inbound {
 };
 
 /* Takes in a new one, of an id above 0. Returns the id of who is to leave for it; 0: nobody. */
-uint32_t hr_inbound_enter(struct hr_inbound *guests, uint32_t id);
+uint32_t hr_inbound_enter(struct hr_inbound *inbound, uint32_t id);
 
 /* It said something. Of who is not there, as one that was just sent away, nothing is noted. */
-void hr_inbound_hear(struct hr_inbound *guests, uint32_t id);
+void hr_inbound_hear(struct hr_inbound *inbound, uint32_t id);
 
 /* It is gone, if it was there. */
-void hr_inbound_leave(struct hr_inbound *guests, uint32_t id);
+void hr_inbound_leave(struct hr_inbound *inbound, uint32_t id);
 
 #endif

@@ -1,18 +1,17 @@
 #include "gossip/transport/outbound_nng.h"
 
+#include <arpa/inet.h>
 #include <nng/supplemental/util/platform.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "gossip/transport/frame.h"
 #include "gossip/transport/gossip_nng.h"
+#include "gossip/transport/resolver.h"
 
 enum state { IDLE, DIALING, OPEN, BROKEN, PAUSED };
-
-/* SP over TCP: what each side says first, "SP" and its protocol's number (here push), and a packet's length. */
-#define GREETING_BYTES 8U
-#define LENGTH_BYTES 8U
-static const uint8_t greeting_of_push[GREETING_BYTES] = {0, 'S', 'P', 0, 0, 0x50, 0, 0};
 
 /* As it goes over the connection. */
 struct packet {
@@ -23,14 +22,18 @@ struct packet {
 
 struct hr_outbound {
     pthread_mutex_t lock; /* recursive: nng may call back at once */
-    nng_stream_dialer *dialer;
-    nng_stream *stream; /* OPEN, BROKEN */
+    struct hr_outbound_config config;
+    uint32_t attempt; /* selects among the host's addresses */
+    bool was_heard;   /* while the last connection was open: its address is tried first */
+    char dialled[HR_RESOLVER_ADDRESS_BYTES];
+    nng_stream_dialer *dialer; /* for that address; NULL before the first attempt */
+    nng_stream *stream;        /* OPEN, BROKEN */
     nng_aio *dial, *sent, *receive;
     nng_aio *pause; /* of its own: after a sleep nng takes an operation that timed out for one that was done */
     enum state state;
     bool is_closed, is_sending, is_receiving;
     bool has_greeted;
-    uint8_t greeting[GREETING_BYTES];
+    uint8_t greeting[HR_FRAME_HEAD_BYTES];
     size_t done; /* of what is being sent */
     nng_duration pause_ms;
     nng_time opened_at;
@@ -42,221 +45,292 @@ struct hr_outbound {
 
 /* --- what waits --- */
 
-static void drop_first(struct hr_outbound *way)
+static void drop_first(struct hr_outbound *outbound)
 {
-    free(way->waiting[way->first].at);
-    way->first = (way->first + 1) % HR_GOSSIP_QUEUE_MAX;
-    way->count--;
+    free(outbound->waiting[outbound->first].at);
+    outbound->first = (outbound->first + 1) % HR_GOSSIP_QUEUE_MAX;
+    outbound->count--;
 }
 
-static bool queue(struct hr_outbound *way, struct hr_span packet, nng_time now)
+static bool queue(struct hr_outbound *outbound, struct hr_span packet, nng_time now)
 {
-    uint8_t *at = way->count < HR_GOSSIP_QUEUE_MAX ? malloc(LENGTH_BYTES + packet.bytes) : NULL;
+    uint8_t *at = outbound->count < HR_GOSSIP_QUEUE_MAX ? malloc(HR_FRAME_HEAD_BYTES + packet.bytes) : NULL;
     if (at == NULL) {
         return false;
     }
-    for (unsigned i = 0; i < LENGTH_BYTES; i++) { /* big-endian */
-        at[i] = (uint8_t)((uint64_t)packet.bytes >> (8 * (LENGTH_BYTES - 1 - i)));
+    for (unsigned i = 0; i < HR_FRAME_HEAD_BYTES; i++) { /* big-endian */
+        at[i] = (uint8_t)((uint64_t)packet.bytes >> (8 * (HR_FRAME_HEAD_BYTES - 1 - i)));
     }
-    memcpy(at + LENGTH_BYTES, packet.at, packet.bytes);
-    way->waiting[(way->first + way->count++) % HR_GOSSIP_QUEUE_MAX] =
-        (struct packet){at, LENGTH_BYTES + packet.bytes, now};
+    memcpy(at + HR_FRAME_HEAD_BYTES, packet.at, packet.bytes);
+    outbound->waiting[(outbound->first + outbound->count++) % HR_GOSSIP_QUEUE_MAX] =
+        (struct packet){at, HR_FRAME_HEAD_BYTES + packet.bytes, now};
     return true;
+}
+
+static void give_up_old(struct hr_outbound *outbound)
+{
+    nng_time now = nng_clock();
+    while (outbound->count > 0 && now - outbound->waiting[outbound->first].put_at > HR_OUTBOUND_WAIT_MS) {
+        drop_first(outbound);
+    }
+}
+
+/* --- the address --- */
+
+static bool parse_loopback(const char *host, struct in_addr *ret_address)
+{
+    return inet_pton(AF_INET, host, ret_address) == 1 && ntohl(ret_address->s_addr) >> 24 == IN_LOOPBACKNET;
+}
+
+/* On loopback a node dials from the address that it listens on, so that relays can tell nodes apart. */
+static int set_options(nng_stream_dialer *dialer, const struct hr_outbound_config *config, const char *address)
+{
+    struct in_addr own, other;
+    int rc = nng_stream_dialer_set_bool(dialer, NNG_OPT_TCP_NODELAY, true);
+    rc = rc != 0 ? rc : nng_stream_dialer_set_bool(dialer, NNG_OPT_TCP_KEEPALIVE, true);
+    if (rc == 0 && parse_loopback(config->own_host, &own) && parse_loopback(address, &other)) {
+        const nng_sockaddr from = {.s_in = {.sa_family = NNG_AF_INET, .sa_addr = own.s_addr}};
+        rc = nng_stream_dialer_set_addr(dialer, NNG_OPT_LOCADDR, &from);
+    }
+    return rc != 0 || config->tls == NULL ? rc : nng_stream_dialer_set_ptr(dialer, NNG_OPT_TLS_CONFIG, config->tls);
+}
+
+static nng_stream_dialer *new_dialer(const struct hr_outbound_config *config, const char *address)
+{
+    char url[HR_RESOLVER_ADDRESS_BYTES + 32];
+    nng_stream_dialer *dialer;
+    (void)snprintf(url, sizeof(url), strchr(address, ':') != NULL ? "%s://[%s]:%s" : "%s://%s:%s",
+                   config->tls != NULL ? "tls+tcp" : "tcp", address, config->port);
+    if (nng_stream_dialer_alloc(&dialer, url) != 0) {
+        return NULL;
+    }
+    if (set_options(dialer, config, address) != 0) {
+        nng_stream_dialer_free(dialer);
+        return NULL;
+    }
+    return dialer;
+}
+
+/* Points the dialer at the next address. False: there is none yet. */
+static bool choose_address(struct hr_outbound *outbound)
+{
+    char address[HR_RESOLVER_ADDRESS_BYTES] = "";
+    outbound->attempt += outbound->dialled[0] != '\0' && !outbound->was_heard;
+    outbound->was_heard = false;
+    if (!hr_resolver_pick(outbound->config.host, outbound->attempt, address)) {
+        return false;
+    }
+    if (outbound->dialer != NULL && strcmp(address, outbound->dialled) == 0) {
+        return true;
+    }
+    if (outbound->dialer != NULL) {
+        nng_stream_dialer_free(outbound->dialer);
+    }
+    memcpy(outbound->dialled, address, sizeof(address));
+    outbound->dialer = new_dialer(&outbound->config, address);
+    return outbound->dialer != NULL;
 }
 
 /* --- a connection --- */
 
-static void start_dialling(struct hr_outbound *way)
-{
-    way->state = DIALING;
-    nng_aio_set_timeout(way->dial, HR_OUTBOUND_DIAL_MS);
-    nng_stream_dialer_dial(way->dialer, way->dial);
-}
-
 /* The rest of the greeting, or of the first packet that waits. */
-static void start_sending(struct hr_outbound *way)
+static void start_sending(struct hr_outbound *outbound)
 {
-    const struct packet *packet = &way->waiting[way->first];
-    nng_iov iov = {way->greeting, GREETING_BYTES};
-    if (way->has_greeted) {
+    const struct packet *packet = &outbound->waiting[outbound->first];
+    nng_iov iov = {outbound->greeting, HR_FRAME_HEAD_BYTES};
+    if (outbound->has_greeted) {
         iov = (nng_iov){packet->at, packet->bytes};
     }
-    iov.iov_buf = (uint8_t *)iov.iov_buf + way->done;
-    iov.iov_len -= way->done;
-    way->is_sending = true;
-    (void)nng_aio_set_iov(way->sent, 1, &iov); /* fails only for more than four */
-    nng_stream_send(way->stream, way->sent);
+    iov.iov_buf = (uint8_t *)iov.iov_buf + outbound->done;
+    iov.iov_len -= outbound->done;
+    outbound->is_sending = true;
+    (void)nng_aio_set_iov(outbound->sent, 1, &iov); /* fails only for more than four */
+    nng_stream_send(outbound->stream, outbound->sent);
 }
 
 /* Its end is noticed by that. */
-static void start_receiving(struct hr_outbound *way)
+static void start_receiving(struct hr_outbound *outbound)
 {
-    nng_iov iov = {way->unread, sizeof(way->unread)};
-    way->is_receiving = true;
-    (void)nng_aio_set_iov(way->receive, 1, &iov); /* as above */
-    nng_stream_recv(way->stream, way->receive);
+    nng_iov iov = {outbound->unread, sizeof(outbound->unread)};
+    outbound->is_receiving = true;
+    (void)nng_aio_set_iov(outbound->receive, 1, &iov); /* as above */
+    nng_stream_recv(outbound->stream, outbound->receive);
 }
 
-static void start_pause(struct hr_outbound *way)
+static void start_pause(struct hr_outbound *outbound)
 {
-    nng_duration pause = way->pause_ms == 0 ? HR_OUTBOUND_PAUSE_MS_MIN : 2 * way->pause_ms;
-    way->pause_ms = pause < HR_OUTBOUND_PAUSE_MS_MAX ? pause : HR_OUTBOUND_PAUSE_MS_MAX;
-    way->state = PAUSED;
-    nng_sleep_aio(way->pause_ms, way->pause);
+    nng_duration pause = outbound->pause_ms == 0 ? HR_OUTBOUND_PAUSE_MS_MIN : 2 * outbound->pause_ms;
+    outbound->pause_ms = pause < HR_OUTBOUND_PAUSE_MS_MAX ? pause : HR_OUTBOUND_PAUSE_MS_MAX;
+    outbound->state = PAUSED;
+    give_up_old(outbound);
+    nng_sleep_aio(outbound->pause_ms, outbound->pause);
+}
+
+static void start_dialling(struct hr_outbound *outbound)
+{
+    if (!choose_address(outbound)) {
+        start_pause(outbound);
+        return;
+    }
+    outbound->state = DIALING;
+    nng_aio_set_timeout(outbound->dial, HR_OUTBOUND_DIAL_MS);
+    nng_stream_dialer_dial(outbound->dialer, outbound->dial);
 }
 
 /* What was begun to be sent goes once more, over the next one: nobody has the whole of it. */
-static void break_off(struct hr_outbound *way)
+static void break_off(struct hr_outbound *outbound)
 {
-    if (way->state == OPEN) {
-        way->state = BROKEN;
-        nng_stream_close(way->stream);
+    if (outbound->state == OPEN) {
+        outbound->state = BROKEN;
+        nng_stream_close(outbound->stream);
     }
 }
 
-static void end_broken(struct hr_outbound *way)
+static void end_broken(struct hr_outbound *outbound)
 {
-    if (way->is_sending || way->is_receiving) {
+    if (outbound->is_sending || outbound->is_receiving) {
         return; /* nng has not let go of it */
     }
-    nng_stream_free(way->stream);
-    way->stream = NULL;
-    start_pause(way);
+    nng_stream_free(outbound->stream);
+    outbound->stream = NULL;
+    start_pause(outbound);
 }
 
 /* Starts what is to be done next, if anything is. */
-static void tend(struct hr_outbound *way)
+static void tend(struct hr_outbound *outbound)
 {
-    if (way->is_closed) {
+    if (outbound->is_closed) {
         return;
     }
-    if (way->state == BROKEN) {
-        end_broken(way);
-    } else if (way->state == IDLE && way->count > 0) {
-        start_dialling(way);
-    } else if (way->state == OPEN && !way->is_sending && way->count > 0) {
-        start_sending(way);
+    if (outbound->state == BROKEN) {
+        end_broken(outbound);
+    } else if (outbound->state == IDLE && outbound->count > 0) {
+        start_dialling(outbound);
+    } else if (outbound->state == OPEN && !outbound->is_sending && outbound->count > 0) {
+        start_sending(outbound);
     }
 }
 
 /* --- what nng has done --- */
 
-static void give_up_old(struct hr_outbound *way)
+static void take_stream(struct hr_outbound *outbound)
 {
-    nng_time now = nng_clock();
-    while (way->count > 0 && now - way->waiting[way->first].put_at > HR_OUTBOUND_WAIT_MS) {
-        drop_first(way);
-    }
-}
-
-static void take_stream(struct hr_outbound *way)
-{
-    way->stream = nng_aio_get_output(way->dial, 0);
-    way->state = OPEN;
-    way->opened_at = nng_clock();
-    way->pause_ms = 0;
-    way->has_greeted = false;
-    way->done = 0;
-    start_receiving(way);
+    outbound->stream = nng_aio_get_output(outbound->dial, 0);
+    outbound->state = OPEN;
+    outbound->opened_at = nng_clock();
+    outbound->has_greeted = false;
+    outbound->done = 0;
+    start_receiving(outbound);
 }
 
 static void on_dialled(void *user)
 {
-    struct hr_outbound *way = user;
-    (void)pthread_mutex_lock(&way->lock);
-    if (nng_aio_result(way->dial) == 0) {
-        take_stream(way);
-    } else if (!way->is_closed) {
-        give_up_old(way);
-        start_pause(way);
+    struct hr_outbound *outbound = user;
+    (void)pthread_mutex_lock(&outbound->lock);
+    if (nng_aio_result(outbound->dial) == 0) {
+        take_stream(outbound);
+    } else if (!outbound->is_closed) {
+        start_pause(outbound);
     }
-    tend(way);
-    (void)pthread_mutex_unlock(&way->lock);
+    tend(outbound);
+    (void)pthread_mutex_unlock(&outbound->lock);
 }
 
 static void on_paused(void *user)
 {
-    struct hr_outbound *way = user;
-    (void)pthread_mutex_lock(&way->lock);
-    way->state = IDLE;
-    tend(way);
-    (void)pthread_mutex_unlock(&way->lock);
+    struct hr_outbound *outbound = user;
+    (void)pthread_mutex_lock(&outbound->lock);
+    outbound->state = IDLE;
+    tend(outbound);
+    (void)pthread_mutex_unlock(&outbound->lock);
 }
 
-static void note_sent(struct hr_outbound *way, size_t bytes)
+/* Requires: the greeting was sent, so the TLS handshake is complete. */
+static bool is_trusted(struct hr_outbound *outbound)
 {
-    size_t whole = way->has_greeted ? way->waiting[way->first].bytes : GREETING_BYTES;
-    way->done += bytes;
-    if (way->done < whole) {
+    bool is_verified = false;
+    return outbound->config.tls == NULL ||
+           (nng_stream_get_bool(outbound->stream, NNG_OPT_TLS_VERIFIED, &is_verified) == 0 && is_verified);
+}
+
+static void note_sent(struct hr_outbound *outbound, size_t bytes)
+{
+    size_t whole = outbound->has_greeted ? outbound->waiting[outbound->first].bytes : HR_FRAME_HEAD_BYTES;
+    outbound->done += bytes;
+    if (outbound->done < whole) {
         return;
     }
-    if (way->has_greeted) {
-        drop_first(way);
+    if (outbound->has_greeted) {
+        drop_first(outbound);
+        outbound->pause_ms = 0;
+    } else if (!is_trusted(outbound)) {
+        break_off(outbound);
     }
-    way->has_greeted = true;
-    way->done = 0;
+    outbound->has_greeted = true;
+    outbound->done = 0;
 }
 
 static void on_sent(void *user)
 {
-    struct hr_outbound *way = user;
-    (void)pthread_mutex_lock(&way->lock);
-    way->is_sending = false;
-    if (nng_aio_result(way->sent) != 0) {
-        break_off(way);
-    } else if (way->state == OPEN) {
-        note_sent(way, nng_aio_count(way->sent));
+    struct hr_outbound *outbound = user;
+    (void)pthread_mutex_lock(&outbound->lock);
+    outbound->is_sending = false;
+    if (nng_aio_result(outbound->sent) != 0) {
+        break_off(outbound);
+    } else if (outbound->state == OPEN) {
+        note_sent(outbound, nng_aio_count(outbound->sent));
     }
-    tend(way);
-    (void)pthread_mutex_unlock(&way->lock);
+    tend(outbound);
+    (void)pthread_mutex_unlock(&outbound->lock);
 }
 
 static void on_received(void *user)
 {
-    struct hr_outbound *way = user;
-    (void)pthread_mutex_lock(&way->lock);
-    way->is_receiving = false;
-    if (nng_aio_result(way->receive) != 0) {
-        break_off(way);
-    } else if (way->state == OPEN) {
-        start_receiving(way);
+    struct hr_outbound *outbound = user;
+    (void)pthread_mutex_lock(&outbound->lock);
+    outbound->is_receiving = false;
+    if (nng_aio_result(outbound->receive) != 0) {
+        break_off(outbound);
+    } else if (outbound->state == OPEN) {
+        start_receiving(outbound);
     }
-    tend(way);
-    (void)pthread_mutex_unlock(&way->lock);
+    tend(outbound);
+    (void)pthread_mutex_unlock(&outbound->lock);
 }
 
 /* --- for the caller --- */
 
-bool hr_outbound_put(struct hr_outbound *way, struct hr_span packet)
+bool hr_outbound_put(struct hr_outbound *outbound, struct hr_span packet)
 {
     nng_time now = nng_clock();
-    (void)pthread_mutex_lock(&way->lock);
-    if (way->unheard_since != 0 && now - way->unheard_since > HR_OUTBOUND_SILENT_MS) {
-        break_off(way);
-        way->unheard_since = 0;
+    (void)pthread_mutex_lock(&outbound->lock);
+    if (outbound->unheard_since != 0 && now - outbound->unheard_since > HR_OUTBOUND_SILENT_MS) {
+        break_off(outbound);
+        outbound->unheard_since = 0;
     }
-    way->unheard_since = way->unheard_since == 0 ? now : way->unheard_since;
-    bool is_queued = queue(way, packet, now);
-    tend(way);
-    (void)pthread_mutex_unlock(&way->lock);
+    outbound->unheard_since = outbound->unheard_since == 0 ? now : outbound->unheard_since;
+    bool is_queued = queue(outbound, packet, now);
+    tend(outbound);
+    (void)pthread_mutex_unlock(&outbound->lock);
     return is_queued;
 }
 
-void hr_outbound_heard(struct hr_outbound *way)
+void hr_outbound_heard(struct hr_outbound *outbound)
 {
-    (void)pthread_mutex_lock(&way->lock);
-    way->unheard_since = 0;
-    (void)pthread_mutex_unlock(&way->lock);
+    (void)pthread_mutex_lock(&outbound->lock);
+    outbound->unheard_since = 0;
+    outbound->was_heard |= outbound->state == OPEN;
+    (void)pthread_mutex_unlock(&outbound->lock);
 }
 
-void hr_outbound_renew(struct hr_outbound *way)
+void hr_outbound_renew(struct hr_outbound *outbound)
 {
-    (void)pthread_mutex_lock(&way->lock);
-    if (way->state == OPEN && nng_clock() - way->opened_at > HR_OUTBOUND_SILENT_MS) {
-        break_off(way);
-        tend(way);
+    (void)pthread_mutex_lock(&outbound->lock);
+    if (outbound->state == OPEN && nng_clock() - outbound->opened_at > HR_OUTBOUND_SILENT_MS) {
+        break_off(outbound);
+        tend(outbound);
     }
-    (void)pthread_mutex_unlock(&way->lock);
+    (void)pthread_mutex_unlock(&outbound->lock);
 }
 
 static bool make_lock(pthread_mutex_t *lock)
@@ -271,39 +345,23 @@ static bool make_lock(pthread_mutex_t *lock)
     return is_made;
 }
 
-static bool make_dialer(const struct hr_outbound_config *config, nng_stream_dialer **ret_dialer)
-{
-    nng_stream_dialer *dialer;
-    if (nng_stream_dialer_alloc(&dialer, config->address) != 0) {
-        return false;
-    }
-    int rc = config->from == NULL ? 0 : nng_stream_dialer_set_addr(dialer, NNG_OPT_LOCADDR, config->from);
-    if (rc == 0 && config->tls != NULL) {
-        rc = nng_stream_dialer_set_ptr(dialer, NNG_OPT_TLS_CONFIG, config->tls);
-    }
-    if (rc != 0) {
-        nng_stream_dialer_free(dialer);
-        return false;
-    }
-    *ret_dialer = dialer;
-    return true;
-}
-
 struct hr_outbound *hr_outbound_open(const struct hr_outbound_config *config)
 {
-    struct hr_outbound *way = calloc(1, sizeof(*way));
-    if (way == NULL || !make_lock(&way->lock)) {
-        free(way);
+    struct hr_outbound *outbound = calloc(1, sizeof(*outbound));
+    if (outbound == NULL || !make_lock(&outbound->lock)) {
+        free(outbound);
         return NULL;
     }
-    memcpy(way->greeting, greeting_of_push, GREETING_BYTES);
-    bool is_made = make_dialer(config, &way->dialer) && nng_aio_alloc(&way->dial, on_dialled, way) == 0 &&
-                   nng_aio_alloc(&way->pause, on_paused, way) == 0 && nng_aio_alloc(&way->sent, on_sent, way) == 0 &&
-                   nng_aio_alloc(&way->receive, on_received, way) == 0;
+    outbound->config = *config;
+    memcpy(outbound->greeting, HR_FRAME_PUSH_GREETING, HR_FRAME_HEAD_BYTES);
+    bool is_made = nng_aio_alloc(&outbound->dial, on_dialled, outbound) == 0 &&
+                   nng_aio_alloc(&outbound->pause, on_paused, outbound) == 0 &&
+                   nng_aio_alloc(&outbound->sent, on_sent, outbound) == 0 &&
+                   nng_aio_alloc(&outbound->receive, on_received, outbound) == 0;
     if (is_made) {
-        return way;
+        return outbound;
     }
-    hr_outbound_close(way);
+    hr_outbound_close(outbound);
     return NULL;
 }
 
@@ -314,34 +372,34 @@ static void stop(nng_aio *aio)
     }
 }
 
-void hr_outbound_close(struct hr_outbound *way)
+void hr_outbound_close(struct hr_outbound *outbound)
 {
-    if (way == NULL) {
+    if (outbound == NULL) {
         return;
     }
-    (void)pthread_mutex_lock(&way->lock);
-    way->is_closed = true;
-    (void)pthread_mutex_unlock(&way->lock);
-    stop(way->dial);
-    stop(way->pause);
-    if (way->stream != NULL) {
-        nng_stream_close(way->stream);
+    (void)pthread_mutex_lock(&outbound->lock);
+    outbound->is_closed = true;
+    (void)pthread_mutex_unlock(&outbound->lock);
+    stop(outbound->dial);
+    stop(outbound->pause);
+    if (outbound->stream != NULL) {
+        nng_stream_close(outbound->stream);
     }
-    stop(way->sent);
-    stop(way->receive);
-    if (way->stream != NULL) {
-        nng_stream_free(way->stream);
+    stop(outbound->sent);
+    stop(outbound->receive);
+    if (outbound->stream != NULL) {
+        nng_stream_free(outbound->stream);
     }
-    if (way->dialer != NULL) {
-        nng_stream_dialer_free(way->dialer);
+    if (outbound->dialer != NULL) {
+        nng_stream_dialer_free(outbound->dialer);
     }
-    nng_aio_free(way->dial); /* NULL is fine */
-    nng_aio_free(way->pause);
-    nng_aio_free(way->sent);
-    nng_aio_free(way->receive);
-    while (way->count > 0) {
-        drop_first(way);
+    nng_aio_free(outbound->dial); /* NULL is fine */
+    nng_aio_free(outbound->pause);
+    nng_aio_free(outbound->sent);
+    nng_aio_free(outbound->receive);
+    while (outbound->count > 0) {
+        drop_first(outbound);
     }
-    (void)pthread_mutex_destroy(&way->lock);
-    free(way);
+    (void)pthread_mutex_destroy(&outbound->lock);
+    free(outbound);
 }

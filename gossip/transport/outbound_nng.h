@@ -3,15 +3,15 @@
  * nng's own sockets connect again by themselves, but as TCP does it: behind a cut that drops packets they try ever more
  * seldom, up to two minutes apart, also when it has healed. Here a connection is given up where it takes longer than
  * HR_OUTBOUND_DIAL_MS to make, or where for HR_OUTBOUND_SILENT_MS nothing is heard of who is written to; the next one
- * begins with a first try. What goes over it is what nng's push sockets say (SP over TCP): a greeting, then each packet
- * behind its length.
+ * begins with a first try. A host name is resolved for each attempt (resolver.h), and its addresses are tried in turn.
+ * nng only gets numeric addresses: its four resolver threads serve all dials.
  *
  *   IDLE -> DIALING -> OPEN -> BROKEN -> PAUSED -> IDLE; a dial that failed is PAUSED at once
  *
- * A way that has nothing to send is left as it is. What has waited for HR_OUTBOUND_WAIT_MS when no connection could be
- * made is dropped: gossip is of no use later.
+ * A connection that has nothing to send is left as it is. What has waited for HR_OUTBOUND_WAIT_MS when no connection
+ * could be made is dropped: gossip is of no use later.
  *
- * Thread: all functions from any, one at a time for each way; what nng has done comes on its own threads. Memory: the
+ * Thread: all functions from any, one at a time for each one; what nng has done comes on its own threads. Memory: the
  * heap's, at most HR_GOSSIP_QUEUE_MAX packets. */
 #ifndef HR_GOSSIP_TRANSPORT_OUTBOUND_NNG_H
 #define HR_GOSSIP_TRANSPORT_OUTBOUND_NNG_H
@@ -21,6 +21,7 @@
 #include <stdbool.h>
 
 #include "base/span.h"
+#include "gossip/swim/member.h"
 
 #define HR_OUTBOUND_DIAL_MS 2000
 #define HR_OUTBOUND_SILENT_MS 2000
@@ -31,25 +32,25 @@
 struct hr_outbound;
 
 struct hr_outbound_config {
-    const char *address;      /* "tcp://HOST:PORT" or "tls+tcp://HOST:PORT" */
-    const nng_sockaddr *from; /* an address of this machine's to call from; NULL: any */
-    nng_tls_config *tls;      /* for the latter; borrowed for life */
+    char host[HR_MEMBER_ADDRESS_BYTES_MAX + 1], port[6];
+    const char *own_host; /* where this node listens; borrowed */
+    nng_tls_config *tls;  /* NULL: plain TCP; borrowed */
 };
 
-/* NULL: the address is none, or no memory. Nothing is dialled yet. */
+/* NULL: no memory. Nothing is dialled yet. */
 struct hr_outbound *hr_outbound_open(const struct hr_outbound_config *config);
 
 /* Copies the packet. False: it is dropped, for as many wait as may. */
-bool hr_outbound_put(struct hr_outbound *way, struct hr_span packet);
+bool hr_outbound_put(struct hr_outbound *outbound, struct hr_span packet);
 
 /* Somebody at that address was heard: it can be reached, as far as is known. */
-void hr_outbound_heard(struct hr_outbound *way);
+void hr_outbound_heard(struct hr_outbound *outbound);
 
 /* Who is written to there does not hear it, by what others say: begins anew, unless it has just done so. */
-void hr_outbound_renew(struct hr_outbound *way);
+void hr_outbound_renew(struct hr_outbound *outbound);
 
 /* What waits is lost. When it returns no callback runs, and no descriptor is left but what nng is closing. NULL is
  * fine. */
-void hr_outbound_close(struct hr_outbound *way);
+void hr_outbound_close(struct hr_outbound *outbound);
 
 #endif

@@ -3,7 +3,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "gossip/transport/gossip_nng.h"
 #include "node/admin/self.h"
 
 /* What a shard holds besides what the node file says. */
@@ -54,27 +53,6 @@ static void fill_regions(struct hr_core_config *core, const struct hr_node_confi
     }
 }
 
-/* A name may stand for many seeds. One that is not known now is kept as it is: the driver looks it up again each time
- * that it connects. */
-static bool add_seeds(struct hr_core_draft *draft, const struct hr_node_config *config, const struct hr_address *join)
-{
-    char url[HR_MEMBER_ADDRESS_BYTES_MAX + 1];
-    uint32_t first = draft->core.seed_count, room = HR_SEEDS_MAX - first;
-    if (!hr_self_gossip_url(config, join, url)) {
-        return false;
-    }
-    uint32_t count = hr_gossip_resolve(hr_span_of(url), &draft->seeds[first], room);
-    if (count == 0 && room > 0) {
-        memcpy(draft->seeds[first], url, sizeof(url));
-        count = 1;
-    }
-    for (uint32_t i = first; i < first + count; i++) {
-        draft->core.seeds[i] = hr_span_of(draft->seeds[i]);
-    }
-    draft->core.seed_count = first + count;
-    return true;
-}
-
 static bool fill_cluster(struct hr_core_draft *draft, const struct hr_node_config *config, uint64_t life,
                          struct hr_problem *problem)
 {
@@ -86,15 +64,12 @@ static bool fill_cluster(struct hr_core_draft *draft, const struct hr_node_confi
     const struct hr_self_ports ports = {config->listen.rpc.port, config->listen.gossip.port};
     hr_problem_what(problem, "an address is longer than %d bytes", HR_MEMBER_ADDRESS_BYTES_MAX);
     if (!hr_self_describe(config, ports, &draft->core.self) ||
-        !hr_self_gossip_url(config, &config->listen.gossip, draft->listen)) {
+        !hr_self_gossip_url(config, &config->listen.gossip, draft->listen) ||
+        !hr_seeds_init(&draft->seeds, config, draft->core.seeds)) {
         return false;
     }
     draft->core.self.incarnation = life;
-    for (uint32_t i = 0; i < config->join_count; i++) {
-        if (!add_seeds(draft, config, &config->joins[i])) {
-            return false;
-        }
-    }
+    draft->core.seed_count = draft->seeds.count;
     return true;
 }
 

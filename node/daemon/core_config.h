@@ -1,7 +1,7 @@
 /* Core config: what a node's core is made from, out of its node file.
  *
  * Thread: one at a time, before the node serves. Memory: one struct, the caller's; it holds the texts that the core's
- * config points to. Looks names of seeds up, which may take a while. */
+ * config points to. */
 #ifndef HR_NODE_DAEMON_CORE_CONFIG_H
 #define HR_NODE_DAEMON_CORE_CONFIG_H
 
@@ -12,12 +12,13 @@
 #include "base/hash.h"
 #include "node/config/config_yaml.h"
 #include "node/core/core.h"
+#include "node/daemon/seeds.h"
 #include "node/text/problem.h"
 
 struct hr_core_draft {
     struct hr_core_config core;
     char listen[HR_MEMBER_ADDRESS_BYTES_MAX + 1]; /* of gossip, as its driver takes it; empty: the node is alone */
-    char seeds[HR_SEEDS_MAX][HR_MEMBER_ADDRESS_BYTES_MAX + 1];
+    struct hr_seeds seeds;
 };
 
 /* Random numbers of this start. */

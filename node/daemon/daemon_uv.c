@@ -263,6 +263,10 @@ static void turn(void *user, struct hr_now now)
         daemon->is_usurped |= word == HR_CLUSTER_USURPED;
         hr_worker_drain(daemon->control.workers[0]);
     }
+    if (!daemon->draft.core.is_alone) {
+        hr_seeds_turn(&daemon->draft.seeds, daemon->config, hr_core_swim(daemon->core),
+                      now.steady - daemon->control.started.steady);
+    }
     if (hr_core_has_fact(daemon->core)) {
         stop_others(&daemon->threads[0]);
         hr_limits_api_turn(&daemon->control, now);

@@ -1,9 +1,9 @@
 #include "node/net/peer_uv.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "gossip/transport/resolver.h"
 #include "node/core/peer_wire.h"
 #include "node/text/address_text.h"
 
@@ -11,7 +11,7 @@
 #define QUEUE_BYTES_KEPT (256U << 10) /* a larger one is given back when it is empty */
 #define READ_BYTES (16U << 10)
 
-enum state { IDLE, RESOLVING, CONNECTING, OPEN, CLOSING };
+enum state { IDLE, CONNECTING, OPEN, CLOSING };
 
 /* Notifications, one behind another. */
 struct queue {
@@ -24,10 +24,9 @@ struct peer {
     struct hr_peers *all;
     uint32_t member;
     enum state state;
-    bool has_moved;  /* RESOLVING: another address has come meanwhile */
     bool is_due;     /* among those that the next turn looks at */
     bool is_writing; /* the second queue is libuv's */
-    hr_ns since;     /* RESOLVING, CONNECTING: begun; OPEN: the last write began */
+    hr_ns since;     /* CONNECTING: begun; OPEN: the last write began */
     hr_ns retry_at, pause;
     hr_ns waits_since; /* the oldest of `waiting`, roughly: the queue was empty before */
     uint32_t tries;
@@ -39,7 +38,6 @@ struct peer {
     uv_tcp_t tcp;
     uv_connect_t connect;
     uv_write_t write;
-    uv_getaddrinfo_t lookup;
 };
 
 struct hr_peers {
@@ -48,7 +46,7 @@ struct hr_peers {
     struct peer **all; /* by member; NULL: nothing was ever put for it */
     uint32_t *due;     /* members */
     uint32_t due_count;
-    uint32_t busy; /* handles and look-ups that libuv has */
+    uint32_t busy; /* handles that libuv has */
     bool is_closed;
 };
 
@@ -255,48 +253,6 @@ static void connect_to(struct peer *peer, const struct sockaddr *address)
     }
 }
 
-/* A name may have several addresses, and not all may be listened at: each try takes the next one. */
-static const struct sockaddr *nth_address(const struct addrinfo *found, uint32_t n)
-{
-    uint32_t count = 1;
-    for (const struct addrinfo *one = found; one->ai_next != NULL; one = one->ai_next) {
-        count++;
-    }
-    for (n %= count; n > 0; n--) {
-        found = found->ai_next;
-    }
-    return found->ai_addr;
-}
-
-static void on_found(uv_getaddrinfo_t *lookup, int status, struct addrinfo *found)
-{
-    struct peer *peer = lookup->data;
-    peer->all->busy--;
-    if (peer->all->is_closed || peer->has_moved) {
-        peer->state = IDLE;
-        make_due(peer);
-    } else if (status != 0) {
-        fail_early(peer);
-    } else {
-        connect_to(peer, nth_address(found, peer->tries));
-    }
-    uv_freeaddrinfo(found);
-}
-
-static void look_up(struct peer *peer)
-{
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
-    char port[8];
-    (void)snprintf(port, sizeof(port), "%u", (unsigned)peer->parsed.port);
-    peer->state = RESOLVING;
-    peer->lookup.data = peer;
-    if (uv_getaddrinfo(peer->all->config.loop, &peer->lookup, on_found, peer->parsed.host, port, &hints) != 0) {
-        fail_early(peer);
-        return;
-    }
-    peer->all->busy++;
-}
-
 static void start(struct peer *peer, hr_ns now)
 {
     union {
@@ -304,14 +260,14 @@ static void start(struct peer *peer, hr_ns now)
         struct sockaddr_in v4;
         struct sockaddr_in6 v6;
     } address;
+    char host[HR_RESOLVER_ADDRESS_BYTES];
     peer->since = now;
-    peer->has_moved = false;
-    peer->tries++;
-    if (uv_ip4_addr(peer->parsed.host, peer->parsed.port, &address.v4) == 0 ||
-        uv_ip6_addr(peer->parsed.host, peer->parsed.port, &address.v6) == 0) {
+    if (hr_resolver_pick(peer->parsed.host, peer->tries++, host) &&
+        (uv_ip4_addr(host, peer->parsed.port, &address.v4) == 0 ||
+         uv_ip6_addr(host, peer->parsed.port, &address.v6) == 0)) {
         connect_to(peer, &address.any);
     } else {
-        look_up(peer);
+        fail_early(peer);
     }
 }
 
@@ -431,7 +387,6 @@ static void tend(struct peer *peer, hr_ns now)
             fail(peer);
         }
         return;
-    case RESOLVING: /* the machine's resolver gives up by itself */
     case CLOSING:
         return;
     }
@@ -471,7 +426,6 @@ static bool move(struct peer *peer, struct hr_span address)
     memcpy(peer->address, address.at, address.bytes);
     peer->address[address.bytes] = '\0';
     peer->retry_at = peer->pause = 0;
-    peer->has_moved = true;
     if (peer->state == CONNECTING || peer->state == OPEN) {
         close_tcp(peer);
     }
@@ -544,8 +498,6 @@ void hr_peers_close(struct hr_peers *peers)
         drop_waiting(peer);
         if (peer->state == CONNECTING || peer->state == OPEN) {
             close_tcp(peer);
-        } else if (peer->state == RESOLVING) {
-            (void)uv_cancel((uv_req_t *)&peer->lookup); /* one that is under way comes to its own end */
         }
     }
 }

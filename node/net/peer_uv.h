@@ -10,7 +10,7 @@
  * for loss. After a failure it is not tried again for a while, which doubles each time up to HR_PEER_PAUSE_NS_MAX, and
  * begins small again when the peer is heard: a node that comes back is reached before its callers' deadlines.
  *
- *   IDLE -> RESOLVING (a name only) -> CONNECTING -> OPEN -> CLOSING -> IDLE
+ *   IDLE -> CONNECTING -> OPEN -> CLOSING -> IDLE
  *
  * Packets come in as notifications, here and at the listener (connection_uv.h).
  *

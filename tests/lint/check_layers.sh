@@ -17,7 +17,7 @@ layers="base limiter rpc storage gossip region
 libraries="
     curses.h _curses    ncurses _curses     jansson _jansson    llhttp _llhttp    lmdb.h _lmdb
     msgpack _msgpack    nng/ _nng           sodium _sodium      uv.h _uv          uv/ _uv
-    xxhash.h _xxhash    yaml.h _yaml"
+    xxhash.h _xxhash    yaml.h _yaml        mbedtls/ _mbedtls"
 
 folders=
 for layer in $layers; do

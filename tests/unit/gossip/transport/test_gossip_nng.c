@@ -2,6 +2,7 @@
 #include <arpa/inet.h>
 #include <dirent.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -437,31 +438,62 @@ static void an_address_in_use_is_a_problem_with_a_reason(void **state)
     close_end(&a);
 }
 
-static void names_resolve_to_all_their_addresses(void **state)
+static void a_packet_to_a_name_waits_for_its_address(void **state)
 {
     (void)state;
-    static const struct {
-        const char *address, *wanted; /* NULL: none */
-    } rows[] = {
-        {"tcp://127.0.0.1:7401", "tcp://127.0.0.1:7401"},
-        {"tls+tcp://[::1]:7401", "tls+tcp://[::1]:7401"},
-        {"tcp://no-such-name.invalid:7401", NULL},
-        {"tcp://127.0.0.1:http", NULL},
-        {"127.0.0.1:7401", NULL},
-    };
-    char found[8][HR_MEMBER_ADDRESS_BYTES_MAX + 1];
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        uint32_t count = hr_gossip_resolve(hr_span_of(rows[i].address), found, 8);
-        if (count != (rows[i].wanted == NULL ? 0 : 1) || (count == 1 && strcmp(found[0], rows[i].wanted) != 0)) {
-            fail_msg("row %zu: %u found", i, count);
+    struct end a, b;
+    open_plain(&a);
+    open_plain(&b);
+    (void)snprintf(b.address, sizeof(b.address), "tcp://localhost:%u", hr_gossip_port(b.gossip));
+    assert_true(send_text(&a, &b, "by name"));
+    assert_true(await(&b, 1, ARRIVAL_S));
+    close_end(&a);
+    close_end(&b);
+}
+
+static bool has_option(int fd, int level, int name)
+{
+    int value = 0;
+    socklen_t bytes = sizeof(value);
+    return getsockopt(fd, level, name, &value, &bytes) == 0 && value != 0;
+}
+
+static void both_ends_have_keepalive_and_no_delay(void **state)
+{
+    (void)state;
+    struct end a, b;
+    unsigned ends = 0;
+    open_plain(&a);
+    open_plain(&b);
+    assert_true(send_text(&a, &b, "x"));
+    assert_true(await(&b, 1, ARRIVAL_S));
+    uint16_t port = htons(hr_gossip_port(b.gossip));
+    for (int fd = 0; fd < 8192; fd++) {
+        struct sockaddr_in own = {0}, peer = {0};
+        socklen_t own_bytes = sizeof(own), peer_bytes = sizeof(peer);
+        if (getsockname(fd, (struct sockaddr *)&own, &own_bytes) == 0 &&
+            getpeername(fd, (struct sockaddr *)&peer, &peer_bytes) == 0 &&
+            (own.sin_port == port || peer.sin_port == port)) {
+            ends += has_option(fd, IPPROTO_TCP, TCP_NODELAY) && has_option(fd, SOL_SOCKET, SO_KEEPALIVE);
         }
     }
-    uint32_t count = hr_gossip_resolve(HR_SPAN("tcp://localhost:7401"), found, 8);
-    assert_in_range(count, 1, 8);
-    for (uint32_t i = 0; i < count; i++) {
-        assert_non_null(strstr(found[i], ":7401"));
-    }
-    assert_int_equal(hr_gossip_resolve(HR_SPAN("tcp://localhost:7401"), found, 1), 1);
+    assert_int_equal(ends, 2);
+    close_end(&a);
+    close_end(&b);
+}
+
+static void a_packet_that_is_too_long_closes_its_connection(void **state)
+{
+    (void)state;
+    static const uint8_t length[8] = {0, 0, 0, 1, 0, 0, 0, 0};
+    struct end node;
+    uint8_t byte;
+    open_plain(&node);
+    int fd = open_silent(&node, true);
+    assert_int_equal(send(fd, length, sizeof(length), 0), sizeof(length));
+    assert_int_equal(recv(fd, &byte, 1, 0), 0);
+    (void)close(fd);
+    close_end(&node);
 }
 
 /* TLS, with certificates made here. */
@@ -540,12 +572,14 @@ static void over_tls_only_nodes_under_the_same_ca_meet(void **state)
     (void)send_text(&stranger, &b, "stranger");
     (void)send_text(&gullible, &b, "gullible");
     (void)send_text(&a, &stranger, "to a stranger");
+    (void)send_text(&a, &gullible, "only the sender's own check stops this one");
     assert_false(send_text(&a, &plain, "in clear")); /* never */
     char disguise[64];
     (void)snprintf(disguise, sizeof(disguise), "tcp://127.0.0.1:%u", hr_gossip_port(b.gossip));
     (void)hr_gossip_send(plain.gossip, hr_span_of(disguise), HR_SPAN("plain"));
     assert_false(await(&b, 2, 2)); /* none of the three comes */
     assert_false(await(&stranger, 1, 0));
+    assert_false(await(&gullible, 1, 0));
     assert_true(send_text(&a, &b, "again"));
     assert_true(await(&b, 2, ARRIVAL_S));
     assert_string_equal(b.last, "again");
@@ -607,7 +641,9 @@ int main(void)
         cmocka_unit_test(more_addresses_than_places_take_turns),
         cmocka_unit_test(closing_leaves_no_descriptor_and_no_more_threads),
         cmocka_unit_test(an_address_in_use_is_a_problem_with_a_reason),
-        cmocka_unit_test(names_resolve_to_all_their_addresses),
+        cmocka_unit_test(a_packet_to_a_name_waits_for_its_address),
+        cmocka_unit_test(both_ends_have_keepalive_and_no_delay),
+        cmocka_unit_test(a_packet_that_is_too_long_closes_its_connection),
         cmocka_unit_test(over_tls_only_nodes_under_the_same_ca_meet),
         cmocka_unit_test(a_file_of_tls_that_cannot_be_read_is_a_problem_with_a_reason),
         cmocka_unit_test(who_has_left_takes_nothing_more),

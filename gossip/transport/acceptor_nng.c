@@ -1,0 +1,268 @@
+#include "gossip/transport/acceptor_nng.h"
+
+#include <nng/supplemental/util/platform.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "gossip/transport/frame.h"
+#include "gossip/transport/inbound.h"
+
+#define SLOTS (HR_INBOUND_MAX + 64) /* an evicted connection keeps its slot until its callback has run */
+#define RETRY_MS 50
+#define GREETING_MS_MAX 10000
+
+/* Has one operation pending at all times: it reads the greeting, answers it, and then reads packets. */
+struct connection {
+    struct hr_acceptor *acceptor;
+    nng_stream *stream; /* NULL: the slot is free */
+    nng_aio *aio;       /* stays with the slot: an aio cannot be freed in its own callback */
+    nng_time accepted_at;
+    bool is_evicted;
+    size_t greeting_sent;
+    struct hr_frame_reader reader;
+};
+
+struct hr_acceptor {
+    hr_gossip_take *take;
+    void *user;
+    nng_stream_listener *listener;
+    nng_aio *accept, *retry;
+    int port;
+    char greeting[HR_FRAME_HEAD_BYTES];
+    atomic_uint_least64_t received, turned_away;
+    pthread_mutex_t lock; /* of the rest */
+    bool is_stopped;
+    struct hr_inbound inbound; /* an id is the slot's index plus 1 */
+    struct connection slots[SLOTS];
+};
+
+/* --- one connection --- */
+
+static uint32_t id_of(const struct connection *connection)
+{
+    return (uint32_t)(connection - connection->acceptor->slots) + 1;
+}
+
+static bool is_answering(const struct connection *connection)
+{
+    return connection->reader.is_greeted && connection->greeting_sent < HR_FRAME_HEAD_BYTES;
+}
+
+static void start_transfer(struct connection *connection)
+{
+    nng_iov iov;
+    if (is_answering(connection)) {
+        iov.iov_buf = connection->acceptor->greeting + connection->greeting_sent;
+        iov.iov_len = HR_FRAME_HEAD_BYTES - connection->greeting_sent;
+        (void)nng_aio_set_iov(connection->aio, 1, &iov); /* fails only for more than four */
+        nng_stream_send(connection->stream, connection->aio);
+    } else {
+        iov.iov_buf = hr_frame_space(&connection->reader, &iov.iov_len);
+        (void)nng_aio_set_iov(connection->aio, 1, &iov);
+        nng_stream_recv(connection->stream, connection->aio);
+    }
+}
+
+/* False: the connection is to be released. */
+static bool finish_transfer(struct connection *connection)
+{
+    struct hr_acceptor *acceptor = connection->acceptor;
+    size_t bytes = nng_aio_count(connection->aio);
+    struct hr_span packet;
+    if (nng_aio_result(connection->aio) != 0 || bytes == 0) {
+        return false;
+    }
+    if (is_answering(connection)) {
+        connection->greeting_sent += bytes;
+        return true;
+    }
+    bool is_valid = hr_frame_advance(&connection->reader, bytes, &packet);
+    if (packet.bytes > 0) {
+        atomic_fetch_add(&acceptor->received, 1);
+        hr_inbound_hear(&acceptor->inbound, id_of(connection));
+        acceptor->take(acceptor->user, packet);
+    }
+    return is_valid;
+}
+
+static void release(struct connection *connection)
+{
+    hr_inbound_leave(&connection->acceptor->inbound, id_of(connection));
+    hr_frame_reset(&connection->reader);
+    nng_stream_free(connection->stream);
+    connection->stream = NULL;
+}
+
+static void on_transfer(void *user)
+{
+    struct connection *connection = user;
+    struct hr_acceptor *acceptor = connection->acceptor;
+    (void)pthread_mutex_lock(&acceptor->lock);
+    if (!acceptor->is_stopped) {
+        if (finish_transfer(connection) && !connection->is_evicted) {
+            start_transfer(connection);
+        } else {
+            release(connection);
+        }
+    }
+    (void)pthread_mutex_unlock(&acceptor->lock);
+}
+
+/* Its pending operation fails, which releases it. */
+static void evict(struct connection *connection)
+{
+    if (!connection->is_evicted) {
+        connection->is_evicted = true;
+        atomic_fetch_add(&connection->acceptor->turned_away, 1);
+        nng_stream_close(connection->stream);
+    }
+}
+
+/* --- accepting --- */
+
+static void evict_ungreeted(struct hr_acceptor *acceptor)
+{
+    nng_time now = nng_clock();
+    for (uint32_t i = 0; i < acceptor->inbound.count; i++) {
+        struct connection *connection = &acceptor->slots[acceptor->inbound.all[i].id - 1];
+        if (!connection->reader.is_greeted && now - connection->accepted_at > GREETING_MS_MAX) {
+            evict(connection);
+        }
+    }
+}
+
+static struct connection *find_free_slot(struct hr_acceptor *acceptor)
+{
+    for (struct connection *slot = acceptor->slots; slot < acceptor->slots + SLOTS; slot++) {
+        if (slot->stream == NULL) {
+            return slot->aio != NULL || nng_aio_alloc(&slot->aio, on_transfer, slot) == 0 ? slot : NULL;
+        }
+    }
+    return NULL;
+}
+
+static void admit(struct hr_acceptor *acceptor, nng_stream *stream)
+{
+    struct connection *slot = acceptor->is_stopped ? NULL : find_free_slot(acceptor);
+    if (slot == NULL) {
+        nng_stream_free(stream);
+        return;
+    }
+    *slot = (struct connection){.acceptor = acceptor, .stream = stream, .aio = slot->aio, .accepted_at = nng_clock()};
+    uint32_t evicted = hr_inbound_enter(&acceptor->inbound, id_of(slot));
+    if (evicted != 0) {
+        evict(&acceptor->slots[evicted - 1]);
+    }
+    start_transfer(slot);
+}
+
+static void accept_next(void *user)
+{
+    struct hr_acceptor *acceptor = user;
+    (void)pthread_mutex_lock(&acceptor->lock);
+    if (!acceptor->is_stopped) {
+        evict_ungreeted(acceptor);
+        nng_stream_listener_accept(acceptor->listener, acceptor->accept);
+    }
+    (void)pthread_mutex_unlock(&acceptor->lock);
+}
+
+static void on_accept(void *user)
+{
+    struct hr_acceptor *acceptor = user;
+    bool is_accepted = nng_aio_result(acceptor->accept) == 0;
+    (void)pthread_mutex_lock(&acceptor->lock);
+    if (is_accepted) {
+        admit(acceptor, nng_aio_get_output(acceptor->accept, 0));
+    } else if (!acceptor->is_stopped) {
+        nng_sleep_aio(RETRY_MS, acceptor->retry); /* out of descriptors, for example */
+    }
+    (void)pthread_mutex_unlock(&acceptor->lock);
+    if (is_accepted) {
+        accept_next(acceptor);
+    }
+}
+
+static int listen_at(struct hr_acceptor *acceptor, const char *address, nng_tls_config *tls)
+{
+    int rc = nng_stream_listener_alloc(&acceptor->listener, address);
+    nng_stream_listener *listener = acceptor->listener;
+    if (rc == 0 && tls != NULL) {
+        rc = nng_stream_listener_set_ptr(listener, NNG_OPT_TLS_CONFIG, tls);
+    }
+    rc = rc != 0 ? rc : nng_stream_listener_set_bool(listener, NNG_OPT_TCP_NODELAY, true);
+    rc = rc != 0 ? rc : nng_stream_listener_set_bool(listener, NNG_OPT_TCP_KEEPALIVE, true);
+    rc = rc != 0 ? rc : nng_stream_listener_listen(listener);
+    rc = rc != 0 ? rc : nng_stream_listener_get_int(listener, NNG_OPT_TCP_BOUND_PORT, &acceptor->port);
+    rc = rc != 0 ? rc : nng_aio_alloc(&acceptor->accept, on_accept, acceptor);
+    return rc != 0 ? rc : nng_aio_alloc(&acceptor->retry, accept_next, acceptor);
+}
+
+int hr_acceptor_open(const struct hr_gossip_config *config, nng_tls_config *tls, struct hr_acceptor **ret_acceptor)
+{
+    struct hr_acceptor *acceptor = calloc(1, sizeof(*acceptor));
+    if (acceptor == NULL || pthread_mutex_init(&acceptor->lock, NULL) != 0) {
+        free(acceptor);
+        return NNG_ENOMEM;
+    }
+    acceptor->take = config->take;
+    acceptor->user = config->user;
+    memcpy(acceptor->greeting, HR_FRAME_PULL_GREETING, HR_FRAME_HEAD_BYTES);
+    int rc = listen_at(acceptor, config->listen, tls);
+    if (rc != 0) {
+        hr_acceptor_close(acceptor);
+        return rc;
+    }
+    accept_next(acceptor);
+    *ret_acceptor = acceptor;
+    return 0;
+}
+
+uint16_t hr_acceptor_port(const struct hr_acceptor *acceptor)
+{
+    return (uint16_t)acceptor->port;
+}
+
+void hr_acceptor_count(struct hr_acceptor *acceptor, struct hr_gossip_counts *counts)
+{
+    counts->received = atomic_load(&acceptor->received);
+    counts->turned_away = atomic_load(&acceptor->turned_away);
+}
+
+void hr_acceptor_stop(struct hr_acceptor *acceptor)
+{
+    (void)pthread_mutex_lock(&acceptor->lock);
+    acceptor->is_stopped = true;
+    (void)pthread_mutex_unlock(&acceptor->lock);
+}
+
+static void free_aio(nng_aio *aio)
+{
+    if (aio != NULL) {
+        nng_aio_stop(aio); /* waits for its callback */
+        nng_aio_free(aio);
+    }
+}
+
+void hr_acceptor_close(struct hr_acceptor *acceptor)
+{
+    hr_acceptor_stop(acceptor);
+    free_aio(acceptor->retry);
+    free_aio(acceptor->accept);
+    if (acceptor->listener != NULL) {
+        nng_stream_listener_close(acceptor->listener);
+        nng_stream_listener_free(acceptor->listener);
+    }
+    for (struct connection *slot = acceptor->slots; slot < acceptor->slots + SLOTS; slot++) {
+        if (slot->stream != NULL) {
+            evict(slot);
+            nng_aio_stop(slot->aio);
+            release(slot);
+        }
+        free_aio(slot->aio);
+    }
+    (void)pthread_mutex_destroy(&acceptor->lock);
+    free(acceptor);
+}

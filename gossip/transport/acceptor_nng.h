@@ -1,0 +1,29 @@
+/* Acceptor: listens for gossip connections and reads their packets.
+ *
+ * It uses nng's streams, because a pull socket of nng 1.5.2 stops accepting for good when a connection is reset during
+ * its greeting. Here an error ends only its own connection, and a failed accept is retried.
+ *
+ * Thread: one at a time; `take` is called on nng's threads, one packet at a time. Memory: the heap. */
+#ifndef HR_GOSSIP_TRANSPORT_ACCEPTOR_NNG_H
+#define HR_GOSSIP_TRANSPORT_ACCEPTOR_NNG_H
+
+#include <nng/nng.h>
+#include <nng/supplemental/tls/tls.h>
+
+#include "gossip/transport/gossip_nng.h"
+
+struct hr_acceptor;
+
+/* tls is NULL for plain TCP. Returns 0 or an error of nng's. */
+int hr_acceptor_open(const struct hr_gossip_config *config, nng_tls_config *tls, struct hr_acceptor **ret_acceptor);
+
+uint16_t hr_acceptor_port(const struct hr_acceptor *acceptor);
+
+/* Sets counts->received and counts->turned_away. */
+void hr_acceptor_count(struct hr_acceptor *acceptor, struct hr_gossip_counts *counts);
+
+/* After either, `take` is not running and will not be called. Only close releases anything. */
+void hr_acceptor_stop(struct hr_acceptor *acceptor);
+void hr_acceptor_close(struct hr_acceptor *acceptor);
+
+#endif
