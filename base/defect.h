@@ -36,6 +36,9 @@
     X(SHARE_FREE, "share-free", "what a node decides alone charges nothing")                           \
     X(FACT_OLDER, "fact-older", "of two versions of a fact the older holds")                           \
     X(NEVER_REFUTES, "never-refutes", "a node does not deny that it is dead")                          \
+    X(USAGE_TWICE, "usage-twice", "a loose cap books another region's usage twice")                    \
+    X(USAGE_ECHOED, "usage-echoed", "a region reports imported usage as its own")                      \
+    X(USAGE_LOST, "usage-lost", "a hand-over drops usage that was not reported yet")                   \
     X(CAP_WHOLE, "cap-whole", "each region takes the whole of a global cap for its own")               \
     X(CAP_PART, "cap-part", "a region has an eighth of its part of a global cap")                      \
     X(CAP_LENT, "cap-lent", "a region lends its reserve too")

@@ -6,6 +6,7 @@
 #include "limiter/room.h"
 #include "limiter/share/strict.h"
 #include "limiter/throttle.h"
+#include "limiter/usage/slots.h"
 
 /* The period that a quota's count is charged to under another rule. Of quotas only a node's parts come here, and all
  * of those go by UTC (part.h). */
@@ -130,7 +131,13 @@ static void charge(struct hr_limiter *limiter, struct hr_touched *touched, const
         row->lease = grant.lease = hr_lease_id_of(name, touched->id);
     }
     write_back(touched);
+    if (touched->version->is_loose) {
+        hr_usage_note_take(touched->cell, touched->version, touched->cost, context);
+    }
     hr_state_take(touched->state, &touched->version->rule, touched->cost, grant, context);
+    if (row->has_lease) {
+        hr_slots_note_change(limiter, touched->cell, context);
+    }
     if (touched->cell->reserve != 0) {
         hr_reserve_take(&limiter->reserves, touched->cell->reserve, touched->cost);
     }
@@ -281,7 +288,7 @@ enum hr_err hr_limiter_throttle(struct hr_limiter *limiter, const struct hr_limi
     struct hr_touched *touched = &limiter->touched[0];
     touched->limit = limit;
     touched->version = &limiter->versions.versions[number];
-    touched->version->path = hr_limit_path(limit);
+    hr_version_set_options(touched->version, limit);
     touched->id = hr_throttle_counter(limiter, key, &limit->rule);
     limiter->touched_count = 1;
     return decide(limiter, request, now, ret_decision);
@@ -315,6 +322,7 @@ enum hr_err hr_limiter_refund_touched(struct hr_limiter *limiter, const struct h
                         !hr_state_is_untouched(touched->state, rule, &context);
         if (is_given) {
             write_back(touched);
+            hr_usage_note_refund(touched->cell, touched->version, touched->cost, &context);
             hr_state_give_back(touched->state, rule, touched->cost, &context);
             hr_limiter_note_change(limiter, touched->cell, touched->version);
         }

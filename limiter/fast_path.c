@@ -46,6 +46,10 @@ static inline void take(struct hr_limiter *limiter, const struct hr_touched *tou
         hr_share_take_of_plenty(&touched->stake->share, &version->cap.scale, cost);
     } else {
         struct hr_cell *cell = touched->cell;
+        if (version->is_loose) {
+            const struct hr_context context = hr_limiter_context(limiter, (struct hr_now){now, limiter->wall});
+            hr_usage_note_take(cell, version, cost, &context);
+        }
         hr_gcra_take(&cell->state.gcra, &version->rule, cost, now);
         if (cell->reserve != 0) {
             hr_reserve_take(&limiter->reserves, cell->reserve, cost);

@@ -5,6 +5,7 @@
 #include "base/bump.h"
 #include "base/defect.h"
 #include "limiter/limiter_state.h"
+#include "limiter/usage/slots.h"
 
 static bool sizes_are_valid(const struct hr_limiter_sizes *sizes)
 {
@@ -32,6 +33,7 @@ static struct hr_limiter *lay_out(const struct hr_limiter_sizes *sizes, struct h
     hr_versions_init(&parts->versions, sizes->limits_max, bump);
     const struct hr_table_range ids = {sizes->first_id, sizes->last_id > 0 ? sizes->last_id : UINT64_MAX};
     hr_table_init(&parts->table, sizes->counters_max, ids, bump);
+    hr_usage_pool_init(&parts->usage, sizes->counters_max, &sizes->regions, bump);
     hr_journal_init(&parts->journal, sizes->saves ? sizes->counters_max : 0, bump);
     return limiter;
 }
@@ -91,6 +93,10 @@ struct hr_now hr_limiter_settle_now(struct hr_limiter *limiter, struct hr_now no
 
 void hr_limiter_note_restated(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version)
 {
+    static const char cleared[sizeof(cell->state)];
+    if (memcmp((const char *)&cell->state, cleared, sizeof(cleared)) == 0) {
+        hr_usage_forget(&limiter->usage, cell);
+    }
     hr_limiter_note_change(limiter, cell, version);
     if (cell->reserve != 0) {
         hr_reserve_void(&limiter->reserves, cell->reserve);
@@ -178,7 +184,8 @@ static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
         return forget(limiter, cell, &limiter->versions.versions[cell->version], context);
     }
     if (hr_state_is_untouched(&cell->state, &version->rule, context) && !may_be_current(limiter, cell, version) &&
-        !is_worth_keeping(limiter, cell, version, context->now.steady) && forget(limiter, cell, version, context)) {
+        !hr_usage_is_needed(cell, version, context) && !is_worth_keeping(limiter, cell, version, context->now.steady) &&
+        forget(limiter, cell, version, context)) {
         return true;
     }
     hr_limiter_refresh_cell(limiter, cell);
@@ -260,6 +267,7 @@ bool hr_limiter_release(struct hr_limiter *limiter, struct hr_id128 lease, struc
         return false;
     }
     hr_concurrency_end(&cell->state.concurrency, &limiter->leases, hr_lease_find(&limiter->leases, lease));
+    hr_slots_note_change(limiter, cell, &context);
     return true;
 }
 
@@ -273,6 +281,7 @@ bool hr_limiter_renew(struct hr_limiter *limiter, struct hr_id128 lease, struct 
     const struct hr_rule *rule = &limiter->versions.versions[cell->version].rule;
     hr_concurrency_renew(&cell->state.concurrency, rule, &limiter->leases, hr_lease_find(&limiter->leases, lease),
                          context.now.steady);
+    hr_slots_note_change(limiter, cell, &context);
     *ret_ttl_ms = hr_ms_ceil((int64_t)rule->ttl_ns);
     return true;
 }

@@ -15,6 +15,7 @@
 #include "limiter/decision.h"
 #include "limiter/policy/limit.h"
 #include "limiter/policy/limit_set.h"
+#include "limiter/usage/pool.h"
 
 struct hr_limiter;
 
@@ -27,6 +28,7 @@ struct hr_limiter_sizes {
     uint32_t shares_max;     /* counters of global caps (allocation.h); 0: those are decided as if they were regional */
     bool saves;              /* somebody drains what is to be saved (save.h); else durability is as `memory` */
     uint64_t first_id, last_id; /* first words of the ids that nearly all counters will have; 0 and 0: all there are */
+    struct hr_usage_regions regions; /* that share loose caps; none: those are decided as if they were regional */
 };
 
 /* How much memory these sizes want, for init to be handed. 0: the sizes are out of range. */
@@ -76,7 +78,7 @@ void hr_limiter_fetch(const struct hr_limiter *limiter, const struct hr_prepared
 /* Which limits these are: another number after each load. */
 uint32_t hr_limiter_generation(const struct hr_limiter *limiter);
 
-/* In between, when the memory of the counters has come: asks for that of their reserves (durability reserved). */
+/* In between, when the memory of the counters has come: asks for that of their reserves and usage records. */
 void hr_limiter_prepare_reserves(const struct hr_limiter *limiter, const struct hr_prepared *prepared);
 
 HR_MUST enum hr_err hr_limiter_check_prepared(struct hr_limiter *limiter, const struct hr_request *request,

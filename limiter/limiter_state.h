@@ -13,6 +13,7 @@
 #include "limiter/share/allocation.h"
 #include "limiter/table/key_text.h"
 #include "limiter/table/table.h"
+#include "limiter/usage/usage.h"
 
 /* One limit that the request at hand touches. */
 struct hr_touched {
@@ -58,6 +59,7 @@ struct hr_limiter {
     struct hr_lease_pool leases;
     struct hr_reserve_pool reserves;
     struct hr_allocation_pool stakes;
+    struct hr_usage_pool usage;
     struct hr_forgotten forgotten;
     struct hr_journal journal;
     struct hr_refresh refresh;
@@ -78,7 +80,8 @@ struct hr_now hr_limiter_settle_now(struct hr_limiter *limiter, struct hr_now no
 
 static inline struct hr_context hr_limiter_context(struct hr_limiter *limiter, struct hr_now now)
 {
-    return (struct hr_context){.now = now, .logs = &limiter->logs, .leases = &limiter->leases};
+    return (struct hr_context){
+        .now = now, .logs = &limiter->logs, .leases = &limiter->leases, .usage = &limiter->usage};
 }
 
 /* Turns the context to one version's counters. */
@@ -148,9 +151,19 @@ static inline void hr_limiter_note_change(struct hr_limiter *limiter, struct hr_
         (cell->flags & HR_CELL_DIRTY) != 0) {
         return;
     }
-    if (hr_algorithm_is_bucket(version->rule.algorithm) && hr_journal_note(&limiter->journal, cell)) {
+    if (hr_algorithm_is_bucket(version->rule.algorithm) && (cell->flags & HR_CELL_USAGE) == 0 &&
+        hr_journal_note(&limiter->journal, cell)) {
         cell->flags = (uint16_t)((cell->flags & ~HR_CELL_MARK) | HR_CELL_STORED | limiter->refresh.mark);
     } else {
+        hr_table_mark_dirty(&limiter->table, cell);
+    }
+}
+
+/* The same for usage of other regions, which no reserve covers. */
+static inline void hr_limiter_note_imported(struct hr_limiter *limiter, struct hr_cell *cell,
+                                            const struct hr_version *version)
+{
+    if (hr_limiter_durability(limiter, version) != HR_MEMORY) {
         hr_table_mark_dirty(&limiter->table, cell);
     }
 }
@@ -204,6 +217,7 @@ void hr_limiter_sweep_allocations(struct hr_limiter *limiter, uint32_t stakes, s
 static inline void hr_limiter_erase_cell(struct hr_limiter *limiter, struct hr_cell *cell)
 {
     const struct hr_cell *next = &limiter->table.cells[limiter->sweep_at];
+    hr_usage_forget(&limiter->usage, cell);
     limiter->sweep_at -= hr_table_erase(&limiter->table, cell) > next && next > cell;
 }
 

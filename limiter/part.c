@@ -3,6 +3,7 @@
 #include "base/defect.h"
 #include "base/u128.h"
 #include "limiter/limiter_state.h"
+#include "limiter/usage/slots.h"
 
 static struct hr_touch touch_of(const struct hr_limiter *limiter, uint32_t limit, struct hr_id128 counter)
 {
@@ -229,6 +230,8 @@ struct hr_u128 hr_limiter_give_back(struct hr_limiter *limiter, const struct hr_
             moved = hr_bucket_owed(&version->rule, taken, limiter->steady);
         }
         if (hr_algorithm(version->rule.algorithm)->undo(&cell->state, &version->rule, taken, &context)) {
+            hr_usage_note_undo(cell, version, taken->cost, &context);
+            hr_slots_note_change(limiter, cell, &context);
             hr_limiter_note_change(limiter, cell, version);
         }
     }

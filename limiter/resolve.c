@@ -55,6 +55,9 @@ static inline void fetch(const struct hr_limiter *limiter, const struct hr_versi
     } else {
         hr_table_prefetch(&limiter->table, id);
     }
+    if (version->is_loose) {
+        hr_usage_prefetch_head(&limiter->usage, id);
+    }
 }
 
 /* Which counters: their identities, with the memory they stand in on its way. */
@@ -106,6 +109,9 @@ uint32_t hr_limiter_generation(const struct hr_limiter *limiter)
 
 void hr_limiter_prepare_reserves(const struct hr_limiter *limiter, const struct hr_prepared *prepared)
 {
+    for (uint32_t i = 0; limiter->usage.used > 0 && i < prepared->count; i++) {
+        hr_usage_prefetch(&limiter->usage, prepared->ids[i]);
+    }
     if (hr_reserve_pool_is_unused(&limiter->reserves) || !prepared->is_known) {
         return;
     }

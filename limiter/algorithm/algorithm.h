@@ -50,6 +50,7 @@ struct hr_context {
     struct hr_now now;
     struct hr_log_pool *logs;
     struct hr_lease_pool *leases;
+    struct hr_usage_pool *usage;
     const struct hr_quota_clock *clock; /* of the limit at hand, set to now */
 };
 

@@ -175,7 +175,7 @@ enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter
     if (err != HR_OK) {
         return err;
     }
-    cell->flags = flags | HR_CELL_APPLIED;
+    cell->flags = (uint16_t)((flags & ~HR_CELL_USAGE) | (cell->flags & HR_CELL_USAGE) | HR_CELL_APPLIED);
     keep_ahead(limiter, cell, image->ahead, &context);
     return HR_OK;
 }

@@ -5,6 +5,7 @@
 
 #include "base/defect.h"
 #include "limiter/limiter_state.h"
+#include "limiter/usage/codec.h"
 
 bool hr_limiter_is_urgent(const struct hr_limiter *limiter)
 {
@@ -51,6 +52,10 @@ bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, st
     image->entry_count = 0; /* the entries themselves are not cleared for each of many counters that have none */
     save_rule(&version->rule, image);
     hr_algorithm(version->rule.algorithm)->save(&cell->state, &version->rule, context, image);
+    image->usage_bytes = 0;
+    if (cell->flags & HR_CELL_USAGE) {
+        hr_usage_save(&limiter->usage, cell, image);
+    }
     return true;
 }
 
@@ -321,6 +326,7 @@ void hr_limiter_charge_ahead(struct hr_cell *cell, struct hr_version *version, u
     hr_state_advance(&cell->state, rule, context);
     /* Nobody spent more than there was; of a bucket what is left of a token, too. */
     uint64_t left = hr_state_remaining(&cell->state, rule, context) + hr_algorithm_is_bucket(rule->algorithm);
+    hr_usage_note_take(cell, version, units < left ? units : left, context);
     (void)hr_state_book(&cell->state, rule, units < left ? units : left, context);
 }
 
@@ -334,7 +340,7 @@ enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr
         return HR_E_NOT_FOUND;
     }
     const struct hr_algorithm_ops *ops = hr_algorithm(version->rule.algorithm);
-    if (ops->has_leases || !ops->is_valid(image)) {
+    if (ops->has_leases || !ops->is_valid(image) || !hr_usage_is_valid(image)) {
         return HR_E_CORRUPT;
     }
     if (ops->has_log && !has_log_room(limiter, image)) {
@@ -354,6 +360,7 @@ enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr
         .old_now = is_in_bounds ? saved_at + elapsed_ns : HR_TIME_NS_MAX,
     };
     cell->flags = (uint16_t)(HR_CELL_STORED | limiter->refresh.mark);
+    hr_usage_restore(&limiter->usage, cell, image);
     hr_limiter_face(context, version);
     ops->restore(&cell->state, &version->rule, &saved, context);
     if (!hr_limiter_moves_when_charged(version)) {

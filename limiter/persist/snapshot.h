@@ -14,6 +14,8 @@
 /* A sliding log is saved as at most this many entries: neighbours are joined at the time of the younger. */
 #define HR_SNAPSHOT_ENTRIES_MAX 32
 
+#define HR_SNAPSHOT_USAGE_BYTES_MAX 223
+
 struct hr_entry_snapshot {
     uint64_t age_ns; /* at saved_at */
     uint32_t cost;
@@ -30,6 +32,8 @@ struct hr_counter_snapshot {
                           previous, current. quota: period, used */
     uint32_t entry_count;
     struct hr_entry_snapshot entries[HR_SNAPSHOT_ENTRIES_MAX]; /* sliding log, oldest first */
+    uint8_t usage_bytes;
+    uint8_t usage[HR_SNAPSHOT_USAGE_BYTES_MAX]; /* loose caps: limiter/usage/codec.h */
 };
 
 struct hr_lease_snapshot {

@@ -72,6 +72,8 @@ enum hr_path hr_limit_path(const struct hr_limit *limit)
     known.when_count = limit->when_count;
     known.rule = limit->rule;
     known.scope = limit->scope;
+    known.cap = limit->cap;
+    known.on_partition = limit->on_partition;
     known.reserve_ppm = limit->reserve_ppm;
     known.slack_ppm = limit->slack_ppm;
     known.durability = limit->durability;

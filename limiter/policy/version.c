@@ -242,7 +242,7 @@ enum hr_err hr_versions_load(struct hr_versions *versions, const struct hr_limit
         versions->of_limit[i] = settle(versions, &version, &free_from, now, pass);
         versions->versions[versions->of_limit[i]].generation = versions->generation;
         versions->versions[versions->of_limit[i]].limit = i;
-        versions->versions[versions->of_limit[i]].path = hr_limit_path(&set->limits[i]);
+        hr_version_set_options(&versions->versions[versions->of_limit[i]], &set->limits[i]);
     }
     retire_left_over(versions, now, pass);
     index_by_name(versions); /* without those that just retired */

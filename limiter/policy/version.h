@@ -38,12 +38,21 @@ struct hr_version {
     uint16_t successor;    /* of a retired version: the one that took its place; 0: the limit is gone */
     uint16_t next;         /* of a spot rule: in its chain, or in the free list */
     bool in_use, is_retired;
-    bool is_share;      /* of a node's part of a limit (part.h) */
-    bool same_calendar; /* quota: the successor has the same unit and zone */
+    bool is_loose, keeps_whole; /* cap: loose, on_partition: whole; of a throttle rule, as its last call said */
+    bool is_share;              /* of a node's part of a limit (part.h) */
+    bool same_calendar;         /* quota: the successor has the same unit and zone */
 };
 
 /* Limits take version numbers from the bottom. Spot rules, which are in no limit set, take them from the top: about
  * 57,000 on a node, fewer if it has thousands of limits. */
+/* Takes over what may change without a new version. */
+static inline void hr_version_set_options(struct hr_version *version, const struct hr_limit *limit)
+{
+    version->path = hr_limit_path(limit);
+    version->is_loose = hr_limit_is_loose(limit);
+    version->keeps_whole = limit->on_partition == HR_PARTITION_WHOLE;
+}
+
 struct hr_versions {
     struct hr_version *versions; /* [0] is not used */
     uint32_t version_count;      /* limits have numbers below this, spot rules none */

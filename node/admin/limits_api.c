@@ -2,6 +2,7 @@
 
 #include "base/le.h"
 #include "node/admin/fields.h"
+#include "node/admin/loose_status.h"
 #include "node/core/limit_map.h"
 
 #define JSON_BYTES_MAX 32768U
@@ -165,6 +166,10 @@ void hr_limits_api_put(struct hr_control *control, const struct hr_params *param
         return;
     }
     change.name = hr_catalog_put_name(control->catalog);
+    if (!hr_loose_is_supported(control->cores[0], find_limit(set, change.name), 1, &problem)) {
+        hr_pack_failure(out, msgid, HR_CODE_INVALID_ARGUMENT, problem.what);
+        return;
+    }
     if (put_in_force(control, set, &change, msgid, now, out)) {
         hr_limits_api_get(control, params, msgid, out);
     }
@@ -213,6 +218,11 @@ void hr_limits_api_reload(struct hr_control *control, struct hr_limits_file *fil
     control->reload_fault = *problem;
     const struct hr_limit_set *set =
         file == NULL ? NULL : hr_catalog_prepare_reload(control->catalog, file, &control->reload_fault);
+    if (set != NULL &&
+        !hr_loose_is_supported(control->cores[0], set->limits, set->limit_count, &control->reload_fault)) {
+        hr_problem_where(&control->reload_fault, "%s", control->config->limits);
+        set = NULL;
+    }
     control->has_reload_fault = set == NULL;
     if (set != NULL && load(control, set, now) != HR_OK) {
         hr_problem_what(&control->reload_fault, "more limits than this node has room for");

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "node/admin/fields.h"
+#include "node/admin/loose_status.h"
 #include "node/admin/totals.h"
 #include "node/net/http_uv.h"
 #include "node/shard/metrics_text.h"
@@ -144,6 +145,7 @@ struct hr_span hr_metrics_page(struct hr_control *control)
         .listeners = listeners,
         .listener_count = 2,
         .members = {members, HR_MEMBER_LEFT + 1},
+        .loose = hr_loose_metrics(control->cores[0]),
         .regions = regions,
         .region_count = region_metrics(control, now, regions),
         .view = control->cluster == NULL ? 1 : control->cluster->members->view,

@@ -4,6 +4,7 @@
 
 #include "node/admin/caps_status.h"
 #include "node/admin/fields.h"
+#include "node/admin/loose_status.h"
 #include "node/admin/region_status.h"
 #include "node/admin/totals.h"
 #include "rpc/api/hex.h"
@@ -119,7 +120,7 @@ void hr_status_pack(struct hr_control *control, uint64_t msgid, struct hr_now no
     };
     const uint32_t number_count = sizeof(numbers) / sizeof(numbers[0]);
     hr_pack_result_head(out, msgid);
-    hr_pack_map(out, number_count + 9);
+    hr_pack_map(out, number_count + 10);
     hr_pack_text_field(out, "node", control->config->name);
     hr_pack_text_field(out, "region", control->config->region);
     hr_pack_text_field(out, "version", HEADROOM_VERSION);
@@ -133,6 +134,8 @@ void hr_status_pack(struct hr_control *control, uint64_t msgid, struct hr_now no
     hr_pack_region_status(control->cores, control->worker_count, sum_traffic(control), now, out);
     hr_pack_key(out, "caps");
     hr_pack_caps_status(control->cores[0], hr_catalog_set(control->catalog), now, out);
+    hr_pack_key(out, "loose");
+    hr_pack_loose_status(control->cores[0], out);
     pack_by_limit(control, out);
 }
 

@@ -53,6 +53,16 @@ static void note_small_cap(struct notes *notes, const struct hr_limit *limit, ui
                    (int)limit->name.bytes, limit->name.at, limit->rule.capacity, region_count);
 }
 
+static void note_keyed_strict_cap(struct notes *notes, const struct hr_limit *limit)
+{
+    if (hr_limit_is_strict(limit) && limit->key_count > 0 && notes->count < NOTES_MAX) {
+        (void)snprintf(notes->texts[notes->count++], NOTE_BYTES,
+                       "%.*s is a strict cap, which splits each key's limit among the regions; "
+                       "for a limit per customer, consider cap: loose",
+                       (int)limit->name.bytes, limit->name.at);
+    }
+}
+
 /* A network that stands there as a text is compared as one, and no address is like it. */
 static void note_networks(struct notes *notes, const struct hr_limit *limit)
 {
@@ -76,6 +86,9 @@ static void note_limits(struct notes *notes, const struct hr_limits_file *file, 
     for (uint32_t i = 0; i < file->limit_count; i++) {
         note_small_cap(notes, &file->limits[i], region_count);
         note_networks(notes, &file->limits[i]);
+    }
+    for (uint32_t i = 0; i < file->limit_count; i++) { /* suggestions come after warnings */
+        note_keyed_strict_cap(notes, &file->limits[i]);
     }
 }
 

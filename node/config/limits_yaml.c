@@ -549,9 +549,9 @@ static bool read_global(struct reader *r, const hr_doc_node *fields, struct hr_l
                                         hr_limit_is_loose(limit) ? "cap: strict" : "scope: global");
     }
     if (hr_algorithm(limit->rule.algorithm)->allocation == HR_ALLOCATION_NONE) {
-        return hr_doc_fault(r->doc, fields[FIELD_SCOPE], r->problem,
-                            "a sliding_log cannot be global: each region would need every request of the others; "
-                            "take sliding_window or token_bucket");
+        return hr_doc_fault(
+            r->doc, fields[FIELD_SCOPE], r->problem,
+            "a global sliding_log needs \"cap: loose\"; for a strict cap use sliding_window or token_bucket");
     }
     limit->reserve_ppm = HR_RESERVE_PPM_DEFAULT;
     return read_percent(r, fields[FIELD_RESERVE], "reserve", &limit->reserve_ppm) &&

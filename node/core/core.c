@@ -5,6 +5,7 @@
 #include "base/bump.h"
 #include "limiter/share/allocations.h"
 #include "node/core/core_state.h"
+#include "region/global/loose/peers.h"
 
 /* What the keeper of caps gives to the store at once. */
 #define CAPS_BATCH_BYTES (512U << 10)
@@ -62,10 +63,15 @@ static bool is_of_region(const struct hr_core_config *config)
     return !config->is_alone && config->first == NULL;
 }
 
+static bool has_regions(const struct hr_core_config *config)
+{
+    return !config->is_alone && config->region_count >= 2 && config->region_count <= HR_REGIONS_MAX &&
+           config->shard.sizes.shares_max > 0;
+}
+
 static bool has_caps(const struct hr_core_config *config)
 {
-    return is_of_region(config) && config->region_count >= 2 && config->region_count <= HR_REGIONS_MAX &&
-           config->shard.sizes.shares_max > 0;
+    return is_of_region(config) && has_regions(config);
 }
 
 static struct hr_cap_regions cap_regions(const struct hr_core_config *config)
@@ -81,6 +87,16 @@ static struct hr_cap_regions cap_regions(const struct hr_core_config *config)
     return regions;
 }
 
+static struct hr_shard_config shard_config(const struct hr_core_config *config)
+{
+    struct hr_shard_config shard = config->shard;
+    if (has_regions(config)) {
+        const struct hr_cap_regions regions = cap_regions(config);
+        shard.sizes.regions = hr_loose_regions(&regions);
+    }
+    return shard;
+}
+
 /* --- memory --- */
 
 /* The parts whose memory is asked for by size. */
@@ -94,7 +110,8 @@ static struct hr_core *lay_out(const struct hr_core_config *config, struct memor
     const struct hr_swim_config swim = swim_config(config);
     const struct hr_ownership_config tenure = tenure_config(config);
     struct hr_core *core = hr_bump_take(bump, 1, sizeof(*core), 64);
-    ret_memory->shard_bytes = hr_shard_bytes(&config->shard);
+    const struct hr_shard_config shard = shard_config(config);
+    ret_memory->shard_bytes = hr_shard_bytes(&shard);
     ret_memory->shard = hr_bump_take(bump, 1, ret_memory->shard_bytes, 64);
     if (!is_of_region(config)) {
         return core;
@@ -132,6 +149,9 @@ static void lay_out_caps(const struct hr_core_config *config, struct hr_core *co
         .hot_max = config->hot_max > 0 ? config->hot_max : HR_CORE_HOT_MAX,
         .saves = config->shard.sizes.saves,
     };
+    const struct hr_loose_config loose = {
+        keeper.limiters, last_worker(config) + 1U, keeper.tenure, keeper.members, keeper.outbox, keeper.regions};
+    to->loose = hr_loose_init(&loose, bump);
     to->caps = hr_cap_keeper_init(&keeper, bump, now);
     void *batch = hr_bump_take(bump, 1, CAPS_BATCH_BYTES, 64);
     hr_batch_init(&to->store.caps_batch, batch, CAPS_BATCH_BYTES);
@@ -296,7 +316,8 @@ struct hr_core *hr_core_init(const struct hr_core_config *config, struct hr_now 
     struct hr_core *core = lay_out(config, &parts, &bump);
     core->is_alone = config->is_alone;
     core->saves = config->shard.sizes.saves;
-    core->shard = hr_shard_init(&config->shard, parts.shard, parts.shard_bytes);
+    const struct hr_shard_config shard = shard_config(config);
+    core->shard = hr_shard_init(&shard, parts.shard, parts.shard_bytes);
     if (core->shard == NULL) {
         return NULL;
     }
@@ -318,6 +339,7 @@ enum hr_err hr_core_load(struct hr_core *core, const struct hr_limit_set *set, s
     if (err == HR_OK && core->caps != NULL) {
         if (core->first == core) {
             hr_cap_keeper_load(core->caps, set, now);
+            hr_loose_load(core->loose, set);
         }
         hr_limiter_reprice_allocations(
             hr_shard_limiter(core->shard)); /* those of a new version are found by their prices */
@@ -391,6 +413,11 @@ enum hr_err hr_core_remove_region(struct hr_core *core, struct hr_span region, s
 struct hr_cap_keeper *hr_core_caps(const struct hr_core *core)
 {
     return core->caps;
+}
+
+const struct hr_loose *hr_core_loose(const struct hr_core *core)
+{
+    return core->loose;
 }
 
 struct hr_shard *hr_core_shard(struct hr_core *core)

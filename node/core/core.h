@@ -190,5 +190,6 @@ const struct hr_holds *hr_core_holds(const struct hr_core *core);
 /* How many packets were refused for that reason: the first core's count is all cores', as they stood still last. */
 uint64_t hr_core_refused(const struct hr_core *core, enum hr_refusal reason);
 struct hr_cap_keeper *hr_core_caps(const struct hr_core *core);
+const struct hr_loose *hr_core_loose(const struct hr_core *core);
 
 #endif

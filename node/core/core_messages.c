@@ -88,6 +88,9 @@ uint32_t hr_core_receive(struct hr_core *core, struct hr_span packet, struct hr_
         hr_core_do_local(core, now);
     } else if (letter.kind == HR_PEER_MESSAGE_CAPS && core->caps != NULL) {
         hr_cap_keeper_receive(core->caps, letter.from, letter.body, now);
+    } else if (letter.kind == HR_PEER_MESSAGE_USAGE && core->loose != NULL &&
+               hr_loose_receive(core->loose, from, &letter, now)) {
+        hr_shard_note_change(core->shard, now.steady);
     }
     return from;
 }

@@ -92,6 +92,9 @@ void hr_core_note_members(struct hr_core *core, hr_ns now)
     if (core->view != core->members->view) {
         core->view = core->members->view;
         hr_ownership_members_changed(core->tenure, now);
+        if (core->loose != NULL) {
+            hr_loose_members_changed(core->loose);
+        }
     }
 }
 

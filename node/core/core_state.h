@@ -8,6 +8,7 @@
 
 #include "node/core/core.h"
 #include "node/core/cross_shard.h"
+#include "region/global/loose/exchange.h"
 
 /* The connection of calls that the shard carries out for the router: no driver's. */
 #define HR_CORE_ROUTED UINT64_MAX
@@ -58,6 +59,7 @@ struct hr_core {
     struct hr_router *router;      /* NULL, and no holds: every counter is this core's */
     struct hr_cross_shard errands; /* to the other cores of the node; worker_count is 0 where there are none */
     struct hr_cap_keeper *caps;    /* NULL: there is no other region */
+    struct hr_loose *loose;        /* likewise; only the first core has it */
     struct hr_core_store store;
     bool has_left;
     hr_ns now;               /* of the event at hand */

@@ -9,6 +9,7 @@ static hr_ns region_deadline(const struct hr_core *core)
 {
     hr_ns first = sooner(hr_swim_deadline(core->swim), hr_ownership_deadline(core->tenure));
     first = core->caps == NULL ? first : sooner(first, hr_cap_keeper_deadline(core->caps));
+    first = core->loose == NULL ? first : sooner(first, hr_loose_deadline(core->loose));
     return core->is_nudged ? 0 : first;
 }
 
@@ -70,6 +71,7 @@ void hr_core_tick_region(struct hr_core *core, struct hr_now now)
     hr_core_share_copies(core, now);
     if (core->caps != NULL) {
         hr_cap_keeper_tick(core->caps, now);
+        hr_loose_tick(core->loose, hr_cap_keeper_removed(core->caps), now);
     }
     hr_core_settle_batch(core, now); /* the caps' concerns all cores */
     if (core->slice.count > 1) {

@@ -340,6 +340,22 @@ static void put_caps(struct writer *writer, const struct hr_metrics_source *sour
     }
 }
 
+static void put_loose(struct writer *writer, const struct hr_metrics_loose *loose)
+{
+    put_single(writer, "headroom_loose_partitioned", "gauge", "1 while on_partition applies, else 0.",
+               loose->is_partitioned);
+    put_single(writer, "headroom_loose_counters", "gauge", "Counters of loose caps, standby copies included.",
+               loose->counters);
+    put_single(writer, "headroom_loose_backlog", "gauge", "Counters whose usage report is due.", loose->backlog);
+    put_single(writer, "headroom_loose_reports_sent_total", "counter", "Usage reports sent to other regions.",
+               loose->sent);
+    put_single(writer, "headroom_loose_reports_received_total", "counter", "Usage reports accepted.", loose->received);
+    put_single(writer, "headroom_loose_reports_failed_total", "counter", "Sent reports that were lost or rejected.",
+               loose->failed);
+    put_single(writer, "headroom_loose_sent_bytes_total", "counter", "Bytes of messages with usage reports.",
+               loose->sent_bytes);
+}
+
 size_t hr_metrics_write(const struct hr_metrics_source *source, size_t room, char *ret_text)
 {
     struct writer writer = {ret_text, room, 0};
@@ -354,6 +370,9 @@ size_t hr_metrics_write(const struct hr_metrics_source *source, size_t room, cha
     put_members(&writer, source);
     if (has_caps(source)) {
         put_caps(&writer, source);
+    }
+    if (source->loose.is_active) {
+        put_loose(&writer, &source->loose);
     }
     return writer.wanted;
 }

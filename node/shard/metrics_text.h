@@ -66,6 +66,11 @@ struct hr_metrics_reload {
     uint64_t limits_loaded;
 };
 
+struct hr_metrics_loose {
+    bool is_active, is_partitioned;
+    uint64_t counters, backlog, sent, received, failed, sent_bytes;
+};
+
 /* All is borrowed for the call. */
 struct hr_metrics_source {
     struct hr_span version;
@@ -80,6 +85,7 @@ struct hr_metrics_source {
     struct hr_metrics_use counters, leases, log_blocks, replies;
     struct hr_metrics_store store;
     struct hr_metrics_reload reload;
+    struct hr_metrics_loose loose;
     const struct hr_metrics_listener *listeners;
     uint32_t listener_count;
     const struct hr_metrics_region *regions; /* others that were heard */

@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "limiter/policy/amount_text.h"
+#include "limiter/usage/report.h"
 #include "node/shard/shard_state.h"
 #include "region/place.h"
 
@@ -114,7 +115,8 @@ static enum hr_err decide_on_the_spot(struct hr_shard *shard, const struct hr_pa
         return HR_E_INVALID;
     }
     bool is_bucket = hr_algorithm_is_bucket(params->algorithm);
-    *limit = (struct hr_limit){.name = HR_SPAN("throttle"), .scope = params->scope};
+    *limit = (struct hr_limit){
+        .name = HR_SPAN("throttle"), .scope = params->scope, .cap = params->cap, .on_partition = params->on_partition};
     limit->rule.algorithm = params->algorithm;
     limit->rule.capacity = is_bucket && params->burst > 0 ? params->burst : rate.amount;
     limit->rule.rate = is_bucket ? rate.amount : 0;
@@ -296,10 +298,14 @@ static enum hr_err check_many(struct hr_shard *shard, struct hr_now now, struct 
 static enum hr_err throttle(struct hr_shard *shard, uint64_t msgid, struct hr_now now, struct hr_packer *out)
 {
     struct hr_limit limit;
-    if (shard->asked.params.scope == HR_SCOPE_GLOBAL && shard->has_regions) {
+    bool is_strict = shard->asked.params.cap == HR_CAP_STRICT;
+    if (shard->asked.params.scope == HR_SCOPE_GLOBAL && shard->has_regions &&
+        (is_strict || hr_usage_pool_of(shard->limiter)->has_old_member)) {
         struct hr_fault fault;
-        hr_fault_set(&fault, HR_CODE_INVALID_ARGUMENT,
-                     "a limit given on the spot cannot be global, for all regions must agree on those: put one");
+        hr_fault_set(
+            &fault, HR_CODE_INVALID_ARGUMENT,
+            is_strict ? "throttle cannot use a strict global cap; add cap: loose, or define the limit with limits.put"
+                      : "some nodes do not support cap: loose; upgrade every node first");
         hr_shard_refuse(msgid, &fault, out);
         return HR_OK;
     }

@@ -389,6 +389,11 @@ static void learn_stopped(struct hr_cap_keeper *keeper)
     }
 }
 
+uint32_t hr_cap_keeper_removed(const struct hr_cap_keeper *keeper)
+{
+    return keeper->stopped;
+}
+
 enum hr_err hr_cap_keeper_remove_region(struct hr_cap_keeper *keeper, struct hr_span region, struct hr_now now)
 {
     const struct hr_cap_regions *regions = &keeper->config.regions;

@@ -107,6 +107,9 @@ bool hr_cap_keeper_is_message(struct hr_span bytes);
  * such region, or it is this one. HR_E_FULL: no room for the fact. */
 HR_MUST enum hr_err hr_cap_keeper_remove_region(struct hr_cap_keeper *keeper, struct hr_span region, struct hr_now now);
 
+/* A bit for each region that was removed so. */
+uint32_t hr_cap_keeper_removed(const struct hr_cap_keeper *keeper);
+
 /* Whether the region had nodes before this life of it. */
 enum hr_cap_origin { HR_CAP_ORIGIN_UNKNOWN, HR_CAP_ORIGIN_NEW, HR_CAP_ORIGIN_OLD };
 

@@ -19,6 +19,8 @@
     X(BURST, "burst")                       \
     X(ALGORITHM, "algorithm")               \
     X(SCOPE, "scope")                       \
+    X(CAP, "cap")                           \
+    X(ON_PARTITION, "on_partition")         \
     X(LEASE, "lease")                       \
     X(NAME, "name")                         \
     X(PARTITIONS, "partitions")             \
@@ -51,7 +53,8 @@ enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER };
 #define HR_METHOD_LIST(X)                                                                                     \
     X(CHECK, "check", ATTRIBUTES, CHECK, P(ATTRIBUTES), P(COST) | P(ID) | P(ID_TTL_MS) | P(PEEK) | P(DETAIL)) \
     X(CHECK_MANY, "check_many", EACH, CHECK, P(REQUESTS), 0)                                                  \
-    X(THROTTLE, "throttle", KEY, CHECK, P(KEY) | P(RATE), P(BURST) | P(COST) | P(ALGORITHM) | P(SCOPE))       \
+    X(THROTTLE, "throttle", KEY, CHECK, P(KEY) | P(RATE),                                                     \
+      P(BURST) | P(COST) | P(ALGORITHM) | P(SCOPE) | P(CAP) | P(ON_PARTITION))                                \
     X(RELEASE, "release", LEASE, CHECK, P(LEASE), 0)                                                          \
     X(RENEW, "renew", LEASE, CHECK, P(LEASE), 0)                                                              \
     X(REFUND, "refund", ATTRIBUTES, CHECK, P(ATTRIBUTES) | P(COST), P(ID) | P(ID_TTL_MS))                     \

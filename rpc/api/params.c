@@ -49,6 +49,8 @@ static void init_params(struct hr_params *params)
     params->steady_offset_ms = params->wall_offset_ms = 0;
     params->algorithm = HR_TOKEN_BUCKET;
     params->scope = HR_SCOPE_REGION;
+    params->cap = HR_CAP_STRICT;
+    params->on_partition = HR_PARTITION_SHARE;
     params->lease = (struct hr_id128){0, 0};
 }
 
@@ -188,6 +190,24 @@ static bool read_scope(struct reading *r)
     return true;
 }
 
+static bool read_cap(struct reading *r)
+{
+    struct hr_span name = HR_SPAN("");
+    bool is_known = hr_unpack_text(&r->in, &name) == HR_OK &&
+                    (hr_span_equal(name, HR_SPAN("strict")) || hr_span_equal(name, HR_SPAN("loose")));
+    r->params->cap = hr_span_equal(name, HR_SPAN("loose")) ? HR_CAP_LOOSE : HR_CAP_STRICT;
+    return is_known || refuse(r, "cap must be strict or loose");
+}
+
+static bool read_on_partition(struct reading *r)
+{
+    struct hr_span name = HR_SPAN("");
+    bool is_known = hr_unpack_text(&r->in, &name) == HR_OK &&
+                    (hr_span_equal(name, HR_SPAN("share")) || hr_span_equal(name, HR_SPAN("whole")));
+    r->params->on_partition = hr_span_equal(name, HR_SPAN("whole")) ? HR_PARTITION_WHOLE : HR_PARTITION_SHARE;
+    return is_known || refuse(r, "on_partition must be share or whole");
+}
+
 static bool read_lease(struct reading *r)
 {
     struct hr_span digits;
@@ -299,6 +319,8 @@ static bool (*const readers[HR_PARAM_COUNT])(struct reading *r) = {
     [HR_PARAM_BURST] = read_burst,
     [HR_PARAM_ALGORITHM] = read_algorithm,
     [HR_PARAM_SCOPE] = read_scope,
+    [HR_PARAM_CAP] = read_cap,
+    [HR_PARAM_ON_PARTITION] = read_on_partition,
     [HR_PARAM_LEASE] = read_lease,
     [HR_PARAM_NAME] = read_name,
     [HR_PARAM_PARTITIONS] = read_partitions,
@@ -313,7 +335,7 @@ static enum hr_param find_param(struct hr_span key)
     case 2:
         return HR_SPAN_IS(key, "id") ? HR_PARAM_ID : HR_PARAM_COUNT;
     case 3:
-        return HR_SPAN_IS(key, "key") ? HR_PARAM_KEY : HR_PARAM_COUNT;
+        return HR_SPAN_IS(key, "key") ? HR_PARAM_KEY : HR_SPAN_IS(key, "cap") ? HR_PARAM_CAP : HR_PARAM_COUNT;
     case 4:
         return HR_SPAN_IS(key, "cost")   ? HR_PARAM_COST
                : HR_SPAN_IS(key, "peek") ? HR_PARAM_PEEK
@@ -337,6 +359,8 @@ static enum hr_param find_param(struct hr_span key)
         return HR_SPAN_IS(key, "attributes")   ? HR_PARAM_ATTRIBUTES
                : HR_SPAN_IS(key, "partitions") ? HR_PARAM_PARTITIONS
                                                : HR_PARAM_COUNT;
+    case 12:
+        return HR_SPAN_IS(key, "on_partition") ? HR_PARAM_ON_PARTITION : HR_PARAM_COUNT;
     case 14:
         return HR_SPAN_IS(key, "wall_offset_ms") ? HR_PARAM_WALL_OFFSET_MS : HR_PARAM_COUNT;
     case 16:
@@ -384,8 +408,15 @@ static bool read_map(struct reading *r, enum hr_method method)
     if ((r->params->present & (BIT(ID) | BIT(ID_TTL_MS))) == BIT(ID_TTL_MS)) {
         return refuse(r, "id_ttl_ms needs an id");
     }
-    if (r->params->scope == HR_SCOPE_GLOBAL && r->params->algorithm == HR_SLIDING_LOG) {
-        return refuse(r, "a sliding_log cannot be global"); /* as in a limits file */
+    if ((r->params->present & BIT(CAP)) != 0 && r->params->scope != HR_SCOPE_GLOBAL) {
+        return refuse(r, "cap needs scope: global");
+    }
+    if ((r->params->present & BIT(ON_PARTITION)) != 0 && r->params->cap != HR_CAP_LOOSE) {
+        return refuse(r, "on_partition needs cap: loose");
+    }
+    if (r->params->scope == HR_SCOPE_GLOBAL && r->params->cap == HR_CAP_STRICT &&
+        r->params->algorithm == HR_SLIDING_LOG) {
+        return refuse(r, "a global sliding_log needs cap: loose"); /* as in a limits file */
     }
     return true;
 }
@@ -600,6 +631,12 @@ static void pack_value(struct hr_packer *packer, const struct hr_params *params,
         return;
     case HR_PARAM_SCOPE:
         hr_pack_text(packer, params->scope == HR_SCOPE_GLOBAL ? HR_SPAN("global") : HR_SPAN("region"));
+        return;
+    case HR_PARAM_CAP:
+        hr_pack_text(packer, params->cap == HR_CAP_LOOSE ? HR_SPAN("loose") : HR_SPAN("strict"));
+        return;
+    case HR_PARAM_ON_PARTITION:
+        hr_pack_text(packer, params->on_partition == HR_PARTITION_WHOLE ? HR_SPAN("whole") : HR_SPAN("share"));
         return;
     case HR_PARAM_LEASE:
         pack_lease(packer, params->lease);

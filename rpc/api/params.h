@@ -47,11 +47,13 @@ struct hr_params {
     bool detail;        /* true */
     bool partitions;    /* false */
     struct hr_requests requests;
-    struct hr_span key;          /* a valid attribute value */
-    struct hr_span rate;         /* as in a limits file, "50/s": 1 to HR_RATE_BYTES_MAX bytes, not parsed yet */
-    uint64_t burst;              /* 1 to HR_COST_MAX; 0: none */
-    enum hr_algorithm algorithm; /* one that has a rate; HR_TOKEN_BUCKET */
-    enum hr_scope scope;         /* HR_SCOPE_REGION */
+    struct hr_span key;                /* a valid attribute value */
+    struct hr_span rate;               /* as in a limits file, "50/s": 1 to HR_RATE_BYTES_MAX bytes, not parsed yet */
+    uint64_t burst;                    /* 1 to HR_COST_MAX; 0: none */
+    enum hr_algorithm algorithm;       /* one that has a rate; HR_TOKEN_BUCKET */
+    enum hr_scope scope;               /* HR_SCOPE_REGION */
+    enum hr_cap_mode cap;              /* HR_CAP_STRICT */
+    enum hr_on_partition on_partition; /* HR_PARTITION_SHARE */
     struct hr_id128 lease;
     int64_t steady_offset_ms, wall_offset_ms; /* -HR_OFFSET_MS_MAX to HR_OFFSET_MS_MAX; 0 */
     struct hr_span name;                      /* a valid limit name */

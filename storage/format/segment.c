@@ -4,19 +4,20 @@
 #include <endian.h>
 #include <string.h>
 
+#include "base/varint.h"
+
 #define TAG_RULE 0x10
 #define TAG_FORGOTTEN 0x20
 #define TAG_ENTRIES 0x40
 #define TAG_DEBT 0x60
+#define TAG_USAGE 0x80
 #define SLOT_MASK (HR_SEGMENT_RULES_MAX - 1)
 
-#define VARINT_BYTES_MAX 10
-
-static_assert(HR_SEGMENT_COUNTER_BYTES_MAX >= (1 + 16 + 1 + 2 * VARINT_BYTES_MAX) +
-                                                  (1 + 16 + 4 * VARINT_BYTES_MAX + 1) +
-                                                  HR_SNAPSHOT_ENTRIES_MAX * (VARINT_BYTES_MAX + 5),
+static_assert(HR_SEGMENT_COUNTER_BYTES_MAX >=
+                  (1 + 16 + 1 + 2 * HR_VARINT_BYTES_MAX) + (1 + 16 + 4 * HR_VARINT_BYTES_MAX + 1) +
+                      HR_SNAPSHOT_ENTRIES_MAX * (HR_VARINT_BYTES_MAX + 5) + 1 + HR_SNAPSHOT_USAGE_BYTES_MAX,
               "a rule, a counter and its entries");
-static_assert(HR_SEGMENT_COUNTER_BYTES_MAX >= 8 + (1 + 16 + 1 + 2 * VARINT_BYTES_MAX) + HR_DEBTS_MAX * (1 + 16 + 8),
+static_assert(HR_SEGMENT_COUNTER_BYTES_MAX >= 8 + (1 + 16 + 1 + 2 * HR_VARINT_BYTES_MAX) + HR_DEBTS_MAX * (1 + 16 + 8),
               "the head, a rule and some debts");
 
 /* --- keys --- */
@@ -52,16 +53,6 @@ static uint8_t *put_id(uint8_t *at, struct hr_id128 id)
     return put_u64(put_u64(at, id.hi), id.lo);
 }
 
-static uint8_t *put_varint(uint8_t *at, uint64_t value)
-{
-    while (value >= 0x80) {
-        *at++ = (uint8_t)(value | 0x80);
-        value >>= 7;
-    }
-    *at++ = (uint8_t)value;
-    return at;
-}
-
 static uint8_t *begin(struct hr_segment_writer *writer, hr_ns saved_at)
 {
     uint8_t *at = writer->at + writer->used;
@@ -89,14 +80,14 @@ static uint8_t *put_rule(struct hr_segment_writer *writer, uint8_t *at, const st
     *at++ = (uint8_t)(TAG_RULE | writer->slot);
     at = put_id(at, image->limit);
     *at++ = image->algorithm;
-    return put_varint(put_varint(at, image->rate), image->period_ns);
+    return hr_varint_put(hr_varint_put(at, image->rate), image->period_ns);
 }
 
 static uint8_t *put_entries(uint8_t *at, const struct hr_counter_snapshot *image)
 {
     *at++ = (uint8_t)image->entry_count;
     for (uint32_t i = 0; i < image->entry_count; i++) {
-        at = put_varint(put_varint(at, image->entries[i].age_ns), image->entries[i].cost);
+        at = hr_varint_put(hr_varint_put(at, image->entries[i].age_ns), image->entries[i].cost);
     }
     return at;
 }
@@ -104,13 +95,19 @@ static uint8_t *put_entries(uint8_t *at, const struct hr_counter_snapshot *image
 void hr_segment_put(struct hr_segment_writer *writer, const struct hr_counter_snapshot *image)
 {
     uint8_t *at = put_rule(writer, begin(writer, image->saved_at), image);
-    *at++ = (uint8_t)(writer->slot | (image->entry_count > 0 ? TAG_ENTRIES : 0));
-    at = put_varint(put_id(at, image->id), image->ahead);
+    *at++ =
+        (uint8_t)(writer->slot | (image->entry_count > 0 ? TAG_ENTRIES : 0) | (image->usage_bytes > 0 ? TAG_USAGE : 0));
+    at = hr_varint_put(put_id(at, image->id), image->ahead);
     for (size_t i = 0; i < 3; i++) {
-        at = put_varint(at, image->words[i]);
+        at = hr_varint_put(at, image->words[i]);
     }
     if (image->entry_count > 0) {
         at = put_entries(at, image);
+    }
+    if (image->usage_bytes > 0) {
+        *at++ = image->usage_bytes;
+        memcpy(at, image->usage, image->usage_bytes);
+        at += image->usage_bytes;
     }
     writer->used = (size_t)(at - writer->at);
 }
@@ -136,28 +133,6 @@ void hr_segment_forget(struct hr_segment_writer *writer, struct hr_id128 counter
 
 /* --- reading --- */
 
-/* What follows the first byte. */
-static uint64_t read_rest(struct hr_le_reader *in, uint64_t value)
-{
-    for (unsigned shift = 7; shift < 64; shift += 7) {
-        uint8_t byte = hr_le_read_u8(in);
-        value |= (uint64_t)(byte & 0x7f) << shift;
-        if (byte < 0x80) {
-            in->failed |= shift == 63 && byte > 1; /* more than 64 bits */
-            return value;
-        }
-    }
-    in->failed = true;
-    return 0;
-}
-
-/* Most are small. */
-static inline uint64_t read_varint(struct hr_le_reader *in)
-{
-    uint8_t first = hr_le_read_u8(in);
-    return first < 0x80 ? first : read_rest(in, first & 0x7f);
-}
-
 enum hr_err hr_segment_open(const struct hr_record *record, struct hr_segment_reader *ret_reader)
 {
     uint64_t number;
@@ -177,8 +152,8 @@ static void read_rule(struct hr_segment_reader *reader, uint32_t slot)
     struct hr_segment_rule *rule = &reader->rules[slot];
     rule->limit = hr_le_read_id(&reader->in);
     rule->algorithm = hr_le_read_u8(&reader->in);
-    rule->rate = read_varint(&reader->in);
-    rule->period_ns = read_varint(&reader->in);
+    rule->rate = hr_varint_read(&reader->in);
+    rule->period_ns = hr_varint_read(&reader->in);
     reader->filed |= 1U << slot;
 }
 
@@ -187,19 +162,28 @@ static void read_entries(struct hr_le_reader *in, struct hr_counter_snapshot *im
     uint32_t count = hr_le_read_u8(in);
     in->failed |= count > HR_SNAPSHOT_ENTRIES_MAX;
     for (uint32_t i = 0; i < count && !in->failed; i++) {
-        image->entries[i].age_ns = read_varint(in);
-        uint64_t cost = read_varint(in);
+        image->entries[i].age_ns = hr_varint_read(in);
+        uint64_t cost = hr_varint_read(in);
         in->failed |= cost > UINT32_MAX;
         image->entries[i].cost = (uint32_t)cost;
     }
     image->entry_count = in->failed ? 0 : count;
 }
 
+static void read_usage(struct hr_le_reader *in, struct hr_counter_snapshot *image)
+{
+    uint8_t bytes = hr_le_read_u8(in);
+    in->failed |= bytes > HR_SNAPSHOT_USAGE_BYTES_MAX;
+    struct hr_span usage = hr_le_read_bytes(in, bytes);
+    memcpy(image->usage, usage.at, usage.bytes);
+    image->usage_bytes = (uint8_t)usage.bytes;
+}
+
 static void read_numbers(struct hr_le_reader *in, struct hr_counter_snapshot *image)
 {
-    image->ahead = read_varint(in);
+    image->ahead = hr_varint_read(in);
     for (size_t i = 0; i < 3; i++) {
-        image->words[i] = read_varint(in);
+        image->words[i] = hr_varint_read(in);
     }
 }
 
@@ -223,7 +207,7 @@ static void read_counter(struct hr_segment_reader *reader, uint8_t tag, struct h
     image->period_ns = rule->period_ns;
     image->saved_at = reader->saved_at;
     image->id = hr_le_read_id(in);
-    image->entry_count = 0;
+    image->entry_count = image->usage_bytes = 0;
     if ((tag & ~SLOT_MASK) == TAG_DEBT) {
         read_debt(in, image);
         return;
@@ -231,6 +215,9 @@ static void read_counter(struct hr_segment_reader *reader, uint8_t tag, struct h
     read_numbers(in, image);
     if (tag & TAG_ENTRIES) {
         read_entries(in, image);
+    }
+    if (tag & TAG_USAGE) {
+        read_usage(in, image);
     }
 }
 
@@ -247,7 +234,7 @@ enum hr_err hr_segment_next(struct hr_segment_reader *reader, struct hr_counter_
         *ret_is_forgotten = tag == TAG_FORGOTTEN;
         if (tag == TAG_FORGOTTEN) {
             ret_image->id = hr_le_read_id(in);
-        } else if (what == 0 || what == TAG_ENTRIES || what == TAG_DEBT) {
+        } else if ((what & ~(TAG_ENTRIES | TAG_USAGE)) == 0 || what == TAG_DEBT) {
             read_counter(reader, tag, ret_image);
         } else {
             in->failed = true;

@@ -12,6 +12,7 @@
  *     40 to 4f  the same, and entries of a sliding log: count u8, for each age varint, cost varint
  *     60 to 6f  a bucket whose debt is one word, and ahead nothing: id 16, debt u64
  *     20        a counter that was forgotten: id 16
+ *     80 to 8f, c0 to cf  as 00 and 40, and the usage record of a loose cap: length u8, its bytes
  *
  * Reader and writer stand side by side. Thread: the caller's. Pure. Memory: the caller's. */
 #ifndef HR_STORAGE_FORMAT_SEGMENT_H
@@ -34,8 +35,8 @@
 /* Rules at a time: a power of two. */
 #define HR_SEGMENT_RULES_MAX 16
 
-/* What one counter may add at most: with its rule, and 32 entries. */
-#define HR_SEGMENT_COUNTER_BYTES_MAX 608
+/* What one counter may add at most: with its rule, 32 entries and a usage record. */
+#define HR_SEGMENT_COUNTER_BYTES_MAX 832
 #define HR_SEGMENT_COUNTER_BYTES_MIN 20
 
 struct hr_segment_rule {

@@ -169,7 +169,7 @@ class Caps(case.Case):
     def test_a_global_limit_cannot_be_given_on_the_spot(self):
         world = self.world()
         node = world.nodes("eu")[0]
-        with self.assertRaisesRegex(rpc.Refused, "INVALID_ARGUMENT: a limit given on the spot cannot be global"):
+        with self.assertRaisesRegex(rpc.Refused, "INVALID_ARGUMENT: throttle cannot use a strict global cap"):
             node.ask("throttle", key="k", rate="5/s", scope="global")
         self.assertTrue(node.ask("throttle", key="k", rate="5/s", scope="region")["allowed"])
 

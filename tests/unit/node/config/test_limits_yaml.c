@@ -232,9 +232,7 @@ static const struct {
     {GLOBAL "    slack: much\n", "slack" PERCENT_FORM "\"much\"", "f:6:12"},
     {GLOBAL "    slack: 200%\n", "slack must be from 0% to 100%, not \"200%\"", "f:6:12"},
     {LIMIT "    algorithm: sliding_log\n    rate: 1/s\n    scope: global\n",
-     "a sliding_log cannot be global: each region would need every request of the others; take sliding_window or "
-     "token_bucket",
-     "f:5:12"},
+     "a global sliding_log needs \"cap: loose\"; for a strict cap use sliding_window or token_bucket", "f:5:12"},
     {BUCKET_RATED "    mode: off\n", "mode must be one of enforce, shadow, not \"off\"", "f:5:11"},
     {BUCKET_RATED "    durability: disk\n", "durability must be one of periodic, memory, reserved, not \"disk\"",
      "f:5:17"},

@@ -181,7 +181,7 @@ static const struct {
             "global\xa9"
             "algorithm\xab"
             "sliding_log",
-            "a sliding_log cannot be global"),
+            "a global sliding_log needs cap: loose"),
     REFUSED(MEMBERS_FORGET, "\x80", "a key is missing: \"name\""),
     REFUSED(PEER, "\x81\xa1m\xc4\x00", "unknown key \"m\""), /* as a request: there is nothing to answer */
     REFUSED(RELEASE, "\x80", "a key is missing: \"lease\""),

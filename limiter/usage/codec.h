@@ -1,0 +1,27 @@
+/* Usage codec: a record (pool.h) as a part of its counter's snapshot, so that both are stored, copied and handed over
+ * together.
+ *
+ *     flags u8, period varint, presumed varint, then for each region that has totals: tag u32, totals
+ *     totals: generation varint, spent varint, refunded varint
+ *
+ * What was still to be reported is not saved: a new owner reports everything. Thread: the limiter's. Pure. */
+#ifndef HR_LIMITER_USAGE_CODEC_H
+#define HR_LIMITER_USAGE_CODEC_H
+
+#include "base/le.h"
+#include "limiter/persist/snapshot.h"
+#include "limiter/table/table.h"
+#include "limiter/usage/pool.h"
+
+void hr_usage_write_totals(struct hr_le_writer *out, struct hr_usage_totals totals);
+struct hr_usage_totals hr_usage_read_totals(struct hr_le_reader *in);
+
+/* Fills the usage of a snapshot whose rule is filled. Requires: the cell has a record. */
+void hr_usage_save(const struct hr_usage_pool *pool, const struct hr_cell *cell, struct hr_counter_snapshot *snapshot);
+
+bool hr_usage_is_valid(const struct hr_counter_snapshot *snapshot);
+
+/* Replaces the cell's record by that of a valid snapshot, which may have none. */
+void hr_usage_restore(struct hr_usage_pool *pool, struct hr_cell *cell, const struct hr_counter_snapshot *snapshot);
+
+#endif

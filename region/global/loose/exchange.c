@@ -1,0 +1,458 @@
+#include "region/global/loose/exchange.h"
+
+#include "base/varint.h"
+#include "gossip/protocol_level.h"
+#include "region/global/loose/in_flight.h"
+#include "region/global/loose/peers.h"
+
+/* A backlog is sent one batch a step, so that requests are decided in between. */
+#define STEP_NS (5 * HR_NS_PER_MS)
+#define HEARTBEAT_NS (250 * HR_NS_PER_MS)
+#define ACK_NS_MIN (200 * HR_NS_PER_MS)
+
+/* After a start, reports wait so long for the first routes: that is quicker than a scan. */
+#define FIRST_ROUTES_NS HR_NS_PER_S
+
+/* Presumed usage stays at least so long after a partition, for lost reports to be repeated. */
+#define HEALING_NS_MIN (500 * HR_NS_PER_MS)
+
+/* Scans pause while more reports are in flight, so they go at the receivers' pace and leave room for fresh usage. */
+#define SCAN_IN_FLIGHT_MAX (HR_IN_FLIGHT_REPORTS_MAX / 8)
+#define SCAN_COST_MIN 16 /* of a partition, in counters */
+
+#define MESSAGE_BYTES_MAX (64U << 10)
+
+/* Of one batch: one to each peer, and those that were full. */
+#define BATCH_MESSAGES_MAX (2 * HR_MEMBERS_MAX)
+
+struct partition {
+    uint64_t assignment; /* under which this node acquired it last */
+    uint8_t claim;
+    uint8_t unsent; /* bit per region for which reports wait; this region's bit: scan it anyway */
+};
+
+struct hr_loose {
+    struct hr_loose_config config;
+    struct hr_loose_status counts;
+    bool is_wanted, is_active, is_suspended;
+    bool is_healed, has_backlog, has_scans;
+    hr_ns started_at, tick_at, step_at;
+    hr_ns drained_at; /* all reports that were due then have been sent */
+    hr_ns divided_at; /* the last tick that saw a network partition */
+    uint64_t message_number;
+    uint32_t lazy_round, next_worker, next_scan;
+    uint32_t map_version;
+    uint8_t map[HR_PARTITIONS];
+    struct partition partitions[HR_PARTITIONS];
+    struct hr_loose_peers peers;
+    struct hr_in_flight flight;
+    uint32_t batch_count;
+    struct hr_usage_export batch[HR_LOOSE_REPORTS_MAX];
+    uint16_t next_in_batch[HR_LOOSE_REPORTS_MAX]; /* lists by receiver, of positions from 1 */
+    uint8_t message[MESSAGE_BYTES_MAX];
+};
+
+struct hr_loose *hr_loose_init(const struct hr_loose_config *config, struct hr_bump *bump)
+{
+    struct hr_loose *loose = hr_bump_take(bump, 1, sizeof(*loose), 64);
+    if (loose != NULL) {
+        loose->config = *config;
+        loose->peers.config = config->regions;
+        loose->peers.members = config->members;
+        loose->flight.limiters = config->limiters;
+    }
+    return loose;
+}
+
+static uint32_t worker_of(const struct hr_loose *loose, uint32_t partition)
+{
+    return hr_slice_of(partition, loose->config.worker_count);
+}
+
+static struct hr_usage_pool *pool_of(const struct hr_loose *loose, uint32_t worker)
+{
+    return hr_usage_pool_of(loose->config.limiters[worker]);
+}
+
+static bool owns(const struct hr_loose *loose, uint32_t partition, hr_ns now)
+{
+    uint32_t member;
+    return hr_ownership_standing(loose->config.ownership, partition, now, &member) == HR_STANDING_MINE;
+}
+
+/* --- messages out --- */
+
+static struct hr_le_writer begin_message(struct hr_loose *loose, struct hr_loose_peer *peer, struct hr_loose_head head,
+                                         hr_ns now)
+{
+    struct hr_le_writer out = hr_le_writer_of(loose->message, sizeof(loose->message));
+    head.number = ++loose->message_number;
+    head.sent_at = peer->sent_at = now;
+    head.echo = peer->stamp;
+    head.held_ns = hr_clamp_time(now - peer->heard_at);
+    head.side = loose->peers.side_hash;
+    head.map_version = loose->map_version;
+    head.known_map = peer->map_version;
+    head.is_caught_up = loose->peers.side.silent_weight == 0 && !loose->has_scans && !loose->has_backlog;
+    hr_loose_write_head(&out, &head);
+    return out;
+}
+
+static void send_message(struct hr_loose *loose, const struct hr_loose_peer *peer, const struct hr_le_writer *out)
+{
+    const struct hr_peer_message message = {.to = peer->id,
+                                            .lane = HR_LANE_GOSSIP,
+                                            .kind = HR_PEER_MESSAGE_USAGE,
+                                            .body = {(const char *)out->at, out->used}};
+    (void)hr_outbox_put(loose->config.outbox, &message); /* if it is full, the message counts as lost */
+}
+
+static void send_heartbeats(struct hr_loose *loose, hr_ns now)
+{
+    for (uint32_t member = 0; member < loose->config.members->count; member++) {
+        struct hr_loose_peer *peer = &loose->peers.all[member];
+        bool is_heard = peer->number != 0 && now - peer->heard_at < HR_LOOSE_SILENCE_NS;
+        bool needs_map = is_heard && peer->known_map != loose->map_version;
+        if (peer->id != 0 && (needs_map || now - peer->sent_at >= HEARTBEAT_NS || (is_heard && !peer->is_up))) {
+            struct hr_le_writer out =
+                begin_message(loose, peer, (struct hr_loose_head){.map = needs_map ? loose->map : NULL}, now);
+            send_message(loose, peer, &out);
+        }
+    }
+}
+
+static struct hr_usage_receipt receipt_of(const struct hr_loose *loose, const struct hr_usage_export *export,
+                                          uint32_t region)
+{
+    uint32_t worker = worker_of(loose, hr_partition_of(export->report.id));
+    return (struct hr_usage_receipt){export->index, (uint8_t)region, (uint8_t)worker, export->report.is_resync};
+}
+
+/* Sends one message of a list of the batch. Returns the rest of the list. */
+static uint16_t send_reports(struct hr_loose *loose, struct hr_loose_peer *peer, uint16_t position, hr_ns now)
+{
+    hr_ns timeout_ns = hr_min(ACK_NS_MIN + 2 * peer->round_trip_ns, HR_USAGE_ACK_NS_MAX);
+    const struct hr_loose_head head = {
+        .ticket = hr_in_flight_begin(&loose->flight, peer->id, now + timeout_ns),
+        .span_ns = hr_min(hr_max(now - loose->drained_at, HR_LOOSE_TICK_NS), HR_USAGE_ACK_NS_MAX),
+    };
+    struct hr_le_writer out = begin_message(loose, peer, head, now);
+    struct hr_loose_rules rules = {.count = 0};
+    for (; position != 0 && out.used + HR_LOOSE_REPORT_BYTES_MAX <= out.bytes_max;
+         position = loose->next_in_batch[position - 1]) {
+        struct hr_usage_export *export = &loose->batch[position - 1];
+        hr_loose_write_report(&out, &rules, hr_usage_address(export, peer->region));
+        hr_in_flight_add(&loose->flight, receipt_of(loose, export, peer->region));
+        loose->counts.sent++;
+    }
+    loose->counts.sent_bytes += out.used + HR_ENVELOPE_BYTES;
+    send_message(loose, peer, &out);
+    return position;
+}
+
+static void postpone(struct hr_loose *loose, const struct hr_usage_export *export, uint32_t region)
+{
+    uint32_t partition = hr_partition_of(export->report.id);
+    struct hr_usage_receipt receipt = receipt_of(loose, export, region);
+    hr_usage_settle(pool_of(loose, receipt.worker), receipt, HR_USAGE_UNREACHABLE);
+    loose->partitions[partition].unsent |= (uint8_t)(1U << region);
+    loose->peers.resync[partition] |= (uint8_t)(receipt.is_resync ? 1U << region : 0);
+}
+
+static void send_batch(struct hr_loose *loose, uint32_t region, hr_ns now)
+{
+    uint16_t lists[HR_MEMBERS_MAX] = {0};
+    for (uint32_t position = loose->batch_count; position > 0; position--) {
+        const struct hr_usage_export *export = &loose->batch[position - 1];
+        uint32_t partition = hr_partition_of(export->report.id);
+        struct hr_loose_route route = loose->peers.regions[region].routes[partition];
+        if ((export->regions >> region & 1) == 0) {
+            continue;
+        }
+        if (route.is_up && loose->map[partition] != 0) {
+            loose->next_in_batch[position - 1] = lists[route.member];
+            lists[route.member] = (uint16_t)position;
+        } else {
+            postpone(loose, export, region);
+        }
+    }
+    for (uint32_t member = 0; member < loose->config.members->count; member++) {
+        while (lists[member] != 0) {
+            lists[member] = send_reports(loose, &loose->peers.all[member], lists[member], now);
+        }
+    }
+}
+
+/* Sends one batch of the reports that are due, from the workers in turn. */
+static void drain(struct hr_loose *loose, struct hr_now now)
+{
+    uint32_t regions = loose->config.regions.count;
+    loose->has_backlog = true;
+    if (!hr_in_flight_has_room(&loose->flight, BATCH_MESSAGES_MAX, HR_LOOSE_REPORTS_MAX * regions)) {
+        return;
+    }
+    loose->batch_count = 0;
+    while (loose->batch_count < HR_LOOSE_REPORTS_MAX && loose->next_worker < loose->config.worker_count) {
+        if (hr_usage_export(loose->config.limiters[loose->next_worker], now, &loose->batch[loose->batch_count])) {
+            loose->batch_count++;
+        } else {
+            loose->next_worker++;
+        }
+    }
+    loose->has_backlog = loose->next_worker < loose->config.worker_count;
+    for (uint32_t region = 0; region < regions && loose->batch_count > 0; region++) {
+        send_batch(loose, region, now.steady);
+    }
+    if (!loose->has_backlog) {
+        loose->next_worker = 0;
+        loose->drained_at = now.steady;
+    }
+}
+
+/* --- scans --- */
+
+static void want_all_scanned(struct hr_loose *loose)
+{
+    for (uint32_t partition = 0; partition < HR_PARTITIONS; partition++) {
+        loose->partitions[partition].unsent |= (uint8_t)(1U << loose->config.regions.self);
+    }
+}
+
+/* The regions, this one too, for which a scan of the partition is wanted and of use now. */
+static uint8_t regions_to_scan_for(const struct hr_loose *loose, uint32_t partition)
+{
+    uint32_t wanted =
+        loose->map[partition] == 0 ? 0 : loose->partitions[partition].unsent | loose->peers.resync[partition];
+    uint32_t reachable = 1U << loose->config.regions.self;
+    for (uint32_t region = 0; wanted != 0 && region < loose->config.regions.count; region++) {
+        reachable |= loose->peers.regions[region].routes[partition].is_up ? 1U << region : 0;
+    }
+    return (uint8_t)(wanted & reachable);
+}
+
+/* Marks about half a batch of counters. */
+static void scan_some(struct hr_loose *loose, struct hr_now now)
+{
+    uint32_t cost = 0;
+    for (uint32_t i = 0; i < HR_PARTITIONS && cost < HR_LOOSE_REPORTS_MAX / 2; i++) {
+        uint32_t partition = loose->next_scan++ % HR_PARTITIONS;
+        uint8_t regions = regions_to_scan_for(loose, partition);
+        if (regions == 0 || !owns(loose, partition, now.steady)) {
+            continue;
+        }
+        const struct hr_range range = {hr_partition_first(partition), hr_partition_last(partition)};
+        const struct hr_usage_scan scan = {loose->peers.resync[partition] & regions, loose->is_healed};
+        cost += SCAN_COST_MIN + hr_usage_scan(loose->config.limiters[worker_of(loose, partition)], range, scan, now);
+        loose->partitions[partition].unsent &= (uint8_t)~regions;
+        loose->peers.resync[partition] &= (uint8_t)~regions;
+    }
+    loose->has_scans = cost > 0;
+}
+
+/* --- time --- */
+
+/* The previous owner of a partition may not have reported everything, so a new one resyncs all regions. */
+static void update_map(struct hr_loose *loose, hr_ns now)
+{
+    const struct hr_ownership *ownership = loose->config.ownership;
+    uint64_t cluster = hr_ownership_lineage(ownership);
+    bool has_changed = false;
+    for (uint32_t number = 0; number < HR_PARTITIONS; number++) {
+        struct partition *partition = &loose->partitions[number];
+        uint64_t assignment = owns(loose, number, now) ? cluster + hr_ownership_epoch(ownership, number) : 0;
+        if (assignment != 0 && assignment != partition->assignment) {
+            partition->assignment = assignment;
+            partition->claim = (uint8_t)(partition->claim % UINT8_MAX + 1);
+            loose->peers.resync[number] = hr_usage_other_regions(pool_of(loose, 0));
+        }
+        uint8_t claim = assignment != 0 ? partition->claim : 0;
+        has_changed |= loose->map[number] != claim;
+        loose->map[number] = claim;
+        loose->has_scans |= regions_to_scan_for(loose, number) != 0;
+    }
+    loose->map_version += has_changed;
+}
+
+/* Presumed usage is given back once the real usage has arrived. */
+static void update_healing(struct hr_loose *loose, hr_ns now)
+{
+    if (loose->peers.side.silent_weight > 0) {
+        loose->divided_at = now;
+        loose->is_healed = false;
+    }
+    hr_ns whole_ns = now - loose->divided_at;
+    loose->is_healed |=
+        whole_ns >= HR_LOOSE_HEALING_NS || (whole_ns >= HEALING_NS_MIN && hr_loose_peers_are_caught_up(&loose->peers));
+}
+
+static void update_pools(struct hr_loose *loose)
+{
+    for (uint32_t worker = 0; worker < loose->config.worker_count; worker++) {
+        struct hr_usage_pool *pool = pool_of(loose, worker);
+        pool->side = loose->peers.side;
+        hr_usage_promote(pool, loose->lazy_round);
+        if (loose->is_healed && pool->has_presumed) {
+            pool->has_presumed = false;
+            want_all_scanned(loose);
+        }
+    }
+    loose->lazy_round = (loose->lazy_round + 1) % HR_USAGE_LAZY_ROUNDS;
+}
+
+static void start_if_wanted(struct hr_loose *loose, hr_ns now)
+{
+    for (uint32_t worker = 0; worker < loose->config.worker_count; worker++) {
+        loose->is_wanted |= pool_of(loose, worker)->used > 0;
+    }
+    if (loose->is_wanted && !loose->is_active && !loose->is_suspended) {
+        loose->is_active = true;
+        loose->started_at = loose->drained_at = loose->tick_at = loose->step_at = now;
+        loose->divided_at = now + HR_LOOSE_OWNERLESS_NS; /* it may have started in a partition */
+        hr_loose_peers_start(&loose->peers, now);
+    }
+}
+
+static bool awaits_first_routes(const struct hr_loose *loose, hr_ns now)
+{
+    bool lacks_some = false;
+    for (uint32_t region = 0; region < loose->config.regions.count; region++) {
+        lacks_some |= region != loose->config.regions.self && !loose->peers.regions[region].has_owners;
+    }
+    return lacks_some && now - loose->started_at < FIRST_ROUTES_NS;
+}
+
+hr_ns hr_loose_deadline(const struct hr_loose *loose)
+{
+    return loose->step_at;
+}
+
+void hr_loose_tick(struct hr_loose *loose, uint32_t removed, struct hr_now now)
+{
+    if (now.steady < loose->step_at) {
+        return;
+    }
+    start_if_wanted(loose, now.steady);
+    loose->step_at = hr_next_beat(now.steady, HR_LOOSE_TICK_NS);
+    if (!loose->is_active) {
+        return;
+    }
+    if (now.steady >= loose->tick_at) {
+        loose->tick_at = loose->step_at;
+        hr_loose_peers_tick(&loose->peers, removed, now.steady);
+        update_healing(loose, now.steady);
+        update_pools(loose);
+        update_map(loose, now.steady);
+        send_heartbeats(loose, now.steady);
+    }
+    if (awaits_first_routes(loose, now.steady)) {
+        return;
+    }
+    hr_in_flight_expire(&loose->flight, now.steady);
+    if (loose->has_scans && !loose->has_backlog && loose->flight.used < SCAN_IN_FLIGHT_MAX) {
+        scan_some(loose, now);
+    }
+    drain(loose, now);
+    if (loose->has_scans || loose->has_backlog) {
+        loose->step_at = hr_min(loose->step_at, now.steady + STEP_NS);
+    }
+}
+
+/* --- events --- */
+
+void hr_loose_load(struct hr_loose *loose, const struct hr_limit_set *set)
+{
+    for (uint32_t i = 0; i < set->limit_count; i++) {
+        if (hr_limit_is_loose(&set->limits[i])) {
+            loose->is_wanted = true;
+            want_all_scanned(loose); /* for the counters of limits that have just become loose */
+            return;
+        }
+    }
+}
+
+void hr_loose_members_changed(struct hr_loose *loose)
+{
+    loose->is_suspended = hr_region_level(loose->config.members) < 1;
+    loose->is_active &= !loose->is_suspended;
+    for (uint32_t worker = 0; worker < loose->config.worker_count; worker++) {
+        pool_of(loose, worker)->is_suspended = loose->is_suspended;
+        pool_of(loose, worker)->has_old_member = hr_cluster_level(loose->config.members) < 1;
+    }
+    hr_loose_peers_sync(&loose->peers);
+}
+
+/* Only from owner to owner: a delayed message of an earlier owner must not overrule its successor. */
+static bool import(struct hr_loose *loose, uint32_t member, const struct hr_usage_report *report,
+                   const struct hr_usage_origin *origin, struct hr_now now)
+{
+    uint32_t partition = hr_partition_of(report->id);
+    struct hr_loose_route route = loose->peers.regions[origin->region].routes[partition];
+    return route.is_up && route.member == member && owns(loose, partition, now.steady) &&
+           hr_usage_import(loose->config.limiters[worker_of(loose, partition)], report, origin, now);
+}
+
+static void import_all(struct hr_loose *loose, uint32_t member, uint64_t ticket, struct hr_le_reader *in,
+                       const struct hr_usage_origin *origin, struct hr_now now)
+{
+    struct hr_loose_peer *peer = &loose->peers.all[member];
+    struct hr_le_writer ack = begin_message(loose, peer, (struct hr_loose_head){.acked = ticket}, now.steady);
+    struct hr_loose_rules rules = {.count = 0};
+    for (uint32_t position = 0; in->used < in->bytes; position++) {
+        struct hr_usage_report report;
+        if (position == HR_LOOSE_REPORTS_MAX || !hr_loose_read_report(in, &rules, &report)) {
+            loose->counts.malformed++;
+            return;
+        }
+        if (import(loose, member, &report, origin, now)) {
+            loose->counts.received++;
+        } else {
+            hr_varint_write(&ack, position);
+        }
+    }
+    send_message(loose, peer, &ack);
+}
+
+bool hr_loose_receive(struct hr_loose *loose, uint32_t member, const struct hr_opened *message, struct hr_now now)
+{
+    const struct hr_loose_peer *peer = &loose->peers.all[member];
+    struct hr_le_reader in = hr_le_reader_of(message->body);
+    struct hr_loose_head head;
+    if (loose->is_suspended || peer->id != message->from || peer->generation != message->from_life) {
+        return false;
+    }
+    if (!hr_loose_read_head(&in, &head)) {
+        loose->counts.malformed++;
+        return false;
+    }
+    loose->is_wanted = true;
+    start_if_wanted(loose, now.steady);
+    const struct hr_usage_origin origin = hr_loose_peers_hear(&loose->peers, member, &head, now.steady);
+    if (head.acked != 0) {
+        hr_in_flight_acknowledge(&loose->flight, peer->id, head.acked, &in);
+    } else if (head.ticket != 0) {
+        import_all(loose, member, head.ticket, &in, &origin, now);
+    }
+    return head.ticket != 0;
+}
+
+struct hr_loose_status hr_loose_status(const struct hr_loose *loose)
+{
+    if (loose == NULL || !loose->is_active) {
+        return (struct hr_loose_status){.is_active = false};
+    }
+    const struct hr_usage_side *side = &loose->peers.side;
+    struct hr_loose_status status = loose->counts;
+    status.is_active = loose->is_active;
+    status.regions = &loose->config.regions;
+    status.share_ppm =
+        side->silent_weight == 0 ? HR_PPM : (uint32_t)(side->weight * HR_PPM / (side->weight + side->silent_weight));
+    status.failed = loose->flight.failed;
+    for (uint32_t region = 0; region < status.regions->count; region++) {
+        status.in_contact |= (uint8_t)(loose->peers.regions[region].has_owners ? 1U << region : 0);
+    }
+    for (uint32_t worker = 0; worker < loose->config.worker_count; worker++) {
+        status.counters += pool_of(loose, worker)->used;
+        status.backlog += pool_of(loose, worker)->urgent_count;
+    }
+    return status;
+}

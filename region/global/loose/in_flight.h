@@ -1,0 +1,42 @@
+/* In flight: the messages of reports that await their acknowledgement, oldest first. Only receipts are kept: a report
+ * that fails is made again from its counter.
+ *
+ * Thread: the exchange's. Pure. Memory: the caller's, zero-filled but for `limiters`. */
+#ifndef HR_REGION_GLOBAL_LOOSE_IN_FLIGHT_H
+#define HR_REGION_GLOBAL_LOOSE_IN_FLIGHT_H
+
+#include "base/le.h"
+#include "limiter/usage/report.h"
+
+#define HR_IN_FLIGHT_MESSAGES_MAX 8192U
+#define HR_IN_FLIGHT_REPORTS_MAX (1U << 17)
+
+struct hr_in_flight_message {
+    uint64_t to; /* a member's id; 0: settled */
+    hr_ns deadline;
+    uint32_t first, count; /* its receipts */
+};
+
+struct hr_in_flight {
+    struct hr_limiter *const *limiters; /* by worker */
+    uint64_t begun, ended;              /* messages so far; the ticket of one is its count, from 1 */
+    uint32_t next, used;                /* receipts */
+    uint64_t failed;                    /* reports that were lost or rejected */
+    struct hr_in_flight_message messages[HR_IN_FLIGHT_MESSAGES_MAX];
+    struct hr_usage_receipt receipts[HR_IN_FLIGHT_REPORTS_MAX];
+};
+
+bool hr_in_flight_has_room(const struct hr_in_flight *flight, uint32_t messages, uint32_t reports);
+
+/* Both require room. begin returns the message's ticket; add adds to the message that was begun last. */
+uint64_t hr_in_flight_begin(struct hr_in_flight *flight, uint64_t to, hr_ns deadline);
+void hr_in_flight_add(struct hr_in_flight *flight, struct hr_usage_receipt receipt);
+
+/* rejected: the rest of the acknowledgement (wire.h). An unknown ticket is ignored. */
+void hr_in_flight_acknowledge(struct hr_in_flight *flight, uint64_t from, uint64_t ticket,
+                              struct hr_le_reader *rejected);
+
+/* Fails the reports of overdue messages, and frees the room of settled ones. */
+void hr_in_flight_expire(struct hr_in_flight *flight, hr_ns now);
+
+#endif

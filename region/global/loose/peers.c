@@ -1,0 +1,230 @@
+#include "region/global/loose/peers.h"
+
+#include <assert.h>
+
+#include "gossip/generation.h"
+#include "gossip/protocol_level.h"
+
+static_assert(HR_REGIONS_MAX <= HR_USAGE_REGIONS_MAX, "a record has totals for every region");
+
+static uint32_t tag_of(struct hr_span name)
+{
+    return (uint32_t)hr_plain_hash(name.at, name.bytes, 0);
+}
+
+struct hr_usage_regions hr_loose_regions(const struct hr_cap_regions *regions)
+{
+    struct hr_usage_regions named = {.count = regions->count, .self = regions->self};
+    for (uint32_t region = 0; region < regions->count; region++) {
+        named.tags[region] = tag_of(regions->names[region]);
+    }
+    return named;
+}
+
+void hr_loose_peers_start(struct hr_loose_peers *peers, hr_ns now)
+{
+    for (uint32_t region = 0; region < peers->config.count; region++) {
+        peers->regions[region].contact_until = peers->regions[region].owners_until = now + HR_LOOSE_OWNERLESS_NS;
+    }
+}
+
+/* --- members --- */
+
+static struct hr_loose_peer peer_of(const struct hr_loose_peers *peers, const struct hr_member *member)
+{
+    bool takes_part = member->state != HR_MEMBER_LEFT && hr_member_level(member) >= 1;
+    for (uint32_t region = 0; takes_part && region < peers->config.count; region++) {
+        if (region != peers->config.self && hr_span_equal(peers->config.names[region], hr_span_of(member->region))) {
+            return (struct hr_loose_peer){
+                .id = member->id, .generation = hr_generation_of(member->incarnation), .region = region};
+        }
+    }
+    return (struct hr_loose_peer){.id = 0};
+}
+
+static void drop_routes(struct hr_loose_region *region, uint32_t member)
+{
+    for (uint32_t partition = 0; partition < HR_PARTITIONS; partition++) {
+        if (region->routes[partition].member == member) {
+            region->routes[partition] = (struct hr_loose_route){.is_up = false};
+        }
+    }
+    region->is_stale = true;
+}
+
+void hr_loose_peers_sync(struct hr_loose_peers *peers)
+{
+    if (peers->view == peers->members->view) {
+        return;
+    }
+    peers->view = peers->members->view;
+    for (uint32_t member = 0; member < peers->members->count; member++) {
+        struct hr_loose_peer current = peer_of(peers, &peers->members->all[member]), *known = &peers->all[member];
+        if (known->id != current.id || known->generation != current.generation) {
+            drop_routes(&peers->regions[known->region], member);
+            *known = current;
+        }
+    }
+}
+
+/* --- routes --- */
+
+/* Of two nodes that claim a partition, the one whose map is newer has taken it over. */
+static struct hr_loose_route find_owner(const struct hr_loose_peers *peers, const uint16_t *members, uint32_t count,
+                                        uint32_t partition)
+{
+    struct hr_loose_route route = {.is_up = false};
+    for (uint32_t i = 0; i < count; i++) {
+        uint8_t claim = peers->maps[members[i]][partition];
+        if (claim != 0 && (!route.is_up || peers->all[members[i]].map_at > peers->all[route.member].map_at)) {
+            route = (struct hr_loose_route){members[i], claim, true};
+        }
+    }
+    return route;
+}
+
+static void update_routes(struct hr_loose_peers *peers, uint32_t number)
+{
+    struct hr_loose_region *region = &peers->regions[number];
+    uint16_t members[HR_MEMBERS_MAX];
+    uint32_t count = 0;
+    if (!region->is_stale) {
+        return;
+    }
+    for (uint32_t member = 0; member < peers->members->count; member++) {
+        const struct hr_loose_peer *peer = &peers->all[member];
+        if (peer->is_up && peer->region == number && peer->map_version != 0) {
+            members[count++] = (uint16_t)member;
+        }
+    }
+    region->is_stale = false;
+    region->has_owners = true;
+    for (uint32_t partition = 0; partition < HR_PARTITIONS; partition++) {
+        struct hr_loose_route found = find_owner(peers, members, count, partition), *route = &region->routes[partition];
+        if (found.is_up && (found.member != route->member || found.claim != route->claim)) {
+            peers->resync[partition] |= (uint8_t)(1U << number);
+            *route = found;
+        }
+        route->is_up = found.is_up;
+        region->has_owners &= found.is_up;
+    }
+}
+
+static void update_contact(struct hr_loose_peers *peers, struct hr_loose_peer *peer, hr_ns now)
+{
+    struct hr_loose_region *region = &peers->regions[peer->region];
+    hr_ns until = peer->contact_at + HR_LOOSE_SILENCE_NS;
+    bool is_up = peer->contact_at != 0 && now < until;
+    region->is_stale |= is_up != peer->is_up;
+    peer->is_up = is_up;
+    if (is_up && (until > region->contact_until || region->contact_until > now + HR_LOOSE_SILENCE_NS)) {
+        region->contact_until = until; /* the first contact also ends the longer wait after a start */
+    }
+}
+
+/* --- messages --- */
+
+static hr_ns clamp(hr_ns value, hr_ns max)
+{
+    return value < 0 ? 0 : value > max ? max : value;
+}
+
+struct hr_usage_origin hr_loose_peers_hear(struct hr_loose_peers *peers, uint32_t member,
+                                           const struct hr_loose_head *head, hr_ns now)
+{
+    struct hr_loose_peer *peer = &peers->all[member];
+    struct hr_loose_region *region = &peers->regions[peer->region];
+    bool is_reordered = head->number <= peer->number, has_echo = head->echo != 0 && head->echo <= now;
+    hr_ns round_trip_ns = has_echo ? clamp(now - head->echo - head->held_ns, HR_PERIOD_NS_MAX) : 0;
+    if (!is_reordered) {
+        peer->number = head->number;
+        peer->stamp = head->sent_at;
+        peer->side = head->side;
+        peer->known_map = head->known_map;
+        peer->is_caught_up = head->is_caught_up;
+        peer->heard_at = now;
+        peer->contact_at = has_echo ? head->echo : 0;
+        peer->round_trip_ns = round_trip_ns;
+    }
+    if (head->map != NULL && head->map_version > peer->map_version) {
+        memcpy(peers->maps[member], head->map, HR_PARTITIONS);
+        peer->map_version = head->map_version;
+        peer->map_at = now;
+        region->is_stale = true;
+    }
+    update_contact(peers, peer, now);
+    update_routes(peers, peer->region);
+
+    /* The message took at most a round trip. What that does not explain of its apparent delay is the clocks'. */
+    hr_ns delay_ns = now - head->sent_at;
+    return (struct hr_usage_origin){
+        .region = peer->region,
+        .age_ns = head->span_ns + round_trip_ns,
+        .skew_ns = delay_ns - clamp(delay_ns, round_trip_ns),
+        .is_healing = now < region->healing_until,
+        .is_reordered = is_reordered,
+    };
+}
+
+/* --- sides --- */
+
+static void update_region(struct hr_loose_peers *peers, uint32_t number, hr_ns now)
+{
+    struct hr_loose_region *region = &peers->regions[number];
+    update_routes(peers, number);
+    if (region->has_owners) {
+        region->owners_until = now + HR_LOOSE_OWNERLESS_NS;
+    }
+    if (number == peers->config.self || (now < region->contact_until && now < region->owners_until)) {
+        peers->in_contact |= (uint8_t)(1U << number);
+        /* A region joins at weight 0, while only some nodes know its name. */
+        peers->side_hash += peers->config.weights[number] > 0 ? tag_of(peers->config.names[number]) : 0;
+    } else {
+        region->healing_until = now + HR_LOOSE_HEALING_NS;
+    }
+}
+
+/* Has each region in contact a node that sees the same side? Otherwise sides overlap, and their weights would add up
+ * to more than the whole. */
+static bool is_side_agreed(const struct hr_loose_peers *peers)
+{
+    uint32_t heard = 0, agreed = 0;
+    for (uint32_t member = 0; member < peers->members->count; member++) {
+        const struct hr_loose_peer *peer = &peers->all[member];
+        uint32_t bit = peer->is_up && peers->config.weights[peer->region] > 0 ? 1U << peer->region : 0;
+        heard |= bit;
+        agreed |= peer->side == peers->side_hash ? bit : 0;
+    }
+    return (peers->in_contact & heard & ~agreed) == 0;
+}
+
+void hr_loose_peers_tick(struct hr_loose_peers *peers, uint32_t removed, hr_ns now)
+{
+    for (uint32_t member = 0; member < peers->members->count; member++) {
+        update_contact(peers, &peers->all[member], now);
+    }
+    peers->in_contact = 0;
+    peers->side_hash = 0;
+    for (uint32_t region = 0; region < peers->config.count; region++) {
+        update_region(peers, region, now);
+    }
+    struct hr_usage_side side = {.regions =
+                                     is_side_agreed(peers) ? peers->in_contact : (uint8_t)(1U << peers->config.self)};
+    for (uint32_t region = 0; region < peers->config.count; region++) {
+        if ((side.regions >> region & 1) != 0) {
+            side.weight += peers->config.weights[region];
+        } else if ((removed >> region & 1) == 0) {
+            side.silent_weight += peers->config.weights[region];
+        }
+    }
+    peers->side = side;
+}
+
+bool hr_loose_peers_are_caught_up(const struct hr_loose_peers *peers)
+{
+    bool are = true;
+    for (uint32_t member = 0; member < peers->members->count; member++) {
+        are &= !peers->all[member].is_up || peers->all[member].is_caught_up;
+    }
+    return are;
+}

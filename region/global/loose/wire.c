@@ -1,0 +1,148 @@
+#include "region/global/loose/wire.h"
+
+#include "base/varint.h"
+#include "limiter/usage/codec.h"
+#include "limiter/usage/usage.h"
+#include "region/partition.h"
+
+enum { HEAD_MAP = 1, HEAD_CAUGHT_UP = 2 };
+enum { REPORT_SLOT = 0x0f, REPORT_RULE = 0x10, REPORT_RESYNC = 0x20, REPORT_REPEAT = 0x40, REPORT_UNKNOWN = 0x80 };
+
+void hr_loose_write_head(struct hr_le_writer *out, const struct hr_loose_head *head)
+{
+    hr_le_write_u8(out, (uint8_t)((head->map != NULL ? HEAD_MAP : 0) | (head->is_caught_up ? HEAD_CAUGHT_UP : 0)));
+    hr_varint_write(out, head->number);
+    hr_varint_write(out, (uint64_t)head->sent_at);
+    hr_varint_write(out, (uint64_t)head->echo);
+    hr_varint_write(out, (uint64_t)head->held_ns);
+    hr_varint_write(out, (uint64_t)head->span_ns);
+    hr_varint_write(out, head->side);
+    hr_varint_write(out, head->map_version);
+    hr_varint_write(out, head->known_map);
+    hr_varint_write(out, head->acked);
+    hr_varint_write(out, head->ticket);
+    if (head->map != NULL) {
+        hr_le_write_bytes(out, head->map, HR_PARTITIONS);
+    }
+}
+
+bool hr_loose_read_head(struct hr_le_reader *in, struct hr_loose_head *head)
+{
+    uint8_t flags = hr_le_read_u8(in);
+    head->is_caught_up = (flags & HEAD_CAUGHT_UP) != 0;
+    head->number = hr_varint_read(in);
+    head->sent_at = (hr_ns)hr_varint_read_up_to(in, HR_TIME_NS_MAX);
+    head->echo = (hr_ns)hr_varint_read_up_to(in, HR_TIME_NS_MAX);
+    head->held_ns = (hr_ns)hr_varint_read_up_to(in, HR_TIME_NS_MAX);
+    head->span_ns = (hr_ns)hr_varint_read_up_to(in, HR_USAGE_ACK_NS_MAX);
+    head->side = (uint32_t)hr_varint_read_up_to(in, UINT32_MAX);
+    head->map_version = (uint32_t)hr_varint_read_up_to(in, UINT32_MAX);
+    head->known_map = (uint32_t)hr_varint_read_up_to(in, UINT32_MAX);
+    head->acked = hr_varint_read(in);
+    head->ticket = hr_varint_read(in);
+    head->map = (flags & HEAD_MAP) != 0 ? (const uint8_t *)hr_le_read_bytes(in, HR_PARTITIONS).at : NULL;
+    return !in->failed && (flags & ~(HEAD_MAP | HEAD_CAUGHT_UP)) == 0;
+}
+
+static bool is_same_rule(const struct hr_usage_rule *a, const struct hr_usage_rule *b)
+{
+    return a->name == b->name && a->period == b->period && a->capacity == b->capacity && a->rate == b->rate &&
+           a->algorithm == b->algorithm && a->keeps_whole == b->keeps_whole;
+}
+
+/* The report's flags with its rule's slot. A new rule takes the place of the oldest. */
+static void write_flags_and_rule(struct hr_le_writer *out, struct hr_loose_rules *rules,
+                                 const struct hr_usage_report *report)
+{
+    const struct hr_usage_rule *rule = &report->rule;
+    uint32_t flags = (report->is_resync ? REPORT_RESYNC : 0U) | (report->is_repeat ? REPORT_REPEAT : 0U);
+    for (uint32_t slot = 0; slot < rules->count && slot < HR_LOOSE_RULE_SLOTS; slot++) {
+        if (is_same_rule(&rules->slots[slot], rule)) {
+            hr_le_write_u8(out, (uint8_t)(flags | slot));
+            return;
+        }
+    }
+    uint32_t slot = rules->count++ % HR_LOOSE_RULE_SLOTS;
+    rules->slots[slot] = *rule;
+    hr_le_write_u8(out, (uint8_t)(flags | slot | REPORT_RULE));
+    hr_le_write_u64(out, rule->name);
+    hr_le_write_u8(out, (uint8_t)rule->algorithm);
+    hr_le_write_u8(out, rule->keeps_whole);
+    hr_varint_write(out, rule->period);
+    hr_varint_write(out, rule->capacity);
+    hr_varint_write(out, rule->rate);
+}
+
+static void read_rule(struct hr_le_reader *in, struct hr_usage_rule *rule)
+{
+    rule->name = hr_le_read_u64(in);
+    rule->algorithm = (enum hr_algorithm)hr_le_read_u8(in);
+    rule->keeps_whole = hr_le_read_u8(in) != 0;
+    rule->period = hr_varint_read_up_to(in, HR_PERIOD_NS_MAX);
+    rule->capacity = hr_varint_read_up_to(in, HR_COST_MAX);
+    rule->rate = hr_varint_read_up_to(in, HR_COST_MAX);
+    in->failed |= !hr_algorithm_is_known(rule->algorithm);
+}
+
+void hr_loose_write_report(struct hr_le_writer *out, struct hr_loose_rules *rules, const struct hr_usage_report *report)
+{
+    enum hr_usage_kind kind = hr_usage_kind_of(report->rule.algorithm);
+    write_flags_and_rule(out, rules, report);
+    hr_le_write_id(out, report->id);
+    hr_usage_write_totals(out, report->totals);
+    if (report->is_resync) {
+        hr_usage_write_totals(out, report->yours);
+    }
+    if (kind == HR_USAGE_SLOTS) {
+        hr_varint_write(out, report->ttl_ns);
+    } else if (!hr_algorithm_is_bucket(report->rule.algorithm)) {
+        hr_varint_write(out, (uint64_t)report->period);
+    }
+    if (kind == HR_USAGE_DECAYING) {
+        hr_varint_write(out, report->fresh);
+        hr_varint_write(out, report->level);
+        hr_varint_write(out, report->own);
+    }
+}
+
+static void read_numbers(struct hr_le_reader *in, struct hr_usage_report *report)
+{
+    enum hr_usage_kind kind = hr_usage_kind_of(report->rule.algorithm);
+    report->totals = hr_usage_read_totals(in);
+    if (report->is_resync) {
+        report->yours = hr_usage_read_totals(in);
+    }
+    if (kind == HR_USAGE_SLOTS) {
+        report->ttl_ns = hr_varint_read_up_to(in, HR_PERIOD_NS_MAX);
+    } else if (!hr_algorithm_is_bucket(report->rule.algorithm)) {
+        report->period = (int64_t)hr_varint_read(in);
+    }
+    if (kind == HR_USAGE_DECAYING) {
+        report->fresh = hr_varint_read_up_to(in, HR_COST_MAX);
+        report->level = hr_varint_read_up_to(in, HR_COST_MAX);
+        report->own = hr_varint_read_up_to(in, HR_COST_MAX);
+    } else {
+        in->failed |= report->totals.generation != 0 || report->yours.generation != 0;
+    }
+}
+
+bool hr_loose_read_report(struct hr_le_reader *in, struct hr_loose_rules *rules, struct hr_usage_report *report)
+{
+    uint8_t flags = hr_le_read_u8(in);
+    uint32_t slot = flags & REPORT_SLOT;
+    if ((flags & REPORT_RULE) != 0) {
+        in->failed |= slot != rules->count++ % HR_LOOSE_RULE_SLOTS;
+        read_rule(in, &rules->slots[slot]);
+    }
+    if (in->failed || slot >= rules->count || (flags & REPORT_UNKNOWN) != 0) {
+        return false;
+    }
+    *report = (struct hr_usage_report){
+        .id = hr_le_read_id(in),
+        .rule = rules->slots[slot],
+        .is_resync = (flags & REPORT_RESYNC) != 0,
+        .is_repeat = (flags & REPORT_REPEAT) != 0,
+    };
+    read_numbers(in, report);
+    return !in->failed;
+}
