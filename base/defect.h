@@ -34,6 +34,10 @@
     X(SETTLE_LOST, "settle-lost", "a hold is said to be settled, and is not")                          \
     X(SILENCE_WAITS, "silence-waits", "a node that does not answer is waited for without end")         \
     X(SHARE_FREE, "share-free", "what a node decides alone charges nothing")                           \
+    X(FALLBACK_BLIND, "fallback-blind", "the fallback ignores what the standby's copy has spent")      \
+    X(ADVANCE_WHOLE, "advance-whole", "without a copy, a long limit is divided like a short one")      \
+    X(CHARGE_LOST, "charge-lost", "an owner acknowledges a late charge without booking it")            \
+    X(CHARGE_TWICE, "charge-twice", "an owner books a repeated late charge again")                     \
     X(FACT_OLDER, "fact-older", "of two versions of a fact the older holds")                           \
     X(NEVER_REFUTES, "never-refutes", "a node does not deny that it is dead")                          \
     X(USAGE_TWICE, "usage-twice", "a loose cap books another region's usage twice")                    \

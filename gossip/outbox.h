@@ -39,8 +39,11 @@ enum hr_peer_message_kind {
     HR_PEER_MESSAGE_NUDGE = 13,       /* between the workers of one node only: there is something to be looked at */
     HR_PEER_MESSAGE_CROSS_SHARD = 14, /* likewise: node/core/cross_shard.h */
     HR_PEER_MESSAGE_CROSS_SHARD_DONE = 15,
-    HR_PEER_MESSAGE_USAGE = 16,    /* usage of loose caps. This and later kinds need protocol level 1 */
-    HR_PEER_MESSAGE_KIND_MAX = 16, /* no kind is greater */
+    HR_PEER_MESSAGE_USAGE = 16,        /* usage of loose caps. This and later kinds need protocol level 1 */
+    HR_PEER_MESSAGE_STANDBY_HOLD = 17, /* region/routing/unavailable.h: a request for a silent owner's standby */
+    HR_PEER_MESSAGE_STANDBY_HELD = 18, /* ... and its answer */
+    HR_PEER_MESSAGE_LEDGER = 19,       /* region/routing/ledger.h: charges for what was admitted without the owner */
+    HR_PEER_MESSAGE_KIND_MAX = 19,     /* no kind is greater */
 };
 
 struct hr_peer_message {

@@ -1,6 +1,5 @@
 #include "limiter/part.h"
 
-#include "base/defect.h"
 #include "base/u128.h"
 #include "limiter/limiter_state.h"
 #include "limiter/usage/slots.h"
@@ -236,57 +235,4 @@ struct hr_u128 hr_limiter_give_back(struct hr_limiter *limiter, const struct hr_
         }
     }
     return moved;
-}
-
-/* --- a fair part --- */
-
-static uint64_t divided(uint64_t number, uint32_t nodes)
-{
-    return number / nodes > 0 ? number / nodes : 1;
-}
-
-/* A rate is divided by stretching its period, which is exact; only where that would be too long, by N itself. */
-struct hr_rule hr_rule_share(const struct hr_rule *rule, uint32_t nodes)
-{
-    struct hr_rule share = *rule;
-    share.capacity = divided(rule->capacity, nodes);
-    if (rule->rate == 0) {
-        return share;
-    }
-    if (rule->period_ns <= (uint64_t)HR_PERIOD_NS_MAX / nodes) {
-        share.period_ns = rule->period_ns * nodes;
-    } else {
-        share.rate = divided(rule->rate, nodes);
-    }
-    return share;
-}
-
-enum hr_err hr_limiter_take_share(struct hr_limiter *limiter, const struct hr_request *request,
-                                  const struct hr_touch *touch, uint32_t nodes, struct hr_now now,
-                                  struct hr_decision *ret_decision, struct hr_taken *ret_taken,
-                                  uint32_t *ret_taken_count)
-{
-    *ret_taken_count = 0;
-    if (limiter->versions.has_stakes && hr_limit_is_strict(touch->limit)) {
-        return HR_E_NOT_FOUND; /* whatever this node admitted would come on top of the cap */
-    }
-    struct hr_rule rule = hr_rule_share(&touch->limit->rule, nodes);
-    rule.zone = NULL; /* the rule outlives the limit set, and the zone with it: a quota's share goes by UTC */
-    rule.zone_name = HR_SPAN("");
-    uint16_t number = hr_versions_share(&limiter->versions, &rule, limiter->spot_key, limiter->sweep_pass);
-    if (number == 0) {
-        return HR_E_TOO_MANY;
-    }
-    struct hr_hash_key share_key = hr_hash_subkey(&limiter->spot_key, "share", 5);
-    struct hr_touched *touched = &limiter->touched[0];
-    touched->limit = touch->limit;
-    touched->version = &limiter->versions.versions[number];
-    touched->id = hr_keyed_hash(&share_key, &touch->counter, sizeof(touch->counter));
-    limiter->touched_count = 1;
-    if (hr_defect(SHARE_FREE)) {
-        struct hr_request look = *request;
-        look.peek = true;
-        return take_touched(limiter, &look, now, ret_decision, ret_taken, ret_taken_count);
-    }
-    return take_touched(limiter, request, now, ret_decision, ret_taken, ret_taken_count);
 }

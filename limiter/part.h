@@ -6,8 +6,6 @@
  * back a second time, for it is free already. So give and take never leave a counter fuller than if nothing had been
  * taken.
  *
- * A limit whose owner cannot be asked may be decided by a fair part of it, on a counter of this node's own.
- *
  * Thread: the limiter's. Pure. Memory: the caller's. */
 #ifndef HR_LIMITER_PART_H
 #define HR_LIMITER_PART_H
@@ -90,17 +88,5 @@ struct hr_u128 hr_limiter_give_back(struct hr_limiter *limiter, const struct hr_
 /* As hr_limiter_refund, for these counters alone; HR_E_NOT_FOUND also as for take_part. */
 HR_MUST enum hr_err hr_limiter_refund_part(struct hr_limiter *limiter, const struct hr_request *request,
                                            struct hr_counters part, struct hr_now now);
-
-/* The part of a rule that is one node's of `nodes` (1 or more): capacity and rate divided, each at least 1. */
-struct hr_rule hr_rule_share(const struct hr_rule *rule, uint32_t nodes);
-
-/* Decides one touched limit by this node's fair part of it, on a counter beside the real one. Such counters are not
- * saved, and stay where they are when ranges move (range.h). The decision has one row, whose limit is the touched one.
- * HR_E_TOO_MANY: too many different rules at a time. HR_E_NOT_FOUND: it is a global cap, of which only the counter's
- * owner has a share. Else as take_part. */
-HR_MUST enum hr_err hr_limiter_take_share(struct hr_limiter *limiter, const struct hr_request *request,
-                                          const struct hr_touch *touch, uint32_t nodes, struct hr_now now,
-                                          struct hr_decision *ret_decision, struct hr_taken *ret_taken,
-                                          uint32_t *ret_taken_count);
 
 #endif

@@ -58,6 +58,8 @@ struct hr_places {
     struct hr_place (*of)(const void *teller, uint32_t partition, hr_ns now);
     struct hr_heard (*heard)(const void *teller, uint64_t member, hr_ns now);
     const void *teller;
+    /* Who can be asked about a copy of the partition: HERE, AT or NOBODY. NULL: there are no copies. */
+    struct hr_place (*copy)(const void *teller, uint32_t partition, hr_ns now);
 };
 
 static inline struct hr_place hr_place_of(const struct hr_places *places, struct hr_id128 id, hr_ns now)

@@ -33,6 +33,18 @@ static void sum_counts(struct hr_core *const *cores, uint32_t count, struct hr_r
     }
 }
 
+static struct hr_ledger_counts sum_ledgers(struct hr_core *const *cores, uint32_t count)
+{
+    struct hr_ledger_counts sum = {0};
+    for (uint32_t i = 0; i < count; i++) {
+        struct hr_ledger_counts ledger = hr_ledger_counts(hr_holds_ledger(hr_core_holds(cores[i])));
+        sum.entries += ledger.entries;
+        sum.charged += ledger.charged;
+        sum.dropped += ledger.dropped;
+    }
+    return sum;
+}
+
 void hr_pack_region_status(struct hr_core *const *cores, uint32_t core_count, struct hr_worker_traffic traffic,
                            struct hr_now now, struct hr_packer *out)
 {
@@ -44,6 +56,7 @@ void hr_pack_region_status(struct hr_core *const *cores, uint32_t core_count, st
     struct hr_router_counts router;
     struct hr_holds_counts holds;
     sum_counts(cores, core_count, &router, &holds);
+    const struct hr_ledger_counts ledger = sum_ledgers(cores, core_count);
     const struct {
         const char *key;
         uint64_t number;
@@ -62,6 +75,9 @@ void hr_pack_region_status(struct hr_core *const *cores, uint32_t core_count, st
         {"requests_kept", router.kept},
         {"requests_led", holds.led},
         {"requests_degraded", holds.degraded},
+        {"fallback_pending", ledger.entries},
+        {"fallback_charged", ledger.charged},
+        {"fallback_dropped", ledger.dropped},
         {"gossip_sent", traffic.gossip_sent},
         {"gossip_received", traffic.gossip_received},
         {"peer_packets_sent", traffic.peer_sent},

@@ -13,6 +13,8 @@
 /* A letter of the largest kind, and what else may come in one turn. */
 #define OUTBOX_BYTES (8U << 20)
 
+#define COUNTERS_PER_LEDGER_ENTRY 16
+
 /* Between the cores of one node a request waits for as long as it takes: nobody dies there alone. Well below what a
  * call can tell, for the clock of a turn may be a little behind that of a request. */
 #define CREW_DEADLINE_NS (5 * HR_NS_PER_S)
@@ -170,6 +172,8 @@ static void lay_out_ways(const struct hr_core_config *config, struct hr_core *co
     const struct hr_holds_config holds = {
         .holds_max = calls / 4 + 1,
         .leads_max = calls / (is_crew ? 4 : 8) + 1,
+        .ledger_max = is_crew ? 0 : config->shard.sizes.counters_max / COUNTERS_PER_LEDGER_ENTRY,
+        .deadline_ns = config->call_deadline_ns > 0 ? config->call_deadline_ns : HR_CALL_DEADLINE_NS,
         .limiter = core == NULL ? NULL : hr_shard_limiter(core->shard),
         .members = members,
         .places = places,

@@ -120,6 +120,22 @@ static void settle_claim(struct hr_core *core, const struct hr_coordinator_done 
     }
 }
 
+/* There is no free coordinator. When an owner falls silent, all its requests need one at once, briefly: they wait. */
+static void refuse_or_keep(struct hr_core *core, const struct hr_local *local, struct hr_now now)
+{
+    static const char why[] = "too many requests over several nodes at a time";
+    const struct hr_touches *touches = local->lead.touches;
+    bool falls_back = local->lead.unanswered.member != 0;
+    for (uint32_t i = 0; i < touches->count; i++) {
+        falls_back |= hr_core_place_for(core, touches->at[i].counter, now).kind == HR_PLACE_NOBODY;
+    }
+    if (falls_back) {
+        hr_router_keep(core->router, local->job, why, now);
+    } else {
+        hr_router_fail(core->router, local->job, HR_CODE_RESOURCE_EXHAUSTED, why);
+    }
+}
+
 static void lead_local(struct hr_core *core, const struct hr_local *local, struct hr_now now)
 {
     if (!claim(core, local, now)) {
@@ -129,8 +145,7 @@ static void lead_local(struct hr_core *core, const struct hr_local *local, struc
         const struct hr_coordinator_done none = {
             .verb = local->lead.verb, .has_id = local->lead.has_id, .params = local->params};
         settle_claim(core, &none, false, HR_SPAN(""), now.steady);
-        hr_router_fail(core->router, local->job, HR_CODE_RESOURCE_EXHAUSTED,
-                       "too many requests over several nodes at a time");
+        refuse_or_keep(core, local, now);
     }
     hr_shard_note_change(core->shard, now.steady);
 }

@@ -40,6 +40,9 @@ static void receive_of_region(struct hr_core *core, const struct hr_opened *lett
     case HR_PEER_MESSAGE_HOLD:
     case HR_PEER_MESSAGE_HELD:
     case HR_PEER_MESSAGE_SETTLE:
+    case HR_PEER_MESSAGE_STANDBY_HOLD:
+    case HR_PEER_MESSAGE_STANDBY_HELD:
+    case HR_PEER_MESSAGE_LEDGER:
         hr_holds_receive(core->holds, letter->from, letter->kind, letter->body, now);
         hr_shard_note_change(core->shard, now.steady);
         break;
@@ -51,6 +54,9 @@ static void receive_of_region(struct hr_core *core, const struct hr_opened *lett
 /* Kinds of letters that are for the node as a whole. */
 static bool is_common(enum hr_peer_message_kind kind)
 {
+    if (kind >= HR_PEER_MESSAGE_STANDBY_HOLD && kind <= HR_PEER_MESSAGE_LEDGER) {
+        return false;
+    }
     return kind < HR_PEER_MESSAGE_CALL || kind > HR_PEER_MESSAGE_SETTLE;
 }
 

@@ -1,3 +1,4 @@
+#include "gossip/protocol_level.h"
 #include "node/core/core_state.h"
 
 /* What goes with a partition: the keeper's messages first, then kept replies. The first byte tells them apart. */
@@ -40,6 +41,18 @@ static struct hr_place place_of(const void *teller, uint32_t partition, hr_ns no
     return (struct hr_place){.kind = HR_PLACE_NOBODY};
 }
 
+static struct hr_place place_of_copy(const void *teller, uint32_t partition, hr_ns now)
+{
+    const struct hr_core *core = teller;
+    if (hr_ownership_has_copy(core->tenure, partition)) {
+        return place_in_crew(core, partition, now);
+    }
+    uint32_t member = hr_ownership_copy_member(core->tenure, partition, now);
+    bool can_ask = member != HR_MEMBER_NONE && member != core->members->self &&
+                   hr_member_level(&core->members->all[member]) >= HR_FALLBACK_LEVEL;
+    return can_ask ? place_at(&core->members->all[member], partition) : (struct hr_place){.kind = HR_PLACE_NOBODY};
+}
+
 /* All cores of a node have one clock. */
 static struct hr_heard heard_of(const void *teller, uint64_t member, hr_ns now)
 {
@@ -54,7 +67,7 @@ static struct hr_heard heard_of(const void *teller, uint64_t member, hr_ns now)
 
 struct hr_places hr_core_places(const struct hr_core *core, bool is_crew)
 {
-    return (struct hr_places){is_crew ? place_in_crew : place_of, heard_of, core};
+    return (struct hr_places){is_crew ? place_in_crew : place_of, heard_of, core, is_crew ? NULL : place_of_copy};
 }
 
 struct hr_place hr_core_place_for(const struct hr_core *core, struct hr_id128 counter, struct hr_now now)

@@ -21,6 +21,7 @@ hr_ns hr_core_deadline(const struct hr_core *core)
     }
     first = sooner(first, hr_router_deadline(core->router));
     first = sooner(first, hr_holds_deadline(core->holds));
+    first = sooner(first, hr_ledger_deadline(hr_holds_ledger(core->holds)));
     return core->is_alone || core->first != core ? first : sooner(first, region_deadline(core));
 }
 
@@ -32,7 +33,8 @@ bool hr_core_is_region_due(const struct hr_core *core, struct hr_now now)
 static void tick_ways(struct hr_core *core, struct hr_now now)
 {
     hr_router_tick(core->router, now);
-    if (hr_holds_open_count(core->holds) > 0) { /* one may be given back */
+    bool has_charged = hr_ledger_tick(hr_holds_ledger(core->holds), now);
+    if (has_charged || hr_holds_open_count(core->holds) > 0) { /* a hold may be given back */
         hr_shard_note_change(core->shard, now.steady);
     }
     hr_holds_tick(core->holds, now);

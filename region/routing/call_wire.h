@@ -27,6 +27,7 @@
 #include "base/span.h"
 #include "base/units.h"
 #include "limiter/part.h"
+#include "region/place.h"
 #include "region/routing/delta_coding.h"
 #include "rpc/api/fault.h"
 #include "rpc/api/method.h"
@@ -49,6 +50,14 @@
 struct hr_wire_age {
     hr_ns stamp, ago_ns;
 };
+
+/* Of a message written now. If the receiver's clock is unknown, the receiver will take it for too old. */
+static inline struct hr_wire_age hr_wire_age_for(const struct hr_places *places, uint64_t to, hr_ns now)
+{
+    struct hr_heard heard = places->heard(places->teller, to, now);
+    bool is_known = heard.stamp >= 0 && heard.at <= now;
+    return is_known ? (struct hr_wire_age){heard.stamp, now - heard.at} : (struct hr_wire_age){0, 0};
+}
 
 struct hr_wire_call {
     uint64_t id;     /* the origin's, never used twice in its life */

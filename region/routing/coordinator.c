@@ -15,9 +15,6 @@
 /* A letter that was not answered is sent again. */
 #define RESEND_NS (5 * HR_NS_PER_MS)
 
-/* A limit whose owner cannot be asked and that then denies: when to come again. */
-#define UNAVAILABLE_RETRY_MS 1000
-
 /* --- entries --- */
 
 /* A serial says in which entry it is. */
@@ -97,9 +94,8 @@ static void settle(struct hr_holds *holds, const struct hr_coordinator *lead, bo
         }
         hr_holds_post_settle(holds, owner->member, &settle);
     }
-    /* Fair parts were taken at this very time: nothing has drained, so none has to be moved up. */
-    for (uint32_t link = commits ? 0 : lead->shares; link != 0; link = holds->takings.all[link].next) {
-        (void)hr_limiter_give_back(holds->config.limiter, &holds->takings.all[link].taken, now);
+    if (lead->is_falling_back) {
+        hr_unavailable_settle(holds, lead, commits, now);
     }
 }
 
@@ -146,82 +142,6 @@ static void fail(struct hr_holds *holds, struct hr_coordinator *lead, enum hr_co
     lead->code = code;
     lead->words = words;
     tell(holds, lead, HR_COORDINATOR_FAULT, now);
-}
-
-/* --- counters that nobody can be asked for --- */
-
-/* So many parts a limit has where its owner cannot be asked: one for each live node of the region, and each worker has
- * its own of that. */
-static uint32_t count_parts(const struct hr_members *members)
-{
-    const struct hr_member *self = &members->all[members->self];
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < members->count; i++) {
-        const struct hr_member *member = &members->all[i];
-        count += hr_member_is_live(member) && strcmp(member->region, self->region) == 0;
-    }
-    return (count > 0 ? count : 1) * (self->last_worker + 1U);
-}
-
-static void fill_unavailable(const struct hr_touch *touch, bool allowed, struct hr_held_row *row)
-{
-    row->allowed = allowed;
-    row->remaining_before = row->remaining_after = allowed ? touch->limit->rule.capacity : 0;
-    row->retry_after_ms = allowed ? 0 : UNAVAILABLE_RETRY_MS;
-}
-
-/* Decides by a fair part, and notes what it took. False: the part could not be looked at. */
-static bool take_share(struct hr_holds *holds, struct hr_coordinator *lead, const struct hr_touch *touch, bool is_peek,
-                       struct hr_held_row *row, struct hr_now now)
-{
-    uint32_t taken_count;
-    const struct hr_request request = {
-        .cost = lead->request.cost, .peek = is_peek, .serial = (*holds->config.request_serial)++};
-    enum hr_err err = hr_limiter_take_share(holds->config.limiter, &request, touch, count_parts(holds->config.members),
-                                            now, &holds->after, holds->took, &taken_count);
-    if (err != HR_OK) {
-        return false;
-    }
-    if (taken_count > 0 && !hr_undo_log_add(&holds->takings, &holds->took[0], &lead->shares)) {
-        (void)hr_limiter_give_back(holds->config.limiter, &holds->took[0], now);
-        return false;
-    }
-    const struct hr_row *after = &holds->after.rows[0];
-    row->allowed = after->allowed;
-    row->retry_after_ms = after->retry_after_ms;
-    row->remaining_before = row->remaining_after = after->remaining;
-    row->reset_before_ms = row->reset_after_ms = after->reset_after_ms;
-    row->has_lease = after->has_lease;
-    row->wants_share = after->wants_share;
-    row->lease = after->has_lease ? after->lease : (struct hr_id128){0, 0};
-    lead->delay_ms = holds->after.delay_ms > lead->delay_ms ? holds->after.delay_ms : lead->delay_ms;
-    return true;
-}
-
-/* Decides one counter by its limit's on_unavailable. False: it cannot be admitted. */
-static bool decide_unavailable(struct hr_holds *holds, struct hr_coordinator *lead,
-                               struct hr_coordinator_counter *counter, bool is_peek, struct hr_now now)
-{
-    const struct hr_touch *touch = &counter->touch;
-    enum hr_on_unavailable way = touch->limit->on_unavailable;
-    counter->has_row = true;
-    lead->is_degraded = true;
-    if (way != HR_UNAVAILABLE_LOCAL || !take_share(holds, lead, touch, is_peek, &counter->row, now)) {
-        fill_unavailable(touch, way == HR_UNAVAILABLE_ALLOW, &counter->row);
-    }
-    return counter->row.allowed || touch->limit->mode == HR_SHADOW;
-}
-
-/* All that have no owner to be asked. True: each admits. As soon as one does not, the rest are only looked at. */
-static bool decide_all_unavailable(struct hr_holds *holds, struct hr_coordinator *lead, bool admits, struct hr_now now)
-{
-    for (uint32_t i = 0; i < lead->counter_count; i++) {
-        if (lead->counters[i].owner == HR_COORDINATOR_NO_OWNER) {
-            bool is_peek = !admits || lead->request.verb == HR_HOLD_PEEK;
-            admits &= decide_unavailable(holds, lead, &lead->counters[i], is_peek, now);
-        }
-    }
-    return admits;
 }
 
 /* --- which counters --- */
@@ -386,8 +306,8 @@ static void conclude(struct hr_holds *holds, struct hr_coordinator *lead, struct
     bool has_expired = admits && now.steady >= lead->request.expires_at; /* who asked has gone on, or will ask again */
     if (has_expired || (!has_owners && !is_up_to_date(holds, lead))) { /* or limits that say something else have come */
         tell(holds, lead, HR_COORDINATOR_MOVING, now);
-    } else {
-        admits = (has_owners || decide_all_unavailable(holds, lead, admits, now)) && admits;
+    } else if (has_owners || !hr_unavailable_ask(holds, lead, admits, now.steady)) {
+        admits = has_owners ? admits : hr_unavailable_decide(holds, lead, admits, now);
         tell(holds, lead, admits ? HR_COORDINATOR_ALLOWED : HR_COORDINATOR_DENIED, now);
     }
 }
@@ -425,7 +345,8 @@ static enum split split_by_owner(struct hr_holds *holds, struct hr_coordinator *
             return SPLIT_MOVING;
         }
         bool can_ask = place.kind == HR_PLACE_HERE ||
-                       (place.kind == HR_PLACE_AT && place.member != lead->request.silent && place.member != 0);
+                       (place.kind == HR_PLACE_AT && !hr_place_is_at_node_of(&place, lead->request.unanswered.member) &&
+                        place.member != 0);
         if (!can_ask) {
             continue;
         }
@@ -622,7 +543,7 @@ void hr_coordinator_held(struct hr_holds *holds, uint64_t from, const struct hr_
     if (owner == NULL && held->result == HR_HELD_YES && from != hr_holds_self(holds)) {
         tell_late(holds, from, held->serial); /* nobody waits for it any more */
     }
-    if (owner == NULL || owner->has_answered) {
+    if (owner == NULL || owner->has_answered || lead->is_falling_back) {
         return;
     }
     owner->has_answered = true;
@@ -631,6 +552,15 @@ void hr_coordinator_held(struct hr_holds *holds, uint64_t from, const struct hr_
     lead->delay_ms = held->delay_ms > lead->delay_ms ? held->delay_ms : lead->delay_ms;
     note_rows(lead, (uint32_t)(owner - lead->owners), held);
     go_on(holds, lead, now);
+}
+
+void hr_coordinator_standby_held(struct hr_holds *holds, uint64_t from, const struct hr_wire_held *held,
+                                 struct hr_now now)
+{
+    struct hr_coordinator *lead = find_asking(holds, hr_unavailable_coordinator_serial(held->serial));
+    if (lead != NULL && lead->is_falling_back && !hr_unavailable_note_answer(lead, from, held)) {
+        conclude(holds, lead, now);
+    }
 }
 
 /* --- time --- */
@@ -645,6 +575,12 @@ static bool were_asked_late(const struct hr_coordinator *lead)
 
 static void tend_asking(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
 {
+    if (lead->is_falling_back) {
+        if (now.steady >= lead->resend_at && !hr_unavailable_ask_again(holds, lead, now.steady)) {
+            conclude(holds, lead, now);
+        }
+        return;
+    }
     if (now.steady < lead->request.deadline) {
         if (now.steady >= lead->resend_at) {
             post_again(holds, lead, now.steady);
@@ -669,7 +605,8 @@ static hr_ns next_at(const struct hr_coordinator *lead)
     case HR_COORDINATOR_PAUSED:
         return lead->resume_at;
     case HR_COORDINATOR_ASKING:
-        return lead->resend_at < lead->request.deadline ? lead->resend_at : lead->request.deadline;
+        return lead->is_falling_back || lead->resend_at < lead->request.deadline ? lead->resend_at
+                                                                                 : lead->request.deadline;
     case HR_COORDINATOR_TOLD:
     case HR_COORDINATOR_FREE:
         break;

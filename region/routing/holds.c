@@ -23,6 +23,21 @@
 
 /* --- memory --- */
 
+static struct hr_ledger *init_ledger(const struct hr_holds_config *config, struct hr_bump *bump)
+{
+    const struct hr_ledger_config ledger = {
+        .entries_max = config->ledger_max > config->holds_max ? config->ledger_max : config->holds_max,
+        .calls_max = config->is_one_process ? 1 : 32 * config->holds_max,
+        .self = config->self,
+        .first_serial = config->first_serial,
+        .limiter = config->limiter,
+        .members = config->members,
+        .places = config->places,
+        .outbox = config->outbox,
+    };
+    return hr_ledger_init(&ledger, bump);
+}
+
 struct hr_holds *hr_holds_init(const struct hr_holds_config *config, struct hr_bump *bump)
 {
     struct hr_holds parts = {.config = *config, .clock = 1, .wake_at = INT64_MAX};
@@ -42,6 +57,8 @@ struct hr_holds *hr_holds_init(const struct hr_holds_config *config, struct hr_b
     parts.due = hr_bump_take(bump, config->holds_max, sizeof(uint32_t), 64);
     parts.leads = hr_bump_take(bump, config->leads_max, sizeof(struct hr_coordinator), 64);
     parts.active_leads.indices = hr_bump_take(bump, config->leads_max, sizeof(uint32_t), 64);
+    parts.ledger = init_ledger(config, bump);
+    hr_standby_grants_init(&parts.grants, config->is_one_process ? 1 : 4 * config->holds_max, bump);
     parts.hold_free = parts.lead_free = HR_NO_ENTRY;
     if (holds != NULL) {
         *holds = parts;
@@ -593,6 +610,19 @@ void hr_holds_receive(struct hr_holds *holds, uint64_t from, enum hr_peer_messag
     case HR_PEER_MESSAGE_SETTLE:
         receive_settle(holds, from, body, now);
         break;
+    case HR_PEER_MESSAGE_STANDBY_HOLD:
+        if (hr_wire_get_hold(body, &holds->wire) == HR_OK) {
+            hr_standby_hold(holds, from, now);
+        }
+        break;
+    case HR_PEER_MESSAGE_STANDBY_HELD:
+        if (hr_wire_get_held(body, &holds->held) == HR_OK) {
+            hr_coordinator_standby_held(holds, from, &holds->held, now);
+        }
+        break;
+    case HR_PEER_MESSAGE_LEDGER:
+        hr_ledger_receive(holds->ledger, from, body, now);
+        break;
     default:
         return;
     }
@@ -637,6 +667,11 @@ void hr_holds_tick(struct hr_holds *holds, struct hr_now now)
 hr_ns hr_holds_deadline(const struct hr_holds *holds)
 {
     return holds->active_holds.count + holds->active_leads.count == 0 ? INT64_MAX : holds->wake_at;
+}
+
+struct hr_ledger *hr_holds_ledger(const struct hr_holds *holds)
+{
+    return holds->ledger;
 }
 
 struct hr_holds_counts hr_holds_counts(const struct hr_holds *holds)

@@ -17,7 +17,7 @@
  *  - A HOLD that is not answered is sent again. It is known by the hold's key; what was settled is remembered where the
  *    lead says that it asked more than once, for a letter itself comes at most once (gossip/envelope.h).
  *  - An owner that does not answer by the deadline, and a counter that nobody owns, are decided by the limit's
- *    on_unavailable: by a fair part of the limit (limiter/part.h), or allowed, or denied.
+ *    on_unavailable: see unavailable.h.
  *
  * Thread: the owner's. Pure. Memory: handed in. Time: supplied. */
 #ifndef HR_REGION_ROUTING_HOLDS_H
@@ -34,6 +34,7 @@
 #include "limiter/part.h"
 #include "region/place.h"
 #include "region/routing/call_wire.h"
+#include "region/routing/ledger.h"
 
 /* A lead that has not settled a hold for so long is asked about; after as long again the charge is kept. A lead decides
  * within its request's deadline, which is far shorter. */
@@ -43,6 +44,8 @@
 struct hr_holds_config {
     uint32_t holds_max;               /* asked of this node and not settled, 1 or more */
     uint32_t leads_max;               /* requests that it leads, 1 or more */
+    uint32_t ledger_max;              /* entries of the ledger; at least holds_max are provided */
+    hr_ns deadline_ns;                /* for a standby's answer */
     struct hr_limiter *limiter;       /* this and all below is borrowed for the life of the holds */
     const struct hr_members *members; /* who is there */
     struct hr_places places;
@@ -64,7 +67,7 @@ struct hr_coordinator_request {
     const struct hr_touches *touches; /* by the limits in force; borrowed for the call */
     struct hr_span params;            /* of a check or a refund, valid */
     hr_ns deadline;
-    uint64_t silent;  /* a member that did not answer lately and is not to be asked; 0: none */
+    struct hr_unanswered unanswered; /* an earlier call for this request: that node is not asked again */
     hr_ns expires_at; /* whoever asked may have gone on without an answer: nothing is committed from then on */
 };
 
@@ -104,7 +107,7 @@ bool hr_holds_has_done(const struct hr_holds *holds);
 /* The next request that has come to its end. False: none has. */
 bool hr_holds_next_done(struct hr_holds *holds, struct hr_now now, struct hr_coordinator_done *ret_done);
 
-/* A letter of kind HOLD, HELD or SETTLE. What cannot be read is ignored. */
+/* A letter of kind HOLD, HELD, SETTLE, STANDBY_HOLD, STANDBY_HELD or LEDGER. What cannot be read is ignored. */
 void hr_holds_receive(struct hr_holds *holds, uint64_t from, enum hr_peer_message_kind kind, struct hr_span body,
                       struct hr_now now);
 
@@ -142,6 +145,9 @@ bool hr_holds_of_partition(const struct hr_holds *holds, uint32_t partition);
 void hr_holds_stir(struct hr_holds *holds, struct hr_now now);
 void hr_holds_tick(struct hr_holds *holds, struct hr_now now);
 hr_ns hr_holds_deadline(const struct hr_holds *holds); /* it may be too early */
+
+/* The caller ticks it. */
+struct hr_ledger *hr_holds_ledger(const struct hr_holds *holds);
 
 struct hr_holds_counts hr_holds_counts(const struct hr_holds *holds);
 uint32_t hr_holds_open_count(const struct hr_holds *holds); /* unsettled, at this node as an owner */

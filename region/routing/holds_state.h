@@ -6,6 +6,7 @@
 #include "region/routing/blocks.h"
 #include "region/routing/holds.h"
 #include "region/routing/recent.h"
+#include "region/routing/unavailable.h"
 #include "region/routing/undo_log.h"
 #include "rpc/api/params.h"
 
@@ -82,6 +83,8 @@ struct hr_coordinator_counter {
     uint8_t owner; /* index; HR_COORDINATOR_NO_OWNER: nobody can be asked */
     bool has_row;
     bool is_refunded;      /* in an attempt before: its owner is not asked again */
+    bool is_owed;          /* if is_falling_back: the fallback took the cost */
+    uint64_t standby;      /* if is_falling_back: who is asked instead of the owner; 0: nobody */
     struct hr_touch touch; /* its limit is good while the limits are those of hr_coordinator */
     struct hr_held_row row;
 };
@@ -103,12 +106,15 @@ struct hr_coordinator {
     uint64_t priority;
     hr_ns resume_at, resend_at;
     bool is_degraded;
+    bool is_falling_back; /* all owners have answered or are silent, and a counter has none (unavailable.h) */
+    enum hr_hold_verb fallback_verb;
+    uint32_t standbys_awaited, standby_tries;
     bool refunded;            /* something was given back, in any attempt */
     bool was_held_up;         /* an attempt met another's hold, or an owner that waits for its store */
     bool awaits_store;        /* ... and the last such attempt the latter */
     hr_ns began_at, asked_at; /* asked: other owners, in this attempt */
     int64_t delay_ms;
-    uint32_t shares;      /* chain of what was taken of fair parts */
+    uint32_t shares;      /* chain of what was taken of fallback counters here */
     uint32_t next, place; /* of the free list; in `active` */
     uint32_t owner_count, counter_count;
     struct hr_coordinator_owner owners[HR_HOLD_OWNERS_MAX]; /* good up to their counts */
@@ -119,6 +125,8 @@ struct hr_holds {
     struct hr_holds_config config;
     struct hr_blocks blocks;
     struct hr_undo_log takings;
+    struct hr_ledger *ledger;
+    struct hr_standby_grants grants;
     struct hr_recent settled;  /* by key, where the HOLD may yet come: HR_SETTLED, or what a refund came to */
     struct hr_recent returned; /* by owner and serial: what it is not to keep */
     struct hr_hold *holds;
@@ -197,6 +205,8 @@ void hr_owner_try_due(struct hr_holds *holds, struct hr_now now);
 
 /* --- coordinator.c --- */
 void hr_coordinator_held(struct hr_holds *holds, uint64_t from, const struct hr_wire_held *held, struct hr_now now);
+void hr_coordinator_standby_held(struct hr_holds *holds, uint64_t from, const struct hr_wire_held *held,
+                                 struct hr_now now);
 void hr_coordinator_asked(struct hr_holds *holds, uint64_t from, uint64_t serial);
 void hr_coordinator_tick(struct hr_holds *holds, struct hr_now now);
 

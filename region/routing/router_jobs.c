@@ -213,10 +213,21 @@ void hr_job_do_without(struct hr_router *router, struct hr_job *job, hr_ns now)
     hr_job_make_ready(router, job);
 }
 
+/* A packed decision is a small map whose first key is `allowed`. */
+static bool is_admission(struct hr_span result)
+{
+    static const char allowed[] = "\xa7"
+                                  "allowed\xc3";
+    return result.bytes >= sizeof(allowed) && memcmp(result.at + 1, allowed, sizeof(allowed) - 1) == 0;
+}
+
 void hr_router_done(struct hr_router *router, uint64_t id, struct hr_span bytes, bool is_fault)
 {
     struct hr_job *job = hr_job_find(router, id);
     if (job != NULL && job->state == HR_JOB_LOCAL) {
+        if (job->hops > 0 && !router->config.is_one_process && is_admission(bytes)) {
+            hr_ledger_note_admitted(hr_holds_ledger(router->config.holds), job->origin, job->origin_id);
+        }
         hr_job_answer(router, job, bytes, is_fault ? HR_VERDICT_FAULT : HR_VERDICT_RESULT);
     }
 }

@@ -206,7 +206,6 @@ static struct hr_job_list fill_letter(struct hr_router *router, struct hr_job_li
     return left;
 }
 
-/* Without a word of the receiver's clock nothing can be said of the age; it then takes the calls for too old. */
 static void begin_letter(struct hr_router *router, const struct hr_peer_message *letter, hr_ns now,
                          struct hr_le_writer *out)
 {
@@ -215,10 +214,7 @@ static void begin_letter(struct hr_router *router, const struct hr_peer_message 
         hr_wire_begin(out);
         return;
     }
-    const struct hr_places *places = &router->config.places;
-    struct hr_heard heard = places->heard(places->teller, letter->to, now);
-    bool is_known = heard.stamp >= 0 && heard.at <= now;
-    hr_wire_begin_calls(out, is_known ? (struct hr_wire_age){heard.stamp, now - heard.at} : (struct hr_wire_age){0, 0});
+    hr_wire_begin_calls(out, hr_wire_age_for(&router->config.places, letter->to, now));
 }
 
 /* False: all that was to go is stale, and no letter comes of it. */

@@ -176,7 +176,8 @@ static void add_to_course(struct hr_router *router, const struct hr_job *job, st
     struct hr_place place = hr_place_of(&router->config.places, id, now);
     /* Who sent this here, for its first counter, has just passed that on: the word of it is on its way. */
     bool is_passed_on = is_first && hr_place_is_at_node_of(&place, job->via);
-    bool can_ask = place.kind == HR_PLACE_HERE || (place.kind == HR_PLACE_AT && place.member != job->silent);
+    bool is_silent = hr_place_is_at_node_of(&place, job->silent);
+    bool can_ask = place.kind == HR_PLACE_HERE || (place.kind == HR_PLACE_AT && !is_silent);
     course->is_moving |= place.kind == HR_PLACE_MOVING || is_passed_on;
     course->is_all_here &= place.kind == HR_PLACE_HERE;
     course->is_any_here |= place.kind == HR_PLACE_HERE;
@@ -218,6 +219,12 @@ static struct hr_known known_of(const struct hr_params *params)
         .cost = params->cost, .has_id = params->id.bytes > 0, .peek = params->peek, .detail = params->detail};
 }
 
+static struct hr_unanswered unanswered_of(const struct hr_router *router, const struct hr_job *job)
+{
+    return job->hops > 0 ? (struct hr_unanswered){job->spared, job->origin, job->origin_id}
+                         : (struct hr_unanswered){job->silent, self_of(router), job->id};
+}
+
 /* Requires: router->touches are the job's. */
 static bool lead(struct hr_router *router, struct hr_job *job, const struct hr_known *known, hr_ns now,
                  struct hr_local *ret_local)
@@ -238,7 +245,7 @@ static bool lead(struct hr_router *router, struct hr_job *job, const struct hr_k
         .touches = &router->touches,
         .params = ret_local->params,
         .deadline = job->deadline,
-        .silent = job->silent,
+        .unanswered = unanswered_of(router, job),
         .expires_at = job->expires_at,
     };
     return true;
@@ -258,10 +265,12 @@ static bool serve(struct hr_router *router, struct hr_job *job, struct hr_now no
     return hand_out(router, job, HR_LOCAL_SERVE, now.steady, ret_local);
 }
 
-/* Another node leads, or decides alone. */
-static bool goes_elsewhere(const struct hr_router *router, const struct course *course, bool has_id)
+/* Another node leads, or decides alone. Once an owner has been silent, a request over several counters is led here if
+ * it can be: a call to a second silent node would end in an error instead of on_unavailable. */
+static bool goes_elsewhere(const struct hr_router *router, const struct hr_job *job, const struct course *course,
+                           bool has_id)
 {
-    bool leads = course->is_any_here && !has_id;
+    bool leads = course->is_any_here ? !has_id || job->spared != 0 : !has_id && job->silent != 0 && course->count > 1;
     return !course->is_moving && !leads && course->first != 0 && course->first != self_of(router);
 }
 
@@ -293,7 +302,7 @@ static bool go_by_known(struct hr_router *router, struct hr_job *job, const stru
         hr_job_keep_moving(router, job, now);
         return true;
     }
-    if (goes_elsewhere(router, &course, known->has_id)) {
+    if (goes_elsewhere(router, job, &course, known->has_id)) {
         ask(router, job, course.first, now);
         return true;
     }
@@ -331,7 +340,7 @@ static bool go(struct hr_router *router, struct hr_job *job, struct hr_now now, 
     if (course.is_all_here) {
         return serve(router, job, now, ret_local);
     }
-    if (goes_elsewhere(router, &course, router->params.id.bytes > 0)) {
+    if (goes_elsewhere(router, job, &course, router->params.id.bytes > 0)) {
         ask(router, job, course.first, now.steady);
         return false;
     }

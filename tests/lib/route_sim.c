@@ -105,7 +105,7 @@ static void lay_out(struct sim_node *node, struct hr_bump *bump)
 {
     struct sim *sim = node->sim;
     uint64_t life = hr_plain_hash(&node->life, sizeof(node->life), node->index + 1);
-    const struct hr_places places = {place_of, heard_of, node};
+    const struct hr_places places = {place_of, heard_of, node, NULL};
     hr_outbox_init(&node->outbox, OUTBOX_BYTES, bump);
     const struct hr_holds_config holds = {
         .holds_max = 512,

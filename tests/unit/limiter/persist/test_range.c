@@ -9,8 +9,8 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
+#include "limiter/fallback.h"
 #include "limiter/limiter_state.h"
-#include "limiter/part.h"
 #include "limiter/persist/range.h"
 #include "limiter/persist/save.h"
 #include "tests/lib/limiter_fixture.h"
@@ -483,15 +483,15 @@ static uint64_t take_half(struct fixture *fixture, uint64_t cost)
 {
     static struct hr_touches touches;
     struct fixture_request request;
-    struct hr_taken taken;
-    uint32_t taken_count;
+    struct hr_fallback_result result;
+    const struct hr_fallback_view view = {true, 2, 2, 1};
     fixture_request("user=a", cost, &request);
     request.request.serial = ++fixture->serial;
     assert_int_equal(hr_limiter_touches(fixture->limiter, &request.request, &touches), HR_OK);
-    assert_int_equal(hr_limiter_take_share(fixture->limiter, &request.request, &touches.at[0], 2, fixture->now,
-                                           &fixture->decision, &taken, &taken_count),
+    const struct hr_counter counter = {touches.at[0].counter, touches.at[0].name};
+    assert_int_equal(hr_limiter_take_fallback(fixture->limiter, &request.request, counter, view, fixture->now, &result),
                      HR_OK);
-    return fixture->decision.rows[0].remaining;
+    return result.row.remaining;
 }
 
 /* Else a node that is cut off now and then would have its part anew each time. */
@@ -519,8 +519,9 @@ static void a_node_s_part_stays_with_it_as_it_is_whatever_moves_and_is_dropped(v
 static void a_counter_of_a_rule_given_on_the_spot_moves_also_where_a_part_has_the_same_rule(void **state)
 {
     (void)state;
-    const struct hr_rule whole = any_rule(HR_TOKEN_BUCKET, CAPACITY);
-    const struct hr_limit limit = {.name = HR_SPAN("throttle"), .rule = hr_rule_share(&whole, 2)};
+    struct hr_rule half = any_rule(HR_TOKEN_BUCKET, CAPACITY);
+    half.period_ns *= 2;
+    const struct hr_limit limit = {.name = HR_SPAN("throttle"), .rule = half};
     struct fixture from, to;
     struct fixture_request request;
     struct hr_decision decision;

@@ -8,8 +8,8 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
+#include "limiter/fallback.h"
 #include "limiter/limiter_state.h"
-#include "limiter/part.h"
 #include "limiter/share/allocations.h"
 #include "tests/lib/limiter_fixture.h"
 
@@ -336,14 +336,14 @@ static void a_fair_part_of_a_global_cap_is_nobodys_to_give(void **state)
     struct world world;
     struct hr_attribute attribute;
     struct hr_touches touches;
-    struct hr_taken taken;
-    uint32_t count = 0;
+    struct hr_fallback_result result;
+    const struct hr_fallback_view view = {false, 2, 2, 1};
     open_world(&world, 8);
     struct hr_request request = request_of(&world, "bucket", 1, &attribute);
     assert_int_equal(hr_limiter_touches(world.limiter, &request, &touches), HR_OK);
-    assert_int_equal(
-        hr_limiter_take_share(world.limiter, &request, &touches.at[0], 2, world.now, &world.decision, &taken, &count),
-        HR_E_NOT_FOUND);
+    const struct hr_counter counter = {touches.at[0].counter, touches.at[0].name};
+    assert_int_equal(hr_limiter_take_fallback(world.limiter, &request, counter, view, world.now, &result),
+                     HR_E_NOT_FOUND);
     close_world(&world);
 }
 

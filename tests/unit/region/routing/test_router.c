@@ -40,7 +40,7 @@ static void make_limits(uint64_t capacity, struct hr_limit *limits)
             .name = hr_span_of(names[i]),
             .key = &keys[i],
             .key_count = 1,
-            .rule = {.algorithm = HR_QUOTA, .unit = HR_YEAR, .capacity = capacity},
+            .rule = {.algorithm = HR_QUOTA, .unit = HR_HOUR, .capacity = capacity},
             .durability = HR_MEMORY,
         };
     }
