@@ -29,7 +29,7 @@ static void settle_version(struct hr_limiter *limiter, struct hr_touched *touche
     } else {
         hr_state_clear(&cell->state, &old->rule, context);
     }
-    cell->version = hr_limiter_version_number(limiter, touched->version);
+    hr_limiter_set_version(limiter, cell, touched->version);
     hr_limiter_note_restated(limiter, cell, touched->version);
     (void)hr_limiter_bring_up_to_date(limiter, cell, context);
 }
@@ -123,6 +123,7 @@ static void charge(struct hr_limiter *limiter, struct hr_touched *touched, const
     }
     struct hr_grant grant = {
         .counter = touched->id,
+        .account = touched->version->account,
         .is_saved = hr_limiter_durability(limiter, touched->version) != HR_MEMORY,
     };
     row->has_lease = hr_algorithm(touched->version->rule.algorithm)->has_leases;
@@ -155,7 +156,7 @@ static enum hr_err cover(struct hr_limiter *limiter)
             continue;
         }
         if (touched->cell->reserve == 0) {
-            touched->cell->reserve = hr_reserve_new(&limiter->reserves, touched->id);
+            hr_room_add_reserve(limiter, touched->cell);
         }
         if (touched->cell->reserve == 0) {
             return HR_E_FULL;
@@ -189,6 +190,7 @@ static enum hr_err charge_all(struct hr_limiter *limiter, const struct hr_reques
         struct hr_touched *touched = &limiter->touched[i];
         if (touched->is_charged) {
             context->clock = &touched->version->clock;
+            context->account = touched->version->account;
             charge(limiter, touched, request, context, &decision->rows[i]);
         }
     }
@@ -305,7 +307,7 @@ enum hr_err hr_limiter_refund_touched(struct hr_limiter *limiter, const struct h
 {
     now = hr_limiter_settle_now(limiter, now);
     hr_resolve_costs(limiter, request);
-    (void)hr_room_find(limiter); /* a counter without a cell is untouched: nothing to give back */
+    hr_room_find(limiter); /* a counter without a cell is untouched: nothing to give back */
     enum hr_err err = hr_strict_find(limiter, now);
     if (err != HR_OK) {
         return err;

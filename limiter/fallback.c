@@ -144,7 +144,8 @@ static struct allowance allowance_of(const struct hr_rule *rule, struct hr_fallb
 static enum hr_err touch(struct hr_limiter *limiter, const struct hr_version *version, struct hr_id128 counter,
                          const struct allowance *allowance)
 {
-    uint16_t number = hr_versions_share(&limiter->versions, &allowance->rule, limiter->spot_key, limiter->sweep_pass);
+    uint16_t number = hr_versions_share(&limiter->versions, &allowance->rule, version->account, limiter->spot_key,
+                                        limiter->sweep_pass);
     if (number == 0) {
         return HR_E_TOO_MANY;
     }

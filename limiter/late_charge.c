@@ -4,6 +4,7 @@
 #include "limiter/fallback.h"
 #include "limiter/limiter_state.h"
 #include "limiter/persist/range.h"
+#include "limiter/room.h"
 
 /* --- ageing --- */
 
@@ -59,7 +60,7 @@ static struct hr_cell *open_cell(struct hr_limiter *limiter, const struct hr_ver
 {
     struct hr_cell *cell = hr_table_find(&limiter->table, id);
     if (cell == NULL) {
-        cell = hr_table_insert(&limiter->table, id, hr_limiter_version_number(limiter, version));
+        cell = hr_limiter_insert_cell(limiter, id, version);
     }
     if (cell == NULL || hr_limiter_bring_up_to_date(limiter, cell, context) != version) {
         return NULL;
@@ -74,7 +75,7 @@ static void book(struct hr_limiter *limiter, const struct hr_version *version, s
 {
     (void)hr_state_book(&cell->state, &version->rule, units, context);
     if (cell->reserve == 0 && hr_limiter_durability(limiter, version) == HR_RESERVED) {
-        cell->reserve = hr_reserve_new(&limiter->reserves, cell->id);
+        hr_room_add_reserve(limiter, cell);
     }
     if (cell->reserve != 0) {
         hr_reserve_take(&limiter->reserves, cell->reserve, units);
@@ -96,7 +97,8 @@ enum hr_err hr_limiter_book_charge(struct hr_limiter *limiter, struct hr_counter
     const struct hr_rule *rule = &version->rule;
     const struct hr_id128 receipt_id = hr_limiter_sibling_id(limiter, counter.id, ticket);
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
-    bool has_room = (!hr_algorithm(rule->algorithm)->has_log || hr_log_pool_available(&limiter->logs) >= 2) &&
+    bool has_room = (!hr_algorithm(rule->algorithm)->has_log ||
+                     hr_room_claim(limiter, counter.id, version, HR_POOL_LOG_BLOCKS, 2)) &&
                     open_cell(limiter, version, counter.id, &context) != NULL;
     struct hr_cell *receipt = has_room ? open_cell(limiter, version, receipt_id, &context) : NULL;
     struct hr_cell *cell = hr_table_find(&limiter->table, counter.id);

@@ -4,6 +4,7 @@
 
 #include "base/bump.h"
 #include "base/defect.h"
+#include "limiter/accounts.h"
 #include "limiter/limiter_state.h"
 #include "limiter/usage/slots.h"
 
@@ -30,6 +31,10 @@ static struct hr_limiter *lay_out(const struct hr_limiter_sizes *sizes, struct h
     hr_allocation_pool_init(&parts->stakes, sizes->shares_max, bump);
     parts->versions.has_stakes = sizes->shares_max > 0;
     parts->forgotten.ids = hr_bump_take(bump, sizes->saves ? HR_FORGOTTEN_MAX : 0, sizeof(struct hr_id128), 64);
+    hr_budget_init(&parts->budget, sizes->limits_max, bump);
+    parts->logs.held = parts->budget.held[HR_POOL_LOG_BLOCKS];
+    parts->leases.held = parts->budget.held[HR_POOL_LEASES];
+    parts->reserves.held = parts->budget.held[HR_POOL_RESERVES];
     hr_versions_init(&parts->versions, sizes->limits_max, bump);
     const struct hr_table_range ids = {sizes->first_id, sizes->last_id > 0 ? sizes->last_id : UINT64_MAX};
     hr_table_init(&parts->table, sizes->counters_max, ids, bump);
@@ -229,6 +234,7 @@ enum hr_err hr_limiter_load(struct hr_limiter *limiter, const struct hr_limit_se
     }
     if (err == HR_OK) {
         limiter->set = set;
+        hr_limiter_open_accounts(limiter);
         limiter->match_names = 0;
     }
     return err;

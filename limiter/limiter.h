@@ -27,6 +27,7 @@ struct hr_limiter_sizes {
     uint32_t reserves_max;   /* live counters of durability reserved; 0 where nothing is saved */
     uint32_t shares_max;     /* counters of global caps (allocation.h); 0: those are decided as if they were regional */
     bool saves;              /* somebody drains what is to be saved (save.h); else durability is as `memory` */
+    bool never_evicts;       /* a full pool is an error for every limit, so that all answers are exact */
     uint64_t first_id, last_id; /* first words of the ids that nearly all counters will have; 0 and 0: all there are */
     struct hr_usage_regions regions; /* that share loose caps; none: those are decided as if they were regional */
 };
@@ -45,8 +46,8 @@ HR_MUST struct hr_limiter *hr_limiter_init(const struct hr_limiter_sizes *sizes,
 HR_MUST enum hr_err hr_limiter_load(struct hr_limiter *limiter, const struct hr_limit_set *set, struct hr_now now);
 
 /* Decides one request, all or nothing over the limits it touches. On error nothing was consumed:
- * HR_E_TOO_MANY: it touches more than HR_TOUCHED_MAX limits. HR_E_FULL: no room for a counter, lease or log entry, nor
- * among the next few hundred cells any to be had. HR_E_PENDING: a limit of durability reserved must first tell the
+ * HR_E_TOO_MANY: it touches more than HR_TOUCHED_MAX limits. HR_E_FULL: a limit that cannot evict has overflowed
+ * (table/budget.h). HR_E_PENDING: a limit of durability reserved must first tell the
  * store (save.h); ask again when it has. Takes O(limits touched). */
 HR_MUST enum hr_err hr_limiter_check(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now,
                                      struct hr_decision *ret_decision);

@@ -5,12 +5,14 @@
 #ifndef HR_LIMITER_LIMITER_STATE_H
 #define HR_LIMITER_LIMITER_STATE_H
 
+#include "base/rng.h"
 #include "limiter/algorithm/algorithm.h"
 #include "limiter/limiter.h"
 #include "limiter/persist/journal.h"
 #include "limiter/persist/reserve.h"
 #include "limiter/policy/version.h"
 #include "limiter/share/allocation.h"
+#include "limiter/table/budget.h"
 #include "limiter/table/key_text.h"
 #include "limiter/table/table.h"
 #include "limiter/usage/usage.h"
@@ -64,6 +66,10 @@ struct hr_limiter {
     struct hr_journal journal;
     struct hr_refresh refresh;
     struct hr_versions versions;
+    struct hr_budget budget;
+    struct hr_rng rng;   /* where eviction samples */
+    bool is_loading;     /* the record at hand comes from this node's store */
+    uint32_t sweep_due;  /* cells (room.h) */
     uint64_t sweep_at;   /* the next cell */
     uint32_t sweep_pass; /* full passes so far */
     struct hr_match match;
@@ -91,6 +97,7 @@ static inline void hr_limiter_face(struct hr_context *context, struct hr_version
         hr_quota_clock_set(&version->clock, &version->rule, context->now.wall);
     }
     context->clock = &version->clock;
+    context->account = version->account;
 }
 
 static inline uint16_t hr_limiter_version_number(const struct hr_limiter *limiter, const struct hr_version *version)
@@ -213,9 +220,19 @@ void hr_limiter_charge_ahead(struct hr_cell *cell, struct hr_version *version, u
 /* Frees idle ones among the next stakes. */
 void hr_limiter_sweep_allocations(struct hr_limiter *limiter, uint32_t stakes, struct hr_now now);
 
+/* Moves a cell to a version that may belong to another account. */
+static inline void hr_limiter_set_version(struct hr_limiter *limiter, struct hr_cell *cell,
+                                          const struct hr_version *version)
+{
+    hr_held_remove(limiter->budget.held[HR_POOL_COUNTERS], limiter->versions.versions[cell->version].account);
+    hr_held_add(limiter->budget.held[HR_POOL_COUNTERS], version->account);
+    cell->version = hr_limiter_version_number(limiter, version);
+}
+
 /* Takes a cell out of the table, wherever the sweep is: what moves to before it then, it has not seen yet. */
 static inline void hr_limiter_erase_cell(struct hr_limiter *limiter, struct hr_cell *cell)
 {
+    hr_held_remove(limiter->budget.held[HR_POOL_COUNTERS], limiter->versions.versions[cell->version].account);
     const struct hr_cell *next = &limiter->table.cells[limiter->sweep_at];
     hr_usage_forget(&limiter->usage, cell);
     limiter->sweep_at -= hr_table_erase(&limiter->table, cell) > next && next > cell;

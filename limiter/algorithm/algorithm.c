@@ -84,7 +84,8 @@ uint64_t hr_state_book(union hr_state *state, const struct hr_rule *rule, uint64
     hr_subtract(&room, hr_state_spent(state, rule, context));
     cost = cost < room ? cost : room;
     if (cost > 0) {
-        hr_state_take(state, rule, cost, (struct hr_grant){.is_saved = false}, context);
+        hr_state_take(state, rule, cost, (struct hr_grant){.counter.hi = (uint64_t)context->booked_prefix << 32},
+                      context);
     }
     return cost;
 }

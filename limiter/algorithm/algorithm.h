@@ -52,6 +52,8 @@ struct hr_context {
     struct hr_lease_pool *leases;
     struct hr_usage_pool *usage;
     const struct hr_quota_clock *clock; /* of the limit at hand, set to now */
+    uint16_t account;                   /* of that limit (table/budget.h) */
+    uint32_t booked_prefix;             /* labels a log block that hr_state_book takes (sliding_log.h) */
 };
 
 /* What one counter gave: enough to give it back. */

@@ -2,6 +2,7 @@
 
 #include "base/defect.h"
 #include "limiter/algorithm/algorithm.h"
+#include "limiter/table/budget.h"
 
 static void unlink_lease(struct hr_concurrency *slots, struct hr_lease_pool *pool, uint32_t index)
 {
@@ -64,6 +65,8 @@ void hr_concurrency_take(struct hr_concurrency *slots, const struct hr_rule *rul
     uint32_t index = hr_lease_new(pool, grant.lease);
     struct hr_lease *lease = &pool->leases[index];
     lease->counter = grant.counter;
+    lease->account = grant.account;
+    hr_held_add(pool->held, grant.account);
     cost -= hr_defect(SLOT_TWICE) && cost > 1;
     lease->slots = cost;
     lease->is_saved = grant.is_saved;

@@ -20,6 +20,7 @@ struct hr_concurrency {
 /* Who is given a lease, and by which counter. */
 struct hr_grant {
     struct hr_id128 lease, counter;
+    uint16_t account;
     bool is_saved; /* does the lease outlive the process? */
 };
 

@@ -1,5 +1,7 @@
 #include "limiter/algorithm/lease.h"
 
+#include "limiter/table/budget.h"
+
 uint32_t hr_lease_bucket_count(uint32_t lease_count)
 {
     uint32_t count = 1;
@@ -65,6 +67,7 @@ uint32_t hr_lease_find_named(const struct hr_lease_pool *pool, struct hr_id128 n
 static uint32_t revive(struct hr_lease_pool *pool, uint32_t index)
 {
     struct hr_lease *lease = &pool->leases[index];
+    hr_held_remove(pool->held, lease->account);
     *lease = (struct hr_lease){
         .id = lease->id, .chain = lease->chain, .next_changed = lease->next_changed, .is_queued = lease->is_queued};
     return index;
@@ -95,6 +98,8 @@ static void put_free(struct hr_lease_pool *pool, uint32_t index)
         link = &pool->leases[*link].chain;
     }
     *link = pool->leases[index].chain;
+    hr_held_remove(pool->held, pool->leases[index].account);
+    pool->leases[index].account = 0;
     pool->leases[index].next = pool->free_head;
     pool->free_head = index;
     pool->free_count++;

@@ -21,9 +21,10 @@ struct hr_lease {
     uint32_t next, previous; /* of the same counter, by expires_at; next also links the free list */
     uint32_t chain;          /* next of the same bucket of the index */
     uint32_t next_changed;   /* of the queue of those to be saved */
-    bool is_saved;           /* does its limit ask for leases to be saved? */
-    bool is_queued;          /* in that queue */
-    bool is_ended;           /* given back; waits in that queue for its end to be saved */
+    uint16_t account;
+    bool is_saved;  /* does its limit ask for leases to be saved? */
+    bool is_queued; /* in that queue */
+    bool is_ended;  /* given back; waits in that queue for its end to be saved */
 };
 
 struct hr_lease_pool {
@@ -34,6 +35,7 @@ struct hr_lease_pool {
     uint32_t fresh;       /* leases from here on were never used */
     uint32_t free_head, free_count;
     uint32_t changed_head, changed_tail;
+    uint32_t *held; /* by account (table/budget.h) */
 };
 
 /* How many buckets go with lease_count leases: the power of two at or above it. */

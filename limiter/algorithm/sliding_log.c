@@ -4,6 +4,7 @@
 
 #include "base/defect.h"
 #include "limiter/algorithm/algorithm.h"
+#include "limiter/table/budget.h"
 
 static_assert(sizeof(struct hr_log_block) == 256, "four cache lines");
 
@@ -27,12 +28,15 @@ static uint32_t borrow_block(struct hr_log_pool *pool)
         pool->free_head = pool->blocks[index].next;
         pool->free_count--;
     }
-    pool->blocks[index] = (struct hr_log_block){.next = 0};
+    pool->blocks[index] = (struct hr_log_block){.account = pool->account, .counter_prefix = pool->counter_prefix};
+    hr_held_add(pool->held, pool->account);
     return index;
 }
 
 static void return_block(struct hr_log_pool *pool, uint32_t index)
 {
+    hr_held_remove(pool->held, pool->blocks[index].account);
+    pool->blocks[index].account = 0;
     pool->blocks[index].next = pool->free_head;
     pool->free_head = index;
     pool->free_count++;
@@ -116,20 +120,20 @@ void hr_sliding_log_take(struct hr_sliding_log *log, struct hr_log_pool *pool, u
         newest = &block->cost[slot];
     }
     *newest += (uint32_t)cost; /* fits: all live costs together are at most HR_LOG_LIMIT_MAX */
-    block->cost_sum += cost;
+    block->cost_sum += (uint32_t)cost;
     log->used += cost;
 }
 
 /* Takes cost, which is at most what the block holds, off its newest entries. */
 static void give_back_newest(struct hr_log_block *block, uint64_t cost)
 {
-    block->cost_sum -= cost;
+    block->cost_sum -= (uint32_t)cost;
     while (cost > 0) {
         uint32_t *newest = &block->cost[block->first + block->count - 1];
         uint32_t given = cost < *newest ? (uint32_t)cost : *newest;
         *newest -= given;
         cost -= given;
-        block->count = (uint16_t)(block->count - (*newest == 0));
+        block->count = (uint8_t)(block->count - (*newest == 0));
     }
 }
 
@@ -253,9 +257,16 @@ static uint64_t spent(const union hr_state *state, const struct hr_rule *rule, c
     return state->sliding_log.used;
 }
 
+static void label_new_blocks(struct hr_id128 counter, const struct hr_context *context)
+{
+    context->logs->account = context->account;
+    context->logs->counter_prefix = (uint32_t)(counter.hi >> 32);
+}
+
 static void take(union hr_state *state, const struct hr_rule *rule, uint64_t cost, struct hr_grant grant,
                  const struct hr_context *context)
 {
+    label_new_blocks(grant.counter, context);
     hr_sliding_log_take(&state->sliding_log, context->logs, cost, context->now.steady);
 }
 
@@ -335,6 +346,7 @@ static void restore(union hr_state *state, const struct hr_rule *rule, const str
                     const struct hr_context *context)
 {
     uint64_t room = HR_LOG_LIMIT_MAX;
+    label_new_blocks(saved->snapshot->id, context);
     for (uint32_t i = 0; i < saved->snapshot->entry_count; i++) {
         const struct hr_entry_snapshot *entry = &saved->snapshot->entries[i];
         hr_ns at = entry->age_ns < (uint64_t)saved->at ? saved->at - (hr_ns)entry->age_ns : 0;

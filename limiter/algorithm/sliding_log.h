@@ -19,9 +19,11 @@
 #define HR_LOG_BLOCK_ENTRIES 20
 
 struct hr_log_block {
-    uint32_t next;         /* the next newer block of this log, or of the free list */
-    uint16_t first, count; /* live entries: [first, first + count) */
-    uint64_t cost_sum;     /* of the live entries */
+    uint32_t next;        /* the next newer block of this log, or of the free list */
+    uint8_t first, count; /* live entries: [first, first + count) */
+    uint16_t account;
+    uint32_t counter_prefix; /* the first bits of its counter's id, by which eviction finds that; 0: unknown */
+    uint32_t cost_sum;       /* of the live entries */
     int64_t at_ns[HR_LOG_BLOCK_ENTRIES];
     uint32_t cost[HR_LOG_BLOCK_ENTRIES];
 };
@@ -31,6 +33,9 @@ struct hr_log_pool {
     uint32_t block_count;        /* with [0] */
     uint32_t fresh;              /* blocks from here on were never used */
     uint32_t free_head, free_count;
+    uint32_t *held;   /* by account (table/budget.h) */
+    uint16_t account; /* what the next block is labelled with */
+    uint32_t counter_prefix;
 };
 
 struct hr_sliding_log {

@@ -2,6 +2,7 @@
 
 #include "limiter/limiter_state.h"
 #include "limiter/persist/save.h"
+#include "limiter/room.h"
 
 void hr_range_cursor_init(struct hr_range_cursor *cursor, struct hr_range range)
 {
@@ -152,7 +153,7 @@ enum hr_range_kind hr_limiter_range_next(struct hr_limiter *limiter, struct hr_r
 static void keep_ahead(struct hr_limiter *limiter, struct hr_cell *cell, uint64_t units, struct hr_context *context)
 {
     if (cell->reserve == 0 && units > 0 && hr_reserve_pool_has_room(&limiter->reserves)) {
-        cell->reserve = hr_reserve_new(&limiter->reserves, cell->id);
+        hr_room_add_reserve(limiter, cell);
     }
     if (cell->reserve != 0) {
         hr_reserve_copy(&limiter->reserves, cell->reserve, units);
@@ -164,6 +165,7 @@ static void keep_ahead(struct hr_limiter *limiter, struct hr_cell *cell, uint64_
 enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *image, int64_t elapsed_ns,
                              struct hr_now now)
 {
+    hr_room_sweep_due(limiter, hr_limiter_settle_now(limiter, now));
     struct hr_cell *old = hr_table_find(&limiter->table, image->id);
     if (old != NULL && hr_limiter_drop_note(limiter, old)) {
         hr_table_mark_dirty(&limiter->table, old); /* what it is when it is saved counts */

@@ -1,6 +1,7 @@
 #include "limiter/persist/reserve.h"
 
 #include "base/defect.h"
+#include "limiter/table/budget.h"
 
 /* A chunk is halved where its first half lasted longer than the greater of these beyond its commit. Else it is doubled
  * where that was less than the lesser, or where it ran dry, as when its raise had to wait behind other batches. */
@@ -29,6 +30,7 @@ uint32_t hr_reserve_new(struct hr_reserve_pool *pool, struct hr_id128 counter)
 
 void hr_reserve_free(struct hr_reserve_pool *pool, uint32_t index)
 {
+    hr_held_remove(pool->held, pool->reserves[index].account);
     pool->reserves[index].next = pool->free_head;
     pool->free_head = index;
     pool->used--;

@@ -38,8 +38,9 @@ struct hr_reserve {
     bool is_wanted;  /* to be raised as soon as may be */
     bool ran_dry;    /* since the last raise began, its units were spent to the last */
     bool is_queued;
-    bool is_void;  /* what the record on its way adds is not to be spent */
-    bool is_copy;  /* another place spends what is left, without a word: it is charged when this one takes over */
+    bool is_void; /* what the record on its way adds is not to be spent */
+    bool is_copy; /* another place spends what is left, without a word: it is charged when this one takes over */
+    uint16_t account;
     uint32_t next; /* of the queue of those wanted, of those that have asked, or of the free list */
 };
 
@@ -50,6 +51,7 @@ struct hr_reserve_pool {
     uint32_t fresh, free_head;   /* as in lease.h */
     uint32_t wanted_head, wanted_tail;
     uint32_t asked_head; /* those whose raise is on its way */
+    uint32_t *held;      /* by account (table/budget.h) */
     bool is_waited_for;  /* somebody waits for one of those wanted; the others have time */
 };
 

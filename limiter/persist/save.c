@@ -5,6 +5,7 @@
 
 #include "base/defect.h"
 #include "limiter/limiter_state.h"
+#include "limiter/room.h"
 #include "limiter/usage/codec.h"
 
 bool hr_limiter_is_urgent(const struct hr_limiter *limiter)
@@ -175,6 +176,7 @@ void hr_limiter_end_reserves(struct hr_limiter *limiter)
         }
     }
     hr_reserve_pool_init(&limiter->reserves, limiter->reserves.reserves, limiter->reserves.reserve_count);
+    limiter->reserves.held = limiter->budget.held[HR_POOL_RESERVES];
 }
 
 bool hr_limiter_next_lease(struct hr_limiter *limiter, struct hr_now now, struct hr_lease_snapshot *ret_image,
@@ -279,10 +281,10 @@ static struct hr_cell *fresh_cell(struct hr_limiter *limiter, struct hr_id128 id
 {
     struct hr_cell *cell = hr_table_find(&limiter->table, id);
     if (cell == NULL) {
-        return hr_table_insert(&limiter->table, id, hr_limiter_version_number(limiter, version));
+        return hr_limiter_insert_cell(limiter, id, version);
     }
     hr_state_clear(&cell->state, &limiter->versions.versions[cell->version].rule, context);
-    cell->version = hr_limiter_version_number(limiter, version);
+    hr_limiter_set_version(limiter, cell, version);
     return cell;
 }
 
@@ -301,17 +303,18 @@ void hr_limiter_restore_forgotten(struct hr_limiter *limiter, struct hr_id128 co
     }
 }
 
-/* Is there a block for all of a log's entries, with those that the counter holds now? */
-static bool has_log_room(const struct hr_limiter *limiter, const struct hr_counter_snapshot *image)
+/* Claims the blocks for a log's entries, beyond those that the counter holds now. */
+static bool make_log_room(struct hr_limiter *limiter, const struct hr_counter_snapshot *image,
+                          const struct hr_version *version)
 {
     const struct hr_cell *cell = hr_table_find(&limiter->table, image->id);
     uint32_t needed = (image->entry_count + HR_LOG_BLOCK_ENTRIES - 1) / HR_LOG_BLOCK_ENTRIES;
-    uint32_t available = hr_log_pool_available(&limiter->logs);
+    uint32_t held = 0;
     if (cell != NULL && hr_algorithm(limiter->versions.versions[cell->version].rule.algorithm)->has_log) {
         const struct hr_sliding_log *log = &cell->state.sliding_log;
-        available += log->head == 0 ? 0 : log->head == log->tail ? 1 : 2; /* or more, which are not needed */
+        held = log->head == 0 ? 0 : log->head == log->tail ? 1 : 2; /* or more, which are not needed */
     }
-    return needed <= available;
+    return needed <= held || hr_room_claim(limiter, image->id, version, HR_POOL_LOG_BLOCKS, needed - held);
 }
 static_assert(HR_SNAPSHOT_ENTRIES_MAX <= 2 * HR_LOG_BLOCK_ENTRIES, "a log comes back in two blocks at most");
 
@@ -343,12 +346,12 @@ enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr
     if (ops->has_leases || !ops->is_valid(image) || !hr_usage_is_valid(image)) {
         return HR_E_CORRUPT;
     }
-    if (ops->has_log && !has_log_room(limiter, image)) {
-        return HR_E_FULL;
+    if (ops->has_log && !make_log_room(limiter, image, version)) {
+        return hr_room_error(limiter, version);
     }
     struct hr_cell *cell = fresh_cell(limiter, image->id, version, context);
     if (cell == NULL) {
-        return HR_E_FULL;
+        return hr_room_error(limiter, version);
     }
     elapsed_ns = hr_clamp_time(hr_defect(RESTORE_DRAINS) ? 2 * elapsed_ns : elapsed_ns);
     hr_ns saved_at = hr_clamp_time(image->saved_at);
@@ -375,7 +378,9 @@ enum hr_err hr_limiter_restore(struct hr_limiter *limiter, const struct hr_count
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
     struct hr_cell *cell;
+    limiter->is_loading = true;
     enum hr_err err = hr_limiter_restore_state(limiter, image, elapsed_ns, &context, &cell);
+    limiter->is_loading = false;
     if (err == HR_OK) { /* whatever of them was spent, was spent by now */
         hr_limiter_charge_ahead(cell, &limiter->versions.versions[cell->version], image->ahead, &context);
     }
@@ -411,13 +416,19 @@ enum hr_err hr_limiter_restore_lease(struct hr_limiter *limiter, const struct hr
     if (image->slots < 1 || image->slots > HR_COST_MAX || remaining_ns > HR_PERIOD_NS_MAX) {
         return HR_E_CORRUPT;
     }
+    /* An enforced limit's lease may take even the last place: its slots are held already. */
+    bool has_room = hr_room_claim(limiter, image->counter, version, HR_POOL_LEASES, 1);
+    if (!has_room && hr_room_error(limiter, version) == HR_E_NOT_FOUND) {
+        return HR_E_NOT_FOUND;
+    }
     struct hr_cell *cell = cell_of_leases(limiter, image->counter, version, &context);
     if (cell == NULL || !hr_lease_pool_has_room_for(&limiter->leases, image->id)) {
-        return HR_E_FULL;
+        return hr_room_error(limiter, version);
     }
     struct hr_rule rest = version->rule; /* what is left of the ttl */
     rest.ttl_ns = (uint64_t)remaining_ns;
-    struct hr_grant grant = {.lease = image->id, .counter = image->counter, .is_saved = true};
+    struct hr_grant grant = {
+        .lease = image->id, .counter = image->counter, .account = version->account, .is_saved = true};
     hr_concurrency_take(&cell->state.concurrency, &rest, &limiter->leases, image->slots, grant, context.now.steady);
     return HR_OK;
 }

@@ -6,6 +6,12 @@
 #include "base/utf8.h"
 #include "limiter/algorithm/algorithm.h"
 
+bool hr_limit_can_evict(const struct hr_limit *limit)
+{
+    return hr_algorithm_has_rate(limit->rule.algorithm) && limit->durability != HR_RESERVED &&
+           !hr_limit_is_strict(limit);
+}
+
 const char *hr_algorithm_name(enum hr_algorithm algorithm)
 {
     static const char *const names[] = {
@@ -78,6 +84,7 @@ enum hr_path hr_limit_path(const struct hr_limit *limit)
     known.slack_ppm = limit->slack_ppm;
     known.durability = limit->durability;
     known.on_unavailable = limit->on_unavailable;
+    known.on_full = limit->on_full;
 
     const struct hr_algorithm_ops *ops = hr_algorithm(limit->rule.algorithm);
     if (memcmp((const char *)&known, (const char *)limit, sizeof(known)) != 0 || ops->delays || ops->has_leases) {

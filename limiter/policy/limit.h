@@ -53,6 +53,7 @@ enum hr_scope { HR_SCOPE_REGION, HR_SCOPE_GLOBAL };
 enum hr_cap_mode { HR_CAP_STRICT, HR_CAP_LOOSE };
 enum hr_on_partition { HR_PARTITION_SHARE, HR_PARTITION_WHOLE };
 enum hr_durability { HR_PERIODIC, HR_MEMORY, HR_RESERVED };
+enum hr_on_full { HR_FULL_EVICT, HR_FULL_REFUSE };
 enum hr_on_unavailable { HR_UNAVAILABLE_LOCAL, HR_UNAVAILABLE_ALLOW, HR_UNAVAILABLE_DENY };
 
 /* The numbers of a limit. Fields that its algorithm does not have are 0. */
@@ -105,6 +106,8 @@ struct hr_limit {
     enum hr_on_unavailable on_unavailable;
     enum hr_cap_mode cap;              /* loose only with scope global */
     enum hr_on_partition on_partition; /* of a loose cap */
+    enum hr_on_full on_full;           /* evict holds only where hr_limit_can_evict */
+    uint32_t padding;                  /* 0: hr_limit_path compares bytes */
 };
 
 static inline bool hr_limit_is_loose(const struct hr_limit *limit)
@@ -147,6 +150,9 @@ enum hr_path {
     HR_PATH_FAST,      /* that, and fast_path.h */
 };
 enum hr_path hr_limit_path(const struct hr_limit *limit);
+
+/* Is it a rate that promises nothing which eviction would break? */
+bool hr_limit_can_evict(const struct hr_limit *limit);
 
 const char *hr_algorithm_name(enum hr_algorithm algorithm);
 

@@ -3,6 +3,7 @@
 
 #include "limiter/persist/save.h"
 #include "limiter/policy/version.h"
+#include "limiter/table/budget.h"
 
 /* Version numbers that spot rules always leave to limits, and that `throttle` leaves to shares. */
 #define LEFT_TO_LIMITS 8192U
@@ -40,13 +41,14 @@ static uint16_t take_number(struct hr_versions *versions)
     return (uint16_t)versions->spot_first;
 }
 
-static uint16_t number_of(struct hr_versions *versions, const struct hr_rule *rule, bool is_share,
+static uint16_t number_of(struct hr_versions *versions, const struct hr_rule *rule, uint16_t account,
                           struct hr_hash_key name_key, uint32_t pass)
 {
+    bool is_share = account != HR_ACCOUNT_THROTTLE;
     uint16_t *chain = chain_of(versions, rule, name_key);
     for (uint16_t number = *chain; number != 0; number = versions->versions[number].next) {
         struct hr_version *version = &versions->versions[number];
-        if (version->is_share == is_share && hr_rule_is_same(&version->rule, rule)) {
+        if (version->account == account && hr_rule_is_same(&version->rule, rule)) {
             version->generation = pass;
             return number;
         }
@@ -58,6 +60,7 @@ static uint16_t number_of(struct hr_versions *versions, const struct hr_rule *ru
     versions->versions[number] = (struct hr_version){
         .in_use = true,
         .is_share = is_share,
+        .account = account,
         .rule = *rule,
         .name_key = name_key,
         .limit_id = is_share ? (struct hr_id128){0, 0} : hr_limiter_spot_mark(rule->capacity),
@@ -72,13 +75,13 @@ static uint16_t number_of(struct hr_versions *versions, const struct hr_rule *ru
 uint16_t hr_versions_spot(struct hr_versions *versions, const struct hr_rule *rule, struct hr_hash_key name_key,
                           uint32_t pass)
 {
-    return number_of(versions, rule, false, name_key, pass);
+    return number_of(versions, rule, HR_ACCOUNT_THROTTLE, name_key, pass);
 }
 
-uint16_t hr_versions_share(struct hr_versions *versions, const struct hr_rule *rule, struct hr_hash_key name_key,
-                           uint32_t pass)
+uint16_t hr_versions_share(struct hr_versions *versions, const struct hr_rule *rule, uint16_t account,
+                           struct hr_hash_key name_key, uint32_t pass)
 {
-    return number_of(versions, rule, true, name_key, pass);
+    return number_of(versions, rule, account, name_key, pass);
 }
 
 void hr_versions_keep_spot(struct hr_versions *versions, uint16_t number, uint32_t pass)

@@ -209,6 +209,7 @@ static uint16_t settle(struct hr_versions *versions, const struct hr_version *ve
     versions->end = fresh < versions->end ? versions->end : fresh + 1U;
     if (*place != 0) {
         versions->versions[fresh].tally = old->tally;
+        versions->versions[fresh].account = old->account;
         inherit_calendar(&versions->versions[fresh], old);
         retire(old, fresh, now, pass);
     }

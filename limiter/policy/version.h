@@ -37,6 +37,7 @@ struct hr_version {
     uint32_t limit;        /* of one in force: which of the set's */
     uint16_t successor;    /* of a retired version: the one that took its place; 0: the limit is gone */
     uint16_t next;         /* of a spot rule: in its chain, or in the free list */
+    uint16_t account;      /* in the budget of memory */
     bool in_use, is_retired;
     bool is_loose, keeps_whole; /* cap: loose, on_partition: whole; of a throttle rule, as its last call said */
     bool is_share;              /* of a node's part of a limit (part.h) */
@@ -88,11 +89,11 @@ void hr_versions_free_passed(struct hr_versions *versions, uint32_t pass);
 
 /* The version of a rule given on the spot; 0: no number is free. hr_versions_keep_spot says
  * at each sweep that a counter still refers to one: one that nothing referred to for a whole pass makes way for another
- * rule. hr_versions_share: the same of a rule that is this node's part of a limit. */
+ * rule. hr_versions_share: the same of a rule that is this node's part of the limit with that account. */
 uint16_t hr_versions_spot(struct hr_versions *versions, const struct hr_rule *rule, struct hr_hash_key name_key,
                           uint32_t pass);
-uint16_t hr_versions_share(struct hr_versions *versions, const struct hr_rule *rule, struct hr_hash_key name_key,
-                           uint32_t pass);
+uint16_t hr_versions_share(struct hr_versions *versions, const struct hr_rule *rule, uint16_t account,
+                           struct hr_hash_key name_key, uint32_t pass);
 void hr_versions_keep_spot(struct hr_versions *versions, uint16_t number, uint32_t pass);
 void hr_versions_free_idle_spots(struct hr_versions *versions, uint32_t pass);
 uint32_t hr_versions_spot_count(const struct hr_versions *versions);

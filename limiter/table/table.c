@@ -136,6 +136,14 @@ struct hr_cell *hr_table_find(const struct hr_table *table, struct hr_id128 id)
     return NULL;
 }
 
+struct hr_cell *hr_table_find_prefix(const struct hr_table *table, uint32_t prefix)
+{
+    struct hr_cell *cell = lower_bound(table, (struct hr_id128){(uint64_t)prefix << 32, 0});
+    /* The ids with one prefix may have two homes. */
+    cell += cell->version == 0 && cell < &table->cells[table->home_count];
+    return cell->version != 0 && cell->id.hi >> 32 == prefix ? cell : NULL;
+}
+
 /* The next cell of the walk in its stripe, from this one on. */
 static struct hr_cell *next_of_stripe(const struct hr_table *table, const struct hr_table_walk *walk,
                                       struct hr_cell *cell)

@@ -72,6 +72,9 @@ void hr_table_init(struct hr_table *table, uint32_t count_max, struct hr_table_r
 /* The counter's cell, or NULL. */
 struct hr_cell *hr_table_find(const struct hr_table *table, struct hr_id128 id);
 
+/* A cell whose id begins with these 32 bits, or NULL. */
+struct hr_cell *hr_table_find_prefix(const struct hr_table *table, uint32_t prefix);
+
 /* A walk over the cells in use whose id.hi lies in a range: stripe by stripe, in each in the order of their id.hi. */
 struct hr_table_walk {
     struct hr_table_range ids;

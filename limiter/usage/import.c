@@ -1,6 +1,7 @@
 /* Books the reports of other regions. */
 #include "base/defect.h"
 #include "limiter/limiter_state.h"
+#include "limiter/room.h"
 #include "limiter/usage/report.h"
 #include "limiter/usage/slots.h"
 
@@ -31,19 +32,19 @@ static bool is_compatible(const struct hr_rule *rule, const struct hr_usage_rule
 static struct hr_cell *cell_for(struct hr_limiter *limiter, const struct hr_usage_report *report,
                                 struct hr_context *context)
 {
+    hr_room_sweep_due(limiter, context->now);
     uint16_t number =
         report->rule.name == 0 ? throttle_version(limiter, &report->rule) : limit_version(limiter, &report->rule);
     if (number == 0) {
         return NULL;
     }
     struct hr_cell *cell = hr_table_find(&limiter->table, report->id);
-    cell = cell != NULL ? cell : hr_table_insert(&limiter->table, report->id, number);
+    cell = cell != NULL ? cell : hr_limiter_insert_cell(limiter, report->id, &limiter->versions.versions[number]);
     const struct hr_version *version = cell == NULL ? NULL : hr_limiter_bring_up_to_date(limiter, cell, context);
     if (version == NULL || !is_compatible(&version->rule, &report->rule)) {
         return NULL;
     }
-    bool needs_block = hr_state_needs_room(&cell->state, &version->rule, context).log_blocks > 0;
-    return needs_block && hr_log_pool_available(&limiter->logs) == 0 ? NULL : cell;
+    return hr_room_for_booking(limiter, cell, context);
 }
 
 /* The report's period in this node's numbering: clocks that differ by whole windows still share the nearest one. */

@@ -51,7 +51,7 @@ static bool set_proxy(struct hr_limiter *limiter, const struct hr_usage_counter 
         return false;
     }
     struct hr_rule rule = counter->version->rule;
-    const struct hr_grant grant = {id, counter->cell->id,
+    const struct hr_grant grant = {id, counter->cell->id, counter->version->account,
                                    hr_limiter_durability(limiter, counter->version) != HR_MEMORY};
     rule.ttl_ns = ttl_ns;
     hr_state_take(state, &rule, slots, grant, counter->context);

@@ -58,10 +58,11 @@ bool hr_loose_is_supported(const struct hr_core *core, const struct hr_limit *li
 {
     const struct hr_member *old = hr_member_below_level(hr_core_members(core), 1);
     for (uint32_t i = 0; old != NULL && i < count; i++) {
-        if (hr_limit_is_loose(&limits[i])) {
+        if (hr_limit_is_loose(&limits[i]) || limits[i].on_full == HR_FULL_REFUSE) {
+            const char *key = hr_limit_is_loose(&limits[i]) ? "cap: loose" : "on_full: refuse";
             hr_problem_what(ret_problem,
-                            "%.*s has \"cap: loose\", which node %s in %s does not support; upgrade every node first",
-                            (int)limits[i].name.bytes, limits[i].name.at, old->name, old->region);
+                            "%.*s has \"%s\", which node %s in %s does not support; upgrade every node first",
+                            (int)limits[i].name.bytes, limits[i].name.at, key, old->name, old->region);
             return false;
         }
     }

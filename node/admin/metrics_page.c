@@ -4,6 +4,7 @@
 
 #include "node/admin/fields.h"
 #include "node/admin/loose_status.h"
+#include "node/admin/memory_status.h"
 #include "node/admin/totals.h"
 #include "node/net/http_uv.h"
 #include "node/shard/metrics_text.h"
@@ -17,6 +18,7 @@ static struct hr_metrics_limit *limit_metrics(struct hr_control *control, uint32
         struct hr_tally tally = hr_total_tally(control, i);
         bool is_shadow = set->limits[i].mode == HR_SHADOW;
         limits[i] = (struct hr_metrics_limit){.name = set->limits[i].name, .allowed = tally.admitted};
+        limits[i].memory = hr_total_account(control, i);
         limits[i].denied = is_shadow ? 0 : tally.denied;
         limits[i].shadow_denied = is_shadow ? tally.denied : 0;
         if (hr_core_caps(control->cores[0]) != NULL && hr_limit_is_strict(&set->limits[i])) {
@@ -119,11 +121,14 @@ struct hr_span hr_metrics_page(struct hr_control *control)
     uint32_t limit_count = hr_catalog_set(control->catalog)->limit_count;
     struct hr_metrics_limit *limits = limit_metrics(control, limit_count);
     const struct hr_ownership *tenure = hr_core_ownership(control->cores[0]);
+    struct hr_metrics_pool pools[HR_NODE_POOLS];
+    hr_total_pools(control, now.steady, pools);
     const struct hr_metrics_source source = {
         .version = hr_span_of(HEADROOM_VERSION),
         .started_at_unix_ns = (uint64_t)control->started.wall.ns,
         .limits = limits,
         .limit_count = limits == NULL ? 0 : limit_count,
+        .memory = {pools, HR_NODE_POOLS, hr_total_account(control, limit_count)},
         .decisions = &stats.latency,
         .methods = {methods, HR_METHOD_UNKNOWN},
         .errors = {errors, HR_CODE_COUNT},

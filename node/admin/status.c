@@ -5,6 +5,7 @@
 #include "node/admin/caps_status.h"
 #include "node/admin/fields.h"
 #include "node/admin/loose_status.h"
+#include "node/admin/memory_status.h"
 #include "node/admin/region_status.h"
 #include "node/admin/totals.h"
 #include "rpc/api/hex.h"
@@ -78,12 +79,16 @@ static void pack_by_limit(struct hr_control *control, struct hr_packer *out)
     hr_pack_array(out, set->limit_count);
     for (uint32_t i = 0; i < set->limit_count; i++) {
         struct hr_tally tally = hr_total_tally(control, i);
-        hr_pack_map(out, 4);
+        struct hr_account_report account = hr_total_account(control, i);
+        hr_pack_map(out, 7);
         hr_pack_key(out, "name");
         hr_pack_text(out, set->limits[i].name);
         hr_pack_text_field(out, "mode", set->limits[i].mode == HR_ENFORCE ? "enforce" : "shadow");
         hr_pack_number_field(out, "admitted", tally.admitted);
         hr_pack_number_field(out, "denied", tally.denied);
+        hr_pack_number_field(out, "counters", account.counters);
+        hr_pack_number_field(out, "evicted", account.evicted);
+        hr_pack_number_field(out, "refused", account.refused);
     }
 }
 
@@ -120,7 +125,7 @@ void hr_status_pack(struct hr_control *control, uint64_t msgid, struct hr_now no
     };
     const uint32_t number_count = sizeof(numbers) / sizeof(numbers[0]);
     hr_pack_result_head(out, msgid);
-    hr_pack_map(out, number_count + 10);
+    hr_pack_map(out, number_count + 11);
     hr_pack_text_field(out, "node", control->config->name);
     hr_pack_text_field(out, "region", control->config->region);
     hr_pack_text_field(out, "version", HEADROOM_VERSION);
@@ -130,6 +135,8 @@ void hr_status_pack(struct hr_control *control, uint64_t msgid, struct hr_now no
     }
     pack_limits_status(control, now, out);
     pack_store_status(control, now, out);
+    hr_pack_key(out, "memory");
+    hr_pack_memory_status(control, now.steady, out);
     hr_pack_key(out, "cluster");
     hr_pack_region_status(control->cores, control->worker_count, sum_traffic(control), now, out);
     hr_pack_key(out, "caps");

@@ -50,12 +50,13 @@ enum field {
     FIELD_ON_UNAVAILABLE,
     FIELD_CAP,
     FIELD_ON_PARTITION,
+    FIELD_ON_FULL,
     FIELD_COUNT,
 };
 
 static const char *const field_names[FIELD_COUNT] = {
-    "name", "key",   "when",    "algorithm", "rate", "burst",      "quota",          "time_zone", "slots",
-    "ttl",  "scope", "reserve", "slack",     "mode", "durability", "on_unavailable", "cap",       "on_partition",
+    "name",  "key",     "when",  "algorithm", "rate",       "burst",          "quota", "time_zone",    "slots",   "ttl",
+    "scope", "reserve", "slack", "mode",      "durability", "on_unavailable", "cap",   "on_partition", "on_full",
 };
 
 /* The parameters of each form of algorithm, the one that it cannot do without first. */
@@ -558,6 +559,21 @@ static bool read_global(struct reader *r, const hr_doc_node *fields, struct hr_l
            read_percent(r, fields[FIELD_SLACK], "slack", &limit->slack_ppm);
 }
 
+static bool read_on_full(struct reader *r, hr_doc_node node, struct hr_limit *limit)
+{
+    static const char *const policies[] = {[HR_FULL_EVICT] = "evict", [HR_FULL_REFUSE] = "refuse"};
+    static const struct hr_doc_keys words = {"on_full", COUNT_OF(policies), policies};
+    uint32_t policy;
+    if (!read_word(r, node, &words, &policy)) {
+        return false;
+    }
+    limit->on_full = (enum hr_on_full)policy;
+    return node == 0 || policy == HR_FULL_REFUSE || hr_limit_can_evict(limit) ||
+           hr_doc_fault(
+               r->doc, node, r->problem,
+               "on_full must be refuse: quotas, leases, reserved counters and strict global caps are never evicted");
+}
+
 static bool read_limit(struct reader *r, hr_doc_node node, struct hr_limit *limit, hr_doc_node *ret_name)
 {
     static const struct hr_doc_keys keys = {"a limit", FIELD_COUNT, field_names};
@@ -569,7 +585,7 @@ static bool read_limit(struct reader *r, hr_doc_node node, struct hr_limit *limi
     return read_name(r, node, fields, limit) && read_rule(r, node, fields, &limit->rule) &&
            (fields[FIELD_KEY] == 0 || read_key(r, fields[FIELD_KEY], limit)) &&
            (fields[FIELD_WHEN] == 0 || read_when(r, fields[FIELD_WHEN], limit)) && read_words(r, fields, limit) &&
-           read_cap(r, fields, limit) && read_global(r, fields, limit);
+           read_cap(r, fields, limit) && read_global(r, fields, limit) && read_on_full(r, fields[FIELD_ON_FULL], limit);
 }
 
 /* The names seen so far: a hash table, at most half full. */

@@ -220,6 +220,7 @@ void hr_pack_limit(struct hr_packer *packer, const struct hr_limit *limit)
         {"mode", modes[limit->mode], limit->mode == HR_ENFORCE},
         {"durability", durabilities[limit->durability], limit->durability == HR_PERIODIC},
         {"on_unavailable", unavailables[limit->on_unavailable], limit->on_unavailable == HR_UNAVAILABLE_LOCAL},
+        {"on_full", "refuse", limit->on_full == HR_FULL_EVICT},
     };
     uint32_t pairs = 2 + rule_pairs(&limit->rule) + (limit->key_count > 0) + (limit->when_count > 0) +
                      has_own_reserve(limit) + (limit->slack_ppm > 0);

@@ -13,6 +13,7 @@
 #include "node/admin/limits_api.h"
 #include "node/admin/log_fd.h"
 #include "node/admin/members_api.h"
+#include "node/admin/memory_status.h"
 #include "node/daemon/core_config.h"
 #include "node/daemon/core_memory.h"
 #include "node/daemon/data_folder.h"
@@ -43,6 +44,7 @@ struct worker_thread {
     uv_loop_t loop;
     uv_thread_t id;
     struct hr_core_memory memory;
+    struct hr_memory_log memory_log;
     struct hr_worker *_Atomic worker; /* read by the store's thread */
 };
 
@@ -250,8 +252,15 @@ static void store_generation(struct daemon *daemon, uint64_t life)
     }
 }
 
+static void log_memory(void *user, struct hr_now now)
+{
+    struct worker_thread *thread = user;
+    hr_memory_log_turn(&thread->memory_log, &thread->daemon->control, thread->number, now.steady);
+}
+
 static void turn(void *user, struct hr_now now)
 {
+    log_memory(user, now);
     struct daemon *daemon = ((struct worker_thread *)user)->daemon;
     uint64_t life = 0;
     enum hr_cluster_word word = hr_cluster_log_turn(&daemon->cluster_log, daemon->core, &daemon->log, now, &life);
@@ -305,7 +314,7 @@ static bool open_worker(struct daemon *daemon, struct worker_thread *thread, str
         .session = {.frame_bytes_max = HR_FRAME_BYTES_MAX, .in_flight_max = daemon->config->in_flight_max},
         .partial_bytes_max = daemon->config->partial_bytes_max / daemon->thread_count,
         .control = answer,
-        .turn = is_first ? turn : NULL,
+        .turn = is_first ? turn : log_memory,
         .stopped = is_first ? worker_stopped : NULL,
         .user = thread,
     };

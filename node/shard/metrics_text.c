@@ -201,6 +201,39 @@ static void put_requests(struct writer *writer, const struct hr_metrics_source *
                 &source->errors);
 }
 
+static void put_accounts(struct writer *writer, const struct hr_metrics_source *source)
+{
+    static const struct {
+        const char *name, *type, *help;
+    } families[] = {
+        {"headroom_limit_counters", "gauge", "Counters that a limit holds in memory."},
+        {"headroom_evictions_total", "counter", "Counters that were evicted because a pool was full."},
+        {"headroom_memory_refusals_total", "counter", "Requests for which a limit got no memory."},
+    };
+    for (size_t k = 0; k < sizeof(families) / sizeof(families[0]); k++) {
+        put_family(writer, families[k].name, families[k].type, families[k].help);
+        for (uint32_t i = 0; i <= source->limit_count; i++) {
+            bool is_limit = i < source->limit_count;
+            const struct hr_account_report *of = is_limit ? &source->limits[i].memory : &source->memory.throttle;
+            const uint64_t values[] = {of->counters, of->evicted, of->refused};
+            put_labelled(writer, families[k].name, "limit", is_limit ? source->limits[i].name : of->name, values[k]);
+        }
+    }
+}
+
+static void put_pools(struct writer *writer, const struct hr_metrics_memory *memory)
+{
+    put_family(writer, "headroom_pool_used_ratio", "gauge", "How full a memory pool is, at its fullest worker.");
+    for (uint32_t i = 0; i < memory->pool_count; i++) {
+        put_label(writer, "headroom_pool_used_ratio", "pool", memory->pools[i].name);
+        put_text(writer, "} ");
+        put_number(writer, memory->pools[i].percent / 100, 1);
+        put_text(writer, ".");
+        put_number(writer, memory->pools[i].percent % 100, 2);
+        put_text(writer, "\n");
+    }
+}
+
 static void put_memory(struct writer *writer, const struct hr_metrics_source *source)
 {
     static const char gauge[] = "gauge";
@@ -216,6 +249,8 @@ static void put_memory(struct writer *writer, const struct hr_metrics_source *so
     put_single(writer, "headroom_replies_bytes", gauge, "Answers kept for retries with the same id.",
                source->replies.used);
     put_single(writer, "headroom_replies_max_bytes", gauge, "Room for answers kept.", source->replies.max);
+    put_pools(writer, &source->memory);
+    put_accounts(writer, source);
 }
 
 static void put_store(struct writer *writer, const struct hr_metrics_store *store)

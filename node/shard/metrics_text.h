@@ -12,6 +12,7 @@
 
 #include "base/histogram.h"
 #include "base/span.h"
+#include "limiter/accounts.h"
 
 #define HR_METRICS_CONTENT_TYPE "text/plain; version=0.0.4; charset=utf-8"
 
@@ -30,6 +31,7 @@ struct hr_metrics_region {
 struct hr_metrics_limit {
     struct hr_span name;
     struct hr_metrics_cap cap;
+    struct hr_account_report memory;
     uint64_t allowed, denied; /* as the limit alone would have it */
     uint64_t shadow_denied;   /* denied while in mode shadow: the answer was not changed */
 };
@@ -47,6 +49,18 @@ struct hr_metrics_tallies {
 
 struct hr_metrics_use {
     uint64_t used, max;
+};
+
+struct hr_metrics_pool {
+    struct hr_span name;
+    struct hr_metrics_use use;
+    uint32_t percent; /* of the worker whose part is fullest */
+};
+
+struct hr_metrics_memory {
+    const struct hr_metrics_pool *pools;
+    uint32_t pool_count;
+    struct hr_account_report throttle;
 };
 
 struct hr_metrics_listener {
@@ -83,6 +97,7 @@ struct hr_metrics_source {
     uint64_t left_out;   /* counters and leases of other nodes for which there was no room */
     uint64_t log_losses; /* lines */
     struct hr_metrics_use counters, leases, log_blocks, replies;
+    struct hr_metrics_memory memory;
     struct hr_metrics_store store;
     struct hr_metrics_reload reload;
     struct hr_metrics_loose loose;

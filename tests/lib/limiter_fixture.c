@@ -167,6 +167,7 @@ static void fill_limit(const struct fixture_limit *from, struct part_of_set *par
                                .when = part->conditions,
                                .rule = from->rule,
                                .mode = from->mode,
+                               .on_full = from->on_full,
                                .durability = from->durability};
     const char *rest = part->key;
     struct hr_span word;

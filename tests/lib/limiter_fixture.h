@@ -28,6 +28,7 @@ struct fixture_limit {
     struct hr_rule rule;
     enum hr_mode mode;
     enum hr_durability durability;
+    enum hr_on_full on_full;
 };
 
 struct fixture {

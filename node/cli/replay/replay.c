@@ -33,6 +33,7 @@ static struct hr_limiter_sizes sizes_for(uint32_t limit_count, uint32_t counters
     uint32_t part = counters_max / 16 > PARTS_MIN ? counters_max / 16 : PARTS_MIN;
     return (struct hr_limiter_sizes){
         .counters_max = counters_max,
+        .never_evicts = true,
         .leases_max = part,
         .log_blocks_max = part,
         .limits_max = limit_count > 0 ? limit_count : 1,

@@ -498,7 +498,8 @@ static void a_full_table_refuses_new_counters_charges_nothing_and_serves_the_old
     (void)state;
     struct fixture fixture;
     fixture_open(&fixture,
-                 (struct hr_limiter_sizes){.counters_max = 11, .leases_max = 1, .log_blocks_max = 1, .limits_max = 4});
+                 (struct hr_limiter_sizes){
+                     .never_evicts = true, .counters_max = 11, .leases_max = 1, .log_blocks_max = 1, .limits_max = 4});
     const struct fixture_limit limits[] = {
         {.name = "site", .rule = any_rule(HR_TOKEN_BUCKET, 1000)},
         {.name = "user", .key = "user", .rule = any_rule(HR_TOKEN_BUCKET, 10)},
@@ -529,7 +530,8 @@ static void a_full_limiter_finds_room_by_being_asked_again(void **state)
     (void)state;
     struct fixture fixture;
     fixture_open(&fixture,
-                 (struct hr_limiter_sizes){.counters_max = 500, .leases_max = 1, .log_blocks_max = 1, .limits_max = 4});
+                 (struct hr_limiter_sizes){
+                     .never_evicts = true, .counters_max = 500, .leases_max = 1, .log_blocks_max = 1, .limits_max = 4});
     const struct fixture_limit limit = {.name = "user", .key = "user", .rule = any_rule(HR_TOKEN_BUCKET, 10)};
     fixture_load(&fixture, &limit, 1);
     char user[32];

@@ -143,7 +143,7 @@ static void a_pool_without_blocks_refuses_and_charges_nothing_until_blocks_come_
                  (struct hr_limiter_sizes){.counters_max = 64, .leases_max = 4, .log_blocks_max = 2, .limits_max = 4});
     const struct fixture_limit limits[] = {
         {.name = "other", .key = "user", .rule = any_rule(HR_TOKEN_BUCKET, 10)},
-        {.name = "log", .key = "user", .rule = window(HR_SLIDING_LOG, 10, SECONDS(1))},
+        {.name = "log", .key = "user", .rule = window(HR_SLIDING_LOG, 10, SECONDS(1)), .on_full = HR_FULL_REFUSE},
     };
     fixture_load(&fixture, limits, COUNT(limits));
     assert_true(fixture_take(&fixture, "user=a", 1));

@@ -170,7 +170,8 @@ static void what_has_no_limit_any_more_or_no_room_is_left_out(void **state)
     struct fixture fixture, small;
     struct hr_counter_snapshot images[IMAGES_MAX];
     const struct fixture_limit other = {.name = "other", .key = "user", .rule = any_rule(HR_QUOTA, 5)};
-    const struct fixture_limit same = {.name = "l", .key = "user", .rule = any_rule(HR_TOKEN_BUCKET, 100)};
+    const struct fixture_limit same = {
+        .name = "l", .key = "user", .rule = any_rule(HR_TOKEN_BUCKET, 100), .on_full = HR_FULL_REFUSE};
     char user[] = "user=a";
     open_with(&fixture, any_rule(HR_TOKEN_BUCKET, 100));
     for (user[5] = 'a'; user[5] <= 'h'; user[5]++) {

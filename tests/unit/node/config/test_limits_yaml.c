@@ -120,7 +120,7 @@ static const struct {
     {"limits:\n  - name: a_b\n    algorithm: gcra\n    rate: 1/s\n", NAME_FORM "\"a_b\"", "f:2:11"},
     {BUCKET_RATED "    colour: red\n",
      "unknown key \"colour\" in a limit; expected: name, key, when, algorithm, rate, burst, quota, time_zone, slots, "
-     "ttl, scope, reserve, slack, mode, durability, on_unavailable, cap, on_partition",
+     "ttl, scope, reserve, slack, mode, durability, on_unavailable, cap, on_partition, on_full",
      "f:5:5"},
     {BUCKET_RATED "    rate: 2/s\n", "\"rate\" is given twice; it stands already in line 4", "f:5:5"},
     {BUCKET_RATED "  - name: b\n    algorithm: gcra\n    rate: 1/s\n  - name: a\n    algorithm: gcra\n    rate: 1/s\n",

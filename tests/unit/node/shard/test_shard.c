@@ -1338,7 +1338,7 @@ static void those_of_a_check_many_that_find_no_room_are_refused_alone(void **sta
             (void)settle(rig);
         }
         count_outcomes(rig, MANY, HR_CODE_RESOURCE_EXHAUSTED, &allowed, &faults);
-        assert_int_equal(allowed, half == 0 ? MANY : 256 - MANY);
+        assert_int_equal(allowed, half == 0 ? MANY : 254 - MANY); /* 1 % of the 256 stays free */
         assert_int_equal(faults, MANY - allowed);
     }
     close_rig(rig);
@@ -1493,11 +1493,16 @@ static bool flush_log(struct rig *rig, struct ledger *ledger, bool fails, struct
     }
     (void)settle(rig);
     hr_memory_disk_set_faults(rig->disk, (struct hr_memory_faults){0});
+    bool has_deleted = rig->batch_deletes > 0;
+    if (rig->result == HR_OK && rig->batch_puts == 0) { /* the deletes of a failed batch go alone; the changes follow */
+        assert_true(commit(rig, false));
+        (void)settle(rig);
+    }
     if (rig->result == HR_OK) {
         memcpy(ledger->least, ledger->spent, sizeof(ledger->least));
         memcpy(ledger->most, ledger->spent, sizeof(ledger->most));
     }
-    return rig->batch_deletes > 0;
+    return has_deleted;
 }
 
 /* Spends of many, gives some of it back, and has the store fail at times: what a crash at any moment leaves is what was
