@@ -33,13 +33,20 @@ static enum verdict judge(const char *dir)
     if (fd < 0 || fstat(fd, &info) != 0) {
         return UNKNOWN;
     }
-    size_t bytes = (size_t)info.st_size, page_bytes = (size_t)sysconf(_SC_PAGESIZE);
-    if (bytes < page_bytes) {
+    size_t bytes = (size_t)info.st_size;
+    if (bytes == 0) {
         return DAMAGED; /* and nothing to map */
     }
     const char *at = mmap(NULL, bytes, PROT_READ, MAP_SHARED, fd, 0);
+    if (at == MAP_FAILED) {
+        return UNKNOWN;
+    }
+    size_t page_bytes = hr_pages_page_bytes((struct hr_span){at, bytes});
+    if (page_bytes == 0) {
+        return DAMAGED;
+    }
     struct hr_pages pages = {{at, bytes}, page_bytes, calloc(hr_pages_seen_bytes(bytes, page_bytes), 1)};
-    if (at == MAP_FAILED || pages.seen == NULL) {
+    if (pages.seen == NULL) {
         return UNKNOWN;
     }
     return hr_pages_check(&pages) == HR_OK ? WHOLE : DAMAGED;

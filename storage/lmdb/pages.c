@@ -339,6 +339,12 @@ static bool is_tree_whole(const struct hr_pages *pages, const struct meta *meta,
 
 /* --- meta pages --- */
 
+size_t hr_pages_page_bytes(struct hr_span file)
+{
+    size_t bytes = file.bytes < META_BYTES ? 0 : read_u32(file.at + META_PAGE_BYTES_AT);
+    return bytes >= 512 && bytes <= 32768 && (bytes & (bytes - 1)) == 0 ? bytes : 0;
+}
+
 static bool read_meta(const struct hr_pages *pages, size_t number, struct meta *ret_meta)
 {
     const char *page = pages->file.at + number * pages->page_bytes;

@@ -23,6 +23,9 @@ struct hr_pages {
     uint8_t *seen;       /* hr_pages_seen_bytes of zeroes, borrowed: a bit for each page */
 };
 
+/* The page size that the file was written with, which need not be this machine's. 0: damaged. */
+size_t hr_pages_page_bytes(struct hr_span file);
+
 size_t hr_pages_seen_bytes(size_t file_bytes, size_t page_bytes);
 
 /* HR_OK: whole. HR_E_CORRUPT: damaged. */

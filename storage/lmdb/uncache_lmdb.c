@@ -38,9 +38,8 @@ static void drop(int fd, struct extent extent)
 
 /* What lies close together goes together, for the cache may hold it in pieces that are larger than a value, and of such
  * a piece drops all or nothing. */
-static void drop_values(int fd, MDB_cursor *cursor, const struct hr_store_batch *batch)
+static void drop_values(int fd, MDB_cursor *cursor, uintptr_t page_bytes, const struct hr_store_batch *batch)
 {
-    uintptr_t page_bytes = (uintptr_t)sysconf(_SC_PAGESIZE);
     struct extent all = {0, 0};
     struct hr_batch_op op;
     size_t offset = 0;
@@ -65,12 +64,14 @@ void hr_store_uncache(MDB_env *env, MDB_dbi dbi, const struct hr_store_batch *ba
     int fd;
     MDB_txn *txn;
     MDB_cursor *cursor;
-    if (batch->bytes < LARGE_BYTES_MIN || mdb_env_get_fd(env, &fd) != 0 ||
-        mdb_txn_begin(env, NULL, MDB_RDONLY, &txn) != 0) {
+    MDB_stat info;
+    /* The map is only aligned to the system's pages: extent_of could not find the start of a larger one. */
+    if (batch->bytes < LARGE_BYTES_MIN || mdb_env_stat(env, &info) != 0 || info.ms_psize > sysconf(_SC_PAGESIZE) ||
+        mdb_env_get_fd(env, &fd) != 0 || mdb_txn_begin(env, NULL, MDB_RDONLY, &txn) != 0) {
         return;
     }
     if (mdb_cursor_open(txn, dbi, &cursor) == 0) {
-        drop_values(fd, cursor, batch);
+        drop_values(fd, cursor, info.ms_psize, batch);
         mdb_cursor_close(cursor);
     }
     mdb_txn_abort(txn); /* it only read */
