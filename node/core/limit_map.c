@@ -255,16 +255,23 @@ static void write_words(struct hr_packer *text, const char *words)
     hr_pack_raw(text, words, strlen(words));
 }
 
-static void write_escaped(struct hr_packer *text, unsigned char byte)
+static void write_escaped(struct hr_packer *text, uint32_t code)
 {
     static const char digits[] = "0123456789abcdef";
-    char escape[6] = {'\\', 'u', '0', '0', digits[byte >> 4], digits[byte & 15]};
-    if (byte == '"' || byte == '\\') {
-        escape[1] = (char)byte;
+    char escape[6] = {'\\', 'u', digits[code >> 12], digits[code >> 8 & 15], digits[code >> 4 & 15], digits[code & 15]};
+    if (code == '"' || code == '\\') {
+        escape[1] = (char)code;
         hr_pack_raw(text, escape, 2);
     } else {
         hr_pack_raw(text, escape, sizeof(escape));
     }
+}
+
+/* The JSON is read as YAML, which folds U+0085, U+2028 and U+2029 as line breaks and refuses unprintable characters. */
+static bool needs_escape(uint32_t code)
+{
+    return code < 0x20 || code == '"' || code == '\\' || (code >= 0x7f && code < 0xa0) || code == 0x2028 ||
+           code == 0x2029 || code == 0xfeff || code == 0xfffe || code == 0xffff;
 }
 
 static enum hr_err write_string(struct hr_packer *text, struct hr_span string)
@@ -273,17 +280,19 @@ static enum hr_err write_string(struct hr_packer *text, struct hr_span string)
         return HR_E_INVALID;
     }
     hr_pack_raw(text, "\"", 1);
-    for (size_t i = 0; i < string.bytes; i++) {
-        unsigned char byte = (unsigned char)string.at[i];
-        bool is_next_line = byte == 0xc2 && i + 1 < string.bytes && (unsigned char)string.at[i + 1] == 0x85;
-        if (is_next_line) { /* U+0085 ends a line for a reader of YAML */
-            hr_pack_raw(text, "\\u0085", 6);
-            i++;
-        } else if (byte < 0x20 || byte == '"' || byte == '\\' || byte == 0x7f) {
-            write_escaped(text, byte);
-        } else {
-            hr_pack_raw(text, &string.at[i], 1);
+    for (size_t i = 0; i < string.bytes;) {
+        uint8_t first = (uint8_t)string.at[i];
+        size_t bytes = 1U + (first >= 0xc0) + (first >= 0xe0) + (first >= 0xf0);
+        uint32_t code = first & (0xffU >> bytes);
+        for (size_t k = 1; k < bytes; k++) {
+            code = code << 6 | ((uint8_t)string.at[i + k] & 0x3fU);
         }
+        if (needs_escape(code)) {
+            write_escaped(text, code);
+        } else {
+            hr_pack_raw(text, &string.at[i], bytes);
+        }
+        i += bytes;
     }
     hr_pack_raw(text, "\"", 1);
     return HR_OK;
