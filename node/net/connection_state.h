@@ -72,6 +72,8 @@ struct hr_connections {
     hr_ns small_since;             /* the first of them was read */
     struct hr_session_event event; /* of the session that is served, where has_event: it comes first */
     bool has_event;
+    uv_tcp_t spare;                /* accepts a connection for which there is no memory; in use while data is set */
+    uv_stream_t *blocked_listener; /* has another such connection, and waits for the spare */
     char read_buffer[HR_TOGETHER_MAX * HR_SMALL_READ_BYTES + HR_LEFT_OVER_SMALL + HR_READ_BYTES];
 };
 

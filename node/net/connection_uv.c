@@ -40,12 +40,41 @@ static void enter(struct hr_connection *connection)
     hr_connection_settle_reading(connection);
 }
 
+static void on_spare_closed(uv_handle_t *handle)
+{
+    struct hr_connections *all = handle->data;
+    uv_stream_t *listener = all->blocked_listener;
+    all->handles--;
+    all->spare.data = NULL;
+    all->blocked_listener = NULL;
+    if (listener != NULL && !uv_is_closing((uv_handle_t *)listener)) {
+        hr_connections_accept(all, listener, 0);
+    }
+}
+
+/* libuv stops polling a listener until its pending connection is accepted. */
+static void accept_and_close(struct hr_connections *all, uv_stream_t *listener)
+{
+    if (all->spare.data != NULL) {
+        all->blocked_listener = listener;
+        return;
+    }
+    (void)uv_tcp_init(all->config.loop, &all->spare); /* cannot fail: no socket is made yet */
+    all->spare.data = all;
+    all->handles++;
+    (void)uv_accept(listener, (uv_stream_t *)&all->spare); /* closes the socket if it fails */
+    uv_close((uv_handle_t *)&all->spare, on_spare_closed);
+}
+
 void hr_connections_accept(struct hr_connections *connections, uv_stream_t *listener, int status)
 {
     struct hr_connection *connection = status == 0 ? calloc(1, sizeof(*connection)) : NULL;
     if (connection == NULL || uv_tcp_init(connections->config.loop, &connection->tcp) != 0) {
         connections->stats.accept_failures++;
         free(connection);
+        if (status == 0) {
+            accept_and_close(connections, listener);
+        }
         return;
     }
     hr_link_init(&connection->link);
