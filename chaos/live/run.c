@@ -217,6 +217,11 @@ static int strike_node(struct hr_run *run, const struct hr_strike_plan *plan, ui
         }
         hr_local_end_node(&run->local, node, fault->deed == HR_DEED_KILL ? SIGKILL : SIGTERM);
         return HR_EXIT_DONE;
+    case HR_DEED_ABORT:
+    case HR_DEED_MOVE:
+    case HR_DEED_STALE_DNS:
+    case HR_DEED_SILENT_DNS:
+        return hr_run_gossip_strike(run, fault->deed, node, is_over);
     case HR_DEED_PAUSE:
         hr_local_signal_node(&run->local, node, is_over ? SIGCONT : SIGSTOP);
         return HR_EXIT_DONE;
@@ -314,6 +319,7 @@ static int prepare(struct hr_run *run)
     status = status == HR_EXIT_DONE ? hr_local_make_folder(&run->local, run->folder) : status;
     status = status == HR_EXIT_DONE ? write_limits(run) : status;
     status = status == HR_EXIT_DONE ? hr_local_write_files(&run->local, run->scenario.delay) : status;
+    status = status == HR_EXIT_DONE ? hr_run_gossip_open(run) : status;
     status = status == HR_EXIT_DONE ? hr_run_clock_open(run) : status;
     return status == HR_EXIT_DONE ? hr_run_disks_open(run) : status;
 }

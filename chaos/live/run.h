@@ -16,6 +16,7 @@
 
 #include "base/err.h"
 #include "base/rng.h"
+#include "chaos/live/run_gossip.h"
 #include "chaos/live/run_load.h"
 #include "chaos/live/scenario.h"
 #include "chaos/live/syncs.h"
@@ -67,6 +68,7 @@ struct hr_run {
     struct hr_local local;
     bool has_disk[HR_LOCAL_NODES_MAX]; /* a small one is mounted for its data */
     struct hr_syncs syncs;
+    struct hr_run_name names[HR_LOCAL_NODES_MAX];
     struct hr_run_load *load;
     struct hr_run_central central;
     uint32_t strike_count;
@@ -102,6 +104,7 @@ int hr_run_disk_free(const struct hr_run *run, uint32_t node);
  * between the regions is lost for good. Only root can have that: else HR_EXIT_UNREACHABLE. To be called before there is
  * any other thread. */
 int hr_run_net_open(const struct hr_run *run);
+bool hr_run_net_raise_loopback(void);
 int hr_run_net_cut(struct hr_run *run, uint32_t region, enum hr_local_cut cut);
 int hr_run_net_lose(struct hr_run *run, uint32_t loss_ppm);
 

@@ -17,7 +17,7 @@ static int refuse(const char *what, const char *where)
 }
 
 /* A new network has a loopback, which is down. */
-static bool raise_loopback(void)
+bool hr_run_net_raise_loopback(void)
 {
     struct ifreq loopback = {.ifr_name = "lo"};
     int any = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
@@ -88,7 +88,7 @@ int hr_run_net_open(const struct hr_run *run)
     if (!run->net.is_own) {
         return HR_EXIT_DONE;
     }
-    if (unshare(CLONE_NEWNET) != 0 || !raise_loopback()) {
+    if (unshare(CLONE_NEWNET) != 0 || !hr_run_net_raise_loopback()) {
         return refuse("creating a network namespace needs root", "--netns");
     }
     return apply(run);

@@ -127,7 +127,7 @@ static uint64_t allowance(const struct hr_run *run, hr_ns before)
         if (region == run->local.plan.region_count || at >= before) {
             continue;
         }
-        if (fault->deed == HR_DEED_KILL) {
+        if (fault->deed == HR_DEED_KILL || fault->deed == HR_DEED_MOVE) {
             sum += count(run, region, at - FORGETS_NS, at + HR_RUN_SLOT_NS).admitted;
         } else if (fault->deed == HR_DEED_CLOCK && fault->steady_ms > 0) {
             uint64_t jump = refill(run, fault->steady_ms * HR_NS_PER_MS);
@@ -201,7 +201,8 @@ static uint64_t forgettable(const struct hr_run *run, uint32_t region)
         hr_ns at = run->struck[run->strikes[i].strike].at, since = disk_failed < at ? disk_failed : at;
         if (deed == HR_DEED_FILL || deed == HR_DEED_SLOW) {
             disk_failed = since;
-        } else if (deed == HR_DEED_KILL || deed == HR_DEED_PAUSE || (deed == HR_DEED_STOP && disk_failed <= at)) {
+        } else if (deed == HR_DEED_KILL || deed == HR_DEED_MOVE || deed == HR_DEED_PAUSE || deed == HR_DEED_ABORT ||
+                   (deed == HR_DEED_STOP && disk_failed <= at)) {
             hr_ns from = since - FORGETS_NS > counted_to ? since - FORGETS_NS : counted_to;
             counted_to = at + HR_RUN_SLOT_NS;
             sum += count(run, region, from, counted_to).admitted;

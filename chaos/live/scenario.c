@@ -20,8 +20,9 @@ struct reader {
 
 /* A fault's keys: the deeds, in their order, and then its times. */
 enum { AT = HR_DEED_COUNT, FOR, EVERY, UNTIL, FAULT_KEYS };
-static const char *const fault_keys[FAULT_KEYS] = {"cut",  "mute", "deaf",  "delay", "loss", "kill",  "stop", "pause",
-                                                   "fill", "slow", "clock", "at",    "for",  "every", "until"};
+static const char *const fault_keys[FAULT_KEYS] = {"cut",   "mute", "deaf", "delay", "loss", "kill",      "stop",
+                                                   "pause", "fill", "slow", "abort", "move", "stale_dns", "silent_dns",
+                                                   "clock", "at",   "for",  "every", "until"};
 static const char *const ledgers[] = {"none", "periodic", "reserved"};
 
 const char *hr_deed_name(enum hr_deed deed)
@@ -378,9 +379,9 @@ static bool read_deed(const struct reader *r, hr_doc_node map, const hr_doc_node
         count += values[deed] != 0;
     }
     if (count != 1) {
-        return hr_doc_fault(
-            r->doc, map, r->problem,
-            "a fault needs one of cut, mute, deaf, delay, loss, kill, stop, pause, fill, slow and clock");
+        return hr_doc_fault(r->doc, map, r->problem,
+                            "a fault needs one of cut, mute, deaf, delay, loss, kill, stop, pause, fill, slow, "
+                            "abort, move, stale_dns, silent_dns and clock");
     }
     hr_doc_node node = values[fault->deed];
     if (fault->deed == HR_DEED_CLOCK) {

@@ -40,6 +40,12 @@ enum hr_deed {
     HR_DEED_PAUSE, /* a node, with SIGSTOP, until SIGCONT */
     HR_DEED_FILL,  /* a node's disk, a small one of its own, is full */
     HR_DEED_SLOW,  /* each sync of a node's disk takes longer */
+
+    HR_DEED_ABORT,      /* a node is paused, and connections to its gossip port are reset before it can accept them */
+    HR_DEED_MOVE,       /* a node is killed, and starts at another gossip address when the fault is over */
+    HR_DEED_STALE_DNS,  /* a node's name keeps its address */
+    HR_DEED_SILENT_DNS, /* queries for a node's name get no answer */
+
     HR_DEED_CLOCK, /* a node's clocks go wrong by so much, or more and more */
 };
 #define HR_DEED_COUNT (HR_DEED_CLOCK + 1)

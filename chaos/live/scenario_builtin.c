@@ -132,6 +132,37 @@ static const char customers_crash[] =
                                "  - {at: 35s, for: 3s, stop: eu-2}\n"
                                "expect: {wrongly_admitted: 5%, wrongly_denied: 5%, answers: 90%, heals: 30s}\n";
 
+static const char aborted_connections[] =
+    "name: aborted-connections\n"
+    "about: one region is paused while connections to its gossip ports are reset\n"
+    "cluster: {regions: [eu, us], nodes: 3, delay: 80ms}\n"
+    "lasts: 30s\n"
+    "faults:\n"
+    "  - {at: 5s, for: 1s, abort: us}\n"
+    "  - {at: 10s, for: 1s, kill: eu-1}\n"
+    "expect: {answers: 85%, heals: 30s}\n";
+
+static const char changed_addresses[] = "name: changed-addresses\n"
+                                        "about: all nodes restart at new addresses while DNS is stale (as root)\n"
+                                        "cluster: {regions: [eu, us], nodes: 3, delay: 0s}\n"
+                                        "lasts: 30s\n"
+                                        "faults:\n"
+                                        "  - {at: 4s, for: 5s, stale_dns: eu}\n"
+                                        "  - {at: 4s, for: 5s, stale_dns: us}\n"
+                                        "  - {at: 5s, for: 1s, move: eu}\n"
+                                        "  - {at: 5s, for: 1s, move: us}\n"
+                                        "expect: {answers: 75%, heals: 30s}\n";
+
+static const char failing_dns[] = "name: failing-dns\n"
+                                  "about: DNS stops answering for good, and a node restarts (as root)\n"
+                                  "cluster: {regions: [eu, us], nodes: 3, delay: 0s}\n"
+                                  "lasts: 30s\n"
+                                  "faults:\n"
+                                  "  - {at: 4s, silent_dns: eu}\n"
+                                  "  - {at: 4s, silent_dns: us}\n"
+                                  "  - {at: 5s, for: 1s, kill: us-2}\n"
+                                  "expect: {answers: 90%, heals: 15s}\n";
+
 #define TEXT(name, text)             \
     {                                \
         (name),                      \
@@ -156,5 +187,8 @@ const struct hr_scenario_text hr_scenarios[] = {
     TEXT("customers", customers),
     TEXT("customers-strict", customers_strict),
     TEXT("customers-crash", customers_crash),
+    TEXT("aborted-connections", aborted_connections),
+    TEXT("changed-addresses", changed_addresses),
+    TEXT("failing-dns", failing_dns),
 };
 const uint32_t hr_scenario_count = sizeof(hr_scenarios) / sizeof(hr_scenarios[0]);

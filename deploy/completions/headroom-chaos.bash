@@ -40,7 +40,8 @@ _headroom_chaos() {
     run:*)
         mapfile -t COMPREPLY < <(
             compgen -W 'partition one-way clock-skew clock-jump kill-owner standstill rolling-restart lossy
-                clock-drift disk-full slow-disk region-loss customers customers-strict customers-crash' -- "$word"
+                clock-drift disk-full slow-disk region-loss customers customers-strict customers-crash
+                aborted-connections changed-addresses failing-dns' -- "$word"
             compgen -f -- "$word"
         )
         ;;
