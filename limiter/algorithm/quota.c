@@ -36,9 +36,13 @@ static int64_t entry_period(const struct hr_quota_clock *clock)
     return clock->has_floor && clock->floor > clock->current.number ? clock->floor : clock->current.number;
 }
 
-static uint64_t zone_id(const struct hr_rule *rule)
+/* Snapshots of protocol level 0 have only the zone file's digest, which a tzdata update changes. */
+static bool is_of_zone(const struct hr_counter_snapshot *snapshot, const struct hr_zone *zone)
 {
-    return rule->zone == NULL ? 0 : rule->zone->digest;
+    if (zone == NULL || snapshot->period_ns == 0) {
+        return zone == NULL && snapshot->period_ns == 0;
+    }
+    return snapshot->words[2] == zone->id || snapshot->words[2] == 0;
 }
 
 /* Enters the clock's period unless the counter is in a later one. */
@@ -108,7 +112,8 @@ static void save(const union hr_state *state, const struct hr_rule *rule, const 
                  struct hr_counter_snapshot *snapshot)
 {
     snapshot->rate = (uint64_t)rule->unit;
-    snapshot->period_ns = zone_id(rule);
+    snapshot->period_ns = rule->zone == NULL ? 0 : rule->zone->digest;
+    snapshot->words[2] = rule->zone == NULL ? 0 : rule->zone->id;
     snapshot->words[0] = (uint64_t)state->quota.period;
     snapshot->words[1] = state->quota.used;
 }
@@ -124,7 +129,7 @@ static void restore(union hr_state *state, const struct hr_rule *rule, const str
                     const struct hr_context *context)
 {
     const struct hr_counter_snapshot *snapshot = saved->snapshot;
-    bool is_same = snapshot->rate == (uint64_t)rule->unit && snapshot->period_ns == zone_id(rule);
+    bool is_same = snapshot->rate == (uint64_t)rule->unit && is_of_zone(snapshot, rule->zone);
     state->quota.period = is_same ? (int64_t)snapshot->words[0] : context->clock->current.number;
     state->quota.used = snapshot->words[1];
 }

@@ -172,6 +172,11 @@ static enum hr_err read_footer(struct reader *reader, struct hr_zone *zone)
     return zone->has_rule ? hr_zone_rule_parse((struct hr_span){(const char *)text, bytes}, &zone->rule) : HR_OK;
 }
 
+void hr_zone_set_name(struct hr_zone *zone, struct hr_span name)
+{
+    zone->id = (uint32_t)hr_plain_hash(name.at, name.bytes, 0) | 1;
+}
+
 enum hr_err hr_zone_parse(struct hr_span tzif, struct hr_zone *ret_zone)
 {
     if (tzif.bytes > HR_ZONE_FILE_BYTES_MAX) {
@@ -182,6 +187,7 @@ enum hr_err hr_zone_parse(struct hr_span tzif, struct hr_zone *ret_zone)
     ret_zone->has_rule = false;
     ret_zone->rule_since_s = INT64_MIN;
     ret_zone->digest = hr_plain_hash(tzif.at, tzif.bytes, 0);
+    hr_zone_set_name(ret_zone, tzif);
 
     struct header header;
     enum hr_err err = read_header(&reader, &header);

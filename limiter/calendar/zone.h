@@ -27,7 +27,8 @@ struct hr_zone {
     bool has_rule;                             /* else the last offset holds for ever */
     int64_t rule_since_s;                      /* from here on the rule decides; INT64_MIN: always */
     struct hr_zone_rule rule;
-    uint64_t digest; /* of the file's bytes: zones of one digest are one zone */
+    uint32_t id;     /* of the name, so that a tzdata update does not change it; never 0 */
+    uint64_t digest; /* of the file's bytes: how protocol level 0 identifies a zone */
 };
 
 /* Decodes a whole TZif file. Every count is held against the bytes that are there before it is believed.
@@ -35,6 +36,9 @@ struct hr_zone {
  * one that contradicts itself. HR_E_INVALID: its times count leap seconds, which Unix time does not.
  * *ret_zone is unspecified then. */
 HR_MUST enum hr_err hr_zone_parse(struct hr_span tzif, struct hr_zone *ret_zone);
+
+/* Sets zone->id. A zone that is never named is identified by its bytes. */
+void hr_zone_set_name(struct hr_zone *zone, struct hr_span name);
 
 /* at_s: Unix seconds within the years 4 to 9996. zone NULL is UTC. O(log transitions). */
 struct hr_zone_offset hr_zone_offset_at(const struct hr_zone *zone, int64_t at_s);

@@ -3,6 +3,8 @@
 #include <stdalign.h>
 #include <string.h>
 
+#include "limiter/share/cap_alias.h"
+
 /* A version in force, one that just retired, one that retired just before and waits for the sweep. */
 #define VERSIONS_PER_LIMIT 3
 #define SPOT_RULES_MIN 1280
@@ -97,7 +99,7 @@ static bool has_shape(const struct hr_version *version, const struct hr_version 
 
 static bool zone_is_same(const struct hr_zone *a, const struct hr_zone *b)
 {
-    return a == b || (a != NULL && b != NULL && a->digest == b->digest);
+    return a == b || (a != NULL && b != NULL && a->id == b->id);
 }
 
 bool hr_rule_is_same(const struct hr_rule *a, const struct hr_rule *b)
@@ -107,7 +109,8 @@ bool hr_rule_is_same(const struct hr_rule *a, const struct hr_rule *b)
 }
 
 /* Two limits have one number only where a share of the one can go on as a share of the other. */
-static struct hr_cap cap_of(const struct hr_limit *limit, struct hr_id128 limit_id, struct hr_id128 key_shape)
+static struct hr_cap cap_of(const struct hr_limit *limit, struct hr_id128 limit_id, struct hr_id128 key_shape,
+                            bool by_digest)
 {
     const struct hr_rule *rule = &limit->rule;
     struct hr_cap cap = {.kind = hr_algorithm(rule->algorithm)->allocation};
@@ -122,11 +125,16 @@ static struct hr_cap cap_of(const struct hr_limit *limit, struct hr_id128 limit_
         key_shape.lo,
         rule->algorithm == HR_GCRA ? HR_TOKEN_BUCKET : rule->algorithm,
         is_quota ? (uint64_t)rule->unit : rule->period_ns,
-        is_quota && rule->zone != NULL ? rule->zone->digest : cap.scale.shift,
+        is_quota && rule->zone != NULL ? (by_digest ? rule->zone->digest : rule->zone->id) : cap.scale.shift,
     };
     cap.number = (uint32_t)hr_plain_hash(words, sizeof(words), 0) & ~UINT32_C(1);
     cap.number += cap.number == 0 ? 2 : 0;
     return cap;
+}
+
+uint32_t hr_versions_cap_number(const struct hr_limit *limit, const struct hr_hash_key *secret, bool by_digest)
+{
+    return cap_of(limit, hr_versions_limit_id(secret, limit->name), shape_of(limit), by_digest).number;
 }
 
 static struct hr_version new_version(const struct hr_limit *limit, const struct hr_hash_key *secret, struct hr_now now,
@@ -141,7 +149,7 @@ static struct hr_version new_version(const struct hr_limit *limit, const struct 
         .durability = limit->durability,
     };
     if (has_stakes && hr_limit_is_strict(limit)) {
-        version.cap = cap_of(limit, version.limit_id, version.key_shape);
+        version.cap = cap_of(limit, version.limit_id, version.key_shape, false);
     }
     if (limit->rule.algorithm == HR_QUOTA) {
         hr_quota_clock_set(&version.clock, &version.rule, now.wall);
@@ -199,8 +207,10 @@ static uint16_t settle(struct hr_versions *versions, const struct hr_version *ve
 {
     uint16_t *place = place_of(versions, version->limit_id);
     struct hr_version *old = &versions->versions[*place];
-    if (*place != 0 && has_shape(old, version) && hr_rule_is_same(&old->rule, &version->rule)) {
+    if (*place != 0 && has_shape(old, version) && old->cap.number == version->cap.number &&
+        hr_rule_is_same(&old->rule, &version->rule)) {
         old->rule.zone = version->rule.zone;
+        old->clock.current = version->clock.current; /* new tzdata may move the end of the period */
         old->durability = version->durability;
         return *place;
     }
@@ -240,6 +250,7 @@ enum hr_err hr_versions_load(struct hr_versions *versions, const struct hr_limit
     uint32_t free_from = 1;
     for (uint32_t i = 0; i < set->limit_count; i++) {
         struct hr_version version = new_version(&set->limits[i], secret, now, versions->has_stakes);
+        version.cap.number = hr_cap_alias_resolve(versions->aliases, version.cap.number);
         versions->of_limit[i] = settle(versions, &version, &free_from, now, pass);
         versions->versions[versions->of_limit[i]].generation = versions->generation;
         versions->versions[versions->of_limit[i]].limit = i;

@@ -67,6 +67,8 @@ struct hr_versions {
     uint16_t free_spot;
     uint32_t generation; /* loads so far */
     bool has_stakes;     /* else limits of scope global are decided as if they were regional */
+
+    const struct hr_cap_aliases *aliases; /* NULL: none */
 };
 
 /* Room for sets of limits_max limits and as many retired versions twice over. */
@@ -83,6 +85,9 @@ uint16_t hr_versions_in_force(const struct hr_versions *versions, struct hr_id12
 
 /* The same by the second word of the limit_id, which is how nodes name limits to each other. */
 uint16_t hr_versions_named(const struct hr_versions *versions, uint64_t name);
+
+/* A strict global limit's number before any alias; by_digest: as protocol level 0 computes it (share/cap_alias.h). */
+uint32_t hr_versions_cap_number(const struct hr_limit *limit, const struct hr_hash_key *secret, bool by_digest);
 
 /* Frees what retired two passes ago or earlier. */
 void hr_versions_free_passed(struct hr_versions *versions, uint32_t pass);

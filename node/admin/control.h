@@ -12,8 +12,10 @@
 #include <stdint.h>
 
 #include "base/units.h"
+#include "limiter/share/cap_alias.h"
 #include "node/admin/catalog.h"
 #include "node/admin/log_fd.h"
+#include "node/admin/refused.h"
 #include "node/admin/store_watch_uv.h"
 #include "node/config/config_yaml.h"
 #include "node/core/core.h"
@@ -45,8 +47,11 @@ struct hr_control {
     bool has_reload_fault;
     struct hr_now reloaded;         /* the last reload that succeeded */
     struct hr_problem reload_fault; /* of the last one, if it failed */
-    uint64_t ticket;                /* of control's own commits */
-    char *page;                     /* the last page of metrics */
+    struct hr_refused *refused;
+    struct hr_cap_aliases aliases; /* cap_aliases.h has these three */
+    uint64_t aliases_view, aliases_generations;
+    uint64_t ticket; /* of control's own commits */
+    char *page;      /* the last page of metrics */
     size_t page_room;
 };
 

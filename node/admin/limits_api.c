@@ -1,8 +1,12 @@
 #include "node/admin/limits_api.h"
 
+#include <string.h>
+
 #include "base/le.h"
+#include "node/admin/cap_aliases.h"
 #include "node/admin/fields.h"
 #include "node/admin/loose_status.h"
+#include "node/admin/preflight.h"
 #include "node/core/limit_map.h"
 
 #define JSON_BYTES_MAX 32768U
@@ -10,6 +14,7 @@
 /* Into every core, or, where one of them has no room, into none: the old set goes back into those that were first. */
 static enum hr_err load(struct hr_control *control, const struct hr_limit_set *set, struct hr_now now)
 {
+    (void)hr_cap_aliases_update(control, set);
     for (uint32_t i = 0; i < control->worker_count; i++) {
         enum hr_err err = hr_core_load(control->cores[i], set, now);
         for (uint32_t k = 0; err != HR_OK && k < i; k++) {
@@ -114,6 +119,7 @@ static bool put_in_force(struct hr_control *control, const struct hr_limit_set *
         return false;
     }
     hr_catalog_commit(control->catalog);
+    hr_refused_remove(&control->refused, change->name);
     if (hr_core_write_fact(control->cores[0], change->name, change->json, change->version) != HR_OK) {
         hr_pack_failure(out, msgid, HR_CODE_RESOURCE_EXHAUSTED,
                         "the limit holds on this node, which has no room to tell the others");
@@ -122,29 +128,64 @@ static bool put_in_force(struct hr_control *control, const struct hr_limit_set *
     return true;
 }
 
-/* What another node changed. One that cannot be put in force here, or kept, is said in the log: the node goes on, with
- * other limits than its neighbours until that is mended. */
+/* Applies a change that the cluster has made. If that fails, the node goes on without it, and log and status say why.
+ */
+static bool apply(struct hr_control *control, const struct hr_limit_record *change, struct hr_now now)
+{
+    struct hr_problem problem = {0};
+    uint64_t ordinal = change->version.time;
+    const struct hr_limit_set *set = change->json.bytes > 0
+                                         ? hr_catalog_prepare_put(control->catalog, ordinal, change->json, &problem)
+                                         : hr_catalog_prepare_delete(control->catalog, ordinal, change->name, &problem);
+    if (set != NULL && load(control, set, now) == HR_OK) {
+        hr_catalog_commit(control->catalog);
+        hr_refused_remove(&control->refused, change->name);
+        return true;
+    }
+    if (set != NULL) {
+        hr_problem_what(&problem, "more limits than this node has room for");
+    }
+    hr_refused_add(&control->refused, change->name, ordinal, &problem);
+    hr_control_log(control, HR_LOG_ERROR, "limit_refused",
+                   HR_LOG_FIELDS(hr_log_text("limit", change->name), hr_log_text("why", hr_span_of(problem.what))));
+    return false;
+}
+
+static void retry_refused(struct hr_control *control, struct hr_now now)
+{
+    struct hr_refused *list = control->refused;
+    control->refused = NULL;
+    for (const struct hr_refused *entry = list; entry != NULL; entry = entry->next) {
+        struct hr_limit_record change = {.version.time = entry->ordinal, .name = hr_span_of(entry->name)};
+        if (hr_core_find_fact(control->cores[0], change.name, &change.json)) {
+            (void)apply(control, &change, now);
+        }
+    }
+    hr_refused_free(list);
+}
+
 void hr_limits_api_turn(struct hr_control *control, struct hr_now now)
 {
+    const struct hr_limit_set *set = hr_catalog_set(control->catalog);
     struct hr_limit_record change;
-    struct hr_problem problem;
+    if (hr_cap_aliases_update(control, set)) {
+        (void)load(control, set, now); /* the set is in force already */
+    }
     if (!hr_core_next_fact(control->cores[0], &change.name, &change.json, &change.version)) {
         return;
     }
-    uint64_t ordinal = change.version.time;
-    const struct hr_limit_set *set = change.json.bytes > 0
-                                         ? hr_catalog_prepare_put(control->catalog, ordinal, change.json, &problem)
-                                         : hr_catalog_prepare_delete(control->catalog, ordinal, change.name, &problem);
+    char name[HR_REPLICATED_ENTRY_NAME_BYTES_MAX]; /* loading may write to the replicated map, which moves its bytes */
+    change.name.at = memcpy(name, change.name.at, change.name.bytes);
     bool is_kept = keep_change(control, &change) == HR_OK;
-    if (set == NULL || load(control, set, now) != HR_OK) {
-        hr_log_write(control->log, &(struct hr_log_event){now.wall, HR_LOG_ERROR, "limit_refused",
-                                                          HR_LOG_FIELDS(hr_log_text("limit", change.name))});
-        return;
+    if (apply(control, &change, now)) {
+        hr_control_log(control, is_kept ? HR_LOG_INFO : HR_LOG_ERROR, "limit_changed",
+                       HR_LOG_FIELDS(hr_log_text("limit", change.name), hr_log_uint("is_kept", is_kept)));
     }
-    hr_catalog_commit(control->catalog);
-    hr_log_write(control->log, &(struct hr_log_event){
-                                   now.wall, is_kept ? HR_LOG_INFO : HR_LOG_ERROR, "limit_changed",
-                                   HR_LOG_FIELDS(hr_log_text("limit", change.name), hr_log_uint("is_kept", is_kept))});
+}
+
+static bool is_acceptable(const struct hr_control *control, const struct hr_limit_set *set, struct hr_problem *problem)
+{
+    return set != NULL && hr_preflight_limits(set->limits, set->limit_count, control->config->region_count, problem);
 }
 
 void hr_limits_api_put(struct hr_control *control, const struct hr_params *params, uint64_t msgid, struct hr_now now,
@@ -161,7 +202,7 @@ void hr_limits_api_put(struct hr_control *control, const struct hr_params *param
     struct hr_limit_record change = {hr_core_next_version(control->cores[0], now), .json = hr_packer_bytes(&text)};
     const struct hr_limit_set *set =
         hr_catalog_prepare_put(control->catalog, change.version.time, change.json, &problem);
-    if (set == NULL) {
+    if (!is_acceptable(control, set, &problem)) {
         hr_pack_failure(out, msgid, HR_CODE_INVALID_ARGUMENT, problem.what);
         return;
     }
@@ -223,15 +264,15 @@ void hr_limits_api_reload(struct hr_control *control, struct hr_limits_file *fil
         hr_problem_where(&control->reload_fault, "%s", control->config->limits);
         set = NULL;
     }
-    control->has_reload_fault = set == NULL;
-    if (set != NULL && load(control, set, now) != HR_OK) {
-        hr_problem_what(&control->reload_fault, "more limits than this node has room for");
-        hr_problem_where(&control->reload_fault, "%s", control->config->limits);
-        control->has_reload_fault = true;
+    if (set != NULL) {
+        hr_problem_set(&control->reload_fault, control->config->limits, "more limits than this node has room for");
     }
+    control->has_reload_fault =
+        !is_acceptable(control, set, &control->reload_fault) || load(control, set, now) != HR_OK;
     if (!control->has_reload_fault) {
         hr_catalog_commit(control->catalog);
         control->reloaded = now;
     }
+    retry_refused(control, now);
     log_reload(control, now);
 }

@@ -28,10 +28,14 @@ static struct hr_worker_traffic sum_traffic(const struct hr_control *control)
 static void pack_limits_status(struct hr_control *control, struct hr_now now, struct hr_packer *out)
 {
     hr_pack_key(out, "limits");
-    hr_pack_map(out, 4);
+    hr_pack_map(out, 4 + (control->refused != NULL));
     hr_pack_number_field(out, "count", hr_catalog_set(control->catalog)->limit_count);
     hr_pack_number_field(out, "overruled", hr_catalog_overruled_count(control->catalog));
     hr_pack_number_field(out, "reloaded_ms_ago", hr_ms_between(control->reloaded.steady, now.steady));
+    if (control->refused != NULL) {
+        hr_pack_key(out, "refused");
+        hr_refused_pack(control->refused, out);
+    }
     hr_pack_key(out, "error");
     if (control->has_reload_fault) {
         char line[sizeof(control->reload_fault.what) + sizeof(control->reload_fault.where) + 4];

@@ -4,11 +4,14 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "node/admin/preflight.h"
 #include "node/cli/cmd.h"
 #include "node/config/config_yaml.h"
 #include "node/config/doc_yaml.h"
 #include "node/config/limits_yaml.h"
+#include "node/daemon/secret.h"
 
 #define NOTES_MAX 16 /* a person reads no more */
 #define NOTE_BYTES 256
@@ -18,7 +21,7 @@ static const char help[] =
     "\n"
     "Reads a node file, and the limits file that it names, or a limits file, as a node does,\n"
     "and says what is wrong with it and where. The file's own keys tell which of the two it is.\n"
-    "The secret file is not read: it may be on another machine.\n"
+    "The secret and the TLS files are checked too. If they cannot be read here, a note says so.\n"
     "\n"
     "  --json     print the answer as JSON: {\"ok\":true,\"kind\":\"limits\",\"limits\":N}, or\n"
     "             {\"ok\":true,\"kind\":\"node\",\"node\":NAME,\"region\":NAME,\"limits\":N}, with\n"
@@ -36,8 +39,8 @@ struct notes {
 
 static void note_doubt(struct notes *notes, const char *doubt)
 {
-    if (doubt != NULL) {
-        (void)snprintf(notes->texts[notes->count++], NOTE_BYTES, "%s", doubt);
+    if (doubt != NULL && notes->count < NOTES_MAX) {
+        (void)snprintf(notes->texts[notes->count++], NOTE_BYTES, "%.255s", doubt);
     }
 }
 
@@ -92,7 +95,7 @@ static void note_limits(struct notes *notes, const struct hr_limits_file *file, 
     }
 }
 
-/* False: it cannot be read. */
+/* False: it cannot be read, or a node would refuse it. */
 static bool read_limits(const char *path, uint32_t region_count, uint32_t *ret_count, struct notes *notes,
                         struct hr_problem *ret_problem)
 {
@@ -102,8 +105,13 @@ static bool read_limits(const char *path, uint32_t region_count, uint32_t *ret_c
     }
     *ret_count = file->limit_count;
     note_limits(notes, file, region_count);
+    bool fits = hr_preflight_limits(file->limits, file->limit_count, region_count, ret_problem);
+    if (region_count == 0 && !hr_preflight_limits(file->limits, file->limit_count, HR_REGIONS_MAX, ret_problem)) {
+        note_doubt(notes, ret_problem->what); /* without a node file the regions are not known */
+    }
+    hr_problem_where(ret_problem, "%s", path);
     hr_limits_file_free(file);
-    return true;
+    return fits;
 }
 
 static void print_limits(const char *path, uint32_t count)
@@ -162,13 +170,37 @@ static void print_node(const struct hr_node_config *config, const char *path, ui
     print_notes(notes);
 }
 
+/* The node file may be meant for another machine or user, so files that cannot be read are only noted. */
+static bool check_keys(const struct hr_node_config *config, struct notes *notes, struct hr_problem *problem)
+{
+    const struct hr_tls_config *tls = &config->tls;
+    const char *warning = NULL;
+    struct hr_hash_key key;
+    if (config->secret_file[0] != '\0') {
+        if (access(config->secret_file, R_OK) != 0) {
+            note_doubt(notes, "cluster.secret_file cannot be read here and was not checked");
+        } else if (!hr_secret_read(config->secret_file, &key, problem)) {
+            return false;
+        }
+    }
+    if (tls->ca[0] != '\0' &&
+        (access(tls->ca, R_OK) != 0 || access(tls->certificate, R_OK) != 0 || access(tls->key, R_OK) != 0)) {
+        warning = "the files of cluster.tls cannot all be read here and were not checked";
+    } else if (!hr_preflight_tls(config, &warning, problem)) {
+        return false;
+    }
+    note_doubt(notes, warning);
+    return true;
+}
+
 static int check_node(const char *path, bool is_json)
 {
     struct hr_problem problem;
     static struct hr_node_config config;
     struct notes notes = {.count = 0};
     uint32_t limit_count = 0;
-    if (!hr_node_config_load(path, &config, &problem)) {
+    if (!hr_node_config_load(path, &config, &problem) || !hr_preflight_addresses(&config, &problem) ||
+        !check_keys(&config, &notes, &problem)) {
         return hr_cmd_fail(&problem);
     }
     note_doubt(&notes, hr_node_config_doubt(&config));

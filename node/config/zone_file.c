@@ -84,6 +84,7 @@ enum hr_err hr_zone_list_find(struct hr_zone_list *list, struct hr_span name, co
         free(entry);
         return err;
     }
+    hr_zone_set_name(&entry->zone, name);
     entry->next = list->first;
     list->first = entry;
     *ret_zone = &entry->zone;

@@ -373,6 +373,11 @@ enum hr_err hr_core_restore_fact(struct hr_core *core, struct hr_span name, stru
     return hr_replicated_map_restore(&core->facts, name, value, version);
 }
 
+bool hr_core_find_fact(const struct hr_core *core, struct hr_span name, struct hr_span *ret_value)
+{
+    return hr_replicated_map_find(&core->facts, name, ret_value);
+}
+
 bool hr_core_has_fact(const struct hr_core *core)
 {
     return hr_replicated_map_have_change(&core->facts);

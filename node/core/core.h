@@ -167,6 +167,7 @@ HR_MUST enum hr_err hr_core_write_fact(struct hr_core *core, struct hr_span name
                                        struct hr_replicated_entry_version version);
 HR_MUST enum hr_err hr_core_restore_fact(struct hr_core *core, struct hr_span name, struct hr_span value,
                                          struct hr_replicated_entry_version version);
+bool hr_core_find_fact(const struct hr_core *core, struct hr_span name, struct hr_span *ret_value);
 bool hr_core_has_fact(const struct hr_core *core); /* may next_fact have one? */
 bool hr_core_next_fact(struct hr_core *core, struct hr_span *ret_name, struct hr_span *ret_value,
                        struct hr_replicated_entry_version *ret_version);

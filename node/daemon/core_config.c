@@ -1,9 +1,10 @@
 #include "node/daemon/core_config.h"
 
 #include <string.h>
-#include <unistd.h>
 
+#include "node/admin/preflight.h"
 #include "node/admin/self.h"
+#include "node/daemon/processors.h"
 
 /* What a shard holds besides what the node file says. */
 #define WAITING_MAX 16384
@@ -56,14 +57,8 @@ static void fill_regions(struct hr_core_config *core, const struct hr_node_confi
 static bool fill_cluster(struct hr_core_draft *draft, const struct hr_node_config *config, uint64_t life,
                          struct hr_problem *problem)
 {
-    hr_problem_where(problem, "node %s", config->name);
-    if (config->listen.rpc.port == 0 || config->listen.gossip.port == 0) {
-        hr_problem_what(problem, "a node that joins others needs ports of its own: listen.rpc and listen.gossip");
-        return false;
-    }
     const struct hr_self_ports ports = {config->listen.rpc.port, config->listen.gossip.port};
-    hr_problem_what(problem, "an address is longer than %d bytes", HR_MEMBER_ADDRESS_BYTES_MAX);
-    if (!hr_self_describe(config, ports, &draft->core.self) ||
+    if (!hr_preflight_addresses(config, problem) || !hr_self_describe(config, ports, &draft->core.self) ||
         !hr_self_gossip_url(config, &config->listen.gossip, draft->listen) ||
         !hr_seeds_init(&draft->seeds, config, draft->core.seeds)) {
         return false;
@@ -124,8 +119,6 @@ struct hr_core_config hr_core_slice(const struct hr_core_config *whole, struct h
 
 uint32_t hr_core_worker_count(const struct hr_node_config *config)
 {
-    long processors = sysconf(_SC_NPROCESSORS_ONLN);
-    uint32_t all = processors > 1 ? (uint32_t)processors : 1;
-    uint32_t workers = config->workers > 0 ? config->workers : all;
+    uint32_t workers = config->workers > 0 ? config->workers : hr_processor_count();
     return workers < HR_WORKERS_MAX ? workers : HR_WORKERS_MAX;
 }

@@ -8,16 +8,20 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "node/admin/cap_aliases.h"
 #include "node/admin/cluster_log.h"
 #include "node/admin/control.h"
 #include "node/admin/limits_api.h"
 #include "node/admin/log_fd.h"
 #include "node/admin/members_api.h"
 #include "node/admin/memory_status.h"
+#include "node/admin/preflight.h"
+#include "node/admin/readiness.h"
 #include "node/daemon/core_config.h"
 #include "node/daemon/core_memory.h"
 #include "node/daemon/data_folder.h"
 #include "node/daemon/generation.h"
+#include "node/daemon/notify.h"
 #include "node/daemon/resources.h"
 #include "node/daemon/restore.h"
 #include "node/daemon/signals_uv.h"
@@ -51,6 +55,7 @@ struct worker_thread {
 struct daemon {
     const struct hr_node_config *config;
     bool is_dev;
+    const char *notify_socket; /* NULL: there is none, or readiness was reported */
     struct hr_data_folder data;
     struct hr_clock clock;
     struct hr_log log;
@@ -153,6 +158,25 @@ static bool make_cores(struct daemon *daemon, struct hr_problem *problem)
     return true;
 }
 
+static void log_doubt(const struct daemon *daemon, const char *doubt)
+{
+    if (doubt != NULL) {
+        hr_control_log(&daemon->control, HR_LOG_WARN, "config", HR_LOG_FIELDS(hr_log_text("doubt", hr_span_of(doubt))));
+    }
+}
+
+static bool preflight(const struct daemon *daemon, struct hr_problem *problem)
+{
+    const struct hr_node_config *config = daemon->config;
+    const struct hr_limit_set *set = hr_catalog_set(daemon->control.catalog);
+    const char *warning = NULL;
+    hr_problem_where(problem, "%s", config->limits);
+    bool is_good = hr_preflight_limits(set->limits, set->limit_count, config->region_count, problem) &&
+                   hr_preflight_tls(config, &warning, problem);
+    log_doubt(daemon, warning);
+    return is_good;
+}
+
 /* Limits, store, core: all that must be there before anybody can be answered. */
 static bool prepare(struct daemon *daemon, struct hr_problem *problem)
 {
@@ -162,12 +186,13 @@ static bool prepare(struct daemon *daemon, struct hr_problem *problem)
     hr_restore_init(&restore, &daemon->control, daemon->data.path);
     daemon->control.catalog =
         has_secret ? hr_catalog_new(config->limits[0] == '\0' ? NULL : config->limits, problem) : NULL;
-    if (daemon->control.catalog == NULL ||
+    if (daemon->control.catalog == NULL || !preflight(daemon, problem) ||
         !hr_data_folder_open_store(&daemon->data, &daemon->control, store_done, daemon, problem) ||
         !hr_data_folder_check_secret(&daemon->data, &daemon->control, problem) ||
         !hr_restore_limits(&restore, problem) || !make_cores(daemon, problem)) {
         return false;
     }
+    hr_cap_aliases_restore(&daemon->control);
     struct hr_now now = hr_clock_now(&daemon->clock);
     for (uint32_t i = 0; i < daemon->thread_count; i++) {
         if (hr_core_load(daemon->threads[i].memory.core, hr_catalog_set(daemon->control.catalog), now) != HR_OK) {
@@ -276,7 +301,10 @@ static void turn(void *user, struct hr_now now)
         hr_seeds_turn(&daemon->draft.seeds, daemon->config, hr_core_swim(daemon->core),
                       now.steady - daemon->control.started.steady);
     }
-    if (hr_core_has_fact(daemon->core)) {
+    if (daemon->notify_socket != NULL && hr_is_ready(&daemon->control) && hr_notify_ready(daemon->notify_socket)) {
+        daemon->notify_socket = NULL;
+    }
+    if (hr_core_has_fact(daemon->core) || hr_cap_aliases_are_due(&daemon->control)) {
         stop_others(&daemon->threads[0]);
         hr_limits_api_turn(&daemon->control, now);
         let_others_go(&daemon->threads[0]);
@@ -347,17 +375,11 @@ static bool open_workers(struct daemon *daemon, struct hr_problem *problem)
 
 static bool open_http(struct daemon *daemon, struct hr_problem *problem)
 {
-    const struct hr_address *listen = &daemon->config->listen.http;
     struct sockaddr_storage address;
-    char text[HR_ADDRESS_TEXT_BYTES];
-    if (listen->host[0] == '\0') {
+    if (daemon->config->listen.http.host[0] == '\0') {
         return true;
     }
-    (void)hr_address_text(listen, text);
-    hr_problem_where(problem, "listen.http %s", text);
-    if (uv_ip4_addr(listen->host, listen->port, (struct sockaddr_in *)&address) != 0 &&
-        uv_ip6_addr(listen->host, listen->port, (struct sockaddr_in6 *)&address) != 0) {
-        hr_problem_what(problem, "expected a numeric address for http");
+    if (!hr_preflight_http(daemon->config, &address, problem)) {
         return false;
     }
     const struct hr_http_server_options options = {.pages = {find_page, daemon},
@@ -383,10 +405,7 @@ static void announce(struct daemon *daemon)
         http.port = hr_http_server_port(daemon->control.http);
         (void)hr_address_text(&http, http_text);
     }
-    const char *doubt = hr_node_config_doubt(daemon->config);
-    if (doubt != NULL) {
-        hr_control_log(&daemon->control, HR_LOG_WARN, "config", HR_LOG_FIELDS(hr_log_text("doubt", hr_span_of(doubt))));
-    }
+    log_doubt(daemon, hr_node_config_doubt(daemon->config));
     uint64_t restored = 0;
     for (uint32_t i = 0; i < daemon->thread_count; i++) {
         restored += hr_shard_counts(hr_core_shard(daemon->threads[i].memory.core)).restored;
@@ -474,6 +493,7 @@ static void close_all(struct daemon *daemon)
     }
     hr_worker_pool_free(daemon->pool);
     hr_catalog_free(daemon->control.catalog);
+    hr_refused_free(daemon->control.refused);
     free(daemon->control.page);
     if (daemon->data.is_temporary) {
         hr_data_folder_remove(&daemon->data);
@@ -513,6 +533,7 @@ static struct daemon *new_daemon(const struct hr_daemon_options *options)
     daemon->config = options->config;
     daemon->is_dev = options->is_dev;
     daemon->thread_count = hr_core_worker_count(options->config);
+    daemon->notify_socket = getenv("NOTIFY_SOCKET");
     daemon->log_fd.fd = STDERR_FILENO;
     daemon->log =
         (struct hr_log){options->config->log_format, options->config->log_level_min, hr_log_fd_sink, &daemon->log_fd};

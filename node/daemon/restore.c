@@ -40,6 +40,7 @@ static enum hr_err visit_limit(void *user, const struct hr_record *record)
         return HR_OK;
     }
     if (!hr_catalog_restore(catalog, change.version.time, change.name, change.json, &problem)) {
+        hr_refused_add(&restore->control->refused, change.name, change.version.time, &problem);
         hr_control_log(restore->control, HR_LOG_ERROR, "limit_left_out",
                        HR_LOG_FIELDS(hr_log_text("what", hr_span_of(problem.what)),
                                      hr_log_text("where", hr_span_of(problem.where))));

@@ -1,4 +1,6 @@
 """`headroom config check`: which kind of file it is, and the files that a node file names."""
+import os
+
 import cli
 
 LIMITS = "limits:\n  - {name: a, algorithm: gcra, rate: 1/s}\n"
@@ -53,6 +55,7 @@ class Config(cli.Case):
         self.assertIn(f',"limits":3,"notes":["{note}"]}}', self.prints("config", "check", "--json", path))
 
     def test_what_is_hardly_meant_is_noted(self):
+        os.chmod(os.path.join(self.folder, self.write("s", "s" * 32)), 0o600)
         path = self.write("n.yaml", NODE + 'listen: {gossip: "tcp://0.0.0.0:7401"}\ncluster: {secret_file: s}\n')
         note = "nodes on other machines cannot reach this one at 0.0.0.0 or ::; give its addresses in advertise"
         self.assertEqual(self.prints("config", "check", path),

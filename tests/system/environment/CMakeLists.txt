@@ -1,0 +1,13 @@
+# Real nodes against their surroundings: the host, connections, DNS and tzdata. Each script is one test.
+foreach(subject IN ITEMS host connections names zones)
+  add_test(NAME environment/${subject}
+           COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/test_${subject}.py" "${PROJECT_BINARY_DIR}")
+  set_tests_properties(environment/${subject} PROPERTIES LABELS region TIMEOUT 300 SKIP_RETURN_CODE 77
+                       ENVIRONMENT "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/../region")
+endforeach()
+set_tests_properties(environment/zones PROPERTIES FIXTURES_REQUIRED released)
+
+foreach(scenario IN ITEMS aborted-connections changed-addresses failing-dns)
+  add_test(NAME environment/${scenario} COMMAND headroom-chaos run ${scenario})
+  set_tests_properties(environment/${scenario} PROPERTIES LABELS long TIMEOUT 300 SKIP_REGULAR_EXPRESSION "needs root")
+endforeach()

@@ -1,0 +1,109 @@
+"""A node and its host: files that `config check` must refuse, processors, and the service manager."""
+import os
+import socket
+import subprocess
+import urllib.request
+
+import case
+import cluster
+import fixtures
+
+
+def global_limits(count):
+    return case.limits_file(*(f"name: g{i}, key: [k{i}], algorithm: gcra, rate: 9/s, scope: global"
+                              for i in range(count)))
+
+
+def run(program, *arguments):
+    return subprocess.run([os.path.join(case.OPTIONS.build, program), *arguments], capture_output=True, text=True,
+                          timeout=cluster.START_S_MAX, check=False)
+
+
+class Host(case.Case):
+    def setUp(self):
+        super().setUp()
+        self.node = self.region(fixtures.QUOTA, size=1).nodes[0]
+
+    def assert_refused(self, reason):
+        for command in (["headroom", "config", "check"], ["headroomd", "--config"]):
+            result = run(*command, self.node.file)
+            self.assertIn(reason, result.stderr)
+            self.assertEqual(result.returncode, 2)
+
+    def assert_noted(self, note):
+        result = run("headroom", "config", "check", self.node.file)
+        self.assertIn(f"note: {note}", result.stdout)
+        self.assertEqual(result.returncode, 0)
+
+    def test_a_secret_that_others_can_read_is_refused(self):
+        os.chmod(self.node.cluster.secret_file, 0o644)
+        self.assert_refused(self.node.cluster.secret_file)
+
+    def test_a_secret_that_is_elsewhere_is_noted(self):
+        os.remove(self.node.cluster.secret_file)
+        self.assert_noted("cluster.secret_file cannot be read here")
+
+    def test_a_name_for_http_is_refused(self):
+        fixtures.edit(self.node, "listen: {", 'listen: {http: "localhost:7402", ')
+        self.assert_refused("expected a numeric address for http")
+
+    def test_any_port_is_refused_in_a_cluster(self):
+        fixtures.edit(self.node, f":{self.node.rpc_port}", ":0")
+        self.assert_refused("needs ports of its own")
+
+    def test_an_ed25519_key_is_refused(self):
+        fixtures.use_tls(self.node, key="ed25519")
+        self.assert_refused("Ed25519 is not supported")
+
+    def test_the_key_of_another_certificate_is_refused(self):
+        fixtures.use_tls(self.node)
+        fixtures.edit(self.node, "n1.key", "ca.key")
+        self.assert_refused("the key does not match the certificate")
+
+    def test_a_certificate_for_servers_only_is_refused(self):
+        fixtures.use_tls(self.node, usage="serverAuth")
+        self.assert_refused("both serverAuth and clientAuth")
+
+    def test_a_certificate_of_another_ca_is_noted(self):
+        fixtures.use_tls(self.node)
+        fixtures.certify(self.node.cluster.folder, "n1", ca="other")
+        self.assert_noted("cluster.tls.certificate is not signed by cluster.tls.ca")
+
+    def test_too_many_global_limits_are_refused(self):
+        fixtures.edit(self.node, "storage:", "regions: {eu: {}, us: {}}\nstorage:")
+        self.node.cluster.set_limits(global_limits(600))
+        self.assert_refused("600 strict global limits")
+        self.node.cluster.set_limits(global_limits(512))
+        with self.assertRaisesRegex(cluster.rpc.Refused, "513 strict global limits"):
+            self.node.start().ask("limits.put", name="more", algorithm="gcra", rate="9/s", scope="global")
+
+    def test_automatic_workers_follow_the_affinity(self):
+        allowed = os.sched_getaffinity(0)
+        self.addCleanup(os.sched_setaffinity, 0, allowed)
+        os.sched_setaffinity(0, {min(allowed)})
+        self.node.write(workers="auto")
+        self.assertEqual(self.node.start().ask("status")["shards"], 1)
+
+    def test_the_service_manager_is_told_when_the_node_is_ready(self):
+        self.node.write(http=True)
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        for address in (f"{self.folder}/notify", f"@{self.folder}"):
+            with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+                manager.bind(address.replace("@", "\0"))
+                manager.settimeout(cluster.START_S_MAX)
+                fixtures.start_with(self.node, NOTIFY_SOCKET=address)
+                self.assertEqual(manager.recv(64), b"READY=1")
+            with opener.open(f"http://{self.node.host}:{self.node.http_port}/readyz") as page:
+                self.assertEqual(page.status, 200)
+            self.node.stop()
+
+    def test_a_limit_that_is_put_keeps_every_character(self):
+        self.node.start()
+        for character in "\u2028\u2029\x7f\x80\x85\x9f\xa0\u07ff\ufeff\ufffe\uffff\U0001f600\U00012028":
+            when = {"path": f"a {character} b"}
+            self.assertEqual(self.node.ask("limits.put", name="t", algorithm="gcra", rate="1/s", when=when)["when"],
+                             when)
+
+
+if __name__ == "__main__":
+    case.main()
