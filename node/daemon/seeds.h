@@ -10,6 +10,7 @@
 
 struct hr_seeds {
     uint32_t count;
+    bool has_unresolved; /* a name has had no address yet */
     char urls[HR_SWIM_SEEDS_MAX][HR_MEMBER_ADDRESS_BYTES_MAX + 1];
     hr_ns next_poll; /* as uptime */
 };
