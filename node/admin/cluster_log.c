@@ -1,5 +1,8 @@
 #include "node/admin/cluster_log.h"
 
+#include "gossip/protocol_level.h"
+#include "region/global/loose/exchange.h"
+
 static enum hr_log_level level_of(enum hr_swim_event_kind kind)
 {
     switch (kind) {
@@ -126,6 +129,22 @@ static void say_clock(struct hr_cluster_log *said, const struct hr_ownership *te
     said->clock_quiet_until = now.steady + HR_CLUSTER_LOG_NS;
 }
 
+/* A limits file is read before any member is known, so a loose cap in it cannot be refused at start. */
+static void say_loose_unsupported(struct hr_cluster_log *said, const struct hr_core *core, const struct hr_log *log,
+                                  struct hr_now now)
+{
+    const struct hr_member *old = hr_member_below_level(hr_core_members(core), 1);
+    if (old == NULL || now.steady < said->loose_quiet_until || !hr_loose_has_limits(hr_core_loose(core))) {
+        return;
+    }
+    const struct hr_span what =
+        HR_SPAN("this member does not support cap: loose, so its region shares no usage; upgrade it");
+    hr_log_write(log, &(struct hr_log_event){
+                          now.wall, HR_LOG_ERROR, "loose_unsupported",
+                          HR_LOG_FIELDS(hr_log_text("member", hr_span_of(old->name)), hr_log_text("what", what))});
+    said->loose_quiet_until = now.steady + HR_CLUSTER_LOG_NS;
+}
+
 enum hr_cluster_word hr_cluster_log_turn(struct hr_cluster_log *said, struct hr_core *core, const struct hr_log *log,
                                          struct hr_now now, uint64_t *ret_life)
 {
@@ -150,6 +169,7 @@ enum hr_cluster_word hr_cluster_log_turn(struct hr_cluster_log *said, struct hr_
         say_stranger(said, swim, log, now);
         say_unanswered(said, swim, log, now);
         say_clock(said, hr_core_ownership(core), log, now);
+        say_loose_unsupported(said, core, log, now);
     }
     return word;
 }

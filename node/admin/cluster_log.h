@@ -22,7 +22,7 @@ struct hr_cluster_log {
     uint64_t said[HR_REFUSALS]; /* as often as each reason had occurred when it was said last */
     hr_ns quiet_until[HR_REFUSALS];
     uint64_t strangers; /* as often as one had been refused */
-    hr_ns strangers_quiet_until, unanswered_quiet_until, clock_quiet_until, look_at;
+    hr_ns strangers_quiet_until, unanswered_quiet_until, clock_quiet_until, loose_quiet_until, look_at;
 };
 
 enum hr_cluster_word {

@@ -168,6 +168,9 @@ static void fill_limit(const struct fixture_limit *from, struct part_of_set *par
                                .rule = from->rule,
                                .mode = from->mode,
                                .on_full = from->on_full,
+                               .scope = from->scope,
+                               .cap = from->cap,
+                               .on_partition = from->on_partition,
                                .durability = from->durability};
     const char *rest = part->key;
     struct hr_span word;

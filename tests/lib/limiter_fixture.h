@@ -29,6 +29,9 @@ struct fixture_limit {
     enum hr_mode mode;
     enum hr_durability durability;
     enum hr_on_full on_full;
+    enum hr_scope scope;
+    enum hr_cap_mode cap;
+    enum hr_on_partition on_partition;
 };
 
 struct fixture {

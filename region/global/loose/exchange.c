@@ -34,7 +34,7 @@ struct partition {
 struct hr_loose {
     struct hr_loose_config config;
     struct hr_loose_status counts;
-    bool is_wanted, is_active, is_suspended;
+    bool has_limits, is_wanted, is_active, is_suspended;
     bool is_healed, has_backlog, has_scans;
     hr_ns started_at, tick_at, step_at;
     hr_ns drained_at; /* all reports that were due then have been sent */
@@ -361,13 +361,19 @@ void hr_loose_tick(struct hr_loose *loose, uint32_t removed, struct hr_now now)
 
 void hr_loose_load(struct hr_loose *loose, const struct hr_limit_set *set)
 {
+    loose->has_limits = false;
     for (uint32_t i = 0; i < set->limit_count; i++) {
-        if (hr_limit_is_loose(&set->limits[i])) {
-            loose->is_wanted = true;
-            want_all_scanned(loose); /* for the counters of limits that have just become loose */
-            return;
-        }
+        loose->has_limits |= hr_limit_is_loose(&set->limits[i]);
     }
+    if (loose->has_limits) {
+        loose->is_wanted = true;
+        want_all_scanned(loose); /* for the counters of limits that have just become loose */
+    }
+}
+
+bool hr_loose_has_limits(const struct hr_loose *loose)
+{
+    return loose != NULL && loose->has_limits;
 }
 
 void hr_loose_members_changed(struct hr_loose *loose)

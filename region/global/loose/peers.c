@@ -173,7 +173,7 @@ static void update_region(struct hr_loose_peers *peers, uint32_t number, hr_ns n
     struct hr_loose_region *region = &peers->regions[number];
     update_routes(peers, number);
     if (region->has_owners) {
-        region->owners_until = now + HR_LOOSE_OWNERLESS_NS;
+        region->owners_until = hr_max(region->owners_until, now + HR_LOOSE_OWNERLESS_NS - HR_LOOSE_SILENCE_NS);
     }
     if (number == peers->config.self || (now < region->contact_until && now < region->owners_until)) {
         peers->in_contact |= (uint8_t)(1U << number);

@@ -1,0 +1,175 @@
+/* Contact, routes and sides, from scripted heartbeats; and acknowledgements. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "gossip/protocol_level.h"
+#include "region/global/loose/in_flight.h"
+#include "region/global/loose/peers.h"
+#include "tests/lib/limiter_fixture.h"
+
+enum { AP, EU, US };
+enum { SELF, EU_1, EU_2, US_1, MEMBERS };
+
+static struct hr_loose_peers peers;
+static struct hr_member all[MEMBERS];
+static struct hr_members members;
+static hr_ns now;
+static struct {
+    bool is_mute, is_deaf, disagrees;
+    struct hr_loose_head head;
+    uint8_t map[HR_PARTITIONS];
+} nodes[MEMBERS];
+
+static void claim_all(uint32_t member)
+{
+    memset(nodes[member].map, 1, HR_PARTITIONS);
+    nodes[member].head.map_version++;
+}
+
+static void run_ms(int ms)
+{
+    for (; ms > 0; ms -= 100) {
+        now += MS(100);
+        for (uint32_t member = EU_1; member < MEMBERS; member++) {
+            struct hr_loose_head *head = &nodes[member].head;
+            head->number++;
+            head->sent_at = now - MS(40);
+            head->echo = nodes[member].is_deaf ? head->echo : now - MS(80);
+            head->side = peers.side_hash + nodes[member].disagrees;
+            head->map = nodes[member].map;
+            if (!nodes[member].is_mute) {
+                (void)hr_loose_peers_hear(&peers, member, head, now);
+            }
+        }
+        hr_loose_peers_tick(&peers, 0, now);
+    }
+}
+
+static void start(void)
+{
+    static const char regions[MEMBERS][3] = {"ap", "eu", "eu", "us"};
+    memset(&peers, 0, sizeof(peers));
+    memset(nodes, 0, sizeof(nodes));
+    for (uint32_t i = 0; i < MEMBERS; i++) {
+        all[i] = (struct hr_member){.id = 100 * (i + UINT64_C(1)), .incarnation = hr_first_incarnation(1, 1)};
+        memcpy(all[i].region, regions[i], sizeof(regions[i]));
+    }
+    members = (struct hr_members){.all = all, .count = MEMBERS, .view = 1};
+    now = SECONDS(1000);
+    peers.members = &members;
+    peers.config = (struct hr_cap_regions){3, AP, {HR_SPAN("ap"), HR_SPAN("eu"), HR_SPAN("us")}, {1, 2, 4}};
+    hr_loose_peers_sync(&peers);
+    hr_loose_peers_start(&peers, now);
+    claim_all(EU_1);
+    claim_all(US_1);
+    run_ms(500);
+    assert_int_equal(peers.side.weight, 7);
+    assert_int_equal(peers.resync[9], 1 << EU | 1 << US);
+    peers.resync[9] = 0;
+}
+
+static void two_seconds_without_two_way_contact_are_a_partition(void **state)
+{
+    (void)state;
+    for (int is_deaf = 0; is_deaf < 2; is_deaf++) {
+        start();
+        nodes[US_1].is_deaf = is_deaf;
+        nodes[US_1].is_mute = !is_deaf;
+        run_ms(1800);
+        assert_int_equal(peers.side.silent_weight, 0);
+        run_ms(400);
+        assert_int_equal(peers.side.weight, 3);
+        assert_int_equal(peers.side.silent_weight, 4);
+        hr_loose_peers_tick(&peers, 1 << US, now);
+        assert_int_equal(peers.side.silent_weight, 0); /* declared lost */
+        nodes[US_1].is_deaf = nodes[US_1].is_mute = false;
+        run_ms(200);
+        assert_int_equal(peers.side.weight, 7);
+        assert_int_equal(peers.resync[9], 0);
+    }
+}
+
+static void regions_that_disagree_count_alone(void **state)
+{
+    (void)state;
+    start();
+    nodes[EU_2].disagrees = true;
+    run_ms(200);
+    assert_int_equal(peers.side.weight, 7);
+    nodes[EU_1].disagrees = true;
+    run_ms(200);
+    assert_int_equal(peers.side.weight, 1);
+}
+
+static void a_failover_is_no_partition_but_a_missing_owner_becomes_one(void **state)
+{
+    (void)state;
+    start();
+    nodes[EU_1].is_mute = true;
+    run_ms(4500);
+    assert_int_equal(peers.side.silent_weight, 0);
+    run_ms(700);
+    assert_int_equal(peers.side.silent_weight, 2);
+    claim_all(EU_2);
+    run_ms(200);
+    assert_int_equal(peers.side.silent_weight, 0);
+    assert_int_equal(peers.regions[EU].routes[9].member, EU_2);
+    assert_int_equal(peers.resync[9], 1 << EU);
+}
+
+static void a_restarted_owner_gets_a_resync_and_an_old_node_nothing(void **state)
+{
+    (void)state;
+    start();
+    all[US_1].incarnation = hr_first_incarnation(2, 1);
+    all[EU_2].incarnation = hr_first_incarnation(2, 0);
+    nodes[EU_2].is_mute = true;
+    members.view++;
+    hr_loose_peers_sync(&peers);
+    run_ms(100);
+    assert_int_equal(peers.resync[9], 1 << US);
+    assert_int_equal(peers.all[EU_2].id, 0);
+}
+
+static void rejected_and_unanswered_reports_are_due_again(void **state)
+{
+    (void)state;
+    static struct hr_in_flight flight;
+    static struct fixture fixture;
+    fixture_open(&fixture, (struct hr_limiter_sizes){.counters_max = 8, .limits_max = 1, .regions = {.count = 2}});
+    struct hr_usage_pool *pool = hr_usage_pool_of(fixture.limiter);
+    flight.limiters = &fixture.limiter;
+    for (uint64_t i = 0; i < 4; i++) {
+        if (i < 2) {
+            assert_int_equal(hr_in_flight_begin(&flight, 100 + i, MS(500)), i + 1);
+        }
+        hr_in_flight_add(
+            &flight, (struct hr_usage_receipt){.index = hr_usage_insert(pool, (struct hr_id128){i, i}), .region = 1});
+    }
+    struct hr_le_reader rejected = hr_le_reader_of(HR_SPAN("\x01"));
+    hr_in_flight_acknowledge(&flight, 101, 1, &rejected); /* not its message */
+    hr_in_flight_acknowledge(&flight, 101, 2, &rejected);
+    hr_in_flight_expire(&flight, MS(499));
+    assert_int_equal(hr_usage_next_urgent(pool), 3);
+    assert_int_equal(hr_usage_next_urgent(pool), 0);
+    hr_in_flight_expire(&flight, MS(500));
+    assert_int_equal(hr_usage_next_urgent(pool), 1);
+    assert_int_equal(flight.used, 0);
+    fixture_close(&fixture);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(two_seconds_without_two_way_contact_are_a_partition),
+        cmocka_unit_test(regions_that_disagree_count_alone),
+        cmocka_unit_test(a_failover_is_no_partition_but_a_missing_owner_becomes_one),
+        cmocka_unit_test(a_restarted_owner_gets_a_resync_and_an_old_node_nothing),
+        cmocka_unit_test(rejected_and_unanswered_reports_are_due_again),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
