@@ -73,6 +73,7 @@ static struct hr_cell *open_cell(struct hr_limiter *limiter, const struct hr_ver
 static void book(struct hr_limiter *limiter, const struct hr_version *version, struct hr_cell *cell, uint64_t units,
                  const struct hr_context *context)
 {
+    hr_usage_note_take(cell, version, units, context);
     (void)hr_state_book(&cell->state, &version->rule, units, context);
     if (cell->reserve == 0 && hr_limiter_durability(limiter, version) == HR_RESERVED) {
         hr_room_add_reserve(limiter, cell);
@@ -107,6 +108,7 @@ enum hr_err hr_limiter_book_charge(struct hr_limiter *limiter, struct hr_counter
     }
     if (hr_state_is_untouched(&receipt->state, rule, &context) || hr_defect(CHARGE_TWICE)) {
         book(limiter, version, cell, charge.units, &context);
+        hr_usage_note_take(receipt, version, 0, &context); /* so that a loose cap reports none of its units */
         (void)hr_state_book(&receipt->state, rule, charge.units > rule->capacity ? charge.units : rule->capacity,
                             &context);
         hr_limiter_note_change(limiter, receipt, version);

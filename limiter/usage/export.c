@@ -119,6 +119,18 @@ void hr_usage_settle(struct hr_usage_pool *pool, struct hr_usage_receipt receipt
     }
 }
 
+/* Of the regions that want a resync, those to which this counter's would tell something. */
+static uint8_t regions_to_resync(const struct hr_usage_counter *counter, uint8_t wanted)
+{
+    uint32_t active = 0;
+    for (uint32_t region = 0; region < counter->pool->regions.count; region++) {
+        struct hr_usage_totals totals = hr_usage_totals(counter->record, region);
+        active |= totals.spent + totals.refunded > 0 ? 1U << region : 0;
+    }
+    bool concerns_all = counter->kind == HR_USAGE_SLOTS || (active >> counter->pool->regions.self & 1) != 0;
+    return (uint8_t)(concerns_all ? wanted : wanted & active);
+}
+
 static void scan_counter(struct hr_limiter *limiter, struct hr_usage_counter *counter, struct hr_usage_scan scan)
 {
     struct hr_usage *record = counter->record;
@@ -127,8 +139,9 @@ static void scan_counter(struct hr_limiter *limiter, struct hr_usage_counter *co
         hr_limiter_note_imported(limiter, counter->cell, counter->version);
     }
     counter->pool->has_presumed |= record->presumed > 0;
-    record->unsent |= scan.resync;
-    record->wants_resync |= scan.resync != 0;
+    uint8_t resync = regions_to_resync(counter, scan.resync);
+    record->unsent |= resync;
+    record->wants_resync |= resync != 0;
     if (record->unsent != 0 || counter->kind == HR_USAGE_SLOTS) {
         record->failures = 0;
         hr_usage_mark(counter->pool, counter->index, true);

@@ -4,3 +4,11 @@ add_test(NAME caps/phases
          COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/phases.py" "$<TARGET_FILE_DIR:headroomd>"
                  --short)
 set_tests_properties(caps/phases PROPERTIES LABELS region TIMEOUT 300 PROCESSORS 2)
+
+add_test(NAME caps/loose
+         COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_loose.py" "$<TARGET_FILE_DIR:headroomd>")
+set_tests_properties(caps/loose PROPERTIES LABELS region TIMEOUT 600)
+add_test(NAME caps/loose_accuracy
+         COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/loose_accuracy.py"
+                 "$<TARGET_FILE_DIR:headroomd>")
+set_tests_properties(caps/loose_accuracy PROPERTIES LABELS long TIMEOUT 1200 PROCESSORS 2)

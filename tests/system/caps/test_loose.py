@@ -126,7 +126,7 @@ class Loose(case.Case):
     def test_config_check_suggests_loose_for_a_keyed_strict_cap(self):
         file = pathlib.Path(self.world.folder, "suggest.yaml")
         for one, is_suggested in ((limit("gcra", cap="strict"), True), (limit("gcra"), False),
-                                  (limit("gcra", cap="strict", key=[]), False)):
+                                  ({"name": "all", **RULES["gcra"], "scope": "global"}, False)):
             file.write_text(f"limits: {[one]}\n", encoding="utf-8")
             self.assertEqual("consider cap: loose" in self.world.headroom("config", "check", str(file)), is_suggested)
 
