@@ -65,6 +65,8 @@ static bool read_record(const struct hr_counter_snapshot *snapshot, const struct
     while (!in.failed && in.used < in.bytes) {
         uint32_t tag = hr_le_read_u32(&in);
         struct hr_usage_totals totals = hr_usage_read_totals(&in);
+        in.failed |=
+            totals.generation != 0 && hr_usage_kind_of((enum hr_algorithm)snapshot->algorithm) != HR_USAGE_DECAYING;
         for (uint32_t region = 0; region < regions->count; region++) {
             if (regions->tags[region] == tag) {
                 hr_usage_set_totals(record, region, totals);
