@@ -34,6 +34,10 @@ headroom_tests(node USES hr_command)
 headroom_tests(chaos USES hr_chaos)
 headroom_tests(bench USES bench_codec)
 
+# The slowest start first, so that a parallel run does not end on one of them.
+set_tests_properties(unit/region/ownership/ownership unit/region/routing/router unit/node/core/caps unit/node/core/core
+                     unit/node/core/worker_pool PROPERTIES COST 100)
+
 # The golden vectors once more, from an encoder that shares nothing with rpc/.
 find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
 add_test(NAME golden/rpc
@@ -50,6 +54,7 @@ add_subdirectory(integration)
 add_subdirectory(interop)
 add_subdirectory(model)
 add_subdirectory(system/region)
+add_subdirectory(system/upgrade)
 add_subdirectory(system/workers)
 
 # The rules on the source itself. A sanitizer's own calls hide in the symbols, so purity is held in plain builds only.
