@@ -1,4 +1,4 @@
-# Clients of others against a node, each in its own tool chain; those that are not there are skipped.
+# Clients of others against a node, each in its own tool chain; those that are not there are skipped, except in CI.
 add_test(NAME interop/clients COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/run.sh" "${PROJECT_BINARY_DIR}")
 set_tests_properties(interop/clients PROPERTIES LABELS interop TIMEOUT 600 PROCESSORS 1 SKIP_RETURN_CODE 77)
 

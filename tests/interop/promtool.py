@@ -3,7 +3,7 @@
     python3 promtool.py BUILD
 
 promtool is the one in PATH, or that of Debian's package, which is unpacked into BUILD/promtool and not installed: its
-service has no business on this machine. Where it cannot be had this says so and exits with 77."""
+service has no business on this machine. Where it cannot be had this says so and exits with 77, in CI with 1."""
 import os
 import pathlib
 import re
@@ -26,7 +26,7 @@ LIMITS = """limits:
 
 def skip(why):
     print(f"skipped: {why}")
-    sys.exit(77)
+    sys.exit(1 if os.environ.get("CI") else 77)
 
 
 def fetch(folder):

@@ -5,9 +5,9 @@
 #
 #   interop: NAME ok | skipped: REASON | FAILED
 #
-# A tool chain that is not there, or packages that cannot be had, are a reason to skip; anything else is a failure.
+# A tool chain that is not there, or packages that cannot be had, are a reason to skip, unless CI is set.
 # What is installed or built lies in a temporary folder; packages come by way of their managers' own caches.
-# HEADROOM_INTEROP_INSTALL=1 lets root install Debian's neovim. Exit: 0, 1 if one failed, 77 if none ran.
+# Exit: 0, 1 if one failed, 77 if none ran.
 set -eu
 here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd)
 build=$(CDPATH='' cd -- "${1:?usage: run.sh BUILD}" && pwd)
@@ -54,7 +54,15 @@ stop_node() {
     fi
 }
 
-skip() { echo "interop: $1 skipped: $2"; }
+skip() {
+    if [ -z "${CI:-}" ]; then
+        echo "interop: $1 skipped: $2"
+        return
+    fi
+    echo "interop: $1 FAILED: $2"
+    cat "$folder/quietly.log" 2>/dev/null || true
+    failed=1
+}
 
 fail() {
     echo "interop: $1 FAILED"
@@ -121,9 +129,9 @@ run_spec() {
 
 run_pynvim() {
     has pynvim python3 || return 0
-    if ! quietly 60 python3 -m venv "$folder/venv"; then
+    if ! quietly 120 python3 -m venv "$folder/venv"; then
         skip pynvim "python3 makes no venv"
-    elif ! quietly 60 "$folder/venv/bin/pip" install --quiet --disable-pip-version-check --retries 0 --timeout 15 \
+    elif ! quietly 120 "$folder/venv/bin/pip" install --quiet --disable-pip-version-check --require-hashes \
         -r "$here/pynvim.txt"; then
         skip pynvim "its packages cannot be had"
     else
@@ -135,9 +143,9 @@ run_pynvim() {
 run_go() {
     has go go || return 0
     cp -R "$here/go" "$folder/go"
-    if ! (cd "$folder/go" && GOTOOLCHAIN=local quietly 45 go mod download); then
+    if ! (cd "$folder/go" && GOTOOLCHAIN=local quietly 120 go mod download); then
         skip go "its module cannot be had"
-    elif built go 150 env GOTOOLCHAIN=local go build -o client .; then
+    elif built go 300 env GOTOOLCHAIN=local go build -o client .; then
         client go "$folder/go/client" 127.0.0.1 "$port"
     fi
 }
@@ -145,7 +153,7 @@ run_go() {
 run_npm() {
     has npm npm && has npm node || return 0
     cp -R "$here/npm" "$folder/npm"
-    if ! (cd "$folder/npm" && quietly 45 npm ci --ignore-scripts --no-audit --no-fund --fetch-retries=0); then
+    if ! (cd "$folder/npm" && quietly 120 npm ci --ignore-scripts --no-audit --no-fund); then
         skip npm "its packages cannot be had"
     else
         client npm node "$folder/npm/client.js" 127.0.0.1 "$port"
@@ -155,22 +163,14 @@ run_npm() {
 run_rust() {
     has rust cargo || return 0
     cp -R "$here/rust" "$folder/rust"
-    if ! (cd "$folder/rust" && CARGO_NET_RETRY=0 CARGO_HTTP_TIMEOUT=15 quietly 45 cargo fetch); then
+    if ! (cd "$folder/rust" && quietly 120 cargo fetch --locked); then
         skip rust "its crates cannot be had"
-    elif built rust 150 cargo build --offline --target-dir "$folder/rust/target"; then
+    elif built rust 300 cargo build --frozen --target-dir "$folder/rust/target"; then
         client rust "$folder/rust/target/debug/interop" 127.0.0.1 "$port"
     fi
 }
 
-install_neovim() {
-    if [ "${HEADROOM_INTEROP_INSTALL:-0}" != 1 ] || [ "$(id -u)" -ne 0 ] || command -v nvim >/dev/null; then
-        return 0
-    fi
-    DEBIAN_FRONTEND=noninteractive quietly 100 apt-get install --yes --no-install-recommends neovim || true
-}
-
 run_neovim() {
-    install_neovim
     has neovim nvim || return 0
     client neovim env HOST=127.0.0.1 PORT="$port" XDG_CONFIG_HOME="$folder" XDG_DATA_HOME="$folder" \
         XDG_STATE_HOME="$folder" XDG_CACHE_HOME="$folder" \
