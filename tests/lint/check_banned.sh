@@ -21,7 +21,8 @@ machine='(^|[^A-Za-z0-9_.}-])/(ho''me|ro''ot|wo''rk|Us''ers)(/|$)'
 
 # find_files TEST...: the project's files that pass find's tests; not seeds of fuzzers, nor what was built.
 find_files() {
-    find . \( -name .git -o -name corpus -o -type d -exec test -e '{}/CMakeCache.txt' \; \) -prune \
+    find . \( -name .git -o -path ./build -o -name '.*_cache' -o -name corpus \
+        -o -type d -exec test -e '{}/CMakeCache.txt' \; \) -prune \
         -o -type f \( "$@" \) -print | sed 's|^\./||' | sort
 }
 
@@ -75,7 +76,7 @@ find_violations() {
         check_c_file "$file"
     done
     find_files -name '*.[ch]' -o -name '*.sh' -o -name '*.awk' -o -name '*.py' -o -name '*.cmake' \
-        -o -name CMakeLists.txt -o -path ./.ci/run |
+        -o -name CMakeLists.txt -o -path './.ci/*' |
         grep_files 'over 120 columns' -E '^.{121}'
     find_files -name '*' | grep_files 'a note of unfinished work' -wE "$unfinished"
     find_files -name '*' | grep_files 'a path of one machine' -E "$machine"

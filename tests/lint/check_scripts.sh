@@ -1,0 +1,24 @@
+#!/bin/sh
+# check_scripts.sh: shellcheck on shell scripts, ruff on Python, and mypy on Python outside tests/. It covers every file
+# that unchecked.txt does not list. ruff and mypy are installed into build/lint-tools, as pinned in requirements.txt.
+set -eu
+cd "$(CDPATH='' cd -- "$(dirname -- "$0")/../.." && pwd)"
+tools=build/lint-tools
+
+files() {
+    git -c safe.directory="$PWD" ls-files --cached --others --exclude-standard "$@" |
+        grep -vxFf tests/lint/unchecked.txt
+}
+
+if ! cmp -s tests/lint/requirements.txt $tools/requirements.txt; then
+    python3 -m venv --clear $tools
+    $tools/bin/pip install --quiet -r tests/lint/requirements.txt
+    cp tests/lint/requirements.txt $tools
+fi
+
+status=0
+files '*.sh' '*.bash' .ci | xargs -r shellcheck --external-sources || status=1
+files '*.py' | xargs -r $tools/bin/ruff check || status=1
+# One at a time: they are separate programs, and two may have the same name.
+files '*.py' ':!tests' | xargs -r -n 1 $tools/bin/mypy --config-file tests/lint/mypy.ini || status=1
+exit $status
