@@ -12,7 +12,7 @@ All take turns in each round, after one that is not counted; numbers are medians
 most. A ratio is the median of the ratios of each round, so that what disturbs a round disturbs both sides; a
 machine's speed changes within seconds, so rounds are short and many.
 
---markdown puts the result between the two marks in FILE (docs/BENCHMARKS.md), whole or not at all.
+--markdown also writes the result to FILE.
 """
 import argparse
 import contextlib
@@ -32,7 +32,6 @@ LONG_S = 1  # of a round for quantiles: a short one would miss what happens only
 MEMORY, ECHO = "headroomd, memory", "libuv echo"
 INCR = "redis, INCR"
 AS_REDIS = f"{MEMORY}, at the rate of {INCR}"
-BEGIN, END = "<!-- side_by_side.py: begin -->\n", "<!-- side_by_side.py: end -->\n"
 
 # (who, least ratio of Headroom's rate to theirs)
 UNPIPELINED = ((ECHO, 0.95), (INCR, 1), ("redis, GCRA by EVALSHA", 1), ("throttlecrab", 1),
@@ -265,12 +264,6 @@ def run_section(section, options):
         yield f"Failed: {error}\n"
 
 
-def put_into(path, text):
-    page = path.read_text()
-    head, rest = page.split(BEGIN)
-    path.write_text(head + BEGIN + "\n" + text + "\n" + END + rest.split(END)[1])
-
-
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("build", type=pathlib.Path, help="a release build, with the targets load and echo_uv")
@@ -279,7 +272,7 @@ def main():
     parser.add_argument("--seconds", type=float, default=0.25, help="of each load in each round")
     parser.add_argument("--keys", type=int, default=1_000_000)
     parser.add_argument("--keys-many", type=int, default=10_000_000, help="where the cost of many keys is measured")
-    parser.add_argument("--markdown", type=pathlib.Path, help="also put the result into this file, between the marks")
+    parser.add_argument("--markdown", type=pathlib.Path, help="also write the result to this file")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # the servers are stopped on the way out
     os.sched_setaffinity(0, {int(CLIENT_CPU)})  # what it does beside a load must not cost the server
@@ -291,7 +284,7 @@ def main():
             texts.append(text)
             print(text, flush=True)
     if options.markdown:
-        put_into(options.markdown, "\n".join(texts))
+        options.markdown.write_text("\n".join(texts))
     note(machine())
 
 
