@@ -56,7 +56,8 @@ static void export_totals(const struct hr_usage_counter *counter, struct hr_usag
     if (hr_defect(USAGE_ECHOED)) {
         report->totals.spent = hr_usage_min(hr_usage_net(counter), HR_COST_MAX);
     }
-    report->period = hr_algorithm_is_bucket(report->rule.algorithm) ? 0 : record->period;
+    report->period =
+        counter->kind == HR_USAGE_PERIODIC || report->rule.algorithm == HR_SLIDING_WINDOW ? record->period : 0;
     report->fresh = record->unreported;
     report->level = hr_usage_min(hr_usage_excess(counter->level, record->presumed), HR_COST_MAX);
     report->own = record->own == UINT32_MAX ? report->level : record->own;
@@ -135,7 +136,7 @@ static void scan_counter(struct hr_limiter *limiter, struct hr_usage_counter *co
 {
     struct hr_usage *record = counter->record;
     if (scan.is_healed && record->presumed > 0) {
-        hr_usage_unpresume(counter, record->presumed);
+        hr_usage_end_presumption(counter);
         hr_limiter_note_imported(limiter, counter->cell, counter->version);
     }
     counter->pool->has_presumed |= record->presumed > 0;

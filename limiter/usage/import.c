@@ -192,8 +192,13 @@ static void import_growth(struct hr_usage_counter *counter, const struct hr_usag
     book_decaying(counter, replace_presumed(counter, fresh, origin), report, origin);
 
     uint64_t late = was_forgotten ? missing(counter, units - fresh, report) : units - fresh;
-    late = hr_usage_min(replace_presumed(counter, late, origin), hr_usage_excess(report->own, fresh));
-    if (origin->is_healing) {
+    bool may_have_expired = report->rule.algorithm == HR_SLIDING_LOG && origin->silence_ns > (hr_ns)report->rule.period;
+    uint64_t undrained = may_have_expired ? 0 : hr_usage_excess(report->own, fresh);
+    if (!hr_algorithm_is_bucket(counter->version->rule.algorithm)) {
+        late = hr_usage_min(late, undrained); /* in a bucket, even drained units have used up refill */
+    }
+    late = hr_usage_min(replace_presumed(counter, late, origin), undrained);
+    if (origin->silence_ns > 0) {
         late = hr_usage_min(late, hr_usage_excess(counter->version->rule.capacity, counter->level));
     }
     book_decaying(counter, late, report, origin);

@@ -28,6 +28,7 @@ struct hr_usage {
     union {
         int64_t period;      /* windows and quotas: the number of the one that the totals, or the last take, are of */
         uint64_t overflow;   /* buckets: refill that was lost to a full bucket, in the unit of arrival times */
+        int64_t presumed_at; /* sliding log: when the first of the presumed units was booked */
         int64_t reported_at; /* concurrency */
     };
     uint64_t presumed;   /* units in the counter that silent regions are presumed to have spent */

@@ -77,7 +77,7 @@ struct hr_usage_origin {
     uint32_t region;
     hr_ns age_ns;      /* its fresh units may be so old */
     hr_ns skew_ns;     /* this node's steady clock is ahead of the sender's by so much */
-    bool is_healing;   /* the region was silent until a moment ago */
+    hr_ns silence_ns;  /* of a partition that has just healed; else 0 */
     bool is_reordered; /* a later message has arrived before it */
 };
 

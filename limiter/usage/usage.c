@@ -39,18 +39,26 @@ static struct hr_usage_totals own_totals(const struct hr_usage_counter *counter,
     return (struct hr_usage_totals){.generation = (uint32_t)(random % HR_USAGE_GENERATION_MAX) + 1};
 }
 
+/* In a sliding window, `own` and `presumed` are of one window. */
+static void enter_window(const struct hr_usage_counter *counter)
+{
+    const struct hr_sliding_window *window = &counter->cell->state.sliding_window;
+    if (counter->version->rule.algorithm == HR_SLIDING_WINDOW && counter->record->period != window->index) {
+        counter->record->period = window->index;
+        counter->record->own = counter->record->unreported;
+    }
+}
+
 static void add_spent(struct hr_usage_counter *counter, uint64_t units)
 {
     struct hr_usage *record = counter->record;
     struct hr_usage_totals totals = own_totals(counter, units);
+    enter_window(counter);
     totals.spent = hr_usage_min(totals.spent + units, HR_COST_MAX);
     hr_usage_set_totals(record, counter->pool->regions.self, totals);
     record->unreported = (uint32_t)hr_usage_min(record->unreported + units, UINT32_MAX);
     record->own = (uint32_t)hr_usage_min(record->own + units, UINT32_MAX);
     record->failures = 0;
-    if (counter->version->rule.algorithm == HR_SLIDING_WINDOW) {
-        record->period = counter->cell->state.sliding_window.index;
-    }
 }
 
 static void enter_period(const struct hr_usage_counter *counter)
@@ -74,11 +82,25 @@ static void collect_overflow(const struct hr_usage_counter *counter)
     *arrival = now;
 }
 
-/* Known usage drains first, presumed usage last. */
+/* Once presumed units of a window or log begin to expire, they cannot be told from real ones, and are left to expire.
+ */
+static bool is_presumed_expiring(const struct hr_usage_counter *counter)
+{
+    const struct hr_rule *rule = &counter->version->rule;
+    if (rule->algorithm == HR_SLIDING_WINDOW) {
+        return counter->record->period != counter->cell->state.sliding_window.index;
+    }
+    return rule->algorithm == HR_SLIDING_LOG &&
+           counter->record->presumed_at <= counter->context->now.steady - (hr_ns)rule->period_ns;
+}
+
+/* A bucket drains known usage first, presumed usage last. */
 static void decay(const struct hr_usage_counter *counter)
 {
     struct hr_usage *record = counter->record;
-    record->presumed = hr_usage_min(record->presumed, counter->level);
+    if (record->presumed > 0) {
+        record->presumed = is_presumed_expiring(counter) ? 0 : hr_usage_min(record->presumed, counter->level);
+    }
     record->own = (uint32_t)hr_usage_min(record->own, counter->level - record->presumed);
     if (counter->level == 0 && hr_algorithm_is_bucket(counter->version->rule.algorithm)) {
         collect_overflow(counter);
@@ -163,7 +185,12 @@ void hr_usage_presume(struct hr_usage_counter *counter, uint64_t units)
     if (counter->pool->side.silent_weight == 0) {
         return;
     }
-    uint64_t level_max = hr_algorithm(counter->version->rule.algorithm)->has_log ? HR_LOG_LIMIT_MAX : HR_COST_MAX;
+    bool is_log = counter->version->rule.algorithm == HR_SLIDING_LOG;
+    if (is_log && counter->record->presumed == 0) {
+        counter->record->presumed_at = counter->context->now.steady;
+    }
+    enter_window(counter);
+    uint64_t level_max = is_log ? HR_LOG_LIMIT_MAX : HR_COST_MAX;
     uint64_t presumed = hr_usage_presumption(counter, hr_usage_excess(hr_usage_net(counter), units), units);
     counter->record->presumed +=
         hr_usage_book(counter, hr_usage_min(presumed, hr_usage_excess(level_max, counter->level)));
@@ -175,6 +202,29 @@ void hr_usage_unpresume(struct hr_usage_counter *counter, uint64_t units)
     units = hr_usage_min(units, counter->record->presumed);
     counter->record->presumed -= units;
     hr_usage_unbook(counter, units);
+}
+
+static uint64_t logged_since(const struct hr_usage_counter *counter, hr_ns since)
+{
+    const struct hr_log_block *blocks = counter->context->logs->blocks;
+    uint64_t units = 0;
+    for (uint32_t at = counter->cell->state.sliding_log.head; at != 0; at = blocks[at].next) {
+        for (int i = blocks[at].first; i < blocks[at].first + blocks[at].count; i++) {
+            units += blocks[at].at_ns[i] >= since ? blocks[at].cost[i] : 0;
+        }
+    }
+    return units;
+}
+
+/* A log gives back its newest entries, real ones too. Those are logged again, so that none expires early. */
+void hr_usage_end_presumption(struct hr_usage_counter *counter)
+{
+    const struct hr_usage *record = counter->record;
+    bool is_log = counter->version->rule.algorithm == HR_SLIDING_LOG;
+    uint64_t real = is_log ? hr_usage_excess(logged_since(counter, record->presumed_at), record->presumed) : 0;
+    hr_usage_unpresume(counter, record->presumed);
+    hr_usage_unbook(counter, real);
+    (void)hr_usage_book(counter, real);
 }
 
 bool hr_usage_is_significant(const struct hr_usage_counter *counter)

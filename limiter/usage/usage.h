@@ -65,6 +65,7 @@ uint64_t hr_usage_presumption(const struct hr_usage_counter *counter, uint64_t f
 /* Books that, for units that were just added to the totals; or gives presumed units back. */
 void hr_usage_presume(struct hr_usage_counter *counter, uint64_t units);
 void hr_usage_unpresume(struct hr_usage_counter *counter, uint64_t units);
+void hr_usage_end_presumption(struct hr_usage_counter *counter); /* all of them, after a partition */
 
 /* Has unreported usage reached remaining / (8 x regions)? */
 bool hr_usage_is_significant(const struct hr_usage_counter *counter);

@@ -161,7 +161,7 @@ struct hr_usage_origin hr_loose_peers_hear(struct hr_loose_peers *peers, uint32_
         .region = peer->region,
         .age_ns = head->span_ns + round_trip_ns,
         .skew_ns = delay_ns - clamp(delay_ns, round_trip_ns),
-        .is_healing = now < region->healing_until,
+        .silence_ns = now < region->healing_until ? region->silence_ns : 0,
         .is_reordered = is_reordered,
     };
 }
@@ -181,6 +181,7 @@ static void update_region(struct hr_loose_peers *peers, uint32_t number, hr_ns n
         peers->side_hash += peers->config.weights[number] > 0 ? tag_of(peers->config.names[number]) : 0;
     } else {
         region->healing_until = now + HR_LOOSE_HEALING_NS;
+        region->silence_ns = now - hr_min(region->contact_until, region->owners_until) + HR_LOOSE_SILENCE_NS;
     }
 }
 

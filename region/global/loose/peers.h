@@ -43,9 +43,9 @@ struct hr_loose_route {
 
 struct hr_loose_region {
     hr_ns contact_until, owners_until; /* it is silent from the earlier one on */
-    hr_ns healing_until;
-    bool is_stale;   /* its routes must be computed again */
-    bool has_owners; /* all routes are up */
+    hr_ns healing_until, silence_ns;   /* of its last silence */
+    bool is_stale;                     /* its routes must be computed again */
+    bool has_owners;                   /* all routes are up */
     struct hr_loose_route routes[HR_PARTITIONS];
 };
 

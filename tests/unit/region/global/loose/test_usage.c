@@ -26,7 +26,8 @@ static struct {
     struct fixture_limit limit;
     struct hr_rng rng;
     uint32_t round, loss_percent;
-    bool is_cut, is_healing; /* A from the others */
+    hr_ns cut_at, silence_ns;
+    bool is_cut; /* A from the others */
     uint32_t sent_count;
     struct sent sent[256]; /* the latest */
 } world;
@@ -88,7 +89,7 @@ static bool deliver(const struct sent *sent)
     hr_loose_write_report(&out, &written, &sent->report);
     struct hr_le_reader in = hr_le_reader_of((struct hr_span){(const char *)bytes, out.used});
     assert_true(hr_loose_read_report(&in, &read, &report) && hr_le_is_at_end(&in));
-    const struct hr_usage_origin origin = {.region = sent->from, .age_ns = MS(100), .is_healing = world.is_healing};
+    const struct hr_usage_origin origin = {.region = sent->from, .age_ns = MS(100), .silence_ns = world.silence_ns};
     return hr_usage_import(world.regions[sent->to].limiter, &report, &origin, world.regions[sent->to].now);
 }
 
@@ -163,6 +164,7 @@ static bool refund(uint32_t r, uint64_t cost)
 static void cut(void)
 {
     world.is_cut = true;
+    world.cut_at = world.regions[A].now.steady;
     pool(A)->side = (struct hr_usage_side){1 << A, 1, 2};
     pool(B)->side = pool(C)->side = (struct hr_usage_side){1 << B | 1 << C, 2, 1};
 }
@@ -170,7 +172,7 @@ static void cut(void)
 static void heal(void)
 {
     world.is_cut = false;
-    world.is_healing = true;
+    world.silence_ns = world.regions[A].now.steady - world.cut_at + 1;
     for (int step = 0; step < 2; step++) {
         for (uint32_t r = 0; r < REGIONS; r++) {
             pool(r)->side = (struct hr_usage_side){7, 3, 0};
@@ -379,6 +381,22 @@ static void healing_replaces_presumed_usage_by_real_usage(void **state)
     }
 }
 
+static void healing_does_not_give_back_presumed_usage_that_has_expired(void **state)
+{
+    (void)state;
+    for (int algorithm = HR_SLIDING_WINDOW; algorithm <= HR_SLIDING_LOG; algorithm++) {
+        start(window((enum hr_algorithm)algorithm, 300, SECONDS(10)));
+        cut();
+        assert_int_equal(offer(200, 35), 525);
+        heal();
+        for (uint32_t r = 0; r < REGIONS; r++) {
+            assert_in_range(fixture_remaining(&world.regions[r], ANN, "l"), 140,
+                            algorithm == HR_SLIDING_LOG ? 205 : 160); /* a log skips the other side's last 5 s */
+        }
+        finish();
+    }
+}
+
 static void a_first_request_passes_in_a_partition_and_its_refund_is_whole(void **state)
 {
     (void)state;
@@ -529,6 +547,7 @@ int main(void)
         cmocka_unit_test(windows_of_a_second_hold_their_rate),
         cmocka_unit_test(each_side_of_a_partition_gets_its_share_of_what_was_left),
         cmocka_unit_test(healing_replaces_presumed_usage_by_real_usage),
+        cmocka_unit_test(healing_does_not_give_back_presumed_usage_that_has_expired),
         cmocka_unit_test(a_first_request_passes_in_a_partition_and_its_refund_is_whole),
         cmocka_unit_test(with_whole_each_side_has_all_and_no_debt_afterwards),
         cmocka_unit_test(a_hand_over_neither_loses_nor_doubles),
