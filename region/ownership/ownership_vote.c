@@ -512,6 +512,7 @@ static struct hr_plan_node plan_node(struct hr_ownership *tenure, uint8_t node, 
     bool is_sought = tenure->current.count == 2 && (peer == NULL || peer->heard_at < 0) &&
                      now - tenure->started_at < HR_OWNERSHIP_SEEKS_NS;
     plan.is_dead = !is_self && !is_sought && now - tenure->supported_at[node] > (hr_defect(EVICTS_EARLY) ? 0 : DEAD_NS);
+    plan.is_silent = !is_self && (peer == NULL || !hr_ownership_is_in_contact(peer, now));
     bool is_steady = is_present(tenure, node, now) && now - tenure->supported_since[node] >= STEADY_NS;
     plan.is_eligible = !plan.is_dead && !plan.is_gone && (is_self || is_steady || owns_any(tenure, node));
     bool has_held = peer != NULL && peer->has_held && peer->version == tenure->current.version &&

@@ -308,16 +308,18 @@ static uint8_t moved(const uint8_t *places, uint8_t node)
 }
 
 /* Those that are gone and that nothing names. But who leaves stays a member where the others would be no majority
- * without it, as some of them are dead: they could agree on nothing any more, not even to take it in again. */
+ * without it, as some of them are silent: they could agree on nothing any more, not even to take it in again. */
 static hr_node_set list_going(const struct hr_plan *plan, const struct hr_partition_map *next)
 {
-    hr_node_set gone = 0, dead = 0;
+    hr_node_set gone = 0, dead = 0, silent = 0;
     for (uint8_t i = 0; i < next->count && i < HR_REGION_NODES_MAX; i++) {
+        silent |= plan->nodes[i].is_silent ? hr_node_bit(i) : 0;
         gone |= plan->nodes[i].is_gone ? hr_node_bit(i) : 0;
         dead |= plan->nodes[i].is_dead ? hr_node_bit(i) : 0;
     }
     hr_node_set going = gone & ~named_by(next, true);
-    return hr_partition_map_is_majority(next, hr_partition_map_all(next) & ~dead, going) ? going : going & dead;
+    return hr_partition_map_is_majority(next, hr_partition_map_all(next) & ~(dead | silent), going) ? going
+                                                                                                    : going & dead;
 }
 
 /* Takes them out; the others close ranks. */
@@ -348,7 +350,7 @@ static bool is_same_node(const struct hr_plan_node *a, const struct hr_plan_node
 {
     return a->candidate.id == b->candidate.id && a->candidate.host == b->candidate.host &&
            a->candidate.weight == b->candidate.weight && a->is_eligible == b->is_eligible && a->is_dead == b->is_dead &&
-           a->is_gone == b->is_gone;
+           a->is_gone == b->is_gone && a->is_silent == b->is_silent;
 }
 
 /* Mostly nothing has changed since the last plan, which was to leave all as it is. */

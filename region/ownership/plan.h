@@ -22,6 +22,7 @@ struct hr_plan_node {
     struct hr_candidate candidate; /* its id, host and weight */
     bool is_eligible;              /* may be given partitions */
     bool is_dead;                  /* a majority has not heard it for longer than a lease lasts: its rights end */
+    bool is_silent;                /* the leader has no contact with it, whether or not it counts as dead yet */
     bool is_gone;                  /* leaves, or has left: it goes when nothing names it any more */
     const uint8_t *held;           /* HR_PARTITION_SET_BYTES: what it says that it holds, under this very charter; or
                                       NULL: it has not said. As relief: of what it has a whole copy */
