@@ -12,7 +12,7 @@ void hr_handover_pump(struct hr_ownership *tenure, struct hr_now now)
 {
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
         struct hr_peer *peer = &tenure->peers[i];
-        peer->is_resting = false;
+        peer->resume_at = 0;
         if (peer->id == 0 || peer->node == HR_NODE_NONE || tenure->self == HR_NODE_NONE) {
             continue;
         }

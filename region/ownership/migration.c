@@ -7,9 +7,9 @@
 #define CHUNK_BYTES (16U << 10)
 #define QUEUE_BYTES_MAX (64U << 10)
 
-/* Sent as fast as they can be, a million counters leave neither node any time for requests. So each byte of a partition
- * that is given earns a rest, of several times what it costs; but all of them together no more than 4 s.
- * Rests are taken once they add up to what a timer can tell. */
+/* Sent at full speed, a million counters leave neither node any time for requests. So each byte earns a pause of
+ * several times its cost, but a partition at most 1 ms, which is 4 s for all. Pauses are taken once they add up to the
+ * timer's resolution. Hand-overs and full copies are paced separately, so that neither starves the other. */
 #define REST_NS_PER_BYTE 150
 #define REST_NS_MAX HR_NS_PER_MS
 
@@ -79,22 +79,28 @@ static bool can_answer(const struct hr_ownership *tenure, const struct hr_peer *
     return peer->has_lease && peer->lineage == tenure->current.lineage && peer->version == tenure->current.version;
 }
 
+static bool must_pause(struct hr_peer *peer, hr_ns until, hr_ns now)
+{
+    bool must = until - now > REST_NS_MAX;
+    if (must && (peer->resume_at == 0 || until < peer->resume_at)) {
+        peer->resume_at = until;
+    }
+    return must;
+}
+
 /* Those to be given go before those to be copied. What is given must be known to the own store, lest a restart took it
  * for its own again. */
 static bool find_departure(struct hr_ownership *tenure, struct hr_peer *peer, hr_ns now)
 {
     struct hr_departure *out = &peer->out;
-    peer->is_resting = !out->has_given && peer->rested_at - now > REST_NS_MAX;
-    bool may_give = !peer->is_resting && tenure->saved_seq >= tenure->charter_seq && can_answer(tenure, peer);
-    if (may_give && !out->has_given && find(tenure, peer, true)) {
-        return true;
+    if (!out->has_given && !must_pause(peer, peer->give_at, now) && tenure->saved_seq >= tenure->charter_seq &&
+        can_answer(tenure, peer)) {
+        out->has_given = !find(tenure, peer, true);
     }
-    out->has_given |= may_give;
-    if (!out->has_copied && find(tenure, peer, false)) {
-        return true;
+    if (!out->is_active && !out->has_copied && !must_pause(peer, peer->copy_at, now)) {
+        out->has_copied = !find(tenure, peer, false);
     }
-    out->has_copied = true;
-    return false;
+    return out->is_active;
 }
 
 void hr_migration_wake(struct hr_peer *peer)
@@ -193,13 +199,12 @@ static void end_departure(struct hr_ownership *tenure, struct hr_peer *peer)
     out->is_active = false;
 }
 
-/* Not for one whose owner has died, for which nobody answers until it has arrived; nor for a copy, without which a
- * crash would forget. */
+/* A partition whose owner has died earns none: nobody answers for it until it has arrived. */
 static void earn_rest(const struct hr_ownership *tenure, struct hr_peer *peer, hr_ns now)
 {
-    bool has_time = peer->out.is_give && hr_ownership_holds(tenure, peer->out.partition);
-    hr_ns rest = has_time ? (hr_ns)peer->out.bytes * REST_NS_PER_BYTE : 0;
-    peer->rested_at = (peer->rested_at > now ? peer->rested_at : now) + (rest < REST_NS_MAX ? rest : REST_NS_MAX);
+    hr_ns *until = peer->out.is_give ? &peer->give_at : &peer->copy_at;
+    hr_ns rest = hr_ownership_holds(tenure, peer->out.partition) ? (hr_ns)peer->out.bytes * REST_NS_PER_BYTE : 0;
+    *until = (*until > now ? *until : now) + (rest < REST_NS_MAX ? rest : REST_NS_MAX);
 }
 
 /* May another partition be begun? Once it is, nothing of it should have to wait for room. */

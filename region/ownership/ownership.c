@@ -88,7 +88,7 @@ void hr_ownership_set_deadline(struct hr_ownership *tenure)
         if (peer->id != 0) {
             hr_ns stream_at = hr_stream_deadline(&peer->stream);
             deadline = peer->pulse_at < deadline ? peer->pulse_at : deadline;
-            deadline = peer->is_resting && peer->rested_at < deadline ? peer->rested_at : deadline;
+            deadline = peer->resume_at != 0 && peer->resume_at < deadline ? peer->resume_at : deadline;
             deadline = stream_at < deadline ? stream_at : deadline;
         }
     }

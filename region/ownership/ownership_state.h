@@ -55,8 +55,8 @@ struct hr_peer {
     bool is_lost;          /* not waited for with copies: it will get whole ones */
     struct hr_stream stream;
     struct hr_departure out;
-    hr_ns rested_at; /* when it has had the rest that given partitions have earned (migration.c) */
-    bool is_resting; /* the next one waits for that */
+    hr_ns give_at, copy_at; /* pacing (migration.c): when the pauses earned by hand-overs and by full copies end */
+    hr_ns resume_at;        /* a transfer waits for that time; 0: none does */
     struct hr_arrival in;
     struct hr_copying {
         size_t offset;   /* in the batch that is being copied */

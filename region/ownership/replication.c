@@ -6,13 +6,14 @@
 
 /* --- sending --- */
 
-/* Images of a partition that is being given are later than a batch that was built before. */
+/* Changes do not wait for the full copy, which is paced: the standby may have a copy from the previous holder that they
+ * keep current. Snapshots of a partition that is being handed over are newer than any batch built before. */
 static bool goes_to(const struct hr_ownership *tenure, const struct hr_peer *peer, uint32_t p)
 {
     const struct hr_departure *out = &peer->out;
     bool is_on_its_way = out->is_active && out->is_give && out->is_begun && out->partition == p;
-    return hr_ownership_holds(tenure, p) && (tenure->parts[p] & hr_ownership_copy_flag(tenure, peer, p)) &&
-           !is_on_its_way && !hr_defect(COPY_DROPPED);
+    return hr_ownership_holds(tenure, p) && hr_ownership_copy_flag(tenure, peer, p) != 0 && !is_on_its_way &&
+           !hr_defect(COPY_DROPPED);
 }
 
 static void flush_copy(struct hr_ownership *tenure, struct hr_peer *peer)

@@ -1,0 +1,140 @@
+/* Copies to standbys, and nodes that leave, in a simulated region. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "limiter/limiter_state.h"
+#include "region/ownership/ownership_state.h"
+#include "tests/lib/region_sim.h"
+
+static struct sim *start_region(uint64_t seed, uint32_t count)
+{
+    struct sim *sim = region_new(seed, count);
+    for (uint32_t i = 0; i < count; i++) {
+        region_start(sim, i);
+    }
+    assert_true(region_settle(sim, SECONDS(20)));
+    return sim;
+}
+
+static void only_the_owner_and_its_standby_have_a_copy(void **state)
+{
+    (void)state;
+    struct sim *sim = start_region(1, 3);
+    for (uint32_t i = 0; i < 3; i++) {
+        const struct sim_node *node = &sim->nodes[i];
+        for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+            uint32_t standby = hr_ownership_standby(node->tenure, p);
+            assert_int_equal(hr_ownership_copy_member(node->tenure, p, node->fixture.now.steady), standby);
+            assert_int_equal(hr_ownership_has_copy(node->tenure, p), i == standby || i == region_owner(sim, p));
+        }
+    }
+    region_free(sim);
+}
+
+#define LARGE_COUNTERS 100
+#define LEASES_EACH 30
+
+/* Fills the first partitions of node 0 with counters of about 2 KiB each. */
+static void fill(struct sim *sim)
+{
+    struct fixture *fixture = &sim->nodes[0].fixture;
+    char text[64];
+    for (uint32_t key = 0, count = 0; count < LARGE_COUNTERS; key++) {
+        snprintf(text, sizeof(text), "user=large%u kind=s", key);
+        assert_true(fixture_peek(fixture, text, 1));
+        uint32_t partition = hr_partition_of(fixture->decision.rows[0].counter);
+        if (partition < 400 && region_owner(sim, partition) == 0) {
+            count++;
+            for (uint32_t i = 0; i < LEASES_EACH; i++) {
+                assert_true(fixture_take(fixture, text, 1));
+            }
+        }
+    }
+    region_run(sim, MS(500));
+}
+
+/* Node 1 restarts with its partition map but no counters, so it needs full copies. */
+static void restart_standby_empty(struct sim *sim)
+{
+    region_crash(sim, 1);
+    sim->nodes[1].disk.counter_count = sim->nodes[1].disk.lease_count = 0;
+    region_start(sim, 1);
+}
+
+static void full_copies_are_paced(void **state)
+{
+    (void)state;
+    struct sim *sim = start_region(1, 2);
+    fill(sim);
+    restart_standby_empty(sim);
+    const struct hr_table *table = &sim->nodes[1].fixture.limiter->table;
+    for (uint32_t step = 0; step < 100; step++) {
+        uint32_t before = table->count;
+        region_run(sim, SIM_STEP_NS);
+        assert_in_range(table->count - before, 0, 8);
+    }
+    assert_int_equal(table->count, LARGE_COUNTERS);
+    region_free(sim);
+}
+
+static void changes_are_replicated_while_the_full_copy_waits(void **state)
+{
+    (void)state;
+    struct sim *sim = start_region(1, 2);
+    uint32_t checked = 0;
+    fill(sim);
+    restart_standby_empty(sim);
+    region_run(sim, 3 * SIM_STEP_NS);
+    for (uint32_t step = 0; step < 60; step++) {
+        region_run(sim, SIM_STEP_NS);
+        for (uint32_t user = SIM_SLOT_USERS; user < SIM_USERS; user++) {
+            (void)region_spend(sim, user);
+            assert_true(region_spent_at(sim, 1, user) >= sim->nodes[0].safe_spent[user]);
+            checked += sim->nodes[0].safe_spent[user] > 0;
+        }
+    }
+    assert_true(checked > 0);
+    region_free(sim);
+}
+
+static void restart(struct sim *sim, uint32_t node)
+{
+    region_leave(sim, node);
+    for (hr_ns end = sim->now + SECONDS(2); sim->now < end && sim->nodes[node].is_up;) {
+        region_run(sim, SIM_STEP_NS);
+    }
+    region_crash(sim, node);
+    region_start(sim, node);
+}
+
+/* A change of members resets what the leader knows of who is dead. By id the nodes are 1 < 0 < 2, so without node 1 the
+ * dead node 0 would be needed for a majority. */
+static void a_leave_right_after_a_restart_keeps_the_majority(void **state)
+{
+    (void)state;
+    for (hr_ns delay = MS(100); delay <= MS(700); delay += MS(200)) {
+        struct sim *sim = start_region(1, 3);
+        region_crash(sim, 0);
+        region_run(sim, SECONDS(2));
+        restart(sim, 2);
+        region_run(sim, delay);
+        restart(sim, 1);
+        assert_true(region_settle(sim, SECONDS(10)));
+        region_free(sim);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_the_owner_and_its_standby_have_a_copy),
+        cmocka_unit_test(full_copies_are_paced),
+        cmocka_unit_test(changes_are_replicated_while_the_full_copy_waits),
+        cmocka_unit_test(a_leave_right_after_a_restart_keeps_the_majority),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
