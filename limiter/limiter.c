@@ -6,6 +6,7 @@
 #include "base/defect.h"
 #include "limiter/accounts.h"
 #include "limiter/limiter_state.h"
+#include "limiter/persist/merge.h"
 #include "limiter/usage/slots.h"
 
 static bool sizes_are_valid(const struct hr_limiter_sizes *sizes)
@@ -189,8 +190,8 @@ static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
         return forget(limiter, cell, &limiter->versions.versions[cell->version], context);
     }
     if (hr_state_is_untouched(&cell->state, &version->rule, context) && !may_be_current(limiter, cell, version) &&
-        !hr_usage_is_needed(cell, version, context) && !is_worth_keeping(limiter, cell, version, context->now.steady) &&
-        forget(limiter, cell, version, context)) {
+        !hr_merge_needs(cell, version) && !hr_usage_is_needed(cell, version, context) &&
+        !is_worth_keeping(limiter, cell, version, context->now.steady) && forget(limiter, cell, version, context)) {
         return true;
     }
     hr_limiter_refresh_cell(limiter, cell);

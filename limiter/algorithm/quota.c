@@ -69,12 +69,13 @@ static void take(union hr_state *state, const struct hr_rule *rule, uint64_t cos
                  const struct hr_context *context)
 {
     state->quota.used += cost;
+    state->quota.recent += (int64_t)cost;
 }
 
 static void give_back(union hr_state *state, const struct hr_rule *rule, uint64_t cost,
                       const struct hr_context *context)
 {
-    hr_subtract(&state->quota.used, cost);
+    state->quota.recent -= (int64_t)hr_subtract(&state->quota.used, cost);
 }
 
 static int64_t reset_ms(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
@@ -104,7 +105,9 @@ static void mark(const union hr_state *state, const struct hr_rule *rule, struct
 static bool undo(union hr_state *state, const struct hr_rule *rule, const struct hr_taken *taken,
                  const struct hr_context *context)
 {
-    return state->quota.period == taken->mark && hr_subtract(&state->quota.used, taken->cost) > 0;
+    uint64_t units = state->quota.period == taken->mark ? hr_subtract(&state->quota.used, taken->cost) : 0;
+    state->quota.recent -= (int64_t)units;
+    return units > 0;
 }
 
 /* A period's number means nothing without its unit and zone. */

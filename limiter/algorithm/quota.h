@@ -18,6 +18,7 @@
 struct hr_quota {
     int64_t period; /* number */
     uint64_t used;  /* at most HR_COST_MAX */
+    int64_t recent; /* change of `used` since the counter was restored or failed over; not stored (persist/merge.h) */
 };
 
 /* What a limit remembers of its calendar. Zero-filled at first. */

@@ -1,6 +1,7 @@
 #include "limiter/persist/range.h"
 
 #include "limiter/limiter_state.h"
+#include "limiter/persist/merge.h"
 #include "limiter/persist/save.h"
 #include "limiter/room.h"
 
@@ -107,7 +108,14 @@ static bool take_counter(struct hr_limiter *limiter, struct hr_cell *cell, enum 
     }
     const struct hr_version *version = &limiter->versions.versions[cell->version];
     ret_counter->ahead = purpose == HR_RANGE_UPPER_BOUND ? units_ahead(limiter, cell) : 0;
-    return ret_counter->ahead > 0 || !hr_state_is_untouched(&cell->state, &version->rule, context);
+    if (purpose == HR_RANGE_MERGE) {
+        return hr_merge_is_worthwhile(limiter, cell, version, context);
+    }
+    if (purpose == HR_RANGE_EXACT) {
+        hr_merge_save_recent(cell, version, ret_counter);
+    }
+    return ret_counter->ahead > 0 || hr_merge_needs(cell, version) ||
+           !hr_state_is_untouched(&cell->state, &version->rule, context);
 }
 
 /* The leases of the counter at the cursor, which is brought up to date first: leases that are over do not come. */
@@ -127,7 +135,7 @@ enum hr_range_kind hr_limiter_range_next(struct hr_limiter *limiter, struct hr_r
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
     while (true) {
-        if (cursor->is_amid && go_on_amid(limiter, cursor, &context, ret_lease)) {
+        if (cursor->is_amid && purpose != HR_RANGE_MERGE && go_on_amid(limiter, cursor, &context, ret_lease)) {
             return HR_RANGE_LEASE;
         }
         struct hr_cell *cell = next_cell(limiter, cursor);
@@ -178,6 +186,7 @@ enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter
         return err;
     }
     cell->flags = (uint16_t)((flags & ~HR_CELL_USAGE) | (cell->flags & HR_CELL_USAGE) | HR_CELL_APPLIED);
+    hr_merge_restore_recent(cell, &limiter->versions.versions[cell->version], image);
     keep_ahead(limiter, cell, image->ahead, &context);
     return HR_OK;
 }
@@ -280,7 +289,7 @@ void hr_limiter_range_own(struct hr_limiter *limiter, struct hr_range range)
     }
 }
 
-void hr_limiter_range_take_over(struct hr_limiter *limiter, struct hr_range range, hr_ns now)
+static void take(struct hr_limiter *limiter, struct hr_range range, bool is_failover, hr_ns now)
 {
     struct hr_now told = {now, limiter->wall};
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, told));
@@ -288,8 +297,21 @@ void hr_limiter_range_take_over(struct hr_limiter *limiter, struct hr_range rang
     struct hr_cell *cell = first_of(limiter, range, &walk);
     for (; cell != NULL; cell = hr_table_walk_on(&limiter->table, &walk, cell + 1)) {
         charge_copy(limiter, cell, &context);
+        if (is_failover) {
+            hr_merge_note_failover(cell, &limiter->versions.versions[cell->version]);
+        }
         own(limiter, cell);
     }
+}
+
+void hr_limiter_range_take_over(struct hr_limiter *limiter, struct hr_range range, hr_ns now)
+{
+    take(limiter, range, true, now);
+}
+
+void hr_limiter_range_accept(struct hr_limiter *limiter, struct hr_range range, hr_ns now)
+{
+    take(limiter, range, false, now);
 }
 
 /* Drops the cells of a range, those with the flag apart. */

@@ -37,8 +37,8 @@ struct hr_range_cursor {
 };
 
 /* exact: what was spent, for whoever is to spend on; upper bound: with all units of durability reserved that may be
- * spent before the next copy is made. */
-enum hr_range_purpose { HR_RANGE_EXACT, HR_RANGE_UPPER_BOUND };
+ * spent before the next copy is made; merge: what was spent, of the counters that are worth merging (merge.h). */
+enum hr_range_purpose { HR_RANGE_EXACT, HR_RANGE_UPPER_BOUND, HR_RANGE_MERGE };
 
 enum hr_range_kind { HR_RANGE_END, HR_RANGE_COUNTER, HR_RANGE_LEASE };
 
@@ -73,6 +73,9 @@ void hr_limiter_range_own(struct hr_limiter *limiter, struct hr_range range);
 /* From now on it is this node that spends of what is in the range: what another may have spent of it, ahead of the
  * copies that came here, is charged; and all of it is saved anew. */
 void hr_limiter_range_take_over(struct hr_limiter *limiter, struct hr_range range, hr_ns now);
+
+/* The same for a range that its holder handed over, so that nothing can be missing from it. */
+void hr_limiter_range_accept(struct hr_limiter *limiter, struct hr_range range, hr_ns now);
 
 /* Drops all of the range, and has its records deleted. False: some of it could not go just now; call again later. */
 bool hr_limiter_range_drop(struct hr_limiter *limiter, struct hr_range range, struct hr_now now);

@@ -3,10 +3,9 @@
 #include "region/ownership/migration.h"
 #include "region/ownership/replication.h"
 
-/* Partitions dropped on one beat: so many, and of a large table what stands in so many cells. Requests wait meanwhile.
- */
+/* Requests wait during background work, so a tick walks at most so many cells and drops at most so many partitions. */
+#define CELLS_PER_TICK (16U << 10)
 #define DROPS_MAX 64
-#define DROPPED_CELLS_MAX (16U << 10)
 
 void hr_handover_pump(struct hr_ownership *tenure, struct hr_now now)
 {
@@ -23,6 +22,7 @@ void hr_handover_pump(struct hr_ownership *tenure, struct hr_now now)
         }
         hr_migration_pump(tenure, peer, now);
     }
+    hr_recovery_pump(tenure, now);
     hr_replication_release_batches(tenure);
 }
 
@@ -47,6 +47,9 @@ bool hr_handover_take(struct hr_ownership *tenure, struct hr_peer *peer, struct 
     case HR_HAND_REPLY:
     case HR_HAND_END:
         hr_migration_receive(tenure, peer, &head, &reader, now);
+        break;
+    case HR_HAND_MERGE:
+        hr_recovery_receive(tenure, &head, &reader, now);
         break;
     case HR_HAND_COPY:
     case HR_HAND_CAP:
@@ -73,6 +76,7 @@ void hr_handover_restart(struct hr_ownership *tenure, struct hr_peer *peer)
 {
     hr_migration_abort(tenure, peer);
     peer->in.is_active = false;
+    hr_recovery_resend(tenure, peer);
     for (uint32_t p = 0; p < HR_PARTITIONS && peer->node != HR_NODE_NONE; p++) {
         if (hr_ownership_assignment(tenure, p)->giver == tenure->self &&
             hr_ownership_assignment(tenure, p)->owner == peer->node) {
@@ -94,20 +98,20 @@ void hr_handover_review(struct hr_ownership *tenure)
     }
 }
 
-static uint64_t drops_max(const struct hr_ownership *tenure)
+static uint64_t partitions_per_tick(const struct hr_ownership *tenure)
 {
     uint64_t cells = hr_limiter_cell_count(hr_ownership_limiter_of(tenure, 0)) * tenure->config.worker_count;
-    uint64_t drops = 1 + (uint64_t)DROPPED_CELLS_MAX * HR_PARTITIONS / cells;
-    return drops < DROPS_MAX ? drops : DROPS_MAX;
+    return 1 + (uint64_t)CELLS_PER_TICK * HR_PARTITIONS / cells;
 }
 
-void hr_handover_drop(struct hr_ownership *tenure, struct hr_now now)
+static void drop_some(struct hr_ownership *tenure, struct hr_now now)
 {
     const struct hr_ownership_replies *replies = &tenure->config.replies;
-    uint64_t tries = tenure->dropped_count > 0 ? drops_max(tenure) : 0;
+    uint64_t tries = tenure->dropped_count > 0 ? partitions_per_tick(tenure) : 0;
+    tries = tries < DROPS_MAX ? tries : DROPS_MAX;
     for (uint32_t i = 0; i < HR_PARTITIONS && tries > 0; i++) {
         uint32_t p = tenure->drop_at++ % HR_PARTITIONS;
-        if (!(tenure->parts[p] & HR_PART_DROPPED)) {
+        if (!(tenure->parts[p] & HR_PART_DROPPED) || hr_recovery_keeps(&tenure->recovery, p)) {
             continue;
         }
         tries--;
@@ -119,5 +123,13 @@ void hr_handover_drop(struct hr_ownership *tenure, struct hr_now now)
         }
         tenure->parts[p] &= (uint8_t)~HR_PART_DROPPED;
         tenure->dropped_count--;
+    }
+}
+
+void hr_handover_tick(struct hr_ownership *tenure, struct hr_now now)
+{
+    drop_some(tenure, now);
+    if (tenure->recovery.count > 0) {
+        hr_recovery_tick(tenure, partitions_per_tick(tenure), now.steady);
     }
 }

@@ -1,26 +1,25 @@
-/* Hand-over: what of a partition goes from node to node, over the stream between the two.
+/* Hand-over: everything about partitions that goes over the stream between two nodes.
  *
- * Whole: BEGIN, IMAGES.., REPLY.., END. To the owner that takes a partition over: the giver has frozen it, so that the
- * images are what it is, and the END is what passes it on; or to the standby, as a copy, while the partition is in use.
- * What stood there and does not come with it is dropped at the END. Since a partition is one in 4,096, it needs no
- * sending ahead: some hundred kilobytes at ten million counters, which take a few ms.
+ * - migration.h sends a whole partition: BEGIN, SNAPSHOTS.., REPLY.., END. For a new owner the sender freezes it first,
+ *   and END passes it on. For a standby it stays in use. What the receiver had and was not sent is dropped at END. A
+ *   partition is some hundred kilobytes at ten million counters and takes a few ms, so there is no pre-copy phase.
+ * - replication.h sends the standby its part of each store batch: COPY, CAP, REPLIES. The standby stores that with its
+ *   own next batch, so its crash loses only the last flush interval.
+ * - recovery.h sends what a replaced owner still has to the current one: MERGE.
  *
- * In part: COPY, what of the holder's last batch for its store the standby is to have too.
+ * Each message names the partition map it was sent under, and waits until the receiver knows that map. Except for
+ * MERGE it is accepted only from the node that the map names.
  *
- * A standby gives what it has of a partition to its own store, with its next batch: so a copy outlives its restart.
- * What came within its last flush interval before a crash does not.
+ * Format, little-endian: kind 1, cluster id 8, map version 8, partition 2, epoch 4, flags 1, then
  *
- * Every message says by which charter it was sent, and waits with the receiver until that one knows it as well. What it
- * says is then taken from the node that the charter names, and from no other.
+ *     SNAPSHOTS, COPY  segment length 4 (may be 0), a segment (storage/format/segment.h), leases
+ *     a lease          kind 1, id 16, and for a put the payload of storage/format/snapshots.h
+ *     MERGE            segment length 4, a segment
+ *     REPLY            opaque bytes (hr_ownership_replies)
+ *     CAP              the payload of an HR_RECORD_CAP
+ *     REPLIES          the payload of an HR_RECORD_REPLY, cut down to the receiver's partitions
  *
- * A message, little-endian: kind 1, lineage 8, version 8, partition 2, epoch 4, flags 1, then
- *     IMAGES, COPY  length of a segment 4, the segment (storage/format/segment.h; 0: none), leases: each a kind 1, an
- * id 16, and for a put the payload of storage/format/snapshots.h REPLY         bytes of the node's own (ownership.h)
- *     CAP           to the standby: the payload of a record of the kind HR_RECORD_CAP, as the holder gave it to its
- *                   store
- *     REPLIES       to the standby: the payload of one of the kind HR_RECORD_REPLY (storage/format/reply_segment.h),
- * but of the partitions alone that it is the standby of Durations only, counted from the sending: the way is taken to
- * last no time, which leaves a debt as it was.
+ * Times are durations from the moment of sending. Transit counts as no time, so no debt shrinks on the way.
  *
  * Thread: the owner's. Pure. */
 #ifndef HR_REGION_OWNERSHIP_HANDOVER_H
@@ -46,6 +45,7 @@ enum hr_hand_kind {
     HR_HAND_COPY = 5,
     HR_HAND_CAP = 6,
     HR_HAND_REPLIES = 7,
+    HR_HAND_MERGE = 8, /* protocol level 1 */
 };
 enum hr_hand_lease { HR_HAND_LEASE_PUT = 1, HR_HAND_LEASE_END = 2, HR_HAND_LEASE_NONE = 3 };
 
@@ -101,7 +101,7 @@ void hr_handover_review(struct hr_ownership *tenure);
 /* The peer is in another life: what was on its way is to go again. */
 void hr_handover_restart(struct hr_ownership *tenure, struct hr_peer *peer);
 
-/* Drops some of what this node has no part in any more. */
-void hr_handover_drop(struct hr_ownership *tenure, struct hr_now now);
+/* Background work, once a tick: drops some partitions in which this node has no role, and paces recovery. */
+void hr_handover_tick(struct hr_ownership *tenure, struct hr_now now);
 
 #endif

@@ -5,6 +5,8 @@
 #include "limiter/persist/save.h"
 #include "storage/format/snapshots.h"
 
+#define QUEUE_BYTES_MAX (64U << 10)
+
 #define LEASE_PUT_BYTES (1 + 16 + HR_LEASE_BYTES)
 #define LEASE_ID_BYTES (1 + 16)
 
@@ -33,7 +35,7 @@ bool hr_hand_read_head(struct hr_le_reader *reader, struct hr_hand_head *head)
     head->partition = hr_le_read_u16(reader);
     head->epoch = hr_le_read_u32(reader);
     head->flags = hr_le_read_u8(reader);
-    return !reader->failed && head->kind >= HR_HAND_BEGIN && head->kind <= HR_HAND_REPLIES &&
+    return !reader->failed && head->kind >= HR_HAND_BEGIN && head->kind <= HR_HAND_MERGE &&
            head->partition < HR_PARTITIONS && head->lineage != 0;
 }
 
@@ -46,6 +48,11 @@ uint64_t hr_hand_put(struct hr_ownership *tenure, struct hr_peer *peer, const st
 struct hr_le_writer hr_hand_begin(struct hr_ownership *tenure)
 {
     return hr_le_writer_of(tenure->letter, HR_STREAM_MESSAGE_BYTES_MAX);
+}
+
+bool hr_hand_is_queue_short(const struct hr_stream *stream)
+{
+    return hr_stream_used(stream) <= QUEUE_BYTES_MAX && stream->next - stream->first <= HR_STREAM_MESSAGES_MAX / 2;
 }
 
 void hr_hand_clear_snapshots(struct hr_handover_scratch *hand)
@@ -110,7 +117,8 @@ bool hr_hand_is_wanted(const struct hr_ownership *tenure, const struct hr_peer *
 
 bool hr_hand_is_copy_from(const struct hr_ownership *tenure, const struct hr_peer *peer, uint32_t partition)
 {
-    return hr_hand_is_wanted(tenure, peer, partition, hr_ownership_assignment(tenure, partition)->epoch, false);
+    return !hr_recovery_keeps(&tenure->recovery, partition) &&
+           hr_hand_is_wanted(tenure, peer, partition, hr_ownership_assignment(tenure, partition)->epoch, false);
 }
 
 /* Is this id's partition one that the message may speak of? */

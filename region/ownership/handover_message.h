@@ -7,6 +7,9 @@
 #include "base/le.h"
 #include "region/ownership/ownership_state.h"
 
+/* A message of snapshots holds about this much. */
+#define HR_HAND_CHUNK_BYTES (16U << 10)
+
 struct hr_hand_head {
     uint8_t kind, flags;
     uint64_t lineage, version;
@@ -24,6 +27,9 @@ uint64_t hr_hand_put(struct hr_ownership *tenure, struct hr_peer *peer, const st
 
 /* A writer over the node's one message buffer. */
 struct hr_le_writer hr_hand_begin(struct hr_ownership *tenure);
+
+/* Is so little queued that another partition would not have to wait for room? */
+bool hr_hand_is_queue_short(const struct hr_stream *stream);
 
 void hr_hand_clear_snapshots(struct hr_handover_scratch *hand);
 

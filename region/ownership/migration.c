@@ -2,11 +2,6 @@
 
 #include "base/defect.h"
 
-/* A message of images holds about so much; a partition is begun only when no more than this is on its way, so that the
- * switch at its end comes soon. */
-#define CHUNK_BYTES (16U << 10)
-#define QUEUE_BYTES_MAX (64U << 10)
-
 /* Sent at full speed, a million counters leave neither node any time for requests. So each byte earns a pause of
  * several times its cost, but a partition at most 1 ms, which is 4 s for all. Pauses are taken once they add up to the
  * timer's resolution. Hand-overs and full copies are paced separately, so that neither starves the other. */
@@ -41,7 +36,7 @@ static bool is_to_be_copied(const struct hr_ownership *tenure, const struct hr_p
     return may_be_copied(tenure, peer, p) && !(tenure->parts[p] & hr_ownership_copy_flag(tenure, peer, p));
 }
 
-static void depart(struct hr_ownership *tenure, struct hr_peer *peer, uint32_t p, bool is_give)
+static void depart(struct hr_ownership *tenure, struct hr_peer *peer, uint32_t p, bool is_give, hr_ns now)
 {
     const struct hr_assignment *seat = hr_ownership_assignment(tenure, p);
     peer->out = (struct hr_departure){
@@ -54,18 +49,24 @@ static void depart(struct hr_ownership *tenure, struct hr_peer *peer, uint32_t p
         .has_given = peer->out.has_given,
         .has_copied = peer->out.has_copied,
     };
+    if (is_give && !peer->out.is_empty && !hr_ownership_holds(tenure, p)) {
+        hr_limiter_range_take_over(hr_ownership_limiter_of(tenure, p), hr_partition_range(p), now);
+    }
     hr_range_cursor_init(&peer->out.cursor, hr_partition_range(p));
     tenure->parts[p] |= is_give && hr_ownership_holds(tenure, p) ? HR_PART_FROZEN : 0;
     tenure->parts[p] |= is_give ? 0 : hr_ownership_copy_flag(tenure, peer, p);
 }
 
 /* The next partition that is to go to a peer, from where the last one was. */
-static bool find(struct hr_ownership *tenure, struct hr_peer *peer, bool is_give)
+static bool find(struct hr_ownership *tenure, struct hr_peer *peer, bool is_give, hr_ns now)
 {
     for (uint32_t i = 0; i < HR_PARTITIONS; i++) {
         uint32_t p = (peer->out.scan + i) % HR_PARTITIONS;
+        if (peer->is_recovering && hr_ownership_holds(tenure, p)) {
+            continue; /* it would overwrite what the peer has yet to merge */
+        }
         if (is_give ? is_to_be_given(tenure, peer, p) : is_to_be_copied(tenure, peer, p)) {
-            depart(tenure, peer, p, is_give);
+            depart(tenure, peer, p, is_give, now);
             return true;
         }
     }
@@ -95,10 +96,10 @@ static bool find_departure(struct hr_ownership *tenure, struct hr_peer *peer, hr
     struct hr_departure *out = &peer->out;
     if (!out->has_given && !must_pause(peer, peer->give_at, now) && tenure->saved_seq >= tenure->charter_seq &&
         can_answer(tenure, peer)) {
-        out->has_given = !find(tenure, peer, true);
+        out->has_given = !find(tenure, peer, true, now);
     }
     if (!out->is_active && !out->has_copied && !must_pause(peer, peer->copy_at, now)) {
-        out->has_copied = !find(tenure, peer, false);
+        out->has_copied = !find(tenure, peer, false, now);
     }
     return out->is_active;
 }
@@ -145,7 +146,7 @@ static void send_images(struct hr_ownership *tenure, struct hr_peer *peer, struc
     struct hr_limiter *limiter = hr_ownership_limiter_of(tenure, out->partition);
     enum hr_range_purpose purpose = out->is_give ? HR_RANGE_EXACT : HR_RANGE_UPPER_BOUND;
     hr_hand_clear_snapshots(hand);
-    while (hand->segment.used < CHUNK_BYTES && hr_hand_has_lease_room(hand)) {
+    while (hand->segment.used < HR_HAND_CHUNK_BYTES && hr_hand_has_lease_room(hand)) {
         enum hr_range_kind kind =
             hr_limiter_range_next(limiter, &out->cursor, purpose, now, &hand->counter, &hand->lease);
         if (kind == HR_RANGE_END) {
@@ -207,12 +208,6 @@ static void earn_rest(const struct hr_ownership *tenure, struct hr_peer *peer, h
     *until = (*until > now ? *until : now) + (rest < REST_NS_MAX ? rest : REST_NS_MAX);
 }
 
-/* May another partition be begun? Once it is, nothing of it should have to wait for room. */
-static bool is_queue_short(const struct hr_stream *stream)
-{
-    return hr_stream_used(stream) <= QUEUE_BYTES_MAX && stream->next - stream->first <= HR_STREAM_MESSAGES_MAX / 2;
-}
-
 /* One message of the partition on its way. False: it has to wait. */
 static bool go_on(struct hr_ownership *tenure, struct hr_peer *peer, struct hr_now now)
 {
@@ -222,7 +217,7 @@ static bool go_on(struct hr_ownership *tenure, struct hr_peer *peer, struct hr_n
         return true;
     }
     if (!out->is_begun) {
-        if (!is_queue_short(&peer->stream) || (out->is_give && is_busy(tenure, out->partition))) {
+        if (!hr_hand_is_queue_short(&peer->stream) || (out->is_give && is_busy(tenure, out->partition))) {
             return false;
         }
         out->is_begun = true;
@@ -250,8 +245,8 @@ static bool has_whole(const struct hr_peer *peer)
 void hr_migration_pump(struct hr_ownership *tenure, struct hr_peer *peer, struct hr_now now)
 {
     while (has_whole(peer) && hr_stream_room(&peer->stream) == HR_STREAM_MESSAGE_BYTES_MAX) {
-        bool has_one = peer->out.is_active ||
-                       (!peer->is_lost && is_queue_short(&peer->stream) && find_departure(tenure, peer, now.steady));
+        bool has_one = peer->out.is_active || (!peer->is_lost && hr_hand_is_queue_short(&peer->stream) &&
+                                               find_departure(tenure, peer, now.steady));
         if (!has_one || !go_on(tenure, peer, now)) {
             return;
         }
@@ -278,20 +273,28 @@ static void begin_arrival(struct hr_ownership *tenure, struct hr_peer *peer, con
         .partition = head->partition,
         .epoch = head->epoch,
     };
-    tenure->parts[head->partition] &= (uint8_t) ~(peer->in.is_wanted ? HR_PART_WHOLE : 0);
+    if (peer->in.is_wanted) {
+        tenure->parts[head->partition] &= (uint8_t)~HR_PART_WHOLE;
+        hr_recovery_end(tenure, head->partition);
+    }
     if (peer->in.is_wanted && !(head->flags & HR_HAND_EMPTY)) {
         hr_limiter_range_begin(hr_ownership_limiter_of(tenure, head->partition), hr_partition_range(head->partition));
     }
 }
 
 /* From here on the partition is this node's. Its standby gets a copy of what came. */
-static void hold(struct hr_ownership *tenure, uint32_t partition, hr_ns now)
+static void hold(struct hr_ownership *tenure, uint32_t partition, bool is_from_own_copy, hr_ns now)
 {
+    struct hr_limiter *limiter = hr_ownership_limiter_of(tenure, partition);
     tenure->parts[partition] = HR_PART_HOLDS;
     tenure->has_copy[partition] = false;
     tenure->counts.held++;
     tenure->counts.taken++;
-    hr_limiter_range_take_over(hr_ownership_limiter_of(tenure, partition), hr_partition_range(partition), now);
+    if (is_from_own_copy) {
+        hr_limiter_range_take_over(limiter, hr_partition_range(partition), now);
+    } else {
+        hr_limiter_range_accept(limiter, hr_partition_range(partition), now);
+    }
     hr_ownership_note_change(tenure, false);
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
         hr_migration_wake(&tenure->peers[i]);
@@ -312,7 +315,7 @@ static void end_arrival(struct hr_ownership *tenure, struct hr_peer *peer, const
         (void)hr_limiter_range_end(limiter, hr_partition_range(head->partition), now);
     }
     if (head->flags & HR_HAND_GIVES) {
-        hold(tenure, head->partition, now.steady);
+        hold(tenure, head->partition, head->flags & HR_HAND_EMPTY, now.steady);
     } else {
         hr_limiter_range_own(limiter, hr_partition_range(head->partition));
         tenure->parts[head->partition] |= peer->in.is_short ? 0 : HR_PART_WHOLE;

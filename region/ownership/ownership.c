@@ -314,7 +314,7 @@ void hr_ownership_tick(struct hr_ownership *tenure, struct hr_now now)
     hr_ownership_pay_owed(tenure, now.steady);
     hr_ownership_lead(tenure, now.steady);
     if (now.steady >= tenure->tick_at) {
-        hr_handover_drop(tenure, now);
+        hr_handover_tick(tenure, now);
     }
     hr_handover_pump(tenure, now);
     hr_ownership_weigh_clocks(tenure, now);

@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "region/ownership/migration.h"
 #include "region/ownership/ownership_state.h"
 
 #define WINDOW_PULSES 10
@@ -67,6 +68,10 @@ static void note_words(struct hr_ownership *tenure, struct hr_peer *peer, const 
     if (peer->lineage != pulse->lineage || peer->version != pulse->version) {
         hr_stream_hurry(&peer->stream);
     }
+    if (peer->is_recovering && !pulse->is_recovering) {
+        hr_migration_wake(peer);
+    }
+    peer->is_recovering = pulse->is_recovering;
     peer->lineage = pulse->lineage;
     peer->version = pulse->version;
     peer->hears = pulse->hears;
@@ -236,6 +241,7 @@ void hr_ownership_heartbeat(struct hr_ownership *tenure, hr_ns now)
             .is_stuck = tenure->ballot.accepted != 0 && now - tenure->ballot.accepted_at > HR_BALLOT_NS_MAX / 4,
             .is_mute = !hr_ownership_may_vote(tenure, now),
             .has_lease = now < tenure->lease_until,
+            .is_recovering = hr_recovery_is_active(tenure, now) && hr_ownership_peer_level(tenure, peer) >= 1,
             .granted_life = peer->granted_life,
             .granted = peer->granted,
             .lineage = tenure->current.lineage,

@@ -1,6 +1,8 @@
 /* What a node's store keeps of its tenure: two records.
  *
- * "charter", little-endian: version 1, partitions held, where the charter names a giver for them, 512, the charter.
+ * "charter", little-endian: version 1, a bit for each partition 512, the partition map. The bit says of a partition
+ * that this node owns that it holds it, and of any other that it has yet to be merged (recovery.h).
+ *
  * "vote": version 1, lineage 8, version 8 of the charter that is voted on, promised 8, accepted 8, the charter that was
  * voted for, where accepted is not 0. */
 #include <assert.h>
@@ -25,7 +27,8 @@ static void write_held(struct hr_le_writer *writer, const struct hr_ownership *t
         uint32_t byte = 0;
         for (uint32_t k = 0; k < 8; k++) {
             const struct hr_assignment *seat = &tenure->current.seats[8 * i + k];
-            bool counts = seat->owner == tenure->self && (tenure->parts[8 * i + k] & HR_PART_HOLDS);
+            bool counts = seat->owner == tenure->self ? hr_ownership_holds(tenure, 8 * i + k)
+                                                      : hr_recovery_keeps(&tenure->recovery, 8 * i + k);
             byte |= (uint32_t)counts << k;
         }
         hr_le_write_u8(writer, (uint8_t)byte);
@@ -86,7 +89,7 @@ bool hr_ownership_is_unsaved(const struct hr_ownership *tenure, hr_ns now)
  * its way to it, what it had noted as held. */
 static void restore_parts(struct hr_ownership *tenure, const uint8_t *held)
 {
-    tenure->dropped_count = tenure->counts.held = 0;
+    tenure->dropped_count = tenure->counts.held = tenure->recovery.count = 0;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         const struct hr_assignment *seat = &tenure->current.seats[p];
         uint8_t self = tenure->self;
@@ -96,6 +99,8 @@ static void restore_parts(struct hr_ownership *tenure, const uint8_t *held)
         bool holds = is_owner && (!hr_assignment_is_moving(seat) || had);
         tenure->parts[p] = holds ? HR_PART_HOLDS : has_part ? 0 : HR_PART_DROPPED;
         tenure->counts.held += holds;
+        tenure->recovery.states[p] = had && !is_owner ? HR_RECOVERY_UNSENT : HR_RECOVERY_NONE;
+        tenure->recovery.count += had && !is_owner;
         tenure->dropped_count += !has_part;
     }
 }

@@ -6,6 +6,7 @@
 #ifndef HR_REGION_OWNERSHIP_OWNERSHIP_STATE_H
 #define HR_REGION_OWNERSHIP_OWNERSHIP_STATE_H
 
+#include "gossip/protocol_level.h"
 #include "limiter/persist/range.h"
 #include "region/ownership/ballot.h"
 #include "region/ownership/clocks.h"
@@ -13,6 +14,7 @@
 #include "region/ownership/ownership.h"
 #include "region/ownership/plan.h"
 #include "region/ownership/quorum.h"
+#include "region/ownership/recovery.h"
 #include "region/ownership/stream.h"
 
 /* What this node knows of its own part in a partition. */
@@ -43,7 +45,7 @@ struct hr_peer {
     hr_ns acked; /* this node's newest stamp that it has granted, and that counts; before 0: none */
     uint64_t lineage, version;
     hr_node_set hears;
-    bool is_leaving, is_stuck, is_mute, has_lease, has_held;
+    bool is_leaving, is_stuck, is_mute, has_lease, has_held, is_recovering;
     bool has_left; /* says the member table */
     bool is_gone;  /* and this node heard it until then, by no later charter than its own: its vote is not missed */
     uint8_t held[HR_PARTITION_SET_BYTES];
@@ -58,6 +60,8 @@ struct hr_peer {
     hr_ns give_at, copy_at; /* pacing (migration.c): when the pauses earned by hand-overs and by full copies end */
     hr_ns resume_at;        /* a transfer waits for that time; 0: none does */
     struct hr_arrival in;
+    uint64_t merge_number; /* the last MERGE message queued for it */
+    hr_ns merge_open_at;   /* when that was last seen unacknowledged */
     struct hr_copying {
         size_t offset;   /* in the batch that is being copied */
         uint64_t number; /* the last message that was put for it; 0: none */
@@ -112,6 +116,7 @@ struct hr_ownership {
     uint32_t dropped_count;         /* partitions with HR_PART_DROPPED */
     uint32_t drop_at;               /* where to look for the next of them */
     struct hr_ownership_counts counts;
+    struct hr_recovery recovery;
 
     uint64_t change_seq, urgent_seq,
         charter_seq; /* of the last change, of one that somebody waits for, of an adoption */
@@ -132,6 +137,11 @@ static inline struct hr_peer *hr_ownership_peer_of(struct hr_ownership *tenure, 
 {
     uint32_t slot = node == HR_NODE_NONE ? UINT32_MAX : tenure->peer_of[node];
     return slot == UINT32_MAX ? NULL : &tenure->peers[slot];
+}
+
+static inline uint32_t hr_ownership_peer_level(const struct hr_ownership *tenure, const struct hr_peer *peer)
+{
+    return hr_member_level(&tenure->config.members->all[peer->member]);
 }
 
 /* Counters of the partition are there. */

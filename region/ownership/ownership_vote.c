@@ -176,6 +176,7 @@ static void take_parts(struct hr_ownership *tenure, const struct hr_partition_ma
             hr_limiter_range_take_over(hr_ownership_limiter_of(tenure, p), hr_partition_range(p), now);
             tenure->counts.inherited += tenure->current.lineage != 0;
         }
+        hr_recovery_review(tenure, charter, p, part & HR_PART_HOLDS);
         tenure->has_copy[p] &=
             tenure->current.lineage == charter->lineage && !(part & (HR_PART_HOLDS | HR_PART_DROPPED));
         tenure->parts[p] = part;
@@ -514,7 +515,9 @@ static struct hr_plan_node plan_node(struct hr_ownership *tenure, uint8_t node, 
     plan.is_dead = !is_self && !is_sought && now - tenure->supported_at[node] > (hr_defect(EVICTS_EARLY) ? 0 : DEAD_NS);
     plan.is_silent = !is_self && (peer == NULL || !hr_ownership_is_in_contact(peer, now));
     bool is_steady = is_present(tenure, node, now) && now - tenure->supported_since[node] >= STEADY_NS;
-    plan.is_eligible = !plan.is_dead && !plan.is_gone && (is_self || is_steady || owns_any(tenure, node));
+    bool is_recovering = is_self ? hr_recovery_is_active(tenure, now) : peer != NULL && peer->is_recovering;
+    plan.is_eligible =
+        !plan.is_dead && !plan.is_gone && (((is_self || is_steady) && !is_recovering) || owns_any(tenure, node));
     bool has_held = peer != NULL && peer->has_held && peer->version == tenure->current.version &&
                     peer->lineage == tenure->current.lineage;
     plan.held = has_held ? peer->held : NULL;
@@ -534,8 +537,8 @@ static void add_newcomers(struct hr_ownership *tenure, hr_ns now)
         const struct hr_peer *peer = &tenure->peers[i];
         const struct hr_member *member = &tenure->config.members->all[peer->member];
         if (is_newcomer(peer, now) && member->state != HR_MEMBER_LEFT) {
-            plan->nodes[plan->count++] =
-                (struct hr_plan_node){.candidate = hr_partition_candidate(member, peer->member), .is_eligible = true};
+            plan->nodes[plan->count++] = (struct hr_plan_node){
+                .candidate = hr_partition_candidate(member, peer->member), .is_eligible = !peer->is_recovering};
         }
     }
 }
@@ -631,6 +634,7 @@ static void forget_charter(struct hr_ownership *tenure)
 {
     memset(&tenure->current, 0, sizeof(tenure->current));
     memset(tenure->parts, 0, sizeof(tenure->parts));
+    memset(&tenure->recovery, 0, sizeof(tenure->recovery));
     memset(tenure->has_copy, 0, sizeof(tenure->has_copy));
     tenure->dropped_count = tenure->counts.held = 0;
     hr_ballot_reset(&tenure->ballot);

@@ -10,14 +10,16 @@
 #define FLAG_STUCK 8U
 #define FLAG_MUTE 16U
 #define FLAG_LEASE 32U
-#define FLAGS_ALL 63U
+#define FLAG_RECOVERING 64U
+#define FLAGS_ALL 127U
 
 size_t hr_heartbeat_encode(const struct hr_heartbeat *pulse, uint8_t out[HR_HEARTBEAT_BYTES_MAX])
 {
     struct hr_le_writer writer = hr_le_writer_of(out, HR_HEARTBEAT_BYTES_MAX);
     uint32_t flags = (pulse->hears_receiver ? FLAG_HEARS : 0) | (pulse->is_leaving ? FLAG_LEAVING : 0) |
                      (pulse->held != NULL ? FLAG_HELD : 0) | (pulse->is_stuck ? FLAG_STUCK : 0) |
-                     (pulse->is_mute ? FLAG_MUTE : 0) | (pulse->has_lease ? FLAG_LEASE : 0);
+                     (pulse->is_mute ? FLAG_MUTE : 0) | (pulse->has_lease ? FLAG_LEASE : 0) |
+                     (pulse->is_recovering ? FLAG_RECOVERING : 0);
     hr_le_write_u8(&writer, PULSE_VERSION);
     hr_le_write_u8(&writer, (uint8_t)flags);
     hr_le_write_u64(&writer, pulse->life);
@@ -49,6 +51,7 @@ enum hr_err hr_heartbeat_decode(struct hr_span body, struct hr_heartbeat *ret_pu
         .is_stuck = (flags & FLAG_STUCK) != 0,
         .is_mute = (flags & FLAG_MUTE) != 0,
         .has_lease = (flags & FLAG_LEASE) != 0,
+        .is_recovering = (flags & FLAG_RECOVERING) != 0,
     };
     pulse.stamp = hr_le_read_i64(&reader);
     pulse.granted_life = hr_le_read_u64(&reader);

@@ -50,6 +50,7 @@ struct hr_heartbeat {
     bool is_stuck;             /* it sees a vote that did not come to an end */
     bool is_mute;              /* it votes on nothing, and so leads nothing */
     bool has_lease;            /* by that charter: what it is given it can answer for */
+    bool is_recovering;        /* protocol level 1: it wants no partitions or copies yet (recovery.h) */
     uint64_t granted_life;     /* of the receiver; 0: nothing was granted */
     hr_ns granted;             /* the receiver's stamp */
     uint64_t lineage, version; /* of the sender's charter; 0: it has none */

@@ -10,6 +10,7 @@
 
 #include "chaos/world/clock.h"
 #include "chaos/world/message.h"
+#include "gossip/protocol_level.h"
 #include "limiter/limiter_state.h"
 #include "limiter/persist/save.h"
 #include "storage/format/segment.h"
@@ -77,7 +78,9 @@ uint64_t region_spent_at(struct sim *sim, uint32_t node, uint32_t user)
 
 static struct hr_member member_of(uint32_t i, uint32_t hosts)
 {
-    struct hr_member member = {.id = UINT64_C(0x9e3779b97f4a7c15) * (i + 1), .incarnation = 1, .weight = 1};
+    struct hr_member member = {.id = UINT64_C(0x9e3779b97f4a7c15) * (i + 1),
+                               .incarnation = hr_first_incarnation(1, HR_PROTOCOL_LEVEL),
+                               .weight = 1};
     snprintf(member.name, sizeof(member.name), "n%u", i);
     snprintf(member.region, sizeof(member.region), "eu");
     if (hosts > 0) {

@@ -1,0 +1,131 @@
+#include "limiter/persist/merge.h"
+
+#include "limiter/limiter_state.h"
+
+static bool is_quota(const struct hr_version *version)
+{
+    return hr_algorithm(version->rule.algorithm)->form == HR_FORM_QUOTA;
+}
+
+static bool is_global(const struct hr_limiter *limiter, const struct hr_version *version)
+{
+    bool is_named = hr_limiter_version_number(limiter, version) < limiter->versions.version_count;
+    return is_named && limiter->set->limits[version->limit].scope == HR_SCOPE_GLOBAL;
+}
+
+bool hr_merge_is_worthwhile(const struct hr_limiter *limiter, const struct hr_cell *cell,
+                            const struct hr_version *version, const struct hr_context *context)
+{
+    return hr_limiter_durability(limiter, version) != HR_MEMORY && !is_global(limiter, version) &&
+           hr_state_reset_ms(&cell->state, &version->rule, context) >= HR_MERGE_RESET_MS_MIN;
+}
+
+bool hr_merge_needs(const struct hr_cell *cell, const struct hr_version *version)
+{
+    return is_quota(version) && cell->state.quota.recent < 0 &&
+           cell->state.quota.period == version->clock.current.number;
+}
+
+void hr_merge_note_failover(struct hr_cell *cell, const struct hr_version *version)
+{
+    if (is_quota(version)) {
+        cell->state.quota.recent = 0;
+    }
+}
+
+/* A quota's snapshot has no other use for its third word, and earlier versions ignore it. */
+void hr_merge_save_recent(const struct hr_cell *cell, const struct hr_version *version,
+                          struct hr_counter_snapshot *snapshot)
+{
+    if (is_quota(version)) {
+        snapshot->words[2] = (uint64_t)cell->state.quota.recent;
+    }
+}
+
+void hr_merge_restore_recent(struct hr_cell *cell, const struct hr_version *version,
+                             const struct hr_counter_snapshot *snapshot)
+{
+    if (is_quota(version) && cell->state.quota.used - snapshot->words[2] <= HR_COST_MAX) {
+        cell->state.quota.recent = (int64_t)snapshot->words[2];
+    }
+}
+
+static void merge_quota(union hr_state *state, const struct hr_quota *theirs, bool predates_failover,
+                        const struct hr_rule *rule, const struct hr_context *context)
+{
+    union hr_state merged = *state; /* a quota enters a new period only if it is charged */
+    hr_state_advance(&merged, rule, context);
+    int64_t recent = merged.quota.recent;
+    uint64_t known = merged.quota.used - (uint64_t)(predates_failover || recent < 0 ? recent : 0);
+    if (theirs->period == merged.quota.period && theirs->used > known) {
+        (void)hr_state_book(&merged, rule, theirs->used - known, context);
+        merged.quota.recent = recent;
+        *state = merged;
+    }
+}
+
+/* The difference is charged now. Taking their state instead could drop newer entries of a log or window. */
+static void merge_rate(union hr_state *state, union hr_state *theirs, const struct hr_rule *rule,
+                       const struct hr_context *context)
+{
+    if (hr_state_is_untouched(state, rule, context)) {
+        hr_state_clear(state, rule, context);
+        *state = *theirs;
+        return;
+    }
+    uint64_t missing = hr_state_spent(theirs, rule, context);
+    hr_subtract(&missing, hr_state_spent(state, rule, context));
+    hr_state_clear(theirs, rule, context);
+    (void)hr_state_book(state, rule, missing, context);
+}
+
+/* Restores the snapshot into *ret_state. The counter's cell keeps its own state, and is created if there is none. */
+static enum hr_err restore_beside(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
+                                  struct hr_context *context, struct hr_cell **ret_cell, union hr_state *ret_state)
+{
+    struct hr_cell *cell = hr_table_find(&limiter->table, snapshot->id), own = {.version = 0};
+    if (cell != NULL) {
+        if (hr_limiter_bring_up_to_date(limiter, cell, context) == NULL) {
+            return HR_E_NOT_FOUND;
+        }
+        (void)hr_limiter_drop_note(limiter, cell);
+        hr_table_mark_dirty(&limiter->table, cell);
+        own = *cell;
+        cell->state = (union hr_state){0};
+    }
+    enum hr_err err = hr_limiter_restore_state(limiter, snapshot, 0, context, &cell);
+    cell = hr_table_find(&limiter->table, snapshot->id); /* making room may have moved it */
+    if (err == HR_OK && own.version != 0 && own.version != cell->version) {
+        hr_state_clear(&cell->state, &limiter->versions.versions[cell->version].rule, context);
+        err = HR_E_NOT_FOUND;
+    }
+    if (err == HR_OK) {
+        *ret_cell = cell;
+        *ret_state = cell->state;
+        cell->state = own.state;
+    }
+    if (own.version != 0) {
+        *cell = own;
+    }
+    return err;
+}
+
+enum hr_err hr_limiter_merge(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
+                             bool predates_failover, struct hr_now now)
+{
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_cell *cell = NULL;
+    union hr_state theirs;
+    enum hr_err err = restore_beside(limiter, snapshot, &context, &cell, &theirs);
+    if (err != HR_OK) {
+        return err;
+    }
+    const struct hr_version *version = &limiter->versions.versions[cell->version];
+    if (is_quota(version)) {
+        merge_quota(&cell->state, &theirs.quota, predates_failover, &version->rule, &context);
+    } else {
+        merge_rate(&cell->state, &theirs, &version->rule, &context);
+    }
+    hr_table_mark_dirty(&limiter->table, cell);
+    return HR_OK;
+}

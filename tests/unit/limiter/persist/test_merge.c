@@ -1,0 +1,155 @@
+/* Merging a former owner's counters into the new owner's. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "limiter/persist/merge.h"
+#include "limiter/persist/range.h"
+#include "limiter/persist/save.h"
+#include "tests/lib/limiter_fixture.h"
+
+#define ANN "user=ann"
+
+static const struct hr_range everything = {0, UINT64_MAX};
+
+static void open_node(struct fixture *node, struct hr_rule rule)
+{
+    const struct fixture_limit limit = {.name = "l", .key = "user", .rule = rule, .durability = HR_PERIODIC};
+    fixture_open(node, (struct hr_limiter_sizes){.counters_max = 16,
+                                                 .leases_max = 4,
+                                                 .log_blocks_max = 4,
+                                                 .limits_max = 2,
+                                                 .reserves_max = 4,
+                                                 .saves = true});
+    fixture_load(node, &limit, 1);
+}
+
+static bool take_out(struct fixture *node, enum hr_range_purpose purpose, struct hr_counter_snapshot *ret_snapshot)
+{
+    struct hr_range_cursor cursor;
+    struct hr_lease_snapshot lease;
+    hr_range_cursor_init(&cursor, everything);
+    return hr_limiter_range_next(node->limiter, &cursor, purpose, node->now, ret_snapshot, &lease) != HR_RANGE_END;
+}
+
+static void transfer(struct fixture *from, struct fixture *to, enum hr_range_purpose purpose)
+{
+    struct hr_counter_snapshot snapshot;
+    assert_true(take_out(from, purpose, &snapshot));
+    assert_int_equal(hr_limiter_apply(to->limiter, &snapshot, 0, to->now), HR_OK);
+}
+
+/* Returns what remains afterwards. */
+static uint64_t merge(struct fixture *from, struct fixture *to, bool predates_failover)
+{
+    struct hr_counter_snapshot snapshot;
+    assert_true(take_out(from, HR_RANGE_MERGE, &snapshot));
+    assert_int_equal(hr_limiter_merge(to->limiter, &snapshot, predates_failover, to->now), HR_OK);
+    return fixture_remaining(to, ANN, "l");
+}
+
+/* More rounds than there are log blocks, so that a leak would show. */
+static void the_greater_count_holds_for_every_algorithm(void **state)
+{
+    (void)state;
+    for (enum hr_algorithm algorithm = 0; algorithm < HR_CONCURRENCY; algorithm++) {
+        for (uint64_t own = 0; own <= 80; own += 40) {
+            struct fixture former, heir;
+            open_node(&former, any_rule(algorithm, 100));
+            open_node(&heir, any_rule(algorithm, 100));
+            assert_true(fixture_take(&former, ANN, 60) && fixture_take(&heir, ANN, own));
+            for (int round = 0; round < 6; round++) {
+                assert_int_equal(merge(&former, &heir, false), own > 60 ? 100 - own : 40);
+            }
+            struct hr_counter_snapshot saved;
+            assert_true(hr_limiter_next_changed(heir.limiter, heir.now, &saved));
+            fixture_close(&former);
+            fixture_close(&heir);
+        }
+    }
+}
+
+static void a_quota_adds_both_sides_and_keeps_refunds(void **state)
+{
+    static const struct {
+        uint64_t unreplicated, spent, refunded, remaining;
+    } rows[] = {{20, 5, 0, 45}, {0, 5, 0, 65}, {0, 0, 10, 80}, {0, 0, 30, 100}, {20, 5, 10, 55}, {70, 70, 0, 0}};
+    (void)state;
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        struct fixture former, heir, next;
+        struct fixture_request refund;
+        open_node(&former, quota(100, HR_DAY, NULL));
+        open_node(&heir, quota(100, HR_DAY, NULL));
+        open_node(&next, quota(100, HR_DAY, NULL));
+        assert_true(fixture_take(&former, ANN, 30));
+        transfer(&former, &heir, HR_RANGE_UPPER_BOUND);
+        hr_limiter_range_take_over(heir.limiter, everything, heir.now.steady);
+        assert_true(fixture_take(&former, ANN, rows[i].unreplicated) && fixture_take(&heir, ANN, rows[i].spent));
+        fixture_request(ANN, rows[i].refunded, &refund);
+        assert_int_equal(hr_limiter_refund(heir.limiter, &refund.request, heir.now), HR_OK);
+        fixture_sweep(&heir);
+        transfer(&heir, &next, HR_RANGE_EXACT);
+        hr_limiter_range_accept(next.limiter, everything, next.now.steady);
+        assert_int_equal(merge(&former, &next, true), rows[i].remaining);
+        assert_int_equal(merge(&former, &next, true), rows[i].remaining);
+        fixture_close(&former);
+        fixture_close(&heir);
+        fixture_close(&next);
+    }
+}
+
+static void another_period_is_not_charged(void **state)
+{
+    (void)state;
+    for (int is_ahead = 0; is_ahead < 2; is_ahead++) {
+        struct fixture former, heir;
+        open_node(&former, quota(100, HR_DAY, NULL));
+        open_node(&heir, quota(100, HR_DAY, NULL));
+        fixture_pass(is_ahead ? &former : &heir, DAYS(1));
+        assert_true(fixture_take(&former, ANN, 60));
+        assert_int_equal(merge(&former, &heir, true), 100);
+        fixture_close(&former);
+        fixture_close(&heir);
+    }
+}
+
+static void short_rates_and_slots_are_not_sent(void **state)
+{
+    const struct hr_rule rules[] = {bucket(HR_TOKEN_BUCKET, 100, SECONDS(1), 100), slots(100, DAYS(1))};
+    (void)state;
+    for (size_t i = 0; i < COUNT(rules); i++) {
+        struct fixture former;
+        struct hr_counter_snapshot snapshot;
+        open_node(&former, rules[i]);
+        assert_true(fixture_take(&former, ANN, 100));
+        assert_false(take_out(&former, HR_RANGE_MERGE, &snapshot));
+        fixture_close(&former);
+    }
+}
+
+static void an_invalid_snapshot_changes_nothing(void **state)
+{
+    struct fixture node;
+    struct hr_counter_snapshot snapshot;
+    (void)state;
+    open_node(&node, quota(100, HR_DAY, NULL));
+    assert_true(fixture_take(&node, ANN, 60) && take_out(&node, HR_RANGE_MERGE, &snapshot));
+    snapshot.words[1] = UINT64_MAX;
+    assert_int_equal(hr_limiter_merge(node.limiter, &snapshot, true, node.now), HR_E_CORRUPT);
+    assert_int_equal(fixture_remaining(&node, ANN, "l"), 40);
+    fixture_close(&node);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_greater_count_holds_for_every_algorithm),
+        cmocka_unit_test(a_quota_adds_both_sides_and_keeps_refunds),
+        cmocka_unit_test(another_period_is_not_charged),
+        cmocka_unit_test(short_rates_and_slots_are_not_sent),
+        cmocka_unit_test(an_invalid_snapshot_changes_nothing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
