@@ -129,6 +129,9 @@ const struct hr_swim_stranger *hr_swim_stranger(const struct hr_swim *swim);
 /* It has others to look for, and none of them has ever answered. */
 bool hr_swim_is_unanswered(const struct hr_swim *swim);
 
+/* Is some seed not the gossip address of a live member? */
+bool hr_swim_has_silent_seed(const struct hr_swim *swim);
+
 /* Others know this node's region and name in a later life, its own or another node's: they refuse all letters of it. */
 bool hr_swim_is_displaced(const struct hr_swim *swim);
 

@@ -93,6 +93,16 @@ static bool is_live_at(const struct hr_swim *swim, struct hr_span address)
     return false;
 }
 
+bool hr_swim_has_silent_seed(const struct hr_swim *swim)
+{
+    for (uint32_t i = 0; i < swim->seed_count; i++) {
+        if (!is_live_at(swim, hr_span_of(swim->seeds[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void send_hello(struct hr_swim *swim, struct hr_span address, uint32_t about)
 {
     struct hr_swim_head head = {.type = HR_SWIM_HELLO, .digest = hr_swim_digest(swim)};

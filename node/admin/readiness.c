@@ -8,9 +8,9 @@ bool hr_is_ready(struct hr_control *control)
     const struct hr_ownership *tenure = hr_core_ownership(control->cores[0]);
     if (tenure != NULL && !control->has_taken_part) {
         struct hr_now now = hr_clock_now(control->clock);
-        struct hr_ownership_counts counts = hr_ownership_counts(tenure, now.steady);
+        bool is_overdue = now.steady - control->started.steady >= HR_UNREADY_NS_MAX;
         control->has_taken_part =
-            (counts.has_lease && counts.held > 0) || now.steady - control->started.steady >= HR_UNREADY_NS_MAX;
+            hr_ownership_has_joined(tenure, now.steady) || (is_overdue && hr_ownership_lineage(tenure) != 0);
     }
     return tenure == NULL || control->has_taken_part;
 }

@@ -4,12 +4,12 @@
 
 #include "node/admin/control.h"
 
-/* A node of a region that has no part in it says so for no longer. */
+/* How long a node that knows its region waits to join it. */
 #define HR_UNREADY_NS_MAX (10 * HR_NS_PER_S)
 
-/* Does it take requests? Just started it knows nobody to ask, and the others would miss it less than one more that
- * stops: so it first waits until it has its part of the region's counters. But not for long: there may be no majority
- * that could give it one, and then the limits' on_unavailable decides. */
+/* A node of a region is ready once it has joined (hr_ownership_has_joined), so that a rolling restart can go on. There
+ * may be no majority to admit it, so it is also ready after HR_UNREADY_NS_MAX, and answers by on_unavailable; but never
+ * while it is still discovering its peers. */
 bool hr_is_ready(struct hr_control *control);
 
 #endif

@@ -68,6 +68,9 @@ void hr_core_tick_region(struct hr_core *core, struct hr_now now)
     hr_replicated_map_tick(&core->facts, core->members, &core->outbox, now.steady);
     hr_core_share_copies(core, now);
     if (now.steady >= hr_ownership_deadline(core->tenure)) {
+        if (hr_ownership_lineage(core->tenure) == 0) {
+            hr_ownership_note_seeds(core->tenure, hr_swim_has_silent_seed(core->swim));
+        }
         hr_ownership_tick(core->tenure, now);
     }
     hr_core_share_copies(core, now);

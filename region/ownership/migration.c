@@ -50,6 +50,7 @@ static void depart(struct hr_ownership *tenure, struct hr_peer *peer, uint32_t p
         .has_copied = peer->out.has_copied,
     };
     if (is_give && !peer->out.is_empty && !hr_ownership_holds(tenure, p)) {
+        tenure->counts.uncopied += !tenure->has_copy[p];
         hr_limiter_range_take_over(hr_ownership_limiter_of(tenure, p), hr_partition_range(p), now);
     }
     hr_range_cursor_init(&peer->out.cursor, hr_partition_range(p));
@@ -287,6 +288,7 @@ static void hold(struct hr_ownership *tenure, uint32_t partition, bool is_from_o
 {
     struct hr_limiter *limiter = hr_ownership_limiter_of(tenure, partition);
     tenure->parts[partition] = HR_PART_HOLDS;
+    tenure->counts.uncopied += is_from_own_copy && !tenure->has_copy[partition];
     tenure->has_copy[partition] = false;
     tenure->counts.held++;
     tenure->counts.taken++;

@@ -8,13 +8,6 @@
 #include "region/ownership/ownership_state.h"
 #include "region/ownership/replication.h"
 
-/* A node that sees others which know of no charter either makes one sooner than one that sees nobody, if it is the one
- * of the least id. */
-#define FOUND_NS (HR_NS_PER_S / 2)
-
-/* A node that has just started looks for the others so long, before it says that nobody can be asked. */
-#define STARTING_NS (400 * HR_NS_PER_MS)
-
 /* It is ticked at least so often, on the beat. */
 #define TICK_NS (25 * HR_NS_PER_MS)
 
@@ -75,6 +68,7 @@ struct hr_ownership *hr_ownership_init(const struct hr_ownership_config *config,
     tenure->started_at = tenure->remade_at = tenure->adopted_at = now;
     tenure->self_granted = INT64_MAX;
     tenure->lease_until = INT64_MIN;
+    hr_discovery_begin(tenure, now);
     hr_ownership_members_changed(tenure, now);
     return tenure;
 }
@@ -143,6 +137,7 @@ static void note_member(struct hr_ownership *tenure, uint32_t member, hr_ns now)
         peer->granted_at = now;
         hr_replication_skip_batches(peer);
         peer->stream = stream;
+        hr_discovery_note_peer(tenure, now);
     }
     peer->member = member;
 }
@@ -231,40 +226,15 @@ static void receive_stream(struct hr_ownership *tenure, struct hr_peer *peer, st
     }
 }
 
-static bool is_alone(struct hr_ownership *tenure, hr_ns now)
+static void found_region(struct hr_ownership *tenure, hr_ns now)
 {
+    hr_partition_map_found(&tenure->scratch, tenure->config.lineage, tenure->self_id);
+    hr_ownership_adopt(tenure, &tenure->scratch, now);
+    tenure->counts.founded++;
     for (uint32_t i = 0; i < tenure->peer_count; i++) {
-        if (tenure->peers[i].id != 0 && hr_ownership_is_in_contact(&tenure->peers[i], now)) {
-            return false;
+        if (hr_ownership_is_in_contact(&tenure->peers[i], now)) {
+            hr_ownership_push_partition_map(tenure, &tenure->peers[i], now);
         }
-    }
-    return true;
-}
-
-/* Is it the one to make a charter among those that it sees, none of which has one? */
-static bool is_first(struct hr_ownership *tenure, hr_ns now)
-{
-    for (uint32_t i = 0; i < tenure->peer_count; i++) {
-        const struct hr_peer *peer = &tenure->peers[i];
-        if (peer->id != 0 && hr_ownership_is_in_contact(peer, now) &&
-            (peer->lineage != 0 || peer->id < tenure->self_id)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* A node that knows of no charter waits for one; or makes one, when it is its turn. */
-static void look_for_charter(struct hr_ownership *tenure, hr_ns now)
-{
-    bool was_silent = tenure->bereft_until > tenure->started_at; /* so nobody has spoken to it */
-    hr_ns waited = now - (was_silent ? tenure->bereft_until : tenure->started_at);
-    bool is_turn = (!tenure->config.has_seeds && waited >= 0) ||
-                   (is_first(tenure, now) && waited >= (is_alone(tenure, now) ? HR_OWNERSHIP_ALONE_NS : FOUND_NS));
-    if (tenure->current.lineage == 0 && is_turn && !tenure->is_leaving) {
-        hr_partition_map_found(&tenure->scratch, tenure->config.lineage, tenure->self_id);
-        hr_ownership_adopt(tenure, &tenure->scratch, now);
-        tenure->counts.founded++;
     }
 }
 
@@ -302,13 +272,16 @@ static void begin_time(struct hr_ownership *tenure, hr_ns now)
     if (!tenure->has_begun) {
         tenure->has_begun = true;
         tenure->started_at = now;
+        hr_discovery_begin(tenure, now);
     }
 }
 
 void hr_ownership_tick(struct hr_ownership *tenure, struct hr_now now)
 {
     begin_time(tenure, now.steady);
-    look_for_charter(tenure, now.steady);
+    if (hr_discovery_tick(tenure, now.steady)) {
+        found_region(tenure, now.steady);
+    }
     look_for_lost(tenure, now.steady);
     note_lapse(tenure, now.steady);
     hr_ownership_pay_owed(tenure, now.steady);
@@ -420,8 +393,7 @@ static inline bool is_reachable(const struct hr_ownership *tenure, uint8_t node,
 /* Just started, it does not know yet who can be asked. */
 static enum hr_standing nobody(const struct hr_ownership *tenure, hr_ns now)
 {
-    bool is_starting = tenure->config.has_seeds && now - tenure->started_at < STARTING_NS;
-    return is_starting ? HR_STANDING_MOVING : HR_STANDING_NOBODY;
+    return now < tenure->discovery.wait_until ? HR_STANDING_MOVING : HR_STANDING_NOBODY;
 }
 
 /* It is held here, and not on its way to another node: with a lease this node answers for it. */

@@ -18,7 +18,7 @@
  *
  * Two exceptions, both of nodes that know nothing of each other. A node that has never been in touch with another
  * starts alone when it finds nobody for HR_OWNERSHIP_ALONE_NS; when two such groups meet, the one of the lower version
- * (of the greater lineage, where they are the same) gives its charter up, and what its counters held is dropped. And an
+ * (of the greater lineage, where they are the same) gives its map up, and its counters are merged (recovery.h). And an
  * operator's word that a dead member will not return (state LEFT) is believed.
  *
  * Thread: the owner's. Pure. Memory: handed in, hr_ownership_bytes(). Time: supplied, steady. */
@@ -40,7 +40,7 @@
 #include "region/slice.h"
 #include "storage/batch.h"
 
-/* How long a node that has never known a charter looks for one before it makes its own. */
+/* How long a node without a partition map waits for silent seeds or members before it founds a region (discovery.h). */
 #define HR_OWNERSHIP_ALONE_NS (3 * HR_NS_PER_S)
 
 /* How long one of two members that has just started looks for the other, before its word alone makes that dead. Gossip
@@ -124,6 +124,12 @@ hr_ns hr_ownership_deadline(const struct hr_ownership *tenure);
 /* The table of members has another view. */
 void hr_ownership_members_changed(struct hr_ownership *tenure, hr_ns now);
 
+/* Before each tick while there is no partition map: is some seed not a live member yet? */
+void hr_ownership_note_seeds(struct hr_ownership *tenure, bool has_silent_seed);
+
+/* Seeds are still being looked up: the wait of HR_OWNERSHIP_ALONE_NS starts again. */
+void hr_ownership_extend_discovery(struct hr_ownership *tenure, hr_ns now);
+
 /* A clean stop: from the first call on everything is handed over. True: it is, and the region goes on without this
  * node; only then may it say that it left. Where it cannot be done in time, stop without a word: dead is the truth. */
 bool hr_ownership_leave(struct hr_ownership *tenure, hr_ns now);
@@ -179,6 +185,10 @@ bool hr_ownership_copied(const struct hr_ownership *tenure, uint32_t worker, uin
 
 /* --- for status --- */
 
+/* The node has a lease and partitions, is in contact with every holder, and hears no node that has yet to be admitted.
+ * O(HR_PARTITIONS). */
+bool hr_ownership_has_joined(const struct hr_ownership *tenure, hr_ns now);
+
 /* Is the node's wall clock another than its region's? */
 struct hr_clock_doubt {
     int64_t off_ns;    /* it is ahead of them by so much; 0: it agrees with them, or nobody has told */
@@ -198,6 +208,7 @@ struct hr_ownership_counts {
     uint64_t taken;     /* partitions that came by hand-over */
     uint64_t given;     /* ... and that went */
     uint64_t inherited; /* partitions that came because their owner died */
+    uint64_t uncopied;  /* partitions taken over, or passed on, without a copy that is known to be complete */
     uint64_t lapses;    /* times that the lease ran out */
     uint64_t refused;   /* bytes of peers that made no sense */
     uint64_t left_out;  /* images for which there was no room here, or no limit */

@@ -72,6 +72,7 @@ static void note_words(struct hr_ownership *tenure, struct hr_peer *peer, const 
         hr_migration_wake(peer);
     }
     peer->is_recovering = pulse->is_recovering;
+    peer->is_discovering = pulse->is_discovering;
     peer->lineage = pulse->lineage;
     peer->version = pulse->version;
     peer->hears = pulse->hears;
@@ -242,6 +243,7 @@ void hr_ownership_heartbeat(struct hr_ownership *tenure, hr_ns now)
             .is_mute = !hr_ownership_may_vote(tenure, now),
             .has_lease = now < tenure->lease_until,
             .is_recovering = hr_recovery_is_active(tenure, now) && hr_ownership_peer_level(tenure, peer) >= 1,
+            .is_discovering = tenure->discovery.is_incomplete && hr_ownership_peer_level(tenure, peer) >= 1,
             .granted_life = peer->granted_life,
             .granted = peer->granted,
             .lineage = tenure->current.lineage,

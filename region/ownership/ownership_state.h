@@ -10,6 +10,7 @@
 #include "limiter/persist/range.h"
 #include "region/ownership/ballot.h"
 #include "region/ownership/clocks.h"
+#include "region/ownership/discovery.h"
 #include "region/ownership/handover.h"
 #include "region/ownership/ownership.h"
 #include "region/ownership/plan.h"
@@ -45,7 +46,7 @@ struct hr_peer {
     hr_ns acked; /* this node's newest stamp that it has granted, and that counts; before 0: none */
     uint64_t lineage, version;
     hr_node_set hears;
-    bool is_leaving, is_stuck, is_mute, has_lease, has_held, is_recovering;
+    bool is_leaving, is_stuck, is_mute, has_lease, has_held, is_recovering, is_discovering;
     bool has_left; /* says the member table */
     bool is_gone;  /* and this node heard it until then, by no later charter than its own: its vote is not missed */
     uint8_t held[HR_PARTITION_SET_BYTES];
@@ -117,6 +118,7 @@ struct hr_ownership {
     uint32_t drop_at;               /* where to look for the next of them */
     struct hr_ownership_counts counts;
     struct hr_recovery recovery;
+    struct hr_discovery discovery;
 
     uint64_t change_seq, urgent_seq,
         charter_seq; /* of the last change, of one that somebody waits for, of an adoption */

@@ -174,6 +174,7 @@ static void take_parts(struct hr_ownership *tenure, const struct hr_partition_ma
         bool is_new = (part & HR_PART_HOLDS) && !(tenure->parts[p] & HR_PART_HOLDS);
         if (is_new) { /* by charter alone: its owner died, or it is the first */
             hr_limiter_range_take_over(hr_ownership_limiter_of(tenure, p), hr_partition_range(p), now);
+            tenure->counts.uncopied += tenure->current.lineage != 0 && !tenure->has_copy[p];
             tenure->counts.inherited += tenure->current.lineage != 0;
         }
         hr_recovery_review(tenure, charter, p, part & HR_PART_HOLDS);

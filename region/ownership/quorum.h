@@ -51,6 +51,7 @@ struct hr_heartbeat {
     bool is_mute;              /* it votes on nothing, and so leads nothing */
     bool has_lease;            /* by that charter: what it is given it can answer for */
     bool is_recovering;        /* protocol level 1: it wants no partitions or copies yet (recovery.h) */
+    bool is_discovering;       /* protocol level 1: no region should be founded yet (discovery.h) */
     uint64_t granted_life;     /* of the receiver; 0: nothing was granted */
     hr_ns granted;             /* the receiver's stamp */
     uint64_t lineage, version; /* of the sender's charter; 0: it has none */
@@ -64,7 +65,7 @@ struct hr_heartbeat {
 
 size_t hr_heartbeat_encode(const struct hr_heartbeat *pulse, uint8_t out[HR_HEARTBEAT_BYTES_MAX]);
 
-/* HR_E_CORRUPT: too short or too long, a flag or a version that is not known, a stamp that is no time. */
+/* HR_E_CORRUPT: too short or too long, a version that is not known, a stamp that is no time. */
 HR_MUST enum hr_err hr_heartbeat_decode(struct hr_span body, struct hr_heartbeat *ret_pulse);
 
 /* Until when the lease holds: granted[i] is this node's newest stamp that member i has granted, itself included (it

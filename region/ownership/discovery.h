@@ -1,0 +1,31 @@
+/* Discovery: what a node does between its start and knowing its region.
+ *
+ * A node without a partition map waits to be sent one. If none of its peers has one, the one of the least id founds the
+ * region: at once when each of them is in contact with all its seeds and all members it knows of, and otherwise after
+ * HR_OWNERSHIP_ALONE_NS without finding a new peer. A node without seeds founds a region as it starts.
+ *
+ * Thread: the owner's. Pure. */
+#ifndef HR_REGION_OWNERSHIP_DISCOVERY_H
+#define HR_REGION_OWNERSHIP_DISCOVERY_H
+
+#include <stdbool.h>
+
+#include "base/units.h"
+
+struct hr_ownership;
+
+struct hr_discovery {
+    hr_ns found_peer_at;         /* the last new peer, or the start */
+    hr_ns extended_at;           /* see hr_ownership_extend_discovery */
+    hr_ns wait_from, wait_until; /* requests wait for an owner during this time, instead of using on_unavailable */
+    bool has_silent_seed;
+    bool is_incomplete; /* it has no map, and a seed or a member has not answered; heartbeats say so */
+};
+
+void hr_discovery_begin(struct hr_ownership *tenure, hr_ns now);
+void hr_discovery_note_peer(struct hr_ownership *tenure, hr_ns now);
+
+/* True: this node is to found the region now. */
+bool hr_discovery_tick(struct hr_ownership *tenure, hr_ns now);
+
+#endif
