@@ -91,6 +91,7 @@ static enum hr_err restore_beside(struct hr_limiter *limiter, const struct hr_co
         (void)hr_limiter_drop_note(limiter, cell);
         hr_table_mark_dirty(&limiter->table, cell);
         own = *cell;
+        cell->flags |= HR_CELL_PINNED;
         cell->state = (union hr_state){0};
     }
     enum hr_err err = hr_limiter_restore_state(limiter, snapshot, 0, context, &cell);

@@ -14,6 +14,9 @@ static void put_bare(struct hr_ownership *tenure, struct hr_peer *peer, enum hr_
 {
     struct hr_le_writer writer = hr_hand_begin(tenure);
     hr_hand_write_head(&writer, tenure, kind, &peer->out);
+    if (kind == HR_HAND_END && hr_ownership_peer_level(tenure, peer) >= 1) {
+        hr_le_write_u32(&writer, tenure->recovery.failed_epochs[peer->out.partition]);
+    }
     (void)hr_hand_put(tenure, peer, &writer);
 }
 
@@ -305,7 +308,7 @@ static void hold(struct hr_ownership *tenure, uint32_t partition, bool is_from_o
 }
 
 static void end_arrival(struct hr_ownership *tenure, struct hr_peer *peer, const struct hr_hand_head *head,
-                        struct hr_now now)
+                        struct hr_le_reader *reader, struct hr_now now)
 {
     struct hr_limiter *limiter = hr_ownership_limiter_of(tenure, head->partition);
     bool is_done = goes_on(tenure, peer, head);
@@ -317,6 +320,7 @@ static void end_arrival(struct hr_ownership *tenure, struct hr_peer *peer, const
         (void)hr_limiter_range_end(limiter, hr_partition_range(head->partition), now);
     }
     if (head->flags & HR_HAND_GIVES) {
+        tenure->recovery.failed_epochs[head->partition] = hr_le_read_u32(reader); /* 0 if it is missing */
         hold(tenure, head->partition, head->flags & HR_HAND_EMPTY, now.steady);
     } else {
         hr_limiter_range_own(limiter, hr_partition_range(head->partition));
@@ -331,7 +335,7 @@ void hr_migration_receive(struct hr_ownership *tenure, struct hr_peer *peer, con
     if (head->kind == HR_HAND_BEGIN) {
         begin_arrival(tenure, peer, head);
     } else if (head->kind == HR_HAND_END) {
-        end_arrival(tenure, peer, head, now);
+        end_arrival(tenure, peer, head, reader, now);
     } else if (head->kind == HR_HAND_SNAPSHOTS && goes_on(tenure, peer, head)) {
         hr_hand_apply_snapshots(tenure, peer, head, reader, now);
     } else if (head->kind == HR_HAND_REPLY && goes_on(tenure, peer, head)) {

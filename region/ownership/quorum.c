@@ -10,16 +10,17 @@
 #define FLAG_STUCK 8U
 #define FLAG_MUTE 16U
 #define FLAG_LEASE 32U
-#define FLAG_RECOVERING 64U
-#define FLAG_DISCOVERING 128U
+#define FLAG_STARTING 64U /* discovering if the sender has no partition map, else recovering */
+#define FLAGS_ALL 127U
 
 size_t hr_heartbeat_encode(const struct hr_heartbeat *pulse, uint8_t out[HR_HEARTBEAT_BYTES_MAX])
 {
     struct hr_le_writer writer = hr_le_writer_of(out, HR_HEARTBEAT_BYTES_MAX);
+    bool is_starting = pulse->lineage == 0 ? pulse->is_discovering : pulse->is_recovering;
     uint32_t flags = (pulse->hears_receiver ? FLAG_HEARS : 0) | (pulse->is_leaving ? FLAG_LEAVING : 0) |
                      (pulse->held != NULL ? FLAG_HELD : 0) | (pulse->is_stuck ? FLAG_STUCK : 0) |
                      (pulse->is_mute ? FLAG_MUTE : 0) | (pulse->has_lease ? FLAG_LEASE : 0) |
-                     (pulse->is_recovering ? FLAG_RECOVERING : 0) | (pulse->is_discovering ? FLAG_DISCOVERING : 0);
+                     (is_starting ? FLAG_STARTING : 0);
     hr_le_write_u8(&writer, PULSE_VERSION);
     hr_le_write_u8(&writer, (uint8_t)flags);
     hr_le_write_u64(&writer, pulse->life);
@@ -51,8 +52,6 @@ enum hr_err hr_heartbeat_decode(struct hr_span body, struct hr_heartbeat *ret_pu
         .is_stuck = (flags & FLAG_STUCK) != 0,
         .is_mute = (flags & FLAG_MUTE) != 0,
         .has_lease = (flags & FLAG_LEASE) != 0,
-        .is_recovering = (flags & FLAG_RECOVERING) != 0,
-        .is_discovering = (flags & FLAG_DISCOVERING) != 0,
     };
     pulse.stamp = hr_le_read_i64(&reader);
     pulse.granted_life = hr_le_read_u64(&reader);
@@ -60,10 +59,12 @@ enum hr_err hr_heartbeat_decode(struct hr_span body, struct hr_heartbeat *ret_pu
     pulse.lineage = hr_le_read_u64(&reader);
     pulse.version = hr_le_read_u64(&reader);
     pulse.hears = hr_le_read_u64(&reader);
+    pulse.is_discovering = (flags & FLAG_STARTING) && pulse.lineage == 0;
+    pulse.is_recovering = (flags & FLAG_STARTING) && pulse.lineage != 0;
     if (flags & FLAG_HELD) {
         pulse.held = (const uint8_t *)hr_le_read_bytes(&reader, HR_PARTITION_SET_BYTES).at;
     }
-    bool is_known = version == PULSE_VERSION && pulse.life != 0;
+    bool is_known = version == PULSE_VERSION && (flags & ~FLAGS_ALL) == 0 && pulse.life != 0;
     bool has_charter = (pulse.lineage != 0) == (pulse.version != 0);
     if (!hr_le_is_at_end(&reader) || !is_known || !has_charter || !is_time(pulse.stamp) || !is_time(pulse.granted)) {
         return HR_E_CORRUPT;

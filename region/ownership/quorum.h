@@ -65,7 +65,7 @@ struct hr_heartbeat {
 
 size_t hr_heartbeat_encode(const struct hr_heartbeat *pulse, uint8_t out[HR_HEARTBEAT_BYTES_MAX]);
 
-/* HR_E_CORRUPT: too short or too long, a version that is not known, a stamp that is no time. */
+/* HR_E_CORRUPT: too short or too long, a flag or a version that is not known, a stamp that is no time. */
 HR_MUST enum hr_err hr_heartbeat_decode(struct hr_span body, struct hr_heartbeat *ret_pulse);
 
 /* Until when the lease holds: granted[i] is this node's newest stamp that member i has granted, itself included (it

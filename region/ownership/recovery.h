@@ -23,7 +23,7 @@ enum hr_recovery_state { HR_RECOVERY_NONE, HR_RECOVERY_UNSENT, HR_RECOVERY_SENT 
 struct hr_recovery {
     uint8_t states[HR_PARTITIONS];         /* enum hr_recovery_state */
     uint32_t held_epochs[HR_PARTITIONS];   /* as sender: the epoch in which it lost the partition; 0: unknown */
-    uint32_t failed_epochs[HR_PARTITIONS]; /* as receiver: the last epoch that it saw end in a failover; 0: none */
+    uint32_t failed_epochs[HR_PARTITIONS]; /* as receiver: the last epoch known to have ended in a failover; 0: none */
     uint32_t count;                        /* states other than NONE */
     uint32_t partition;                    /* being sent, or to be looked at next */
     bool is_begun;                         /* some of it is queued, and the cursor is in it */
