@@ -30,13 +30,16 @@ void hr_recovery_end(struct hr_ownership *tenure, uint32_t partition)
     }
 }
 
-/* A node that restarted during a hand-over no longer holds the partition, but has its counters. */
-static bool is_unfinished_giver(const struct hr_ownership *tenure, const struct hr_partition_map *map,
-                                uint32_t partition)
+/* A node that restarted during a hand-over, on either side, may have been the last holder without knowing it. */
+static bool is_in_move(const struct hr_ownership *tenure, const struct hr_partition_map *map, uint32_t partition)
 {
     const struct hr_assignment *assignment = &map->seats[partition];
-    return map->lineage != 0 && hr_assignment_is_moving(assignment) && assignment->mode == HR_GIVER_HOLDS &&
-           map->members[assignment->giver] == tenure->self_id && !(tenure->parts[partition] & HR_PART_GIVEN);
+    if (map->lineage == 0 || !hr_assignment_is_moving(assignment)) {
+        return false;
+    }
+    bool is_giver = map->members[assignment->giver] == tenure->self_id && assignment->mode == HR_GIVER_HOLDS;
+    return map->members[assignment->owner] == tenure->self_id ||
+           (is_giver && !(tenure->parts[partition] & HR_PART_GIVEN));
 }
 
 static bool is_failover(const struct hr_partition_map *map, const struct hr_partition_map *next, uint32_t partition)
@@ -52,12 +55,12 @@ void hr_recovery_review(struct hr_ownership *tenure, const struct hr_partition_m
     struct hr_recovery *recovery = &tenure->recovery;
     const struct hr_partition_map *map = &tenure->current;
     const struct hr_assignment *old = &map->seats[partition], *assignment = &next->seats[partition];
-    bool had = hr_ownership_holds(tenure, partition) || is_unfinished_giver(tenure, map, partition);
+    bool had = hr_ownership_holds(tenure, partition) || is_in_move(tenure, map, partition);
     bool has_moved =
         map->lineage != next->lineage || old->epoch != assignment->epoch || old->giver != assignment->giver;
     if (will_hold) {
         set_state(recovery, partition, HR_RECOVERY_NONE);
-    } else if (had && !is_unfinished_giver(tenure, next, partition)) {
+    } else if (had && has_moved && (hr_ownership_holds(tenure, partition) || !is_in_move(tenure, next, partition))) {
         set_state(recovery, partition, HR_RECOVERY_UNSENT);
         recovery->held_epochs[partition] = hr_ownership_holds(tenure, partition) ? old->epoch : 0;
     } else if (has_moved && hr_recovery_keeps(recovery, partition)) {
