@@ -334,6 +334,14 @@ struct hr_limiter_usage hr_limiter_usage(const struct hr_limiter *limiter)
     };
 }
 
+void hr_limiter_prefault(struct hr_limiter *limiter, size_t page_bytes)
+{
+    volatile char *bytes = (volatile char *)limiter->table.cells;
+    for (size_t i = 0; i < hr_table_cell_count(&limiter->table) * sizeof(struct hr_cell); i += page_bytes) {
+        bytes[i] = 0;
+    }
+}
+
 uint64_t hr_limiter_cell_count(const struct hr_limiter *limiter)
 {
     return hr_table_cell_count(&limiter->table);

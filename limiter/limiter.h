@@ -149,4 +149,7 @@ struct hr_limiter_usage {
 uint64_t hr_limiter_cell_count(const struct hr_limiter *limiter); /* of the table: what a full pass of the sweep is */
 struct hr_limiter_usage hr_limiter_usage(const struct hr_limiter *limiter);
 
+/* Writes to every page of the counter table, which must be empty, so that no request waits for a page fault there. */
+void hr_limiter_prefault(struct hr_limiter *limiter, size_t page_bytes);
+
 #endif

@@ -42,6 +42,10 @@ bool hr_core_memory_open(struct hr_core_memory *memory, const struct hr_core_con
         return false;
     }
     wish_for_huge_pages(config, memory);
+    /* Ids are hashes, so the first few hundred keys would fault in the whole table: longer than peers wait. */
+    if (!config->is_alone) {
+        hr_limiter_prefault(hr_shard_limiter(hr_core_shard(memory->core)), (size_t)sysconf(_SC_PAGESIZE));
+    }
     return true;
 }
 
