@@ -212,6 +212,13 @@ bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, st
 HR_MUST enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr_counter_snapshot *image,
                                              int64_t elapsed_ns, struct hr_context *context, struct hr_cell **ret_cell);
 
+/* Two steps of that. check finds the limit in force and validates the snapshot. decode fills an untouched state, and
+ * requires free blocks for a log. */
+HR_MUST enum hr_err hr_limiter_check_snapshot(struct hr_limiter *limiter, const struct hr_counter_snapshot *image,
+                                              struct hr_version **ret_version);
+void hr_limiter_decode_snapshot(const struct hr_counter_snapshot *image, struct hr_version *version, int64_t elapsed_ns,
+                                struct hr_context *context, union hr_state *state);
+
 /* Charges units that may have been spent, at most all that there is, to a cell of the version in force. A log for which
  * there is no block stays as it is. */
 void hr_limiter_charge_ahead(struct hr_cell *cell, struct hr_version *version, uint64_t units,

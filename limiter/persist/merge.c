@@ -1,22 +1,24 @@
 #include "limiter/persist/merge.h"
 
 #include "limiter/limiter_state.h"
+#include "limiter/room.h"
 
 static bool is_quota(const struct hr_version *version)
 {
     return hr_algorithm(version->rule.algorithm)->form == HR_FORM_QUOTA;
 }
 
-static bool is_global(const struct hr_limiter *limiter, const struct hr_version *version)
+static bool is_global(const struct hr_limiter *limiter, const struct hr_cell *cell, const struct hr_version *version)
 {
     bool is_named = hr_limiter_version_number(limiter, version) < limiter->versions.version_count;
-    return is_named && limiter->set->limits[version->limit].scope == HR_SCOPE_GLOBAL;
+    return is_named ? limiter->set->limits[version->limit].scope == HR_SCOPE_GLOBAL
+                    : (cell->flags & HR_CELL_USAGE) != 0;
 }
 
 bool hr_merge_is_worthwhile(const struct hr_limiter *limiter, const struct hr_cell *cell,
                             const struct hr_version *version, const struct hr_context *context)
 {
-    return hr_limiter_durability(limiter, version) != HR_MEMORY && !is_global(limiter, version) &&
+    return hr_limiter_durability(limiter, version) != HR_MEMORY && !is_global(limiter, cell, version) &&
            hr_state_reset_ms(&cell->state, &version->rule, context) >= HR_MERGE_RESET_MS_MIN;
 }
 
@@ -79,49 +81,38 @@ static void merge_rate(union hr_state *state, union hr_state *theirs, const stru
     (void)hr_state_book(state, rule, missing, context);
 }
 
-/* Restores the snapshot into *ret_state. The counter's cell keeps its own state, and is created if there is none. */
-static enum hr_err restore_beside(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                                  struct hr_context *context, struct hr_cell **ret_cell, union hr_state *ret_state)
+/* The counter's cell, with room for the snapshot's log beside its own. NULL: no room. */
+static struct hr_cell *claim_cell(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
+                                  const struct hr_version *version)
 {
-    struct hr_cell *cell = hr_table_find(&limiter->table, snapshot->id), own = {.version = 0};
-    if (cell != NULL) {
-        if (hr_limiter_bring_up_to_date(limiter, cell, context) == NULL) {
-            return HR_E_NOT_FOUND;
-        }
-        (void)hr_limiter_drop_note(limiter, cell);
-        hr_table_mark_dirty(&limiter->table, cell);
-        own = *cell;
-        cell->flags |= HR_CELL_PINNED;
-        cell->state = (union hr_state){0};
+    uint32_t blocks = (snapshot->entry_count + HR_LOG_BLOCK_ENTRIES - 1) / HR_LOG_BLOCK_ENTRIES;
+    if (hr_algorithm(version->rule.algorithm)->has_log &&
+        !hr_room_claim(limiter, snapshot->id, version, HR_POOL_LOG_BLOCKS, blocks)) {
+        return NULL;
     }
-    enum hr_err err = hr_limiter_restore_state(limiter, snapshot, 0, context, &cell);
-    cell = hr_table_find(&limiter->table, snapshot->id); /* making room may have moved it */
-    if (err == HR_OK && own.version != 0 && own.version != cell->version) {
-        hr_state_clear(&cell->state, &limiter->versions.versions[cell->version].rule, context);
-        err = HR_E_NOT_FOUND;
-    }
-    if (err == HR_OK) {
-        *ret_cell = cell;
-        *ret_state = cell->state;
-        cell->state = own.state;
-    }
-    if (own.version != 0) {
-        *cell = own;
-    }
-    return err;
+    struct hr_cell *cell = hr_table_find(&limiter->table, snapshot->id);
+    return cell != NULL ? cell : hr_limiter_insert_cell(limiter, snapshot->id, version);
 }
 
 enum hr_err hr_limiter_merge(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                              bool predates_failover, struct hr_now now)
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
-    struct hr_cell *cell = NULL;
-    union hr_state theirs;
-    enum hr_err err = restore_beside(limiter, snapshot, &context, &cell, &theirs);
+    struct hr_version *version = NULL;
+    enum hr_err err = hr_limiter_check_snapshot(limiter, snapshot, &version);
     if (err != HR_OK) {
         return err;
     }
-    const struct hr_version *version = &limiter->versions.versions[cell->version];
+    struct hr_cell *cell = claim_cell(limiter, snapshot, version);
+    if (cell == NULL) {
+        return hr_room_error(limiter, version);
+    }
+    if (hr_limiter_bring_up_to_date(limiter, cell, &context) != version || is_global(limiter, cell, version)) {
+        return HR_E_NOT_FOUND;
+    }
+    union hr_state theirs = {.quota = {0}};
+    hr_limiter_decode_snapshot(snapshot, version, 0, &context, &theirs);
+    (void)hr_limiter_drop_note(limiter, cell);
     if (is_quota(version)) {
         merge_quota(&cell->state, &theirs.quota, predates_failover, &version->rule, &context);
     } else {

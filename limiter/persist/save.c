@@ -333,10 +333,9 @@ void hr_limiter_charge_ahead(struct hr_cell *cell, struct hr_version *version, u
     (void)hr_state_book(&cell->state, rule, units < left ? units : left, context);
 }
 
-enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr_counter_snapshot *image,
-                                     int64_t elapsed_ns, struct hr_context *context, struct hr_cell **ret_cell)
+enum hr_err hr_limiter_check_snapshot(struct hr_limiter *limiter, const struct hr_counter_snapshot *image,
+                                      struct hr_version **ret_version)
 {
-    struct hr_now now = context->now;
     struct hr_version *version = image->limit.lo == SPOT_MARK ? spot_version_of(limiter, image)
                                                               : version_of(limiter, image->limit, image->algorithm);
     if (version == NULL) {
@@ -346,29 +345,47 @@ enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr
     if (ops->has_leases || !ops->is_valid(image) || !hr_usage_is_valid(image)) {
         return HR_E_CORRUPT;
     }
-    if (ops->has_log && !make_log_room(limiter, image, version)) {
-        return hr_room_error(limiter, version);
-    }
-    struct hr_cell *cell = fresh_cell(limiter, image->id, version, context);
-    if (cell == NULL) {
-        return hr_room_error(limiter, version);
-    }
+    *ret_version = version;
+    return HR_OK;
+}
+
+void hr_limiter_decode_snapshot(const struct hr_counter_snapshot *image, struct hr_version *version, int64_t elapsed_ns,
+                                struct hr_context *context, union hr_state *state)
+{
     elapsed_ns = hr_clamp_time(hr_defect(RESTORE_DRAINS) ? 2 * elapsed_ns : elapsed_ns);
     hr_ns saved_at = hr_clamp_time(image->saved_at);
     bool is_in_bounds = elapsed_ns < HR_TIME_NS_MAX - saved_at;
     const struct hr_restoring saved = {
         .snapshot = image,
         .rule = {.capacity = version->rule.capacity, .rate = image->rate, .period_ns = image->period_ns},
-        .at = hr_clamp_time(now.steady - elapsed_ns),
+        .at = hr_clamp_time(context->now.steady - elapsed_ns),
         .old_now = is_in_bounds ? saved_at + elapsed_ns : HR_TIME_NS_MAX,
     };
+    hr_limiter_face(context, version);
+    hr_algorithm(version->rule.algorithm)->restore(state, &version->rule, &saved, context);
+    if (!hr_limiter_moves_when_charged(version)) {
+        hr_state_advance(state, &version->rule, context);
+    }
+}
+
+enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr_counter_snapshot *image,
+                                     int64_t elapsed_ns, struct hr_context *context, struct hr_cell **ret_cell)
+{
+    struct hr_version *version = NULL;
+    enum hr_err err = hr_limiter_check_snapshot(limiter, image, &version);
+    if (err != HR_OK) {
+        return err;
+    }
+    if (hr_algorithm(version->rule.algorithm)->has_log && !make_log_room(limiter, image, version)) {
+        return hr_room_error(limiter, version);
+    }
+    struct hr_cell *cell = fresh_cell(limiter, image->id, version, context);
+    if (cell == NULL) {
+        return hr_room_error(limiter, version);
+    }
     cell->flags = (uint16_t)(HR_CELL_STORED | limiter->refresh.mark);
     hr_usage_restore(&limiter->usage, cell, image);
-    hr_limiter_face(context, version);
-    ops->restore(&cell->state, &version->rule, &saved, context);
-    if (!hr_limiter_moves_when_charged(version)) {
-        hr_state_advance(&cell->state, &version->rule, context);
-    }
+    hr_limiter_decode_snapshot(image, version, elapsed_ns, context, &cell->state);
     *ret_cell = cell;
     return HR_OK;
 }
