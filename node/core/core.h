@@ -172,6 +172,9 @@ bool hr_core_has_fact(const struct hr_core *core); /* may next_fact have one? */
 bool hr_core_next_fact(struct hr_core *core, struct hr_span *ret_name, struct hr_span *ret_value,
                        struct hr_replicated_entry_version *ret_version);
 
+/* Seeds are still being looked up: see hr_ownership_extend_discovery. For the first core of a node in a region. */
+void hr_core_extend_discovery(struct hr_core *core, hr_ns now);
+
 /* The operator says that a dead member will not return: see hr_swim_forget. */
 HR_MUST enum hr_err hr_core_forget(struct hr_core *core, struct hr_span region, struct hr_span name, struct hr_now now);
 

@@ -100,6 +100,11 @@ void hr_core_tick(struct hr_core *core, struct hr_now now)
     tick_ways(core, now);
 }
 
+void hr_core_extend_discovery(struct hr_core *core, hr_ns now)
+{
+    hr_ownership_extend_discovery(core->tenure, now);
+}
+
 bool hr_core_leave(struct hr_core *core, struct hr_now now)
 {
     hr_core_begin_event(core, now);

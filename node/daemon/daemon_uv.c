@@ -298,8 +298,12 @@ static void turn(void *user, struct hr_now now)
         hr_worker_drain(daemon->control.workers[0]);
     }
     if (!daemon->draft.core.is_alone) {
-        hr_seeds_turn(&daemon->draft.seeds, daemon->config, hr_core_swim(daemon->core),
-                      now.steady - daemon->control.started.steady);
+        struct hr_swim *swim = hr_core_swim(daemon->core);
+        hr_ns uptime = now.steady - daemon->control.started.steady;
+        hr_seeds_turn(&daemon->draft.seeds, daemon->config, swim, uptime);
+        if (daemon->draft.seeds.has_unresolved && uptime < HR_SEEDS_LOOKUP_NS_MAX && hr_swim_is_unanswered(swim)) {
+            hr_core_extend_discovery(daemon->core, now.steady);
+        }
     }
     if (daemon->notify_socket != NULL && hr_is_ready(&daemon->control) && hr_notify_ready(daemon->notify_socket)) {
         daemon->notify_socket = NULL;

@@ -8,6 +8,9 @@
 #include "gossip/swim/swim.h"
 #include "node/config/config_yaml.h"
 
+/* A node that has found nobody waits this long for a name to get an address: longer than two resolver timeouts. */
+#define HR_SEEDS_LOOKUP_NS_MAX (12 * HR_NS_PER_S)
+
 struct hr_seeds {
     uint32_t count;
     bool has_unresolved; /* a name has had no address yet */
