@@ -8,3 +8,7 @@ foreach(subject IN ITEMS alike caps counting changes fallback memory start stran
 endforeach()
 # These mostly wait: two of them may run at a time.
 set_tests_properties(region/caps region/fallback region/memory region/start region/strangers PROPERTIES PROCESSORS 1)
+add_test(NAME region/overload
+         COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_overload.py"
+                 "$<TARGET_FILE_DIR:headroomd>" --long)
+set_tests_properties(region/overload PROPERTIES LABELS long TIMEOUT 600 RUN_SERIAL ON)
