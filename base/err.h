@@ -7,17 +7,17 @@
 #define HR_MUST __attribute__((warn_unused_result))
 
 /* name, text for a person */
-#define HR_ERR_LIST(X)                                \
-    X(HR_OK, "ok")                                    \
-    X(HR_E_INVALID, "invalid value")                  \
-    X(HR_E_RANGE, "value out of range")               \
-    X(HR_E_TRUNCATED, "input ends early")             \
-    X(HR_E_CORRUPT, "malformed bytes")                \
-    X(HR_E_TOO_MANY, "too many items")                \
-    X(HR_E_FULL, "no room left")                      \
-    X(HR_E_NOT_FOUND, "not found")                    \
-    X(HR_E_PENDING, "waits for the store")            \
-    X(HR_E_MEMORY, "not enough memory was handed in") \
+#define HR_ERR_LIST(X)                     \
+    X(HR_OK, "ok")                         \
+    X(HR_E_INVALID, "invalid value")       \
+    X(HR_E_RANGE, "value out of range")    \
+    X(HR_E_TRUNCATED, "input ends early")  \
+    X(HR_E_CORRUPT, "malformed bytes")     \
+    X(HR_E_TOO_MANY, "too many items")     \
+    X(HR_E_FULL, "no room left")           \
+    X(HR_E_NOT_FOUND, "not found")         \
+    X(HR_E_PENDING, "waits for the store") \
+    X(HR_E_MEMORY, "not enough memory")    \
     X(HR_E_IO, "input or output failed")
 
 enum hr_err {

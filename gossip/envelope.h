@@ -51,22 +51,22 @@
 #define HR_ENVELOPE_PEERS_MAX (8 * HR_MEMBERS_MAX)
 
 /* name, text for the operator */
-#define HR_REFUSAL_LIST(X)                                                                              \
-    X(HR_REFUSED_NOT, "opened")                                                                         \
-    X(HR_REFUSED_TRUNCATED, "a packet is shorter than its envelope")                                    \
-    X(HR_REFUSED_TOO_LONG, "a packet is longer than any letter")                                        \
-    X(HR_REFUSED_NO_PACKET, "bytes are no packet of Headroom's")                                        \
-    X(HR_REFUSED_VERSION, "a node speaks another version of the protocol")                              \
-    X(HR_REFUSED_CLUSTER, "a node of another cluster wrote (cluster: name)")                            \
-    X(HR_REFUSED_SECRET, "a packet does not hold against this cluster's secret (cluster: secret_file)") \
-    X(HR_REFUSED_MALFORMED, "a sealed packet makes no sense")                                           \
-    X(HR_REFUSED_OWN, "a node heard itself")                                                            \
-    X(HR_REFUSED_NAMESAKE, "another node has this node's name and region")                              \
-    X(HR_REFUSED_NOT_FOR_ME, "a packet is for another node")                                            \
-    X(HR_REFUSED_FOR_OTHER_LIFE, "a packet is for this node before it restarted")                       \
-    X(HR_REFUSED_OLD_LIFE, "a node wrote from before its restart, or has lost its data and its clock")  \
-    X(HR_REFUSED_REPLAYED, "a packet came again, or far too late")                                      \
-    X(HR_REFUSED_TOO_MANY, "too many nodes wrote")
+#define HR_REFUSAL_LIST(X)                                                                                      \
+    X(HR_REFUSED_NOT, "opened")                                                                                 \
+    X(HR_REFUSED_TRUNCATED, "a packet is shorter than its envelope")                                            \
+    X(HR_REFUSED_TOO_LONG, "a packet exceeds the maximum message size")                                         \
+    X(HR_REFUSED_NO_PACKET, "received data that is not a Headroom packet")                                      \
+    X(HR_REFUSED_VERSION, "a node speaks another version of the protocol")                                      \
+    X(HR_REFUSED_CLUSTER, "a packet came from another cluster (cluster: name)")                                 \
+    X(HR_REFUSED_SECRET, "a packet failed authentication (cluster: secret_file)")                               \
+    X(HR_REFUSED_MALFORMED, "an authenticated packet is malformed")                                             \
+    X(HR_REFUSED_OWN, "this node received its own packet")                                                      \
+    X(HR_REFUSED_NAMESAKE, "another node has this node's name and region")                                      \
+    X(HR_REFUSED_NOT_FOR_ME, "a packet is for another node")                                                    \
+    X(HR_REFUSED_FOR_OTHER_LIFE, "a packet is addressed to an earlier run of this node")                        \
+    X(HR_REFUSED_OLD_LIFE, "a packet predates its sender's restart, or the sender lost its data and its clock") \
+    X(HR_REFUSED_REPLAYED, "a packet is a duplicate or far too late")                                           \
+    X(HR_REFUSED_TOO_MANY, "too many distinct senders")
 
 enum hr_refusal {
 #define X(name, text) name,

@@ -397,10 +397,10 @@ const char *hr_swim_event_text(enum hr_swim_event_kind kind)
         [HR_SWIM_RECOVERED] = "answers again",
         [HR_SWIM_DIED] = "is dead",
         [HR_SWIM_LEFT] = "left",
-        [HR_SWIM_REFUTED] = "this node was suspected, and denied it",
+        [HR_SWIM_REFUTED] = "this node was suspected of failure, and refuted it",
         [HR_SWIM_NAME_CONFLICT] = "another node has this member's region and name",
         [HR_SWIM_USURPED] = "another node took this node's region and name",
-        [HR_SWIM_OUTLIVED] = "this node was known in a later life: its data or its clock was lost",
+        [HR_SWIM_OUTLIVED] = "peers know a later boot generation of this node: its data or its clock was lost",
         [HR_SWIM_TABLE_FULL] = "there is no room for one more member",
     };
     return (unsigned)kind < sizeof(texts) / sizeof(texts[0]) ? texts[kind] : "unknown event";

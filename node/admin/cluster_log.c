@@ -99,13 +99,14 @@ static void say_unanswered(struct hr_cluster_log *said, const struct hr_swim *sw
         return;
     }
     hr_log_write(
-        log, &(struct hr_log_event){now.wall, HR_LOG_WARN, "unanswered",
-                                    HR_LOG_FIELDS(hr_log_text(
-                                        "what", HR_SPAN("no node of cluster.join has answered: one that refuses this "
-                                                        "node says why in its own log; else it is out of reach, "
-                                                        "only one of the two has cluster.tls, or a certificate does "
-                                                        "not hold: it is of another CA, or expired, or a clock is "
-                                                        "wrong")))});
+        log,
+        &(struct hr_log_event){
+            now.wall, HR_LOG_WARN, "unanswered",
+            HR_LOG_FIELDS(hr_log_text("what", HR_SPAN("no node of cluster.join has answered. A node that rejects this "
+                                                      "one logs why. Otherwise it is unreachable, "
+                                                      "only one side has cluster.tls, or a certificate is "
+                                                      "invalid: it is from another CA or expired, or a clock is "
+                                                      "wrong")))});
     said->unanswered_quiet_until = now.steady + HR_CLUSTER_LOG_NS;
 }
 
@@ -117,15 +118,16 @@ static void say_clock(struct hr_cluster_log *said, const struct hr_ownership *te
         return;
     }
     hr_log_write(
-        log, &(struct hr_log_event){
-                 now.wall, HR_LOG_ERROR, "clock_wrong",
-                 HR_LOG_FIELDS(
-                     hr_log_uint(doubt.off_ns > 0 ? "ahead_s" : "behind_s", hr_clock_off_s(doubt)),
-                     hr_log_text("what", doubt.is_overruled
-                                             ? HR_SPAN("this machine's clock is not that of its region, whose time the "
-                                                       "calendar quotas go by: set it right")
-                                             : HR_SPAN("the clocks of this region differ, and no majority agrees: set "
-                                                       "them right, or calendar quotas may enter wrong periods")))});
+        log,
+        &(struct hr_log_event){
+            now.wall, HR_LOG_ERROR, "clock_wrong",
+            HR_LOG_FIELDS(
+                hr_log_uint(doubt.off_ns > 0 ? "ahead_s" : "behind_s", hr_clock_off_s(doubt)),
+                hr_log_text("what", doubt.is_overruled
+                                        ? HR_SPAN("this machine's clock differs from its region's, which "
+                                                  "calendar quotas follow: correct it")
+                                        : HR_SPAN("the clocks of this region differ, and no majority agrees: correct "
+                                                  "them, or calendar quotas may enter wrong periods")))});
     said->clock_quiet_until = now.steady + HR_CLUSTER_LOG_NS;
 }
 

@@ -104,14 +104,13 @@ static bool put_in_force(struct hr_control *control, const struct hr_limit_set *
                          const struct hr_limit_record *change, uint64_t msgid, struct hr_now now, struct hr_packer *out)
 {
     if (!hr_core_has_fact_room(control->cores[0], change->name, change->json.bytes)) {
-        hr_pack_failure(
-            out, msgid, HR_CODE_RESOURCE_EXHAUSTED,
-            "the cluster has no room for another name: put one again that was deleted, or use the limits file");
+        hr_pack_failure(out, msgid, HR_CODE_RESOURCE_EXHAUSTED,
+                        "too many limit names were put: reuse the name of a deleted limit, or use the limits file");
         return false;
     }
     enum hr_err err = keep_change(control, change);
     if (err != HR_OK) {
-        hr_pack_failure(out, msgid, HR_CODE_UNAVAILABLE, "the store did not take the change; nothing was changed");
+        hr_pack_failure(out, msgid, HR_CODE_UNAVAILABLE, "cannot write the change to the store; nothing was changed");
         return false;
     }
     if (load(control, set, now) != HR_OK) {
@@ -122,7 +121,7 @@ static bool put_in_force(struct hr_control *control, const struct hr_limit_set *
     hr_refused_remove(&control->refused, change->name);
     if (hr_core_write_fact(control->cores[0], change->name, change->json, change->version) != HR_OK) {
         hr_pack_failure(out, msgid, HR_CODE_RESOURCE_EXHAUSTED,
-                        "the limit holds on this node, which has no room to tell the others");
+                        "the limit applies only on this node: no memory left to replicate it");
         return false;
     }
     return true;
@@ -196,7 +195,7 @@ void hr_limits_api_put(struct hr_control *control, const struct hr_params *param
     struct hr_problem problem;
     if (hr_value_to_json(params->limit, &text) != HR_OK || !hr_packer_fits(&text)) {
         hr_pack_failure(out, msgid, HR_CODE_INVALID_ARGUMENT,
-                        "the limit is too large, or holds what a limits file cannot");
+                        "the limit is too large, or has a value that a limits file does not allow");
         return;
     }
     struct hr_limit_record change = {hr_core_next_version(control->cores[0], now), .json = hr_packer_bytes(&text)};

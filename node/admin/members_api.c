@@ -60,7 +60,7 @@ void hr_members_api_list(struct hr_control *control, const struct hr_params *par
         .members = &alone_members, .partition_count = HR_PARTITIONS, .owner = own_place, .standby = no_place};
     struct hr_self_ports ports = {.rpc = control->workers[0] == NULL ? 0 : hr_worker_port(control->workers[0])};
     if (control->cluster == NULL && !hr_self_describe(control->config, ports, &self)) {
-        hr_pack_failure(out, msgid, HR_CODE_INTERNAL, "this node's address is too long to be told");
+        hr_pack_failure(out, msgid, HR_CODE_INTERNAL, "this node's address is too long");
         return;
     }
     hr_pack_result_head(out, msgid);
@@ -76,7 +76,7 @@ void hr_members_api_remove_region(struct hr_control *control, const struct hr_pa
         return;
     }
     if (err != HR_OK) {
-        hr_pack_failure(out, msgid, HR_CODE_RESOURCE_EXHAUSTED, "this node has no room to tell the others");
+        hr_pack_failure(out, msgid, HR_CODE_RESOURCE_EXHAUSTED, "no memory left to replicate the change");
         return;
     }
     hr_log_write(control->log, &(struct hr_log_event){now.wall, HR_LOG_WARN, "region_removed",
@@ -95,8 +95,7 @@ void hr_members_api_forget(struct hr_control *control, const struct hr_params *p
         err = err == HR_OK ? cluster->forget(cluster->context, id) : err;
     }
     if (err == HR_E_INVALID) {
-        hr_pack_failure(out, msgid, HR_CODE_INVALID_ARGUMENT,
-                        "that member is not dead and has not left: stop it first");
+        hr_pack_failure(out, msgid, HR_CODE_INVALID_ARGUMENT, "that member is still alive: stop it first");
         return;
     }
     if (err != HR_OK) {

@@ -87,7 +87,7 @@ static int print_help(const struct hr_program *program)
     for (size_t i = 0; i < program->command_count; i++) {
         (void)printf("  %-8s %s\n", program->commands[i].name, program->commands[i].does);
     }
-    (void)printf("\n  --help     print this; %s COMMAND --help tells more\n"
+    (void)printf("\n  --help     print this help; see also %s COMMAND --help\n"
                  "  --version  print the version\n\n"
                  "Exit status: %s\n",
                  program->name, program->exits);

@@ -25,11 +25,11 @@ static const char help[] =
     "\n"
     "  --json     print the answer as JSON: {\"ok\":true,\"kind\":\"limits\",\"limits\":N}, or\n"
     "             {\"ok\":true,\"kind\":\"node\",\"node\":NAME,\"region\":NAME,\"limits\":N}, with\n"
-    "             \"notes\":[TEXT...] where something is allowed, but hardly meant\n"
-    "  --help     print this\n"
+    "             \"notes\":[TEXT...] for settings that are valid but probably unintended\n"
+    "  --help     print this help\n"
     "  --version  print the version\n"
     "\n"
-    "Exit status: 0 the file is right, 2 it is wrong or cannot be read.\n";
+    "Exit status: 0 valid, 2 invalid or unreadable.\n";
 
 /* What is allowed, but hardly meant: the first NOTES_MAX sentences about it. */
 struct notes {
@@ -52,7 +52,7 @@ static void note_small_cap(struct notes *notes, const struct hr_limit *limit, ui
     }
     (void)snprintf(notes->texts[notes->count++], NOTE_BYTES,
                    "the global limit %.*s holds %" PRIu64 " for %" PRIu32
-                   " regions: fewer than regions, so none of them can be promised a reserve",
+                   " regions: less than one each, so no region is guaranteed a reserve",
                    (int)limit->name.bytes, limit->name.at, limit->rule.capacity, region_count);
 }
 
@@ -241,7 +241,7 @@ int hr_cmd_config(int argc, char **argv)
         is_json = true;
     }
     if (optind == argc || strcmp(argv[optind], "check") != 0) {
-        return hr_cmd_usage(argv[0], "config can only check: config check FILE");
+        return hr_cmd_usage(argv[0], "expected config check FILE");
     }
     if (argc - optind != 2) {
         return hr_cmd_usage(argv[0], argc - optind < 2 ? "no file was given" : "one file at a time");

@@ -19,9 +19,9 @@ static const char help[] =
     "  --rpc HOST:PORT   with --dev: where to listen (default 127.0.0.1:7400)\n"
     "  --http HOST:PORT  with --dev: where to serve http (default 127.0.0.1, any free port)\n"
     "  --workers N       with --dev: threads that decide requests, or auto (default 1)\n"
-    "  --help            print this\n"
+    "  --help            print this help\n"
     "  --version         print the version\n\n"
-    "SIGHUP reads the limits file anew. SIGTERM and SIGINT stop the node cleanly; a second one at once.\n";
+    "SIGHUP reloads the limits file. SIGTERM or SIGINT stops the node cleanly; a second one kills it.\n";
 
 struct arguments {
     const char *config, *data, *limits, *rpc, *http, *workers;
@@ -159,7 +159,7 @@ int main(int argc, char **argv)
         return hr_cmd_end(status);
     }
     if (optind < argc) {
-        return hr_cmd_usage("", "an argument that is no option: %s", argv[optind]);
+        return hr_cmd_usage("", "unexpected argument: %s", argv[optind]);
     }
     if (arguments.is_dev == (arguments.config != NULL)) {
         return hr_cmd_usage("", "either --config FILE or --dev");
@@ -167,7 +167,7 @@ int main(int argc, char **argv)
     bool has_dev_option = arguments.data || arguments.limits || arguments.rpc || arguments.http || arguments.workers;
     if (!arguments.is_dev && has_dev_option) {
         return hr_cmd_usage(
-            "", "--data, --limits, --rpc, --http and --workers go with --dev; the node file says them else");
+            "", "--data, --limits, --rpc, --http and --workers need --dev; otherwise set them in the node file");
     }
     if (!configure(&arguments, &config, &problem)) {
         return hr_cmd_fail(&problem);

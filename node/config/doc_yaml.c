@@ -300,7 +300,7 @@ static bool on_alias(struct builder *builder, const yaml_event_t *event)
             return add_copy(builder, event, anchor->node) && end_value(builder, anchor->node, anchor->extent, NULL);
         }
     }
-    hr_problem_what(builder->problem, "the alias *%.*s names no anchor that ends before it; a pattern needs quotes",
+    hr_problem_what(builder->problem, "the alias *%.*s has no complete anchor before it; quote it if it is a pattern",
                     hr_doc_shown(hr_span_of(name)), name);
     return fault_at_mark(builder, event->start_mark);
 }
@@ -647,8 +647,8 @@ static bool fault_of_twice(const struct hr_doc *doc, hr_doc_node map, hr_doc_nod
     while (!hr_span_equal(hr_doc_text(doc, first), text)) {
         first = hr_doc_next(doc, first);
     }
-    return hr_doc_fault(doc, key, ret_problem, "\"%.*s\" is given twice; it stands already in line %u",
-                        hr_doc_shown(text), text.at, hr_doc_line(doc, first));
+    return hr_doc_fault(doc, key, ret_problem, "\"%.*s\" is given twice; first on line %u", hr_doc_shown(text), text.at,
+                        hr_doc_line(doc, first));
 }
 
 bool hr_doc_fields(const struct hr_doc *doc, hr_doc_node map, const struct hr_doc_keys *keys, hr_doc_node *ret_values,

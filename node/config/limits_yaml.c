@@ -101,8 +101,8 @@ static bool fault_of_host_bits(struct reader *r, hr_doc_node node, struct hr_spa
         address[bit / 8] &= (uint8_t) ~(0x80U >> bit % 8);
     }
     (void)inet_ntop(family, address, network, sizeof(network));
-    return hr_doc_fault(r->doc, node, r->problem, "\"%s/%u\" has bits set behind its prefix; the network is %s/%u",
-                        copy, bits, network, bits);
+    return hr_doc_fault(r->doc, node, r->problem, "\"%s/%u\" has host bits set; the network is %s/%u", copy, bits,
+                        network, bits);
 }
 
 static bool read_cidr(struct reader *r, hr_doc_node node, struct hr_pattern *pattern)
@@ -129,8 +129,7 @@ static bool read_text_pattern(struct reader *r, hr_doc_node node, struct hr_patt
 {
     struct hr_span text = hr_doc_text(r->doc, node);
     if (hr_doc_is_null(r->doc, node)) {
-        return hr_doc_fault(r->doc, node, r->problem,
-                            "a condition on nothing: a value must be given, \"\" for an empty one");
+        return hr_doc_fault(r->doc, node, r->problem, "empty condition: a value must be given, \"\" for an empty one");
     }
     if (!hr_attribute_value_is_valid(text)) {
         return hr_doc_fault(r->doc, node, r->problem, "a value must be at most %d bytes of UTF-8 without NUL",
@@ -153,7 +152,7 @@ static bool read_operator(struct reader *r, hr_doc_node node, hr_doc_node *ret_c
     if (hr_doc_count(r->doc, node) != 1) {
         return hr_doc_fault(r->doc, node, r->problem,
                             hr_doc_count(r->doc, node) == 0
-                                ? "a condition on nothing: a value, cidr or not must be given"
+                                ? "empty condition: a value, cidr or not must be given"
                                 : "a condition is either cidr or not; use {not: {cidr: ...}}");
     }
     *ret_cidr = values[0];
@@ -214,7 +213,7 @@ static bool read_condition(struct reader *r, hr_doc_node node, struct hr_conditi
     bool is_list = cidr == 0 && hr_doc_kind(r->doc, node) == HR_DOC_LIST;
     uint32_t count = is_list ? hr_doc_count(r->doc, node) : 1;
     if (count == 0) {
-        return hr_doc_fault(r->doc, node, r->problem, "a condition on nothing: the list is empty");
+        return hr_doc_fault(r->doc, node, r->problem, "empty condition: the list is empty");
     }
     if (count > HR_PATTERNS_MAX) {
         return hr_doc_fault(r->doc, node, r->problem, "a condition's list has at most %d entries, not %u",
@@ -253,7 +252,7 @@ static bool is_first(struct reader *r, hr_doc_node parent, hr_doc_node node)
     struct hr_span name = hr_doc_text(r->doc, node);
     for (hr_doc_node at = hr_doc_first(r->doc, parent); at != node; at = hr_doc_next(r->doc, at)) {
         if (hr_span_equal(hr_doc_text(r->doc, at), name)) {
-            return hr_doc_fault(r->doc, node, r->problem, "\"%.*s\" is given twice; it stands already in line %u",
+            return hr_doc_fault(r->doc, node, r->problem, "\"%.*s\" is given twice; first on line %u",
                                 hr_doc_shown(name), name.at, hr_doc_line(r->doc, at));
         }
     }

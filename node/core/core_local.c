@@ -25,7 +25,8 @@ void hr_core_answer_routed(struct hr_core *core, uint64_t job, struct hr_span re
         return;
     }
     if (hr_message_decode(response, &message) != HR_OK) {
-        hr_router_fail(core->router, job, HR_CODE_INTERNAL, "an answer was longer than a message between nodes may be");
+        hr_router_fail(core->router, job, HR_CODE_INTERNAL,
+                       "the answer exceeds the maximum size of a message between nodes");
         return;
     }
     struct hr_unpacker error = {message.error};
@@ -44,7 +45,7 @@ static void serve_local(struct hr_core *core, const struct hr_call *call, struct
         hr_router_wait_for_store(core->router, call->msgid); /* it comes out of the shard's next_answer */
         return;
     case HR_SERVED_ELSEWHERE:
-        hr_router_fail(core->router, call->msgid, HR_CODE_INTERNAL, "no such request goes to another node");
+        hr_router_fail(core->router, call->msgid, HR_CODE_INTERNAL, "this method cannot be forwarded");
         return;
     }
 }
@@ -100,7 +101,7 @@ static bool claim(struct hr_core *core, const struct hr_local *local, struct hr_
     if (state == HR_REPLY_KNOWN) {
         repeat(core, local, &reply);
     } else if (state == HR_REPLY_PENDING) {
-        hr_router_keep(core->router, local->job, "the first request of its id is still being decided", now);
+        hr_router_keep(core->router, local->job, "an earlier request with this id is still being decided", now);
     }
     return state == HR_REPLY_NEW;
 }
@@ -123,7 +124,7 @@ static void settle_claim(struct hr_core *core, const struct hr_coordinator_done 
 /* There is no free coordinator. When an owner falls silent, all its requests need one at once, briefly: they wait. */
 static void refuse_or_keep(struct hr_core *core, const struct hr_local *local, struct hr_now now)
 {
-    static const char why[] = "too many requests over several nodes at a time";
+    static const char why[] = "too many multi-node requests are in flight";
     const struct hr_touches *touches = local->lead.touches;
     bool falls_back = local->lead.unanswered.member != 0;
     for (uint32_t i = 0; i < touches->count; i++) {

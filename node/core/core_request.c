@@ -30,7 +30,7 @@ static bool send_off(struct hr_core *core, const struct hr_call *call, struct hr
         return true;
     }
     struct hr_fault fault;
-    hr_fault_set(&fault, HR_CODE_RESOURCE_EXHAUSTED, "too many requests are on their way to other nodes");
+    hr_fault_set(&fault, HR_CODE_RESOURCE_EXHAUSTED, "too many forwarded requests are in flight");
     hr_pack_error(out, call->msgid, &fault);
     return false;
 }

@@ -37,7 +37,7 @@ bool hr_core_memory_open(struct hr_core_memory *memory, const struct hr_core_con
     }
     memory->core = hr_core_init(config, now, memory->at, memory->bytes);
     if (memory->core == NULL) {
-        hr_problem_what(problem, "the node's name, region or addresses are not such as other nodes could use");
+        hr_problem_what(problem, "the node's name, region or addresses cannot be used by other nodes");
         hr_problem_where(problem, "node %.*s", (int)config->shard.node.bytes, config->shard.node.at);
         return false;
     }

@@ -91,7 +91,7 @@ static void tell_of_store(struct daemon *daemon, enum hr_err err)
     if (err != HR_OK && !daemon->is_store_failing) {
         daemon->is_store_failing = true;
         hr_control_log(&daemon->control, HR_LOG_ERROR, "store_failing",
-                       HR_LOG_FIELDS(hr_log_text("what", hr_span_of("what is spent is not stored")),
+                       HR_LOG_FIELDS(hr_log_text("what", hr_span_of("spending is not being saved")),
                                      hr_log_text("why", hr_span_of(hr_err_text(err)))));
     }
     daemon->store_failed = err != HR_OK ? now : daemon->store_failed;
@@ -273,7 +273,7 @@ static void store_generation(struct daemon *daemon, uint64_t life)
     if (hr_generation_put(life, &batch) != HR_OK ||
         hr_store_watch_commit(&daemon->watch, daemon->control.store, ticket, &batch) != HR_OK) {
         hr_control_log(&daemon->control, HR_LOG_ERROR, "store_failing",
-                       HR_LOG_FIELDS(hr_log_text("what", hr_span_of("the record of its life is not stored"))));
+                       HR_LOG_FIELDS(hr_log_text("what", hr_span_of("cannot save the boot generation"))));
     }
 }
 
@@ -480,7 +480,7 @@ static bool serve(struct daemon *daemon, struct hr_problem *problem)
     }
     run_threads(daemon);
     if (daemon->is_displaced) {
-        hr_problem_what(problem, "another node, or another life of this one, has its name: see the log");
+        hr_problem_what(problem, "another process runs under this node's name: see the log");
         hr_problem_where(problem, "node %s", daemon->config->name);
     }
     return is_up && !daemon->is_displaced;

@@ -59,7 +59,7 @@ bool hr_data_folder_load_secret(struct hr_data_folder *folder, const struct hr_c
     (void)snprintf(store, sizeof(store), "%s/store/data.mdb", folder->path);
     (void)snprintf(secret, sizeof(secret), "%s/secret", folder->path);
     if (access(store, F_OK) == 0 && access(secret, F_OK) != 0 && errno == ENOENT) {
-        hr_problem_what(problem, "the store is there, but the secret that its counters are named under is gone");
+        hr_problem_what(problem, "the store exists, but the secret that it was written with is missing");
         hr_problem_where(problem, "%s", secret);
         return false;
     }
@@ -74,18 +74,18 @@ bool hr_data_folder_check_secret(const struct hr_data_folder *folder, const stru
     bool is_own = control->config->secret_file[0] == '\0';
     if (err != HR_OK) {
         hr_problem_what(problem, "cannot read the store: %s", hr_err_text(err));
-        hr_problem_where(problem, "the mark of its secret");
+        hr_problem_where(problem, "the secret's fingerprint");
         return false;
     }
     if (mark == HR_SECRET_OTHER && is_own) {
-        hr_problem_what(problem, "the store's counters are named under another secret than this one: bring that back, "
+        hr_problem_what(problem, "the store was written with another secret: restore that secret, "
                                  "or move the store away");
         hr_problem_where(problem, "%s/secret", folder->path);
         return false;
     }
     if (mark == HR_SECRET_OTHER) {
         hr_control_log(control, HR_LOG_WARN, "secret_changed",
-                       HR_LOG_FIELDS(hr_log_text("what", hr_span_of("no counter is found again: all begin afresh")),
+                       HR_LOG_FIELDS(hr_log_text("what", hr_span_of("all counters start from zero")),
                                      hr_log_text("where", hr_span_of(control->config->secret_file))));
     }
     return true;

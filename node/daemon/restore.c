@@ -211,8 +211,9 @@ static void put_right(struct hr_restore *restore, uint64_t life, const struct hr
     if (err != HR_OK) {
         hr_control_log(
             control, HR_LOG_ERROR, "store_failing",
-            HR_LOG_FIELDS(hr_log_text("what", hr_span_of("the records of its clock, life and secret are not stored")),
-                          hr_log_text("why", hr_span_of(hr_err_text(err)))));
+            HR_LOG_FIELDS(
+                hr_log_text("what", hr_span_of("cannot save the clock, boot generation and secret fingerprint")),
+                hr_log_text("why", hr_span_of(hr_err_text(err)))));
     }
 }
 

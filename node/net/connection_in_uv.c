@@ -303,7 +303,7 @@ static void refuse_partial(struct hr_connection *connection, struct hr_span rest
 {
     struct hr_session_event event;
     connection->all->stats.closed_full++;
-    hr_session_refuse(&connection->session, rest, "no room for another message that has arrived in part", &event);
+    hr_session_refuse(&connection->session, rest, "too many partly received messages: see rpc.partial_max", &event);
     if (event.has_msgid) {
         answer_fault(connection, &event);
     }

@@ -261,7 +261,8 @@ static void put_store(struct writer *writer, const struct hr_metrics_store *stor
     put_single(writer, "headroom_store_failures_total", "counter", "Commits to disk that failed.", store->failures);
     put_single(writer, "headroom_store_damaged_records", "gauge", "Records that were found damaged at start.",
                store->damaged_records);
-    put_single(writer, "headroom_store_damaged_bytes", "gauge", "Bytes of these.", store->damaged_bytes);
+    put_single(writer, "headroom_store_damaged_bytes", "gauge",
+               "Bytes of the records that were found damaged at start.", store->damaged_bytes);
     put_single(writer, "headroom_store_map_bytes", "gauge", "Bytes that the store has grown to.", store->map_bytes);
     put_single(writer, "headroom_store_map_max_bytes", "gauge", "Bytes that the store may use.", store->map_bytes_max);
 }
@@ -305,7 +306,7 @@ static void put_members(struct writer *writer, const struct hr_metrics_source *s
                 &source->members);
     put_single(writer, "headroom_members_view", "gauge", "Rises with each change of the members.", source->view);
     put_single(writer, "headroom_clock_off_seconds", "gauge",
-               "How wrong this machine's clock is by those of its region; 0 within an hour.", source->clock_off_s);
+               "Offset of this machine's clock from its region's; 0 if under an hour.", source->clock_off_s);
 }
 
 static void put_cap(struct writer *writer, const struct hr_metrics_source *source, const char *name, const char *help,
@@ -361,10 +362,11 @@ static void put_caps(struct writer *writer, const struct hr_metrics_source *sour
     put_cap(writer, source, "headroom_global_share",
             "What this node may spend of a global limit now, over its hot counters: tokens for each period, or units.",
             share_of);
-    put_cap(writer, source, "headroom_global_reserve", "What the region may always spend of one counter of it.",
-            reserve_of);
-    put_cap(writer, source, "headroom_global_lent", "What other regions may be using of it.", lent_of);
-    put_cap(writer, source, "headroom_global_borrowed", "What this node uses of other regions' parts.", borrowed_of);
+    put_cap(writer, source, "headroom_global_reserve",
+            "This region's guaranteed share of one counter of a global limit.", reserve_of);
+    put_cap(writer, source, "headroom_global_lent", "Share of a global limit that is lent to other regions.", lent_of);
+    put_cap(writer, source, "headroom_global_borrowed", "Share of a global limit that is borrowed from other regions.",
+            borrowed_of);
     put_family(writer, "headroom_region_word_age_seconds", "gauge",
                "Time since another region was last heard about global limits.");
     for (uint32_t i = 0; i < source->region_count; i++) {

@@ -20,9 +20,10 @@ static void fault_of(enum hr_err err, struct hr_fault *fault)
         {HR_E_TOO_MANY, HR_CODE_RESOURCE_EXHAUSTED, "the request touches more limits than one request may"},
         {HR_E_MEMORY, HR_CODE_RESOURCE_EXHAUSTED, HR_REPLIES_FULL_TEXT},
         {HR_E_RANGE, HR_CODE_RESOURCE_EXHAUSTED, "too many distinct throttle rates are in use"},
-        {HR_E_PENDING, HR_CODE_UNAVAILABLE, "the store does not answer, and the limit spends only what it knows"},
+        {HR_E_PENDING, HR_CODE_UNAVAILABLE,
+         "the store is not responding, and a limit with durability reserved must write before it admits"},
         {HR_E_INVALID, HR_CODE_INVALID_ARGUMENT,
-         "rate: expected a rate as in a limits file, such as 50/s; a burst goes with buckets"},
+         "rate: expected a rate as in a limits file, such as 50/s; only buckets take a burst"},
     };
     for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
         if (faults[i].err == err) {

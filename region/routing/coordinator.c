@@ -273,7 +273,7 @@ static void conclude_refund(struct hr_holds *holds, struct hr_coordinator *lead,
     lead->is_degraded = !has_all_owners(lead);
     lead->refunded |= has_result(lead, HR_HELD_GIVEN, &code);
     if (lead->is_degraded && !lead->refunded) {
-        fail(holds, lead, HR_CODE_UNAVAILABLE, "the owner of a counter cannot be asked", now);
+        fail(holds, lead, HR_CODE_UNAVAILABLE, "a counter's owner is unreachable", now);
     } else {
         tell(holds, lead, HR_COORDINATOR_GIVEN, now);
     }

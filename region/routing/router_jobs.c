@@ -262,7 +262,7 @@ static void read_fault(struct hr_span text, struct hr_fault *fault)
     size_t name_bytes = colon == NULL ? 0 : (size_t)(colon - text.at);
     enum hr_code code = HR_CODE_INTERNAL;
     if (colon == NULL || name_bytes + 2 > text.bytes || !hr_code_find((struct hr_span){text.at, name_bytes}, &code)) {
-        hr_fault_set(fault, HR_CODE_INTERNAL, "another node's answer makes no sense");
+        hr_fault_set(fault, HR_CODE_INTERNAL, "another node's answer is malformed");
         return;
     }
     hr_fault_begin(fault, code);

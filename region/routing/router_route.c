@@ -346,7 +346,7 @@ static bool go(struct hr_router *router, struct hr_job *job, struct hr_now now, 
     }
     if (touch == TOUCH_ONE) {
         hr_job_fail(router, job, job->silent != 0 ? HR_CODE_DEADLINE_EXCEEDED : HR_CODE_UNAVAILABLE,
-                    "the node that owns it cannot be asked");
+                    "the owning node is unreachable");
         return false;
     }
     const struct hr_known known = known_of(&router->params);

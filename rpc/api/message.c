@@ -271,7 +271,7 @@ bool hr_unpack_error(struct hr_span error, struct hr_fault *ret_fault)
         return false;
     }
     if (hr_unpack_text(&in, &text) != HR_OK) {
-        hr_fault_set(ret_fault, HR_CODE_INTERNAL, "the node's error is no text");
+        hr_fault_set(ret_fault, HR_CODE_INTERNAL, "the node's error is not a string");
         return true;
     }
     const char *colon = text.bytes > 0 ? memchr(text.at, ':', text.bytes) : NULL;

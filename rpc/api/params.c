@@ -110,7 +110,7 @@ static bool read_id(struct reading *r)
 {
     struct hr_span *id = &r->params->id;
     if (hr_unpack_text(&r->in, id) != HR_OK || id->bytes < 1 || id->bytes > HR_ID_BYTES_MAX) {
-        return refuse_range(r, "id must be text, its bytes", 1, HR_ID_BYTES_MAX);
+        return refuse_range(r, "id must be text with a length in bytes", 1, HR_ID_BYTES_MAX);
     }
     return true;
 }
@@ -259,7 +259,7 @@ static bool read_attribute(struct reading *r)
         return refuse_quoting(r, "an attribute's name must be 1 to 64 of a-z, 0-9, _ . -, not ", attribute.name);
     }
     if (has_attribute(r->params, attribute.name)) {
-        return refuse_quoting(r, "an attribute is there twice: ", attribute.name);
+        return refuse_quoting(r, "an attribute is given twice: ", attribute.name);
     }
     if (hr_unpack_text(&r->in, &attribute.value) != HR_OK || !hr_attribute_value_is_valid(attribute.value)) {
         return refuse_quoting(r,
@@ -273,7 +273,7 @@ static bool read_attributes(struct reading *r)
 {
     uint32_t count;
     if (hr_unpack_map(&r->in, &count) != HR_OK || count < 1 || count > HR_ATTRIBUTES_MAX) {
-        return refuse_range(r, "attributes must be a map, its pairs", 1, HR_ATTRIBUTES_MAX);
+        return refuse_range(r, "attributes must be a map with a size", 1, HR_ATTRIBUTES_MAX);
     }
     for (uint32_t i = 0; i < count; i++) {
         if (!read_attribute(r)) {
@@ -290,7 +290,7 @@ static bool read_requests(struct reading *r)
 {
     uint32_t count;
     if (hr_unpack_array(&r->in, &count) != HR_OK || count > HR_REQUESTS_MAX) {
-        return refuse_range(r, "requests must be an array, its length", 0, HR_REQUESTS_MAX);
+        return refuse_range(r, "requests must be an array with a length", 0, HR_REQUESTS_MAX);
     }
     struct hr_params params;
     struct reading one = {.in = r->in, .params = &params, .fault = r->fault, .is_one_of_many = true};
@@ -381,7 +381,7 @@ static bool read_pair(struct reading *r, unsigned allowed)
         return refuse_quoting(r, "unknown key ", key);
     }
     if ((r->params->present & HR_PARAM_BIT(param)) != 0) {
-        return refuse_quoting(r, "a key is there twice: ", key);
+        return refuse_quoting(r, "a key is given twice: ", key);
     }
     r->params->present |= HR_PARAM_BIT(param);
     return readers[param](r);
@@ -430,7 +430,7 @@ static bool read_limit_pair(struct reading *r, struct hr_span *seen, uint32_t se
     }
     for (uint32_t i = 0; i < seen_count; i++) {
         if (hr_span_equal(seen[i], key)) {
-            return refuse_quoting(r, "a key is there twice: ", key);
+            return refuse_quoting(r, "a key is given twice: ", key);
         }
     }
     seen[seen_count] = key;
@@ -446,7 +446,7 @@ static bool read_limit(struct reading *r)
     struct hr_span map = r->in.left, seen[HR_LIMIT_KEYS_MAX];
     uint32_t count;
     if (hr_unpack_map(&r->in, &count) != HR_OK || count > HR_LIMIT_KEYS_MAX) {
-        return refuse_range(r, "a limit must be a map, its keys", 1, HR_LIMIT_KEYS_MAX);
+        return refuse_range(r, "a limit must be a map with a size", 1, HR_LIMIT_KEYS_MAX);
     }
     for (uint32_t i = 0; i < count; i++) {
         if (!read_limit_pair(r, seen, i)) {

@@ -105,7 +105,7 @@ int hr_ask_fail(const struct hr_client *client, enum hr_client_end end)
 int hr_ask_garbage(const struct hr_client *client)
 {
     struct hr_problem problem;
-    hr_problem_what(&problem, "the node's answer cannot be understood");
+    hr_problem_what(&problem, "cannot decode the node's answer");
     hr_problem_where(&problem, "%s", client->where);
     (void)hr_cmd_fail(&problem);
     return HR_EXIT_UNREACHABLE;
@@ -182,11 +182,11 @@ static int add_attribute(const struct hr_ask *ask, const char *argument, struct 
                             (int)(equals - argument), argument);
     }
     if (!hr_attribute_value_is_valid(attribute.value)) {
-        return hr_cmd_usage(ask->command, "a value must be at most %d bytes of UTF-8: that of %.*s is not",
+        return hr_cmd_usage(ask->command, "a value must be at most %d bytes of UTF-8: attribute %.*s",
                             HR_ATTRIBUTE_VALUE_BYTES_MAX, (int)(equals - argument), argument);
     }
     if (has_attribute(params, attribute.name)) {
-        return hr_cmd_usage(ask->command, "the attribute %.*s is there twice", (int)(equals - argument), argument);
+        return hr_cmd_usage(ask->command, "the attribute %.*s is given twice", (int)(equals - argument), argument);
     }
     params->attributes[params->attribute_count++] = attribute;
     return HR_EXIT_DONE;

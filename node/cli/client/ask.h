@@ -41,9 +41,9 @@ enum hr_ask_option { HR_ASK_NODE = HR_OPTION_OWN, HR_ASK_TIMEOUT, HR_ASK_JSON, H
 /* The part of their help that is the same. */
 #define HR_ASK_HELP                                                                        \
     "  --node HOST:PORT  the node to ask (default: $HEADROOM_NODE, else 127.0.0.1:7400)\n" \
-    "  --timeout TIME    how long to wait for it, as 250ms or 5s (default 5s)\n"           \
+    "  --timeout TIME    how long to wait, such as 250ms or 5s (default 5s)\n"             \
     "  --json            print the answer as JSON\n"                                       \
-    "  --help            print this\n"                                                     \
+    "  --help            print this help\n"                                                \
     "  --version         print the version\n"
 
 /* As hr_cmd_option, but takes the options above into *ask itself. */

@@ -220,7 +220,7 @@ static bool receive_answer(struct hr_client *client, struct hr_session_event *re
             return true;
         }
         if (ret_answer->kind == HR_SESSION_BROKEN) {
-            return fail(client, "what answers does not speak the protocol of a node");
+            return fail(client, "the server at this address is not a Headroom node");
         }
         if (ret_answer->kind == HR_SESSION_REQUEST) {
             hr_session_answered(&client->session, 1);

@@ -4,12 +4,12 @@
 #include "node/cli/client/ask.h"
 #include "node/cli/client/decision_text.h"
 
-#define HELP_ATTRIBUTES "An attribute is NAME=VALUE: what the limits look at, as api_key=k1 or route=payments.write.\n"
+#define HELP_ATTRIBUTES "An attribute is NAME=VALUE, such as api_key=k1 or route=payments.write.\n"
 
 static const char check_help[] =
     "usage: headroom check ATTRIBUTE... [OPTION...]\n"
     "\n"
-    "Asks a node to decide one request, which consumes what it costs if it is allowed.\n" HELP_ATTRIBUTES "\n"
+    "Asks a node to decide one request. If it is allowed, its cost is consumed.\n" HELP_ATTRIBUTES "\n"
     "  --cost N          what the request costs (default 1)\n"
     "  --id ID           the same ID within 60 s gets the same answer and consumes nothing\n" HR_ASK_HELP "\n"
     "Exit status: 0 allowed, 1 denied, 2 wrong usage, 3 the node did not answer.\n";
@@ -24,10 +24,10 @@ static const char peek_help[] =
 static const char refund_help[] =
     "usage: headroom refund ATTRIBUTE... --cost N [OPTION...]\n"
     "\n"
-    "Gives back what an allowed request with these attributes took, never above untouched.\n"
-    "Slots of a concurrency limit are not given back by this, but by headroom release.\n" HELP_ATTRIBUTES "\n"
+    "Refunds the cost of an allowed request with these attributes, up to the full limit.\n"
+    "To free the slots of a concurrency limit, use headroom release.\n" HELP_ATTRIBUTES "\n"
     "  --cost N          how much to give back\n"
-    "  --id ID           the same ID within 60 s gives back once\n" HR_ASK_HELP "\n"
+    "  --id ID           the same ID within 60 s refunds only once\n" HR_ASK_HELP "\n"
     "Exit status: 0 given back, 1 there was nothing to give back, 2 wrong usage, 3 the node did not answer.\n";
 
 static int take_cost(const struct hr_ask *ask, struct hr_params *params)

@@ -9,15 +9,14 @@
 
 #define PATTERNS_SHOWN_MAX 8
 
-static const char help[] =
-    "usage: headroom explain ATTRIBUTE... [--limits FILE] [OPTION...]\n"
-    "\n"
-    "Says of every limit whether it touches a request with these attributes, and why: which\n"
-    "attributes of its key are there, and which of its conditions hold. The limits are those of\n"
-    "FILE, or, without --limits, those of a node. Nothing is decided and nothing is consumed.\n"
-    "\n"
-    "  --limits FILE     the limits file; no node is asked\n" HR_ASK_HELP "\n"
-    "Exit status: 0 done, 2 wrong usage or an invalid file, 3 the node did not answer.\n";
+static const char help[] = "usage: headroom explain ATTRIBUTE... [--limits FILE] [OPTION...]\n"
+                           "\n"
+                           "Shows which limits apply to a request with these attributes, and why: which key\n"
+                           "attributes are present and which conditions match. The limits come from FILE, or\n"
+                           "from a node without --limits. Nothing is consumed.\n"
+                           "\n"
+                           "  --limits FILE     the limits file; no node is asked\n" HR_ASK_HELP "\n"
+                           "Exit status: 0 done, 2 wrong usage or an invalid file, 3 the node did not answer.\n";
 
 /* Explaining */
 

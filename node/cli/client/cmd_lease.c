@@ -6,16 +6,16 @@
 static const char release_help[] =
     "usage: headroom release LEASE [OPTION...]\n"
     "\n"
-    "Ends a lease of a concurrency limit, 32 hexadecimal digits as headroom check printed them.\n"
+    "Ends a lease of a concurrency limit. LEASE is the 32 hex digits that headroom check printed.\n"
     "\n" HR_ASK_HELP "\n"
-    "Exit status: 0 released, 1 there is no such lease (any more), 2 wrong usage, 3 the node did not answer.\n";
+    "Exit status: 0 released, 1 unknown or expired lease, 2 wrong usage, 3 the node did not answer.\n";
 
 static const char renew_help[] =
     "usage: headroom renew LEASE [OPTION...]\n"
     "\n"
-    "Gives a lease of a concurrency limit its whole time to live again.\n"
+    "Restarts the ttl of a concurrency limit's lease.\n"
     "\n" HR_ASK_HELP "\n"
-    "Exit status: 0 renewed, 1 there is no such lease (any more), 2 wrong usage, 3 the node did not answer.\n";
+    "Exit status: 0 renewed, 1 unknown or expired lease, 2 wrong usage, 3 the node did not answer.\n";
 
 static int ask_about_lease(int argc, char **argv, const char *help, const struct hr_ask_flag *flag)
 {

@@ -10,9 +10,9 @@
 static const char help[] =
     "usage: headroom limits [list | get NAME | put FILE | delete NAME] [OPTION...]\n"
     "\n"
-    "Lists a node's limits as a limits file, or one of them; puts the limits of a file, one limit\n"
-    "alone or a whole limits file, in force in the whole cluster; or deletes one from it. A limit\n"
-    "that is put takes the place of the one of the same name. What is put or deleted holds across\n"
+    "list and get print a node's limits in the format of a limits file.\n"
+    "put applies FILE, which holds one limit or a limits file, to the whole cluster. It replaces\n"
+    "limits of the same name. delete removes a limit from the whole cluster. Both changes survive\n"
     "restarts.\n"
     "\n" HR_ASK_HELP "\n"
     "Exit status: 0 done, 2 wrong usage, an invalid limit, or no limit of that name, 3 the node did\n"
@@ -220,7 +220,7 @@ static int put_doc(const struct hr_ask *ask, const char *path, const struct hr_d
         hr_limits_file_free(file);
     } else if (hr_doc_kind(doc, hr_doc_root(doc)) != HR_DOC_MAP ||
                find_value(doc, hr_doc_root(doc), HR_SPAN("name")) == 0) {
-        (void)hr_doc_fault(doc, hr_doc_root(doc), &problem, "neither a limit with a name nor a limits file");
+        (void)hr_doc_fault(doc, hr_doc_root(doc), &problem, "expected a named limit or a limits file");
         return hr_cmd_fail(&problem);
     }
     return put_all(ask, doc, limits);
@@ -247,7 +247,7 @@ static int run(const struct hr_ask *ask, int argc, char **argv)
     }
     bool is_get = strcmp(what, "get") == 0, is_put = strcmp(what, "put") == 0;
     if (!is_get && !is_put && strcmp(what, "delete") != 0) {
-        return hr_cmd_usage(ask->command, "limits can list, get, put and delete, not %s", what);
+        return hr_cmd_usage(ask->command, "expected list, get, put or delete, not %s", what);
     }
     if (more != 1) {
         return hr_cmd_usage(ask->command, "limits %s takes one %s", what, is_put ? "FILE" : "NAME");

@@ -11,13 +11,13 @@ static const char help[] =
     "usage: headroom members [--partitions] [OPTION...]\n"
     "       headroom members forget NAME [OPTION...]\n"
     "\n"
-    "Prints the nodes of the cluster as the node that is asked knows them. A node that is dead or has\n"
-    "left stays on the list, and counts in its region's majority while it is dead, until it is\n"
-    "forgotten: do that only to a node that will not come back.\n"
+    "Lists the cluster's nodes as one node sees them, including those that are dead or have left.\n"
+    "A dead node still counts when its region's majority is computed, until you forget it.\n"
+    "Forget only a node that will not come back.\n"
     "\n"
-    "  --partitions      also print how many of its region's partitions each node owns, and of how many\n"
-    "                    it is the standby; with --json, which ones\n" HR_ASK_HELP "\n"
-    "Exit status: 0 done, 2 wrong usage, or no such node that could be forgotten, 3 the node did not\n"
+    "  --partitions      also print how many partitions each node of the region holds as owner\n"
+    "                    and as standby; --json lists them\n" HR_ASK_HELP "\n"
+    "Exit status: 0 done, 2 wrong usage, or no dead node of that name, 3 the node did not\n"
     "answer.\n";
 
 enum { NAME, REGION, STATE, RPC, GOSSIP, TEXT_COUNT };
@@ -163,7 +163,7 @@ static void print_table(const struct table *table)
         widths[column] = width_of(table, column);
         print_text(hr_span_of(titles[column]), widths[column]);
     }
-    (void)puts(table->has_partitions ? "incarnation   owns  stands by" : "incarnation");
+    (void)puts(table->has_partitions ? "incarnation   owns    standby" : "incarnation");
     for (uint32_t i = 0; i < table->count; i++) {
         const struct row *row = &table->rows[i];
         for (int column = 0; column < TEXT_COUNT; column++) {
@@ -235,7 +235,7 @@ int hr_cmd_members(int argc, char **argv)
         return list_members(&ask, with_partitions);
     }
     if (strcmp(argv[optind], "forget") != 0) {
-        return hr_cmd_usage(ask.command, "members can only forget, not %s", argv[optind]);
+        return hr_cmd_usage(ask.command, "expected forget or no argument, not %s", argv[optind]);
     }
     if (argc - optind != 2 || with_partitions) {
         return hr_cmd_usage(ask.command, "members forget takes one NAME, and no --partitions");

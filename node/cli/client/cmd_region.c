@@ -8,19 +8,19 @@
 static const char help[] =
     "usage: headroom region remove NAME --lost [OPTION...]\n"
     "\n"
-    "Says that a region is gone for good: the other regions wait for it no longer when their global\n"
-    "limits change. What it risks: whatever a node of it that runs after all goes on admitting may\n"
-    "come on top of every cap. Stop all of its nodes first. Its part of the caps is free when the\n"
-    "others have its weight as 0.\n"
+    "Removes a permanently lost region, so that changes to global limits no longer wait for it.\n"
+    "Stop all of its nodes first: whatever they still admit comes on top of every global cap.\n"
+    "To free its share of the caps, set its weight to 0 in the node files\n"
+    "of the other regions.\n"
     "\n"
-    "  --lost            yes, all of its nodes are stopped\n" HR_ASK_HELP "\n"
+    "  --lost            confirm that all of its nodes are stopped\n" HR_ASK_HELP "\n"
     "Exit status: 0 done, 2 wrong usage, or no such other region, 3 the node did not answer.\n";
 
 static int remove_region(const struct hr_ask *ask, const char *name)
 {
     const struct hr_params params = {.present = HR_PARAM_BIT(HR_PARAM_NAME), .name = hr_span_of(name)};
     const struct hr_ask_flag flag = {HR_METHOD_REGIONS_REMOVE, "removed",
-                                     "removed: what any node of it still admits comes on top of every cap",
+                                     "removed: anything that its nodes still admit comes on top of every cap",
                                      "it was not removed"};
     if (!hr_limit_name_is_valid(params.name)) { /* the same alphabet and length */
         return hr_cmd_usage(ask->command, "a region's name must be 1 to 64 of a-z, 0-9 and -, not \"%s\"", name);
@@ -45,7 +45,7 @@ int hr_cmd_region(int argc, char **argv)
         return hr_cmd_usage(ask.command, "region takes remove and one NAME");
     }
     if (!is_lost) {
-        return hr_cmd_usage(ask.command, "only a region whose nodes are all stopped may be removed: say so by --lost");
+        return hr_cmd_usage(ask.command, "stop all nodes of the region, then confirm with --lost");
     }
     return remove_region(&ask, argv[optind + 1]);
 }

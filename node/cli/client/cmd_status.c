@@ -5,7 +5,7 @@
 
 static const char help[] = "usage: headroom status [OPTION...]\n"
                            "\n"
-                           "Prints how a node is: its limits, what its memory holds, its decisions, its store.\n"
+                           "Prints a node's state: decisions, limits, memory, store and cluster.\n"
                            "\n" HR_ASK_HELP "\n"
                            "Exit status: 0 done, 2 wrong usage, 3 the node did not answer.\n";
 

@@ -15,18 +15,17 @@
 #define ROWS_ABOVE 9 /* lines of a screen that are neither a limit nor a key */
 #define ROWS_CAPS 3  /* ... and those around global limits */
 
-static const char help[] =
-    "usage: headroom top [OPTION...]\n"
-    "\n"
-    "Shows, each second, what a node decides: its rates, the busiest limits, and the counters that\n"
-    "are asked for most. A counter goes by a keyed hash, never by its key. Of each global limit it\n"
-    "shows what a counter's home and its reserve are in this region; how many counters something goes\n"
-    "on with between regions; and of those what this region may spend, has lent and has borrowed. q\n"
-    "quits.\n"
-    "\n"
-    "  --once            print it once, its rates those since the node's start; so does --json, which\n"
-    "                    prints what the node says of itself as it is\n" HR_ASK_HELP "\n"
-    "Exit status: 0 done, 2 wrong usage, 3 the node did not answer.\n";
+static const char help[] = "usage: headroom top [OPTION...]\n"
+                           "\n"
+                           "Shows a node's request rates, busiest limits and busiest counters, updated every second.\n"
+                           "Counters appear as keyed hashes, never by key. For each strict global cap it shows this\n"
+                           "region's base share and reserve per counter, the number of hot counters (those being\n"
+                           "rebalanced between regions), and their current, lent and borrowed shares. Pressing q\n"
+                           "quits.\n"
+                           "\n"
+                           "  --once            print one snapshot, with rates averaged since the node started;\n"
+                           "                    --json implies this and prints the node's raw status\n" HR_ASK_HELP "\n"
+                           "Exit status: 0 done, 2 wrong usage, 3 the node did not answer.\n";
 
 /* Where the node cannot be understood, that is as good as unreachable. */
 static bool read_answer(struct hr_client *client, struct hr_span answer, struct hr_top_sample *sample,
@@ -35,7 +34,7 @@ static bool read_answer(struct hr_client *client, struct hr_span answer, struct 
     if (read(answer, sample) == HR_OK) {
         return true;
     }
-    hr_problem_what(&client->problem, "the node's answer cannot be understood");
+    hr_problem_what(&client->problem, "cannot decode the node's answer");
     hr_problem_where(&client->problem, "%s", client->where);
     return false;
 }

@@ -41,7 +41,7 @@ static void print_denial(FILE *out, const struct hr_response_decision *decision)
         hr_text_print(out, decision->decided_by);
     }
     if (decision->retry_after_ms == HR_NEVER_MS) {
-        (void)fputs(", never to be admitted: the cost is above what a limit can hold", out);
+        (void)fputs(", do not retry: the cost exceeds the whole limit", out);
     } else {
         hr_wait_text(decision->retry_after_ms, retry);
         (void)fprintf(out, ", retry after %s", retry);
@@ -160,7 +160,7 @@ void hr_decision_print(FILE *out, const struct hr_response_decision *decision, c
     hr_text_print(out, decision->node);
     (void)fputs(" in ", out);
     hr_text_print(out, decision->region);
-    (void)fputs(decision->degraded ? ", without a counter's owner, who could not be asked\n" : "\n", out);
+    (void)fputs(decision->degraded ? ", degraded: a counter's owner was unreachable\n" : "\n", out);
 }
 
 /* For scripts */

@@ -246,8 +246,8 @@ static void print_caps(FILE *out, const struct hr_top_sample *now, uint32_t rows
         hot += now->caps[i].hot;
         width = (int)strlen(now->caps[i].name) > width ? (int)strlen(now->caps[i].name) : width;
     }
-    (void)fprintf(out, "\n%-*s  %10s  %10s  %8s  %10s  %10s  %10s\n", width, "global limit", "home", "reserve", "hot",
-                  "share", "lent", "borrowed");
+    (void)fprintf(out, "\n%-*s  %10s  %10s  %8s  %10s  %10s  %10s\n", width, "global limit", "base share", "reserve",
+                  "hot", "share", "lent", "borrowed");
     for (uint32_t i = 0; i < now->cap_count && i < rows_max; i++) {
         const struct hr_top_cap *cap = &now->caps[i];
         (void)fprintf(out,
@@ -255,7 +255,7 @@ static void print_caps(FILE *out, const struct hr_top_sample *now, uint32_t rows
                       width, cap->name, cap->home, cap->reserve, cap->hot, cap->share, cap->lent, cap->borrowed);
     }
     if (hot == 0) { /* regions speak to each other only about these, so silence says nothing */
-        (void)fputs("other regions:   nothing to ask them, no global counter is in use here\n", out);
+        (void)fputs("other regions:   no traffic, no global counter is in use here\n", out);
         return;
     }
     (void)fputs("other regions:", out);

@@ -17,22 +17,22 @@
 static const char help[] =
     "usage: headroom bench [OPTION...]\n"
     "\n"
-    "Loads a node with checks from one thread and prints how many it answered and how quickly.\n"
+    "Sends checks to a node from one thread, and prints throughput and latency.\n"
     "\n"
     "  --connections N   connections (default 50)\n"
     "  --pipeline D      requests in flight on each of them (default 1)\n"
-    "  --requests N      how many requests in all; or\n"
-    "  --seconds S       for how long (default 5)\n"
-    "  --rate R          send R requests a second, whatever the node does: a request that has to wait\n"
-    "                    counts its latency from when it was due, and one that no connection had\n"
-    "                    room for until the end is unsent (default: as answers come)\n"
-    "  --keys N          of how many keys (default 1000000)\n"
-    "  --skew S          how unevenly, the exponent of Zipf's law, as 0.99 (default 0: evenly)\n"
-    "  --attribute NAME  the attribute that the key is put into (default api_key)\n"
+    "  --requests N      stop after N requests\n"
+    "  --seconds S       stop after S seconds (default 5)\n"
+    "  --rate R          send R requests a second, open loop (default: closed loop). Latency\n"
+    "                    counts from when a request was due; requests that are still queued\n"
+    "                    at the end are reported as unsent\n"
+    "  --keys N          number of distinct keys (default 1000000)\n"
+    "  --skew S          Zipf exponent of the keys, such as 0.99 (default 0: uniform)\n"
+    "  --attribute NAME  the attribute that holds the key (default api_key)\n"
     "  --cost N          what each request costs (default 1)\n"
     "  --spread          spread the connections over all nodes of the node's region\n"
-    "  --route           the same, and ask each node for the keys that it owns, as it is learned from\n"
-    "                    the answers (of at most 16777216 keys)\n"
+    "  --route           like --spread, but send each key to its owner, as learned from\n"
+    "                    the answers (at most 16777216 keys)\n"
     "  --detail on|off   ask for the numbers of each limit touched (default off)\n" HR_ASK_HELP "\n"
     "Latencies are in microseconds; a quantile is at most an eighth too high.\n"
     "\n"
@@ -180,8 +180,7 @@ static void print_result(const struct hr_load_result *result, uint32_t node_coun
     (void)printf("allowed %" PRIu64 ", denied %" PRIu64 ", errors %" PRIu64 ", unsent %" PRIu64 "\n", result->allowed,
                  result->denied, result->errors, result->unsent);
     if (node_count > 1) {
-        (void)printf("of %" PRIu32 " nodes; decided by another one than was asked: %" PRIu64 "\n", node_count,
-                     result->elsewhere);
+        (void)printf("of %" PRIu32 " nodes; forwarded to another node: %" PRIu64 "\n", node_count, result->elsewhere);
     }
     (void)printf("latency in us: p50 %" PRIu64 ", p90 %" PRIu64 ", p99 %" PRIu64 ", p99.9 %" PRIu64 ", max %" PRIu64
                  "\n",

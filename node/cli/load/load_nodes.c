@@ -99,7 +99,7 @@ static int list(const struct hr_ask *ask, struct hr_load_nodes *nodes)
     }
     if (status == HR_EXIT_DONE && nodes->count == 0) {
         struct hr_problem problem;
-        hr_problem_what(&problem, "the node knows of no node of its region that is alive");
+        hr_problem_what(&problem, "the node reports no live node in its region");
         hr_problem_where(&problem, "%s", client.where);
         (void)hr_cmd_fail(&problem);
         status = HR_EXIT_UNREACHABLE;

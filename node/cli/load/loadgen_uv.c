@@ -282,7 +282,7 @@ static void take_answer(struct connection *connection, const struct hr_load_answ
 {
     struct hr_load *load = connection->load;
     if (answer->slot >= load->plan.pipeline || connection->calls[answer->slot].due_ns == 0) {
-        disconnect(connection, "the node answered what was not asked", "");
+        disconnect(connection, "the node sent an answer that matches no request", "");
         return;
     }
     struct hr_load_call *call = &connection->calls[answer->slot];
@@ -314,7 +314,7 @@ static void take_answers(struct connection *connection, uint64_t now_ns)
         put_control(connection, answer.reply);
     }
     if (status == HR_LOAD_READ_BROKEN) {
-        disconnect(connection, "what answers does not speak the protocol of a node", "");
+        disconnect(connection, "the server at this address is not a Headroom node", "");
     }
     connection->input_bytes -= begin;
     memmove(connection->input, connection->input + begin, connection->input_bytes);

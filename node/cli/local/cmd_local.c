@@ -16,24 +16,24 @@ static const char help[] =
     "usage: headroom local [--regions NAMES] [--nodes N] [OPTION...]\n"
     "       headroom local cut | mute | deaf | heal REGION --data DIR\n"
     "\n"
-    "Starts a whole cluster on loopback, one headroomd for each node, at free ports; prints where they\n"
-    "are when all serve; and stops them all on Ctrl-C. SIGHUP makes all read the limits file anew.\n"
+    "Starts a cluster on free loopback ports, one headroomd per node, and prints the addresses once\n"
+    "all are ready. Ctrl-C stops the cluster. SIGHUP reloads the limits file on every node.\n"
     "\n"
-    "With --wan-delay the regions are far from one another; then cut takes a region of the running\n"
-    "cluster off from the others, mute only keeps what it says from them, deaf only what they say from\n"
-    "it; and heal brings it back.\n"
+    "In a cluster started with --wan-delay, cut drops all traffic between REGION and the other\n"
+    "regions, mute drops only its outgoing traffic, deaf drops only its incoming traffic,\n"
+    "and heal restores both.\n"
     "\n"
-    "  --regions NAMES   as eu,us,ap (default eu)\n"
-    "  --nodes N         in each region (default 1)\n"
+    "  --regions NAMES   region names, such as eu,us,ap (default eu)\n"
+    "  --nodes N         nodes per region (default 1)\n"
     "  --limits FILE     the limits file of all nodes\n"
     "  --data DIR        keep the nodes' files, data and logs there (default: a fresh temporary folder,\n"
     "                    which is removed after a clean stop)\n"
-    "  --wan-delay TIME  between regions, each way, as 80ms; needs headroom-chaos beside headroom\n"
-    "  --json            print where they are as JSON, on one line\n"
-    "  --help            print this\n"
+    "  --wan-delay TIME  one-way delay between regions, such as 80ms; needs headroom-chaos beside headroom\n"
+    "  --json            print the addresses as JSON, on one line\n"
+    "  --help            print this help\n"
     "  --version         print the version\n"
     "\n"
-    "Exit status: 0 stopped cleanly, 1 a node ended by itself or had to be killed, 2 wrong usage or an\n"
+    "Exit status: 0 stopped cleanly, 1 a node exited unexpectedly or had to be killed, 2 wrong usage or an\n"
     "invalid limits file, 3 a node did not come up.\n";
 
 #define FILE_PATH_BYTES (HR_CONFIG_PATH_BYTES_MAX + 8)
@@ -147,7 +147,7 @@ static int change_links(int argc, char **argv, const struct options *options)
     char path[FILE_PATH_BYTES];
     enum hr_local_cut cut;
     if (!hr_local_cut_find(argv[optind], &cut)) {
-        return hr_cmd_usage(argv[0], "local can cut, mute, deaf and heal a region, not %s", argv[optind]);
+        return hr_cmd_usage(argv[0], "expected cut, mute, deaf or heal, not %s", argv[optind]);
     }
     if (argc - optind != 2 || options->data == NULL) {
         return hr_cmd_usage(argv[0], "local %s takes one REGION, and --data DIR", argv[optind]);

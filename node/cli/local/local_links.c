@@ -191,7 +191,7 @@ bool hr_local_links_read(const char *path, struct hr_local_links *ret_links, str
     }
     free(file.at);
     if (!is_good) {
-        hr_problem_what(ret_problem, "a line that is no entry of a links file");
+        hr_problem_what(ret_problem, "invalid line in the links file");
         hr_problem_where(ret_problem, "%s:%u", path, number);
     }
     return is_good;

@@ -262,7 +262,7 @@ static uint32_t first_unready(struct hr_local *local)
 static int fail_unready(const struct hr_local *local, const char *name)
 {
     struct hr_problem problem;
-    hr_problem_what(&problem, "%s does not serve after %d s", name, READY_S_MAX);
+    hr_problem_what(&problem, "%s is not ready after %d s", name, READY_S_MAX);
     hr_problem_where(&problem, "its log is %s/%s.log", local->folder, name);
     (void)hr_cmd_fail(&problem);
     return HR_EXIT_UNREACHABLE;

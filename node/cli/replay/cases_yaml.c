@@ -226,7 +226,7 @@ static bool is_first_row(struct reader *r, hr_doc_node rows, hr_doc_node key)
 {
     for (hr_doc_node at = hr_doc_first(r->doc, rows); at != key; at = hr_doc_next(r->doc, at)) {
         if (hr_span_equal(hr_doc_text(r->doc, at), hr_doc_text(r->doc, key))) {
-            return hr_doc_fault(r->doc, key, r->problem, "this limit is given twice; it stands already in line %u",
+            return hr_doc_fault(r->doc, key, r->problem, "this limit is given twice; first on line %u",
                                 hr_doc_line(r->doc, at));
         }
     }
@@ -329,7 +329,7 @@ static bool read_attributes(struct reader *r, hr_doc_node map, struct hr_case_st
         }
         for (uint32_t i = 0; i < *at; i++) {
             if (hr_span_equal(step->attributes[i].name, step->attributes[*at].name)) {
-                return hr_doc_fault(r->doc, key, r->problem, "the attribute comes twice");
+                return hr_doc_fault(r->doc, key, r->problem, "the attribute is given twice");
             }
         }
         ++*at;

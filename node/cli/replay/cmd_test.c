@@ -11,11 +11,11 @@
 static const char help[] =
     "usage: headroom test [OPTION...] CASES.yaml...\n"
     "\n"
-    "Runs if-then tables (requests at times, expected answers) against the limits file that each\n"
+    "Runs test cases (timed requests and expected answers) against the limits file that each\n"
     "names, under a virtual clock, and prints what differs.\n"
     "\n"
     "  --json     print the differences and the counts as JSON\n"
-    "  --help     print this\n"
+    "  --help     print this help\n"
     "  --version  print the version\n"
     "\n"
     "  limits: limits.yaml\n"

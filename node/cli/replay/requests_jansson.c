@@ -230,7 +230,7 @@ static bool is_whole(struct reading *r)
             return false;
         }
         if ((r->seen & ~allowed & fields[i].saw) != 0) {
-            hr_problem_what(r->problem, "%s has no place in a %s", fields[i].name, is_release ? "release" : "check");
+            hr_problem_what(r->problem, "%s is not allowed in a %s", fields[i].name, is_release ? "release" : "check");
             return false;
         }
     }
@@ -270,7 +270,7 @@ static json_t *load(struct hr_request_decoder *decoder, struct hr_span line, str
     json_error_t error;
     json_t *root = json_loadb(line.at, line.bytes, JSON_REJECT_DUPLICATES, &error);
     if (decoder->outgrown) {
-        hr_problem_what(problem, "the line holds more than any request can");
+        hr_problem_what(problem, "the line has more values than a request can have");
         return NULL;
     }
     if (root == NULL) {

@@ -77,7 +77,7 @@ class Members(Client):
                        {"view": 1, "members": [{}] * 513}, {"view": 1, "members": [{"name": 3}]}]:
             with self.subTest(answer=str(answer)[:60]):
                 node = self.node({"members": answer})
-                self.fails(3, f"the node's answer cannot be understood ({node.address})", "members")
+                self.fails(3, f"cannot decode the node's answer ({node.address})", "members")
 
     def test_a_node_can_be_forgotten(self):
         node = self.node({"members.forget": {"forgotten": True}})
@@ -90,7 +90,7 @@ class Members(Client):
 
     def test_wrong_usage(self):
         help_of = "(see headroom members --help)"
-        self.fails(2, f"members can only forget, not eu-2 {help_of}", "members", "eu-2")
+        self.fails(2, f"expected forget or no argument, not eu-2 {help_of}", "members", "eu-2")
         self.fails(2, f"members forget takes one NAME, and no --partitions {help_of}", "members", "forget")
         self.fails(2, f"members forget takes one NAME, and no --partitions {help_of}", "members", "forget", "a", "b")
         self.fails(2, f'a node\'s name must be 1 to 64 of a-z, 0-9 and -, not "EU" {help_of}',
@@ -120,7 +120,7 @@ class Check(Client):
         self.node({"check": {**ALLOWED, "action": "delay", "delay_ms": 500, "degraded": True}})
         text = self.prints("check", "a=1")
         self.assertTrue(text.startswith("allowed after a delay of 500ms\n"), text)
-        self.assertTrue(text.endswith("answered by eu-1 in eu, without a counter's owner, who could not be asked\n"))
+        self.assertTrue(text.endswith("answered by eu-1 in eu, degraded: a counter's owner was unreachable\n"))
 
     def test_json_is_the_decision_on_one_line(self):
         self.node({"check": DENIED})
@@ -178,7 +178,7 @@ class Check(Client):
             ('an attribute must be NAME=VALUE, not "k1" (see headroom check --help)', "check", "k1"),
             ('an attribute\'s name must be 1 to 64 of a-z, 0-9, _ . -, not "K" (see headroom peek --help)',
              "peek", "K=1"),
-            ("the attribute a is there twice (see headroom check --help)", "check", "a=1", "a=2"),
+            ("the attribute a is given twice (see headroom check --help)", "check", "a=1", "a=2"),
             ("at most 32 attributes (see headroom check --help)", "check", *[f"a{i}=1" for i in range(33)]),
             ("--cost must be a whole number from 0 to 9007199254740991 (see headroom check --help)",
              "check", "a=1", "--cost", "-1"),
@@ -191,7 +191,7 @@ class Check(Client):
              "check", "a=1", "--node", "nowhere"),
             ("no lease was given (see headroom release --help)", "release"),
             ('a lease must be 32 hexadecimal digits, not "12" (see headroom renew --help)', "renew", "12"),
-            ("limits can list, get, put and delete, not show (see headroom limits --help)", "limits", "show"),
+            ("expected list, get, put or delete, not show (see headroom limits --help)", "limits", "show"),
             ("limits get takes one NAME (see headroom limits --help)", "limits", "get"),
             ("either --requests or --seconds (see headroom bench --help)",
              "bench", "--requests", "1", "--seconds", "1"),
@@ -241,14 +241,14 @@ class Unreachable(Client):
                     b"\x91" * 20):
             with self.subTest(raw=raw):
                 node = self.node(raw=raw)
-                self.fails(3, f"what answers does not speak the protocol of a node ({node.address})", "check", "a=1")
+                self.fails(3, f"the server at this address is not a Headroom node ({node.address})", "check", "a=1")
 
     def test_an_answer_to_another_method(self):
         node = self.node({"check": {"released": True}, "release": ALLOWED, "status": [1], "limits.list": 7,
                           "hot_keys": {}})
         for command in (["check", "a=1"], ["release", LEASE], ["status"], ["explain", "a=1"], ["top", "--once"]):
             with self.subTest(command=command):
-                self.fails(3, f"the node's answer cannot be understood ({node.address})", *command)
+                self.fails(3, f"cannot decode the node's answer ({node.address})", *command)
 
     def test_an_error_is_told_by_its_code(self):
         for status, error in [(2, "INVALID_ARGUMENT: cost must be less"), (2, "NOT_FOUND: there is no limit x"),
@@ -428,7 +428,7 @@ limits:
         self.assertEqual(result.returncode, 2)
         self.assertRegex(result.stderr.decode(), r"^headroom: .+ \(limits\.yaml:3:5\)\n$")
         self.write("list.yaml", "- 1\n")
-        self.fails(2, "neither a limit with a name nor a limits file (list.yaml:1:1)", "limits", "put", "list.yaml")
+        self.fails(2, "expected a named limit or a limits file (list.yaml:1:1)", "limits", "put", "list.yaml")
         self.assertEqual(node.asked, [])
 
 
@@ -547,7 +547,7 @@ class Bench(Client):
     def test_spreading_asks_any_live_node_of_the_region(self):
         nodes = self.region()
         text = self.prints("bench", "--spread", "--connections", "2", "--requests", "1000", "--keys", "40")
-        self.assertIn(f"\nof 2 nodes; decided by another one than was asked: {self.asked_of_another(nodes)}\n", text)
+        self.assertIn(f"\nof 2 nodes; forwarded to another node: {self.asked_of_another(nodes)}\n", text)
         self.assertGreater(self.asked_of_another(nodes), 300)
         self.assertTrue(all(len(node.asked) > 10 for node in nodes))
 
@@ -558,16 +558,16 @@ class Bench(Client):
 
     def test_a_region_without_a_live_node_is_none(self):
         node = self.node({"status": {"node": "eu-2", "region": "eu"}, "members": {"view": 1, "members": []}})
-        self.fails(3, f"the node knows of no node of its region that is alive ({node.address})", "bench", "--spread")
+        self.fails(3, f"the node reports no live node in its region ({node.address})", "bench", "--spread")
 
     def test_a_node_that_closes_or_raves_or_falls_silent(self):
         node = self.node(raw=b"")
         self.fails(3, f"the node closed the connection ({node.address})", "bench", "--connections", "2")
         node = self.node(raw=b"\xc1")
-        self.fails(3, f"what answers does not speak the protocol of a node ({node.address})",
+        self.fails(3, f"the server at this address is not a Headroom node ({node.address})",
                    "bench", "--connections", "1")
         node = self.node(raw=fake_node.pack([1, 77, None, ALLOWED]))
-        self.fails(3, f"the node answered what was not asked ({node.address})", "bench", "--connections", "1")
+        self.fails(3, f"the node sent an answer that matches no request ({node.address})", "bench", "--connections", "1")
         silent = threading.Event()
         self.addCleanup(silent.set)
         node = self.node({"check": lambda params: silent.wait(60)})

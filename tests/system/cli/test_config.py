@@ -37,8 +37,8 @@ class Config(cli.Case):
                              "  - {name: large, algorithm: gcra, rate: 3/s, scope: global}\n"
                              "  - {name: here, algorithm: gcra, rate: 2/s}\n")
         path = self.write("n.yaml", NODE + "limits: l.yaml\nregions: {eu: {}, us: {}, ap: {}}\n")
-        note = ("the global limit small holds 2 for 3 regions: fewer than regions, so none of them can be promised a "
-                "reserve")
+        note = ("the global limit small holds 2 for 3 regions: less than one each, "
+                "so no region is guaranteed a reserve")
         self.assertEqual(self.prints("config", "check", path),
                          f"n.yaml: ok, node eu-1 in region eu\nl.yaml: ok, 3 limits\nnote: {note}\n")
         self.assertIn(f',"limits":3,"notes":["{note}"]}}', self.prints("config", "check", "--json", path))
@@ -78,8 +78,8 @@ class Config(cli.Case):
 
     def test_it_checks_one_file_that_is_there(self):
         for message, *arguments in [
-            ("config can only check: config check FILE (see headroom config --help)",),
-            ("config can only check: config check FILE (see headroom config --help)", "print", "f"),
+            ("expected config check FILE (see headroom config --help)",),
+            ("expected config check FILE (see headroom config --help)", "print", "f"),
             ("no file was given (see headroom config --help)", "check"),
             ("one file at a time (see headroom config --help)", "check", "a", "b"),
             ("cannot open the file: No such file or directory (absent)", "check", "absent"),

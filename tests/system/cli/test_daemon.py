@@ -77,7 +77,7 @@ class Daemon(cli.Case):
             ("unknown option -x (see headroomd --help)", "-x"),
             ("option --config needs a value (see headroomd --help)", "--config"),
             ("option --dev=1 takes no value (see headroomd --help)", "--dev=1"),
-            ("an argument that is no option: x (see headroomd --help)", "--dev", "x"),
+            ("unexpected argument: x (see headroomd --help)", "--dev", "x"),
             ("the value of --config is empty (see headroomd --help)", "--config", ""),
             ("the value of --data is empty (see headroomd --help)", "--dev", "--data", ""),
             ("the value of --limits is empty (see headroomd --help)", "--dev", "--limits", ""),
@@ -95,7 +95,7 @@ class Daemon(cli.Case):
         self.assertEqual(self.serve().end(signal.SIGTERM), 0)
         secret = os.path.join(self.folder, "data", "secret")
         shutil.move(secret, os.path.join(self.folder, "kept"))
-        self.refuses("the store is there, but the secret that its counters are named under is gone "
+        self.refuses("the store exists, but the secret that it was written with is missing "
                      f"({self.folder}/data/secret)", "--config", f"{self.folder}/node.yaml")
         shutil.move(os.path.join(self.folder, "kept"), secret)
         self.assertEqual(self.serve().end(signal.SIGTERM), 0)
@@ -120,7 +120,7 @@ class Daemon(cli.Case):
         with open(secret, encoding="ascii") as file:
             was = file.read()
         self.write("data/secret", "another secret of some length\n")
-        self.refuses("the store's counters are named under another secret than this one: bring that back, or move the "
+        self.refuses("the store was written with another secret: restore that secret, or move the "
                      f"store away ({self.folder}/data/secret)", "--config", f"{self.folder}/node.yaml")
         self.write("data/secret", was)
         self.assertEqual(self.serve().end(signal.SIGTERM), 0)

@@ -198,7 +198,7 @@ class Local(cli.Case):
             ("from 1 to 32 nodes in each of 2 regions (--nodes)", "--regions", "eu,us", "--nodes", "33"),
             ("a limit needs \"algorithm\" (bad.yaml:1:10)", "--limits", "bad.yaml"),
             ("cannot make the folder: No such file or directory (no/such)", "--data", "no/such"),
-            ("local can cut, mute, deaf and heal a region, not eu (see headroom local --help)", "eu"),
+            ("expected cut, mute, deaf or heal, not eu (see headroom local --help)", "eu"),
             ("local cut takes one REGION, and --data DIR (see headroom local --help)", "cut", "eu"),
             ("local heal takes one REGION, and --data DIR (see headroom local --help)", "heal", "--data", "d"),
             ("--wan-delay must be a time from 1ms to 10s, as 80ms (see headroom local --help)", "--wan-delay", "80"),

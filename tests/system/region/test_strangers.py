@@ -149,7 +149,7 @@ class Stranger(case.Case):
         self.send_all(region, false)
         time.sleep(1)
         self.assertEqual(self.picture(region), before)
-        self.assertIn("does not hold against this cluster's secret", region.nodes[0].read_log())
+        self.assertIn("failed authentication", region.nodes[0].read_log())
 
     # --- nodes ---
 
@@ -175,13 +175,13 @@ class Stranger(case.Case):
         other = os.path.join(region.folder, "other")
         cluster.write_secret(other)
         stranger.write(secret_file=other)
-        self.check_stays_out(region, stranger, "does not hold against this cluster's secret")
+        self.check_stays_out(region, stranger, "failed authentication")
 
     def test_a_node_of_another_cluster_is_refused(self):
         region = self.region(FILE, size=2, **PATIENT).start()
         stranger = region.add()
         stranger.write(cluster="other")
-        self.check_stays_out(region, stranger, "a node of another cluster wrote")
+        self.check_stays_out(region, stranger, "a packet came from another cluster")
 
     @staticmethod
     def name_regions(*nodes):

@@ -239,7 +239,7 @@ static const struct {
      "unknown key \"colour\" in a node file; expected: node, listen, advertise, cluster, regions, limits, memory, "
      "storage, rpc, log, chaos",
      "f:2:1"},
-    {NODE NODE, "\"node\" is given twice; it stands already in line 1", "f:2:1"},
+    {NODE NODE, "\"node\" is given twice; first on line 1", "f:2:1"},
     {"node:\n", "node must be a map of keys and values, not nothing", "f:1:6"},
     {"node: eu-1\n", "node must be a map of keys and values, not a single value", "f:1:7"},
     {"node: {}\n", "node needs \"name\"", "f:1:7"},

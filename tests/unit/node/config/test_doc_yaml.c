@@ -51,7 +51,7 @@ static void assert_refused(const char *text, const char *cause)
 static void expansion_is_bounded(void **state)
 {
     (void)state;
-    assert_refused("&a [*a]", "no anchor");
+    assert_refused("&a [*a]", "no complete anchor");
     assert_refused("{<<: 1}", "takes a map");
     for (int width = 1; width <= 100; width += 99) { /* too deep, then too large */
         static char text[65536];

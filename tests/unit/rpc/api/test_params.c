@@ -41,7 +41,7 @@ static const struct {
     REFUSED(CHECK, "\x90", "params must be an array holding one map"),
     REFUSED(CHECK, "\xc0", "params must be an array holding one map"),
     REFUSED(CHECK, "\x81\x01\x02", "a key must be text"),
-    REFUSED(CHECK, "\x82" KEY A KEY A, "a key is there twice: \"attributes\""),
+    REFUSED(CHECK, "\x82" KEY A KEY A, "a key is given twice: \"attributes\""),
     REFUSED(CHECK,
             "\x82" KEY A "\xa5"
             "costs\x01",
@@ -51,16 +51,16 @@ static const struct {
             "lease\x01",
             "unknown key \"lease\""),
     REFUSED(CHECK, "\x82" KEY A "\xa2\xff\n\x01", "unknown key \"??\""),
-    REFUSED(CHECK, "\x81" KEY "\x80", "attributes must be a map, its pairs from 1 to 32"),
-    REFUSED(CHECK, "\x81" KEY "\x90", "attributes must be a map, its pairs from 1 to 32"),
-    REFUSED(CHECK, "\x81" KEY "\xdf\xff\xff\xff\xff", "attributes must be a map, its pairs from 1 to 32"),
+    REFUSED(CHECK, "\x81" KEY "\x80", "attributes must be a map with a size from 1 to 32"),
+    REFUSED(CHECK, "\x81" KEY "\x90", "attributes must be a map with a size from 1 to 32"),
+    REFUSED(CHECK, "\x81" KEY "\xdf\xff\xff\xff\xff", "attributes must be a map with a size from 1 to 32"),
     REFUSED(CHECK,
             "\x81" KEY "\x82\xa1"
             "a\xa1"
             "b\xa1"
             "a\xa1"
             "c",
-            "an attribute is there twice: \"a\""),
+            "an attribute is given twice: \"a\""),
     REFUSED(CHECK,
             "\x81" KEY "\x81\xa1"
             "A\xa1"
@@ -97,11 +97,11 @@ static const struct {
     REFUSED(CHECK,
             "\x82" KEY A "\xa2"
             "id\xa0",
-            "id must be text, its bytes from 1 to 128"),
+            "id must be text with a length in bytes from 1 to 128"),
     REFUSED(CHECK,
             "\x82" KEY A "\xa2"
             "id\x07",
-            "id must be text, its bytes from 1 to 128"),
+            "id must be text with a length in bytes from 1 to 128"),
     REFUSED(CHECK,
             "\x82" KEY A "\xa4"
             "peek\x01",
@@ -114,11 +114,11 @@ static const struct {
     REFUSED(CHECK_MANY,
             "\x81\xa8"
             "requests\x80",
-            "requests must be an array, its length from 0 to 1000"),
+            "requests must be an array with a length from 0 to 1000"),
     REFUSED(CHECK_MANY,
             "\x81\xa8"
             "requests\xdd\x7f\xff\xff\xff",
-            "requests must be an array, its length from 0 to 1000"),
+            "requests must be an array with a length from 0 to 1000"),
     REFUSED(CHECK_MANY,
             "\x81\xa8"
             "requests\x91\x05",
@@ -216,12 +216,12 @@ static const struct {
             "name must be 1 to 64 of a-z, 0-9 and -"),
     REFUSED(LIMITS_PUT, "\x80", "a key is missing: \"name\""),
     REFUSED(LIMITS_PUT, "\x81\x01\x02", "a key must be text"),
-    REFUSED(LIMITS_PUT, "\x90", "a limit must be a map, its keys from 1 to 32"),
+    REFUSED(LIMITS_PUT, "\x90", "a limit must be a map with a size from 1 to 32"),
     REFUSED(LIMITS_PUT,
             "\x82\xa4"
             "rate\x01\xa4"
             "rate\x01",
-            "a key is there twice: \"rate\""),
+            "a key is given twice: \"rate\""),
     REFUSED(LIMITS_PUT,
             "\x81\xa4"
             "name\xa1 ",

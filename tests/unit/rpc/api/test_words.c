@@ -104,7 +104,7 @@ static void errors_of_any_form_are_understood(void **state)
          "OOPS: x"},
         {{"\xa0", 1}, HR_CODE_INTERNAL, ""},
         {{"\xa3\x1b[m", 4}, HR_CODE_INTERNAL, "?[m"},
-        {{"\x05", 1}, HR_CODE_INTERNAL, "the node's error is no text"},
+        {{"\x05", 1}, HR_CODE_INTERNAL, "the node's error is not a string"},
     };
     struct hr_fault fault;
     for (size_t i = 0; i < COUNT(rows); i++) {

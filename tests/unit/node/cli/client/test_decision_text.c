@@ -86,7 +86,7 @@ static void people_get_a_verdict_and_aligned_rows(void **state)
                   "  limit            remaining   of  retry  reset\n"
                   "  key-rps  denies          0  100   1.2s     2s\n"
                   "  trial    denies          0   50  never      0  shadow\n"
-                  "answered by eu-1 in eu, without a counter's owner, who could not be asked\n");
+                  "answered by eu-1 in eu, degraded: a counter's owner was unreachable\n");
 }
 
 static void a_denial_for_ever_says_so(void **state)
@@ -94,10 +94,10 @@ static void a_denial_for_ever_says_so(void **state)
     static const struct hr_decision_look plain = {false, false}, peek = {true, false};
     (void)state;
     assert_prints(&never, &plain,
-                  "denied by k, never to be admitted: the cost is above what a limit can hold\n"
+                  "denied by k, do not retry: the cost exceeds the whole limit\n"
                   "  no limit touches this request\nanswered by n in r\n");
     assert_prints(&never, &peek,
-                  "would be denied by k, never to be admitted: the cost is above what a limit can hold\n"
+                  "would be denied by k, do not retry: the cost exceeds the whole limit\n"
                   "  no limit touches this request\nanswered by n in r\n");
 }
 
@@ -119,7 +119,7 @@ static void colour_marks_the_verdicts_alone(void **state)
                   "  limit            remaining   of  retry  reset\n"
                   "  key-rps  \033[31mdenies\033[0m          0  100   1.2s     2s\n"
                   "  trial    \033[33mdenies\033[0m          0   50  never      0  shadow\n"
-                  "answered by eu-1 in eu, without a counter's owner, who could not be asked\n");
+                  "answered by eu-1 in eu, degraded: a counter's owner was unreachable\n");
 }
 
 static void scripts_get_the_fields_in_the_order_of_the_manual(void **state)

@@ -97,7 +97,7 @@ static char *printed(struct hr_span answer)
 static void global_limits_are_shown_with_what_the_region_has_of_them(void **state)
 {
     static const char table[] =
-        "global limit        home     reserve       hot       share        lent    borrowed\n"
+        "global limit  base share     reserve       hot       share        lent    borrowed\n"
         "world                300          60         2         550          70          20\n"
         "other regions:   ap heard 80ms ago   us heard 7s ago, not in touch   za never heard, removed\n";
     (void)state;

@@ -159,9 +159,9 @@ static const struct {
     {"{\"at_us\":1,\"op\":\"release\",\"line\":8}", "line must"},
     {"{\"at_us\":1,\"op\":\"release\",\"line\":9}", "line must"},
     {"{\"at_us\":1,\"op\":\"release\",\"line\":1.0}", "line must"},
-    {"{\"at_us\":1,\"op\":\"release\",\"line\":1," A "}", "attributes has no place in a release"},
-    {"{\"at_us\":1,\"op\":\"release\",\"line\":1,\"cost\":1}", "cost has no place in a release"},
-    {"{\"at_us\":1," A ",\"line\":1}", "line has no place in a check"},
+    {"{\"at_us\":1,\"op\":\"release\",\"line\":1," A "}", "attributes is not allowed in a release"},
+    {"{\"at_us\":1,\"op\":\"release\",\"line\":1,\"cost\":1}", "cost is not allowed in a release"},
+    {"{\"at_us\":1," A ",\"line\":1}", "line is not allowed in a check"},
 };
 
 static void a_malformed_line_is_refused_with_words(void **state)
