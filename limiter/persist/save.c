@@ -155,6 +155,9 @@ bool hr_limiter_next_changed(struct hr_limiter *limiter, struct hr_now now, stru
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
     struct hr_cell *cell;
     while ((cell = hr_table_next_dirty(&limiter->table)) != NULL) {
+        if (cell->flags & HR_CELL_USAGE) {
+            hr_usage_prepare_save(&limiter->usage, &limiter->table, cell);
+        }
         bool is_saved = save_cell(limiter, cell, &context, ret_image);
         cell->flags &= (uint16_t)~HR_CELL_DIRTY; /* only now: saving may restate it, which is a change */
         if (is_saved) {

@@ -27,6 +27,27 @@ struct hr_usage_totals hr_usage_read_totals(struct hr_le_reader *in)
     return totals;
 }
 
+void hr_usage_prepare_save(struct hr_usage_pool *pool, const struct hr_table *table, const struct hr_cell *cell)
+{
+    const struct hr_cell *dirty[64 * HR_TABLE_BLOCK_CELLS];
+    uint64_t word = (uint64_t)(cell - table->cells) / HR_TABLE_BLOCK_CELLS / 64, end = hr_table_cell_count(table);
+    uint32_t count = 0;
+    if (word == pool->prefetched) {
+        return;
+    }
+    pool->prefetched = word;
+    for (uint64_t bits = table->dirty[word]; bits != 0; bits &= bits - 1) {
+        uint64_t first = (word * 64 + (uint64_t)__builtin_ctzll(bits)) * HR_TABLE_BLOCK_CELLS;
+        for (uint64_t i = first; i < first + HR_TABLE_BLOCK_CELLS && i < end; i++) {
+            dirty[count] = &table->cells[i];
+            count += (table->cells[i].flags & HR_CELL_DIRTY) != 0;
+        }
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        hr_usage_prefetch(pool, dirty[i]->id);
+    }
+}
+
 void hr_usage_save(const struct hr_usage_pool *pool, const struct hr_cell *cell, struct hr_counter_snapshot *snapshot)
 {
     if (!hr_usage_is_on(pool)) {

@@ -16,6 +16,10 @@
 void hr_usage_write_totals(struct hr_le_writer *out, struct hr_usage_totals totals);
 struct hr_usage_totals hr_usage_read_totals(struct hr_le_reader *in);
 
+/* Before a dirty cell is saved: asks for the records of the dirty cells around it, so that their cache misses overlap.
+ */
+void hr_usage_prepare_save(struct hr_usage_pool *pool, const struct hr_table *table, const struct hr_cell *cell);
+
 /* Fills the usage of a snapshot whose rule is filled. Requires: the cell has a record. */
 void hr_usage_save(const struct hr_usage_pool *pool, const struct hr_cell *cell, struct hr_counter_snapshot *snapshot);
 

@@ -68,7 +68,8 @@ struct hr_usage_pool {
     uint32_t head_count;
     uint64_t *urgent, *lazy; /* bit per record: to be reported on the next tick, or within some seconds */
     uint32_t urgent_count;
-    uint32_t cursor; /* of the pass over the urgent ones */
+    uint64_t prefetched; /* the word of the table's dirty bits whose records were asked for last */
+    uint32_t cursor;     /* of the pass over the urgent ones */
 };
 
 void hr_usage_pool_init(struct hr_usage_pool *pool, uint32_t records_max, const struct hr_usage_regions *regions,

@@ -61,17 +61,25 @@ def central(rule, times):
     return admitted
 
 
+def is_settled(node):
+    held = node.ask("status")["cluster"]["partitions_held"]
+    return held > 0 and held == cluster.Cluster.owners(node).count(node.name)
+
+
 class Accuracy(case.Case):
     def start(self, names=("ap", "eu", "us")):
         self.world = self.enterContext(
             far.World(case.OPTIONS.build, tempfile.mkdtemp(dir=self.folder), LIMITS, names, size=3, delay="40ms"))
         cluster.until("all regions are linked", lambda: all(map(is_linked, self.world.all)))
+        cluster.until("partitions have stopped moving", lambda: all(map(is_settled, self.world.all)))
         self.clients = self.pool([self.world.nodes(name)[0] for name in names])
 
     def ask(self, requests, **more):
         """requests: (region, rule, user). Whether each was admitted."""
         answers = self.clients.ask_all([(region, "check", {"attributes": {rule: str(user)}, "detail": False, **more})
                                         for region, rule, user in requests])
+        if degraded := sum("degraded" in answer for answer in answers):
+            print(f"{degraded} answers by on_unavailable: an owner missed its deadline", flush=True)
         return [answer["allowed"] for answer in answers]
 
     def all_admitted(self, what, requests, together=100, every_s=0.0):
@@ -94,9 +102,11 @@ class Accuracy(case.Case):
         for what, together, rounds in (("evenly", 1, 336), ("in bursts of 12", 12, 28)):
             requests = [(self.dice.randrange(3) if user else 0, rule, f"{what}{user}")
                         for _ in range(rounds * together) for rule in rules for user in range(4)]
-            self.all_admitted(f"84 % of 100 per 5s {what}, at home and roaming", requests, len(requests) // rounds, 20 / rounds)
+            self.all_admitted(f"84 % of 100 per 5s {what}, at home and roaming", requests,
+                              len(requests) // rounds, 20 / rounds)
 
-        delays = [self.time_to_denial(rule, f"spent{i}") for rule in ("b100h", "q1000", "sliding-log") for i in range(10)]
+        delays = [self.time_to_denial(rule, f"spent{i}")
+                  for rule in ("b100h", "q1000", "sliding-log") for i in range(10)]
         print(f"a spent limit is denied everywhere after {1000 * min(delays):.0f} to {1000 * max(delays):.0f} ms")
         self.assertLess(max(delays), 0.5)
 

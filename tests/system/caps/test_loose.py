@@ -69,7 +69,8 @@ class Loose(case.Case):
     def await_remaining(self, expected, kinds=KINDS):
         for region, kind in ((region, kind) for region in self.world.names for kind in kinds):
             try:
-                cluster.until("counts agree", lambda region=region, kind=kind: self.remaining(region, kind) == {expected})
+                cluster.until("counts agree",
+                              lambda region=region, kind=kind: self.remaining(region, kind) == {expected})
             except AssertionError:
                 self.fail(f"{kind} in {region} has {self.remaining(region, kind)} left, not {expected}")
 
@@ -86,7 +87,8 @@ class Loose(case.Case):
         self.world.local("cut", "ap")
         self.addCleanup(self.world.local, "heal", "ap")
         cluster.until("the cut is noticed", lambda: all(
-            node.ask("status")["loose"]["share_percent"] == (33 if node.region == "ap" else 66) for node in self.world.all))
+            node.ask("status")["loose"]["share_percent"] == (33 if node.region == "ap" else 66)
+            for node in self.world.all))
         self.spend("ap", 20, kinds)
         self.spend("eu", 10, kinds)
         for kind in kinds:
