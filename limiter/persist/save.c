@@ -397,11 +397,11 @@ enum hr_err hr_limiter_restore(struct hr_limiter *limiter, const struct hr_count
                                struct hr_now now)
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
-    struct hr_cell *cell;
+    struct hr_cell *cell = NULL;
     limiter->is_loading = true;
     enum hr_err err = hr_limiter_restore_state(limiter, image, elapsed_ns, &context, &cell);
     limiter->is_loading = false;
-    if (err == HR_OK) { /* whatever of them was spent, was spent by now */
+    if (cell != NULL) { /* whatever of them was spent, was spent by now */
         hr_limiter_charge_ahead(cell, &limiter->versions.versions[cell->version], image->ahead, &context);
     }
     return err;
