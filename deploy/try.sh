@@ -1,10 +1,10 @@
 #!/bin/sh
-# try.sh [--keep] [--seconds N]: installs the packages that are missing, builds a release, starts three regions of two
-# nodes each on loopback, 80 ms from one another, and loads all of them in phases of N seconds (15 by default), of which
-# the second cuts a region off and the third heals it; then has headroom-chaos do the like. Ends in a table, by phase
-# and region what was offered, admitted and denied, and for all regions together the cap and by how much it was
-# overshot; and in the path of headroom-chaos' report, a page with a timeline of the like. Then it stops everything;
-# --keep leaves the first cluster running and prints its addresses. HEADROOM_BIN names a folder with built programs.
+# try.sh [--keep] [--seconds N]: installs missing packages, builds Headroom, and starts three regions of two nodes on
+# loopback, 40 ms apart, with a loose limit per customer and a strict cap. Loads them in three phases of N seconds
+# (default 15): steady, with one region cut off, and healed. Then headroom-chaos compares a cluster with a central
+# limiter for 10,000 customers, and writes an HTML report.
+# --keep leaves the first cluster running and prints its addresses.
+# HEADROOM_BIN names a folder with built programs, to skip the build.
 set -eu
 cd "$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)"
 
@@ -12,6 +12,8 @@ regions='eu us ap'
 rate=900   # of the cap over all regions, a second
 burst=900
 offered=600 # against the cap, a second, in each region
+per_minute=100 # for each customer, over all regions
+log=build/try.log
 keep=
 seconds=15
 folder=
@@ -44,15 +46,50 @@ read_options() {
     esac
 }
 
+# Copies its input to the log, and prints every tenth of a build.
+progress() {
+    shown=0
+    while IFS= read -r line; do
+        printf '%s\n' "$line" >>$log
+        case $line in
+        *'] Re-'*) ;;
+        '['[0-9]*/[0-9]*'] '*)
+            line=${line%%]*}
+            line=${line#?}
+            tenths=$((10 * ${line%/*} / ${line#*/}))
+            [ "$tenths" -le "$shown" ] || printf ' %s0%%' "$tenths"
+            shown=$tenths
+            ;;
+        esac
+    done
+}
+
+# step WHAT COMMAND...: the command's output is shown only if it fails.
+step() {
+    what=$1
+    shift
+    printf '%s ...' "$what"
+    { "$@" 2>&1 || : >"$folder/failed"; } | progress
+    if [ -e "$folder/failed" ]; then
+        echo ' failed'
+        tail -n 30 $log >&2
+        fail "$what failed; the whole log is $PWD/$log"
+    fi
+    echo ' done'
+}
+
 build() {
     if [ -n "${HEADROOM_BIN:-}" ]; then
         headroom=$HEADROOM_BIN/headroom
         chaos=$HEADROOM_BIN/headroom-chaos
         return
     fi
-    sh deploy/install-packages.sh build
-    cmake --preset release
-    cmake --build --preset release --parallel "$(nproc)" --target headroom headroomd headroom-chaos
+    mkdir -p build
+    : >$log
+    step 'installing missing packages' sh deploy/install-packages.sh build
+    step configuring cmake --preset release
+    step building env NINJA_STATUS='[%f/%t] ' cmake --build --preset release --parallel "$(nproc)" \
+        --target headroom headroomd headroom-chaos
     headroom=build/release/headroom
     chaos=build/release/headroom-chaos
 }
@@ -69,17 +106,18 @@ limits:
     burst: $burst
     scope: global
     reserve: 20%
-  - name: key-rps # for each key, in each region
-    key: [api_key]
+  - name: per-customer # the whole limit in whichever region the customer uses
+    key: [customer]
     algorithm: token_bucket
-    rate: 20/s
-    burst: 40
+    rate: $per_minute/m
+    scope: global
+    cap: loose
 END
 }
 
 # The cluster has a session of its own: with --keep it outlives this script and its terminal's Ctrl-C.
 start() {
-    setsid "$headroom" local --regions "$(echo "$regions" | tr ' ' ,)" --nodes 2 --wan-delay 80ms \
+    setsid "$headroom" local --regions "$(echo "$regions" | tr ' ' ,)" --nodes 2 --wan-delay 40ms \
         --limits "$folder/limits.yaml" --data "$folder/cluster" --json >"$folder/cluster.json" 2>"$folder/cluster.err" &
     cluster=$!
     while ! [ -s "$folder/cluster.json" ]; do
@@ -120,14 +158,22 @@ is_formed() {
 
 # --- load ---
 
-# load PHASE REGION: against the cap at one node of the region, and of many keys at the other. Adds to $loads who loads.
+# load PHASE REGION: against the cap at one node of the region, and as an abuser at the other. Adds to $loads who loads.
 load() {
     "$headroom" bench --json --node "$(nodes_of rpc "$2" | sed -n 1p)" --seconds "$seconds" --rate "$offered" \
         --connections 8 --attribute tenant --keys 1 >"$folder/$1.$2.world" &
     loads="$loads $!"
-    "$headroom" bench --json --node "$(nodes_of rpc "$2" | sed -n 2p)" --seconds "$seconds" --rate 2000 \
-        --connections 8 --keys 1000 --skew 0.99 >"$folder/$1.$2.key-rps" &
+    "$headroom" bench --json --node "$(nodes_of rpc "$2" | sed -n 2p)" --seconds "$seconds" --rate 20 \
+        --connections 2 --attribute customer --keys 1 >"$folder/$1.$2.abuser" &
     loads="$loads $!"
+}
+
+# ask REGION: one request for each customer named on standard input. Prints how many were admitted.
+ask() {
+    node=$(nodes_of rpc "$1" | sed -n 1p)
+    while read -r customer; do
+        "$headroom" check "customer=$customer" --json --node "$node" || true
+    done | grep -c '^{"allowed":true' || true
 }
 
 # number KEY FILE: a number out of a line of JSON.
@@ -147,11 +193,11 @@ report() {
         "$(number denied "$file")" "$(($(number errors "$file") + $(number unsent "$file")))" '' ''
 }
 
-# sum KEY PHASE: over the regions, of the load against the cap.
+# sum KEY PHASE [LOAD]: over the regions; by default of the load against the cap.
 sum() {
     total=0
     for region in $regions; do
-        total=$((total + $(number "$1" "$folder/$2.$region.world")))
+        total=$((total + $(number "$1" "$folder/$2.$region.${3:-world}")))
     done
     echo $total
 }
@@ -165,6 +211,26 @@ report_cap() {
     [ $over -eq 0 ] || overshot=yes
     row "$1" all world "$(($(sum requests "$1") + $(sum unsent "$1")))" "$admitted" "$(sum denied "$1")" \
         "$(($(sum errors "$1") + $(sum unsent "$1")))" "$cap" $over
+}
+
+# customer_row PHASE WHO OFFERED ADMITTED ALLOWED
+customer_row() {
+    printf '%-7s %-34s %8s %8s %13s\n' "$@" >>"$folder/customers"
+}
+
+# report_customers PHASE: the abuser's load has ended; the honest customers ask now.
+report_customers() {
+    sent=$(sum requests "$1" abuser)
+    allowed=$(awk -v seconds="$(elapsed "$abuse_began")" -v limit=$per_minute -v used="$abuse_allowed" -v sent="$sent" \
+        'BEGIN { left = int(limit + limit * seconds / 60) - used; print (left < sent ? left : sent) }')
+    abuse_allowed=$((abuse_allowed + allowed))
+    served=0
+    for region in $regions; do
+        served=$((served + $(seq -f "$1-$region-%g" 30 | ask "$region")))
+    done
+    customer_row "$1" 'first requests, in all regions' 90 $served 90
+    customer_row "$1" 'one customer, a burst in eu' 80 "$(seq 80 | sed "s/.*/$1/" | ask eu)" 80
+    customer_row "$1" 'one abuser, 20/s in every region' "$sent" "$(sum allowed "$1" abuser)" "$allowed"
 }
 
 elapsed() {
@@ -185,37 +251,46 @@ phase() {
     took=$(elapsed "$began")
     for region in $regions; do
         report "$1" "$region" world
-        report "$1" "$region" key-rps
     done
     report_cap "$1" "$took"
+    report_customers "$1"
 }
 
-# The same cut once more, by the clock of one program, which writes a page about it.
+# The same cut in a cluster of its own, with many customers.
 write_report() {
     mkdir -p build
-    "$chaos" run partition --seconds $((3 * seconds)) --report build/try.html >"$folder/chaos" ||
-        fail "headroom-chaos saw a promise broken: $(cat "$folder/chaos")"
+    "$chaos" run customers --seconds $((3 * seconds)) --report build/try.html >"$folder/chaos" ||
+        fail "headroom-chaos found a violation: $(cat "$folder/chaos")"
 }
 
 read_options "$@"
-build
 folder=$(mktemp -d)
 trap stop EXIT
 trap 'exit 130' INT TERM
+build
 write_limits
-echo "starting three regions of two nodes, 80 ms from one another"
+echo "starting three regions of two nodes, 40 ms apart"
 start
 overshot=
 row phase region limit offered admitted denied 'no answer' cap overshoot
-phase steady "all regions ask for more than the cap"
+customer_row phase who offered admitted 'limit allows'
+abuse_began=$(date +%s.%N)
+abuse_allowed=0
+phase steady "all regions are connected"
 "$headroom" local cut us --data "$folder/cluster"
 phase cut "the region us is cut off from the others"
 "$headroom" local heal us --data "$folder/cluster"
-phase healed "it is healed"
-echo "headroom-chaos run partition: $((3 * seconds)) s, for the report"
+phase healed "us is connected again"
+echo "headroom-chaos run customers: $((3 * seconds)) s"
 write_report
 echo
-echo "world: a cap of $rate/s with a burst of $burst over all regions; key-rps: 20/s for each key, in each region"
+echo "Loose limit: $per_minute/m for each customer over all regions. In a cut, each side keeps its share of what is left."
+echo
+cat "$folder/customers"
+echo
+printf '10,000 customers through the same cut, '
+sed -n '/^compared with/,/^$/p' "$folder/chaos"
+echo "Strict cap: burst $burst, sustained rate $rate/s over all regions. It is never exceeded."
 echo
 cat "$folder/table"
 
