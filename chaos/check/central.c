@@ -91,7 +91,6 @@ static void count_difference(struct counter *counter, bool was_admitted, struct 
     } else {
         comparison->wrongly_admitted -= counter->excess > 0;
         comparison->wrongly_denied += counter->excess <= 0;
-        comparison->denied_under_85 += !counter->was_above_85;
         counter->excess--;
     }
 }
@@ -102,20 +101,18 @@ enum hr_err hr_central_compare(struct hr_central *central, const struct hr_centr
     struct counter *full = decide(central, request);
     comparison->decided++;
     comparison->admitted += request->was_admitted;
-    if (full != NULL) {
-        if (request->was_admitted) {
-            count_difference(full, true, comparison);
+    comparison->central_admitted += full == NULL;
+    if (request->was_admitted == (full != NULL)) {
+        struct counter unlimited = {0}, *cause = full;
+        if (cause == NULL) {
+            cause = request->touch_count > 0 ? &central->counters[request->touches[request->denied_by].counter]
+                                             : &unlimited;
+            comparison->denied_under_85 += !cause->was_above_85;
         }
-        return HR_OK;
+        count_difference(request->account != 0 ? &central->counters[request->account] : cause, request->was_admitted,
+                         comparison);
     }
-    comparison->central_admitted++;
-    if (!request->was_admitted) {
-        struct counter unlimited = {0};
-        bool has_counter = request->denied_by < request->touch_count;
-        count_difference(has_counter ? &central->counters[request->touches[request->denied_by].counter] : &unlimited,
-                         false, comparison);
-    }
-    return charge(central, request);
+    return full == NULL ? charge(central, request) : HR_OK;
 }
 
 void hr_central_release(struct hr_central *central, uint32_t counter, struct hr_id128 lease)

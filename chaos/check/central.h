@@ -41,6 +41,9 @@ struct hr_central_request {
     struct hr_now now; /* the steady time of a counter must not go back */
     bool was_admitted;
     uint32_t denied_by; /* index into touches */
+    /* Optional, for a customer with several limits: the number of a spare counter, in which the differences of all of
+     * them cancel out. 0: none. */
+    uint32_t account;
 };
 
 struct hr_central;

@@ -118,7 +118,7 @@ static const char customers[] =
 
 static const char customers_strict[] =
     "name: customers-strict\n"
-    "about: the same customers and cut with a strict limit each\n"
+    "about: 10,000 customers with a strict limit each; one region is cut off, and healed\n"
     "" CUSTOMERS("2", "strict") "faults:\n"
                                 "  - {at: 25s, for: 20s, cut: us}\n"
                                 "expect: {wrongly_admitted: 5%, answers: 99%, heals: 30s}\n";

@@ -54,11 +54,11 @@ void hr_comparison_print_html(struct hr_comparison_table table, FILE *out)
     static const char *const columns[] = {
         "Phase",           ">Decided",          ">Admitted", ">Central admits", ">Wrongly admitted",
         ">Wrongly denied", ">Denied under 85 %"};
-    (void)fputs(
-        "<h2>Compared with a central limiter</h2><p class=\"soft\">One exact limiter decides the same requests. "
-        "Differences are net for each counter and phase. The last column counts denials by counters that had "
-        "never been above 85 % of their limit.</p>",
-        out);
+    (void)fputs("<h2>Compared with a central limiter</h2><p class=\"soft\" style=\"margin-bottom:10px\">"
+                "One exact limiter decides the same requests. "
+                "Differences are net for each key and phase. The last column counts denials by counters that had "
+                "never been above 85 % of their limit.</p>",
+                out);
     hr_page_table("central", columns, sizeof(columns) / sizeof(columns[0]), out);
     print_rows(table, print_html_row, out);
     hr_page_table_end(out);

@@ -10,6 +10,17 @@ static uint32_t central_counter(const struct hr_sim *sim, const struct hr_sim_qu
     return (is_global ? 0 : sim->members[ask->node].region) * sim->universe->counter_count + touch->counter;
 }
 
+/* The accounts of customers follow the counters of all regions. */
+static uint32_t account_of(const struct hr_sim *sim, uint32_t customer)
+{
+    return sim->options->shape.regions * sim->universe->counter_count + customer;
+}
+
+struct hr_central *hr_sim_central_new(const struct hr_sim *sim)
+{
+    return hr_central_new(account_of(sim, sim->universe->shape_count));
+}
+
 /* A cluster is compared in true time. A standalone node has only its own clock to define windows and periods. */
 static struct hr_now central_now(const struct hr_sim *sim, const struct hr_sim_query *ask)
 {
@@ -27,6 +38,7 @@ void hr_sim_compare(struct hr_sim *sim, const struct hr_sim_query *ask)
         .cost = shape->cost,
         .now = central_now(sim, ask),
         .was_admitted = sim->told.allowed,
+        .account = sim->options->has_customers ? account_of(sim, ask->shape) : 0,
     };
     for (uint32_t i = 0; i < shape->touch_count; i++) {
         const struct hr_limit *limit = &sim->options->limits->limits[shape->touches[i].limit];

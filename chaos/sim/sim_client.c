@@ -116,7 +116,7 @@ enum hr_err hr_sim_clients_init(struct hr_sim *sim)
     };
     sim->answer = malloc(ANSWER_BYTES_MAX);
     sim->ids = calloc(HR_SIM_IDS, sizeof(*sim->ids));
-    sim->central = hr_central_new(sim->options->shape.regions * sim->universe->counter_count);
+    sim->central = hr_sim_central_new(sim);
     if (sim->answer == NULL || sim->central == NULL || sim->ids == NULL ||
         hr_routes_init(&sim->routes, sim->options->shape, (const char(*)[HR_SIM_PLACE_BYTES_MAX])sim->names,
                        sim->universe->shape_count) != HR_OK) {

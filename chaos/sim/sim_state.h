@@ -216,6 +216,7 @@ void hr_sim_audit(struct hr_sim *sim, uint32_t node, enum hr_check check, uint32
 void hr_sim_watch_asks(struct hr_sim *sim);
 
 /* sim_central.c: the decision is in sim->told */
+struct hr_central *hr_sim_central_new(const struct hr_sim *sim);
 void hr_sim_compare(struct hr_sim *sim, const struct hr_sim_query *ask);
 void hr_sim_compare_release(struct hr_sim *sim, const struct hr_sim_query *ask);
 

@@ -76,6 +76,20 @@ class Run(unittest.TestCase):
         self.assertEqual(offered, 15 * 3 * 600)
         self.assertEqual(os.listdir(self.folder), [])
 
+    def test_a_loose_limit_denies_fewer_honest_requests_than_a_strict_one(self):
+        central = {}
+        for cap in ("loose", "strict"):
+            scenario = self.write("cluster: {nodes: 1, delay: 40ms}\nload: 200/s\nlasts: 4s\n"
+                                  f"customers: {{count: 500, rate: 6/h, cap: {cap}}}\n")
+            result = self.run_chaos("run", scenario, "--json")
+            self.assertEqual((result.returncode, result.stderr), (0, ""), result.stdout)
+            answer = json.loads(result.stdout)
+            central[cap] = answer["central"]
+            self.assertEqual(central[cap]["admitted"], answer["phases"][0]["admitted"])
+        self.assertEqual(central["loose"]["denied_under_85"], 0)
+        self.assertEqual(central["strict"]["wrongly_admitted"], 0)
+        self.assertGreater(central["strict"]["wrongly_denied"], central["loose"]["wrongly_denied"])
+
     @unittest.skipUnless(os.geteuid() == 0 and shutil.which("nft"), "only root can, with nft")
     def test_packets_are_dropped_in_a_network_of_its_own(self):
         scenario = self.write(PAIR + "faults: [{at: 1s, for: 4s, cut: us}, {at: 6s, for: 1s, loss: 50%}]\n")
