@@ -10,6 +10,7 @@ cd "$(dirname -- "$0")/.."
 # defect, seed, regions, nodes, requests a second, length, and what else
 table() {
     spared=chaos/defects/spared
+    loose='--loose --workload customers --keys 100 --schedule chaos/defects/handover.txt'
     cat <<TABLE
 free-tokens     1 2 1 300 200s
 window-forgets  1 2 1 300 200s
@@ -25,11 +26,11 @@ sync-believed   1 2 1 300 60s --keys 300 --limits chaos/defects/stored.yaml --sc
 mark-early      1 2 1 300 60s --keys 300 --limits chaos/defects/stored.yaml --schedule chaos/defects/stored.txt
 lease-alone     2 1 3 30 60s
 evicts-early    2 1 3 30 60s
-charter-older   14 1 3 30 60s
+charter-older   8 1 3 30 60s
 handover-loses  4 1 3 150 90s
 copy-dropped    4 1 3 150 90s
 standby-spared  1 1 3 4000 80s --keys 1 --route 100 --limits $spared.yaml --schedule $spared.txt
-hold-twice      4 1 3 150 90s
+hold-twice      7 1 3 150 90s
 commit-gives    1 1 3 150 90s
 settle-lost     1 1 3 150 90s
 silence-waits   1 1 3 150 90s
@@ -39,6 +40,9 @@ never-refutes   1 1 3 150 90s
 cap-whole       1 3 2 100 60s --caps
 cap-part        1 3 2 100 60s --caps
 cap-lent        1 3 2 100 60s --keys 10 --limits chaos/defects/lent.yaml
+usage-twice     1 2 3 100 45s $loose
+usage-echoed    1 2 3 100 45s $loose
+usage-lost      1 2 3 100 45s $loose
 TABLE
 }
 

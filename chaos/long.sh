@@ -57,6 +57,7 @@ draw_cluster() { # sets $of, $regions, $nodes, $rps, $limits
     rps=$picked
     pick built-in built-in built-in classic plans route-cost window-edge
     [ "$of" = caps ] || [ "$picked" = built-in ] || limits="--limits $examples/$picked/limits.yaml"
+    [ "$of" != caps ] || { pick --caps --loose '--loose --workload customers'; limits=$picked; }
 }
 
 draw_faults() { # sets $faults: of every kind, or of half of the kinds

@@ -151,6 +151,16 @@ found --seed 3 --regions 2 --nodes 3 --workers 3 --limits "$folder/limits.yaml"
 # Clients that route know who decided it last, which is old when partitions have moved.
 sim --seed 1 --regions 2 --nodes 3 --route 100
 sim --seed 2 --regions 1 --nodes 4 --route 50
+# Loose caps under a cut (at whose end a sliding log forgot its own region's usage), a crash, and wrong clocks.
+loose() {
+    sim --loose --regions 3 --nodes 2 --workload customers --keys 100 --schedule "$folder/schedule" "$@"
+}
+printf '15000 25000 cut us eu\n15000 25000 cut us ap\n' >"$folder/schedule"
+loose
+echo "20000 8000 crash us-1" >"$folder/schedule"
+loose --regions 2 --nodes 3 --workers 2 --lasts 50s
+printf '15000 15000 step-wall us 3600000\n20000 10000 step-wall eu-1 -9000\n15000 15000 drift eu 500\n' >"$folder/schedule"
+loose --regions 2 --lasts 40s
 
 tried=0
 end=$(($(date +%s) + 60))

@@ -15,3 +15,9 @@ set_tests_properties(chaos/report PROPERTIES LABELS chaos TIMEOUT 300 SKIP_RETUR
 add_test(NAME chaos/usage
          COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_usage.py"
                  "$<TARGET_FILE_DIR:headroom-chaos>")
+
+# Many customers against a central limiter, at full length.
+foreach(scenario customers customers-strict customers-crash)
+  add_test(NAME chaos/${scenario} COMMAND headroom-chaos run ${scenario})
+  set_tests_properties(chaos/${scenario} PROPERTIES LABELS long TIMEOUT 300)
+endforeach()

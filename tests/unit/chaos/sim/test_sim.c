@@ -167,7 +167,8 @@ static void a_calm_region_loses_nothing_and_every_invariant_is_asked(void **stat
     assert_true(outcome.net.delivered > 1000);
     for (enum hr_check check = 0; check < HR_CHECK_COUNT; check++) {
         bool is_of_caps = check == HR_CHECK_CAP || check == HR_CHECK_RESERVE || check >= HR_CHECK_LOOSE_BOUND;
-        if (outcome.verdicts[check].checked == 0 && check != HR_CHECK_CLOCKS && !is_of_caps) {
+        bool needs_faults = check == HR_CHECK_CLOCKS || check == HR_CHECK_DEGRADED;
+        if (outcome.verdicts[check].checked == 0 && !needs_faults && !is_of_caps) {
             fail_msg("%s was never checked", hr_check_forms[check].name);
         }
     }
@@ -187,6 +188,28 @@ static void regions_that_share_caps_are_held_to_them_and_to_their_reserve(void *
     hold_under(fixture, 1, &outcome);
     assert_true(outcome.verdicts[HR_CHECK_CAP].checked > 500);
     assert_true(outcome.verdicts[HR_CHECK_RESERVE].checked > 500);
+    hr_sim_outcome_deinit(&outcome);
+}
+
+static void loose_caps_serve_honest_customers_and_limit_abusers(void **state)
+{
+    struct fixture *fixture = *state;
+    struct hr_problem problem = {{0}, {0}};
+    struct hr_sim_outcome outcome;
+    hr_limits_file_free(fixture->limits);
+    fixture->limits = hr_limits_file_parse(hr_limits_builtin_loose, "built in", &problem);
+    assert_non_null(fixture->limits);
+    fixture->options.limits = fixture->limits;
+    fixture->options.shape = (struct hr_sim_shape){2, 2};
+    fixture->options.has_customers = true;
+    fixture->options.keys = 100;
+    hold_under(fixture, 1, &outcome);
+    const struct hr_comparison *middle = &outcome.comparison[HR_PHASE_FAULTS];
+    assert_true(outcome.verdicts[HR_CHECK_LOOSE_BOUND].checked > 500);
+    assert_true(outcome.verdicts[HR_CHECK_LOOSE_SERVES].checked > 500);
+    assert_true(middle->decided > middle->admitted + 100);
+    assert_in_range(middle->wrongly_admitted, 0, middle->central_admitted / 20);
+    assert_int_equal(middle->denied_under_85, 0);
     hr_sim_outcome_deinit(&outcome);
 }
 
@@ -277,6 +300,7 @@ static void clients_that_route_hold_while_partitions_move(void **state)
     assert_true(hr_schedule_parse(&fixture->schedule, hr_span_of(schedule), "text", fixture->options.shape, &problem));
     hold_under(fixture, 1, &outcome);
     assert_true(outcome.counts.lost > 0);
+    assert_true(outcome.verdicts[HR_CHECK_DEGRADED].checked > 0);
     hr_sim_outcome_deinit(&outcome);
 }
 
@@ -338,6 +362,7 @@ static void what_is_printed_is_a_function_of_the_outcome(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(loose_caps_serve_honest_customers_and_limit_abusers, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_same_options_give_the_same_trace_and_another_seed_another, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(calm_nodes_lose_nothing_and_every_invariant_is_asked, set_up, tear_down),
