@@ -13,8 +13,10 @@ struct hr_row {
     bool allowed;            /* would this limit alone admit? */
     bool has_lease;          /* a concurrency limit that granted slots */
     bool wants_share;        /* a global cap denies, and this region holds less than the whole of it */
+    bool is_shared;          /* a strict cap over several regions: `elsewhere` is set */
     struct hr_id128 counter; /* its identity */
     uint64_t remaining;
+    uint64_t elsewhere;     /* of a strict cap: the part of `remaining` that other regions are believed to hold */
     int64_t retry_after_ms; /* 0 if allowed, HR_NEVER_MS if no wait helps */
     int64_t reset_after_ms;
     struct hr_id128 lease;

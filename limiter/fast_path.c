@@ -94,7 +94,9 @@ static void report_bucket(const struct hr_touched *touched, hr_ns now, struct hr
     const struct hr_version *version = touched->version;
     if (is_global(touched)) {
         int64_t reset_ms = hr_share_reset_ms(&touched->stake->share, &version->cap.scale);
-        row->remaining = hr_share_remaining(&touched->stake->share, &version->cap.scale);
+        row->is_shared = true;
+        row->elsewhere = hr_allocation_elsewhere(touched->stake, &version->cap, &version->rule);
+        row->remaining = hr_share_remaining(&touched->stake->share, &version->cap.scale) + row->elsewhere;
         row->reset_after_ms = reset_ms == HR_NEVER_MS ? 0 : reset_ms;
     } else {
         row->remaining = hr_gcra_remaining(&touched->cell->state.gcra, &version->rule, now);

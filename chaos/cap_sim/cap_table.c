@@ -14,6 +14,7 @@ struct row {
     uint32_t offered, hot; /* permille */
     uint64_t rate, burst;
     uint32_t seconds;
+    bool spreads;
     uint32_t loss, doubled, drift_ppm;
     hr_ns moves[4];
     struct cap_fault faults[2];
@@ -87,6 +88,21 @@ static const struct row ROWS[] = {
      .burst = 5,
      .seconds = 200,
      .goal = {9500, 0, 1000}},
+    {.name = "R = 1 a second, B = 5, spread, skew 90/10",
+     .load = CAP_SKEW,
+     .rate = 1,
+     .burst = 5,
+     .seconds = 400,
+     .spreads = true,
+     .goal = {8000, 0, 1000}},
+    {.name = "R = 1 a second, B = 5, spread, balanced 3 R",
+     .load = CAP_BALANCED,
+     .offered = 3000,
+     .rate = 1,
+     .burst = 5,
+     .seconds = 400,
+     .spreads = true,
+     .goal = {7000, 0, 1000}},
     {.name = "R = 1 a second, B = 1, skew 90/10",
      .load = CAP_SKEW,
      .rate = 1,
@@ -152,6 +168,7 @@ static void spread(const struct row *row, struct cap_scenario *s)
     s->period_ns = (uint64_t)(row->kind == QUOTA ? 300 * S : S);
     s->burst = or_else(row->burst, 1000);
     s->reserve_permille = 200;
+    s->spreads = row->spreads;
     s->reserve_decays = s->has_log = row->kind == QUOTA;
     s->delay = 80 * MS;
     s->tick = 100 * MS;
@@ -270,6 +287,7 @@ void cap_schedule(uint64_t seed, bool is_cover, struct cap_scenario *ret_scenari
         draw_rate(&rng, s);
     }
     s->reserve_permille = 50 + one_of(&rng, 500);
+    s->spreads = s->reserve_permille % 2 == 0;
     s->delay = between(&rng, 5 * MS, 150 * MS);
     s->jitter_permille = 500;
     s->loss_permille = one_of(&rng, 2) != 0 ? one_of(&rng, 400) : 0;

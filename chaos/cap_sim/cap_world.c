@@ -183,7 +183,7 @@ static void start_region(struct cap_world *world, uint32_t k, bool is_first)
                                     .lease = s->lease,
                                     .incarnation = region->life,
                                     .is_sole = s->is_sole};
-    struct hr_caps_host host = {region, host_share, host_escrow, host_when};
+    struct hr_caps_host host = {.context = region, .share = host_share, .escrow = host_escrow, .when = host_when};
     struct hr_bump measure = {0}, bump = {0};
     (void)hr_caps_init(&config, &host, &measure, now);
     hr_outbox_init(&region->outbox, OUTBOX_BYTES, &measure);
@@ -332,6 +332,9 @@ static void set_limit(struct cap_world *world, uint32_t epoch, uint64_t rate, ui
     if (!s->is_cover) {
         struct hr_lend_numbers numbers = {rate, s->period_ns, burst, s->reserve_permille, 0};
         hr_lend_rule_init(&limit->lend, &numbers, s->regions, weights);
+        if (s->spreads) {
+            (void)hr_lend_rule_spread(&limit->lend);
+        }
         return;
     }
     limit->cover = (struct hr_cover_rule){.total = (int64_t)rate,

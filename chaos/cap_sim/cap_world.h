@@ -60,6 +60,7 @@ struct cap_scenario {
     hr_ns skew;         /* cover: the wall clocks */
     bool is_uneven;     /* random weights and ways */
     bool is_sole;
+    bool spreads; /* a pooled burst, as with any reserve above 0 */
     enum cap_load load;
     uint32_t offered_permille; /* of the cap */
     uint32_t hot_permille;     /* what the hot region has of that; on-off: of the cap, while on */

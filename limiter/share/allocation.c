@@ -14,6 +14,7 @@ void hr_allocation_pool_init(struct hr_allocation_pool *pool, uint32_t stakes_ma
     pool->stake_count = stakes_max + 1;
     pool->stakes = hr_bump_take(bump, stakes_max > 0 ? pool->stake_count : 0, sizeof(struct hr_allocation), 64);
     pool->heads = hr_bump_take(bump, stakes_max > 0 ? heads : 0, sizeof(uint32_t), 64);
+    pool->groups = hr_bump_take(bump, stakes_max > 0 ? 1U << HR_ALLOCATION_GROUP_BITS : 0, sizeof(uint32_t), 64);
     pool->head_mask = heads - 1;
     pool->fresh = 1;
 }
@@ -21,6 +22,11 @@ void hr_allocation_pool_init(struct hr_allocation_pool *pool, uint32_t stakes_ma
 static uint32_t *head_of(const struct hr_allocation_pool *pool, struct hr_id128 id)
 {
     return &pool->heads[(uint32_t)id.lo & pool->head_mask];
+}
+
+static uint32_t *group_of(const struct hr_allocation_pool *pool, struct hr_id128 id)
+{
+    return &pool->groups[id.hi >> (64 - HR_ALLOCATION_GROUP_BITS)];
 }
 
 struct hr_allocation *hr_allocation_find(const struct hr_allocation_pool *pool, struct hr_id128 id, uint32_t number)
@@ -61,6 +67,9 @@ struct hr_allocation *hr_allocation_get(struct hr_allocation_pool *pool, struct 
     stake = &pool->stakes[index];
     *stake = (struct hr_allocation){.id = id, .number = cap->number, .next = *head, .kind = (uint8_t)cap->kind};
     *head = index;
+    stake->group_next = *group_of(pool, id);
+    pool->stakes[stake->group_next].group_previous = index;
+    *group_of(pool, id) = index;
     pool->used++;
     hr_allocation_reset(stake, now);
     return stake;
@@ -180,6 +189,9 @@ bool hr_staked_fits(const struct hr_staked *staked, uint64_t cost)
 
 bool hr_staked_waits(const struct hr_staked *staked, uint64_t cost)
 {
+    if (staked->cap->kind == HR_ALLOCATION_SHARE) {
+        return hr_share_waits(&staked->stake->share, &staked->cap->scale, cost);
+    }
     return staked->cap->kind == HR_ALLOCATION_ESCROW && hr_escrow_waits(&staked->stake->escrow, cost);
 }
 
@@ -225,6 +237,42 @@ uint64_t hr_staked_remaining(const struct hr_staked *staked)
     return own < left ? own : left;
 }
 
+/* Units that the other regions are believed to hold. */
+static int64_t units_elsewhere(const struct hr_allocation *stake, const struct hr_cap *cap, const struct hr_rule *rule)
+{
+    int64_t units;
+    if (cap->kind == HR_ALLOCATION_SHARE) {
+        units = (int64_t)(rule->capacity << cap->scale.shift) - stake->share.price.cap -
+                hr_share_spent_elsewhere(&stake->share, &cap->scale, (int64_t)(rule->rate << cap->scale.shift));
+    } else {
+        uint64_t here = stake->escrow.used + hr_escrow_remaining(&stake->escrow);
+        units = (int64_t)rule->capacity - (int64_t)here - stake->escrow.elsewhere.spent;
+    }
+    return units > 0 ? units : 0;
+}
+
+uint64_t hr_allocation_elsewhere(const struct hr_allocation *stake, const struct hr_cap *cap,
+                                 const struct hr_rule *rule)
+{
+    uint64_t units = (uint64_t)units_elsewhere(stake, cap, rule);
+    if (cap->kind != HR_ALLOCATION_SHARE) {
+        return units;
+    }
+    return ((units + (uint64_t)stake->share.level) >> cap->scale.shift) -
+           hr_share_remaining(&stake->share, &cap->scale);
+}
+
+/* How long a loan takes that would make cost fit; 0: the other regions cannot lend that much. */
+static int64_t loan_ms(const struct hr_staked *staked, uint64_t cost)
+{
+    const struct hr_allocation *stake = staked->stake;
+    bool is_bucket = staked->cap->kind == HR_ALLOCATION_SHARE;
+    const struct hr_elsewhere *elsewhere = is_bucket ? &stake->share.elsewhere : &stake->escrow.elsewhere;
+    int64_t missing = is_bucket ? (int64_t)(cost << staked->cap->scale.shift) - stake->share.level
+                                : (int64_t)cost - (int64_t)hr_escrow_remaining(&stake->escrow);
+    return missing <= units_elsewhere(stake, staked->cap, staked->rule) - elsewhere->kept ? elsewhere->loan_ms : 0;
+}
+
 static int64_t end_ms(const struct hr_staked *staked)
 {
     struct hr_wall wall = staked->context->now.wall;
@@ -244,12 +292,10 @@ static int64_t guard_retry_ms(const struct hr_staked *staked, uint64_t cost)
     return retry_ms > 0 ? retry_ms : RETRY_MS;
 }
 
-int64_t hr_staked_retry_ms(const struct hr_staked *staked, uint64_t cost)
+/* For a cost above the region's bucket: the time in which the whole cap yields as much. */
+static int64_t local_retry_ms(const struct hr_staked *staked, uint64_t cost)
 {
     const struct hr_rule *rule = staked->rule;
-    if (cost > rule->capacity) {
-        return HR_NEVER_MS;
-    }
     if (staked->cap->kind == HR_ALLOCATION_ESCROW) {
         return end_ms(staked);
     }
@@ -264,6 +310,18 @@ int64_t hr_staked_retry_ms(const struct hr_staked *staked, uint64_t cost)
     spent.arrival = hr_u128_add(spent.arrival, hr_u128_mul(cost, rule->period_ns));
     int64_t whole_ms = hr_gcra_reset_ms(&spent, rule, staked->context->now.steady);
     return whole_ms > 0 ? whole_ms : 1;
+}
+
+int64_t hr_staked_retry_ms(const struct hr_staked *staked, uint64_t cost)
+{
+    if (cost > staked->rule->capacity) {
+        return HR_NEVER_MS;
+    }
+    if (!staked->stake->is_priced) { /* its limit is still waiting for an epoch */
+        return RETRY_MS;
+    }
+    int64_t local = local_retry_ms(staked, cost), loan = loan_ms(staked, cost);
+    return loan > 0 && loan < local ? loan : local;
 }
 
 int64_t hr_staked_reset_ms(const struct hr_staked *staked)
@@ -309,28 +367,15 @@ static void unlink_from(struct hr_allocation_pool *pool, struct hr_allocation *s
         place = &pool->stakes[*place].next;
     }
     *place = stake->next;
+    place = stake->group_previous == 0 ? group_of(pool, stake->id) : &pool->stakes[stake->group_previous].group_next;
+    *place = stake->group_next;
+    pool->stakes[stake->group_next].group_previous = stake->group_previous;
 }
 
-/* A share that is not full remembers what was spent; one that was never priced may stand for a counter that another
- * life left empty, but says nothing of it. */
-static bool is_idle(struct hr_allocation *stake, const struct hr_share_scale *scale, bool is_over, hr_ns now)
+void hr_allocation_free(struct hr_allocation_pool *pool, struct hr_allocation *stake)
 {
-    if (stake->kind == HR_ALLOCATION_SHARE) {
-        hr_share_advance(&stake->share, scale, now);
-        return !stake->share.is_held && stake->share.level == stake->share.price.cap;
-    }
-    return !stake->escrow.is_held && (is_over || stake->escrow.used == 0);
-}
-
-bool hr_allocation_free_if_idle(struct hr_allocation_pool *pool, struct hr_allocation *stake,
-                                const struct hr_share_scale *scale, bool is_over, hr_ns now)
-{
-    if (stake->is_noted || !is_idle(stake, scale, is_over, now)) {
-        return false;
-    }
     unlink_from(pool, stake);
     *stake = (struct hr_allocation){.next = pool->free_head};
     pool->free_head = (uint32_t)(stake - pool->stakes);
     pool->used--;
-    return true;
 }

@@ -10,7 +10,8 @@
  * pricer is called for that, within the decision, and waits for nobody. One that wants help from other regions is noted
  * in a bounded list, which the owner of the limiter drains.
  *
- * The pool is bounded. A stake goes when it is as if untouched, and nobody else looks after it (is_held).
+ * The pool is a cache of the counters in use. Before an allocation is evicted the pricer saves what it has spent; one
+ * that has lending state (is_held) stays.
  * Thread: the limiter's. Pure. Memory: handed in, zero-filled. */
 #ifndef HR_LIMITER_SHARE_ALLOCATION_H
 #define HR_LIMITER_SHARE_ALLOCATION_H
@@ -26,6 +27,9 @@
 /* Stakes that want help at one time; one that finds no room is noted when it is asked for again. */
 #define HR_NOTICES_MAX 1024
 
+/* Allocations are listed in groups by the first bits of their ids, so that a partition's are found quickly. */
+#define HR_ALLOCATION_GROUP_BITS 12
+
 /* What all stakes of a limit have in common. `number` names the limit in all regions: a hash of its name, key,
  * algorithm, period, and of the scale of its units; 0: its counters have no stakes. It is a multiple of 2: the lowest
  * bit is the pricer's own. */
@@ -38,21 +42,28 @@ struct hr_cap {
 struct hr_allocation {
     struct hr_id128 id;
     uint32_t number;
-    uint32_t next;       /* of its chain, or of the free ones */
+    uint32_t next; /* of its chain, or of the free ones */
+    uint32_t group_next, group_previous;
     uint32_t generation; /* under which it was priced */
     uint16_t version;    /* of the limit, when it was asked for last */
     uint8_t kind;
     bool is_priced; /* at least once */
     bool is_noted;
+    bool is_recent; /* used since the sweep last came by */
     union {
         struct hr_share share;
         struct hr_escrow escrow;
     };
 };
 
-/* Prices a stake: it calls hr_limiter_share or hr_limiter_escrow for where it stands. */
+/* Whoever keeps the counters behind the cache. Each function may be NULL. */
 struct hr_pricer {
+    /* Sets what a stake is worth, through hr_limiter_share or hr_limiter_escrow. */
     void (*price)(void *context, struct hr_id128 id, uint32_t number, struct hr_now now);
+    /* Has the log cover a cost that waits for it. False: there is no room for the counter. */
+    bool (*reserve)(void *context, struct hr_allocation *stake, uint64_t cost, struct hr_now now);
+    /* Saves a stake that is about to be evicted. False: there is no room, and it stays. */
+    bool (*evict)(void *context, struct hr_allocation *stake, struct hr_now now);
     void *context;
 };
 
@@ -60,7 +71,7 @@ struct hr_allocation_pool {
     struct hr_allocation *stakes; /* [0] is not used */
     uint32_t stake_count;         /* with [0] */
     uint32_t used, fresh, free_head;
-    uint32_t *heads;
+    uint32_t *heads, *groups;
     uint32_t head_mask;
     uint32_t generation;
     uint32_t sweep_at;
@@ -126,10 +137,13 @@ void hr_staked_give_back(const struct hr_staked *staked, uint64_t cost);
 /* Is what the region holds of the cap less than the whole, so that a denial may be for want of share? */
 bool hr_staked_is_short(const struct hr_staked *staked);
 
+/* What this region may still spend; and an estimate of what the other regions hold on top of that. */
 uint64_t hr_staked_remaining(const struct hr_staked *staked);
+uint64_t hr_allocation_elsewhere(const struct hr_allocation *stake, const struct hr_cap *cap,
+                                 const struct hr_rule *rule);
 
-/* The wait after which a cost that does not fit would fit, by what is here; where only other regions can help, the time
- * in which the whole cap yields as much. HR_NEVER_MS: the cost is above the cap. */
+/* The wait after which a cost that does not fit would fit: by what is here, or sooner by a loan if the other regions
+ * seem to have enough. HR_NEVER_MS: the cost is above the cap. */
 int64_t hr_staked_retry_ms(const struct hr_staked *staked, uint64_t cost);
 int64_t hr_staked_reset_ms(const struct hr_staked *staked);
 
@@ -142,8 +156,12 @@ bool hr_allocation_next_noted(struct hr_allocation_pool *pool, struct hr_id128 *
 /* Forgets all that it says: the counter is another's now. Its memory stays where it is. */
 void hr_allocation_reset(struct hr_allocation *stake, hr_ns now);
 
-/* Frees it, if it may go. The kinds that have windows: `is_over` says that its window is. */
-bool hr_allocation_free_if_idle(struct hr_allocation_pool *pool, struct hr_allocation *stake,
-                                const struct hr_share_scale *scale, bool is_over, hr_ns now);
+/* Requires: it is neither held nor noted. */
+void hr_allocation_free(struct hr_allocation_pool *pool, struct hr_allocation *stake);
+
+static inline bool hr_allocation_is_held(const struct hr_allocation *stake)
+{
+    return stake->kind == HR_ALLOCATION_SHARE ? stake->share.is_held : stake->escrow.is_held;
+}
 
 #endif

@@ -38,7 +38,13 @@ static struct hr_version *version_of_stake(struct hr_limiter *limiter, struct hr
     return version;
 }
 
-static struct hr_allocation *get(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number, struct hr_now now)
+struct hr_allocation *hr_limiter_find_allocation(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number)
+{
+    return hr_allocation_find(&limiter->stakes, id, number);
+}
+
+struct hr_allocation *hr_limiter_allocation(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number,
+                                            struct hr_now now)
 {
     struct hr_allocation *stake = hr_allocation_find(&limiter->stakes, id, number);
     if (stake == NULL) {
@@ -54,13 +60,13 @@ static struct hr_allocation *get(struct hr_limiter *limiter, struct hr_id128 id,
 
 struct hr_share *hr_limiter_share(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number, struct hr_now now)
 {
-    struct hr_allocation *stake = get(limiter, id, number, now);
+    struct hr_allocation *stake = hr_limiter_allocation(limiter, id, number, now);
     return stake == NULL || stake->kind != HR_ALLOCATION_SHARE ? NULL : &stake->share;
 }
 
 struct hr_escrow *hr_limiter_escrow(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number, struct hr_now now)
 {
-    struct hr_allocation *stake = get(limiter, id, number, now);
+    struct hr_allocation *stake = hr_limiter_allocation(limiter, id, number, now);
     return stake == NULL || stake->kind == HR_ALLOCATION_SHARE ? NULL : &stake->escrow;
 }
 
@@ -93,15 +99,11 @@ bool hr_limiter_next_notice(struct hr_limiter *limiter, struct hr_id128 *ret_id,
     return hr_allocation_next_noted(&limiter->stakes, ret_id, ret_number);
 }
 
-void hr_limiter_drop_allocations(struct hr_limiter *limiter, bool (*is_gone)(void *context, struct hr_id128 id),
-                                 void *context, struct hr_now now)
+struct hr_allocation *hr_limiter_next_in_group(struct hr_limiter *limiter, uint32_t group,
+                                               const struct hr_allocation *after)
 {
-    for (uint32_t i = 1; i < limiter->stakes.fresh; i++) {
-        struct hr_allocation *stake = &limiter->stakes.stakes[i];
-        if (stake->kind != HR_ALLOCATION_NONE && is_gone(context, stake->id)) {
-            hr_allocation_reset(stake, now.steady);
-        }
-    }
+    uint32_t index = after == NULL ? limiter->stakes.groups[group] : after->group_next;
+    return index == 0 ? NULL : &limiter->stakes.stakes[index];
 }
 
 bool hr_limiter_next_allocation(const struct hr_limiter *limiter, uint32_t number, uint32_t *cursor,
@@ -109,8 +111,7 @@ bool hr_limiter_next_allocation(const struct hr_limiter *limiter, uint32_t numbe
 {
     for (uint32_t i = *cursor + 1; i < limiter->stakes.fresh; i++) {
         const struct hr_allocation *stake = &limiter->stakes.stakes[i];
-        if (stake->number == number &&
-            (stake->kind == HR_ALLOCATION_SHARE ? stake->share.is_held : stake->escrow.is_held)) {
+        if (stake->number == number && hr_allocation_is_held(stake)) {
             *cursor = i;
             *ret_id = stake->id;
             return true;
@@ -119,73 +120,72 @@ bool hr_limiter_next_allocation(const struct hr_limiter *limiter, uint32_t numbe
     return false;
 }
 
-bool hr_limiter_next_share(struct hr_limiter *limiter, struct hr_range range, uint32_t *cursor, struct hr_now now,
-                           struct hr_share_snapshot *ret_image)
-{
-    for (uint32_t i = *cursor + 1; i < limiter->stakes.fresh; i++) {
-        struct hr_allocation *stake = &limiter->stakes.stakes[i];
-        bool is_in_range = stake->id.hi >= range.first && stake->id.hi <= range.last;
-        bool is_known = is_in_range && stake->kind == HR_ALLOCATION_SHARE && !stake->share.is_fresh;
-        const struct hr_version *version = is_known ? version_of_stake(limiter, stake) : NULL;
-        if (version != NULL) {
-            struct hr_share *share = &stake->share;
-            hr_share_advance(share, &version->cap.scale, now.steady);
-            hr_share_set_price(share, share->lapsed, share->lapsed, INT64_MAX);
-            *cursor = i;
-            *ret_image = (struct hr_share_snapshot){stake->id, stake->number, share->level, share->price};
-            return true;
-        }
-    }
-    return false;
-}
-
-enum hr_err hr_limiter_put_share(struct hr_limiter *limiter, const struct hr_share_snapshot *image, struct hr_now now)
-{
-    const struct hr_version *version = version_of(limiter, image->number);
-    if (version == NULL || version->cap.kind != HR_ALLOCATION_SHARE) {
-        return HR_E_NOT_FOUND;
-    }
-    struct hr_allocation *stake = hr_allocation_get(&limiter->stakes, image->id, &version->cap, now.steady);
-    if (stake == NULL) {
-        return HR_E_FULL;
-    }
-    hr_allocation_reset(stake, now.steady);
-    hr_share_set_price(&stake->share, image->price, image->price, INT64_MAX);
-    hr_share_add(&stake->share, image->level);
-    stake->share.is_fresh = false;
-    return HR_OK;
-}
-
 const struct hr_cap *hr_limiter_cap(const struct hr_limiter *limiter, uint32_t limit)
 {
     return &limiter->versions.versions[limiter->versions.of_limit[limit]].cap;
 }
 
-/* A stake of a limit that is gone says nothing that would be asked for. */
-static void sweep_stake(struct hr_limiter *limiter, struct hr_allocation *stake, struct hr_context *context)
+/* Has it spent nothing that still counts? */
+static bool is_idle(struct hr_limiter *limiter, struct hr_allocation *stake, struct hr_now now)
 {
-    static const struct hr_share_scale none = {.period_ns = 1};
+    struct hr_context context = hr_limiter_context(limiter, now);
     struct hr_version *version = version_of_stake(limiter, stake);
-    bool is_over = version == NULL;
-    if (version != NULL) {
-        hr_limiter_face(context, version);
-        int64_t label = hr_allocation_window_of(&version->rule, context->clock, context->now.wall).label;
-        is_over = stake->kind == HR_ALLOCATION_ESCROW && stake->escrow.label < label;
-    } else if (stake->kind == HR_ALLOCATION_SHARE && !stake->share.is_held) {
-        hr_allocation_reset(stake, context->now.steady);
+    if (version == NULL) {
+        return true;
     }
-    (void)hr_allocation_free_if_idle(&limiter->stakes, stake, version == NULL ? &none : &version->cap.scale, is_over,
-                                     context->now.steady);
+    if (stake->kind == HR_ALLOCATION_SHARE) {
+        hr_share_advance(&stake->share, &version->cap.scale, now.steady);
+        return stake->share.level == stake->share.price.cap;
+    }
+    hr_limiter_face(&context, version);
+    return stake->escrow.used == 0 ||
+           stake->escrow.label < hr_allocation_window_of(&version->rule, context.clock, now.wall).label;
+}
+
+/* Moves the clock hand. NULL: that stake must stay, or was used recently and gets a second chance. */
+static struct hr_allocation *next_candidate(struct hr_allocation_pool *pool)
+{
+    pool->sweep_at = pool->sweep_at + 1 >= pool->fresh ? 1 : pool->sweep_at + 1;
+    struct hr_allocation *stake = &pool->stakes[pool->sweep_at];
+    bool stays =
+        stake->kind == HR_ALLOCATION_NONE || stake->is_recent || stake->is_noted || hr_allocation_is_held(stake);
+    stake->is_recent = false;
+    return stays ? NULL : stake;
+}
+
+static bool evict(struct hr_limiter *limiter, struct hr_allocation *stake, struct hr_now now)
+{
+    const struct hr_pricer *pricer = &limiter->stakes.pricer;
+    bool is_untouched = is_idle(limiter, stake, now);
+    bool may_go = pricer->evict == NULL ? is_untouched : pricer->evict(pricer->context, stake, now);
+    if (may_go) {
+        hr_allocation_free(&limiter->stakes, stake);
+    }
+    return may_go;
+}
+
+void hr_limiter_evict_allocations(struct hr_limiter *limiter, uint32_t count, struct hr_now now)
+{
+    struct hr_allocation_pool *pool = &limiter->stakes;
+    uint32_t refusals = 0;
+    for (uint32_t i = 0; i < 2 * pool->fresh && refusals < HR_SWEEP_CELLS_WHEN_SHORT; i++) {
+        if (pool->used == 0 || pool->used + count < pool->stake_count) {
+            return;
+        }
+        struct hr_allocation *stake = next_candidate(pool);
+        refusals += stake != NULL && !evict(limiter, stake, now);
+    }
 }
 
 void hr_limiter_sweep_allocations(struct hr_limiter *limiter, uint32_t stakes, struct hr_now now)
 {
     struct hr_allocation_pool *pool = &limiter->stakes;
-    struct hr_context context = hr_limiter_context(limiter, now);
-    for (uint32_t i = 0; i < stakes && pool->used > 0; i++) {
-        pool->sweep_at = pool->sweep_at + 1 >= pool->fresh ? 1 : pool->sweep_at + 1;
-        if (pool->stakes[pool->sweep_at].kind != HR_ALLOCATION_NONE) {
-            sweep_stake(limiter, &pool->stakes[pool->sweep_at], &context);
+    for (uint32_t i = 0; i < stakes && i + 1 < pool->fresh && pool->used > 0; i++) {
+        struct hr_allocation *stake = next_candidate(pool);
+        if (stake != NULL && is_idle(limiter, stake, now)) {
+            (void)evict(limiter, stake, now);
+        } else if (stake != NULL && stake->kind != HR_ALLOCATION_SHARE) {
+            stake->escrow.asked /= 2; /* less is reserved ahead for a counter that has calmed down */
         }
     }
 }

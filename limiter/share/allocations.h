@@ -7,11 +7,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/err.h"
 #include "base/hash.h"
 #include "base/units.h"
 #include "limiter/limiter.h"
-#include "limiter/persist/range.h"
 #include "limiter/share/allocation.h"
 
 /* Called within a decision for a stake that has no price, or one of an earlier generation. It may call nothing of the
@@ -35,32 +33,22 @@ void hr_limiter_update_guard(struct hr_limiter *limiter, struct hr_id128 id, uin
 /* The next counter that wants help from other regions. False: none does. */
 bool hr_limiter_next_notice(struct hr_limiter *limiter, struct hr_id128 *ret_id, uint32_t *ret_number);
 
-/* Forgets what stakes say whose counters are another node's now: those for which is_gone says so. O(stakes). Requires:
- * nobody looks after them any more. */
-void hr_limiter_drop_allocations(struct hr_limiter *limiter, bool (*is_gone)(void *context, struct hr_id128 id),
-                                 void *context, struct hr_now now);
+/* A counter's stake if it is cached, else NULL; and the same, made if need be as by hr_limiter_share. */
+struct hr_allocation *hr_limiter_find_allocation(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number);
+struct hr_allocation *hr_limiter_allocation(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number,
+                                            struct hr_now now);
+
+/* The stakes of a group, one after another. NULL stands for "the first" and "no more". */
+struct hr_allocation *hr_limiter_next_in_group(struct hr_limiter *limiter, uint32_t group,
+                                               const struct hr_allocation *after);
+
+/* Evicts stakes until `count` places are free, as far as the pricer can save them. Not to be called by the pricer. */
+void hr_limiter_evict_allocations(struct hr_limiter *limiter, uint32_t count, struct hr_now now);
 
 /* The counters of a number that somebody looks after, one after another, from *cursor (0 at first) on; pointers to
  * stakes are not touched. False: no more. O(stakes). */
 bool hr_limiter_next_allocation(const struct hr_limiter *limiter, uint32_t number, uint32_t *cursor,
                                 struct hr_id128 *ret_id);
-
-/* A share as it goes with its counter from node to node: without what other regions lent it. */
-struct hr_share_snapshot {
-    struct hr_id128 id;
-    uint32_t number;
-    int64_t level; /* at most price.cap */
-    struct hr_price price;
-};
-
-/* The shares whose ids lie in the range, from *cursor (0 at first) on. False: no more. O(stakes). */
-bool hr_limiter_next_share(struct hr_limiter *limiter, struct hr_range range, uint32_t *cursor, struct hr_now now,
-                           struct hr_share_snapshot *ret_image);
-
-/* Puts one in place, which is to be priced anew before it is spent. HR_E_NOT_FOUND: no limit of that number. HR_E_FULL.
- */
-HR_MUST enum hr_err hr_limiter_put_share(struct hr_limiter *limiter, const struct hr_share_snapshot *image,
-                                         struct hr_now now);
 
 /* The cap of a limit of the set in force; number 0: its counters have no stakes. */
 const struct hr_cap *hr_limiter_cap(const struct hr_limiter *limiter, uint32_t limit);

@@ -14,7 +14,8 @@ uint32_t hr_share_shift(uint64_t rate, uint64_t capacity)
 
 void hr_share_init(struct hr_share *share, hr_ns now)
 {
-    *share = (struct hr_share){.at = now, .lapse_at = INT64_MAX, .is_fresh = true, .wants_notice = true};
+    *share = (struct hr_share){
+        .at = now, .lapse_at = INT64_MAX, .is_fresh = true, .wants_notice = true, .floor_until = INT64_MAX};
 }
 
 static void clamp(struct hr_share *share)
@@ -86,7 +87,23 @@ static void note_asked(struct hr_share *share, int64_t units)
 bool hr_share_has_plenty(const struct hr_share *share, const struct hr_share_scale *scale, uint64_t cost)
 {
     int64_t units = units_of(scale, cost);
-    return !share->wants_notice && units <= share->level && share->level - units >= share->low;
+    return !share->wants_notice && units <= share->level && share->level - units >= share->low &&
+           share->level - units >= share->renew_level && share->at < share->floor_until - HR_SHARE_RENEW_NS;
+}
+
+bool hr_share_waits(const struct hr_share *share, const struct hr_share_scale *scale, uint64_t cost)
+{
+    return cost > 0 && (share->at >= share->floor_until || share->level - units_of(scale, cost) < share->floor);
+}
+
+int64_t hr_share_spent_elsewhere(const struct hr_share *share, const struct hr_share_scale *scale, int64_t rate)
+{
+    const struct hr_elsewhere *elsewhere = &share->elsewhere;
+    if (elsewhere->spent <= 0 || rate <= share->price.mint || share->at <= elsewhere->at) {
+        return elsewhere->spent;
+    }
+    struct hr_u128 due = hr_u128_mul((uint64_t)(rate - share->price.mint), (uint64_t)(share->at - elsewhere->at));
+    return elsewhere->spent - (int64_t)hr_u128_saturate(hr_u128_div(due, scale->period_ns), (uint64_t)elsewhere->spent);
 }
 
 void hr_share_take_of_plenty(struct hr_share *share, const struct hr_share_scale *scale, uint64_t cost)
@@ -102,6 +119,7 @@ void hr_share_ask(struct hr_share *share, const struct hr_share_scale *scale, ui
     note_asked(share, units);
     share->wants_notice = !hr_share_has_plenty(share, scale, cost);
     share->was_exceeded |= units > share->price.cap;
+    share->was_denied |= units > share->level;
 }
 
 bool hr_share_fits(const struct hr_share *share, const struct hr_share_scale *scale, uint64_t cost)
@@ -164,6 +182,7 @@ void hr_escrow_ask(struct hr_escrow *escrow, uint64_t cost)
     escrow->denied = !fits && !waits && cost > escrow->denied ? cost : escrow->denied;
     escrow->waiting = waits && cost > escrow->waiting ? cost : escrow->waiting;
     escrow->wants_notice |= !fits || hr_escrow_remaining(escrow) - cost < escrow->low;
+    escrow->wants_notice |= escrow->renew_used > 0 && escrow->used + cost > escrow->renew_used;
 }
 
 static bool is_within(uint64_t used, uint64_t cost, uint64_t most)

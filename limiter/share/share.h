@@ -25,6 +25,17 @@ struct hr_price {
     int64_t mint, cap;
 };
 
+/* What this region believes about the other regions' parts of a counter. It shapes answers, never a decision. */
+struct hr_elsewhere {
+    int64_t spent;    /* units */
+    int64_t kept;     /* units that they still have but will not lend */
+    hr_ns at;         /* of a bucket: when `spent` was estimated */
+    uint32_t loan_ms; /* how long a loan takes; 0: none can be had */
+};
+
+/* A floor is renewed this long before it ends. */
+#define HR_SHARE_RENEW_NS HR_NS_PER_S
+
 struct hr_share {
     int64_t level; /* 0 to cap */
     int64_t rest;  /* of the last division: below the period */
@@ -39,6 +50,15 @@ struct hr_share {
     bool is_held;        /* the region looks after it: it must stay where it is */
     bool wants_notice;   /* fresh, denied, or low: the region should look at it now */
     bool was_exceeded;   /* by a cost above the cap, since the region looked last */
+    bool was_denied;     /* likewise */
+
+    /* The log promises that the level stays at or above `floor` until `floor_until`. Spending more waits for the log.
+     */
+    int64_t floor;
+    int64_t renew_level; /* at least the floor: below it the next floor is written in the background */
+    hr_ns floor_until;   /* INT64_MAX: nothing waits, and the bucket may lend */
+    hr_ns lent_until;    /* loans of an earlier owner may be in force until then */
+    struct hr_elsewhere elsewhere;
 };
 
 /* What all counters of a limit have in common. */
@@ -68,6 +88,12 @@ bool hr_share_fits(const struct hr_share *share, const struct hr_share_scale *sc
 void hr_share_take(struct hr_share *share, const struct hr_share_scale *scale, uint64_t cost);
 void hr_share_give_back(struct hr_share *share, const struct hr_share_scale *scale, uint64_t cost);
 
+/* Would a cost that fits go below what the log has promised? */
+bool hr_share_waits(const struct hr_share *share, const struct hr_share_scale *scale, uint64_t cost);
+
+/* Units that the other regions have spent and not yet refilled. rate: of the whole cap, in units per period. */
+int64_t hr_share_spent_elsewhere(const struct hr_share *share, const struct hr_share_scale *scale, int64_t rate);
+
 /* Does cost fit, and leave so much that the region need not look? Then the second asks for it and takes it. */
 bool hr_share_has_plenty(const struct hr_share *share, const struct hr_share_scale *scale, uint64_t cost);
 void hr_share_take_of_plenty(struct hr_share *share, const struct hr_share_scale *scale, uint64_t cost);
@@ -90,6 +116,9 @@ struct hr_escrow {
     uint64_t denied;  /* the largest cost that was, since the region looked last */
     bool is_held;     /* as in hr_share */
     bool wants_notice;
+    bool is_loaded;      /* `used` includes what was spent before this struct was made */
+    uint64_t renew_used; /* above this `charged` is raised in the background; 0: never */
+    struct hr_elsewhere elsewhere;
 };
 
 /* Enters a later window, in which nothing may be spent until the region says so; an earlier one changes nothing. */

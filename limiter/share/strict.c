@@ -1,5 +1,7 @@
 #include "limiter/share/strict.h"
 
+#include "limiter/share/allocations.h"
+
 /* False: there is no room for one more. */
 static bool get_stakes(struct hr_limiter *limiter, hr_ns now)
 {
@@ -9,6 +11,7 @@ static bool get_stakes(struct hr_limiter *limiter, hr_ns now)
         touched->stake = cap->number == 0 ? NULL : hr_allocation_get(&limiter->stakes, touched->id, cap, now);
         if (touched->stake != NULL) {
             touched->stake->version = hr_limiter_version_number(limiter, touched->version);
+            touched->stake->is_recent = true;
         } else if (cap->number != 0) {
             return false;
         }
@@ -21,7 +24,7 @@ enum hr_err hr_strict_find(struct hr_limiter *limiter, struct hr_now now)
     if (get_stakes(limiter, now.steady)) {
         return HR_OK;
     }
-    hr_limiter_sweep_allocations(limiter, HR_SWEEP_CELLS_WHEN_SHORT, now);
+    hr_limiter_evict_allocations(limiter, limiter->touched_count, now);
     return get_stakes(limiter, now.steady) ? HR_OK : HR_E_FULL;
 }
 
@@ -49,14 +52,20 @@ bool hr_strict_wants_share(const struct hr_touched *touched, uint64_t cost, cons
 
 enum hr_err hr_strict_await_logs(struct hr_limiter *limiter, const struct hr_context *context)
 {
+    const struct hr_pricer *pricer = &limiter->stakes.pricer;
+    enum hr_err err = HR_OK;
     for (uint32_t i = 0; i < limiter->touched_count; i++) {
         const struct hr_touched *touched = &limiter->touched[i];
         const struct hr_staked staked = hr_limiter_staked(touched, context);
-        if (touched->is_charged && touched->stake != NULL && hr_staked_waits(&staked, touched->cost)) {
-            return HR_E_PENDING;
+        if (!touched->is_charged || touched->stake == NULL || !hr_staked_waits(&staked, touched->cost)) {
+            continue;
         }
+        if (pricer->reserve != NULL && !pricer->reserve(pricer->context, touched->stake, touched->cost, context->now)) {
+            return HR_E_FULL;
+        }
+        err = HR_E_PENDING;
     }
-    return HR_OK;
+    return err;
 }
 
 void hr_strict_charge(const struct hr_touched *touched, uint64_t cost, const struct hr_context *context)
@@ -68,7 +77,9 @@ void hr_strict_charge(const struct hr_touched *touched, uint64_t cost, const str
 void hr_strict_report(const struct hr_touched *touched, const struct hr_context *context, struct hr_row *row)
 {
     const struct hr_staked staked = hr_limiter_staked(touched, context);
-    row->remaining = hr_staked_remaining(&staked);
+    row->is_shared = true;
+    row->elsewhere = hr_allocation_elsewhere(staked.stake, staked.cap, staked.rule);
+    row->remaining = hr_staked_remaining(&staked) + row->elsewhere;
     row->reset_after_ms = hr_staked_reset_ms(&staked);
 }
 

@@ -16,7 +16,8 @@ void hr_strict_judge(struct hr_limiter *limiter, struct hr_touched *touched, uin
  * own count says no. */
 bool hr_strict_wants_share(const struct hr_touched *touched, uint64_t cost, const struct hr_context *context);
 
-/* Is a window of a global cap about to spend more than its log knows of? The region is told, and writes it. */
+/* HR_E_PENDING: a counter is about to spend more than its log covers; the write is on its way. HR_E_FULL: there is no
+ * room to log it. */
 HR_MUST enum hr_err hr_strict_await_logs(struct hr_limiter *limiter, const struct hr_context *context);
 
 void hr_strict_charge(const struct hr_touched *touched, uint64_t cost, const struct hr_context *context);

@@ -79,7 +79,7 @@ void hr_pack_caps_status(const struct hr_core *core, const struct hr_limit_set *
         return;
     }
     hr_cap_keeper_status(keeper, now.steady, &status);
-    hr_pack_map(out, 11);
+    hr_pack_map(out, 13);
     pack_number(out, "epoch", status.epoch);
     pack_flag(out, "adopted", status.is_adopted);
     pack_flag(out, "agreed", status.is_agreed);
@@ -87,6 +87,8 @@ void hr_pack_caps_status(const struct hr_core *core, const struct hr_limit_set *
     hr_pack_text(out, hr_span_of(origins[status.origin]));
     pack_number(out, "hot", status.hot);
     pack_number(out, "hot_max", status.hot_max);
+    pack_number(out, "counters", status.counters);
+    pack_number(out, "counters_max", status.counters_max);
     pack_number(out, "letters_sent", status.counts.letters_out);
     pack_number(out, "letters_received", status.counts.letters_in);
     pack_number(out, "bytes_sent", status.counts.bytes_out);

@@ -20,6 +20,7 @@ static const struct {
     [HR_POOL_REPLY_BYTES] = {"reply_bytes", "send a shorter id_ttl_ms, or raise memory.replies"},
     [HR_POOL_THROTTLE_RATES] = {"throttle_rates", "use fewer distinct rates"},
     [HR_POOL_GLOBAL] = {"global", "raise memory.global"},
+    [HR_POOL_STRICT_COUNTERS] = {"strict_counters", "raise memory.counters"},
 };
 
 static struct hr_limiter *limiter_of(const struct hr_control *control, uint32_t worker)
@@ -49,6 +50,7 @@ static void read_pools(const struct hr_control *control, uint32_t worker, hr_ns 
     ret_uses[HR_POOL_REPLY_BYTES] = hr_shard_replies(shard);
     ret_uses[HR_POOL_THROTTLE_RATES] = widen(hr_limiter_throttle_rates(hr_shard_limiter(shard)));
     ret_uses[HR_POOL_GLOBAL] = (struct hr_metrics_use){caps.hot, caps.hot_max};
+    ret_uses[HR_POOL_STRICT_COUNTERS] = (struct hr_metrics_use){caps.counters, caps.counters_max};
 }
 
 static uint32_t percent_of(struct hr_metrics_use use)

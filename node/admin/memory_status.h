@@ -6,7 +6,14 @@
 #include "node/admin/control.h"
 
 /* The limiter's pools (enum hr_pool) come first. */
-enum { HR_POOL_REPLIES = HR_POOLS, HR_POOL_REPLY_BYTES, HR_POOL_THROTTLE_RATES, HR_POOL_GLOBAL, HR_NODE_POOLS };
+enum {
+    HR_POOL_REPLIES = HR_POOLS,
+    HR_POOL_REPLY_BYTES,
+    HR_POOL_THROTTLE_RATES,
+    HR_POOL_GLOBAL,
+    HR_POOL_STRICT_COUNTERS,
+    HR_NODE_POOLS
+};
 
 struct hr_memory_log {
     hr_ns look_at, quiet_until[HR_NODE_POOLS];

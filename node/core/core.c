@@ -149,6 +149,8 @@ static void lay_out_caps(const struct hr_core_config *config, struct hr_core *co
         .regions = cap_regions(config),
         .incarnation = config->self.incarnation,
         .hot_max = config->hot_max > 0 ? config->hot_max : HR_CORE_HOT_MAX,
+        .counters_max =
+            config->shard.sizes.counters_max * (config->shard.slice.count > 1 ? config->shard.slice.count : 1),
         .saves = config->shard.sizes.saves,
     };
     const struct hr_loose_config loose = {

@@ -127,5 +127,8 @@ void hr_core_drain(struct hr_core *core, struct hr_now now)
     if (!core->is_alone) {
         hr_core_settle_batch(core, now);
     }
+    if (core->caps != NULL && core->first == core) {
+        hr_cap_keeper_drain(core->caps, now);
+    }
     hr_shard_drain(core->shard);
 }

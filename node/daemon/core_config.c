@@ -12,7 +12,7 @@
 #define REPLIES_BYTES_MIN (UINT64_C(64) << 20)
 #define WORKER_REPLIES_MIN 128000
 #define HOT_KEYS_MAX 256
-#define SHARES_MAX 65536 /* counters of global caps */
+#define SHARES_MAX 65536 /* cached counters of strict caps, besides those with lending state */
 
 static struct hr_shard_config shard_of(const struct hr_node_config *config, const struct hr_hash_key *secret,
                                        uint64_t first_serial)
@@ -26,7 +26,7 @@ static struct hr_shard_config shard_of(const struct hr_node_config *config, cons
                   .log_blocks_max = config->log_blocks_max,
                   .reserves_max = config->reserves_max,
                   .limits_max = HR_LIMITS_MAX,
-                  .shares_max = config->region_count > 1 ? SHARES_MAX : 0,
+                  .shares_max = config->region_count > 1 ? SHARES_MAX + config->global_max : 0,
                   .saves = true},
         .secret = *secret,
         .node = hr_span_of(config->name),

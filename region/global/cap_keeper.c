@@ -11,144 +11,23 @@
 /* Partitions are looked at this often, and when somebody asks for one that is not known. */
 #define SYNC_NS (10 * HR_NS_PER_MS)
 
+/* While none comes or goes, only this often: to notice a hand-over that was called off. */
+#define WALK_NS (500 * HR_NS_PER_MS)
+
 /* So long after a node of another region was first seen, facts of the past would have come. */
 #define ORIGIN_NS (3 * HR_NS_PER_S)
 
 #define LINKS_MAX ((HR_REGIONS_MAX - 1) * HR_REGION_NODES_MAX)
 
-/* The lowest bit of a number says something to the regions alone (cap_rules.h). */
-static uint32_t limit_of(uint32_t number)
+/* Free places in each worker's cache, for counters that a peer's message promotes. */
+#define SPARE_ALLOCATIONS 512U
+
+static void make_room(struct hr_cap_keeper *keeper)
 {
-    return number & ~UINT32_C(1);
-}
-
-static struct hr_limiter *limiter_of(const struct hr_cap_keeper *keeper, struct hr_id128 id)
-{
-    return hr_cap_limiter_of(keeper, hr_partition_of(id));
-}
-
-static void lock(const struct hr_cap_keeper *keeper)
-{
-    if (keeper->config.guard.lock != NULL) {
-        keeper->config.guard.lock(keeper->config.guard.user);
-    }
-}
-
-static void unlock(const struct hr_cap_keeper *keeper)
-{
-    if (keeper->config.guard.unlock != NULL) {
-        keeper->config.guard.unlock(keeper->config.guard.user);
-    }
-}
-
-/* --- what the caps ask of the limiter --- */
-
-static struct hr_share *host_share(void *context, struct hr_id128 id, uint32_t number, hr_ns now)
-{
-    struct hr_cap_keeper *keeper = context;
-    (void)now;
-    return hr_limiter_share(limiter_of(keeper, id), id, limit_of(number), keeper->now);
-}
-
-/* A count is taken up with all that the log knows of it, or not at all. */
-static struct hr_escrow *host_escrow(void *context, struct hr_id128 id, uint32_t number, hr_ns now)
-{
-    struct hr_cap_keeper *keeper = context;
-    (void)now;
-    if (!keeper->is_restoring && hr_cap_snapshots_next_unrestored(&keeper->images, id, number) != NULL) {
-        return NULL;
-    }
-    return hr_limiter_escrow(limiter_of(keeper, id), id, limit_of(number), keeper->now);
-}
-
-static struct hr_cover_when host_when(void *context, struct hr_id128 id, uint32_t number, hr_ns now)
-{
-    struct hr_cap_keeper *keeper = context;
-    (void)now;
-    struct hr_limiter *limiter = limiter_of(keeper, id);
-    hr_limiter_update_guard(limiter, id, limit_of(number), keeper->now);
-    struct hr_allocation_window window = hr_limiter_window(limiter, limit_of(number), keeper->now);
-    return (struct hr_cover_when){window.label, hr_max(0, hr_limiter_wall(limiter, keeper->now).ns - window.begin_ns),
-                                  window.end_ns - window.begin_ns};
-}
-
-/* --- pricing --- */
-
-/* The number under which the caps know a limit now; 0: they do not. */
-static uint32_t number_in_force(const struct hr_cap_keeper *keeper, uint32_t limit)
-{
-    const struct hr_cap_rule *rule = hr_cap_rules_find(&keeper->current.rules, limit);
-    struct hr_cap_limit filled;
-    if (rule == NULL || keeper->current.number == 0) {
-        return 0;
-    }
-    hr_cap_rule_fill(&keeper->current.rules, rule, &filled);
-    return filled.number;
-}
-
-/* A bucket that the epoch in force does not know: the region spends its home, and lends nothing. A count would have to
- * be written down by rules that nobody agreed on: it waits. */
-static void price_by_home(struct hr_cap_keeper *keeper, struct hr_id128 id, uint32_t limit)
-{
-    const struct hr_cap_rule *rule = hr_cap_rules_find(&keeper->local, limit);
-    struct hr_cap_limit filled;
-    struct hr_lend_homes homes;
-    if (rule == NULL || rule->kind != HR_CAP_LEND || keeper->holding[hr_partition_of(id)] != HR_HOLDING) {
-        return;
-    }
-    struct hr_share *share = hr_limiter_share(limiter_of(keeper, id), id, limit, keeper->now);
-    if (share == NULL || share->is_held) {
-        return;
-    }
-    hr_cap_rule_fill(&keeper->local, rule, &filled);
-    hr_lend_homes_of(&filled.lend, id.lo, &homes);
-    uint32_t self = keeper->config.regions.self;
-    const struct hr_price price = {homes.rate[self], homes.depth[self]};
-    hr_share_set_price(share, price, price, INT64_MAX);
-    share->is_fresh = share->wants_notice = false;
-}
-
-static void touch(struct hr_cap_keeper *keeper, struct hr_id128 id, uint32_t limit)
-{
-    uint32_t number = number_in_force(keeper, limit);
-    enum hr_err err = HR_E_NOT_FOUND;
-    if (number != 0 && hr_cap_log_restore_counter(keeper, id, number)) {
-        err = hr_caps_touch(keeper->caps, id, number, keeper->now.steady);
-    }
-    keeper->may_write = true;
-    if (err == HR_E_NOT_FOUND && number == 0) {
-        price_by_home(keeper, id, limit);
-    }
-}
-
-/* Within a decision: never waits, and looks at no other counter. */
-static void price(void *context, struct hr_id128 id, uint32_t limit, struct hr_now now)
-{
-    struct hr_cap_keeper *keeper = context;
-    uint32_t partition = hr_partition_of(id);
-    lock(keeper);
-    keeper->now = now;
-    if (keeper->holding[partition] != HR_HOLDING) {
-        hr_cap_keeper_sync_partition(keeper, partition);
-    }
-    touch(keeper, id, limit);
-    if (keeper->holding[partition] == HR_HOLDING) { /* one that the caps look after has its price without asking */
-        (void)hr_limiter_share(limiter_of(keeper, id), id, limit, now);
-    }
-    unlock(keeper);
-}
-
-void hr_cap_keeper_serve(struct hr_cap_keeper *keeper, struct hr_limiter *limiter, struct hr_now now)
-{
-    struct hr_id128 id;
-    uint32_t limit;
-    while (hr_limiter_next_notice(limiter, &id, &limit)) {
-        lock(keeper);
-        keeper->now = now;
-        if (keeper->holding[hr_partition_of(id)] == HR_HOLDING) {
-            touch(keeper, id, limit);
-        }
-        unlock(keeper);
+    for (uint32_t worker = 0; worker < keeper->config.worker_count; worker++) {
+        struct hr_limiter *limiter = keeper->config.limiters[worker];
+        uint32_t most = hr_limiter_usage(limiter).shares_max / 8;
+        hr_limiter_evict_allocations(limiter, most < SPARE_ALLOCATIONS ? most : SPARE_ALLOCATIONS, keeper->now);
     }
 }
 
@@ -170,18 +49,21 @@ static void note_generation(struct hr_cap_keeper *keeper)
 
 /* --- partitions of this node --- */
 
-/* A copy may be believed only while this node is the standby, and nobody else has had the partition since. */
+/* A copy may be believed only while this node is the standby, is becoming it, or has to pass the copy on. */
 static void review_copy(struct hr_cap_keeper *keeper, uint32_t partition)
 {
-    struct hr_cap_mark *mark = &keeper->images.marks[partition];
+    struct hr_cap_mark *mark = &keeper->marks[partition];
     const struct hr_ownership *tenure = keeper->config.tenure;
     uint32_t self = keeper->config.members->self;
     bool is_close = hr_ownership_owner(tenure, partition) == self || hr_ownership_standby(tenure, partition) == self;
-    if (mark->trust != HR_CAP_TRUST_NONE && !is_close && hr_ownership_lineage(tenure) != 0) {
+    const struct hr_cap_entry *first = hr_cap_ledger_next(&keeper->ledger, partition, NULL);
+    bool has_any = mark->trust != HR_CAP_TRUST_NONE || mark->is_coming || (first != NULL && !first->is_over);
+    is_close |= mark->trust != HR_CAP_TRUST_OWN && hr_ownership_giver(tenure, partition) == self;
+    if (has_any && !is_close && hr_ownership_lineage(tenure) != 0) {
+        keeper->marks_are_unsaved |= mark->trust == HR_CAP_TRUST_OWN;
         mark->trust = HR_CAP_TRUST_NONE;
         mark->is_coming = false;
-        hr_cap_snapshots_end(&keeper->images, partition);
-        keeper->marks_are_unsaved = true;
+        hr_cap_ledger_end_partition(&keeper->ledger, partition);
     }
 }
 
@@ -190,29 +72,11 @@ static void lose(struct hr_cap_keeper *keeper, uint32_t partition, enum hr_holdi
     if (keeper->holding[partition] == HR_HOLDING) {
         hr_cap_log_disown(keeper, partition);
     }
-    keeper->images.marks[partition].is_founded = false;
-    hr_cap_note_gone(keeper, partition);
     if (holding == HR_HOLDING_NOT) {
-        keeper->images.marks[partition].trust = HR_CAP_TRUST_NONE;
-        hr_cap_snapshots_end(&keeper->images, partition);
+        keeper->marks[partition].is_founded = false;
+        keeper->marks[partition].trust = HR_CAP_TRUST_NONE;
+        hr_cap_ledger_end_partition(&keeper->ledger, partition);
         keeper->marks_are_unsaved = true;
-    }
-}
-
-static bool is_gone(void *context, struct hr_id128 id)
-{
-    const struct hr_cap_keeper *keeper = context;
-    return keeper->is_gone[hr_partition_of(id)];
-}
-
-void hr_cap_keeper_drop_allocations(struct hr_cap_keeper *keeper, uint32_t worker)
-{
-    if (keeper->has_drops[worker]) {
-        const struct hr_slice slice = {worker, keeper->config.worker_count};
-        uint32_t first = hr_slice_first(slice);
-        hr_limiter_drop_allocations(keeper->config.limiters[worker], is_gone, keeper, keeper->now);
-        memset(&keeper->is_gone[first], 0, hr_slice_beyond(slice) - first);
-        keeper->has_drops[worker] = false;
     }
 }
 
@@ -220,7 +84,7 @@ void hr_cap_keeper_sync_partition(struct hr_cap_keeper *keeper, uint32_t partiti
 {
     const struct hr_ownership *tenure = keeper->config.tenure;
     enum hr_holding holding = hr_ownership_holding(tenure, partition);
-    struct hr_cap_mark *mark = &keeper->images.marks[partition];
+    struct hr_cap_mark *mark = &keeper->marks[partition];
     if (holding == keeper->holding[partition]) {
         if (holding == HR_HOLDING && mark->epoch != hr_ownership_epoch(tenure, partition)) {
             mark->epoch = hr_ownership_epoch(tenure, partition); /* it stays here all the same */
@@ -229,7 +93,6 @@ void hr_cap_keeper_sync_partition(struct hr_cap_keeper *keeper, uint32_t partiti
         return;
     }
     if (holding == HR_HOLDING) {
-        hr_cap_keeper_drop_allocations(keeper, hr_cap_worker_of(keeper, partition));
         if (keeper->holding[partition] == HR_HOLDING_GIVING) { /* it was not given after all */
             mark->epoch = mark->buckets_epoch = hr_ownership_epoch(tenure, partition);
         }
@@ -242,15 +105,19 @@ void hr_cap_keeper_sync_partition(struct hr_cap_keeper *keeper, uint32_t partiti
 
 static void sync_partitions(struct hr_cap_keeper *keeper)
 {
-    keeper->sync_at = keeper->now.steady + SYNC_NS;
+    const struct hr_ownership_counts counts = hr_ownership_counts(keeper->config.tenure, keeper->now.steady);
+    const uint64_t words[] = {counts.version, counts.held, counts.given, counts.taken};
+    uint64_t hash = hr_plain_hash(words, sizeof(words), hr_ownership_lineage(keeper->config.tenure));
+    if (hash == keeper->ownership_hash && keeper->now.steady < keeper->walk_at) {
+        return;
+    }
+    keeper->ownership_hash = hash;
+    keeper->walk_at = keeper->now.steady + WALK_NS;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         hr_cap_keeper_sync_partition(keeper, p);
         if (keeper->holding[p] == HR_HOLDING_NOT) {
             review_copy(keeper, p);
         }
-    }
-    for (uint32_t worker = 0; worker < keeper->config.worker_count; worker++) {
-        hr_cap_keeper_drop_allocations(keeper, worker);
     }
 }
 
@@ -431,11 +298,11 @@ struct hr_cap_keeper *hr_cap_keeper_init(const struct hr_cap_keeper_config *conf
 {
     struct hr_cap_keeper *keeper = hr_bump_take(bump, 1, sizeof(*keeper), 64);
     const struct hr_caps_config caps = caps_config(config);
-    const struct hr_caps_host host = {keeper, host_share, host_escrow, host_when};
-    struct hr_cap_snapshots images = {0};
+    const struct hr_caps_host host = hr_cap_counter_host(keeper);
+    const struct hr_cap_ledger_sizes sizes = {config->counters_max, config->regions.count};
+    struct hr_cap_ledger measured;
     struct hr_caps *made = hr_caps_init(&caps, &host, bump, now.steady);
-    hr_cap_snapshots_init(keeper == NULL ? &images : &keeper->images, config->hot_max * HR_CAP_SNAPSHOTS_PER_COUNTER,
-                          bump);
+    hr_cap_ledger_init(keeper == NULL ? &measured : &keeper->ledger, sizes, bump);
     if (keeper == NULL) {
         return NULL;
     }
@@ -444,15 +311,13 @@ struct hr_cap_keeper *hr_cap_keeper_init(const struct hr_cap_keeper_config *conf
     keeper->caps = made;
     keeper->now = now;
     keeper->started_at = now.steady;
+    keeper->lease_void = hr_cap_times_of(caps.tick, caps.lease).lease_void;
+    keeper->spread_at = HR_CAP_LONG_AGO;
+    keeper->drained_at = INT64_MAX;
     keeper->contact_at = -1;
     keeper->generation = hr_caps_generation(made);
     hr_cap_keeper_join(keeper, config->limiters[0]);
     return keeper;
-}
-
-void hr_cap_keeper_join(struct hr_cap_keeper *keeper, struct hr_limiter *limiter)
-{
-    hr_limiter_set_pricer(limiter, (struct hr_pricer){price, keeper});
 }
 
 void hr_cap_keeper_load(struct hr_cap_keeper *keeper, const struct hr_limit_set *set, struct hr_now now)
@@ -461,21 +326,32 @@ void hr_cap_keeper_load(struct hr_cap_keeper *keeper, const struct hr_limit_set 
     hr_cap_epoch_load(keeper, set);
 }
 
-/* Where the caps have begun anew, all that the log knows goes into them again. */
+/* Demotes every counter, and takes each partition over again from the ledger. */
 static void restore_again(struct hr_cap_keeper *keeper)
 {
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         if (keeper->holding[p] == HR_HOLDING) {
-            keeper->images.marks[p].is_founded = false;
+            keeper->marks[p].is_founded = false;
             hr_cap_log_disown(keeper, p);
             hr_cap_log_own(keeper, p);
         }
     }
 }
 
+void hr_cap_keeper_drain(struct hr_cap_keeper *keeper, struct hr_now now)
+{
+    keeper->now = now;
+    if (keeper->drained_at == INT64_MAX) {
+        keeper->drained_at = now.steady;
+        sync_partitions(keeper);
+        restore_again(keeper);
+    }
+}
+
 void hr_cap_keeper_receive(struct hr_cap_keeper *keeper, uint64_t from, struct hr_span body, struct hr_now now)
 {
     keeper->now = now;
+    make_room(keeper);
     uint32_t hot = hr_caps_hot_count(keeper->caps), generation = hr_caps_generation(keeper->caps);
     enum hr_err err = hr_caps_receive(keeper->caps, from, body, now.steady);
     (void)err; /* counted there */
@@ -490,9 +366,9 @@ void hr_cap_keeper_receive(struct hr_cap_keeper *keeper, uint64_t from, struct h
 
 hr_ns hr_cap_keeper_deadline(const struct hr_cap_keeper *keeper)
 {
-    lock(keeper);
+    hr_cap_lock(keeper);
     hr_ns deadline = hr_min(keeper->sync_at, hr_caps_deadline(keeper->caps));
-    unlock(keeper);
+    hr_cap_unlock(keeper);
     return deadline;
 }
 
@@ -510,13 +386,18 @@ static void tell_regions(struct hr_cap_keeper *keeper)
 void hr_cap_keeper_tick(struct hr_cap_keeper *keeper, struct hr_now now)
 {
     keeper->now = now;
-    bool is_due = now.steady >= keeper->sync_at;
+    /* A region's first partition map must not go unseen: only under that one do partitions begin without a past. */
+    uint64_t version = hr_ownership_counts(keeper->config.tenure, now.steady).version;
+    bool is_due = now.steady >= keeper->sync_at || version != keeper->map_version;
+    keeper->map_version = version;
     if (is_due) {
+        keeper->sync_at = now.steady + SYNC_NS;
         sync_partitions(keeper);
         follow_members(keeper);
         hr_cap_epoch_tick(keeper);
         learn_origin(keeper);
         learn_stopped(keeper);
+        make_room(keeper);
         hr_cap_log_sweep(keeper);
     }
     for (uint32_t worker = 0; worker < keeper->config.worker_count; worker++) {
@@ -540,6 +421,8 @@ void hr_cap_keeper_status(const struct hr_cap_keeper *keeper, hr_ns now, struct 
         .is_agreed = keeper->current.hash == keeper->local_hash,
         .hot = hr_caps_hot_count(keeper->caps),
         .hot_max = keeper->config.hot_max,
+        .counters = keeper->ledger.counter_count,
+        .counters_max = keeper->config.counters_max,
         .region_count = regions->count,
         .self = regions->self,
         .counts = hr_caps_counts(keeper->caps),

@@ -2,14 +2,15 @@
  * are, which partitions this node answers for and what of their past it knows, which config epoch holds, and what goes
  * to the store and to standbys.
  *
- *   epochs    What all regions must agree on about global limits (cap_rules.h) has a hash. An epoch is a number that
- *             rises, and the hash that it stands for: the fact `.caps` (gossip/replicated_map.h). A node whose own
- * limits change proposes the next epoch; one whose limits have the fact's hash goes on to it; one whose have not stays
- *             where it is, which keeps every region at the smaller of both (docs/adr/0005).
- *   images    What the log of a count must keep is written before it is told, here and at the standby
- * (cap_snapshots.h). A partition of which it is not known whether all of that is here forfeits the windows that had
- * begun. begun     That a region has ever had a node is a fact too: without it a fresh store cannot be told from a lost
- * one.
+ * Epochs. What all regions must agree on about global limits (cap_rules.h) has a hash. An epoch is a rising number and
+ * such a hash, spread as the fact `.caps` (gossip/replicated_map.h). A node whose own limits change proposes the next
+ * epoch. A node whose limits have the fact's hash goes on to it. Any other stays where it is, which keeps every region
+ * at the smaller of both (docs/adr/0005).
+ *
+ * The log. Units are written to the store and to the standby before they are spent or given away (cap_ledger.h). A
+ * partition whose entries may be incomplete forfeits the windows that had begun.
+ *
+ * Origin. That a region has ever had a node is a fact too: without it a fresh store cannot be told from a lost one.
  *
  * Thread: the first worker's, while all others stand still; but for serve, deadline and the prices, which any may ask
  * for at any time. Pure. Memory: handed in. Time: supplied. */
@@ -57,8 +58,9 @@ struct hr_cap_keeper_config {
     struct hr_replicated_map *facts;
     struct hr_outbox *outbox;
     struct hr_cap_regions regions;
-    uint64_t incarnation; /* greater than in any former life of this node */
-    uint32_t hot_max;     /* counters that something goes on with between regions */
+    uint64_t incarnation;  /* greater than in any former life of this node */
+    uint32_t hot_max;      /* counters that something goes on with between regions */
+    uint32_t counters_max; /* counters in all, standby copies included */
     bool saves;
 };
 
@@ -89,6 +91,9 @@ void hr_cap_keeper_tick(struct hr_cap_keeper *keeper, struct hr_now now);
 bool hr_cap_keeper_next_batch(struct hr_cap_keeper *keeper, struct hr_store_batch *batch, struct hr_now now);
 void hr_cap_keeper_persisted(struct hr_cap_keeper *keeper, bool is_durable, struct hr_now now);
 
+/* The node stops: what is reserved ahead is given up, so that the last batches hold exact counts. */
+void hr_cap_keeper_drain(struct hr_cap_keeper *keeper, struct hr_now now);
+
 /* At start, before the first tick: each record of the kind HR_RECORD_CAP, in the order of their keys. HR_E_CORRUPT: not
  * such a record. */
 HR_MUST enum hr_err hr_cap_keeper_restore(struct hr_cap_keeper *keeper, const struct hr_record *record);
@@ -116,10 +121,11 @@ enum hr_cap_origin { HR_CAP_ORIGIN_UNKNOWN, HR_CAP_ORIGIN_NEW, HR_CAP_ORIGIN_OLD
 /* For status and metrics. */
 struct hr_cap_status {
     enum hr_cap_origin origin;
-    uint32_t epoch;        /* in force here */
-    bool is_adopted;       /* by all regions */
-    bool is_agreed;        /* this node's limits are those of the newest epoch */
-    uint32_t hot, hot_max; /* counters */
+    uint32_t epoch;                  /* in force here */
+    bool is_adopted;                 /* by all regions */
+    bool is_agreed;                  /* this node's limits are those of the newest epoch */
+    uint32_t hot, hot_max;           /* counters with lending state */
+    uint32_t counters, counters_max; /* in the ledger */
     uint32_t region_count, self;
     struct hr_caps_counts counts;
     struct {

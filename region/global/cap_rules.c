@@ -9,6 +9,7 @@
 #define PPM_PER_PERMILLE (HR_PPM / 1000U)
 #define FLAG_DECAYS 1U
 #define FLAG_HAS_LOG 2U
+#define FLAG_SPREADS 8U
 
 static enum hr_cap_kind kind_of(enum hr_allocation_kind kind)
 {
@@ -19,12 +20,16 @@ static enum hr_cap_kind kind_of(enum hr_allocation_kind kind)
 
 static struct hr_cap_rule rule_of(const struct hr_limit *limit, const struct hr_cap *cap, bool saves)
 {
+    const struct hr_rule *rule = &limit->rule;
+    bool is_bucket = cap->kind == HR_ALLOCATION_SHARE;
+    bool is_durable = saves && limit->durability != HR_MEMORY && limit->mode == HR_ENFORCE;
+    hr_ns fill_ns = is_bucket ? hr_mul_div((int64_t)rule->capacity, (int64_t)rule->period_ns, (int64_t)rule->rate) : 0;
     return (struct hr_cap_rule){
         .number = cap->number,
         .kind = (uint8_t)kind_of(cap->kind),
         .decays = limit->rule.algorithm == HR_QUOTA,
-        .has_log =
-            saves && cap->kind != HR_ALLOCATION_SHARE && limit->durability != HR_MEMORY && limit->mode == HR_ENFORCE,
+        .has_log = is_durable && !is_bucket,
+        .logs_level = is_durable && fill_ns > HR_LEND_SLOW_NS,
         .reserve_permille = limit->reserve_ppm / PPM_PER_PERMILLE,
         .slack_permille = limit->slack_ppm / PPM_PER_PERMILLE,
         .rate = cap->kind == HR_ALLOCATION_SHARE ? limit->rule.rate : 0,
@@ -118,6 +123,11 @@ static void fill_cover(const struct hr_cap_rules *rules, const struct hr_cap_rul
     }
 }
 
+static bool spread(struct hr_cap_limit *limit)
+{
+    return limit->is_cover ? hr_cover_rule_spread(&limit->cover) : hr_lend_rule_spread(&limit->lend);
+}
+
 void hr_cap_rule_fill(const struct hr_cap_rules *rules, const struct hr_cap_rule *rule, struct hr_cap_limit *ret_limit)
 {
     *ret_limit = (struct hr_cap_limit){.number = rule->number};
@@ -125,6 +135,23 @@ void hr_cap_rule_fill(const struct hr_cap_rules *rules, const struct hr_cap_rule
         fill_lend(rules, rule, ret_limit);
     } else {
         fill_cover(rules, rule, ret_limit);
+    }
+    if (rule->spreads) {
+        (void)spread(ret_limit);
+    }
+}
+
+bool hr_cap_rule_can_spread(const struct hr_cap_rules *rules, const struct hr_cap_rule *rule)
+{
+    struct hr_cap_limit limit;
+    hr_cap_rule_fill(rules, rule, &limit);
+    return rule->reserve_permille > 0 && spread(&limit);
+}
+
+void hr_cap_rules_spread(struct hr_cap_rules *rules, bool spreads)
+{
+    for (uint32_t i = 0; i < rules->count; i++) {
+        rules->at[i].spreads = spreads && hr_cap_rule_can_spread(rules, &rules->at[i]);
     }
 }
 
@@ -141,7 +168,8 @@ size_t hr_cap_rules_encode(const struct hr_cap_rules *rules, uint8_t out[HR_CAP_
         const struct hr_cap_rule *rule = &rules->at[i];
         hr_le_write_u32(&writer, rule->number);
         hr_le_write_u8(&writer, rule->kind);
-        hr_le_write_u8(&writer, (uint8_t)((rule->decays ? FLAG_DECAYS : 0) | (rule->has_log ? FLAG_HAS_LOG : 0)));
+        hr_le_write_u8(&writer, (uint8_t)((rule->decays ? FLAG_DECAYS : 0) | (rule->has_log ? FLAG_HAS_LOG : 0) |
+                                          (rule->spreads ? FLAG_SPREADS : 0)));
         hr_le_write_u32(&writer, rule->reserve_permille);
         hr_le_write_u32(&writer, rule->slack_permille);
         hr_le_write_u64(&writer, rule->rate);
@@ -175,12 +203,14 @@ static bool read_rule(struct hr_le_reader *reader, struct hr_cap_rule *rule)
     uint8_t flags = hr_le_read_u8(reader);
     rule->decays = (flags & FLAG_DECAYS) != 0;
     rule->has_log = (flags & FLAG_HAS_LOG) != 0;
+    rule->spreads = (flags & FLAG_SPREADS) != 0;
+    rule->logs_level = false;
     rule->reserve_permille = hr_le_read_u32(reader);
     rule->slack_permille = hr_le_read_u32(reader);
     rule->rate = hr_le_read_u64(reader);
     rule->period_ns = hr_le_read_u64(reader);
     rule->total = hr_le_read_u64(reader);
-    return !reader->failed && flags <= (FLAG_DECAYS | FLAG_HAS_LOG) && is_sound(rule);
+    return !reader->failed && (flags & ~(FLAG_DECAYS | FLAG_HAS_LOG | FLAG_SPREADS)) == 0 && is_sound(rule);
 }
 
 static bool read_regions(struct hr_le_reader *reader, struct hr_cap_rules *rules)

@@ -29,6 +29,8 @@ struct hr_cap_rule {
     uint8_t kind;    /* enum hr_cap_kind */
     bool decays;     /* windows: the reserve shrinks with what is left of them */
     bool has_log;
+    bool spreads;    /* a small limit gives each region a unit. Nodes of protocol level 0 cannot */
+    bool logs_level; /* of a slow bucket. Each node decides that alone: it is in neither the bytes nor the hash */
     uint32_t reserve_permille, slack_permille;
     uint64_t rate, period_ns; /* LEND */
     uint64_t total;           /* the burst, the units of a window, or what may be held at once */
@@ -46,6 +48,11 @@ struct hr_cap_rules {
  * False: there are too many global limits; those that found no room have no share anywhere. */
 bool hr_cap_rules_of(const struct hr_limiter *limiter, const struct hr_limit_set *set,
                      const struct hr_cap_regions *regions, bool saves, struct hr_cap_rules *ret_rules);
+
+/* Turns spreading on or off for the rules that are small enough for it to matter. A limit without a reserve promises no
+ * region anything, and stays pooled. */
+void hr_cap_rules_spread(struct hr_cap_rules *rules, bool spreads);
+bool hr_cap_rule_can_spread(const struct hr_cap_rules *rules, const struct hr_cap_rule *rule);
 
 /* Which regions there are, in order; and all of the rules. */
 uint64_t hr_cap_names_hash(const struct hr_cap_regions *regions);

@@ -5,120 +5,7 @@
 #include "base/le.h"
 
 #define UNITS_MAX (INT64_C(1) << 56)
-
-void hr_cap_snapshots_init(struct hr_cap_snapshots *images, uint32_t count_max, struct hr_bump *bump)
-{
-    uint32_t heads = 16;
-    while (heads < count_max) {
-        heads *= 2;
-    }
-    images->count_max = count_max;
-    images->all = hr_bump_take(bump, count_max + 1, sizeof(struct hr_cap_kept), 8);
-    images->heads = hr_bump_take(bump, heads, sizeof(uint32_t), 8);
-    images->head_mask = heads - 1;
-    images->fresh = 1;
-}
-
-static uint32_t *head_of(struct hr_cap_snapshots *images, struct hr_id128 id)
-{
-    return &images->heads[(uint32_t)id.lo & images->head_mask];
-}
-
-/* An image of a window is replaced by a later one, and by that of the window that takes its place. */
-static bool is_of(const struct hr_cap_kept *kept, const struct hr_caps_write *write)
-{
-    return hr_id128_equal(kept->write.id, write->id) && kept->write.limit == write->limit &&
-           kept->write.window == write->window;
-}
-
-static struct hr_cap_kept *find(struct hr_cap_snapshots *images, const struct hr_caps_write *write)
-{
-    uint32_t index = *head_of(images, write->id);
-    while (index != 0 && !is_of(&images->all[index], write)) {
-        index = images->all[index].next;
-    }
-    return index == 0 ? NULL : &images->all[index];
-}
-
-struct hr_cap_kept *hr_cap_snapshots_put(struct hr_cap_snapshots *images, const struct hr_caps_write *write)
-{
-    struct hr_cap_kept *kept = find(images, write);
-    if (kept != NULL) {
-        kept->write = *write;
-        kept->is_over = kept->is_restored = false;
-        return kept;
-    }
-    uint32_t index = images->free_head;
-    if (index != 0) {
-        images->free_head = images->all[index].next;
-    } else if (images->fresh <= images->count_max) {
-        index = images->fresh++;
-    } else {
-        images->marks[hr_partition_of(write->id)].trust = HR_CAP_TRUST_NONE;
-        return NULL;
-    }
-    uint32_t *head = head_of(images, write->id);
-    kept = &images->all[index];
-    *kept = (struct hr_cap_kept){.write = *write, .next = *head};
-    *head = index;
-    images->used++;
-    return kept;
-}
-
-struct hr_cap_kept *hr_cap_snapshots_next_unrestored(struct hr_cap_snapshots *images, struct hr_id128 id,
-                                                     uint32_t limit)
-{
-    for (uint32_t i = *head_of(images, id); i != 0; i = images->all[i].next) {
-        struct hr_cap_kept *kept = &images->all[i];
-        if (hr_id128_equal(kept->write.id, id) && kept->write.limit == limit && !kept->is_restored && !kept->is_over) {
-            return kept;
-        }
-    }
-    return NULL;
-}
-
-/* Free ones have no limit. */
-struct hr_cap_kept *hr_cap_snapshots_next(struct hr_cap_snapshots *images, uint32_t partition, uint32_t *cursor)
-{
-    for (uint32_t i = *cursor + 1; i < images->fresh; i++) {
-        struct hr_cap_kept *kept = &images->all[i];
-        if (kept->write.limit != 0 && !kept->is_over && hr_partition_of(kept->write.id) == partition) {
-            *cursor = i;
-            return kept;
-        }
-    }
-    return NULL;
-}
-
-void hr_cap_snapshots_free(struct hr_cap_snapshots *images, struct hr_cap_kept *kept)
-{
-    uint32_t index = (uint32_t)(kept - images->all), *place = head_of(images, kept->write.id);
-    while (*place != index) {
-        place = &images->all[*place].next;
-    }
-    *place = kept->next;
-    *kept = (struct hr_cap_kept){.next = images->free_head};
-    images->free_head = index;
-    images->used--;
-}
-
-void hr_cap_snapshots_end(struct hr_cap_snapshots *images, uint32_t partition)
-{
-    uint32_t cursor = 0;
-    struct hr_cap_kept *kept;
-    while (images->used > 0 && (kept = hr_cap_snapshots_next(images, partition, &cursor)) != NULL) {
-        kept->is_over = images->has_work = true;
-    }
-}
-
-void hr_cap_snapshots_save(struct hr_cap_snapshots *images, uint32_t partition)
-{
-    uint32_t cursor = 0;
-    struct hr_cap_kept *kept;
-    while (images->used > 0 && (kept = hr_cap_snapshots_next(images, partition, &cursor)) != NULL) {
-        kept->is_unsaved = images->has_work = true;
-    }
-}
+#define OFFSET_NS_MAX (INT64_C(1) << 56)
 
 size_t hr_cap_snapshot_encode(const struct hr_caps_write *write, uint8_t out[HR_CAP_SNAPSHOT_BYTES_MAX])
 {
@@ -178,6 +65,102 @@ enum hr_err hr_cap_snapshot_decode(struct hr_span bytes, struct hr_caps_write *r
         is_valid = is_units(row->out) && is_units(row->out_base) && is_units(row->in_base);
     }
     return is_valid && hr_le_is_at_end(&reader) ? HR_OK : HR_E_CORRUPT;
+}
+
+size_t hr_cap_receipts_encode(const struct hr_caps_write *write, uint8_t out[HR_CAP_SNAPSHOT_BYTES_MAX])
+{
+    const struct hr_cover_snapshot *image = &write->image;
+    struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_SNAPSHOT_BYTES_MAX);
+    hr_le_write_u8(&writer, HR_CAP_RECEIPTS_TAG);
+    hr_le_write_id(&writer, write->id);
+    hr_le_write_u32(&writer, write->limit);
+    hr_le_write_i64(&writer, image->label);
+    hr_le_write_u64(&writer, image->life);
+    hr_le_write_i64(&writer, image->spent_elsewhere);
+    hr_le_write_i64(&writer, image->kept_elsewhere);
+    hr_le_write_u8(&writer, (uint8_t)image->count);
+    for (uint32_t k = 0; k < image->count; k++) {
+        hr_le_write_u64(&writer, image->rows[k].life);
+        hr_le_write_i64(&writer, image->rows[k].in);
+    }
+    return writer.used;
+}
+
+enum hr_err hr_cap_receipts_decode(struct hr_span bytes, struct hr_caps_write *ret_write)
+{
+    struct hr_le_reader reader = hr_le_reader_of(bytes);
+    struct hr_cover_snapshot *image = &ret_write->image;
+    bool is_valid = hr_le_read_u8(&reader) == HR_CAP_RECEIPTS_TAG;
+    *ret_write = (struct hr_caps_write){.id = hr_le_read_id(&reader)};
+    ret_write->limit = hr_le_read_u32(&reader);
+    image->label = hr_le_read_i64(&reader);
+    image->life = hr_le_read_u64(&reader);
+    image->spent_elsewhere = hr_le_read_i64(&reader);
+    image->kept_elsewhere = hr_le_read_i64(&reader);
+    image->count = hr_le_read_u8(&reader);
+    ret_write->window = hr_cover_place(image->label);
+    is_valid = is_valid && image->count <= HR_REGIONS_MAX && is_sound(ret_write) && is_units(image->spent_elsewhere) &&
+               is_units(image->kept_elsewhere);
+    for (uint32_t k = 0; is_valid && k < image->count; k++) {
+        image->rows[k].life = hr_le_read_u64(&reader);
+        image->rows[k].in = hr_le_read_i64(&reader);
+        is_valid = is_units(image->rows[k].in);
+    }
+    return is_valid && hr_le_is_at_end(&reader) ? HR_OK : HR_E_CORRUPT;
+}
+
+static bool is_timeless(int64_t instant)
+{
+    return instant == INT64_MAX || instant == HR_CAP_LONG_AGO;
+}
+
+static int64_t cut_offset(int64_t offset)
+{
+    return hr_max(-OFFSET_NS_MAX, hr_min(offset, OFFSET_NS_MAX));
+}
+
+int64_t hr_cap_offset_of(hr_ns instant, hr_ns now)
+{
+    return is_timeless(instant) ? instant : cut_offset(instant - now);
+}
+
+hr_ns hr_cap_instant_of(int64_t offset, hr_ns now)
+{
+    return is_timeless(offset) ? offset : hr_max(HR_CAP_LONG_AGO, now + cut_offset(offset));
+}
+
+size_t hr_cap_floor_encode(const struct hr_cap_floor_snapshot *floor, uint8_t out[HR_CAP_FLOOR_BYTES])
+{
+    struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_FLOOR_BYTES);
+    hr_le_write_u8(&writer, HR_CAP_FLOOR_TAG);
+    hr_le_write_id(&writer, floor->id);
+    hr_le_write_u32(&writer, floor->limit);
+    hr_le_write_i64(&writer, floor->level);
+    hr_le_write_i64(&writer, floor->offset);
+    hr_le_write_i64(&writer, floor->uptime_ns);
+    hr_le_write_u16(&writer, floor->spent_elsewhere);
+    hr_le_write_u8(&writer, floor->is_lent);
+    return writer.used;
+}
+
+enum hr_err hr_cap_floor_decode(struct hr_span bytes, struct hr_cap_floor_snapshot *ret_floor)
+{
+    struct hr_le_reader reader = hr_le_reader_of(bytes);
+    bool is_floor = hr_le_read_u8(&reader) == HR_CAP_FLOOR_TAG;
+    struct hr_cap_floor_snapshot floor = {.id = hr_le_read_id(&reader)};
+    floor.limit = hr_le_read_u32(&reader);
+    floor.level = hr_le_read_i64(&reader);
+    floor.offset = hr_le_read_i64(&reader);
+    floor.uptime_ns = hr_le_read_i64(&reader);
+    floor.spent_elsewhere = hr_le_read_u16(&reader);
+    uint8_t lent = hr_le_read_u8(&reader);
+    floor.is_lent = lent == 1;
+    if (!is_floor || !hr_le_is_at_end(&reader) || floor.limit == 0 || lent > 1 || floor.level < 0 ||
+        floor.level > 2 * HR_SHARE_UNITS_MAX || floor.uptime_ns != hr_clamp_time(floor.uptime_ns)) {
+        return HR_E_CORRUPT;
+    }
+    *ret_floor = floor;
+    return HR_OK;
 }
 
 size_t hr_cap_share_encode(const struct hr_share_snapshot *share, uint8_t out[HR_CAP_SHARE_BYTES])

@@ -466,6 +466,11 @@ uint32_t hr_ownership_standby(const struct hr_ownership *tenure, uint32_t partit
     return tenure->current.lineage == 0 ? HR_MEMBER_NONE : member_of(tenure, tenure->current.seats[partition].standby);
 }
 
+uint32_t hr_ownership_giver(const struct hr_ownership *tenure, uint32_t partition)
+{
+    return tenure->current.lineage == 0 ? HR_MEMBER_NONE : member_of(tenure, tenure->current.seats[partition].giver);
+}
+
 /* --- standby copies --- */
 
 bool hr_ownership_has_copy(const struct hr_ownership *tenure, uint32_t partition)

@@ -154,6 +154,7 @@ void hr_ownership_add_mine(const struct hr_ownership *tenure, hr_ns now, uint8_t
  * in the table of members. */
 uint32_t hr_ownership_owner(const struct hr_ownership *tenure, uint32_t partition);
 uint32_t hr_ownership_standby(const struct hr_ownership *tenure, uint32_t partition);
+uint32_t hr_ownership_giver(const struct hr_ownership *tenure, uint32_t partition); /* or the next standby */
 
 /* Has this node the partition, and is it about to hand it over? Whatever its lease. */
 enum hr_holding { HR_HOLDING_NOT, HR_HOLDING, HR_HOLDING_GIVING };

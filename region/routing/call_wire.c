@@ -197,6 +197,7 @@ enum hr_err hr_wire_get_hold(struct hr_span body, struct hr_wire_hold *ret_hold)
 #define ROW_HAS_LEASE 2U
 #define ROW_WANTS_SHARE 4U
 #define ROW_HAS_NUMBERS 8U
+#define ROW_IS_SHARED 16U
 
 static bool has_numbers(const struct hr_held_row *row)
 {
@@ -206,7 +207,8 @@ static bool has_numbers(const struct hr_held_row *row)
 static uint8_t flags_of(const struct hr_held_row *row)
 {
     return (uint8_t)((row->allowed ? ROW_ALLOWED : 0) | (row->has_lease ? ROW_HAS_LEASE : 0) |
-                     (row->wants_share ? ROW_WANTS_SHARE : 0) | (has_numbers(row) ? ROW_HAS_NUMBERS : 0));
+                     (row->wants_share ? ROW_WANTS_SHARE : 0) | (has_numbers(row) ? ROW_HAS_NUMBERS : 0) |
+                     (row->is_shared ? ROW_IS_SHARED : 0));
 }
 
 static void put_row(struct hr_le_writer *out, const struct hr_held_row *row)
@@ -224,6 +226,9 @@ static void put_row(struct hr_le_writer *out, const struct hr_held_row *row)
         hr_le_write_i64(out, row->reset_before_ms);
         hr_le_write_i64(out, row->reset_after_ms);
     }
+    if (row->is_shared) {
+        hr_le_write_u64(out, row->elsewhere);
+    }
 }
 
 static bool is_wait(int64_t ms)
@@ -238,6 +243,7 @@ static bool get_row(struct hr_le_reader *in, struct hr_held_row *row)
         .allowed = (flags & ROW_ALLOWED) != 0,
         .has_lease = (flags & ROW_HAS_LEASE) != 0,
         .wants_share = (flags & ROW_WANTS_SHARE) != 0,
+        .is_shared = (flags & ROW_IS_SHARED) != 0,
     };
     row->retry_after_ms = row->allowed ? 0 : hr_le_read_i64(in);
     row->lease = row->has_lease ? hr_le_read_id(in) : (struct hr_id128){0, 0};
@@ -247,6 +253,7 @@ static bool get_row(struct hr_le_reader *in, struct hr_held_row *row)
         row->reset_before_ms = hr_le_read_i64(in);
         row->reset_after_ms = hr_le_read_i64(in);
     }
+    row->elsewhere = row->is_shared ? hr_le_read_u64(in) : 0;
     return in->failed ||
            (flags == flags_of(row) && row->remaining_before <= HR_COST_MAX && row->remaining_after <= HR_COST_MAX &&
             is_wait(row->retry_after_ms) && is_wait(row->reset_before_ms) && is_wait(row->reset_after_ms));

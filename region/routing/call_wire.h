@@ -8,7 +8,8 @@
  *   HOLD     version u8, serial u64, priority u64, left_us u32, verb u8 (its highest bit: detail), cost u64,
  *            counters u8 + (id 16 bytes, name u64) each
  *   HELD     version u8, serial u64, result u8, code u8, delay_ms i64, rows u8 + rows:
- *            flags u8, retry_after_ms i64 if it is denied, lease 16 bytes if it has one, four numbers if there are any
+ *            flags u8, retry_after_ms i64 if it is denied, lease 16 bytes if it has one, four numbers if there are any,
+ *            elsewhere u64 if it is shared
  *   SETTLE   version u8, serial u64, verb u8 (its highest bit: is_asked_again)
  *
  * A decoder accepts what an encoder writes and nothing else: what it accepts encodes to the same bytes. Versions are
@@ -116,6 +117,8 @@ enum hr_held_result {
 struct hr_held_row {
     struct hr_id128 lease;
     bool allowed, has_lease, wants_share;
+    bool is_shared; /* as in hr_row; never sent to a node of protocol level 0 */
+    uint64_t elsewhere;
     uint64_t remaining_before, remaining_after;
     int64_t retry_after_ms, reset_before_ms, reset_after_ms;
 };
@@ -140,7 +143,7 @@ struct hr_wire_settle {
 
 /* The largest HOLD, HELD and SETTLE. */
 #define HR_HOLD_BYTES_MAX (32U + 24U * HR_TOUCHED_MAX)
-#define HR_HELD_BYTES_MAX (32U + 57U * HR_TOUCHED_MAX)
+#define HR_HELD_BYTES_MAX (32U + 65U * HR_TOUCHED_MAX)
 #define HR_SETTLE_BYTES 10U
 
 /* What one call or answer adds to a letter at most, besides its params or answer. */

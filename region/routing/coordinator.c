@@ -648,6 +648,8 @@ static void fill_row(const struct hr_touch *touch, const struct hr_held_row *hel
         .allowed = held->allowed,
         .has_lease = is_taken && held->has_lease,
         .wants_share = held->wants_share,
+        .is_shared = held->is_shared,
+        .elsewhere = held->elsewhere,
         .counter = touch->counter,
         .remaining = remaining < most ? remaining : most, /* the limit may have been another when the owner looked */
         .retry_after_ms = held->retry_after_ms,

@@ -1,6 +1,7 @@
 #include "region/routing/holds.h"
 
 #include "base/defect.h"
+#include "gossip/protocol_level.h"
 #include "region/routing/holds_state.h"
 
 /* A hold that waits gives up in time for its lead to hear of it. */
@@ -165,6 +166,10 @@ static struct hr_span tell_lead(struct hr_holds *holds, struct hr_hold_key key, 
         hr_coordinator_held(holds, key.lead, &holds->held, now);
         return HR_SPAN("");
     }
+    for (uint32_t i = 0; i < holds->held.row_count; i++) {
+        struct hr_held_row *row = &holds->held.rows[i];
+        row->is_shared = row->is_shared && (holds->config.is_one_process || hr_region_level(holds->config.members) > 0);
+    }
     hr_wire_put_held(&out, &holds->held);
     hr_holds_post(holds, key.lead, HR_PEER_MESSAGE_HELD, &out);
     return (struct hr_span){(const char *)out.at, out.used};
@@ -219,6 +224,8 @@ static void fill_row(const struct hr_row *before, const struct hr_row *after, bo
         row->reset_before_ms = before->reset_after_ms;
         row->remaining_after = after->remaining;
         row->reset_after_ms = after->reset_after_ms;
+        row->is_shared = after->is_shared;
+        row->elsewhere = after->elsewhere;
     }
 }
 

@@ -21,6 +21,7 @@
     X(ROW_RETRY_AFTER, "retry_after_ms") \
     X(ROW_RESET_AFTER, "reset_after_ms") \
     X(ROW_LEASE, "lease")                \
+    X(ROW_REGION, "region_remaining")    \
     X(ROW_SHARE, "share")
 
 #define KEY_LIST(X)                  \
@@ -124,6 +125,9 @@ static enum hr_err read_row_value(struct hr_unpacker *in, unsigned key, struct h
         return hr_unpack_signed(in, &row->reset_after_ms);
     case ROW_LEASE:
         return read_lease(in, row);
+    case ROW_REGION:
+        row->is_shared = true;
+        return hr_unpack_whole(in, &row->region_remaining);
     case ROW_SHARE:
         return hr_unpack_bool(in, &row->wants_share);
     default:
@@ -136,7 +140,7 @@ static enum hr_err read_row(struct hr_unpacker *in, struct hr_response_row *row)
     uint32_t count = 0;
     unsigned seen = 0;
     enum hr_err err = hr_unpack_map(in, &count);
-    row->has_lease = row->wants_share = false;
+    row->has_lease = row->wants_share = row->is_shared = false;
     for (uint32_t i = 0; err == HR_OK && i < count; i++) {
         struct hr_span text;
         err = hr_unpack_text(in, &text);

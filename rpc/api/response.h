@@ -23,9 +23,10 @@ struct hr_response_row {
     bool allowed;
     bool has_lease;
     enum hr_mode mode;
-    uint64_t limit, remaining;
+    uint64_t limit, remaining, region_remaining;
     int64_t retry_after_ms, reset_after_ms;
     struct hr_id128 lease;
+    bool is_shared;   /* a strict cap: region_remaining is set */
     bool wants_share; /* a global cap denies for want of this region's share of it */
 };
 

@@ -1,5 +1,5 @@
-/* Reads bytes as rules of global caps, as an image of a count, and as a share. What is read is written again as the
- * same bytes. */
+/* Reads bytes as rules of global caps, as an image or the receipts of a count, and as a floor or a share. What is read
+ * is written again as the same bytes. */
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -24,6 +24,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     static struct hr_cap_limit limit;
     struct hr_caps_write write;
     struct hr_share_snapshot share;
+    struct hr_cap_floor_snapshot floor;
     struct hr_span input = {(const char *)data, bytes};
     if (hr_cap_rules_decode(input, &rules) == HR_OK) {
         require(hr_cap_rules_encode(&rules, again) == bytes && memcmp(again, data, bytes) == 0);
@@ -37,6 +38,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     }
     if (hr_cap_share_decode(input, &share) == HR_OK) {
         require(hr_cap_share_encode(&share, again) == bytes && memcmp(again, data, bytes) == 0);
+    }
+    if (hr_cap_receipts_decode(input, &write) == HR_OK) {
+        require(hr_cap_receipts_encode(&write, again) == bytes && memcmp(again, data, bytes) == 0);
+    }
+    if (hr_cap_floor_decode(input, &floor) == HR_OK) {
+        require(hr_cap_floor_encode(&floor, again) == bytes && memcmp(again, data, bytes) == 0);
+        require(hr_cap_instant_of(floor.offset, floor.uptime_ns) >= HR_CAP_LONG_AGO);
     }
     return 0;
 }

@@ -90,7 +90,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
                                                  .lease = 5 * HR_NS_PER_S,
                                                  .incarnation = 1};
     struct host host = {.escrow = {.label = INT64_MIN}};
-    struct hr_caps_host calls = {&host, share_of, escrow_of, when_of};
+    struct hr_caps_host calls = {.context = &host, .share = share_of, .escrow = escrow_of, .when = when_of};
     struct hr_bump measure = {0}, bump = {0};
     struct hr_outbox outbox;
     hr_ns now = 100 * HR_NS_PER_S;

@@ -111,6 +111,8 @@ static void print_notes(FILE *out, const struct hr_response_row *row)
     }
     if (row->wants_share) {
         (void)fputs("  this region's share is spent", out);
+    } else if (row->is_shared) {
+        (void)fprintf(out, "  %" PRIu64 " in this region", row->region_remaining);
     }
     if (row->has_lease) {
         char digits[HR_LEASE_TEXT_BYTES];
@@ -179,6 +181,9 @@ static void print_row_json(FILE *out, const struct hr_response_row *row)
                   ",\"retry_after_ms\":%" PRId64 ",\"reset_after_ms\":%" PRId64,
                   bool_text(row->allowed), hr_mode_name(row->mode), row->limit, row->remaining, row->retry_after_ms,
                   row->reset_after_ms);
+    if (row->is_shared) {
+        (void)fprintf(out, ",\"region_remaining\":%" PRIu64, row->region_remaining);
+    }
     (void)fputs(row->wants_share ? ",\"share\":true" : "", out);
     if (row->has_lease) {
         char digits[HR_LEASE_TEXT_BYTES];

@@ -122,14 +122,38 @@ struct hr_caps_limit *hr_caps_find_limit(const struct hr_caps *caps, uint32_t nu
     return NULL;
 }
 
+static void demote_cover(struct hr_caps *caps, struct hr_caps_counter *counter)
+{
+    struct hr_cover_snapshot image;
+    counter->cover.escrow->is_held = false;
+    for (uint32_t place = 0; hr_caps_host_keeps(caps) && place < HR_COVER_WINDOWS; place++) {
+        if (hr_cover_export(&counter->cover, place, &image)) {
+            caps->host.keep_window(caps->host.context, counter->id, counter->number, &image);
+        }
+    }
+}
+
+static void demote_lend(struct hr_caps *caps, struct hr_caps_counter *counter)
+{
+    counter->lend.share->is_held = false;
+    for (uint32_t k = 0; k < caps->config.region_count; k++) {
+        caps->grants_before = (uint32_t)hr_max(caps->grants_before, counter->lend.loans[k].grant.number);
+    }
+    if (hr_caps_host_keeps(caps)) {
+        struct hr_lend_state state = hr_lend_state(&counter->lend);
+        bool may_be_lent = state.lent_rate > 0 || state.lent_depth > 0 || state.is_quarantined;
+        caps->host.keep_bucket(caps->host.context, counter->id, counter->number, may_be_lent);
+    }
+}
+
 void hr_caps_let_go(struct hr_caps *caps, struct hr_caps_counter *counter)
 {
     struct hr_bits *const all[] = {&caps->used, &caps->awake, &caps->high, &caps->unsaved, &caps->due, &caps->turn};
     uint32_t at = hr_caps_place(caps, counter), *place = &caps->heads[chain_of(caps, counter->id.hi)];
     if (counter->is_cover) {
-        counter->cover.escrow->is_held = false;
+        demote_cover(caps, counter);
     } else {
-        counter->lend.share->is_held = false;
+        demote_lend(caps, counter);
     }
     while (*place != at) {
         place = &caps->counters[*place].next;
@@ -144,9 +168,10 @@ void hr_caps_let_go(struct hr_caps *caps, struct hr_caps_counter *counter)
 }
 
 /* Loans of a former life here, or of the node that had the partition before, may be in force until then. */
-static hr_ns quarantine_of(const struct hr_caps *caps, const struct hr_caps_ownership *tenure, hr_ns now)
+static hr_ns quarantine_of(const struct hr_caps *caps, const struct hr_caps_ownership *tenure,
+                           const struct hr_share *share, hr_ns now)
 {
-    hr_ns until = tenure->known_since + caps->times.lease_void;
+    hr_ns until = hr_caps_host_keeps(caps) ? share->lent_until : tenure->known_since + caps->times.lease_void;
     return until <= now ? HR_CAP_LONG_AGO : until;
 }
 
@@ -163,11 +188,9 @@ static void fill_fresh(struct hr_share *share, const struct hr_lend *lend, const
     share->is_fresh = false;
 }
 
-/* The limit as it was in the epoch before; NULL: there was none, or that one is long past. */
-static const struct hr_cap_limit *rules_before(const struct hr_caps *caps, const struct hr_caps_counter *counter)
+const struct hr_cap_limit *hr_caps_rules_before(const struct hr_caps *caps, const struct hr_caps_limit *limit)
 {
-    const struct hr_caps_limit *limit = &caps->limits[counter->limit];
-    return caps->is_adopted || !limit->is_in[caps->bank ^ 1] ? NULL : &limit->banks[caps->bank ^ 1];
+    return &limit->banks[caps->is_adopted || !limit->is_in[caps->bank ^ 1] ? caps->bank : caps->bank ^ 1];
 }
 
 static bool begin_lend(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_lend_rule *rule,
@@ -180,16 +203,18 @@ static bool begin_lend(struct hr_caps *caps, struct hr_caps_counter *counter, co
         return false;
     }
     hr_caps_at(caps, counter, now, &at);
-    const struct hr_cap_limit *before = rules_before(caps, counter);
+    const struct hr_cap_limit *before = hr_caps_rules_before(caps, &caps->limits[counter->limit]);
     struct hr_lend_begin begin = {
-        .before = before == NULL ? rule : &before->lend,
+        .before = &before->lend,
         .rule = rule,
         .self = caps->config.self,
         .epoch = caps->epoch,
         .is_adopted = caps->is_adopted,
         .hash = counter->id.lo,
         .share = share,
-        .quarantine_until = quarantine_of(caps, tenure, now),
+        .quarantine_until = quarantine_of(caps, tenure, share, now),
+        .quarantine_depth = hr_caps_host_keeps(caps) ? share->price.cap : 0,
+        .grants_before = caps->grants_before,
     };
     hr_lend_init(&counter->lend, &begin, &at.lend);
     hr_share_advance(share, &rule->scale, now); /* at the new price: the one before may be of a config that is past */
@@ -213,9 +238,8 @@ static int64_t last_of_former_life(hr_ns since, const struct hr_cover_when *when
     return is_prepared && began - when->length_ns < since ? when->label : HR_COVER_NO_LABEL;
 }
 
-/* The last window of which what was spent is not known here. */
-static int64_t forfeits_until(const struct hr_caps_ownership *tenure, bool has_log, const struct hr_cover_when *when,
-                              hr_ns now)
+int64_t hr_caps_forfeits_until(const struct hr_caps_ownership *tenure, bool has_log, const struct hr_cover_when *when,
+                               hr_ns now)
 {
     if (tenure->is_new || (has_log && !tenure->is_forgetful)) {
         return HR_COVER_NO_LABEL;
@@ -234,21 +258,27 @@ static bool begin_cover(struct hr_caps *caps, struct hr_caps_counter *counter, c
     }
     bool has_log = rule->has_log && tenure->log != 0;
     struct hr_cover_when when = caps->host.when(caps->host.context, counter->id, counter->number, now);
-    const struct hr_cap_limit *before = rules_before(caps, counter);
+    const struct hr_cap_limit *before = hr_caps_rules_before(caps, &caps->limits[counter->limit]);
     struct hr_cover_begin begin = {
-        .before = before == NULL ? rule : &before->cover,
+        .before = &before->cover,
         .rule = rule,
         .self = caps->config.self,
         .epoch = caps->epoch,
         .is_adopted = caps->is_adopted,
         .hash = counter->id.lo,
         .life = has_log ? tenure->log : caps->incarnation,
-        .forfeits_until = forfeits_until(tenure, has_log, &when, now),
+        .forfeits_until = hr_caps_forfeits_until(tenure, has_log, &when, now),
         .escrow = escrow,
         .when = when,
     };
     hr_caps_at(caps, counter, now, &at);
     hr_cover_init(&counter->cover, &begin, &at.cover);
+    for (uint32_t place = 0; hr_caps_host_keeps(caps) && place < HR_COVER_WINDOWS; place++) {
+        struct hr_cover_snapshot image;
+        if (caps->host.load_window(caps->host.context, counter->id, counter->number, place, &image)) {
+            hr_cover_restore(&counter->cover, &image, &at.cover);
+        }
+    }
     escrow->is_held = true;
     return true;
 }
@@ -263,7 +293,7 @@ static void prepare(const struct hr_caps *caps, struct hr_caps_counter *counter,
     counter->number = limit->banks[caps->bank].number;
     counter->epoch = caps->epoch;
     counter->is_cover = limit->banks[caps->bank].is_cover;
-    counter->seen_at = now;
+    counter->seen_at = counter->asked_at = counter->heard_at = now;
     for (uint32_t k = 0; k < HR_REGIONS_MAX; k++) {
         const struct hr_caps_partner *partner = hr_caps_partner_of(caps, k, hr_partition_of(id));
         counter->introductions[k].at = HR_CAP_LONG_AGO;
@@ -334,7 +364,7 @@ static void price_alone(struct hr_caps *caps, struct hr_id128 id, const struct h
     const struct hr_cap_limit *rules = &limit->banks[caps->bank];
     struct hr_caps_counter alone = {
         .id = id, .limit = (uint32_t)(limit - caps->limits), .number = rules->number, .epoch = caps->epoch};
-    if (!rules->is_cover && begin_lend(caps, &alone, &rules->lend, now)) {
+    if (!rules->is_cover && !hr_caps_host_keeps(caps) && begin_lend(caps, &alone, &rules->lend, now)) {
         alone.lend.share->is_held = alone.lend.share->wants_notice = false;
     }
 }
@@ -380,18 +410,8 @@ void hr_caps_inherit(struct hr_caps *caps, uint32_t partition, hr_ns known_since
     caps->tenures[partition].known_since = known_since;
 }
 
-hr_ns hr_caps_known_since(const struct hr_caps *caps, uint32_t partition, hr_ns now)
+hr_ns hr_caps_known_since(const struct hr_caps *caps, uint32_t partition)
 {
-    const struct hr_caps_counter *counter = NULL;
-    while ((counter = hr_caps_next_of(caps, partition, counter)) != NULL) {
-        struct hr_lend_state state = {0};
-        if (!counter->is_cover) {
-            state = hr_lend_state(&counter->lend);
-        }
-        if (state.lent_rate > 0 || state.lent_depth > 0) {
-            return now;
-        }
-    }
     return caps->tenures[partition].known_since;
 }
 

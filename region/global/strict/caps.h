@@ -1,8 +1,8 @@
 /* Caps: the global caps of this node. Keeps what is hot, and writes and reads the letters between regions.
  *
- * The hot path spends shares (limiter/share/share.h) and never waits. It calls hr_caps_touch when a share wants notice,
- * or was priced under another generation. From there on the counter is looked after here, for as long as anything goes
- * on with it between regions; then it is let go, and its share goes on alone. Cold counters cost no letter.
+ * The hot path spends shares (limiter/share/share.h) and never waits for another region. A counter within its region's
+ * home needs no state here and costs no message: see caps_home.h. hr_caps_touch promotes one that runs low, and so does
+ * a peer's message about it. It is demoted when nothing has gone on for a while.
  *
  * A counter's partner in another region is the owner of its partition there, as the core says (hr_caps_set_owner). All
  * counters that have the same partner share one link: one letter, one lease.
@@ -41,6 +41,16 @@ struct hr_caps_host {
     struct hr_escrow *(*escrow)(void *context, struct hr_id128 id, uint32_t limit, hr_ns now);
     /* Where the limit's clock stands; and for counters without windows: brings `used` up to date. */
     struct hr_cover_when (*when)(void *context, struct hr_id128 id, uint32_t limit, hr_ns now);
+
+    /* A host that keeps demoted counters sets all of the following, and prices its shares by caps_home.h. Without them
+     * a count whose units have moved is never demoted. */
+
+    /* At promotion: the window that is kept in that place. False: none. */
+    bool (*load_window)(void *context, struct hr_id128 id, uint32_t limit, uint32_t place,
+                        struct hr_cover_snapshot *ret_image);
+    /* At demotion. may_be_lent: loans may stay in force for a lease from now. */
+    void (*keep_window)(void *context, struct hr_id128 id, uint32_t limit, const struct hr_cover_snapshot *image);
+    void (*keep_bucket)(void *context, struct hr_id128 id, uint32_t limit, bool may_be_lent);
 };
 
 struct hr_caps_config {
@@ -85,9 +95,8 @@ void hr_caps_own(struct hr_caps *caps, uint32_t partition, hr_ns since, bool is_
  */
 void hr_caps_inherit(struct hr_caps *caps, uint32_t partition, hr_ns known_since);
 
-/* What the next owner is to be told of that, before hr_caps_disown: while something is lent, all of the partition's
- * buckets are as uncertain as the one that lends. */
-hr_ns hr_caps_known_since(const struct hr_caps *caps, uint32_t partition, hr_ns now);
+/* That instant, for a partition of this node. */
+hr_ns hr_caps_known_since(const struct hr_caps *caps, uint32_t partition);
 
 /* There is a log from now on, but what it held before `forgot_at` is lost: windows that began before that are
  * forfeited. Comes right after hr_caps_own. */
@@ -132,6 +141,9 @@ HR_MUST enum hr_err hr_caps_restore(struct hr_caps *caps, const struct hr_caps_w
 
 /* Has everything here come down to the epoch, and has every region gone on to it? */
 bool hr_caps_is_adopted(const struct hr_caps *caps, hr_ns now);
+
+/* While the host is still checking its demoted counters against a new epoch, this node has not come down to it. */
+void hr_caps_set_checking(struct hr_caps *caps, bool is_checking);
 
 /* An operator's word: the region is gone, and all its nodes are stopped. It holds up no epoch any more. */
 void hr_caps_declare_stopped(struct hr_caps *caps, uint32_t region);

@@ -118,6 +118,11 @@ bool hr_caps_is_adopted(const struct hr_caps *caps, hr_ns now)
     return caps->is_adopted;
 }
 
+void hr_caps_set_checking(struct hr_caps *caps, bool is_checking)
+{
+    caps->is_checking = is_checking;
+}
+
 void hr_caps_declare_stopped(struct hr_caps *caps, uint32_t region)
 {
     caps->stopped |= 1U << region;

@@ -1,11 +1,16 @@
 #include <string.h>
 
+#include "region/global/strict/caps_home.h"
 #include "region/global/strict/caps_state.h"
 #include "region/partition.h"
 
 /* Nothing has come or gone for so long: then a counter may be let go. A record that comes later than half of this after
  * the one before introduces its counter again, so nobody is ever told of a counter that it has let go. */
 #define KEEP_NS (20 * HR_NS_PER_S)
+
+/* Without a request for so long a counter has no demand, whatever its average says. A count is then demoted once its
+ * peers have been silent for as long, which is after its introductions have expired. */
+#define IDLE_NS (KEEP_NS / 2 + HR_NS_PER_S)
 
 /* After a counter was hot its links are kept warm for so long: the next burst is not to wait for them. */
 #define WARM_NS (30 * HR_NS_PER_S)
@@ -167,7 +172,7 @@ static void fill_header(const struct hr_caps *caps, const struct hr_caps_partner
                         hr_ns now)
 {
     header->epoch = caps->epoch;
-    header->low = caps->high.count == 0 ? caps->epoch : caps->epoch - (caps->epoch > 0);
+    header->low = caps->high.count == 0 && !caps->is_checking ? caps->epoch : caps->epoch - (caps->epoch > 0);
     header->is_sole = caps->config.is_sole;
     header->is_settled = caps->config.is_sole || now - caps->started_at > caps->times.lease_void;
     header->is_wanted = is_wanted(caps, partner, now);
@@ -235,7 +240,8 @@ static bool is_region_low(const struct hr_caps *caps, uint32_t region)
 /* Is everybody at this epoch, here and in every region? A node that has just begun does not know them all yet. */
 static void consider_adoption(struct hr_caps *caps, hr_ns now)
 {
-    if (caps->is_adopted || caps->high.count > 0 || now - caps->started_at < caps->times.lease_void) {
+    if (caps->is_adopted || caps->high.count > 0 || caps->is_checking ||
+        now - caps->started_at < caps->times.lease_void) {
         return;
     }
     for (uint32_t k = 0; k < caps->config.region_count; k++) {
@@ -287,6 +293,42 @@ static void follow_lacks(const struct hr_caps *caps, struct hr_caps_counter *cou
     }
 }
 
+static bool is_idle(const struct hr_caps *caps, const struct hr_caps_counter *counter, hr_ns now)
+{
+    return hr_caps_host_keeps(caps) && now - counter->asked_at > IDLE_NS;
+}
+
+static void move_cover(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_cover_context *context)
+{
+    struct hr_cover *cover = &counter->cover;
+    bool has_units = hr_cover_estimate(cover) || hr_escrow_remaining(cover->escrow) > 0;
+    /* Requests for a count that is spent everywhere do not keep a place that others need. */
+    if (cover->escrow->asked > 0 && (has_units || !hr_caps_is_crowded(caps))) {
+        counter->asked_at = context->now;
+    }
+    if (is_idle(caps, counter, context->now)) {
+        cover->demand = cover->need = 0;
+    }
+    hr_cover_move(cover, context);
+    cover->escrow->elsewhere.loan_ms = hr_caps_loan_ms(caps, hr_partition_of(counter->id), context->now);
+    counter->is_hot = hr_cover_is_hot(cover, context);
+}
+
+static void move_lend(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_lend_context *context)
+{
+    struct hr_lend *lend = &counter->lend;
+    counter->asked_at = lend->share->asked > 0 ? context->now : counter->asked_at;
+    if (is_idle(caps, counter, context->now)) {
+        lend->demand = 0;
+    }
+    hr_lend_move(lend, context);
+    counter->is_hot = hr_lend_is_hot(lend, context);
+    lend->share->elsewhere.loan_ms = hr_caps_loan_ms(caps, hr_partition_of(counter->id), context->now);
+    if (counter->is_hot) { /* else no reports come, and the last estimate ages by itself */
+        hr_lend_estimate(lend);
+    }
+}
+
 /* Brings a counter up to date, moves what should move, and what it says about the links. */
 static void look(struct hr_caps *caps, uint32_t place, hr_ns now)
 {
@@ -299,11 +341,9 @@ static void look(struct hr_caps *caps, uint32_t place, hr_ns now)
     follow_lacks(caps, counter);
     hr_caps_at(caps, counter, now, &at);
     if (counter->is_cover) {
-        hr_cover_move(&counter->cover, &at.cover);
-        counter->is_hot = hr_cover_is_hot(&counter->cover, &at.cover);
+        move_cover(caps, counter, &at.cover);
     } else {
-        hr_lend_move(&counter->lend, &at.lend);
-        counter->is_hot = hr_lend_is_hot(&counter->lend, &at.lend);
+        move_lend(caps, counter, &at.lend);
     }
     hr_caps_note_height(caps, counter);
     mark_partners_of(caps, counter, &at, now);
@@ -349,14 +389,26 @@ static bool is_at_peace(struct hr_caps *caps, const struct hr_caps_counter *coun
                              : hr_lend_is_at_peace(&counter->lend, &at.lend);
 }
 
+/* Transfers of a count are cumulative and kept by the host, so it can be demoted in any state; but not while it owes
+ * units that a new epoch is about to give to another region. */
+static bool is_cold(const struct hr_caps *caps, const struct hr_caps_counter *counter, hr_ns now)
+{
+    const struct hr_cover *cover = &counter->cover;
+    if (!counter->is_cover || !hr_caps_host_keeps(caps)) {
+        return !counter->is_hot && now - counter->seen_at > KEEP_NS + 2 * caps->times.lease_void;
+    }
+    return is_idle(caps, counter, now) && now - counter->heard_at > IDLE_NS &&
+           (caps->is_adopted || hr_cover_is_low(cover) ||
+            !hr_caps_raises_others(caps, cover->homes_before, cover->homes));
+}
+
 /* What becomes of those that were looked at: cold ones are let go, and those of limits that are gone. */
 static void settle(struct hr_caps *caps, hr_ns now)
 {
     for (uint32_t i = 0; i < caps->looked_count; i++) {
         uint32_t place = caps->looked[i];
         struct hr_caps_counter *counter = &caps->counters[place];
-        bool is_cold = !counter->is_hot && now - counter->seen_at > KEEP_NS + 2 * caps->times.lease_void;
-        if (is_cold || !caps->limits[counter->limit].is_in[caps->bank]) {
+        if (is_cold(caps, counter, now) || !caps->limits[counter->limit].is_in[caps->bank]) {
             hr_caps_let_go(caps, counter);
         } else if (is_at_peace(caps, counter, now)) {
             hr_bits_remove(&caps->awake, place);
@@ -462,7 +514,7 @@ static void take_record(struct hr_caps *caps, struct hr_caps_partner *from, cons
         from->link.lacks |= !record->introduces && has_room_for(caps, from, record);
         return;
     }
-    counter->seen_at = now;
+    counter->seen_at = counter->heard_at = now;
     hr_caps_advance(caps, counter, now);
     hr_caps_at(caps, counter, now, &at);
     bool is_news =

@@ -39,9 +39,11 @@ struct hr_caps_counter {
     uint32_t number; /* ... and its name */
     uint32_t epoch;  /* by whose rules it goes */
     bool is_cover;
-    bool is_hot;   /* when it was looked at last */
-    hr_ns seen_at; /* when anything came or went for it */
-    uint32_t next; /* of its chain, or of the free places */
+    bool is_hot;    /* when it was looked at last */
+    hr_ns seen_at;  /* when anything came or went for it */
+    hr_ns asked_at; /* when a request last came that lending could help */
+    hr_ns heard_at; /* when a peer last told of it */
+    uint32_t next;  /* of its chain, or of the free places */
     struct hr_caps_introduction introductions[HR_REGIONS_MAX];
     uint32_t lacks[HR_REGIONS_MAX]; /* of its partners, as far as it has told them all again */
     union {
@@ -65,8 +67,9 @@ struct hr_caps {
     uint64_t incarnation;
     hr_ns started_at, tick_at, push_at, sent_at;
     uint32_t epoch, generation, bank;
-    bool is_adopted, is_seated;
-    uint32_t stopped; /* a bit for each region that an operator has declared stopped */
+    bool is_adopted, is_seated, is_checking;
+    uint32_t grants_before; /* the highest grant number of any demoted counter */
+    uint32_t stopped;       /* a bit for each region that an operator has declared stopped */
     struct hr_rng rng;
     struct hr_caps_limit *limits;
     uint32_t limit_count;
@@ -112,6 +115,24 @@ struct hr_caps_counter *hr_caps_next_of(const struct hr_caps *caps, uint32_t par
 struct hr_caps_counter *hr_caps_attach(struct hr_caps *caps, struct hr_id128 id, struct hr_caps_limit *limit,
                                        hr_ns now);
 void hr_caps_let_go(struct hr_caps *caps, struct hr_caps_counter *counter);
+
+/* The limit as it was in the epoch before while that still matters, else as it is. */
+const struct hr_cap_limit *hr_caps_rules_before(const struct hr_caps *caps, const struct hr_caps_limit *limit);
+
+/* The last window of which it is not known here what was spent; HR_COVER_NO_LABEL: none. */
+int64_t hr_caps_forfeits_until(const struct hr_caps_ownership *tenure, bool has_log, const struct hr_cover_when *when,
+                               hr_ns now);
+
+/* caps_home.c: how long a loan takes for a counter of the partition. */
+uint32_t hr_caps_loan_ms(const struct hr_caps *caps, uint32_t partition, hr_ns now);
+
+/* ... and whether a new epoch raises another region's home. */
+bool hr_caps_raises_others(const struct hr_caps *caps, const int64_t *homes_before, const int64_t *homes);
+
+static inline bool hr_caps_host_keeps(const struct hr_caps *caps)
+{
+    return caps->host.keep_window != NULL;
+}
 
 /* Brings links and a counter to now, and to the epoch in force. */
 void hr_caps_advance_links(struct hr_caps *caps, hr_ns now);

@@ -15,15 +15,9 @@
 
 static const struct hr_cover_window NO_WINDOW = {.label = HR_COVER_NO_LABEL};
 
-static uint32_t place_of(int64_t label)
-{
-    int64_t rest = label % (int64_t)HR_COVER_WINDOWS;
-    return (uint32_t)(rest < 0 ? rest + (int64_t)HR_COVER_WINDOWS : rest);
-}
-
 struct hr_cover_window *hr_cover_window(struct hr_cover *cover, int64_t label)
 {
-    struct hr_cover_window *window = &cover->windows[place_of(label)];
+    struct hr_cover_window *window = &cover->windows[hr_cover_place(label)];
     return window->label == label ? window : NULL;
 }
 
@@ -82,7 +76,7 @@ int64_t hr_cover_spare(const struct hr_cover *cover, const struct hr_cover_windo
 
 static void open_window(struct hr_cover *cover, int64_t label)
 {
-    struct hr_cover_window *window = &cover->windows[place_of(label)];
+    struct hr_cover_window *window = &cover->windows[hr_cover_place(label)];
     *window = (struct hr_cover_window){.label = label, .life = cover->life, .epoch_done = cover->epoch_settled};
     for (uint32_t k = 0; k < cover->rule->count; k++) {
         window->rows[k].demand = -1;
@@ -140,10 +134,33 @@ void hr_cover_expose(struct hr_cover *cover)
     escrow->charged = (uint64_t)window->charged;
 }
 
-static void split_homes(struct hr_cover *cover, const struct hr_cover_rule *rule, int64_t *ret_homes)
+bool hr_cover_rule_spread(struct hr_cover_rule *rule)
+{
+    int64_t sum = 0, least = INT32_MAX;
+    for (uint32_t k = 0; k < rule->count; k++) {
+        sum += rule->weights[k];
+        least = rule->weights[k] > 0 ? hr_min(least, rule->weights[k]) : least;
+    }
+    rule->is_spread = rule->total >= hr_count_members(rule->count, rule->weights) &&
+                      hr_mul_div(rule->total, least, hr_max(1, sum)) == 0;
+    return rule->is_spread;
+}
+
+void hr_cover_homes_of(const struct hr_cover_rule *rule, uint64_t hash, int64_t *ret_homes)
 {
     memset(ret_homes, 0, HR_REGIONS_MAX * sizeof ret_homes[0]);
-    hr_split(rule->count, rule->weights, rule->total, cover->hash, ret_homes);
+    if (rule->is_spread) {
+        hr_split_one_each(rule->count, rule->weights, rule->total, hash, ret_homes);
+    } else {
+        hr_split(rule->count, rule->weights, rule->total, hash, ret_homes);
+    }
+}
+
+int64_t hr_cover_reserve_of(const struct hr_cover_rule *rule, int64_t home, const struct hr_cover_when *when)
+{
+    int64_t reserve = hr_mul_div(home, rule->reserve_permille, 1000);
+    bool decays = rule->reserve_decays && when->length_ns > 0;
+    return decays ? hr_mul_div(reserve, hr_max(0, when->length_ns - when->age_ns), when->length_ns) : reserve;
 }
 
 void hr_cover_init(struct hr_cover *cover, const struct hr_cover_begin *begin, const struct hr_cover_context *context)
@@ -166,8 +183,8 @@ void hr_cover_init(struct hr_cover *cover, const struct hr_cover_begin *begin, c
     for (uint32_t i = 0; i < HR_COVER_WINDOWS; i++) {
         cover->windows[i] = NO_WINDOW;
     }
-    split_homes(cover, begin->rule, cover->homes);
-    split_homes(cover, begin->before, cover->homes_before);
+    hr_cover_homes_of(begin->rule, cover->hash, cover->homes);
+    hr_cover_homes_of(begin->before, cover->hash, cover->homes_before);
     hr_cover_advance(cover, begin->when, context);
 }
 
@@ -179,7 +196,7 @@ void hr_cover_adopt(struct hr_cover *cover, const struct hr_cover_rule *rule, ui
     cover->rule = rule;
     cover->epoch = epoch;
     memcpy(cover->homes_before, cover->homes, sizeof cover->homes);
-    split_homes(cover, rule, cover->homes);
+    hr_cover_homes_of(rule, cover->hash, cover->homes);
     hr_cover_expose(cover);
 }
 
@@ -328,23 +345,74 @@ bool hr_cover_receive(struct hr_cover *cover, uint32_t from, const struct hr_cov
     return is_richer || record->spare < record->demand / 2048;
 }
 
+bool hr_cover_estimate(struct hr_cover *cover)
+{
+    const struct hr_cover_window *window = hr_cover_window(cover, cover->when.label);
+    struct hr_elsewhere *elsewhere = &cover->escrow->elsewhere;
+    int64_t held = 0, kept = 0;
+    bool has_report = false;
+    for (uint32_t k = 0; window != NULL && k < cover->rule->count; k++) {
+        const struct hr_cover_row *row = &window->rows[k];
+        int64_t home = k == cover->self ? 0 : hr_cover_home(cover, window, k);
+        int64_t reserve = hr_cover_reserve_of(cover->rule, home, &cover->when);
+        int64_t rights = hr_max(0, home + row->out + row->out_base - row->in - row->in_base); /* if it spent nothing */
+        if (row->demand >= 0) { /* with nothing to spare, it has its reserve only if it gave all the rest to us */
+            bool has_reserve = row->spare > 0 || rights <= reserve + 1;
+            rights = has_reserve ? hr_max(0, row->spare + reserve) : 0;
+            has_report = true;
+        }
+        held += rights;
+        kept += hr_min(rights, reserve);
+    }
+    if (has_report) {
+        elsewhere->spent = hr_max(0, cover->rule->total - hr_max(window->used, owned(cover, window)) - held);
+        elsewhere->kept = kept;
+    }
+    return held > kept;
+}
+
+static void take_snapshot(const struct hr_cover *cover, const struct hr_cover_window *window,
+                          struct hr_cover_snapshot *ret_image)
+{
+    bool has_estimate = cover->rule->has_windows && window->label == cover->escrow->label;
+    *ret_image = (struct hr_cover_snapshot){
+        .label = window->label,
+        .life = window->life,
+        .lost = window->lost,
+        .charged = window->charged_wanted,
+        .spent_elsewhere = has_estimate ? cover->escrow->elsewhere.spent : 0,
+        .kept_elsewhere = has_estimate ? cover->escrow->elsewhere.kept : 0,
+        .count = cover->rule->count,
+    };
+    for (uint32_t k = 0; k < cover->rule->count; k++) {
+        const struct hr_cover_row *row = &window->rows[k];
+        ret_image->rows[k] = (struct hr_cover_snapshot_row){row->life, row->out, row->out_base, row->in_base, row->in};
+    }
+}
+
+bool hr_cover_export(struct hr_cover *cover, uint32_t place, struct hr_cover_snapshot *ret_image)
+{
+    const struct hr_cover_window *window = &cover->windows[place];
+    if (window->label == HR_COVER_NO_LABEL) {
+        return false;
+    }
+    take_snapshot(cover, window, ret_image);
+    if (cover->rule->has_windows) { /* the last requests of a window that has ended are only known by its charge */
+        bool is_current = window->label == cover->escrow->label;
+        ret_image->charged = is_current ? (int64_t)cover->escrow->used : hr_max(window->used, window->charged_wanted);
+    }
+    return true;
+}
+
 bool hr_cover_next_write(struct hr_cover *cover, uint32_t place, struct hr_cover_snapshot *ret_image)
 {
     struct hr_cover_window *window = &cover->windows[place];
     if (window->label == HR_COVER_NO_LABEL || !window->is_dirty || window->is_writing || !cover->rule->has_log) {
         return false;
     }
-    *ret_image = (struct hr_cover_snapshot){
-        .label = window->label,
-        .life = window->life,
-        .lost = window->lost,
-        .charged = window->charged_wanted,
-        .count = cover->rule->count,
-    };
+    take_snapshot(cover, window, ret_image);
     for (uint32_t k = 0; k < cover->rule->count; k++) {
-        struct hr_cover_row *row = &window->rows[k];
-        ret_image->rows[k] = (struct hr_cover_snapshot_row){row->life, row->out, row->out_base, row->in_base};
-        row->out_writing = row->out;
+        window->rows[k].out_writing = window->rows[k].out;
     }
     window->charged_writing = window->charged_wanted;
     window->is_dirty = false;
@@ -380,16 +448,22 @@ void hr_cover_restore(struct hr_cover *cover, const struct hr_cover_snapshot *im
     if (window == NULL || image->count > cover->rule->count) {
         return;
     }
-    window->life = image->life;
-    window->lost = image->lost;
+    if (image->life != 0) {
+        window->life = image->life;
+        window->lost = image->lost;
+    }
+    window->is_dirty |= image->is_unsaved;
+    window->used = cover->rule->has_windows ? image->charged : window->used;
     if (window->charged != INT64_MAX) {
-        window->charged = window->charged_wanted = window->used = image->charged;
+        window->charged = window->charged_wanted = image->charged;
     }
     for (uint32_t k = 0; k < image->count; k++) {
         struct hr_cover_row *row = &window->rows[k];
         const struct hr_cover_snapshot_row *saved = &image->rows[k];
         row->life = saved->life;
-        row->out = row->out_durable = saved->out;
+        row->in = saved->in;
+        row->out = saved->out;
+        row->out_durable = image->is_unsaved ? 0 : saved->out;
         row->out_base = saved->out_base;
         row->in_base = saved->in_base;
     }
@@ -414,7 +488,7 @@ bool hr_cover_is_low(const struct hr_cover *cover)
 
 struct hr_cover_state hr_cover_state(const struct hr_cover *cover)
 {
-    const struct hr_cover_window *window = &cover->windows[place_of(cover->when.label)];
+    const struct hr_cover_window *window = &cover->windows[hr_cover_place(cover->when.label)];
     struct hr_cover_state state = {0};
     if (window->label != cover->when.label) {
         return state;

@@ -28,6 +28,13 @@
 #define HR_COVER_WINDOWS 3U
 #define HR_COVER_NO_LABEL INT64_MIN
 
+/* Which of those places a window has. */
+static inline uint32_t hr_cover_place(int64_t label)
+{
+    int64_t rest = label % (int64_t)HR_COVER_WINDOWS;
+    return (uint32_t)(rest < 0 ? rest + (int64_t)HR_COVER_WINDOWS : rest);
+}
+
 /* Windows as short as this are evened out before they begin: there would be little time within them. */
 #define HR_COVER_PREPARED_NS (60 * HR_NS_PER_S)
 
@@ -38,15 +45,25 @@ struct hr_cover_rule {
     bool reserve_decays; /* the reserve shrinks with what is left of the window */
     bool has_windows;    /* else only window 0 */
     bool has_log;        /* rows and charges are made durable */
+    bool is_spread;      /* each region is home to a unit at least, however small its weight */
     uint32_t count;      /* regions */
     int64_t weights[HR_REGIONS_MAX];
 };
+
+/* Gives each region a unit. False: their weights do that anyway, or there are too few units. */
+bool hr_cover_rule_spread(struct hr_cover_rule *rule);
+
+/* A counter's homes under a rule, HR_REGIONS_MAX of them: the odd units go round by its hash. */
+void hr_cover_homes_of(const struct hr_cover_rule *rule, uint64_t hash, int64_t *ret_homes);
 
 /* Where the region's own clock stands in the current window. length_ns 0: it has none. */
 struct hr_cover_when {
     int64_t label;
     int64_t age_ns, length_ns;
 };
+
+/* What a region that has spent nothing keeps of its home at that time. */
+int64_t hr_cover_reserve_of(const struct hr_cover_rule *rule, int64_t home, const struct hr_cover_when *when);
 
 struct hr_cover_record {
     int64_t label;
@@ -148,24 +165,34 @@ bool hr_cover_tell(struct hr_cover *cover, uint32_t window, uint32_t to, uint32_
 /* What a log keeps of a window. */
 struct hr_cover_snapshot {
     int64_t label;
-    uint64_t life;
+    uint64_t life; /* 0: nothing has moved or was lost, and only label and charged are set */
     int64_t lost, charged;
+    int64_t spent_elsewhere, kept_elsewhere; /* estimates, as in hr_elsewhere */
+    bool is_unsaved;                         /* the log may not have it yet */
     uint32_t count;
     struct hr_cover_snapshot_row {
         uint64_t life;
         int64_t out, out_base, in_base;
+        int64_t in; /* may be too low: the giver tells it again */
     } rows[HR_REGIONS_MAX];
 };
 
 /* Has the window changed since the log was told, and is no write of it on its way? Then what to write. */
 bool hr_cover_next_write(struct hr_cover *cover, uint32_t window, struct hr_cover_snapshot *ret_image);
 
+/* A window as it stands, with exactly what was spent as its charge, for when the struct is dropped. False: no window is
+ * in that place. */
+bool hr_cover_export(struct hr_cover *cover, uint32_t place, struct hr_cover_snapshot *ret_image);
+
+/* Estimates from their reports what the other regions have spent and will keep, into the escrow. True: they seem to
+ * have something to give. */
+bool hr_cover_estimate(struct hr_cover *cover);
+
 /* That write has ended. */
 void hr_cover_written(struct hr_cover *cover, uint32_t place, int64_t label, bool is_durable,
                       const struct hr_cover_context *context);
 
-/* At start, once for each image. Windows without one have not been touched: all that is spent is in the log before.
- * Requires: the rule has a log. */
+/* At start, once for each image. Windows without one have not been touched: all that is spent is in the log before. */
 void hr_cover_restore(struct hr_cover *cover, const struct hr_cover_snapshot *image,
                       const struct hr_cover_context *context);
 

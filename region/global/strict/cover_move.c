@@ -14,6 +14,15 @@
 #define DEMAND_UNIT INT64_C(1024)
 #define DEMAND_MAX (INT64_C(1) << 54)
 
+/* In a longer window a customer's demand over the horizon rounds to nothing, and units are asked for in bulk. */
+#define LONG_WINDOW_NS (600 * HR_NS_PER_S)
+
+/* With fewer units left than this a region asks for more, whatever its demand. */
+static int64_t low_mark(const struct hr_cover *cover)
+{
+    return cover->when.length_ns >= LONG_WINDOW_NS ? cover->homes[cover->self] / 4 : 0;
+}
+
 static hr_ns horizon_ns(const struct hr_cover *cover)
 {
     hr_ns length = cover->when.length_ns;
@@ -184,9 +193,10 @@ static void consider_asking(struct hr_cover *cover, const struct hr_cover_contex
     cover->is_asking = true;
     cover->back_off = hr_min(hr_max(2 * cover->back_off, context->times->tick), 16 * period);
     cover->ask_again_at = context->now + cover->back_off;
-    if (escrow->denied > 0) { /* even a key that is too slow to have a demand has one now */
+    int64_t bulk = (int64_t)hr_escrow_remaining(escrow) < low_mark(cover) ? 2 * low_mark(cover) : 0;
+    if (escrow->denied > 0 || bulk > 0) { /* even a key that is too slow to have a demand has one now */
         cover->demand = hr_max(cover->demand, DEMAND_UNIT);
-        cover->need = hr_min((int64_t)escrow->denied, cover->rule->total);
+        cover->need = hr_min(hr_max((int64_t)escrow->denied, bulk), cover->rule->total);
         cover->need_ends_at = context->now + horizon_ns(cover);
     }
     escrow->wants_notice = false;
@@ -209,7 +219,8 @@ void hr_cover_move(struct hr_cover *cover, const struct hr_cover_context *contex
         even_out(cover, next, context);
     }
     hr_ns help_ns = 2 * context->times->tick + context->times->retry;
-    cover->escrow->low = (uint64_t)(hr_mul_div(cover->demand, help_ns, horizon_ns(cover)) / DEMAND_UNIT);
+    cover->escrow->low =
+        (uint64_t)hr_max(low_mark(cover), hr_mul_div(cover->demand, help_ns, horizon_ns(cover)) / DEMAND_UNIT);
     cover->moved_at = context->now;
     hr_cover_expose(cover);
 }
@@ -231,7 +242,7 @@ static void fill(const struct hr_cover *cover, const struct hr_cover_window *win
         .epoch = cover->epoch,
         .low = is_low ? cover->epoch : cover->epoch - (cover->epoch > 0),
         .is_down = hr_cover_is_low(cover),
-        .asks = row->life == 0,
+        .asks = row->life == 0 || (row->demand < 0 && !is_over),
     };
 }
 

@@ -32,11 +32,24 @@ void hr_lend_rule_init(struct hr_lend_rule *rule, const struct hr_lend_numbers *
     for (uint32_t k = 0; k < count; k++) {
         rule->is_pooled |= weights[k] > 0 && hr_mul_div(rule->depth, weights[k], sum) < 2 * rule->token;
     }
+    rule->is_slow = hr_lend_fill_ns(rule) > HR_LEND_SLOW_NS;
     if (rule->is_pooled) {
         rule->reserve_permille = 0;
-        int64_t fill_ns = hr_mul_div(rule->depth, (int64_t)numbers->period_ns, rule->rate);
-        rule->mints_at_home = rule->depth >= SLOW_TOKENS * rule->token && fill_ns >= SLOW_NS;
+        rule->mints_at_home = rule->depth >= SLOW_TOKENS * rule->token && hr_lend_fill_ns(rule) >= SLOW_NS;
     }
+}
+
+hr_ns hr_lend_fill_ns(const struct hr_lend_rule *rule)
+{
+    return hr_mul_div(rule->depth, (int64_t)rule->scale.period_ns, hr_max(1, rule->rate));
+}
+
+bool hr_lend_rule_spread(struct hr_lend_rule *rule)
+{
+    int64_t members = hr_count_members(rule->count, rule->weights);
+    rule->is_spread = rule->is_pooled && members > 1 && rule->depth / rule->token >= members;
+    rule->mints_at_home &= !rule->is_spread;
+    return rule->is_spread;
 }
 
 /* The region that is at home with everything: by the hash, in proportion to the weights. */
@@ -57,6 +70,14 @@ static uint32_t pool_home(const struct hr_lend_rule *rule, uint64_t hash)
 void hr_lend_homes_of(const struct hr_lend_rule *rule, uint64_t hash, struct hr_lend_homes *ret_homes)
 {
     *ret_homes = (struct hr_lend_homes){{0}, {0}};
+    if (rule->is_spread) { /* the rate follows the tokens, so that all buckets fill in the same time */
+        hr_split_one_each(rule->count, rule->weights, rule->depth / rule->token, hash, ret_homes->depth);
+        hr_split(rule->count, ret_homes->depth, rule->rate, hash, ret_homes->rate);
+        for (uint32_t k = 0; k < rule->count; k++) {
+            ret_homes->depth[k] *= rule->token;
+        }
+        return;
+    }
     if (rule->is_pooled) {
         uint32_t home = pool_home(rule, hash);
         ret_homes->rate[home] = rule->rate;
@@ -87,14 +108,18 @@ int64_t hr_lend_reserve(const struct hr_lend *lend)
 }
 
 /* Depth, and the tokens in it, that is never given away: a request's worth at least. */
-int64_t hr_lend_kept(const struct hr_lend *lend)
+int64_t hr_lend_kept_of(const struct hr_lend_rule *rule, int64_t home)
 {
-    if (lend->rule->is_pooled) {
+    if (rule->is_pooled) {
         return 0;
     }
-    int64_t home = hr_lend_home_depth(lend), token = lend->rule->token;
-    int64_t kept = hr_max(hr_mul_div(home, lend->rule->reserve_permille, 1000), token);
-    return hr_min(home, hr_max(kept, hr_min(home / 2, 8 * token)));
+    int64_t kept = hr_max(hr_mul_div(home, rule->reserve_permille, 1000), rule->token);
+    return hr_min(home, hr_max(kept, hr_min(home / 2, 8 * rule->token)));
+}
+
+int64_t hr_lend_kept(const struct hr_lend *lend)
+{
+    return hr_lend_kept_of(lend->rule, hr_lend_home_depth(lend));
 }
 
 /* Depth that is not lent with rate, but stands for parcels until they have arrived: about a second of what overflows.
@@ -136,7 +161,7 @@ static struct hr_price own_price(const struct hr_lend *lend)
     int64_t cap = hr_lend_home_depth(lend) - lent.cap;
     if (lend->quarantine_until != HR_CAP_LONG_AGO) {
         mint = hr_min(mint, hr_lend_reserve(lend));
-        cap = hr_min(cap, hr_lend_kept(lend));
+        cap = hr_min(cap, hr_max(hr_lend_kept(lend), lend->quarantine_depth));
     }
     return (struct hr_price){hr_max(0, mint), hr_max(0, cap)};
 }
@@ -170,6 +195,8 @@ void hr_lend_init(struct hr_lend *lend, const struct hr_lend_begin *begin, const
         .share = begin->share,
         .demand_at = context->now,
         .quarantine_until = HR_IS_MUTANT(HR_MUTANT_NO_QUARANTINE) ? HR_CAP_LONG_AGO : begin->quarantine_until,
+        .quarantine_depth = begin->quarantine_depth,
+        .grants_before = begin->grants_before,
     };
     hr_lend_homes_of(begin->rule, begin->hash, &lend->homes);
     hr_lend_homes_of(begin->before, begin->hash, &lend->homes_before);
@@ -307,7 +334,8 @@ static void accept_grant(struct hr_lend *lend, uint32_t from, const struct hr_le
         hr_share_add(lend->share, is_newer ? grant->tokens : 0);
         hr_share_add(lend->share, HR_IS_MUTANT(HR_MUTANT_FULL_DEPTH) && deeper > 0 ? deeper : 0);
     }
-    if (!debt->has_parcels) { /* whatever is known to have come, came to a state of this counter that was forgotten */
+    /* One side has forgotten an earlier state of this counter: parcels are counted from what the lender knows. */
+    if (!debt->has_parcels || (is_newer && (int64_t)(grant->parcels - debt->parcels) < 0)) {
         debt->has_parcels = true;
         debt->parcels = grant->parcels_known;
     }
@@ -394,6 +422,39 @@ bool hr_lend_receive(struct hr_lend *lend, uint32_t from, const struct hr_lend_r
 void hr_lend_tell_again(struct hr_lend *lend, uint32_t to)
 {
     lend->told[to] = (struct hr_lend_told){.at = HR_CAP_LONG_AGO, .is_owed = true};
+}
+
+/* Regions report their demand and whether their bucket is full, but not its level. */
+static int64_t level_at(const struct hr_lend *lend, uint32_t k, int64_t depth, int64_t kept)
+{
+    const struct hr_lend_debt *debt = &lend->debts[k];
+    if (debt->report == 0 || (debt->is_full && debt->parcels == 0)) {
+        return depth;
+    }
+    if (debt->demand >= lend->homes.rate[k]) {
+        return 0;
+    }
+    bool has_lent = debt->number != 0 || debt->parcels != 0;
+    return has_lent || lend->rule->is_pooled ? hr_min(depth, kept) : depth / 2;
+}
+
+void hr_lend_estimate(const struct hr_lend *lend)
+{
+    struct hr_share *share = lend->share;
+    int64_t spent = 0, all_kept = 0;
+    bool has_report = false;
+    for (uint32_t k = 0; k < lend->rule->count; k++) {
+        if (k != lend->self) {
+            int64_t depth = hr_max(0, lend->homes.depth[k] - lend->debts[k].depth + lend->loans[k].depth_top);
+            int64_t kept = hr_lend_kept_of(lend->rule, lend->homes.depth[k]), level = level_at(lend, k, depth, kept);
+            spent += depth - level;
+            all_kept += hr_min(level, kept);
+            has_report |= lend->debts[k].report != 0;
+        }
+    }
+    if (has_report) {
+        share->elsewhere = (struct hr_elsewhere){spent, all_kept, share->at, share->elsewhere.loan_ms};
+    }
 }
 
 bool hr_lend_is_low(const struct hr_lend *lend)

@@ -15,6 +15,7 @@
  * hash, is home to all of it and keeps no reserve; depth is lent in whole tokens to those who ask most. The bound is B
  * there too; what cannot be promised is a reserve. Where tokens come slowly too, parts of them in several buckets would
  * be of use to nobody: the home mints alone, deals whole tokens out in turn, and gets each slot back when it is spent.
+ * A pooled burst with a token for each region can be spread: every region is then home to some whole tokens.
  *
  * Thread: the owner's. Pure. Memory: in place. Units: limiter/share/share.h. */
 #ifndef HR_REGION_GLOBAL_STRICT_LEND_H
@@ -28,6 +29,8 @@
 #include "region/global/strict/cap_link.h"
 #include "region/global/strict/waterfill.h"
 
+#define HR_LEND_SLOW_NS (5 * HR_NS_PER_S)
+
 /* One limit, in one config epoch. */
 struct hr_lend_rule {
     struct hr_share_scale scale;
@@ -38,6 +41,8 @@ struct hr_lend_rule {
     int64_t weights[HR_REGIONS_MAX]; /* 0: not a member in this epoch */
     bool is_pooled;
     bool mints_at_home; /* pooled, and slow: the rate stays at home, and tokens are lent one by one */
+    bool is_spread;     /* pooled, and each region is home to a token at least */
+    bool is_slow;       /* an empty bucket takes longer than HR_LEND_SLOW_NS to fill */
 };
 
 /* The parts of one counter under a rule. */
@@ -112,9 +117,11 @@ struct hr_lend {
     struct hr_lend_homes homes_before, homes;
     int64_t demand;
     hr_ns demand_at;
-    hr_ns needs_depth_until; /* a request cost more than the whole bucket holds */
-    hr_ns quarantine_until;  /* what former lives here have lent may be in force until then; LONG_AGO: no quarantine */
-    uint32_t heard;          /* a bit for each region that has ended it for its part */
+    hr_ns needs_depth_until;  /* a request cost more than the whole bucket holds */
+    hr_ns quarantine_until;   /* what former lives here have lent may be in force until then; LONG_AGO: no quarantine */
+    int64_t quarantine_depth; /* depth that is known not to be part of those loans */
+    uint32_t grants_before;   /* new grants are numbered above this */
+    uint32_t heard;           /* a bit for each region that has ended it for its part */
     struct hr_lend_loan loans[HR_REGIONS_MAX];
     struct hr_lend_debt debts[HR_REGIONS_MAX];
     struct hr_lend_told told[HR_REGIONS_MAX];
@@ -139,6 +146,16 @@ struct hr_lend_numbers {
 void hr_lend_rule_init(struct hr_lend_rule *rule, const struct hr_lend_numbers *numbers, uint32_t count,
                        const uint32_t *weights);
 
+/* Spreads a pooled burst over all regions. That loses some rate under full load, for a full bucket cannot take it.
+ * False: it is not pooled, or has fewer tokens than there are regions. */
+bool hr_lend_rule_spread(struct hr_lend_rule *rule);
+
+/* How long an empty bucket takes to fill. */
+hr_ns hr_lend_fill_ns(const struct hr_lend_rule *rule);
+
+/* The depth that a region with this home never lends. */
+int64_t hr_lend_kept_of(const struct hr_lend_rule *rule, int64_t home);
+
 /* A counter's parts under a rule: the odd units go round by its hash. */
 void hr_lend_homes_of(const struct hr_lend_rule *rule, uint64_t hash, struct hr_lend_homes *ret_homes);
 
@@ -149,6 +166,8 @@ struct hr_lend_begin {
     uint64_t hash;
     struct hr_share *share; /* borrowed for the counter's life; its level is kept as far as there is room */
     hr_ns quarantine_until; /* HR_CAP_LONG_AGO: none */
+    int64_t quarantine_depth;
+    uint32_t grants_before; /* the highest grant number that a peer may remember of this counter */
 };
 void hr_lend_init(struct hr_lend *lend, const struct hr_lend_begin *begin, const struct hr_lend_context *context);
 
@@ -184,6 +203,9 @@ bool hr_lend_is_hot(const struct hr_lend *lend, const struct hr_lend_context *co
 
 /* Of one that is not hot: is there nothing to tell, and has all arrived that was told? */
 bool hr_lend_is_at_peace(const struct hr_lend *lend, const struct hr_lend_context *context);
+
+/* Estimates from their reports what the other regions have spent and will keep, into the share. */
+void hr_lend_estimate(const struct hr_lend *lend);
 
 /* Has it come down to its epoch's smaller home, reserve and all? */
 bool hr_lend_is_low(const struct hr_lend *lend);

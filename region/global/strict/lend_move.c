@@ -62,7 +62,13 @@ static void look_at_demand(struct hr_lend *lend, hr_ns now)
     sum = hr_u128_div(sum, (uint64_t)(average + dt));
     lend->demand = (int64_t)hr_u128_saturate(sum, (uint64_t)lend->rule->rate);
     lend->demand_at = now;
+    /* The average of a slow bucket takes minutes to rise: one that runs dry asks for all it can get at once. */
+    bool is_low = share->asked > 0 && !lend->rule->is_pooled && share->level < share->price.cap / 4;
+    if (lend->rule->is_slow && (share->was_denied || is_low)) {
+        lend->demand = lend->rule->rate;
+    }
     share->asked = 0;
+    share->was_denied = false;
     bool is_full = hr_lend_is_full(lend) && !lend->rule->is_pooled;
     if (share->was_exceeded && is_full) {
         lend->needs_depth_until = now + DEPTH_NEEDED_NS;
@@ -212,7 +218,7 @@ static void raise_one(struct hr_lend *lend, uint32_t k, int64_t rate_more, int64
     loan->grant.depth = depth;
     loan->rate_top = hr_max(loan->rate_top, rate);
     loan->depth_top = hr_max(loan->depth_top, depth);
-    loan->grant.number++;
+    loan->grant.number = (uint32_t)hr_max(loan->grant.number, lend->grants_before) + 1;
     loan->grant.tokens = tokens;
     loan->returned = 0;
     loan->changed_at = now;
@@ -295,10 +301,10 @@ static struct hr_price keep_part(const struct hr_lend *lend, const struct hr_len
     return (struct hr_price){rate, round_down(lend, hr_mul_div(debt->depth, rate, debt->rate))};
 }
 
-/* Tokens that go back with a slice; from a counter that mints at home, what has no room in the slots that stay. */
+/* Tokens that go back with a slice; where only whole tokens are of use, what has no room in the slots that stay. */
 static int64_t tokens_back(const struct hr_lend *lend, int64_t slice)
 {
-    if (lend->rule->mints_at_home) {
+    if (lend->rule->mints_at_home || lend->rule->is_spread) {
         return hr_min(slice, hr_max(0, lend->share->level - (lend->share->price.cap - slice)));
     }
     return tokens_in(lend, slice);
@@ -327,6 +333,9 @@ void hr_lend_move(struct hr_lend *lend, const struct hr_lend_context *context)
 {
     struct hr_lend_wish wish;
     look_at_demand(lend, context->now);
+    if (lend->share->floor_until != INT64_MAX) {
+        return; /* the log does not say yet that tokens may leave this bucket */
+    }
     hr_lend_wish(lend, context, &wish);
     if (lend->quarantine_until == HR_CAP_LONG_AGO) {
         lower(lend, &wish, context);
@@ -448,7 +457,7 @@ static bool is_too_soon(const struct hr_lend *lend, hr_ns since, const struct hr
 {
     hr_ns token_ns = hr_mul_div((int64_t)lend->rule->scale.period_ns, lend->rule->token, lend->rule->rate);
     hr_ns pause = hr_min(token_ns / (lend->rule->is_pooled ? 8 : 2), times->lease / 8);
-    return !lend->rule->mints_at_home && token_ns > 10 * HR_NS_PER_MS && since < pause;
+    return !lend->rule->mints_at_home && !lend->rule->is_slow && token_ns > 10 * HR_NS_PER_MS && since < pause;
 }
 
 bool hr_lend_tell(struct hr_lend *lend, uint32_t to, uint32_t letter, const struct hr_lend_context *context,

@@ -128,11 +128,30 @@ static void deal_tokens(struct hr_lend *lend, const int64_t *fair, int64_t *ret_
     lend->own_tokens = ret_tokens[lend->self];
 }
 
+/* ---- spread ones: every region is home to some tokens ---- */
+
+/* A region keeps its home unless it asks for less than a quarter of it. Then it lends all of it, each token with its
+ * rate, to those that ask for more than theirs. */
+static void lend_home(const struct hr_lend *lend, const int64_t *fair, int64_t *ret_tokens, struct hr_lend_wish *wish)
+{
+    uint32_t count = lend->rule->count;
+    int64_t lacks[HR_REGIONS_MAX] = {0}, home = hr_lend_home_rate(lend, lend->self);
+    for (uint32_t k = 0; k < count && lend->demand <= home / 4; k++) {
+        bool asks_more = k != lend->self && lend->debts[k].demand > lend->homes.rate[k];
+        lacks[k] = asks_more ? hr_max(0, fair[k] - lend->homes.rate[k]) : 0;
+        lacks[k] += lend->loans[k].depth_top > 0 ? lacks[k] / 2 : 0; /* so that a token does not go to and fro */
+    }
+    hr_split(count, lacks, hr_lend_home_depth(lend) / lend->rule->token, lend->self, ret_tokens);
+    hr_split(count, ret_tokens, home, 0, wish->rate);
+}
+
 void hr_lend_wish_pooled(struct hr_lend *lend, const int64_t *fair, struct hr_lend_wish *wish)
 {
     int64_t tokens[HR_REGIONS_MAX];
     memset(wish->rate, 0, sizeof wish->rate);
-    if (lend->rule->mints_at_home) {
+    if (lend->rule->is_spread) {
+        lend_home(lend, fair, tokens, wish);
+    } else if (lend->rule->mints_at_home) {
         deal_tokens(lend, fair, tokens);
     } else {
         deal_depth(lend, fair, tokens);
@@ -153,5 +172,6 @@ struct hr_price hr_lend_keep_pooled(const struct hr_lend *lend, const struct hr_
     if (lend->rule->mints_at_home) { /* a slot without a token is of use at home only */
         return (struct hr_price){0, hr_min(debt->depth, lend->share->level / token * token)};
     }
-    return (struct hr_price){hr_lend_is_full(lend) && is_dealt_out(lend) ? 0 : debt->rate, debt->depth};
+    bool others_need_rate = is_dealt_out(lend) && !lend->rule->is_spread;
+    return (struct hr_price){hr_lend_is_full(lend) && others_need_rate ? 0 : debt->rate, debt->depth};
 }

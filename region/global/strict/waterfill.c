@@ -85,3 +85,20 @@ void hr_split(uint32_t count, const int64_t *weights, int64_t whole, uint64_t tu
         ret_parts[best]++;
     }
 }
+
+int64_t hr_count_members(uint32_t count, const int64_t *weights)
+{
+    int64_t members = 0;
+    for (uint32_t k = 0; k < count; k++) {
+        members += weights[k] > 0;
+    }
+    return members;
+}
+
+void hr_split_one_each(uint32_t count, const int64_t *weights, int64_t whole, uint64_t turn, int64_t *ret_parts)
+{
+    hr_split(count, weights, whole - hr_count_members(count, weights), turn, ret_parts);
+    for (uint32_t k = 0; k < count; k++) {
+        ret_parts[k] += weights[k] > 0;
+    }
+}

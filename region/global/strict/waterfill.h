@@ -40,4 +40,10 @@ void hr_waterfill(uint32_t count, const int64_t *needs, const int64_t *weights, 
  * equals begins at place `turn` modulo count. All weights 0: nobody gets anything. */
 void hr_split(uint32_t count, const int64_t *weights, int64_t whole, uint64_t turn, int64_t *ret_parts);
 
+/* How many weights are above 0. */
+int64_t hr_count_members(uint32_t count, const int64_t *weights);
+
+/* As hr_split, but each weight above 0 gets one unit first. Requires: whole is enough for that. */
+void hr_split_one_each(uint32_t count, const int64_t *weights, int64_t whole, uint64_t turn, int64_t *ret_parts);
+
 #endif

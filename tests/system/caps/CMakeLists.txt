@@ -12,3 +12,15 @@ add_test(NAME caps/loose_accuracy
          COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/loose_accuracy.py"
                  "$<TARGET_FILE_DIR:headroomd>")
 set_tests_properties(caps/loose_accuracy PROPERTIES LABELS long TIMEOUT 1200 PROCESSORS 2)
+
+# A limit for each of many customers, through a rolling restart and a crash.
+function(add_customers_test name labels)
+  add_test(NAME caps/${name} COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/customers.py"
+                                     "$<TARGET_FILE_DIR:headroomd>" ${ARGN})
+  set_tests_properties(caps/${name} PROPERTIES LABELS ${labels} TIMEOUT 900)
+endfunction()
+add_customers_test(customers region --cap strict --customers 20000 --workers 2)
+foreach(cap IN ITEMS strict loose)
+  add_customers_test(customers-${cap}-500k long --cap ${cap} --customers 500000)
+  add_customers_test(customers-${cap}-1m long --cap ${cap} --customers 1000000 --counters 2M)
+endforeach()

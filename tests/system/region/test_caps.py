@@ -149,7 +149,7 @@ class Caps(case.Case):
                 node = world.nodes(name)[user % len(world.nodes(name))]
                 answer = node.ask("check", attributes={"user": str(user)}, cost=cost)
                 self.assertNotIn("degraded", answer)
-                left[name, user] = answer["limits"][0]["remaining"] if answer["allowed"] else -1
+                left[name, user] = answer["limits"][0]["region_remaining"] if answer["allowed"] else -1
         return left
 
     def test_a_bucket_that_fills_slowly_begins_full_and_goes_with_its_partition(self):

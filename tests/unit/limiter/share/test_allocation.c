@@ -97,7 +97,7 @@ static void open_world(struct world *world, uint32_t shares_max)
     memset(world->memory, 0, bytes);
     world->limiter = hr_limiter_init(&sizes, &secret, world->memory, bytes);
     assert_non_null(world->limiter);
-    hr_limiter_set_pricer(world->limiter, (struct hr_pricer){price, world});
+    hr_limiter_set_pricer(world->limiter, (struct hr_pricer){.price = price, .context = world});
     fill_limit(world, BUCKET, bucket(HR_TOKEN_BUCKET, RATE, SECONDS(1), RATE));
     fill_limit(world, QUOTA, quota(UNITS, HR_DAY, NULL));
     fill_limit(world, SLOTS, slots(10, SECONDS(60)));
@@ -143,13 +143,18 @@ static const struct hr_row *row(const struct world *world)
     return &world->decision.rows[0];
 }
 
+static uint64_t left_here(const struct world *world)
+{
+    return row(world)->remaining - row(world)->elsewhere;
+}
+
 static void a_share_is_spent_and_no_more(void **state)
 {
     (void)state;
     struct world world;
     open_world(&world, 8);
     assert_true(take(&world, "bucket", 50));
-    assert_int_equal(row(&world)->remaining, 0);
+    assert_int_equal(left_here(&world), 0);
     assert_false(row(&world)->wants_share);
     assert_false(take(&world, "bucket", 1));
     assert_true(row(&world)->wants_share);
@@ -232,7 +237,7 @@ static void slots_are_bounded_by_permission_and_by_their_own_count(void **state)
     struct hr_id128 lease = row(&world)->lease;
     assert_false(take(&world, "slots", 1));
     assert_true(row(&world)->wants_share);
-    assert_int_equal(row(&world)->remaining, 0);
+    assert_int_equal(left_here(&world), 0);
     assert_true(hr_limiter_release(world.limiter, lease, world.now));
     assert_true(take(&world, "slots", 1));
     world.permission = 20;
@@ -319,7 +324,7 @@ static void what_is_given_back_never_makes_the_bucket_fuller(void **state)
         hr_limiter_give_back(world.limiter, &taken, world.now);
         int64_t untouched = 40 + waits_ms[i] * RATE / 2 / 1000, least = 20 + waits_ms[i] * RATE / 2 / 1000;
         assert_int_equal(try(&world, "bucket", 0, true), HR_OK);
-        int64_t remaining = (int64_t)row(&world)->remaining;
+        int64_t remaining = (int64_t)left_here(&world);
         if (remaining > (untouched < 50 ? untouched : 50) || remaining < (least < 50 ? least : 50)) {
             fail_msg("after %lld ms: %lld", (long long)waits_ms[i], (long long)remaining);
         }
@@ -347,23 +352,19 @@ static void a_fair_part_of_a_global_cap_is_nobodys_to_give(void **state)
     close_world(&world);
 }
 
-static bool is_any(void *context, struct hr_id128 id)
-{
-    (void)context;
-    (void)id;
-    return true;
-}
-
 static void a_stake_that_went_to_another_node_says_nothing_any_more(void **state)
 {
     (void)state;
     struct world world;
     open_world(&world, 8);
     assert_true(take(&world, "bucket", 10));
-    hr_limiter_drop_allocations(world.limiter, is_any, NULL, world.now);
+    uint32_t group = (uint32_t)(row(&world)->counter.hi >> (64 - HR_ALLOCATION_GROUP_BITS));
+    struct hr_allocation *stake = hr_limiter_next_in_group(world.limiter, group, NULL);
+    assert_null(hr_limiter_next_in_group(world.limiter, group, stake));
+    hr_allocation_reset(stake, world.now.steady);
     world.price = tokens(0, 0);
     assert_false(take(&world, "bucket", 1));
-    assert_int_equal(row(&world)->remaining, 0);
+    assert_int_equal(left_here(&world), 0);
     close_world(&world);
 }
 
@@ -404,10 +405,10 @@ static void a_refund_gives_back_what_was_spent(void **state)
         struct hr_request request = request_of(&world, routes[kinds[i]], 5, &attribute);
         assert_int_equal(hr_limiter_refund(world.limiter, &request, world.now), HR_E_NOT_FOUND);
         assert_true(take(&world, routes[kinds[i]], 20));
-        uint64_t before = row(&world)->remaining;
+        uint64_t before = left_here(&world);
         assert_int_equal(hr_limiter_refund(world.limiter, &request, world.now), HR_OK);
         assert_int_equal(try(&world, routes[kinds[i]], 0, true), HR_OK);
-        assert_int_equal(row(&world)->remaining, before + 5);
+        assert_int_equal(left_here(&world), before + 5);
         close_world(&world);
     }
 }

@@ -52,6 +52,11 @@ uint32_t hr_ownership_standby(const struct hr_ownership *tenure, uint32_t partit
     return 0;
 }
 
+uint32_t hr_ownership_giver(const struct hr_ownership *tenure, uint32_t partition)
+{
+    return hr_ownership_standby(tenure, partition);
+}
+
 struct hr_ownership_counts hr_ownership_counts(const struct hr_ownership *tenure, hr_ns now)
 {
     (void)tenure;
@@ -83,6 +88,7 @@ static void set_up(struct fixture *fixture)
                                           .regions = {2, 0, {HR_SPAN("eu"), HR_SPAN("us")}, {1, 1}},
                                           .incarnation = 9,
                                           .hot_max = 4,
+                                          .counters_max = 4,
                                           .saves = true};
     struct hr_bump measure = {0}, bump = {0};
     fixture->limiter = make_limiter(&fixture->limiter_memory);
@@ -111,14 +117,13 @@ static void keep_image(struct hr_cap_keeper *keeper, enum hr_cap_trust trust, ui
                                   .limit = 8,
                                   .image = {.label = 3, .life = LOG, .charged = 10, .count = 2}};
     assert_int_equal(hr_partition_of(write.id), PARTITION);
-    assert_non_null(hr_cap_snapshots_put(&keeper->images, &write));
-    keeper->images.marks[PARTITION] = (struct hr_cap_mark){.trust = (uint8_t)trust, .epoch = epoch, .log = LOG};
+    assert_non_null(hr_cap_ledger_put_window(&keeper->ledger, write.id, write.limit, &write.image));
+    keeper->marks[PARTITION] = (struct hr_cap_mark){.trust = (uint8_t)trust, .epoch = epoch, .log = LOG};
 }
 
 static bool has_image(struct hr_cap_keeper *keeper)
 {
-    uint32_t cursor = 0;
-    const struct hr_cap_kept *kept = hr_cap_snapshots_next(&keeper->images, PARTITION, &cursor);
+    const struct hr_cap_entry *kept = hr_cap_ledger_next(&keeper->ledger, PARTITION, NULL);
     return kept != NULL && !kept->is_over;
 }
 
@@ -139,7 +144,7 @@ static void what_a_node_wrote_is_believed_only_under_the_same_seat(void **state)
         struct fixture fixture;
         set_up(&fixture);
         struct hr_cap_keeper *keeper = fixture.keeper;
-        const struct hr_cap_mark *mark = &keeper->images.marks[PARTITION];
+        const struct hr_cap_mark *mark = &keeper->marks[PARTITION];
         keep_image(keeper, rows[i].trust, rows[i].mark);
         said.epoch = rows[i].seat;
         hr_cap_log_own(keeper, PARTITION);
@@ -172,7 +177,7 @@ static void only_a_new_region_begins_without_a_past(void **state)
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         struct fixture fixture;
         set_up(&fixture);
-        const struct hr_cap_mark *mark = &fixture.keeper->images.marks[PARTITION];
+        const struct hr_cap_mark *mark = &fixture.keeper->marks[PARTITION];
         fixture.keeper->origin = rows[i].origin;
         said.version = rows[i].version;
         hr_cap_log_own(fixture.keeper, PARTITION);
@@ -183,10 +188,24 @@ static void only_a_new_region_begins_without_a_past(void **state)
     }
 }
 
+static void a_lone_node_that_misses_an_entry_does_not_begin_anew(void **state)
+{
+    struct fixture fixture;
+    (void)state;
+    set_up(&fixture);
+    fixture.keeper->origin = HR_CAP_ORIGIN_NEW;
+    said.version = said.epoch = 1;
+    keep_image(fixture.keeper, HR_CAP_TRUST_NONE, 1);
+    hr_cap_log_own(fixture.keeper, PARTITION);
+    assert_int_equal(fixture.keeper->marks[PARTITION].forgot_at_ns, NOW.wall.ns);
+    tear_down(&fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_a_node_wrote_is_believed_only_under_the_same_seat),
+        cmocka_unit_test(a_lone_node_that_misses_an_entry_does_not_begin_anew),
         cmocka_unit_test(only_a_new_region_begins_without_a_past),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -200,86 +200,85 @@ static void a_share_is_these_bytes_and_no_others(void **state)
     assert_int_equal(hr_cap_share_decode(span_of(bytes, HR_CAP_SHARE_BYTES), &read), HR_E_CORRUPT);
 }
 
-static struct hr_cap_snapshots *new_images(uint32_t count_max, void **ret_memory)
+static void a_floor_is_these_bytes_and_no_others(void **state)
 {
-    struct hr_cap_snapshots *images = calloc(1, sizeof(*images));
-    struct hr_bump measure = {0};
-    assert_non_null(images);
-    hr_cap_snapshots_init(images, count_max, &measure);
-    *ret_memory = calloc(1, measure.taken);
-    assert_non_null(*ret_memory);
-    struct hr_bump bump = {.at = *ret_memory};
-    hr_cap_snapshots_init(images, count_max, &bump);
-    return images;
+    (void)state;
+    static const uint8_t golden[] = {
+        'K',  1, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, /* tag, id */
+        0x20, 0, 0, 0,                                        /* limit */
+        0xf4, 1, 0, 0, 0, 0, 0, 0,                            /* level */
+        3,    0, 0, 0, 0, 0, 0, 0,                            /* offset */
+        7,    0, 0, 0, 0, 0, 0, 0,                            /* uptime */
+        9,    0, 1,                                           /* spent elsewhere, lent */
+    };
+    struct hr_cap_floor_snapshot floor = {{1, 2}, 0x20, 500, 3, 7, 9, true};
+    uint8_t bytes[HR_CAP_FLOOR_BYTES + 1] = {0};
+    assert_int_equal(hr_cap_floor_encode(&floor, bytes), sizeof(golden));
+    assert_memory_equal(bytes, golden, sizeof(golden));
+    for (size_t count = 0; count <= sizeof(bytes); count++) {
+        assert_int_equal(hr_cap_floor_decode(span_of(bytes, count), &floor),
+                         count == sizeof(golden) ? HR_OK : HR_E_CORRUPT);
+    }
 }
 
-static struct hr_caps_write image_of(uint64_t partition, uint64_t which, uint32_t window)
+static struct hr_cap_ledger *new_ledger(uint32_t counters_max)
 {
-    struct hr_caps_write write = some_image;
-    write.id = (struct hr_id128){partition << 52, which};
-    write.window = window;
-    return write;
+    static struct hr_cap_ledger ledger;
+    static _Alignas(64) unsigned char memory[128 << 10];
+    struct hr_bump bump = {.at = memset(memory, 0, sizeof(memory))};
+    memset(&ledger, 0, sizeof(ledger));
+    hr_cap_ledger_init(&ledger, (struct hr_cap_ledger_sizes){counters_max, 2}, &bump);
+    assert_true(bump.taken <= sizeof(memory));
+    return &ledger;
+}
+
+static struct hr_id128 id_of(uint64_t partition, uint64_t which)
+{
+    return (struct hr_id128){partition << 52, which};
 }
 
 static void an_image_takes_the_place_of_the_one_before(void **state)
 {
     (void)state;
-    void *memory;
-    struct hr_cap_snapshots *images = new_images(4, &memory);
-    struct hr_caps_write write = image_of(3, 1, 0);
-    hr_cap_snapshots_put(images, &write)->is_restored = true;
-    write.image.charged = 900;
-    struct hr_cap_kept *kept = hr_cap_snapshots_put(images, &write);
-    assert_int_equal(images->used, 1);
-    assert_int_equal(kept->write.image.charged, 900);
-    assert_ptr_equal(hr_cap_snapshots_next_unrestored(images, write.id, write.limit), kept);
-    assert_null(hr_cap_snapshots_next_unrestored(images, write.id, write.limit + 2));
-    free(memory);
-    free(images);
+    struct hr_cap_ledger *ledger = new_ledger(4);
+    struct hr_cover_snapshot read, later = {.label = some_image.image.label + HR_COVER_WINDOWS, .charged = 900};
+    struct hr_cap_entry *entry = hr_cap_ledger_put_window(ledger, id_of(3, 1), 8, &some_image.image);
+    hr_cap_ledger_read_window(ledger, entry, &read);
+    assert_memory_equal(read.rows, some_image.image.rows, sizeof(read.rows));
+    assert_ptr_equal(hr_cap_ledger_put_window(ledger, id_of(3, 1), 8, &later), entry);
+    assert_int_equal(entry->window.charged, 900);
+    assert_int_equal(ledger->row_pool.used, 0);
+    assert_null(hr_cap_ledger_find(ledger, id_of(3, 1), 10, entry->slot));
 }
 
-static void without_room_a_partition_is_not_whole(void **state)
+static void a_full_ledger_refuses_new_counters_and_still_takes_copies(void **state)
 {
     (void)state;
-    void *memory;
-    struct hr_cap_snapshots *images = new_images(2, &memory);
-    images->marks[3].trust = images->marks[4].trust = HR_CAP_TRUST_COPY;
-    for (uint64_t i = 0; i < 2; i++) {
-        struct hr_caps_write write = image_of(3, i, 0);
-        assert_non_null(hr_cap_snapshots_put(images, &write));
+    struct hr_cap_ledger *ledger = new_ledger(2);
+    for (uint64_t i = 0; i < 8; i++) {
+        assert_int_equal(hr_cap_ledger_admits(ledger, id_of(3, i), 8), i < 2);
+        assert_non_null(hr_cap_ledger_get(ledger, id_of(3, i), 8, 0));
     }
-    struct hr_caps_write write = image_of(4, 9, 0);
-    assert_null(hr_cap_snapshots_put(images, &write));
-    assert_int_equal(images->marks[4].trust, HR_CAP_TRUST_NONE);
-    assert_int_equal(images->marks[3].trust, HR_CAP_TRUST_COPY);
-    uint32_t cursor = 0;
-    struct hr_cap_kept *kept = hr_cap_snapshots_next(images, 3, &cursor);
-    assert_non_null(kept);
-    hr_cap_snapshots_free(images, kept);
-    assert_non_null(hr_cap_snapshots_put(images, &write));
-    free(memory);
-    free(images);
+    assert_true(hr_cap_ledger_admits(ledger, id_of(3, 0), 8));
+    assert_null(hr_cap_ledger_get(ledger, id_of(4, 9), 8, 0));
+    hr_cap_ledger_end_partition(ledger, 3);
+    assert_true(hr_cap_ledger_admits(ledger, id_of(4, 9), 8));
+    assert_non_null(hr_cap_ledger_get(ledger, id_of(4, 9), 8, 0));
 }
 
 static void a_partitions_images_end_together(void **state)
 {
     (void)state;
-    void *memory;
-    struct hr_cap_snapshots *images = new_images(8, &memory);
+    struct hr_cap_ledger *ledger = new_ledger(8);
     for (uint64_t i = 0; i < 6; i++) {
-        struct hr_caps_write write = image_of(i % 2, i, 0);
-        assert_non_null(hr_cap_snapshots_put(images, &write));
+        hr_cap_ledger_get(ledger, id_of(i % 2, i), 8, 0)->is_stored = i == 2;
     }
-    hr_cap_snapshots_end(images, 0);
-    uint32_t cursor = 0, count = 0;
-    assert_null(hr_cap_snapshots_next(images, 0, &cursor));
-    while (hr_cap_snapshots_next(images, 1, &cursor) != NULL) {
-        count++;
+    hr_cap_ledger_end_partition(ledger, 0);
+    for (uint64_t i = 0; i < 6; i++) {
+        assert_int_equal(hr_cap_ledger_find(ledger, id_of(i % 2, i), 8, 0) != NULL, i % 2);
     }
-    assert_int_equal(count, 3);
-    assert_true(images->has_work);
-    free(memory);
-    free(images);
+    assert_int_equal(ledger->counter_count, 4); /* one waits for its record to be deleted */
+    assert_true(ledger->partitions[0].has_backlog);
 }
 
 int main(void)
@@ -292,7 +291,8 @@ int main(void)
         cmocka_unit_test(no_shorter_or_longer_image_is_read),
         cmocka_unit_test(a_share_is_these_bytes_and_no_others),
         cmocka_unit_test(an_image_takes_the_place_of_the_one_before),
-        cmocka_unit_test(without_room_a_partition_is_not_whole),
+        cmocka_unit_test(a_full_ledger_refuses_new_counters_and_still_takes_copies),
+        cmocka_unit_test(a_floor_is_these_bytes_and_no_others),
         cmocka_unit_test(a_partitions_images_end_together),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -72,7 +72,7 @@ static void start(struct pair *pair, uint32_t k, uint64_t life, bool is_new)
                                     .tick = TICK,
                                     .lease = LEASE,
                                     .incarnation = life};
-    struct hr_caps_host host = {region, share_of, escrow_of, when_of};
+    struct hr_caps_host host = {.context = region, .share = share_of, .escrow = escrow_of, .when = when_of};
     struct hr_bump measure = {0}, bump = {0};
     (void)hr_caps_init(&config, &host, &measure, pair->now);
     hr_outbox_init(&region->outbox, 1 << 16, &measure);

@@ -74,7 +74,7 @@ static struct region *start(void)
     struct region *region = calloc(1, sizeof *region);
     struct hr_bump measure = {0}, bump = {0};
     assert_non_null(region);
-    const struct hr_caps_host host = {region, share_of, escrow_of, when_of};
+    const struct hr_caps_host host = {.context = region, .share = share_of, .escrow = escrow_of, .when = when_of};
     region->now = 1000 * HR_NS_PER_S;
     (void)hr_caps_init(&config, &host, &measure, region->now);
     hr_outbox_init(&region->outbox, 1 << 16, &measure);

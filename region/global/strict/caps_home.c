@@ -1,0 +1,129 @@
+#include "region/global/strict/caps_home.h"
+
+#include "region/global/strict/caps_state.h"
+
+static const struct hr_cap_limit *before_of(const struct hr_caps *caps, const struct hr_cap_limit *limit)
+{
+    const struct hr_caps_limit *known = caps->is_adopted ? NULL : hr_caps_find_limit(caps, limit->number);
+    return known == NULL ? limit : hr_caps_rules_before(caps, known);
+}
+
+/* A round trip and a tick at each end; a link that is not up needs a handshake and a retransmission first. */
+uint32_t hr_caps_loan_ms(const struct hr_caps *caps, uint32_t partition, hr_ns now)
+{
+    const struct hr_cap_times *times = &caps->times;
+    hr_ns best = 2 * (times->retry + 2 * times->tick);
+    for (uint32_t k = 0; k < caps->config.region_count; k++) {
+        const struct hr_cap_link *link = hr_caps_link(caps, k, partition);
+        if (link != NULL && hr_cap_link_is_up(link, times, now)) {
+            best = hr_min(best, hr_max(link->round, times->retry) + 2 * times->tick);
+        }
+    }
+    return (uint32_t)hr_ms_ceil(best);
+}
+
+/* Keeps the links up while counters are in use, so that a loan does not wait for a handshake. Returns its time. */
+static uint32_t prepare_loan(struct hr_caps *caps, struct hr_id128 id, hr_ns now)
+{
+    for (uint32_t k = 0; k < caps->config.region_count; k++) {
+        struct hr_caps_partner *partner = hr_caps_partner_of(caps, k, hr_partition_of(id));
+        if (partner != NULL) {
+            partner->hot_at = now;
+        }
+    }
+    bool is_full = caps->counter_count == caps->config.counters_max;
+    return is_full ? (uint32_t)hr_ms_ceil(caps->times.lease) : hr_caps_loan_ms(caps, hr_partition_of(id), now);
+}
+
+void hr_caps_price_bucket(struct hr_caps *caps, struct hr_id128 id, const struct hr_cap_limit *limit,
+                          struct hr_share *share, hr_ns now)
+{
+    const struct hr_lend_rule *rule = &limit->lend;
+    uint32_t self = caps->config.self;
+    struct hr_lend_homes homes, before;
+    hr_lend_homes_of(rule, id.lo, &homes);
+    before = homes;
+    if (!caps->is_adopted) {
+        hr_lend_homes_of(&before_of(caps, limit)->lend, id.lo, &before);
+    }
+    const struct hr_price home = {hr_min(homes.rate[self], before.rate[self]),
+                                  hr_min(homes.depth[self], before.depth[self])};
+    if (share->lent_until > share->at) { /* the tokens that are here were not lent, and neither was their depth */
+        const struct hr_price reserve = {hr_mul_div(home.mint, rule->reserve_permille, 1000),
+                                         hr_max(hr_lend_kept_of(rule, home.cap), hr_min(home.cap, share->level))};
+        hr_share_set_price(share, reserve, home, share->lent_until);
+    } else {
+        hr_share_set_price(share, home, home, INT64_MAX);
+    }
+    hr_share_advance(share, &rule->scale, now);
+    /* A pooled bucket borrows only after a denial: a loan may take another region's last token. */
+    share->low = rule->is_pooled ? 0 : home.cap / (rule->is_slow ? 4 : 2);
+    share->elsewhere.loan_ms = prepare_loan(caps, id, now);
+    share->elsewhere.kept = 0;
+    for (uint32_t k = 0; k < rule->count; k++) {
+        share->elsewhere.kept += k == self ? 0 : hr_lend_kept_of(rule, homes.depth[k]);
+    }
+}
+
+/* Units received less units given. */
+static int64_t balance_of(const struct hr_cover_snapshot *image)
+{
+    int64_t units = 0;
+    for (uint32_t k = 0; k < image->count; k++) {
+        const struct hr_cover_snapshot_row *row = &image->rows[k];
+        units += row->in + row->in_base - row->out - row->out_base;
+    }
+    return units;
+}
+
+void hr_caps_price_count(struct hr_caps *caps, struct hr_id128 id, const struct hr_cap_limit *limit,
+                         const struct hr_cover_snapshot *image, struct hr_escrow *escrow, hr_ns now)
+{
+    const struct hr_cover_rule *rule = &limit->cover;
+    const struct hr_caps_ownership *tenure = &caps->tenures[hr_partition_of(id)];
+    const struct hr_cover_when when = caps->host.when(caps->host.context, id, limit->number, now);
+    uint32_t self = caps->config.self;
+    int64_t homes[HR_REGIONS_MAX], before[HR_REGIONS_MAX];
+    hr_cover_homes_of(rule, id.lo, homes);
+    hr_cover_homes_of(&before_of(caps, limit)->cover, id.lo, before);
+    int64_t home = hr_min(homes[self], before[self]), lost = image->lost;
+    if (image->life == 0 &&
+        escrow->label <= hr_caps_forfeits_until(tenure, rule->has_log && tenure->log != 0, &when, now)) {
+        lost = home;
+    }
+    escrow->permission = (uint64_t)hr_max(0, home - lost + balance_of(image));
+    escrow->low = (uint64_t)home / 4;
+    escrow->elsewhere =
+        (struct hr_elsewhere){.spent = hr_max(lost, image->spent_elsewhere), .loan_ms = prepare_loan(caps, id, now)};
+    int64_t reserves = 0;
+    for (uint32_t k = 0; k < rule->count; k++) {
+        reserves += k == self ? 0 : hr_cover_reserve_of(rule, homes[k], &when);
+    }
+    escrow->elsewhere.kept = image->spent_elsewhere > 0 ? hr_min(reserves, image->kept_elsewhere) : reserves;
+}
+
+bool hr_caps_raises_others(const struct hr_caps *caps, const int64_t *homes_before, const int64_t *homes)
+{
+    for (uint32_t k = 0; k < caps->config.region_count; k++) {
+        if (k != caps->config.self && homes[k] > homes_before[k]) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool hr_caps_is_overdrawn(const struct hr_caps *caps, struct hr_id128 id, const struct hr_cap_limit *limit,
+                          const struct hr_cover_snapshot *image)
+{
+    uint32_t self = caps->config.self;
+    int64_t homes[HR_REGIONS_MAX], before[HR_REGIONS_MAX];
+    hr_cover_homes_of(&limit->cover, id.lo, homes);
+    hr_cover_homes_of(&before_of(caps, limit)->cover, id.lo, before);
+    return homes[self] < before[self] && hr_caps_raises_others(caps, before, homes) &&
+           homes[self] - image->lost + balance_of(image) < image->charged;
+}
+
+bool hr_caps_is_crowded(const struct hr_caps *caps)
+{
+    return caps->counter_count >= caps->config.counters_max - caps->config.counters_max / 4;
+}
