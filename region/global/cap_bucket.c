@@ -26,8 +26,10 @@ void hr_cap_bucket_saved(const struct hr_cap_entry *entry, const struct hr_lend_
 {
     share->floor = entry->bucket.floor.level;
     share->floor_until = entry->bucket.floor.at;
-    share->renew_level =
-        share->floor == 0 ? 0 : share->floor + whole_tokens(rule, hr_max(0, share->level - share->floor) / 2);
+    /* Renewed halfway down, unless it covers little more than the request that waits. */
+    int64_t ahead = share->level - share->floor;
+    bool renews = share->floor > 0 && ahead > share->price.cap / AHEAD_PART / 2;
+    share->renew_level = share->floor + (renews ? whole_tokens(rule, ahead / 2) : 0);
 }
 
 /* Until the burst was spread one region was home to all of it, and may have spent what is this region's now. */

@@ -121,7 +121,7 @@ def configure(world, options):
         with open(path, encoding="utf-8") as file:
             text = file.read()
         workers = options.workers if node.region == HOME else 1
-        text = text.replace("secret_file:", "call_deadline: 5s, secret_file:")
+        text = text.replace("secret_file:", f"call_deadline: {options.deadline}, secret_file:")
         text = text.replace(" data:", f" workers: {workers}, data:")
         assert "call_deadline" in text and "workers" in text, text
         with open(path, "w", encoding="utf-8") as file:
@@ -169,6 +169,7 @@ def main():
     parser.add_argument("--cap", choices=("strict", "loose"), default="strict")
     parser.add_argument("--customers", type=int, default=20000)
     parser.add_argument("--counters", help="memory.counters")
+    parser.add_argument("--deadline", default="5s", help="cluster.call_deadline")
     parser.add_argument("--workers", type=int, default=1)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
