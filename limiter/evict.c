@@ -7,6 +7,8 @@
 #define SAMPLE_MIN 16
 #define SAMPLE_MAX 128
 
+#define START_TRIES_MAX 32
+
 struct sample {
     const struct hr_eviction *eviction;
     struct hr_context context;
@@ -45,7 +47,6 @@ static bool is_candidate(const struct hr_limiter *limiter, const struct hr_evict
 {
     const struct hr_version *version = &limiter->versions.versions[cell->version];
     return is_target(limiter, eviction, version->account) && version->cap.number == 0 && cell->reserve == 0 &&
-           (cell->flags & HR_CELL_PINNED) == 0 &&
            (eviction->pool != HR_POOL_LOG_BLOCKS || hr_algorithm(version->rule.algorithm)->has_log) &&
            !is_in_use(limiter, eviction, cell->id);
 }
@@ -67,12 +68,22 @@ static void consider(struct hr_limiter *limiter, struct sample *sample, struct h
     }
 }
 
-/* Neighbours in the table are unrelated, since ids are hashes. The start is random because a hand that went round
- * would thin the table out behind it and overfill it ahead. */
+/* Every counter must be as likely a start as any other. A hand that went round, or a start in a gap, would evict as
+ * much from sparse stretches of the table as from dense ones, whose runs would then grow without bound. */
+static uint64_t random_start(struct hr_limiter *limiter, const struct hr_eviction *eviction)
+{
+    uint64_t at, tries = 0;
+    do {
+        at = hr_rng_below(&limiter->rng, hr_table_cell_count(&limiter->table));
+    } while (++tries < START_TRIES_MAX && !is_candidate(limiter, eviction, &limiter->table.cells[at]));
+    return at;
+}
+
+/* Neighbours in the table are unrelated, since ids are hashes. */
 static void sample_table(struct hr_limiter *limiter, struct sample *sample)
 {
     uint64_t count = hr_table_cell_count(&limiter->table);
-    uint64_t at = hr_rng_below(&limiter->rng, limiter->table.home_count);
+    uint64_t at = random_start(limiter, sample->eviction);
     for (uint64_t i = 0, seen = 0; i < count && seen < HR_EVICT_SCAN_MAX && !is_complete(sample); i++) {
         struct hr_cell *cell = &limiter->table.cells[at];
         /* Empty cells do not count where the table is the full pool: its tail and absent partitions are long gaps. */
@@ -121,7 +132,7 @@ bool hr_evict_one(struct hr_limiter *limiter, const struct hr_eviction *eviction
     if (eviction->pool == HR_POOL_LOG_BLOCKS || eviction->pool == HR_POOL_LEASES) {
         sample_pool(limiter, &sample);
     }
-    if (eviction->pool == HR_POOL_COUNTERS || eviction->pool == HR_POOL_LOG_BLOCKS) {
+    if (eviction->pool == HR_POOL_COUNTERS || (eviction->pool == HR_POOL_LOG_BLOCKS && !is_complete(&sample))) {
         sample_table(limiter, &sample);
     }
     if (sample.least == NULL) {

@@ -14,7 +14,6 @@ LIMITS = case.limits_file(
     "name: ip, key: [ip], algorithm: token_bucket, rate: 10/d",
     "name: user, key: [user], algorithm: quota, quota: 10/year",
     "name: trial, key: [trial], algorithm: quota, quota: 10/year, mode: shadow",
-    "name: login, key: [login], algorithm: token_bucket, rate: 10/d, on_full: refuse",
     "name: wide, key: [wide], algorithm: token_bucket, rate: 1G/s",
 )
 NUMBER = "#" * 10
@@ -108,6 +107,7 @@ class Keys(Flood):
 
     def test_on_full_refuse_hurts_only_its_own_new_keys(self):
         node = self.lone("counters: 1000")
+        node.ask("limits.put", name="login", key=["login"], algorithm="token_bucket", rate="10/d", on_full="refuse")
         self.assertEqual(node.ask("limits.get", name="login")["on_full"], "refuse")
         self.assertEqual(flood(node, 2000, keys("login")), (900, 1100))
         self.assertEqual(flood(node, 900, keys("login")), (900, 0))

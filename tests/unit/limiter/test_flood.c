@@ -275,6 +275,18 @@ static void a_flood_keeps_the_table_evenly_filled(void **state)
     }
 }
 
+static void runs_do_not_grow_during_a_long_flood(void **state)
+{
+    (void)state;
+    struct fixture fixture;
+    fixture_open(&fixture, (struct hr_limiter_sizes){.counters_max = 8000, .limits_max = 1});
+    fixture_load(&fixture, &(struct fixture_limit){.name = "ip", .key = "ip", .rule = any_rule(HR_FIXED_WINDOW, 10)},
+                 1);
+    assert_int_equal(ask(&fixture, 300000, "ip=", 1).allowed, 300000);
+    assert_in_range(longest_run(&fixture.limiter->table), 1, 300);
+    fixture_close(&fixture);
+}
+
 static void load_random_limits(struct fixture *fixture, struct hr_rng *rng)
 {
     static const char *const names[] = {"a", "b", "c"};
@@ -328,6 +340,7 @@ int main(void)
         cmocka_unit_test(copies_and_stored_records_make_room_too),
         cmocka_unit_test(copies_of_a_flooded_quota_leave_room_for_others),
         cmocka_unit_test(a_flood_keeps_the_table_evenly_filled),
+        cmocka_unit_test(runs_do_not_grow_during_a_long_flood),
         cmocka_unit_test(random_floods_and_reloads_keep_the_budget_and_a_quota_right),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
