@@ -567,7 +567,8 @@ class Bench(Client):
         self.fails(3, f"the server at this address is not a Headroom node ({node.address})",
                    "bench", "--connections", "1")
         node = self.node(raw=fake_node.pack([1, 77, None, ALLOWED]))
-        self.fails(3, f"the node sent an answer that matches no request ({node.address})", "bench", "--connections", "1")
+        self.fails(3, f"the node sent an answer that matches no request ({node.address})", "bench", "--connections",
+                   "1")
         silent = threading.Event()
         self.addCleanup(silent.set)
         node = self.node({"check": lambda params: silent.wait(60)})

@@ -140,7 +140,8 @@ class Keys(Flood):
         for each in region.nodes:
             cluster.until("the copies are made", lambda n=each: (time.monotonic() - began) * 1000
                           > n.ask("status")["store"]["lag_ms"] + 200)
-        cluster.until("each quota has a copy", lambda: sum(by_limit(n)["user"]["counters"] for n in region.nodes) >= 1000)
+        cluster.until("each quota has a copy",
+                      lambda: sum(by_limit(n)["user"]["counters"] for n in region.nodes) >= 1000)
         self.assertGreater(sum(by_limit(each)["ip"]["evicted"] for each in region.nodes), 40000)
         region.nodes[2].kill()
         region.settle()
