@@ -844,8 +844,9 @@ static void look_at(struct hr_bounds *bounds, const struct hr_bounds_query *quer
     struct bound *bound = &region->bounds[touch->counter];
     const struct hr_limit *limit = &bounds->config.universe->limits->limits[touch->limit];
     hr_model_advance(&bound->low, &bounds->low[touch->limit], steady(fast(query->at)));
-    bool is_few = bound->charged_at >= query->sent || fits_low(bounds, query, touch, row->remaining);
-    is_few = is_few || (forgive_moved(bounds, query->region) && fits_low(bounds, query, touch, row->remaining));
+    uint64_t sure = row->is_shared ? row->region_remaining : row->remaining; /* the rest is an estimate */
+    bool is_few = bound->charged_at >= query->sent || fits_low(bounds, query, touch, sure);
+    is_few = is_few || (forgive_moved(bounds, query->region) && fits_low(bounds, query, touch, sure));
     bool is_enough = row->remaining >= limit->rule.capacity || !had_room(bounds, query, touch, row->remaining + 1) ||
                      has_shifted(bounds, query->region, query->at);
     int bytes;
