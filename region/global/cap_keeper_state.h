@@ -90,6 +90,7 @@ struct hr_cap_keeper {
     struct hr_cap_ledger ledger;
     struct hr_cap_mark marks[HR_PARTITIONS];
     int64_t uptime_before_ns; /* of the store, up to its last write before this start */
+    hr_ns retry_at;           /* after a batch has failed */
     hr_ns drained_at;         /* INT64_MAX: the node is not stopping */
     bool may_write;           /* the caps may have something for the log */
     bool marks_are_unsaved, marks_are_writing;

@@ -24,6 +24,9 @@
 /* A node that stops spends at most this long on saving exact counts in place of upper bounds. */
 #define DRAIN_NS HR_NS_PER_S
 
+/* Between attempts while the store fails. */
+#define RETRY_NS (50 * HR_NS_PER_MS)
+
 static struct hr_store_key key_of_part(char what, uint8_t part)
 {
     return (struct hr_store_key){.bytes = 3, .at = {HR_RECORD_CAP, (uint8_t)what, part}};
@@ -197,6 +200,9 @@ static bool put_epoch(struct hr_cap_keeper *keeper, uint8_t slot, const struct h
 bool hr_cap_keeper_next_batch(struct hr_cap_keeper *keeper, struct hr_store_batch *batch, struct hr_now now)
 {
     keeper->now = now;
+    if (now.steady < keeper->retry_at && keeper->drained_at == INT64_MAX) {
+        return false;
+    }
     if (keeper->next_is_unsaved && put_epoch(keeper, 1, &keeper->next, batch)) {
         keeper->next_is_unsaved = false;
         keeper->next_is_writing = true;
@@ -249,6 +255,7 @@ void hr_cap_keeper_persisted(struct hr_cap_keeper *keeper, bool is_durable, stru
     keeper->write_count = 0;
     settle_entries(keeper, is_durable);
     if (!is_durable) {
+        keeper->retry_at = now.steady + RETRY_NS;
         keeper->next_is_unsaved |= keeper->next_is_writing;
         keeper->adopted_is_unsaved |= keeper->adopted_is_writing;
         keeper->marks_are_unsaved |= keeper->marks_are_writing;
