@@ -7,8 +7,6 @@ import unittest
 
 import cli
 
-TRIES = 10  # six requests must be asked within half a second, which a busy machine may miss
-
 
 def shown():
     """Each command of README.md with the lines that it prints."""
@@ -43,10 +41,10 @@ class Readme(unittest.TestCase):
         self.assertEqual(masked(printed), masked(lines))
         self.environment["HEADROOM_NODE"] = re.search(r"rpc (\S+),", printed[0])[1]
 
-    def prints(self, commands, key):
-        """Do they print what is shown? Each try is for a key of its own, whose counter is untouched."""
+    def prints(self, commands):
+        """Do they print what is shown?"""
         for command, lines in commands:
-            result = subprocess.run(["sh", "-c", command.replace("=k1", f"={key}")], cwd=cli.SOURCE, text=True,
+            result = subprocess.run(["sh", "-c", command], cwd=cli.SOURCE, text=True,
                                     env=self.environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=120,
                                     check=False)
             if masked(result.stdout.splitlines()) != masked(lines):
@@ -57,11 +55,7 @@ class Readme(unittest.TestCase):
         commands = shown()
         node = next(i for i, (command, _) in enumerate(commands) if "headroomd" in command)
         self.starts(*commands.pop(node))
-        for attempt in range(TRIES):
-            differs = self.prints(commands, f"k{attempt}")
-            if differs is None:
-                return
-        self.fail(differs)
+        self.assertIsNone(self.prints(commands))
 
 
 if __name__ == "__main__":
