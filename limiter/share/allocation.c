@@ -77,7 +77,7 @@ struct hr_allocation *hr_allocation_get(struct hr_allocation_pool *pool, struct 
 
 void hr_allocation_reset(struct hr_allocation *stake, hr_ns now)
 {
-    stake->is_priced = false;
+    stake->is_priced = stake->is_admitted = false;
     if (stake->kind == HR_ALLOCATION_SHARE) {
         hr_share_init(&stake->share, now);
         return;

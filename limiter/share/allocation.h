@@ -49,7 +49,8 @@ struct hr_allocation {
     uint8_t kind;
     bool is_priced; /* at least once */
     bool is_noted;
-    bool is_recent; /* used since the sweep last came by */
+    bool is_admitted; /* the pricer has room for it */
+    bool is_recent;   /* used since the sweep last came by */
     union {
         struct hr_share share;
         struct hr_escrow escrow;
@@ -60,6 +61,8 @@ struct hr_allocation {
 struct hr_pricer {
     /* Sets what a stake is worth, through hr_limiter_share or hr_limiter_escrow. */
     void (*price)(void *context, struct hr_id128 id, uint32_t number, struct hr_now now);
+    /* Before a stake is first charged. False: its limit may not have another counter. */
+    bool (*admit)(void *context, struct hr_allocation *stake, struct hr_now now);
     /* Has the log cover a cost that waits for it. False: there is no room for the counter. */
     bool (*reserve)(void *context, struct hr_allocation *stake, uint64_t cost, struct hr_now now);
     /* Saves a stake that is about to be evicted. False: there is no room, and it stays. */

@@ -50,22 +50,44 @@ bool hr_strict_wants_share(const struct hr_touched *touched, uint64_t cost, cons
            hr_staked_is_short(&staked);
 }
 
+static enum hr_err await_log(const struct hr_pricer *pricer, const struct hr_touched *touched,
+                             const struct hr_context *context)
+{
+    const struct hr_staked staked = hr_limiter_staked(touched, context);
+    struct hr_allocation *stake = touched->stake;
+    stake->is_admitted =
+        stake->is_admitted || pricer->admit == NULL || pricer->admit(pricer->context, stake, context->now);
+    if (!stake->is_admitted) {
+        stake->is_priced = false; /* which keeps it off the fast path */
+        return HR_E_FULL;
+    }
+    if (!hr_staked_waits(&staked, touched->cost)) {
+        return HR_OK;
+    }
+    bool has_room = pricer->reserve == NULL || pricer->reserve(pricer->context, stake, touched->cost, context->now);
+    return has_room ? HR_E_PENDING : HR_E_FULL;
+}
+
 enum hr_err hr_strict_await_logs(struct hr_limiter *limiter, const struct hr_context *context)
 {
-    const struct hr_pricer *pricer = &limiter->stakes.pricer;
-    enum hr_err err = HR_OK;
+    bool waits = false;
     for (uint32_t i = 0; i < limiter->touched_count; i++) {
-        const struct hr_touched *touched = &limiter->touched[i];
-        const struct hr_staked staked = hr_limiter_staked(touched, context);
-        if (!touched->is_charged || touched->stake == NULL || !hr_staked_waits(&staked, touched->cost)) {
+        struct hr_touched *touched = &limiter->touched[i];
+        bool is_strict = touched->is_charged && touched->stake != NULL;
+        enum hr_err err = is_strict ? await_log(&limiter->stakes.pricer, touched, context) : HR_OK;
+        waits |= err == HR_E_PENDING;
+        if (err != HR_E_FULL) {
             continue;
         }
-        if (pricer->reserve != NULL && !pricer->reserve(pricer->context, touched->stake, touched->cost, context->now)) {
+        struct hr_account *account = &limiter->budget.accounts[touched->version->account];
+        account->refused++;
+        account->short_of = HR_POOL_COUNTERS;
+        if (touched->limit->mode == HR_ENFORCE) {
             return HR_E_FULL;
         }
-        err = HR_E_PENDING;
+        touched->is_charged = false;
     }
-    return err;
+    return waits ? HR_E_PENDING : HR_OK;
 }
 
 void hr_strict_charge(const struct hr_touched *touched, uint64_t cost, const struct hr_context *context)

@@ -17,7 +17,7 @@ void hr_strict_judge(struct hr_limiter *limiter, struct hr_touched *touched, uin
 bool hr_strict_wants_share(const struct hr_touched *touched, uint64_t cost, const struct hr_context *context);
 
 /* HR_E_PENDING: a counter is about to spend more than its log covers; the write is on its way. HR_E_FULL: there is no
- * room to log it. */
+ * room for it; one in shadow is left uncharged instead. */
 HR_MUST enum hr_err hr_strict_await_logs(struct hr_limiter *limiter, const struct hr_context *context);
 
 void hr_strict_charge(const struct hr_touched *touched, uint64_t cost, const struct hr_context *context);

@@ -103,18 +103,11 @@ bool hr_cap_bucket_trim(struct hr_cap_entry *entry)
     return changes;
 }
 
-bool hr_cap_bucket_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule,
-                        bool must)
+bool hr_cap_bucket_open(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule)
 {
     const struct hr_share *share = &stake->share;
-    struct hr_cap_entry *entry = entry_of(keeper, stake);
-    bool is_new = entry == NULL, is_full = share->level == share->price.cap && share->lent_until <= share->at;
-    if (share->is_fresh || (is_new && is_full)) {
-        return true;
-    }
-    if (is_new && (must || hr_cap_ledger_admits(&keeper->ledger, stake->id, stake->number))) {
-        entry = hr_cap_ledger_get(&keeper->ledger, stake->id, stake->number, HR_CAP_SLOT_BUCKET);
-    }
+    bool is_new = entry_of(keeper, stake) == NULL;
+    struct hr_cap_entry *entry = hr_cap_ledger_get(&keeper->ledger, stake->id, stake->number, HR_CAP_SLOT_BUCKET);
     if (entry == NULL) {
         return false;
     }
@@ -126,14 +119,23 @@ bool hr_cap_bucket_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stak
     return true;
 }
 
+bool hr_cap_bucket_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule)
+{
+    const struct hr_share *share = &stake->share;
+    bool is_full = share->level == share->price.cap && share->lent_until <= share->at;
+    bool is_unspent = !stake->is_admitted && share->floor_until != INT64_MAX; /* it would have waited for the log */
+    if (share->is_fresh || ((is_full || is_unspent) && entry_of(keeper, stake) == NULL)) {
+        return true;
+    }
+    return hr_cap_bucket_open(keeper, stake, rule);
+}
+
 /* Until the write has ended the log may hold either floor, so the higher one binds. */
 static bool write_floor(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule,
                         struct hr_cap_level floor)
 {
     struct hr_share *share = &stake->share;
-    struct hr_cap_entry *entry = hr_cap_ledger_admits(&keeper->ledger, stake->id, stake->number)
-                                     ? hr_cap_ledger_get(&keeper->ledger, stake->id, stake->number, HR_CAP_SLOT_BUCKET)
-                                     : NULL;
+    struct hr_cap_entry *entry = hr_cap_ledger_get(&keeper->ledger, stake->id, stake->number, HR_CAP_SLOT_BUCKET);
     if (entry == NULL) {
         return false;
     }
@@ -185,7 +187,7 @@ bool hr_cap_bucket_demote(struct hr_cap_keeper *keeper, struct hr_allocation *st
     hr_share_set_price(share, share->lapsed, share->lapsed, INT64_MAX); /* without what it has borrowed */
     share->lent_until = may_be_lent ? share->at + keeper->lease_void : share->at;
     share->floor_until = 0;
-    bool is_kept = hr_cap_bucket_keep(keeper, stake, rule, true);
+    bool is_kept = hr_cap_bucket_keep(keeper, stake, rule);
     struct hr_cap_entry *entry = entry_of(keeper, stake);
     if (entry != NULL && hr_cap_bucket_trim(entry)) {
         hr_cap_ledger_save(&keeper->ledger, entry);

@@ -15,10 +15,10 @@ static struct hr_cap_entry *entry_of(const struct hr_cap_keeper *keeper, const s
 
 /* The entry of the escrow's window, made if need be. NULL: no room. */
 static struct hr_cap_entry *open_entry(struct hr_cap_keeper *keeper, const struct hr_allocation *stake,
-                                       const struct hr_cover_rule *rule, bool must)
+                                       const struct hr_cover_rule *rule)
 {
     struct hr_cap_entry *entry = entry_of(keeper, stake, stake->escrow.label);
-    if (entry == NULL && (must || hr_cap_ledger_admits(&keeper->ledger, stake->id, stake->number))) {
+    if (entry == NULL) {
         const struct hr_cover_snapshot blank = {.label = stake->escrow.label};
         entry = hr_cap_ledger_put_window(&keeper->ledger, stake->id, stake->number, &blank);
     }
@@ -26,6 +26,11 @@ static struct hr_cap_entry *open_entry(struct hr_cap_keeper *keeper, const struc
         entry->is_local = !rule->has_log;
     }
     return entry;
+}
+
+bool hr_cap_count_open(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cover_rule *rule)
+{
+    return open_entry(keeper, stake, rule) != NULL;
 }
 
 void hr_cap_count_saved(const struct hr_cap_entry *entry, struct hr_escrow *escrow)
@@ -77,14 +82,13 @@ void hr_cap_count_price(struct hr_cap_keeper *keeper, struct hr_allocation *stak
     hr_caps_price_count(keeper->caps, stake->id, limit, &image, escrow, keeper->now.steady);
 }
 
-bool hr_cap_count_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cover_rule *rule,
-                       bool must)
+bool hr_cap_count_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cover_rule *rule)
 {
     const struct hr_escrow *escrow = &stake->escrow;
     if (!escrow->is_loaded || (escrow->used == 0 && entry_of(keeper, stake, escrow->label) == NULL)) {
         return true;
     }
-    struct hr_cap_entry *entry = open_entry(keeper, stake, rule, must);
+    struct hr_cap_entry *entry = open_entry(keeper, stake, rule);
     if (entry == NULL) {
         return false;
     }
@@ -100,7 +104,7 @@ bool hr_cap_count_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *st
                           uint64_t cost)
 {
     struct hr_escrow *escrow = &stake->escrow;
-    struct hr_cap_entry *entry = open_entry(keeper, stake, rule, false);
+    struct hr_cap_entry *entry = open_entry(keeper, stake, rule);
     bool is_covered = entry != NULL && entry->is_queued && entry->is_unsaved &&
                       (uint64_t)entry->window.charged >= escrow->used + cost;
     if (entry == NULL || entry->is_writing || is_covered) {
@@ -120,8 +124,7 @@ bool hr_cap_count_promote(struct hr_cap_keeper *keeper, struct hr_allocation *st
     struct hr_escrow *escrow = &stake->escrow;
     const struct hr_cap_entry *entry = entry_of(keeper, stake, escrow->label);
     bool has_rows = entry != NULL && entry->window.rows != 0;
-    if (!hr_cap_ledger_admits(&keeper->ledger, stake->id, stake->number) ||
-        !(has_rows || hr_cap_ledger_admits_rows(&keeper->ledger)) || !hr_cap_count_keep(keeper, stake, rule, true)) {
+    if (!(has_rows || hr_cap_ledger_admits_rows(&keeper->ledger)) || !hr_cap_count_keep(keeper, stake, rule)) {
         return false;
     }
     escrow->is_loaded = false; /* the lending state has the count now, and gives it back through the ledger */

@@ -43,14 +43,14 @@ static void price_at_home(struct hr_cap_keeper *keeper, struct hr_allocation *st
     }
 }
 
-bool hr_cap_counter_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake, bool must)
+bool hr_cap_counter_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake)
 {
     struct hr_cap_limit limit;
     if (!hr_cap_limit_in_force(keeper, stake->number, &limit)) {
         return true;
     }
-    return limit.is_cover ? hr_cap_count_keep(keeper, stake, &limit.cover, must)
-                          : hr_cap_bucket_keep(keeper, stake, &limit.lend, must);
+    return limit.is_cover ? hr_cap_count_keep(keeper, stake, &limit.cover)
+                          : hr_cap_bucket_keep(keeper, stake, &limit.lend);
 }
 
 void hr_cap_counter_saved(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry)
@@ -73,7 +73,8 @@ void hr_cap_counter_saved(struct hr_cap_keeper *keeper, const struct hr_cap_entr
 static struct hr_allocation *promote(struct hr_cap_keeper *keeper, struct hr_id128 id, uint32_t number)
 {
     struct hr_cap_limit limit;
-    if (!hr_cap_limit_in_force(keeper, limit_of(number), &limit)) {
+    if (!hr_cap_limit_in_force(keeper, limit_of(number), &limit) ||
+        !hr_cap_ledger_admits(&keeper->ledger, &keeper->local, id, limit_of(number))) {
         return NULL;
     }
     struct hr_allocation *stake = hr_limiter_allocation(limiter_of(keeper, id), id, limit_of(number), keeper->now);
@@ -81,6 +82,7 @@ static struct hr_allocation *promote(struct hr_cap_keeper *keeper, struct hr_id1
         return NULL;
     }
     price_at_home(keeper, stake, &limit);
+    stake->is_admitted = true;
     bool is_ready = limit.is_cover ? hr_cap_count_promote(keeper, stake, &limit.cover)
                                    : hr_cap_bucket_promote(keeper, stake, &limit.lend);
     return is_ready ? stake : NULL;
@@ -196,6 +198,26 @@ static void price(void *context, struct hr_id128 id, uint32_t number, struct hr_
     hr_cap_unlock(keeper);
 }
 
+/* Counts the counter from its first charge on. What is held at once is counted in the limiter's table, and a logged
+ * bucket gets its entry with its first floor. */
+static bool admit(void *context, struct hr_allocation *stake, struct hr_now now)
+{
+    struct hr_cap_keeper *keeper = context;
+    struct hr_cap_limit limit;
+    bool has_room = true;
+    hr_cap_lock(keeper);
+    keeper->now = now;
+    if (stake->kind != HR_ALLOCATION_GUARD && stake->is_priced &&
+        hr_cap_limit_in_force(keeper, stake->number, &limit)) {
+        has_room = hr_cap_ledger_admits(&keeper->ledger, &keeper->local, stake->id, stake->number) &&
+                   (limit.is_cover ? hr_cap_count_open(keeper, stake, &limit.cover)
+                                   : hr_cap_bucket_is_logged(keeper, stake->number) ||
+                                         hr_cap_bucket_open(keeper, stake, &limit.lend));
+    }
+    hr_cap_unlock(keeper);
+    return has_room;
+}
+
 static bool reserve_locked(struct hr_cap_keeper *keeper, struct hr_allocation *stake, uint64_t cost)
 {
     struct hr_cap_limit limit;
@@ -228,14 +250,14 @@ static bool evict(void *context, struct hr_allocation *stake, struct hr_now now)
     struct hr_cap_keeper *keeper = context;
     hr_cap_lock(keeper);
     keeper->now = now;
-    bool is_kept = !is_own(keeper, stake->id) || hr_cap_counter_keep(keeper, stake, false);
+    bool is_kept = !is_own(keeper, stake->id) || hr_cap_counter_keep(keeper, stake);
     hr_cap_unlock(keeper);
     return is_kept;
 }
 
 void hr_cap_keeper_join(struct hr_cap_keeper *keeper, struct hr_limiter *limiter)
 {
-    hr_limiter_set_pricer(limiter, (struct hr_pricer){price, reserve, evict, keeper});
+    hr_limiter_set_pricer(limiter, (struct hr_pricer){price, admit, reserve, evict, keeper});
 }
 
 /* --- counters that want notice --- */

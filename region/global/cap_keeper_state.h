@@ -154,24 +154,25 @@ struct hr_caps_host hr_cap_counter_host(struct hr_cap_keeper *keeper);
  * rules; a count waits for the epoch. False: there are none. */
 bool hr_cap_limit_in_force(const struct hr_cap_keeper *keeper, uint32_t number, struct hr_cap_limit *ret_limit);
 
-/* Writes a cached counter that is not promoted back to the ledger, before it is freed or reset. must: use the ledger's
- * spare room too. False: there is no room. */
-bool hr_cap_counter_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake, bool must);
+/* Writes a cached counter that is not promoted back to the ledger, before it is freed or reset. False: there is no
+ * room. */
+bool hr_cap_counter_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake);
 
 /* The store and the standby have the entry as it is: the counter may spend what it covers. */
 void hr_cap_counter_saved(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry);
 
 /* cap_bucket.c and cap_count.c, for counters that are not promoted. price loads a counter from the ledger if need be.
- * reserve has the log cover a cost and some more. promote prepares for lending state. False: there is no room. */
+ * reserve has the log cover a cost and some more. open makes an entry. promote prepares for lending state. False: there
+ * is no room. */
 void hr_cap_bucket_price(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cap_limit *limit);
 bool hr_cap_bucket_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule,
                            uint64_t cost);
 void hr_cap_bucket_saved(const struct hr_cap_entry *entry, const struct hr_lend_rule *rule, struct hr_share *share);
-bool hr_cap_bucket_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule,
-                        bool must);
+bool hr_cap_bucket_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule);
 bool hr_cap_bucket_promote(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule);
 bool hr_cap_bucket_demote(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule,
                           bool may_be_lent);
+bool hr_cap_bucket_open(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule);
 bool hr_cap_bucket_is_logged(const struct hr_cap_keeper *keeper, uint32_t limit);
 
 /* Gives up what is reserved ahead. True: the entry has changed. */
@@ -180,9 +181,9 @@ bool hr_cap_bucket_trim(struct hr_cap_entry *entry);
 void hr_cap_count_price(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cap_limit *limit);
 bool hr_cap_count_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cover_rule *rule,
                           uint64_t cost);
+bool hr_cap_count_open(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cover_rule *rule);
 void hr_cap_count_saved(const struct hr_cap_entry *entry, struct hr_escrow *escrow);
-bool hr_cap_count_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cover_rule *rule,
-                       bool must);
+bool hr_cap_count_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cover_rule *rule);
 bool hr_cap_count_promote(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cover_rule *rule);
 
 /* cap_transfer.c: an entry as an image or a floor; and the receipts of one that has rows. */

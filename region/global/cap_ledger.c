@@ -40,6 +40,8 @@ void hr_cap_ledger_init(struct hr_cap_ledger *ledger, struct hr_cap_ledger_sizes
     ledger->heads = hr_bump_take(bump, heads, sizeof(uint32_t), 8);
     ledger->queue = hr_bump_take(bump, HR_CAP_QUEUE_MAX, sizeof(uint32_t), 8);
     ledger->head_mask = heads - 1;
+    hr_budget_init(&ledger->budget, HR_CAP_RULES_MAX, bump);
+    ledger->account_limits = hr_bump_take(bump, ledger->budget.account_count_max, sizeof(uint32_t), 8);
 }
 
 /* next_free: what follows the head of the free list. Requires: the pool has room. */
@@ -86,9 +88,47 @@ struct hr_cap_entry *hr_cap_ledger_find(const struct hr_cap_ledger *ledger, stru
     return entry == NULL || entry->is_over ? NULL : entry;
 }
 
-bool hr_cap_ledger_admits(const struct hr_cap_ledger *ledger, struct hr_id128 id, uint32_t limit)
+/* An account lasts for as long as it holds something. 0: none is free. */
+static uint16_t account_of(struct hr_cap_ledger *ledger, uint32_t limit)
 {
-    return ledger->counter_count < ledger->sizes.counters_max || look_up(ledger, id, limit, ANY_SLOT) != NULL;
+    uint32_t from = 0;
+    for (uint32_t i = 1; i < ledger->budget.account_count; i++) {
+        if (ledger->account_limits[i] == limit) {
+            return (uint16_t)i;
+        }
+    }
+    uint16_t account = hr_budget_open(&ledger->budget, &from);
+    ledger->budget.accounts[account].is_open = false;
+    ledger->account_limits[account] = limit;
+    return account;
+}
+
+static bool is_enforced(const struct hr_cap_rules *rules, uint32_t limit)
+{
+    const struct hr_cap_rule *rule = hr_cap_rules_find(rules, limit);
+    return rule != NULL && !rule->is_shadow;
+}
+
+bool hr_cap_ledger_admits(struct hr_cap_ledger *ledger, const struct hr_cap_rules *rules, struct hr_id128 id,
+                          uint32_t limit)
+{
+    struct hr_budget *budget = &ledger->budget;
+    struct hr_pool_use use = {ledger->counter_count, ledger->sizes.counters_max};
+    if (look_up(ledger, id, limit, ANY_SLOT) != NULL) {
+        return true;
+    }
+    if (!is_enforced(rules, limit)) {
+        return use.used < use.max - use.max / 10;
+    }
+    for (uint32_t i = 1; use.used > use.max / 2 && i < budget->account_count; i++) {
+        use.used -= is_enforced(rules, ledger->account_limits[i]) ? 0 : budget->held[HR_POOL_COUNTERS][i];
+    }
+    if (use.used >= use.max) {
+        return false;
+    }
+    budget->users[HR_POOL_COUNTERS] = rules->count;
+    hr_budget_observe(budget, HR_POOL_COUNTERS, use);
+    return hr_budget_permits(budget, account_of(ledger, limit), HR_POOL_COUNTERS, use, HR_CLAIM_NEW_KEY);
 }
 
 bool hr_cap_ledger_admits_rows(const struct hr_cap_ledger *ledger)
@@ -107,7 +147,10 @@ struct hr_cap_entry *hr_cap_ledger_get(struct hr_cap_ledger *ledger, struct hr_i
     if (pool->used == pool->max) {
         return NULL;
     }
-    ledger->counter_count += look_up(ledger, id, limit, ANY_SLOT) == NULL;
+    if (look_up(ledger, id, limit, ANY_SLOT) == NULL) {
+        ledger->counter_count++;
+        hr_held_add(ledger->budget.held[HR_POOL_COUNTERS], account_of(ledger, limit));
+    }
     uint32_t index = take(pool, ledger->entries[pool->free_head].next);
     uint32_t *head = head_of(ledger, id), *first = &ledger->partitions[hr_partition_of(id)].first;
     entry = &ledger->entries[index];
@@ -249,7 +292,10 @@ static void free_entry(struct hr_cap_ledger *ledger, struct hr_cap_entry *entry)
         place = &ledger->entries[*place].next;
     }
     *place = entry->next;
-    ledger->counter_count -= look_up(ledger, entry->id, entry->limit, ANY_SLOT) == NULL;
+    if (look_up(ledger, entry->id, entry->limit, ANY_SLOT) == NULL) {
+        ledger->counter_count--;
+        hr_held_remove(ledger->budget.held[HR_POOL_COUNTERS], account_of(ledger, entry->limit));
+    }
     *entry = (struct hr_cap_entry){.next = give_back(&ledger->entry_pool, index)};
 }
 

@@ -14,6 +14,8 @@
 
 #include "base/bump.h"
 #include "base/hash.h"
+#include "limiter/table/budget.h"
+#include "region/global/cap_rules.h"
 #include "region/global/strict/cover.h"
 #include "region/partition.h"
 
@@ -61,6 +63,8 @@ struct hr_cap_ledger_sizes {
 struct hr_cap_ledger {
     struct hr_cap_ledger_sizes sizes;
     uint32_t counter_count;
+    struct hr_budget budget;      /* counters by limit, as HR_POOL_COUNTERS */
+    uint32_t *account_limits;     /* the limit of each account */
     struct hr_cap_entry *entries; /* [0] is not used */
     unsigned char *rows;          /* likewise */
     struct hr_cap_ledger_pool {
@@ -85,9 +89,11 @@ void hr_cap_ledger_init(struct hr_cap_ledger *ledger, struct hr_cap_ledger_sizes
 struct hr_cap_entry *hr_cap_ledger_find(const struct hr_cap_ledger *ledger, struct hr_id128 id, uint32_t limit,
                                         uint32_t slot);
 
-/* May a request add this counter, or a window to it? The ledger has room beyond that for what it cannot refuse: copies,
- * partitions that are handed over, and demoted counters. */
-bool hr_cap_ledger_admits(const struct hr_cap_ledger *ledger, struct hr_id128 id, uint32_t limit);
+/* May a request add this counter, or a window to it? A flooded limit must leave room for the others, and limits in
+ * shadow or not among the rules take none from those that are enforced. The ledger has room beyond that for what it
+ * cannot refuse: copies, partitions that are handed over, and counters that leave the cache. */
+bool hr_cap_ledger_admits(struct hr_cap_ledger *ledger, const struct hr_cap_rules *rules, struct hr_id128 id,
+                          uint32_t limit);
 
 /* May a count that has no transfer rows get some? */
 bool hr_cap_ledger_admits_rows(const struct hr_cap_ledger *ledger);

@@ -158,7 +158,7 @@ static void flush_cache(struct hr_cap_keeper *keeper, uint32_t partition)
         if (hr_allocation_is_held(stake)) {
             continue;
         }
-        if (!hr_cap_counter_keep(keeper, stake, true)) {
+        if (!hr_cap_counter_keep(keeper, stake)) {
             hr_cap_log_distrust(keeper, partition);
         }
         hr_allocation_reset(stake, keeper->now.steady);
@@ -278,7 +278,7 @@ static uint32_t sweep_partition(struct hr_cap_keeper *keeper, uint32_t partition
 void hr_cap_log_sweep(struct hr_cap_keeper *keeper)
 {
     struct swept_limit limit = {0};
-    bool hurries = keeper->unchecked > 0 || keeper->ledger.counter_count > keeper->config.counters_max / 8 * 7;
+    bool hurries = keeper->unchecked > 0 || keeper->ledger.counter_count > keeper->config.counters_max / 4 * 3;
     uint32_t most = hurries ? SWEEP_ENTRIES_HURRIED : SWEEP_ENTRIES, entries = 0;
     for (uint32_t i = 0; i < SWEEP_PARTITIONS && entries < most; i++) {
         entries += sweep_partition(keeper, keeper->sweep_at++ % HR_PARTITIONS, &limit);

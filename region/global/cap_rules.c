@@ -29,6 +29,7 @@ static struct hr_cap_rule rule_of(const struct hr_limit *limit, const struct hr_
         .kind = (uint8_t)kind_of(cap->kind),
         .decays = limit->rule.algorithm == HR_QUOTA,
         .has_log = is_durable && !is_bucket,
+        .is_shadow = limit->mode != HR_ENFORCE,
         .logs_level = is_durable && fill_ns > HR_LEND_SLOW_NS,
         .reserve_permille = limit->reserve_ppm / PPM_PER_PERMILLE,
         .slack_permille = limit->slack_ppm / PPM_PER_PERMILLE,
@@ -204,7 +205,7 @@ static bool read_rule(struct hr_le_reader *reader, struct hr_cap_rule *rule)
     rule->decays = (flags & FLAG_DECAYS) != 0;
     rule->has_log = (flags & FLAG_HAS_LOG) != 0;
     rule->spreads = (flags & FLAG_SPREADS) != 0;
-    rule->logs_level = false;
+    rule->logs_level = rule->is_shadow = false;
     rule->reserve_permille = hr_le_read_u32(reader);
     rule->slack_permille = hr_le_read_u32(reader);
     rule->rate = hr_le_read_u64(reader);

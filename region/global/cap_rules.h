@@ -31,6 +31,7 @@ struct hr_cap_rule {
     bool has_log;
     bool spreads;    /* a small limit gives each region a unit. Nodes of protocol level 0 cannot */
     bool logs_level; /* of a slow bucket. Each node decides that alone: it is in neither the bytes nor the hash */
+    bool is_shadow;  /* likewise */
     uint32_t reserve_permille, slack_permille;
     uint64_t rate, period_ns; /* LEND */
     uint64_t total;           /* the burst, the units of a window, or what may be held at once */

@@ -56,6 +56,7 @@ struct setting {
     struct hr_rule rules[2];
     uint32_t weights[REGIONS];
     uint32_t counters_max, hot_max;
+    bool is_bucket_shadow, is_bucket_in_memory;
 };
 
 struct world {
@@ -232,6 +233,8 @@ static inline struct world *open_world(uint64_t seed, const struct setting *sett
     world->cost = 1;
     fill_limit(world, BUCKET, setting->rules[BUCKET]);
     fill_limit(world, QUOTA, setting->rules[QUOTA]);
+    world->limits[BUCKET].mode = setting->is_bucket_shadow ? HR_SHADOW : HR_ENFORCE;
+    world->limits[BUCKET].durability = setting->is_bucket_in_memory ? HR_MEMORY : HR_PERIODIC;
     size_t bytes = hr_limit_set_bytes(world->limits, 2);
     world->set_memory = malloc(bytes);
     assert_non_null(world->set_memory);

@@ -169,18 +169,29 @@ static void a_full_lending_pool_denies_nothing_of_the_own_share(void **state)
     close_world(world);
 }
 
-static void a_full_ledger_refuses_new_customers_and_forfeits_nothing(void **state)
+/* The flooded limit is logged, in memory, or in shadow. */
+static void a_flood_refuses_only_its_own_new_keys_and_forfeits_nothing(void **state)
 {
     (void)state;
-    struct setting setting = daily(300);
-    setting.counters_max = CUSTOMERS;
-    struct world *world = open_with(4, &setting);
-    each_spends(world, 1);
-    assert_false(spend(world, EU, QUOTA, CUSTOMERS, 1));
-    assert_int_equal(world->errors, 1);
-    restart_in_turn(world, EU);
-    each_has_left(world, 99, 99);
-    close_world(world);
+    for (int kind = 0; kind < 3; kind++) {
+        struct setting setting = daily(300);
+        setting.counters_max = 400;
+        setting.is_bucket_in_memory = kind == 1;
+        setting.is_bucket_shadow = kind == 2;
+        struct world *world = open_with(4, &setting);
+        each_spends(world, 1);
+        for (uint32_t key = 1000; key < 3000; key++) {
+            (void)spend(world, EU, BUCKET, key, 1);
+        }
+        assert_true(setting.is_bucket_shadow ? world->errors == 0 : world->errors > 1500);
+        for (uint32_t customer = 0; customer < (setting.is_bucket_shadow ? 150U : 15U); customer++) {
+            assert_true(spend(world, EU, QUOTA, CUSTOMERS + customer, 1));
+        }
+        each_spends(world, 1);
+        restart_in_turn(world, EU);
+        each_has_left(world, 98, 98);
+        close_world(world);
+    }
 }
 
 static void a_denial_says_when_a_loan_comes_and_the_counter_is_demoted_afterwards(void **state)
@@ -309,7 +320,7 @@ int main(void)
         cmocka_unit_test(counts_need_no_lending_state_and_are_exact_after_restarts),
         cmocka_unit_test(a_crash_costs_only_what_was_reserved_ahead),
         cmocka_unit_test(a_full_lending_pool_denies_nothing_of_the_own_share),
-        cmocka_unit_test(a_full_ledger_refuses_new_customers_and_forfeits_nothing),
+        cmocka_unit_test(a_flood_refuses_only_its_own_new_keys_and_forfeits_nothing),
         cmocka_unit_test(a_denial_says_when_a_loan_comes_and_the_counter_is_demoted_afterwards),
         cmocka_unit_test(one_unit_for_each_region_admits_a_first_request_everywhere),
         cmocka_unit_test(new_weights_do_not_hand_out_what_a_demoted_counter_has_spent),

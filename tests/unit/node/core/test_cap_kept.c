@@ -224,7 +224,7 @@ static void a_floor_is_these_bytes_and_no_others(void **state)
 static struct hr_cap_ledger *new_ledger(uint32_t counters_max)
 {
     static struct hr_cap_ledger ledger;
-    static _Alignas(64) unsigned char memory[128 << 10];
+    static _Alignas(64) unsigned char memory[512 << 10];
     struct hr_bump bump = {.at = memset(memory, 0, sizeof(memory))};
     memset(&ledger, 0, sizeof(ledger));
     hr_cap_ledger_init(&ledger, (struct hr_cap_ledger_sizes){counters_max, 2}, &bump);
@@ -242,10 +242,10 @@ static void an_image_takes_the_place_of_the_one_before(void **state)
     (void)state;
     struct hr_cap_ledger *ledger = new_ledger(4);
     struct hr_cover_snapshot read, later = {.label = some_image.image.label + HR_COVER_WINDOWS, .charged = 900};
-    struct hr_cap_entry *entry = hr_cap_ledger_put_window(ledger, id_of(3, 1), 8, &some_image.image);
+    struct hr_cap_entry *entry = hr_cap_ledger_put_window(ledger, id_of(3, 1), 0x20, &some_image.image);
     hr_cap_ledger_read_window(ledger, entry, &read);
     assert_memory_equal(read.rows, some_image.image.rows, sizeof(read.rows));
-    assert_ptr_equal(hr_cap_ledger_put_window(ledger, id_of(3, 1), 8, &later), entry);
+    assert_ptr_equal(hr_cap_ledger_put_window(ledger, id_of(3, 1), 0x20, &later), entry);
     assert_int_equal(entry->window.charged, 900);
     assert_int_equal(ledger->row_pool.used, 0);
     assert_null(hr_cap_ledger_find(ledger, id_of(3, 1), 10, entry->slot));
@@ -256,14 +256,14 @@ static void a_full_ledger_refuses_new_counters_and_still_takes_copies(void **sta
     (void)state;
     struct hr_cap_ledger *ledger = new_ledger(2);
     for (uint64_t i = 0; i < 8; i++) {
-        assert_int_equal(hr_cap_ledger_admits(ledger, id_of(3, i), 8), i < 2);
-        assert_non_null(hr_cap_ledger_get(ledger, id_of(3, i), 8, 0));
+        assert_int_equal(hr_cap_ledger_admits(ledger, &some_rules, id_of(3, i), 0x20), i < 2);
+        assert_non_null(hr_cap_ledger_get(ledger, id_of(3, i), 0x20, 0));
     }
-    assert_true(hr_cap_ledger_admits(ledger, id_of(3, 0), 8));
-    assert_null(hr_cap_ledger_get(ledger, id_of(4, 9), 8, 0));
+    assert_true(hr_cap_ledger_admits(ledger, &some_rules, id_of(3, 0), 0x20));
+    assert_null(hr_cap_ledger_get(ledger, id_of(4, 9), 0x20, 0));
     hr_cap_ledger_end_partition(ledger, 3);
-    assert_true(hr_cap_ledger_admits(ledger, id_of(4, 9), 8));
-    assert_non_null(hr_cap_ledger_get(ledger, id_of(4, 9), 8, 0));
+    assert_true(hr_cap_ledger_admits(ledger, &some_rules, id_of(4, 9), 0x20));
+    assert_non_null(hr_cap_ledger_get(ledger, id_of(4, 9), 0x20, 0));
 }
 
 static void a_partitions_images_end_together(void **state)
@@ -271,11 +271,11 @@ static void a_partitions_images_end_together(void **state)
     (void)state;
     struct hr_cap_ledger *ledger = new_ledger(8);
     for (uint64_t i = 0; i < 6; i++) {
-        hr_cap_ledger_get(ledger, id_of(i % 2, i), 8, 0)->is_stored = i == 2;
+        hr_cap_ledger_get(ledger, id_of(i % 2, i), 0x20, 0)->is_stored = i == 2;
     }
     hr_cap_ledger_end_partition(ledger, 0);
     for (uint64_t i = 0; i < 6; i++) {
-        assert_int_equal(hr_cap_ledger_find(ledger, id_of(i % 2, i), 8, 0) != NULL, i % 2);
+        assert_int_equal(hr_cap_ledger_find(ledger, id_of(i % 2, i), 0x20, 0) != NULL, i % 2);
     }
     assert_int_equal(ledger->counter_count, 4); /* one waits for its record to be deleted */
     assert_true(ledger->partitions[0].has_backlog);
