@@ -159,7 +159,8 @@ printf '15000 25000 cut us eu\n15000 25000 cut us ap\n' >"$folder/schedule"
 loose
 echo "20000 8000 crash us-1" >"$folder/schedule"
 loose --regions 2 --nodes 3 --workers 2 --lasts 50s
-printf '15000 15000 step-wall us 3600000\n20000 10000 step-wall eu-1 -9000\n15000 15000 drift eu 500\n' >"$folder/schedule"
+printf '15000 15000 step-wall us 3600000\n20000 10000 step-wall eu-1 -9000\n15000 15000 drift eu 500\n' \
+    >"$folder/schedule"
 loose --regions 2 --lasts 40s
 
 tried=0

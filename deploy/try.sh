@@ -284,7 +284,7 @@ phase healed "us is connected again"
 echo "headroom-chaos run customers: $((3 * seconds)) s"
 write_report
 echo
-echo "Loose limit: $per_minute/m for each customer over all regions. In a cut, each side keeps its share of what is left."
+echo "Loose limit: $per_minute/m per customer over all regions. In a cut, each side keeps its share of what is left."
 echo
 cat "$folder/customers"
 echo

@@ -89,6 +89,17 @@ static uint64_t sum_degraded(const struct hr_control *control)
     return sum;
 }
 
+static void count_requests(const struct hr_connections_stats *stats, struct hr_metrics_tally *methods,
+                           struct hr_metrics_tally *errors)
+{
+    for (int i = 0; i < HR_METHOD_UNKNOWN; i++) {
+        methods[i] = (struct hr_metrics_tally){hr_method_name((enum hr_method)i), stats->requests[i]};
+    }
+    for (int code = 0; code < HR_CODE_COUNT; code++) {
+        errors[code] = (struct hr_metrics_tally){hr_code_name((enum hr_code)code), stats->errors[code]};
+    }
+}
+
 struct hr_span hr_metrics_page(struct hr_control *control)
 {
     struct hr_now now = hr_clock_now(control->clock);
@@ -96,12 +107,7 @@ struct hr_span hr_metrics_page(struct hr_control *control)
     hr_total_connections(control, &stats);
     struct hr_limiter_usage usage = hr_total_usage(control);
     struct hr_metrics_tally methods[HR_METHOD_UNKNOWN], errors[HR_CODE_COUNT];
-    for (int i = 0; i < HR_METHOD_UNKNOWN; i++) {
-        methods[i] = (struct hr_metrics_tally){hr_method_name((enum hr_method)i), stats.requests[i]};
-    }
-    for (int code = 0; code < HR_CODE_COUNT; code++) {
-        errors[code] = (struct hr_metrics_tally){hr_code_name((enum hr_code)code), stats.errors[code]};
-    }
+    count_requests(&stats, methods, errors);
     const struct hr_metrics_listener listeners[] = {
         {HR_SPAN("rpc"), stats.open, stats.total, stats.refused},
         {HR_SPAN("http"), hr_http_server_open_count(control->http), hr_http_server_accepted_count(control->http), 0},

@@ -21,8 +21,14 @@ static const struct hr_response_decision allowed = {
     .node = TEXT("eu-1"),
     .region = TEXT("eu"),
     .row_count = 2,
-    .rows = {{TEXT("a-longer-name"), true, false, HR_ENFORCE, 100, 98, 0, 40, {0, 0}, false},
-             {TEXT("jobs"), true, true, HR_ENFORCE, 9007199254740991, 4, 0, 60000, {0x0123456789abcdef, 1}, false}},
+    .rows = {{.name = TEXT("a-longer-name"), .allowed = true, .limit = 100, .remaining = 98, .reset_after_ms = 40},
+             {.name = TEXT("jobs"),
+              .allowed = true,
+              .has_lease = true,
+              .limit = 9007199254740991,
+              .remaining = 4,
+              .reset_after_ms = 60000,
+              .lease = {0x0123456789abcdef, 1}}},
 };
 
 static const struct hr_response_decision denied = {
@@ -33,8 +39,8 @@ static const struct hr_response_decision denied = {
     .region = TEXT("eu"),
     .degraded = true,
     .row_count = 2,
-    .rows = {{TEXT("key-rps"), false, false, HR_ENFORCE, 100, 0, 1200, 2000, {0, 0}, false},
-             {TEXT("trial"), false, false, HR_SHADOW, 50, 0, HR_NEVER_MS, 0, {0, 0}, false}},
+    .rows = {{.name = TEXT("key-rps"), .limit = 100, .retry_after_ms = 1200, .reset_after_ms = 2000},
+             {.name = TEXT("trial"), .mode = HR_SHADOW, .limit = 50, .retry_after_ms = HR_NEVER_MS}},
 };
 
 static const struct hr_response_decision never = {
