@@ -127,6 +127,7 @@ struct hr_holds {
     struct hr_undo_log takings;
     struct hr_ledger *ledger;
     struct hr_standby_grants grants;
+    hr_ns back_off_until;      /* unavailable.c */
     struct hr_recent settled;  /* by key, where the HOLD may yet come: HR_SETTLED, or what a refund came to */
     struct hr_recent returned; /* by owner and serial: what it is not to keep */
     struct hr_hold *holds;

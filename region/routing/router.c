@@ -83,6 +83,11 @@ static bool take_many(struct hr_router *router, const struct hr_asker *asker, st
 bool hr_router_take(struct hr_router *router, const struct hr_asker *asker, struct hr_span params,
                     const struct hr_known *known, struct hr_now now)
 {
+    /* If clients filled every node's jobs, all calls would be dropped and the whole region would fall back. */
+    if (now.steady < router->crowded_until && router->active_count >= router->config.jobs_max / 2) {
+        router->counts.refused++;
+        return false;
+    }
     if (asker->method == HR_METHOD_CHECK_MANY) {
         return take_many(router, asker, params, now.steady);
     }

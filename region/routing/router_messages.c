@@ -6,6 +6,9 @@
 /* Of what is left of a deadline the owner has one part of so many: the rest is for the answer's way. */
 #define WAY_PARTS 2
 
+/* For so long after a call found no room, half of the jobs are kept for calls. */
+#define CROWDED_NS HR_NS_PER_S
+
 /* --- in --- */
 
 /* There is no room for a call, nor to keep an answer to it: it is answered at once, in a letter of its own. */
@@ -57,6 +60,8 @@ static void receive_call(struct hr_router *router, uint64_t from, const struct h
     if (job == NULL) {
         if (router->config.is_one_process) {
             refuse_call(router, origin, call->id);
+        } else {
+            router->crowded_until = now.steady + CROWDED_NS;
         }
         return; /* who waits for it will decide without this node */
     }

@@ -10,6 +10,10 @@
 #define TRIES 4
 #define TRIES_LONG 16
 
+/* If a standby is silent too, the region is probably overloaded, and more messages would keep it so. For this long,
+ * standbys are then asked only about limits with a long period. */
+#define BACK_OFF_NS HR_NS_PER_S
+
 static struct hr_place copy_of(const struct hr_holds *holds, struct hr_counter counter, hr_ns now)
 {
     const struct hr_places *places = &holds->config.places;
@@ -162,7 +166,11 @@ bool hr_unavailable_ask_again(struct hr_holds *holds, struct hr_coordinator *lea
 {
     /* Another node's request leaves half of its remaining time for the answer's way back. */
     hr_ns wait = holds->config.deadline_ns / TRIES, spare = (lead->request.expires_at - now) / 2;
-    if (lead->standbys_awaited == 0 || lead->standby_tries == 0) {
+    if (lead->standbys_awaited == 0) {
+        return false;
+    }
+    if (lead->standby_tries == 0) {
+        holds->back_off_until = now + BACK_OFF_NS;
         return false;
     }
     lead->standby_tries = spare <= wait ? 0 : lead->standby_tries - 1;
@@ -180,6 +188,9 @@ bool hr_unavailable_ask_again(struct hr_holds *holds, struct hr_coordinator *lea
 static uint64_t standby_for(const struct hr_holds *holds, const struct hr_coordinator_counter *counter, hr_ns now)
 {
     if (counter->owner != HR_COORDINATOR_NO_OWNER || counter->touch.limit->on_unavailable != HR_UNAVAILABLE_LOCAL) {
+        return 0;
+    }
+    if (now < holds->back_off_until && !hr_rule_is_long(&counter->touch.limit->rule)) {
         return 0;
     }
     const struct hr_place copy = copy_of(holds, name_of(counter), now);

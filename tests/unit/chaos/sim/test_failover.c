@@ -39,6 +39,7 @@ static struct {
     struct hr_now now;
     struct hr_rng rng;
     uint32_t workers, loss_percent;
+    bool is_overloaded;
     uint32_t owner, standby, third; /* of the first counter in `params` */
     struct hr_params params;
     uint32_t asked, answered, admitted;
@@ -52,7 +53,9 @@ static void note_answer(const struct hr_packer *out)
     struct hr_fault fault;
     assert_int_equal(hr_message_decode(hr_packer_bytes(out), &message), HR_OK);
     if (hr_unpack_error(message.error, &fault)) {
-        fail_msg("%.*s", (int)fault.bytes, fault.text);
+        assert_true(region.is_overloaded && fault.code == HR_CODE_RESOURCE_EXHAUSTED);
+        region.answered++;
+        return;
     }
     struct hr_unpacker in = {message.result};
     assert_int_equal(hr_unpack_decision(&in, &region.last), HR_OK);
@@ -136,6 +139,7 @@ static int set_up(void **state)
     region.keys = hr_key_space_new(region.limits, 1, 1, &problem);
     region.now.wall.ns = region.now.steady = INT64_C(1700000000) * HR_NS_PER_S;
     region.loss_percent = region.asked = region.answered = 0;
+    region.is_overloaded = false;
     memset(region.nodes, 0, sizeof(region.nodes));
     for (uint32_t i = 0; i < NODES; i++) {
         struct node *node = &region.nodes[i];
@@ -203,14 +207,12 @@ static void choose_at(const char *limit, uint32_t owner, uint32_t standby)
     } while (region.owner != owner || region.standby != standby);
 }
 
-/* Sends so many requests at once, and returns how many units were admitted. */
-static uint64_t ask(uint32_t node, uint32_t count, uint64_t cost)
+static void send_requests(uint32_t node, uint32_t count, uint64_t cost)
 {
     char bytes[256];
     struct hr_packer params = {.at = bytes, .room = sizeof(bytes)};
     region.params.cost = cost;
     hr_params_encode(&region.params, &params);
-    region.admitted = 0;
     for (uint32_t i = 0; i < count; i++) {
         struct hr_packer out = {.at = region.answer, .room = sizeof(region.answer)};
         const struct hr_call call = {
@@ -219,6 +221,13 @@ static uint64_t ask(uint32_t node, uint32_t count, uint64_t cost)
             note_answer(&out);
         }
     }
+}
+
+/* Sends so many requests at once, and returns how many units were admitted. */
+static uint64_t ask(uint32_t node, uint32_t count, uint64_t cost)
+{
+    region.admitted = 0;
+    send_requests(node, count, cost);
     for (uint32_t ms = 0; region.answered < region.asked; ms++) {
         assert_true(ms < 120);
         run_ms(1);
@@ -398,6 +407,42 @@ static void a_request_with_an_id_and_two_owners_is_answered(void **state)
     assert_remaining(2993);
 }
 
+static void after_a_silent_standby_only_long_limits_ask_for_a_while(void **state)
+{
+    (void)state;
+    choose_at("reserved", 0, 1);
+    spend(3000);
+    choose_at("minute", 0, 1);
+    spend(100);
+    region.nodes[2].drops[0] = KIND(CALL) | KIND(LEDGER);
+    region.nodes[2].drops[1] = KIND(STANDBY_HOLD);
+    assert_int_equal(ask(2, 2, 5), 10);
+    region.nodes[2].drops[1] = 0;
+    assert_int_equal(ask(2, 2, 5), 10);
+    choose_at("reserved", 0, 1);
+    assert_int_equal(ask(2, 2, 5), 0);
+    run_ms(1000);
+    choose_at("minute", 0, 1);
+    assert_int_equal(ask(2, 2, 5), 0);
+}
+
+/* Two nodes are each sent more requests for the other than they can hold, twice. */
+static void overloaded_nodes_make_room_for_each_other_s_calls(void **state)
+{
+    (void)state;
+    region.is_overloaded = true;
+    for (uint32_t round = 0; round < 2; round++) {
+        uint64_t silent = hr_router_counts(hr_core_router(region.nodes[0].sim.core)).silent;
+        for (uint32_t node = 0; node < 2; node++) {
+            choose_at("minute", 1 - node, 2);
+            send_requests(node, HR_SIM_CALLS_MAX * region.workers, 0);
+        }
+        run_ms(200);
+        silent = hr_router_counts(hr_core_router(region.nodes[0].sim.core)).silent - silent;
+        assert_int_equal(silent == HR_SIM_CALLS_MAX, round == 0);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -410,6 +455,8 @@ int main(void)
         TEST(a_node_without_a_copy_gets_one_advance),
         TEST(a_request_whose_answer_was_lost_is_charged_once),
         TEST(lossy_links_charge_exactly_what_was_admitted),
+        TEST(after_a_silent_standby_only_long_limits_ask_for_a_while),
+        TEST(overloaded_nodes_make_room_for_each_other_s_calls),
         TEST(a_receipt_outlives_the_owner),
         TEST(a_denied_request_uses_no_allowance_and_is_not_charged),
         TEST(a_request_with_an_id_and_two_owners_is_answered),
