@@ -16,6 +16,9 @@ install(FILES "${PROJECT_SOURCE_DIR}/docs/man/headroom-chaos.1" DESTINATION "${C
 add_subdirectory(cap_sim)
 
 if(BUILD_TESTING)
+  add_test(NAME chaos/fallback
+    COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/fallback.sh" "$<TARGET_FILE:headroom-chaos>" 3)
+  set_tests_properties(chaos/fallback PROPERTIES LABELS sim TIMEOUT 900)
   add_test(NAME chaos/smoke
     COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/smoke.sh" "$<TARGET_FILE:headroom-chaos>" 4)
   set_tests_properties(chaos/smoke PROPERTIES LABELS sim TIMEOUT 900)

@@ -11,6 +11,7 @@ cd "$(dirname -- "$0")/.."
 table() {
     spared=chaos/defects/spared
     loose='--loose --workload customers --keys 100 --schedule chaos/defects/handover.txt'
+    fallback="1 3 400 80s --keys 10 --limits chaos/defects/fallback.yaml --schedule chaos/defects/fallback.txt"
     cat <<TABLE
 free-tokens     1 2 1 300 200s
 window-forgets  1 2 1 300 200s
@@ -35,6 +36,11 @@ commit-gives    1 1 3 150 90s
 settle-lost     1 1 3 150 90s
 silence-waits   1 1 3 150 90s
 share-free      2 1 3 150 90s
+fallback-blind  1 $fallback
+advance-whole   1 $fallback
+charge-lost     1 $fallback
+charge-twice    1 $fallback
+copy-dropped    1 1 3 400 80s --keys 10 --limits $spared.yaml --schedule chaos/defects/several.txt
 fact-older      6 1 3 150 90s
 never-refutes   1 1 3 150 90s
 cap-whole       1 3 2 100 60s --caps

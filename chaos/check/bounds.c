@@ -1,8 +1,10 @@
 #include "chaos/check/bounds.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "chaos/check/fallback_bound.h"
 #include "chaos/check/model.h"
 #include "limiter/calendar/calendar.h"
 #include "region/routing/router.h"
@@ -25,7 +27,26 @@
 
 #define NO_LEASE ((struct hr_id128){0, 0})
 
+/* One counter during the present outage. */
+struct outage_count {
+    uint64_t spent;    /* before it, and known to the standby */
+    uint64_t admitted; /* by anybody */
+    uint64_t
+        degraded; /* of that, in degraded answers without an id: a retry may share its charge with another answer */
+    uint64_t by_fallback; /* in degraded answers to requests that touch no other counter */
+    uint64_t cost_max;
+};
+
+/* From a fault until the region has settled. */
+struct outage {
+    hr_ns began_at;               /* 0: it is the start of the run */
+    struct hr_bounds_marks marks; /* before it */
+    uint32_t restarts;
+};
+
 struct bound {
+    struct outage_count outage;
+    uint64_t repeated; /* cost of retries during outages: one that got the same answer may have been decided anew */
     struct hr_model low, high;
     struct hr_model kept; /* of a global cap: the region's reserve, charged with all that may have been spent */
     hr_ns span;           /* the longest from sending to answer, since the low model was untouched */
@@ -63,6 +84,8 @@ struct region {
     uint64_t *pending;    /* of each counter: cost that is on its way, or held */
     struct ring charges, held, late;
     bool is_shaky, is_wide;
+    struct outage outage;
+    bool is_inexact; /* a failover may have charged reserved units, or a request twice */
     uint32_t faults;
     bool has_had_fault;
     hr_ns safe_until;
@@ -429,21 +452,42 @@ void hr_bounds_forget_memory(struct hr_bounds *bounds, uint32_t region)
     }
 }
 
+static struct hr_bounds_marks marks_of(const struct hr_bounds *bounds, const struct region *region)
+{
+    return bounds->config.marks(bounds->config.user, (uint32_t)(region - bounds->regions));
+}
+
+static bool may_have_lost_both_copies(const struct hr_bounds *bounds, const struct region *region)
+{
+    return region->is_wide && marks_of(bounds, region).losses != region->outage.marks.losses;
+}
+
+static const struct charge *charge_at(const struct region *region, uint32_t index)
+{
+    return (const struct charge *)region->charges.all + ((region->charges.first + index) & (region->charges.room - 1));
+}
+
+static bool is_unsafe(const struct hr_bounds *bounds, const struct region *region, const struct charge *charge)
+{
+    const struct hr_limit *limit = limit_of(bounds, charge->counter);
+    return charge->at >= region->safe_until && (limit->durability == HR_PERIODIC || region->is_wide);
+}
+
 /* Rights have moved unasked, or a process died: what was not safe may be gone. */
 static void forgive(struct hr_bounds *bounds, struct region *region)
 {
     const struct hr_key_space *universe = bounds->config.universe;
+    bool is_lost = may_have_lost_both_copies(bounds, region);
     for (uint32_t i = 0; i < universe->counter_count; i++) {
         enum hr_durability durability = limit_of(bounds, i)->durability;
-        if (durability == HR_MEMORY || region->is_wide) {
+        if (durability == HR_MEMORY || is_lost) {
             forget_all(bounds, region, i);
         }
     }
     for (uint32_t i = 0; i < region->charges.count; i++) {
-        const struct charge *charge =
-            (const struct charge *)region->charges.all + ((region->charges.first + i) & (region->charges.room - 1));
+        const struct charge *charge = charge_at(region, i);
         const struct hr_rule *rule = &bounds->low[universe->counter_limits[charge->counter]];
-        if (charge->at >= region->safe_until) {
+        if (is_unsafe(bounds, region, charge)) {
             hr_model_forgive(&region->bounds[charge->counter].low, rule, charge->cost, charge->lease);
             hr_model_forgive(&bounds->world.bounds[charge->counter].low, rule, charge->cost, charge->lease);
         }
@@ -455,7 +499,8 @@ static void forgive(struct hr_bounds *bounds, struct region *region)
 static bool forgive_moved(struct hr_bounds *bounds, uint32_t index)
 {
     struct region *region = &bounds->regions[index];
-    uint64_t moves = bounds->config.marks(bounds->config.user, index).moves;
+    const struct hr_bounds_marks marks = marks_of(bounds, region);
+    uint64_t moves = marks.moves + marks.losses;
     if (moves == region->forgot) {
         return false;
     }
@@ -500,10 +545,73 @@ static bool has_shifted(struct hr_bounds *bounds, uint32_t index, hr_ns at)
     return has_shifted;
 }
 
+/* --- outages --- */
+
+/* How often a quota may have been spent: once in each period that a clock of the region has been in. */
+static uint64_t count_periods(const struct region *region, const struct hr_rule *rule)
+{
+    int64_t first = hr_period_at(rule->zone, rule->unit, region->wall_min.ns / HR_NS_PER_S - 1).number;
+    int64_t last = hr_period_at(rule->zone, rule->unit, region->wall_max.ns / HR_NS_PER_S + 1).number;
+    uint64_t count = 1;
+    while (first < last && count < 1000) {
+        first = hr_period_at(rule->zone, rule->unit, hr_period_numbered(rule->zone, rule->unit, first).end_s).number;
+        count++;
+    }
+    return count;
+}
+
+static uint64_t minus(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
+static void begin_outage(struct hr_bounds *bounds, struct region *region, hr_ns at)
+{
+    region->outage.began_at = at;
+    for (uint32_t i = 0; i < bounds->config.universe->counter_count; i++) {
+        const struct hr_rule *low = &bounds->low[bounds->config.universe->counter_limits[i]];
+        struct bound *bound = &region->bounds[i];
+        hr_model_advance(&bound->low, low, steady(fast(at)));
+        uint64_t spent = low->capacity - hr_model_remaining(&bound->low, low, steady(fast(at)));
+        bound->outage = (struct outage_count){.spent = minus(spent, drained(low, bound->span))};
+    }
+    for (uint32_t i = 0; i < region->charges.count; i++) {
+        const struct charge *charge = charge_at(region, i);
+        struct outage_count *count = &region->bounds[charge->counter].outage;
+        count->spent = minus(count->spent, is_unsafe(bounds, region, charge) ? charge->cost : 0);
+    }
+}
+
+static bool has_fallback(const struct hr_bounds *bounds, const struct hr_limit *limit)
+{
+    return limit->on_unavailable == HR_UNAVAILABLE_LOCAL && limit->rule.algorithm != HR_CONCURRENCY &&
+           !is_capped(bounds, limit);
+}
+
+/* By now the owners have been charged for what the fallback admitted, unless a ledger or a counter was lost. */
+static void end_outage(struct hr_bounds *bounds, struct region *region, hr_ns at)
+{
+    const struct hr_bounds_marks marks = marks_of(bounds, region);
+    bool has_moved = marks.moves != region->outage.marks.moves;
+    region->is_inexact |= region->has_had_fault && (has_moved || marks.shifts != region->outage.marks.shifts);
+    for (uint32_t i = 0; region->outage.restarts == 0 && i < bounds->config.universe->counter_count; i++) {
+        const struct hr_limit *limit = limit_of(bounds, i);
+        struct bound *bound = &region->bounds[i];
+        bool is_kept = !has_moved || (limit->durability == HR_RESERVED && !region->is_wide);
+        if (is_kept && limit->rule.algorithm == HR_QUOTA && count_periods(region, &limit->rule) == 1) {
+            const struct hr_rule *low = &bounds->low[bounds->config.universe->counter_limits[i]];
+            enum hr_err err = hr_model_charge(&bound->low, low, bound->outage.degraded, steady(fast(at)), NO_LEASE);
+            assert(err == HR_OK); /* only lists allocate */
+            (void)err;
+        }
+    }
+}
+
 void hr_bounds_condition(struct hr_bounds *bounds, uint32_t index, const struct hr_bounds_condition *condition,
                          hr_ns at)
 {
     struct region *region = &bounds->regions[index];
+    const struct hr_bounds_marks marks = marks_of(bounds, region);
     note_walls(region, condition);
     bool is_struck = has_shifted(bounds, index, at) || condition->faults > 0 || region->faults > 0;
     region->is_wide |= condition->is_wide || (region->is_shaky && condition->faults > region->faults);
@@ -517,12 +625,16 @@ void hr_bounds_condition(struct hr_bounds *bounds, uint32_t index, const struct 
     if (region->is_shaky && !is_shaky) {
         /* A start forgets nothing; and what is forgiven in vain would hide later losses of a counter that drains
          * slowly. */
-        region->forgot = region->has_had_fault ? region->forgot : region->moves;
+        region->forgot = region->has_had_fault ? region->forgot : marks.moves + marks.losses;
         (void)forgive_moved(bounds, index);
+        end_outage(bounds, region, at);
         region->is_wide = false;
+    } else if (!region->is_shaky && is_shaky) {
+        begin_outage(bounds, region, at);
     }
     region->is_shaky = is_shaky;
     if (!is_shaky) {
+        region->outage = (struct outage){.marks = marks};
         region->safe_until = condition->safe_until;
         trim(region);
     }
@@ -531,6 +643,7 @@ void hr_bounds_condition(struct hr_bounds *bounds, uint32_t index, const struct 
 void hr_bounds_end_life(struct hr_bounds *bounds, uint32_t node)
 {
     const struct hr_key_space *universe = bounds->config.universe;
+    bounds->regions[node / bounds->config.nodes].outage.restarts++;
     for (uint32_t i = 0; i < universe->counter_count; i++) {
         hr_model_deinit(&alone_of(bounds, node, i)->model, &bounds->low[universe->counter_limits[i]]);
     }
@@ -550,19 +663,6 @@ static bool is_known(const struct region *region, const struct hr_rule *high, hr
 }
 
 /* --- decisions --- */
-
-/* How often a quota may have been spent: once in each period that a clock of the region has been in. */
-static uint64_t count_periods(const struct region *region, const struct hr_rule *rule)
-{
-    int64_t first = hr_period_at(rule->zone, rule->unit, region->wall_min.ns / HR_NS_PER_S - 1).number;
-    int64_t last = hr_period_at(rule->zone, rule->unit, region->wall_max.ns / HR_NS_PER_S + 1).number;
-    uint64_t count = 1;
-    while (first < last && count < 1000) {
-        first = hr_period_at(rule->zone, rule->unit, hr_period_numbered(rule->zone, rule->unit, first).end_s).number;
-        count++;
-    }
-    return count;
-}
 
 /* The low rule with its slack. */
 static struct hr_rule slackened(const struct hr_bounds *bounds, const struct region *region, uint32_t limit, hr_ns span)
@@ -643,7 +743,7 @@ static enum hr_err charge_low(struct hr_bounds *bounds, const struct hr_bounds_q
     region->bounds[touch->counter].charged_at = query->at;
     enum hr_err err =
         hr_model_charge(&region->bounds[touch->counter].low, low, query->shape->cost, steady(fast(at)), lease);
-    bool may_be_forgotten = limit->durability == HR_PERIODIC && query->shape->cost > 0;
+    bool may_be_forgotten = limit->durability != HR_MEMORY && query->shape->cost > 0;
     if (err != HR_OK || !may_be_forgotten) {
         return err;
     }
@@ -744,6 +844,56 @@ static enum hr_err admitted_alone(struct hr_bounds *bounds, const struct hr_boun
     return hr_model_charge(model, &low, query->shape->cost, steady(fast(at)), NO_LEASE);
 }
 
+static struct hr_outage_terms terms_of(const struct hr_bounds *bounds, const struct region *region, uint32_t counter,
+                                       hr_ns at)
+{
+    const struct hr_bounds_marks marks = marks_of(bounds, region);
+    const struct outage *outage = &region->outage;
+    const struct outage_count *count = &region->bounds[counter].outage;
+    const struct hr_limit *limit = limit_of(bounds, counter);
+    /* The standby, and an owner whose lease has run out; after rights have moved, anybody. */
+    uint32_t copies = marks.shifts != outage->marks.shifts ? bounds->config.nodes + outage->restarts
+                                                           : 1U + (marks.lapses != outage->marks.lapses);
+    return (struct hr_outage_terms){
+        .left = minus(limit->rule.capacity, may_have_lost_both_copies(bounds, region) ? 0 : count->spent),
+        .cost_max = count->cost_max,
+        .periods = limit->rule.algorithm == HR_QUOTA ? count_periods(region, &limit->rule) : 1,
+        .lasted_ns = fast(at - outage->began_at),
+        .copies = limit->durability == HR_MEMORY ? 0 : copies,
+        .restarts = outage->restarts + (outage->began_at == 0 ? bounds->config.nodes : 0),
+        .nodes = bounds->config.nodes,
+        .workers = bounds->config.workers,
+    };
+}
+
+/* A degraded answer over several counters does not say which of them the fallback decided. Such requests are judged
+ * together with what the owner admitted, as long as that has forgotten nothing. */
+static void admitted_in_outage(struct hr_bounds *bounds, const struct hr_bounds_query *query, uint32_t counter,
+                               bool is_degraded)
+{
+    struct region *region = &bounds->regions[query->region];
+    struct outage_count *count = &region->bounds[counter].outage;
+    const struct hr_limit *limit = limit_of(bounds, counter);
+    uint64_t cost = query->shape->cost;
+    count->admitted += cost;
+    if (!is_degraded || !has_fallback(bounds, limit)) {
+        return;
+    }
+    count->degraded += query->has_id ? 0 : cost;
+    count->by_fallback += query->shape->touch_count == 1 ? cost : 0;
+    count->cost_max = cost > count->cost_max ? cost : count->cost_max;
+    const struct hr_outage_terms terms = terms_of(bounds, region, counter, query->at);
+    uint64_t most = hr_fallback_bound(&limit->rule, &terms);
+    bool may_have_forgotten = marks_of(bounds, region).moves != region->outage.marks.moves || terms.restarts > 0;
+    bool holds = count->by_fallback <= most &&
+                 (may_have_forgotten || count->admitted <= most + terms.left + hr_outage_refill(&limit->rule, &terms));
+    hr_checker_note(bounds->config.checker, HR_CHECK_DEGRADED, holds, query->at,
+                    "%.*s, counter %u of region %u: an outage that began with %" PRIu64 " left admitted %" PRIu64
+                    ", at least %" PRIu64 " by the fallback, whose bound is %" PRIu64,
+                    (int)limit->name.bytes, limit->name.at, counter, query->region, terms.left, count->admitted,
+                    count->by_fallback, most);
+}
+
 static enum hr_err allowed(struct hr_bounds *bounds, const struct hr_bounds_query *query,
                            const struct hr_response_decision *told)
 {
@@ -752,6 +902,9 @@ static enum hr_err allowed(struct hr_bounds *bounds, const struct hr_bounds_quer
     for (uint32_t i = 0; i < query->shape->touch_count && err == HR_OK; i++) {
         const struct hr_sim_touch *touch = &query->shape->touches[i];
         struct hr_id128 lease = lease_of(told, &bounds->config.universe->limits->limits[touch->limit]);
+        if (region->is_shaky) {
+            admitted_in_outage(bounds, query, touch->counter, told->degraded);
+        }
         err = told->degraded ? admitted_alone(bounds, query, touch) : admitted(bounds, query, touch, lease);
         err = err != HR_OK ? err : charge_high(bounds, region, touch, query->shape->cost, query->at, lease);
     }
@@ -826,7 +979,11 @@ enum hr_err hr_bounds_answer(struct hr_bounds *bounds, const struct hr_bounds_qu
 
 void hr_bounds_repeat(struct hr_bounds *bounds, const struct hr_bounds_query *query)
 {
-    add_pending(&bounds->regions[query->region], query->shape, false);
+    struct region *region = &bounds->regions[query->region];
+    add_pending(region, query->shape, false);
+    for (uint32_t i = 0; region->is_shaky && i < query->shape->touch_count; i++) {
+        region->bounds[query->shape->touches[i].counter].repeated += query->shape->cost;
+    }
 }
 
 enum hr_err hr_bounds_lose(struct hr_bounds *bounds, const struct hr_bounds_query *query)
@@ -836,6 +993,24 @@ enum hr_err hr_bounds_lose(struct hr_bounds *bounds, const struct hr_bounds_quer
 }
 
 /* --- looks --- */
+
+/* A quota never drains, so its high model is the sum of all that may have been charged once. */
+static void judge_charged_once(struct hr_bounds *bounds, const struct hr_bounds_query *query,
+                               const struct hr_sim_touch *touch, uint64_t remaining)
+{
+    const struct region *region = &bounds->regions[query->region];
+    const struct hr_limit *limit = limit_of(bounds, touch->counter);
+    if (limit->rule.algorithm != HR_QUOTA || limit->scope == HR_SCOPE_GLOBAL || region->is_shaky ||
+        region->is_inexact) {
+        return;
+    }
+    const struct bound *bound = &region->bounds[touch->counter];
+    uint64_t least = hr_model_remaining(&bound->high, &bounds->high[touch->limit], steady(slow(query->at)));
+    least = minus(least, region->pending[touch->counter] + bound->repeated);
+    hr_checker_note(bounds->config.checker, HR_CHECK_ONCE, remaining >= least, query->at,
+                    "%.*s, counter %u of region %u: %" PRIu64 " are left, but its requests leave at least %" PRIu64,
+                    (int)limit->name.bytes, limit->name.at, touch->counter, query->region, remaining, least);
+}
 
 static void look_at(struct hr_bounds *bounds, const struct hr_bounds_query *query, const struct hr_sim_touch *touch,
                     const struct hr_response_row *row, enum hr_check check)
@@ -867,6 +1042,7 @@ void hr_bounds_look(struct hr_bounds *bounds, const struct hr_bounds_query *quer
         for (uint32_t k = 0; k < told->row_count; k++) {
             if (hr_span_equal(told->rows[k].name, name)) {
                 look_at(bounds, query, touch, &told->rows[k], check);
+                judge_charged_once(bounds, query, touch, told->rows[k].remaining);
             }
         }
     }

@@ -17,13 +17,17 @@
  *
  * What a fault makes a region forget: while all its nodes answer, what a node spends is soon on its disk and at its
  * standby, and until when is noted. Once a node dies, or rights move unasked, the limits of durability `periodic` may
- * have forgotten what was spent since; those of `memory` all; those of `reserved` nothing. Where faults strike several
- * nodes before all was well in between, an owner and its standby may both be gone: then nothing is promised. What is
- * handed over may look like more than was spent: so the high bound holds where no right has moved for long enough, and
- * that of a bucket once it has been untouched, or full, since then.
+ * have forgotten what was spent since; those of `memory` all; those of `reserved` nothing. An outage lasts from a fault
+ * until all has been well for a while. If it strikes several nodes, an owner may go on without its standby, so
+ * `reserved` may forget what was spent during it. What was safe before it is forgiven only if both copies may be gone:
+ * a partition was taken over without a complete copy. What
+ * is handed over may look like more than was spent: so the high bound holds where no right has moved for long enough,
+ * and that of a bucket once it has been untouched, or full, since then.
  *
  * An answer that says `degraded` was decided, in part at least, by a node that could not ask. What one node admits so
- * is held to twice the limit: once for what owners decided of it, once for the node's own part.
+ * is held to twice the limit: once for what owners decided of it, once for the node's own part. What the whole region
+ * admits during an outage is held to fallback_bound.h. After the outage a quota must show what the fallback admitted
+ * exactly once, unless a process ended or a right moved.
  *
  * Thread: one at a time. Memory: heap. Time: since the run began. */
 #ifndef HR_CHAOS_CHECK_BOUNDS_H
@@ -45,6 +49,8 @@ struct hr_bounds;
  * move at all. */
 struct hr_bounds_marks {
     uint64_t moves, shifts;
+    uint64_t losses; /* changes when a partition is taken over without a complete copy, or a cluster id changes */
+    uint64_t lapses; /* changes when an ownership lease runs out */
 };
 
 struct hr_bounds_config {
@@ -53,6 +59,7 @@ struct hr_bounds_config {
     uint32_t regions, nodes;             /* nodes in each */
     struct hr_bounds_marks (*marks)(void *user, uint32_t region);
     void *user;
+    uint32_t workers; /* of each node */
 };
 
 /* NULL: no memory. */
@@ -67,6 +74,7 @@ struct hr_bounds_query {
     uint32_t region, node; /* node: among all */
     const struct hr_shape *shape;
     hr_ns sent, at;
+    bool has_id;
 };
 
 /* It is sent. */

@@ -28,10 +28,10 @@
     X(DURABLE, "crash-forgets-no-more", "after a crash a counter has forgotten no more than its durability allows") \
     X(CLOCKS, "clocks-mint-nothing", "no step of a wall clock and no drift makes a counter admit more")             \
     X(LEASES, "slots-held-once", "no more slots are held than there are, and none beyond its ttl")                  \
-    X(ONCE, "charged-once", "a request that is sent again with its id gets its first answer again")                 \
+    X(ONCE, "charged-once", "a retry with an id, and what the fallback admitted, are charged once")                 \
     X(ANSWERS, "every-request-answered", "a running node answers every request within its deadline")                \
     X(QUEUES, "queues-bounded", "no queue of a node grows beyond its bound")                                        \
-    X(DEGRADED, "alone-no-more", "a node that cannot ask others admits no more by itself than twice the limit")     \
+    X(DEGRADED, "alone-no-more", "without an owner, nodes admit no more than the bound of the fallback")            \
     X(OWNER, "one-owner", "a partition never has two owners at once")                                               \
     X(VIEWS, "views-agree", "after the faults, nodes agree on members and owners in time")                          \
     X(HOLDS, "holds-end", "after the faults, every hold is committed or aborted")                                   \

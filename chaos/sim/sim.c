@@ -129,6 +129,7 @@ static void end_life(struct hr_sim *sim, uint32_t node)
     struct hr_sim_member *member = &sim->members[node];
     if (sim->bounds != NULL) {
         member->inherited += hr_ownership_counts(hr_core_ownership(member->node.core), 0).inherited;
+        member->uncopied += hr_ownership_counts(hr_core_ownership(member->node.core), 0).uncopied;
     }
     hr_sim_node_stop(&member->node);
     member->is_committing = member->is_leaving = false;
@@ -443,8 +444,8 @@ static enum hr_err init(struct hr_sim *sim, struct hr_problem *problem)
     sim->names = calloc(sim->node_count, sizeof(*sim->names));
     const struct hr_checker_config checker = {sim->universe, sim->node_count, options->flush_interval_ns};
     sim->checker = hr_checker_new(&checker);
-    const struct hr_bounds_config bounds = {sim->universe,        sim->checker, options->shape.regions,
-                                            options->shape.nodes, hr_sim_marks, sim};
+    const struct hr_bounds_config bounds = {sim->universe, sim->checker, options->shape.regions, options->shape.nodes,
+                                            hr_sim_marks,  sim,          options->workers};
     bool is_cluster = options->shape.nodes > 1;
     sim->bounds = is_cluster && sim->checker != NULL ? hr_bounds_new(&bounds) : NULL;
     if (sim->names == NULL || sim->checker == NULL || (is_cluster && sim->bounds == NULL)) {

@@ -62,6 +62,7 @@ static struct hr_bounds_query query_of(const struct hr_sim *sim, const struct hr
         .node = ask->node,
         .shape = &sim->universe->shapes[ask->shape],
         .sent = ask->sent_at,
+        .has_id = ask->id != 0,
         .at = sim->at,
     };
 }

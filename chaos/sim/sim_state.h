@@ -83,6 +83,7 @@ struct hr_sim_member {
     bool is_paused, is_committing, is_leaving;
     uint64_t crashes;
     uint64_t inherited;                 /* partitions that came unasked, in former lives */
+    uint64_t uncopied;                  /* ... and without a complete copy */
     uint64_t lineage;                   /* of its charter, when it was last seen */
     struct hr_sim_held_packet *packets; /* that it will read when it goes on */
     uint32_t packet_count;

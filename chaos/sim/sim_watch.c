@@ -32,7 +32,7 @@ static uint64_t mix(uint64_t hash, uint64_t value)
 struct hr_bounds_marks hr_sim_marks(void *user, uint32_t region)
 {
     const struct hr_sim *sim = user;
-    struct hr_bounds_marks marks = {1, 1};
+    struct hr_bounds_marks marks = {.moves = 1, .shifts = 1};
     uint32_t nodes = sim->options->shape.nodes;
     for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
         struct hr_sim_member *member = &sim->members[i];
@@ -44,6 +44,8 @@ struct hr_bounds_marks hr_sim_marks(void *user, uint32_t region)
         marks.moves = mix(marks.moves, member->crashes);
         marks.moves = mix(mix(marks.moves, member->inherited + counts.inherited), member->lineage);
         marks.shifts = mix(mix(marks.shifts, counts.version), counts.taken);
+        marks.losses = mix(mix(marks.losses, member->uncopied + counts.uncopied), member->lineage);
+        marks.lapses = mix(marks.lapses, counts.lapses);
     }
     return marks;
 }

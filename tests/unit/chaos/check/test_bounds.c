@@ -51,7 +51,7 @@ static int set_up_with(void **state, const char *text, uint32_t regions)
     struct fixture *fixture = calloc(1, sizeof(*fixture));
     struct hr_problem problem = {{0}, {0}};
     assert_non_null(fixture);
-    fixture->marks = (struct hr_bounds_marks){1, 1};
+    fixture->marks = (struct hr_bounds_marks){.moves = 1, .shifts = 1};
     fixture->limits = hr_limits_file_parse(hr_span_of(text), "here", &problem);
     assert_non_null(fixture->limits);
     fixture->universe = hr_key_space_new(fixture->limits, 10, 1, &problem);
@@ -59,7 +59,7 @@ static int set_up_with(void **state, const char *text, uint32_t regions)
     const struct hr_checker_config checker = {fixture->universe, 3, 100 * HR_NS_PER_MS};
     fixture->checker = hr_checker_new(&checker);
     assert_non_null(fixture->checker);
-    const struct hr_bounds_config bounds = {fixture->universe, fixture->checker, regions, 3, marks_of, fixture};
+    const struct hr_bounds_config bounds = {fixture->universe, fixture->checker, regions, 3, marks_of, fixture, 1};
     fixture->bounds = hr_bounds_new(&bounds);
     fixture->shape = find_shape(fixture->universe);
     assert_non_null(fixture->bounds);
@@ -88,6 +88,12 @@ static int set_up_log(void **state)
     return set_up_with(state, log_text, 1);
 }
 
+static int set_up_quota(void **state)
+{
+    return set_up_with(state, "limits:\n  - {name: jobs, algorithm: quota, quota: 200/month, durability: reserved}\n",
+                       1);
+}
+
 static int tear_down(void **state)
 {
     struct fixture *fixture = *state;
@@ -102,8 +108,9 @@ static int tear_down(void **state)
 /* Once a second, as the simulator does. */
 static void pass(struct fixture *fixture, hr_ns from, hr_ns until, uint32_t faults)
 {
-    const struct hr_bounds_condition condition = {.faults = faults, .safe_until = INT64_MAX};
+    struct hr_bounds_condition condition = {.faults = faults, .is_wide = faults > 1, .wall_min = {S}, .wall_max = {S}};
     for (hr_ns at = from; at <= until; at += S) {
+        condition.safe_until = at;
         hr_bounds_condition(fixture->bounds, 0, &condition, at);
     }
 }
@@ -201,7 +208,7 @@ static void a_bucket_that_is_never_untouched_may_owe_more_since_a_right_moved(vo
     for (int i = 0; i < 5; i++) {
         answer(fixture, 60 * S, false);
     }
-    fixture->marks = (struct hr_bounds_marks){2, 2};
+    fixture->marks = (struct hr_bounds_marks){.moves = 2, .shifts = 2};
     for (hr_ns at = 61 * S; at < 120 * S; at += S) {
         pass(fixture, at, at, 0);
         answer(fixture, at, false);
@@ -218,7 +225,7 @@ static void a_bucket_that_is_never_untouched_may_owe_more_since_a_right_moved(vo
 static void a_reserve_that_is_never_untouched_may_be_less_since_a_right_moved(void **state)
 {
     struct fixture *fixture = *state;
-    fixture->marks = (struct hr_bounds_marks){2, 2};
+    fixture->marks = (struct hr_bounds_marks){.moves = 2, .shifts = 2};
     for (hr_ns at = S; at < 120 * S; at += S) {
         pass(fixture, at, at, 0);
         answer(fixture, at, false);
@@ -233,7 +240,7 @@ static void a_bucket_that_has_been_full_owes_no_more_than_that(void **state)
 {
     struct fixture *fixture = *state;
     pass(fixture, S, 60 * S, 0);
-    fixture->marks = (struct hr_bounds_marks){2, 2};
+    fixture->marks = (struct hr_bounds_marks){.moves = 2, .shifts = 2};
     for (hr_ns at = 61 * S; at < 120 * S; at += S) {
         pass(fixture, at, at, 0);
         answer(fixture, at, false);
@@ -263,9 +270,57 @@ static void what_a_node_decided_alone_is_over_a_period_after_it_was_asked(void *
     assert_int_equal(verdict->violated, 1);
 }
 
+static uint64_t violations(const struct fixture *fixture, enum hr_check check)
+{
+    return hr_checker_verdicts(fixture->checker)[check].violated;
+}
+
+/* Spends 180 of the 200; several faults begin at 70 s. */
+static void spend_before_an_outage(struct fixture *fixture)
+{
+    pass(fixture, S, 60 * S, 0);
+    for (int i = 0; i < 180; i++) {
+        answer(fixture, 60 * S, false);
+    }
+    pass(fixture, 61 * S, 69 * S, 0);
+    pass(fixture, 70 * S, 70 * S, 2);
+}
+
+static void the_fallback_is_held_to_its_bound_and_charged_once(void **state)
+{
+    struct fixture *fixture = *state;
+    spend_before_an_outage(fixture);
+    for (int i = 0; i <= 10 + 2 + 1 + 3; i++) { /* half of what is left, 1 %, the rate, one request per node */
+        assert_int_equal(violations(fixture, HR_CHECK_DEGRADED), 0);
+        answer(fixture, 71 * S, true);
+    }
+    assert_int_equal(violations(fixture, HR_CHECK_DEGRADED), 1);
+    pass(fixture, 72 * S, 90 * S, 0);
+    assert_int_equal(violations_of_look(fixture, 90 * S, 3), 0);
+    assert_int_equal(violations_of_look(fixture, 90 * S, 4), 1);
+    assert_int_equal(violations(fixture, HR_CHECK_ONCE), 0);
+    (void)violations_of_look(fixture, 90 * S, 2);
+    assert_int_equal(violations(fixture, HR_CHECK_ONCE), 1);
+}
+
+static void several_faults_forgive_earlier_spending_only_if_both_copies_may_be_gone(void **state)
+{
+    struct fixture *fixture = *state;
+    spend_before_an_outage(fixture);
+    answer(fixture, 71 * S, false);
+    fixture->marks = (struct hr_bounds_marks){.moves = 2, .shifts = 2};
+    assert_int_equal(violations_of_look(fixture, 72 * S, 20), 0);
+    assert_int_equal(violations_of_look(fixture, 72 * S, 21), 1);
+    fixture->marks.losses++;
+    assert_int_equal(violations_of_look(fixture, 73 * S, 200), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(the_fallback_is_held_to_its_bound_and_charged_once, set_up_quota, tear_down),
+        cmocka_unit_test_setup_teardown(several_faults_forgive_earlier_spending_only_if_both_copies_may_be_gone,
+                                        set_up_quota, tear_down),
         cmocka_unit_test_setup_teardown(a_slot_is_held_for_its_ttl_and_no_longer, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_owner_may_have_taken_a_slot_that_another_node_decided_but_takes_none_later,
                                         set_up, tear_down),
