@@ -114,7 +114,7 @@ static void add_doubt(struct hr_ledger *ledger, struct entry *account, uint64_t 
 {
     const struct hr_id128 ticket = {call.origin, call.id}, key = doubt_key(account->key, ticket);
     if (ledger->count >= ledger->config.entries_max / 2 || account->in_doubt > HR_COST_MAX ||
-        find(ledger, key) != NULL) {
+        hr_id_index_find(&ledger->index, key) != HR_SLOT_NONE) {
         return;
     }
     struct entry *doubt = insert(ledger, key, account->counter);
@@ -128,13 +128,13 @@ static void add_doubt(struct hr_ledger *ledger, struct entry *account, uint64_t 
 void hr_ledger_add(struct hr_ledger *ledger, struct hr_counter counter, uint64_t cost, struct hr_unanswered call,
                    struct hr_now now)
 {
-    struct entry *account = find(ledger, counter.id);
-    if (account == NULL && ledger->count == ledger->config.entries_max) {
+    uint32_t slot = hr_id_index_find(&ledger->index, counter.id);
+    if (slot == HR_SLOT_NONE && ledger->count == ledger->config.entries_max) {
         ledger->dropped += cost;
         return;
     }
     ledger->wake_at = ledger->count == 0 ? now.steady + STEP_NS : ledger->wake_at;
-    account = account != NULL ? account : insert(ledger, counter.id, counter);
+    struct entry *account = slot != HR_SLOT_NONE ? &ledger->entries[slot] : insert(ledger, counter.id, counter);
     hr_limiter_age_charge(ledger->config.limiter, counter.name, &account->open, now);
     account->open.units = account->open.units + cost < HR_COST_MAX ? account->open.units + cost : HR_COST_MAX;
     if (call.member != 0) {

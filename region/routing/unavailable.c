@@ -130,16 +130,19 @@ void hr_standby_hold(struct hr_holds *holds, uint64_t from, struct hr_now now)
     const uint64_t name[] = {from, holds->wire.serial};
     const struct hr_id128 key = {hr_plain_hash(name, sizeof(name), 0), hr_plain_hash(name, sizeof(name), 1)};
     uint32_t slot = hr_id_index_find(&holds->grants.index, key);
-    struct hr_fallback_result *granted = slot == HR_SLOT_NONE ? NULL : &holds->grants.all[slot].result;
-    if (holds->wire.verb == HR_HOLD_REFUND) {
-        if (granted != NULL && granted->is_taken) {
-            (void)hr_limiter_give_back(holds->config.limiter, &granted->taken, now);
-            granted->is_taken = false;
+    bool cancels = holds->wire.verb == HR_HOLD_REFUND;
+    if (slot == HR_SLOT_NONE) {
+        if (!cancels) {
+            grant_new(holds, from, key, now);
         }
-    } else if (granted != NULL) {
+        return;
+    }
+    struct hr_fallback_result *granted = &holds->grants.all[slot].result;
+    if (!cancels) {
         answer(holds, from, granted);
-    } else {
-        grant_new(holds, from, key, now);
+    } else if (granted->is_taken) {
+        (void)hr_limiter_give_back(holds->config.limiter, &granted->taken, now);
+        granted->is_taken = false;
     }
 }
 
