@@ -210,7 +210,7 @@ void hr_loose_peers_tick(struct hr_loose_peers *peers, uint32_t removed, hr_ns n
         update_region(peers, region, now);
     }
     struct hr_usage_side side = {.regions =
-                                     is_side_agreed(peers) ? peers->in_contact : (uint8_t)(1U << peers->config.self)};
+                                     (uint8_t)(is_side_agreed(peers) ? peers->in_contact : 1U << peers->config.self)};
     for (uint32_t region = 0; region < peers->config.count; region++) {
         if ((side.regions >> region & 1) != 0) {
             side.weight += peers->config.weights[region];
