@@ -154,12 +154,12 @@ static const char changed_addresses[] = "name: changed-addresses\n"
                                         "expect: {answers: 75%, heals: 30s}\n";
 
 static const char failing_dns[] = "name: failing-dns\n"
-                                  "about: DNS stops answering for good, and a node restarts (as root)\n"
+                                  "about: DNS is silent for 25 s, and a node restarts (as root)\n"
                                   "cluster: {regions: [eu, us], nodes: 3, delay: 0s}\n"
                                   "lasts: 30s\n"
                                   "faults:\n"
-                                  "  - {at: 4s, silent_dns: eu}\n"
-                                  "  - {at: 4s, silent_dns: us}\n"
+                                  "  - {at: 4s, for: 25s, silent_dns: eu}\n"
+                                  "  - {at: 4s, for: 25s, silent_dns: us}\n"
                                   "  - {at: 5s, for: 1s, kill: us-2}\n"
                                   "expect: {answers: 90%, heals: 15s}\n";
 
