@@ -2,29 +2,42 @@
 
 #include <string.h>
 
+#include "base/u128.h"
 #include "base/units.h"
 
 struct unit {
-    const char *name;
+    const char *names;
     uint64_t times;
 };
 
 #define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
 #define PPM_PER_PERCENT 10000
 
+#define SECOND ((uint64_t)HR_NS_PER_S)
+
+/* A unit's spellings are separated by spaces. */
 static const struct unit amount_units[] = {
-    {"", 1},
-    {"k", UINT64_C(1000)},
-    {"M", UINT64_C(1000000)},
-    {"G", UINT64_C(1000000000)},
-    {"KiB", UINT64_C(1) << 10},
-    {"MiB", UINT64_C(1) << 20},
+    {"B r req request requests", 1}, {"k K kB KB", UINT64_C(1000)}, {"M MB", UINT64_C(1000000)},
+    {"G GB", UINT64_C(1000000000)},  {"KiB", UINT64_C(1) << 10},    {"MiB", UINT64_C(1) << 20},
     {"GiB", UINT64_C(1) << 30},
 };
 
 static const struct unit period_units[] = {
-    {"ms", (uint64_t)HR_NS_PER_MS},      {"s", (uint64_t)HR_NS_PER_S},         {"m", (uint64_t)HR_NS_PER_S * 60},
-    {"h", (uint64_t)HR_NS_PER_S * 3600}, {"d", (uint64_t)HR_NS_PER_S * 86400},
+    {"ms millisecond milliseconds", SECOND / 1000},
+    {"s S sec secs second seconds", SECOND},
+    {"m min mins minute minutes", SECOND * 60},
+    {"h H hr hrs hour hours", SECOND * 3600},
+    {"d D day days", SECOND * 86400},
+    {"w W week weeks", SECOND * 7 * 86400},
+};
+
+static const struct unit calendar_units[] = {
+    {"h hr hour", HR_HOUR}, {"d day", HR_DAY}, {"w week", HR_WEEK}, {"mo month", HR_MONTH}, {"y yr year", HR_YEAR},
+};
+
+/* An exact number. The denominator divides 10^9. */
+struct fraction {
+    uint64_t numerator, denominator;
 };
 
 static struct hr_span trim(struct hr_span text)
@@ -39,96 +52,152 @@ static struct hr_span trim(struct hr_span text)
     return text;
 }
 
+static bool is_digit(struct hr_span text, size_t at)
+{
+    return at < text.bytes && text.at[at] >= '0' && text.at[at] <= '9';
+}
+
+static struct hr_span after(struct hr_span text, size_t bytes)
+{
+    return (struct hr_span){text.at + bytes, text.bytes - bytes};
+}
+
+/* Case matters in symbols (M, Mb), but not in words. */
+static bool is_spelling(struct hr_span spelling, struct hr_span name)
+{
+    bool is = spelling.bytes == name.bytes;
+    for (size_t i = 0; is && i < name.bytes; i++) {
+        is = name.at[i] == spelling.at[i] || (name.bytes > 2 && (name.at[i] | 0x20) == spelling.at[i]);
+    }
+    return is;
+}
+
 static const struct unit *find_unit(const struct unit *units, size_t count, struct hr_span name)
 {
     for (size_t i = 0; i < count; i++) {
-        if (hr_span_equal(hr_span_of(units[i].name), name)) {
-            return &units[i];
+        for (const char *at = units[i].names; *at != '\0'; at += *at == ' ') {
+            struct hr_span spelling = {at, strcspn(at, " ")};
+            if (is_spelling(spelling, trim(name))) {
+                return &units[i];
+            }
+            at += spelling.bytes;
         }
     }
     return NULL;
 }
 
-/* Digits with no leading zero, which some would read as octal; more than fit saturate at UINT64_MAX. */
-static size_t read_digits(struct hr_span text, uint64_t *ret_number)
+/* Takes "12", "1_000" or "0.5" off the front of the text. No leading zero, which some would read as octal. A numerator
+ * that does not fit saturates. */
+static bool take_number(struct hr_span *text, struct fraction *ret_number)
 {
-    size_t used = 0;
-    uint64_t number = 0;
-    while (used < text.bytes && text.at[used] >= '0' && text.at[used] <= '9') {
-        uint64_t digit = (uint64_t)(text.at[used++] - '0');
-        number = number > (UINT64_MAX - digit) / 10 ? UINT64_MAX : number * 10 + digit;
+    struct fraction number = {0, 1};
+    bool has_point = false;
+    size_t at = 0;
+    *text = trim(*text);
+    if (!is_digit(*text, 0) || (text->at[0] == '0' && is_digit(*text, 1))) {
+        return false;
     }
+    while (is_digit(*text, at) && number.denominator < SECOND) {
+        uint64_t digit = (uint64_t)(text->at[at++] - '0');
+        number.numerator = number.numerator > (UINT64_MAX - digit) / 10 ? UINT64_MAX : number.numerator * 10 + digit;
+        number.denominator *= has_point ? 10 : 1;
+        if (!has_point && is_digit(*text, at + 1) && (text->at[at] == '_' || text->at[at] == '.')) {
+            has_point = text->at[at++] == '.';
+        }
+    }
+    *text = after(*text, at);
     *ret_number = number;
-    return used > 1 && text.at[0] == '0' ? 0 : used;
+    return !is_digit(*text, 0);
 }
 
-/* A number and one of the units, up to max in all. */
-static enum hr_err read_quantity(struct hr_span text, const struct unit *units, size_t unit_count, uint64_t max,
-                                 uint64_t *ret_quantity)
+static uint64_t gcd(uint64_t a, uint64_t b)
 {
-    uint64_t number;
-    text = trim(text);
-    size_t used = read_digits(text, &number);
-    if (used == 0) {
+    while (b != 0) {
+        uint64_t rest = a % b;
+        a = b;
+        b = rest;
+    }
+    return a;
+}
+
+/* number x times in lowest terms; saturated numbers stay saturated. */
+static struct fraction multiply(struct fraction number, uint64_t times)
+{
+    if (number.numerator == UINT64_MAX) {
+        return (struct fraction){UINT64_MAX, 1};
+    }
+    uint64_t first = gcd(number.numerator, number.denominator), second = gcd(times, number.denominator / first);
+    return (struct fraction){hr_u128_saturate(hr_u128_mul(number.numerator / first, times / second), UINT64_MAX),
+                             number.denominator / first / second};
+}
+
+static enum hr_err read_amount(struct hr_span text, struct fraction *ret_amount)
+{
+    struct fraction number;
+    if (!take_number(&text, &number)) {
         return HR_E_INVALID;
     }
-    const struct unit *unit = find_unit(units, unit_count, trim((struct hr_span){text.at + used, text.bytes - used}));
-    if (unit == NULL) {
-        return HR_E_INVALID;
+    const struct unit *unit = text.bytes == 0 ? amount_units : find_unit(amount_units, COUNT_OF(amount_units), text);
+    if (unit == NULL || (unit->times == 1 && number.denominator == 1000 && number.numerator >= 1000)) {
+        return HR_E_INVALID; /* "1.000" is a thousand in many countries */
     }
-    if (number == 0 || number > max / unit->times) {
-        return HR_E_RANGE;
-    }
-    *ret_quantity = number * unit->times;
-    return HR_OK;
+    *ret_amount = multiply(number, unit->times);
+    return ret_amount->numerator == 0 || ret_amount->numerator > HR_COST_MAX ? HR_E_RANGE : HR_OK;
 }
 
 enum hr_err hr_amount_parse(struct hr_span text, uint64_t *ret_amount)
 {
-    return read_quantity(text, amount_units, COUNT_OF(amount_units), HR_COST_MAX, ret_amount);
+    struct fraction amount;
+    enum hr_err err = read_amount(text, &amount);
+    if (err != HR_OK || amount.denominator != 1) {
+        return err != HR_OK ? err : HR_E_INVALID;
+    }
+    *ret_amount = amount.numerator;
+    return HR_OK;
 }
 
 enum hr_err hr_period_parse(struct hr_span text, uint64_t *ret_period_ns)
 {
-    return read_quantity(text, period_units, COUNT_OF(period_units), (uint64_t)HR_PERIOD_NS_MAX, ret_period_ns);
-}
-
-/* The one to four digits behind the point of a percentage, in millionths of the whole: "5" is 5,000. */
-static bool read_decimals(struct hr_span text, uint64_t *ret_ppm)
-{
-    uint64_t ppm = 0, worth = PPM_PER_PERCENT;
-    if (text.bytes < 1 || text.bytes > 4) {
-        return false;
-    }
-    for (size_t i = 0; i < text.bytes; i++) {
-        if (text.at[i] < '0' || text.at[i] > '9') {
-            return false;
+    uint64_t sum_ns = 0, last_unit_ns = UINT64_MAX;
+    do {
+        struct fraction number;
+        size_t bytes = 0;
+        if (!take_number(&text, &number)) {
+            return HR_E_INVALID;
         }
-        worth /= 10;
-        ppm += worth * (uint64_t)(text.at[i] - '0');
+        while (bytes < text.bytes && !is_digit(text, bytes)) {
+            bytes++;
+        }
+        const struct unit *unit = find_unit(period_units, COUNT_OF(period_units), (struct hr_span){text.at, bytes});
+        if (unit == NULL || unit->times >= last_unit_ns) {
+            return HR_E_INVALID;
+        }
+        struct fraction ms = multiply(number, unit->times / HR_NS_PER_MS);
+        if (ms.denominator != 1) {
+            return HR_E_INVALID;
+        }
+        sum_ns += hr_u128_saturate(hr_u128_mul(ms.numerator, HR_NS_PER_MS), HR_PERIOD_NS_MAX + 1);
+        last_unit_ns = unit->times;
+        text = after(text, bytes);
+    } while (text.bytes > 0);
+    if (!hr_period_is_valid(sum_ns)) {
+        return HR_E_RANGE;
     }
-    *ret_ppm = ppm;
-    return true;
+    *ret_period_ns = sum_ns;
+    return HR_OK;
 }
 
 enum hr_err hr_percent_parse(struct hr_span text, uint32_t *ret_ppm)
 {
-    uint64_t percent, decimals = 0;
-    text = trim(text);
-    if (text.bytes == 0 || text.at[text.bytes - 1] != '%') {
+    struct fraction percent;
+    if (!take_number(&text, &percent) || !hr_span_equal(trim(text), HR_SPAN("%")) ||
+        percent.denominator > PPM_PER_PERCENT) {
         return HR_E_INVALID;
     }
-    text = trim((struct hr_span){text.at, text.bytes - 1});
-    size_t used = read_digits(text, &percent);
-    bool has_point = used > 0 && used < text.bytes && text.at[used] == '.';
-    if (used == 0 || (used < text.bytes && !has_point) ||
-        (has_point && !read_decimals((struct hr_span){text.at + used + 1, text.bytes - used - 1}, &decimals))) {
-        return HR_E_INVALID;
-    }
-    if (percent > 100 || (percent == 100 && decimals > 0)) {
+    if (percent.numerator > 100 * percent.denominator) {
         return HR_E_RANGE;
     }
-    *ret_ppm = (uint32_t)(percent * PPM_PER_PERCENT + decimals);
+    *ret_ppm = (uint32_t)multiply(percent, PPM_PER_PERCENT).numerator;
     return HR_OK;
 }
 
@@ -144,48 +213,37 @@ static bool split(struct hr_span text, struct hr_span mark, struct hr_span *ret_
     return true;
 }
 
-/* After a slash stands a bare unit of a second or more. */
-static enum hr_err read_unit_period(struct hr_span name, uint64_t *ret_period_ns)
+static bool split_rate(struct hr_span text, struct hr_span *ret_amount, struct hr_span *ret_period)
 {
-    const struct unit *unit = find_unit(period_units, COUNT_OF(period_units), trim(name));
-    if (unit == NULL || unit->times < (uint64_t)HR_NS_PER_S) {
-        return HR_E_INVALID;
-    }
-    *ret_period_ns = unit->times;
-    return HR_OK;
+    return split(text, HR_SPAN("/"), ret_amount, ret_period) || split(text, HR_SPAN(" per "), ret_amount, ret_period);
 }
 
 enum hr_err hr_rate_parse(struct hr_span text, struct hr_rate *ret_rate)
 {
-    struct hr_span amount, period;
-    struct hr_rate rate;
-    enum hr_err period_err;
-    if (split(text, HR_SPAN("/"), &amount, &period)) {
-        period_err = read_unit_period(period, &rate.period_ns);
-    } else if (split(text, HR_SPAN(" per "), &amount, &period)) {
-        period_err = hr_period_parse(period, &rate.period_ns);
-    } else {
+    struct hr_span amount_text, period;
+    struct fraction amount;
+    if (!split_rate(text, &amount_text, &period)) {
         return HR_E_INVALID;
     }
-    enum hr_err amount_err = hr_amount_parse(amount, &rate.amount);
+    const struct unit *unit = find_unit(period_units, COUNT_OF(period_units), period);
+    uint64_t period_ns = unit == NULL ? 0 : unit->times;
+    enum hr_err period_err = unit == NULL ? hr_period_parse(period, &period_ns) : HR_OK;
+    enum hr_err amount_err = read_amount(amount_text, &amount);
     if (period_err == HR_E_INVALID || amount_err == HR_E_INVALID) {
         return HR_E_INVALID;
     }
-    if (period_err != HR_OK || amount_err != HR_OK) {
+    if (period_err != HR_OK || amount_err != HR_OK || period_ns > HR_PERIOD_NS_MAX / amount.denominator) {
         return HR_E_RANGE;
     }
-    *ret_rate = rate;
+    *ret_rate = (struct hr_rate){amount.numerator, period_ns * amount.denominator};
     return HR_OK;
 }
 
 enum hr_err hr_quota_parse(struct hr_span text, struct hr_quota_text *ret_quota)
 {
-    static const struct unit calendar_units[] = {
-        {"hour", HR_HOUR}, {"day", HR_DAY}, {"week", HR_WEEK}, {"month", HR_MONTH}, {"year", HR_YEAR},
-    };
     struct hr_span amount, period;
     uint64_t number;
-    if (!split(text, HR_SPAN("/"), &amount, &period)) {
+    if (!split_rate(text, &amount, &period)) {
         return HR_E_INVALID;
     }
     const struct unit *unit = find_unit(calendar_units, COUNT_OF(calendar_units), trim(period));

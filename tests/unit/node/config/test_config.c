@@ -344,7 +344,7 @@ static const struct {
      "f:2:27"},
     {NODE "storage: {flush_interval: 0ms}\n", "storage.flush_interval must be from 1ms to 60s, not \"0ms\"", "f:2:27"},
     {NODE "storage: {flush_interval: 2m}\n", "storage.flush_interval must be from 1ms to 60s, not \"2m\"", "f:2:27"},
-    {NODE "storage: {map_max: 64GB}\n", "storage.map_max" AMOUNT_FORM "\"64GB\"", "f:2:20"},
+    {NODE "storage: {map_max: 64Gb}\n", "storage.map_max" AMOUNT_FORM "\"64Gb\"", "f:2:20"},
     {NODE "storage: {map_max: 1MiB}\n", "storage.map_max must be from 16777216 to 17592186044416, not \"1MiB\"",
      "f:2:20"},
     {NODE "rpc: {port: 1}\n", "unknown key \"port\" in rpc; expected: connections, in_flight, partial_max", "f:2:7"},
