@@ -318,9 +318,8 @@ void hr_cap_ledger_reap(struct hr_cap_ledger *ledger, uint32_t partition)
 
 void hr_cap_ledger_end_partition(struct hr_cap_ledger *ledger, uint32_t partition)
 {
-    struct hr_cap_entry *entry = NULL;
-    while ((entry = hr_cap_ledger_next(ledger, partition, entry)) != NULL) {
-        hr_cap_ledger_end(ledger, entry);
+    for (uint32_t i = ledger->partitions[partition].first; i != 0; i = ledger->entries[i].sibling) {
+        hr_cap_ledger_end(ledger, &ledger->entries[i]);
     }
     hr_cap_ledger_reap(ledger, partition);
 }
