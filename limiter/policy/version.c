@@ -90,11 +90,13 @@ static struct hr_id128 shape_of(const struct hr_limit *limit)
     return shape;
 }
 
-/* A counter with a stake has no other state but a guard's: from or to such a limit it starts afresh. */
+/* A counter with a stake has no other state but a guard's: between such a limit and a regional one it starts afresh.
+ * Between strict and loose it is converted (usage/convert.h). */
 static bool has_shape(const struct hr_version *version, const struct hr_version *other)
 {
     return hr_algorithm_is_same(version->rule.algorithm, other->rule.algorithm) &&
-           version->cap.kind == other->cap.kind && hr_id128_equal(version->key_shape, other->key_shape);
+           (version->cap.kind == other->cap.kind || (version->strict_number != 0 && other->strict_number != 0)) &&
+           hr_id128_equal(version->key_shape, other->key_shape);
 }
 
 static bool zone_is_same(const struct hr_zone *a, const struct hr_zone *b)
@@ -212,6 +214,7 @@ static uint16_t settle(struct hr_versions *versions, const struct hr_version *ve
         old->rule.zone = version->rule.zone;
         old->clock.current = version->clock.current; /* new tzdata may move the end of the period */
         old->durability = version->durability;
+        old->strict_number = version->strict_number;
         return *place;
     }
     uint16_t fresh = take_free(versions, free_from);
@@ -251,6 +254,10 @@ enum hr_err hr_versions_load(struct hr_versions *versions, const struct hr_limit
     for (uint32_t i = 0; i < set->limit_count; i++) {
         struct hr_version version = new_version(&set->limits[i], secret, now, versions->has_stakes);
         version.cap.number = hr_cap_alias_resolve(versions->aliases, version.cap.number);
+        if (set->limits[i].scope == HR_SCOPE_GLOBAL) {
+            version.strict_number =
+                hr_cap_alias_resolve(versions->aliases, hr_versions_cap_number(&set->limits[i], secret, false));
+        }
         versions->of_limit[i] = settle(versions, &version, &free_from, now, pass);
         versions->versions[versions->of_limit[i]].generation = versions->generation;
         versions->versions[versions->of_limit[i]].limit = i;

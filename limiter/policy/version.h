@@ -32,12 +32,13 @@ struct hr_version {
     struct hr_id128 key_shape; /* hash of the key's attribute names */
     struct hr_tally tally;
     hr_ns retired_at;
-    uint32_t retired_pass; /* of the sweep */
-    uint32_t generation;   /* the last load that had it in force */
-    uint32_t limit;        /* of one in force: which of the set's */
-    uint16_t successor;    /* of a retired version: the one that took its place; 0: the limit is gone */
-    uint16_t next;         /* of a spot rule: in its chain, or in the free list */
-    uint16_t account;      /* in the budget of memory */
+    uint32_t strict_number; /* of a global limit: cap.number, or what that would be if it were strict */
+    uint32_t retired_pass;  /* of the sweep */
+    uint32_t generation;    /* the last load that had it in force */
+    uint32_t limit;         /* of one in force: which of the set's */
+    uint16_t successor;     /* of a retired version: the one that took its place; 0: the limit is gone */
+    uint16_t next;          /* of a spot rule: in its chain, or in the free list */
+    uint16_t account;       /* in the budget of memory */
     bool in_use, is_retired;
     bool is_loose, keeps_whole; /* cap: loose, on_partition: whole; of a throttle rule, as its last call said */
     bool is_share;              /* of a node's part of a limit (part.h) */

@@ -6,7 +6,7 @@
 #include "base/varint.h"
 #include "limiter/usage/usage.h"
 
-enum { FLAG_WHOLE = 1, FLAG_CONFIRMED = 2 };
+enum { FLAG_WHOLE = 1, FLAG_CONFIRMED = 2, FLAG_FROM_STRICT = 4, FLAG_TO_STRICT = 8 };
 
 static_assert(HR_SNAPSHOT_USAGE_BYTES_MAX >= 1 + 3 * HR_VARINT_BYTES_MAX + HR_USAGE_REGIONS_MAX * (4 + 4 + 8 + 8),
               "the head and all regions' totals");
@@ -56,7 +56,9 @@ void hr_usage_save(const struct hr_usage_pool *pool, const struct hr_cell *cell,
     const struct hr_usage *record = hr_usage_at(pool, hr_usage_find(pool, cell->id));
     struct hr_le_writer out = hr_le_writer_of(snapshot->usage, sizeof(snapshot->usage));
     hr_le_write_u8(&out,
-                   (uint8_t)((record->keeps_whole ? FLAG_WHOLE : 0) | (record->confirmed != 0 ? FLAG_CONFIRMED : 0)));
+                   (uint8_t)((record->keeps_whole ? FLAG_WHOLE : 0) | (record->confirmed != 0 ? FLAG_CONFIRMED : 0) |
+                             (record->has_strict_usage ? FLAG_FROM_STRICT : 0) |
+                             (record->is_in_strict_share ? FLAG_TO_STRICT : 0)));
     hr_varint_write(&out,
                     hr_algorithm_is_bucket((enum hr_algorithm)snapshot->algorithm) ? 0 : (uint64_t)record->period);
     hr_varint_write(&out, hr_usage_min(record->presumed, HR_COST_MAX));
@@ -81,6 +83,8 @@ static bool read_record(const struct hr_counter_snapshot *snapshot, const struct
     uint8_t flags = hr_le_read_u8(&in);
     record->keeps_whole = (flags & FLAG_WHOLE) != 0;
     record->confirmed = (flags & FLAG_CONFIRMED) != 0 ? UINT8_MAX : 0;
+    record->has_strict_usage = (flags & FLAG_FROM_STRICT) != 0;
+    record->is_in_strict_share = (flags & FLAG_TO_STRICT) != 0;
     record->period = (int64_t)hr_varint_read(&in);
     record->presumed = hr_varint_read_up_to(&in, HR_COST_MAX);
     while (!in.failed && in.used < in.bytes) {

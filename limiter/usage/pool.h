@@ -39,9 +39,11 @@ struct hr_usage {
     uint8_t confirmed;   /* bit per region: it may have had a report of this generation */
     uint8_t failures;    /* reports that were lost or rejected since the last change */
     bool in_use : 1;
-    bool wants_resync : 1; /* the next report also tells its receiver the receiver's own totals */
-    bool keeps_whole : 1;  /* on_partition: whole */
-    uint64_t totals[][2];  /* by region, packed: see hr_usage_totals */
+    bool wants_resync : 1;       /* the next report also tells its receiver the receiver's own totals */
+    bool keeps_whole : 1;        /* on_partition: whole */
+    bool has_strict_usage : 1;   /* convert.h: what the counter spent while it was strict is in the totals */
+    bool is_in_strict_share : 1; /* ... or the reverse */
+    uint64_t totals[][2];        /* by region, packed: see hr_usage_totals */
 };
 
 struct hr_usage_regions {

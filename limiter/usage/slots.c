@@ -58,6 +58,13 @@ static bool set_proxy(struct hr_limiter *limiter, const struct hr_usage_counter 
     return true;
 }
 
+void hr_slots_drop_proxies(struct hr_limiter *limiter, const struct hr_usage_counter *counter)
+{
+    for (uint32_t region = 0; region < counter->pool->regions.count; region++) {
+        (void)set_proxy(limiter, counter, proxy_id(limiter, counter->cell->id, region), 0, 0);
+    }
+}
+
 static void presume(struct hr_limiter *limiter, const struct hr_usage_counter *counter)
 {
     struct proxies proxies = find_proxies(limiter, counter->cell);

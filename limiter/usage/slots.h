@@ -17,4 +17,7 @@ void hr_slots_export(struct hr_limiter *limiter, const struct hr_usage_counter *
 bool hr_slots_import(struct hr_limiter *limiter, const struct hr_usage_counter *counter,
                      const struct hr_usage_report *report, uint32_t region);
 
+/* Leaves only the leases that this region has granted. */
+void hr_slots_drop_proxies(struct hr_limiter *limiter, const struct hr_usage_counter *counter);
+
 #endif

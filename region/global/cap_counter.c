@@ -41,6 +41,7 @@ static void price_at_home(struct hr_cap_keeper *keeper, struct hr_allocation *st
     } else {
         hr_cap_bucket_price(keeper, stake, limit);
     }
+    hr_cap_convert_from_loose(keeper, stake, limit);
 }
 
 bool hr_cap_counter_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake)

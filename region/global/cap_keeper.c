@@ -323,6 +323,9 @@ struct hr_cap_keeper *hr_cap_keeper_init(const struct hr_cap_keeper_config *conf
 void hr_cap_keeper_load(struct hr_cap_keeper *keeper, const struct hr_limit_set *set, struct hr_now now)
 {
     keeper->now = now;
+    keeper->conversion.limit_count = set->limit_count;
+    keeper->conversion.has_new_limits = true;
+    keeper->sync_at = now.steady;
     hr_cap_epoch_load(keeper, set);
 }
 
@@ -394,6 +397,7 @@ void hr_cap_keeper_tick(struct hr_cap_keeper *keeper, struct hr_now now)
         keeper->sync_at = now.steady + SYNC_NS;
         sync_partitions(keeper);
         follow_members(keeper);
+        hr_cap_convert_tick(keeper);
         hr_cap_epoch_tick(keeper);
         learn_origin(keeper);
         learn_stopped(keeper);

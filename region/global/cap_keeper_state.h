@@ -3,6 +3,7 @@
  *   cap_keeper.c    composes, and follows partitions, members and regions
  *   cap_epoch.c     finds the epoch
  *   cap_counter.c   one counter, for the limiter and the lending protocol; cap_bucket.c and cap_count.c by kind
+ *   cap_convert.c   a limit that changes between strict and loose
  *   cap_log.c       what is known of a partition as it comes and goes; expiry
  *   cap_transfer.c  messages to the next owner and to the standby
  *   cap_store.c     records in the store */
@@ -56,6 +57,17 @@ struct hr_cap_epoch {
     struct hr_cap_rules rules;
 };
 
+/* Limits that were strict and are loose now. */
+struct hr_cap_conversion {
+    struct hr_cap_rules rules;         /* their last strict rules */
+    uint32_t limits[HR_CAP_RULES_MAX]; /* for each rule, its limit in the set in force */
+    uint32_t limit_count;              /* of that set */
+    uint32_t next;                     /* partition */
+    hr_ns began_at;
+    bool has_new_limits;
+    bool is_done[HR_PARTITIONS];
+};
+
 struct hr_cap_keeper {
     struct hr_cap_keeper_config config;
     struct hr_caps *caps;
@@ -88,6 +100,7 @@ struct hr_cap_keeper {
     enum hr_cap_origin origin;
     hr_ns contact_at; /* when a node of another region was first there; -1: not yet */
     struct hr_cap_ledger ledger;
+    struct hr_cap_conversion conversion;
     struct hr_cap_mark marks[HR_PARTITIONS];
     int64_t uptime_before_ns; /* of the store, up to its last write before this start */
     hr_ns retry_at;           /* after a batch has failed */
@@ -196,6 +209,14 @@ size_t hr_cap_entry_encode_receipts(const struct hr_cap_keeper *keeper, const st
  * receipts without an image. */
 HR_MUST enum hr_err hr_cap_entry_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span bytes,
                                        bool is_stored, struct hr_cap_entry **ret_entry);
+
+/* cap_convert.c. from_loose charges a counter that was just priced with what it spent under a loose cap. tick books
+ * ledger entries on loose counters, and must see new limits before the epoch does. needs: the entry still awaits that.
+ */
+void hr_cap_convert_from_loose(struct hr_cap_keeper *keeper, struct hr_allocation *stake,
+                               const struct hr_cap_limit *limit);
+void hr_cap_convert_tick(struct hr_cap_keeper *keeper);
+bool hr_cap_convert_needs(const struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry);
 
 /* cap_log.c */
 

@@ -231,7 +231,7 @@ static bool has_expired(const struct hr_cap_keeper *keeper, const struct hr_cap_
                         const struct swept_limit *limit)
 {
     if (!limit->is_in_force) {
-        return limit->is_gone;
+        return limit->is_gone && !hr_cap_convert_needs(keeper, entry);
     }
     if (entry->slot == HR_CAP_SLOT_BUCKET) {
         hr_ns idle_ns = keeper->now.steady - hr_max(entry->bucket.exact.at, entry->bucket.floor.at);

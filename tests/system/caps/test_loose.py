@@ -9,6 +9,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import case  # noqa: E402  its folder is known only now
 import cluster  # noqa: E402
 import far  # noqa: E402
+import regions  # noqa: E402
 import rpc  # noqa: E402
 
 # Nothing drains, and no period is likely to end, while the test runs.
@@ -62,17 +63,17 @@ class Loose(case.Case):
     def spend(self, region, cost, kinds=KINDS):
         self.assertEqual(case.admitted(self.ask(region, kinds, cost)), len(kinds) * USERS)
 
-    def remaining(self, region, kind):
-        return {answer["limits"][0]["remaining"] if isinstance(answer, dict) and "degraded" not in answer else None
+    def remaining(self, region, kind, key="remaining"):
+        return {answer["limits"][0].get(key) if isinstance(answer, dict) and "degraded" not in answer else None
                 for answer in self.ask(region, [kind], 0)}
 
-    def await_remaining(self, expected, kinds=KINDS):
+    def await_remaining(self, expected, kinds=KINDS, key="remaining"):
         for region, kind in ((region, kind) for region in self.world.names for kind in kinds):
             try:
                 cluster.until("counts agree",
-                              lambda region=region, kind=kind: self.remaining(region, kind) == {expected})
+                              lambda region=region, kind=kind: self.remaining(region, kind, key) == {expected})
             except AssertionError:
-                self.fail(f"{kind} in {region} has {self.remaining(region, kind)} left, not {expected}")
+                self.fail(f"{kind} in {region} has {self.remaining(region, kind, key)} left, not {expected}")
 
     def test_the_whole_limit_is_available_anywhere_and_spent_everywhere(self):
         self.spend("eu", 80)
@@ -111,6 +112,42 @@ class Loose(case.Case):
             node.start()
         self.await_remaining(59, [kind for kind in KINDS if kind != "concurrency"])
         self.await_remaining(60, ["concurrency"])  # the region's leases are gone
+
+    def put_everywhere(self, kinds, prefix, cap):
+        for kind in kinds:
+            stored = self.world.all[0].ask("limits.put", **limit(kind, prefix, cap=cap))
+            cluster.until("all nodes have the limit",
+                          lambda stored=stored: all(stored in node.ask("limits.list") for node in self.world.all))
+        cluster.until("the epoch is adopted", lambda: all(map(regions.knows_its_past, self.world.all)))
+
+    def test_changing_cap_keeps_what_was_spent(self):
+        names = ["token_bucket", "fixed_window", "sliding_window", "quota", "concurrency"]
+        kinds = [f"to-loose-{name}" for name in names]
+        self.put_everywhere(names, "to-loose-", "strict")
+        self.await_remaining(30, kinds, "region_remaining")
+        self.spend("eu", 8, kinds)
+        self.spend("eu", 2, kinds)
+        self.spend("us", 5, kinds)
+        self.put_everywhere(names, "to-loose-", "loose")
+        self.await_remaining(75, kinds)
+
+        kinds = [f"to-strict-{name}" for name in names]
+        self.put_everywhere(names, "to-strict-", "loose")
+        for region in self.world.names:
+            self.spend(region, 6, kinds)
+        self.await_remaining(72, kinds)
+        self.put_everywhere(names, "to-strict-", "strict")
+        self.await_remaining(24, kinds, "region_remaining")
+        self.spend("ap", 2, kinds)
+        self.put_everywhere(names, "to-strict-", "loose")
+        self.await_remaining(70, kinds)
+
+        kinds.pop()  # leases stay in their region
+        self.spend("eu", 70, kinds)
+        self.await_remaining(0, kinds)
+        self.put_everywhere(names, "to-strict-", "strict")
+        for region in self.world.names:
+            self.assertEqual(case.admitted(self.ask(region, kinds, 1)), 0)
 
     def test_misplaced_keys_are_refused(self):
         loose = {"scope": "global", "cap": "loose"}
