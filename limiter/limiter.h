@@ -96,6 +96,9 @@ bool hr_limiter_admit_prepared(struct hr_limiter *limiter, const struct hr_prepa
  * concurrency limit lends slots. */
 bool hr_limiter_is_yes_or_no(const struct hr_limiter *limiter, const struct hr_prepared *prepared);
 
+/* Would the request be denied for want of a fallback if an owner were silent? That is so under a strict cap. */
+bool hr_limiter_needs_owner(const struct hr_limiter *limiter, const struct hr_prepared *prepared);
+
 /* Decides a request by a limit given on the spot, whose counters go by a text: `limit` has a rule with a rate, and
  * lives as long as the decision. The request's attributes are not looked at. A counter keeps what it has spent when its
  * amount or burst changes; its durability is periodic. HR_E_TOO_MANY: too many different rules at a time. Else as

@@ -157,3 +157,15 @@ bool hr_limiter_is_yes_or_no(const struct hr_limiter *limiter, const struct hr_p
     }
     return is;
 }
+
+bool hr_limiter_needs_owner(const struct hr_limiter *limiter, const struct hr_prepared *prepared)
+{
+    for (uint32_t i = 0; i < prepared->count && hr_resolve_is_current(limiter, prepared); i++) {
+        const struct hr_limit *limit = &limiter->set->limits[prepared->limits[i]];
+        if (version_of(limiter, prepared->limits[i])->cap.number != 0 && limit->mode == HR_ENFORCE &&
+            limit->on_unavailable != HR_UNAVAILABLE_ALLOW) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -97,7 +97,7 @@ bool hr_router_take(struct hr_router *router, const struct hr_asker *asker, stru
         return false;
     }
     job->asker = *asker;
-    hr_job_start(router, job, known, now.steady + router->config.deadline_ns, now.steady);
+    hr_job_start(router, job, known, now.steady + hr_router_wait_ns(router, known), now.steady);
     return true;
 }
 

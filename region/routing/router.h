@@ -45,6 +45,9 @@
 
 #define HR_CALL_DEADLINE_NS (20 * HR_NS_PER_MS)
 
+/* The least deadline under a strict cap, where giving up on a busy owner could only deny an honest request. */
+#define HR_STRICT_DEADLINE_NS (250 * HR_NS_PER_MS)
+
 #define HR_ROUTER_GATHERS_MAX 64U
 
 /* Beyond its deadline a request is kept for at most so long while a partition of its counters moves, or an owner waits

@@ -94,6 +94,15 @@ bool hr_router_is_here(struct hr_router *router, enum hr_method method, struct h
 
 /* --- what to do with one --- */
 
+/* Requests that wait for a dead owner must leave jobs for the others. */
+hr_ns hr_router_wait_ns(const struct hr_router *router, const struct hr_known *known)
+{
+    bool waits_longer = known != NULL && router->config.deadline_ns < HR_STRICT_DEADLINE_NS &&
+                        router->active_count < router->config.jobs_max / 2 &&
+                        hr_limiter_needs_owner(router->config.limiter, &known->counters);
+    return waits_longer ? HR_STRICT_DEADLINE_NS : router->config.deadline_ns;
+}
+
 hr_ns hr_job_overdue(const struct hr_job *job, hr_ns now)
 {
     hr_ns first = job->keep_until - HR_CALL_KEPT_NS;
@@ -369,11 +378,12 @@ bool hr_router_go(struct hr_router *router, uint64_t id, const struct hr_known *
     if (job == NULL || job->state != HR_JOB_READY) {
         return false;
     }
+    known = known != NULL ? known : known_before(router, job);
     if (job->deadline == 0) {
-        job->deadline = now.steady + router->config.deadline_ns + job->patience;
+        hr_ns wait = hr_router_wait_ns(router, known), again = router->config.deadline_ns + job->patience;
+        job->deadline = now.steady + (wait > again ? wait : again);
         job->keep_until = job->keep_until == 0 ? router->gathers[job->gather].keep_until : job->keep_until;
     }
-    known = known != NULL ? known : known_before(router, job);
     if (go_by_known(router, job, known, now.steady, &course)) {
         return course.is_all_here && hand_out(router, job, HR_LOCAL_SERVE, now.steady, ret_local);
     }

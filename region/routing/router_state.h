@@ -136,6 +136,9 @@ void hr_job_start(struct hr_router *router, struct hr_job *job, const struct hr_
  * the partition went. */
 void hr_job_keep_moving(struct hr_router *router, struct hr_job *job, hr_ns now);
 
+/* How long an owner may be silent for this request. `known` may be NULL. */
+hr_ns hr_router_wait_ns(const struct hr_router *router, const struct hr_known *known);
+
 /* How long after its first deadline it is. */
 hr_ns hr_job_overdue(const struct hr_job *job, hr_ns now);
 

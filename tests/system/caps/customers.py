@@ -3,7 +3,8 @@
 Every customer is served, and every count is read back after a rolling restart and after a kill -9. All customers call
 one region, which is the worst case for its memory. Half of them have a quota and half a slow bucket.
 
-Settings are the defaults, except cluster.call_deadline: nine nodes share this machine's processors."""
+Settings are the defaults, except cluster.call_deadline: nine nodes share this machine's processors, and only
+an owner's answer has the exact count. --defaults keeps that too, and checks only that every customer is served."""
 import argparse
 import collections
 import os
@@ -59,10 +60,10 @@ def outcome(answer):
     """How many units are missing beyond the customer's cost; or what went wrong."""
     if answer[3] != 0xC0:
         return rpc.unpack(answer, 3)[0]
-    if b"\xa8degraded" in answer:
-        return "degraded"
     if b"\xa7allowed\xc2" in answer:
         return "denied"
+    if b"\xa8degraded" in answer:
+        return "degraded"
     remaining = rpc.unpack(answer, answer.index(REMAINING) + len(REMAINING))[0]
     return LIMIT - cost_of(int.from_bytes(answer[:3], "big")) - remaining
 
@@ -116,6 +117,8 @@ def memory_bytes(nodes):
 
 
 def configure(world, options):
+    if options.defaults:
+        return
     for node in world.all:
         path = os.path.join(world.folder, f"{node.name}.yaml")
         with open(path, encoding="utf-8") as file:
@@ -143,6 +146,11 @@ def run(world, options):
     customers, nodes = range(options.customers), world.nodes(HOME)
     for name in world.names:
         settle(world.nodes(name))
+    if options.defaults:
+        outcomes = ask(nodes, customers, peek=False)
+        print(f"first requests, by units lost: {dict(outcomes)}")
+        assert outcomes[0] + outcomes["degraded"] == len(customers)
+        return
     before = memory_bytes(nodes)
     expect("first requests", nodes, customers, peek=False)
     wait_for_copies(nodes, options.cap, len(customers))
@@ -169,6 +177,7 @@ def main():
     parser.add_argument("--cap", choices=("strict", "loose"), default="strict")
     parser.add_argument("--customers", type=int, default=20000)
     parser.add_argument("--counters", help="memory.counters")
+    parser.add_argument("--defaults", action="store_true")
     parser.add_argument("--deadline", default="5s", help="cluster.call_deadline")
     parser.add_argument("--workers", type=int, default=1)
     options = parser.parse_args()

@@ -83,6 +83,7 @@ struct world {
     /* the account */
     double level, highest;
     hr_ns counted_at;
+    hr_ns lag_ns; /* added within a region */
     uint64_t admitted[2], denied[2], wants_share;
 };
 
@@ -307,7 +308,7 @@ static inline void post(struct world *world, uint32_t from, const struct hr_pack
     if (world->nodes[to].core == NULL || world->is_cut[a][b] || is_lonely) {
         return;
     }
-    hr_ns way = a == b ? NEAR_NS : FAR_NS + (hr_ns)hr_rng_below(&world->rng, (uint64_t)MS(10));
+    hr_ns way = a == b ? NEAR_NS + world->lag_ns : FAR_NS + (hr_ns)hr_rng_below(&world->rng, (uint64_t)MS(10));
     assert_true(world->packet_count < PACKETS_MAX);
     struct packet *copy = &world->packets[world->packet_count++];
     *copy = (struct packet){

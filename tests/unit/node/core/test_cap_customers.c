@@ -314,9 +314,21 @@ static void whatever_happens_no_customer_exceeds_a_cap(void **state)
     }
 }
 
+static void an_owner_that_answers_late_denies_nobody(void **state)
+{
+    (void)state;
+    struct world *world = open_daily(1, 90);
+    world->lag_ns = MS(15);
+    for (uint32_t customer = 1; customer <= 20; customer++) {
+        assert_true(spend(world, EU, (int)(customer % 2), customer, 1));
+    }
+    close_world(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_owner_that_answers_late_denies_nobody),
         cmocka_unit_test(counts_need_no_lending_state_and_are_exact_after_restarts),
         cmocka_unit_test(a_crash_costs_only_what_was_reserved_ahead),
         cmocka_unit_test(a_full_lending_pool_denies_nothing_of_the_own_share),
