@@ -6,6 +6,7 @@
 #include "node/admin/fields.h"
 #include "node/admin/loose_status.h"
 #include "node/admin/memory_status.h"
+#include "node/admin/readiness.h"
 #include "node/admin/region_status.h"
 #include "node/admin/totals.h"
 #include "rpc/api/hex.h"
@@ -129,11 +130,13 @@ void hr_status_pack(struct hr_control *control, uint64_t msgid, struct hr_now no
     };
     const uint32_t number_count = sizeof(numbers) / sizeof(numbers[0]);
     hr_pack_result_head(out, msgid);
-    hr_pack_map(out, number_count + 11);
+    hr_pack_map(out, number_count + 12);
     hr_pack_text_field(out, "node", control->config->name);
     hr_pack_text_field(out, "region", control->config->region);
     hr_pack_text_field(out, "version", HEADROOM_VERSION);
     hr_pack_text_field(out, "state", control->is_draining ? "draining" : "serving");
+    hr_pack_key(out, "ready");
+    hr_pack_bool(out, hr_is_ready(control));
     for (uint32_t i = 0; i < number_count; i++) {
         hr_pack_number_field(out, numbers[i].key, numbers[i].number);
     }

@@ -329,6 +329,11 @@ void hr_cap_keeper_load(struct hr_cap_keeper *keeper, const struct hr_limit_set 
     hr_cap_epoch_load(keeper, set);
 }
 
+bool hr_cap_keeper_is_starting(const struct hr_cap_keeper *keeper)
+{
+    return keeper->local.count > 0 && keeper->origin == HR_CAP_ORIGIN_UNKNOWN;
+}
+
 /* Demotes every counter, and takes each partition over again from the ledger. */
 static void restore_again(struct hr_cap_keeper *keeper)
 {

@@ -118,6 +118,9 @@ uint32_t hr_cap_keeper_removed(const struct hr_cap_keeper *keeper);
 /* Whether the region had nodes before this life of it. */
 enum hr_cap_origin { HR_CAP_ORIGIN_UNKNOWN, HR_CAP_ORIGIN_NEW, HR_CAP_ORIGIN_OLD };
 
+/* Are there strict caps that deny only because it is not known yet whether the region is new? */
+bool hr_cap_keeper_is_starting(const struct hr_cap_keeper *keeper);
+
 /* For status and metrics. */
 struct hr_cap_status {
     enum hr_cap_origin origin;

@@ -229,9 +229,8 @@ static bool holds_partitions(struct hr_span status)
 
 static bool is_serving(struct hr_span status)
 {
-    struct hr_span state;
-    return hr_unpack_word(status, HR_SPAN("state"), &state) == HR_OK && hr_span_equal(state, HR_SPAN("serving")) &&
-           holds_partitions(status);
+    bool is_ready = false;
+    return hr_unpack_flag(status, HR_SPAN("ready"), &is_ready) == HR_OK && is_ready && holds_partitions(status);
 }
 
 static bool says_that_it_serves(const struct hr_local_node *node)
