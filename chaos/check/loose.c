@@ -383,11 +383,9 @@ static void note_decision(struct hr_loose_checker *loose, const struct hr_bounds
     uint64_t cost = query->shape->cost;
     bool was_retried = decision->degraded || query->at - query->sent >= HR_CALL_DEADLINE_NS - HR_NS_PER_MS;
     struct usage usage = {.counter = index, .region = query->region, .possible = was_retried ? cost : 0};
-    if (decision->allowed) {
-        usage.possible += cost;
-    } else if (!decision->degraded && hr_span_equal(decision->decided_by, counter->limit->name)) {
+    if (!decision->allowed && !decision->degraded && hr_span_equal(decision->decided_by, counter->limit->name)) {
         check_serves(loose, query, counter, cost);
-    } else if (loose->condition.links == HR_LOOSE_UNRELIABLE) {
+    } else if (decision->allowed || loose->condition.links == HR_LOOSE_UNRELIABLE) {
         usage.possible += cost; /* a hold whose abort is lost stays charged */
     } else {
         usage.held = cost;
