@@ -413,7 +413,8 @@ static bool ask_others(struct hr_holds *holds, struct hr_coordinator *lead, hr_n
         }
     }
     lead->asked_at = now;
-    lead->resend_at = now + RESEND_NS;
+    hr_ns backoff_ns = (now - lead->asked_at) / 4; /* a long deadline must not flood a busy owner */
+    lead->resend_at = now + (backoff_ns > RESEND_NS ? backoff_ns : RESEND_NS);
     hr_holds_wake_by(holds, lead->resend_at);
     return any;
 }
