@@ -389,7 +389,8 @@ static void post_hold(struct hr_holds *holds, const struct hr_coordinator *lead,
 
 static void post_again(struct hr_holds *holds, struct hr_coordinator *lead, hr_ns now)
 {
-    lead->resend_at = now + RESEND_NS;
+    hr_ns backoff_ns = (now - lead->asked_at) / 4; /* a long deadline must not flood a busy owner */
+    lead->resend_at = now + (backoff_ns > RESEND_NS ? backoff_ns : RESEND_NS);
     for (uint32_t i = 0; i < lead->owner_count; i++) {
         struct hr_coordinator_owner *owner = &lead->owners[i];
         if (owner->is_asked && !owner->has_answered && owner->member != hr_holds_self(holds)) {
@@ -413,8 +414,7 @@ static bool ask_others(struct hr_holds *holds, struct hr_coordinator *lead, hr_n
         }
     }
     lead->asked_at = now;
-    hr_ns backoff_ns = (now - lead->asked_at) / 4; /* a long deadline must not flood a busy owner */
-    lead->resend_at = now + (backoff_ns > RESEND_NS ? backoff_ns : RESEND_NS);
+    lead->resend_at = now + RESEND_NS;
     hr_holds_wake_by(holds, lead->resend_at);
     return any;
 }
