@@ -202,7 +202,7 @@ static enum hr_err check_with_id(struct hr_shard *shard, const struct hr_shard_a
 {
     const struct hr_params *params = &asked->params;
     enum hr_reply_state state = HR_REPLY_NEW;
-    struct hr_span reply;
+    struct hr_span reply = {"", 0};
     if (!progress->has_claim) {
         enum hr_err err = hr_replies_begin(&shard->replies, reply_key(shard, params), HR_DECISION_BYTES_MAX, now.steady,
                                            &state, &reply);

@@ -68,10 +68,11 @@ static void send_packet(const struct node *from, const struct hr_packet *packet,
     struct node *to = &region.nodes[peer];
     bool is_lost = packet->kind >= HR_PEER_MESSAGE_CALL && hr_rng_chance(&region.rng, region.loss_percent, 100);
     if (!is_lost && (from->drops[peer] >> packet->kind & 1) == 0 && hr_sim_node_is_up(&to->sim)) {
-        void *copy = malloc(packet->bytes.bytes);
-        assert_true(copy != NULL && to->inbox_count < PACKETS_MAX);
-        memcpy(copy, packet->bytes.at, packet->bytes.bytes);
-        to->inbox[to->inbox_count++] = (struct hr_sim_memory){copy, packet->bytes.bytes};
+        assert_true(to->inbox_count < PACKETS_MAX);
+        struct hr_sim_memory *copy = &to->inbox[to->inbox_count++];
+        *copy = (struct hr_sim_memory){malloc(packet->bytes.bytes), packet->bytes.bytes};
+        assert_non_null(copy->at);
+        memcpy(copy->at, packet->bytes.at, packet->bytes.bytes);
     }
 }
 
