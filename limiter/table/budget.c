@@ -4,8 +4,7 @@
 
 /* Fractions of a pool, as divisors. */
 #define TIGHT_FREE 5    /* it is tight with less than this left */
-#define FLOOD_GROWTH 20 /* a limit is flooded when it has grown by this since, */
-#define FLOOD_LEAVES 4  /* or leaves no more than this to all others, */
+#define FLOOD_GROWTH 20 /* a limit is flooded when it has grown by this since, or makes it tight alone, */
 #define FLOOD_ENDED 64  /* until it has shrunk to this */
 #define ALWAYS_LEFT 100 /* no limit that cannot be evicted takes the last of it */
 
@@ -74,7 +73,7 @@ static void review(struct hr_budget *budget, uint32_t number, enum hr_pool pool,
         account->baseline[pool] = held;
         account->is_flooded[pool] = false;
     }
-    account->is_flooded[pool] |= growth(budget, number, pool) > max / FLOOD_GROWTH || held > max - max / FLOOD_LEAVES;
+    account->is_flooded[pool] |= growth(budget, number, pool) > max / FLOOD_GROWTH || held > max - max / TIGHT_FREE;
     account->is_flooded[pool] &= held > max / FLOOD_ENDED;
 }
 

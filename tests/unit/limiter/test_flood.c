@@ -329,9 +329,21 @@ static void random_floods_and_reloads_keep_the_budget_and_a_quota_right(void **s
     }
 }
 
+static void a_limit_below_the_warning_is_not_blamed(void **state)
+{
+    (void)state;
+    struct fixture fixture;
+    open_with(&fixture, HR_POOL_COUNTERS, limit_of(HR_TOKEN_BUCKET), limit_of(HR_TOKEN_BUCKET));
+    assert_int_equal(ask(&fixture, 790, "user=", 10).allowed, 790);
+    assert_int_equal(ask(&fixture, 5000, "ip=", 1).allowed, 5000);
+    assert_int_equal(ask(&fixture, 790, "user=", 1).denied, 790);
+    close_with_user_unhurt(&fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_limit_below_the_warning_is_not_blamed),
         cmocka_unit_test(shadow_counters_give_way_first),
         cmocka_unit_test(a_flooded_rate_evicts_its_least_spent_counters),
         cmocka_unit_test(only_the_new_keys_of_an_overflowing_limit_are_refused),
