@@ -290,6 +290,8 @@ cat "$folder/customers"
 echo
 printf '10,000 customers through the same cut, '
 sed -n '/^compared with/,/^$/p' "$folder/chaos"
+echo "Denials under 85 % come from the cut: each side presumes the other's usage until totals are exchanged again."
+echo
 echo "Strict cap: burst $burst, sustained rate $rate/s over all regions. It is never exceeded."
 echo
 cat "$folder/table"
