@@ -5,14 +5,14 @@
 
 /* A counter is one miss of the cache, and should not be one of the address cache too. Only the limiter, which stands
  * last: the places of requests that wait are large and mostly empty, and would be filled whole. */
-static void wish_for_huge_pages(const struct hr_core_config *config, const struct hr_core_memory *memory)
+static void advise_limiter(const struct hr_core_config *config, const struct hr_core_memory *memory, int advice)
 {
     size_t page = (size_t)sysconf(_SC_PAGESIZE);
     char *begin = (char *)hr_shard_limiter(hr_core_shard(memory->core));
     char *end = begin + hr_limiter_bytes(&config->shard.sizes);
     begin += (page - (uintptr_t)begin % page) % page;
     if (begin < end) {
-        (void)madvise(begin, (size_t)(end - begin), MADV_HUGEPAGE);
+        (void)madvise(begin, (size_t)(end - begin), advice);
     }
 }
 
@@ -41,10 +41,12 @@ bool hr_core_memory_open(struct hr_core_memory *memory, const struct hr_core_con
         hr_problem_where(problem, "node %.*s", (int)config->shard.node.bytes, config->shard.node.at);
         return false;
     }
-    wish_for_huge_pages(config, memory);
+    advise_limiter(config, memory, MADV_HUGEPAGE);
     /* Ids are hashes, so the first few hundred keys would fault in the whole table: longer than peers wait. */
     if (!config->is_alone) {
         hr_limiter_prefault(hr_shard_limiter(hr_core_shard(memory->core)), (size_t)sysconf(_SC_PAGESIZE));
+        /* The table keeps its huge pages. For the pools, which grow, a few such faults would be too long as well. */
+        advise_limiter(config, memory, MADV_NOHUGEPAGE);
     }
     return true;
 }
