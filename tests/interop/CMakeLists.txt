@@ -6,3 +6,6 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_test(NAME interop/promtool
          COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/promtool.py" "${PROJECT_BINARY_DIR}")
 set_tests_properties(interop/promtool PROPERTIES LABELS interop TIMEOUT 300 SKIP_RETURN_CODE 77)
+
+# Real gateways and third-party clients at the front doors.
+headroom_scripts(interop interop)

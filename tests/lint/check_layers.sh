@@ -10,14 +10,15 @@ cd "${1:?usage: check_layers.sh ROOT}"
 
 # Lowest first. The order is that of docs/ARCHITECTURE.md.
 layers="base limiter rpc storage gossip region
-    node/shard node/core node/text node/config node/net node/worker node/admin node/daemon node/cli
+    node/shard node/core node/text node/config node/net node/door node/worker node/admin node/daemon node/cli
     chaos bench tests"
 
 # A header's prefix, and what the name of a file that includes it must end in. cmocka is for tests/unit only.
 libraries="
     curses.h _curses    ncurses _curses     jansson _jansson    llhttp _llhttp    lmdb.h _lmdb
     msgpack _msgpack    nng/ _nng           sodium _sodium      uv.h _uv          uv/ _uv
-    xxhash.h _xxhash    yaml.h _yaml        mbedtls/ _mbedtls"
+    xxhash.h _xxhash    yaml.h _yaml        mbedtls/ _mbedtls   openssl/ _openssl
+    nghttp2/ _nghttp2   protobuf-c/ _protobuf                   maxminddb _maxminddb"
 
 folders=
 for layer in $layers; do

@@ -1,0 +1,4 @@
+# The front doors: one codec for each protocol other than MessagePack-RPC.
+headroom_layer(node_door
+  FOLDERS . envoy http resp
+  USES hr_node_net jansson llhttp nghttp2 protobuf-c)
