@@ -38,9 +38,13 @@ struct hr_tls_config {
     char key[HR_CONFIG_PATH_BYTES_MAX + 1];
 };
 
+/* The listeners for clients. The operator's is listen.http: probes and metrics. */
+enum hr_door { HR_DOOR_RPC, HR_DOOR_OPERATOR, HR_DOOR_API, HR_DOOR_GRPC, HR_DOOR_REDIS };
+#define HR_DOOR_COUNT (HR_DOOR_REDIS + 1)
+
 /* Each without host: there is none. */
 struct hr_endpoints {
-    struct hr_address rpc, gossip, http;
+    struct hr_address rpc, gossip, http, api, grpc, redis;
 };
 
 /* Paths are relative to the working folder of this process, or absolute: those in the file are relative to the file's
