@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <string.h>
 
+#include "base/u128.h"
 #include "base/utf8.h"
 #include "limiter/algorithm/algorithm.h"
 
@@ -65,6 +66,48 @@ const char *hr_rule_fault(const struct hr_rule *rule)
                                         : period_fault(rule->period_ns);
 }
 
+static uint64_t scaled(uint64_t amount, uint32_t ppm, uint64_t max)
+{
+    uint64_t whole = hr_u128_saturate(hr_u128_mul(amount / HR_PPM, ppm), max);
+    uint64_t result = whole + amount % HR_PPM * ppm / HR_PPM;
+    return result < 1 ? 1 : result > max ? max : result;
+}
+
+/* The least factor that makes amount x ppm / HR_PPM whole. */
+static uint64_t denominator_of(uint64_t amount, uint32_t ppm)
+{
+    uint64_t a = HR_PPM, b = amount % HR_PPM * ppm % HR_PPM;
+    while (b != 0) {
+        uint64_t rest = a % b;
+        a = b;
+        b = rest;
+    }
+    return HR_PPM / a;
+}
+
+struct hr_rule hr_rule_scale(const struct hr_rule *rule, uint32_t ppm)
+{
+    struct hr_rule result = *rule;
+    result.capacity =
+        scaled(rule->capacity, ppm, hr_algorithm(rule->algorithm)->has_log ? HR_LOG_LIMIT_MAX : HR_COST_MAX);
+    if (rule->min_retries > 0) {
+        result.min_retries = (uint32_t)scaled(rule->min_retries, ppm, UINT32_MAX);
+        result.capacity = result.min_retries;
+    }
+    if (rule->ratio_ppm > 0) {
+        result.ratio_ppm = (uint32_t)scaled(rule->ratio_ppm, ppm, HR_PPM);
+    }
+    if (rule->rate > 0) {
+        uint64_t stretch = denominator_of(rule->rate, ppm);
+        if (rule->period_ns > HR_PERIOD_NS_MAX / stretch || rule->rate > HR_COST_MAX / stretch) {
+            stretch = 1;
+        }
+        result.rate = scaled(rule->rate * stretch, ppm, HR_COST_MAX);
+        result.period_ns = rule->period_ns * stretch;
+    }
+    return result;
+}
+
 /* Fields opt in: only those copied here are known to the shortcuts. Any other that is set, such as one added later,
  * makes the copy differ. So might padding, which would cost only speed. */
 enum hr_path hr_limit_path(const struct hr_limit *limit)
@@ -85,6 +128,7 @@ enum hr_path hr_limit_path(const struct hr_limit *limit)
     known.durability = limit->durability;
     known.on_unavailable = limit->on_unavailable;
     known.on_full = limit->on_full;
+    known.description = limit->description;
 
     const struct hr_algorithm_ops *ops = hr_algorithm(limit->rule.algorithm);
     if (memcmp((const char *)&known, (const char *)limit, sizeof(known)) != 0 || ops->delays || ops->has_leases) {

@@ -13,6 +13,7 @@
 #include "base/units.h"
 #include "limiter/calendar/calendar.h"
 #include "limiter/calendar/zone.h"
+#include "limiter/policy/status_set.h"
 
 /* Bounds of docs/LIMITS.md. */
 #define HR_LIMIT_NAME_BYTES_MAX 64
@@ -30,6 +31,12 @@
 #define HR_CONDITIONS_MAX 32 /* attributes in one `when` */
 #define HR_PATTERNS_MAX 1024 /* patterns in one condition's list */
 #define HR_TOUCHED_MAX 128   /* limits that one request may touch */
+#define HR_COSTS_MAX 256     /* entries of one limit's `cost` */
+#define HR_COST_FACTORS_MAX 8
+#define HR_OVERRIDES_MAX 250
+#define HR_PENALTY_STEPS_MAX 8
+#define HR_STRIKES_MAX 65535             /* `after` of a step */
+#define HR_SCALE_PPM_MAX (1000 * HR_PPM) /* of an override */
 
 /* Enum value (stored: append only), name in files and answers, operations (algorithm.h). */
 #define HR_ALGORITHM_LIST(X)                                      \
@@ -66,6 +73,9 @@ struct hr_rule {
     uint64_t ttl_ns;            /* concurrency. HR_NS_PER_MS to HR_PERIOD_NS_MAX */
     const struct hr_zone *zone; /* quota; NULL is UTC */
     struct hr_span zone_name;   /* quota: as it was written, for people */
+    uint64_t max_hold_ns;       /* concurrency: a lease is not renewed past this age; 0: no bound */
+    uint32_t ratio_ppm;         /* retry budget, whose window is period_ns: retries per first try, 0 to HR_PPM */
+    uint32_t min_retries;       /* retry budget; its capacity is this, or 1 if this is 0 */
 };
 
 /* One alternative of a condition. */
@@ -75,11 +85,22 @@ struct hr_cidr {
     uint8_t address[16];
 };
 
+/* Bounds of a number, as decimal texts; an empty one is no bound. */
+struct hr_number_range {
+    struct hr_span low, high;
+    bool includes_low, includes_high; /* at_least and at_most, rather than above and below */
+};
+
+struct hr_list;
+
 struct hr_pattern {
-    enum { HR_MATCH_EXACT, HR_MATCH_GLOB, HR_MATCH_CIDR } kind;
+    enum { HR_MATCH_EXACT, HR_MATCH_GLOB, HR_MATCH_CIDR, HR_MATCH_LIST, HR_MATCH_RANGE } kind;
     bool negated;        /* {not: X} as an entry of a list */
-    struct hr_span text; /* exact and glob; as written for cidr */
+    bool ignores_case;   /* list: the attribute has fold_case */
+    struct hr_span text; /* exact and glob; as written for cidr; the name of a list */
     struct hr_cidr cidr;
+    const struct hr_list *list; /* one of the policy's */
+    const struct hr_number_range *range;
 };
 
 /* One entry of `when`: holds where any pattern matches; negated turns the whole around. An absent attribute matches
@@ -89,6 +110,48 @@ struct hr_condition {
     bool negated;
     uint32_t pattern_count; /* 1 to HR_PATTERNS_MAX */
     const struct hr_pattern *patterns;
+};
+
+/* Conditions that must all hold; none always do. */
+struct hr_when {
+    const struct hr_condition *conditions;
+    uint32_t count;
+};
+
+/* One entry of `cost`: a fixed amount, or the product of attributes. */
+struct hr_cost {
+    struct hr_when when;
+    uint64_t amount; /* without `from`: 0 to HR_COST_MAX */
+    const struct hr_span *from;
+    uint32_t from_count; /* 0 to HR_COST_FACTORS_MAX */
+    bool has_default;
+    uint64_t default_value; /* stands for each attribute that is missing */
+    uint64_t max;           /* a larger product costs this much; 0: no bound */
+};
+
+/* One entry of `overrides`. Its rule has the limit's algorithm and, but for a bucket, the limit's period. */
+struct hr_override {
+    struct hr_when when;
+    struct hr_rule rule; /* complete: the limit's with the override's numbers, or scaled by hr_rule_scale */
+    uint32_t scale_ppm;  /* as written, where is_scaled */
+    bool is_scaled;
+    bool denies_all; /* as in hr_limit */
+};
+
+enum hr_penalty_action { HR_PENALTY_REDUCE, HR_PENALTY_CHALLENGE, HR_PENALTY_BLOCK };
+
+struct hr_penalty_step {
+    uint32_t after; /* strikes: 1 to HR_STRIKES_MAX, and more than the step before */
+    enum hr_penalty_action action;
+    uint32_t to_ppm; /* reduce: above 0 and below HR_PPM */
+    uint64_t for_ns;
+};
+
+struct hr_penalty {
+    uint64_t within_ns;
+    struct hr_status_set on_status;
+    uint32_t step_count; /* 1 to HR_PENALTY_STEPS_MAX */
+    struct hr_penalty_step steps[HR_PENALTY_STEPS_MAX];
 };
 
 struct hr_limit {
@@ -107,7 +170,20 @@ struct hr_limit {
     enum hr_cap_mode cap;              /* loose only with scope global */
     enum hr_on_partition on_partition; /* of a loose cap */
     enum hr_on_full on_full;           /* evict holds only where hr_limit_can_evict */
-    uint32_t padding;                  /* 0: hr_limit_path compares bytes */
+    uint8_t anchor_day;                /* monthly quota: its period begins on this day, 1 to 31; 0: the first */
+    bool denies_all;                   /* the amount is 0, as in `0/s`; the rule then has 1 in its place */
+    bool count_denied;                 /* a denied request is charged too */
+    bool has_canary;
+    uint32_t canary_ppm; /* has_canary: the part of the keys that is enforced, 0 to HR_PPM */
+    uint32_t warn_ppm;   /* 0: never */
+    uint32_t jitter_ppm; /* 0 to HR_PPM */
+    uint16_t cost_count, override_count;
+    const struct hr_cost *costs;         /* the first that matches holds; if none does, the request's cost */
+    const struct hr_override *overrides; /* the first that matches holds */
+    const struct hr_penalty *penalty;    /* NULL: none */
+    struct hr_span anchor_from;          /* the attribute with the anchor day; where it is absent, anchor_day holds */
+    struct hr_when retry_when;           /* retry budget: which requests are retries */
+    struct hr_span description;
 };
 
 static inline bool hr_limit_is_loose(const struct hr_limit *limit)
@@ -160,7 +236,11 @@ const char *hr_algorithm_name(enum hr_algorithm algorithm);
  * it. */
 const char *hr_rule_fault(const struct hr_rule *rule);
 
-/* The valid shapes: a limit's name [a-z0-9-]{1,64}, an attribute's name [a-z0-9_.-]{1,64}, and an attribute's
+/* The rule with its amounts times ppm / HR_PPM, rounded down but at least 1. A bucket whose rate does not divide gets a
+ * longer period instead, so that it stays exact. ppm is 1 to HR_SCALE_PPM_MAX. */
+struct hr_rule hr_rule_scale(const struct hr_rule *rule, uint32_t ppm);
+
+/* The valid shapes: a limit's name [A-Za-z0-9_.-]{1,64}, an attribute's name the same, and an attribute's
  * value: 0 to 1,024 bytes of UTF-8 (RFC 3629) without NUL. */
 bool hr_limit_name_is_valid(struct hr_span name);
 bool hr_attribute_name_is_valid(struct hr_span name);

@@ -14,6 +14,8 @@
 
 #include "base/err.h"
 #include "limiter/policy/limit.h"
+#include "limiter/policy/policy.h"
+#include "limiter/policy/stage.h"
 
 /* A limit that is filed somewhere. */
 struct hr_filed {
@@ -48,6 +50,7 @@ struct hr_limit_set {
     uint32_t *attributes;      /* for each limit: the numbers of its key's, then of its conditions' attributes */
     uint32_t *attribute_from;  /* where a limit's begin */
     struct hr_posting always;
+    const struct hr_policy *policy; /* NULL, as build leaves it: none. Whoever builds the set puts its file's here */
 };
 
 /* What a request's attributes are in the set's numbers, and the limits that it touches, in the file's order. */
@@ -56,8 +59,8 @@ struct hr_match {
     bool needs_values; /* else it is the same for all requests with the same names in the same order, but for attributes
                         */
     uint32_t known_count;
-    uint32_t known[HR_ATTRIBUTES_MAX];  /* number of the attribute */
-    uint32_t places[HR_ATTRIBUTES_MAX]; /* of it among the request's */
+    uint32_t known[HR_STAGED_MAX];  /* number of the attribute */
+    uint32_t places[HR_STAGED_MAX]; /* of it among the request's */
     uint32_t count;
     uint32_t limits[HR_TOUCHED_MAX];
 };
@@ -74,6 +77,10 @@ HR_MUST enum hr_err hr_limit_set_build(struct hr_limit_set *set, const struct hr
 /* HR_E_TOO_MANY: more than HR_TOUCHED_MAX limits apply. */
 HR_MUST enum hr_err hr_limit_set_match(const struct hr_limit_set *set, const struct hr_request *request,
                                        struct hr_match *ret_match);
+
+/* The same for a request that has been through the stage. Key values are then those of staged->keys. */
+HR_MUST enum hr_err hr_limit_set_match_staged(const struct hr_limit_set *set, const struct hr_staged *staged,
+                                              struct hr_match *ret_match);
 
 /* The request's value for the i-th attribute of a touched limit's key. */
 const struct hr_span *hr_match_key_value(const struct hr_limit_set *set, const struct hr_match *match, uint32_t limit,

@@ -74,6 +74,9 @@ static bool pattern_matches(const struct hr_pattern *pattern, struct hr_span val
         return hr_glob_matches(pattern->text, value);
     case HR_MATCH_CIDR:
         return hr_cidr_matches(&pattern->cidr, value);
+    case HR_MATCH_LIST:
+    case HR_MATCH_RANGE:
+        break;
     }
     return false;
 }

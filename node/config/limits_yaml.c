@@ -662,7 +662,7 @@ static bool read_file(struct reader *r)
     if (limits == NULL) {
         return false;
     }
-    r->loaded->file = (struct hr_limits_file){count, limits};
+    r->loaded->file = (struct hr_limits_file){.limit_count = count, .limits = limits};
     return read_limits(r, list, limits);
 }
 

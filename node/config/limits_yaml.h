@@ -12,6 +12,7 @@
 #include "base/err.h"
 #include "base/span.h"
 #include "limiter/policy/limit.h"
+#include "limiter/policy/policy.h"
 #include "node/config/doc_yaml.h"
 #include "node/text/problem.h"
 
@@ -19,7 +20,8 @@
 
 struct hr_limits_file {
     uint32_t limit_count;
-    const struct hr_limit *limits; /* all that they point to is owned by this */
+    const struct hr_limit *limits;  /* all that they point to is owned by this */
+    const struct hr_policy *policy; /* NULL: the file has nothing but limits */
 };
 
 /* NULL on failure, with *ret_problem filled in. */

@@ -1,0 +1,36 @@
+/* Status set: the outcomes that a breaker counts as errors, or a penalty as strikes. Plain data. */
+#ifndef HR_LIMITER_POLICY_STATUS_SET_H
+#define HR_LIMITER_POLICY_STATUS_SET_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* A status is a number from 0 to HR_STATUS_CODE_MAX, or HR_STATUS_TIMEOUT. */
+#define HR_STATUS_CODE_MAX 999
+#define HR_STATUS_TIMEOUT 1000
+
+struct hr_status_set {
+    uint64_t bits[HR_STATUS_TIMEOUT / 64 + 1];
+};
+
+static inline bool hr_status_set_has(const struct hr_status_set *set, uint32_t status)
+{
+    return status <= HR_STATUS_TIMEOUT && (set->bits[status / 64] >> status % 64 & 1) != 0;
+}
+
+/* status is at most HR_STATUS_TIMEOUT. */
+static inline void hr_status_set_add(struct hr_status_set *set, uint32_t status)
+{
+    set->bits[status / 64] |= UINT64_C(1) << status % 64;
+}
+
+static inline bool hr_status_set_is_empty(const struct hr_status_set *set)
+{
+    uint64_t any = 0;
+    for (unsigned i = 0; i < sizeof(set->bits) / sizeof(set->bits[0]); i++) {
+        any |= set->bits[i];
+    }
+    return any == 0;
+}
+
+#endif
