@@ -1,5 +1,6 @@
 #include "node/config/config_yaml.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "limiter/policy/amount_text.h"
@@ -10,11 +11,10 @@
 #define MIB (UINT64_C(1) << 20)
 #define GIB (UINT64_C(1) << 30)
 #define RPC_PORT_DEFAULT 7400
+#define KEY_BYTES_MAX 32 /* of a key with its section, as tls.redis.certificate */
 
 struct reader {
-    const struct hr_doc *doc;
-    const char *path;
-    struct hr_problem *problem;
+    struct hr_config_source in;
     struct hr_node_config *config;
     hr_doc_node join, gossip, tls; /* cluster.join, listen.gossip, cluster.tls; 0: not given */
 };
@@ -29,63 +29,51 @@ enum section {
     SECTION_MEMORY,
     SECTION_STORAGE,
     SECTION_RPC,
+    SECTION_TLS,
+    SECTION_AUTH,
     SECTION_LOG,
     SECTION_CHAOS,
     SECTION_COUNT,
 };
 
 static const char *const section_names[SECTION_COUNT] = {
-    "node", "listen", "advertise", "cluster", "regions", "limits", "memory", "storage", "rpc", "log", "chaos",
+    "node",    "listen", "advertise", "cluster", "regions", "limits", "memory",
+    "storage", "rpc",    "tls",       "auth",    "log",     "chaos",
 };
+
+static const char *const door_names[HR_DOOR_COUNT] = {"rpc", "http", "api", "grpc", "redis"};
+
+const char *hr_door_name(enum hr_door door)
+{
+    return door_names[door];
+}
+
+const struct hr_address *hr_door_address(const struct hr_node_config *config, enum hr_door door)
+{
+    const struct hr_endpoints *listen = &config->listen;
+    const struct hr_address *const addresses[HR_DOOR_COUNT] = {&listen->rpc, &listen->http, &listen->api, &listen->grpc,
+                                                               &listen->redis};
+    return addresses[door];
+}
 
 /* Values. */
 
-/* what: which value it is. form: how it is written. */
-static bool fault_of_form(struct reader *r, hr_doc_node node, const char *what, const char *form)
-{
-    struct hr_span text = hr_doc_text(r->doc, node);
-    return hr_doc_fault(r->doc, node, r->problem, "%s must be %s, not \"%.*s\"", what, form, hr_doc_shown(text),
-                        text.at);
-}
-
 static bool need(struct reader *r, hr_doc_node map, hr_doc_node value, const char *map_name, const char *key)
 {
-    return value != 0 || hr_doc_fault(r->doc, map, r->problem, "%s needs \"%s\"", map_name, key);
+    return value != 0 || hr_doc_fault(r->in.doc, map, r->in.problem, "%s needs \"%s\"", map_name, key);
 }
 
 static bool read_name(struct reader *r, hr_doc_node node, const char *what, char ret_name[HR_CONFIG_NAME_BYTES_MAX + 1])
 {
     struct hr_span text;
-    if (!hr_doc_scalar(r->doc, node, what, &text, r->problem)) {
+    if (!hr_doc_scalar(r->in.doc, node, what, &text, r->in.problem)) {
         return false;
     }
     if (!hr_limit_name_is_valid(text)) { /* the same alphabet and length */
-        return fault_of_form(r, node, what, "1 to 64 of a-z, 0-9 and \"-\"");
+        return hr_config_fault_of_form(&r->in, node, what, "1 to 64 of a-z, 0-9 and \"-\"");
     }
     memcpy(ret_name, text.at, text.bytes);
     ret_name[text.bytes] = '\0';
-    return true;
-}
-
-/* A relative path begins at the folder of the node file. */
-static bool read_path(struct reader *r, hr_doc_node node, const char *what, char ret_path[HR_CONFIG_PATH_BYTES_MAX + 1])
-{
-    struct hr_span text;
-    if (!hr_doc_scalar(r->doc, node, what, &text, r->problem)) {
-        return false;
-    }
-    if (text.bytes == 0 || memchr(text.at, '\0', text.bytes) != NULL) {
-        return fault_of_form(r, node, what, "a path");
-    }
-    const char *slash = strrchr(r->path, '/');
-    size_t folder_bytes = slash == NULL || text.at[0] == '/' ? 0 : (size_t)(slash - r->path) + 1;
-    if (folder_bytes + text.bytes > HR_CONFIG_PATH_BYTES_MAX) {
-        return hr_doc_fault(r->doc, node, r->problem, "%s is longer than a path can be: %zu bytes", what,
-                            folder_bytes + text.bytes);
-    }
-    memcpy(ret_path, r->path, folder_bytes);
-    memcpy(ret_path + folder_bytes, text.at, text.bytes);
-    ret_path[folder_bytes + text.bytes] = '\0';
     return true;
 }
 
@@ -103,14 +91,14 @@ static bool read_address(struct reader *r, hr_doc_node node, const char *what, c
                          struct hr_address *ret_address)
 {
     struct hr_span text;
-    if (!hr_doc_scalar(r->doc, node, what, &text, r->problem)) {
+    if (!hr_doc_scalar(r->in.doc, node, what, &text, r->in.problem)) {
         return false;
     }
     enum hr_err err = form->parse(text, ret_address);
     if (err == HR_E_RANGE) {
-        return fault_of_form(r, node, what, "an address with a port from 0 to 65535");
+        return hr_config_fault_of_form(&r->in, node, what, "an address with a port from 0 to 65535");
     }
-    return err == HR_OK || fault_of_form(r, node, what, form->form);
+    return err == HR_OK || hr_config_fault_of_form(&r->in, node, what, form->form);
 }
 
 /* An address that others connect to. */
@@ -118,76 +106,20 @@ static bool read_reachable(struct reader *r, hr_doc_node node, const char *what,
                            struct hr_address *ret_address)
 {
     return read_address(r, node, what, form, ret_address) &&
-           (ret_address->port != 0 || fault_of_form(r, node, what, "an address with a port from 1 to 65535"));
-}
-
-struct bounds {
-    const char *what;
-    uint64_t min, max;
-};
-
-/* An amount; where none is given, *amount stays as it is. */
-static bool read_amount(struct reader *r, hr_doc_node node, const struct bounds *bounds, uint64_t *amount)
-{
-    struct hr_span text;
-    uint64_t number = 0; /* stays, where it is out of even the widest range */
-    if (node == 0) {
-        return true;
-    }
-    if (!hr_doc_scalar(r->doc, node, bounds->what, &text, r->problem)) {
-        return false;
-    }
-    if (hr_amount_parse(text, &number) == HR_E_INVALID) {
-        return fault_of_form(r, node, bounds->what, "a whole number, as 100, 10k or 2MiB");
-    }
-    if (number < bounds->min || number > bounds->max) {
-        return hr_doc_fault(r->doc, node, r->problem, "%s must be from %llu to %llu, not \"%.*s\"", bounds->what,
-                            (unsigned long long)bounds->min, (unsigned long long)bounds->max, hr_doc_shown(text),
-                            text.at);
-    }
-    *amount = number;
-    return true;
-}
-
-struct duration_bounds {
-    const char *what;
-    uint64_t max_s;
-    const char *range; /* the bounds in words */
-};
-
-/* A duration from 1 ms on; where none is given, *duration_ns stays as it is. */
-static bool read_duration(struct reader *r, hr_doc_node node, const struct duration_bounds *bounds,
-                          uint64_t *duration_ns)
-{
-    struct hr_span text;
-    uint64_t ns = 0;
-    if (node == 0) {
-        return true;
-    }
-    if (!hr_doc_scalar(r->doc, node, bounds->what, &text, r->problem)) {
-        return false;
-    }
-    enum hr_err err = hr_period_parse(text, &ns);
-    if (err == HR_E_INVALID) {
-        return fault_of_form(r, node, bounds->what, "a duration, as 100ms or 1s");
-    }
-    if (err != HR_OK || ns > bounds->max_s * (uint64_t)HR_NS_PER_S) {
-        return fault_of_form(r, node, bounds->what, bounds->range);
-    }
-    *duration_ns = ns;
-    return true;
+           (ret_address->port != 0 ||
+            hr_config_fault_of_form(&r->in, node, what, "an address with a port from 1 to 65535"));
 }
 
 /* A section of amounts alone: one for each key, in the order of the keys. */
 static bool read_amounts(struct reader *r, hr_doc_node section, const struct hr_doc_keys *keys,
-                         const struct bounds *bounds, uint64_t *amounts)
+                         const struct hr_amount_bounds *bounds, uint64_t *amounts)
 {
     hr_doc_node values[8];
-    if (!hr_doc_fields(r->doc, section, keys, values, r->problem)) {
+    if (!hr_doc_fields(r->in.doc, section, keys, values, r->in.problem)) {
         return false;
     }
     for (uint32_t i = 0; i < keys->count; i++) {
-        if (!read_amount(r, values[i], &bounds[i], &amounts[i])) {
+        if (!hr_config_read_amount(&r->in, values[i], &bounds[i], &amounts[i])) {
             return false;
         }
     }
@@ -198,10 +130,10 @@ static bool read_amounts(struct reader *r, hr_doc_node section, const struct hr_
 
 static bool read_workers(struct reader *r, hr_doc_node node)
 {
-    static const struct bounds bounds = {"node.workers", 1, HR_WORKERS_MAX};
+    static const struct hr_amount_bounds bounds = {"node.workers", 1, HR_WORKERS_MAX};
     struct hr_span text;
     uint64_t workers = 0;
-    if (!hr_doc_scalar(r->doc, node, bounds.what, &text, r->problem)) {
+    if (!hr_doc_scalar(r->in.doc, node, bounds.what, &text, r->in.problem)) {
         return false;
     }
     if (hr_span_equal(text, HR_SPAN("auto"))) {
@@ -209,9 +141,9 @@ static bool read_workers(struct reader *r, hr_doc_node node)
         return true;
     }
     if (hr_amount_parse(text, &workers) == HR_E_INVALID) {
-        return fault_of_form(r, node, bounds.what, "auto or a whole number");
+        return hr_config_fault_of_form(&r->in, node, bounds.what, "auto or a whole number");
     }
-    if (!read_amount(r, node, &bounds, &workers)) {
+    if (!hr_config_read_amount(&r->in, node, &bounds, &workers)) {
         return false;
     }
     r->config->workers = (uint32_t)workers;
@@ -221,11 +153,11 @@ static bool read_workers(struct reader *r, hr_doc_node node)
 static bool read_host(struct reader *r, hr_doc_node node)
 {
     struct hr_span text;
-    if (!hr_doc_scalar(r->doc, node, "node.host", &text, r->problem)) {
+    if (!hr_doc_scalar(r->in.doc, node, "node.host", &text, r->in.problem)) {
         return false;
     }
     if (!hr_attribute_name_is_valid(text)) { /* the same alphabet and length */
-        return fault_of_form(r, node, "node.host", "1 to 64 of a-z, 0-9, \"_\", \".\" and \"-\"");
+        return hr_config_fault_of_form(&r->in, node, "node.host", "1 to 64 of a-z, 0-9, \"_\", \".\" and \"-\"");
     }
     memcpy(r->config->host, text.at, text.bytes);
     r->config->host[text.bytes] = '\0';
@@ -234,23 +166,32 @@ static bool read_host(struct reader *r, hr_doc_node node)
 
 static bool read_node_weight(struct reader *r, hr_doc_node node)
 {
-    static const struct bounds bounds = {"node.weight", 1, HR_WEIGHT_MAX};
+    static const struct hr_amount_bounds bounds = {"node.weight", 1, HR_WEIGHT_MAX};
     uint64_t weight = r->config->weight;
-    if (!read_amount(r, node, &bounds, &weight)) {
+    if (!hr_config_read_amount(&r->in, node, &bounds, &weight)) {
         return false;
     }
     r->config->weight = (uint32_t)weight;
     return true;
 }
 
+static bool read_shutdown_delay(struct reader *r, hr_doc_node node)
+{
+    static const struct hr_duration_bounds bounds = {"node.shutdown_delay", 300, "from 0s to 5m"};
+    struct hr_span text = node == 0 ? HR_SPAN("0") : hr_doc_text(r->in.doc, node);
+    bool is_zero =
+        hr_span_equal(text, HR_SPAN("0")) || hr_span_equal(text, HR_SPAN("0s")) || hr_span_equal(text, HR_SPAN("0ms"));
+    return is_zero || hr_config_read_duration(&r->in, node, &bounds, &r->config->shutdown_delay_ns);
+}
+
 static bool read_node(struct reader *r, hr_doc_node section)
 {
-    enum { NAME, REGION, DATA, WORKERS, HOST, WEIGHT, COUNT };
-    static const char *const names[COUNT] = {"name", "region", "data", "workers", "host", "weight"};
+    enum { NAME, REGION, DATA, WORKERS, HOST, WEIGHT, SHUTDOWN_DELAY, COUNT };
+    static const char *const names[COUNT] = {"name", "region", "data", "workers", "host", "weight", "shutdown_delay"};
     static const struct hr_doc_keys keys = {"node", COUNT, names};
     hr_doc_node values[COUNT];
     struct hr_node_config *config = r->config;
-    if (!hr_doc_fields(r->doc, section, &keys, values, r->problem) ||
+    if (!hr_doc_fields(r->in.doc, section, &keys, values, r->in.problem) ||
         !need(r, section, values[NAME], "node", names[NAME]) ||
         !need(r, section, values[REGION], "node", names[REGION]) ||
         !need(r, section, values[DATA], "node", names[DATA])) {
@@ -258,24 +199,33 @@ static bool read_node(struct reader *r, hr_doc_node section)
     }
     return read_name(r, values[NAME], "node.name", config->name) &&
            read_name(r, values[REGION], "node.region", config->region) &&
-           read_path(r, values[DATA], "node.data", config->data) &&
+           hr_config_read_path(&r->in, values[DATA], "node.data", config->data) &&
            (values[WORKERS] == 0 || read_workers(r, values[WORKERS])) &&
-           (values[HOST] == 0 || read_host(r, values[HOST])) && read_node_weight(r, values[WEIGHT]);
+           (values[HOST] == 0 || read_host(r, values[HOST])) && read_node_weight(r, values[WEIGHT]) &&
+           read_shutdown_delay(r, values[SHUTDOWN_DELAY]);
 }
 
 static bool read_listen(struct reader *r, hr_doc_node section)
 {
-    static const char *const names[] = {"rpc", "gossip", "http"};
+    static const char *const names[] = {"rpc", "gossip", "http", "api", "grpc", "redis"};
     static const struct hr_doc_keys keys = {"listen", COUNT_OF(names), names};
     hr_doc_node values[COUNT_OF(names)];
     struct hr_endpoints *listen = &r->config->listen;
-    if (!hr_doc_fields(r->doc, section, &keys, values, r->problem)) {
+    struct hr_address *const places[] = {&listen->rpc, &listen->gossip, &listen->http,
+                                         &listen->api, &listen->grpc,   &listen->redis};
+    if (!hr_doc_fields(r->in.doc, section, &keys, values, r->in.problem)) {
         return false;
     }
     r->gossip = values[1];
-    return (values[0] == 0 || read_address(r, values[0], "listen.rpc", &plain_form, &listen->rpc)) &&
-           (values[1] == 0 || read_address(r, values[1], "listen.gossip", &url_form, &listen->gossip)) &&
-           (values[2] == 0 || read_address(r, values[2], "listen.http", &plain_form, &listen->http));
+    for (uint32_t i = 0; i < COUNT_OF(names); i++) {
+        char what[KEY_BYTES_MAX];
+        const struct address_form *form = places[i] == &listen->gossip ? &url_form : &plain_form;
+        (void)snprintf(what, sizeof(what), "listen.%s", names[i]);
+        if (values[i] != 0 && !read_address(r, values[i], what, form, places[i])) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static bool read_advertise(struct reader *r, hr_doc_node section)
@@ -284,11 +234,11 @@ static bool read_advertise(struct reader *r, hr_doc_node section)
     static const struct hr_doc_keys keys = {"advertise", COUNT_OF(names), names};
     hr_doc_node values[COUNT_OF(names)];
     struct hr_endpoints *advertise = &r->config->advertise;
-    if (!hr_doc_fields(r->doc, section, &keys, values, r->problem)) {
+    if (!hr_doc_fields(r->in.doc, section, &keys, values, r->in.problem)) {
         return false;
     }
     if (values[1] != 0 && r->config->listen.gossip.host[0] == '\0') {
-        return hr_doc_fault(r->doc, values[1], r->problem, "advertise.gossip needs listen.gossip");
+        return hr_doc_fault(r->in.doc, values[1], r->in.problem, "advertise.gossip needs listen.gossip");
     }
     return (values[0] == 0 || read_reachable(r, values[0], "advertise.rpc", &plain_form, &advertise->rpc)) &&
            (values[1] == 0 || read_reachable(r, values[1], "advertise.gossip", &url_form, &advertise->gossip));
@@ -297,14 +247,14 @@ static bool read_advertise(struct reader *r, hr_doc_node section)
 static bool read_joins(struct reader *r, hr_doc_node list)
 {
     struct hr_node_config *config = r->config;
-    if (!hr_doc_expect(r->doc, list, HR_DOC_LIST, "cluster.join", r->problem)) {
+    if (!hr_doc_expect(r->in.doc, list, HR_DOC_LIST, "cluster.join", r->in.problem)) {
         return false;
     }
-    if (hr_doc_count(r->doc, list) > HR_JOINS_MAX) {
-        return hr_doc_fault(r->doc, list, r->problem, "cluster.join has at most %d addresses, not %u", HR_JOINS_MAX,
-                            hr_doc_count(r->doc, list));
+    if (hr_doc_count(r->in.doc, list) > HR_JOINS_MAX) {
+        return hr_doc_fault(r->in.doc, list, r->in.problem, "cluster.join has at most %d addresses, not %u",
+                            HR_JOINS_MAX, hr_doc_count(r->in.doc, list));
     }
-    for (hr_doc_node item = hr_doc_first(r->doc, list); item != 0; item = hr_doc_next(r->doc, item)) {
+    for (hr_doc_node item = hr_doc_first(r->in.doc, list); item != 0; item = hr_doc_next(r->in.doc, item)) {
         if (!read_reachable(r, item, "an address of cluster.join", &url_form, &config->joins[config->join_count++])) {
             return false;
         }
@@ -319,7 +269,7 @@ static bool read_tls(struct reader *r, hr_doc_node section)
     static const struct hr_doc_keys keys = {"cluster.tls", COUNT_OF(names), names};
     hr_doc_node values[COUNT_OF(names)];
     struct hr_tls_config *tls = &r->config->tls;
-    if (!hr_doc_fields(r->doc, section, &keys, values, r->problem)) {
+    if (!hr_doc_fields(r->in.doc, section, &keys, values, r->in.problem)) {
         return false;
     }
     for (uint32_t i = 0; i < COUNT_OF(names); i++) {
@@ -327,19 +277,19 @@ static bool read_tls(struct reader *r, hr_doc_node section)
             return false;
         }
     }
-    return read_path(r, values[0], "cluster.tls.ca", tls->ca) &&
-           read_path(r, values[1], "cluster.tls.certificate", tls->certificate) &&
-           read_path(r, values[2], "cluster.tls.key", tls->key);
+    return hr_config_read_path(&r->in, values[0], "cluster.tls.ca", tls->ca) &&
+           hr_config_read_path(&r->in, values[1], "cluster.tls.certificate", tls->certificate) &&
+           hr_config_read_path(&r->in, values[2], "cluster.tls.key", tls->key);
 }
 
 static bool read_cluster(struct reader *r, hr_doc_node section)
 {
     enum { NAME, JOIN, SECRET_FILE, TLS, CALL_DEADLINE, COUNT };
     static const char *const names[COUNT] = {"name", "join", "secret_file", "tls", "call_deadline"};
-    static const struct duration_bounds deadline = {"cluster.call_deadline", 10, "from 1ms to 10s"};
+    static const struct hr_duration_bounds deadline = {"cluster.call_deadline", 10, "from 1ms to 10s"};
     static const struct hr_doc_keys keys = {"cluster", COUNT, names};
     hr_doc_node values[COUNT];
-    if (!hr_doc_fields(r->doc, section, &keys, values, r->problem)) {
+    if (!hr_doc_fields(r->in.doc, section, &keys, values, r->in.problem)) {
         return false;
     }
     r->join = values[JOIN];
@@ -347,9 +297,9 @@ static bool read_cluster(struct reader *r, hr_doc_node section)
     return (values[NAME] == 0 || read_name(r, values[NAME], "cluster.name", r->config->cluster)) &&
            (values[JOIN] == 0 || read_joins(r, values[JOIN])) &&
            (values[SECRET_FILE] == 0 ||
-            read_path(r, values[SECRET_FILE], "cluster.secret_file", r->config->secret_file)) &&
+            hr_config_read_path(&r->in, values[SECRET_FILE], "cluster.secret_file", r->config->secret_file)) &&
            (values[TLS] == 0 || read_tls(r, values[TLS])) &&
-           read_duration(r, values[CALL_DEADLINE], &deadline, &r->config->call_deadline_ns);
+           hr_config_read_duration(&r->in, values[CALL_DEADLINE], &deadline, &r->config->call_deadline_ns);
 }
 
 /* {weight: 2}; a region without is worth 1. */
@@ -357,7 +307,7 @@ static bool read_weight(struct reader *r, hr_doc_node region, uint32_t *ret_weig
 {
     static const char *const names[] = {"weight"};
     static const struct hr_doc_keys keys = {"a region", COUNT_OF(names), names};
-    static const struct bounds bounds = {"weight", 0, HR_WEIGHT_MAX};
+    static const struct hr_amount_bounds bounds = {"weight", 0, HR_WEIGHT_MAX};
     uint64_t weight = 1;
     if (!read_amounts(r, region, &keys, &bounds, &weight)) {
         return false;
@@ -384,10 +334,10 @@ static bool read_region(struct reader *r, hr_doc_node key)
         return false;
     }
     if (find_region(config, region->name) != NULL) {
-        return hr_doc_fault(r->doc, key, r->problem, "the region \"%s\" is given twice", region->name);
+        return hr_doc_fault(r->in.doc, key, r->in.problem, "the region \"%s\" is given twice", region->name);
     }
     config->region_count++;
-    return read_weight(r, hr_doc_value(r->doc, key), &region->weight);
+    return read_weight(r, hr_doc_value(r->in.doc, key), &region->weight);
 }
 
 /* A region that is about to come, or that has gone, weighs nothing; not all of them. */
@@ -402,37 +352,37 @@ static bool has_weight(const struct hr_node_config *config)
 
 static bool read_regions(struct reader *r, hr_doc_node section)
 {
-    if (!hr_doc_expect(r->doc, section, HR_DOC_MAP, "regions", r->problem)) {
+    if (!hr_doc_expect(r->in.doc, section, HR_DOC_MAP, "regions", r->in.problem)) {
         return false;
     }
-    uint32_t count = hr_doc_count(r->doc, section);
+    uint32_t count = hr_doc_count(r->in.doc, section);
     if (count < 1 || count > HR_REGIONS_MAX) {
-        return hr_doc_fault(r->doc, section, r->problem, "regions must have 1 to %u entries, not %u", HR_REGIONS_MAX,
-                            count);
+        return hr_doc_fault(r->in.doc, section, r->in.problem, "regions must have 1 to %u entries, not %u",
+                            HR_REGIONS_MAX, count);
     }
-    for (hr_doc_node key = hr_doc_first(r->doc, section); key != 0; key = hr_doc_next(r->doc, key)) {
+    for (hr_doc_node key = hr_doc_first(r->in.doc, section); key != 0; key = hr_doc_next(r->in.doc, key)) {
         if (!read_region(r, key)) {
             return false;
         }
     }
     if (!has_weight(r->config)) {
-        return hr_doc_fault(r->doc, section, r->problem, "regions must have one whose weight is above 0");
+        return hr_doc_fault(r->in.doc, section, r->in.problem, "regions must have one whose weight is above 0");
     }
     return find_region(r->config, r->config->region) != NULL ||
-           hr_doc_fault(r->doc, section, r->problem, "regions must have this node's own region, \"%s\"",
+           hr_doc_fault(r->in.doc, section, r->in.problem, "regions must have this node's own region, \"%s\"",
                         r->config->region);
 }
 
 static bool read_limits(struct reader *r, hr_doc_node section)
 {
-    return read_path(r, section, "limits", r->config->limits);
+    return hr_config_read_path(&r->in, section, "limits", r->config->limits);
 }
 
 static bool read_memory(struct reader *r, hr_doc_node section)
 {
     static const char *const names[] = {"counters", "leases", "log_blocks", "reserved", "replies", "global"};
     static const struct hr_doc_keys keys = {"memory", COUNT_OF(names), names};
-    static const struct bounds bounds[] = {
+    static const struct hr_amount_bounds bounds[] = {
         {"memory.counters", 1000, 1000000000},   {"memory.leases", 1000, 1000000000},
         {"memory.log_blocks", 1000, 1000000000}, {"memory.reserved", 1000, 1000000000},
         {"memory.replies", 1000, 1000000000},    {"memory.global", 1000, 65536},
@@ -456,19 +406,19 @@ static bool read_storage(struct reader *r, hr_doc_node section)
 {
     static const char *const names[] = {"flush_interval", "map_max"};
     static const struct hr_doc_keys keys = {"storage", COUNT_OF(names), names};
-    static const struct bounds bounds = {"storage.map_max", 16 * MIB, 16384 * GIB};
-    static const struct duration_bounds flush = {"storage.flush_interval", 60, "from 1ms to 60s"};
+    static const struct hr_amount_bounds bounds = {"storage.map_max", 16 * MIB, 16384 * GIB};
+    static const struct hr_duration_bounds flush = {"storage.flush_interval", 60, "from 1ms to 60s"};
     hr_doc_node values[COUNT_OF(names)];
-    return hr_doc_fields(r->doc, section, &keys, values, r->problem) &&
-           read_duration(r, values[0], &flush, &r->config->flush_interval_ns) &&
-           read_amount(r, values[1], &bounds, &r->config->map_bytes_max);
+    return hr_doc_fields(r->in.doc, section, &keys, values, r->in.problem) &&
+           hr_config_read_duration(&r->in, values[0], &flush, &r->config->flush_interval_ns) &&
+           hr_config_read_amount(&r->in, values[1], &bounds, &r->config->map_bytes_max);
 }
 
 static bool read_rpc(struct reader *r, hr_doc_node section)
 {
     static const char *const names[] = {"connections", "in_flight", "partial_max"};
     static const struct hr_doc_keys keys = {"rpc", COUNT_OF(names), names};
-    static const struct bounds bounds[] = {
+    static const struct hr_amount_bounds bounds[] = {
         {"rpc.connections", 1, 1000000}, {"rpc.in_flight", 1, 65536}, {"rpc.partial_max", 4 * MIB, 1024 * GIB}};
     uint64_t amounts[] = {r->config->connections_max, r->config->in_flight_max, r->config->partial_bytes_max};
     if (!read_amounts(r, section, &keys, bounds, amounts)) {
@@ -478,6 +428,55 @@ static bool read_rpc(struct reader *r, hr_doc_node section)
     r->config->in_flight_max = (uint32_t)amounts[1];
     r->config->partial_bytes_max = amounts[2];
     return true;
+}
+
+static bool read_listener_tls(struct reader *r, hr_doc_node section, enum hr_door door)
+{
+    static const char *const names[] = {"certificate", "key", "client_ca"};
+    struct hr_tls_config *tls = &r->config->door_tls[door];
+    char *const places[] = {tls->certificate, tls->key, tls->ca};
+    char what[KEY_BYTES_MAX];
+    hr_doc_node values[COUNT_OF(names)];
+    (void)snprintf(what, sizeof(what), "tls.%s", door_names[door]);
+    if (hr_door_address(r->config, door)->host[0] == '\0') {
+        return hr_doc_fault(r->in.doc, section, r->in.problem, "%s needs listen.%s", what, door_names[door]);
+    }
+    if (!hr_doc_fields(r->in.doc, section, &(struct hr_doc_keys){what, COUNT_OF(names), names}, values,
+                       r->in.problem) ||
+        !need(r, section, values[0], what, names[0]) || !need(r, section, values[1], what, names[1])) {
+        return false;
+    }
+    for (uint32_t i = 0; i < COUNT_OF(names); i++) {
+        (void)snprintf(what, sizeof(what), "tls.%s.%s", door_names[door], names[i]);
+        if (values[i] != 0 && !hr_config_read_path(&r->in, values[i], what, places[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool read_door_tls(struct reader *r, hr_doc_node section)
+{
+    static const struct hr_doc_keys keys = {"tls", HR_DOOR_COUNT, door_names};
+    hr_doc_node values[HR_DOOR_COUNT];
+    if (!hr_doc_fields(r->in.doc, section, &keys, values, r->in.problem)) {
+        return false;
+    }
+    for (enum hr_door door = 0; door < HR_DOOR_COUNT; door++) {
+        if (values[door] != 0 && !read_listener_tls(r, values[door], door)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool read_auth(struct reader *r, hr_doc_node section)
+{
+    static const char *const names[] = {"tokens_file"};
+    static const struct hr_doc_keys keys = {"auth", COUNT_OF(names), names};
+    hr_doc_node file;
+    return hr_doc_fields(r->in.doc, section, &keys, &file, r->in.problem) && need(r, section, file, "auth", names[0]) &&
+           hr_config_read_path(&r->in, file, "auth.tokens_file", r->config->tokens_file);
 }
 
 static bool read_log(struct reader *r, hr_doc_node section)
@@ -491,9 +490,9 @@ static bool read_log(struct reader *r, hr_doc_node section)
     static const struct hr_doc_keys level_words = {"log.level", COUNT_OF(levels), levels};
     hr_doc_node values[COUNT_OF(names)];
     uint32_t format = r->config->log_format, level = r->config->log_level_min;
-    if (!hr_doc_fields(r->doc, section, &keys, values, r->problem) ||
-        (values[0] != 0 && !hr_doc_choice(r->doc, values[0], &format_words, &format, r->problem)) ||
-        (values[1] != 0 && !hr_doc_choice(r->doc, values[1], &level_words, &level, r->problem))) {
+    if (!hr_doc_fields(r->in.doc, section, &keys, values, r->in.problem) ||
+        (values[0] != 0 && !hr_doc_choice(r->in.doc, values[0], &format_words, &format, r->in.problem)) ||
+        (values[1] != 0 && !hr_doc_choice(r->in.doc, values[1], &level_words, &level, r->in.problem))) {
         return false;
     }
     r->config->log_format = (enum hr_log_format)format;
@@ -503,7 +502,7 @@ static bool read_log(struct reader *r, hr_doc_node section)
 
 static bool read_chaos(struct reader *r, hr_doc_node section)
 {
-    return hr_doc_bool(r->doc, section, "chaos", &r->config->chaos, r->problem);
+    return hr_doc_bool(r->in.doc, section, "chaos", &r->config->chaos, r->in.problem);
 }
 
 /* The whole. */
@@ -554,24 +553,24 @@ static bool is_whole(struct reader *r)
     bool is_alone = config->listen.gossip.host[0] == '\0';
     if (!is_alone) {
         return config->secret_file[0] != '\0' ||
-               hr_doc_fault(r->doc, r->gossip, r->problem,
+               hr_doc_fault(r->in.doc, r->gossip, r->in.problem,
                             "listen.gossip needs cluster.secret_file: the nodes of a cluster share one secret");
     }
     if (config->join_count > 0) {
-        return hr_doc_fault(r->doc, r->join, r->problem, "cluster.join needs listen.gossip");
+        return hr_doc_fault(r->in.doc, r->join, r->in.problem, "cluster.join needs listen.gossip");
     }
-    return r->tls == 0 || hr_doc_fault(r->doc, r->tls, r->problem, "cluster.tls needs listen.gossip");
+    return r->tls == 0 || hr_doc_fault(r->in.doc, r->tls, r->in.problem, "cluster.tls needs listen.gossip");
 }
 
 static bool read_file(struct reader *r)
 {
     static const struct hr_doc_keys keys = {"a node file", SECTION_COUNT, section_names};
     static bool (*const readers[SECTION_COUNT])(struct reader * r, hr_doc_node section) = {
-        read_node,   read_listen,  read_advertise, read_cluster, read_regions, read_limits,
-        read_memory, read_storage, read_rpc,       read_log,     read_chaos,
+        read_node,    read_listen, read_advertise, read_cluster, read_regions, read_limits, read_memory,
+        read_storage, read_rpc,    read_door_tls,  read_auth,    read_log,     read_chaos,
     };
-    hr_doc_node sections[SECTION_COUNT], root = hr_doc_root(r->doc);
-    if (!hr_doc_fields(r->doc, root, &keys, sections, r->problem) ||
+    hr_doc_node sections[SECTION_COUNT], root = hr_doc_root(r->in.doc);
+    if (!hr_doc_fields(r->in.doc, root, &keys, sections, r->in.problem) ||
         !need(r, root, sections[SECTION_NODE], "a node file", "node")) {
         return false;
     }
@@ -593,7 +592,7 @@ static bool from_doc(struct hr_doc *doc, const char *path, struct hr_node_config
         return false;
     }
     struct hr_node_config config = {.workers = 0};
-    struct reader reader = {.doc = doc, .path = path, .problem = ret_problem, .config = &config};
+    struct reader reader = {.in = {doc, path, ret_problem}, .config = &config};
     bool is_read = read_file(&reader);
     hr_doc_free(doc);
     if (is_read) {

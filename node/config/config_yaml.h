@@ -3,7 +3,7 @@
  * and column; nothing half-loaded is ever returned.
  *
  * Thread: any. Memory: one struct of plain data, the caller's; nothing in it has to be freed and it may be copied. It
- * is some 52 KiB: keep it off small stacks. Reads only the node file itself; limits and the secret are read by
+ * is some 130 KiB: keep it off small stacks. Reads only the node file itself; limits and the secret are read by
  * hr_limits_file_load, hr_secret_read and hr_secret_keep. */
 #ifndef HR_NODE_CONFIG_CONFIG_YAML_H
 #define HR_NODE_CONFIG_CONFIG_YAML_H
@@ -14,6 +14,7 @@
 #include "base/err.h"
 #include "base/span.h"
 #include "gossip/swim/member.h" /* HR_WORKERS_MAX */
+#include "node/config/config_values.h"
 #include "node/config/doc_yaml.h"
 #include "node/text/address_text.h"
 #include "node/text/log.h"
@@ -21,7 +22,6 @@
 #include "region/global/strict/waterfill.h" /* HR_REGIONS_MAX */
 
 #define HR_CONFIG_NAME_BYTES_MAX 64
-#define HR_CONFIG_PATH_BYTES_MAX 4095
 #define HR_JOINS_MAX 64
 #define HR_WEIGHT_MAX 1000000
 #define HR_HOST_NAME_BYTES_MAX 64 /* as a member's (gossip/swim/member.h) */
@@ -31,7 +31,8 @@ struct hr_region_config {
     uint32_t weight; /* 0 to HR_WEIGHT_MAX; not of all regions 0 */
 };
 
-/* Files of PEM. All are given, or none: then gossip is not encrypted. */
+/* Files of PEM. Without a certificate there is no TLS. `ca` signs the certificates that the other end must show: always
+ * given in a cluster, optional for a listener. */
 struct hr_tls_config {
     char ca[HR_CONFIG_PATH_BYTES_MAX + 1];
     char certificate[HR_CONFIG_PATH_BYTES_MAX + 1];
@@ -57,6 +58,7 @@ struct hr_node_config {
     uint32_t workers;                        /* 1 to HR_WORKERS_MAX, or 0: as many as there are processors */
     char host[HR_HOST_NAME_BYTES_MAX + 1];   /* what fails together with this node; empty: not known */
     uint32_t weight;                         /* its part of the region's counters, 1 to HR_WEIGHT_MAX */
+    uint64_t shutdown_delay_ns;              /* after SIGTERM: how long it serves on while /readyz fails */
 
     struct hr_endpoints listen;    /* rpc always; no gossip: the node is alone; no http: it does not serve it */
     struct hr_endpoints advertise; /* rpc and gossip, as others reach them; never http. Port 0: the one listened at */
@@ -87,12 +89,22 @@ struct hr_node_config {
     uint32_t in_flight_max;     /* requests of one connection */
     uint64_t partial_bytes_max; /* of messages that have arrived in part, over all connections */
 
+    /* tls, auth */
+    struct hr_tls_config door_tls[HR_DOOR_COUNT];
+    char tokens_file[HR_CONFIG_PATH_BYTES_MAX + 1];
+
     /* log */
     enum hr_log_format log_format;
     enum hr_log_level log_level_min;
 
     bool chaos; /* faults may be injected from outside */
 };
+
+/* Its key in `listen` and `tls`, and its label in logs and metrics. */
+const char *hr_door_name(enum hr_door door);
+
+/* Without host: the door is off. */
+const struct hr_address *hr_door_address(const struct hr_node_config *config, enum hr_door door);
 
 /* False on failure, with *ret_problem filled in. */
 HR_MUST bool hr_node_config_load(const char *path, struct hr_node_config *ret_config, struct hr_problem *ret_problem);
