@@ -14,7 +14,7 @@ static enum touch look_at(struct hr_router *router, enum hr_method method, const
                           struct hr_id128 *ret_one)
 {
     struct hr_request request = hr_params_request(params, 0);
-    switch (hr_method_info(method)->routing) {
+    switch (hr_method_form(method, params->present)->routing) {
     case HR_ROUTING_ATTRIBUTES:
         return hr_limiter_touches(router->config.limiter, &request, &router->touches) == HR_OK ? TOUCH_COUNTERS
                                                                                                : TOUCH_NOTHING;

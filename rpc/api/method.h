@@ -25,7 +25,16 @@
     X(NAME, "name")                         \
     X(PARTITIONS, "partitions")             \
     X(STEADY_OFFSET_MS, "steady_offset_ms") \
-    X(WALL_OFFSET_MS, "wall_offset_ms")
+    X(WALL_OFFSET_MS, "wall_offset_ms")     \
+    X(LIMITS, "limits")                     \
+    X(AGE_MS, "age_ms")                     \
+    X(STATUS, "status")                     \
+    X(VALUE, "value")                       \
+    X(VALUES, "values")                     \
+    X(TTL, "ttl")                           \
+    X(TOKEN, "token")                       \
+    X(COUNT_DENIED, "count_denied")         \
+    X(DURABILITY, "durability")
 
 enum hr_param {
 #define X(param, key) HR_PARAM_##param,
@@ -45,30 +54,45 @@ enum hr_routing {
     HR_ROUTING_EACH,       /* a batch: each request in it is routed separately */
 };
 
-/* Who calls it: an application, a monitor, an administrator, or another node (peer_wire.h). */
-enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER };
+/* Who calls it: an application, a monitor, an administrator, another node (peer_wire.h), or anybody. */
+enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER, HR_ROLE_ANY };
+
+/* With `rate`, these describe a throttle's limit. */
+#define HR_RULE_PARAMS (P(BURST) | P(ALGORITHM) | P(SCOPE) | P(CAP) | P(ON_PARTITION) | P(COUNT_DENIED) | P(DURABILITY))
 
 /* Enum value (sent between nodes: append only), name, routing, role, required and optional parameters. limits.put also
  * takes every key of a limit. */
-#define HR_METHOD_LIST(X)                                                                                     \
-    X(CHECK, "check", ATTRIBUTES, CHECK, P(ATTRIBUTES), P(COST) | P(ID) | P(ID_TTL_MS) | P(PEEK) | P(DETAIL)) \
-    X(CHECK_MANY, "check_many", EACH, CHECK, P(REQUESTS), 0)                                                  \
-    X(THROTTLE, "throttle", KEY, CHECK, P(KEY) | P(RATE),                                                     \
-      P(BURST) | P(COST) | P(ALGORITHM) | P(SCOPE) | P(CAP) | P(ON_PARTITION))                                \
-    X(RELEASE, "release", LEASE, CHECK, P(LEASE), 0)                                                          \
-    X(RENEW, "renew", LEASE, CHECK, P(LEASE), 0)                                                              \
-    X(REFUND, "refund", ATTRIBUTES, CHECK, P(ATTRIBUTES) | P(COST), P(ID) | P(ID_TTL_MS))                     \
-    X(LIMITS_LIST, "limits.list", NONE, READ, 0, 0)                                                           \
-    X(LIMITS_GET, "limits.get", NONE, READ, P(NAME), 0)                                                       \
-    X(LIMITS_PUT, "limits.put", NONE, ADMIN, P(NAME), 0)                                                      \
-    X(LIMITS_DELETE, "limits.delete", NONE, ADMIN, P(NAME), 0)                                                \
-    X(MEMBERS, "members", NONE, READ, 0, P(PARTITIONS))                                                       \
-    X(MEMBERS_FORGET, "members.forget", NONE, ADMIN, P(NAME), 0)                                              \
-    X(REGIONS_REMOVE, "regions.remove", NONE, ADMIN, P(NAME), 0)                                              \
-    X(STATUS, "status", NONE, READ, 0, 0)                                                                     \
-    X(HOT_KEYS, "hot_keys", NONE, READ, 0, 0)                                                                 \
-    X(CHAOS_CLOCK, "chaos.clock", NONE, ADMIN, 0, P(STEADY_OFFSET_MS) | P(WALL_OFFSET_MS))                    \
-    X(PEER, "peer", NONE, PEER, 0, 0)
+#define HR_METHOD_LIST(X)                                                                                         \
+    X(CHECK, "check", ATTRIBUTES, CHECK, P(ATTRIBUTES),                                                           \
+      P(COST) | P(ID) | P(ID_TTL_MS) | P(PEEK) | P(DETAIL) | P(LIMITS))                                           \
+    X(CHECK_MANY, "check_many", EACH, CHECK, P(REQUESTS), 0)                                                      \
+    X(THROTTLE, "throttle", KEY, CHECK, P(KEY) | P(RATE), HR_RULE_PARAMS | P(COST) | P(PEEK))                     \
+    X(RELEASE, "release", LEASE, CHECK, P(LEASE), 0)                                                              \
+    X(RENEW, "renew", LEASE, CHECK, P(LEASE), 0)                                                                  \
+    X(REFUND, "refund", ATTRIBUTES, CHECK, P(ATTRIBUTES) | P(COST), P(ID) | P(ID_TTL_MS) | P(LIMITS) | P(AGE_MS)) \
+    X(LIMITS_LIST, "limits.list", NONE, READ, 0, 0)                                                               \
+    X(LIMITS_GET, "limits.get", NONE, READ, P(NAME), 0)                                                           \
+    X(LIMITS_PUT, "limits.put", NONE, ADMIN, P(NAME), 0)                                                          \
+    X(LIMITS_DELETE, "limits.delete", NONE, ADMIN, P(NAME), 0)                                                    \
+    X(MEMBERS, "members", NONE, READ, 0, P(PARTITIONS))                                                           \
+    X(MEMBERS_FORGET, "members.forget", NONE, ADMIN, P(NAME), 0)                                                  \
+    X(REGIONS_REMOVE, "regions.remove", NONE, ADMIN, P(NAME), 0)                                                  \
+    X(STATUS, "status", NONE, READ, 0, 0)                                                                         \
+    X(HOT_KEYS, "hot_keys", NONE, READ, 0, 0)                                                                     \
+    X(CHAOS_CLOCK, "chaos.clock", NONE, ADMIN, 0, P(STEADY_OFFSET_MS) | P(WALL_OFFSET_MS))                        \
+    X(PEER, "peer", NONE, PEER, 0, 0)                                                                             \
+    X(CHARGE, "charge", ATTRIBUTES, CHECK, P(ATTRIBUTES), P(COST) | P(LIMITS) | P(ID) | P(ID_TTL_MS))             \
+    X(RESET, "reset", ATTRIBUTES, CHECK, P(ATTRIBUTES) | P(LIMITS), 0)                                            \
+    X(REPORT, "report", ATTRIBUTES, CHECK, P(ATTRIBUTES) | P(STATUS), 0)                                          \
+    X(SIGNALS_SET, "signals.set", NONE, ADMIN, P(NAME) | P(VALUE), 0)                                             \
+    X(LISTS_ADD, "lists.add", NONE, ADMIN, P(NAME) | P(VALUES), P(TTL))                                           \
+    X(LISTS_REMOVE, "lists.remove", NONE, ADMIN, P(NAME) | P(VALUES), P(TTL))                                     \
+    X(AUTH, "auth", NONE, ANY, P(TOKEN), 0)
+
+/* Methods that take a throttle's `key` in place of `attributes`: required and optional parameters of that form. */
+#define HR_KEY_FORM_LIST(X)                                           \
+    X(REFUND, P(KEY) | P(RATE) | P(COST), HR_RULE_PARAMS | P(AGE_MS)) \
+    X(RESET, P(KEY), 0)
 
 enum hr_method {
 #define X(method, ...) HR_METHOD_##method,
@@ -87,6 +111,9 @@ struct hr_method_info {
 /* Takes any number: an unknown method has an empty name, no routing and no parameters. */
 const struct hr_method_info *hr_method_info(enum hr_method method);
 struct hr_span hr_method_name(enum hr_method method);
+
+/* The form of the method that a request with these parameters has: hr_method_info, or its row of HR_KEY_FORM_LIST. */
+const struct hr_method_info *hr_method_form(enum hr_method method, unsigned present);
 
 /* HR_METHOD_UNKNOWN: there is none of that name. */
 enum hr_method hr_method_find(struct hr_span name);

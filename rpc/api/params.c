@@ -2,6 +2,7 @@
 
 #include "base/hot.h"
 #include "limiter/algorithm/algorithm.h"
+#include "limiter/policy/amount_text.h"
 #include "rpc/api/hex.h"
 
 /* What one map is read into. */
@@ -18,6 +19,11 @@ static const struct hr_span keys[HR_PARAM_COUNT] = {
     HR_PARAM_LIST(X)
 #undef X
 };
+
+struct hr_span hr_param_key(enum hr_param param)
+{
+    return keys[param];
+}
 
 #define BIT(param) HR_PARAM_BIT(HR_PARAM_##param)
 
@@ -52,6 +58,14 @@ static void init_params(struct hr_params *params)
     params->cap = HR_CAP_STRICT;
     params->on_partition = HR_PARTITION_SHARE;
     params->lease = (struct hr_id128){0, 0};
+    params->age_ms = params->ttl_ns = 0;
+    params->status = 0;
+    params->count_denied = params->is_converted = false;
+    params->durability = HR_PERIODIC;
+    params->value_millionths = 0;
+    params->values.count = params->limit_count = 0;
+    set_empty(&params->values.packed);
+    set_empty(&params->token);
 }
 
 /* Begins the fault; in a check_many with the request's place. The other words come next. */
@@ -89,9 +103,38 @@ static bool refuse_range(struct reading *r, const char *words, uint64_t min, uin
     return false;
 }
 
+static inline enum hr_err read_whole(struct reading *r, uint64_t *ret_value)
+{
+    if (hr_unpack_whole(&r->in, ret_value) == HR_OK) {
+        return HR_OK;
+    }
+    r->params->is_converted = true;
+    return hr_unpack_integral(&r->in, ret_value);
+}
+
+/* A text, or the text of an integer or a boolean. */
+static inline bool read_scalar(struct reading *r, struct hr_digits *digits, struct hr_span *ret_text)
+{
+    if (hr_unpack_text(&r->in, ret_text) == HR_OK) {
+        return true;
+    }
+    r->params->is_converted = true;
+    return hr_unpack_as_text(&r->in, digits, ret_text) == HR_OK;
+}
+
+static inline bool skip_null(struct reading *r)
+{
+    if (hr_unpack_first(&r->in) != 0xc0) {
+        return false;
+    }
+    hr_unpack_step(&r->in, 1);
+    r->params->is_converted = true;
+    return true;
+}
+
 static bool read_cost(struct reading *r)
 {
-    if (hr_unpack_whole(&r->in, &r->params->cost) != HR_OK || r->params->cost > HR_COST_MAX) {
+    if (read_whole(r, &r->params->cost) != HR_OK || r->params->cost > HR_COST_MAX) {
         return refuse_range(r, "cost must be a whole number", 0, HR_COST_MAX);
     }
     return true;
@@ -100,7 +143,7 @@ static bool read_cost(struct reading *r)
 static bool read_burst(struct reading *r)
 {
     uint64_t *burst = &r->params->burst;
-    if (hr_unpack_whole(&r->in, burst) != HR_OK || *burst < 1 || *burst > HR_COST_MAX) {
+    if (read_whole(r, burst) != HR_OK || *burst < 1 || *burst > HR_COST_MAX) {
         return refuse_range(r, "burst must be a whole number", 1, HR_COST_MAX);
     }
     return true;
@@ -118,7 +161,7 @@ static bool read_id(struct reading *r)
 static bool read_id_ttl(struct reading *r)
 {
     uint64_t ttl_ms;
-    if (hr_unpack_whole(&r->in, &ttl_ms) != HR_OK || ttl_ms < 1 || ttl_ms > HR_ID_TTL_MS_MAX) {
+    if (read_whole(r, &ttl_ms) != HR_OK || ttl_ms < 1 || ttl_ms > HR_ID_TTL_MS_MAX) {
         return refuse_range(r, "id_ttl_ms must be a whole number", 1, HR_ID_TTL_MS_MAX);
     }
     r->params->id_ttl_ms = (uint16_t)ttl_ms;
@@ -142,7 +185,8 @@ static bool read_partitions(struct reading *r)
 
 static bool read_key(struct reading *r)
 {
-    if (hr_unpack_text(&r->in, &r->params->key) != HR_OK || !hr_attribute_value_is_valid(r->params->key)) {
+    /* A request has a key or attributes, never both. */
+    if (!read_scalar(r, &r->params->digits[0], &r->params->key) || !hr_attribute_value_is_valid(r->params->key)) {
         return refuse(r, "key must be text of at most 1024 bytes of UTF-8 without NUL");
     }
     return true;
@@ -261,9 +305,14 @@ static bool read_attribute(struct reading *r)
     if (has_attribute(r->params, attribute.name)) {
         return refuse_quoting(r, "an attribute is given twice: ", attribute.name);
     }
-    if (hr_unpack_text(&r->in, &attribute.value) != HR_OK || !hr_attribute_value_is_valid(attribute.value)) {
-        return refuse_quoting(r,
-                              "an attribute must be text of at most 1024 bytes of UTF-8 without NUL: ", attribute.name);
+    if (skip_null(r)) {
+        return true;
+    }
+    if (!read_scalar(r, &r->params->digits[r->params->attribute_count], &attribute.value) ||
+        !hr_attribute_value_is_valid(attribute.value)) {
+        return refuse_quoting(
+            r, "an attribute must be an integer, a boolean, or text of at most 1024 bytes of UTF-8 without NUL: ",
+            attribute.name);
     }
     r->params->attributes[r->params->attribute_count++] = attribute;
     return true;
@@ -281,6 +330,118 @@ static bool read_attributes(struct reading *r)
         }
     }
     return true;
+}
+
+static bool read_limits(struct reading *r)
+{
+    struct hr_params *params = r->params;
+    uint32_t count;
+    if (hr_unpack_array(&r->in, &count) != HR_OK || count < 1 || count > HR_SELECTED_MAX) {
+        return refuse_range(r, "limits must be an array of names with a length", 1, HR_SELECTED_MAX);
+    }
+    for (; params->limit_count < count; params->limit_count++) {
+        struct hr_span name = HR_SPAN("");
+        if (hr_unpack_text(&r->in, &name) != HR_OK || !hr_limit_name_is_valid(name)) {
+            return refuse_quoting(r, "limits must hold names of limits, not ", name);
+        }
+        params->limits[params->limit_count] = name;
+    }
+    return true;
+}
+
+static bool read_age(struct reading *r)
+{
+    uint64_t age_ms;
+    if (read_whole(r, &age_ms) != HR_OK) {
+        return refuse(r, "age_ms must be a whole number of milliseconds, 0 or more");
+    }
+    r->params->age_ms = age_ms < HR_AGE_MS_MAX ? age_ms : HR_AGE_MS_MAX;
+    return true;
+}
+
+static bool read_status(struct reading *r)
+{
+    struct hr_digits digits;
+    struct hr_span text = HR_SPAN("");
+    bool is_read = hr_unpack_as_text(&r->in, &digits, &text) == HR_OK;
+    if (is_read && hr_span_equal(text, HR_SPAN("timeout"))) {
+        r->params->status = HR_STATUS_TIMEOUT;
+        return true;
+    }
+    is_read = is_read && text.bytes >= 1 && text.bytes <= 3;
+    for (size_t i = 0; is_read && i < text.bytes; i++) {
+        is_read = text.at[i] >= '0' && text.at[i] <= '9';
+        r->params->status = (uint16_t)(r->params->status * 10 + text.at[i] - '0');
+    }
+    return is_read || refuse(r, "status must be a number from 0 to 999, such as 503, or \"timeout\"");
+}
+
+static bool read_value(struct reading *r)
+{
+    return hr_unpack_millionths(&r->in, &r->params->value_millionths) == HR_OK ||
+           refuse(r, "value must be a number of at most 9000000000000 either way");
+}
+
+bool hr_values_next(struct hr_values *values, struct hr_span *ret_value)
+{
+    struct hr_unpacker in = {values->packed};
+    if (values->count == 0 || hr_unpack_as_text(&in, &values->digits, ret_value) != HR_OK) {
+        return false;
+    }
+    values->packed = in.left;
+    values->count--;
+    return true;
+}
+
+static bool read_values(struct reading *r)
+{
+    uint32_t count;
+    if (hr_unpack_array(&r->in, &count) != HR_OK || count < 1 || count > HR_VALUES_MAX) {
+        return refuse_range(r, "values must be an array with a length", 1, HR_VALUES_MAX);
+    }
+    struct hr_values rest = {.packed = r->in.left, .count = count};
+    while (rest.count > 0) {
+        struct hr_span value;
+        if (!hr_values_next(&rest, &value) || !hr_attribute_value_is_valid(value)) {
+            return refuse(r, "each of values must be an integer, or text of at most 1024 bytes of UTF-8 without NUL");
+        }
+    }
+    r->params->values.packed = (struct hr_span){r->in.left.at, r->in.left.bytes - rest.packed.bytes};
+    r->params->values.count = count;
+    r->in.left = rest.packed;
+    return true;
+}
+
+static bool read_ttl(struct reading *r)
+{
+    struct hr_span text;
+    return (hr_unpack_text(&r->in, &text) == HR_OK && hr_period_parse(text, &r->params->ttl_ns) == HR_OK) ||
+           refuse(r, "ttl must be text with a unit, such as \"90s\" or \"1h\", from 1 ms to 366 days");
+}
+
+static bool read_token(struct reading *r)
+{
+    struct hr_span *token = &r->params->token;
+    if (hr_unpack_text(&r->in, token) != HR_OK || token->bytes < 1 || token->bytes > HR_TOKEN_BYTES_MAX) {
+        return refuse_range(r, "token must be text with a length in bytes", 1, HR_TOKEN_BYTES_MAX);
+    }
+    return true;
+}
+
+static bool read_count_denied(struct reading *r)
+{
+    return hr_unpack_bool(&r->in, &r->params->count_denied) == HR_OK || refuse(r, "count_denied must be true or false");
+}
+
+static bool read_durability(struct reading *r)
+{
+    struct hr_span name = HR_SPAN("");
+    bool is_text = hr_unpack_text(&r->in, &name) == HR_OK;
+    r->params->durability = hr_span_equal(name, HR_SPAN("memory"))     ? HR_MEMORY
+                            : hr_span_equal(name, HR_SPAN("reserved")) ? HR_RESERVED
+                                                                       : HR_PERIODIC;
+    return (is_text && (r->params->durability != HR_PERIODIC || hr_span_equal(name, HR_SPAN("periodic")))) ||
+           refuse(r, "durability must be memory, periodic or reserved");
 }
 
 static bool read_map(struct reading *r, enum hr_method method);
@@ -326,10 +487,19 @@ static bool (*const readers[HR_PARAM_COUNT])(struct reading *r) = {
     [HR_PARAM_PARTITIONS] = read_partitions,
     [HR_PARAM_STEADY_OFFSET_MS] = read_steady_offset,
     [HR_PARAM_WALL_OFFSET_MS] = read_wall_offset,
+    [HR_PARAM_LIMITS] = read_limits,
+    [HR_PARAM_AGE_MS] = read_age,
+    [HR_PARAM_STATUS] = read_status,
+    [HR_PARAM_VALUE] = read_value,
+    [HR_PARAM_VALUES] = read_values,
+    [HR_PARAM_TTL] = read_ttl,
+    [HR_PARAM_TOKEN] = read_token,
+    [HR_PARAM_COUNT_DENIED] = read_count_denied,
+    [HR_PARAM_DURABILITY] = read_durability,
 };
 
-/* HR_PARAM_COUNT where there is none. A test holds it against the list. */
-static enum hr_param find_param(struct hr_span key)
+/* The keys of most requests, quickly. HR_PARAM_COUNT: it is none of them. */
+static enum hr_param find_usual_param(struct hr_span key)
 {
     switch (key.bytes) {
     case 2:
@@ -359,15 +529,19 @@ static enum hr_param find_param(struct hr_span key)
         return HR_SPAN_IS(key, "attributes")   ? HR_PARAM_ATTRIBUTES
                : HR_SPAN_IS(key, "partitions") ? HR_PARAM_PARTITIONS
                                                : HR_PARAM_COUNT;
-    case 12:
-        return HR_SPAN_IS(key, "on_partition") ? HR_PARAM_ON_PARTITION : HR_PARAM_COUNT;
-    case 14:
-        return HR_SPAN_IS(key, "wall_offset_ms") ? HR_PARAM_WALL_OFFSET_MS : HR_PARAM_COUNT;
-    case 16:
-        return HR_SPAN_IS(key, "steady_offset_ms") ? HR_PARAM_STEADY_OFFSET_MS : HR_PARAM_COUNT;
     default:
         return HR_PARAM_COUNT;
     }
+}
+
+/* HR_PARAM_COUNT where there is none. */
+static enum hr_param find_param(struct hr_span key)
+{
+    enum hr_param param = find_usual_param(key);
+    for (unsigned i = 0; param == HR_PARAM_COUNT && i < HR_PARAM_COUNT; i++) {
+        param = hr_span_equal(keys[i], key) ? (enum hr_param)i : HR_PARAM_COUNT;
+    }
+    return param;
 }
 
 static bool read_pair(struct reading *r, unsigned allowed)
@@ -383,8 +557,33 @@ static bool read_pair(struct reading *r, unsigned allowed)
     if ((r->params->present & HR_PARAM_BIT(param)) != 0) {
         return refuse_quoting(r, "a key is given twice: ", key);
     }
+    if (skip_null(r)) {
+        return true;
+    }
     r->params->present |= HR_PARAM_BIT(param);
     return readers[param](r);
+}
+
+/* Names the first of some parameters. */
+static bool refuse_param(struct reading *r, const char *words, unsigned params)
+{
+    unsigned first = 0;
+    while (first + 1 < HR_PARAM_COUNT && (params & HR_PARAM_BIT(first)) == 0) {
+        first++;
+    }
+    return refuse_quoting(r, words, keys[first]);
+}
+
+/* Does it have the keys of one form of its method? */
+static bool check_form(struct reading *r, const struct hr_method_info *form)
+{
+    unsigned present = r->params->present, foreign = present & ~(form->required | form->optional);
+    if (foreign != 0) {
+        return refuse_param(
+            r, (present & BIT(KEY)) != 0 ? "a request with key cannot have " : "only a request with key can have ",
+            foreign);
+    }
+    return (form->required & ~present) == 0 || refuse_param(r, "a key is missing: ", form->required & ~present);
 }
 
 static bool read_map(struct reading *r, enum hr_method method)
@@ -394,16 +593,14 @@ static bool read_map(struct reading *r, enum hr_method method)
         return refuse(r, r->is_one_of_many ? "a request must be a map" : "params must be an array holding one map");
     }
     const struct hr_method_info *info = hr_method_info(method);
+    const struct hr_method_info *by_key = method == HR_METHOD_CHECK ? info : hr_method_form(method, BIT(KEY));
     for (uint32_t i = 0; i < count; i++) {
-        if (!read_pair(r, info->required | info->optional)) {
+        if (!read_pair(r, info->required | info->optional | by_key->required | by_key->optional)) {
             return false;
         }
     }
-    unsigned missing = info->required & ~r->params->present;
-    for (unsigned i = 0; missing != 0 && i < HR_PARAM_COUNT; i++) {
-        if ((missing & HR_PARAM_BIT(i)) != 0) {
-            return refuse_quoting(r, "a key is missing: ", keys[i]);
-        }
+    if (!check_form(r, (r->params->present & BIT(KEY)) != 0 ? by_key : info)) {
+        return false;
     }
     if ((r->params->present & (BIT(ID) | BIT(ID_TTL_MS))) == BIT(ID_TTL_MS)) {
         return refuse(r, "id_ttl_ms needs an id");
@@ -477,7 +674,8 @@ bool hr_params_decode(enum hr_method method, struct hr_span map, struct hr_param
 static void learn(struct hr_alike *alike, struct hr_span map, const struct hr_params *params)
 {
     struct hr_span values[HR_TEMPLATE_TEXTS_MAX];
-    if (params->attribute_count > HR_TEMPLATE_TEXTS_MAX || (params->present & ~ALIKE_KEYS) != 0) {
+    if (params->attribute_count > HR_TEMPLATE_TEXTS_MAX || (params->present & ~ALIKE_KEYS) != 0 ||
+        params->is_converted) {
         return;
     }
     for (uint32_t i = 0; i < params->attribute_count; i++) {
@@ -525,6 +723,9 @@ static bool read_alike(const struct hr_alike *alike, struct hr_span map, hr_fit 
     params->cost = alike->cost;
     params->peek = alike->peek;
     params->detail = alike->detail;
+    params->is_converted = false;
+    params->limit_count = 0;
+    params->age_ms = 0;
     set_empty(&params->id);
     return read_attributes_alike(alike, map, fit, params);
 }
@@ -574,117 +775,4 @@ struct hr_request hr_params_request(const struct hr_params *params, uint64_t ser
         .serial = serial,
         .names = params->names,
     };
-}
-
-static void pack_attributes(struct hr_packer *packer, const struct hr_params *params)
-{
-    hr_pack_map(packer, params->attribute_count);
-    for (uint32_t i = 0; i < params->attribute_count; i++) {
-        hr_pack_text(packer, params->attributes[i].name);
-        hr_pack_text(packer, params->attributes[i].value);
-    }
-}
-
-static void pack_lease(struct hr_packer *packer, struct hr_id128 lease)
-{
-    char digits[HR_LEASE_TEXT_BYTES];
-    hr_hex_write(lease, digits);
-    hr_pack_text(packer, (struct hr_span){digits, sizeof(digits)});
-}
-
-static void pack_value(struct hr_packer *packer, const struct hr_params *params, enum hr_param param)
-{
-    switch (param) {
-    case HR_PARAM_ATTRIBUTES:
-        pack_attributes(packer, params);
-        return;
-    case HR_PARAM_COST:
-        hr_pack_whole(packer, params->cost);
-        return;
-    case HR_PARAM_ID:
-        hr_pack_bin(packer, params->id); /* any bytes: it need not be UTF-8 */
-        return;
-    case HR_PARAM_ID_TTL_MS:
-        hr_pack_whole(packer, params->id_ttl_ms);
-        return;
-    case HR_PARAM_PEEK:
-        hr_pack_bool(packer, params->peek);
-        return;
-    case HR_PARAM_DETAIL:
-        hr_pack_bool(packer, params->detail);
-        return;
-    case HR_PARAM_REQUESTS:
-        hr_pack_array(packer, params->requests.count);
-        hr_pack_raw(packer, params->requests.values.at, params->requests.values.bytes);
-        return;
-    case HR_PARAM_KEY:
-        hr_pack_text(packer, params->key);
-        return;
-    case HR_PARAM_RATE:
-        hr_pack_text(packer, params->rate);
-        return;
-    case HR_PARAM_BURST:
-        hr_pack_whole(packer, params->burst);
-        return;
-    case HR_PARAM_ALGORITHM:
-        hr_pack_text(packer, hr_span_of(hr_algorithm_name(params->algorithm)));
-        return;
-    case HR_PARAM_SCOPE:
-        hr_pack_text(packer, params->scope == HR_SCOPE_GLOBAL ? HR_SPAN("global") : HR_SPAN("region"));
-        return;
-    case HR_PARAM_CAP:
-        hr_pack_text(packer, params->cap == HR_CAP_LOOSE ? HR_SPAN("loose") : HR_SPAN("strict"));
-        return;
-    case HR_PARAM_ON_PARTITION:
-        hr_pack_text(packer, params->on_partition == HR_PARTITION_WHOLE ? HR_SPAN("whole") : HR_SPAN("share"));
-        return;
-    case HR_PARAM_LEASE:
-        pack_lease(packer, params->lease);
-        return;
-    case HR_PARAM_NAME:
-        hr_pack_text(packer, params->name);
-        return;
-    case HR_PARAM_PARTITIONS:
-        hr_pack_bool(packer, params->partitions);
-        return;
-    case HR_PARAM_STEADY_OFFSET_MS:
-        hr_pack_signed(packer, params->steady_offset_ms);
-        return;
-    case HR_PARAM_WALL_OFFSET_MS:
-        hr_pack_signed(packer, params->wall_offset_ms);
-        return;
-    case HR_PARAM_COUNT:
-        return;
-    }
-}
-
-static uint32_t count_bits(unsigned bits)
-{
-    uint32_t count = 0;
-    for (; bits != 0; bits &= bits - 1) {
-        count++;
-    }
-    return count;
-}
-
-void hr_params_encode(const struct hr_params *params, struct hr_packer *packer)
-{
-    if (params->limit.bytes > 0) {
-        hr_pack_raw(packer, params->limit.at, params->limit.bytes);
-        return;
-    }
-    hr_pack_map(packer, count_bits(params->present));
-    for (unsigned i = 0; i < HR_PARAM_COUNT; i++) {
-        if ((params->present & HR_PARAM_BIT(i)) != 0) {
-            hr_pack_text(packer, keys[i]);
-            pack_value(packer, params, (enum hr_param)i);
-        }
-    }
-}
-
-void hr_pack_requests_head(struct hr_packer *packer, uint32_t count)
-{
-    hr_pack_map(packer, 1);
-    hr_pack_text(packer, keys[HR_PARAM_REQUESTS]);
-    hr_pack_array(packer, count);
 }

@@ -3,7 +3,8 @@
  * One plain struct serves all methods; `present` tells which keys the map had, and a table which keys each method takes
  * and which it needs. An unknown key, a key twice, or a value out of bounds is a fault that names the key.
  *
- * Thread: any. Pure. Memory: the struct alone; spans are borrowed from the frame. */
+ * Thread: any. Pure. Memory: the struct alone; spans are borrowed from the frame, or
+ * point into the struct, which is therefore not to be copied. */
 #ifndef HR_RPC_API_PARAMS_H
 #define HR_RPC_API_PARAMS_H
 
@@ -13,14 +14,20 @@
 #include "base/hash.h"
 #include "base/span.h"
 #include "limiter/policy/limit.h"
+#include "limiter/policy/status_set.h"
 #include "rpc/api/fault.h"
 #include "rpc/api/method.h"
 #include "rpc/msgpack/pack_msgpack.h"
+#include "rpc/msgpack/scalar.h"
 #include "rpc/msgpack/template.h"
 #include "rpc/msgpack/unpack.h"
 
 /* Bounds of docs/PROTOCOL.md. */
 #define HR_REQUESTS_MAX 1000 /* in one check_many */
+#define HR_SELECTED_MAX 32   /* names in `limits` */
+#define HR_VALUES_MAX 1000   /* in one lists.add or lists.remove */
+#define HR_TOKEN_BYTES_MAX 512
+#define HR_AGE_MS_MAX (HR_PERIOD_NS_MAX / HR_NS_PER_MS) /* a greater age_ms means the same */
 
 /* Bounds of our own. */
 #define HR_ID_BYTES_MAX 128
@@ -33,6 +40,13 @@
 struct hr_requests {
     struct hr_span values; /* not read yet */
     uint32_t count;        /* how many that is, 0 to HR_REQUESTS_MAX */
+};
+
+/* The `values` of a list method, one to be read at a time. To encode some, pack them one after another. */
+struct hr_values {
+    struct hr_span packed; /* not read yet */
+    uint32_t count;        /* how many that is, 0 to HR_VALUES_MAX */
+    struct hr_digits digits;
 };
 
 struct hr_params {
@@ -58,7 +72,20 @@ struct hr_params {
     int64_t steady_offset_ms, wall_offset_ms; /* -HR_OFFSET_MS_MAX to HR_OFFSET_MS_MAX; 0 */
     struct hr_span name;                      /* a valid limit name */
     struct hr_span limit; /* limits.put: the limit, a map of unique text keys, for hr_pairs_begin; else empty */
-    struct hr_attribute attributes[HR_ATTRIBUTES_MAX]; /* valid, and their names unique */
+    uint64_t age_ms;      /* 0 to HR_AGE_MS_MAX; 0 */
+    uint16_t status;      /* 0 to 999, or HR_STATUS_TIMEOUT */
+    bool count_denied;    /* false */
+    bool is_converted;    /* a value was null, or of another type than protocol level 0 takes */
+    enum hr_durability durability; /* HR_PERIODIC */
+    int64_t value_millionths;      /* of a gauge; at most HR_DECIMAL_MAX units either way */
+    uint64_t ttl_ns;               /* whole milliseconds, sent as a text such as "10m"; 0: none */
+    struct hr_values values;       /* valid attribute values */
+    struct hr_span token;          /* 1 to HR_TOKEN_BYTES_MAX bytes */
+    uint32_t limit_count;          /* 0: all limits */
+    struct hr_attribute
+        attributes[HR_ATTRIBUTES_MAX];          /* valid, and their names unique; those that were null left out */
+    struct hr_span limits[HR_SELECTED_MAX];     /* valid limit names */
+    struct hr_digits digits[HR_ATTRIBUTES_MAX]; /* the texts of attributes that came as numbers */
 };
 
 /* Decodes the params of a request for this method. False: *ret_fault tells why, and *ret_params is not to be used.
@@ -84,6 +111,12 @@ HR_MUST bool hr_params_decode_alike(struct hr_alike *alike, struct hr_span map, 
 
 /* The next request of a check_many that hr_params_decode has accepted. False: that was all. */
 bool hr_requests_next(struct hr_requests *requests, struct hr_params *ret_params);
+
+/* The next of `values`, valid until the one after it is read. False: that was all. */
+bool hr_values_next(struct hr_values *values, struct hr_span *ret_value);
+
+/* A parameter's key on the wire. */
+struct hr_span hr_param_key(enum hr_param param);
 
 /* Writes the map again: the keys that are present, in the order of the list; requests and limit are copied as they are.
  */

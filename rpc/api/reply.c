@@ -131,6 +131,18 @@ void hr_pack_decision(struct hr_packer *packer, const struct hr_decision *decisi
     }
 }
 
+void hr_pack_refunded_decision(struct hr_packer *packer, const struct hr_decision *decision,
+                               const struct hr_decision_form *form, bool refunded)
+{
+    size_t head = packer->wanted;
+    hr_pack_decision(packer, decision, form);
+    if (head < packer->room) {
+        packer->at[head]++; /* the count of pairs */
+    }
+    KEY(packer, "refunded");
+    hr_pack_bool(packer, refunded);
+}
+
 void hr_pack_released(struct hr_packer *packer, uint64_t msgid, bool released)
 {
     hr_pack_result_head(packer, msgid);
@@ -151,8 +163,21 @@ void hr_pack_renewed(struct hr_packer *packer, uint64_t msgid, bool renewed, int
 
 void hr_pack_refunded(struct hr_packer *packer, uint64_t msgid, bool refunded)
 {
+    hr_pack_adjusted(packer, msgid, HR_METHOD_REFUND, refunded);
+}
+
+struct hr_span hr_adjusted_key(enum hr_method method)
+{
+    return method == HR_METHOD_CHARGE   ? HR_SPAN("charged")
+           : method == HR_METHOD_RESET  ? HR_SPAN("reset")
+           : method == HR_METHOD_REPORT ? HR_SPAN("reported")
+                                        : HR_SPAN("refunded");
+}
+
+void hr_pack_adjusted(struct hr_packer *packer, uint64_t msgid, enum hr_method method, bool is_changed)
+{
     hr_pack_result_head(packer, msgid);
     hr_pack_map(packer, 1);
-    KEY(packer, "refunded");
-    hr_pack_bool(packer, refunded);
+    hr_pack_text(packer, hr_adjusted_key(method));
+    hr_pack_bool(packer, is_changed);
 }

@@ -12,6 +12,7 @@
 #include "base/err.h"
 #include "base/span.h"
 #include "limiter/limiter.h"
+#include "rpc/api/method.h"
 #include "rpc/msgpack/pack_msgpack.h"
 
 #define HR_NODE_NAME_BYTES_MAX 64 /* of a node or a region */
@@ -57,9 +58,19 @@ struct hr_decision_form {
 void hr_pack_decision(struct hr_packer *packer, const struct hr_decision *decision,
                       const struct hr_decision_form *form);
 
+/* The result of a throttle key's refund: the decision, with `refunded` as one more key. */
+void hr_pack_refunded_decision(struct hr_packer *packer, const struct hr_decision *decision,
+                               const struct hr_decision_form *form, bool refunded);
+
 /* Whole answers. ttl_ms is 0 where there was nothing to renew. */
 void hr_pack_released(struct hr_packer *packer, uint64_t msgid, bool released);
 void hr_pack_renewed(struct hr_packer *packer, uint64_t msgid, bool renewed, int64_t ttl_ms);
 void hr_pack_refunded(struct hr_packer *packer, uint64_t msgid, bool refunded);
+
+/* The answer to an adjustment of counters (limiter/adjust.h), such as {"charged": true}: whether any was changed. */
+void hr_pack_adjusted(struct hr_packer *packer, uint64_t msgid, enum hr_method method, bool is_changed);
+
+/* That answer's key: "refunded", "charged", "reset" or "reported". */
+struct hr_span hr_adjusted_key(enum hr_method method);
 
 #endif

@@ -33,7 +33,9 @@
     X(NODE, "node")                  \
     X(REGION, "region")              \
     X(LIMITS, "limits")              \
-    X(DEGRADED, "degraded")
+    X(DEGRADED, "degraded")          \
+    X(REASON, "reason")              \
+    X(WARNING, "warning")
 
 #define X(value, key) value,
 enum { ROW_KEY_LIST(X) ROW_UNKNOWN };
@@ -195,6 +197,10 @@ static enum hr_err read_value(struct hr_unpacker *in, unsigned key, struct hr_re
         return read_rows(in, decision);
     case DEGRADED:
         return hr_unpack_bool(in, &decision->degraded);
+    case REASON:
+        return hr_unpack_text(in, &decision->reason);
+    case WARNING:
+        return hr_unpack_bool(in, &decision->warning);
     default:
         return hr_unpack_skip(in, &unknown);
     }
@@ -266,7 +272,8 @@ enum hr_err hr_unpack_decision(struct hr_unpacker *unpacker, struct hr_response_
     uint32_t count = 0;
     enum hr_err err = hr_unpack_map(unpacker, &count);
     ret_decision->row_count = 0;
-    ret_decision->degraded = false;
+    ret_decision->degraded = ret_decision->warning = false;
+    ret_decision->reason = HR_SPAN("");
     bool is_usual = err == HR_OK && count >= REQUIRED_COUNT && read_usual(unpacker, ret_decision);
     unsigned seen = is_usual ? REQUIRED : 0;
     for (uint32_t i = is_usual ? REQUIRED_COUNT : 0; err == HR_OK && i < count; i++) {

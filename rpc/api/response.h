@@ -33,8 +33,10 @@ struct hr_response_row {
 struct hr_response_decision {
     bool allowed;
     bool degraded;
+    bool warning;
     enum hr_action action;
     struct hr_span decided_by; /* empty: nil */
+    struct hr_span reason;     /* "rule", "challenge" or "block"; empty: none */
     struct hr_span node, region;
     int64_t retry_after_ms, delay_ms;
     uint32_t row_count;
