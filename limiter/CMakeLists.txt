@@ -1,6 +1,6 @@
 headroom_layer(limiter PURE
   FOLDERS . algorithm calendar persist policy share signal table usage
-  USES hr_base)
+  USES hr_base utf8proc)
 
 # All algorithms implement the same signatures, and none needs every parameter.
 file(GLOB algorithms CONFIGURE_DEPENDS algorithm/*.c)

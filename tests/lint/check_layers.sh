@@ -18,7 +18,8 @@ libraries="
     curses.h _curses    ncurses _curses     jansson _jansson    llhttp _llhttp    lmdb.h _lmdb
     msgpack _msgpack    nng/ _nng           sodium _sodium      uv.h _uv          uv/ _uv
     xxhash.h _xxhash    yaml.h _yaml        mbedtls/ _mbedtls   openssl/ _openssl
-    nghttp2/ _nghttp2   protobuf-c/ _protobuf                   maxminddb _maxminddb"
+    nghttp2/ _nghttp2   protobuf-c/ _protobuf                   maxminddb _maxminddb
+    utf8proc.h _utf8proc"
 
 folders=
 for layer in $layers; do
