@@ -166,7 +166,7 @@ static bool get_counters(struct hr_le_reader *in, struct hr_wire_hold *hold)
     }
     for (uint32_t i = 0; i < hold->counter_count && !in->failed; i++) {
         struct hr_id128 id = hr_le_read_id(in);
-        hold->counters[i] = (struct hr_counter){id, hr_le_read_u64(in)};
+        hold->counters[i] = (struct hr_counter){.id = id, .name = hr_le_read_u64(in)};
         if (has_counter(hold, i, id)) {
             return false;
         }

@@ -374,7 +374,7 @@ static void fill_hold(struct hr_holds *holds, const struct hr_coordinator *lead,
     for (uint32_t i = 0; i < lead->counter_count; i++) {
         const struct hr_touch *touch = &lead->counters[i].touch;
         if (lead->counters[i].owner == owner) {
-            hold->counters[hold->counter_count++] = (struct hr_counter){touch->counter, touch->name};
+            hold->counters[hold->counter_count++] = (struct hr_counter){.id = touch->counter, .name = touch->name};
         }
     }
 }

@@ -150,7 +150,7 @@ void hr_standby_hold(struct hr_holds *holds, uint64_t from, struct hr_now now)
 
 static struct hr_counter name_of(const struct hr_coordinator_counter *counter)
 {
-    return (struct hr_counter){counter->touch.counter, counter->touch.name};
+    return (struct hr_counter){.id = counter->touch.counter, .name = counter->touch.name};
 }
 
 static void post(struct hr_holds *holds, const struct hr_coordinator *lead, uint32_t index, enum hr_hold_verb verb)
