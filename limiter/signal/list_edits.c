@@ -1,0 +1,353 @@
+#include "limiter/signal/list_edits.h"
+
+#include <string.h>
+
+#include "base/le.h"
+
+#define ID_INPUT_BYTES (1 + HR_LIMIT_NAME_BYTES_MAX + 2 + HR_ATTRIBUTE_VALUE_BYTES_MAX)
+#define NO_PREFIX (-1)
+
+void hr_list_edits_init(struct hr_list_edits *edits, struct hr_bump *bump)
+{
+    struct hr_list_segment *segments = hr_bump_take(bump, HR_LIST_SEGMENTS, sizeof(*segments), 64);
+    struct hr_list_edit *all =
+        hr_bump_take(bump, (size_t)HR_LIST_SEGMENTS * HR_LIST_SEGMENT_EDITS_MAX, sizeof(*all), 64);
+    *edits = (struct hr_list_edits){.segments = segments, .all = all};
+}
+
+static int64_t later(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
+static int64_t sooner(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* --- identity --- */
+
+static uint32_t list_hash(struct hr_span name)
+{
+    return (uint32_t)hr_plain_hash(name.at, name.bytes, 0);
+}
+
+/* An edit that only says which entry it is about. */
+static struct hr_list_edit key_of(struct hr_span list, const struct hr_list_entry *entry)
+{
+    static const struct hr_hash_key no_secret = {{0}}; /* edits outlive a change of the cluster's secret */
+    const struct hr_cidr *network = &entry->network;
+    struct hr_list_edit key = {.family_bytes = network->family_bytes};
+    uint8_t input[ID_INPUT_BYTES];
+    struct hr_le_writer writer = hr_le_writer_of(input, sizeof(input));
+    key.prefix_bits = network->family_bytes == 0 ? 0 : network->prefix_bits;
+    hr_le_write_u8(&writer, (uint8_t)list.bytes);
+    hr_le_write_bytes(&writer, list.at, list.bytes);
+    hr_le_write_u8(&writer, key.family_bytes);
+    hr_le_write_u8(&writer, key.prefix_bits);
+    for (unsigned bit = 0; bit < key.prefix_bits; bit += 8) {
+        unsigned kept = key.prefix_bits - bit < 8 ? key.prefix_bits - bit : 8;
+        hr_le_write_u8(&writer, network->address[bit / 8] & (uint8_t)(0xff00U >> kept));
+    }
+    if (key.family_bytes == 0) {
+        for (size_t i = 0; i < entry->text.bytes; i++) {
+            uint8_t byte = (uint8_t)entry->text.at[i];
+            hr_le_write_u8(&writer, byte >= 'A' && byte <= 'Z' ? (uint8_t)(byte - 'A' + 'a') : byte);
+        }
+        key.spelling = hr_plain_hash(entry->text.at, entry->text.bytes, 0);
+    }
+    key.id = hr_keyed_hash(&no_secret, input, writer.used);
+    return key;
+}
+
+/* --- the table --- */
+
+static bool is_before(const struct hr_list_edit *a, const struct hr_list_edit *b)
+{
+    if (a->id.hi != b->id.hi) {
+        return a->id.hi < b->id.hi;
+    }
+    return a->id.lo != b->id.lo ? a->id.lo < b->id.lo : a->spelling < b->spelling;
+}
+
+/* The edits of the key's segment from the first that is not before it. */
+struct range {
+    struct hr_list_edit *at, *end;
+};
+
+static struct range seek(const struct hr_list_edits *edits, const struct hr_list_edit *key)
+{
+    uint32_t segment = hr_list_segment_of(key->id), low = 0, high = edits->segments[segment].count;
+    struct hr_list_edit *all = hr_list_edits_of(edits, segment);
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (is_before(&all[middle], key)) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return (struct range){all + low, all + edits->segments[segment].count};
+}
+
+static const struct hr_list_edit *find(const struct hr_list_edits *edits, const struct hr_list_edit *key)
+{
+    struct range range = seek(edits, key);
+    return range.at < range.end && !is_before(key, range.at) ? range.at : NULL;
+}
+
+static uint64_t checksum_of(const struct hr_list_edit *edit)
+{
+    uint8_t bytes[5 * 8];
+    struct hr_le_writer writer = hr_le_writer_of(bytes, sizeof(bytes));
+    hr_le_write_u64(&writer, edit->spelling);
+    hr_le_write_u64(&writer, edit->version);
+    hr_le_write_i64(&writer, edit->removed_until);
+    hr_le_write_i64(&writer, edit->added_until);
+    hr_le_write_i64(&writer, edit->keep_until);
+    return hr_plain_hash(bytes, sizeof(bytes), edit->id.hi);
+}
+
+/* Enters an edit into the counts (step 1), or takes it out of them (-1). */
+static void account(struct hr_list_edits *edits, const struct hr_list_edit *edit, int step)
+{
+    struct hr_list_segment *segment = &edits->segments[hr_list_segment_of(edit->id)];
+    uint32_t *of_kind = edit->family_bytes == 0 ? &edits->text_count
+                                                : &edits->prefix_counts[edit->family_bytes != 4][edit->prefix_bits];
+    *of_kind += (uint32_t)step;
+    edits->count += (uint32_t)step;
+    segment->count += (uint32_t)step;
+    segment->checksum ^= checksum_of(edit);
+    segment->is_unsaved = edits->has_unsaved = true;
+}
+
+/* Requires: the entry has an edit already, or its segment has room. */
+static void put(struct hr_list_edits *edits, const struct hr_list_edit *edit)
+{
+    struct hr_list_segment *segment = &edits->segments[hr_list_segment_of(edit->id)];
+    struct range range = seek(edits, edit);
+    if (range.at < range.end && !is_before(edit, range.at)) {
+        account(edits, range.at, -1);
+    } else {
+        memmove(range.at + 1, range.at, (size_t)(range.end - range.at) * sizeof(*range.at));
+    }
+    *range.at = *edit;
+    segment->keep_until = segment->count == 0 ? edit->keep_until : sooner(segment->keep_until, edit->keep_until);
+    account(edits, edit, 1);
+    edits->latest = edit->version > edits->latest ? edit->version : edits->latest;
+}
+
+static void expire_segment(struct hr_list_edits *edits, uint32_t number, struct hr_wall now)
+{
+    struct hr_list_segment *segment = &edits->segments[number];
+    struct hr_list_edit *all = hr_list_edits_of(edits, number);
+    uint32_t count = segment->count, kept = 0;
+    segment->keep_until = HR_LIST_FOREVER;
+    for (uint32_t i = 0; i < count; i++) {
+        if (all[i].keep_until <= now.ns) {
+            account(edits, &all[i], -1);
+        } else {
+            segment->keep_until = sooner(segment->keep_until, all[i].keep_until);
+            all[kept++] = all[i];
+        }
+    }
+}
+
+void hr_list_edits_expire(struct hr_list_edits *edits, struct hr_wall now)
+{
+    for (uint32_t i = 0; edits->count > 0 && i < HR_LIST_SEGMENTS; i++) {
+        if (edits->segments[i].count > 0 && edits->segments[i].keep_until <= now.ns) {
+            expire_segment(edits, i, now);
+        }
+    }
+}
+
+void hr_list_edits_merge(struct hr_list_edits *edits, const struct hr_list_edit *edit, struct hr_wall now)
+{
+    const struct hr_list_edit *old = find(edits, edit);
+    bool is_taken;
+    if (old == NULL) {
+        uint32_t count = edits->segments[hr_list_segment_of(edit->id)].count;
+        is_taken = edit->keep_until > now.ns && count < HR_LIST_SEGMENT_EDITS_MAX;
+    } else {
+        is_taken = edit->version != old->version ? edit->version > old->version : checksum_of(edit) > checksum_of(old);
+    }
+    if (is_taken) {
+        put(edits, edit);
+    }
+}
+
+/* --- looking up --- */
+
+static bool is_removed(const struct hr_list_edit *edit, struct hr_wall now)
+{
+    return edit != NULL && now.ns < edit->removed_until;
+}
+
+static bool is_added(const struct hr_list_edit *edit, struct hr_wall now)
+{
+    return edit != NULL && now.ns >= edit->removed_until && now.ns < edit->added_until;
+}
+
+/* Where case is ignored, the latest edit of any spelling counts. */
+static const struct hr_list_edit *find_text(const struct hr_list_edits *edits, struct hr_span list,
+                                            const struct hr_list_probe *probe, struct hr_wall now)
+{
+    struct hr_list_edit key = key_of(list, &(struct hr_list_entry){.text = probe->text});
+    if (!probe->ignores_case) {
+        return find(edits, &key);
+    }
+    const struct hr_list_edit *latest = NULL;
+    key.spelling = 0;
+    for (struct range range = seek(edits, &key); range.at < range.end && hr_id128_equal(range.at->id, key.id);
+         range.at++) {
+        if (now.ns < range.at->keep_until && (latest == NULL || range.at->version > latest->version)) {
+            latest = range.at;
+        }
+    }
+    return latest;
+}
+
+static const struct hr_list_edit *find_network(const struct hr_list_edits *edits, struct hr_span list,
+                                               struct hr_cidr network, int prefix_bits)
+{
+    if (edits->prefix_counts[network.family_bytes != 4][prefix_bits] == 0) {
+        return NULL;
+    }
+    network.prefix_bits = (uint8_t)prefix_bits;
+    const struct hr_list_edit key = key_of(list, &(struct hr_list_entry){.network = network});
+    return find(edits, &key);
+}
+
+/* Which of the file's entries are passed over. */
+struct hidden {
+    bool texts;
+    int shortest, longest; /* prefixes */
+};
+
+static bool is_hidden(const void *context, const struct hr_list_entry *entry)
+{
+    const struct hidden *hidden = context;
+    if (entry->network.family_bytes == 0) {
+        return hidden->texts;
+    }
+    return entry->network.prefix_bits >= hidden->shortest && entry->network.prefix_bits <= hidden->longest;
+}
+
+/* Is the address in a network that was added, and not cut out of it since? Notes what removals hide of the file. */
+static bool has_address(const struct hr_list_edits *edits, struct hr_span list, struct hr_cidr address,
+                        struct hr_wall now, struct hidden *hidden)
+{
+    uint64_t removal = 0;
+    for (int bits = 8 * address.family_bytes; bits >= 0; bits--) {
+        const struct hr_list_edit *edit = find_network(edits, list, address, bits);
+        if (is_removed(edit, now)) {
+            removal = edit->version > removal ? edit->version : removal;
+            hidden->longest = bits > hidden->longest ? bits : hidden->longest;
+        } else if (is_added(edit, now) && edit->version > removal) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool hr_list_edits_has(const struct hr_list_edits *edits, const struct hr_list *list, const struct hr_list_probe *probe,
+                       struct hr_wall now)
+{
+    if (edits == NULL || edits->count == 0) {
+        return hr_list_has(list, probe, NULL);
+    }
+    bool is_address = probe->address.family_bytes != 0;
+    const struct hr_list_edit *text = edits->text_count > 0 ? find_text(edits, list->name, probe, now) : NULL;
+    struct hidden hidden = {.texts = is_removed(text, now), .longest = NO_PREFIX};
+    return is_added(text, now) || (is_address && has_address(edits, list->name, probe->address, now, &hidden)) ||
+           hr_list_has(list, probe, &(struct hr_list_filter){is_hidden, &hidden});
+}
+
+struct hr_list_edit_counts hr_list_edits_count(const struct hr_list_edits *edits, struct hr_span list,
+                                               struct hr_wall now)
+{
+    struct hr_list_edit_counts counts = {0};
+    uint32_t hash = list_hash(list);
+    for (uint32_t segment = 0; edits->count > 0 && segment < HR_LIST_SEGMENTS; segment++) {
+        const struct hr_list_edit *all = hr_list_edits_of(edits, segment);
+        for (uint32_t i = 0; i < edits->segments[segment].count; i++) {
+            counts.added += all[i].list == hash && is_added(&all[i], now);
+            counts.removed += all[i].list == hash && is_removed(&all[i], now);
+        }
+    }
+    return counts;
+}
+
+/* --- changing --- */
+
+/* Until when the list would hold the entry without an edit of its own: a removal need not last any longer. */
+static int64_t covered_until(const struct hr_list_edits *edits, const struct hr_list *list,
+                             const struct hr_list_entry *entry)
+{
+    const struct hr_cidr *network = &entry->network;
+    const struct hidden narrower = {.shortest = network->prefix_bits + 1, .longest = HR_LIST_PREFIXES};
+    struct hr_list_probe probe = {entry->text, *network, true};
+    probe.address.prefix_bits = (uint8_t)(8 * network->family_bytes);
+    if (hr_list_has(list, &probe, &(struct hr_list_filter){is_hidden, &narrower})) {
+        return HR_LIST_FOREVER;
+    }
+    int64_t until = 0;
+    for (int bits = 0; network->family_bytes != 0 && bits < network->prefix_bits; bits++) {
+        const struct hr_list_edit *wider = find_network(edits, list->name, *network, bits);
+        until = wider == NULL ? until : later(until, wider->added_until);
+    }
+    return until;
+}
+
+static void apply_one(struct hr_list_edits *edits, const struct hr_list_change *change,
+                      const struct hr_list_entry *entry, int64_t now)
+{
+    struct hr_list_edit edit = key_of(change->list->name, entry);
+    const struct hr_list_edit *old = find(edits, &edit);
+    int64_t until = change->ttl_ns == 0 ? HR_LIST_FOREVER : now + (int64_t)change->ttl_ns;
+    edit.list = list_hash(change->list->name);
+    edit.version = (uint64_t)now > edits->latest ? (uint64_t)now : edits->latest + 1;
+    if (!change->is_removal) {
+        edit.added_until = until;
+    } else if (change->ttl_ns == 0) {
+        edit.removed_until = covered_until(edits, change->list, entry);
+    } else {
+        edit.removed_until = until;
+        edit.added_until = old == NULL ? 0 : old->added_until;
+    }
+    /* A removal may undo an addition that is still on its way here. */
+    int64_t undone_until = old != NULL ? old->keep_until : change->is_removal ? until : 0;
+    edit.keep_until =
+        later(later(edit.removed_until, edit.added_until), sooner(undone_until, now + HR_LIST_TOMBSTONE_NS));
+    put(edits, &edit);
+    edits->segments[hr_list_segment_of(edit.id)].is_unsent = edits->has_unsent = true;
+}
+
+static bool has_room(const struct hr_list_edits *edits, const struct hr_list_change *change)
+{
+    uint8_t needed[HR_LIST_SEGMENTS] = {0};
+    uint32_t count = edits->count;
+    for (uint32_t i = 0; i < change->entry_count; i++) {
+        const struct hr_list_edit key = key_of(change->list->name, &change->entries[i]);
+        uint32_t segment = hr_list_segment_of(key.id);
+        if (find(edits, &key) == NULL &&
+            (++count > HR_LIST_EDITS_MAX ||
+             edits->segments[segment].count + ++needed[segment] > HR_LIST_SEGMENT_EDITS_MAX)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+enum hr_err hr_list_edits_apply(struct hr_list_edits *edits, const struct hr_list_change *change, struct hr_wall now)
+{
+    hr_list_edits_expire(edits, now);
+    if (!has_room(edits, change)) {
+        return HR_E_FULL;
+    }
+    for (uint32_t i = 0; i < change->entry_count; i++) {
+        apply_one(edits, change, &change->entries[i], hr_clamp_time(now.ns));
+    }
+    return HR_OK;
+}

@@ -1,0 +1,101 @@
+/* List edits: what lists.add and lists.remove have changed, on top of the lists of the limits file.
+ *
+ * An edit is about one entry (a text, an address or a network) of one list, and holds a hash of the two, no text. It
+ * says until when the entry is removed, and until when it is added after that; later the file decides again. A removal
+ * also cuts its addresses out of the wider networks that the list had at the time. Times are of the wall clock, because
+ * edits are stored and go to all regions. Of two edits of one entry the later one wins, so they merge in any order.
+ *
+ * The table is divided by hash into segments, which are the unit of replication and of storage (list_segment.h).
+ *
+ * Thread: any number of readers, or one writer. Pure. Memory: handed in, zero-filled. */
+#ifndef HR_LIMITER_SIGNAL_LIST_EDITS_H
+#define HR_LIMITER_SIGNAL_LIST_EDITS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/bump.h"
+#include "base/err.h"
+#include "base/hash.h"
+#include "base/span.h"
+#include "base/units.h"
+#include "limiter/policy/list.h"
+
+#define HR_LIST_EDITS_MAX 65536U /* in all lists together */
+#define HR_LIST_SEGMENTS 1024U
+#define HR_LIST_SEGMENT_EDITS_MAX 128U /* twice the average of a full table */
+#define HR_LIST_FOREVER INT64_MAX
+#define HR_LIST_PREFIXES 129
+
+/* An edit that undoes another is kept for up to this long, so that a node that was away cannot bring the other back. */
+#define HR_LIST_TOMBSTONE_NS (7 * HR_S_PER_DAY * HR_NS_PER_S)
+
+struct hr_list_edit {
+    struct hr_id128 id;                             /* of the list and the entry, a text in lower case */
+    uint64_t spelling;                              /* of a text as it was written; 0 for a network */
+    uint64_t version;                               /* above 0 */
+    int64_t removed_until, added_until, keep_until; /* wall clock, ns */
+    uint32_t list;                                  /* of the list's name */
+    uint8_t family_bytes, prefix_bits;              /* 0: a text */
+};
+
+struct hr_list_segment {
+    uint32_t count;
+    bool is_unsaved, is_unsent; /* changed at all, and changed by this node */
+    uint64_t checksum;
+    int64_t keep_until; /* none of its edits is dropped before this */
+};
+
+struct hr_list_edits {
+    struct hr_list_segment *segments;
+    struct hr_list_edit *all; /* HR_LIST_SEGMENT_EDITS_MAX for each segment, sorted by id and spelling */
+    uint64_t latest;          /* the greatest version */
+    bool has_unsaved, has_unsent;
+    uint32_t count, text_count;
+    uint32_t prefix_counts[2][HR_LIST_PREFIXES]; /* of IPv4 and IPv6 networks, by prefix length */
+};
+
+/* One call of lists.add or lists.remove. */
+struct hr_list_change {
+    const struct hr_list *list;
+    const struct hr_list_entry *entries;
+    uint32_t entry_count;
+    bool is_removal;
+    uint64_t ttl_ns; /* 0: no end. At most HR_PERIOD_NS_MAX */
+};
+
+void hr_list_edits_init(struct hr_list_edits *edits, struct hr_bump *bump);
+
+/* hr_list_has, with the edits; edits may be NULL. They add one hash for a text, and one for each prefix length in use.
+ */
+bool hr_list_edits_has(const struct hr_list_edits *edits, const struct hr_list *list, const struct hr_list_probe *probe,
+                       struct hr_wall now);
+
+/* HR_E_FULL: there is no room for all entries, and nothing was changed. */
+HR_MUST enum hr_err hr_list_edits_apply(struct hr_list_edits *edits, const struct hr_list_change *change,
+                                        struct hr_wall now);
+
+/* Takes an edit that was made elsewhere, if it is newer and there is room. */
+void hr_list_edits_merge(struct hr_list_edits *edits, const struct hr_list_edit *edit, struct hr_wall now);
+
+/* Drops the edits that need not be kept any longer. O(segments), and what it drops. */
+void hr_list_edits_expire(struct hr_list_edits *edits, struct hr_wall now);
+
+/* The entries of a list that are added, and removed, at this time. O(edits). */
+struct hr_list_edit_counts {
+    uint32_t added, removed;
+};
+struct hr_list_edit_counts hr_list_edits_count(const struct hr_list_edits *edits, struct hr_span list,
+                                               struct hr_wall now);
+
+static inline struct hr_list_edit *hr_list_edits_of(const struct hr_list_edits *edits, uint32_t segment)
+{
+    return &edits->all[(size_t)segment * HR_LIST_SEGMENT_EDITS_MAX];
+}
+
+static inline uint32_t hr_list_segment_of(struct hr_id128 id)
+{
+    return (uint32_t)(id.lo % HR_LIST_SEGMENTS);
+}
+
+#endif

@@ -1,0 +1,15 @@
+/* Live state: what conditions read besides the request and the limits file. Each limiter has one.
+ *
+ * Thread: the limiter's. Pure. Memory: the struct; zero-filled is empty. */
+#ifndef HR_LIMITER_SIGNAL_LIVE_H
+#define HR_LIMITER_SIGNAL_LIVE_H
+
+#include "limiter/signal/list_edits.h"
+#include "limiter/signal/signals.h"
+
+struct hr_live {
+    struct hr_list_edits *lists; /* borrowed, and shared by a node's workers; NULL: there are no edits */
+    struct hr_signals signals;
+};
+
+#endif
