@@ -187,7 +187,7 @@ static bool pass_errand_on(struct hr_core *core, uint32_t from, const struct hr_
                                              .detail = errand->detail,
                                              .is_denied = errand->is_denied};
     for (uint32_t i = 0; i < asker->count; i++) {
-        asker->counters[i] = errand[i].counter;
+        asker->counters[i] = (struct hr_counter){.id = errand[i].counter, .name = errand[i].name};
     }
     return pass_on(core, asker, HR_SPAN(""), now);
 }
@@ -215,7 +215,7 @@ static void prepare(const struct hr_core *core, const struct hr_cross_request *e
     const struct hr_limiter *limiter = hr_shard_limiter(core->shard);
     struct hr_counter counters[HR_CROSS_REQUEST_COUNTERS_MAX];
     for (uint32_t i = 0; i <= errand->behind; i++) {
-        counters[i] = errand[i].counter;
+        counters[i] = (struct hr_counter){.id = errand[i].counter, .name = errand[i].name};
     }
     hr_limiter_prepare_counters(limiter, (struct hr_counters){counters, errand->behind + 1U}, ret_prepared);
     hr_limiter_fetch(limiter, ret_prepared);

@@ -59,7 +59,8 @@ static void put_asked(struct hr_cross_shard *errands, uint32_t worker, const str
     for (uint32_t i = 0; i < asker->count; i++) {
         if ((asker->own >> i & 1) == 0) {
             behind--;
-            *asked++ = (struct hr_cross_request){.counter = asker->counters[i],
+            *asked++ = (struct hr_cross_request){.counter = asker->counters[i].id,
+                                                 .name = asker->counters[i].name,
                                                  .cost = asker->cost,
                                                  .slot = slot,
                                                  .behind = behind,

@@ -35,7 +35,8 @@
 
 /* One counter that is asked. */
 struct hr_cross_request {
-    struct hr_counter counter;
+    struct hr_id128 counter; /* with plain terms: no other request is passed on like this */
+    uint64_t name;
     uint32_t cost;
     uint16_t slot;      /* the asker's name for the errand */
     uint8_t behind;     /* so many more counters of the same errand follow */
