@@ -7,6 +7,9 @@
 
 enum hr_action { HR_ALLOW, HR_DELAY, HR_DENY };
 
+/* What decided, if not a counter's level. On the wire: never renumbered. */
+enum hr_reason { HR_REASON_NONE, HR_REASON_RULE, HR_REASON_CHALLENGE, HR_REASON_BLOCK };
+
 /* One limit that the request touched. */
 struct hr_row {
     const struct hr_limit *limit;
@@ -14,7 +17,13 @@ struct hr_row {
     bool has_lease;          /* a concurrency limit that granted slots */
     bool wants_share;        /* a global cap denies, and this region holds less than the whole of it */
     bool is_shared;          /* a strict cap over several regions: `elsewhere` is set */
+    bool is_shadow;          /* for this key, whatever the limit's mode: see hr_row_mode */
+    bool has_capacity;       /* the limit's own does not apply: see hr_row_capacity */
+    bool warning;            /* it admits, and the request takes it to warn_at or beyond */
+    uint8_t reason;          /* enum hr_reason: a penalty denies */
     struct hr_id128 counter; /* its identity */
+    uint64_t capacity;
+    uint64_t window_ms; /* the time that the capacity is for, if hr_request.wants_windows; 0 for slots */
     uint64_t remaining;
     uint64_t elsewhere;     /* of a strict cap: the part of `remaining` that other regions are believed to hold */
     int64_t retry_after_ms; /* 0 if allowed, HR_NEVER_MS if no wait helps */
@@ -24,35 +33,86 @@ struct hr_row {
 
 struct hr_decision {
     bool allowed;
+    bool warning; /* it is admitted, and an enforced limit warns */
     enum hr_action action;
-    const struct hr_limit *decided_by; /* the first enforced limit that denies, or NULL */
+    enum hr_reason reason;
+    const struct hr_limit *decided_by; /* the enforced limit that denies, or NULL: see hr_decision_decider */
+    struct hr_span rule;               /* HR_REASON_RULE: its name */
     int64_t retry_after_ms;
     int64_t delay_ms;
     uint32_t row_count;
     struct hr_row rows[HR_TOUCHED_MAX];
 };
 
-/* Sets the verdict from the rows, which are in the file's order. The first enforced limit that denies decides, and the
- * longest wait counts. delay_ms is the longest delay of an enforced limit; it applies only if none denies. */
+/* The mode and the `limit` that answers show: after canary, overrides and penalties. */
+static inline enum hr_mode hr_row_mode(const struct hr_row *row)
+{
+    return row->is_shadow ? HR_SHADOW : row->limit->mode;
+}
+
+static inline uint64_t hr_row_capacity(const struct hr_row *row)
+{
+    return row->has_capacity ? row->capacity : row->limit->rule.capacity;
+}
+
+/* What answers call decided_by: the name of the rule or limit; empty for none. */
+static inline struct hr_span hr_decision_decider(const struct hr_decision *decision)
+{
+    if (decision->reason == HR_REASON_RULE) {
+        return decision->rule;
+    }
+    return decision->decided_by != NULL ? decision->decided_by->name : HR_SPAN("");
+}
+
+/* NULL for HR_REASON_NONE. */
+static inline const char *hr_reason_name(enum hr_reason reason)
+{
+    static const char *const names[] = {
+        [HR_REASON_RULE] = "rule", [HR_REASON_CHALLENGE] = "challenge", [HR_REASON_BLOCK] = "block"};
+    return names[reason];
+}
+
+/* Sets the verdict from the rows, which are in the file's order. The first enforced limit that denies decides, but a
+ * block goes before a challenge and that before a plain denial; the longest wait counts. delay_ms is the longest delay
+ * of an enforced limit; it applies only if none denies. */
 static inline void hr_decision_reduce(struct hr_decision *decision, int64_t delay_ms)
 {
-    const struct hr_limit *denier = NULL;
+    const struct hr_row *denier = NULL;
     int64_t wait_ms = 0;
+    bool warning = false;
     for (uint32_t i = 0; i < decision->row_count; i++) {
         const struct hr_row *row = &decision->rows[i];
-        if (row->allowed || row->limit->mode == HR_SHADOW) {
+        if ((row->allowed && !row->warning) || hr_row_mode(row) == HR_SHADOW) {
             continue;
         }
-        denier = denier == NULL ? row->limit : denier;
+        if (row->allowed) {
+            warning = true;
+            continue;
+        }
+        denier = denier == NULL || row->reason > denier->reason ? row : denier;
         if (wait_ms != HR_NEVER_MS && (row->retry_after_ms == HR_NEVER_MS || row->retry_after_ms > wait_ms)) {
             wait_ms = row->retry_after_ms;
         }
     }
     decision->allowed = denier == NULL;
-    decision->decided_by = denier;
+    decision->warning = denier == NULL && warning;
+    decision->reason = denier == NULL ? HR_REASON_NONE : (enum hr_reason)denier->reason;
+    decision->decided_by = denier == NULL ? NULL : denier->limit;
     decision->retry_after_ms = wait_ms;
     decision->delay_ms = denier == NULL ? delay_ms : 0;
     decision->action = denier != NULL ? HR_DENY : delay_ms > 0 ? HR_DELAY : HR_ALLOW;
+}
+
+/* The verdict of an entry of `rules`. It has no rows. wait_ms is 0 if it allows. */
+static inline void hr_decision_by_rule(struct hr_decision *decision, struct hr_span name, bool allowed, int64_t wait_ms)
+{
+    decision->row_count = 0;
+    hr_decision_reduce(decision, 0);
+    decision->allowed = allowed;
+    decision->action = allowed ? HR_ALLOW : HR_DENY;
+    decision->reason = HR_REASON_RULE;
+    decision->rule = name;
+    decision->retry_after_ms = wait_ms;
 }
 
 #endif

@@ -77,6 +77,21 @@ void hr_limiter_set_common_wall(struct hr_limiter *limiter, struct hr_common_wal
     limiter->common_wall = wall;
 }
 
+void hr_limiter_set_live(struct hr_limiter *limiter, const struct hr_live *live)
+{
+    limiter->live = live;
+}
+
+void hr_limiter_advance(struct hr_limiter *limiter, struct hr_now now)
+{
+    (void)hr_limiter_settle_now(limiter, now);
+}
+
+const char *hr_limiter_fault(const struct hr_limiter *limiter)
+{
+    return limiter->fault;
+}
+
 struct hr_wall hr_limiter_wall(const struct hr_limiter *limiter, struct hr_now now)
 {
     int64_t wall = hr_clamp_time(now.wall.ns), steady = hr_clamp_time(now.steady);

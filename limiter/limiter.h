@@ -45,7 +45,18 @@ HR_MUST struct hr_limiter *hr_limiter_init(const struct hr_limiter_sizes *sizes,
  * HR_E_TOO_MANY: more limits than sizes allow. */
 HR_MUST enum hr_err hr_limiter_load(struct hr_limiter *limiter, const struct hr_limit_set *set, struct hr_now now);
 
+/* Signal values and run-time list entries (stage.h), borrowed from now on. NULL, as at first: there are none. */
+struct hr_live;
+void hr_limiter_set_live(struct hr_limiter *limiter, const struct hr_live *live);
+
+/* Tells the time, ahead of a call that has no `now`. */
+void hr_limiter_advance(struct hr_limiter *limiter, struct hr_now now);
+
+/* After HR_E_INVALID: what was wrong with the request, for its sender. Good until the next request. */
+const char *hr_limiter_fault(const struct hr_limiter *limiter);
+
 /* Decides one request, all or nothing over the limits it touches. On error nothing was consumed:
+ * HR_E_INVALID: a cost or anchor day cannot be read from its attributes, or `limits` has an unknown name.
  * HR_E_TOO_MANY: it touches more than HR_TOUCHED_MAX limits. HR_E_FULL: a limit that cannot evict has overflowed
  * (table/budget.h). HR_E_PENDING: a limit of durability reserved must first tell the
  * store (save.h); ask again when it has. Takes O(limits touched). */

@@ -53,8 +53,10 @@ struct hr_limiter {
     struct hr_limiter_sizes sizes;
     struct hr_hash_key counter_secret, lease_secret, spot_key;
     const struct hr_limit_set *set; /* NULL: none yet */
-    hr_ns steady;                   /* the latest yet: time for rates never runs backwards */
-    struct hr_wall wall;            /* the last that was told, or what was believed instead */
+    const struct hr_live *live;
+    char fault[256];
+    hr_ns steady;        /* the latest yet: time for rates never runs backwards */
+    struct hr_wall wall; /* the last that was told, or what was believed instead */
     struct hr_common_wall common_wall;
     struct hr_table table;
     struct hr_log_pool logs;

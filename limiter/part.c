@@ -7,7 +7,7 @@
 static struct hr_touch touch_of(const struct hr_limiter *limiter, uint32_t limit, struct hr_id128 counter)
 {
     const struct hr_version *version = &limiter->versions.versions[limiter->versions.of_limit[limit]];
-    return (struct hr_touch){&limiter->set->limits[limit], counter, version->limit_id.lo};
+    return (struct hr_touch){.limit = &limiter->set->limits[limit], .counter = counter, .name = version->limit_id.lo};
 }
 
 enum hr_err hr_limiter_touches(struct hr_limiter *limiter, const struct hr_request *request,
@@ -18,6 +18,7 @@ enum hr_err hr_limiter_touches(struct hr_limiter *limiter, const struct hr_reque
         return err;
     }
     ret_touches->count = limiter->touched_count;
+    ret_touches->required_by = HR_SPAN("");
     for (uint32_t i = 0; i < limiter->touched_count; i++) {
         ret_touches->at[i] = touch_of(limiter, limiter->match.limits[i], limiter->touched[i].id);
     }
@@ -31,6 +32,7 @@ bool hr_limiter_touches_prepared(const struct hr_limiter *limiter, const struct 
         return false;
     }
     ret_touches->count = prepared->count;
+    ret_touches->required_by = HR_SPAN("");
     for (uint32_t i = 0; i < prepared->count; i++) {
         ret_touches->at[i] = touch_of(limiter, prepared->limits[i], prepared->ids[i]);
     }
@@ -41,7 +43,7 @@ struct hr_counter hr_limiter_prepared_counter(const struct hr_limiter *limiter, 
                                               uint32_t number)
 {
     const struct hr_touch touch = touch_of(limiter, prepared->limits[number], prepared->ids[number]);
-    return (struct hr_counter){touch.counter, touch.name};
+    return hr_touch_counter(&touch);
 }
 
 void hr_limiter_prepare_counters(const struct hr_limiter *limiter, struct hr_counters counters,

@@ -18,16 +18,19 @@
 #include "base/u128.h"
 #include "limiter/algorithm/algorithm.h"
 #include "limiter/limiter.h"
+#include "limiter/policy/terms.h"
 
 /* One limit that a request touches: where it stands in the set in force, and which counter of it. */
 struct hr_touch {
     const struct hr_limit *limit;
     struct hr_id128 counter;
     uint64_t name; /* the limit's, as in hr_counter */
+    struct hr_terms terms;
 };
 
 struct hr_touches {
-    uint32_t count;
+    uint32_t count;             /* 0 also where a rule decides: hr_limiter_check then answers on any node */
+    struct hr_span required_by; /* the name of a require_limit rule, which denies instead of degrading; else empty */
     struct hr_touch at[HR_TOUCHED_MAX]; /* in the file's order */
 };
 
@@ -35,7 +38,13 @@ struct hr_touches {
 struct hr_counter {
     struct hr_id128 id;
     uint64_t name; /* a keyed hash of its limit's name */
+    struct hr_terms terms;
 };
+
+static inline struct hr_counter hr_touch_counter(const struct hr_touch *touch)
+{
+    return (struct hr_counter){touch->counter, touch->name, touch->terms};
+}
 
 /* Some counters of those that a request touches, each once, at most HR_TOUCHED_MAX. */
 struct hr_counters {
@@ -43,7 +52,8 @@ struct hr_counters {
     uint32_t count;
 };
 
-/* Nothing is decided or consumed. HR_E_TOO_MANY: as for hr_limiter_check. */
+/* Nothing is decided or consumed. Signals and lists are read as of the limiter's latest time: see hr_limiter_advance.
+ * HR_E_TOO_MANY, HR_E_INVALID: as for hr_limiter_check. */
 HR_MUST enum hr_err hr_limiter_touches(struct hr_limiter *limiter, const struct hr_request *request,
                                        struct hr_touches *ret_touches);
 

@@ -82,7 +82,7 @@ static void restore(uint8_t algorithm, struct hr_span usage)
 static void spend(uint8_t algorithm, uint64_t cost, bool is_refund)
 {
     static struct hr_decision decision;
-    const struct hr_counter counter = {{0, algorithm}, version_of(algorithm)->limit_id.lo};
+    const struct hr_counter counter = {.id = {0, algorithm}, .name = version_of(algorithm)->limit_id.lo};
     const struct hr_counters part = {&counter, 1};
     const struct hr_request request = {.cost = cost, .serial = (uint64_t)now.steady};
     struct hr_taken taken;

@@ -23,7 +23,7 @@ static void load(struct hr_rule rule)
     fixture_load(&fixture, &limit, 1);
     fixture_request("user=ann", 1, &request);
     assert_int_equal(hr_limiter_touches(fixture.limiter, &request.request, &touches), HR_OK);
-    counter = (struct hr_counter){touches.at[0].counter, touches.at[0].name};
+    counter = hr_touch_counter(&touches.at[0]);
 }
 
 static void open_with(struct hr_rule rule)

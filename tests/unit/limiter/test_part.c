@@ -35,7 +35,7 @@ static uint32_t take(struct fixture *fixture, const char *attributes, uint64_t c
     look(fixture, attributes);
     for (uint32_t i = 0; i < touches.count; i++) {
         if ((which >> i & 1U) != 0) {
-            asked[count++] = (struct hr_counter){touches.at[i].counter, touches.at[i].name};
+            asked[count++] = hr_touch_counter(&touches.at[i]);
         }
     }
     fixture_request(attributes, cost, &request);
@@ -85,7 +85,7 @@ static void a_counter_of_a_limit_that_is_not_in_force_is_not_found(void **state)
     struct fixture fixture;
     struct fixture_request request;
     const struct fixture_limit limit = {.name = "a", .key = "user", .rule = window(HR_FIXED_WINDOW, 3, SECONDS(100))};
-    const struct hr_counter strange = {{1, 2}, 3};
+    const struct hr_counter strange = {.id = {1, 2}, .name = 3};
     uint32_t taken_count = 99;
     fixture_open_ample(&fixture);
     fixture_load(&fixture, &limit, 1);
@@ -113,7 +113,7 @@ static void a_refund_of_a_part_leaves_the_rest_charged(void **state)
     assert_true(fixture_take(&fixture, "user=ann", 4));
     look(&fixture, "user=ann");
     fixture_request("user=ann", 3, &request);
-    const struct hr_counter second = {touches.at[1].counter, touches.at[1].name};
+    const struct hr_counter second = hr_touch_counter(&touches.at[1]);
     const struct hr_counters part = {&second, 1};
     assert_int_equal(hr_limiter_refund_part(fixture.limiter, &request.request, part, fixture.now), HR_OK);
     assert_int_equal(fixture_remaining(&fixture, "user=ann", "a"), 5);

@@ -488,7 +488,7 @@ static uint64_t take_half(struct fixture *fixture, uint64_t cost)
     fixture_request("user=a", cost, &request);
     request.request.serial = ++fixture->serial;
     assert_int_equal(hr_limiter_touches(fixture->limiter, &request.request, &touches), HR_OK);
-    const struct hr_counter counter = {touches.at[0].counter, touches.at[0].name};
+    const struct hr_counter counter = hr_touch_counter(&touches.at[0]);
     assert_int_equal(hr_limiter_take_fallback(fixture->limiter, &request.request, counter, view, fixture->now, &result),
                      HR_OK);
     return result.row.remaining;

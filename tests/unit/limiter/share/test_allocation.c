@@ -315,7 +315,7 @@ static void what_is_given_back_never_makes_the_bucket_fuller(void **state)
         assert_true(take(&world, "bucket", 10)); /* 40 are left, full in 200 ms */
         struct hr_request request = request_of(&world, "bucket", 20, &attribute);
         assert_int_equal(hr_limiter_touches(world.limiter, &request, &touches), HR_OK);
-        const struct hr_counter counter = {touches.at[0].counter, touches.at[0].name};
+        const struct hr_counter counter = hr_touch_counter(&touches.at[0]);
         assert_int_equal(hr_limiter_take_part(world.limiter, &request, (struct hr_counters){&counter, 1}, world.now,
                                               &world.decision, &taken, &count),
                          HR_OK);
@@ -346,7 +346,7 @@ static void a_fair_part_of_a_global_cap_is_nobodys_to_give(void **state)
     open_world(&world, 8);
     struct hr_request request = request_of(&world, "bucket", 1, &attribute);
     assert_int_equal(hr_limiter_touches(world.limiter, &request, &touches), HR_OK);
-    const struct hr_counter counter = {touches.at[0].counter, touches.at[0].name};
+    const struct hr_counter counter = hr_touch_counter(&touches.at[0]);
     assert_int_equal(hr_limiter_take_fallback(world.limiter, &request, counter, view, world.now, &result),
                      HR_E_NOT_FOUND);
     close_world(&world);

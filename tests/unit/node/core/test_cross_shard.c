@@ -39,7 +39,7 @@ static bool ask(struct rig *rig, uint32_t worker, uint64_t msgid, struct hr_span
                                              .cost = (uint32_t)msgid,
                                              .count = 1,
                                              .detail = msgid % 2 == 0,
-                                             .counters = {{{msgid, 7}, 9}}};
+                                             .counters = {{.id = {msgid, 7}, .name = 9}}};
     return hr_cross_shard_ask(&rig->errands, worker, params);
 }
 
@@ -57,7 +57,7 @@ static uint32_t answer_all(struct rig *rig)
         for (size_t at = 0; at < body.bytes; at += sizeof(errand), asked++) {
             memcpy(&errand, body.at + at, sizeof(errand));
             answers[asked] = (struct hr_cross_request_answer){
-                .slot = errand.slot, .is_decided = errand.cost % 3 == 0, .remaining = errand.counter.id.hi};
+                .slot = errand.slot, .is_decided = errand.cost % 3 == 0, .remaining = errand.counter.hi};
         }
     }
     hr_cross_shard_take_answers(&rig->errands, (struct hr_span){(const char *)answers, asked * sizeof(*answers)});

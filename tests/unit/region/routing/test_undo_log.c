@@ -115,7 +115,7 @@ static void hold(struct held_bucket *held, uint32_t owner, uint64_t cost)
     uint32_t count;
     fixture_request("user=ann", cost, &asked);
     assert_int_equal(hr_limiter_touches(held->fixture.limiter, &asked.request, &touches), HR_OK);
-    const struct hr_counter counter = {touches.at[0].counter, touches.at[0].name};
+    const struct hr_counter counter = hr_touch_counter(&touches.at[0]);
     const struct hr_counters part = {&counter, 1};
     assert_int_equal(
         hr_limiter_take_part(held->fixture.limiter, &asked.request, part, held->fixture.now, &decision, &taken, &count),

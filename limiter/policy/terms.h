@@ -1,0 +1,46 @@
+/* Terms: all that a request's attributes and the signals mean for one counter. They travel with the counter's name
+ * (part.h), so that its owner decides without the attributes. Zero-filled terms are the limit as written, at the
+ * request's own cost.
+ *
+ * Thread: any. Pure. */
+#ifndef HR_LIMITER_POLICY_TERMS_H
+#define HR_LIMITER_POLICY_TERMS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/le.h"
+#include "limiter/policy/limit.h"
+
+struct hr_terms {
+    uint64_t cost;      /* if has_cost: 0 to HR_COST_MAX; else 0 */
+    uint8_t override;   /* 1 for the limit's first; 0: none matches */
+    uint8_t anchor_day; /* 1 to 31; 0: the request names none */
+    bool has_cost;
+    bool is_retry;  /* for a retry budget */
+    bool is_shadow; /* the key is outside the limit's canary */
+};
+
+static inline bool hr_terms_are_plain(const struct hr_terms *terms)
+{
+    return terms->override == 0 && terms->anchor_day == 0 && !terms->has_cost && !terms->is_retry && !terms->is_shadow;
+}
+
+static inline uint64_t hr_terms_cost(const struct hr_terms *terms, uint64_t request_cost)
+{
+    return terms->has_cost ? terms->cost : request_cost;
+}
+
+static inline enum hr_mode hr_terms_mode(const struct hr_terms *terms, const struct hr_limit *limit)
+{
+    return terms->is_shadow ? HR_SHADOW : limit->mode;
+}
+
+/* On the wire: flags u8, then only those that are set of cost u64, override u8, anchor day u8. Plain terms are one zero
+ * byte. The reader fails (base/le.h) on anything that the writer does not write. */
+#define HR_TERMS_BYTES_MAX 11U
+
+void hr_terms_write(struct hr_le_writer *out, const struct hr_terms *terms);
+struct hr_terms hr_terms_read(struct hr_le_reader *in);
+
+#endif
