@@ -1,4 +1,5 @@
 # The front doors: one codec for each protocol other than MessagePack-RPC.
+add_subdirectory(envoy)
 headroom_layer(node_door
   FOLDERS . envoy http resp
-  USES hr_node_net jansson llhttp nghttp2 protobuf-c)
+  USES hr_node_net jansson llhttp nghttp2 envoy_proto)
