@@ -59,8 +59,15 @@ void hr_concurrency_end(struct hr_concurrency *slots, struct hr_lease_pool *pool
     hr_lease_free(pool, lease);
 }
 
-void hr_concurrency_take(struct hr_concurrency *slots, const struct hr_rule *rule, struct hr_lease_pool *pool,
-                         uint64_t cost, struct hr_grant grant, hr_ns now)
+/* How long a lease of this age is granted for. */
+static hr_ns lifetime(const struct hr_rule *rule, hr_ns age)
+{
+    hr_ns ttl = (hr_ns)rule->ttl_ns, left = (hr_ns)rule->max_hold_ns - age;
+    return rule->max_hold_ns == 0 || ttl < left ? ttl : left;
+}
+
+uint32_t hr_concurrency_take(struct hr_concurrency *slots, const struct hr_rule *rule, struct hr_lease_pool *pool,
+                             uint64_t cost, struct hr_grant grant, hr_ns now)
 {
     uint32_t index = hr_lease_new(pool, grant.lease);
     struct hr_lease *lease = &pool->leases[index];
@@ -70,19 +77,36 @@ void hr_concurrency_take(struct hr_concurrency *slots, const struct hr_rule *rul
     cost -= hr_defect(SLOT_TWICE) && cost > 1;
     lease->slots = cost;
     lease->is_saved = grant.is_saved;
-    lease->expires_at = now + (hr_ns)rule->ttl_ns;
+    lease->granted_at = now;
+    lease->expires_at = now + lifetime(rule, 0);
     link_lease(slots, pool, index);
     hr_lease_mark_changed(pool, index);
     slots->held += cost;
+    return index;
 }
 
-void hr_concurrency_renew(struct hr_concurrency *slots, const struct hr_rule *rule, struct hr_lease_pool *pool,
-                          uint32_t lease, hr_ns now)
+hr_ns hr_concurrency_renew(struct hr_concurrency *slots, const struct hr_rule *rule, struct hr_lease_pool *pool,
+                           uint32_t lease, hr_ns now)
 {
+    hr_ns lasts = lifetime(rule, now - pool->leases[lease].granted_at);
+    if (lasts <= 0) {
+        hr_concurrency_end(slots, pool, lease);
+        return 0;
+    }
     unlink_lease(slots, pool, lease);
-    pool->leases[lease].expires_at = now + (hr_ns)rule->ttl_ns;
+    pool->leases[lease].expires_at = now + lasts;
     link_lease(slots, pool, lease);
     hr_lease_mark_changed(pool, lease);
+    return lasts;
+}
+
+int64_t hr_concurrency_saved_age(const struct hr_lease *lease, const struct hr_rule *rule, hr_ns now)
+{
+    hr_ns age = now - lease->granted_at;
+    if (rule->max_hold_ns == 0) {
+        return 0;
+    }
+    return age < 1 ? 1 : age < HR_PERIOD_NS_MAX ? age : HR_PERIOD_NS_MAX;
 }
 
 void hr_concurrency_clear(struct hr_concurrency *slots, struct hr_lease_pool *pool)

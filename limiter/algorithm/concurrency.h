@@ -1,5 +1,5 @@
 /* Concurrency: at most N slots held at once. Each admission is a lease that ends by release or by its ttl unless it is
- * renewed.
+ * renewed, and by max_hold at the latest.
  *
  * Thread: the caller's. Pure. Conditions as in algorithm.h. */
 #ifndef HR_LIMITER_ALGORITHM_CONCURRENCY_H
@@ -24,14 +24,19 @@ struct hr_grant {
     bool is_saved; /* does the lease outlive the process? */
 };
 
-/* Requires: cost (1 or more) fits, a lease is available, and none has this id. */
-void hr_concurrency_take(struct hr_concurrency *slots, const struct hr_rule *rule, struct hr_lease_pool *pool,
-                         uint64_t cost, struct hr_grant grant, hr_ns now);
+/* Requires: cost (1 or more) fits, a lease is available, and none has this id. Returns the lease. */
+uint32_t hr_concurrency_take(struct hr_concurrency *slots, const struct hr_rule *rule, struct hr_lease_pool *pool,
+                             uint64_t cost, struct hr_grant grant, hr_ns now);
 
-/* Ends one lease of this counter, or starts its ttl anew. */
+/* Ends one lease of this counter. */
 void hr_concurrency_end(struct hr_concurrency *slots, struct hr_lease_pool *pool, uint32_t lease);
-void hr_concurrency_renew(struct hr_concurrency *slots, const struct hr_rule *rule, struct hr_lease_pool *pool,
-                          uint32_t lease, hr_ns now);
+
+/* Starts its ttl anew, and returns how long it lasts now. 0: it is older than max_hold, and has ended. */
+hr_ns hr_concurrency_renew(struct hr_concurrency *slots, const struct hr_rule *rule, struct hr_lease_pool *pool,
+                           uint32_t lease, hr_ns now);
+
+/* A lease's age for its snapshot: at least 1 where the rule has a max_hold, else 0. */
+int64_t hr_concurrency_saved_age(const struct hr_lease *lease, const struct hr_rule *rule, hr_ns now);
 
 /* Ends all. */
 void hr_concurrency_clear(struct hr_concurrency *slots, struct hr_lease_pool *pool);

@@ -17,6 +17,7 @@ struct hr_lease {
     struct hr_id128 id;
     struct hr_id128 counter; /* identity of the counter that gave it */
     hr_ns expires_at;        /* held while now is before this */
+    hr_ns granted_at;
     uint64_t slots;
     uint32_t next, previous; /* of the same counter, by expires_at; next also links the free list */
     uint32_t chain;          /* next of the same bucket of the index */
