@@ -43,7 +43,9 @@ enum hr_peer_message_kind {
     HR_PEER_MESSAGE_STANDBY_HOLD = 17, /* region/routing/unavailable.h: a request for a silent owner's standby */
     HR_PEER_MESSAGE_STANDBY_HELD = 18, /* ... and its answer */
     HR_PEER_MESSAGE_LEDGER = 19,       /* region/routing/ledger.h: charges for what was admitted without the owner */
-    HR_PEER_MESSAGE_KIND_MAX = 19,     /* no kind is greater */
+    HR_PEER_MESSAGE_SIGNALS = 20,      /* gossip/signal_exchange.h */
+    HR_PEER_MESSAGE_LISTS = 21,        /* gossip/list_exchange.h */
+    HR_PEER_MESSAGE_KIND_MAX = 21,     /* no kind is greater */
 };
 
 struct hr_peer_message {

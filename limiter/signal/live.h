@@ -9,7 +9,7 @@
 
 struct hr_live {
     struct hr_list_edits *lists; /* borrowed, and shared by a node's workers; NULL: there are no edits */
-    struct hr_signals signals;
+    struct hr_signal_states signals;
 };
 
 #endif

@@ -15,7 +15,7 @@ static uint64_t id_of(const struct hr_signal *spec)
     return hr_plain_hash(spec->name.at, spec->name.bytes, spec->kind);
 }
 
-uint32_t hr_signals_find_id(const struct hr_signals *signals, uint64_t id)
+uint32_t hr_signals_find_id(const struct hr_signal_states *signals, uint64_t id)
 {
     for (uint32_t i = 0; i < signals->count; i++) {
         if (signals->all[i].id == id) {
@@ -25,7 +25,7 @@ uint32_t hr_signals_find_id(const struct hr_signals *signals, uint64_t id)
     return HR_SIGNAL_NONE;
 }
 
-uint32_t hr_signals_find(const struct hr_signals *signals, struct hr_span name)
+uint32_t hr_signals_find(const struct hr_signal_states *signals, struct hr_span name)
 {
     for (uint32_t i = 0; i < signals->count; i++) {
         if (hr_span_equal(signals->all[i].spec->name, name)) {
@@ -41,13 +41,13 @@ static void clear_window(struct hr_signal_state *state)
     state->newest = 0;
 }
 
-void hr_signals_load(struct hr_signals *signals, const struct hr_policy *policy)
+void hr_signals_load(struct hr_signal_states *signals, const struct hr_policy *policy)
 {
     uint32_t count = policy == NULL ? 0 : policy->signal_count;
     if (count == 0 && signals->count == 0) {
         return;
     }
-    const struct hr_signals old = *signals;
+    const struct hr_signal_states old = *signals;
     for (uint32_t i = 0; i < count; i++) {
         struct hr_signal_state *state = &signals->all[i];
         const struct hr_signal *spec = &policy->signals[i];
@@ -90,7 +90,7 @@ static uint8_t write_decimal(int64_t value, char *text)
     return bytes;
 }
 
-static void apply(struct hr_signals *signals, struct hr_signal_state *state, struct hr_signal_change change)
+static void apply(struct hr_signal_states *signals, struct hr_signal_state *state, struct hr_signal_change change)
 {
     state->change = change;
     state->text_bytes = write_decimal(change.value, state->text);
@@ -98,7 +98,7 @@ static void apply(struct hr_signals *signals, struct hr_signal_state *state, str
     signals->has_changes = true;
 }
 
-bool hr_signals_merge(struct hr_signals *signals, uint32_t signal, struct hr_signal_change change)
+bool hr_signals_merge(struct hr_signal_states *signals, uint32_t signal, struct hr_signal_change change)
 {
     struct hr_signal_state *state = &signals->all[signal];
     change.value = state->spec->kind == HR_SIGNAL_GAUGE ? change.value : 0;
@@ -112,7 +112,7 @@ bool hr_signals_merge(struct hr_signals *signals, uint32_t signal, struct hr_sig
 
 /* --- gauges --- */
 
-void hr_signals_set(struct hr_signals *signals, uint32_t gauge, int64_t value, struct hr_now now)
+void hr_signals_set(struct hr_signal_states *signals, uint32_t gauge, int64_t value, struct hr_now now)
 {
     struct hr_signal_state *state = &signals->all[gauge];
     uint64_t wall_us = (uint64_t)(hr_clamp_time(now.wall.ns) / HR_NS_PER_US), last = state->change.version;
@@ -126,7 +126,7 @@ static bool has_opened(const struct hr_signal_state *state)
     return state->change.version % 2 == 1;
 }
 
-enum hr_breaker_state hr_signals_breaker(const struct hr_signals *signals, uint32_t breaker, hr_ns now)
+enum hr_breaker_state hr_signals_breaker(const struct hr_signal_states *signals, uint32_t breaker, hr_ns now)
 {
     const struct hr_signal_state *state = &signals->all[breaker];
     hr_ns age = now - state->change.at, cool_down = (hr_ns)state->spec->cool_down_ns;
@@ -141,7 +141,7 @@ static int64_t bucket_at(const struct hr_signal_state *state, hr_ns now)
     return now / state->bucket_ns;
 }
 
-struct hr_report_counts hr_signals_counts(const struct hr_signals *signals, uint32_t breaker, hr_ns now)
+struct hr_report_counts hr_signals_counts(const struct hr_signal_states *signals, uint32_t breaker, hr_ns now)
 {
     const struct hr_signal_state *state = &signals->all[breaker];
     struct hr_report_counts sum = {0};
@@ -173,17 +173,17 @@ bool hr_signal_is_failing(const struct hr_signal *spec, struct hr_report_counts 
             !hr_u128_le(hr_u128_mul(counts.errors, HR_PPM), hr_u128_mul(counts.requests, spec->above_ppm)));
 }
 
-static void advance_version(struct hr_signals *signals, struct hr_signal_state *state, uint64_t steps, hr_ns now)
+static void advance_version(struct hr_signal_states *signals, struct hr_signal_state *state, uint64_t steps, hr_ns now)
 {
     apply(signals, state, (struct hr_signal_change){.version = state->change.version + steps, .at = now});
 }
 
-void hr_signals_trip(struct hr_signals *signals, uint32_t breaker, hr_ns now)
+void hr_signals_trip(struct hr_signal_states *signals, uint32_t breaker, hr_ns now)
 {
     advance_version(signals, &signals->all[breaker], 1, now);
 }
 
-void hr_signals_count(struct hr_signals *signals, uint32_t breaker, bool is_error, hr_ns now)
+void hr_signals_count(struct hr_signal_states *signals, uint32_t breaker, bool is_error, hr_ns now)
 {
     struct hr_signal_state *state = &signals->all[breaker];
     enum hr_breaker_state current = hr_signals_breaker(signals, breaker, now);
@@ -204,7 +204,7 @@ void hr_signals_count(struct hr_signals *signals, uint32_t breaker, bool is_erro
     }
 }
 
-void hr_signals_report(struct hr_signals *signals, const struct hr_staged *staged, uint32_t status)
+void hr_signals_report(struct hr_signal_states *signals, const struct hr_staged *staged, uint32_t status)
 {
     for (uint32_t i = 0; i < signals->count; i++) {
         const struct hr_signal *spec = signals->all[i].spec;
@@ -216,7 +216,7 @@ void hr_signals_report(struct hr_signals *signals, const struct hr_staged *stage
 
 /* --- reading --- */
 
-struct hr_signal_reading hr_signals_read(const struct hr_signals *signals, uint32_t signal, hr_ns now)
+struct hr_signal_reading hr_signals_read(const struct hr_signal_states *signals, uint32_t signal, hr_ns now)
 {
     if (signal >= signals->count) {
         return (struct hr_signal_reading){.text = HR_SPAN("")};

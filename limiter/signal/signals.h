@@ -6,7 +6,7 @@
  * set, until its ttl is over.
  *
  * Each change has a version, and the greater version wins, so workers and nodes can merge their states in any order
- * (region/signal/exchange.h). Signals are numbered as in the policy.
+ * (gossip/signal_exchange.h). Signals are numbered as in the policy.
  *
  * Thread: the caller's. Pure. Memory: the struct; zero-filled is empty. */
 #ifndef HR_LIMITER_SIGNAL_SIGNALS_H
@@ -51,7 +51,7 @@ struct hr_signal_state {
     char text[HR_GAUGE_TEXT_BYTES]; /* of the gauge's value */
 };
 
-struct hr_signals {
+struct hr_signal_states {
     uint32_t count;
     bool is_shared;   /* others take reports too, so only the exchange opens a closed breaker */
     bool has_reports; /* the exchange clears these two */
@@ -67,38 +67,38 @@ struct hr_signal_reading {
 };
 
 /* Takes a new policy's signals; policy may be NULL. One that keeps its name and kind keeps its state. */
-void hr_signals_load(struct hr_signals *signals, const struct hr_policy *policy);
+void hr_signals_load(struct hr_signal_states *signals, const struct hr_policy *policy);
 
 /* HR_SIGNAL_NONE: there is no such signal. */
-uint32_t hr_signals_find(const struct hr_signals *signals, struct hr_span name);
-uint32_t hr_signals_find_id(const struct hr_signals *signals, uint64_t id);
+uint32_t hr_signals_find(const struct hr_signal_states *signals, struct hr_span name);
+uint32_t hr_signals_find_id(const struct hr_signal_states *signals, uint64_t id);
 
 /* O(1). The text is valid until the signals next change. A number beyond the count reads as absent. */
-struct hr_signal_reading hr_signals_read(const struct hr_signals *signals, uint32_t signal, hr_ns now);
+struct hr_signal_reading hr_signals_read(const struct hr_signal_states *signals, uint32_t signal, hr_ns now);
 
-enum hr_breaker_state hr_signals_breaker(const struct hr_signals *signals, uint32_t breaker, hr_ns now);
+enum hr_breaker_state hr_signals_breaker(const struct hr_signal_states *signals, uint32_t breaker, hr_ns now);
 
 /* Counts the outcome of one request (status_set.h) in each breaker whose `when` holds. An open breaker ignores it. */
-void hr_signals_report(struct hr_signals *signals, const struct hr_staged *staged, uint32_t status);
+void hr_signals_report(struct hr_signal_states *signals, const struct hr_staged *staged, uint32_t status);
 
 /* The same for one breaker. */
-void hr_signals_count(struct hr_signals *signals, uint32_t breaker, bool is_error, hr_ns now);
+void hr_signals_count(struct hr_signal_states *signals, uint32_t breaker, bool is_error, hr_ns now);
 
 /* value is in millionths. */
-void hr_signals_set(struct hr_signals *signals, uint32_t gauge, int64_t value, struct hr_now now);
+void hr_signals_set(struct hr_signal_states *signals, uint32_t gauge, int64_t value, struct hr_now now);
 
 /* --- for the exchange --- */
 
 /* The reports that were counted here in the window, since the breaker last closed. */
-struct hr_report_counts hr_signals_counts(const struct hr_signals *signals, uint32_t breaker, hr_ns now);
+struct hr_report_counts hr_signals_counts(const struct hr_signal_states *signals, uint32_t breaker, hr_ns now);
 
 /* Would so many reports open the breaker? */
 bool hr_signal_is_failing(const struct hr_signal *spec, struct hr_report_counts counts);
 
 /* Requires: it is closed, and its version is even. */
-void hr_signals_trip(struct hr_signals *signals, uint32_t breaker, hr_ns now);
+void hr_signals_trip(struct hr_signal_states *signals, uint32_t breaker, hr_ns now);
 
 /* Takes a change that was made elsewhere, if it is newer. Returns whether it was. */
-bool hr_signals_merge(struct hr_signals *signals, uint32_t signal, struct hr_signal_change change);
+bool hr_signals_merge(struct hr_signal_states *signals, uint32_t signal, struct hr_signal_change change);
 
 #endif
