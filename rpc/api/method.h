@@ -34,7 +34,8 @@
     X(TTL, "ttl")                           \
     X(TOKEN, "token")                       \
     X(COUNT_DENIED, "count_denied")         \
-    X(DURABILITY, "durability")
+    X(DURABILITY, "durability")             \
+    X(WINDOWS, "windows")
 
 enum hr_param {
 #define X(param, key) HR_PARAM_##param,
@@ -64,7 +65,7 @@ enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER, HR_ROLE
  * takes every key of a limit. */
 #define HR_METHOD_LIST(X)                                                                                         \
     X(CHECK, "check", ATTRIBUTES, CHECK, P(ATTRIBUTES),                                                           \
-      P(COST) | P(ID) | P(ID_TTL_MS) | P(PEEK) | P(DETAIL) | P(LIMITS))                                           \
+      P(COST) | P(ID) | P(ID_TTL_MS) | P(PEEK) | P(DETAIL) | P(LIMITS) | P(WINDOWS))                              \
     X(CHECK_MANY, "check_many", EACH, CHECK, P(REQUESTS), 0)                                                      \
     X(THROTTLE, "throttle", KEY, CHECK, P(KEY) | P(RATE), HR_RULE_PARAMS | P(COST) | P(PEEK))                     \
     X(RELEASE, "release", LEASE, CHECK, P(LEASE), 0)                                                              \
@@ -87,7 +88,8 @@ enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER, HR_ROLE
     X(SIGNALS_SET, "signals.set", NONE, ADMIN, P(NAME) | P(VALUE), 0)                                             \
     X(LISTS_ADD, "lists.add", NONE, ADMIN, P(NAME) | P(VALUES), P(TTL))                                           \
     X(LISTS_REMOVE, "lists.remove", NONE, ADMIN, P(NAME) | P(VALUES), P(TTL))                                     \
-    X(AUTH, "auth", NONE, ANY, P(TOKEN), 0)
+    X(AUTH, "auth", NONE, ANY, P(TOKEN), 0)                                                                       \
+    X(EXPLAIN, "explain", NONE, READ, P(ATTRIBUTES), P(COST) | P(DETAIL))
 
 /* Methods that take a throttle's `key` in place of `attributes`: required and optional parameters of that form. */
 #define HR_KEY_FORM_LIST(X)                                           \

@@ -42,7 +42,7 @@ static void init_params(struct hr_params *params)
     params->names = 0;
     params->cost = 1;
     params->id_ttl_ms = HR_ID_TTL_MS_MAX;
-    params->peek = params->partitions = false;
+    params->peek = params->partitions = params->windows = false;
     params->detail = true;
     params->requests.count = 0;
     set_empty(&params->requests.values);
@@ -178,6 +178,11 @@ static bool read_detail(struct reading *r)
     return hr_unpack_bool(&r->in, &r->params->detail) == HR_OK || refuse(r, "detail must be true or false");
 }
 
+static bool read_windows(struct reading *r)
+{
+    return hr_unpack_bool(&r->in, &r->params->windows) == HR_OK || refuse(r, "windows must be true or false");
+}
+
 static bool read_partitions(struct reading *r)
 {
     return hr_unpack_bool(&r->in, &r->params->partitions) == HR_OK || refuse(r, "partitions must be true or false");
@@ -264,7 +269,7 @@ static bool read_lease(struct reading *r)
 static bool read_name(struct reading *r)
 {
     if (hr_unpack_text(&r->in, &r->params->name) != HR_OK || !hr_limit_name_is_valid(r->params->name)) {
-        return refuse(r, "name must be 1 to 64 of a-z, 0-9 and -");
+        return refuse(r, "name must be 1 to 64 letters, digits, _ . or -");
     }
     return true;
 }
@@ -300,7 +305,7 @@ static bool read_attribute(struct reading *r)
 {
     struct hr_attribute attribute = {HR_SPAN(""), HR_SPAN("")};
     if (hr_unpack_text(&r->in, &attribute.name) != HR_OK || !hr_attribute_name_is_valid(attribute.name)) {
-        return refuse_quoting(r, "an attribute's name must be 1 to 64 of a-z, 0-9, _ . -, not ", attribute.name);
+        return refuse_quoting(r, "an attribute's name must be 1 to 64 letters, digits, _ . or -, not ", attribute.name);
     }
     if (has_attribute(r->params, attribute.name)) {
         return refuse_quoting(r, "an attribute is given twice: ", attribute.name);
@@ -495,6 +500,7 @@ static bool (*const readers[HR_PARAM_COUNT])(struct reading *r) = {
     [HR_PARAM_TTL] = read_ttl,
     [HR_PARAM_TOKEN] = read_token,
     [HR_PARAM_COUNT_DENIED] = read_count_denied,
+    [HR_PARAM_WINDOWS] = read_windows,
     [HR_PARAM_DURABILITY] = read_durability,
 };
 
@@ -519,6 +525,8 @@ static enum hr_param find_usual_param(struct hr_span key)
                                           : HR_PARAM_COUNT;
     case 6:
         return HR_SPAN_IS(key, "detail") ? HR_PARAM_DETAIL : HR_PARAM_COUNT;
+    case 7:
+        return HR_SPAN_IS(key, "windows") ? HR_PARAM_WINDOWS : HR_PARAM_COUNT;
     case 8:
         return HR_SPAN_IS(key, "requests") ? HR_PARAM_REQUESTS : HR_PARAM_COUNT;
     case 9:
@@ -669,7 +677,7 @@ bool hr_params_decode(enum hr_method method, struct hr_span map, struct hr_param
 #define LEARNED_OF_OTHERS 4
 
 /* An id differs each time. */
-#define ALIKE_KEYS (BIT(ATTRIBUTES) | BIT(COST) | BIT(PEEK) | BIT(DETAIL))
+#define ALIKE_KEYS (BIT(ATTRIBUTES) | BIT(COST) | BIT(PEEK) | BIT(DETAIL) | BIT(WINDOWS))
 
 static void learn(struct hr_alike *alike, struct hr_span map, const struct hr_params *params)
 {
@@ -686,6 +694,7 @@ static void learn(struct hr_alike *alike, struct hr_span map, const struct hr_pa
     alike->cost = params->cost;
     alike->peek = params->peek;
     alike->detail = params->detail;
+    alike->windows = params->windows;
     hr_template_cut(&alike->stencil, map, values, params->attribute_count);
 }
 
@@ -723,9 +732,8 @@ static bool read_alike(const struct hr_alike *alike, struct hr_span map, hr_fit 
     params->cost = alike->cost;
     params->peek = alike->peek;
     params->detail = alike->detail;
-    params->is_converted = false;
+    params->windows = alike->windows;
     params->limit_count = 0;
-    params->age_ms = 0;
     set_empty(&params->id);
     return read_attributes_alike(alike, map, fit, params);
 }

@@ -59,6 +59,7 @@ struct hr_params {
     uint16_t id_ttl_ms; /* with an id: 1 to HR_ID_TTL_MS_MAX, which is the default */
     bool peek;          /* false */
     bool detail;        /* true */
+    bool windows;       /* false: rows have window_ms */
     bool partitions;    /* false */
     struct hr_requests requests;
     struct hr_span key;                /* a valid attribute value */
@@ -100,7 +101,7 @@ struct hr_alike {
     uint32_t name_bytes[HR_TEMPLATE_TEXTS_MAX];
     unsigned present;
     uint64_t cost;
-    bool peek, detail;
+    bool peek, detail, windows;
     uint32_t others; /* checks that were not alike */
 };
 
@@ -125,7 +126,7 @@ void hr_params_encode(const struct hr_params *params, struct hr_packer *packer);
 /* The map of a check_many up to its requests; so many maps of checks come next. */
 void hr_pack_requests_head(struct hr_packer *packer, uint32_t count);
 
-/* A check as the limiter takes it. The attributes stay where they are. */
+/* A check or an adjustment as the limiter takes it. The attributes stay where they are. */
 struct hr_request hr_params_request(const struct hr_params *params, uint64_t serial);
 
 #endif

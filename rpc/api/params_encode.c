@@ -92,6 +92,9 @@ static void pack_policy_value(struct hr_packer *packer, const struct hr_params *
     case HR_PARAM_TOKEN:
         hr_pack_text(packer, params->token);
         return;
+    case HR_PARAM_WINDOWS:
+        hr_pack_bool(packer, params->windows);
+        return;
     case HR_PARAM_COUNT_DENIED:
         hr_pack_bool(packer, params->count_denied);
         return;

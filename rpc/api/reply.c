@@ -37,28 +37,34 @@ enum hr_err hr_origin_init(struct hr_origin *origin, struct hr_span node, struct
 }
 
 /* The longest row, every name and number at its longest, must have room. */
-_Static_assert(sizeof(" name allowed mode limit remaining retry_after_ms reset_after_ms share lease region_remaining") +
-                       3 + HR_LIMIT_NAME_BYTES_MAX + 1 + sizeof(" enforce") + 5 * 9 + 2 + HR_LEASE_TEXT_BYTES <=
-                   HR_ROW_BYTES_MAX,
-               "a row may outgrow its room");
+_Static_assert(
+    sizeof(" name allowed mode limit remaining retry_after_ms reset_after_ms share lease region_remaining window_ms") +
+            3 + HR_LIMIT_NAME_BYTES_MAX + 1 + sizeof(" enforce") + 6 * 9 + 2 + HR_LEASE_TEXT_BYTES <=
+        HR_ROW_BYTES_MAX,
+    "a row may outgrow its room");
 
 static void pack_row(struct hr_packer *packer, const struct hr_row *row)
 {
-    hr_pack_map(packer, 7 + (uint32_t)row->has_lease + (uint32_t)row->wants_share + (uint32_t)row->is_shared);
+    hr_pack_map(packer, 7 + (uint32_t)row->has_lease + (uint32_t)row->wants_share + (uint32_t)row->is_shared +
+                            (uint32_t)(row->window_ms != 0));
     KEY(packer, "name");
     hr_pack_text(packer, row->limit->name);
     KEY(packer, "allowed");
     hr_pack_bool(packer, row->allowed);
     KEY(packer, "mode");
-    hr_pack_text(packer, mode_names[row->limit->mode]);
+    hr_pack_text(packer, mode_names[hr_row_mode(row)]);
     KEY(packer, "limit");
-    hr_pack_whole(packer, row->limit->rule.capacity);
+    hr_pack_whole(packer, hr_row_capacity(row));
     KEY(packer, "remaining");
     hr_pack_whole(packer, row->remaining);
     KEY(packer, "retry_after_ms");
     hr_pack_signed(packer, row->retry_after_ms);
     KEY(packer, "reset_after_ms");
     hr_pack_signed(packer, row->reset_after_ms);
+    if (row->window_ms != 0) {
+        KEY(packer, "window_ms");
+        hr_pack_whole(packer, row->window_ms);
+    }
     if (row->is_shared) {
         KEY(packer, "region_remaining");
         hr_pack_whole(packer, row->remaining > row->elsewhere ? row->remaining - row->elsewhere : 0);
@@ -92,7 +98,8 @@ static void pack_head(struct hr_packer *packer, uint32_t pairs)
 
 static void pack_verdict(struct hr_packer *packer, const struct hr_decision *decision)
 {
-    bool is_admitted = decision->allowed && decision->action == HR_ALLOW && decision->decided_by == NULL;
+    bool is_admitted = decision->allowed && decision->action == HR_ALLOW && decision->decided_by == NULL &&
+                       decision->reason == HR_REASON_NONE;
     if (is_admitted && decision->retry_after_ms == 0 && decision->delay_ms == 0) {
         hr_pack_raw(packer, HR_REPLY_ADMITTED, sizeof(HR_REPLY_ADMITTED) - 1);
         return;
@@ -106,8 +113,9 @@ static void pack_verdict(struct hr_packer *packer, const struct hr_decision *dec
         hr_pack_text(packer, action_names[decision->action]);
         KEY(packer, "decided_by");
     }
-    if (decision->decided_by != NULL) {
-        hr_pack_text(packer, decision->decided_by->name);
+    struct hr_span decider = hr_decision_decider(decision);
+    if (decider.bytes > 0) {
+        hr_pack_text(packer, decider);
     } else {
         hr_pack_nil(packer);
     }
@@ -119,12 +127,22 @@ static void pack_verdict(struct hr_packer *packer, const struct hr_decision *dec
 
 void hr_pack_decision(struct hr_packer *packer, const struct hr_decision *decision, const struct hr_decision_form *form)
 {
-    pack_head(packer, 7 + (uint32_t)form->detail + (uint32_t)form->degraded);
+    bool has_reason = decision->reason != HR_REASON_NONE;
+    pack_head(packer, 7 + (uint32_t)form->detail + (uint32_t)form->degraded + (uint32_t)has_reason +
+                          (uint32_t)decision->warning);
     pack_verdict(packer, decision);
     if (form->detail) {
         pack_rows(packer, decision);
     }
     hr_pack_raw(packer, form->origin->packed, form->origin->bytes);
+    if (has_reason) {
+        KEY(packer, "reason");
+        hr_pack_text(packer, hr_span_of(hr_reason_name(decision->reason)));
+    }
+    if (decision->warning) {
+        KEY(packer, "warning");
+        hr_pack_bool(packer, true);
+    }
     if (form->degraded) {
         KEY(packer, "degraded");
         hr_pack_bool(packer, true);
@@ -174,10 +192,19 @@ struct hr_span hr_adjusted_key(enum hr_method method)
                                         : HR_SPAN("refunded");
 }
 
+void hr_pack_adjustment(struct hr_packer *packer, enum hr_method method, bool is_changed, bool degraded)
+{
+    hr_pack_map(packer, 1 + (uint32_t)degraded);
+    hr_pack_text(packer, hr_adjusted_key(method));
+    hr_pack_bool(packer, is_changed || method == HR_METHOD_REPORT);
+    if (degraded) {
+        KEY(packer, "degraded");
+        hr_pack_bool(packer, true);
+    }
+}
+
 void hr_pack_adjusted(struct hr_packer *packer, uint64_t msgid, enum hr_method method, bool is_changed)
 {
     hr_pack_result_head(packer, msgid);
-    hr_pack_map(packer, 1);
-    hr_pack_text(packer, hr_adjusted_key(method));
-    hr_pack_bool(packer, is_changed);
+    hr_pack_adjustment(packer, method, is_changed, false);
 }

@@ -18,7 +18,7 @@
 #define HR_NODE_NAME_BYTES_MAX 64 /* of a node or a region */
 
 /* Room for one row and for any decision. */
-#define HR_ROW_BYTES_MAX 256
+#define HR_ROW_BYTES_MAX 272
 #define HR_DECISION_BYTES_MAX ((size_t)HR_TOUCHED_MAX * HR_ROW_BYTES_MAX + 512)
 
 /* Where a decision was made, packed: `node` and `region`. */
@@ -69,6 +69,9 @@ void hr_pack_refunded(struct hr_packer *packer, uint64_t msgid, bool refunded);
 
 /* The answer to an adjustment of counters (limiter/adjust.h), such as {"charged": true}: whether any was changed. */
 void hr_pack_adjusted(struct hr_packer *packer, uint64_t msgid, enum hr_method method, bool is_changed);
+
+/* Its result alone. degraded: the owner of a counter was not reached. */
+void hr_pack_adjustment(struct hr_packer *packer, enum hr_method method, bool is_changed, bool degraded);
 
 /* That answer's key: "refunded", "charged", "reset" or "reported". */
 struct hr_span hr_adjusted_key(enum hr_method method);

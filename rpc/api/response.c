@@ -22,7 +22,8 @@
     X(ROW_RESET_AFTER, "reset_after_ms") \
     X(ROW_LEASE, "lease")                \
     X(ROW_REGION, "region_remaining")    \
-    X(ROW_SHARE, "share")
+    X(ROW_SHARE, "share")                \
+    X(ROW_WINDOW, "window_ms")
 
 #define KEY_LIST(X)                  \
     X(ALLOWED, "allowed")            \
@@ -130,6 +131,8 @@ static enum hr_err read_row_value(struct hr_unpacker *in, unsigned key, struct h
     case ROW_REGION:
         row->is_shared = true;
         return hr_unpack_whole(in, &row->region_remaining);
+    case ROW_WINDOW:
+        return hr_unpack_whole(in, &row->window_ms);
     case ROW_SHARE:
         return hr_unpack_bool(in, &row->wants_share);
     default:
@@ -143,6 +146,7 @@ static enum hr_err read_row(struct hr_unpacker *in, struct hr_response_row *row)
     unsigned seen = 0;
     enum hr_err err = hr_unpack_map(in, &count);
     row->has_lease = row->wants_share = row->is_shared = false;
+    row->window_ms = 0;
     for (uint32_t i = 0; err == HR_OK && i < count; i++) {
         struct hr_span text;
         err = hr_unpack_text(in, &text);

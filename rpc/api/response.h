@@ -24,6 +24,7 @@ struct hr_response_row {
     bool has_lease;
     enum hr_mode mode;
     uint64_t limit, remaining, region_remaining;
+    uint64_t window_ms; /* 0 unless the check asked for `windows` */
     int64_t retry_after_ms, reset_after_ms;
     struct hr_id128 lease;
     bool is_shared;   /* a strict cap: region_remaining is set */
