@@ -158,12 +158,28 @@ static bool take_date(struct cursor *c, int64_t *ret_day)
     return true;
 }
 
+/* ".123456789" of a second. Many clocks write nanoseconds, so digits behind the sixth are dropped. */
+static bool take_subseconds(struct cursor *c, int64_t *ret_us)
+{
+    *ret_us = 0;
+    if (!take_char(c, '.')) {
+        return true;
+    }
+    bool any = false;
+    int64_t digit = 0;
+    for (int64_t scale = US_PER_S / 10; take_digit(c, &digit); scale /= 10) {
+        *ret_us += digit * scale;
+        any = true;
+    }
+    return any;
+}
+
 /* "12:34:56.789" as microseconds of the day. */
 static bool take_time(struct cursor *c, int64_t *ret_us)
 {
     int64_t hour = 0, minute = 0, second = 0, fraction_us = 0;
     if (!take_fixed(c, 2, 0, 23, &hour) || !take_char(c, ':') || !take_fixed(c, 2, 0, 59, &minute) ||
-        !take_char(c, ':') || !take_fixed(c, 2, 0, 59, &second) || !take_fraction(c, US_PER_S, &fraction_us)) {
+        !take_char(c, ':') || !take_fixed(c, 2, 0, 59, &second) || !take_subseconds(c, &fraction_us)) {
         return false;
     }
     *ret_us = (hour * 3600 + minute * 60 + second) * US_PER_S + fraction_us;
@@ -174,7 +190,7 @@ static bool take_time(struct cursor *c, int64_t *ret_us)
 static bool take_offset(struct cursor *c, int64_t *ret_us)
 {
     *ret_us = 0;
-    if (take_char(c, 'Z')) {
+    if (take_char(c, 'Z') || take_char(c, 'z')) {
         return true;
     }
     int64_t hour = 0, minute = 0;
@@ -191,7 +207,7 @@ bool hr_instant_parse(struct hr_span text, int64_t *ret_unix_us)
 {
     struct cursor c = {text};
     int64_t day = 0, time_us = 0, offset_us = 0;
-    if (!take_date(&c, &day) || !take_char(&c, 'T') || !take_time(&c, &time_us) || !take_offset(&c, &offset_us) ||
+    if (!take_date(&c, &day) || !(take_char(&c, 'T') || take_char(&c, 't') || take_char(&c, ' ')) || !take_time(&c, &time_us) || !take_offset(&c, &offset_us) ||
         c.rest.bytes != 0) {
         return false;
     }
