@@ -142,10 +142,10 @@ static enum hr_err read_amount(struct hr_span text, struct fraction *ret_amount)
         return HR_E_INVALID; /* "1.000" is a thousand in many countries */
     }
     *ret_amount = multiply(number, unit->times);
-    return ret_amount->numerator == 0 || ret_amount->numerator > HR_COST_MAX ? HR_E_RANGE : HR_OK;
+    return ret_amount->numerator > HR_COST_MAX ? HR_E_RANGE : HR_OK;
 }
 
-enum hr_err hr_amount_parse(struct hr_span text, uint64_t *ret_amount)
+enum hr_err hr_amount_parse_or_zero(struct hr_span text, uint64_t *ret_amount)
 {
     struct fraction amount;
     enum hr_err err = read_amount(text, &amount);
@@ -153,6 +153,17 @@ enum hr_err hr_amount_parse(struct hr_span text, uint64_t *ret_amount)
         return err != HR_OK ? err : HR_E_INVALID;
     }
     *ret_amount = amount.numerator;
+    return HR_OK;
+}
+
+enum hr_err hr_amount_parse(struct hr_span text, uint64_t *ret_amount)
+{
+    uint64_t amount;
+    enum hr_err err = hr_amount_parse_or_zero(text, &amount);
+    if (err != HR_OK || amount == 0) {
+        return err != HR_OK ? err : HR_E_RANGE;
+    }
+    *ret_amount = amount;
     return HR_OK;
 }
 
@@ -187,18 +198,24 @@ enum hr_err hr_period_parse(struct hr_span text, uint64_t *ret_period_ns)
     return HR_OK;
 }
 
-enum hr_err hr_percent_parse(struct hr_span text, uint32_t *ret_ppm)
+enum hr_err hr_percent_parse_up_to(struct hr_span text, uint32_t max_ppm, uint32_t *ret_ppm)
 {
     struct fraction percent;
     if (!take_number(&text, &percent) || !hr_span_equal(trim(text), HR_SPAN("%")) ||
         percent.denominator > PPM_PER_PERCENT) {
         return HR_E_INVALID;
     }
-    if (percent.numerator > 100 * percent.denominator) {
+    uint64_t ppm = multiply(percent, PPM_PER_PERCENT).numerator;
+    if (ppm > max_ppm) {
         return HR_E_RANGE;
     }
-    *ret_ppm = (uint32_t)multiply(percent, PPM_PER_PERCENT).numerator;
+    *ret_ppm = (uint32_t)ppm;
     return HR_OK;
+}
+
+enum hr_err hr_percent_parse(struct hr_span text, uint32_t *ret_ppm)
+{
+    return hr_percent_parse_up_to(text, 100 * PPM_PER_PERCENT, ret_ppm);
 }
 
 /* Splits text around the first `mark`. */
@@ -218,7 +235,7 @@ static bool split_rate(struct hr_span text, struct hr_span *ret_amount, struct h
     return split(text, HR_SPAN("/"), ret_amount, ret_period) || split(text, HR_SPAN(" per "), ret_amount, ret_period);
 }
 
-enum hr_err hr_rate_parse(struct hr_span text, struct hr_rate *ret_rate)
+enum hr_err hr_rate_parse_or_zero(struct hr_span text, struct hr_rate *ret_rate)
 {
     struct hr_span amount_text, period;
     struct fraction amount;
@@ -239,6 +256,17 @@ enum hr_err hr_rate_parse(struct hr_span text, struct hr_rate *ret_rate)
     return HR_OK;
 }
 
+enum hr_err hr_rate_parse(struct hr_span text, struct hr_rate *ret_rate)
+{
+    struct hr_rate rate;
+    enum hr_err err = hr_rate_parse_or_zero(text, &rate);
+    if (err != HR_OK || rate.amount == 0) {
+        return err != HR_OK ? err : HR_E_RANGE;
+    }
+    *ret_rate = rate;
+    return HR_OK;
+}
+
 enum hr_err hr_quota_parse(struct hr_span text, struct hr_quota_text *ret_quota)
 {
     struct hr_span amount, period;
@@ -250,9 +278,47 @@ enum hr_err hr_quota_parse(struct hr_span text, struct hr_quota_text *ret_quota)
     if (unit == NULL) {
         return HR_E_INVALID;
     }
-    enum hr_err err = hr_amount_parse(amount, &number);
+    enum hr_err err = hr_amount_parse_or_zero(amount, &number);
     if (err == HR_OK) {
         *ret_quota = (struct hr_quota_text){number, (enum hr_calendar_unit)unit->times};
     }
     return err;
+}
+
+static const char *ambiguity_of_number(struct hr_span text)
+{
+    struct fraction number;
+    if (!take_number(&text, &number)) {
+        return NULL;
+    }
+    if (text.bytes > 0 && text.at[0] == ',' && is_digit(text, 1)) {
+        return "a comma marks decimals in some countries and thousands in others; write 1.5 or 1_500";
+    }
+    text = trim(text);
+    if (text.bytes == 0 && number.denominator == 1000 && number.numerator >= 1000) {
+        return "a point before three digits marks thousands in some countries; write 1_500 or 1.5";
+    }
+    return text.bytes == 2 && strchr("kKMG", text.at[0]) != NULL && text.at[1] == 'b'
+               ? "b may mean bits or bytes; write kB, MB or GB for bytes"
+               : NULL;
+}
+
+const char *hr_amount_ambiguity(struct hr_span text)
+{
+    struct hr_span amount = text, period = HR_SPAN("");
+    struct fraction number;
+    bool is_rate = split_rate(text, &amount, &period);
+    const char *ambiguity = ambiguity_of_number(amount);
+    if (ambiguity != NULL) {
+        return ambiguity;
+    }
+    period = is_rate ? period : text;
+    (void)take_number(&period, &number); /* "100/M" has none */
+    if (hr_span_equal(trim(period), HR_SPAN("M"))) {
+        return "M may mean minutes or months; write min, or month in a quota";
+    }
+    bool is_minute = is_rate && hr_span_equal(trim(period), HR_SPAN("m"));
+    return is_minute && read_amount(amount, &number) == HR_OK
+               ? "m may mean minutes or months; write month, or use rate for minutes"
+               : NULL;
 }

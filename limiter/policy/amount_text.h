@@ -15,9 +15,11 @@
 
 /* "1_000", "1.5k", "2 MiB": k, M and G are powers of 1000, KiB, MiB and GiB of 1024. 1 to HR_COST_MAX. */
 HR_MUST enum hr_err hr_amount_parse(struct hr_span text, uint64_t *ret_amount);
+HR_MUST enum hr_err hr_amount_parse_or_zero(struct hr_span text, uint64_t *ret_amount);
 
 /* "20%", "2.5%", "0.0001%": at most four decimals, 0% to 100%. In millionths. */
 HR_MUST enum hr_err hr_percent_parse(struct hr_span text, uint32_t *ret_ppm);
+HR_MUST enum hr_err hr_percent_parse_up_to(struct hr_span text, uint32_t max_ppm, uint32_t *ret_ppm);
 
 /* "250ms", "60s", "15 minutes", "1h30m". Whole milliseconds, 1 to HR_PERIOD_NS_MAX. */
 HR_MUST enum hr_err hr_period_parse(struct hr_span text, uint64_t *ret_period_ns);
@@ -29,13 +31,18 @@ struct hr_rate {
 
 /* An amount per period: "50/s", "50/minute", "50 per 10s". A fraction stretches the period: "0.5/s" is 1 per 2s. */
 HR_MUST enum hr_err hr_rate_parse(struct hr_span text, struct hr_rate *ret_rate);
+HR_MUST enum hr_err hr_rate_parse_or_zero(struct hr_span text, struct hr_rate *ret_rate);
 
 struct hr_quota_text {
     uint64_t amount;
     enum hr_calendar_unit unit;
 };
 
-/* An amount per calendar period: "1M/hour", "/day", "/week", "/month", "/year". */
+/* An amount, which may be 0, per calendar period: "1M/hour", "/day", "/week", "/month", "/year". */
 HR_MUST enum hr_err hr_quota_parse(struct hr_span text, struct hr_quota_text *ret_quota);
+
+/* For a text that one of these has refused: if it could be read in two ways, which they are and what to write; else
+ * NULL. */
+const char *hr_amount_ambiguity(struct hr_span text);
 
 #endif

@@ -13,6 +13,7 @@
 #include "base/units.h"
 #include "limiter/calendar/calendar.h"
 #include "limiter/calendar/zone.h"
+#include "limiter/policy/address.h"
 #include "limiter/policy/status_set.h"
 
 /* Bounds of docs/LIMITS.md. */
@@ -78,13 +79,6 @@ struct hr_rule {
     uint32_t min_retries;       /* retry budget; its capacity is this, or 1 if this is 0 */
 };
 
-/* One alternative of a condition. */
-struct hr_cidr {
-    uint8_t family_bytes; /* 4 or 16 */
-    uint8_t prefix_bits;
-    uint8_t address[16];
-};
-
 /* Bounds of a number, as decimal texts; an empty one is no bound. */
 struct hr_number_range {
     struct hr_span low, high;
@@ -93,6 +87,7 @@ struct hr_number_range {
 
 struct hr_list;
 
+/* One alternative of a condition. */
 struct hr_pattern {
     enum { HR_MATCH_EXACT, HR_MATCH_GLOB, HR_MATCH_CIDR, HR_MATCH_LIST, HR_MATCH_RANGE } kind;
     bool negated;        /* {not: X} as an entry of a list */
@@ -206,6 +201,14 @@ struct hr_attribute {
     struct hr_span name, value;
 };
 
+/* What a request is resolved for. But for a check, only a rule that allows has any effect. */
+enum hr_purpose {
+    HR_FOR_CHECK,
+    HR_FOR_CHARGE, /* or a refund */
+    HR_FOR_REPORT, /* no cost is read */
+    HR_FOR_RESET,  /* no cost is read, and no rule applies */
+};
+
 /* One request as the limiter sees it. Names are unique among its attributes: the decoder's duty. */
 struct hr_request {
     const struct hr_attribute *attributes;
@@ -217,6 +220,12 @@ struct hr_request {
     uint64_t cost;   /* 0 to HR_COST_MAX */
     uint64_t serial; /* unique among this limiter's requests: leases are named by it */
     uint64_t names;  /* requests that share a number have the same names in the same order; 0: it is not known */
+    const struct hr_span *limits; /* the names of the only limits that it may touch */
+    uint32_t limit_count;         /* 0: all */
+    enum hr_purpose purpose;
+    uint64_t age_ms;    /* of a refund: how long ago the charge was */
+    bool is_denied;     /* another owner has denied it */
+    bool wants_windows; /* the rows' window_ms is asked for */
 };
 
 /* The shortest way by which a limit may be decided. The general path (check.c) implements everything. */
@@ -246,7 +255,7 @@ bool hr_limit_name_is_valid(struct hr_span name);
 bool hr_attribute_name_is_valid(struct hr_span name);
 bool hr_attribute_value_is_valid(struct hr_span value);
 
-/* Parses "10.0.0.0/8" or "2001:db8::/32". HR_E_INVALID: no such network. HR_E_RANGE: bits are set behind the prefix. */
-HR_MUST enum hr_err hr_cidr_parse(struct hr_span text, struct hr_cidr *ret_cidr);
+/* Of a node or a region: [a-z0-9-]{1,64}. */
+bool hr_node_name_is_valid(struct hr_span name);
 
 #endif

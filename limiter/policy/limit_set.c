@@ -332,7 +332,8 @@ static bool applies(const struct hr_limit_set *set, struct hr_match *match, uint
     for (uint32_t i = 0; i < limit->when_count; i++) {
         const struct hr_span *value = value_of(match, attributes[limit->key_count + i]);
         match->needs_values |= value != NULL;
-        if (!hr_condition_holds(&limit->when[i], value)) {
+        if (match->staged != NULL ? !hr_staged_condition_holds(match->staged, &limit->when[i], value)
+                                  : !hr_condition_holds(&limit->when[i], value)) {
             return false;
         }
     }
@@ -382,20 +383,20 @@ static bool add_attribute(const struct hr_limit_set *set, const struct hr_set_en
     return add_candidates(set, &value_entry(set, name->number, value)->posting, match);
 }
 
-enum hr_err hr_limit_set_match(const struct hr_limit_set *set, const struct hr_request *request,
-                               struct hr_match *ret_match)
+static inline enum hr_err match_attributes(const struct hr_limit_set *set, const struct hr_attribute *attributes,
+                                           uint32_t attribute_count, struct hr_match *ret_match)
 {
-    const struct hr_set_entry *names[HR_ATTRIBUTES_MAX];
-    uint32_t known = 0, attribute_count = request->attribute_count;
+    const struct hr_set_entry *names[HR_STAGED_MAX];
+    uint32_t known = 0;
     for (uint32_t i = 0; i < attribute_count; i++) {
-        const struct hr_set_entry *name = name_entry(set, request->attributes[i].name);
+        const struct hr_set_entry *name = name_entry(set, attributes[i].name);
         if (name->used) {
             ret_match->known[known] = name->number;
             ret_match->places[known] = i;
             names[known++] = name;
         }
     }
-    ret_match->attributes = request->attributes;
+    ret_match->attributes = attributes;
     ret_match->needs_values = false;
     ret_match->known_count = known;
     ret_match->count = 0;
@@ -404,4 +405,21 @@ enum hr_err hr_limit_set_match(const struct hr_limit_set *set, const struct hr_r
         is_within = add_attribute(set, names[i], i, ret_match);
     }
     return is_within ? HR_OK : HR_E_TOO_MANY;
+}
+
+enum hr_err hr_limit_set_match(const struct hr_limit_set *set, const struct hr_request *request,
+                               struct hr_match *ret_match)
+{
+    ret_match->staged = NULL;
+    return match_attributes(set, request->attributes, request->attribute_count, ret_match);
+}
+
+enum hr_err hr_limit_set_match_staged(const struct hr_limit_set *set, const struct hr_staged *staged,
+                                      struct hr_match *ret_match)
+{
+    ret_match->staged = staged;
+    enum hr_err err = match_attributes(set, staged->attributes, staged->attribute_count, ret_match);
+    ret_match->attributes = staged->keys;
+    ret_match->needs_values |= set->policy != NULL;
+    return err;
 }

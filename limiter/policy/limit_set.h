@@ -56,6 +56,7 @@ struct hr_limit_set {
 /* What a request's attributes are in the set's numbers, and the limits that it touches, in the file's order. */
 struct hr_match {
     const struct hr_attribute *attributes; /* the request's */
+    const struct hr_staged *staged;        /* while it is being matched; NULL: it has not been through the stage */
     bool needs_values; /* else it is the same for all requests with the same names in the same order, but for attributes
                         */
     uint32_t known_count;

@@ -44,7 +44,7 @@ struct hr_list {
     uint32_t slot_mask;
     uint64_t *slots;
     uint8_t *records;
-    size_t record_bytes, record_bytes_max;
+    size_t record_bytes;
     uint8_t prefix_count[2]; /* IPv4, IPv6 */
     uint8_t prefixes[2][129];
 };

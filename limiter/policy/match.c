@@ -1,6 +1,8 @@
 #include "limiter/policy/match.h"
 
-#include <arpa/inet.h>
+#include "limiter/policy/decimal.h"
+#include "limiter/policy/list.h"
+#include "limiter/signal/live.h"
 
 bool hr_glob_matches(struct hr_span pattern, struct hr_span value)
 {
@@ -26,46 +28,32 @@ bool hr_glob_matches(struct hr_span pattern, struct hr_span value)
     return p == pattern.bytes;
 }
 
-/* Reads an address. False: value is none. */
-static bool read_address(struct hr_span value, struct hr_cidr *ret_address)
-{
-    static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff}; /* RFC 4291, 2.5.5.2 */
-    char text[INET6_ADDRSTRLEN];
-    if (value.bytes >= sizeof(text)) {
-        return false;
-    }
-    memcpy(text, value.at, value.bytes);
-    text[value.bytes] = '\0';
-    struct hr_cidr address = {.family_bytes = 4};
-    if (inet_pton(AF_INET, text, address.address) != 1) {
-        address.family_bytes = 16;
-        if (inet_pton(AF_INET6, text, address.address) != 1) {
-            return false;
-        }
-    }
-    if (address.family_bytes == 16 && memcmp(address.address, mapped, sizeof(mapped)) == 0) {
-        memmove(address.address, address.address + sizeof(mapped), 4);
-        address.family_bytes = 4;
-    }
-    *ret_address = address;
-    return true;
-}
-
 bool hr_cidr_matches(const struct hr_cidr *cidr, struct hr_span value)
 {
     struct hr_cidr address;
-    if (value.bytes == 0 || !read_address(value, &address) || address.family_bytes != cidr->family_bytes) {
-        return false;
-    }
-    size_t whole = cidr->prefix_bits / 8U;
-    unsigned rest = cidr->prefix_bits % 8U;
-    if (memcmp(address.address, cidr->address, whole) != 0) {
-        return false;
-    }
-    return rest == 0 || (address.address[whole] ^ cidr->address[whole]) >> (8 - rest) == 0;
+    return hr_ip_parse(value, &address) && hr_cidr_contains(cidr, &address);
 }
 
-static bool pattern_matches(const struct hr_pattern *pattern, struct hr_span value)
+static bool is_in_range(const struct hr_number_range *range, struct hr_span value)
+{
+    if (!hr_decimal_is_valid(value)) {
+        return false;
+    }
+    int to_low = range->low.bytes == 0 ? 1 : hr_decimal_compare(value, range->low);
+    int to_high = range->high.bytes == 0 ? -1 : hr_decimal_compare(value, range->high);
+    return (to_low > 0 || (to_low == 0 && range->includes_low)) &&
+           (to_high < 0 || (to_high == 0 && range->includes_high));
+}
+
+static bool is_in_list(const struct hr_pattern *pattern, struct hr_span value, const struct hr_live *live,
+                       struct hr_wall now)
+{
+    const struct hr_list_probe probe = hr_list_probe_of(value, pattern->ignores_case);
+    return hr_list_edits_has(live == NULL ? NULL : live->lists, pattern->list, &probe, now);
+}
+
+static bool pattern_matches(const struct hr_pattern *pattern, struct hr_span value, const struct hr_live *live,
+                            struct hr_wall now)
 {
     switch (pattern->kind) {
     case HR_MATCH_EXACT:
@@ -75,18 +63,25 @@ static bool pattern_matches(const struct hr_pattern *pattern, struct hr_span val
     case HR_MATCH_CIDR:
         return hr_cidr_matches(&pattern->cidr, value);
     case HR_MATCH_LIST:
+        return is_in_list(pattern, value, live, now);
     case HR_MATCH_RANGE:
-        break;
+        return is_in_range(pattern->range, value);
     }
     return false;
 }
 
-bool hr_condition_holds(const struct hr_condition *condition, const struct hr_span *value)
+bool hr_condition_holds_live(const struct hr_condition *condition, const struct hr_span *value,
+                             const struct hr_live *live, struct hr_wall now)
 {
     bool any = false;
     for (uint32_t i = 0; i < condition->pattern_count && !any; i++) {
         const struct hr_pattern *pattern = &condition->patterns[i];
-        any = (value != NULL && pattern_matches(pattern, *value)) != pattern->negated;
+        any = (value != NULL && pattern_matches(pattern, *value, live, now)) != pattern->negated;
     }
     return any != condition->negated;
+}
+
+bool hr_condition_holds(const struct hr_condition *condition, const struct hr_span *value)
+{
+    return hr_condition_holds_live(condition, value, NULL, (struct hr_wall){0});
 }

@@ -12,6 +12,11 @@
 /* value NULL: the request does not have the attribute. */
 bool hr_condition_holds(const struct hr_condition *condition, const struct hr_span *value);
 
+/* The same, with the list entries that were added or removed at run time. live may be NULL. */
+struct hr_live;
+bool hr_condition_holds_live(const struct hr_condition *condition, const struct hr_span *value,
+                             const struct hr_live *live, struct hr_wall now);
+
 /* `*` matches any run of bytes, also none; every other byte matches itself. */
 bool hr_glob_matches(struct hr_span pattern, struct hr_span value);
 

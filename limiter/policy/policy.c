@@ -1,5 +1,12 @@
 #include "limiter/policy/policy.h"
 
+struct hr_span hr_signal_name_in(struct hr_span attribute)
+{
+    const size_t bytes = sizeof(HR_SIGNAL_PREFIX) - 1;
+    bool is_signal = attribute.bytes > bytes && HR_SPAN_IS(attribute, HR_SIGNAL_PREFIX);
+    return is_signal ? (struct hr_span){attribute.at + bytes, attribute.bytes - bytes} : HR_SPAN("");
+}
+
 const struct hr_declared_attribute *hr_policy_attribute(const struct hr_policy *policy, struct hr_span name)
 {
     for (uint32_t i = 0; policy != NULL && i < policy->attribute_count; i++) {

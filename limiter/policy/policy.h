@@ -71,6 +71,9 @@ struct hr_policy {
     const struct hr_access_rule *rules;
 };
 
+/* NAME of an attribute called signal.NAME; else empty. */
+struct hr_span hr_signal_name_in(struct hr_span attribute);
+
 /* Each is NULL where there is none of that name. policy may be NULL. */
 const struct hr_declared_attribute *hr_policy_attribute(const struct hr_policy *policy, struct hr_span name);
 const struct hr_list *hr_policy_list(const struct hr_policy *policy, struct hr_span name);

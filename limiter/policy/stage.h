@@ -35,7 +35,6 @@ struct hr_staged {
 
     struct hr_attribute own_attributes[HR_STAGED_MAX], own_keys[HR_STAGED_MAX];
     char texts[HR_DECLARED_ATTRIBUTES_MAX][HR_ATTRIBUTE_VALUE_BYTES_MAX];
-    char signal_texts[HR_SIGNALS_MAX][HR_NUMBER_TEXT_BYTES];
 };
 
 /* policy and live may be NULL. What a request says for a derived attribute or a declared signal is ignored. */

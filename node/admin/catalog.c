@@ -168,6 +168,7 @@ static bool compile(struct edition *edition, struct hr_problem *problem)
         out_of_memory(problem);
         return false;
     }
+    edition->set.policy = edition->base->file->policy;
     return true;
 }
 

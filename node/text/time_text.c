@@ -207,8 +207,8 @@ bool hr_instant_parse(struct hr_span text, int64_t *ret_unix_us)
 {
     struct cursor c = {text};
     int64_t day = 0, time_us = 0, offset_us = 0;
-    if (!take_date(&c, &day) || !(take_char(&c, 'T') || take_char(&c, 't') || take_char(&c, ' ')) || !take_time(&c, &time_us) || !take_offset(&c, &offset_us) ||
-        c.rest.bytes != 0) {
+    if (!take_date(&c, &day) || !(take_char(&c, 'T') || take_char(&c, 't') || take_char(&c, ' ')) ||
+        !take_time(&c, &time_us) || !take_offset(&c, &offset_us) || c.rest.bytes != 0) {
         return false;
     }
     int64_t us = day * HR_S_PER_DAY * US_PER_S + time_us - offset_us;

@@ -1,0 +1,67 @@
+#include "limiter/policy/decimal.h"
+
+/* Without the zeros that do not count. */
+struct parts {
+    int sign; /* -1, 0 or 1 */
+    struct hr_span whole, fraction;
+};
+
+static size_t sign_bytes(struct hr_span text)
+{
+    return text.bytes > 0 && (text.at[0] == '-' || text.at[0] == '+');
+}
+
+bool hr_decimal_is_valid(struct hr_span text)
+{
+    size_t digits = 0, points = 0;
+    for (size_t i = sign_bytes(text); i < text.bytes; i++) {
+        digits += text.at[i] >= '0' && text.at[i] <= '9';
+        points += text.at[i] == '.';
+    }
+    return digits > 0 && points <= 1 && sign_bytes(text) + digits + points == text.bytes;
+}
+
+static struct parts parts_of(struct hr_span text)
+{
+    size_t first = sign_bytes(text);
+    while (first < text.bytes && text.at[first] == '0') {
+        first++;
+    }
+    size_t point = first;
+    while (point < text.bytes && text.at[point] != '.') {
+        point++;
+    }
+    size_t decimals = point + (point < text.bytes), end = text.bytes;
+    while (end > decimals && text.at[end - 1] == '0') {
+        end--;
+    }
+    bool is_zero = point == first && end == decimals;
+    return (struct parts){.sign = is_zero             ? 0
+                                  : text.at[0] == '-' ? -1
+                                                      : 1,
+                          .whole = {text.at + first, point - first},
+                          .fraction = {text.at + decimals, end - decimals}};
+}
+
+static int compare_sizes(size_t a, size_t b)
+{
+    return (a > b) - (a < b);
+}
+
+static int compare_digits(struct hr_span a, struct hr_span b)
+{
+    int order = memcmp(a.at, b.at, a.bytes < b.bytes ? a.bytes : b.bytes);
+    return order != 0 ? (order > 0) - (order < 0) : compare_sizes(a.bytes, b.bytes);
+}
+
+int hr_decimal_compare(struct hr_span a, struct hr_span b)
+{
+    struct parts left = parts_of(a), right = parts_of(b);
+    if (left.sign != right.sign) {
+        return left.sign - right.sign;
+    }
+    int order = compare_sizes(left.whole.bytes, right.whole.bytes);
+    order = order != 0 ? order : compare_digits(left.whole, right.whole);
+    order = order != 0 ? order : compare_digits(left.fraction, right.fraction);
+    return left.sign * order;
+}
