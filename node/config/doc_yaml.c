@@ -59,8 +59,8 @@ struct builder {
     struct hr_problem *problem;
     struct hr_span text;
     yaml_parser_t parser;
-    uint32_t depth, document_count;
-    struct level levels[HR_DOC_DEPTH_MAX];
+    uint32_t depth, depth_max, document_count;
+    struct level levels[HR_DOC_DEEP_MAX];
     uint32_t anchor_count;
     struct anchor anchors[ANCHORS_MAX];
 };
@@ -271,7 +271,7 @@ static bool end_value(struct builder *builder, hr_doc_node node, struct extent e
     sum->bytes += extent.bytes;
     sum->depth = extent.depth < sum->depth ? sum->depth : extent.depth + 1;
     if (sum->values > HR_DOC_NODES_MAX || sum->bytes > 2 * (uint64_t)HR_DOC_BYTES_MAX ||
-        builder->depth + extent.depth > HR_DOC_DEPTH_MAX) {
+        builder->depth + extent.depth > builder->depth_max) {
         return hr_doc_fault(builder->doc, node, builder->problem, "aliases make the file too large or too deep");
     }
     return true;
@@ -384,8 +384,8 @@ static bool on_scalar(struct builder *builder, yaml_event_t *event)
 
 static bool on_start(struct builder *builder, yaml_event_t *event, enum hr_doc_kind kind)
 {
-    if (builder->depth == HR_DOC_DEPTH_MAX) {
-        hr_problem_what(builder->problem, "lists and maps are nested deeper than %d", HR_DOC_DEPTH_MAX);
+    if (builder->depth == builder->depth_max) {
+        hr_problem_what(builder->problem, "lists and maps are nested deeper than %u", builder->depth_max);
         return fault_at_mark(builder, event->start_mark);
     }
     hr_doc_node node;
@@ -495,14 +495,14 @@ static struct hr_doc *fail(struct hr_doc *doc, const char *path, struct hr_probl
     return NULL;
 }
 
-struct hr_doc *hr_doc_parse(struct hr_span text, const char *path, struct hr_problem *ret_problem)
+static struct hr_doc *parse(struct hr_span text, const char *path, uint32_t depth_max, struct hr_problem *ret_problem)
 {
     if (text.bytes > HR_DOC_BYTES_MAX) {
         return fail(NULL, path, ret_problem, "the file is too long");
     }
     text = hr_utf8_skip_bom(text);
     struct hr_doc *doc = doc_new(path);
-    struct builder builder = {.doc = doc, .problem = ret_problem, .text = text};
+    struct builder builder = {.doc = doc, .problem = ret_problem, .text = text, .depth_max = depth_max};
     if (doc == NULL || yaml_parser_initialize(&builder.parser) == 0) {
         return fail(doc, path, ret_problem, "not enough memory to read the file");
     }
@@ -519,6 +519,16 @@ struct hr_doc *hr_doc_parse(struct hr_span text, const char *path, struct hr_pro
         return NULL;
     }
     return doc;
+}
+
+struct hr_doc *hr_doc_parse(struct hr_span text, const char *path, struct hr_problem *ret_problem)
+{
+    return parse(text, path, HR_DOC_DEPTH_MAX, ret_problem);
+}
+
+struct hr_doc *hr_doc_parse_deep(struct hr_span text, const char *path, struct hr_problem *ret_problem)
+{
+    return parse(text, path, HR_DOC_DEEP_MAX, ret_problem);
 }
 
 struct hr_doc *hr_doc_load(const char *path, struct hr_problem *ret_problem)
@@ -589,6 +599,11 @@ struct hr_span hr_doc_text(const struct hr_doc *doc, hr_doc_node node)
 {
     const struct node *scalar = node_of(doc, node);
     return scalar->text == NULL ? HR_SPAN("") : (struct hr_span){scalar->text, scalar->text_bytes};
+}
+
+bool hr_doc_is_plain(const struct hr_doc *doc, hr_doc_node node)
+{
+    return node_of(doc, node)->is_plain;
 }
 
 bool hr_doc_is_null(const struct hr_doc *doc, hr_doc_node node)

@@ -20,6 +20,7 @@
 
 #define HR_DOC_BYTES_MAX (16 * 1024 * 1024)
 #define HR_DOC_DEPTH_MAX 16
+#define HR_DOC_DEEP_MAX 72
 #define HR_DOC_NODES_MAX (1024 * 1024)
 
 struct hr_doc;
@@ -33,6 +34,9 @@ enum hr_doc_kind { HR_DOC_SCALAR, HR_DOC_LIST, HR_DOC_MAP };
  * empty document is a problem. */
 struct hr_doc *hr_doc_load(const char *path, struct hr_problem *ret_problem);
 struct hr_doc *hr_doc_parse(struct hr_span text, const char *path, struct hr_problem *ret_problem);
+
+/* hr_doc_parse with HR_DOC_DEEP_MAX for its depth, for files that hold a tree. */
+struct hr_doc *hr_doc_parse_deep(struct hr_span text, const char *path, struct hr_problem *ret_problem);
 
 /* NULL is allowed. */
 void hr_doc_free(struct hr_doc *doc);
@@ -48,6 +52,9 @@ uint32_t hr_doc_line(const struct hr_doc *doc, hr_doc_node node);
 
 /* The text of a scalar without its quotes; empty for a list or map. */
 struct hr_span hr_doc_text(const struct hr_doc *doc, hr_doc_node node);
+
+/* A scalar without quotes. */
+bool hr_doc_is_plain(const struct hr_doc *doc, hr_doc_node node);
 
 /* Nothing was written: `when:` with no value, `~` or null, without quotes. */
 bool hr_doc_is_null(const struct hr_doc *doc, hr_doc_node node);
