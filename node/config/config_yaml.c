@@ -1,5 +1,6 @@
 #include "node/config/config_yaml.h"
 
+#include <arpa/inet.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -29,6 +30,8 @@ enum section {
     SECTION_MEMORY,
     SECTION_STORAGE,
     SECTION_RPC,
+    SECTION_API,
+    SECTION_ENVOY,
     SECTION_TLS,
     SECTION_AUTH,
     SECTION_LOG,
@@ -37,8 +40,8 @@ enum section {
 };
 
 static const char *const section_names[SECTION_COUNT] = {
-    "node",    "listen", "advertise", "cluster", "regions", "limits", "memory",
-    "storage", "rpc",    "tls",       "auth",    "log",     "chaos",
+    "node", "listen", "advertise", "cluster", "regions", "limits", "memory", "storage",
+    "rpc",  "api",    "envoy",     "tls",     "auth",    "log",    "chaos",
 };
 
 static const char *const door_names[HR_DOOR_COUNT] = {"rpc", "http", "api", "grpc", "redis"};
@@ -430,6 +433,16 @@ static bool read_rpc(struct reader *r, hr_doc_node section)
     return true;
 }
 
+static bool read_api(struct reader *r, hr_doc_node section)
+{
+    return hr_api_config_read(&r->in, section, &r->config->api);
+}
+
+static bool read_envoy(struct reader *r, hr_doc_node section)
+{
+    return hr_envoy_config_read(&r->in, section, &r->config->envoy);
+}
+
 static bool read_listener_tls(struct reader *r, hr_doc_node section, enum hr_door door)
 {
     static const char *const names[] = {"certificate", "key", "client_ca"};
@@ -529,6 +542,8 @@ static void fill_defaults(struct hr_node_config *config)
         .log_format = HR_LOG_LOGFMT,
         .log_level_min = HR_LOG_INFO,
     };
+    hr_api_config_init(&config->api);
+    hr_envoy_config_init(&config->envoy);
 }
 
 /* What follows from other values, where nothing was given. */
@@ -566,8 +581,8 @@ static bool read_file(struct reader *r)
 {
     static const struct hr_doc_keys keys = {"a node file", SECTION_COUNT, section_names};
     static bool (*const readers[SECTION_COUNT])(struct reader * r, hr_doc_node section) = {
-        read_node,    read_listen, read_advertise, read_cluster, read_regions, read_limits, read_memory,
-        read_storage, read_rpc,    read_door_tls,  read_auth,    read_log,     read_chaos,
+        read_node, read_listen, read_advertise, read_cluster,  read_regions, read_limits, read_memory, read_storage,
+        read_rpc,  read_api,    read_envoy,     read_door_tls, read_auth,    read_log,    read_chaos,
     };
     hr_doc_node sections[SECTION_COUNT], root = hr_doc_root(r->in.doc);
     if (!hr_doc_fields(r->in.doc, root, &keys, sections, r->in.problem) ||
@@ -654,4 +669,23 @@ const char *hr_node_config_doubt(const struct hr_node_config *config)
         return "nodes on other machines cannot reach this one at 0.0.0.0 or ::; give its addresses in advertise";
     }
     return NULL;
+}
+
+static bool is_loopback(const char *host)
+{
+    struct in_addr v4;
+    struct in6_addr v6;
+    if (inet_pton(AF_INET, host, &v4) == 1) {
+        return ntohl(v4.s_addr) >> 24 == 127;
+    }
+    return inet_pton(AF_INET6, host, &v6) == 1 ? IN6_IS_ADDR_LOOPBACK(&v6) : strcmp(host, "localhost") == 0;
+}
+
+const char *hr_node_config_exposure(const struct hr_node_config *config)
+{
+    if (config->tokens_file[0] != '\0' || config->door_tls[HR_DOOR_RPC].ca[0] != '\0' ||
+        is_loopback(config->listen.rpc.host)) {
+        return NULL;
+    }
+    return "listen.rpc is not on loopback, and anyone who reaches it can change or delete limits; set auth.tokens_file";
 }

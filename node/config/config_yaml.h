@@ -3,7 +3,7 @@
  * and column; nothing half-loaded is ever returned.
  *
  * Thread: any. Memory: one struct of plain data, the caller's; nothing in it has to be freed and it may be copied. It
- * is some 130 KiB: keep it off small stacks. Reads only the node file itself; limits and the secret are read by
+ * is some 160 KiB: keep it off small stacks. Reads only the node file itself; limits and the secret are read by
  * hr_limits_file_load, hr_secret_read and hr_secret_keep. */
 #ifndef HR_NODE_CONFIG_CONFIG_YAML_H
 #define HR_NODE_CONFIG_CONFIG_YAML_H
@@ -14,8 +14,10 @@
 #include "base/err.h"
 #include "base/span.h"
 #include "gossip/swim/member.h" /* HR_WORKERS_MAX */
+#include "node/config/api_config.h"
 #include "node/config/config_values.h"
 #include "node/config/doc_yaml.h"
+#include "node/config/envoy_config.h"
 #include "node/text/address_text.h"
 #include "node/text/log.h"
 #include "node/text/problem.h"
@@ -89,6 +91,9 @@ struct hr_node_config {
     uint32_t in_flight_max;     /* requests of one connection */
     uint64_t partial_bytes_max; /* of messages that have arrived in part, over all connections */
 
+    struct hr_api_config api;
+    struct hr_envoy_config envoy;
+
     /* tls, auth */
     struct hr_tls_config door_tls[HR_DOOR_COUNT];
     char tokens_file[HR_CONFIG_PATH_BYTES_MAX + 1];
@@ -122,5 +127,8 @@ bool hr_doc_is_node_config(const struct hr_doc *doc);
 
 /* What is allowed, but hardly meant, in one sentence; NULL: nothing. */
 const char *hr_node_config_doubt(const struct hr_node_config *config);
+
+/* The same about access: an RPC port that other machines reach and that anybody may administer the node by. */
+const char *hr_node_config_exposure(const struct hr_node_config *config);
 
 #endif
