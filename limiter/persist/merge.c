@@ -1,6 +1,7 @@
 #include "limiter/persist/merge.h"
 
 #include "limiter/limiter_state.h"
+#include "limiter/persist/range.h"
 #include "limiter/room.h"
 
 static bool is_quota(const struct hr_version *version)
@@ -120,4 +121,12 @@ enum hr_err hr_limiter_merge(struct hr_limiter *limiter, const struct hr_counter
     }
     hr_table_mark_dirty(&limiter->table, cell);
     return HR_OK;
+}
+
+enum hr_err hr_limiter_merge_or_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
+                                      struct hr_now now)
+{
+    bool is_here = hr_table_find(&limiter->table, snapshot->id) != NULL;
+    enum hr_err err = is_here ? hr_limiter_merge(limiter, snapshot, false, now) : HR_E_NOT_FOUND;
+    return err == HR_E_NOT_FOUND ? hr_limiter_apply(limiter, snapshot, 0, now) : err;
 }

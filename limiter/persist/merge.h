@@ -22,6 +22,10 @@
 HR_MUST enum hr_err hr_limiter_merge(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                                      bool predates_failover, struct hr_now now);
 
+/* Merges into a counter that is here and can be merged; otherwise as hr_limiter_apply (range.h). */
+HR_MUST enum hr_err hr_limiter_merge_or_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
+                                              struct hr_now now);
+
 /* The rest is for the limiter's own files. `version` is the cell's. */
 
 /* Should a former owner send this counter? Global limits reconcile by their own protocols. */

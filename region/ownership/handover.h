@@ -70,7 +70,8 @@ struct hr_departure {
 /* A partition on its way in. */
 struct hr_arrival {
     bool is_active, is_wanted;
-    bool is_short; /* something of it found no room */
+    bool is_short;  /* something of it found no room */
+    bool is_merged; /* with what is here, instead of replacing that (recovery.h) */
     uint8_t flags;
     uint32_t partition, epoch;
 };

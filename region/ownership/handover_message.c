@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "limiter/persist/merge.h"
 #include "limiter/persist/save.h"
 #include "storage/format/snapshots.h"
 
@@ -141,11 +142,14 @@ static void note_applied(struct hr_ownership *tenure, enum hr_err err)
 
 /* What is a copy goes to this node's store, too: after a restart it is to be there, where the holder is out of reach.
  */
-static void apply_counter(struct hr_ownership *tenure, const struct hr_hand_head *head, struct hr_now now)
+static void apply_counter(struct hr_ownership *tenure, const struct hr_peer *peer, const struct hr_hand_head *head,
+                          struct hr_now now)
 {
     const struct hr_counter_snapshot *counter = &tenure->hand.counter;
     struct hr_limiter *limiter = limiter_of(tenure, counter->id);
-    enum hr_err err = hr_limiter_apply(limiter, counter, 0, now);
+    bool is_merged = head->kind == HR_HAND_SNAPSHOTS && peer->in.is_merged;
+    enum hr_err err =
+        is_merged ? hr_limiter_merge_or_apply(limiter, counter, now) : hr_limiter_apply(limiter, counter, 0, now);
     note_applied(tenure, err);
     if (err == HR_OK && head->kind == HR_HAND_COPY) { /* a whole one is saved when it is whole */
         hr_limiter_save_again(limiter, counter->id);
@@ -169,7 +173,7 @@ static void apply_counters(struct hr_ownership *tenure, const struct hr_peer *pe
         } else if (is_forgotten) {
             hr_limiter_apply_forgotten(limiter_of(tenure, hand->counter.id), hand->counter.id, now);
         } else {
-            apply_counter(tenure, head, now);
+            apply_counter(tenure, peer, head, now);
         }
     }
     tenure->counts.refused += err == HR_E_CORRUPT;

@@ -273,6 +273,7 @@ static void begin_arrival(struct hr_ownership *tenure, struct hr_peer *peer, con
     peer->in = (struct hr_arrival){
         .is_active = true,
         .is_wanted = hr_hand_is_wanted(tenure, peer, head->partition, head->epoch, is_give),
+        .is_merged = is_give && tenure->recovery.may_have_held[head->partition],
         .flags = head->flags,
         .partition = head->partition,
         .epoch = head->epoch,
@@ -316,7 +317,7 @@ static void end_arrival(struct hr_ownership *tenure, struct hr_peer *peer, const
     if (!is_done) {
         return;
     }
-    if (!(head->flags & HR_HAND_EMPTY)) { /* what cannot go just now says too much at worst */
+    if (!(head->flags & HR_HAND_EMPTY) && !peer->in.is_merged) { /* what cannot go just now says too much at worst */
         (void)hr_limiter_range_end(limiter, hr_partition_range(head->partition), now);
     }
     if (head->flags & HR_HAND_GIVES) {

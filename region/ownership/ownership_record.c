@@ -100,6 +100,7 @@ static void restore_parts(struct hr_ownership *tenure, const uint8_t *held)
         tenure->parts[p] = holds ? HR_PART_HOLDS : has_part ? 0 : HR_PART_DROPPED;
         tenure->counts.held += holds;
         tenure->recovery.states[p] = had && !is_owner ? HR_RECOVERY_UNSENT : HR_RECOVERY_NONE;
+        tenure->recovery.may_have_held[p] = is_owner && !holds;
         tenure->recovery.count += had && !is_owner;
         tenure->dropped_count += !has_part;
     }

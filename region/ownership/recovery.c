@@ -66,6 +66,7 @@ void hr_recovery_review(struct hr_ownership *tenure, const struct hr_partition_m
     } else if (has_moved && hr_recovery_keeps(recovery, partition)) {
         set_state(recovery, partition, HR_RECOVERY_UNSENT);
     }
+    recovery->may_have_held[partition] &= !will_hold && is_in_move(tenure, next, partition);
     if (map->lineage != next->lineage) {
         recovery->held_epochs[partition] = recovery->failed_epochs[partition] = 0;
     } else if (is_failover(map, next, partition)) {

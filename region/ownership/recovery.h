@@ -6,6 +6,8 @@
  * holder changes or restarts first. Meanwhile its heartbeats ask that it be sent no partitions or copies, which would
  * overwrite those counters.
  *
+ * A new owner that restarts may be handed a partition for the second time. It merges that into what it has stored.
+ *
  * Thread: the owner's. Pure. */
 #ifndef HR_REGION_OWNERSHIP_RECOVERY_H
 #define HR_REGION_OWNERSHIP_RECOVERY_H
@@ -24,6 +26,7 @@ struct hr_recovery {
     uint8_t states[HR_PARTITIONS];         /* enum hr_recovery_state */
     uint32_t held_epochs[HR_PARTITIONS];   /* as sender: the epoch in which it lost the partition; 0: unknown */
     uint32_t failed_epochs[HR_PARTITIONS]; /* as receiver: the last epoch known to have ended in a failover; 0: none */
+    bool may_have_held[HR_PARTITIONS];     /* on its way here at start: it may have arrived, and been used, before */
     uint32_t count;                        /* states other than NONE */
     uint32_t partition;                    /* being sent, or to be looked at next */
     bool is_begun;                         /* some of it is queued, and the cursor is in it */

@@ -427,7 +427,8 @@ static void begin_batch(struct sim *sim, uint32_t index)
     }
     node->ticket++;
     hr_batch_init(&node->batch, node->batch_memory, BATCH_BYTES);
-    node->has_mark = hr_ownership_next_record(node->tenure, &node->batch, &node->mark);
+    node->has_mark = hr_ownership_is_unsaved(node->tenure, clock_of(sim, node)) && /* as in core_store.c */
+                     hr_ownership_next_record(node->tenure, &node->batch, &node->mark);
     if (is_due) {
         node->flush_at = clock_of(sim, node) + FLUSH_NS;
         note_spent(sim, index);

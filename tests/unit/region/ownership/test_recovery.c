@@ -126,6 +126,46 @@ static void owner_and_standby_that_die_together_are_merged(void **state)
     region_free(scene.sim);
 }
 
+/* Runs until the node has just taken the quota of some user, and returns that user. */
+static uint32_t run_until_taken(struct sim *sim, uint32_t node)
+{
+    for (uint32_t step = 0; step < 1000; step++) {
+        region_run(sim, SIM_STEP_NS);
+        for (uint32_t user = SIM_SLOT_USERS; user < SIM_USERS; user++) {
+            if (region_owner(sim, hr_partition_of(sim->counters[user])) == node) {
+                return user;
+            }
+        }
+    }
+    fail_msg("no quota has moved");
+    return 0;
+}
+
+/* A new owner stores counters before it stores that their partition has arrived, so after a crash it is sent again. */
+static void a_repeated_hand_over_keeps_what_the_new_owner_stored(void **state)
+{
+    (void)state;
+    struct sim *sim = region_new(1, 3);
+    sim->is_first_joined = true;
+    region_start(sim, 0);
+    region_run(sim, SECONDS(1));
+    for (uint32_t user = SIM_SLOT_USERS; user < SIM_USERS; user++) {
+        assert_true(region_spend(sim, user));
+    }
+    region_heal(sim);
+    uint32_t user = run_until_taken(sim, 1);
+    region_crash(sim, 0);
+    region_crash(sim, 2);
+    assert_true(region_spend(sim, user));
+    region_run(sim, MS(700)); /* until the store goes on without the standby */
+    region_crash(sim, 1);
+    region_heal(sim);
+    assert_true(region_settle(sim, SECONDS(20)));
+    assert_null(sim->violation);
+    assert_int_equal(region_spent_at(sim, 1, user), 2);
+    region_free(sim);
+}
+
 static void an_ordinary_failover_charges_nothing_more(void **state)
 {
     (void)state;
@@ -194,6 +234,7 @@ int main(void)
         cmocka_unit_test(a_repeated_merge_charges_once),
         cmocka_unit_test(a_crash_before_the_merge_does_not_cancel_it),
         cmocka_unit_test(owner_and_standby_that_die_together_are_merged),
+        cmocka_unit_test(a_repeated_hand_over_keeps_what_the_new_owner_stored),
         cmocka_unit_test(an_ordinary_failover_charges_nothing_more),
         cmocka_unit_test(a_restored_backup_is_not_counted_twice),
         cmocka_unit_test(a_node_that_founded_its_own_region_brings_its_spending),
