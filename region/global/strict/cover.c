@@ -43,10 +43,11 @@ int64_t hr_cover_rights(const struct hr_cover *cover, const struct hr_cover_wind
     return owned(cover, window) - window->used;
 }
 
-/* What the region must keep so that its reserve can always be spent. */
+/* What the region must keep so that its reserve can always be spent. Borrowed units are never a reserve. */
 int64_t hr_cover_keep(const struct hr_cover *cover, const struct hr_cover_window *window)
 {
-    int64_t keep = hr_mul_div(hr_cover_home(cover, window, cover->self), cover->rule->reserve_permille, 1000);
+    int64_t home = hr_cover_home(cover, window, cover->self);
+    int64_t keep = hr_mul_div(home, cover->rule->reserve_permille, 1000);
     const struct hr_cover_when *when = &cover->when;
     if (!cover->rule->reserve_decays || when->length_ns <= 0) {
         return hr_max(0, keep - window->used);
@@ -54,7 +55,7 @@ int64_t hr_cover_keep(const struct hr_cover *cover, const struct hr_cover_window
     if (window->label != when->label) {
         return keep;
     }
-    return hr_mul_div(keep, hr_max(0, when->length_ns - when->age_ns), when->length_ns);
+    return hr_min(hr_cover_reserve_of(cover->rule, home, when), hr_max(0, home - window->used));
 }
 
 bool hr_cover_is_down(const struct hr_cover *cover, const struct hr_cover_window *window)
@@ -357,6 +358,7 @@ bool hr_cover_estimate(struct hr_cover *cover)
         int64_t reserve = hr_cover_reserve_of(cover->rule, home, &cover->when);
         int64_t rights = hr_max(0, home + row->out + row->out_base - row->in - row->in_base); /* if it spent nothing */
         if (row->demand >= 0) { /* with nothing to spare, it has its reserve only if it gave all the rest to us */
+            reserve = row->spare < rights - home ? 0 : reserve; /* it has begun to spend what it borrowed */
             bool has_reserve = row->spare > 0 || rights <= reserve + 1;
             rights = has_reserve ? hr_max(0, row->spare + reserve) : 0;
             has_report = true;

@@ -21,6 +21,7 @@ struct region {
     struct hr_outbox outbox;
     struct hr_share share;
     struct hr_escrow escrow;
+    hr_ns window_ns;
     bool has_share;
     uint32_t letters, records, introductions;
     uint32_t answers; /* to loans, before any parcel came */
@@ -31,6 +32,7 @@ struct pair {
     hr_ns now;
     bool is_cut;
     struct hr_cap_limit limit;
+    hr_ns window_ns; /* 0: 1,000 s */
 };
 
 static struct hr_share *share_of(void *context, struct hr_id128 id, uint32_t limit, hr_ns now)
@@ -55,10 +57,10 @@ static struct hr_escrow *escrow_of(void *context, struct hr_id128 id, uint32_t l
 
 static struct hr_cover_when when_of(void *context, struct hr_id128 id, uint32_t limit, hr_ns now)
 {
-    (void)context;
+    const struct region *region = context;
     (void)id;
     (void)limit;
-    return (struct hr_cover_when){.label = 4, .age_ns = now - START, .length_ns = 1000 * HR_NS_PER_S};
+    return (struct hr_cover_when){.label = 4, .age_ns = now - START, .length_ns = region->window_ns};
 }
 
 static void start(struct pair *pair, uint32_t k, uint64_t life, bool is_new)
@@ -79,6 +81,7 @@ static void start(struct pair *pair, uint32_t k, uint64_t life, bool is_new)
     free(region->memory);
     *region = (struct region){.memory = calloc(1, measure.taken), .escrow = {.label = INT64_MIN}};
     assert_non_null(region->memory);
+    region->window_ns = pair->window_ns != 0 ? pair->window_ns : 1000 * HR_NS_PER_S;
     bump.at = region->memory;
     region->caps = hr_caps_init(&config, &host, &bump, pair->now);
     hr_outbox_init(&region->outbox, 1 << 16, &bump);
@@ -395,25 +398,50 @@ static void a_cut_of_the_rate_holds_before_a_raise_elsewhere(void **state)
     stop(&pair);
 }
 
+static uint64_t ask_quota(struct pair *pair, struct region *region, uint64_t asked)
+{
+    uint64_t admitted = 0;
+    for (uint64_t i = 0; i < asked; i++) {
+        hr_escrow_ask(&region->escrow, 1);
+        if (hr_escrow_fits(&region->escrow, 1)) {
+            hr_escrow_take(&region->escrow, 1);
+            admitted++;
+        }
+    }
+    assert_int_equal(hr_caps_touch(region->caps, ID, LIMIT, pair->now), HR_OK);
+    return admitted;
+}
+
 static uint64_t use_quota(struct pair *pair, uint32_t turns, uint64_t asked)
 {
-    struct region *region = &pair->regions[0];
     uint64_t admitted = 0;
     for (uint32_t i = 0; i < turns; i++) {
         pair->now += TICK;
-        for (uint64_t j = 0; j < asked; j++) {
-            hr_escrow_ask(&region->escrow, 1);
-            if (hr_escrow_fits(&region->escrow, 1)) {
-                hr_escrow_take(&region->escrow, 1);
-                admitted++;
-            }
-        }
-        for (uint32_t k = 0; k < 2; k++) {
-            assert_int_equal(hr_caps_touch(pair->regions[k].caps, ID, LIMIT, pair->now), HR_OK);
-        }
+        admitted += ask_quota(pair, &pair->regions[0], asked);
+        (void)ask_quota(pair, &pair->regions[1], 0);
         turn(pair);
     }
     return admitted;
+}
+
+/* A customer spends one region's share of a monthly quota, which makes it borrow ahead, and then moves. */
+static void borrowed_units_that_are_not_spent_go_back(void **state)
+{
+    struct pair pair = {.limit = quota_limit(false), .window_ns = 30 * 86400 * HR_NS_PER_S};
+    (void)state;
+    pair.limit.cover.total = 100;
+    pair.limit.cover.reserve_decays = true;
+    start_both(&pair);
+    (void)use_quota(&pair, 1, 0);
+    assert_int_equal(use_quota(&pair, 50, 1), 50);
+    assert_true(hr_escrow_remaining(&pair.regions[0].escrow) > 0);
+    uint64_t admitted = 0;
+    for (hr_ns end = pair.now + 30 * HR_NS_PER_S; pair.now < end; pair.now += TICK) {
+        admitted += ask_quota(&pair, &pair.regions[1], 1);
+        turn(&pair);
+    }
+    assert_int_equal(admitted, 49); /* one stays for the next request there; a node gives it up when that is idle */
+    stop(&pair);
 }
 
 static void a_quota_goes_where_it_is_asked_for_all_but_the_reserve(void **state)
@@ -557,6 +585,7 @@ int main(void)
         cmocka_unit_test(a_burst_of_one_token_is_held_by_one_region_only),
         cmocka_unit_test(of_few_tokens_that_come_slowly_none_is_lost),
         cmocka_unit_test(a_cut_of_the_rate_holds_before_a_raise_elsewhere),
+        cmocka_unit_test(borrowed_units_that_are_not_spent_go_back),
         cmocka_unit_test(a_quota_goes_where_it_is_asked_for_all_but_the_reserve),
         cmocka_unit_test(a_quota_that_is_used_up_holds_up_no_change_of_limits),
         cmocka_unit_test(units_come_for_one_request_that_costs_more_than_is_left),
