@@ -98,7 +98,7 @@ static void apply(struct hr_signal_states *signals, struct hr_signal_state *stat
     signals->has_changes = true;
 }
 
-bool hr_signals_merge(struct hr_signal_states *signals, uint32_t signal, struct hr_signal_change change)
+void hr_signals_merge(struct hr_signal_states *signals, uint32_t signal, struct hr_signal_change change)
 {
     struct hr_signal_state *state = &signals->all[signal];
     change.value = state->spec->kind == HR_SIGNAL_GAUGE ? change.value : 0;
@@ -107,7 +107,6 @@ bool hr_signals_merge(struct hr_signal_states *signals, uint32_t signal, struct 
     if (is_newer) {
         apply(signals, state, change);
     }
-    return is_newer;
 }
 
 /* --- gauges --- */

@@ -98,7 +98,7 @@ bool hr_signal_is_failing(const struct hr_signal *spec, struct hr_report_counts 
 /* Requires: it is closed, and its version is even. */
 void hr_signals_trip(struct hr_signal_states *signals, uint32_t breaker, hr_ns now);
 
-/* Takes a change that was made elsewhere, if it is newer. Returns whether it was. */
-bool hr_signals_merge(struct hr_signal_states *signals, uint32_t signal, struct hr_signal_change change);
+/* Takes a change that was made elsewhere, if it is newer. */
+void hr_signals_merge(struct hr_signal_states *signals, uint32_t signal, struct hr_signal_change change);
 
 #endif
