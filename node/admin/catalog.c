@@ -14,7 +14,9 @@ struct change {
     size_t name_bytes;
     uint64_t ordinal;
     struct hr_limits_file *file; /* of one limit; NULL: deleted */
-    unsigned users;              /* sets that point into it, and the list of changes */
+    char *json;                  /* what the file was read from, under the policy of one limits file */
+    size_t json_bytes;
+    unsigned users; /* sets that point into it, and the list of changes */
 };
 
 /* The file's limits are shared by the sets made of them. */
@@ -56,6 +58,7 @@ static void release_change(struct change *change)
 {
     if (change != NULL && --change->users == 0) {
         hr_limits_file_free(change->file);
+        free(change->json);
         free(change);
     }
 }
@@ -79,6 +82,64 @@ static void out_of_memory(struct hr_problem *problem)
 {
     hr_problem_what(problem, "not enough memory for the limits");
     hr_problem_where(problem, "limits");
+}
+
+/* --- changes --- */
+
+/* Takes the file, also on failure. */
+static struct change *change_new(uint64_t ordinal, struct hr_span name, struct hr_limits_file *file,
+                                 struct hr_problem *problem)
+{
+    struct change *change = calloc(1, sizeof(*change));
+    if (change == NULL) {
+        hr_limits_file_free(file);
+        out_of_memory(problem);
+        return NULL;
+    }
+    change->ordinal = ordinal;
+    change->name_bytes = name.bytes;
+    memcpy(change->name, name.at, name.bytes);
+    change->file = file;
+    change->users = 1;
+    return change;
+}
+
+/* The change points into the policy of `base`, so it may only be part of editions of that base. */
+static struct change *put_new(uint64_t ordinal, struct hr_span json, const struct base *base,
+                              struct hr_problem *problem)
+{
+    struct hr_limits_file *file = hr_limits_file_parse_limit(json, PUT_PATH, base->file->policy, problem);
+    struct change *change = file == NULL ? NULL : change_new(ordinal, file->limits[0].name, file, problem);
+    if (change == NULL) {
+        return NULL;
+    }
+    change->json = malloc(json.bytes);
+    if (change->json == NULL) {
+        release_change(change);
+        out_of_memory(problem);
+        return NULL;
+    }
+    memcpy(change->json, json.at, json.bytes);
+    change->json_bytes = json.bytes;
+    return change;
+}
+
+/* A change of an edition of one base, for an edition of another. The caller releases it. */
+static struct change *carry_over(struct change *change, const struct base *from, const struct base *to,
+                                 struct hr_problem *problem)
+{
+    struct hr_problem cause;
+    if (change->file == NULL || from->file->policy == to->file->policy) {
+        change->users++;
+        return change;
+    }
+    struct change *again = put_new(change->ordinal, (struct hr_span){change->json, change->json_bytes}, to, &cause);
+    if (again == NULL) {
+        hr_problem_what(problem, "the limit %.*s, which was put at run time, does not fit this file: %s",
+                        (int)change->name_bytes, change->name, cause.what);
+        hr_problem_where(problem, PUT_PATH);
+    }
+    return again;
 }
 
 /* --- making a set --- */
@@ -201,8 +262,13 @@ static struct edition *edition_new(struct base *base, const struct edition *from
     base->users++;
     for (uint32_t i = 0; i < old_count; i++) {
         bool is_replaced = added != NULL && hr_span_equal(name_of(from->changes[i]), name_of(added));
-        if (!is_replaced) {
-            insert(edition, from->changes[i]);
+        struct change *change = is_replaced ? NULL : carry_over(from->changes[i], from->base, base, problem);
+        if (change != NULL) {
+            insert(edition, change);
+            release_change(change);
+        } else if (!is_replaced) {
+            edition_free(edition);
+            return NULL;
         }
     }
     if (added != NULL) {
@@ -294,48 +360,6 @@ const struct hr_limit_set *hr_catalog_set(const struct hr_catalog *catalog)
     return &catalog->current->set;
 }
 
-/* Reads one limit in JSON with the limits file's own reader. */
-static struct hr_limits_file *read_one(struct hr_span json, struct hr_problem *problem)
-{
-    static const char head[] = "{\"limits\":[", tail[] = "]}";
-    size_t bytes = sizeof(head) - 1 + json.bytes + sizeof(tail) - 1;
-    char *text = malloc(bytes + 1);
-    if (text == NULL) {
-        out_of_memory(problem);
-        return NULL;
-    }
-    memcpy(text, head, sizeof(head) - 1);
-    memcpy(text + sizeof(head) - 1, json.at, json.bytes);
-    memcpy(text + sizeof(head) - 1 + json.bytes, tail, sizeof(tail));
-    struct hr_limits_file *file = hr_limits_file_parse((struct hr_span){text, bytes}, PUT_PATH, problem);
-    free(text);
-    if (file != NULL && file->limit_count != 1) {
-        hr_problem_what(problem, "expected one limit");
-        hr_problem_where(problem, PUT_PATH);
-        hr_limits_file_free(file);
-        return NULL;
-    }
-    return file;
-}
-
-/* Takes the file, also on failure. */
-static struct change *change_new(uint64_t ordinal, struct hr_span name, struct hr_limits_file *file,
-                                 struct hr_problem *problem)
-{
-    struct change *change = calloc(1, sizeof(*change));
-    if (change == NULL) {
-        hr_limits_file_free(file);
-        out_of_memory(problem);
-        return NULL;
-    }
-    change->ordinal = ordinal;
-    change->name_bytes = name.bytes;
-    memcpy(change->name, name.at, name.bytes);
-    change->file = file;
-    change->users = 1;
-    return change;
-}
-
 /* Takes the change, which may be NULL. */
 static const struct hr_limit_set *prepare_change(struct hr_catalog *catalog, struct change *change,
                                                  struct hr_problem *problem)
@@ -352,12 +376,7 @@ static const struct hr_limit_set *prepare_change(struct hr_catalog *catalog, str
 const struct hr_limit_set *hr_catalog_prepare_put(struct hr_catalog *catalog, uint64_t ordinal, struct hr_span json,
                                                   struct hr_problem *ret_problem)
 {
-    struct hr_limits_file *file = read_one(json, ret_problem);
-    if (file == NULL) {
-        return NULL;
-    }
-    struct change *change = change_new(ordinal, file->limits[0].name, file, ret_problem);
-    return prepare_change(catalog, change, ret_problem);
+    return prepare_change(catalog, put_new(ordinal, json, catalog->current->base, ret_problem), ret_problem);
 }
 
 const struct hr_limit_set *hr_catalog_prepare_delete(struct hr_catalog *catalog, uint64_t ordinal, struct hr_span name,
@@ -413,19 +432,13 @@ static int by_ordinal(const void *a, const void *b)
 bool hr_catalog_restore(struct hr_catalog *catalog, uint64_t ordinal, struct hr_span name, struct hr_span json,
                         struct hr_problem *ret_problem)
 {
-    struct hr_limits_file *file = NULL;
     if (!hr_limit_name_is_valid(name)) {
         hr_problem_what(ret_problem, "a limit in the store has no valid name");
         hr_problem_where(ret_problem, "the store");
         return false;
     }
-    if (json.bytes > 0) {
-        file = read_one(json, ret_problem);
-        if (file == NULL) {
-            return false;
-        }
-    }
-    struct change *change = change_new(ordinal, name, file, ret_problem);
+    struct change *change = json.bytes > 0 ? put_new(ordinal, json, catalog->current->base, ret_problem)
+                                           : change_new(ordinal, name, NULL, ret_problem);
     return change != NULL && collect(catalog, change, ret_problem);
 }
 
@@ -434,7 +447,8 @@ const struct hr_limit_set *hr_catalog_prepare_restored(struct hr_catalog *catalo
     if (catalog->restored_count > 0) {
         qsort(catalog->restored, catalog->restored_count, sizeof(struct change *), by_ordinal);
     }
-    const struct edition restored = {.changes = catalog->restored, .change_count = catalog->restored_count};
+    const struct edition restored = {
+        .base = catalog->current->base, .changes = catalog->restored, .change_count = catalog->restored_count};
     const struct hr_limit_set *set =
         prepare(catalog, edition_new(catalog->current->base, &restored, NULL, ret_problem));
     free_restored(catalog); /* the edition holds them, if there is one */

@@ -2,7 +2,8 @@
  * time.
  *
  * A limit that was put takes the place of the file's limit of that name, or comes behind all; one that was deleted
- * hides it. Whatever is wrong with a new file or a new limit, the old set stays in force, whole. Changes are prepared
+ * hides it. A limit that was put may use the file's attributes, lists and signals, and a new file must suit it.
+ * Whatever is wrong with a new file or a new limit, the old set stays in force, whole. Changes are prepared
  * first and take effect by commit, so that the shards and the store can be told in between.
  *
  * Thread: one at a time (the node's control plane). Memory: heap. Reads files. */

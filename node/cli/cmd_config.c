@@ -10,18 +10,17 @@
 #include "node/cli/cmd.h"
 #include "node/config/config_yaml.h"
 #include "node/config/doc_yaml.h"
+#include "node/config/limits_notes.h"
 #include "node/config/limits_yaml.h"
 #include "node/daemon/secret.h"
-
-#define NOTES_MAX 16 /* a person reads no more */
-#define NOTE_BYTES 256
 
 static const char help[] =
     "usage: headroom config check [--json] FILE\n"
     "\n"
     "Reads a node file, and the limits file that it names, or a limits file, as a node does,\n"
     "and says what is wrong with it and where. The file's own keys tell which of the two it is.\n"
-    "The secret and the TLS files are checked too. If they cannot be read here, a note says so.\n"
+    "Lists and GeoIP databases are read too, and so are the secret and the TLS files: if those\n"
+    "cannot be read here, a note says so. Notes also warn of what is valid but probably unintended.\n"
     "\n"
     "  --json     print the answer as JSON: {\"ok\":true,\"kind\":\"limits\",\"limits\":N}, or\n"
     "             {\"ok\":true,\"kind\":\"node\",\"node\":NAME,\"region\":NAME,\"limits\":N}, with\n"
@@ -31,72 +30,15 @@ static const char help[] =
     "\n"
     "Exit status: 0 valid, 2 invalid or unreadable.\n";
 
-/* What is allowed, but hardly meant: the first NOTES_MAX sentences about it. */
-struct notes {
-    uint32_t count;
-    char texts[NOTES_MAX][NOTE_BYTES];
-};
-
-static void note_doubt(struct notes *notes, const char *doubt)
+static void note_doubt(struct hr_notes *notes, const char *doubt)
 {
-    if (doubt != NULL && notes->count < NOTES_MAX) {
-        (void)snprintf(notes->texts[notes->count++], NOTE_BYTES, "%.255s", doubt);
-    }
-}
-
-/* Each region's bucket must hold one whole request: of fewer tokens than regions not every region can have one. */
-static void note_small_cap(struct notes *notes, const struct hr_limit *limit, uint32_t region_count)
-{
-    if (!hr_limit_is_strict(limit) || limit->rule.capacity >= region_count || notes->count == NOTES_MAX) {
-        return;
-    }
-    (void)snprintf(notes->texts[notes->count++], NOTE_BYTES,
-                   "the global limit %.*s holds %" PRIu64 " for %" PRIu32
-                   " regions: less than one each, so no region is guaranteed a reserve",
-                   (int)limit->name.bytes, limit->name.at, limit->rule.capacity, region_count);
-}
-
-static void note_keyed_strict_cap(struct notes *notes, const struct hr_limit *limit)
-{
-    if (hr_limit_is_strict(limit) && limit->key_count > 0 && notes->count < NOTES_MAX) {
-        (void)snprintf(notes->texts[notes->count++], NOTE_BYTES,
-                       "%.*s is a strict cap, which splits each key's limit among the regions; "
-                       "for a limit per customer, consider cap: loose",
-                       (int)limit->name.bytes, limit->name.at);
-    }
-}
-
-/* A network that stands there as a text is compared as one, and no address is like it. */
-static void note_networks(struct notes *notes, const struct hr_limit *limit)
-{
-    struct hr_cidr network;
-    for (uint32_t i = 0; i < limit->when_count; i++) {
-        const struct hr_condition *condition = &limit->when[i];
-        for (uint32_t k = 0; k < condition->pattern_count && notes->count < NOTES_MAX; k++) {
-            const struct hr_pattern *pattern = &condition->patterns[k];
-            if (pattern->kind == HR_MATCH_EXACT && hr_cidr_parse(pattern->text, &network) == HR_OK) {
-                (void)snprintf(notes->texts[notes->count++], NOTE_BYTES,
-                               "%.*s compares with the text %.*s itself; for the addresses in it write {cidr: %.*s}",
-                               (int)limit->name.bytes, limit->name.at, (int)pattern->text.bytes, pattern->text.at,
-                               (int)pattern->text.bytes, pattern->text.at);
-            }
-        }
-    }
-}
-
-static void note_limits(struct notes *notes, const struct hr_limits_file *file, uint32_t region_count)
-{
-    for (uint32_t i = 0; i < file->limit_count; i++) {
-        note_small_cap(notes, &file->limits[i], region_count);
-        note_networks(notes, &file->limits[i]);
-    }
-    for (uint32_t i = 0; i < file->limit_count; i++) { /* suggestions come after warnings */
-        note_keyed_strict_cap(notes, &file->limits[i]);
+    if (doubt != NULL) {
+        hr_notes_add(notes, "%s", doubt);
     }
 }
 
 /* False: it cannot be read, or a node would refuse it. */
-static bool read_limits(const char *path, uint32_t region_count, uint32_t *ret_count, struct notes *notes,
+static bool read_limits(const char *path, uint32_t region_count, uint32_t *ret_count, struct hr_notes *notes,
                         struct hr_problem *ret_problem)
 {
     struct hr_limits_file *file = hr_limits_file_load(path, ret_problem);
@@ -104,7 +46,7 @@ static bool read_limits(const char *path, uint32_t region_count, uint32_t *ret_c
         return false;
     }
     *ret_count = file->limit_count;
-    note_limits(notes, file, region_count);
+    hr_notes_add_limits(notes, file, region_count);
     bool fits = hr_preflight_limits(file->limits, file->limit_count, region_count, ret_problem);
     if (region_count == 0 && !hr_preflight_limits(file->limits, file->limit_count, HR_REGIONS_MAX, ret_problem)) {
         note_doubt(notes, ret_problem->what); /* without a node file the regions are not known */
@@ -119,7 +61,7 @@ static void print_limits(const char *path, uint32_t count)
     (void)printf("%s: ok, %" PRIu32 " limit%s\n", path, count, count == 1 ? "" : "s");
 }
 
-static void print_notes(const struct notes *notes)
+static void print_notes(const struct hr_notes *notes)
 {
     for (uint32_t i = 0; i < notes->count; i++) {
         (void)printf("note: %s\n", notes->texts[i]);
@@ -127,7 +69,7 @@ static void print_notes(const struct notes *notes)
 }
 
 /* Names in a node file, and all that is in a note, need no escaping. */
-static void end_json(const struct notes *notes)
+static void end_json(const struct hr_notes *notes)
 {
     for (uint32_t i = 0; i < notes->count; i++) {
         (void)printf("%s\"%s\"", i == 0 ? ",\"notes\":[" : ",", notes->texts[i]);
@@ -138,7 +80,7 @@ static void end_json(const struct notes *notes)
 static int check_limits(const char *path, bool is_json)
 {
     struct hr_problem problem;
-    struct notes notes = {.count = 0};
+    struct hr_notes notes = {.count = 0};
     uint32_t count = 0;
     if (!read_limits(path, 0, &count, &notes, &problem)) {
         return hr_cmd_fail(&problem);
@@ -153,7 +95,7 @@ static int check_limits(const char *path, bool is_json)
     return HR_EXIT_DONE;
 }
 
-static void print_node_json(const struct hr_node_config *config, uint32_t limit_count, const struct notes *notes)
+static void print_node_json(const struct hr_node_config *config, uint32_t limit_count, const struct hr_notes *notes)
 {
     (void)printf("{\"ok\":true,\"kind\":\"node\",\"node\":\"%s\",\"region\":\"%s\",\"limits\":%" PRIu32, config->name,
                  config->region, limit_count);
@@ -161,7 +103,7 @@ static void print_node_json(const struct hr_node_config *config, uint32_t limit_
 }
 
 static void print_node(const struct hr_node_config *config, const char *path, uint32_t limit_count,
-                       const struct notes *notes)
+                       const struct hr_notes *notes)
 {
     (void)printf("%s: ok, node %s in region %s\n", path, config->name, config->region);
     if (config->limits[0] != '\0') {
@@ -171,7 +113,7 @@ static void print_node(const struct hr_node_config *config, const char *path, ui
 }
 
 /* The node file may be meant for another machine or user, so files that cannot be read are only noted. */
-static bool check_keys(const struct hr_node_config *config, struct notes *notes, struct hr_problem *problem)
+static bool check_keys(const struct hr_node_config *config, struct hr_notes *notes, struct hr_problem *problem)
 {
     const struct hr_tls_config *tls = &config->tls;
     const char *warning = NULL;
@@ -197,7 +139,7 @@ static int check_node(const char *path, bool is_json)
 {
     struct hr_problem problem;
     static struct hr_node_config config;
-    struct notes notes = {.count = 0};
+    struct hr_notes notes = {.count = 0};
     uint32_t limit_count = 0;
     if (!hr_node_config_load(path, &config, &problem) || !hr_preflight_addresses(&config, &problem) ||
         !check_keys(&config, &notes, &problem)) {

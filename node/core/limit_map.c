@@ -5,6 +5,7 @@
 #include "base/utf8.h"
 #include "limiter/algorithm/algorithm.h"
 #include "rpc/msgpack/frame.h"
+#include "rpc/msgpack/scalar.h"
 #include "rpc/msgpack/unpack.h"
 
 /* --- a limit as a map --- */
@@ -54,9 +55,14 @@ static void add_period(struct text *text, uint64_t period_ns)
     add(text, units[unit].name);
 }
 
-static void pack_text_of(struct hr_packer *packer, const struct text *text)
+/* A number of 1/scale, with as few decimals as say it exactly. scale is a power of ten. */
+static void add_decimal(struct text *text, uint64_t number, uint64_t scale)
 {
-    hr_pack_text(packer, (struct hr_span){text->at, text->bytes});
+    add_number(text, number / scale);
+    add(text, number % scale > 0 ? "." : "");
+    for (uint64_t rest = number % scale; rest > 0; rest = rest * 10 % scale) {
+        add_number(text, rest * 10 / scale);
+    }
 }
 
 static void pack_words(struct hr_packer *packer, const char *words)
@@ -64,70 +70,62 @@ static void pack_words(struct hr_packer *packer, const char *words)
     hr_pack_text(packer, hr_span_of(words));
 }
 
-static void pack_rate(struct hr_packer *packer, uint64_t amount, uint64_t period_ns)
+/* A map begins with the number of its pairs, so each is written twice: first to a packer that only measures. */
+struct map {
+    struct hr_packer *packer;
+    uint32_t pairs;
+};
+
+static void pack_map(struct hr_packer *packer, void (*put_pairs)(struct map *, const void *), const void *source)
 {
-    struct text text = {.bytes = 0};
-    const char *unit = period_ns == 1000000000      ? "/s"
-                       : period_ns == 60000000000   ? "/m"
-                       : period_ns == 3600000000000 ? "/h"
-                                                    : NULL;
-    add_number(&text, amount);
-    add(&text, unit != NULL ? unit : " per ");
-    if (unit == NULL) {
-        add_period(&text, period_ns);
-    }
-    pack_words(packer, "rate");
-    pack_text_of(packer, &text);
+    struct hr_packer measure = {0};
+    struct map counted = {.packer = &measure}, map = {.packer = packer};
+    put_pairs(&counted, source);
+    hr_pack_map(packer, counted.pairs);
+    put_pairs(&map, source);
 }
 
-static void pack_quota(struct hr_packer *packer, const struct hr_rule *rule)
+/* Returns where its value goes. */
+static struct hr_packer *put_key(struct map *map, const char *key)
 {
-    static const char *const units[] = {"/hour", "/day", "/week", "/month", "/year"};
-    struct text text = {.bytes = 0};
-    add_number(&text, rule->capacity);
-    add(&text, units[rule->unit]);
-    pack_words(packer, "quota");
-    pack_text_of(packer, &text);
-    if (rule->zone != NULL) {
-        pack_words(packer, "time_zone");
-        hr_pack_text(packer, rule->zone_name);
-    }
+    map->pairs++;
+    pack_words(map->packer, key);
+    return map->packer;
 }
 
-static void pack_slots(struct hr_packer *packer, const struct hr_rule *rule)
+static void put_text(struct map *map, const char *key, const struct text *text)
 {
-    struct text text = {.bytes = 0};
-    pack_words(packer, "slots");
-    hr_pack_whole(packer, rule->capacity);
-    add_period(&text, rule->ttl_ns);
-    pack_words(packer, "ttl");
-    pack_text_of(packer, &text);
+    hr_pack_text(put_key(map, key), (struct hr_span){text->at, text->bytes});
 }
 
-static void pack_rule(struct hr_packer *packer, const struct hr_rule *rule)
+static void put_span_if_any(struct map *map, const char *key, struct hr_span text)
 {
-    switch (hr_algorithm(rule->algorithm)->form) {
-    case HR_FORM_BUCKET:
-        pack_rate(packer, rule->rate, rule->period_ns);
-        pack_words(packer, "burst");
-        hr_pack_whole(packer, rule->capacity);
-        return;
-    case HR_FORM_WINDOW:
-        pack_rate(packer, rule->capacity, rule->period_ns);
-        return;
-    case HR_FORM_QUOTA:
-        pack_quota(packer, rule);
-        return;
-    case HR_FORM_SLOTS:
-        pack_slots(packer, rule);
-        return;
+    if (text.bytes > 0) {
+        hr_pack_text(put_key(map, key), text);
     }
 }
 
-static uint32_t rule_pairs(const struct hr_rule *rule)
+static void put_duration(struct map *map, const char *key, uint64_t ns)
 {
-    bool is_window = hr_algorithm(rule->algorithm)->form == HR_FORM_WINDOW;
-    return is_window || (rule->algorithm == HR_QUOTA && rule->zone == NULL) ? 1 : 2;
+    struct text text = {.bytes = 0};
+    add_period(&text, ns);
+    put_text(map, key, &text);
+}
+
+static void put_percent(struct map *map, const char *key, uint32_t ppm)
+{
+    struct text text = {.bytes = 0};
+    add_decimal(&text, ppm, HR_PPM / 100);
+    add(&text, "%");
+    put_text(map, key, &text);
+}
+
+static void put_names(struct map *map, const char *key, const struct hr_span *names, uint32_t count)
+{
+    hr_pack_array(put_key(map, key), count);
+    for (uint32_t i = 0; i < count; i++) {
+        hr_pack_text(map->packer, names[i]);
+    }
 }
 
 /* {not: X} around what comes next. */
@@ -139,73 +137,254 @@ static void pack_not(struct hr_packer *packer, bool negated)
     }
 }
 
+static void put_range(struct map *map, const void *source)
+{
+    const struct hr_number_range *range = source;
+    put_span_if_any(map, range->includes_low ? "at_least" : "above", range->low);
+    put_span_if_any(map, range->includes_high ? "at_most" : "below", range->high);
+}
+
 static void pack_pattern(struct hr_packer *packer, const struct hr_pattern *pattern)
 {
     pack_not(packer, pattern->negated);
-    if (pattern->kind == HR_MATCH_CIDR) {
+    if (pattern->kind == HR_MATCH_RANGE) {
+        pack_map(packer, put_range, pattern->range);
+        return;
+    }
+    if (pattern->kind == HR_MATCH_CIDR || pattern->kind == HR_MATCH_LIST) {
         hr_pack_map(packer, 1);
-        pack_words(packer, "cidr");
+        pack_words(packer, pattern->kind == HR_MATCH_CIDR ? "cidr" : "in");
     }
     hr_pack_text(packer, pattern->text);
 }
 
-static void pack_when(struct hr_packer *packer, const struct hr_limit *limit)
+static void put_when(struct map *map, const char *key, struct hr_when when)
 {
-    pack_words(packer, "when");
-    hr_pack_map(packer, limit->when_count);
-    for (uint32_t i = 0; i < limit->when_count; i++) {
-        const struct hr_condition *condition = &limit->when[i];
-        hr_pack_text(packer, condition->attribute);
-        pack_not(packer, condition->negated);
+    if (when.count > 0) {
+        hr_pack_map(put_key(map, key), when.count);
+    }
+    for (uint32_t i = 0; i < when.count; i++) {
+        const struct hr_condition *condition = &when.conditions[i];
+        hr_pack_text(map->packer, condition->attribute);
+        pack_not(map->packer, condition->negated);
         if (condition->pattern_count != 1) {
-            hr_pack_array(packer, condition->pattern_count);
+            hr_pack_array(map->packer, condition->pattern_count);
         }
         for (uint32_t k = 0; k < condition->pattern_count; k++) {
-            pack_pattern(packer, &condition->patterns[k]);
+            pack_pattern(map->packer, &condition->patterns[k]);
         }
     }
 }
 
-static void pack_key(struct hr_packer *packer, const struct hr_limit *limit)
-{
-    pack_words(packer, "key");
-    hr_pack_array(packer, limit->key_count);
-    for (uint32_t i = 0; i < limit->key_count; i++) {
-        hr_pack_text(packer, limit->key[i]);
-    }
-}
-
-/* "20%", "2.5%": as few decimals as say it exactly. */
-static void pack_percent(struct hr_packer *packer, const char *key, uint32_t ppm)
+static void put_rate(struct map *map, uint64_t amount, uint64_t period_ns)
 {
     struct text text = {.bytes = 0};
-    uint32_t decimals = ppm % 10000;
-    add_number(&text, ppm / 10000);
-    add(&text, decimals > 0 ? "." : "");
-    for (; decimals > 0; decimals = decimals % 1000 * 10) {
-        add_number(&text, decimals / 1000);
+    const char *unit = period_ns == 1000000000      ? "/s"
+                       : period_ns == 60000000000   ? "/m"
+                       : period_ns == 3600000000000 ? "/h"
+                                                    : NULL;
+    add_number(&text, amount);
+    add(&text, unit != NULL ? unit : " per ");
+    if (unit == NULL) {
+        add_period(&text, period_ns);
     }
-    add(&text, "%");
-    pack_words(packer, key);
-    pack_text_of(packer, &text);
+    put_text(map, "rate", &text);
 }
 
-static bool has_own_reserve(const struct hr_limit *limit)
+static void put_quota(struct map *map, uint64_t amount, enum hr_calendar_unit unit)
 {
-    return hr_limit_is_strict(limit) && limit->reserve_ppm != HR_RESERVE_PPM_DEFAULT;
+    static const char *const units[] = {"/hour", "/day", "/week", "/month", "/year"};
+    struct text text = {.bytes = 0};
+    add_number(&text, amount);
+    add(&text, units[unit]);
+    put_text(map, "quota", &text);
 }
 
-static void pack_global(struct hr_packer *packer, const struct hr_limit *limit)
+/* What a limit and an override have in common. */
+static void put_amounts(struct map *map, const struct hr_rule *rule, bool denies_all)
 {
-    if (has_own_reserve(limit)) {
-        pack_percent(packer, "reserve", limit->reserve_ppm);
-    }
-    if (limit->slack_ppm > 0) {
-        pack_percent(packer, "slack", limit->slack_ppm);
+    enum hr_form form = hr_algorithm(rule->algorithm)->form;
+    uint64_t capacity = denies_all ? 0 : rule->capacity;
+    if (form == HR_FORM_BUCKET && !denies_all) {
+        put_rate(map, rule->rate, rule->period_ns);
+        hr_pack_whole(put_key(map, "burst"), capacity);
+    } else if (form == HR_FORM_BUCKET || form == HR_FORM_WINDOW) {
+        put_rate(map, capacity, rule->period_ns);
+    } else if (form == HR_FORM_QUOTA) {
+        put_quota(map, capacity, rule->unit);
+    } else if (form == HR_FORM_SLOTS) {
+        hr_pack_whole(put_key(map, "slots"), capacity);
     }
 }
 
-void hr_pack_limit(struct hr_packer *packer, const struct hr_limit *limit)
+static void put_anchor(struct map *map, const void *source)
+{
+    const struct hr_limit *limit = source;
+    hr_pack_text(put_key(map, "from"), limit->anchor_from);
+    if (limit->anchor_day > 0) {
+        hr_pack_whole(put_key(map, "default"), limit->anchor_day);
+    }
+}
+
+static void put_algorithm(struct map *map, const struct hr_limit *limit)
+{
+    const struct hr_rule *rule = &limit->rule;
+    pack_words(put_key(map, "algorithm"), hr_algorithm_name(rule->algorithm));
+    put_amounts(map, rule, limit->denies_all);
+    if (rule->zone != NULL) {
+        hr_pack_text(put_key(map, "time_zone"), rule->zone_name);
+    }
+    if (limit->anchor_from.bytes > 0) {
+        pack_map(put_key(map, "anchor_day"), put_anchor, limit);
+    } else if (limit->anchor_day > 0) {
+        hr_pack_whole(put_key(map, "anchor_day"), limit->anchor_day);
+    }
+    if (rule->ttl_ns > 0) {
+        put_duration(map, "ttl", rule->ttl_ns);
+    }
+    if (rule->max_hold_ns > 0) {
+        put_duration(map, "max_hold", rule->max_hold_ns);
+    }
+    if (limit->retry_when.count > 0) {
+        put_when(map, "retry_when", limit->retry_when);
+        put_percent(map, "ratio", rule->ratio_ppm);
+        hr_pack_whole(put_key(map, "min_retries"), rule->min_retries);
+        put_duration(map, "window", rule->period_ns);
+    }
+}
+
+static void put_cost_from(struct map *map, const void *source)
+{
+    const struct hr_cost *cost = source;
+    put_names(map, "from", cost->from, cost->from_count);
+    if (cost->has_default) {
+        hr_pack_whole(put_key(map, "default"), cost->default_value);
+    }
+    if (cost->max > 0) {
+        hr_pack_whole(put_key(map, "max"), cost->max);
+    }
+}
+
+static void put_cost(struct map *map, const void *source)
+{
+    const struct hr_cost *cost = source;
+    put_when(map, "when", cost->when);
+    if (cost->from_count > 0) {
+        pack_map(put_key(map, "cost"), put_cost_from, cost);
+    } else {
+        hr_pack_whole(put_key(map, "cost"), cost->amount);
+    }
+}
+
+static void put_costs(struct map *map, const struct hr_limit *limit)
+{
+    if (limit->cost_count == 1 && limit->costs[0].when.count == 0) {
+        put_cost(map, &limit->costs[0]);
+    } else if (limit->cost_count > 0) {
+        hr_pack_array(put_key(map, "cost"), limit->cost_count);
+        for (uint32_t i = 0; i < limit->cost_count; i++) {
+            pack_map(map->packer, put_cost, &limit->costs[i]);
+        }
+    }
+}
+
+static void put_override(struct map *map, const void *source)
+{
+    const struct hr_override *override = source;
+    put_when(map, "when", override->when);
+    if (override->is_scaled) {
+        put_percent(map, "scale", override->scale_ppm);
+    } else {
+        put_amounts(map, &override->rule, override->denies_all);
+    }
+}
+
+/* How many statuses from this one on are written as one: 100 for a whole class such as 5xx. */
+static uint32_t run_at(const struct hr_status_set *set, uint32_t status)
+{
+    uint32_t count = 0;
+    while (status % 100 == 0 && count < 100 && hr_status_set_has(set, status + count)) {
+        count++;
+    }
+    return count == 100 ? count : 1;
+}
+
+/* Returns how many values it has packed. */
+static uint32_t pack_statuses(struct hr_packer *packer, const struct hr_status_set *set)
+{
+    uint32_t count = 0;
+    for (uint32_t status = 0; status <= HR_STATUS_TIMEOUT; status += run_at(set, status)) {
+        const char class[] = {(char)('0' + status / 100), 'x', 'x', '\0'};
+        if (!hr_status_set_has(set, status)) {
+            continue;
+        }
+        count++;
+        if (status == HR_STATUS_TIMEOUT || run_at(set, status) > 1) {
+            pack_words(packer, status == HR_STATUS_TIMEOUT ? "timeout" : class);
+        } else {
+            hr_pack_whole(packer, status);
+        }
+    }
+    return count;
+}
+
+static void put_step(struct map *map, const void *source)
+{
+    static const char *const actions[] = {
+        [HR_PENALTY_REDUCE] = "reduce", [HR_PENALTY_CHALLENGE] = "challenge", [HR_PENALTY_BLOCK] = "block"};
+    const struct hr_penalty_step *step = source;
+    hr_pack_whole(put_key(map, "after"), step->after);
+    pack_words(put_key(map, "do"), actions[step->action]);
+    if (step->action == HR_PENALTY_REDUCE) {
+        put_percent(map, "to", step->to_ppm);
+    }
+    put_duration(map, "for", step->for_ns);
+}
+
+static void put_penalty(struct map *map, const void *source)
+{
+    const struct hr_penalty *penalty = source;
+    struct hr_packer measure = {0};
+    uint32_t status_count = pack_statuses(&measure, &penalty->on_status);
+    put_duration(map, "within", penalty->within_ns);
+    if (status_count > 0) {
+        hr_pack_array(put_key(map, "on_status"), status_count);
+        (void)pack_statuses(map->packer, &penalty->on_status);
+    }
+    hr_pack_array(put_key(map, "steps"), penalty->step_count);
+    for (uint32_t i = 0; i < penalty->step_count; i++) {
+        pack_map(map->packer, put_step, &penalty->steps[i]);
+    }
+}
+
+/* All of these are of protocol level 1. */
+static void put_policy_keys(struct map *map, const struct hr_limit *limit)
+{
+    put_costs(map, limit);
+    if (limit->override_count > 0) {
+        hr_pack_array(put_key(map, "overrides"), limit->override_count);
+    }
+    for (uint32_t i = 0; i < limit->override_count; i++) {
+        pack_map(map->packer, put_override, &limit->overrides[i]);
+    }
+    if (limit->warn_ppm > 0) {
+        put_percent(map, "warn_at", limit->warn_ppm);
+    }
+    if (limit->jitter_ppm > 0) {
+        put_percent(map, "jitter", limit->jitter_ppm);
+    }
+    if (limit->has_canary) {
+        put_percent(map, "canary", limit->canary_ppm);
+    }
+    if (limit->penalty != NULL) {
+        pack_map(put_key(map, "penalty"), put_penalty, limit->penalty);
+    }
+    if (limit->count_denied) {
+        hr_pack_bool(put_key(map, "count_denied"), true);
+    }
+}
+
+static void put_words(struct map *map, const struct hr_limit *limit)
 {
     static const char *const scopes[] = {"region", "global"}, *const modes[] = {"enforce", "shadow"},
                              *const durabilities[] = {"periodic", "memory", "reserved"},
@@ -222,30 +401,73 @@ void hr_pack_limit(struct hr_packer *packer, const struct hr_limit *limit)
         {"on_unavailable", unavailables[limit->on_unavailable], limit->on_unavailable == HR_UNAVAILABLE_LOCAL},
         {"on_full", "refuse", limit->on_full == HR_FULL_EVICT},
     };
-    uint32_t pairs = 2 + rule_pairs(&limit->rule) + (limit->key_count > 0) + (limit->when_count > 0) +
-                     has_own_reserve(limit) + (limit->slack_ppm > 0);
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
-        pairs += !words[i].is_default;
-    }
-    hr_pack_map(packer, pairs);
-    pack_words(packer, "name");
-    hr_pack_text(packer, limit->name);
-    if (limit->key_count > 0) {
-        pack_key(packer, limit);
-    }
-    if (limit->when_count > 0) {
-        pack_when(packer, limit);
-    }
-    pack_words(packer, "algorithm");
-    pack_words(packer, hr_algorithm_name(limit->rule.algorithm));
-    pack_rule(packer, &limit->rule);
     for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
         if (!words[i].is_default) {
-            pack_words(packer, words[i].key);
-            pack_words(packer, words[i].value);
+            pack_words(put_key(map, words[i].key), words[i].value);
         }
     }
-    pack_global(packer, limit);
+}
+
+static void put_limit(struct map *map, const void *source)
+{
+    const struct hr_limit *limit = source;
+    hr_pack_text(put_key(map, "name"), limit->name);
+    put_span_if_any(map, "description", limit->description);
+    if (limit->key_count > 0) {
+        put_names(map, "key", limit->key, limit->key_count);
+    }
+    put_when(map, "when", (struct hr_when){limit->when, limit->when_count});
+    put_algorithm(map, limit);
+    put_policy_keys(map, limit);
+    put_words(map, limit);
+    if (hr_limit_is_strict(limit) && limit->reserve_ppm != HR_RESERVE_PPM_DEFAULT) {
+        put_percent(map, "reserve", limit->reserve_ppm);
+    }
+    if (limit->slack_ppm > 0) {
+        put_percent(map, "slack", limit->slack_ppm);
+    }
+}
+
+void hr_pack_limit(struct hr_packer *packer, const struct hr_limit *limit)
+{
+    pack_map(packer, put_limit, limit);
+}
+
+/* --- what protocol level 0 can read --- */
+
+static bool has_upper_case(struct hr_span name)
+{
+    bool has = false;
+    for (size_t i = 0; i < name.bytes; i++) {
+        has |= name.at[i] >= 'A' && name.at[i] <= 'Z';
+    }
+    return has;
+}
+
+static bool has_level_1_selection(const struct hr_limit *limit)
+{
+    bool has = false;
+    for (uint32_t i = 0; i < limit->key_count; i++) {
+        has |= has_upper_case(limit->key[i]);
+    }
+    for (uint32_t i = 0; i < limit->when_count; i++) {
+        const struct hr_condition *condition = &limit->when[i];
+        has |= has_upper_case(condition->attribute);
+        for (uint32_t k = 0; k < condition->pattern_count; k++) {
+            has |= condition->patterns[k].kind == HR_MATCH_LIST || condition->patterns[k].kind == HR_MATCH_RANGE;
+        }
+    }
+    return has;
+}
+
+bool hr_limit_needs_level_1(const struct hr_limit *limit)
+{
+    struct hr_packer measure = {0};
+    struct map map = {.packer = &measure};
+    put_policy_keys(&map, limit);
+    return map.pairs > 0 || !hr_node_name_is_valid(limit->name) || limit->description.bytes > 0 || limit->denies_all ||
+           limit->anchor_day > 0 || limit->anchor_from.bytes > 0 || limit->rule.max_hold_ns > 0 ||
+           limit->retry_when.count > 0 || has_level_1_selection(limit);
 }
 
 /* --- a value as JSON --- */
@@ -313,6 +535,24 @@ static enum hr_err write_number(struct hr_unpacker *in, struct hr_packer *text)
     return err;
 }
 
+/* A whole number exactly, and any other to six decimals, which is how gauges are kept. */
+static enum hr_err write_real(struct hr_unpacker *in, struct hr_packer *text)
+{
+    struct text digits = {.bytes = 0};
+    uint64_t whole;
+    int64_t millionths;
+    if (hr_unpack_integral(in, &whole) == HR_OK) {
+        add_number(&digits, whole);
+    } else if (hr_unpack_millionths(in, &millionths) == HR_OK) {
+        add(&digits, millionths < 0 ? "-" : "");
+        add_decimal(&digits, (uint64_t)(millionths < 0 ? -millionths : millionths), HR_MILLIONTHS);
+    } else {
+        return HR_E_INVALID;
+    }
+    hr_pack_raw(text, digits.at, digits.bytes);
+    return HR_OK;
+}
+
 static enum hr_err write_value(struct hr_unpacker *in, struct hr_packer *text, unsigned depth);
 
 static enum hr_err write_items(struct hr_unpacker *in, struct hr_packer *text, uint32_t count, bool is_map,
@@ -365,6 +605,7 @@ static enum hr_err write_value(struct hr_unpacker *in, struct hr_packer *text, u
         err = hr_unpack_map(in, &count);
         return err == HR_OK ? write_items(in, text, count, true, depth) : err;
     case HR_KIND_REAL:
+        return write_real(in, text);
     case HR_KIND_EXT:
         return HR_E_INVALID;
     }
