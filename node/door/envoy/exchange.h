@@ -13,15 +13,14 @@
 
 struct hr_envoy_exchange;
 
-/* Checks the connection's role, and submits the calls. NULL: *ret_fault says why, and nothing was charged. The exchange
- * may be done at once. */
+/* Submits all of its calls; without any it is done at once. NULL: *ret_fault says why, and nothing was charged. */
 struct hr_envoy_exchange *hr_envoy_exchange_new(struct hr_channel *channel, const struct hr_envoy_request *request,
                                                 uint64_t first_tag, struct hr_fault *ret_fault);
 
 /* NULL is allowed. Before it is done only if its answers will be dropped. */
 void hr_envoy_exchange_free(struct hr_envoy_exchange *exchange);
 
-/* Takes the answer to one of its calls. It may submit another, with the role that the connection has then. */
+/* Takes the answer to one of its calls. */
 void hr_envoy_exchange_answer(struct hr_envoy_exchange *exchange, const struct hr_call_answer *answer);
 
 bool hr_envoy_exchange_is_done(const struct hr_envoy_exchange *exchange);
