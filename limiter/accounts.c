@@ -24,7 +24,7 @@ static void count_user(struct hr_budget *budget, const struct hr_limit *limit)
 {
     const struct hr_algorithm_ops *ops = hr_algorithm(limit->rule.algorithm);
     budget->users[HR_POOL_COUNTERS]++;
-    budget->users[HR_POOL_LOG_BLOCKS] += ops->has_log;
+    budget->users[HR_POOL_LOG_BLOCKS] += ops->has_log || limit->penalty != NULL;
     budget->users[HR_POOL_LEASES] += ops->has_leases;
     budget->users[HR_POOL_RESERVES] += limit->durability == HR_RESERVED && !ops->has_leases;
 }

@@ -60,6 +60,10 @@ static void consider(struct hr_limiter *limiter, struct sample *sample, struct h
     const struct hr_version *version = hr_limiter_bring_up_to_date(limiter, cell, &sample->context);
     uint64_t spent = version == NULL ? 0 : hr_state_spent(&cell->state, &version->rule, &sample->context);
     uint64_t capacity = version == NULL ? 1 : version->rule.capacity;
+    if (version != NULL && version->rule.algorithm == HR_STRIKES) { /* full while a step holds */
+        capacity = limiter->set->limits[version->limit].penalty->steps[0].after;
+        spent += hr_strikes_is_sanctioned(&cell->state.strikes) ? capacity : 0;
+    }
     if (sample->count++ == 0 ||
         !hr_u128_le(hr_u128_mul(sample->spent, capacity), hr_u128_mul(spent, sample->capacity))) {
         sample->least = cell;

@@ -1,7 +1,8 @@
 #include "limiter/fallback.h"
 
 #include "base/defect.h"
-#include "limiter/limiter_state.h"
+#include "limiter/counter.h"
+#include "limiter/row.h"
 
 #define HOUR_NS ((uint64_t)(3600 * HR_NS_PER_S))
 
@@ -26,8 +27,8 @@ static uint64_t divided(uint64_t number, uint64_t parts)
 
 static uint64_t period_ns_of(const struct hr_rule *rule)
 {
-    static const uint32_t hours[] = {
-        [HR_HOUR] = 1, [HR_DAY] = 24, [HR_WEEK] = 7 * 24, [HR_MONTH] = 31 * 24, [HR_YEAR] = 366 * 24};
+    static const uint32_t hours[] = {[HR_HOUR] = 1,        [HR_DAY] = 24,        [HR_WEEK] = 7 * 24,
+                                     [HR_MONTH] = 31 * 24, [HR_YEAR] = 366 * 24, [HR_ANCHORED_MONTH] = 31 * 24};
     return hr_algorithm(rule->algorithm)->form == HR_FORM_QUOTA ? hours[rule->unit] * HOUR_NS : rule->period_ns;
 }
 
@@ -59,38 +60,45 @@ bool hr_limiter_is_replicated(const struct hr_limiter *limiter, uint64_t name)
 /* --- the real counter, as far as it is known here --- */
 
 struct known {
-    uint64_t left;
-    int64_t retry_ms; /* if the cost exceeds `left` */
-    int64_t reset_ms;
+    struct hr_row row;   /* as the owner would answer a peek */
+    struct hr_rule rule; /* after overrides and penalties */
+    uint64_t cost;
 };
 
 /* Units that the owner has reserved count as spent: it spends them without telling its standby. */
-static struct known look_up(struct hr_limiter *limiter, const struct hr_version *version, struct hr_id128 id,
-                            uint64_t cost, struct hr_now now)
+static enum hr_err look_up(struct hr_limiter *limiter, struct hr_counter counter, uint64_t request_cost,
+                           struct hr_now now, struct known *ret_known)
 {
-    const struct hr_rule *rule = &version->rule;
+    const struct hr_request peek = {.peek = true, .cost = request_cost};
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
-    struct hr_cell *cell = hr_defect(FALLBACK_BLIND) ? NULL : hr_table_find(&limiter->table, id);
-    if (cell == NULL || hr_limiter_bring_up_to_date(limiter, cell, &context) != version) {
-        return (struct known){.left = rule->capacity, .retry_ms = HR_NEVER_MS};
+    counter.id.lo ^= hr_defect(FALLBACK_BLIND);
+    enum hr_err err = hr_limiter_touch_part(limiter, (struct hr_counters){&counter, 1});
+    err = err != HR_OK ? err : hr_counter_open_all(limiter, &peek, &context);
+    if (err != HR_OK) {
+        return err;
     }
-    union hr_state state = cell->state;
-    if (hr_limiter_moves_when_charged(version)) {
-        hr_state_advance(&state, rule, &context);
+    struct hr_touched *touched = &limiter->touched[0];
+    struct hr_row *row = &ret_known->row;
+    (void)hr_row_judge(limiter, touched, &peek, &context, row);
+    hr_row_report(touched, &context, row);
+    if (touched->cell != NULL && touched->cell->reserve != 0) {
+        const struct hr_reserve *reserve = &limiter->reserves.reserves[touched->cell->reserve];
+        row->remaining = minus(row->remaining, reserve->is_copy ? reserve->left : 0);
+        if (row->allowed && touched->cost > row->remaining) {
+            row->allowed = row->warning = false;
+            row->retry_after_ms = HR_FALLBACK_RETRY_MS;
+        }
     }
-    const struct hr_reserve *reserve = &limiter->reserves.reserves[cell->reserve];
-    uint64_t remaining = hr_state_remaining(&state, rule, &context);
-    return (struct known){
-        .left = minus(remaining, cell->reserve != 0 && reserve->is_copy ? reserve->left : 0),
-        .retry_ms = cost > remaining ? hr_state_retry_ms(&state, rule, cost, &context) : HR_FALLBACK_RETRY_MS,
-        .reset_ms = hr_state_reset_ms(&state, rule, &context),
-    };
+    ret_known->rule = touched->version->rule;
+    ret_known->cost = touched->cost;
+    return HR_OK;
 }
 
 bool hr_limiter_is_known_spent(struct hr_limiter *limiter, struct hr_counter counter, uint64_t cost, struct hr_now now)
 {
-    const struct hr_version *version = hr_limiter_fallback_version(limiter, counter.name);
-    return version != NULL && look_up(limiter, version, counter.id, cost, now).left < cost;
+    struct known known;
+    return hr_limiter_fallback_version(limiter, counter.name) != NULL &&
+           look_up(limiter, counter, cost, now, &known) == HR_OK && !known.row.allowed;
 }
 
 /* --- the fallback counter --- */
@@ -141,7 +149,7 @@ static struct allowance allowance_of(const struct hr_rule *rule, struct hr_fallb
     return (struct allowance){slowed(average_rate(rule), parts), least(left, advance), true};
 }
 
-static enum hr_err touch(struct hr_limiter *limiter, const struct hr_version *version, struct hr_id128 counter,
+static enum hr_err touch(struct hr_limiter *limiter, const struct hr_version *version, struct hr_counter counter,
                          const struct allowance *allowance)
 {
     uint16_t number = hr_versions_share(&limiter->versions, &allowance->rule, version->account, limiter->spot_key,
@@ -152,7 +160,9 @@ static enum hr_err touch(struct hr_limiter *limiter, const struct hr_version *ve
     struct hr_touched *touched = &limiter->touched[0];
     touched->limit = &limiter->set->limits[version->limit];
     touched->version = &limiter->versions.versions[number];
-    touched->id = hr_limiter_sibling_id(limiter, counter, (struct hr_id128){0, allowance->is_advance});
+    touched->id = hr_limiter_sibling_id(limiter, counter.id, (struct hr_id128){0, allowance->is_advance});
+    touched->terms = counter.terms;
+    touched->terms.has_cost = false; /* the request has it */
     limiter->touched_count = 1;
     return HR_OK;
 }
@@ -182,6 +192,15 @@ static enum hr_err decide(struct hr_limiter *limiter, const struct hr_request *r
     return HR_OK;
 }
 
+/* The row is about the real counter, as far as that is known. */
+static void show_known(const struct hr_row *known, struct hr_row *row)
+{
+    row->has_capacity = known->has_capacity;
+    row->capacity = known->capacity;
+    row->warning = row->allowed && known->warning;
+    row->reset_after_ms = row->reset_after_ms > known->reset_after_ms ? row->reset_after_ms : known->reset_after_ms;
+}
+
 enum hr_err hr_limiter_take_fallback(struct hr_limiter *limiter, const struct hr_request *request,
                                      struct hr_counter counter, struct hr_fallback_view view, struct hr_now now,
                                      struct hr_fallback_result *ret_result)
@@ -190,19 +209,22 @@ enum hr_err hr_limiter_take_fallback(struct hr_limiter *limiter, const struct hr
     if (version == NULL) {
         return HR_E_NOT_FOUND;
     }
-    const struct known known = look_up(limiter, version, counter.id, request->cost, now);
-    if (request->cost > known.left) {
-        *ret_result = (struct hr_fallback_result){.row = {.limit = &limiter->set->limits[version->limit],
-                                                          .remaining = known.left,
-                                                          .retry_after_ms = known.retry_ms,
-                                                          .reset_after_ms = known.reset_ms}};
+    struct known known;
+    enum hr_err err = look_up(limiter, counter, request->cost, now, &known);
+    if (err != HR_OK) {
+        return err;
+    }
+    if (!known.row.allowed) {
+        *ret_result = (struct hr_fallback_result){.row = known.row};
         return HR_OK;
     }
-    const struct allowance allowance = allowance_of(&version->rule, view, known.left);
-    enum hr_err err = touch(limiter, version, counter.id, &allowance);
-    err = err != HR_OK ? err : decide(limiter, request, &allowance, now, ret_result);
-    if (err == HR_OK && ret_result->row.reset_after_ms < known.reset_ms) {
-        ret_result->row.reset_after_ms = known.reset_ms;
+    struct hr_request priced = *request;
+    priced.cost = known.cost;
+    const struct allowance allowance = allowance_of(&known.rule, view, known.row.remaining);
+    err = touch(limiter, version, counter, &allowance);
+    err = err != HR_OK ? err : decide(limiter, &priced, &allowance, now, ret_result);
+    if (err == HR_OK) {
+        show_known(&known.row, &ret_result->row);
     }
     return err;
 }

@@ -9,7 +9,7 @@
  *   no copy, longer period          1 % of the limit / workers  average rate / workers
  *
  * An untouched fallback counter admits one request that is larger than its allowance. Nothing is admitted that the
- * local table's state of the real counter would deny.
+ * local table's state of the real counter or of its penalty would deny. The counter's terms apply to all of it.
  *
  * Thread: the limiter's. Pure. Memory: the caller's. */
 #ifndef HR_LIMITER_FALLBACK_H

@@ -115,7 +115,7 @@ static bool is_lone_denial(const struct hr_limiter *limiter, uint64_t cost)
 HR_FLAT bool hr_fast_path_decide(struct hr_limiter *limiter, const struct hr_request *request, hr_ns now,
                                  struct hr_decision *decision)
 {
-    if (request->peek || request->is_ahead) {
+    if (request->peek || request->is_ahead || request->is_denied || request->wants_windows) {
         return false;
     }
     bool allowed = admit(limiter, limiter->touched, limiter->touched_count, request->cost, now);

@@ -77,9 +77,9 @@ void hr_limiter_set_common_wall(struct hr_limiter *limiter, struct hr_common_wal
     limiter->common_wall = wall;
 }
 
-void hr_limiter_set_live(struct hr_limiter *limiter, const struct hr_live *live)
+struct hr_live *hr_limiter_live(struct hr_limiter *limiter)
 {
-    limiter->live = live;
+    return &limiter->live;
 }
 
 void hr_limiter_advance(struct hr_limiter *limiter, struct hr_now now)
@@ -89,7 +89,7 @@ void hr_limiter_advance(struct hr_limiter *limiter, struct hr_now now)
 
 const char *hr_limiter_fault(const struct hr_limiter *limiter)
 {
-    return limiter->fault;
+    return limiter->fault.text;
 }
 
 struct hr_wall hr_limiter_wall(const struct hr_limiter *limiter, struct hr_now now)
@@ -124,6 +124,21 @@ void hr_limiter_note_restated(struct hr_limiter *limiter, struct hr_cell *cell, 
     }
 }
 
+void hr_limiter_note_lowered(struct hr_cell *cell, const struct hr_version *old, struct hr_version *version,
+                             struct hr_context context)
+{
+    if (version->rule.capacity >= old->rule.capacity) {
+        return;
+    }
+    hr_limiter_face(&context, version);
+    if (!hr_limiter_moves_when_charged(version)) {
+        hr_state_advance(&cell->state, &version->rule, &context);
+    }
+    if (hr_state_spent(&cell->state, &version->rule, &context) <= old->rule.capacity) {
+        cell->flags |= HR_CELL_LOWERED;
+    }
+}
+
 struct hr_version *hr_limiter_restate(struct hr_limiter *limiter, struct hr_cell *cell,
                                       const struct hr_context *context)
 {
@@ -132,8 +147,10 @@ struct hr_version *hr_limiter_restate(struct hr_limiter *limiter, struct hr_cell
         return NULL;
     }
     struct hr_version *version = &limiter->versions.versions[number];
+    const struct hr_version *old = &limiter->versions.versions[cell->version];
     cell->version = number;
     hr_limiter_note_restated(limiter, cell, version);
+    hr_limiter_note_lowered(cell, old, version, *context);
     return version;
 }
 
@@ -168,6 +185,7 @@ static bool forget(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_v
     }
     if (version->rule.algorithm == HR_QUOTA && !version->is_retired) {
         hr_quota_clock_forget(&version->clock, &version->rule, &cell->state.quota);
+        hr_quota_clock_forget(&hr_limiter_base(limiter, version)->clock, &version->rule, &cell->state.quota);
     }
     (void)hr_limiter_drop_note(limiter, cell);
     hr_state_clear(&cell->state, &version->rule, context);
@@ -208,6 +226,9 @@ static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
         !hr_merge_needs(cell, version) && !hr_usage_is_needed(cell, version, context) &&
         !is_worth_keeping(limiter, cell, version, context->now.steady) && forget(limiter, cell, version, context)) {
         return true;
+    }
+    if ((cell->flags & HR_CELL_LOWERED) != 0 && hr_state_remaining(&cell->state, &version->rule, context) > 0) {
+        cell->flags &= (uint16_t)~HR_CELL_LOWERED;
     }
     hr_limiter_refresh_cell(limiter, cell);
     return false;
@@ -252,6 +273,8 @@ enum hr_err hr_limiter_load(struct hr_limiter *limiter, const struct hr_limit_se
         limiter->set = set;
         hr_limiter_open_accounts(limiter);
         limiter->match_names = 0;
+        limiter->rule = NULL;
+        hr_signals_load(&limiter->live.signals, set->policy);
     }
     return err;
 }
@@ -301,23 +324,45 @@ bool hr_limiter_renew(struct hr_limiter *limiter, struct hr_id128 lease, struct 
         return false;
     }
     const struct hr_rule *rule = &limiter->versions.versions[cell->version].rule;
-    hr_concurrency_renew(&cell->state.concurrency, rule, &limiter->leases, hr_lease_find(&limiter->leases, lease),
-                         context.now.steady);
+    hr_ns lasts = hr_concurrency_renew(&cell->state.concurrency, rule, &limiter->leases,
+                                       hr_lease_find(&limiter->leases, lease), context.now.steady);
     hr_slots_note_change(limiter, cell, &context);
-    *ret_ttl_ms = hr_ms_ceil((int64_t)rule->ttl_ns);
+    if (lasts == 0) {
+        return false;
+    }
+    *ret_ttl_ms = hr_ms_ceil(lasts);
     return true;
+}
+
+/* The lease that a limit gave the request of this serial. False: none. */
+static bool find_serial(const struct hr_limiter *limiter, uint64_t serial, uint32_t limit, struct hr_id128 *ret_lease)
+{
+    const struct hr_version *version = &limiter->versions.versions[limiter->versions.of_limit[limit]];
+    if (!hr_algorithm(version->rule.algorithm)->has_leases) {
+        return false;
+    }
+    uint32_t index = hr_lease_find_named(&limiter->leases, hr_limiter_lease_name(limiter, serial, version));
+    *ret_lease = limiter->leases.leases[index].id;
+    return index != 0;
 }
 
 bool hr_limiter_release_serial(struct hr_limiter *limiter, uint64_t serial, struct hr_now now)
 {
     bool any = false;
-    now = hr_limiter_settle_now(limiter, now);
-    for (uint32_t i = 0; limiter->set != NULL && i < limiter->set->limit_count; i++) {
-        const struct hr_version *version = &limiter->versions.versions[limiter->versions.of_limit[i]];
-        bool has_leases = hr_algorithm(version->rule.algorithm)->has_leases;
-        uint32_t lease =
-            has_leases ? hr_lease_find_named(&limiter->leases, hr_limiter_lease_name(limiter, serial, version)) : 0;
-        any |= lease != 0 && hr_limiter_release(limiter, limiter->leases.leases[lease].id, now);
+    struct hr_id128 lease;
+    for (uint32_t i = 0; i < limiter->versions.limit_count; i++) {
+        any |= find_serial(limiter, serial, i, &lease) && hr_limiter_release(limiter, lease, now);
+    }
+    return any;
+}
+
+bool hr_limiter_renew_serial(struct hr_limiter *limiter, uint64_t serial, struct hr_now now)
+{
+    bool any = false;
+    struct hr_id128 lease;
+    int64_t ttl_ms;
+    for (uint32_t i = 0; i < limiter->versions.limit_count; i++) {
+        any |= find_serial(limiter, serial, i, &lease) && hr_limiter_renew(limiter, lease, now, &ttl_ms);
     }
     return any;
 }

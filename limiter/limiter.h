@@ -45,9 +45,8 @@ HR_MUST struct hr_limiter *hr_limiter_init(const struct hr_limiter_sizes *sizes,
  * HR_E_TOO_MANY: more limits than sizes allow. */
 HR_MUST enum hr_err hr_limiter_load(struct hr_limiter *limiter, const struct hr_limit_set *set, struct hr_now now);
 
-/* Signal values and run-time list entries (stage.h), borrowed from now on. NULL, as at first: there are none. */
-struct hr_live;
-void hr_limiter_set_live(struct hr_limiter *limiter, const struct hr_live *live);
+/* Signal values and run-time list entries, as conditions read them (signal/live.h). */
+struct hr_live *hr_limiter_live(struct hr_limiter *limiter);
 
 /* Tells the time, ahead of a call that has no `now`. */
 void hr_limiter_advance(struct hr_limiter *limiter, struct hr_now now);
@@ -72,7 +71,9 @@ HR_MUST enum hr_err hr_limiter_check(struct hr_limiter *limiter, const struct hr
  *
  * so the memory of all comes at once. The decisions are those of hr_limiter_check, whatever happens in between: a
  * request may be prepared and never decided, and one prepared before a load is looked at afresh. The request is the
- * same in all steps. A zero-filled hr_prepared is of no request yet, and as good as any. */
+ * same in all steps. Signals and lists are read when it is prepared (see hr_limiter_advance). A request that a rule
+ * matches, or that has terms (terms.h), is never known beforehand. A zero-filled hr_prepared is of no request yet, and
+ * as good as any. */
 #define HR_PREPARED_TOUCHED_MAX 8 /* a request that touches more limits gains nothing */
 
 struct hr_prepared {
@@ -112,8 +113,8 @@ bool hr_limiter_needs_owner(const struct hr_limiter *limiter, const struct hr_pr
 
 /* Decides a request by a limit given on the spot, whose counters go by a text: `limit` has a rule with a rate, and
  * lives as long as the decision. The request's attributes are not looked at. A counter keeps what it has spent when its
- * amount or burst changes; its durability is periodic. HR_E_TOO_MANY: too many different rules at a time. Else as
- * check. */
+ * amount or burst changes; so it does when its durability changes. HR_E_TOO_MANY: too many different rules at a time.
+ * Else as check. */
 HR_MUST enum hr_err hr_limiter_throttle(struct hr_limiter *limiter, const struct hr_limit *limit, struct hr_span key,
                                         const struct hr_request *request, struct hr_now now,
                                         struct hr_decision *ret_decision);
@@ -129,6 +130,9 @@ bool hr_limiter_renew(struct hr_limiter *limiter, struct hr_id128 lease, struct 
 
 /* Ends every lease that the request of this serial was given. False: it holds none (any more). */
 bool hr_limiter_release_serial(struct hr_limiter *limiter, uint64_t serial, struct hr_now now);
+
+/* Renews them. False: it holds none that can be renewed. */
+bool hr_limiter_renew_serial(struct hr_limiter *limiter, uint64_t serial, struct hr_now now);
 
 /* What time it is by the nodes of a region together, told as how far that is ahead of the steady clock. Where it is
  * known, a wall clock that is further from it than HR_WALLS_APART_NS is not believed: calendar periods then go by this

@@ -1,7 +1,7 @@
 /* Limiter state: what the limiter's own files share. Nobody else includes this, but tests.
  *
- * limiter.c lays it out, loads limits, sweeps and ends leases. A request goes through resolve.h (which counters, at
- * what cost), then fast_path.h or check.c, then the reducer in decision.h. */
+ * limiter.c lays it out, loads limits, sweeps and ends leases. A request goes through resolve.h (which counters, on
+ * what terms), then fast_path.h or check.c, then the reducer in decision.h. */
 #ifndef HR_LIMITER_LIMITER_STATE_H
 #define HR_LIMITER_LIMITER_STATE_H
 
@@ -10,26 +10,45 @@
 #include "limiter/limiter.h"
 #include "limiter/persist/journal.h"
 #include "limiter/persist/reserve.h"
+#include "limiter/policy/terms_of.h"
 #include "limiter/policy/version.h"
 #include "limiter/share/allocation.h"
+#include "limiter/signal/live.h"
 #include "limiter/table/budget.h"
 #include "limiter/table/key_text.h"
 #include "limiter/table/table.h"
 #include "limiter/usage/usage.h"
 
-/* One limit that the request at hand touches. */
+/* What a key's penalty (penalty.h) means at this instant. */
+struct hr_standing {
+    enum hr_reason reason; /* a challenge or block holds */
+    uint32_t to_ppm;       /* a `reduce` step holds; else 0 */
+    hr_ns ends_at;         /* of the first of those */
+};
+
+/* One limit that the request at hand touches. Resolving sets the first four members, opening (counter.h) the others. */
 struct hr_touched {
-    struct hr_version *version;
-    struct hr_id128 id;
-    struct hr_cell *cell;  /* NULL: the counter is not in the table */
-    union hr_state fresh;  /* its state then; or the copy that is looked at until it is charged */
-    union hr_state *state; /* in the cell, or fresh */
     const struct hr_limit *limit;
+    struct hr_version *version; /* once open, the variant that applies */
+    struct hr_id128 id;
+    struct hr_terms terms;
+    struct hr_cell *cell;        /* NULL: the counter is not in the table */
+    union hr_state fresh;        /* its state then; or the copy that is looked at until it is charged */
+    union hr_state *state;       /* in the cell, or fresh */
     uint64_t cost;               /* what the request costs this counter */
     struct hr_allocation *stake; /* of a global cap; else NULL */
+    struct hr_standing standing;
+    enum hr_mode mode;
+    bool is_closed; /* its amount is 0 */
     bool fits;
     bool is_charged;
 };
+
+/* Is it denied whatever the counter has left? */
+static inline bool hr_touched_is_barred(const struct hr_touched *touched)
+{
+    return touched->is_closed || touched->standing.reason != HR_REASON_NONE;
+}
 
 /* Cells that a check sweeps when room is short: enough to find what is untouched soon, and a bound on the check. */
 #define HR_SWEEP_CELLS_WHEN_SHORT 256
@@ -53,10 +72,8 @@ struct hr_limiter {
     struct hr_limiter_sizes sizes;
     struct hr_hash_key counter_secret, lease_secret, spot_key;
     const struct hr_limit_set *set; /* NULL: none yet */
-    const struct hr_live *live;
-    char fault[256];
-    hr_ns steady;        /* the latest yet: time for rates never runs backwards */
-    struct hr_wall wall; /* the last that was told, or what was believed instead */
+    hr_ns steady;                   /* the latest yet: time for rates never runs backwards */
+    struct hr_wall wall;            /* the last that was told, or what was believed instead */
     struct hr_common_wall common_wall;
     struct hr_table table;
     struct hr_log_pool logs;
@@ -80,6 +97,11 @@ struct hr_limiter {
     uint32_t touched_count;
     struct hr_touched touched[HR_TOUCHED_MAX];
     uint64_t key_words[HR_KEY_TEXT_WORDS];
+    bool wants_flush;                  /* a penalty has begun or was lifted: that should not wait for the next flush */
+    const struct hr_access_rule *rule; /* that applies to the request at hand, or NULL */
+    struct hr_request_fault fault;
+    struct hr_staged staged;
+    struct hr_live live;
 };
 
 /* The instant as the limiter takes it: within bounds, for rates never before the latest, and for calendar periods by a
@@ -105,6 +127,23 @@ static inline void hr_limiter_face(struct hr_context *context, struct hr_version
 static inline uint16_t hr_limiter_version_number(const struct hr_limiter *limiter, const struct hr_version *version)
 {
     return (uint16_t)(version - limiter->versions.versions);
+}
+
+/* The version of a variant's limit, which has the tally; any other version itself. */
+static inline struct hr_version *hr_limiter_base(const struct hr_limiter *limiter, struct hr_version *version)
+{
+    return version->base != 0 ? &limiter->versions.versions[version->base] : version;
+}
+
+/* Is `found`, which may be NULL, that version or another variant of the same counters? Both are in force. */
+static inline bool hr_limiter_is_of_limit(const struct hr_limiter *limiter, const struct hr_version *found,
+                                          const struct hr_version *version)
+{
+    if (found == NULL || (found->rule.algorithm == HR_STRIKES) != (version->rule.algorithm == HR_STRIKES)) {
+        return false;
+    }
+    return (found->base != 0 ? found->base : hr_limiter_version_number(limiter, found)) ==
+           (version->base != 0 ? version->base : hr_limiter_version_number(limiter, version));
 }
 
 /* Is a counter moved on by being charged alone? A quota is, so that no look at it while the wall clock is ahead can
@@ -147,7 +186,8 @@ static inline enum hr_durability hr_limiter_durability(const struct hr_limiter *
  * whose leases are records of their own. */
 static inline bool hr_limiter_is_reserved(const struct hr_limiter *limiter, const struct hr_touched *touched)
 {
-    return touched->limit->mode == HR_ENFORCE && !hr_algorithm(touched->version->rule.algorithm)->has_leases &&
+    return hr_terms_mode(&touched->terms, touched->limit) == HR_ENFORCE &&
+           !hr_algorithm(touched->version->rule.algorithm)->has_leases &&
            hr_limiter_durability(limiter, touched->version) == HR_RESERVED;
 }
 
@@ -194,6 +234,10 @@ static inline bool hr_limiter_drop_note(struct hr_limiter *limiter, const struct
  * new ones it would have run on those all the while, and say too little. So a new one is made, before which nothing
  * reserved is spent. */
 void hr_limiter_note_restated(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version);
+
+/* After that: sets HR_CELL_LOWERED if the new numbers alone may have put the counter above its capacity. */
+void hr_limiter_note_lowered(struct hr_cell *cell, const struct hr_version *old, struct hr_version *version,
+                             struct hr_context context);
 
 /* Has a cell saved anew whose record is older than the refresh that is going on. */
 static inline void hr_limiter_refresh_cell(struct hr_limiter *limiter, struct hr_cell *cell)
@@ -267,7 +311,8 @@ struct hr_id128 hr_limiter_lease_name(const struct hr_limiter *limiter, uint64_t
                                       const struct hr_version *version);
 
 /* The steps of a check and of a refund, for whoever leaves some of the counters out in between (part.h): touch fills
- * touched_count and `touched` as the request has it; the others go by what stands there then. Errors as for the whole.
+ * touched_count and `touched` as the request has it at the latest time that was settled; the others go by what stands
+ * there then. Errors as for the whole.
  */
 HR_MUST enum hr_err hr_limiter_touch(struct hr_limiter *limiter, const struct hr_request *request);
 HR_MUST enum hr_err hr_limiter_decide_touched(struct hr_limiter *limiter, const struct hr_request *request,

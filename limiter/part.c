@@ -1,7 +1,7 @@
 #include "limiter/part.h"
 
 #include "base/u128.h"
-#include "limiter/limiter_state.h"
+#include "limiter/counter.h"
 #include "limiter/usage/slots.h"
 
 static struct hr_touch touch_of(const struct hr_limiter *limiter, uint32_t limit, struct hr_id128 counter)
@@ -18,9 +18,12 @@ enum hr_err hr_limiter_touches(struct hr_limiter *limiter, const struct hr_reque
         return err;
     }
     ret_touches->count = limiter->touched_count;
-    ret_touches->required_by = HR_SPAN("");
+    bool is_required = limiter->rule != NULL && limiter->rule->action == HR_ACCESS_REQUIRE_LIMIT;
+    ret_touches->required_by = is_required ? limiter->rule->name : HR_SPAN("");
     for (uint32_t i = 0; i < limiter->touched_count; i++) {
-        ret_touches->at[i] = touch_of(limiter, limiter->match.limits[i], limiter->touched[i].id);
+        const struct hr_touched *touched = &limiter->touched[i];
+        ret_touches->at[i] =
+            (struct hr_touch){touched->limit, touched->id, touched->version->limit_id.lo, touched->terms};
     }
     return HR_OK;
 }
@@ -65,24 +68,6 @@ struct hr_id128 hr_limiter_spot_counter(const struct hr_limiter *limiter, struct
     return hr_keyed_hash(&limiter->spot_key, key.at, key.bytes);
 }
 
-/* The counters are touched as if by a request. */
-static enum hr_err touch_part(struct hr_limiter *limiter, struct hr_counters part)
-{
-    for (uint32_t i = 0; i < part.count; i++) {
-        uint16_t number = hr_versions_named(&limiter->versions, part.at[i].name);
-        if (number == 0) {
-            return HR_E_NOT_FOUND;
-        }
-        struct hr_version *version = &limiter->versions.versions[number];
-        struct hr_touched *touched = &limiter->touched[i];
-        touched->version = version;
-        touched->limit = &limiter->set->limits[version->limit];
-        touched->id = part.at[i].id;
-    }
-    limiter->touched_count = part.count;
-    return HR_OK;
-}
-
 /* --- what was taken --- */
 
 /* A share's tokens are given back less what has come in since; an escrow's in the same window. */
@@ -94,11 +79,13 @@ static void note_stake(const struct hr_touched *touched, struct hr_now now, stru
 }
 
 static void note_taken(struct hr_limiter *limiter, const struct hr_touched *touched, const struct hr_row *row,
-                       uint64_t cost, struct hr_taken *taken)
+                       struct hr_taken *taken)
 {
     hr_ns now = limiter->steady;
-    *taken = (struct hr_taken){
-        .counter = touched->id, .cost = cost, .version = hr_limiter_version_number(limiter, touched->version)};
+    *taken = (struct hr_taken){.counter = touched->id,
+                               .cost = touched->cost,
+                               .counts_denied = touched->limit->count_denied,
+                               .version = hr_limiter_version_number(limiter, touched->version)};
     if (hr_limiter_has_no_cell(touched->version)) {
         note_stake(touched, (struct hr_now){.steady = now}, taken);
         return;
@@ -108,8 +95,9 @@ static void note_taken(struct hr_limiter *limiter, const struct hr_touched *touc
     if (row->has_lease) {
         taken->lease = row->lease;
     }
-    if (ops->mark != NULL) {
-        ops->mark(&touched->cell->state, &touched->version->rule, taken);
+    const struct hr_cell *cell = hr_table_find(&limiter->table, touched->id); /* a strike may have moved it */
+    if (ops->mark != NULL && cell != NULL) {
+        ops->mark(&cell->state, &touched->version->rule, taken);
     }
 }
 
@@ -118,11 +106,11 @@ static uint32_t note_all_taken(struct hr_limiter *limiter, const struct hr_reque
                                const struct hr_decision *decision, struct hr_taken *ret_taken)
 {
     uint32_t count = 0;
-    bool is_charged = decision->allowed && !request->peek && request->cost > 0;
+    bool is_charged = decision->allowed && !request->peek;
     for (uint32_t i = 0; is_charged && i < limiter->touched_count; i++) {
         const struct hr_touched *touched = &limiter->touched[i];
         if (touched->is_charged) {
-            note_taken(limiter, touched, &decision->rows[i], request->cost, &ret_taken[count++]);
+            note_taken(limiter, touched, &decision->rows[i], &ret_taken[count++]);
         }
     }
     return count;
@@ -133,7 +121,7 @@ static uint32_t note_all_taken(struct hr_limiter *limiter, const struct hr_reque
 static void tally_taken(struct hr_limiter *limiter, bool is_trial, struct hr_taken *taken, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
-        struct hr_tally *tally = &limiter->versions.versions[taken[i].version].tally;
+        struct hr_tally *tally = &hr_limiter_base(limiter, &limiter->versions.versions[taken[i].version])->tally;
         bool is_made_good = !is_trial && tally->returned > 0;
         tally->returned -= is_made_good;
         tally->admitted -= is_made_good || is_trial;
@@ -155,7 +143,7 @@ enum hr_err hr_limiter_take_part(struct hr_limiter *limiter, const struct hr_req
                                  uint32_t *ret_taken_count)
 {
     *ret_taken_count = 0;
-    enum hr_err err = touch_part(limiter, part);
+    enum hr_err err = hr_limiter_touch_part(limiter, part);
     return err != HR_OK ? err : take_touched(limiter, request, now, ret_decision, ret_taken, ret_taken_count);
 }
 
@@ -169,7 +157,7 @@ enum hr_err hr_limiter_take_part_again(struct hr_limiter *limiter, const struct 
 enum hr_err hr_limiter_refund_part(struct hr_limiter *limiter, const struct hr_request *request,
                                    struct hr_counters part, struct hr_now now)
 {
-    enum hr_err err = touch_part(limiter, part);
+    enum hr_err err = hr_limiter_touch_part(limiter, part);
     return err != HR_OK ? err : hr_limiter_refund_touched(limiter, request, now);
 }
 
@@ -210,6 +198,14 @@ void hr_limiter_keep(struct hr_limiter *limiter, const struct hr_taken *taken)
     }
 }
 
+/* Only a bucket's state depends on which variant of its limit it is under. */
+static bool can_undo(const struct hr_limiter *limiter, const struct hr_version *version, const struct hr_taken *taken)
+{
+    const struct hr_version *then = &limiter->versions.versions[taken->version];
+    return version == then || (then->in_use && !then->is_retired && hr_limiter_is_of_limit(limiter, version, then) &&
+                               !hr_algorithm_is_bucket(version->rule.algorithm));
+}
+
 struct hr_u128 hr_limiter_give_back(struct hr_limiter *limiter, const struct hr_taken *taken, struct hr_now now)
 {
     struct hr_u128 moved = {0};
@@ -224,9 +220,8 @@ struct hr_u128 hr_limiter_give_back(struct hr_limiter *limiter, const struct hr_
         return moved; /* it was untouched again, and so forgotten */
     }
     struct hr_version *version = hr_limiter_bring_up_to_date(limiter, cell, &context);
-    bool is_same = version != NULL && hr_limiter_version_number(limiter, version) == taken->version;
-    if (is_same) {
-        version->tally.returned += !taken->is_trial;
+    if (can_undo(limiter, version, taken)) {
+        hr_limiter_base(limiter, version)->tally.returned += !taken->is_trial;
         if (hr_algorithm_is_bucket(version->rule.algorithm)) {
             moved = hr_bucket_owed(&version->rule, taken, limiter->steady);
         }

@@ -1,11 +1,33 @@
 #include "limiter/resolve.h"
 
+#include <string.h>
+
 #include "base/hot.h"
+
+/* Only a check can be refused by a rule. A reset is for the counters, whoever is exempt from them. */
+static const struct hr_access_rule *rule_for(const struct hr_staged *staged, enum hr_purpose purpose)
+{
+    bool is_exempt = staged->rule != NULL && staged->rule->action == HR_ACCESS_ALLOW;
+    return purpose == HR_FOR_CHECK || (is_exempt && purpose != HR_FOR_RESET) ? staged->rule : NULL;
+}
+
+static void stage(struct hr_limiter *limiter, const struct hr_request *request)
+{
+    const struct hr_now now = {limiter->steady, limiter->wall};
+    hr_stage_run(limiter->set != NULL ? limiter->set->policy : NULL, request, &limiter->live, now, &limiter->staged);
+}
 
 HR_APART static enum hr_err match_afresh(struct hr_limiter *limiter, const struct hr_request *request)
 {
     struct hr_match *match = &limiter->match;
     match->count = 0;
+    limiter->rule = NULL;
+    if (limiter->set != NULL && limiter->set->policy != NULL) { /* match_names stays 0 */
+        stage(limiter, request);
+        limiter->rule = rule_for(&limiter->staged, request->purpose);
+        bool is_decided = limiter->rule != NULL && limiter->rule->action != HR_ACCESS_REQUIRE_LIMIT;
+        return is_decided ? HR_OK : hr_limit_set_match_staged(limiter->set, &limiter->staged, match);
+    }
     enum hr_err err = limiter->set == NULL ? HR_OK : hr_limit_set_match(limiter->set, request, match);
     limiter->match_names = err == HR_OK && !match->needs_values ? request->names : 0;
     return err;
@@ -45,6 +67,7 @@ void hr_resolve_limit(struct hr_limiter *limiter, struct hr_touched *touched, ui
 {
     touched->limit = &limiter->set->limits[limit];
     touched->version = version_of(limiter, limit);
+    touched->terms = (struct hr_terms){0};
 }
 
 /* Asks for the memory that a counter stands in. */
@@ -60,39 +83,179 @@ static inline void fetch(const struct hr_limiter *limiter, const struct hr_versi
     }
 }
 
-/* Which counters: their identities, with the memory they stand in on its way. */
-static inline void identify(struct hr_limiter *limiter)
+/* Which counters: their identities, with the memory they stand in on its way. True: some have terms. */
+static inline bool identify(struct hr_limiter *limiter)
 {
+    bool has_terms = false;
     uint32_t count = limiter->touched_count = limiter->match.count;
     for (uint32_t i = 0; i < count; i++) {
         struct hr_touched *touched = &limiter->touched[i];
         hr_resolve_limit(limiter, touched, limiter->match.limits[i]);
         touched->id = identity(limiter, limiter->match.limits[i], touched->version);
         fetch(limiter, touched->version, touched->id);
+        has_terms |= touched->version->has_terms;
     }
+    return has_terms;
+}
+
+static bool is_selected(const struct hr_request *request, const struct hr_limit *limit)
+{
+    for (uint32_t i = 0; i < request->limit_count; i++) {
+        if (hr_span_equal(request->limits[i], limit->name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum hr_err hr_limiter_refuse(struct hr_limiter *limiter, const char *before, struct hr_span name, const char *after)
+{
+    const struct hr_span parts[] = {{before, strlen(before)}, name, {after, strlen(after)}};
+    hr_request_fault_set(&limiter->fault, parts, sizeof(parts) / sizeof(parts[0]));
+    return HR_E_INVALID;
+}
+
+static enum hr_err find_named(struct hr_limiter *limiter, struct hr_span name, uint32_t *ret_limit)
+{
+    uint16_t number = hr_versions_in_force(&limiter->versions, hr_versions_limit_id(&limiter->counter_secret, name));
+    if (number == 0) {
+        return hr_limit_name_is_valid(name)
+                   ? hr_limiter_refuse(limiter, "limits: no limit is named ", name, "")
+                   : hr_limiter_refuse(limiter, "limits: a name is malformed", HR_SPAN(""), "");
+    }
+    *ret_limit = limiter->versions.versions[number].limit;
+    return HR_OK;
+}
+
+static enum hr_err identify_by_key(struct hr_limiter *limiter, struct hr_touched *touched)
+{
+    struct hr_key_text text = {.words = limiter->key_words};
+    for (uint32_t i = 0; i < touched->limit->key_count; i++) {
+        const struct hr_span *value = hr_staged_key(&limiter->staged, touched->limit->key[i]);
+        if (value == NULL) {
+            return hr_limiter_refuse(limiter, "attribute ", touched->limit->key[i], " is in the key, but is missing");
+        }
+        hr_key_text_add(&text, *value);
+    }
+    touched->id =
+        hr_keyed_hash(&touched->version->name_key, limiter->key_words, hr_key_text_end(&text, limiter->key_words));
+    return HR_OK;
+}
+
+static bool is_touched(const struct hr_limiter *limiter, uint32_t limit)
+{
+    for (uint32_t i = 0; i < limiter->touched_count; i++) {
+        if (limiter->touched[i].version->limit == limit) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A reset is for a key of the limits that it names, whatever their conditions and the rules say. */
+HR_APART static enum hr_err touch_named(struct hr_limiter *limiter, const struct hr_request *request)
+{
+    limiter->rule = NULL;
+    limiter->touched_count = 0;
+    if (request->limit_count > HR_TOUCHED_MAX) {
+        return HR_E_TOO_MANY;
+    }
+    stage(limiter, request);
+    enum hr_err err = HR_OK;
+    for (uint32_t i = 0, limit = 0; err == HR_OK && i < request->limit_count; i++) {
+        err = find_named(limiter, request->limits[i], &limit);
+        if (err == HR_OK && !is_touched(limiter, limit)) {
+            struct hr_touched *touched = &limiter->touched[limiter->touched_count++];
+            hr_resolve_limit(limiter, touched, limit);
+            err = identify_by_key(limiter, touched);
+        }
+    }
+    return err;
+}
+
+/* Keeps the limits that the request names. One that exists but does not apply to it is no error. */
+static enum hr_err select_limits(struct hr_limiter *limiter, const struct hr_request *request)
+{
+    for (uint32_t i = 0, limit; i < request->limit_count; i++) {
+        if (find_named(limiter, request->limits[i], &limit) != HR_OK) {
+            return HR_E_INVALID;
+        }
+    }
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < limiter->touched_count; i++) {
+        if (is_selected(request, limiter->touched[i].limit)) {
+            limiter->touched[count++] = limiter->touched[i];
+        }
+    }
+    limiter->touched_count = count;
+    return HR_OK;
+}
+
+static enum hr_err read_terms(struct hr_limiter *limiter, const struct hr_request *request)
+{
+    if (limiter->touched_count > 0 && limiter->set->policy == NULL) {
+        stage(limiter, request);
+    }
+    enum hr_err err = HR_OK;
+    for (uint32_t i = 0; err == HR_OK && i < limiter->touched_count; i++) {
+        struct hr_touched *touched = &limiter->touched[i];
+        if (touched->version->has_terms) {
+            err = hr_terms_of(touched->limit, &limiter->staged, request->purpose, &touched->terms, &limiter->fault);
+        }
+    }
+    return err;
+}
+
+static bool is_any_enforced(const struct hr_limiter *limiter)
+{
+    for (uint32_t i = 0; i < limiter->touched_count; i++) {
+        if (hr_terms_mode(&limiter->touched[i].terms, limiter->touched[i].limit) == HR_ENFORCE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A rule that is left with no counter decides: so does require_limit where no enforced limit applies. */
+HR_APART static enum hr_err refine(struct hr_limiter *limiter, const struct hr_request *request)
+{
+    enum hr_err err = request->limit_count > 0 ? select_limits(limiter, request) : HR_OK;
+    err = err != HR_OK ? err : read_terms(limiter, request);
+    if (err == HR_OK && limiter->rule != NULL && !is_any_enforced(limiter)) {
+        limiter->touched_count = 0;
+    }
+    return err;
 }
 
 enum hr_err hr_limiter_touch(struct hr_limiter *limiter, const struct hr_request *request)
 {
-    enum hr_err err = match(limiter, request);
-    if (err == HR_OK) {
-        identify(limiter);
+    if (request->purpose == HR_FOR_RESET && request->limit_count > 0) {
+        return touch_named(limiter, request);
     }
-    return err;
+    enum hr_err err = match(limiter, request);
+    if (err != HR_OK) {
+        return err;
+    }
+    bool has_terms = identify(limiter);
+    return has_terms || request->limit_count > 0 || limiter->rule != NULL ? refine(limiter, request) : HR_OK;
 }
 
 void hr_limiter_prepare(struct hr_limiter *limiter, const struct hr_request *request, struct hr_prepared *ret_prepared)
 {
     enum hr_err err = match(limiter, request);
     uint32_t count = limiter->match.count;
-    ret_prepared->generation = limiter->versions.generation;
-    ret_prepared->is_known = err == HR_OK && count <= HR_PREPARED_TOUCHED_MAX;
-    ret_prepared->count = ret_prepared->is_known ? count : 0;
-    for (uint32_t i = 0; i < ret_prepared->count; i++) {
+    bool is_known =
+        err == HR_OK && count <= HR_PREPARED_TOUCHED_MAX && limiter->rule == NULL && request->limit_count == 0;
+    for (uint32_t i = 0; is_known && i < count; i++) {
         uint32_t limit = limiter->match.limits[i];
+        const struct hr_version *version = version_of(limiter, limit);
+        is_known = !version->has_terms;
         ret_prepared->limits[i] = (uint16_t)limit;
-        ret_prepared->ids[i] = identity(limiter, limit, version_of(limiter, limit));
+        ret_prepared->ids[i] = identity(limiter, limit, version);
     }
+    ret_prepared->generation = limiter->versions.generation;
+    ret_prepared->is_known = is_known;
+    ret_prepared->count = is_known ? count : 0;
 }
 
 void hr_limiter_fetch(const struct hr_limiter *limiter, const struct hr_prepared *prepared)
@@ -139,13 +302,6 @@ bool hr_resolve_prepared(struct hr_limiter *limiter, const struct hr_prepared *p
         limiter->touched[i].id = prepared->ids[i];
     }
     return true;
-}
-
-void hr_resolve_costs(struct hr_limiter *limiter, const struct hr_request *request)
-{
-    for (uint32_t i = 0; i < limiter->touched_count; i++) {
-        limiter->touched[i].cost = request->cost;
-    }
 }
 
 bool hr_limiter_is_yes_or_no(const struct hr_limiter *limiter, const struct hr_prepared *prepared)

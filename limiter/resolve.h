@@ -1,18 +1,18 @@
-/* Resolve: the policy stage. Turns a request into limiter->touched: for each limit that applies, its counter, rule,
- * cost and mode. No later stage looks at attributes. For the limiter's own files. */
+/* Resolve: the policy stage. Turns a request into limiter->touched: attributes, rules, and then for each limit that
+ * applies its counter and terms. No later stage looks at attributes. For the limiter's own files. */
 #ifndef HR_LIMITER_RESOLVE_H
 #define HR_LIMITER_RESOLVE_H
 
 #include "limiter/limiter_state.h"
 
-/* Points `touched` at a limit of the set in force. */
+/* Points `touched` at a limit of the set in force, with plain terms. */
 void hr_resolve_limit(struct hr_limiter *limiter, struct hr_touched *touched, uint32_t limit);
+
+/* Sets hr_limiter_fault, and returns HR_E_INVALID. */
+enum hr_err hr_limiter_refuse(struct hr_limiter *limiter, const char *before, struct hr_span name, const char *after);
 
 /* Was the request prepared under the limits in force? The second also fills limiter->touched if so. */
 bool hr_resolve_is_current(const struct hr_limiter *limiter, const struct hr_prepared *prepared);
 bool hr_resolve_prepared(struct hr_limiter *limiter, const struct hr_prepared *prepared);
-
-/* Sets the cost of each touched counter. */
-void hr_resolve_costs(struct hr_limiter *limiter, const struct hr_request *request);
 
 #endif

@@ -185,7 +185,6 @@ static bool may_be_refused(const struct hr_limiter *limiter, const struct hr_tou
 
 void hr_room_locate(struct hr_limiter *limiter, struct hr_now now)
 {
-    hr_room_sweep_due(limiter, now);
     hr_room_find(limiter);
     for (uint32_t i = 0; limiter->draws_room && i < limiter->touched_count; i++) {
         if (may_be_refused(limiter, &limiter->touched[i])) {
@@ -222,8 +221,8 @@ static bool add_claim(struct hr_limiter *limiter, const struct hr_touched *touch
         if (need.of[pool] == 0) {
             continue;
         }
-        if (touched->limit->mode == HR_SHADOW ? !is_plentiful(limiter, pool, claims->total.of[pool] + 1)
-                                              : !is_permitted(limiter, touched->version, pool, claim)) {
+        if (touched->mode == HR_SHADOW ? !is_plentiful(limiter, pool, claims->total.of[pool] + 1)
+                                       : !is_permitted(limiter, touched->version, pool, claim)) {
             count_refusal(limiter, touched, pool);
             return false;
         }
@@ -251,8 +250,7 @@ static bool claim_enforced(struct hr_limiter *limiter, const struct hr_context *
 {
     for (uint32_t i = 0; i < limiter->touched_count; i++) {
         const struct hr_touched *touched = &limiter->touched[i];
-        if (touched->is_charged && touched->limit->mode == HR_ENFORCE &&
-            !add_claim(limiter, touched, context, claims)) {
+        if (touched->is_charged && touched->mode == HR_ENFORCE && !add_claim(limiter, touched, context, claims)) {
             return false;
         }
     }
@@ -291,9 +289,24 @@ enum hr_err hr_room_make(struct hr_limiter *limiter, const struct hr_context *co
     }
     for (uint32_t i = 0; i < limiter->touched_count; i++) {
         struct hr_touched *touched = &limiter->touched[i];
-        if (touched->is_charged && touched->limit->mode == HR_SHADOW) { /* it never changes an answer */
+        if (touched->is_charged && touched->mode == HR_SHADOW) { /* it never changes an answer */
             touched->is_charged = add_claim(limiter, touched, context, &claims);
         }
     }
     return claims.total.of[HR_POOL_COUNTERS] > 0 ? insert_new(limiter) : HR_OK;
+}
+
+bool hr_room_make_one(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_context *context)
+{
+    bool were_charged[HR_TOUCHED_MAX];
+    uint32_t count = limiter->touched_count;
+    for (uint32_t i = 0; i < count; i++) {
+        were_charged[i] = limiter->touched[i].is_charged;
+        limiter->touched[i].is_charged = &limiter->touched[i] == touched;
+    }
+    bool has_room = hr_room_make(limiter, context) == HR_OK && touched->is_charged;
+    for (uint32_t i = 0; i < count; i++) {
+        limiter->touched[i].is_charged = were_charged[i];
+    }
+    return has_room;
 }

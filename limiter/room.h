@@ -14,6 +14,9 @@ void hr_room_locate(struct hr_limiter *limiter, struct hr_now now);
  * without room is not charged. HR_E_FULL: an enforced one has none, and nothing was taken. */
 HR_MUST enum hr_err hr_room_make(struct hr_limiter *limiter, const struct hr_context *context);
 
+/* The same for one open counter alone, whether it fits or not. False: there is no room. */
+HR_MUST bool hr_room_make_one(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_context *context);
+
 /* Makes room outside a request, for state from the store or another node. Pointers to cells end. */
 HR_MUST bool hr_room_claim(struct hr_limiter *limiter, struct hr_id128 counter, const struct hr_version *version,
                            enum hr_pool pool, uint32_t units);

@@ -7,14 +7,15 @@ static_assert(sizeof(union hr_state) == 24, "the table counts on it (table.h)");
 #define X(value, name, operations) extern const struct hr_algorithm_ops operations;
 HR_ALGORITHM_LIST(X)
 #undef X
+extern const struct hr_algorithm_ops hr_strikes_ops;
 
 #define X(value, name, operations) [value] = &(operations),
-const struct hr_algorithm_ops *const hr_algorithms[] = {HR_ALGORITHM_LIST(X)};
+const struct hr_algorithm_ops *const hr_algorithms[] = {[HR_STRIKES] = &hr_strikes_ops, HR_ALGORITHM_LIST(X)};
 #undef X
 
 bool hr_algorithm_is_known(enum hr_algorithm algorithm)
 {
-    return (size_t)algorithm < sizeof(hr_algorithms) / sizeof(hr_algorithms[0]);
+    return (size_t)algorithm < sizeof(hr_algorithms) / sizeof(hr_algorithms[0]) && hr_algorithms[algorithm] != NULL;
 }
 
 bool hr_algorithm_is_same(enum hr_algorithm a, enum hr_algorithm b)
@@ -24,13 +25,26 @@ bool hr_algorithm_is_same(enum hr_algorithm a, enum hr_algorithm b)
 
 bool hr_algorithm_has_rate(enum hr_algorithm algorithm)
 {
-    return hr_algorithm_is_known(algorithm) &&
+    return hr_algorithm_is_known(algorithm) && !hr_algorithm(algorithm)->has_twin && algorithm != HR_STRIKES &&
            (hr_algorithm_is_bucket(algorithm) || hr_algorithm(algorithm)->form == HR_FORM_WINDOW);
 }
 
 static const struct hr_algorithm_ops *ops(const struct hr_rule *rule)
 {
     return hr_algorithm(rule->algorithm);
+}
+
+uint64_t hr_rule_window_ms(const struct hr_rule *rule, struct hr_wall wall)
+{
+    if (ops(rule)->form == HR_FORM_QUOTA) {
+        struct hr_period period = hr_period_at(rule->zone, rule->unit, wall.ns / HR_NS_PER_S);
+        return (uint64_t)((period.end_s - period.begin_s) * (HR_NS_PER_S / HR_NS_PER_MS));
+    }
+    struct hr_u128 ns = {0, rule->period_ns};
+    if (ops(rule)->form == HR_FORM_BUCKET) {
+        ns = hr_u128_div_ceil(hr_u128_mul(rule->capacity, rule->period_ns), rule->rate);
+    }
+    return hr_u128_saturate(hr_u128_div_ceil(ns, HR_NS_PER_MS), HR_ANSWER_MAX);
 }
 
 void hr_state_advance(union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)

@@ -14,7 +14,9 @@
 #include "limiter/algorithm/concurrency.h"
 #include "limiter/algorithm/gcra.h"
 #include "limiter/algorithm/quota.h"
+#include "limiter/algorithm/retry_budget.h"
 #include "limiter/algorithm/sliding_log.h"
+#include "limiter/algorithm/strikes.h"
 #include "limiter/policy/limit.h"
 
 /* A bucket, and where its last change was noted (journal.h): in what the larger states leave free. */
@@ -43,6 +45,8 @@ union hr_state {
     struct hr_sliding_log sliding_log;
     struct hr_quota quota;
     struct hr_concurrency concurrency;
+    struct hr_strikes strikes;
+    struct hr_retry_budget retry_budget;
 };
 
 /* What counters share, and when it is. */
@@ -89,6 +93,7 @@ struct hr_algorithm_ops {
     bool delays;        /* an admitted request waits for reset_ms */
     bool has_log;       /* its state holds blocks of the log pool */
     bool has_leases;    /* each admission is a lease; the leases are saved instead of the counter */
+    bool has_twin;      /* a key has two counters (retry_budget.h) */
 
     /* Required. As the hr_state_ functions below; reset_ms is asked only if something is spent. */
     uint64_t (*spent)(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context);
@@ -140,6 +145,9 @@ static inline bool hr_algorithm_is_bucket(enum hr_algorithm algorithm)
 /* For numbers from outside: is there such an algorithm, and is it defined by a rate, as `throttle` needs? */
 bool hr_algorithm_is_known(enum hr_algorithm algorithm);
 bool hr_algorithm_has_rate(enum hr_algorithm algorithm);
+
+/* The time that a rule's capacity is for, rounded up; 0 for slots. */
+uint64_t hr_rule_window_ms(const struct hr_rule *rule, struct hr_wall wall);
 
 /* By how much undo moves a bucket's arrival time. */
 struct hr_u128 hr_bucket_owed(const struct hr_rule *rule, const struct hr_taken *taken, hr_ns now);

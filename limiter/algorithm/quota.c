@@ -2,6 +2,10 @@
 
 #include "base/defect.h"
 #include "limiter/algorithm/algorithm.h"
+#include "limiter/calendar/civil.h"
+
+/* A count that comes from another calendar waits so many days for its anchor day, which is 0 until then. */
+#define UNANCHORED_DAYS 30
 
 static int64_t wall_s(struct hr_wall wall)
 {
@@ -19,6 +23,9 @@ void hr_quota_clock_set(struct hr_quota_clock *clock, const struct hr_rule *rule
 /* What was spent in the counter's period stays spent: the next one is the first that may be entered. */
 void hr_quota_clock_forget(struct hr_quota_clock *clock, const struct hr_rule *rule, const struct hr_quota *quota)
 {
+    if (rule->unit == HR_ANCHORED_MONTH && quota->used == 0) {
+        return; /* its number is of a day that is yet to come */
+    }
     int64_t first = quota->period;
     if (quota->used > 0) {
         struct hr_period spent = hr_period_numbered(rule->zone, rule->unit, quota->period);
@@ -34,6 +41,34 @@ void hr_quota_clock_forget(struct hr_quota_clock *clock, const struct hr_rule *r
 static int64_t entry_period(const struct hr_quota_clock *clock)
 {
     return clock->has_floor && clock->floor > clock->current.number ? clock->floor : clock->current.number;
+}
+
+uint8_t hr_quota_anchor_of(int64_t period)
+{
+    return (uint8_t)hr_floor_mod(period, HR_ANCHORS);
+}
+
+void hr_quota_set_anchor(struct hr_quota *quota, const struct hr_quota_clock *clock, uint8_t day)
+{
+    int64_t entry = entry_period(clock), today = hr_floor_div(entry, HR_ANCHORS);
+    uint8_t own = hr_quota_anchor_of(quota->period);
+    if (day == 0) {
+        day = own != 0 && !clock->is_anchor_fixed ? own : clock->anchor_day;
+    }
+    if (quota->period >= entry && own != day) {
+        int64_t spent_on =
+            own == 0 && quota->used > 0 ? hr_floor_div(quota->period, HR_ANCHORS) - UNANCHORED_DAYS : today;
+        quota->period = hr_anchored_month(spent_on, day);
+    }
+    if (quota->period < entry) {
+        *quota = (struct hr_quota){.period = hr_anchored_month(today, day)};
+    }
+}
+
+/* Where a count from another calendar goes, given the period in force. */
+static int64_t period_for_count(const struct hr_rule *rule, int64_t current)
+{
+    return rule->unit == HR_ANCHORED_MONTH ? current + (int64_t)UNANCHORED_DAYS * HR_ANCHORS : current;
 }
 
 /* Snapshots of protocol level 0 have only the zone file's digest, which a tzdata update changes. */
@@ -54,7 +89,9 @@ static void advance(union hr_state *state, const struct hr_rule *rule, const str
         entry = context->clock->current.number;
         is_new = state->quota.period != entry;
     }
-    if (state->quota.period < entry || is_new) {
+    if ((state->quota.period < entry || is_new) && rule->unit == HR_ANCHORED_MONTH) {
+        hr_quota_set_anchor(&state->quota, context->clock, 0);
+    } else if (state->quota.period < entry || is_new) {
         state->quota = (struct hr_quota){.period = entry};
     }
 }
@@ -93,7 +130,7 @@ static void adopt(union hr_state *state, const struct hr_rule *from, const struc
 {
     if (to_period != HR_PERIOD_SAME) {
         advance(state, from, context);
-        state->quota.period = to_period;
+        state->quota.period = period_for_count(to, to_period);
     }
 }
 
@@ -133,7 +170,8 @@ static void restore(union hr_state *state, const struct hr_rule *rule, const str
 {
     const struct hr_counter_snapshot *snapshot = saved->snapshot;
     bool is_same = snapshot->rate == (uint64_t)rule->unit && is_of_zone(snapshot, rule->zone);
-    state->quota.period = is_same ? (int64_t)snapshot->words[0] : context->clock->current.number;
+    state->quota.period =
+        is_same ? (int64_t)snapshot->words[0] : period_for_count(rule, context->clock->current.number);
     state->quota.used = snapshot->words[1];
 }
 

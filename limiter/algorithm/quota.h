@@ -26,6 +26,8 @@ struct hr_quota_clock {
     struct hr_period current; /* the period that the wall clock showed last */
     int64_t floor;            /* counters of periods before this one were forgotten: no new one may enter those */
     bool has_floor;
+    uint8_t anchor_day;   /* HR_ANCHORED_MONTH: for a counter that is told no other, 1 to 31 */
+    bool is_anchor_fixed; /* ... and for all counters */
 };
 
 /* Brings the clock to the period that holds wall. */
@@ -34,6 +36,13 @@ void hr_quota_clock_set(struct hr_quota_clock *clock, const struct hr_rule *rule
 /* Says that a counter is about to be forgotten: a wall clock that steps back must not reopen the periods it went
  * through. */
 void hr_quota_clock_forget(struct hr_quota_clock *clock, const struct hr_rule *rule, const struct hr_quota *quota);
+
+/* For HR_ANCHORED_MONTH, before advance: makes the counter's month end before that day, with what it has spent. Day 0
+ * keeps the counter's own. */
+void hr_quota_set_anchor(struct hr_quota *quota, const struct hr_quota_clock *clock, uint8_t day);
+
+/* The anchor day in the number of an anchored month. */
+uint8_t hr_quota_anchor_of(int64_t period);
 
 /* Both limits have one calendar: a period's number says the same under either. */
 #define HR_PERIOD_SAME INT64_MIN

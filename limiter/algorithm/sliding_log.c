@@ -52,7 +52,7 @@ static void drop_oldest_block(struct hr_sliding_log *log, struct hr_log_pool *po
 }
 
 /* Drops the block's entries that are P old; true where none is left. */
-static bool expire_block(struct hr_log_block *block, uint64_t *used, hr_ns expired_at)
+static bool expire_block(struct hr_log_block *block, uint32_t *used, hr_ns expired_at)
 {
     while (block->count > 0 && block->at_ns[block->first] <= expired_at) {
         uint32_t cost = block->cost[block->first];
@@ -121,7 +121,7 @@ void hr_sliding_log_take(struct hr_sliding_log *log, struct hr_log_pool *pool, u
     }
     *newest += (uint32_t)cost; /* fits: all live costs together are at most HR_LOG_LIMIT_MAX */
     block->cost_sum += (uint32_t)cost;
-    log->used += cost;
+    log->used += (uint32_t)cost;
 }
 
 /* Takes cost, which is at most what the block holds, off its newest entries. */
@@ -157,7 +157,7 @@ void hr_sliding_log_give_back(struct hr_sliding_log *log, struct hr_log_pool *po
         hr_sliding_log_clear(log, pool);
         return;
     }
-    log->used -= cost;
+    log->used -= (uint32_t)cost;
     uint64_t left = log->used;
     uint32_t last = log->tail;
     if (pool->blocks[last].cost_sum <= cost) {
@@ -168,6 +168,25 @@ void hr_sliding_log_give_back(struct hr_sliding_log *log, struct hr_log_pool *po
         end_at(log, pool, last);
     }
     give_back_newest(&pool->blocks[last], cost);
+}
+
+void hr_sliding_log_keep_newest(struct hr_sliding_log *log, struct hr_log_pool *pool, uint32_t cost)
+{
+    while (log->used > cost) {
+        struct hr_log_block *block = &pool->blocks[log->head];
+        uint32_t *oldest = &block->cost[block->first];
+        uint32_t dropped = log->used - cost < *oldest ? log->used - cost : *oldest;
+        *oldest -= dropped;
+        block->cost_sum -= dropped;
+        log->used -= dropped;
+        if (*oldest == 0) {
+            block->first++;
+            block->count--;
+        }
+        if (block->count == 0) {
+            drop_oldest_block(log, pool);
+        }
+    }
 }
 
 static void unlink_block(struct hr_sliding_log *log, struct hr_log_pool *pool, uint32_t before, uint32_t index)

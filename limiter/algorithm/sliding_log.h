@@ -40,7 +40,7 @@ struct hr_log_pool {
 
 struct hr_sliding_log {
     uint32_t head, tail; /* oldest and newest block; 0: none */
-    uint64_t used;       /* cost of all live entries */
+    uint32_t used;       /* cost of all live entries */
 };
 
 /* block_count with block 0. The memory is borrowed for the pool's life and zero-filled. */
@@ -59,6 +59,9 @@ void hr_sliding_log_take(struct hr_sliding_log *log, struct hr_log_pool *pool, u
 
 /* Gives cost back, of the newest entries first; never above untouched. O(blocks) for each block that it empties. */
 void hr_sliding_log_give_back(struct hr_sliding_log *log, struct hr_log_pool *pool, uint64_t cost);
+
+/* Drops the oldest of what was taken, until at most `cost` is left. */
+void hr_sliding_log_keep_newest(struct hr_sliding_log *log, struct hr_log_pool *pool, uint32_t cost);
 
 /* The log as at most `most` (1 or more) entries, oldest first; neighbours are joined at the time of the younger, so
  * that none ends before its time. Returns how many. */

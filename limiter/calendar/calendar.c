@@ -71,6 +71,28 @@ static struct hr_period dates_numbered(const struct hr_zone *zone, enum hr_calen
     };
 }
 
+/* ---- Months from an anchor day ---- */
+
+static int64_t anchor_date(int64_t month, uint8_t anchor)
+{
+    int64_t date = first_day(HR_MONTH, month) + anchor - 1, last = first_day(HR_MONTH, month + 1) - 1;
+    return date < last ? date : last;
+}
+
+int64_t hr_anchored_month(int64_t day, uint8_t anchor)
+{
+    int64_t month = number_of_day(HR_MONTH, day);
+    int64_t next = anchor_date(day < anchor_date(month, anchor) ? month : month + 1, anchor);
+    return (next - 1) * HR_ANCHORS + anchor;
+}
+
+static struct hr_period last_day_of(const struct hr_zone *zone, int64_t number)
+{
+    struct hr_period period = dates_numbered(zone, HR_DAY, hr_floor_div(number, HR_ANCHORS));
+    period.number = number;
+    return period;
+}
+
 /* ---- Hours ---- */
 
 /* Whether an hour begins at at_s, a change from one offset to another: the clock jumps to a full hour or into another
@@ -128,10 +150,14 @@ struct hr_period hr_period_at(const struct hr_zone *zone, enum hr_calendar_unit 
         return hour_at(zone, at_s);
     }
     int64_t day = hr_floor_div(latest_local(zone, at_s), HR_S_PER_DAY);
-    return dates_numbered(zone, unit, number_of_day(unit, day));
+    return unit == HR_ANCHORED_MONTH ? last_day_of(zone, day * HR_ANCHORS)
+                                     : dates_numbered(zone, unit, number_of_day(unit, day));
 }
 
 struct hr_period hr_period_numbered(const struct hr_zone *zone, enum hr_calendar_unit unit, int64_t number)
 {
+    if (unit == HR_ANCHORED_MONTH) {
+        return last_day_of(zone, number);
+    }
     return unit == HR_HOUR ? hour_at(zone, number) : dates_numbered(zone, unit, number);
 }

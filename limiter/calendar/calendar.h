@@ -24,7 +24,16 @@ enum hr_calendar_unit {
     HR_WEEK,
     HR_MONTH,
     HR_YEAR,
+    HR_ANCHORED_MONTH, /* no limit names it: see below */
 };
+
+/* Months that begin on an anchor day differ from counter to counter. Such a month's number is its last day's times
+ * HR_ANCHORS, plus the anchor day. hr_period_at gives a single day, with anchor 0, and hr_period_numbered a month's
+ * last day: so a month is over when its number is below the current period's, as for any unit. */
+#define HR_ANCHORS 32
+
+/* The number of the month that holds a day. The anchor is 1 to 31; a shorter month begins on its last day. */
+int64_t hr_anchored_month(int64_t day, uint8_t anchor);
 
 struct hr_period {
     int64_t number;

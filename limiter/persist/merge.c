@@ -11,7 +11,10 @@ static bool is_quota(const struct hr_version *version)
 
 static bool is_global(const struct hr_limiter *limiter, const struct hr_cell *cell, const struct hr_version *version)
 {
-    bool is_named = hr_limiter_version_number(limiter, version) < limiter->versions.version_count;
+    if (version->rule.algorithm == HR_STRIKES) {
+        return version->is_loose; /* under a strict cap, each region has its own */
+    }
+    bool is_named = version->base != 0 || hr_limiter_version_number(limiter, version) < limiter->versions.version_count;
     return is_named ? limiter->set->limits[version->limit].scope == HR_SCOPE_GLOBAL
                     : (cell->flags & HR_CELL_USAGE) != 0;
 }
@@ -19,14 +22,16 @@ static bool is_global(const struct hr_limiter *limiter, const struct hr_cell *ce
 bool hr_merge_is_worthwhile(const struct hr_limiter *limiter, const struct hr_cell *cell,
                             const struct hr_version *version, const struct hr_context *context)
 {
+    bool is_sanctioned = version->rule.algorithm == HR_STRIKES && hr_strikes_is_sanctioned(&cell->state.strikes);
     return hr_limiter_durability(limiter, version) != HR_MEMORY && !is_global(limiter, cell, version) &&
-           hr_state_reset_ms(&cell->state, &version->rule, context) >= HR_MERGE_RESET_MS_MIN;
+           (is_sanctioned || hr_state_reset_ms(&cell->state, &version->rule, context) >= HR_MERGE_RESET_MS_MIN);
 }
 
 bool hr_merge_needs(const struct hr_cell *cell, const struct hr_version *version)
 {
     return is_quota(version) && cell->state.quota.recent < 0 &&
-           cell->state.quota.period == version->clock.current.number;
+           (cell->state.quota.period == version->clock.current.number ||
+            (version->rule.unit == HR_ANCHORED_MONTH && cell->state.quota.period > version->clock.current.number));
 }
 
 void hr_merge_note_failover(struct hr_cell *cell, const struct hr_version *version)
@@ -57,6 +62,9 @@ static void merge_quota(union hr_state *state, const struct hr_quota *theirs, bo
                         const struct hr_rule *rule, const struct hr_context *context)
 {
     union hr_state merged = *state; /* a quota enters a new period only if it is charged */
+    if (rule->unit == HR_ANCHORED_MONTH && hr_state_is_untouched(state, rule, context)) {
+        hr_quota_set_anchor(&merged.quota, context->clock, hr_quota_anchor_of(theirs->period));
+    }
     hr_state_advance(&merged, rule, context);
     int64_t recent = merged.quota.recent;
     uint64_t known = merged.quota.used - (uint64_t)(predates_failover || recent < 0 ? recent : 0);
@@ -75,6 +83,9 @@ static void merge_rate(union hr_state *state, union hr_state *theirs, const stru
         hr_state_clear(state, rule, context);
         *state = *theirs;
         return;
+    }
+    if (rule->algorithm == HR_STRIKES) {
+        hr_strikes_merge_sanctions(&state->strikes, &theirs->strikes);
     }
     uint64_t missing = hr_state_spent(theirs, rule, context);
     hr_subtract(&missing, hr_state_spent(state, rule, context));
@@ -108,9 +119,11 @@ enum hr_err hr_limiter_merge(struct hr_limiter *limiter, const struct hr_counter
     if (cell == NULL) {
         return hr_room_error(limiter, version);
     }
-    if (hr_limiter_bring_up_to_date(limiter, cell, &context) != version || is_global(limiter, cell, version)) {
+    struct hr_version *found = hr_limiter_bring_up_to_date(limiter, cell, &context);
+    if (!hr_limiter_is_of_limit(limiter, found, version) || is_global(limiter, cell, version)) {
         return HR_E_NOT_FOUND;
     }
+    version = found; /* the variant of the latest request */
     union hr_state theirs = {.quota = {0}};
     hr_limiter_decode_snapshot(snapshot, version, 0, &context, &theirs);
     (void)hr_limiter_drop_note(limiter, cell);

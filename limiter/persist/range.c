@@ -73,6 +73,7 @@ static bool take_lease(struct hr_limiter *limiter, struct hr_cell *cell, struct 
         .limit = limiter->versions.versions[cell->version].limit_id,
         .slots = lease->slots,
         .remaining_ns = lease->expires_at - now,
+        .age_ns = hr_concurrency_saved_age(lease, &limiter->versions.versions[cell->version].rule, now),
         .saved_at = now,
     };
     return true;

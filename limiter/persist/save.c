@@ -14,6 +14,11 @@ bool hr_limiter_is_urgent(const struct hr_limiter *limiter)
            (limiter->reserves.is_waited_for && hr_limiter_has_raises(limiter));
 }
 
+bool hr_limiter_wants_flush(const struct hr_limiter *limiter)
+{
+    return limiter->wants_flush;
+}
+
 bool hr_limiter_has_raises(const struct hr_limiter *limiter)
 {
     return hr_reserve_first_wanted(&limiter->reserves) != 0;
@@ -46,7 +51,7 @@ bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, st
         return false;
     }
     image->id = cell->id;
-    image->limit = version->limit_id;
+    image->limit = hr_version_stored_id(version);
     image->saved_at = context->now.steady;
     image->ahead = 0;
     image->words[0] = image->words[1] = image->words[2] = 0;
@@ -122,7 +127,7 @@ uint32_t hr_limiter_next_debts(struct hr_limiter *limiter, struct hr_now now, st
         ret_debts[count++].id = noted->id;
     }
     if (shared != NULL) {
-        ret_shared->limit = shared->limit_id;
+        ret_shared->limit = hr_version_stored_id(shared);
         ret_shared->saved_at = saved_at;
         save_rule(&shared->rule, ret_shared);
     }
@@ -165,6 +170,7 @@ bool hr_limiter_next_changed(struct hr_limiter *limiter, struct hr_now now, stru
             return true;
         }
     }
+    limiter->wants_flush = false;
     return false;
 }
 
@@ -201,6 +207,10 @@ bool hr_limiter_next_lease(struct hr_limiter *limiter, struct hr_now now, struct
             .remaining_ns = lease.expires_at > now.steady ? lease.expires_at - now.steady : 0,
             .saved_at = now.steady,
         };
+        if (cell != NULL) {
+            ret_image->age_ns =
+                hr_concurrency_saved_age(&lease, &limiter->versions.versions[cell->version].rule, now.steady);
+        }
         return true;
     }
     return false;
@@ -278,6 +288,26 @@ static struct hr_version *version_of(struct hr_limiter *limiter, struct hr_id128
     return is_known ? version : NULL;
 }
 
+/* The same for a counter, under the variant that it was saved under (hr_version_stored_id). */
+static struct hr_version *variant_of(struct hr_limiter *limiter, const struct hr_counter_snapshot *image)
+{
+    struct hr_versions *versions = &limiter->versions;
+    uint16_t number = hr_versions_named(versions, image->limit.lo);
+    struct hr_version *base = &versions->versions[number];
+    const struct hr_rule numbers = {
+        .capacity = image->limit.hi ^ base->limit_id.hi, .rate = image->rate, .period_ns = image->period_ns};
+    if (number == 0 || numbers.capacity > HR_COST_MAX) {
+        return NULL;
+    }
+    if (image->algorithm == HR_STRIKES) {
+        return hr_versions_strikes(versions, base, limiter->sweep_pass);
+    }
+    if (!hr_algorithm_is_same((enum hr_algorithm)image->algorithm, base->rule.algorithm)) {
+        return NULL;
+    }
+    return numbers.capacity == 0 ? base : hr_versions_variant_or_base(versions, base, &numbers, limiter->sweep_pass);
+}
+
 /* The counter's cell, untouched, whether it was there before or not. NULL: no room. */
 static struct hr_cell *fresh_cell(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_version *version,
                                   const struct hr_context *context)
@@ -332,6 +362,7 @@ void hr_limiter_charge_ahead(struct hr_cell *cell, struct hr_version *version, u
     hr_state_advance(&cell->state, rule, context);
     /* Nobody spent more than there was; of a bucket what is left of a token, too. */
     uint64_t left = hr_state_remaining(&cell->state, rule, context) + hr_algorithm_is_bucket(rule->algorithm);
+    left = version->has_terms ? units : left; /* an override may have allowed more since */
     hr_usage_note_take(cell, version, units < left ? units : left, context);
     (void)hr_state_book(&cell->state, rule, units < left ? units : left, context);
 }
@@ -339,8 +370,8 @@ void hr_limiter_charge_ahead(struct hr_cell *cell, struct hr_version *version, u
 enum hr_err hr_limiter_check_snapshot(struct hr_limiter *limiter, const struct hr_counter_snapshot *image,
                                       struct hr_version **ret_version)
 {
-    struct hr_version *version = image->limit.lo == SPOT_MARK ? spot_version_of(limiter, image)
-                                                              : version_of(limiter, image->limit, image->algorithm);
+    struct hr_version *version =
+        image->limit.lo == SPOT_MARK ? spot_version_of(limiter, image) : variant_of(limiter, image);
     if (version == NULL) {
         return HR_E_NOT_FOUND;
     }
@@ -416,7 +447,7 @@ static struct hr_cell *cell_of_leases(struct hr_limiter *limiter, struct hr_id12
     if (cell == NULL) {
         return fresh_cell(limiter, id, version, context);
     }
-    if (hr_limiter_bring_up_to_date(limiter, cell, context) != version) {
+    if (!hr_limiter_is_of_limit(limiter, hr_limiter_bring_up_to_date(limiter, cell, context), version)) {
         cell = fresh_cell(limiter, id, version, context);
         hr_limiter_note_restated(limiter, cell, version);
     }
@@ -449,6 +480,8 @@ enum hr_err hr_limiter_restore_lease(struct hr_limiter *limiter, const struct hr
     rest.ttl_ns = (uint64_t)remaining_ns;
     struct hr_grant grant = {
         .lease = image->id, .counter = image->counter, .account = version->account, .is_saved = true};
-    hr_concurrency_take(&cell->state.concurrency, &rest, &limiter->leases, image->slots, grant, context.now.steady);
+    uint32_t lease =
+        hr_concurrency_take(&cell->state.concurrency, &rest, &limiter->leases, image->slots, grant, context.now.steady);
+    limiter->leases.leases[lease].granted_at -= image->age_ns + hr_clamp_time(elapsed_ns);
     return HR_OK;
 }

@@ -21,6 +21,9 @@
  * soon no room for more. */
 bool hr_limiter_is_urgent(const struct hr_limiter *limiter);
 
+/* Should the next flush be now? A penalty has begun or was lifted since next_changed last found nothing. */
+bool hr_limiter_wants_flush(const struct hr_limiter *limiter);
+
 /* Is there a raise to be stored, and be it ahead of need? */
 bool hr_limiter_has_raises(const struct hr_limiter *limiter);
 

@@ -41,6 +41,7 @@ struct hr_lease_snapshot {
     uint64_t slots;
     int64_t remaining_ns; /* of its ttl, at saved_at */
     hr_ns saved_at;
+    int64_t age_ns; /* at saved_at; 0: not recorded, as its limit has no max_hold */
 };
 
 #endif

@@ -1,4 +1,4 @@
-/* The versions of rules that are in no limit set: those of `throttle`, and a node's shares of limits. */
+/* The versions of rules that are in no limit set: those of `throttle`, a node's shares of limits, and variants. */
 #include <string.h>
 
 #include "limiter/persist/save.h"
@@ -11,7 +11,8 @@
 
 static uint16_t *chain_of(const struct hr_versions *versions, const struct hr_rule *rule, struct hr_hash_key key)
 {
-    const uint64_t numbers[4] = {(uint64_t)rule->algorithm, rule->capacity, rule->rate, rule->period_ns};
+    uint64_t period_ns = rule->algorithm == HR_STRIKES ? 0 : rule->period_ns; /* which a reload changes in place */
+    const uint64_t numbers[4] = {(uint64_t)rule->algorithm, rule->capacity, rule->rate, period_ns};
     uint64_t seed;
     memcpy(&seed, key.bytes, sizeof(seed));
     return &versions->by_rule[hr_plain_hash(numbers, sizeof(numbers), seed) & versions->name_mask];
@@ -41,48 +42,145 @@ static uint16_t take_number(struct hr_versions *versions)
     return (uint16_t)versions->spot_first;
 }
 
-static uint16_t number_of(struct hr_versions *versions, const struct hr_rule *rule, uint16_t account,
-                          struct hr_hash_key name_key, uint32_t pass)
+/* What tells spot versions with the same rule apart. */
+struct owner {
+    struct hr_hash_key name_key;
+    uint16_t account, base;
+    enum hr_durability durability;
+};
+
+static uint16_t number_of(struct hr_versions *versions, const struct hr_rule *rule, struct owner owner, uint32_t pass)
 {
-    bool is_share = account != HR_ACCOUNT_THROTTLE;
-    uint16_t *chain = chain_of(versions, rule, name_key);
+    bool is_throttle = owner.account == HR_ACCOUNT_THROTTLE;
+    uint16_t *chain = chain_of(versions, rule, owner.name_key);
     for (uint16_t number = *chain; number != 0; number = versions->versions[number].next) {
         struct hr_version *version = &versions->versions[number];
-        if (version->account == account && hr_rule_is_same(&version->rule, rule)) {
+        if (version->account == owner.account && version->base == owner.base && !version->is_retired &&
+            version->durability == owner.durability && hr_rule_is_same(&version->rule, rule)) {
             version->generation = pass;
             return number;
         }
     }
-    if (numbers_left(versions) <= (is_share ? 0 : LEFT_TO_SHARES)) {
+    if (numbers_left(versions) <= (is_throttle ? LEFT_TO_SHARES : 0)) {
         return 0;
     }
     uint16_t number = take_number(versions);
     versions->versions[number] = (struct hr_version){
         .in_use = true,
-        .is_share = is_share,
-        .account = account,
+        .is_share = !is_throttle && owner.base == 0,
+        .account = owner.account,
+        .base = owner.base,
         .rule = *rule,
-        .name_key = name_key,
-        .limit_id = is_share ? (struct hr_id128){0, 0} : hr_limiter_spot_mark(rule->capacity),
+        .clock.anchor_day = 1,
+        .name_key = owner.name_key,
+        .limit_id = is_throttle ? hr_limiter_spot_mark(rule->capacity) : (struct hr_id128){0, 0},
         .generation = pass,
-        .durability = is_share ? HR_MEMORY : HR_PERIODIC,
+        .durability = owner.durability,
         .next = *chain,
     };
     *chain = number;
+    if (owner.base != 0) {
+        hr_versions_follow(versions, &versions->versions[number], &versions->versions[owner.base]);
+    }
     return number;
 }
 
 uint16_t hr_versions_spot(struct hr_versions *versions, const struct hr_rule *rule, struct hr_hash_key name_key,
                           uint32_t pass)
 {
-    return number_of(versions, rule, HR_ACCOUNT_THROTTLE, name_key, pass);
+    return number_of(versions, rule, (struct owner){name_key, HR_ACCOUNT_THROTTLE, 0, HR_PERIODIC}, pass);
+}
+
+uint16_t hr_versions_throttle(struct hr_versions *versions, const struct hr_limit *limit, struct hr_hash_key name_key,
+                              uint32_t pass)
+{
+    return number_of(versions, &limit->rule, (struct owner){name_key, HR_ACCOUNT_THROTTLE, 0, limit->durability}, pass);
 }
 
 uint16_t hr_versions_share(struct hr_versions *versions, const struct hr_rule *rule, uint16_t account,
                            struct hr_hash_key name_key, uint32_t pass)
 {
-    return number_of(versions, rule, account, name_key, pass);
+    return number_of(versions, rule, (struct owner){name_key, account, 0, HR_MEMORY}, pass);
 }
+
+/* --- variants --- */
+
+/* Strikes are saved whatever the limit's durability, and no silent region is presumed to count any. */
+void hr_versions_follow(struct hr_versions *versions, struct hr_version *variant, const struct hr_version *base)
+{
+    bool is_strikes = variant->rule.algorithm == HR_STRIKES;
+    variant->base = (uint16_t)(base - versions->versions);
+    variant->limit = base->limit;
+    variant->limit_id = base->limit_id;
+    variant->key_shape = base->key_shape;
+    variant->is_loose = base->is_loose;
+    variant->keeps_whole = is_strikes || base->keeps_whole;
+    variant->durability = is_strikes ? HR_PERIODIC : base->durability;
+    if (is_strikes) {
+        variant->rule.period_ns = versions->limits[base->limit].penalty->within_ns;
+    } else {
+        variant->strict_number = base->strict_number;
+        variant->rule.zone = base->rule.zone;
+        variant->clock = base->clock;
+    }
+}
+
+static struct hr_rule with_amounts(struct hr_rule rule, const struct hr_rule *numbers)
+{
+    rule.capacity = numbers->capacity;
+    if (hr_algorithm_is_bucket(rule.algorithm)) {
+        rule.rate = numbers->rate;
+        rule.period_ns = numbers->period_ns;
+    }
+    return rule;
+}
+
+static struct hr_version *variant_of(struct hr_versions *versions, const struct hr_version *base,
+                                     const struct hr_rule *rule, uint32_t pass)
+{
+    const struct owner owner = {base->name_key, base->account, (uint16_t)(base - versions->versions),
+                                rule->algorithm == HR_STRIKES ? HR_PERIODIC : base->durability};
+    uint16_t number = number_of(versions, rule, owner, pass);
+    return number == 0 ? NULL : &versions->versions[number];
+}
+
+struct hr_version *hr_versions_variant(struct hr_versions *versions, struct hr_version *base,
+                                       const struct hr_rule *numbers, uint32_t pass)
+{
+    const struct hr_rule rule = with_amounts(base->rule, numbers);
+    if (hr_rule_is_same(&rule, &base->rule)) {
+        return base;
+    }
+    struct hr_version *variant = variant_of(versions, base, &rule, pass);
+    if (variant != NULL) { /* the limit's version keeps the floor for all */
+        variant->clock.floor = base->clock.floor;
+        variant->clock.has_floor = base->clock.has_floor;
+    }
+    return variant;
+}
+
+struct hr_version *hr_versions_strikes(struct hr_versions *versions, const struct hr_version *base, uint32_t pass)
+{
+    const struct hr_penalty *penalty = versions->limits[base->limit].penalty;
+    if (penalty == NULL) {
+        return NULL;
+    }
+    /* With a capacity of 1, each strike is reported to other regions at once. */
+    const struct hr_rule rule = {.algorithm = HR_STRIKES, .capacity = 1, .period_ns = penalty->within_ns};
+    return variant_of(versions, base, &rule, pass);
+}
+
+struct hr_version *hr_versions_variant_or_base(struct hr_versions *versions, struct hr_version *base,
+                                               const struct hr_rule *numbers, uint32_t pass)
+{
+    const struct hr_limit *limit = &versions->limits[base->limit];
+    const struct hr_rule rule = with_amounts(limit->rule, numbers);
+    bool is_valid = hr_limit_has_variants(limit) && base->cap.number == 0 && hr_rule_fault(&rule) == NULL;
+    struct hr_version *variant = is_valid ? hr_versions_variant(versions, base, &rule, pass) : NULL;
+    return variant != NULL ? variant : base;
+}
+
+/* --- freeing --- */
 
 void hr_versions_keep_spot(struct hr_versions *versions, uint16_t number, uint32_t pass)
 {

@@ -36,6 +36,17 @@ static inline enum hr_mode hr_terms_mode(const struct hr_terms *terms, const str
     return terms->is_shadow ? HR_SHADOW : limit->mode;
 }
 
+/* The numbers before any penalty. Requires: the limit has that override. */
+static inline const struct hr_rule *hr_terms_rule(const struct hr_terms *terms, const struct hr_limit *limit)
+{
+    return terms->override == 0 ? &limit->rule : &limit->overrides[terms->override - 1].rule;
+}
+
+static inline bool hr_terms_deny_all(const struct hr_terms *terms, const struct hr_limit *limit)
+{
+    return terms->override == 0 ? limit->denies_all : limit->overrides[terms->override - 1].denies_all;
+}
+
 /* On the wire: flags u8, then only those that are set of cost u64, override u8, anchor day u8. Plain terms are one zero
  * byte. The reader fails (base/le.h) on anything that the writer does not write. */
 #define HR_TERMS_BYTES_MAX 11U

@@ -3,6 +3,7 @@
 #include <stdalign.h>
 #include <string.h>
 
+#include "limiter/policy/terms_of.h"
 #include "limiter/share/cap_alias.h"
 
 /* A version in force, one that just retired, one that retired just before and waits for the sweep. */
@@ -107,7 +108,8 @@ static bool zone_is_same(const struct hr_zone *a, const struct hr_zone *b)
 bool hr_rule_is_same(const struct hr_rule *a, const struct hr_rule *b)
 {
     return a->algorithm == b->algorithm && a->unit == b->unit && a->capacity == b->capacity && a->rate == b->rate &&
-           a->period_ns == b->period_ns && a->ttl_ns == b->ttl_ns && zone_is_same(a->zone, b->zone);
+           a->period_ns == b->period_ns && a->ttl_ns == b->ttl_ns && a->max_hold_ns == b->max_hold_ns &&
+           a->ratio_ppm == b->ratio_ppm && a->min_retries == b->min_retries && zone_is_same(a->zone, b->zone);
 }
 
 /* Two limits have one number only where a share of the one can go on as a share of the other. */
@@ -152,6 +154,11 @@ static struct hr_version new_version(const struct hr_limit *limit, const struct 
     };
     if (has_stakes && hr_limit_is_strict(limit)) {
         version.cap = cap_of(limit, version.limit_id, version.key_shape, false);
+    }
+    if (limit->anchor_day > 1 || limit->anchor_from.bytes > 0) {
+        version.rule.unit = HR_ANCHORED_MONTH;
+        version.clock.anchor_day = limit->anchor_day > 1 ? limit->anchor_day : 1;
+        version.clock.is_anchor_fixed = limit->anchor_from.bytes == 0;
     }
     if (limit->rule.algorithm == HR_QUOTA) {
         hr_quota_clock_set(&version.clock, &version.rule, now.wall);
@@ -213,6 +220,8 @@ static uint16_t settle(struct hr_versions *versions, const struct hr_version *ve
         hr_rule_is_same(&old->rule, &version->rule)) {
         old->rule.zone = version->rule.zone;
         old->clock.current = version->clock.current; /* new tzdata may move the end of the period */
+        old->clock.anchor_day = version->clock.anchor_day;
+        old->clock.is_anchor_fixed = version->clock.is_anchor_fixed;
         old->durability = version->durability;
         old->strict_number = version->strict_number;
         return *place;
@@ -241,6 +250,38 @@ static void retire_left_over(struct hr_versions *versions, struct hr_now now, ui
     }
 }
 
+/* Can a variant's counters stay as they are under the limit's new version? A bucket should: under the limit's own rate
+ * it would drain too slowly or too fast until its next request. */
+static bool can_follow(const struct hr_versions *versions, const struct hr_version *variant,
+                       const struct hr_version *base)
+{
+    const struct hr_limit *limit = &versions->limits[base->limit];
+    if (variant->rule.algorithm == HR_STRIKES) {
+        return limit->penalty != NULL && hr_id128_equal(variant->key_shape, base->key_shape);
+    }
+    bool is_same_base = base == &versions->versions[variant->base];
+    return hr_limit_has_variants(limit) && base->cap.number == 0 &&
+           (is_same_base || (has_shape(variant, base) && hr_algorithm_is_bucket(base->rule.algorithm)));
+}
+
+static void update_variants(struct hr_versions *versions, struct hr_now now, uint32_t pass)
+{
+    for (uint32_t i = versions->spot_first; i < versions->spot_end; i++) {
+        struct hr_version *variant = &versions->versions[i];
+        if (!variant->in_use || variant->base == 0 || variant->is_retired) {
+            continue;
+        }
+        uint16_t number = hr_versions_newest(versions, variant->base);
+        const struct hr_version *base = &versions->versions[number];
+        if (number != 0 && can_follow(versions, variant, base)) {
+            hr_versions_follow(versions, variant, base);
+            continue;
+        }
+        variant->same_calendar = number == variant->base || versions->versions[variant->base].same_calendar;
+        retire(variant, variant->rule.algorithm == HR_STRIKES ? 0 : number, now, pass);
+    }
+}
+
 enum hr_err hr_versions_load(struct hr_versions *versions, const struct hr_limit_set *set,
                              const struct hr_hash_key *secret, struct hr_now now, uint32_t pass)
 {
@@ -250,6 +291,7 @@ enum hr_err hr_versions_load(struct hr_versions *versions, const struct hr_limit
     index_by_name(versions);
     versions->generation++;
     versions->limit_count = set->limit_count;
+    versions->limits = set->limits;
     uint32_t free_from = 1;
     for (uint32_t i = 0; i < set->limit_count; i++) {
         struct hr_version version = new_version(&set->limits[i], secret, now, versions->has_stakes);
@@ -262,8 +304,10 @@ enum hr_err hr_versions_load(struct hr_versions *versions, const struct hr_limit
         versions->versions[versions->of_limit[i]].generation = versions->generation;
         versions->versions[versions->of_limit[i]].limit = i;
         hr_version_set_options(&versions->versions[versions->of_limit[i]], &set->limits[i]);
+        versions->versions[versions->of_limit[i]].has_terms = hr_limit_has_terms(&set->limits[i]);
     }
     retire_left_over(versions, now, pass);
+    update_variants(versions, now, pass);
     index_by_name(versions); /* without those that just retired */
     return HR_OK;
 }

@@ -38,15 +38,20 @@ struct hr_version {
     uint32_t limit;         /* of one in force: which of the set's */
     uint16_t successor;     /* of a retired version: the one that took its place; 0: the limit is gone */
     uint16_t next;          /* of a spot rule: in its chain, or in the free list */
+    uint16_t base;          /* of a variant: the version of its limit; else 0 */
     uint16_t account;       /* in the budget of memory */
     bool in_use, is_retired;
     bool is_loose, keeps_whole; /* cap: loose, on_partition: whole; of a throttle rule, as its last call said */
     bool is_share;              /* of a node's part of a limit (part.h) */
+    bool has_terms;             /* its terms depend on the request (terms_of.h) */
     bool same_calendar;         /* quota: the successor has the same unit and zone */
 };
 
-/* Limits take version numbers from the bottom. Spot rules, which are in no limit set, take them from the top: about
- * 57,000 on a node, fewer if it has thousands of limits. */
+static inline bool hr_limit_has_variants(const struct hr_limit *limit)
+{
+    return limit->override_count > 0 || limit->penalty != NULL;
+}
+
 /* Takes over what may change without a new version. */
 static inline void hr_version_set_options(struct hr_version *version, const struct hr_limit *limit)
 {
@@ -55,13 +60,16 @@ static inline void hr_version_set_options(struct hr_version *version, const stru
     version->keeps_whole = limit->on_partition == HR_PARTITION_WHOLE;
 }
 
+/* Limits take version numbers from the bottom. Spot rules, which are in no limit set, take them from the top: about
+ * 57,000 on a node, fewer if it has thousands of limits. */
 struct hr_versions {
-    struct hr_version *versions; /* [0] is not used */
-    uint32_t version_count;      /* limits have numbers below this, spot rules none */
-    uint32_t end;                /* of those, none from here on was ever used */
-    uint16_t *of_limit;          /* the version of each limit of the set in force */
-    uint16_t *by_name;           /* hash table over the versions in force, by limit_id */
-    uint16_t *by_rule;           /* chains of spot rules; as many as by_name has places */
+    struct hr_version *versions;   /* [0] is not used */
+    uint32_t version_count;        /* limits have numbers below this, spot rules none */
+    uint32_t end;                  /* of those, none from here on was ever used */
+    uint16_t *of_limit;            /* the version of each limit of the set in force */
+    uint16_t *by_name;             /* hash table over the versions in force, by limit_id */
+    uint16_t *by_rule;             /* chains of spot rules; as many as by_name has places */
+    const struct hr_limit *limits; /* of the set in force */
     uint32_t name_mask;
     uint32_t limit_count, limit_versions_max;
     uint32_t spot_first, spot_end, free_spot_count;
@@ -100,10 +108,33 @@ uint16_t hr_versions_spot(struct hr_versions *versions, const struct hr_rule *ru
                           uint32_t pass);
 uint16_t hr_versions_share(struct hr_versions *versions, const struct hr_rule *rule, uint16_t account,
                            struct hr_hash_key name_key, uint32_t pass);
+uint16_t hr_versions_throttle(struct hr_versions *versions, const struct hr_limit *limit, struct hr_hash_key name_key,
+                              uint32_t pass); /* with its durability */
 void hr_versions_keep_spot(struct hr_versions *versions, uint16_t number, uint32_t pass);
 void hr_versions_free_idle_spots(struct hr_versions *versions, uint32_t pass);
 uint32_t hr_versions_spot_count(const struct hr_versions *versions);
 uint32_t hr_versions_spot_count_max(const struct hr_versions *versions);
+
+/* A variant is a spot rule that belongs to a limit in force: its numbers under an override or a `reduce` step, or its
+ * penalty's strikes. Of `numbers` only the amounts count: the capacity, and a bucket's rate and period. Where they are
+ * the limit's own, that is `base`. NULL: no number is free, or the limit has no penalty. */
+struct hr_version *hr_versions_variant(struct hr_versions *versions, struct hr_version *base,
+                                       const struct hr_rule *numbers, uint32_t pass);
+struct hr_version *hr_versions_strikes(struct hr_versions *versions, const struct hr_version *base, uint32_t pass);
+
+/* The same for numbers from the store or another node: `base`, unless its limit has variants and they are valid. */
+struct hr_version *hr_versions_variant_or_base(struct hr_versions *versions, struct hr_version *base,
+                                               const struct hr_rule *numbers, uint32_t pass);
+
+/* Takes over from its limit's version all that is not the variant's own. */
+void hr_versions_follow(struct hr_versions *versions, struct hr_version *variant, const struct hr_version *base);
+
+/* What a snapshot calls its limit. A variant's capacity is mixed into the first word, so the second finds the limit. */
+static inline struct hr_id128 hr_version_stored_id(const struct hr_version *version)
+{
+    return (struct hr_id128){version->limit_id.hi ^ (version->base != 0 ? version->rule.capacity : 0),
+                             version->limit_id.lo};
+}
 
 bool hr_rule_is_same(const struct hr_rule *a, const struct hr_rule *b);
 

@@ -82,7 +82,7 @@ enum hr_err hr_strict_await_logs(struct hr_limiter *limiter, const struct hr_con
         struct hr_account *account = &limiter->budget.accounts[touched->version->account];
         account->refused++;
         account->short_of = HR_POOL_COUNTERS;
-        if (touched->limit->mode == HR_ENFORCE) {
+        if (touched->mode == HR_ENFORCE) {
             return HR_E_FULL;
         }
         touched->is_charged = false;

@@ -36,10 +36,11 @@ struct hr_cell {
     uint32_t reserve; /* of a counter with durability reserved: its reserve (reserve.h); 0: none */
 };
 
-#define HR_CELL_DIRTY 1U   /* changed since it was last saved */
-#define HR_CELL_STORED 2U  /* a record of it may be in the store */
-#define HR_CELL_APPLIED 8U /* came with the copy of a range that is being put in place (range.h) */
-#define HR_CELL_MARK 4U    /* which of two refreshes it was last saved in (save.h) */
+#define HR_CELL_DIRTY 1U    /* changed since it was last saved */
+#define HR_CELL_STORED 2U   /* a record of it may be in the store */
+#define HR_CELL_APPLIED 8U  /* came with the copy of a range that is being put in place (range.h) */
+#define HR_CELL_MARK 4U     /* which of two refreshes it was last saved in (save.h) */
+#define HR_CELL_LOWERED 32U /* above its capacity only because that was lowered: this is no debt */
 
 /* Dirty cells are found by block: a bit for each block that may hold one. Few cells, so that where one here and there
  * is dirty hardly any other is looked at. */

@@ -1,0 +1,151 @@
+#include "limiter/policy/terms_of.h"
+
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/u128.h"
+
+#define TOO_LARGE (HR_COST_MAX + 1)
+
+void hr_request_fault_set(struct hr_request_fault *fault, const struct hr_span *parts, uint32_t count)
+{
+    size_t used = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        size_t room = sizeof(fault->text) - 1 - used, bytes = parts[i].bytes < room ? parts[i].bytes : room;
+        memcpy(fault->text + used, parts[i].at, bytes);
+        used += bytes;
+    }
+    fault->text[used] = '\0';
+}
+
+static enum hr_err blame(const struct hr_limit *limit, struct hr_span attribute, struct hr_span problem,
+                         struct hr_request_fault *ret_fault)
+{
+    const struct hr_span parts[] = {HR_SPAN("limit "), limit->name, HR_SPAN(": attribute "), attribute, problem};
+    hr_request_fault_set(ret_fault, parts, sizeof(parts) / sizeof(parts[0]));
+    return HR_E_INVALID;
+}
+
+/* Digits, perhaps with a fraction of zeros. At most TOO_LARGE. */
+static bool read_whole(struct hr_span text, uint64_t *ret_number)
+{
+    uint64_t number = 0;
+    size_t at = 0;
+    for (; at < text.bytes && text.at[at] >= '0' && text.at[at] <= '9'; at++) {
+        number = number * 10 + (uint64_t)(text.at[at] - '0');
+        number = number < TOO_LARGE ? number : TOO_LARGE;
+    }
+    size_t digits = at;
+    if (at + 1 < text.bytes && text.at[at] == '.') {
+        for (at++; at < text.bytes && text.at[at] == '0';) {
+            at++;
+        }
+    }
+    *ret_number = number;
+    return digits > 0 && at == text.bytes;
+}
+
+static enum hr_err read_product(const struct hr_limit *limit, const struct hr_cost *cost,
+                                const struct hr_staged *staged, uint64_t *ret_cost, struct hr_request_fault *ret_fault)
+{
+    uint64_t product = 1;
+    for (uint32_t i = 0; i < cost->from_count; i++) {
+        const struct hr_span *value = hr_staged_value(staged, cost->from[i]);
+        uint64_t factor = cost->default_value;
+        if (value == NULL && !cost->has_default) {
+            return blame(limit, cost->from[i], HR_SPAN(" gives the cost, but is missing"), ret_fault);
+        }
+        if (value != NULL && !read_whole(*value, &factor)) {
+            return blame(limit, cost->from[i], HR_SPAN(" gives the cost, but is not a whole number"), ret_fault);
+        }
+        product = hr_u128_saturate(hr_u128_mul(product, factor), TOO_LARGE);
+    }
+    product = cost->max != 0 && product > cost->max ? cost->max : product;
+    if (product == TOO_LARGE) {
+        return blame(limit, cost->from[0], HR_SPAN(" gives a cost above 2^53 - 1"), ret_fault);
+    }
+    *ret_cost = product;
+    return HR_OK;
+}
+
+static enum hr_err read_cost(const struct hr_limit *limit, const struct hr_staged *staged, struct hr_terms *terms,
+                             struct hr_request_fault *ret_fault)
+{
+    for (uint32_t i = 0; i < limit->cost_count; i++) {
+        const struct hr_cost *cost = &limit->costs[i];
+        if (hr_staged_holds(staged, cost->when)) {
+            terms->has_cost = true;
+            terms->cost = cost->amount;
+            return cost->from_count == 0 ? HR_OK : read_product(limit, cost, staged, &terms->cost, ret_fault);
+        }
+    }
+    return HR_OK;
+}
+
+static enum hr_err read_anchor_day(const struct hr_limit *limit, const struct hr_staged *staged, struct hr_terms *terms,
+                                   struct hr_request_fault *ret_fault)
+{
+    const struct hr_span *value = limit->anchor_from.bytes == 0 ? NULL : hr_staged_value(staged, limit->anchor_from);
+    uint64_t day = 0;
+    if (value != NULL && (!read_whole(*value, &day) || day < 1 || day > 31)) {
+        return blame(limit, limit->anchor_from, HR_SPAN(" gives the anchor day, but is not from 1 to 31"), ret_fault);
+    }
+    terms->anchor_day = (uint8_t)day;
+    return HR_OK;
+}
+
+static uint8_t find_override(const struct hr_limit *limit, const struct hr_staged *staged)
+{
+    for (uint32_t i = 0; i < limit->override_count; i++) {
+        if (hr_staged_holds(staged, limit->overrides[i].when)) {
+            return (uint8_t)(i + 1);
+        }
+    }
+    return 0;
+}
+
+const struct hr_span *hr_staged_key(const struct hr_staged *staged, struct hr_span name)
+{
+    for (uint32_t i = 0; i < staged->attribute_count; i++) {
+        if (hr_span_equal(staged->keys[i].name, name)) {
+            return &staged->keys[i].value;
+        }
+    }
+    return NULL;
+}
+
+/* The hash has no secret, so that a replay picks the same keys as a cluster. */
+static bool is_in_canary(const struct hr_limit *limit, const struct hr_staged *staged)
+{
+    uint64_t hash = hr_plain_hash(limit->name.at, limit->name.bytes, 0);
+    for (uint32_t k = 0; k < limit->key_count; k++) {
+        const struct hr_span *value = hr_staged_key(staged, limit->key[k]);
+        hash = value != NULL ? hr_plain_hash(value->at, value->bytes, hash) : hash;
+    }
+    return hash % HR_PPM < limit->canary_ppm;
+}
+
+bool hr_limit_has_terms(const struct hr_limit *limit)
+{
+    return limit->cost_count > 0 || limit->override_count > 0 || limit->anchor_from.bytes > 0 || limit->has_canary ||
+           limit->retry_when.count > 0;
+}
+
+enum hr_err hr_terms_of(const struct hr_limit *limit, const struct hr_staged *staged, enum hr_purpose purpose,
+                        struct hr_terms *ret_terms, struct hr_request_fault *ret_fault)
+{
+    struct hr_terms terms = {
+        .override = find_override(limit, staged),
+        .is_retry = limit->retry_when.count > 0 && hr_staged_holds(staged, limit->retry_when),
+        .is_shadow = limit->has_canary && !is_in_canary(limit, staged),
+    };
+    enum hr_err err = HR_OK;
+    if (purpose == HR_FOR_CHECK || purpose == HR_FOR_CHARGE) {
+        err = read_cost(limit, staged, &terms, ret_fault);
+        err = err != HR_OK ? err : read_anchor_day(limit, staged, &terms, ret_fault);
+    }
+    if (err == HR_OK) {
+        *ret_terms = terms;
+    }
+    return err;
+}
