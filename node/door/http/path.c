@@ -34,11 +34,7 @@ static struct hr_span skip_authority(struct hr_span target)
 
 struct hr_span hr_http_target_path(struct hr_span target)
 {
-    size_t bytes = 0;
-    while (bytes < target.bytes && target.at[bytes] != '?' && target.at[bytes] != '#') {
-        bytes++;
-    }
-    return skip_authority((struct hr_span){target.at, bytes});
+    return skip_authority(hr_http_before(hr_http_before(target, '?'), '#'));
 }
 
 static int digit_of(char c)

@@ -69,3 +69,9 @@ struct hr_span hr_http_trim(struct hr_span text)
     }
     return text;
 }
+
+struct hr_span hr_http_before(struct hr_span text, char stop)
+{
+    const char *found = text.bytes == 0 ? NULL : memchr(text.at, stop, text.bytes);
+    return found == NULL ? text : (struct hr_span){text.at, (size_t)(found - text.at)};
+}

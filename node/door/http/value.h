@@ -14,4 +14,7 @@ struct hr_span hr_http_value(struct hr_span bytes, char room[HR_ATTRIBUTE_VALUE_
 /* Without the spaces and tabs at its ends. */
 struct hr_span hr_http_trim(struct hr_span text);
 
+/* Up to the first `stop`; all of it if there is none. */
+struct hr_span hr_http_before(struct hr_span text, char stop);
+
 #endif

@@ -1,0 +1,162 @@
+#include "node/door/http/verdict.h"
+
+#include "node/door/answer.h"
+#include "rpc/api/hex.h"
+
+/* The largest integer of a structured field (RFC 9651, 3.3.1). */
+#define FIELD_INTEGER_MAX UINT64_C(999999999999999)
+
+struct policies {
+    uint32_t count;
+    const struct hr_response_row *rows[HR_HTTP_POLICIES_MAX];
+};
+
+unsigned hr_http_verdict_status(const struct hr_response_decision *decision)
+{
+    if (decision->allowed) {
+        return 200;
+    }
+    return hr_span_equal(decision->reason, HR_SPAN("rule")) ? 403 : 429;
+}
+
+/* When there is more to spend: for a limit that denies, when a retry fits, so that it agrees with Retry-After. */
+static uint64_t reset_s(const struct hr_response_row *row)
+{
+    int64_t ms = !row->allowed && row->retry_after_ms > 0 ? row->retry_after_ms : row->reset_after_ms;
+    return ms > 0 ? (uint64_t)hr_seconds_up(ms) : 0;
+}
+
+static bool is_tighter(const struct hr_response_row *a, const struct hr_response_row *b)
+{
+    if (a->allowed != b->allowed) {
+        return !a->allowed;
+    }
+    return a->allowed ? a->remaining < b->remaining : reset_s(a) > reset_s(b);
+}
+
+static void add_policy(struct policies *policies, const struct hr_response_row *row)
+{
+    uint32_t place = policies->count;
+    policies->count += place < HR_HTTP_POLICIES_MAX;
+    for (; place > 0 && is_tighter(row, policies->rows[place - 1]); place--) {
+        if (place < HR_HTTP_POLICIES_MAX) {
+            policies->rows[place] = policies->rows[place - 1];
+        }
+    }
+    if (place < HR_HTTP_POLICIES_MAX) {
+        policies->rows[place] = row;
+    }
+}
+
+static void put_parameter(struct hr_packer *text, char name, uint64_t value)
+{
+    const char start[] = {';', name, '='};
+    hr_pack_raw(text, start, sizeof(start));
+    hr_http_put_number(text, value < FIELD_INTEGER_MAX ? value : FIELD_INTEGER_MAX);
+}
+
+static void put_item(struct hr_packer *text, uint32_t place, struct hr_span name)
+{
+    if (place > 0) {
+        HR_HTTP_PUT(text, ", ");
+    }
+    HR_HTTP_PUT(text, "\"");
+    hr_http_put_escaped(text, name);
+    HR_HTTP_PUT(text, "\"");
+}
+
+static void put_ratelimit(struct hr_packer *text, const struct policies *policies)
+{
+    HR_HTTP_PUT(text, "RateLimit-Policy: ");
+    for (uint32_t i = 0; i < policies->count; i++) {
+        const struct hr_response_row *row = policies->rows[i];
+        put_item(text, i, row->name);
+        put_parameter(text, 'q', row->limit);
+        if (row->window_ms > 0) {
+            put_parameter(text, 'w', (uint64_t)hr_seconds_up((int64_t)row->window_ms));
+        }
+    }
+    HR_HTTP_PUT(text, "\r\nRateLimit: ");
+    for (uint32_t i = 0; i < policies->count; i++) {
+        put_item(text, i, policies->rows[i]->name);
+        put_parameter(text, 'r', policies->rows[i]->remaining);
+        put_parameter(text, 't', reset_s(policies->rows[i]));
+    }
+    HR_HTTP_PUT(text, "\r\n");
+}
+
+static void put_x_ratelimit(struct hr_packer *text, const struct hr_response_row *row)
+{
+    HR_HTTP_PUT(text, "X-RateLimit-Limit: ");
+    hr_http_put_number(text, row->limit);
+    HR_HTTP_PUT(text, "\r\nX-RateLimit-Remaining: ");
+    hr_http_put_number(text, row->remaining);
+    HR_HTTP_PUT(text, "\r\nX-RateLimit-Reset: ");
+    hr_http_put_number(text, reset_s(row));
+    HR_HTTP_PUT(text, "\r\n");
+}
+
+static void put_leases(struct hr_packer *text, const struct hr_response_decision *decision)
+{
+    struct hr_span before = HR_SPAN("X-Headroom-Lease: ");
+    bool has_any = false;
+    for (uint32_t i = 0; i < decision->row_count; i++) {
+        char digits[HR_LEASE_TEXT_BYTES];
+        if (decision->rows[i].has_lease) {
+            hr_hex_write(decision->rows[i].lease, digits);
+            hr_pack_raw(text, before.at, before.bytes);
+            hr_pack_raw(text, digits, sizeof(digits));
+            before = HR_SPAN(", ");
+            has_any = true;
+        }
+    }
+    if (has_any) {
+        HR_HTTP_PUT(text, "\r\n");
+    }
+}
+
+void hr_http_write_verdict_headers(struct hr_packer *text, const struct hr_response_decision *decision,
+                                   const struct hr_api_config *config)
+{
+    struct policies policies = {0};
+    for (uint32_t i = 0; i < decision->row_count; i++) {
+        if (decision->rows[i].mode == HR_ENFORCE) {
+            add_policy(&policies, &decision->rows[i]);
+        }
+    }
+    if (policies.count > 0) {
+        put_ratelimit(text, &policies);
+    }
+    if (policies.count > 0 && config->x_ratelimit_headers) {
+        put_x_ratelimit(text, policies.rows[0]);
+    }
+    if (!decision->allowed && decision->retry_after_ms > 0) {
+        HR_HTTP_PUT(text, "Retry-After: ");
+        hr_http_put_number(text, (uint64_t)hr_seconds_up(decision->retry_after_ms));
+        HR_HTTP_PUT(text, "\r\n");
+    }
+    if (config->hold_slots) {
+        put_leases(text, decision);
+    }
+}
+
+void hr_http_write_denial(struct hr_packer *text, const struct hr_response_decision *decision)
+{
+    unsigned status = hr_http_verdict_status(decision);
+    hr_http_begin_problem(text, status);
+    hr_http_put_escaped(text, status == 403 ? HR_SPAN("denied by the rule ") : HR_SPAN("over the limit "));
+    hr_http_put_escaped(text, decision->decided_by);
+    HR_HTTP_PUT(text, "\",\"decided_by\":\"");
+    hr_http_put_escaped(text, decision->decided_by);
+    if (decision->reason.bytes > 0) {
+        HR_HTTP_PUT(text, "\",\"reason\":\"");
+        hr_http_put_escaped(text, decision->reason);
+    }
+    HR_HTTP_PUT(text, "\",\"retry_after_ms\":");
+    if (decision->retry_after_ms < 0) {
+        HR_HTTP_PUT(text, "-1");
+    } else {
+        hr_http_put_number(text, (uint64_t)decision->retry_after_ms);
+    }
+    HR_HTTP_PUT(text, "}\n");
+}
