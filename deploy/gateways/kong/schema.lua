@@ -1,0 +1,12 @@
+-- The plugin's configuration: the options of lua/headroom.lua.
+return {
+    name = "headroom",
+    fields = {
+        {config = {type = "record", fields = {
+            {nodes = {type = "array", required = true, len_min = 1, elements = {type = "string", match = "^.+:%d+$"}}},
+            {fail_open = {type = "boolean", default = true}},
+            {token = {type = "string", referenceable = true}},
+            {timeout = {type = "integer", default = 6000}},
+        }}},
+    },
+}

@@ -1,0 +1,66 @@
+-- The HAProxy action `http-request lua.headroom ADDRESS HEADER[,HEADER...]`: asks Headroom's forward auth, and answers
+-- a request that is denied. For one that is admitted it sets txn.headroom_passed, txn.ratelimit and
+-- txn.ratelimit_policy; if Headroom does not answer, it does nothing.
+local TIMEOUT_MS = 6000 -- longer than the nodes' api.max_delay
+
+local SHOWN = {"content-type", "retry-after", "ratelimit", "ratelimit-policy", "x-ratelimit-limit",
+               "x-ratelimit-remaining", "x-ratelimit-reset"}
+
+-- HAProxy numbers a header's lines from 0.
+local function lines_of(values)
+    local lines = {}
+    while values and values[#lines] do
+        lines[#lines + 1] = values[#lines]
+    end
+    return lines
+end
+
+-- Only the named headers are passed on, in two lines at most: the call must fit HAProxy's bounds whenever the client's
+-- request does, or a client could make it fail. Headroom refuses a header whose lines differ.
+local function headers_for(txn, names)
+    local given = txn.http:req_get_headers()
+    local forwarded = lines_of(given["x-forwarded-for"])
+    forwarded[#forwarded + 1] = txn.f:src()
+    local headers = {
+        ["x-forwarded-for"] = {table.concat(forwarded, ",")},
+        ["x-forwarded-method"] = {txn.sf:method()},
+        ["x-forwarded-uri"] = {txn.sf:url()},
+        ["x-forwarded-host"] = {lines_of(given["host"])[1] or "-"},
+    }
+    for name in names:lower():gmatch("[^,]+") do
+        for _, line in ipairs(lines_of(given[name])) do
+            if line ~= "" and not headers[name] then
+                headers[name] = {line}
+            elseif line ~= "" and line ~= headers[name][1] then
+                headers[name][2] = line
+            end
+        end
+    end
+    return headers
+end
+
+core.register_action("headroom", {"http-req"}, function(txn, address, names)
+    local response = core.httpclient():get{
+        url = "http://" .. address .. "/v1/auth", headers = headers_for(txn, names), timeout = TIMEOUT_MS}
+    if not response or not response.status or response.status < 200 or response.status >= 500 then
+        return
+    end
+    local function header(name)
+        return lines_of(response.headers[name])[1]
+    end
+    if response.status == 200 then
+        txn:set_var("txn.headroom_passed", true)
+        if header("ratelimit") then
+            txn:set_var("txn.ratelimit", header("ratelimit"))
+            txn:set_var("txn.ratelimit_policy", header("ratelimit-policy"))
+        end
+        return
+    end
+    local reply = txn:reply{status = response.status, body = txn.sf:method() ~= "HEAD" and response.body or nil}
+    for _, name in ipairs(SHOWN) do
+        if header(name) then
+            reply:add_header(name, header(name))
+        end
+    end
+    txn:done(reply)
+end, 2)

@@ -1,0 +1,76 @@
+"""Third-party programs for tests and benchmarks. They are unpacked into the build folder and never installed, so this
+needs no root and starts no service."""
+import fcntl
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+
+FETCH_S_MAX = 300
+
+
+def skip(why):
+    """A test cannot run here. In CI that is a failure."""
+    print(f"skipped: {why}")
+    sys.exit(1 if os.environ.get("CI") == "true" else 77)
+
+
+def run(command, **options):
+    return subprocess.run(command, check=True, capture_output=True, text=True, timeout=FETCH_S_MAX, **options).stdout
+
+
+def fetched(build, name, wanted, fetch):
+    """BUILD/programs/NAME, filled by fetch(folder) unless it already holds what is wanted."""
+    folder = pathlib.Path(build).resolve() / "programs" / name
+    folder.parent.mkdir(exist_ok=True)
+    stamp = folder / "fetched.txt"
+    with open(f"{folder}.lock", "w", encoding="ascii") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not stamp.exists() or stamp.read_text() != wanted:
+            shutil.rmtree(folder, ignore_errors=True)
+            try:
+                fetch(folder)
+            except (OSError, subprocess.SubprocessError) as problem:
+                skip(f"{name} cannot be had: {problem}\n{getattr(problem, 'stderr', '')}")
+            stamp.write_text(wanted)
+    return folder
+
+
+def debian(build, name, packages):
+    """The root of these packages and of what they need beyond this machine's. Run its programs with environment()."""
+    def fetch(folder):
+        (folder / "lists" / "partial").mkdir(parents=True)
+        apt = ["apt-get", "-q", "-o", f"Dir::State::Lists={folder}/lists", "-o", f"Dir::Cache={folder}/lists",
+               "-o", "APT::Sandbox::User=root"]
+        run([*apt, "update"])
+        plan = run([*apt, "--simulate", "--no-install-recommends", "install", *packages])
+        run([*apt, "download", *{*packages, *re.findall(r"^Inst (\S+) \(", plan, re.MULTILINE)}], cwd=folder)
+        for package in folder.glob("*.deb"):
+            run(["dpkg-deb", "-x", package, folder])
+            package.unlink()
+        shutil.rmtree(folder / "lists")
+    return fetched(build, name, " ".join(packages), fetch)
+
+
+def environment(root):
+    """Finds the libraries and Lua modules of a root, and names no proxy."""
+    return {"PATH": os.defpath, "LD_LIBRARY_PATH": ":".join(map(str, root.glob("usr/lib/*-linux-gnu*"))),
+            "LUA_PATH": f"{root}/usr/share/lua/5.1/?.lua;;"}
+
+
+def conda(build, name, version):
+    """A program of conda-forge, by micromamba."""
+    def fetch(folder):
+        run(["micromamba", "create", "-y", "-q", "-p", folder, "--override-channels", "-c", "conda-forge",
+             f"{name}={version}"])
+    return fetched(build, name, version, fetch) / "bin" / name
+
+
+def pypi(build, name, requirements):
+    """The bin folder of a virtual environment with the packages of a requirements file."""
+    def fetch(folder):
+        run([sys.executable, "-m", "venv", folder])
+        run([folder / "bin" / "pip", "install", "-q", "--no-deps", "--only-binary", ":all:", "-r", requirements])
+    return fetched(build, name, pathlib.Path(requirements).read_text(encoding="utf-8"), fetch) / "bin"
