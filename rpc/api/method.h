@@ -35,7 +35,8 @@
     X(TOKEN, "token")                       \
     X(COUNT_DENIED, "count_denied")         \
     X(DURABILITY, "durability")             \
-    X(WINDOWS, "windows")
+    X(WINDOWS, "windows")                   \
+    X(ANY_PERIOD, "any_period")
 
 enum hr_param {
 #define X(param, key) HR_PARAM_##param,
@@ -59,7 +60,8 @@ enum hr_routing {
 enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER, HR_ROLE_ANY };
 
 /* With `rate`, these describe a throttle's limit. */
-#define HR_RULE_PARAMS (P(BURST) | P(ALGORITHM) | P(SCOPE) | P(CAP) | P(ON_PARTITION) | P(COUNT_DENIED) | P(DURABILITY))
+#define HR_RULE_PARAMS \
+    (P(BURST) | P(ALGORITHM) | P(SCOPE) | P(CAP) | P(ON_PARTITION) | P(COUNT_DENIED) | P(DURABILITY) | P(ANY_PERIOD))
 
 /* Enum value (sent between nodes: append only), name, routing, role, required and optional parameters. limits.put also
  * takes every key of a limit. */

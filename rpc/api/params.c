@@ -60,7 +60,7 @@ static void init_params(struct hr_params *params)
     params->lease = (struct hr_id128){0, 0};
     params->age_ms = params->ttl_ns = 0;
     params->status = 0;
-    params->count_denied = params->is_converted = false;
+    params->any_period = params->count_denied = params->is_converted = false;
     params->durability = HR_PERIODIC;
     params->value_millionths = 0;
     params->values.count = params->limit_count = 0;
@@ -438,6 +438,11 @@ static bool read_count_denied(struct reading *r)
     return hr_unpack_bool(&r->in, &r->params->count_denied) == HR_OK || refuse(r, "count_denied must be true or false");
 }
 
+static bool read_any_period(struct reading *r)
+{
+    return hr_unpack_bool(&r->in, &r->params->any_period) == HR_OK || refuse(r, "any_period must be true or false");
+}
+
 static bool read_durability(struct reading *r)
 {
     struct hr_span name = HR_SPAN("");
@@ -501,6 +506,7 @@ static bool (*const readers[HR_PARAM_COUNT])(struct reading *r) = {
     [HR_PARAM_TOKEN] = read_token,
     [HR_PARAM_COUNT_DENIED] = read_count_denied,
     [HR_PARAM_WINDOWS] = read_windows,
+    [HR_PARAM_ANY_PERIOD] = read_any_period,
     [HR_PARAM_DURABILITY] = read_durability,
 };
 
@@ -535,8 +541,11 @@ static enum hr_param find_usual_param(struct hr_span key)
                                               : HR_PARAM_COUNT;
     case 10:
         return HR_SPAN_IS(key, "attributes")   ? HR_PARAM_ATTRIBUTES
-               : HR_SPAN_IS(key, "partitions") ? HR_PARAM_PARTITIONS
+               : HR_SPAN_IS(key, "any_period") ? HR_PARAM_ANY_PERIOD
+               : HR_SPAN_IS(key, "durability") ? HR_PARAM_DURABILITY
                                                : HR_PARAM_COUNT;
+    case 12:
+        return HR_SPAN_IS(key, "count_denied") ? HR_PARAM_COUNT_DENIED : HR_PARAM_COUNT;
     default:
         return HR_PARAM_COUNT;
     }

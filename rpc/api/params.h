@@ -75,6 +75,7 @@ struct hr_params {
     struct hr_span limit; /* limits.put: the limit, a map of unique text keys, for hr_pairs_begin; else empty */
     uint64_t age_ms;      /* 0 to HR_AGE_MS_MAX; 0 */
     uint16_t status;      /* 0 to 999, or HR_STATUS_TIMEOUT */
+    bool any_period;      /* false */
     bool count_denied;    /* false */
     bool is_converted;    /* a value was null, or of another type than protocol level 0 takes */
     enum hr_durability durability; /* HR_PERIODIC */

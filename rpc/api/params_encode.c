@@ -95,6 +95,9 @@ static void pack_policy_value(struct hr_packer *packer, const struct hr_params *
     case HR_PARAM_WINDOWS:
         hr_pack_bool(packer, params->windows);
         return;
+    case HR_PARAM_ANY_PERIOD:
+        hr_pack_bool(packer, params->any_period);
+        return;
     case HR_PARAM_COUNT_DENIED:
         hr_pack_bool(packer, params->count_denied);
         return;
