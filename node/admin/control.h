@@ -1,8 +1,8 @@
-/* Control: what a node answers besides decisions: its limits, its status, what is hot, its metrics and its health; and
- * how it takes a new limits file.
+/* Control: what a node answers besides decisions: its limits, its status and what is hot; and how it takes a new
+ * limits file.
  *
- * Where the node has several workers, they stand still (worker_pool_uv.h) while control answers, reloads or writes
- * metrics: it sums over what is theirs, and loads limits into each, so that they hold from one moment on.
+ * Where the node has several workers, they stand still (worker_pool_uv.h) while control answers or reloads:
+ * it sums over what is theirs, and loads limits into each, so that they hold from one moment on.
  *
  * Thread: a worker's, off the hot path. Memory: the struct, and the heap for texts. */
 #ifndef HR_NODE_ADMIN_CONTROL_H
@@ -14,13 +14,15 @@
 #include "base/units.h"
 #include "limiter/share/cap_alias.h"
 #include "node/admin/catalog.h"
+#include "node/admin/live_watch.h"
 #include "node/admin/log_fd.h"
 #include "node/admin/refused.h"
 #include "node/admin/store_watch_uv.h"
 #include "node/config/config_yaml.h"
 #include "node/core/core.h"
 #include "node/core/members_map.h"
-#include "node/net/http_session.h"
+#include "node/net/doors.h"
+#include "node/net/http_uv.h" /*OLD*/
 #include "node/shard/shard.h"
 #include "node/text/log.h"
 #include "node/worker/worker_uv.h"
@@ -36,23 +38,25 @@ struct hr_control {
     uint32_t worker_count;                     /* each with a core; none runs while control is asked */
     struct hr_core *cores[HR_WORKERS_MAX];     /* NULL until they are made */
     struct hr_worker *workers[HR_WORKERS_MAX]; /* NULL until they are open */
-    struct hr_store *store;                    /* NULL: nothing is kept */
+    struct hr_worker_pool *pool;               /* NULL: there is one worker */
+    struct hr_doors doors;
+    struct hr_store *store; /* NULL: nothing is kept */
     struct hr_store_watch *watch;
     uint64_t damaged_records, damaged_bytes; /* of the store: found at start, and not believed */
     struct hr_http_server *http;             /* NULL: none */
     const struct hr_cluster_view *cluster;   /* NULL: the node is alone */
     struct hr_now started;
-    bool has_taken_part; /* since it started, or waited for that long enough: see /readyz */
-    bool is_draining;
+    _Atomic bool has_taken_part; /* since it started, or waited for that long enough: see /readyz */
+    _Atomic bool is_draining;
+    bool has_door_fault; /* tokens, certificates or the files of a codec could not be reloaded */
     bool has_reload_fault;
     struct hr_now reloaded;         /* the last reload that succeeded */
     struct hr_problem reload_fault; /* of the last one, if it failed */
     struct hr_refused *refused;
+    struct hr_live_watch live;
     struct hr_cap_aliases aliases; /* cap_aliases.h has these three */
     uint64_t aliases_view, aliases_generations;
     uint64_t ticket; /* of control's own commits */
-    char *page;      /* the last page of metrics */
-    size_t page_room;
 };
 
 /* Logs an event at the current time. Any thread. */
@@ -65,7 +69,19 @@ static inline void hr_control_log(const struct hr_control *control, enum hr_log_
 /* A hr_worker_control; user is the control. */
 void hr_control_answer(void *user, const struct hr_call *call, struct hr_now now, struct hr_packer *out);
 
-/* The find of hr_http_pages; context is the control. */
-bool hr_control_find_page(void *context, struct hr_span path, struct hr_http_page *ret_page);
+/* From the thread of that worker: all others stand still in between. */
+static inline void hr_control_pause_all(const struct hr_control *control, uint32_t worker)
+{
+    if (control->pool != NULL) {
+        hr_worker_pool_stop(control->pool, worker);
+    }
+}
+
+static inline void hr_control_resume_all(const struct hr_control *control, uint32_t worker)
+{
+    if (control->pool != NULL) {
+        hr_worker_pool_go(control->pool, worker);
+    }
+}
 
 #endif

@@ -111,20 +111,17 @@ struct hr_account_report hr_total_account(const struct hr_control *control, uint
     return sum;
 }
 
-void hr_total_pools(const struct hr_control *control, hr_ns now, struct hr_metrics_pool ret_pools[HR_NODE_POOLS])
+void hr_add_pools(const struct hr_control *control, uint32_t worker, hr_ns now,
+                  struct hr_metrics_pool sums[HR_NODE_POOLS])
 {
+    struct hr_metrics_use uses[HR_NODE_POOLS];
+    read_pools(control, worker, now, uses);
     for (uint32_t i = 0; i < HR_NODE_POOLS; i++) {
-        ret_pools[i] = (struct hr_metrics_pool){.name = hr_span_of(pools[i].name)};
-    }
-    for (uint32_t worker = 0; worker < control->worker_count; worker++) {
-        struct hr_metrics_use uses[HR_NODE_POOLS];
-        read_pools(control, worker, now, uses);
-        for (uint32_t i = 0; i < HR_NODE_POOLS; i++) {
-            struct hr_metrics_pool *pool = &ret_pools[i];
-            pool->use.used += uses[i].used;
-            pool->use.max += uses[i].max;
-            pool->percent = percent_of(uses[i]) > pool->percent ? percent_of(uses[i]) : pool->percent;
-        }
+        struct hr_metrics_pool *pool = &sums[i];
+        pool->name = hr_span_of(pools[i].name);
+        pool->use.used += uses[i].used;
+        pool->use.max += uses[i].max;
+        pool->percent = percent_of(uses[i]) > pool->percent ? percent_of(uses[i]) : pool->percent;
     }
 }
 
@@ -147,9 +144,11 @@ static void pack_warning(const struct hr_metrics_pool *totals, struct hr_packer 
 
 void hr_pack_memory_status(const struct hr_control *control, hr_ns now, struct hr_packer *out)
 {
-    struct hr_metrics_pool totals[HR_NODE_POOLS];
+    struct hr_metrics_pool totals[HR_NODE_POOLS] = {0};
     uint64_t evicted = 0, refused = 0;
-    hr_total_pools(control, now, totals);
+    for (uint32_t worker = 0; worker < control->worker_count; worker++) {
+        hr_add_pools(control, worker, now, totals);
+    }
     for (uint32_t i = 0; i <= hr_catalog_set(control->catalog)->limit_count; i++) {
         struct hr_account_report report = hr_total_account(control, i);
         evicted += report.evicted;

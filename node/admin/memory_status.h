@@ -23,9 +23,12 @@ struct hr_memory_log {
 /* Called in each turn of a worker, on its thread. Logs each pool and each limit once a minute at most. */
 void hr_memory_log_turn(struct hr_memory_log *state, const struct hr_control *control, uint32_t worker, hr_ns now);
 
+/* Adds the pools of one worker, which must be paused, to sums that began as zeros. */
+void hr_add_pools(const struct hr_control *control, uint32_t worker, hr_ns now,
+                  struct hr_metrics_pool sums[HR_NODE_POOLS]);
+
 /* The rest sum over all workers, which must be paused. `limit` as for hr_limiter_account. */
 struct hr_account_report hr_total_account(const struct hr_control *control, uint32_t limit);
-void hr_total_pools(const struct hr_control *control, hr_ns now, struct hr_metrics_pool ret_pools[HR_NODE_POOLS]);
 void hr_pack_memory_status(const struct hr_control *control, hr_ns now, struct hr_packer *out);
 
 #endif

@@ -1,33 +1,48 @@
 #include "node/admin/metrics_page.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "node/admin/fields.h"
 #include "node/admin/loose_status.h"
 #include "node/admin/memory_status.h"
 #include "node/admin/totals.h"
-#include "node/net/http_uv.h"
 #include "node/shard/metrics_text.h"
 
-/* The metrics of the limits; NULL: no memory. */
-static struct hr_metrics_limit *limit_metrics(struct hr_control *control, uint32_t count)
+enum { CLOSED_SLOW, CLOSED_BROKEN, CLOSED_FULL, CLOSED_TLS, CLOSED_EVICTED, CLOSED_REASONS };
+
+/* All that the page shows. It points to nothing that a reload frees. */
+struct sample {
+    struct hr_metrics_source source;
+    struct hr_metrics_limit *limits;
+    char (*names)[HR_LIMIT_NAME_BYTES_MAX];
+    struct hr_connections_stats connections;
+    struct hr_histogram commits;
+    struct hr_metrics_pool pools[HR_NODE_POOLS];
+    struct hr_metrics_tally methods[HR_METHOD_UNKNOWN], errors[HR_CODE_COUNT], closed[CLOSED_REASONS];
+    struct hr_metrics_tally members[HR_MEMBER_LEFT + 1];
+    struct hr_metrics_listener listeners[HR_DOOR_COUNT];
+    struct hr_metrics_region regions[HR_REGIONS_MAX];
+};
+
+/* --- the node as a whole; the first worker is paused --- */
+
+static bool name_limits(struct sample *sample, const struct hr_limit_set *set)
 {
-    struct hr_metrics_limit *limits = calloc((size_t)count + 1, sizeof(*limits));
-    const struct hr_limit_set *set = hr_catalog_set(control->catalog);
-    for (uint32_t i = 0; limits != NULL && i < count; i++) {
-        struct hr_tally tally = hr_total_tally(control, i);
-        bool is_shadow = set->limits[i].mode == HR_SHADOW;
-        limits[i] = (struct hr_metrics_limit){.name = set->limits[i].name, .allowed = tally.admitted};
-        limits[i].memory = hr_total_account(control, i);
-        limits[i].denied = is_shadow ? 0 : tally.denied;
-        limits[i].shadow_denied = is_shadow ? tally.denied : 0;
-        if (hr_core_caps(control->cores[0]) != NULL && hr_limit_is_strict(&set->limits[i])) {
-            struct hr_cap_limit_status status;
-            hr_cap_keeper_limit_status(hr_core_caps(control->cores[0]), i, hr_clock_now(control->clock), &status);
-            limits[i].cap = (struct hr_metrics_cap){true, status.share, status.reserve, status.lent, status.borrowed};
-        }
+    sample->limits = calloc((size_t)set->limit_count + 1, sizeof(*sample->limits));
+    sample->names = calloc((size_t)set->limit_count + 1, sizeof(*sample->names));
+    if (sample->limits == NULL || sample->names == NULL) {
+        return false;
     }
-    return limits;
+    for (uint32_t i = 0; i < set->limit_count; i++) {
+        struct hr_span name = set->limits[i].name;
+        name.bytes = name.bytes < sizeof(*sample->names) ? name.bytes : sizeof(*sample->names);
+        memcpy(sample->names[i], name.at, name.bytes);
+        sample->limits[i].name = (struct hr_span){sample->names[i], name.bytes};
+    }
+    sample->source.limits = sample->limits;
+    sample->source.limit_count = set->limit_count;
+    return true;
 }
 
 /* How many members are in each state, in the order of the states. A node that is alone is one that is alive. */
@@ -44,20 +59,6 @@ static void count_members(const struct hr_control *control, struct hr_metrics_ta
     const struct hr_members *members = control->cluster->members;
     for (uint32_t i = 0; i < members->count; i++) {
         tallies[members->all[i].state].count++;
-    }
-}
-
-static void write_page(struct hr_control *control, const struct hr_metrics_source *source)
-{
-    size_t bytes = hr_metrics_write(source, control->page_room, control->page);
-    if (bytes <= control->page_room) {
-        return;
-    }
-    char *page = realloc(control->page, bytes * 2);
-    if (page != NULL) {
-        control->page = page;
-        control->page_room = bytes * 2;
-        (void)hr_metrics_write(source, control->page_room, control->page);
     }
 }
 
@@ -79,91 +80,209 @@ static uint32_t region_metrics(const struct hr_control *control, struct hr_now n
     return count;
 }
 
-static uint64_t sum_degraded(const struct hr_control *control)
+static void read_store(struct sample *sample, const struct hr_control *control)
 {
-    uint64_t sum = 0;
-    for (uint32_t i = 0; i < control->worker_count; i++) {
-        const struct hr_holds *holds = hr_core_holds(control->cores[i]);
-        sum += holds == NULL ? 0 : hr_holds_counts(holds).degraded;
-    }
-    return sum;
-}
-
-static void count_requests(const struct hr_connections_stats *stats, struct hr_metrics_tally *methods,
-                           struct hr_metrics_tally *errors)
-{
-    for (int i = 0; i < HR_METHOD_UNKNOWN; i++) {
-        methods[i] = (struct hr_metrics_tally){hr_method_name((enum hr_method)i), stats->requests[i]};
-    }
-    for (int code = 0; code < HR_CODE_COUNT; code++) {
-        errors[code] = (struct hr_metrics_tally){hr_code_name((enum hr_code)code), stats->errors[code]};
-    }
-}
-
-struct hr_span hr_metrics_page(struct hr_control *control)
-{
-    struct hr_now now = hr_clock_now(control->clock);
-    struct hr_connections_stats stats;
-    hr_total_connections(control, &stats);
-    struct hr_limiter_usage usage = hr_total_usage(control);
-    struct hr_metrics_tally methods[HR_METHOD_UNKNOWN], errors[HR_CODE_COUNT];
-    count_requests(&stats, methods, errors);
-    const struct hr_metrics_listener listeners[] = {
-        {HR_SPAN("rpc"), stats.open, stats.total, stats.refused},
-        {HR_SPAN("http"), hr_http_server_open_count(control->http), hr_http_server_accepted_count(control->http), 0},
-    };
-    struct hr_metrics_tally members[HR_MEMBER_LEFT + 1];
-    count_members(control, members);
-    struct hr_metrics_region regions[HR_REGIONS_MAX];
-    struct hr_histogram commits = {0};
-    uint64_t failures = 0, disk_bytes = 0;
+    struct hr_metrics_store *store = &sample->source.store;
+    store->commits = &sample->commits;
+    store->damaged_records = control->damaged_records;
+    store->damaged_bytes = control->damaged_bytes;
+    store->map_bytes_max = control->config->map_bytes_max;
     if (control->store != NULL) {
         uv_mutex_lock(&control->watch->mutex);
-        commits = control->watch->commits;
-        failures = control->watch->failures;
-        disk_bytes = control->watch->disk_bytes;
+        sample->commits = control->watch->commits;
+        store->failures = control->watch->failures;
+        store->map_bytes = control->watch->disk_bytes;
         uv_mutex_unlock(&control->watch->mutex);
     }
-    uint32_t limit_count = hr_catalog_set(control->catalog)->limit_count;
-    struct hr_metrics_limit *limits = limit_metrics(control, limit_count);
-    const struct hr_ownership *tenure = hr_core_ownership(control->cores[0]);
-    struct hr_metrics_pool pools[HR_NODE_POOLS];
-    hr_total_pools(control, now.steady, pools);
-    const struct hr_metrics_source source = {
-        .version = hr_span_of(HEADROOM_VERSION),
-        .started_at_unix_ns = (uint64_t)control->started.wall.ns,
-        .limits = limits,
-        .limit_count = limits == NULL ? 0 : limit_count,
-        .memory = {pools, HR_NODE_POOLS, hr_total_account(control, limit_count)},
-        .decisions = &stats.latency,
-        .methods = {methods, HR_METHOD_UNKNOWN},
-        .errors = {errors, HR_CODE_COUNT},
-        .log_losses = control->log_fd->lost_lines,
-        .degraded = sum_degraded(control),
-        .left_out = tenure == NULL ? 0 : hr_ownership_counts(tenure, now.steady).left_out,
-        .counters = {usage.counters, usage.counters_max},
-        .leases = {usage.leases, usage.leases_max},
-        .log_blocks = {usage.log_blocks, usage.log_blocks_max},
-        .replies = hr_total_replies(control),
-        .store = {.lag_ns = hr_ms_between(hr_total_oldest_change(control, now.steady), now.steady) * 1000000,
-                  .commits = &commits,
-                  .failures = failures,
-                  .damaged_records = control->damaged_records,
-                  .damaged_bytes = control->damaged_bytes,
-                  .map_bytes = disk_bytes,
-                  .map_bytes_max = control->config->map_bytes_max},
-        .reload = {!control->has_reload_fault, (uint64_t)control->reloaded.wall.ns, limit_count},
-        .listeners = listeners,
-        .listener_count = 2,
-        .members = {members, HR_MEMBER_LEFT + 1},
-        .loose = hr_loose_metrics(control->cores[0]),
-        .regions = regions,
-        .region_count = region_metrics(control, now, regions),
-        .view = control->cluster == NULL ? 1 : control->cluster->members->view,
-        .clock_off_s = tenure == NULL ? 0 : hr_clock_off_s(hr_ownership_clock_doubt(tenure)),
-    };
-    write_page(control, &source);
-    size_t bytes = hr_metrics_write(&source, 0, NULL);
-    free(limits);
-    return (struct hr_span){control->page, bytes <= control->page_room ? bytes : 0};
+}
+
+static void read_node(struct sample *sample, const struct hr_control *control, struct hr_now now)
+{
+    struct hr_metrics_source *source = &sample->source;
+    const struct hr_ownership *ownership = hr_core_ownership(control->cores[0]);
+    source->version = hr_span_of(HEADROOM_VERSION);
+    source->started_at_unix_ns = (uint64_t)control->started.wall.ns;
+    source->log_losses = control->log_fd->lost_lines;
+    source->reload = (struct hr_metrics_reload){!control->has_reload_fault, (uint64_t)control->reloaded.wall.ns,
+                                                source->limit_count};
+    source->has_door_fault = control->has_door_fault;
+    count_members(control, sample->members);
+    source->members = (struct hr_metrics_tallies){sample->members, HR_MEMBER_LEFT + 1};
+    source->view = control->cluster == NULL ? 1 : control->cluster->members->view;
+    source->loose = hr_loose_metrics(control->cores[0]);
+    source->regions = sample->regions;
+    source->region_count = region_metrics(control, now, sample->regions);
+    if (ownership != NULL) {
+        source->left_out = hr_ownership_counts(ownership, now.steady).left_out;
+        source->clock_off_s = hr_clock_off_s(hr_ownership_clock_doubt(ownership));
+    }
+    read_store(sample, control);
+}
+
+/* --- one worker, which is paused --- */
+
+static void add_account(struct hr_account_report *sum, struct hr_account_report one)
+{
+    sum->counters += one.counters;
+    sum->evicted += one.evicted;
+    sum->refused += one.refused;
+}
+
+static void add_cap(struct hr_metrics_cap *sum, const struct hr_cap_limit_status *one)
+{
+    *sum = (struct hr_metrics_cap){true, sum->share + one->share, one->reserve, sum->lent + one->lent,
+                                   sum->borrowed + one->borrowed};
+}
+
+static void add_limits(struct sample *sample, const struct hr_control *control, uint32_t worker, struct hr_now now)
+{
+    const struct hr_limit_set *set = hr_catalog_set(control->catalog);
+    struct hr_limiter *limiter = hr_shard_limiter(hr_core_shard(control->cores[worker]));
+    struct hr_cap_keeper *caps = hr_core_caps(control->cores[0]);
+    for (uint32_t i = 0; i < set->limit_count; i++) {
+        struct hr_metrics_limit *limit = &sample->limits[i];
+        struct hr_tally tally = hr_limiter_tally(limiter, i);
+        limit->allowed += tally.admitted;
+        *(set->limits[i].mode == HR_SHADOW ? &limit->shadow_denied : &limit->denied) += tally.denied;
+        add_account(&limit->memory, hr_limiter_account(limiter, i));
+        if (caps != NULL && hr_limit_is_strict(&set->limits[i])) {
+            struct hr_cap_limit_status status;
+            if (worker > 0) {
+                continue;
+            } /*CAP*/
+            hr_cap_keeper_limit_status(caps, i, now, &status);
+            add_cap(&limit->cap, &status);
+        }
+    }
+    struct hr_account_report throttle = hr_limiter_account(limiter, set->limit_count);
+    sample->source.memory.throttle.name = throttle.name;
+    add_account(&sample->source.memory.throttle, throttle);
+}
+
+static void add_use(struct hr_metrics_use *sum, struct hr_metrics_use one)
+{
+    sum->used += one.used;
+    sum->max += one.max;
+}
+
+static void add_worker(struct sample *sample, const struct hr_control *control, uint32_t worker, struct hr_now now)
+{
+    struct hr_metrics_source *source = &sample->source;
+    struct hr_shard *shard = hr_core_shard(control->cores[worker]);
+    const struct hr_holds *holds = hr_core_holds(control->cores[worker]);
+    struct hr_limiter_usage usage = hr_limiter_usage(hr_shard_limiter(shard));
+    uint64_t lag_ns = (uint64_t)(hr_ms_between(hr_shard_oldest_change(shard, now.steady), now.steady) * HR_NS_PER_MS);
+    add_use(&source->counters, (struct hr_metrics_use){usage.counters, usage.counters_max});
+    add_use(&source->leases, (struct hr_metrics_use){usage.leases, usage.leases_max});
+    add_use(&source->log_blocks, (struct hr_metrics_use){usage.log_blocks, usage.log_blocks_max});
+    add_use(&source->replies, hr_shard_replies(shard));
+    source->degraded += holds == NULL ? 0 : hr_holds_counts(holds).degraded;
+    source->store.lag_ns = lag_ns > source->store.lag_ns ? lag_ns : source->store.lag_ns;
+    add_limits(sample, control, worker, now);
+    hr_add_pools(control, worker, now.steady, sample->pools);
+    if (control->workers[worker] != NULL) {
+        hr_add_connections(&sample->connections, hr_worker_stats(control->workers[worker]));
+    }
+}
+
+static bool read_worker(struct sample *sample, const struct hr_control *control, uint32_t worker)
+{
+    struct hr_now now = hr_clock_now(control->clock);
+    if (worker == 0) {
+        if (!name_limits(sample, hr_catalog_set(control->catalog))) {
+            return false;
+        }
+        read_node(sample, control, now);
+    }
+    add_worker(sample, control, worker, now);
+    return true;
+}
+
+/* With several workers, this one has left its core when it returns. False: no memory. */
+static bool take_sample(struct sample *sample, const struct hr_control *control, uint32_t self)
+{
+    if (control->pool == NULL) {
+        return read_worker(sample, control, 0);
+    }
+    bool is_whole = true;
+    hr_worker_pool_begin_survey(control->pool, self);
+    for (uint32_t i = 0; i < control->worker_count && is_whole; i++) {
+        hr_worker_pool_pause_one(control->pool, i);
+        is_whole = read_worker(sample, control, i);
+        hr_worker_pool_resume_one(control->pool, i);
+    }
+    hr_worker_pool_end_survey(control->pool);
+    return is_whole;
+}
+
+/* --- the text --- */
+
+static void label_requests(struct sample *sample)
+{
+    const struct hr_connections_stats *stats = &sample->connections;
+    for (int i = 0; i < HR_METHOD_UNKNOWN; i++) {
+        sample->methods[i] = (struct hr_metrics_tally){hr_method_name((enum hr_method)i), stats->requests[i]};
+    }
+    for (int code = 0; code < HR_CODE_COUNT; code++) {
+        sample->errors[code] = (struct hr_metrics_tally){hr_code_name((enum hr_code)code), stats->errors[code]};
+    }
+    sample->source.methods = (struct hr_metrics_tallies){sample->methods, HR_METHOD_UNKNOWN};
+    sample->source.errors = (struct hr_metrics_tallies){sample->errors, HR_CODE_COUNT};
+    sample->source.decisions = &stats->latency;
+}
+
+/* The RPC has no codec that counts its requests. */
+static void label_listeners(struct sample *sample, const struct hr_node_config *config)
+{
+    const struct hr_connections_stats *stats = &sample->connections;
+    for (enum hr_door door = 0; door < HR_DOOR_COUNT; door++) {
+        const struct hr_door_stats *of = &stats->doors[door];
+        if (door <= HR_DOOR_OPERATOR || hr_door_address(config, door)->host[0] != '\0') {
+            sample->listeners[sample->source.listener_count++] = (struct hr_metrics_listener){
+                hr_span_of(hr_door_name(door)), of->open, of->total, of->refused, of->requests};
+        }
+    }
+    for (int method = 0; method <= HR_METHOD_UNKNOWN; method++) {
+        sample->listeners[HR_DOOR_RPC].requests += method == HR_METHOD_PEER ? 0 : stats->requests[method];
+    }
+    sample->listeners[HR_DOOR_RPC].requests -= stats->codec_calls;
+    sample->source.listeners = sample->listeners;
+    sample->closed[CLOSED_SLOW] = (struct hr_metrics_tally){HR_SPAN("slow"), stats->closed_slow};
+    sample->closed[CLOSED_BROKEN] = (struct hr_metrics_tally){HR_SPAN("protocol"), stats->closed_broken};
+    sample->closed[CLOSED_FULL] = (struct hr_metrics_tally){HR_SPAN("memory"), stats->closed_full};
+    sample->closed[CLOSED_TLS] = (struct hr_metrics_tally){HR_SPAN("tls"), stats->closed_tls};
+    sample->closed[CLOSED_EVICTED] = (struct hr_metrics_tally){HR_SPAN("evicted"), stats->evicted};
+    sample->source.closed = (struct hr_metrics_tallies){sample->closed, CLOSED_REASONS};
+}
+
+static struct hr_span write_page(struct sample *sample, const struct hr_node_config *config,
+                                 struct hr_page_buffer *buffer)
+{
+    label_requests(sample);
+    label_listeners(sample, config);
+    sample->source.memory.pools = sample->pools;
+    sample->source.memory.pool_count = HR_NODE_POOLS;
+    size_t bytes = hr_metrics_write(&sample->source, buffer->room, buffer->at);
+    if (bytes > buffer->room) {
+        char *grown = realloc(buffer->at, 2 * bytes);
+        if (grown == NULL) {
+            return HR_SPAN("");
+        }
+        *buffer = (struct hr_page_buffer){grown, 2 * bytes};
+        (void)hr_metrics_write(&sample->source, buffer->room, buffer->at);
+    }
+    return (struct hr_span){buffer->at, bytes};
+}
+
+struct hr_span hr_metrics_scrape(struct hr_control *control, uint32_t worker, struct hr_page_buffer *buffer)
+{
+    struct sample sample = {.limits = NULL};
+    struct hr_span text =
+        take_sample(&sample, control, worker) ? write_page(&sample, control->config, buffer) : HR_SPAN("");
+    free(sample.limits);
+    free(sample.names);
+    if (control->pool != NULL) {
+        hr_worker_pool_enter(control->pool, worker);
+    }
+    return text;
 }

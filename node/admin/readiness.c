@@ -1,18 +1,20 @@
 #include "node/admin/readiness.h"
 
-bool hr_is_ready(struct hr_control *control)
+void hr_readiness_turn(struct hr_control *control, struct hr_now now)
 {
-    if (control->workers[0] == NULL || control->is_draining) {
-        return false;
+    if (control->has_taken_part) {
+        return;
     }
-    const struct hr_ownership *tenure = hr_core_ownership(control->cores[0]);
-    if (tenure != NULL && !control->has_taken_part) {
-        struct hr_now now = hr_clock_now(control->clock);
-        bool is_overdue = now.steady - control->started.steady >= HR_UNREADY_NS_MAX;
-        const struct hr_cap_keeper *caps = hr_core_caps(control->cores[0]);
-        bool can_decide =
-            hr_ownership_has_joined(tenure, now.steady) && (caps == NULL || !hr_cap_keeper_is_starting(caps));
-        control->has_taken_part = can_decide || (is_overdue && hr_ownership_lineage(tenure) != 0);
-    }
-    return tenure == NULL || control->has_taken_part;
+    const struct hr_ownership *ownership = hr_core_ownership(control->cores[0]);
+    const struct hr_cap_keeper *caps = hr_core_caps(control->cores[0]);
+    bool is_overdue = now.steady - control->started.steady >= HR_UNREADY_NS_MAX;
+    control->has_taken_part =
+        ownership == NULL ||
+        (hr_ownership_has_joined(ownership, now.steady) && (caps == NULL || !hr_cap_keeper_is_starting(caps))) ||
+        (is_overdue && hr_ownership_lineage(ownership) != 0);
+}
+
+bool hr_is_ready(const struct hr_control *control)
+{
+    return control->has_taken_part && !control->is_draining;
 }

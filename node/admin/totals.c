@@ -34,17 +34,6 @@ struct hr_limiter_usage hr_total_usage(const struct hr_control *control)
     return sum;
 }
 
-struct hr_metrics_use hr_total_replies(const struct hr_control *control)
-{
-    struct hr_metrics_use sum = {0};
-    for (uint32_t i = 0; i < control->worker_count; i++) {
-        struct hr_metrics_use one = hr_shard_replies(hr_core_shard(control->cores[i]));
-        sum.used += one.used;
-        sum.max += one.max;
-    }
-    return sum;
-}
-
 struct hr_tally hr_total_tally(const struct hr_control *control, uint32_t limit)
 {
     struct hr_tally sum = {0};
@@ -66,20 +55,36 @@ hr_ns hr_total_oldest_change(const struct hr_control *control, hr_ns now)
     return oldest;
 }
 
+void hr_add_connections(struct hr_connections_stats *sum, const struct hr_connections_stats *one)
+{
+    sum->open += one->open;
+    sum->total += one->total;
+    sum->refused += one->refused;
+    sum->closed_slow += one->closed_slow;
+    sum->closed_broken += one->closed_broken;
+    sum->closed_full += one->closed_full;
+    sum->closed_tls += one->closed_tls;
+    sum->evicted += one->evicted;
+    sum->codec_calls += one->codec_calls;
+    for (int method = 0; method <= HR_METHOD_UNKNOWN; method++) {
+        sum->requests[method] += one->requests[method];
+    }
+    for (int code = 0; code < HR_CODE_COUNT; code++) {
+        sum->errors[code] += one->errors[code];
+    }
+    for (int door = 0; door < HR_DOOR_COUNT; door++) {
+        sum->doors[door].open += one->doors[door].open;
+        sum->doors[door].total += one->doors[door].total;
+        sum->doors[door].refused += one->doors[door].refused;
+        sum->doors[door].requests += one->doors[door].requests;
+    }
+    hr_histogram_merge(&sum->latency, &one->latency);
+}
+
 void hr_total_connections(const struct hr_control *control, struct hr_connections_stats *ret_sum)
 {
     *ret_sum = (struct hr_connections_stats){0};
     for (uint32_t i = 0; i < control->worker_count && control->workers[i] != NULL; i++) {
-        const struct hr_connections_stats *one = hr_worker_stats(control->workers[i]);
-        ret_sum->open += one->open;
-        ret_sum->total += one->total;
-        ret_sum->refused += one->refused;
-        for (int method = 0; method <= HR_METHOD_UNKNOWN; method++) {
-            ret_sum->requests[method] += one->requests[method];
-        }
-        for (int code = 0; code < HR_CODE_COUNT; code++) {
-            ret_sum->errors[code] += one->errors[code];
-        }
-        hr_histogram_merge(&ret_sum->latency, &one->latency);
+        hr_add_connections(ret_sum, hr_worker_stats(control->workers[i]));
     }
 }

@@ -11,20 +11,27 @@
 static const char help[] =
     "usage: headroomd --config FILE\n"
     "       headroomd --dev [OPTION...]\n\n"
-    "Runs a node: it decides requests over MessagePack-RPC and serves /livez, /readyz and /metrics.\n\n"
-    "  --config FILE     the node file (docs/OPERATIONS.md)\n"
-    "  --dev             one node on loopback, without a file; its data in a fresh temporary folder\n"
-    "  --data DIR        with --dev: keep the data there\n"
-    "  --limits FILE     with --dev: the limits file\n"
-    "  --rpc HOST:PORT   with --dev: where to listen (default 127.0.0.1:7400)\n"
-    "  --http HOST:PORT  with --dev: where to serve http (default 127.0.0.1, any free port)\n"
-    "  --workers N       with --dev: threads that decide requests, or auto (default 1)\n"
-    "  --help            print this help\n"
-    "  --version         print the version\n\n"
-    "SIGHUP reloads the limits file. SIGTERM or SIGINT stops the node cleanly; a second one kills it.\n";
+    "Runs a node: it decides requests over MessagePack-RPC, HTTP, gRPC and the Redis protocol, and serves /livez,\n"
+    "/readyz and /metrics.\n\n"
+    "  --config FILE       the node file (docs/OPERATIONS.md)\n"
+    "  --dev               one node on loopback, without a file; its data in a fresh temporary folder\n"
+    "  --data DIR          with --dev: keep the data there\n"
+    "  --limits FILE       with --dev: the limits file\n"
+    "  --rpc HOST:PORT     with --dev: where to listen (default 127.0.0.1:7400)\n"
+    "  --http HOST:PORT    with --dev: where to serve probes and metrics (default 127.0.0.1, any free port)\n"
+    "  --api HOST:PORT     with --dev: where to serve the JSON API and forward auth (default off)\n"
+    "  --grpc HOST:PORT    with --dev: where to serve Envoy's rate limit service (default off)\n"
+    "  --redis HOST:PORT   with --dev: where to serve CL.THROTTLE (default off)\n"
+    "  --envoy-config DIR  with --dev: a folder of envoyproxy/ratelimit config files\n"
+    "  --workers N         with --dev: threads that decide requests, or auto (default 1)\n"
+    "  --help              print this help\n"
+    "  --version           print the version\n\n"
+    "SIGHUP reloads limits, tokens and certificates. SIGTERM or SIGINT stops the node cleanly; a second one kills "
+    "it.\n";
 
 struct arguments {
-    const char *config, *data, *limits, *rpc, *http, *workers;
+    const char *config, *data, *limits, *rpc, *http, *api, *grpc, *redis, *envoy_config, *workers;
+    const char *dev_option; /* one that was given, of those that need --dev */
     bool is_dev;
 };
 
@@ -39,7 +46,7 @@ static bool take(const char **place, const char *option, const char *value, int 
     return true;
 }
 
-enum option_code { CONFIG = HR_OPTION_OWN, DEV, DATA, LIMITS, RPC, HTTP, WORKERS };
+enum option_code { CONFIG = HR_OPTION_OWN, DEV, DATA, LIMITS, RPC, HTTP, API, GRPC, REDIS, ENVOY_CONFIG, WORKERS };
 
 static bool take_option(int option, struct arguments *arguments, int *ret_exit)
 {
@@ -56,6 +63,14 @@ static bool take_option(int option, struct arguments *arguments, int *ret_exit)
         return take(&arguments->rpc, "--rpc", optarg, ret_exit);
     case HTTP:
         return take(&arguments->http, "--http", optarg, ret_exit);
+    case API:
+        return take(&arguments->api, "--api", optarg, ret_exit);
+    case GRPC:
+        return take(&arguments->grpc, "--grpc", optarg, ret_exit);
+    case REDIS:
+        return take(&arguments->redis, "--redis", optarg, ret_exit);
+    case ENVOY_CONFIG:
+        return take(&arguments->envoy_config, "--envoy-config", optarg, ret_exit);
     case WORKERS:
         return take(&arguments->workers, "--workers", optarg, ret_exit);
     default:
@@ -70,11 +85,16 @@ static bool read_arguments(int argc, char **argv, struct arguments *ret_argument
         {"config", required_argument, NULL, CONFIG},   {"dev", no_argument, NULL, DEV},
         {"data", required_argument, NULL, DATA},       {"limits", required_argument, NULL, LIMITS},
         {"rpc", required_argument, NULL, RPC},         {"http", required_argument, NULL, HTTP},
+        {"api", required_argument, NULL, API},         {"grpc", required_argument, NULL, GRPC},
+        {"redis", required_argument, NULL, REDIS},     {"envoy-config", required_argument, NULL, ENVOY_CONFIG},
         {"workers", required_argument, NULL, WORKERS}, HR_OPTIONS_COMMON};
     int option;
     while ((option = hr_cmd_option(argc, argv, options, help, ret_exit)) != HR_OPTION_END) {
         if (!take_option(option, ret_arguments, ret_exit)) {
             return false;
+        }
+        if (option > DEV) {
+            ret_arguments->dev_option = options[option - CONFIG].name;
         }
     }
     return true;
@@ -131,6 +151,10 @@ static bool configure(const struct arguments *arguments, struct hr_node_config *
            set_address(&config->listen.rpc, arguments->rpc, "--rpc", problem) &&
            set_address(&config->advertise.rpc, arguments->rpc, "--rpc", problem) &&
            set_address(&config->listen.http, arguments->http, "--http", problem) &&
+           set_address(&config->listen.api, arguments->api, "--api", problem) &&
+           set_address(&config->listen.grpc, arguments->grpc, "--grpc", problem) &&
+           set_address(&config->listen.redis, arguments->redis, "--redis", problem) &&
+           set_path(config->envoy.folder, sizeof(config->envoy.folder), arguments->envoy_config, problem) &&
            set_workers(arguments->workers, config, problem);
 }
 
@@ -164,10 +188,9 @@ int main(int argc, char **argv)
     if (arguments.is_dev == (arguments.config != NULL)) {
         return hr_cmd_usage("", "either --config FILE or --dev");
     }
-    bool has_dev_option = arguments.data || arguments.limits || arguments.rpc || arguments.http || arguments.workers;
-    if (!arguments.is_dev && has_dev_option) {
-        return hr_cmd_usage(
-            "", "--data, --limits, --rpc, --http and --workers need --dev; otherwise set them in the node file");
+    if (!arguments.is_dev && arguments.dev_option != NULL) {
+        return hr_cmd_usage("", "options such as --%s need --dev; otherwise set them in the node file",
+                            arguments.dev_option);
     }
     if (!configure(&arguments, &config, &problem)) {
         return hr_cmd_fail(&problem);

@@ -72,7 +72,7 @@ static bool read_name(struct reader *r, hr_doc_node node, const char *what, char
     if (!hr_doc_scalar(r->in.doc, node, what, &text, r->in.problem)) {
         return false;
     }
-    if (!hr_limit_name_is_valid(text)) { /* the same alphabet and length */
+    if (!hr_node_name_is_valid(text)) {
         return hr_config_fault_of_form(&r->in, node, what, "1 to 64 of a-z, 0-9 and \"-\"");
     }
     memcpy(ret_name, text.at, text.bytes);
@@ -160,7 +160,7 @@ static bool read_host(struct reader *r, hr_doc_node node)
         return false;
     }
     if (!hr_attribute_name_is_valid(text)) { /* the same alphabet and length */
-        return hr_config_fault_of_form(&r->in, node, "node.host", "1 to 64 of a-z, 0-9, \"_\", \".\" and \"-\"");
+        return hr_config_fault_of_form(&r->in, node, "node.host", "1 to 64 of letters, 0-9, \"_\", \".\" and \"-\"");
     }
     memcpy(r->config->host, text.at, text.bytes);
     r->config->host[text.bytes] = '\0';

@@ -1,7 +1,6 @@
 #include "node/daemon/daemon_uv.h"
 
-#include <errno.h>
-#include <stdio.h>
+#include <errno.h> /*OLD*/
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
@@ -15,8 +14,10 @@
 #include "node/admin/log_fd.h"
 #include "node/admin/members_api.h"
 #include "node/admin/memory_status.h"
+#include "node/admin/pages.h"
 #include "node/admin/preflight.h"
 #include "node/admin/readiness.h"
+#include "node/daemon/announce.h"
 #include "node/daemon/core_config.h"
 #include "node/daemon/core_memory.h"
 #include "node/daemon/data_folder.h"
@@ -26,7 +27,6 @@
 #include "node/daemon/restore.h"
 #include "node/daemon/signals_uv.h"
 #include "node/net/clock.h"
-#include "node/net/http_uv.h"
 #include "node/shard/shard.h"
 #include "node/worker/worker_pool_uv.h"
 #include "node/worker/worker_uv.h"
@@ -49,6 +49,7 @@ struct worker_thread {
     uv_thread_t id;
     struct hr_core_memory memory;
     struct hr_memory_log memory_log;
+    struct hr_page_buffer page;
     struct hr_worker *_Atomic worker; /* read by the store's thread */
 };
 
@@ -68,8 +69,7 @@ struct daemon {
     uint32_t thread_count;
     uint32_t clients_max; /* of each worker */
     struct worker_thread threads[HR_WORKERS_MAX];
-    struct hr_worker_pool *pool; /* NULL: there is one worker */
-    struct hr_core *core;        /* the first worker's */
+    struct hr_core *core; /* the first worker's */
     struct hr_cluster_view view;
     struct hr_cluster_log cluster_log;
     bool is_displaced; /* it stops because others say that it must, */
@@ -121,7 +121,7 @@ static bool make_core(struct daemon *daemon, struct worker_thread *thread, struc
     struct hr_core_config config = hr_core_slice(&daemon->draft.core, slice);
     config.first = daemon->threads[0].memory.core; /* NULL: this is it */
     if (daemon->thread_count > 1) {
-        config.guard = (struct hr_cap_guard){hr_worker_pool_lock, hr_worker_pool_unlock, daemon->pool};
+        config.guard = (struct hr_cap_guard){hr_worker_pool_lock, hr_worker_pool_unlock, daemon->control.pool};
     }
     return hr_core_memory_open(&thread->memory, &config, now, problem);
 }
@@ -129,11 +129,11 @@ static bool make_core(struct daemon *daemon, struct worker_thread *thread, struc
 static bool make_pool(struct daemon *daemon, struct hr_problem *problem)
 {
     if (daemon->thread_count > 1) {
-        daemon->pool = hr_worker_pool_new(daemon->thread_count);
+        daemon->control.pool = hr_worker_pool_new(daemon->thread_count);
         hr_problem_what(problem, "not enough memory for %u workers", daemon->thread_count);
         hr_problem_where(problem, "node.workers");
     }
-    return daemon->pool != NULL || daemon->thread_count == 1;
+    return daemon->control.pool != NULL || daemon->thread_count == 1;
 }
 
 static bool make_cores(struct daemon *daemon, struct hr_problem *problem)
@@ -158,13 +158,6 @@ static bool make_cores(struct daemon *daemon, struct hr_problem *problem)
     return true;
 }
 
-static void log_doubt(const struct daemon *daemon, const char *doubt)
-{
-    if (doubt != NULL) {
-        hr_control_log(&daemon->control, HR_LOG_WARN, "config", HR_LOG_FIELDS(hr_log_text("doubt", hr_span_of(doubt))));
-    }
-}
-
 static bool preflight(const struct daemon *daemon, struct hr_problem *problem)
 {
     const struct hr_node_config *config = daemon->config;
@@ -173,8 +166,16 @@ static bool preflight(const struct daemon *daemon, struct hr_problem *problem)
     hr_problem_where(problem, "%s", config->limits);
     bool is_good = hr_preflight_limits(set->limits, set->limit_count, config->region_count, problem) &&
                    hr_preflight_tls(config, &warning, problem);
-    log_doubt(daemon, warning);
+    hr_announce_doubt(&daemon->control, warning);
     return is_good;
+}
+
+static bool load_doors(struct daemon *daemon, struct hr_problem *problem)
+{
+    daemon->signals.door_reload = (struct hr_door_reload){.loop = &daemon->threads[0].loop,
+                                                          .control = &daemon->control,
+                                                          .fingerprint = hr_doors_fingerprint(&daemon->control.doors)};
+    return hr_doors_load(&daemon->control.doors, problem);
 }
 
 /* Limits, store, core: all that must be there before anybody can be answered. */
@@ -186,7 +187,7 @@ static bool prepare(struct daemon *daemon, struct hr_problem *problem)
     hr_restore_init(&restore, &daemon->control, daemon->data.path);
     daemon->control.catalog =
         has_secret ? hr_catalog_new(config->limits[0] == '\0' ? NULL : config->limits, problem) : NULL;
-    if (daemon->control.catalog == NULL || !preflight(daemon, problem) ||
+    if (daemon->control.catalog == NULL || !preflight(daemon, problem) || !load_doors(daemon, problem) ||
         !hr_data_folder_open_store(&daemon->data, &daemon->control, store_done, daemon, problem) ||
         !hr_data_folder_check_secret(&daemon->data, &daemon->control, problem) ||
         !hr_restore_limits(&restore, problem) || !make_cores(daemon, problem)) {
@@ -208,35 +209,40 @@ static bool prepare(struct daemon *daemon, struct hr_problem *problem)
 
 static void stop_others(const struct worker_thread *thread)
 {
-    if (thread->daemon->pool != NULL) {
-        hr_worker_pool_stop(thread->daemon->pool, thread->number);
-    }
+    hr_control_pause_all(&thread->daemon->control, thread->number);
 }
 
 static void let_others_go(const struct worker_thread *thread)
 {
-    if (thread->daemon->pool != NULL) {
-        hr_worker_pool_go(thread->daemon->pool, thread->number);
-    }
+    hr_control_resume_all(&thread->daemon->control, thread->number);
 }
 
 static void answer(void *user, const struct hr_call *call, struct hr_now now, struct hr_packer *out)
 {
     const struct worker_thread *thread = user;
     stop_others(thread);
-    now = thread->daemon->pool == NULL ? now : hr_clock_now(&thread->daemon->clock); /* the others went on meanwhile */
+    now = thread->daemon->control.pool == NULL
+              ? now
+              : hr_clock_now(&thread->daemon->clock); /* the others went on meanwhile */
     hr_control_answer(&thread->daemon->control, call, now, out);
     let_others_go(thread);
 }
 
-static bool find_page(void *context, struct hr_span path, struct hr_http_page *ret_page)
+static bool find_page(void *user, struct hr_span path, struct hr_page *ret_page)
 {
-    struct daemon *daemon = context;
-    stop_others(&daemon->threads[0]);
-    bool is_found = hr_control_find_page(&daemon->control, path, ret_page);
-    let_others_go(&daemon->threads[0]);
+    struct worker_thread *thread = user;
+    return hr_pages_find(&thread->daemon->control, thread->number, path, &thread->page, ret_page);
+}
+
+/*OLD(*/
+static bool find_old_page(void *user, struct hr_span path, struct hr_http_page *ret_page)
+{
+    struct hr_page page = {0};
+    bool is_found = find_page(user, path, &page);
+    *ret_page = (struct hr_http_page){page.status, page.content_type, page.body};
     return is_found;
 }
+/*OLD)*/
 
 /* A node that stops may have saved its counters already. */
 static void take_limits(void *user, struct hr_limits_file *file, const struct hr_problem *problem)
@@ -305,6 +311,8 @@ static void turn(void *user, struct hr_now now)
             hr_core_extend_discovery(daemon->core, now.steady);
         }
     }
+    hr_readiness_turn(&daemon->control, now);
+    hr_door_reload_turn(&daemon->signals.door_reload, now.steady);
     if (daemon->notify_socket != NULL && hr_is_ready(&daemon->control) && hr_notify_ready(daemon->notify_socket)) {
         daemon->notify_socket = NULL;
     }
@@ -338,21 +346,23 @@ static bool open_worker(struct daemon *daemon, struct worker_thread *thread, str
         .store = daemon->control.store,
         .number = thread->number,
         .shares_port = daemon->thread_count > 1,
-        .crew = daemon->pool,
+        .crew = daemon->control.pool,
         .listen = daemon->config->listen.rpc,
+        .doors = &daemon->control.doors,
+        .first = daemon->control.workers[0],
         .has_peers = !daemon->draft.core.is_alone,
         .gossip = gossip_config(daemon),
         .connections_max = daemon->clients_max,
         .session = {.frame_bytes_max = HR_FRAME_BYTES_MAX, .in_flight_max = daemon->config->in_flight_max},
         .partial_bytes_max = daemon->config->partial_bytes_max / daemon->thread_count,
         .control = answer,
+        .page = find_page,
         .turn = is_first ? turn : log_memory,
         .stopped = is_first ? worker_stopped : NULL,
         .user = thread,
     };
     struct hr_worker *worker = NULL;
     if (!is_first) {
-        config.listen.port = hr_worker_port(daemon->control.workers[0]);
         config.gossip.listen = NULL;
     }
     if (hr_worker_open(&config, &worker, problem) != HR_OK) {
@@ -369,9 +379,9 @@ static bool open_workers(struct daemon *daemon, struct hr_problem *problem)
     daemon->clients_max = (hr_resources_clients_max(&daemon->control) - 1) / daemon->thread_count + 1;
     for (uint32_t i = 0; i < daemon->thread_count; i++) {
         is_open = is_open && open_worker(daemon, &daemon->threads[i], problem);
-        if (!is_open && daemon->pool != NULL) {
-            hr_worker_pool_reach(daemon->pool, HR_WORKER_POOL_ANSWERED);
-            hr_worker_pool_reach(daemon->pool, HR_WORKER_POOL_SILENT);
+        if (!is_open && daemon->control.pool != NULL) {
+            hr_worker_pool_reach(daemon->control.pool, HR_WORKER_POOL_ANSWERED);
+            hr_worker_pool_reach(daemon->control.pool, HR_WORKER_POOL_SILENT);
         }
     }
     return is_open;
@@ -380,13 +390,13 @@ static bool open_workers(struct daemon *daemon, struct hr_problem *problem)
 static bool open_http(struct daemon *daemon, struct hr_problem *problem)
 {
     struct sockaddr_storage address;
-    if (daemon->config->listen.http.host[0] == '\0') {
+    if (daemon->config->listen.http.host[0] == '\0' || daemon->control.doors.codecs[HR_DOOR_OPERATOR] != NULL) {
         return true;
     }
     if (!hr_preflight_http(daemon->config, &address, problem)) {
         return false;
     }
-    const struct hr_http_server_options options = {.pages = {find_page, daemon},
+    const struct hr_http_server_options options = {.pages = {find_old_page, &daemon->threads[0]},
                                                    .connections_max = HR_HTTP_CONNECTIONS_MAX,
                                                    .idle_ms = HR_HTTP_IDLE_MS,
                                                    .header_ms = HR_HTTP_HEADER_MS};
@@ -397,33 +407,6 @@ static bool open_http(struct daemon *daemon, struct hr_problem *problem)
     hr_problem_what(problem, "cannot listen: %s", strerror(errno));
     daemon->control.http = NULL;
     return false;
-}
-
-static void announce(struct daemon *daemon)
-{
-    struct hr_address rpc = daemon->config->listen.rpc, http = daemon->config->listen.http;
-    char rpc_text[HR_ADDRESS_TEXT_BYTES], http_text[HR_ADDRESS_TEXT_BYTES] = "";
-    rpc.port = hr_worker_port(daemon->control.workers[0]);
-    (void)hr_address_text(&rpc, rpc_text);
-    if (daemon->control.http != NULL) {
-        http.port = hr_http_server_port(daemon->control.http);
-        (void)hr_address_text(&http, http_text);
-    }
-    log_doubt(daemon, hr_node_config_doubt(daemon->config));
-    uint64_t restored = 0;
-    for (uint32_t i = 0; i < daemon->thread_count; i++) {
-        restored += hr_shard_counts(hr_core_shard(daemon->threads[i].memory.core)).restored;
-    }
-    hr_control_log(&daemon->control, HR_LOG_INFO, "ready",
-                   HR_LOG_FIELDS(hr_log_text("node", hr_span_of(daemon->config->name)),
-                                 hr_log_text("rpc", hr_span_of(rpc_text)), hr_log_text("http", hr_span_of(http_text)),
-                                 hr_log_uint("limits", hr_catalog_set(daemon->control.catalog)->limit_count),
-                                 hr_log_uint("workers", daemon->thread_count), hr_log_uint("restored", restored)));
-    if (daemon->is_dev) {
-        (void)printf("headroomd: rpc %s, http http://%s, data %s\nstop it with Ctrl-C\n", rpc_text, http_text,
-                     daemon->data.path);
-        (void)fflush(stdout);
-    }
 }
 
 /* --- from start to end --- */
@@ -467,6 +450,7 @@ static bool serve(struct daemon *daemon, struct hr_problem *problem)
     daemon->signals.control = control;
     daemon->signals.reload = (struct hr_reload){
         .loop = &daemon->threads[0].loop, .catalog = control->catalog, .done = take_limits, .user = daemon};
+    hr_readiness_turn(control, control->started);
     bool is_up = open_workers(daemon, problem) && open_http(daemon, problem);
     if (is_up && !hr_signals_open(&daemon->signals)) {
         hr_problem_what(problem, "cannot listen to signals");
@@ -474,7 +458,7 @@ static bool serve(struct daemon *daemon, struct hr_problem *problem)
         is_up = false;
     }
     if (is_up) {
-        announce(daemon);
+        hr_announce_ready(control, daemon->is_dev ? daemon->data.path : NULL);
     } else if (control->workers[0] != NULL) {
         hr_worker_drain(control->workers[0]);
     }
@@ -493,12 +477,13 @@ static void close_all(struct daemon *daemon)
         if (daemon->threads[i].worker != NULL) {
             hr_worker_free(daemon->threads[i].worker);
         }
+        free(daemon->threads[i].page.at);
         hr_core_memory_close(&daemon->threads[i].memory);
     }
-    hr_worker_pool_free(daemon->pool);
+    hr_worker_pool_free(daemon->control.pool);
     hr_catalog_free(daemon->control.catalog);
     hr_refused_free(daemon->control.refused);
-    free(daemon->control.page);
+    hr_doors_free(&daemon->control.doors);
     if (daemon->data.is_temporary) {
         hr_data_folder_remove(&daemon->data);
     }
@@ -547,6 +532,7 @@ static struct daemon *new_daemon(const struct hr_daemon_options *options)
     daemon->control.clock = &daemon->clock;
     daemon->control.watch = &daemon->watch;
     daemon->control.worker_count = daemon->thread_count;
+    hr_doors_init(&daemon->control.doors, options->config);
     hr_clock_start(&daemon->clock);
     if (!make_loops(daemon)) {
         (void)close_loops(daemon); /* they hold nothing */

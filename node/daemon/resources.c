@@ -2,10 +2,11 @@
 
 #include <sys/resource.h>
 
-/* Descriptors that no client gets: those of the store, of http and of the threads, more for each worker; in a cluster,
- * of the ways to and from each member too, and of each further worker's to and from those of its region. */
-#define DESCRIPTORS_ALONE 128U
-#define DESCRIPTORS_WORKER 8U
+/* Descriptors that no client gets: those of the store and of the threads; for each worker, of its listeners and the
+ * operator's connections; in a cluster, of the ways to and from each member too, and of each further worker's to and
+ * from those of its region. */
+#define DESCRIPTORS_ALONE 60U
+#define DESCRIPTORS_WORKER (12U + HR_OPERATOR_CONNECTIONS_MAX)
 #define DESCRIPTORS_CLUSTER (2U * HR_MEMBERS_MAX)
 #define DESCRIPTORS_REGION (2U * HR_REGION_NODES_MAX)
 

@@ -16,14 +16,14 @@ static void on_signal(uv_signal_t *handle, int number)
     struct hr_signals *signals = handle->data;
     if (number == SIGHUP) {
         hr_reload_ask(&signals->reload);
+        hr_door_reload_ask(&signals->door_reload);
         return;
     }
     if (signals->control->is_draining) {
         _exit(1); /* told twice: at once */
     }
-    signals->control->is_draining = true;
     hr_control_log(signals->control, HR_LOG_INFO, "draining", HR_LOG_FIELDS(hr_log_int("signal", number)));
-    hr_worker_drain(signals->control->workers[0]);
+    hr_shutdown_begin(&signals->shutdown, signals->control, signals->reload.loop);
 }
 
 bool hr_signals_open(struct hr_signals *signals)

@@ -1,4 +1,5 @@
-/* Signals: SIGHUP reloads the limits file; SIGTERM and SIGINT drain the node. Thread: the first worker's. */
+/* Signals: SIGHUP reloads the limits and the doors' files; SIGTERM and SIGINT stop the node.
+ * Thread: the first worker's. */
 #ifndef HR_NODE_DAEMON_SIGNALS_UV_H
 #define HR_NODE_DAEMON_SIGNALS_UV_H
 
@@ -6,10 +7,14 @@
 
 #include "node/admin/control.h"
 #include "node/admin/reload_uv.h"
+#include "node/daemon/door_reload_uv.h"
+#include "node/daemon/shutdown_uv.h"
 
 struct hr_signals {
-    struct hr_control *control; /* the caller sets these two */
+    struct hr_control *control; /* the caller sets these three */
     struct hr_reload reload;
+    struct hr_door_reload door_reload;
+    struct hr_shutdown shutdown;
     uv_signal_t handles[3];
     bool is_open;
 };

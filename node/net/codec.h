@@ -19,6 +19,7 @@
 
 #include "base/span.h"
 #include "base/units.h"
+#include "gossip/envelope.h"
 #include "node/config/config_yaml.h"
 #include "node/text/problem.h"
 #include "rpc/api/fault.h"
@@ -52,10 +53,12 @@ enum hr_login {
 };
 
 /* Why the layer ends a connection. */
-enum hr_refusal {
+enum hr_door_refusal {
     HR_REFUSAL_SLOW,    /* a request took more than HR_PARTIAL_NS_MAX to arrive */
     HR_REFUSAL_NO_ROOM, /* the unconsumed bytes exceed HR_UNCONSUMED_BYTES_MAX, or the node's bound for all of them */
 };
+
+#define HR_REFUSAL_SLOW 0U /*OLD*/
 
 /* The most that `read` may leave unconsumed. */
 #define HR_UNCONSUMED_BYTES_MAX (2U << 20)
@@ -122,7 +125,7 @@ struct hr_codec {
     void (*drain)(void *state);
 
     /* Optional. The layer ends the connection next: write a last word, if the protocol has one. */
-    void (*refuse)(void *state, enum hr_refusal why);
+    void (*refuse)(void *state, unsigned why); /* an hr_door_refusal */
 
     /* Optional. The connection is gone: free everything. Of the channel only hr_channel_reserve may be used. */
     void (*close)(void *state);

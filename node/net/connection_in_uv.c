@@ -25,8 +25,7 @@ static void serve_request(struct hr_connection *connection, const struct hr_call
 {
     struct hr_connections *all = connection->all;
     struct hr_packer answer = hr_connections_begin_answer(all);
-    all->stats.requests[call->method]++;
-    if (all->config.serve(all->config.user, call, now, &answer) == HR_SERVED_WAITING) {
+    if (hr_connection_serve(connection, connection->roles, call, now, &answer) == HR_SERVED_WAITING) {
         return;
     }
     hr_session_answered(&connection->session, 1);
@@ -40,7 +39,8 @@ static uint32_t admit_some(struct hr_connection *connection, const struct hr_cal
 {
     struct hr_connections *all = connection->all;
     struct hr_packer answers = hr_connections_begin_answer(all);
-    uint32_t done = all->config.admit == NULL ? 0 : all->config.admit(all->config.user, calls, count, now, &answers);
+    bool may_admit = (connection->roles & HR_ROLE_BIT(HR_ROLE_CHECK)) != 0 && all->config.admit != NULL;
+    uint32_t done = !may_admit ? 0 : all->config.admit(all->config.user, calls, count, now, &answers);
     if (done > 0) {
         all->stats.requests[HR_METHOD_CHECK] += done;
         hr_session_answered(&connection->session, done);
@@ -83,6 +83,7 @@ static void take_peer(struct hr_connection *connection, struct hr_span params, s
 {
     const struct hr_connections *all = connection->all;
     connection->is_node = true;
+    hr_link_remove(&connection->evictable);
     if (all->config.peer(all->config.user, connection->listens ? connection->id : 0, params, now)) {
         connection->listens = true;
         hr_connection_tune_peer(&connection->tcp);
@@ -99,10 +100,12 @@ static void serve_notification(struct hr_connection *connection, const struct hr
     if (event->method == HR_METHOD_UNKNOWN) {
         return;
     }
-    all->stats.requests[event->method]++;
     if (event->method != HR_METHOD_PEER) {
-        (void)all->config.serve(all->config.user, &call, now, &dropped);
-    } else if (all->config.peer != NULL) {
+        (void)hr_connection_serve(connection, connection->roles, &call, now, &dropped);
+        return;
+    }
+    all->stats.requests[HR_METHOD_PEER]++;
+    if (all->config.peer != NULL) {
         take_peer(connection, event->params, now);
     }
 }
@@ -121,9 +124,7 @@ static bool rests_after(struct hr_connection *connection, enum hr_method method)
     if (hr_method_info(method)->role != HR_ROLE_ADMIN || connection->state != HR_CONNECTION_SERVING) {
         return false;
     }
-    connection->is_paused = true;
-    hr_link_remove(&connection->link);
-    hr_link_append(&connection->all->later, &connection->link);
+    hr_connection_rest(connection);
     return true;
 }
 
@@ -234,7 +235,7 @@ static size_t serve_all(struct hr_connection *connection, struct hr_span arrived
     return used;
 }
 
-static void note_latency(struct hr_connections *all, hr_ns since, uint32_t answered)
+void hr_connections_note_latency(struct hr_connections *all, hr_ns since, uint32_t answered)
 {
     if (answered > 0) {
         hr_ns took = hr_clock_steady_now(all->config.clock) - since;
@@ -246,12 +247,16 @@ static void note_latency(struct hr_connections *all, hr_ns since, uint32_t answe
 
 /* A quarter is left to other nodes: a flood of clients must not cut them off from one another. Who says that it is a
  * node may not be one, so that they have a bound too. */
-static bool has_room(const struct hr_connection *connection, size_t room)
+bool hr_connection_may_hold(const struct hr_connection *connection, size_t bytes)
 {
     const struct hr_connections *all = connection->all;
-    uint64_t most = all->config.partial_bytes_max / 4 * (connection->is_node ? 4 : 3);
+    return all->stats.partial_bytes + bytes <= all->config.partial_bytes_max / 4 * (connection->is_node ? 4 : 3);
+}
+
+static bool has_room(const struct hr_connection *connection, size_t room)
+{
     return room <= HR_LEFT_OVER_SMALL || room <= connection->kept_room ||
-           all->stats.partial_bytes - hr_connection_counted(connection->kept_room) + room <= most;
+           hr_connection_may_hold(connection, room - hr_connection_counted(connection->kept_room));
 }
 
 static bool resize_kept(struct hr_connection *connection, size_t room)
@@ -266,9 +271,15 @@ static bool resize_kept(struct hr_connection *connection, size_t room)
     return true;
 }
 
-/* Keeps what no event has consumed, and says where it is then. It lies in the shared buffer, or in what is kept
- * already. A long message has room to go on. False: no memory. */
-static bool keep(struct hr_connection *connection, struct hr_span *rest, bool is_kept)
+bool hr_connection_make_room(struct hr_connection *connection, size_t bytes)
+{
+    size_t kept = connection->kept_bytes;
+    return kept <= HR_LEFT_OVER_SMALL || connection->kept_room - kept >= bytes ||
+           resize_kept(connection, 2 * kept + bytes);
+}
+
+/* A long message has room to go on. */
+bool hr_connection_keep(struct hr_connection *connection, struct hr_span *rest, bool is_kept)
 {
     if (rest->bytes == 0) {
         hr_connection_drop_kept(connection);
@@ -291,10 +302,12 @@ static bool keep(struct hr_connection *connection, struct hr_span *rest, bool is
 /* What is left over is the beginning of a message, whose rest must come in time; unless it is we who do not go on. */
 static void note_partial(struct hr_connection *connection, hr_ns now)
 {
+    if (hr_connection_is_held_up(connection)) {
+        return; /* it has the deadline of a peer that does not read */
+    }
     hr_link_remove(&connection->partial);
-    if (connection->kept_bytes > 0 && !connection->is_paused && !hr_connection_is_held_up(connection)) {
-        connection->partial_ends_at = now + HR_PARTIAL_NS_MAX;
-        hr_link_append(&connection->all->partial, &connection->partial);
+    if (connection->kept_bytes > 0 && !connection->is_paused) {
+        hr_connection_set_deadline(connection, now);
     }
 }
 
@@ -317,7 +330,7 @@ static void serve_arrived(struct hr_connection *connection, struct hr_span arriv
     uint32_t answered = 0;
     size_t used = serve_all(connection, arrived, now, &answered);
     hr_connection_send_or_wait(connection);
-    note_latency(connection->all, now.steady, answered);
+    hr_connections_note_latency(connection->all, now.steady, answered);
     if (connection->state != HR_CONNECTION_SERVING) {
         return;
     }
@@ -326,7 +339,7 @@ static void serve_arrived(struct hr_connection *connection, struct hr_span arriv
         return;
     }
     struct hr_span rest = {arrived.at + used, arrived.bytes - used};
-    if (!keep(connection, &rest, arrived.at == connection->kept)) {
+    if (!hr_connection_keep(connection, &rest, arrived.at == connection->kept)) {
         refuse_partial(connection, rest, now.steady);
         return;
     }
@@ -372,7 +385,7 @@ void hr_connections_serve_small(struct hr_connections *all, struct hr_now now)
     }
     all->small_count = 0;
     hr_connections_flush(all);
-    note_latency(all, all->small_since, answered);
+    hr_connections_note_latency(all, all->small_since, answered);
 }
 
 /* Where the next bytes go: behind what was left over. */
@@ -429,11 +442,7 @@ void hr_connection_on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *b
 
 void hr_connection_resume(struct hr_connection *connection, struct hr_now now)
 {
-    connection->is_choked = hr_connection_unsent_bytes(connection) >= HR_UNSENT_BYTES_LOW && connection->is_choked;
-    connection->is_paused = false;
-    if (connection->has_ended && connection->session.in_flight == 0) {
-        hr_connection_end(connection, now.steady);
-    } else if (connection->kept_bytes > 0 && hr_connection_may_go_on(connection)) {
+    if (connection->kept_bytes > 0 && hr_connection_may_go_on(connection)) {
         serve_arrived(connection, (struct hr_span){connection->kept, connection->kept_bytes}, now);
     } else {
         hr_connection_settle_reading(connection);

@@ -29,12 +29,34 @@ void hr_connection_drop_kept(struct hr_connection *connection)
     connection->kept_room = 0;
 }
 
+static void free_connection(struct hr_connection *connection)
+{
+    connection->all->handles--;
+    hr_connection_drop_kept(connection);
+    hr_tls_free(connection->tls);
+    free(connection->coded);
+    free(connection);
+}
+
+static void on_timer_closed(uv_handle_t *handle)
+{
+    free_connection(handle->data);
+}
+
+/* The codec hears of it only now, because the connection may have been closed from within one of its operations. */
 static void on_closed(uv_handle_t *handle)
 {
     struct hr_connection *connection = handle->data;
-    connection->all->handles--;
-    hr_connection_drop_kept(connection);
-    free(connection);
+    struct hr_codec_connection *coded = connection->coded;
+    if (coded == NULL) {
+        free_connection(connection);
+        return;
+    }
+    if (coded->codec->close != NULL) {
+        coded->codec->close(coded->state);
+    }
+    connection->all->stats.partial_bytes -= coded->reserved_bytes;
+    uv_close((uv_handle_t *)&coded->timer, on_timer_closed);
 }
 
 void hr_connection_close(struct hr_connection *connection)
@@ -46,11 +68,14 @@ void hr_connection_close(struct hr_connection *connection)
     connection->state = HR_CONNECTION_CLOSED;
     hr_link_remove(&connection->link);
     hr_link_remove(&connection->partial);
+    hr_link_remove(&connection->evictable);
     hr_answer_box_drop(&all->outbox, &connection->owed);
     uint32_t slot = (uint32_t)(connection->id & ((1U << HR_CONNECTIONS_BITS) - 1));
     all->slots[slot] = NULL;
     all->free_slots[all->free_count++] = slot;
-    all->stats.open--;
+    all->stats.open -= connection->door != HR_DOOR_OPERATOR;
+    all->stats.doors[connection->door].open--;
+    all->drainable_count -= hr_connection_is_drainable(connection);
     uv_close((uv_handle_t *)&connection->tcp, on_closed);
 }
 
@@ -64,7 +89,21 @@ bool hr_connection_is_held_up(const struct hr_connection *connection)
 bool hr_connection_may_go_on(const struct hr_connection *connection)
 {
     const struct hr_connections *all = connection->all;
-    return !all->is_stopped && (!all->is_draining || connection->is_node);
+    return (!all->is_stopped && (!all->is_draining || connection->is_node)) || connection->door == HR_DOOR_OPERATOR;
+}
+
+bool hr_connection_is_busy(const struct hr_connection *connection)
+{
+    bool is_held_back = connection->kept_bytes > 0 && (connection->is_paused || connection->is_choked);
+    return connection->session.in_flight > 0 || is_held_back ||
+           (connection->coded != NULL && connection->coded->channel.wake_at != 0);
+}
+
+void hr_connection_set_deadline(struct hr_connection *connection, hr_ns now)
+{
+    connection->partial_ends_at = now + HR_PARTIAL_NS_MAX;
+    hr_link_remove(&connection->partial);
+    hr_link_append(&connection->all->partial, &connection->partial);
 }
 
 static bool wants_to_read(const struct hr_connection *connection)
@@ -86,19 +125,30 @@ void hr_connection_settle_reading(struct hr_connection *connection)
     connection->is_reading = wants;
     if (!wants) {
         (void)uv_read_stop(hr_connection_stream(connection)); /* it never fails */
-    } else if (uv_read_start(hr_connection_stream(connection), connection->all->on_alloc, connection->all->on_read) !=
-               0) {
+        return;
+    }
+    const struct hr_connections *all = connection->all;
+    bool is_other = connection->coded != NULL || connection->transport != HR_TRANSPORT_CLEAR;
+    if (uv_read_start(hr_connection_stream(connection), is_other ? all->on_other_alloc : all->on_alloc,
+                      is_other ? all->on_other_read : all->on_read) != 0) {
         hr_connection_close(connection);
     }
 }
 
 /* --- writes --- */
 
-static void make_due(struct hr_connection *connection)
+void hr_connection_make_due(struct hr_connection *connection)
 {
     if (connection->state == HR_CONNECTION_SERVING && hr_link_is_alone(&connection->link)) {
         hr_link_append(&connection->all->due, &connection->link);
     }
+}
+
+void hr_connection_rest(struct hr_connection *connection)
+{
+    connection->is_paused = true;
+    hr_link_remove(&connection->link);
+    hr_link_append(&connection->all->later, &connection->link);
 }
 
 static void on_written(uv_write_t *write, int status)
@@ -106,13 +156,14 @@ static void on_written(uv_write_t *write, int status)
     struct unsent *unsent = write->data;
     struct hr_connection *connection = unsent->connection;
     connection->all->stats.unsent_bytes -= unsent->bytes;
+    connection->unsent_bytes -= unsent->bytes;
     free(unsent);
     if (status != 0) {
         hr_connection_close(connection);
         return;
     }
-    if (connection->is_choked && hr_connection_unsent_bytes(connection) < HR_UNSENT_BYTES_LOW) {
-        make_due(connection);
+    if (connection->is_choked && connection->unsent_bytes < HR_UNSENT_BYTES_LOW) {
+        hr_connection_make_due(connection);
     }
 }
 
@@ -154,6 +205,7 @@ static bool queue_copy(struct hr_connection *connection, const uv_buf_t *buffers
         return false;
     }
     connection->all->stats.unsent_bytes += bytes;
+    connection->unsent_bytes += bytes;
     return true;
 }
 
@@ -161,21 +213,25 @@ static void queue_unsent(struct hr_connection *connection, const uv_buf_t *buffe
 {
     struct hr_connections *all = connection->all;
     size_t bytes = total_of(buffers, count) - done;
-    bool is_full = hr_connection_unsent_bytes(connection) > HR_UNSENT_BYTES_MAX ||
-                   all->stats.unsent_bytes + bytes > HR_UNSENT_BYTES_ALL_MAX;
+    bool is_full =
+        connection->unsent_bytes > HR_UNSENT_BYTES_MAX || all->stats.unsent_bytes + bytes > HR_UNSENT_BYTES_ALL_MAX;
     all->stats.closed_slow += is_full;
     if (is_full || !queue_copy(connection, buffers, count, done)) {
         hr_connection_close(connection);
         return;
     }
-    if (!connection->is_choked && hr_connection_unsent_bytes(connection) > HR_UNSENT_BYTES_HIGH) {
+    if (!connection->is_choked && connection->unsent_bytes > HR_UNSENT_BYTES_HIGH) {
         connection->is_choked = true;
-        all->stats.paused += hr_connection_is_held_up(connection);
+        connection->stalled_bytes = uv_stream_get_write_queue_size(hr_connection_stream(connection));
+        if (hr_connection_is_held_up(connection) && connection->state == HR_CONNECTION_SERVING) {
+            all->stats.paused++;
+            hr_connection_set_deadline(connection, hr_clock_steady_now(all->config.clock));
+        }
         hr_connection_settle_reading(connection);
     }
 }
 
-static void send_buffers(struct hr_connection *connection, const uv_buf_t *buffers, uint32_t count)
+static void send_raw(struct hr_connection *connection, const uv_buf_t *buffers, uint32_t count)
 {
     size_t bytes = total_of(buffers, count);
     int sent = uv_try_write(hr_connection_stream(connection), buffers, count);
@@ -187,6 +243,39 @@ static void send_buffers(struct hr_connection *connection, const uv_buf_t *buffe
     size_t done = sent > 0 ? (size_t)sent : 0;
     if (done < bytes) {
         queue_unsent(connection, buffers, count, done);
+    }
+}
+
+void hr_connection_send_tls_output(struct hr_connection *connection)
+{
+    struct hr_span output = hr_tls_output(connection->tls);
+    union {
+        const char *given;
+        char *base; /* libuv only reads it */
+    } bytes = {output.at};
+    if (output.bytes > 0) {
+        send_raw(connection, &(uv_buf_t){.base = bytes.base, .len = output.bytes}, 1);
+        hr_tls_clear_output(connection->tls);
+    }
+}
+
+static void send_encrypted(struct hr_connection *connection, const uv_buf_t *buffers, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (!hr_tls_encrypt(connection->tls, (struct hr_span){buffers[i].base, buffers[i].len})) {
+            hr_connection_close(connection);
+            return;
+        }
+    }
+    hr_connection_send_tls_output(connection);
+}
+
+static inline void send_buffers(struct hr_connection *connection, const uv_buf_t *buffers, uint32_t count)
+{
+    if (connection->tls == NULL) {
+        send_raw(connection, buffers, count);
+    } else {
+        send_encrypted(connection, buffers, count);
     }
 }
 
@@ -277,6 +366,10 @@ static void on_shut(uv_shutdown_t *shutdown, int status)
 void hr_connection_end(struct hr_connection *connection, hr_ns now)
 {
     send_runs(connection);
+    if (connection->tls != NULL && connection->state != HR_CONNECTION_CLOSED) {
+        hr_tls_shut_down(connection->tls);
+        hr_connection_send_tls_output(connection);
+    }
     if (connection->state == HR_CONNECTION_CLOSED) {
         return;
     }
@@ -297,8 +390,8 @@ void hr_connection_end(struct hr_connection *connection, hr_ns now)
 void hr_connection_note_peers_end(struct hr_connection *connection, hr_ns now)
 {
     connection->has_ended = true;
-    connection->is_reading = false; /* libuv has stopped by itself */
-    if (connection->state == HR_CONNECTION_SERVING && connection->session.in_flight == 0) {
+    hr_connection_settle_reading(connection);
+    if (connection->state == HR_CONNECTION_SERVING && !hr_connection_is_busy(connection)) {
         hr_connection_end(connection, now);
     } else if (connection->state == HR_CONNECTION_ENDING && connection->is_shut) {
         hr_connection_close(connection);
@@ -310,7 +403,7 @@ void hr_connection_note_peers_end(struct hr_connection *connection, hr_ns now)
 struct hr_connection *hr_connections_find(const struct hr_connections *all, uint64_t id)
 {
     uint64_t slot = id & ((1U << HR_CONNECTIONS_BITS) - 1);
-    struct hr_connection *connection = slot < all->config.connections_max ? all->slots[slot] : NULL;
+    struct hr_connection *connection = slot < all->slot_count ? all->slots[slot] : NULL;
     return connection != NULL && connection->id == id && connection->state == HR_CONNECTION_SERVING ? connection : NULL;
 }
 
@@ -328,6 +421,12 @@ bool hr_connections_send(struct hr_connections *connections, uint64_t id, const 
 bool hr_connections_is_open(const struct hr_connections *connections, uint64_t id)
 {
     return hr_connections_find(connections, id) != NULL;
+}
+
+bool hr_connections_has_node_tls(const struct hr_connections *connections, uint64_t id)
+{
+    const struct hr_connection *connection = hr_connections_find(connections, id);
+    return connection != NULL && connection->transport == HR_TRANSPORT_NODE_TLS;
 }
 
 /* --- into the outbox --- */
@@ -377,16 +476,11 @@ void hr_connection_put_answer(struct hr_connection *connection, uint64_t msgid, 
     hr_connection_put_answers(connection, answer->wanted);
 }
 
-void hr_connections_end_answer(struct hr_connections *connections, const struct hr_call *call, struct hr_packer *answer)
+void hr_connection_end_answer(struct hr_connection *connection, uint64_t msgid, struct hr_packer *answer)
 {
-    struct hr_connection *connection = hr_connections_find(connections, call->connection);
-    if (connection == NULL) {
-        connections->stats.unclaimed++;
-        return;
-    }
     hr_session_answered(&connection->session, 1);
-    hr_connection_put_answer(connection, call->msgid, answer);
+    hr_connection_put_answer(connection, msgid, answer);
     if (connection->is_paused || (connection->has_ended && connection->session.in_flight == 0)) {
-        make_due(connection);
+        hr_connection_make_due(connection);
     }
 }

@@ -1,10 +1,18 @@
 /* Connection state: what the files of connection_uv.h share. Nobody else includes this.
  *
- * Lowest first: connection_out_uv.c is how answers leave, and connections end; connection_in_uv.c is what becomes of
- * the bytes that arrive; connection_uv.c has connections come, and takes their turns. Each calls only those before it.
+ * Lowest first; each calls only those before it:
+ *
+ *   connection_out_uv.c     how answers leave, and connections end
+ *   connection_access_uv.c  tokens and roles
+ *   connection_in_uv.c      bytes that arrive, and MessagePack-RPC, whose checks are batched across connections
+ *   connection_codec_uv.c   the other protocols
+ *   connection_tls_uv.c     reading from all but cleartext RPC connections
+ *   connection_uv.c         how connections come, and their turns
  */
 #ifndef HR_NODE_NET_CONNECTION_STATE_H
 #define HR_NODE_NET_CONNECTION_STATE_H
+
+#include <stdatomic.h>
 
 #include "node/net/answer_box.h"
 #include "node/net/connection_uv.h"
@@ -27,13 +35,52 @@
 /* SERVING -> ENDING -> CLOSED, or straight to CLOSED. The memory is freed in libuv's close callback. */
 enum hr_connection_state { HR_CONNECTION_SERVING, HR_CONNECTION_ENDING, HR_CONNECTION_CLOSED };
 
+/* What the bytes on the wire are. UNKNOWN: the first byte tells, on an RPC port that takes more than one kind. */
+enum hr_transport { HR_TRANSPORT_CLEAR, HR_TRANSPORT_UNKNOWN, HR_TRANSPORT_TLS, HR_TRANSPORT_NODE_TLS };
+
+#define HR_ROLE_BIT(role) (1U << (role))
+
+/* What a connection with a codec has besides. */
+struct hr_codec_connection {
+    struct hr_channel channel; /* first: see connection_of */
+    struct hr_connection *connection;
+    const struct hr_codec *codec;
+    bool wants_end;    /* the codec has asked for it */
+    uint64_t requests; /* of the channel's, those that were counted */
+    uint64_t reserved_bytes;
+    hr_ns timer_is_for; /* 0: it is stopped */
+    uv_timer_t timer;
+    max_align_t state[];
+};
+
+/* Calls that a codec has submitted, and that are carried out when its operation has returned. */
+struct hr_submitted_call {
+    uint64_t tag;
+    enum hr_method method;
+    unsigned roles;     /* the connection's, at that time */
+    size_t from, bytes; /* of its params; 0 bytes: they did not fit */
+};
+
+struct hr_submitted {
+    struct hr_submitted_call *calls;
+    uint32_t count, room;
+    char *params;
+    size_t params_bytes, params_room;
+};
+
 struct hr_connection {
-    struct hr_link link;    /* SERVING: of those due, or alone. ENDING: of those ending. First: see of_link */
-    struct hr_link partial; /* of those that owe the rest of a message, or alone */
-    hr_ns partial_ends_at;
+    struct hr_link link;      /* SERVING: of those due, or alone. ENDING: of those ending. First: see of_link */
+    struct hr_link partial;   /* of those that owe the rest of a message or do not read, or alone */
+    struct hr_link evictable; /* of those that make room at the limit, or alone */
+    hr_ns partial_ends_at, evictable_at;
     struct hr_connections *all;
     uint64_t id; /* a serial number and, in the low bits, the slot */
     enum hr_connection_state state;
+    enum hr_door door;
+    enum hr_transport transport;
+    unsigned roles;      /* HR_ROLE_BIT of each that it may act in */
+    bool has_token;      /* `digest` is of a token that was valid */
+    bool lacks_tls;      /* cleartext on an RPC port with TLS: good for other nodes' packets only */
     bool is_node;        /* another node's: it brings packets */
     bool listens;        /* ... and takes some */
     bool is_way_back;    /* ... and was sent some */
@@ -47,7 +94,12 @@ struct hr_connection {
     struct hr_owed owed; /* what the outbox has for it */
     char *kept;          /* what has arrived and no event has consumed yet */
     size_t kept_bytes, kept_room;
-    struct hr_session session;
+    size_t unsent_bytes;               /* held for writes that libuv has not finished */
+    size_t stalled_bytes;              /* choked: what libuv had left to write when the deadline was set */
+    struct hr_session session;         /* with a codec, only its count of calls in flight is used */
+    struct hr_codec_connection *coded; /* NULL: it speaks MessagePack-RPC */
+    struct hr_tls *tls;
+    struct hr_token_digest digest;
     uv_tcp_t tcp;
     uv_shutdown_t shutdown;
 };
@@ -55,8 +107,9 @@ struct hr_connection {
 struct hr_connections {
     struct hr_connections_config config;
     struct hr_connections_stats stats;
-    uv_alloc_cb on_alloc; /* when bytes arrive, for libuv: who starts to read need not know what becomes of them */
-    uv_read_cb on_read;
+    uv_alloc_cb on_alloc, on_other_alloc; /* for libuv: who starts to read need not know what becomes of the bytes */
+    uv_read_cb on_read, on_other_read;    /* other: with TLS or a codec */
+    uint32_t slot_count;
     struct hr_connection **slots; /* NULL: free */
     uint32_t *free_slots;         /* a stack */
     uint32_t free_count;
@@ -65,15 +118,21 @@ struct hr_connections {
     bool is_draining; /* only packets of other nodes are read any more: answers to what waits are among them */
     bool is_stopped;  /* nothing is read any more */
     struct hr_link due, later, ending, partial; /* later: due in the next turn */
-    struct hr_answer_box outbox;                /* answers that are not written yet */
-    hr_ns held_since;                           /* the end of a turn at which some of them stayed; 0: none has */
-    struct hr_call small[HR_TOGETHER_MAX];      /* each a part of the read buffer */
+    struct hr_link unproven, operators;         /* evictable, oldest first */
+    _Atomic uint32_t drainable_count;           /* connections whose codec has `drain`, but the operator's */
+    struct hr_submitted submitted, running;
+    char *call_buffer, *answer_buffer;     /* for codecs: HR_FRAME_BYTES_MAX, HR_ANSWER_BYTES_MAX; behind the outbox */
+    struct hr_answer_box outbox;           /* answers that are not written yet */
+    hr_ns held_since;                      /* the end of a turn at which some of them stayed; 0: none has */
+    struct hr_call small[HR_TOGETHER_MAX]; /* each a part of the read buffer */
     uint32_t small_count;
     hr_ns small_since;             /* the first of them was read */
     struct hr_session_event event; /* of the session that is served, where has_event: it comes first */
     bool has_event;
-    uv_tcp_t spare;                /* accepts a connection for which there is no memory; in use while data is set */
-    uv_stream_t *blocked_listener; /* has another such connection, and waits for the spare */
+    uv_tcp_t spare; /* accepts a connection for which there is no memory; in use while data is set */
+    uv_stream_t *waiting_listeners[HR_DOOR_COUNT]; /* have a connection that waits for the spare, or for a place */
+    bool has_waiting_listener;
+    char ciphertext[HR_READ_BYTES - HR_TLS_RECORD_BYTES]; /* so that its plaintext fits one read */
     char read_buffer[HR_TOGETHER_MAX * HR_SMALL_READ_BYTES + HR_LEFT_OVER_SMALL + HR_READ_BYTES];
 };
 
@@ -82,9 +141,10 @@ static inline uv_stream_t *hr_connection_stream(struct hr_connection *connection
     return (uv_stream_t *)&connection->tcp;
 }
 
-static inline size_t hr_connection_unsent_bytes(struct hr_connection *connection)
+/* Is it one of those that a stop waits for? */
+static inline bool hr_connection_is_drainable(const struct hr_connection *connection)
 {
-    return uv_stream_get_write_queue_size(hr_connection_stream(connection));
+    return connection->coded != NULL && connection->coded->codec->drain != NULL && connection->door != HR_DOOR_OPERATOR;
 }
 
 /* What a buffer of that size counts for in partial_bytes. */
@@ -115,12 +175,28 @@ bool hr_connection_may_go_on(const struct hr_connection *connection);
  * for that node waits elsewhere. */
 bool hr_connection_is_held_up(const struct hr_connection *connection);
 
+/* Are answers yet to come, for calls or for requests that were held back? */
+bool hr_connection_is_busy(const struct hr_connection *connection);
+
+/* It is resumed in this turn; the other, in the next, and nothing is read until then. */
+void hr_connection_make_due(struct hr_connection *connection);
+void hr_connection_rest(struct hr_connection *connection);
+
+/* It is closed as slow after HR_PARTIAL_NS_MAX, unless it leaves the list `partial` before. */
+void hr_connection_set_deadline(struct hr_connection *connection, hr_ns now);
+
 void hr_connection_drop_kept(struct hr_connection *connection);
+
+/* Sends what TLS has to say. */
+void hr_connection_send_tls_output(struct hr_connection *connection);
 
 /* Puts the bytes that begin_answer's packer holds into the outbox for this connection; the other, one answer, which may
  * be too long. */
 void hr_connection_put_answers(struct hr_connection *connection, size_t bytes);
 void hr_connection_put_answer(struct hr_connection *connection, uint64_t msgid, struct hr_packer *answer);
+
+/* The end of a call that waited, on a connection without a codec. */
+void hr_connection_end_answer(struct hr_connection *connection, uint64_t msgid, struct hr_packer *answer);
 
 /* After a read. */
 void hr_connection_send_or_wait(struct hr_connection *connection);
@@ -129,7 +205,35 @@ void hr_connection_send_or_wait(struct hr_connection *connection);
 void hr_connections_flush(struct hr_connections *all);
 void hr_connections_flush_in_company(struct hr_connections *all, hr_ns now);
 
+/* --- connection_access_uv.c --- */
+
+/* Sets its roles by its door, its transport and its token. */
+void hr_connection_review_roles(struct hr_connection *connection);
+
+/* As hr_channel_login. */
+enum hr_login hr_connection_login(struct hr_connection *connection, struct hr_span token);
+
+/* Why those roles, which the connection has or had, lack `role`. */
+void hr_connection_explain_refusal(const struct hr_connection *connection, unsigned roles, enum hr_role role,
+                                   struct hr_fault *ret_fault);
+
+/* Carries out one call, if those roles permit it. */
+enum hr_served hr_connection_serve(struct hr_connection *connection, unsigned roles, const struct hr_call *call,
+                                   struct hr_now now, struct hr_packer *out);
+
 /* --- connection_in_uv.c --- */
+
+/* Keeps what was not consumed, and says where it is then. It lies in the shared buffer, or in what is kept already.
+ * False: no room. */
+bool hr_connection_keep(struct hr_connection *connection, struct hr_span *rest, bool is_kept);
+
+/* Makes room for so many more bytes where hr_connection_on_alloc points. False: there is none. */
+bool hr_connection_make_room(struct hr_connection *connection, size_t bytes);
+
+/* May it hold so many more bytes, by rpc.partial_max? */
+bool hr_connection_may_hold(const struct hr_connection *connection, size_t bytes);
+
+void hr_connections_note_latency(struct hr_connections *all, hr_ns since, uint32_t answered);
 
 void hr_connection_on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer);
 void hr_connection_on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer);
@@ -139,5 +243,22 @@ void hr_connection_resume(struct hr_connection *connection, struct hr_now now);
 
 /* Carries out the small checks that wait. Each is answered by a write of its own. */
 void hr_connections_serve_small(struct hr_connections *all, struct hr_now now);
+
+/* --- connection_codec_uv.c --- */
+
+/* False: no memory. */
+bool hr_codec_connection_open(struct hr_connection *connection, const struct hr_codec *codec);
+
+/* Shows the codec what has arrived, which begins with what was kept, and may be empty. */
+void hr_codec_connection_read(struct hr_connection *connection, struct hr_span arrived, struct hr_now now);
+
+void hr_codec_connection_end_answer(struct hr_connection *connection, uint64_t tag, const struct hr_packer *answer);
+void hr_codec_connection_drain(struct hr_connection *connection, struct hr_now now);
+void hr_codec_connection_refuse(struct hr_connection *connection, enum hr_door_refusal why, struct hr_now now);
+
+/* --- connection_tls_uv.c --- */
+
+void hr_connection_on_other_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer);
+void hr_connection_on_other_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer);
 
 #endif

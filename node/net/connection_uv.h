@@ -1,6 +1,7 @@
 /* Connections: all TCP connections of one worker, from the bytes that arrive to the answers that leave.
  *
- *   read callback -> session (rpc/api/session.h) -> serve -> outbox -> one write
+ *   read callback -> TLS -> session (rpc/api/session.h) or codec (codec.h) -> role check -> serve -> outbox -> one
+ * write
  *
  * All requests that one read brings are answered by one write. Two things wait for the end of the loop's turn: where a
  * read brings one small check alone, as from clients that do not pipeline, those of several connections are carried out
@@ -18,8 +19,12 @@
  * flight as it may, nothing more is read until that is over (but for other nodes, see hr_connections_send). Answers to
  * what was accepted before may still come; a peer that lets them grow above HR_UNSENT_BYTES_MAX is closed.
  *
- * A peer that has sent a part of a message and then nothing for HR_PARTIAL_NS_MAX is closed; one that is idle between
- * messages stays.
+ * A peer is closed if it takes none of its unread answers for HR_PARTIAL_NS_MAX, or takes that long over a TLS
+ * handshake or a request (on the RPC port: over the next part of one). One that is idle between requests stays.
+ *
+ * At the connection limit, the oldest connection that has not proved itself (no request yet, or no valid token) makes
+ * room for a new one. The new doors leave an eighth of the limit to the RPC port, where other nodes connect. The
+ * operator's port has places of its own, and the connection that was used least recently makes room.
  *
  * Ending: a connection whose peer does not speak the protocol is sent what is to be sent, then shut down, and what
  * still comes in is thrown away until the peer closes too, or HR_ENDING_NS_MAX has passed: closing at once would reset
@@ -37,6 +42,7 @@
 #include "base/histogram.h"
 #include "base/units.h"
 #include "node/net/clock.h"
+#include "node/net/doors.h"
 #include "node/shard/shard.h"
 #include "rpc/api/session.h"
 
@@ -81,6 +87,9 @@ typedef void hr_connections_yield(void *user);
  * for hr_connections_send; 0: that node does not listen there. Returns whether they say that it does. */
 typedef bool hr_connections_peer(void *user, uint64_t way_back, struct hr_span params, struct hr_now now);
 
+/* As hr_channel_page, after the role check. */
+typedef bool hr_connections_page(void *user, struct hr_span path, struct hr_page *ret_page);
+
 struct hr_connections_config {
     uv_loop_t *loop;
     const struct hr_clock *clock;      /* borrowed for life */
@@ -93,25 +102,36 @@ struct hr_connections_config {
     hr_connections_admit *admit;     /* NULL: each is served by itself */
     hr_connections_yield *yield;     /* NULL: nobody waits for that */
     hr_connections_peer *peer;       /* NULL: such notifications are ignored */
-    void *user;                      /* of all five */
+    hr_connections_page *page;       /* NULL: there are none */
+    void *user;                      /* of all six */
+    const struct hr_doors *doors;    /* borrowed for life. NULL: the RPC alone, in cleartext and open to all */
+};
+
+struct hr_door_stats {
+    uint64_t open, total, refused;
+    uint64_t requests; /* that a codec has read */
 };
 
 struct hr_connections_stats {
-    uint32_t open;
+    uint32_t open;    /* these three: without the operator's port */
     uint64_t total;   /* accepted, and served */
     uint64_t refused; /* too many */
     uint64_t accept_failures;
     uint64_t closed_slow;   /* peers that did not read, or stopped within a message */
     uint64_t closed_broken; /* that did not speak the protocol */
     uint64_t closed_full;   /* for whose message there was no room */
+    uint64_t closed_tls;    /* whose handshake or records were bad */
+    uint64_t evicted;       /* to make room for a new one */
     uint64_t paused;        /* times that a connection was not read from for a while */
     uint64_t bytes_in, bytes_out;
     uint64_t requests[HR_METHOD_UNKNOWN + 1]; /* by method, notifications included; last: refused, unread */
     uint64_t errors[HR_CODE_COUNT];           /* answers that are one, by code */
+    uint64_t codec_calls;                     /* of `requests`, those that codecs submitted */
     uint64_t answers_too_long;
-    uint64_t unclaimed;          /* answers whose connection was gone */
-    uint64_t unsent_bytes;       /* at present */
-    uint64_t partial_bytes;      /* at present, the small ones not counted */
+    uint64_t unclaimed;     /* answers whose connection was gone */
+    uint64_t unsent_bytes;  /* at present */
+    uint64_t partial_bytes; /* at present, the small ones not counted */
+    struct hr_door_stats doors[HR_DOOR_COUNT];
     struct hr_histogram latency; /* from read to written, of requests answered at once */
 };
 
@@ -124,7 +144,13 @@ HR_MUST struct hr_connections *hr_connections_new(const struct hr_connections_co
 void hr_connections_free(struct hr_connections *connections);
 
 /* In the connection callback of a listener, with the status that it was called with. */
-void hr_connections_accept(struct hr_connections *connections, uv_stream_t *listener, int status);
+void hr_connections_accept(struct hr_connections *connections, enum hr_door door, uv_stream_t *listener, int status);
+
+/* Before a listener is closed, which would reset the connections that wait in its backlog: takes them. */
+void hr_connections_accept_last(struct hr_connections *connections, enum hr_door door, uv_stream_t *listener);
+
+/* After the doors' tokens have changed: gives each connection the role that its token has now. */
+void hr_connections_review_roles(struct hr_connections *connections);
 
 /* An answer to a request that has waited: pack it into what begin gives, then call end with whose it is. The next
  * hr_connections_turn sends it, at the latest. Where nothing was packed, end is left out. */
@@ -137,6 +163,9 @@ void hr_connections_end_answer(struct hr_connections *connections, const struct 
  * much it leaves unread. */
 bool hr_connections_send(struct hr_connections *connections, uint64_t id, const uv_buf_t *messages);
 bool hr_connections_is_open(const struct hr_connections *connections, uint64_t id);
+
+/* Is it open, and encrypted for a holder of one of the cluster's certificates? */
+bool hr_connections_has_node_tls(const struct hr_connections *connections, uint64_t id);
 
 /* For a connection between two nodes: leaves nothing unsent for the sake of more, and notices when the network is cut.
  * TCP alone would try for a quarter of an hour, each time later than before, also after the network has healed. */
@@ -154,7 +183,12 @@ void hr_connections_turn(struct hr_connections *connections, struct hr_now now);
 /* When the loop is to turn again, if nothing happens before. */
 hr_ns hr_connections_deadline(const struct hr_connections *connections);
 
-/* For a clean stop, in this order: no more requests are read, but packets of other nodes are; nothing is read; each
+/* The first step of a clean stop: codecs tell their clients to go elsewhere. The count is of those that are still
+ * there; any thread may ask for it. */
+void hr_connections_drain_doors(struct hr_connections *connections);
+uint32_t hr_connections_draining_count(const struct hr_connections *connections);
+
+/* Then, in this order: no more requests are read, but packets of other nodes are; nothing is read; each
  * connection is closed when its answers are sent; all are closed, sent or not. */
 void hr_connections_stop_requests(struct hr_connections *connections);
 void hr_connections_stop_reading(struct hr_connections *connections);

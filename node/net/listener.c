@@ -17,35 +17,31 @@ void hr_listener_explain(struct hr_problem *problem, const struct hr_address *ad
     hr_problem_where(problem, "%s", text);
 }
 
-/* The descriptor of a socket that listens on one of the addresses that a name has, or -1 with errno. */
-static int listen_on(const struct addrinfo *info, bool shares_port)
+static bool share_port(int fd)
+{
+    int on = 1;
+    return setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on)) == 0;
+}
+
+/* The descriptor of a socket that listens on one of the addresses that a name has, or -1 with errno. The first worker
+ * shares its port only once it is bound: else it could get the port of another node or door, and a part of its clients.
+ */
+static int listen_on(const struct addrinfo *info, enum hr_port_use use)
 {
     int on = 1;
     int fd = socket(info->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0) {
         return -1;
     }
-    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
-        (!shares_port || setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on)) == 0) &&
-        bind(fd, info->ai_addr, info->ai_addrlen) == 0 && listen(fd, HR_LISTENER_BACKLOG) == 0) {
+    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 && (use != HR_PORT_SHARED || share_port(fd)) &&
+        bind(fd, info->ai_addr, info->ai_addrlen) == 0 && (use != HR_PORT_SHARED_FIRST || share_port(fd)) &&
+        listen(fd, HR_LISTENER_BACKLOG) == 0) {
         return fd;
     }
     int saved = errno;
     (void)close(fd); /* what went wrong before is what counts */
     errno = saved;
     return -1;
-}
-
-/* SO_REUSEPORT would let the listener of another node share the port, and take a part of what is meant for this one. So
- * the first worker looks whether the port is free before it is shared. */
-static bool is_free(const struct addrinfo *info)
-{
-    int fd = listen_on(info, false);
-    if (fd < 0) {
-        return false;
-    }
-    (void)close(fd); /* nobody has connected yet, or is told so */
-    return true;
 }
 
 enum hr_err hr_listener_open(const struct hr_address *address, enum hr_port_use use, int *ret_fd,
@@ -60,7 +56,7 @@ enum hr_err hr_listener_open(const struct hr_address *address, enum hr_port_use 
         hr_listener_explain(ret_problem, address, gai_strerror(status));
         return HR_E_IO;
     }
-    *ret_fd = use == HR_PORT_SHARED_FIRST && !is_free(found) ? -1 : listen_on(found, use != HR_PORT_ALONE);
+    *ret_fd = listen_on(found, use);
     if (*ret_fd < 0) {
         hr_listener_explain(ret_problem, address, strerror(errno));
     }

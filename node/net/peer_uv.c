@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 
 #include "gossip/transport/resolver.h"
 #include "node/core/peer_wire.h"
@@ -24,9 +25,11 @@ struct peer {
     struct hr_peers *all;
     uint32_t member;
     enum state state;
-    bool is_due;     /* among those that the next turn looks at */
-    bool is_writing; /* the second queue is libuv's */
-    hr_ns since;     /* CONNECTING: begun; OPEN: the last write began */
+    bool is_due;       /* among those that the next turn looks at */
+    bool wants_tls;    /* as it was when a packet was last put */
+    bool was_rejected; /* the last connection failed in TLS: being heard does not shorten the pause */
+    bool is_writing;   /* the second queue is libuv's */
+    hr_ns since;       /* CONNECTING: begun; OPEN: the last write began */
     hr_ns retry_at, pause;
     hr_ns waits_since; /* the oldest of `waiting`, roughly: the queue was empty before */
     uint32_t tries;
@@ -35,6 +38,7 @@ struct peer {
     struct queue waiting, writing, arrived;
     struct hr_session session; /* of what comes back */
     uint64_t way_back;         /* a connection that the member has opened, and listens to; 0: there is none */
+    struct hr_tls *tls;        /* of its own connection; NULL: cleartext */
     uv_tcp_t tcp;
     uv_connect_t connect;
     uv_write_t write;
@@ -48,6 +52,7 @@ struct hr_peers {
     uint32_t due_count;
     uint32_t busy; /* handles that libuv has */
     bool is_closed;
+    char ciphertext[READ_BYTES];
 };
 
 /* --- queues --- */
@@ -126,6 +131,8 @@ static void on_closed(uv_handle_t *handle)
 {
     struct peer *peer = handle->data;
     peer->state = IDLE;
+    hr_tls_free(peer->tls);
+    peer->tls = NULL;
     peer->is_writing = false; /* its callback has come before */
     peer->all->busy--;
     make_due(peer); /* what waits goes with the next connection */
@@ -142,7 +149,8 @@ static void close_tcp(struct peer *peer)
 static void pause_after_failure(struct peer *peer)
 {
     hr_ns pause = peer->pause == 0 ? HR_PEER_PAUSE_NS_MIN : 2 * peer->pause;
-    peer->pause = pause < HR_PEER_PAUSE_NS_MAX ? pause : HR_PEER_PAUSE_NS_MAX;
+    peer->was_rejected = peer->tls != NULL && hr_tls_state(peer->tls) == HR_TLS_FAILED;
+    peer->pause = pause < HR_PEER_PAUSE_NS_MAX && !peer->was_rejected ? pause : HR_PEER_PAUSE_NS_MAX;
     peer->retry_at = now_of(peer) + peer->pause;
     peer->all->stats.failures++;
 }
@@ -168,6 +176,10 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer
     struct peer *peer = handle->data;
     struct queue *arrived = &peer->arrived;
     (void)suggested;
+    if (peer->tls != NULL) {
+        *ret_buffer = (uv_buf_t){.base = peer->all->ciphertext, .len = sizeof(peer->all->ciphertext)};
+        return;
+    }
     bool has_room = queue_grow(arrived, arrived->bytes + READ_BYTES);
     *ret_buffer = has_room ? (uv_buf_t){.base = arrived->at + arrived->bytes, .len = arrived->room - arrived->bytes}
                            : (uv_buf_t){.base = NULL, .len = 0}; /* on_read hears of it */
@@ -190,30 +202,92 @@ static bool take_arrived(struct peer *peer)
     return event.kind == HR_SESSION_MORE;
 }
 
+/* A connection that has just been opened has room for a handshake and a greeting. */
+static bool write_whole(struct peer *peer, struct hr_span bytes)
+{
+    uv_os_fd_t fd;
+    return bytes.bytes == 0 || (uv_fileno((uv_handle_t *)&peer->tcp, &fd) == 0 &&
+                                send(fd, bytes.at, bytes.bytes, MSG_NOSIGNAL) == (ssize_t)bytes.bytes);
+}
+
+static bool write_tls_output(struct peer *peer)
+{
+    bool is_written = write_whole(peer, hr_tls_output(peer->tls));
+    hr_tls_clear_output(peer->tls);
+    return is_written;
+}
+
+static bool say_that_we_listen(struct peer *peer)
+{
+    char bytes[32];
+    struct hr_packer packer = {.at = bytes, .room = sizeof(bytes)};
+    hr_pack_peer_listens(&packer);
+    return peer->tls == NULL ? write_whole(peer, hr_packer_bytes(&packer))
+                             : hr_tls_encrypt(peer->tls, hr_packer_bytes(&packer)) && write_tls_output(peer);
+}
+
+static bool become_open(struct peer *peer)
+{
+    if (!say_that_we_listen(peer)) {
+        return false;
+    }
+    peer->state = OPEN;
+    peer->since = now_of(peer);
+    peer->pause = 0;
+    peer->all->stats.open++;
+    peer->all->stats.connects++;
+    make_due(peer);
+    return true;
+}
+
+/* Appends to what has arrived, and goes on with the handshake. Later output of TLS leaves with the next packets. */
+static bool decrypt(struct peer *peer, struct hr_span ciphertext)
+{
+    struct queue *arrived = &peer->arrived;
+    if (!queue_grow(arrived, arrived->bytes + ciphertext.bytes + HR_TLS_RECORD_BYTES)) {
+        return false;
+    }
+    arrived->bytes +=
+        hr_tls_decrypt(peer->tls, &ciphertext, arrived->at + arrived->bytes, arrived->room - arrived->bytes);
+    enum hr_tls_state state = hr_tls_state(peer->tls);
+    if (peer->state == CONNECTING && (!write_tls_output(peer) || (state == HR_TLS_OPEN && !become_open(peer)))) {
+        return false;
+    }
+    return state <= HR_TLS_OPEN;
+}
+
 static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
 {
     struct peer *peer = stream->data;
-    (void)buffer;
-    if (peer->state != OPEN) {
+    if (peer->state == CLOSING || count == 0) {
         return;
     }
-    peer->arrived.bytes += count > 0 ? (size_t)count : 0;
+    bool is_good = count > 0;
+    if (is_good && peer->tls != NULL) {
+        is_good = decrypt(peer, (struct hr_span){buffer->base, (size_t)count});
+    } else if (is_good) {
+        peer->arrived.bytes += (size_t)count;
+    }
     peer->all->stats.bytes_in += count > 0 ? (uint64_t)count : 0;
-    if (count < 0 || (count > 0 && !take_arrived(peer))) {
+    if (count < 0 || !take_arrived(peer) || !is_good) {
         fail(peer);
     }
 }
 
 /* --- connecting --- */
 
-/* A connection that has just been opened has room for this. */
-static bool say_that_we_listen(struct peer *peer)
+static const struct hr_tls_context *tls_for(const struct peer *peer)
 {
-    char bytes[32];
-    struct hr_packer packer = {.at = bytes, .room = sizeof(bytes)};
-    hr_pack_peer_listens(&packer);
-    const uv_buf_t buffer = {.base = bytes, .len = packer.wanted};
-    return uv_try_write((uv_stream_t *)&peer->tcp, &buffer, 1) == (int)packer.wanted;
+    const struct hr_peers_config *config = &peer->all->config;
+    return config->tls == NULL ? NULL : config->tls(config->user, peer->member);
+}
+
+/* Any certificate from the cluster's CA identifies a node, as in gossip. */
+static bool begin_handshake(struct peer *peer, const struct hr_tls_context *context)
+{
+    static const char preface = HR_NODE_TLS_PREFACE;
+    peer->tls = hr_tls_new(context, NULL);
+    return peer->tls != NULL && write_whole(peer, (struct hr_span){&preface, 1}) && decrypt(peer, HR_SPAN(""));
 }
 
 static void on_connect(uv_connect_t *connect, int status)
@@ -225,17 +299,16 @@ static void on_connect(uv_connect_t *connect, int status)
     }
     hr_session_init(&peer->session, &limits);
     queue_clear(&peer->arrived);
-    if (status != 0 || uv_read_start((uv_stream_t *)&peer->tcp, on_alloc, on_read) != 0 || !say_that_we_listen(peer)) {
+    if (status != 0 || uv_read_start((uv_stream_t *)&peer->tcp, on_alloc, on_read) != 0) {
         fail(peer);
         return;
     }
     hr_connection_tune_peer(&peer->tcp);
-    peer->state = OPEN;
-    peer->since = now_of(peer);
-    peer->pause = 0;
-    peer->all->stats.open++;
-    peer->all->stats.connects++;
-    make_due(peer);
+    const struct hr_tls_context *context = tls_for(peer);
+    peer->wants_tls = context != NULL;
+    if (context == NULL ? !become_open(peer) : !begin_handshake(peer, context)) {
+        fail(peer);
+    }
 }
 
 static void connect_to(struct peer *peer, const struct sockaddr *address)
@@ -318,6 +391,10 @@ static void leave_to_uv(struct peer *peer, size_t done)
 static bool send_back(struct peer *peer)
 {
     const uv_buf_t messages = {.base = peer->waiting.at, .len = peer->waiting.bytes};
+    if (peer->way_back != 0 && peer->wants_tls &&
+        !hr_connections_has_node_tls(peer->all->config.connections, peer->way_back)) {
+        peer->way_back = 0;
+    }
     if (peer->way_back == 0) {
         return false;
     }
@@ -332,6 +409,20 @@ static bool send_back(struct peer *peer)
     return true;
 }
 
+/* In place: what waits is then good for this connection only. */
+static bool encrypt_waiting(struct peer *peer)
+{
+    struct queue *waiting = &peer->waiting;
+    if (!hr_tls_encrypt(peer->tls, (struct hr_span){waiting->at, waiting->bytes}) ||
+        !queue_grow(waiting, hr_tls_output(peer->tls).bytes)) {
+        return false;
+    }
+    waiting->bytes = hr_tls_output(peer->tls).bytes;
+    memcpy(waiting->at, hr_tls_output(peer->tls).at, waiting->bytes);
+    hr_tls_clear_output(peer->tls);
+    return true;
+}
+
 /* Mostly the socket takes all of it at once, which spares the loop a turn. */
 static void send_waiting(struct peer *peer, hr_ns now)
 {
@@ -341,11 +432,18 @@ static void send_waiting(struct peer *peer, hr_ns now)
     if (peer->state != OPEN || peer->is_writing || peer->waiting.bytes == 0) {
         return;
     }
+    if (peer->tls != NULL && !encrypt_waiting(peer)) {
+        fail(peer);
+        return;
+    }
     peer->since = now;
     peer->all->stats.writes++;
     uv_buf_t buffer = {.base = peer->waiting.at, .len = peer->waiting.bytes};
     int sent = uv_try_write((uv_stream_t *)&peer->tcp, &buffer, 1);
     if (sent < 0 && sent != UV_EAGAIN) {
+        if (peer->tls != NULL) {
+            drop_waiting(peer);
+        }
         fail(peer);
     } else if (sent >= 0 && (size_t)sent == peer->waiting.bytes) {
         count_sent(peer, &peer->waiting);
@@ -432,6 +530,16 @@ static bool move(struct peer *peer, struct hr_span address)
     return true;
 }
 
+/* A member that was upgraded, or downgraded, is connected to anew. */
+static void follow_level(struct peer *peer)
+{
+    bool wants_tls = tls_for(peer) != NULL;
+    if (wants_tls != peer->wants_tls && (peer->state == CONNECTING || peer->state == OPEN)) {
+        close_tcp(peer);
+    }
+    peer->wants_tls = wants_tls;
+}
+
 static struct peer *peer_of(struct hr_peers *peers, uint32_t member)
 {
     if (member >= peers->config.peers_max || peers->is_closed) {
@@ -456,6 +564,7 @@ bool hr_peers_put(struct hr_peers *peers, uint32_t member, struct hr_span addres
         peers->stats.dropped++;
         return false;
     }
+    follow_level(peer);
     give_up_old(peer, now.steady);
     tend(peer, now.steady);
     bool was_empty = peer->waiting.bytes == 0;
@@ -479,7 +588,7 @@ void hr_peers_heard(struct hr_peers *peers, uint32_t member, uint64_t way_back, 
     if (peer != NULL && peer->way_back == 0) { /* else what is on its way could be overtaken */
         peer->way_back = way_back;
     }
-    if (peer != NULL && peer->state == IDLE && peer->retry_at > retry_at) {
+    if (peer != NULL && peer->state == IDLE && peer->retry_at > retry_at && !peer->was_rejected) {
         peer->retry_at = retry_at;
         peer->pause = 0;
     }

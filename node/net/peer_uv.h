@@ -12,6 +12,9 @@
  *
  *   IDLE -> CONNECTING -> OPEN -> CLOSING -> IDLE
  *
+ * With cluster.tls, the connection to a member that can do so begins with HR_NODE_TLS_PREFACE and a mutual handshake,
+ * which is part of CONNECTING; and no packet for that member goes by a connection in cleartext, whoever opened it.
+ *
  * Packets come in as notifications, here and at the listener (connection_uv.h).
  *
  * Thread: the loop's. Memory: heap, for each member at most twice HR_PEER_QUEUE_BYTES_MAX, and for the longest message.
@@ -38,6 +41,9 @@
 /* Takes the params of a notification `peer` that a member has sent back. */
 typedef void hr_peers_take(void *user, struct hr_span params);
 
+/* What packets for that member are encrypted with at present; borrowed for the call. NULL: they are not. */
+typedef const struct hr_tls_context *hr_peers_tls(void *user, uint32_t member);
+
 struct hr_peers_config {
     uv_loop_t *loop;
     const struct hr_clock *clock;       /* borrowed for life */
@@ -45,6 +51,7 @@ struct hr_peers_config {
     struct hr_connections *connections; /* that others have opened: borrowed for life. NULL: none is used */
     hr_peers_take *take;
     void *user;
+    hr_peers_tls *tls; /* may be NULL */
 };
 
 struct hr_peers_stats {

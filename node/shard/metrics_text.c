@@ -298,6 +298,10 @@ static void put_listeners(struct writer *writer, const struct hr_metrics_listene
     for (uint32_t i = 0; i < count; i++) {
         put_labelled(writer, "headroom_connections_refused_total", "listener", listeners[i].name, listeners[i].refused);
     }
+    put_family(writer, "headroom_listener_requests_total", "counter", "Requests of clients, by listener.");
+    for (uint32_t i = 0; i < count; i++) {
+        put_labelled(writer, "headroom_listener_requests_total", "listener", listeners[i].name, listeners[i].requests);
+    }
 }
 
 static void put_members(struct writer *writer, const struct hr_metrics_source *source)
@@ -404,6 +408,11 @@ size_t hr_metrics_write(const struct hr_metrics_source *source, size_t room, cha
     put_reload(&writer, &source->reload);
     put_log(&writer, source->log_losses);
     put_listeners(&writer, source->listeners, source->listener_count);
+    put_tallies(&writer, "headroom_connections_closed_total", "Connections that the node closed, by reason.", "reason",
+                &source->closed);
+    put_single(&writer, "headroom_files_last_reload_successful", "gauge",
+               "0 while a reload of tokens, certificates or Envoy's config stands refused, else 1.",
+               !source->has_door_fault);
     put_members(&writer, source);
     if (has_caps(source)) {
         put_caps(&writer, source);

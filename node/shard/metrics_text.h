@@ -64,8 +64,8 @@ struct hr_metrics_memory {
 };
 
 struct hr_metrics_listener {
-    struct hr_span name; /* rpc, http */
-    uint64_t open, accepted, refused;
+    struct hr_span name; /* its key in `listen` */
+    uint64_t open, accepted, refused, requests;
 };
 
 struct hr_metrics_store {
@@ -103,6 +103,8 @@ struct hr_metrics_source {
     struct hr_metrics_loose loose;
     const struct hr_metrics_listener *listeners;
     uint32_t listener_count;
+    struct hr_metrics_tallies closed;        /* connections that the node closed, by reason */
+    bool has_door_fault;                     /* a reload of tokens, certificates or Envoy's config was refused */
     const struct hr_metrics_region *regions; /* others that were heard */
     uint32_t region_count;
     struct hr_metrics_tallies members; /* of the cluster, by state */

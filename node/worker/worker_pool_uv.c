@@ -9,10 +9,13 @@
 /* What one worker keeps for itself. */
 struct seat {
     alignas(HR_RING_LINE_BYTES) uv_mutex_t lock; /* whoever is at work in this worker's core has it */
-    uint32_t from;                               /* whose ring it reads next */
-    uint32_t stops;                              /* how often it has had the others stand still, and not let them go */
-    bool is_in, was_in;                          /* has it its lock; and had it, before it took all? */
-    _Atomic bool is_resting;                     /* it has to be woken for a letter */
+    uv_mutex_t
+        gate; /* a survey has it while it wants the lock: the worker waits here, and cannot take the lock first */
+    _Atomic bool is_wanted;
+    uint32_t from;           /* whose ring it reads next */
+    uint32_t stops;          /* how often it has had the others stand still, and not let them go */
+    bool is_in, was_in;      /* has it its lock; and had it, before it took all? */
+    _Atomic bool is_resting; /* it has to be woken for a letter */
 };
 
 /* TURNSTILE: who wants all others to stand still has it, and they wait at it. WAKES: of the crew's own. SHORT: the
@@ -67,7 +70,11 @@ static bool take_memory(struct hr_worker_pool *crew)
 /* All locks: those of the crew, then those of the seats. */
 static uv_mutex_t *lock_at(struct hr_worker_pool *crew, uint32_t index)
 {
-    return index < CREW_LOCKS ? &crew->locks[index] : &crew->seats[index - CREW_LOCKS].lock;
+    if (index < CREW_LOCKS) {
+        return &crew->locks[index];
+    }
+    struct seat *seat = &crew->seats[(index - CREW_LOCKS) / 2];
+    return (index - CREW_LOCKS) % 2 == 0 ? &seat->lock : &seat->gate;
 }
 
 static void destroy_locks(struct hr_worker_pool *crew, uint32_t count)
@@ -79,7 +86,7 @@ static void destroy_locks(struct hr_worker_pool *crew, uint32_t count)
 
 static bool make_locks(struct hr_worker_pool *crew)
 {
-    for (uint32_t i = 0; i < crew->count + CREW_LOCKS; i++) {
+    for (uint32_t i = 0; i < 2 * crew->count + CREW_LOCKS; i++) {
         if (uv_mutex_init(lock_at(crew, i)) != 0) {
             destroy_locks(crew, i);
             return false;
@@ -106,7 +113,7 @@ struct hr_worker_pool *hr_worker_pool_new(uint32_t count)
 void hr_worker_pool_free(struct hr_worker_pool *crew)
 {
     if (crew != NULL) {
-        destroy_locks(crew, crew->count + CREW_LOCKS);
+        destroy_locks(crew, 2 * crew->count + CREW_LOCKS);
         free_memory(crew);
     }
 }
@@ -183,13 +190,18 @@ void hr_worker_pool_enter(struct hr_worker_pool *crew, uint32_t number)
 {
     struct seat *seat = &crew->seats[number];
     bool is_stopped = atomic_load_explicit(&crew->is_stopped, memory_order_relaxed);
-    if (seat->stops > 0 || (seat->is_in && !is_stopped)) {
+    bool is_wanted = atomic_load_explicit(&seat->is_wanted, memory_order_relaxed);
+    if (seat->stops > 0 || (seat->is_in && !is_stopped && !is_wanted)) {
         return;
     }
     hr_worker_pool_leave(crew, number);
     if (is_stopped) {
         uv_mutex_lock(&crew->locks[TURNSTILE]);
         uv_mutex_unlock(&crew->locks[TURNSTILE]);
+    }
+    if (is_wanted) {
+        uv_mutex_lock(&seat->gate);
+        uv_mutex_unlock(&seat->gate);
     }
     uv_mutex_lock(&seat->lock);
     seat->is_in = true;
@@ -245,6 +257,33 @@ void hr_worker_pool_go(struct hr_worker_pool *crew, uint32_t number)
         }
     }
     seat->is_in = seat->was_in;
+    uv_mutex_unlock(&crew->locks[TURNSTILE]);
+}
+
+void hr_worker_pool_begin_survey(struct hr_worker_pool *crew, uint32_t number)
+{
+    hr_worker_pool_leave(crew, number); /* another may be waiting for it, and have the turnstile */
+    uv_mutex_lock(&crew->locks[TURNSTILE]);
+}
+
+void hr_worker_pool_pause_one(struct hr_worker_pool *crew, uint32_t host)
+{
+    struct seat *seat = &crew->seats[host];
+    uv_mutex_lock(&seat->gate);
+    atomic_store_explicit(&seat->is_wanted, true, memory_order_relaxed);
+    uv_mutex_lock(&seat->lock);
+}
+
+void hr_worker_pool_resume_one(struct hr_worker_pool *crew, uint32_t host)
+{
+    struct seat *seat = &crew->seats[host];
+    atomic_store_explicit(&seat->is_wanted, false, memory_order_relaxed);
+    uv_mutex_unlock(&seat->lock);
+    uv_mutex_unlock(&seat->gate);
+}
+
+void hr_worker_pool_end_survey(struct hr_worker_pool *crew)
+{
     uv_mutex_unlock(&crew->locks[TURNSTILE]);
 }
 

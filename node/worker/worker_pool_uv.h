@@ -72,6 +72,13 @@ bool hr_worker_pool_rest(struct hr_worker_pool *crew, uint32_t number);
 void hr_worker_pool_stop(struct hr_worker_pool *crew, uint32_t number);
 void hr_worker_pool_go(struct hr_worker_pool *crew, uint32_t number);
 
+/* A survey reads the workers one at a time, while all others go on; nobody can have all stand still meanwhile. The
+ * worker that takes it leaves its core, and has to enter it again. */
+void hr_worker_pool_begin_survey(struct hr_worker_pool *crew, uint32_t number);
+void hr_worker_pool_pause_one(struct hr_worker_pool *crew, uint32_t host);
+void hr_worker_pool_resume_one(struct hr_worker_pool *crew, uint32_t host);
+void hr_worker_pool_end_survey(struct hr_worker_pool *crew);
+
 /* Enters the core of another worker as well, if that is not at work. False: it is; it is not waited for. Within it
  * nothing else of the crew's is called. `wakes`: the other is woken, for it has something to do now. */
 bool hr_worker_pool_visit(struct hr_worker_pool *crew, uint32_t host);

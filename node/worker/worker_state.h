@@ -1,7 +1,7 @@
 /* Worker state: what the files of worker_uv.h share. Nobody else includes this.
  *
  * worker_uv.c is the worker's life and its turns; worker_transport_uv.c is what goes between it and other nodes and
- * workers.
+ * workers; worker_listeners_uv.c is where its connections come from.
  */
 #ifndef HR_NODE_WORKER_WORKER_STATE_H
 #define HR_NODE_WORKER_WORKER_STATE_H
@@ -38,13 +38,19 @@ struct hr_mailbox {
     struct hr_store_result result;
 };
 
+struct hr_worker_listener {
+    uv_tcp_t tcp;  /* first: see on_connection */
+    uint16_t port; /* 0: the door is off */
+    bool is_open;
+};
+
 struct hr_worker {
     struct hr_worker_config config;
     struct hr_connections *connections;
     struct hr_peers *peers; /* this and the next two: NULL where the node is alone */
     struct hr_gossip *gossip;
     struct hr_inbox *inbox;
-    uint16_t port;
+    _Atomic bool must_close_doors, are_doors_closed;
     enum hr_worker_phase phase;
     bool is_abandoned;    /* it could not be opened: it frees itself when its handles are closed */
     bool is_committing;   /* the store owes a result */
@@ -66,13 +72,22 @@ struct hr_worker {
     hr_ns phase_ends_at;
     hr_ns timer_is_for;
     struct hr_mailbox mailbox;
-    uint32_t handles; /* of the five below, those that are not closed */
-    uv_tcp_t listener;
+    uint32_t handles; /* of those below, how many are not closed */
+    struct hr_worker_listener listeners[HR_DOOR_COUNT];
     uv_prepare_t turn;
     uv_idle_t restless; /* while it is active the loop looks for more and does not sleep */
     uv_timer_t timer;
     uv_async_t wake;
 };
+
+/* The close callback of all the worker's own handles. */
+void hr_worker_on_handle_closed(uv_handle_t *handle);
+
+/* False: *problem says why; those that were opened are yet to be closed. */
+bool hr_worker_open_listeners(struct hr_worker *worker, struct hr_problem *problem);
+
+/* If it is open. */
+void hr_worker_close_listener(struct hr_worker *worker, enum hr_door door);
 
 /* Before the worker's first turn. False: *problem says why. */
 bool hr_worker_open_ways(struct hr_worker *worker, struct hr_problem *problem);

@@ -1,5 +1,6 @@
 #include <assert.h>
 
+#include "gossip/protocol_level.h"
 #include "node/core/peer_wire.h"
 #include "node/worker/worker_state.h"
 
@@ -141,6 +142,15 @@ struct hr_now hr_worker_take_letters(struct hr_worker *worker, struct hr_now now
 
 /* --- out --- */
 
+/* Nodes take TLS on their RPC port from protocol level 1 on; cluster.tls is set on all nodes or none. */
+static const struct hr_tls_context *tls_for(void *user, uint32_t member)
+{
+    const struct hr_worker *worker = user;
+    const struct hr_members *members = hr_core_members(worker->config.core);
+    bool is_old = member < members->count && hr_member_level(&members->all[member]) < 1;
+    return is_old ? NULL : worker->config.doors->node_client;
+}
+
 /* What cannot be sent is dropped, and counted there. */
 static void send_packet(struct hr_worker *worker, const struct hr_packet *packet, struct hr_now now)
 {
@@ -230,12 +240,14 @@ bool hr_worker_open_ways(struct hr_worker *worker, struct hr_problem *problem)
 {
     struct hr_gossip_config gossip = worker->config.gossip;
     struct hr_gossip_problem why = {"out of memory"};
+    bool has_tls = worker->config.doors != NULL && worker->config.doors->node_client != NULL;
     const struct hr_peers_config peers = {.loop = worker->config.loop,
                                           .clock = worker->config.clock,
                                           .peers_max = HR_MEMBERS_MAX,
                                           .connections = worker->connections,
                                           .take = on_peer_back,
-                                          .user = worker};
+                                          .user = worker,
+                                          .tls = has_tls ? tls_for : NULL};
     worker->peers = worker->config.has_peers ? hr_peers_new(&peers) : NULL;
     if (gossip.listen == NULL) {
         hr_problem_what(problem, "%s", why.what);

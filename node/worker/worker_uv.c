@@ -1,6 +1,5 @@
 #include <poll.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "node/net/listener.h"
 #include "node/worker/worker_state.h"
@@ -51,6 +50,12 @@ static uint32_t admit(void *user, const struct hr_call *calls, uint32_t count, s
 {
     struct hr_worker *worker = user;
     return hr_core_admit(worker->config.core, calls, count, now, out);
+}
+
+static bool page(void *user, struct hr_span path, struct hr_page *ret_page)
+{
+    const struct hr_worker *worker = user;
+    return worker->config.page != NULL && worker->config.page(worker->config.user, path, ret_page);
 }
 
 static void deliver_answers(struct hr_worker *worker, struct hr_now now)
@@ -243,7 +248,7 @@ static void commit_next(struct hr_worker *worker, struct hr_now now)
 
 /* --- the end --- */
 
-static void on_handle_closed(uv_handle_t *handle)
+void hr_worker_on_handle_closed(uv_handle_t *handle)
 {
     struct hr_worker *worker = handle->data;
     if (--worker->handles > 0) {
@@ -257,17 +262,17 @@ static void on_handle_closed(uv_handle_t *handle)
     }
 }
 
-/* All but the listener, which goes first. */
+/* All but the listeners, which go first. */
 static void close_handles(struct hr_worker *worker)
 {
     close_mailbox(&worker->mailbox);
     if (worker->config.crew != NULL && !worker->is_abandoned) {
         hr_worker_pool_part(worker->config.crew, worker->config.number);
     }
-    uv_close((uv_handle_t *)&worker->turn, on_handle_closed);
-    uv_close((uv_handle_t *)&worker->restless, on_handle_closed);
-    uv_close((uv_handle_t *)&worker->timer, on_handle_closed);
-    uv_close((uv_handle_t *)&worker->wake, on_handle_closed);
+    uv_close((uv_handle_t *)&worker->turn, hr_worker_on_handle_closed);
+    uv_close((uv_handle_t *)&worker->restless, hr_worker_on_handle_closed);
+    uv_close((uv_handle_t *)&worker->timer, hr_worker_on_handle_closed);
+    uv_close((uv_handle_t *)&worker->wake, hr_worker_on_handle_closed);
 }
 
 static bool has_left(struct hr_worker *worker, struct hr_now now)
@@ -308,12 +313,14 @@ static void enter_phase(struct hr_worker *worker, enum hr_worker_phase phase, st
         if (worker->config.crew != NULL) { /* the others served on until now */
             hr_worker_pool_drain(worker->config.crew);
         }
-        uv_close((uv_handle_t *)&worker->listener, on_handle_closed);
+        hr_worker_close_doors(worker);
+        hr_worker_close_listener(worker, HR_DOOR_RPC);
         hr_connections_stop_requests(worker->connections);
     } else if (phase == HR_WORKER_SAVING) {
         hr_connections_stop_reading(worker->connections);
         drain_core(worker, now);
     } else if (phase == HR_WORKER_FLUSHING) {
+        hr_worker_close_listener(worker, HR_DOOR_OPERATOR);
         hr_connections_end_all(worker->connections, now);
         hr_worker_close_ways(worker);
     } else if (phase == HR_WORKER_CLOSING) {
@@ -367,6 +374,16 @@ void hr_worker_drain(struct hr_worker *worker)
     enter_phase(worker, HR_WORKER_LEAVING, hr_clock_now(worker->config.clock));
 }
 
+void hr_worker_ask_to_close_doors(struct hr_worker *worker)
+{
+    uv_mutex_lock(&worker->mailbox.lock);
+    worker->must_close_doors = true;
+    if (worker->mailbox.is_open) {
+        (void)uv_async_send(&worker->wake); /* fails only for what is no async handle */
+    }
+    uv_mutex_unlock(&worker->mailbox.lock);
+}
+
 /* --- turns --- */
 
 /* The timer, the store and gossip do no more than wake the loop up: what is to be done then, the turn does. */
@@ -379,6 +396,9 @@ static void on_wake(uv_async_t *wake)
 {
     struct hr_worker *worker = wake->data;
     worker->is_woken = true;
+    if (worker->must_close_doors) {
+        hr_worker_close_doors(worker);
+    }
 }
 
 static void on_restless(uv_idle_t *restless)
@@ -474,63 +494,38 @@ void hr_worker_run(struct hr_worker *worker)
     hr_worker_pool_leave(worker->config.crew, worker->config.number);
 }
 
-static void on_connection(uv_stream_t *listener, int status)
-{
-    struct hr_worker *worker = listener->data;
-    hr_connections_accept(worker->connections, listener, status);
-}
-
 /* --- the start --- */
-
-/* Of a crew the first worker opens before all others. */
-static enum hr_port_use port_use(const struct hr_worker_config *config)
-{
-    if (!config->shares_port) {
-        return HR_PORT_ALONE;
-    }
-    return config->crew != NULL && config->number == 0 ? HR_PORT_SHARED_FIRST : HR_PORT_SHARED;
-}
 
 /* It closes by itself as the loop runs on. */
 static void abandon(struct hr_worker *worker)
 {
     worker->is_abandoned = true;
-    uv_close((uv_handle_t *)&worker->listener, on_handle_closed);
+    for (enum hr_door door = 0; door < HR_DOOR_COUNT; door++) {
+        hr_worker_close_listener(worker, door);
+    }
     close_handles(worker);
 }
 
-/* False: descriptors or memory are used up. What was begun then closes by itself. */
-static bool open_handles(struct hr_worker *worker, int fd)
+/* False: descriptors or memory are used up. */
+static bool open_handles(struct hr_worker *worker)
 {
     uv_loop_t *loop = worker->config.loop;
     if (uv_async_init(loop, &worker->wake, on_wake) != 0) {
-        (void)close(fd); /* no byte was written to it */
-        hr_worker_free(worker);
         return false;
     }
-    (void)uv_timer_init(loop, &worker->timer); /* these four never fail: they take nothing from the system yet */
+    (void)uv_timer_init(loop, &worker->timer); /* these three never fail: they take nothing from the system */
     (void)uv_prepare_init(loop, &worker->turn);
     (void)uv_idle_init(loop, &worker->restless);
-    (void)uv_tcp_init(loop, &worker->listener);
-    worker->handles = 5;
+    worker->handles = 4;
     worker->wake.data = worker;
     worker->timer.data = worker;
     worker->turn.data = worker;
     worker->restless.data = worker;
-    worker->listener.data = worker;
-    bool is_taken = uv_tcp_open(&worker->listener, fd) == 0;
-    if (is_taken && uv_listen((uv_stream_t *)&worker->listener, HR_LISTENER_BACKLOG, on_connection) == 0) {
-        if (worker->config.crew == NULL) {                  /* else hr_worker_run takes the turns */
-            (void)uv_prepare_start(&worker->turn, on_turn); /* fails only without a callback */
-        }
-        worker->mailbox.is_open = true;
-        return true;
+    if (worker->config.crew == NULL) {                  /* else hr_worker_run takes the turns */
+        (void)uv_prepare_start(&worker->turn, on_turn); /* fails only without a callback */
     }
-    if (!is_taken) {
-        (void)close(fd);
-    }
-    abandon(worker);
-    return false;
+    worker->mailbox.is_open = true;
+    return true;
 }
 
 static void free_parts(struct hr_worker *worker)
@@ -576,7 +571,9 @@ static struct hr_worker *new_worker(const struct hr_worker_config *config)
                                                       .admit = admit,
                                                       .yield = config->crew != NULL ? yield : NULL,
                                                       .peer = config->has_peers ? hr_worker_on_peer : NULL,
-                                                      .user = worker};
+                                                      .page = page,
+                                                      .user = worker,
+                                                      .doors = config->doors};
     worker->config = *config;
     worker->connections = hr_connections_new(&connections);
     worker->inbox = new_inbox(config);
@@ -591,32 +588,25 @@ static struct hr_worker *new_worker(const struct hr_worker_config *config)
 enum hr_err hr_worker_open(const struct hr_worker_config *config, struct hr_worker **ret_worker,
                            struct hr_problem *ret_problem)
 {
-    int fd;
     if (config->connections_max == 0 || config->connections_max > HR_CONNECTIONS_MAX) {
         hr_listener_explain(ret_problem, &config->listen, "the number of connections is out of range");
         return HR_E_RANGE;
     }
-    enum hr_err err = hr_listener_open(&config->listen, port_use(config), &fd, ret_problem);
-    if (err != HR_OK) {
-        return err;
-    }
     struct hr_worker *worker = new_worker(config);
-    if (worker == NULL) {
-        (void)close(fd); /* no byte was written to it */
-    }
-    uint16_t port = worker != NULL ? hr_listener_port(fd) : 0;
-    if (worker == NULL || !open_handles(worker, fd)) {
+    if (worker == NULL || !open_handles(worker)) {
+        if (worker != NULL) {
+            hr_worker_free(worker);
+        }
         hr_listener_explain(ret_problem, &config->listen, "out of memory or descriptors");
         return HR_E_MEMORY;
     }
-    if (!hr_worker_open_ways(worker, ret_problem)) {
+    if (!hr_worker_open_listeners(worker, ret_problem) || !hr_worker_open_ways(worker, ret_problem)) {
         abandon(worker);
         return HR_E_IO;
     }
     if (config->crew != NULL) {
         hr_worker_pool_join(config->crew, config->number, &worker->wake);
     }
-    worker->port = port;
     *ret_worker = worker;
     return HR_OK;
 }
@@ -627,9 +617,9 @@ void hr_worker_free(struct hr_worker *worker)
     free_parts(worker);
 }
 
-uint16_t hr_worker_port(const struct hr_worker *worker)
+void hr_worker_review_roles(struct hr_worker *worker)
 {
-    return worker->port;
+    hr_connections_review_roles(worker->connections);
 }
 
 const struct hr_connections_stats *hr_worker_stats(const struct hr_worker *worker)

@@ -67,6 +67,8 @@ struct hr_worker_config {
     bool shares_port;               /* other workers listen on the same port: SO_REUSEPORT */
     struct hr_worker_pool *crew;    /* of all of them; NULL: it is alone */
     struct hr_address listen;       /* a name is looked up, which may take a while; port 0: any that is free */
+    const struct hr_doors *doors;   /* the other listeners, and access to all; borrowed for life. NULL: the RPC alone */
+    const struct hr_worker *first;  /* whose ports it listens on; NULL: those of the addresses */
     bool has_peers;                 /* the node is not alone */
     struct hr_gossip_config gossip; /* take and user are the worker's own; listen NULL: another worker listens, or the
                                        node is alone */
@@ -74,9 +76,10 @@ struct hr_worker_config {
     struct hr_session_limits session;
     uint64_t partial_bytes_max; /* as in connection_uv.h */
     hr_worker_control *control; /* may be NULL */
+    hr_connections_page *page;  /* may be NULL */
     hr_worker_turn *turn;       /* may be NULL */
     hr_worker_stopped *stopped; /* may be NULL */
-    void *user;                 /* of all three */
+    void *user;                 /* of all four */
 };
 
 /* Listens; requests are answered as soon as the loop runs. HR_E_IO: it cannot listen there; *ret_problem says why.
@@ -85,8 +88,20 @@ struct hr_worker_config {
 HR_MUST enum hr_err hr_worker_open(const struct hr_worker_config *config, struct hr_worker **ret_worker,
                                    struct hr_problem *ret_problem);
 
-/* The port that it listens on. */
+/* The port that it listens on for the RPC, or for that door; 0: the door is off. */
 uint16_t hr_worker_port(const struct hr_worker *worker);
+uint16_t hr_worker_door_port(const struct hr_worker *worker, enum hr_door door);
+
+/* After the doors' tokens have changed; from its thread, or while it is paused. */
+void hr_worker_review_roles(struct hr_worker *worker);
+
+/* Before a drain, which otherwise does it late: closes the listeners of the API, gRPC and Redis, and tells their
+ * clients to go elsewhere. It serves on those that stay. Calling it again changes nothing. */
+void hr_worker_close_doors(struct hr_worker *worker);
+
+/* The same from any thread, and whether all who were told have left. */
+void hr_worker_ask_to_close_doors(struct hr_worker *worker);
+bool hr_worker_are_doors_drained(const struct hr_worker *worker);
 
 /* For the store's done callback: hands over the result of a ticket to the worker whose number it carries, while that
  * has not been freed. Any thread; O(1). */

@@ -23,7 +23,7 @@ __attribute__((used)) void *failing_calloc(size_t count, size_t bytes)
 
 static void on_connection(uv_stream_t *listener, int status)
 {
-    hr_connections_accept(listener->data, listener, status);
+    hr_connections_accept(listener->data, HR_DOOR_RPC, listener, status);
 }
 
 static int connect_to(const uv_tcp_t *listener)
@@ -41,6 +41,7 @@ static void expect_closed(uv_loop_t *loop, int fd)
     for (unsigned ms = 0; recv(fd, &byte, 1, MSG_DONTWAIT) != 0; ms++) {
         assert_true(ms < 10000);
         (void)uv_run(loop, UV_RUN_NOWAIT);
+        hr_connections_turn(loop->data, (struct hr_now){0});
         uv_sleep(1);
     }
     (void)close(fd);
@@ -58,7 +59,7 @@ static void clients_are_closed_without_memory_and_accepted_afterwards(void **sta
     assert_int_equal(uv_loop_init(&loop), 0);
     struct hr_connections *connections = hr_connections_new(&config);
     assert_int_equal(uv_tcp_init(&loop, &listener), 0);
-    listener.data = connections;
+    listener.data = loop.data = connections;
     assert_int_equal(uv_ip4_addr("127.0.0.1", 0, &address), 0);
     assert_int_equal(uv_tcp_bind(&listener, (struct sockaddr *)&address, 0), 0);
     assert_int_equal(uv_listen((uv_stream_t *)&listener, 8, on_connection), 0);

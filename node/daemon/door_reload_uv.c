@@ -1,0 +1,104 @@
+#include "node/daemon/door_reload_uv.h"
+
+#define PART_BIT(part) (1U << (part))
+#define ALL_PARTS (PART_BIT(HR_DOOR_PARTS) - 1)
+
+/* On a thread of the pool. */
+static void read_files(uv_work_t *work)
+{
+    struct hr_door_reload *reload = work->data;
+    uint64_t fingerprint = hr_doors_fingerprint(&reload->fresh);
+    if (fingerprint != reload->fingerprint) {
+        reload->fingerprint = fingerprint;
+        reload->wanted |= PART_BIT(HR_DOOR_PART_CODECS);
+    }
+    for (enum hr_door_part part = 0; part < HR_DOOR_PARTS; part++) {
+        if (hr_doors_section(&reload->fresh, part) == NULL) {
+            reload->wanted &= ~PART_BIT(part);
+        }
+        if ((reload->wanted & PART_BIT(part)) != 0 &&
+            hr_doors_load_part(&reload->fresh, part, &reload->problems[part])) {
+            reload->loaded |= PART_BIT(part);
+        }
+    }
+}
+
+/* While all workers are paused. */
+static void install(struct hr_door_reload *reload)
+{
+    struct hr_control *control = reload->control;
+    for (enum hr_door_part part = 0; part < HR_DOOR_PARTS; part++) {
+        if ((reload->loaded & PART_BIT(part)) != 0) {
+            hr_doors_swap_part(&control->doors, &reload->fresh, part);
+        }
+    }
+    for (uint32_t i = 0; i < control->worker_count && (reload->loaded & PART_BIT(HR_DOOR_PART_TOKENS)) != 0; i++) {
+        hr_worker_review_roles(control->workers[i]);
+    }
+    reload->failing = (reload->failing | reload->wanted) & ~reload->loaded;
+    control->has_door_fault = reload->failing != 0;
+}
+
+static void log_part(const struct hr_door_reload *reload, enum hr_door_part part)
+{
+    const struct hr_log_field section = hr_log_text("section", hr_span_of(hr_doors_section(&reload->fresh, part)));
+    const struct hr_problem *problem = &reload->problems[part];
+    if ((reload->loaded & PART_BIT(part)) != 0) {
+        hr_control_log(reload->control, HR_LOG_INFO, "files_reloaded", HR_LOG_FIELDS(section));
+        return;
+    }
+    hr_control_log(reload->control, HR_LOG_ERROR, "files_refused",
+                   HR_LOG_FIELDS(section, hr_log_text("what", hr_span_of(problem->what)),
+                                 hr_log_text("where", hr_span_of(problem->where))));
+}
+
+static void on_read(uv_work_t *work, int status)
+{
+    struct hr_door_reload *reload = work->data;
+    struct hr_control *control = reload->control;
+    (void)status; /* nobody cancels it */
+    if (reload->wanted != 0 && !control->is_draining) {
+        hr_control_pause_all(control, 0);
+        install(reload);
+        hr_control_resume_all(control, 0);
+        for (enum hr_door_part part = 0; part < HR_DOOR_PARTS; part++) {
+            if ((reload->wanted & PART_BIT(part)) != 0) {
+                log_part(reload, part);
+            }
+        }
+    }
+    hr_doors_free(&reload->fresh);
+    reload->is_reading = false;
+    if (reload->is_asked) {
+        hr_door_reload_ask(reload);
+    }
+}
+
+static void start(struct hr_door_reload *reload, unsigned wanted)
+{
+    reload->is_reading = true;
+    reload->wanted = wanted;
+    reload->loaded = 0;
+    reload->work.data = reload;
+    hr_doors_init(&reload->fresh, reload->control->config);
+    (void)uv_queue_work(reload->loop, &reload->work, read_files, on_read); /* fails only without a callback */
+}
+
+void hr_door_reload_ask(struct hr_door_reload *reload)
+{
+    reload->is_asked = reload->is_reading;
+    if (!reload->is_reading) {
+        start(reload, ALL_PARTS);
+    }
+}
+
+void hr_door_reload_turn(struct hr_door_reload *reload, hr_ns now)
+{
+    if (now < reload->look_at || reload->is_reading) {
+        return;
+    }
+    reload->look_at = now + HR_NS_PER_S;
+    if (hr_doors_section(&reload->control->doors, HR_DOOR_PART_CODECS) != NULL && !reload->control->is_draining) {
+        start(reload, 0);
+    }
+}

@@ -1,0 +1,123 @@
+#include <stdlib.h>
+
+#include "node/net/connection_state.h"
+#include "rpc/api/params.h"
+
+/* Packets between nodes are sealed, so they need no token. */
+#define ANYBODY (HR_ROLE_BIT(HR_ROLE_ANY) | HR_ROLE_BIT(HR_ROLE_PEER))
+#define CLIENT (HR_ROLE_BIT(HR_ROLE_CHECK) | HR_ROLE_BIT(HR_ROLE_READ))
+#define ADMIN (CLIENT | HR_ROLE_BIT(HR_ROLE_ADMIN))
+
+/* NULL: it has none, or the file lists it no more. */
+static const struct hr_token *token_of(const struct hr_connection *connection)
+{
+    const struct hr_tokens *tokens = connection->all->config.doors->tokens;
+    return tokens != NULL && connection->has_token ? hr_tokens_find(tokens, &connection->digest) : NULL;
+}
+
+static unsigned roles_of(const struct hr_connection *connection, const struct hr_token *token)
+{
+    if (connection->lacks_tls || connection->transport == HR_TRANSPORT_NODE_TLS) {
+        return HR_ROLE_BIT(HR_ROLE_PEER);
+    }
+    if (connection->all->config.doors->tokens == NULL) {
+        return ANYBODY | (connection->door == HR_DOOR_RPC ? ADMIN : CLIENT);
+    }
+    if (token == NULL) {
+        return ANYBODY;
+    }
+    return ANYBODY | (token->role == HR_ROLE_ADMIN ? ADMIN : HR_ROLE_BIT(token->role));
+}
+
+void hr_connection_review_roles(struct hr_connection *connection)
+{
+    connection->roles = roles_of(connection, token_of(connection));
+}
+
+enum hr_login hr_connection_login(struct hr_connection *connection, struct hr_span token)
+{
+    if (connection->all->config.doors->tokens == NULL) {
+        return HR_LOGIN_UNUSED;
+    }
+    connection->has_token = token.bytes > 0;
+    if (connection->has_token) {
+        connection->digest = hr_token_digest(token);
+    }
+    const struct hr_token *found = token_of(connection);
+    connection->roles = roles_of(connection, found);
+    if (found != NULL && connection->door != HR_DOOR_OPERATOR) {
+        hr_link_remove(&connection->evictable);
+    }
+    return found != NULL ? HR_LOGIN_ACCEPTED : HR_LOGIN_REJECTED;
+}
+
+void hr_connection_explain_refusal(const struct hr_connection *connection, unsigned roles, enum hr_role role,
+                                   struct hr_fault *ret_fault)
+{
+    if ((roles & HR_ROLE_BIT(HR_ROLE_ANY)) == 0) {
+        hr_fault_set(ret_fault, HR_CODE_UNAUTHENTICATED,
+                     connection->lacks_tls ? "this port requires TLS" : "this connection is for nodes only");
+    } else if (connection->all->config.doors->tokens == NULL) {
+        hr_fault_set(ret_fault, HR_CODE_PERMISSION_DENIED,
+                     "admin methods are offered on this port only if the node file sets auth.tokens_file");
+    } else if ((roles & ADMIN) == 0) {
+        hr_fault_set(ret_fault, HR_CODE_UNAUTHENTICATED,
+                     connection->has_token ? "the token is not valid" : "a token is required");
+    } else {
+        hr_fault_set(ret_fault, HR_CODE_PERMISSION_DENIED, "this needs a token with the role ");
+        hr_fault_add(ret_fault, hr_role_name(role));
+    }
+}
+
+static void pack_identity(const struct hr_connection *connection, uint64_t msgid, struct hr_packer *out)
+{
+    const struct hr_token *token = token_of(connection);
+    hr_pack_result_head(out, msgid);
+    hr_pack_map(out, 2);
+    hr_pack_text(out, HR_SPAN("name"));
+    if (token == NULL) {
+        hr_pack_nil(out);
+    } else {
+        hr_pack_text(out, hr_span_of(token->name));
+    }
+    hr_pack_text(out, HR_SPAN("role"));
+    hr_pack_text(out, hr_span_of(hr_role_name(token == NULL ? HR_ROLE_ADMIN : token->role)));
+}
+
+static void serve_auth(struct hr_connection *connection, const struct hr_call *call, struct hr_packer *out)
+{
+    struct hr_params *params = malloc(sizeof(*params)); /* too large for the stack */
+    struct hr_fault fault;
+    bool is_read = params != NULL && hr_params_decode(HR_METHOD_AUTH, call->params, params, &fault);
+    enum hr_login login = hr_connection_login(connection, is_read ? params->token : HR_SPAN(""));
+    if (params == NULL) {
+        hr_fault_set(&fault, HR_CODE_RESOURCE_EXHAUSTED, "not enough memory");
+    } else if (is_read) {
+        hr_fault_set(&fault, HR_CODE_UNAUTHENTICATED, "the token is not valid");
+    }
+    if (is_read && login != HR_LOGIN_REJECTED) {
+        pack_identity(connection, call->msgid, out);
+    } else {
+        hr_pack_error(out, call->msgid, &fault);
+    }
+    free(params);
+}
+
+enum hr_served hr_connection_serve(struct hr_connection *connection, unsigned roles, const struct hr_call *call,
+                                   struct hr_now now, struct hr_packer *out)
+{
+    struct hr_connections *all = connection->all;
+    enum hr_role role = hr_method_info(call->method)->role;
+    all->stats.requests[call->method]++;
+    if ((roles & HR_ROLE_BIT(role)) == 0) {
+        struct hr_fault fault;
+        hr_connection_explain_refusal(connection, roles, role, &fault);
+        hr_pack_error(out, call->msgid, &fault);
+        return HR_SERVED_ANSWERED;
+    }
+    if (call->method == HR_METHOD_AUTH && connection->door == HR_DOOR_RPC) {
+        serve_auth(connection, call, out);
+        return HR_SERVED_ANSWERED;
+    }
+    return all->config.serve(all->config.user, call, now, out);
+}

@@ -1,0 +1,123 @@
+#include <string.h>
+
+#include "node/net/connection_state.h"
+
+/* The content type of a TLS handshake record. No MessagePack-RPC message begins with it. */
+#define TLS_HANDSHAKE '\x16'
+
+/* As hr_connection_on_read, for either kind of protocol. */
+static void take_plaintext(struct hr_connection *connection, ssize_t count, const uv_buf_t *buffer)
+{
+    struct hr_connections *all = connection->all;
+    if (connection->coded == NULL || count <= 0 || connection->state != HR_CONNECTION_SERVING) {
+        hr_connection_on_read(hr_connection_stream(connection), count, buffer);
+        return;
+    }
+    if (all->config.yield != NULL) {
+        all->config.yield(all->config.user);
+    }
+    size_t kept = connection->kept_bytes;
+    all->stats.bytes_in += (uint64_t)count;
+    hr_codec_connection_read(connection, (struct hr_span){buffer->base - kept, kept + (size_t)count},
+                             hr_clock_now(all->config.clock));
+}
+
+static uv_buf_t plaintext_buffer(struct hr_connection *connection)
+{
+    uv_buf_t buffer;
+    hr_connection_on_alloc((uv_handle_t *)&connection->tcp, 0, &buffer);
+    return buffer;
+}
+
+/* An RPC client may be idle from here on; without tokens it has proved all that it can. */
+static void note_handshake(struct hr_connection *connection)
+{
+    if (connection->door == HR_DOOR_RPC || connection->door == HR_DOOR_REDIS) {
+        hr_link_remove(&connection->partial);
+    }
+    if (connection->door == HR_DOOR_RPC && connection->all->config.doors->tokens == NULL) {
+        hr_link_remove(&connection->evictable);
+    }
+}
+
+static void take_ciphertext(struct hr_connection *connection, struct hr_span ciphertext)
+{
+    struct hr_connections *all = connection->all;
+    if (!hr_connection_make_room(connection, ciphertext.bytes + HR_TLS_RECORD_BYTES)) {
+        all->stats.closed_full++;
+        hr_connection_close(connection);
+        return;
+    }
+    uv_buf_t buffer = plaintext_buffer(connection);
+    bool was_handshaking = hr_tls_state(connection->tls) == HR_TLS_HANDSHAKING;
+    size_t bytes = hr_tls_decrypt(connection->tls, &ciphertext, buffer.base, buffer.len);
+    enum hr_tls_state state = hr_tls_state(connection->tls);
+    hr_connection_send_tls_output(connection);
+    if (state == HR_TLS_FAILED && connection->state == HR_CONNECTION_SERVING) {
+        all->stats.closed_tls++;
+        hr_connection_end(connection, hr_clock_steady_now(all->config.clock));
+        return;
+    }
+    if (was_handshaking && state != HR_TLS_HANDSHAKING) {
+        note_handshake(connection);
+    }
+    take_plaintext(connection, (ssize_t)bytes, &buffer);
+    if (state == HR_TLS_CLOSED) {
+        take_plaintext(connection, UV_EOF, &buffer);
+    }
+}
+
+/* By the first byte on the RPC port, which loses it if it is a node's preface. False: no memory. */
+static bool choose_transport(struct hr_connection *connection, struct hr_span *first)
+{
+    struct hr_connections *all = connection->all;
+    const struct hr_doors *doors = all->config.doors;
+    const struct hr_tls_context *context = NULL;
+    connection->transport = HR_TRANSPORT_CLEAR;
+    if (first->at[0] == HR_NODE_TLS_PREFACE && doors->node_server != NULL) {
+        connection->transport = HR_TRANSPORT_NODE_TLS;
+        context = doors->node_server;
+        *first = (struct hr_span){first->at + 1, first->bytes - 1};
+    } else if (first->at[0] == TLS_HANDSHAKE && doors->tls[HR_DOOR_RPC] != NULL) {
+        connection->transport = HR_TRANSPORT_TLS;
+        context = doors->tls[HR_DOOR_RPC];
+    }
+    connection->lacks_tls = context == NULL && doors->tls[HR_DOOR_RPC] != NULL;
+    hr_connection_review_roles(connection);
+    if (context == NULL) {
+        hr_link_remove(&connection->partial);
+        return true;
+    }
+    hr_connection_set_deadline(connection, hr_clock_steady_now(all->config.clock));
+    connection->tls = hr_tls_new(context, NULL);
+    return connection->tls != NULL;
+}
+
+void hr_connection_on_other_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer)
+{
+    struct hr_connection *connection = handle->data;
+    if (connection->transport == HR_TRANSPORT_CLEAR) {
+        hr_connection_on_alloc(handle, suggested, ret_buffer);
+    } else {
+        *ret_buffer = (uv_buf_t){.base = connection->all->ciphertext, .len = sizeof(connection->all->ciphertext)};
+    }
+}
+
+void hr_connection_on_other_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
+{
+    struct hr_connection *connection = stream->data;
+    if (connection->transport == HR_TRANSPORT_CLEAR || count <= 0 || connection->state != HR_CONNECTION_SERVING) {
+        take_plaintext(connection, count, buffer);
+        return;
+    }
+    struct hr_span bytes = {buffer->base, (size_t)count};
+    if (connection->transport == HR_TRANSPORT_UNKNOWN && !choose_transport(connection, &bytes)) {
+        hr_connection_close(connection);
+    } else if (connection->tls != NULL) {
+        take_ciphertext(connection, bytes);
+    } else {
+        uv_buf_t plaintext = plaintext_buffer(connection);
+        memcpy(plaintext.base, bytes.at, bytes.bytes);
+        take_plaintext(connection, count, &plaintext);
+    }
+}

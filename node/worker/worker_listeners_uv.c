@@ -1,0 +1,104 @@
+#include <string.h>
+#include <unistd.h>
+
+#include "node/net/listener.h"
+#include "node/worker/worker_state.h"
+
+static void on_connection(uv_stream_t *stream, int status)
+{
+    struct hr_worker *worker = stream->data;
+    enum hr_door door = (enum hr_door)((struct hr_worker_listener *)stream - worker->listeners);
+    hr_connections_accept(worker->connections, door, stream, status);
+}
+
+/* Of several workers the first opens before all others. */
+static enum hr_port_use port_use(const struct hr_worker_config *config)
+{
+    if (!config->shares_port) {
+        return HR_PORT_ALONE;
+    }
+    return config->crew != NULL && config->number == 0 ? HR_PORT_SHARED_FIRST : HR_PORT_SHARED;
+}
+
+static bool open_listener(struct hr_worker *worker, enum hr_door door, struct hr_address address,
+                          struct hr_problem *problem)
+{
+    struct hr_worker_listener *listener = &worker->listeners[door];
+    int fd;
+    if (worker->config.first != NULL) {
+        address.port = hr_worker_door_port(worker->config.first, door);
+    }
+    if (hr_listener_open(&address, port_use(&worker->config), &fd, problem) != HR_OK) {
+        return false;
+    }
+    (void)uv_tcp_init(worker->config.loop, &listener->tcp); /* cannot fail: it takes nothing from the system yet */
+    listener->tcp.data = worker;
+    listener->is_open = true;
+    listener->port = hr_listener_port(fd);
+    worker->handles++;
+    if (uv_tcp_open(&listener->tcp, fd) != 0) {
+        (void)close(fd); /* no byte was written to it */
+    } else if (uv_listen((uv_stream_t *)&listener->tcp, HR_LISTENER_BACKLOG, on_connection) == 0) {
+        return true;
+    }
+    hr_listener_explain(problem, &address, "out of memory or descriptors");
+    return false;
+}
+
+bool hr_worker_open_listeners(struct hr_worker *worker, struct hr_problem *problem)
+{
+    const struct hr_doors *doors = worker->config.doors;
+    if (!open_listener(worker, HR_DOOR_RPC, worker->config.listen, problem)) {
+        return false;
+    }
+    for (enum hr_door door = HR_DOOR_RPC + 1; doors != NULL && door < HR_DOOR_COUNT; door++) {
+        const struct hr_address *address = hr_door_address(doors->config, door);
+        if (address->host[0] != '\0' && doors->codecs[door] != NULL &&
+            !open_listener(worker, door, *address, problem)) {
+            char text[HR_ADDRESS_TEXT_BYTES];
+            (void)hr_address_text(address, text);
+            hr_problem_where(problem, "listen.%s %s", hr_door_name(door), text);
+            return false;
+        }
+    }
+    return true;
+}
+
+void hr_worker_close_listener(struct hr_worker *worker, enum hr_door door)
+{
+    struct hr_worker_listener *listener = &worker->listeners[door];
+    if (listener->is_open) {
+        listener->is_open = false;
+        uv_close((uv_handle_t *)&listener->tcp, hr_worker_on_handle_closed);
+    }
+}
+
+void hr_worker_close_doors(struct hr_worker *worker)
+{
+    if (worker->are_doors_closed) {
+        return;
+    }
+    for (enum hr_door door = HR_DOOR_API; door < HR_DOOR_COUNT; door++) {
+        if (worker->listeners[door].is_open) {
+            hr_connections_accept_last(worker->connections, door, (uv_stream_t *)&worker->listeners[door].tcp);
+            hr_worker_close_listener(worker, door);
+        }
+    }
+    hr_connections_drain_doors(worker->connections);
+    worker->are_doors_closed = true;
+}
+
+bool hr_worker_are_doors_drained(const struct hr_worker *worker)
+{
+    return worker->are_doors_closed && hr_connections_draining_count(worker->connections) == 0;
+}
+
+uint16_t hr_worker_door_port(const struct hr_worker *worker, enum hr_door door)
+{
+    return worker->listeners[door].port;
+}
+
+uint16_t hr_worker_port(const struct hr_worker *worker)
+{
+    return hr_worker_door_port(worker, HR_DOOR_RPC);
+}
