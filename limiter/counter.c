@@ -72,7 +72,7 @@ static enum hr_err apply_terms(struct hr_limiter *limiter, struct hr_touched *to
     touched->mode = hr_terms_mode(&touched->terms, limit);
     touched->is_closed = limit->denies_all && !touched->version->is_share;
     touched->is_charged = false;
-    touched->standing = (struct hr_standing){0};
+    touched->standing = (struct hr_penalty_effect){0};
     bool may_vary = hr_limit_has_variants(limit) && !touched->version->is_share;
     return may_vary ? choose_variant(limiter, touched, context) : HR_OK;
 }

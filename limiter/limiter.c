@@ -127,7 +127,7 @@ void hr_limiter_note_restated(struct hr_limiter *limiter, struct hr_cell *cell, 
 void hr_limiter_note_lowered(struct hr_cell *cell, const struct hr_version *old, struct hr_version *version,
                              struct hr_context context)
 {
-    if (version->rule.capacity >= old->rule.capacity) {
+    if (version->rule.capacity >= old->rule.capacity || old->base != 0) {
         return;
     }
     hr_limiter_face(&context, version);

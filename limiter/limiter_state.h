@@ -20,7 +20,7 @@
 #include "limiter/usage/usage.h"
 
 /* What a key's penalty (penalty.h) means at this instant. */
-struct hr_standing {
+struct hr_penalty_effect {
     enum hr_reason reason; /* a challenge or block holds */
     uint32_t to_ppm;       /* a `reduce` step holds; else 0 */
     hr_ns ends_at;         /* of the first of those */
@@ -37,7 +37,7 @@ struct hr_touched {
     union hr_state *state;       /* in the cell, or fresh */
     uint64_t cost;               /* what the request costs this counter */
     struct hr_allocation *stake; /* of a global cap; else NULL */
-    struct hr_standing standing;
+    struct hr_penalty_effect standing;
     enum hr_mode mode;
     bool is_closed; /* its amount is 0 */
     bool fits;

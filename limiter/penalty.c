@@ -29,16 +29,16 @@ static uint32_t reduction_ppm(const struct hr_penalty *penalty, uint8_t step)
     return to_ppm;
 }
 
-struct hr_standing hr_penalty_standing(struct hr_limiter *limiter, const struct hr_touched *touched,
-                                       struct hr_context *context)
+struct hr_penalty_effect hr_penalty_standing(struct hr_limiter *limiter, const struct hr_touched *touched,
+                                             struct hr_context *context)
 {
     const struct hr_cell *cell = find(limiter, touched, context);
     if (cell == NULL) {
-        return (struct hr_standing){0};
+        return (struct hr_penalty_effect){0};
     }
     struct hr_sanction denies = hr_strikes_sanction(&cell->state.strikes, HR_SANCTION_DENIES);
     struct hr_sanction reduces = hr_strikes_sanction(&cell->state.strikes, HR_SANCTION_REDUCES);
-    return (struct hr_standing){
+    return (struct hr_penalty_effect){
         .reason = denies.ends_at == 0 ? HR_REASON_NONE
                   : denies.is_block   ? HR_REASON_BLOCK
                                       : HR_REASON_CHALLENGE,

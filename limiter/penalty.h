@@ -9,8 +9,8 @@
 #include "limiter/limiter_state.h"
 
 /* The touched limit must have a penalty. */
-struct hr_standing hr_penalty_standing(struct hr_limiter *limiter, const struct hr_touched *touched,
-                                       struct hr_context *context);
+struct hr_penalty_effect hr_penalty_standing(struct hr_limiter *limiter, const struct hr_touched *touched,
+                                             struct hr_context *context);
 
 /* False: a strike might be lost for want of memory, in a limiter whose answers must be exact. */
 bool hr_penalty_has_room(const struct hr_limiter *limiter);
