@@ -1,8 +1,8 @@
 /* Retry budget: admits every first try, and retries up to min_retries + ratio x first tries in the window.
  *
- * A key has two counters, twins in one partition: one of retries, and one of first tries. Each only counts the units of
+ * A key has two counters, twins in one partition: one of first tries, and one of retries. Each only counts the units of
  * the last window, so both are stored, handed over, held and shared between regions like any other counter. The
- * capacity of the first follows from the count of the second.
+ * capacity of the second follows from the count of the first.
  *
  * The window slides in quarters, which begin with the first unit of an empty counter: a unit counts for a whole window
  * at most, and for three quarters at least.
@@ -25,7 +25,7 @@ struct hr_retry_budget {
     uint32_t counts[HR_RETRY_BUDGET_STEPS]; /* newest first; they saturate */
 };
 
-/* From the id of either counter of a key, that of the other. Retries have the key's own id. */
+/* From the id of either counter of a key, that of the other. First tries have the key's own id. */
 static inline struct hr_id128 hr_retry_budget_twin(struct hr_id128 counter)
 {
     return (struct hr_id128){counter.hi, ~counter.lo};

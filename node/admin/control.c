@@ -2,11 +2,9 @@
 
 #include "node/admin/fields.h"
 #include "node/admin/limits_api.h"
+#include "node/admin/live_api.h"
 #include "node/admin/members_api.h"
-#include "node/admin/metrics_page.h"
-#include "node/admin/readiness.h"
 #include "node/admin/status.h"
-#include "node/shard/metrics_text.h"
 
 /* The clocks of this node go wrong by so much from now on: only where its file allows that. */
 static void set_clock(struct hr_control *control, const struct hr_params *params, uint64_t msgid, struct hr_packer *out)
@@ -42,6 +40,13 @@ void hr_control_answer(void *user, const struct hr_call *call, struct hr_now now
     case HR_METHOD_LIMITS_DELETE:
         hr_limits_api_delete(control, &params, call->msgid, now, out);
         return;
+    case HR_METHOD_SIGNALS_SET:
+        hr_live_api_set_signal(control, &params, call->msgid, now, out);
+        return;
+    case HR_METHOD_LISTS_ADD:
+    case HR_METHOD_LISTS_REMOVE:
+        hr_live_api_change_list(control, call, &params, now, out);
+        return;
     case HR_METHOD_MEMBERS:
         hr_members_api_list(control, &params, call->msgid, out);
         return;
@@ -63,26 +68,4 @@ void hr_control_answer(void *user, const struct hr_call *call, struct hr_now now
     default:
         return; /* whoever asks us says UNIMPLEMENTED */
     }
-}
-
-bool hr_control_find_page(void *context, struct hr_span path, struct hr_http_page *ret_page)
-{
-    struct hr_control *control = context;
-    *ret_page = (struct hr_http_page){.status = 200, .content_type = "text/plain; charset=utf-8"};
-    if (hr_span_equal(path, HR_SPAN("/livez"))) {
-        ret_page->body = HR_SPAN("ok\n");
-        return true;
-    }
-    if (hr_span_equal(path, HR_SPAN("/readyz"))) {
-        bool answers = hr_is_ready(control);
-        ret_page->status = answers ? 200 : 503;
-        ret_page->body = answers ? HR_SPAN("ok\n") : HR_SPAN("not ready\n");
-        return true;
-    }
-    if (hr_span_equal(path, HR_SPAN("/metrics")) && control->workers[0] != NULL) {
-        ret_page->content_type = HR_METRICS_CONTENT_TYPE;
-        ret_page->body = hr_metrics_page(control);
-        return true;
-    }
-    return false;
 }

@@ -3,10 +3,11 @@
 #include <string.h>
 
 #include "base/le.h"
+#include "gossip/protocol_level.h"
 #include "node/admin/cap_aliases.h"
 #include "node/admin/fields.h"
-#include "node/admin/loose_status.h"
 #include "node/admin/preflight.h"
+#include "node/admin/upgrade.h"
 #include "node/core/limit_map.h"
 
 #define JSON_BYTES_MAX 32768U
@@ -187,6 +188,19 @@ static bool is_acceptable(const struct hr_control *control, const struct hr_limi
     return set != NULL && hr_preflight_limits(set->limits, set->limit_count, control->config->region_count, problem);
 }
 
+/* Older nodes know fewer spellings, such as "100/minute": they get the limit as limits.get writes it. */
+static void respell(const struct hr_limit *limit, struct hr_span *json)
+{
+    static char packed_bytes[JSON_BYTES_MAX], text_bytes[JSON_BYTES_MAX];
+    struct hr_packer packed = {.at = packed_bytes, .room = sizeof(packed_bytes)};
+    struct hr_packer text = {.at = text_bytes, .room = sizeof(text_bytes)};
+    hr_pack_limit(&packed, limit);
+    if (hr_packer_fits(&packed) && hr_value_to_json(hr_packer_bytes(&packed), &text) == HR_OK &&
+        hr_packer_fits(&text)) {
+        *json = hr_packer_bytes(&text);
+    }
+}
+
 void hr_limits_api_put(struct hr_control *control, const struct hr_params *params, uint64_t msgid, struct hr_now now,
                        struct hr_packer *out)
 {
@@ -206,9 +220,13 @@ void hr_limits_api_put(struct hr_control *control, const struct hr_params *param
         return;
     }
     change.name = hr_catalog_put_name(control->catalog);
-    if (!hr_loose_is_supported(control->cores[0], find_limit(set, change.name), 1, &problem)) {
+    const struct hr_members *members = hr_core_members(control->cores[0]);
+    if (!hr_upgrade_allows_limit(members, find_limit(set, change.name), &problem)) {
         hr_pack_failure(out, msgid, HR_CODE_INVALID_ARGUMENT, problem.what);
         return;
+    }
+    if (hr_cluster_level(members) < HR_PROTOCOL_LEVEL) {
+        respell(find_limit(set, change.name), &change.json);
     }
     if (put_in_force(control, set, &change, msgid, now, out)) {
         hr_limits_api_get(control, params, msgid, out);
@@ -258,8 +276,7 @@ void hr_limits_api_reload(struct hr_control *control, struct hr_limits_file *fil
     control->reload_fault = *problem;
     const struct hr_limit_set *set =
         file == NULL ? NULL : hr_catalog_prepare_reload(control->catalog, file, &control->reload_fault);
-    if (set != NULL &&
-        !hr_loose_is_supported(control->cores[0], set->limits, set->limit_count, &control->reload_fault)) {
+    if (set != NULL && !hr_upgrade_allows_set(hr_core_members(control->cores[0]), set, &control->reload_fault)) {
         hr_problem_where(&control->reload_fault, "%s", control->config->limits);
         set = NULL;
     }

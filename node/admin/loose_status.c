@@ -1,6 +1,5 @@
 #include "node/admin/loose_status.h"
 
-#include "gossip/protocol_level.h"
 #include "node/admin/fields.h"
 #include "region/global/loose/exchange.h"
 
@@ -51,20 +50,4 @@ struct hr_metrics_loose hr_loose_metrics(const struct hr_core *core)
         .failed = status.failed,
         .sent_bytes = status.sent_bytes,
     };
-}
-
-bool hr_loose_is_supported(const struct hr_core *core, const struct hr_limit *limits, uint32_t count,
-                           struct hr_problem *ret_problem)
-{
-    const struct hr_member *old = hr_member_below_level(hr_core_members(core), 1);
-    for (uint32_t i = 0; old != NULL && i < count; i++) {
-        if (hr_limit_is_loose(&limits[i]) || limits[i].on_full == HR_FULL_REFUSE) {
-            const char *key = hr_limit_is_loose(&limits[i]) ? "cap: loose" : "on_full: refuse";
-            hr_problem_what(ret_problem,
-                            "%.*s has \"%s\", which node %s in %s does not support; upgrade every node first",
-                            (int)limits[i].name.bytes, limits[i].name.at, key, old->name, old->region);
-            return false;
-        }
-    }
-    return true;
 }

@@ -4,6 +4,7 @@
 
 #include "node/admin/caps_status.h"
 #include "node/admin/fields.h"
+#include "node/admin/live_status.h"
 #include "node/admin/loose_status.h"
 #include "node/admin/memory_status.h"
 #include "node/admin/readiness.h"
@@ -130,7 +131,7 @@ void hr_status_pack(struct hr_control *control, uint64_t msgid, struct hr_now no
     };
     const uint32_t number_count = sizeof(numbers) / sizeof(numbers[0]);
     hr_pack_result_head(out, msgid);
-    hr_pack_map(out, number_count + 12);
+    hr_pack_map(out, number_count + 14);
     hr_pack_text_field(out, "node", control->config->name);
     hr_pack_text_field(out, "region", control->config->region);
     hr_pack_text_field(out, "version", HEADROOM_VERSION);
@@ -150,6 +151,10 @@ void hr_status_pack(struct hr_control *control, uint64_t msgid, struct hr_now no
     hr_pack_caps_status(control->cores[0], hr_catalog_set(control->catalog), now, out);
     hr_pack_key(out, "loose");
     hr_pack_loose_status(control->cores[0], out);
+    hr_pack_key(out, "signals");
+    hr_pack_signals_status(control->cores[0], now.steady, out);
+    hr_pack_key(out, "lists");
+    hr_pack_lists_status(control->cores[0], hr_catalog_set(control->catalog)->policy, now.wall, out);
     pack_by_limit(control, out);
 }
 

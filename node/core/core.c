@@ -133,6 +133,34 @@ static void lay_out_facts(const struct hr_core_config *config, struct hr_replica
                            bump);
 }
 
+/* `core` is NULL while it is only measured. */
+static void lay_out_live(const struct hr_core_config *config, struct hr_core *core, struct hr_bump *bump)
+{
+    struct hr_signal_exchange_config exchange = {.worker = config->shard.slice.number,
+                                                 .worker_count = last_worker(config) + 1U};
+    struct hr_signal_exchange signals;
+    struct hr_list_edits edits = {0};
+    struct hr_list_exchange lists = {0};
+    if (core != NULL) {
+        core->live = hr_limiter_live(hr_shard_limiter(core->shard));
+        core->live->lists = &core->first->list_edits;
+        exchange.signals = &core->live->signals;
+        exchange.outbox = &core->outbox;
+        exchange.members = core->members;
+        exchange.node = core->node;
+    }
+    hr_signal_exchange_init(&signals, &exchange, bump);
+    if (config->first == NULL) {
+        hr_list_edits_init(&edits, bump);
+        hr_list_exchange_init(&lists, core == NULL ? NULL : &core->list_edits, exchange.outbox, config->rng_seed, bump);
+    }
+    if (core != NULL) {
+        core->signals = signals;
+        core->list_edits = edits;
+        core->lists = lists;
+    }
+}
+
 static void lay_out_caps(const struct hr_core_config *config, struct hr_core *core, struct hr_bump *bump,
                          struct hr_now now)
 {
@@ -252,6 +280,7 @@ size_t hr_core_bytes(const struct hr_core_config *config)
     if (has_caps(config)) {
         lay_out_caps(config, NULL, &bump, (struct hr_now){0});
     }
+    lay_out_live(config, NULL, &bump);
     return bump.taken;
 }
 
@@ -334,7 +363,11 @@ struct hr_core *hr_core_init(const struct hr_core_config *config, struct hr_now 
         lay_out_ways(config, core, &bump);
         hr_shard_set_is_here(core->shard, hr_core_is_here, core);
     }
-    return config->is_alone || init_protocols(core, config, &parts, &bump, now) ? core : NULL;
+    if (!config->is_alone && !init_protocols(core, config, &parts, &bump, now)) {
+        return NULL;
+    }
+    lay_out_live(config, core, &bump);
+    return core;
 }
 
 /* --- limits --- */
@@ -342,6 +375,10 @@ struct hr_core *hr_core_init(const struct hr_core_config *config, struct hr_now 
 enum hr_err hr_core_load(struct hr_core *core, const struct hr_limit_set *set, struct hr_now now)
 {
     enum hr_err err = hr_shard_load(core->shard, set, now);
+    if (err == HR_OK) {
+        hr_signal_exchange_reset(&core->signals);
+        core->lists.has_lists = set->policy != NULL && set->policy->list_count > 0;
+    }
     if (err == HR_OK && core->caps != NULL) {
         if (core->first == core) {
             hr_cap_keeper_load(core->caps, set, now);
@@ -400,6 +437,27 @@ bool hr_core_is_quiet(const struct hr_core *core, struct hr_now now)
 {
     return !hr_core_has_answer(core) && !hr_core_has_packet(core) && !hr_core_has_batch(core, now) &&
            !hr_core_has_fact(core);
+}
+
+/* --- signals and lists --- */
+
+struct hr_live *hr_core_live(struct hr_core *core)
+{
+    return core->live;
+}
+
+void hr_core_set_gauge(struct hr_core *first, uint32_t gauge, int64_t value, struct hr_now now)
+{
+    struct hr_signal_states *signals = &first->live->signals;
+    hr_signals_set(signals, gauge, value, now);
+    for (uint32_t worker = 1; worker < first->slice.count; worker++) {
+        hr_signals_merge(&first->all[worker]->live->signals, gauge, signals->all[gauge].change);
+    }
+}
+
+struct hr_report_counts hr_core_breaker_counts(const struct hr_core *first, uint32_t breaker, hr_ns now)
+{
+    return hr_signal_exchange_counts(&first->signals, breaker, now);
 }
 
 /* --- what the operator says --- */

@@ -27,6 +27,7 @@
 #include "gossip/replicated_map.h"
 #include "gossip/swim/member.h"
 #include "gossip/swim/swim.h"
+#include "limiter/signal/live.h"
 #include "node/shard/shard.h"
 #include "region/global/cap_keeper.h"
 #include "region/ownership/ownership.h"
@@ -171,6 +172,15 @@ bool hr_core_find_fact(const struct hr_core *core, struct hr_span name, struct h
 bool hr_core_has_fact(const struct hr_core *core); /* may next_fact have one? */
 bool hr_core_next_fact(struct hr_core *core, struct hr_span *ret_name, struct hr_span *ret_value,
                        struct hr_replicated_entry_version *ret_version);
+
+/* This core's signals, and the node's list edits. What is changed in the edits goes to the other nodes by itself. */
+struct hr_live *hr_core_live(struct hr_core *core);
+
+/* Sets a gauge (signals.h) on all cores of the node, and has the region told. */
+void hr_core_set_gauge(struct hr_core *first, uint32_t gauge, int64_t value, struct hr_now now);
+
+/* The reports in a breaker's window, of the whole region. */
+struct hr_report_counts hr_core_breaker_counts(const struct hr_core *first, uint32_t breaker, hr_ns now);
 
 /* Seeds are still being looked up: see hr_ownership_extend_discovery. For the first core of a node in a region. */
 void hr_core_extend_discovery(struct hr_core *core, hr_ns now);

@@ -46,6 +46,9 @@ static void receive_of_region(struct hr_core *core, const struct hr_opened *lett
         hr_holds_receive(core->holds, letter->from, letter->kind, letter->body, now);
         hr_shard_note_change(core->shard, now.steady);
         break;
+    case HR_PEER_MESSAGE_SIGNALS:
+        hr_signal_exchange_receive(&core->signals, letter->from, letter->body, now.steady);
+        break;
     default:
         break; /* HR_PEER_MESSAGE_CAPS goes between regions */
     }
@@ -54,7 +57,7 @@ static void receive_of_region(struct hr_core *core, const struct hr_opened *lett
 /* Kinds of letters that are for the node as a whole. */
 static bool is_common(enum hr_peer_message_kind kind)
 {
-    if (kind >= HR_PEER_MESSAGE_STANDBY_HOLD && kind <= HR_PEER_MESSAGE_LEDGER) {
+    if (kind >= HR_PEER_MESSAGE_STANDBY_HOLD && kind <= HR_PEER_MESSAGE_SIGNALS) {
         return false;
     }
     return kind < HR_PEER_MESSAGE_CALL || kind > HR_PEER_MESSAGE_SETTLE;
@@ -89,6 +92,8 @@ uint32_t hr_core_receive(struct hr_core *core, struct hr_span packet, struct hr_
     }
     if (letter.kind == HR_PEER_MESSAGE_CATALOG) {
         hr_replicated_map_receive(&core->facts, letter.from, letter.body, &core->outbox);
+    } else if (letter.kind == HR_PEER_MESSAGE_LISTS) {
+        hr_list_exchange_receive(&core->lists, letter.from, letter.body, now.wall);
     } else if (is_neighbour(core, from)) {
         receive_of_region(core, &letter, from, now);
         hr_core_do_local(core, now);
@@ -158,6 +163,8 @@ void hr_core_receive_letter(struct hr_core *core, uint32_t from, enum hr_peer_me
     hr_core_begin_event(core, now);
     if (kind == HR_PEER_MESSAGE_NUDGE) {
         core->is_nudged = true;
+    } else if (kind == HR_PEER_MESSAGE_SIGNALS) {
+        hr_signal_exchange_receive(&core->signals, core->node + from, body, now.steady);
     } else if (kind == HR_PEER_MESSAGE_CROSS_SHARD) {
         hr_core_run_cross_shard(core, from, body, now);
     } else if (kind == HR_PEER_MESSAGE_CROSS_SHARD_DONE) {

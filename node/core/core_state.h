@@ -6,6 +6,8 @@
 #ifndef HR_NODE_CORE_CORE_STATE_H
 #define HR_NODE_CORE_CORE_STATE_H
 
+#include "gossip/list_exchange.h"
+#include "gossip/signal_exchange.h"
 #include "node/core/core.h"
 #include "node/core/cross_shard.h"
 #include "region/global/loose/exchange.h"
@@ -56,10 +58,14 @@ struct hr_core {
     uint64_t view;                     /* of the members that the tenure knows */
     struct hr_ownership *tenure;
     struct hr_holds *holds;
-    struct hr_router *router;      /* NULL, and no holds: every counter is this core's */
-    struct hr_cross_shard errands; /* to the other cores of the node; worker_count is 0 where there are none */
-    struct hr_cap_keeper *caps;    /* NULL: there is no other region */
-    struct hr_loose *loose;        /* likewise; only the first core has it */
+    struct hr_router *router;        /* NULL, and no holds: every counter is this core's */
+    struct hr_cross_shard errands;   /* to the other cores of the node; worker_count is 0 where there are none */
+    struct hr_cap_keeper *caps;      /* NULL: there is no other region */
+    struct hr_loose *loose;          /* likewise; only the first core has it */
+    struct hr_live *live;            /* the limiter's */
+    struct hr_list_edits list_edits; /* this and their exchange are the first core's */
+    struct hr_list_exchange lists;
+    struct hr_signal_exchange signals; /* runs where there is a router */
     struct hr_core_store store;
     bool has_left;
     hr_ns now;               /* of the event at hand */

@@ -10,7 +10,7 @@ static hr_ns region_deadline(const struct hr_core *core)
     hr_ns first = sooner(hr_swim_deadline(core->swim), hr_ownership_deadline(core->tenure));
     first = core->caps == NULL ? first : sooner(first, hr_cap_keeper_deadline(core->caps));
     first = core->loose == NULL ? first : sooner(first, hr_loose_deadline(core->loose));
-    return core->is_nudged ? 0 : first;
+    return core->is_nudged || core->list_edits.has_unsent ? 0 : first;
 }
 
 hr_ns hr_core_deadline(const struct hr_core *core)
@@ -20,6 +20,7 @@ hr_ns hr_core_deadline(const struct hr_core *core)
         return first;
     }
     first = sooner(first, hr_router_deadline(core->router));
+    first = sooner(first, hr_signal_exchange_deadline(&core->signals));
     first = sooner(first, hr_holds_deadline(core->holds));
     first = sooner(first, hr_ledger_deadline(hr_holds_ledger(core->holds)));
     return core->is_alone || core->first != core ? first : sooner(first, region_deadline(core));
@@ -32,6 +33,7 @@ bool hr_core_is_region_due(const struct hr_core *core, struct hr_now now)
 
 static void tick_ways(struct hr_core *core, struct hr_now now)
 {
+    hr_signal_exchange_tick(&core->signals, now.steady);
     hr_router_tick(core->router, now);
     bool has_charged = hr_ledger_tick(hr_holds_ledger(core->holds), now);
     if (has_charged || hr_holds_open_count(core->holds) > 0) { /* a hold may be given back */
@@ -66,6 +68,7 @@ void hr_core_tick_region(struct hr_core *core, struct hr_now now)
     }
     hr_core_note_members(core, now.steady);
     hr_replicated_map_tick(&core->facts, core->members, &core->outbox, now.steady);
+    hr_list_exchange_tick(&core->lists, core->members, now);
     hr_core_share_copies(core, now);
     if (now.steady >= hr_ownership_deadline(core->tenure)) {
         if (hr_ownership_lineage(core->tenure) == 0) {

@@ -1,6 +1,7 @@
 #include "node/daemon/restore.h"
 
 #include "node/admin/limits_api.h"
+#include "node/admin/live_store.h"
 #include "node/daemon/generation.h"
 #include "node/daemon/secret_mark.h"
 #include "storage/format/reply_segment.h"
@@ -122,6 +123,12 @@ static enum hr_err visit_cap(void *user, const struct hr_record *record)
     return hr_core_restore_cap(restore->control->cores[0], record);
 }
 
+static enum hr_err visit_live(void *user, const struct hr_record *record)
+{
+    struct hr_restore *restore = user;
+    return hr_live_store_restore(restore->control, record, restore->now);
+}
+
 /* How many counters were in a damaged segment nobody can tell any more, but how many there was room for. */
 static void tell_of_damage(struct hr_control *control, enum hr_record_kind kind, const char *what,
                            const struct hr_store_loaded *loaded)
@@ -230,6 +237,8 @@ bool hr_restore_counters(struct hr_restore *restore, uint64_t life, const struct
     }
     restore->is_moved = laid_out_for != control->worker_count;
     if (!load_kind(restore, HR_RECORD_LIMIT, visit_fact, "limit", ret_problem) ||
+        !load_kind(restore, HR_RECORD_LIST, visit_live, "list", ret_problem) ||
+        !load_kind(restore, HR_RECORD_SIGNAL, visit_live, "signal", ret_problem) ||
         !load_kind(restore, HR_RECORD_COUNTER, visit_counters, "counter", ret_problem) ||
         !load_leases(restore, ret_problem) ||
         !load_kind(restore, HR_RECORD_REPLY, visit_replies, "reply", ret_problem) ||

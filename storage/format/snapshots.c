@@ -25,14 +25,17 @@ static bool is_instant(hr_ns at)
     return at >= 0 && at <= HR_TIME_NS_MAX;
 }
 
-size_t hr_lease_encode(const struct hr_lease_snapshot *image, uint8_t out[HR_LEASE_BYTES])
+size_t hr_lease_encode(const struct hr_lease_snapshot *image, uint8_t out[HR_LEASE_BYTES_MAX])
 {
-    struct hr_le_writer writer = hr_le_writer_of(out, HR_LEASE_BYTES);
+    struct hr_le_writer writer = hr_le_writer_of(out, HR_LEASE_BYTES_MAX);
     hr_le_write_id(&writer, image->counter);
     hr_le_write_id(&writer, image->limit);
     hr_le_write_u64(&writer, image->slots);
     hr_le_write_i64(&writer, image->remaining_ns);
     hr_le_write_i64(&writer, image->saved_at);
+    if (image->age_ns != 0) {
+        hr_le_write_i64(&writer, image->age_ns);
+    }
     return writer.used;
 }
 
@@ -48,6 +51,10 @@ enum hr_err hr_lease_decode(const struct hr_record *record, struct hr_lease_snap
     image.slots = hr_le_read_u64(&reader);
     image.remaining_ns = hr_le_read_i64(&reader);
     image.saved_at = hr_le_read_i64(&reader);
+    if (record->payload.bytes == HR_LEASE_BYTES_MAX) {
+        image.age_ns = hr_le_read_i64(&reader);
+        reader.failed |= image.age_ns < 1 || image.age_ns > HR_PERIOD_NS_MAX;
+    }
     bool is_sound = image.slots >= 1 && image.slots <= HR_COST_MAX && image.remaining_ns >= 0 &&
                     image.remaining_ns <= HR_PERIOD_NS_MAX && is_instant(image.saved_at);
     if (!hr_le_is_at_end(&reader) || !is_sound) {
@@ -59,7 +66,7 @@ enum hr_err hr_lease_decode(const struct hr_record *record, struct hr_lease_snap
 
 void hr_batch_put_lease(struct hr_store_batch *batch, const struct hr_lease_snapshot *image)
 {
-    uint8_t payload[HR_LEASE_BYTES];
+    uint8_t payload[HR_LEASE_BYTES_MAX];
     struct hr_store_key key = hr_store_key_of_id(HR_RECORD_LEASE, image->id);
     struct hr_span span = {(const char *)payload, hr_lease_encode(image, payload)};
     enum hr_err err = hr_batch_put(batch, &key, span);

@@ -17,13 +17,14 @@
 #include "storage/batch.h"
 #include "storage/format/record.h"
 
-/* counter 16, limit 16, slots 8, remaining 8, saved at 8 */
+/* counter 16, limit 16, slots 8, remaining 8, saved at 8; then age 8, only if its limit has a max_hold */
 #define HR_LEASE_BYTES 56
+#define HR_LEASE_BYTES_MAX 64
 
 /* What one image takes of a batch at most, with its key and the batch's own bookkeeping. */
 #define HR_SNAPSHOT_BATCH_BYTES_MAX 128
 
-size_t hr_lease_encode(const struct hr_lease_snapshot *image, uint8_t out[HR_LEASE_BYTES]);
+size_t hr_lease_encode(const struct hr_lease_snapshot *image, uint8_t out[HR_LEASE_BYTES_MAX]);
 HR_MUST enum hr_err hr_lease_decode(const struct hr_record *record, struct hr_lease_snapshot *ret_image);
 
 /* Add to a batch. Requires: it has HR_SNAPSHOT_BATCH_BYTES_MAX of room, so that nothing can fail. */

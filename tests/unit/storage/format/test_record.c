@@ -83,7 +83,7 @@ static void seal_counter(struct sealed *sealed)
 
 static void seal_lease(struct sealed *sealed)
 {
-    uint8_t payload[HR_LEASE_BYTES];
+    uint8_t payload[HR_LEASE_BYTES_MAX];
     struct hr_lease_snapshot saved = lease();
     assert_int_equal(hr_lease_encode(&saved, payload), sizeof(payload));
     seal(sealed, hr_store_key_of_id(HR_RECORD_LEASE, id), payload, sizeof(payload));

@@ -29,7 +29,7 @@ static struct hr_lease_snapshot golden_lease(void)
 struct stored {
     struct hr_store_key key;
     enum hr_record_kind kind;
-    uint8_t payload[HR_LEASE_BYTES + 1];
+    uint8_t payload[HR_LEASE_BYTES_MAX + 1];
     size_t bytes;
 };
 
@@ -116,7 +116,7 @@ static void no_other_length_is_believed(void **state)
     struct hr_lease_snapshot lease = golden_lease(), lease_back;
     struct stored stored;
     store_lease(&lease, &stored);
-    for (stored.bytes = 0; stored.bytes <= HR_LEASE_BYTES + 1; stored.bytes++) {
+    for (stored.bytes = 0; stored.bytes <= HR_LEASE_BYTES_MAX + 1; stored.bytes++) {
         assert_int_equal(decode_lease(&stored, &lease_back), stored.bytes == HR_LEASE_BYTES ? HR_OK : HR_E_CORRUPT);
     }
 }
