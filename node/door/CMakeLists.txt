@@ -1,5 +1,6 @@
 # The front doors: one codec for each protocol other than MessagePack-RPC.
 add_subdirectory(envoy)
+add_subdirectory(http)
 headroom_layer(node_door
   FOLDERS . envoy http resp
-  USES hr_node_net jansson llhttp nghttp2 envoy_proto)
+  USES hr_node_net jansson llhttp nghttp2 envoy_proto openapi)
