@@ -485,10 +485,10 @@ static void add_counters(const struct hr_cap_keeper *keeper, const struct hr_lim
     }
 }
 
-void hr_cap_keeper_limit_status(struct hr_cap_keeper *keeper, uint32_t limit, struct hr_now now,
-                                struct hr_cap_limit_status *ret_status)
+/* All but the sums over counters. */
+static void describe_cap(const struct hr_cap_keeper *keeper, const struct hr_cap *cap,
+                         struct hr_cap_limit_status *ret_status)
 {
-    const struct hr_cap *cap = hr_limiter_cap(keeper->config.limiters[0], limit);
     *ret_status = (struct hr_cap_limit_status){.is_global = cap->number != 0};
     const struct hr_cap_rule *rule = hr_cap_rules_find(&keeper->current.rules, cap->number);
     if (rule == NULL || cap->number == 0) {
@@ -504,7 +504,26 @@ void hr_cap_keeper_limit_status(struct hr_cap_keeper *keeper, uint32_t limit, st
     sum = sum > 0 ? sum : 1;
     ret_status->home = (uint64_t)hr_mul_div((int64_t)whole, regions->weights[regions->self], (int64_t)sum);
     ret_status->reserve = (uint64_t)hr_mul_div((int64_t)ret_status->home, rule->reserve_permille, 1000);
-    for (uint32_t worker = 0; worker < keeper->config.worker_count; worker++) {
+}
+
+void hr_cap_keeper_limit_status(struct hr_cap_keeper *keeper, uint32_t limit, struct hr_now now,
+                                struct hr_cap_limit_status *ret_status)
+{
+    const struct hr_cap *cap = hr_limiter_cap(keeper->config.limiters[0], limit);
+    describe_cap(keeper, cap, ret_status);
+    for (uint32_t worker = 0; ret_status->is_known && worker < keeper->config.worker_count; worker++) {
         add_counters(keeper, keeper->config.limiters[worker], cap, now.steady, ret_status);
     }
+}
+
+void hr_cap_keeper_worker_status(struct hr_cap_keeper *keeper, struct hr_limiter *limiter, uint32_t limit,
+                                 struct hr_now now, struct hr_cap_limit_status *ret_status)
+{
+    const struct hr_cap *cap = hr_limiter_cap(limiter, limit);
+    hr_cap_lock(keeper);
+    describe_cap(keeper, cap, ret_status);
+    if (ret_status->is_known) {
+        add_counters(keeper, limiter, cap, now.steady, ret_status);
+    }
+    hr_cap_unlock(keeper);
 }

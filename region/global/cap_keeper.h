@@ -151,4 +151,8 @@ struct hr_cap_limit_status {
 void hr_cap_keeper_limit_status(struct hr_cap_keeper *keeper, uint32_t limit, struct hr_now now,
                                 struct hr_cap_limit_status *ret_status);
 
+/* The same over the counters of one worker's limiter. Only that worker need stand still. */
+void hr_cap_keeper_worker_status(struct hr_cap_keeper *keeper, struct hr_limiter *limiter, uint32_t limit,
+                                 struct hr_now now, struct hr_cap_limit_status *ret_status);
+
 #endif
