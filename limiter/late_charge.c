@@ -62,10 +62,11 @@ static struct hr_cell *open_cell(struct hr_limiter *limiter, const struct hr_ver
     if (cell == NULL) {
         cell = hr_limiter_insert_cell(limiter, id, version);
     }
-    if (cell == NULL || hr_limiter_bring_up_to_date(limiter, cell, context) != version) {
+    if (cell == NULL ||
+        !hr_limiter_is_of_limit(limiter, hr_limiter_bring_up_to_date(limiter, cell, context), version)) {
         return NULL;
     }
-    hr_state_advance(&cell->state, &version->rule, context);
+    hr_state_advance(&cell->state, &limiter->versions.versions[cell->version].rule, context);
     return cell;
 }
 
@@ -107,7 +108,7 @@ enum hr_err hr_limiter_book_charge(struct hr_limiter *limiter, struct hr_counter
         return HR_E_FULL;
     }
     if (hr_state_is_untouched(&receipt->state, rule, &context) || hr_defect(CHARGE_TWICE)) {
-        book(limiter, version, cell, charge.units, &context);
+        book(limiter, &limiter->versions.versions[cell->version], cell, charge.units, &context);
         hr_usage_note_take(receipt, version, 0, &context); /* so that a loose cap reports none of its units */
         (void)hr_state_book(&receipt->state, rule, charge.units > rule->capacity ? charge.units : rule->capacity,
                             &context);

@@ -50,9 +50,10 @@ bool hr_usage_from_strict(struct hr_limiter *limiter, const struct hr_strict_usa
     struct hr_cell *cell = hr_table_find(&limiter->table, usage->id);
     cell = cell != NULL ? cell : hr_limiter_insert_cell(limiter, usage->id, version);
     if (cell == NULL || !hr_usage_is_on(&limiter->usage) ||
-        hr_limiter_bring_up_to_date(limiter, cell, &context) != version) {
+        !hr_limiter_is_of_limit(limiter, hr_limiter_bring_up_to_date(limiter, cell, &context), version)) {
         return false;
     }
+    version = &limiter->versions.versions[cell->version];
     hr_state_advance(&cell->state, &version->rule, &context);
     struct hr_usage_counter counter = hr_usage_open(cell, version, &context);
     if (!counter.record->has_strict_usage) {

@@ -14,7 +14,7 @@ struct hr_usage_pool *hr_usage_pool_of(struct hr_limiter *limiter)
 
 static bool is_throttle(const struct hr_limiter *limiter, const struct hr_cell *cell)
 {
-    return cell->version >= limiter->versions.version_count;
+    return cell->version >= limiter->versions.version_count && limiter->versions.versions[cell->version].base == 0;
 }
 
 /* Brings a cell up to date. NULL: it is no loose counter. Loose and regional calls of `throttle` share versions. */
@@ -33,9 +33,11 @@ static struct hr_usage_rule rule_of(const struct hr_limiter *limiter, const stru
 {
     const struct hr_rule *rule = &counter->version->rule;
     struct hr_usage_rule named = {.algorithm = rule->algorithm, .period = hr_usage_rule_period(rule)};
-    if (is_throttle(limiter, counter->cell)) {
+    if (is_throttle(limiter, counter->cell) || counter->version->base != 0) {
         named.capacity = rule->capacity;
         named.rate = rule->rate;
+    }
+    if (is_throttle(limiter, counter->cell)) {
         named.keeps_whole = counter->record->keeps_whole;
     } else {
         named.name = counter->version->limit_id.lo;

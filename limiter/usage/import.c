@@ -1,6 +1,7 @@
 /* Books the reports of other regions. */
 #include "base/defect.h"
-#include "limiter/limiter_state.h"
+#include "limiter/counter.h"
+#include "limiter/penalty.h"
 #include "limiter/room.h"
 #include "limiter/usage/report.h"
 #include "limiter/usage/slots.h"
@@ -15,10 +16,21 @@ static uint16_t throttle_version(struct hr_limiter *limiter, const struct hr_usa
     return is_valid ? hr_versions_spot(&limiter->versions, &rule, limiter->spot_key, limiter->sweep_pass) : 0;
 }
 
-static uint16_t limit_version(const struct hr_limiter *limiter, const struct hr_usage_rule *named)
+/* The variant that the sender's counter is under: a bucket must drain here as fast as there. */
+static uint16_t limit_version(struct hr_limiter *limiter, const struct hr_usage_rule *named)
 {
-    uint16_t number = hr_versions_named(&limiter->versions, named->name);
-    return limiter->versions.versions[number].is_loose ? number : 0;
+    struct hr_versions *versions = &limiter->versions;
+    struct hr_version *version = &versions->versions[hr_versions_named(versions, named->name)];
+    const struct hr_rule numbers = {.capacity = named->capacity, .rate = named->rate, .period_ns = named->period};
+    if (!version->is_loose) {
+        return 0;
+    }
+    if (named->algorithm == HR_STRIKES) {
+        version = hr_versions_strikes(versions, version, limiter->sweep_pass);
+    } else if (named->capacity != 0) {
+        version = hr_versions_variant_or_base(versions, version, &numbers, limiter->sweep_pass);
+    }
+    return version == NULL ? 0 : hr_limiter_version_number(limiter, version);
 }
 
 /* Regions load a changed limit at different moments. Numbers of periods are comparable only if their length is. */
@@ -43,6 +55,10 @@ static struct hr_cell *cell_for(struct hr_limiter *limiter, const struct hr_usag
     const struct hr_version *version = cell == NULL ? NULL : hr_limiter_bring_up_to_date(limiter, cell, context);
     if (version == NULL || !is_compatible(&version->rule, &report->rule)) {
         return NULL;
+    }
+    struct hr_version *reported = &limiter->versions.versions[number];
+    if (!report->is_resync && version != reported && hr_limiter_is_of_limit(limiter, version, reported)) {
+        hr_counter_switch(limiter, cell, reported, context); /* as a request here would */
     }
     return hr_room_for_booking(limiter, cell, context);
 }
@@ -221,7 +237,37 @@ static void import_decaying(struct hr_usage_counter *counter, const struct hr_us
     }
 }
 
+static void import_strikes(struct hr_limiter *limiter, struct hr_usage_counter *counter,
+                           const struct hr_usage_report *report, const struct hr_usage_origin *origin)
+{
+    const struct hr_sliding_log *log = &counter->cell->state.strikes.log;
+    uint32_t before = log->used;
+    import_decaying(counter, report, origin);
+    if (log->used > before) {
+        hr_penalty_escalate(limiter, counter->cell, counter->context);
+    }
+    limiter->wants_flush |= log->used < before;
+}
+
 /* --- one report --- */
+
+/* The counter's state in the period that is current for it. An anchored month follows the sender's anchor day. */
+static union hr_state current_state(struct hr_limiter *limiter, struct hr_cell *cell,
+                                    const struct hr_usage_report *report, const struct hr_context *context)
+{
+    const struct hr_rule *rule = &limiter->versions.versions[cell->version].rule;
+    bool follows = rule->unit == HR_ANCHORED_MONTH && report->period >= context->clock->current.number &&
+                   (!report->is_resync || hr_state_is_untouched(&cell->state, rule, context));
+    if (follows) {
+        hr_counter_move_anchor(limiter, cell, hr_quota_anchor_of(report->period), context);
+    }
+    union hr_state state = cell->state;
+    if (follows) {
+        hr_quota_set_anchor(&state.quota, context->clock, hr_quota_anchor_of(report->period));
+    }
+    hr_state_advance(&state, rule, context);
+    return state;
+}
 
 /* Changes whenever an import does something. Most reports of a resync do not, and then nothing is saved. */
 static uint64_t fingerprint(const struct hr_usage_counter *counter)
@@ -236,6 +282,8 @@ static void import_totals(struct hr_limiter *limiter, struct hr_usage_counter *c
     uint64_t before = fingerprint(counter);
     if (counter->kind == HR_USAGE_PERIODIC) {
         import_periodic(counter, report, origin);
+    } else if (counter->version->rule.algorithm == HR_STRIKES) {
+        import_strikes(limiter, counter, report, origin);
     } else {
         import_decaying(counter, report, origin);
     }
@@ -257,8 +305,7 @@ bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *r
     }
     const struct hr_version *version = &limiter->versions.versions[cell->version];
     if (hr_usage_kind_of(version->rule.algorithm) == HR_USAGE_PERIODIC) {
-        union hr_state state = cell->state;
-        hr_state_advance(&state, &version->rule, &context);
+        const union hr_state state = current_state(limiter, cell, report, &context);
         int64_t current = hr_usage_period_of(&state, &version->rule), reported = local_period(report, origin);
         if (reported != current) {
             return reported < current; /* a period that is over needs nothing */

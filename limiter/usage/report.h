@@ -16,9 +16,9 @@
 struct hr_usage_rule {
     uint64_t name;           /* as for hr_versions_named; 0: a rule of `throttle` */
     uint64_t period;         /* in ns; of a quota, its calendar unit */
-    uint64_t capacity, rate; /* throttle only, as is keeps_whole */
+    uint64_t capacity, rate; /* of a throttle rule or a variant (version.h); else 0 */
     enum hr_algorithm algorithm;
-    bool keeps_whole;
+    bool keeps_whole; /* throttle only */
 };
 
 struct hr_usage_report {

@@ -129,7 +129,8 @@ static bool has_many_debts(const struct hr_shard *shard, hr_ns now)
  * wait for one another: batches of their own would cost the store, and the standbys, more than all others. */
 static void fill_batch(struct hr_shard *shard, struct hr_now now, bool force)
 {
-    bool is_due = force || now.steady >= shard->flush_at, has_many = has_many_debts(shard, now.steady);
+    bool is_due = force || now.steady >= shard->flush_at || hr_limiter_wants_flush(shard->limiter);
+    bool has_many = has_many_debts(shard, now.steady);
     shard->batch_ends_fold = false;
     shard->doublings = force ? DOUBLINGS_MAX : shard->doublings; /* nobody waits any more, or yet */
     if (shard->batch.count > 0) { /* deletes of a batch that failed go alone: by them a full store makes room */
@@ -158,7 +159,7 @@ bool hr_shard_has_batch(const struct hr_shard *shard, hr_ns now)
 {
     bool may_raise = now >= shard->raises_at && hr_limiter_has_raises(shard->limiter);
     bool is_due = now >= shard->flush_at || shard->batch.count > 0 || may_raise || has_many_debts(shard, now) ||
-                  hr_limiter_is_urgent(shard->limiter);
+                  hr_limiter_is_urgent(shard->limiter) || hr_limiter_wants_flush(shard->limiter);
     return is_due && shard->saves && !shard->in_flight && now >= shard->store_pause_until;
 }
 
