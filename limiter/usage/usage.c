@@ -291,6 +291,20 @@ void hr_usage_note_undo(struct hr_cell *cell, const struct hr_version *version, 
     }
 }
 
+void hr_usage_note_reset(struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context)
+{
+    if ((cell->flags & HR_CELL_USAGE) == 0 || !hr_usage_is_on(context->usage)) {
+        return;
+    }
+    struct hr_usage_counter counter = hr_usage_open(cell, version, context);
+    const struct hr_sliding_window *window = &cell->state.sliding_window;
+    bool is_sliding = version->rule.algorithm == HR_SLIDING_WINDOW; /* its level weighs the previous window less */
+    uint64_t held = is_sliding ? hr_usage_min(window->previous + window->current, HR_COST_MAX) : counter.level;
+    add_refunded(&counter, hr_usage_excess(held, counter.record->presumed));
+    counter.record->presumed = 0;
+    counter.record->own = 0;
+}
+
 static bool has_refunds(const struct hr_usage_pool *pool, const struct hr_usage *record)
 {
     uint64_t refunded = 0;

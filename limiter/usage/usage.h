@@ -78,6 +78,9 @@ void hr_usage_note_refund(struct hr_cell *cell, const struct hr_version *version
 void hr_usage_note_undo(struct hr_cell *cell, const struct hr_version *version, uint64_t cost,
                         const struct hr_context *context);
 
+/* Before a counter is cleared: all that it holds counts as refunded here, whichever region spent it. */
+void hr_usage_note_reset(struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context);
+
 /* Must an untouched counter stay for the sake of its record? */
 bool hr_usage_is_needed(const struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context);
 
