@@ -123,6 +123,7 @@ bool hr_core_send_cross_request(struct hr_core *core, const struct hr_call *call
     asker->msgid = call->msgid;
     asker->hold = asker->own = 0;
     asker->is_denied = false;
+    asker->windows = hr_shard_params(core->shard, call)->windows;
     asker->count = (uint8_t)known->count;
     for (uint32_t i = 0; i < known->count; i++) {
         asker->counters[i] = hr_limiter_prepared_counter(limiter, known, i);
@@ -268,7 +269,8 @@ static void pass_back(struct hr_core *core, const struct hr_cross_request_done *
 }
 
 /* Nothing is packed where it was not decided, or denied by limits that are no more: nothing was charged. */
-static void pack(struct hr_core *core, const struct hr_cross_request_done *done, struct hr_packer *out)
+static void pack(struct hr_core *core, const struct hr_cross_request_done *done, struct hr_now now,
+                 struct hr_packer *out)
 {
     const struct hr_cross_request_asker *asker = done->asker;
     struct hr_row rows[HR_CROSS_REQUEST_COUNTERS_MAX];
@@ -287,6 +289,9 @@ static void pack(struct hr_core *core, const struct hr_cross_request_done *done,
                                   .reset_after_ms = asker->rows[i].reset_after_ms};
     }
     const struct hr_counters counters = {asker->counters, asker->count};
+    for (uint32_t i = 0; asker->windows && i < asker->count; i++) {
+        rows[i].window_ms = hr_shard_window_ms(core->shard, asker->counters[i], now);
+    }
     (void)hr_shard_pack_rows(core->shard, asker->msgid, counters, rows, asker->detail, out);
 }
 
@@ -302,7 +307,7 @@ bool hr_core_next_cross_request(struct hr_core *core, struct hr_now now, struct 
                                          .msgid = asker->msgid,
                                          .method = HR_METHOD_CHECK,
                                          .params = done.params};
-            pack(core, &done, out);
+            pack(core, &done, now, out);
             return true;
         }
         pass_back(core, &done);

@@ -54,29 +54,21 @@ static void serve_local(struct hr_core *core, const struct hr_call *call, struct
 static bool reply_key(struct hr_core *core, enum hr_hold_verb verb, struct hr_span params, struct hr_id128 *ret_key)
 {
     struct hr_fault fault;
-    enum hr_method method = verb == HR_HOLD_REFUND ? HR_METHOD_REFUND : HR_METHOD_CHECK;
+    enum hr_method method = hr_hold_verb_method(verb);
     if (verb == HR_HOLD_PEEK || !hr_params_decode(method, params, &core->params, &fault) ||
         core->params.id.bytes == 0) {
         return false;
     }
-    const struct hr_hash_key *secret = verb == HR_HOLD_REFUND ? core->parts.refund_secret : core->parts.id_secret;
-    *ret_key = hr_keyed_hash(secret, core->params.id.at, core->params.id.bytes);
+    *ret_key = hr_shard_reply_key(core->shard, method, core->params.id);
     return true;
 }
 
-static void pack_refunded(struct hr_packer *out, bool refunded)
-{
-    hr_pack_map(out, 1);
-    hr_pack_text(out, HR_SPAN("refunded"));
-    hr_pack_bool(out, refunded);
-}
-
-/* What a request of this id has been answered before. Of a refund nothing is kept but that it was one. */
+/* What a request of this id has been answered before. Of an adjustment nothing is kept but that it was one. */
 static void repeat(struct hr_core *core, const struct hr_local *local, const struct hr_span *reply)
 {
     struct hr_packer out = {.at = core->answer, .room = sizeof(core->answer)};
-    if (local->lead.verb == HR_HOLD_REFUND) {
-        pack_refunded(&out, true);
+    if (hr_hold_verb_adjusts(local->lead.verb)) {
+        hr_pack_adjustment(&out, local->method, true, false);
     } else {
         hr_pack_raw(&out, reply->at, reply->bytes);
     }
@@ -93,7 +85,7 @@ static bool claim(struct hr_core *core, const struct hr_local *local, struct hr_
     if (!local->lead.has_id || !reply_key(core, local->lead.verb, local->params, &key)) {
         return true;
     }
-    uint32_t bytes = local->lead.verb == HR_HOLD_REFUND ? 0 : (uint32_t)HR_DECISION_BYTES_MAX;
+    uint32_t bytes = hr_hold_verb_adjusts(local->lead.verb) ? 0 : (uint32_t)HR_DECISION_BYTES_MAX;
     if (hr_replies_begin(core->parts.replies, key, bytes, now.steady, &state, &reply) != HR_OK) {
         hr_router_fail(core->router, local->job, HR_CODE_RESOURCE_EXHAUSTED, HR_REPLIES_FULL_TEXT);
         return false;
@@ -113,7 +105,7 @@ static void settle_claim(struct hr_core *core, const struct hr_coordinator_done 
     if (!done->has_id || !reply_key(core, done->verb, done->params, &key)) {
         return;
     }
-    answer = done->verb == HR_HOLD_REFUND ? HR_SPAN("") : answer;
+    answer = hr_hold_verb_adjusts(done->verb) ? HR_SPAN("") : answer;
     if (!is_decided || hr_replies_finish(core->parts.replies, key, core->params.id_ttl_ms, answer, now) != HR_OK) {
         hr_replies_abandon(core->parts.replies, key);
     } else if (done->first_counter.hi != 0) {
@@ -175,13 +167,13 @@ static void answer_led(struct hr_core *core, const struct hr_coordinator_done *d
         hr_router_fail(core->router, done->job, done->code, done->words);
         return;
     }
-    if (done->verb == HR_HOLD_REFUND) {
-        pack_refunded(&out, done->refunded);
+    if (hr_hold_verb_adjusts(done->verb)) {
+        hr_pack_adjustment(&out, hr_hold_verb_method(done->verb), done->refunded, done->degraded);
     } else {
         const struct hr_decision_form form = {core->parts.origin, done->detail, done->degraded};
         hr_pack_decision(&out, done->decision, &form);
     }
-    bool is_decided = done->verb != HR_HOLD_REFUND || done->refunded;
+    bool is_decided = !hr_hold_verb_adjusts(done->verb) || done->refunded;
     settle_claim(core, done, is_decided, hr_packer_bytes(&out), now.steady);
     hr_router_done(core->router, done->job, hr_packer_bytes(&out), false);
 }
@@ -193,7 +185,8 @@ const struct hr_known *hr_core_known_of(const struct hr_core *core, const struct
         return NULL;
     }
     const struct hr_params *params = hr_shard_params(core->shard, call);
-    *known = (struct hr_known){*counters, params->cost, params->id.bytes > 0, params->peek, params->detail};
+    *known =
+        (struct hr_known){*counters, params->cost, params->id.bytes > 0, params->peek, params->detail, params->windows};
     return known;
 }
 

@@ -1,3 +1,4 @@
+#include "limiter/adjust.h"
 #include "node/core/core_state.h"
 
 void hr_core_prepare(struct hr_core *core, struct hr_call *calls, uint32_t count)
@@ -73,8 +74,21 @@ uint32_t hr_core_admit(struct hr_core *core, const struct hr_call *calls, uint32
     return done;
 }
 
+/* Signals count a report once, at the worker that it came to. Its strikes are routed like any adjustment. */
+static void feed_signals(struct hr_core *core, const struct hr_call *call, struct hr_now now)
+{
+    struct hr_fault fault;
+    if (hr_params_decode(call->method, call->params, &core->params, &fault)) {
+        const struct hr_request request = hr_params_request(&core->params, 0);
+        hr_limiter_report_signals(hr_shard_limiter(core->shard), &request, core->params.status, now);
+    }
+}
+
 enum hr_served hr_core_serve(struct hr_core *core, const struct hr_call *call, struct hr_now now, struct hr_packer *out)
 {
+    if (call->method == HR_METHOD_REPORT) {
+        feed_signals(core, call, now);
+    }
     if (core->router == NULL || hr_method_info(call->method)->routing == HR_ROUTING_NONE) {
         return hr_shard_serve(core->shard, call, now, out);
     }

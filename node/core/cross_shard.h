@@ -75,6 +75,7 @@ struct hr_cross_request_asker {
     uint8_t own, count;
     uint8_t asked; /* how many of them are others' */
     bool detail, is_denied;
+    bool windows; /* of a client's */
     struct hr_counter counters[HR_CROSS_REQUEST_COUNTERS_MAX];
     struct hr_cross_request_row rows[HR_CROSS_REQUEST_COUNTERS_MAX];
 };

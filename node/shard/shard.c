@@ -75,6 +75,7 @@ struct hr_shard *hr_shard_init(const struct hr_shard_config *config, void *memor
     struct hr_shard parts = {
         .id_secret = hr_hash_subkey(&config->secret, "idempotency id", 14),
         .refund_secret = hr_hash_subkey(&config->secret, "refund id", 9),
+        .charge_secret = hr_hash_subkey(&config->secret, "charge id", 9),
         .serial = config->first_serial,
         .saves = config->sizes.saves,
         .has_regions = config->sizes.shares_max > 0,
@@ -160,8 +161,6 @@ struct hr_shard_parts hr_shard_parts(struct hr_shard *shard)
 {
     return (struct hr_shard_parts){
         .replies = &shard->replies,
-        .id_secret = &shard->id_secret,
-        .refund_secret = &shard->refund_secret,
         .origin = &shard->origin,
         .serial = &shard->serial,
         .counts = &shard->counts,

@@ -201,13 +201,18 @@ hr_ns hr_shard_oldest_change(const struct hr_shard *shard, hr_ns now);
 
 /* What a node that decides together with others needs of its shard (core.h). */
 struct hr_shard_parts {
-    struct hr_replies *replies; /* of checks under id_secret, of refunds under refund_secret */
-    const struct hr_hash_key *id_secret, *refund_secret;
+    struct hr_replies *replies; /* by hr_shard_reply_key */
     const struct hr_origin *origin;
     uint64_t *serial; /* of the next request: leases are named by it */
     struct hr_shard_counts *counts;
 };
 struct hr_shard_parts hr_shard_parts(struct hr_shard *shard);
+
+/* The key of an idempotency id. A check, its charge and its refund may all have the same id. */
+struct hr_id128 hr_shard_reply_key(const struct hr_shard *shard, enum hr_method method, struct hr_span id);
+
+/* A row's window_ms for a counter without terms; 0 if its limit is not in force. */
+uint64_t hr_shard_window_ms(const struct hr_shard *shard, struct hr_counter counter, struct hr_now now);
 
 /* The counters that a prepared call touches; NULL: it was not prepared, or they are not known. */
 const struct hr_prepared *hr_shard_prepared(const struct hr_shard *shard, const struct hr_call *call);

@@ -9,7 +9,7 @@
 
 /* Why a request was not carried out. HR_E_MEMORY and HR_E_RANGE are the shard's own: no room for an answer to keep, and
  * no room for another rule given on the spot. */
-static void fault_of(enum hr_err err, struct hr_fault *fault)
+static void fault_of(const struct hr_shard *shard, enum hr_err err, struct hr_fault *fault)
 {
     static const struct {
         enum hr_err err;
@@ -22,9 +22,12 @@ static void fault_of(enum hr_err err, struct hr_fault *fault)
         {HR_E_RANGE, HR_CODE_RESOURCE_EXHAUSTED, "too many distinct throttle rates are in use"},
         {HR_E_PENDING, HR_CODE_UNAVAILABLE,
          "the store is not responding, and a limit with durability reserved must write before it admits"},
-        {HR_E_INVALID, HR_CODE_INVALID_ARGUMENT,
-         "rate: expected a rate as in a limits file, such as 50/s; only buckets take a burst"},
     };
+    if (err == HR_E_INVALID) {
+        hr_fault_begin(fault, HR_CODE_INVALID_ARGUMENT);
+        hr_fault_add_text(fault, hr_span_of(hr_limiter_fault(shard->limiter)));
+        return;
+    }
     for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
         if (faults[i].err == err) {
             hr_fault_set(fault, faults[i].code, faults[i].words);
@@ -40,10 +43,10 @@ void hr_shard_refuse(uint64_t msgid, const struct hr_fault *fault, struct hr_pac
     hr_pack_error(out, msgid, fault);
 }
 
-void hr_shard_refuse_for(uint64_t msgid, enum hr_err err, struct hr_packer *out)
+void hr_shard_refuse_for(const struct hr_shard *shard, uint64_t msgid, enum hr_err err, struct hr_packer *out)
 {
     struct hr_fault fault;
-    fault_of(err, &fault);
+    fault_of(shard, err, &fault);
     hr_shard_refuse(msgid, &fault, out);
 }
 
@@ -107,36 +110,17 @@ bool hr_shard_would_admit(struct hr_shard *shard, const struct hr_prepared *prep
            shard->decision.allowed;
 }
 
-static enum hr_err decide_on_the_spot(struct hr_shard *shard, const struct hr_params *params, struct hr_now now,
-                                      struct hr_limit *limit)
-{
-    struct hr_rate rate;
-    enum hr_err err = hr_rate_parse(params->rate, &rate);
-    if (err != HR_OK) {
-        return HR_E_INVALID;
-    }
-    bool is_bucket = hr_algorithm_is_bucket(params->algorithm);
-    *limit = (struct hr_limit){
-        .name = HR_SPAN("throttle"), .scope = params->scope, .cap = params->cap, .on_partition = params->on_partition};
-    limit->rule.algorithm = params->algorithm;
-    limit->rule.capacity = is_bucket && params->burst > 0 ? params->burst : rate.amount;
-    limit->rule.rate = is_bucket ? rate.amount : 0;
-    limit->rule.period_ns = rate.period_ns;
-    if (hr_rule_fault(&limit->rule) != NULL || (!is_bucket && params->burst > 0)) {
-        return HR_E_INVALID;
-    }
-    struct hr_request request = hr_params_request(params, shard->serial++);
-    err = hr_limiter_throttle(shard->limiter, limit, params->key, &request, now, &shard->decision);
-    if (err == HR_OK) {
-        count_decision(shard, params->peek);
-    }
-    return err == HR_E_TOO_MANY ? HR_E_RANGE : err;
-}
-
 static inline void pack_decision(struct hr_shard *shard, const struct hr_params *params, struct hr_packer *out)
 {
     const struct hr_decision_form form = {.origin = &shard->origin, .detail = params->detail};
     hr_pack_decision(out, &shard->decision, &form);
+}
+
+uint64_t hr_shard_window_ms(const struct hr_shard *shard, struct hr_counter counter, struct hr_now now)
+{
+    struct hr_prepared prepared;
+    hr_limiter_prepare_counters(shard->limiter, (struct hr_counters){&counter, 1}, &prepared);
+    return prepared.is_known ? hr_rule_window_ms(&shard->limits[prepared.limits[0]].rule, now.wall) : 0;
 }
 
 /* Rows of limits that are no more are left out. */
@@ -179,9 +163,17 @@ bool hr_shard_pack_rows(struct hr_shard *shard, uint64_t msgid, struct hr_counte
 
 /* --- requests with an id: the first answer again --- */
 
+struct hr_id128 hr_shard_reply_key(const struct hr_shard *shard, enum hr_method method, struct hr_span id)
+{
+    const struct hr_hash_key *secret = method == HR_METHOD_REFUND   ? &shard->refund_secret
+                                       : method == HR_METHOD_CHARGE ? &shard->charge_secret
+                                                                    : &shard->id_secret;
+    return hr_keyed_hash(secret, id.at, id.bytes);
+}
+
 static struct hr_id128 reply_key(const struct hr_shard *shard, const struct hr_params *params)
 {
-    return hr_keyed_hash(&shard->id_secret, params->id.at, params->id.bytes);
+    return hr_shard_reply_key(shard, HR_METHOD_CHECK, params->id);
 }
 
 static void settle_claim(struct hr_shard *shard, const struct hr_params *params, struct hr_span answer, bool is_decided,
@@ -254,10 +246,10 @@ static inline enum hr_err check_one(struct hr_shard *shard, const struct hr_shar
 /* --- methods --- */
 
 /* One of a check_many that cannot be carried out: the others are. */
-static void pack_refusal(enum hr_err err, struct hr_packer *out)
+static void pack_refusal(const struct hr_shard *shard, enum hr_err err, struct hr_packer *out)
 {
     struct hr_fault fault;
-    fault_of(err, &fault);
+    fault_of(shard, err, &fault);
     hr_pack_refusal(out, &fault);
 }
 
@@ -289,87 +281,85 @@ static enum hr_err check_many(struct hr_shard *shard, struct hr_now now, struct 
         }
         if (err != HR_OK) {
             hr_shard_abandon_claim(shard, &shard->one.params, progress);
-            pack_refusal(err, out);
+            pack_refusal(shard, err, out);
         }
         progress->done++;
     }
     return HR_OK;
 }
 
+/* NULL: nothing is wrong. */
+static const char *scope_fault(const struct hr_shard *shard, const struct hr_params *params)
+{
+    if (params->scope != HR_SCOPE_GLOBAL || !shard->has_regions) {
+        return NULL;
+    }
+    if (params->cap == HR_CAP_STRICT) {
+        return "throttle cannot use a strict global cap; add cap: loose, or define the limit with limits.put";
+    }
+    return hr_usage_pool_of(shard->limiter)->has_old_member
+               ? "some nodes do not support cap: loose; upgrade every node first"
+               : NULL;
+}
+
+static const char *read_rule(const struct hr_params *params, struct hr_limit *limit)
+{
+    static const char fault[] = "rate: expected a rate as in a limits file, such as 50/s; only buckets take a burst";
+    struct hr_rate rate;
+    if (hr_rate_parse(params->rate, &rate) != HR_OK) {
+        return fault;
+    }
+    bool is_bucket = hr_algorithm_is_bucket(params->algorithm);
+    limit->denies_all = rate.amount == 0;
+    rate.amount += limit->denies_all;
+    limit->rule.algorithm = params->algorithm;
+    limit->rule.capacity = is_bucket && params->burst > 0 ? params->burst : rate.amount;
+    limit->rule.rate = is_bucket ? rate.amount : 0;
+    limit->rule.period_ns = rate.period_ns;
+    return hr_rule_fault(&limit->rule) != NULL || (!is_bucket && params->burst > 0) ? fault : NULL;
+}
+
+bool hr_shard_throttle_limit(const struct hr_shard *shard, uint64_t msgid, struct hr_limit *ret_limit,
+                             struct hr_packer *out)
+{
+    const struct hr_params *params = &shard->asked.params;
+    *ret_limit = (struct hr_limit){.name = HR_SPAN("throttle"),
+                                   .scope = params->scope,
+                                   .cap = params->cap,
+                                   .on_partition = params->on_partition,
+                                   .durability = params->durability,
+                                   .count_denied = params->count_denied};
+    const char *words = scope_fault(shard, params);
+    words = words != NULL ? words : read_rule(params, ret_limit);
+    if (words != NULL) {
+        struct hr_fault fault;
+        hr_fault_set(&fault, HR_CODE_INVALID_ARGUMENT, words);
+        hr_shard_refuse(msgid, &fault, out);
+    }
+    return words == NULL;
+}
+
 static enum hr_err throttle(struct hr_shard *shard, uint64_t msgid, struct hr_now now, struct hr_packer *out)
 {
+    const struct hr_params *params = &shard->asked.params;
     struct hr_limit limit;
-    bool is_strict = shard->asked.params.cap == HR_CAP_STRICT;
-    if (shard->asked.params.scope == HR_SCOPE_GLOBAL && shard->has_regions &&
-        (is_strict || hr_usage_pool_of(shard->limiter)->has_old_member)) {
-        struct hr_fault fault;
-        hr_fault_set(
-            &fault, HR_CODE_INVALID_ARGUMENT,
-            is_strict ? "throttle cannot use a strict global cap; add cap: loose, or define the limit with limits.put"
-                      : "some nodes do not support cap: loose; upgrade every node first");
-        hr_shard_refuse(msgid, &fault, out);
+    if (!hr_shard_throttle_limit(shard, msgid, &limit, out)) {
         return HR_OK;
     }
-    enum hr_err err = decide_on_the_spot(shard, &shard->asked.params, now, &limit);
+    struct hr_request request = hr_params_request(params, shard->serial++);
+    enum hr_err err =
+        hr_limiter_throttle_key(shard->limiter, &limit, (struct hr_throttle_key){params->key, params->any_period},
+                                &request, now, &shard->decision);
     if (err == HR_OK) {
-        pack_decision(shard, &shard->asked.params, out);
+        count_decision(shard, params->peek);
+        pack_decision(shard, params, out);
     }
-    return err;
-}
-
-/* HR_E_NOT_FOUND: there was nothing to give back, and the answer says so. */
-static enum hr_err refund(struct hr_shard *shard, uint64_t msgid, struct hr_now now, struct hr_packer *out)
-{
-    struct hr_request request = hr_params_request(&shard->asked.params, 0);
-    enum hr_err err = hr_limiter_refund(shard->limiter, &request, now);
-    if (err == HR_OK || err == HR_E_NOT_FOUND) {
-        hr_pack_refunded(out, msgid, err == HR_OK);
-    }
-    return err;
-}
-
-/* It moves with the first counter that it touched, as a check's answer does. */
-static void file_refund(struct hr_shard *shard, struct hr_id128 key)
-{
-    struct hr_prepared touched;
-    struct hr_request request = hr_params_request(&shard->asked.params, 0);
-    hr_limiter_prepare(shard->limiter, &request, &touched);
-    if (touched.is_known && touched.count > 0) {
-        hr_replies_file(&shard->replies, key, hr_place_partition(touched.ids[0]));
-    }
-}
-
-/* A refund with an id gives back once, however often it is asked for. It never waits, so no claim outlives the call;
- * and an id may be that of the check whose cost is given back. */
-static enum hr_err refund_once(struct hr_shard *shard, uint64_t msgid, struct hr_now now, struct hr_packer *out)
-{
-    struct hr_span id = shard->asked.params.id;
-    struct hr_id128 key = hr_keyed_hash(&shard->refund_secret, id.at, id.bytes);
-    enum hr_reply_state state;
-    struct hr_span reply;
-    enum hr_err err = hr_replies_begin(&shard->replies, key, 0, now.steady, &state, &reply);
-    if (err != HR_OK) {
-        return HR_E_MEMORY;
-    }
-    if (state == HR_REPLY_KNOWN) {
-        shard->counts.repeated++;
-        hr_pack_refunded(out, msgid, true);
-        return HR_OK;
-    }
-    err = refund(shard, msgid, now, out);
-    if (err != HR_OK ||
-        hr_replies_finish(&shard->replies, key, shard->asked.params.id_ttl_ms, HR_SPAN(""), now.steady) != HR_OK) {
-        hr_replies_abandon(&shard->replies, key);
-    } else {
-        file_refund(shard, key);
-    }
-    return err;
+    return err == HR_E_TOO_MANY ? HR_E_RANGE : err;
 }
 
 enum hr_err hr_shard_carry_out(struct hr_shard *shard, const struct hr_call *call, struct hr_now now,
                                struct hr_progress *progress, bool may_wait, struct hr_packer *out)
 {
-    enum hr_err err;
     int64_t ttl_ms = 0;
     bool is_fresh = out->wanted == 0;
     switch ((int)call->method) {
@@ -394,9 +384,10 @@ enum hr_err hr_shard_carry_out(struct hr_shard *shard, const struct hr_call *cal
         return HR_OK;
     }
     case HR_METHOD_REFUND:
-        err = shard->asked.params.id.bytes > 0 ? refund_once(shard, call->msgid, now, out)
-                                               : refund(shard, call->msgid, now, out);
-        return err == HR_E_NOT_FOUND ? HR_OK : err;
+    case HR_METHOD_CHARGE:
+    case HR_METHOD_RESET:
+    case HR_METHOD_REPORT:
+        return hr_shard_adjust(shard, call, now, out);
     default:
         return HR_E_NOT_FOUND;
     }

@@ -1,7 +1,8 @@
 /* Shard state: what the shard's own files share. Nobody else includes this.
  *
  * shard.c lays it out and does what comes with time; shard_serve.c takes requests, and keeps those that must wait;
- * shard_methods.c carries them out; shard_store.c is about what the store is to know, and knew at the start. */
+ * shard_methods.c and shard_adjust.c carry them out;
+ * shard_store.c is about what the store is to know, and knew at the start. */
 #ifndef HR_NODE_SHARD_SHARD_STATE_H
 #define HR_NODE_SHARD_SHARD_STATE_H
 
@@ -19,7 +20,7 @@ struct hr_shard {
     struct hr_origin origin;
     char admitted[sizeof(struct hr_origin) + HR_ROW_BYTES_MAX]; /* the decision that most requests get, packed */
     size_t admitted_bytes;
-    struct hr_hash_key id_secret, refund_secret; /* for the keys of idempotency ids: of checks, and of refunds */
+    struct hr_hash_key id_secret, refund_secret, charge_secret; /* hr_shard_reply_key */
     uint64_t serial;
     struct hr_shard_counts counts;
     struct hr_replies replies;
@@ -73,6 +74,16 @@ void hr_shard_abandon_claim(struct hr_shard *shard, const struct hr_params *para
 
 /* Its answer is why it was not carried out, instead of whatever of an answer was begun. */
 void hr_shard_refuse(uint64_t msgid, const struct hr_fault *fault, struct hr_packer *out);
-void hr_shard_refuse_for(uint64_t msgid, enum hr_err err, struct hr_packer *out);
+void hr_shard_refuse_for(const struct hr_shard *shard, uint64_t msgid, enum hr_err err, struct hr_packer *out);
+
+/* The limit that a request with a key describes. False: it is not valid here, and that is packed as its answer. */
+bool hr_shard_throttle_limit(const struct hr_shard *shard, uint64_t msgid, struct hr_limit *ret_limit,
+                             struct hr_packer *out);
+
+/* --- shard_adjust.c --- */
+
+/* Carries out the refund, charge, reset or report in shard->asked, and packs its answer. Errors as for carry_out. */
+enum hr_err hr_shard_adjust(struct hr_shard *shard, const struct hr_call *call, struct hr_now now,
+                            struct hr_packer *out);
 
 #endif

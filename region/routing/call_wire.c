@@ -131,19 +131,67 @@ enum hr_err hr_wire_get_answer(struct hr_le_reader *in, struct hr_delta_coding *
 /* --- holds --- */
 
 #define VERB_DETAIL 0x80U
+#define VERB_HAS_TERMS 0x40U
+#define VERB_HAS_AGE 0x20U
+#define VERB_MASK 0x1fU
+
+enum hr_method hr_hold_verb_method(enum hr_hold_verb verb)
+{
+    static const enum hr_method methods[] = {
+        [HR_HOLD_TAKE] = HR_METHOD_CHECK,    [HR_HOLD_PEEK] = HR_METHOD_CHECK,    [HR_HOLD_DENIED] = HR_METHOD_CHECK,
+        [HR_HOLD_REFUND] = HR_METHOD_REFUND, [HR_HOLD_CHARGE] = HR_METHOD_CHARGE, [HR_HOLD_RESET] = HR_METHOD_RESET,
+        [HR_HOLD_REPORT] = HR_METHOD_REPORT};
+    return methods[verb];
+}
+
+enum hr_hold_verb hr_hold_verb_of(enum hr_method method, bool peek)
+{
+    switch ((int)method) {
+    case HR_METHOD_REFUND:
+        return HR_HOLD_REFUND;
+    case HR_METHOD_CHARGE:
+        return HR_HOLD_CHARGE;
+    case HR_METHOD_RESET:
+        return HR_HOLD_RESET;
+    case HR_METHOD_REPORT:
+        return HR_HOLD_REPORT;
+    default:
+        return peek ? HR_HOLD_PEEK : HR_HOLD_TAKE;
+    }
+}
+
+static uint8_t verb_of(const struct hr_wire_hold *hold)
+{
+    bool has_terms = false;
+    for (uint32_t i = 0; i < hold->counter_count; i++) {
+        has_terms |= !hr_terms_are_plain(&hold->counters[i].terms);
+    }
+    return (uint8_t)(hold->verb | (hold->detail ? VERB_DETAIL : 0) | (has_terms ? VERB_HAS_TERMS : 0) |
+                     (hold->verb == HR_HOLD_REFUND && hold->age_ms > 0 ? VERB_HAS_AGE : 0));
+}
 
 void hr_wire_put_hold(struct hr_le_writer *out, const struct hr_wire_hold *hold)
 {
+    uint8_t verb = verb_of(hold);
     hr_le_write_u8(out, HR_HOLD_WIRE_VERSION);
     hr_le_write_u64(out, hold->serial);
     hr_le_write_u64(out, hold->priority);
     hr_le_write_u32(out, hold->left_us);
-    hr_le_write_u8(out, (uint8_t)(hold->verb | (hold->detail ? VERB_DETAIL : 0)));
+    hr_le_write_u8(out, verb);
     hr_le_write_u64(out, hold->cost);
+    if ((verb & VERB_HAS_AGE) != 0) {
+        hr_le_write_u64(out, hold->age_ms);
+    }
+    if (hold->verb == HR_HOLD_REPORT) {
+        hr_le_write_u16(out, hold->status);
+    }
     hr_le_write_u8(out, (uint8_t)hold->counter_count);
     for (uint32_t i = 0; i < hold->counter_count; i++) {
         hr_le_write_id(out, hold->counters[i].id);
         hr_le_write_u64(out, hold->counters[i].name);
+        if ((verb & VERB_HAS_TERMS) != 0) {
+            hr_terms_write(out, &hold->counters[i].terms);
+        }
     }
 }
 
@@ -158,7 +206,7 @@ static bool has_counter(const struct hr_wire_hold *hold, uint32_t count, struct 
 }
 
 /* None may be there twice: it would be charged as two. */
-static bool get_counters(struct hr_le_reader *in, struct hr_wire_hold *hold)
+static bool get_counters(struct hr_le_reader *in, bool has_terms, struct hr_wire_hold *hold)
 {
     hold->counter_count = hr_le_read_u8(in);
     if (hold->counter_count < 1 || hold->counter_count > HR_TOUCHED_MAX) {
@@ -167,6 +215,9 @@ static bool get_counters(struct hr_le_reader *in, struct hr_wire_hold *hold)
     for (uint32_t i = 0; i < hold->counter_count && !in->failed; i++) {
         struct hr_id128 id = hr_le_read_id(in);
         hold->counters[i] = (struct hr_counter){.id = id, .name = hr_le_read_u64(in)};
+        if (has_terms) {
+            hold->counters[i].terms = hr_terms_read(in);
+        }
         if (has_counter(hold, i, id)) {
             return false;
         }
@@ -185,11 +236,15 @@ enum hr_err hr_wire_get_hold(struct hr_span body, struct hr_wire_hold *ret_hold)
     ret_hold->priority = hr_le_read_u64(&in);
     ret_hold->left_us = hr_le_read_u32(&in);
     uint8_t verb = hr_le_read_u8(&in);
-    ret_hold->verb = (enum hr_hold_verb)(verb & ~VERB_DETAIL);
+    ret_hold->verb = (enum hr_hold_verb)(verb & VERB_MASK);
     ret_hold->detail = (verb & VERB_DETAIL) != 0;
     ret_hold->cost = hr_le_read_u64(&in);
-    bool is_valid = (verb & ~VERB_DETAIL) <= HR_HOLD_DENIED && ret_hold->left_us <= HR_CALL_LEFT_US_MAX &&
-                    ret_hold->cost <= HR_COST_MAX && get_counters(&in, ret_hold);
+    ret_hold->age_ms = (verb & VERB_HAS_AGE) != 0 ? hr_le_read_u64(&in) : 0;
+    ret_hold->status = ret_hold->verb == HR_HOLD_REPORT ? hr_le_read_u16(&in) : 0;
+    bool is_valid = (verb & VERB_MASK) <= HR_HOLD_REPORT && ret_hold->age_ms <= HR_PERIOD_NS_MAX / HR_NS_PER_MS &&
+                    ret_hold->status <= HR_STATUS_TIMEOUT && ret_hold->left_us <= HR_CALL_LEFT_US_MAX &&
+                    ret_hold->cost <= HR_COST_MAX && get_counters(&in, (verb & VERB_HAS_TERMS) != 0, ret_hold) &&
+                    (in.failed || verb == verb_of(ret_hold));
     return whole_verdict(&in, is_valid);
 }
 
@@ -198,6 +253,16 @@ enum hr_err hr_wire_get_hold(struct hr_span body, struct hr_wire_hold *ret_hold)
 #define ROW_WANTS_SHARE 4U
 #define ROW_HAS_NUMBERS 8U
 #define ROW_IS_SHARED 16U
+#define ROW_HAS_POLICY 32U
+
+#define POLICY_REASON_MASK 3U
+#define POLICY_WARNING 4U
+#define POLICY_HAS_CAPACITY 8U
+
+static uint8_t policy_of(const struct hr_held_row *row)
+{
+    return (uint8_t)(row->reason | (row->warning ? POLICY_WARNING : 0) | (row->has_capacity ? POLICY_HAS_CAPACITY : 0));
+}
 
 static bool has_numbers(const struct hr_held_row *row)
 {
@@ -208,7 +273,7 @@ static uint8_t flags_of(const struct hr_held_row *row)
 {
     return (uint8_t)((row->allowed ? ROW_ALLOWED : 0) | (row->has_lease ? ROW_HAS_LEASE : 0) |
                      (row->wants_share ? ROW_WANTS_SHARE : 0) | (has_numbers(row) ? ROW_HAS_NUMBERS : 0) |
-                     (row->is_shared ? ROW_IS_SHARED : 0));
+                     (row->is_shared ? ROW_IS_SHARED : 0) | (policy_of(row) != 0 ? ROW_HAS_POLICY : 0));
 }
 
 static void put_row(struct hr_le_writer *out, const struct hr_held_row *row)
@@ -229,11 +294,27 @@ static void put_row(struct hr_le_writer *out, const struct hr_held_row *row)
     if (row->is_shared) {
         hr_le_write_u64(out, row->elsewhere);
     }
+    if (policy_of(row) != 0) {
+        hr_le_write_u8(out, policy_of(row));
+    }
+    if (row->has_capacity) {
+        hr_le_write_u64(out, row->capacity);
+    }
 }
 
 static bool is_wait(int64_t ms)
 {
     return ms >= HR_NEVER_MS && ms <= HR_ANSWER_MAX;
+}
+
+static bool get_policy(struct hr_le_reader *in, struct hr_held_row *row)
+{
+    uint8_t policy = hr_le_read_u8(in);
+    row->reason = policy & POLICY_REASON_MASK;
+    row->warning = (policy & POLICY_WARNING) != 0;
+    row->has_capacity = (policy & POLICY_HAS_CAPACITY) != 0;
+    row->capacity = row->has_capacity ? hr_le_read_u64(in) : 0;
+    return policy == policy_of(row) && row->reason != HR_REASON_RULE && row->capacity <= HR_COST_MAX;
 }
 
 static bool get_row(struct hr_le_reader *in, struct hr_held_row *row)
@@ -254,9 +335,10 @@ static bool get_row(struct hr_le_reader *in, struct hr_held_row *row)
         row->reset_after_ms = hr_le_read_i64(in);
     }
     row->elsewhere = row->is_shared ? hr_le_read_u64(in) : 0;
-    return in->failed ||
-           (flags == flags_of(row) && row->remaining_before <= HR_COST_MAX && row->remaining_after <= HR_COST_MAX &&
-            is_wait(row->retry_after_ms) && is_wait(row->reset_before_ms) && is_wait(row->reset_after_ms));
+    bool is_valid = (flags & ROW_HAS_POLICY) == 0 || get_policy(in, row);
+    return in->failed || (is_valid && flags == flags_of(row) && row->remaining_before <= HR_COST_MAX &&
+                          row->remaining_after <= HR_COST_MAX && is_wait(row->retry_after_ms) &&
+                          is_wait(row->reset_before_ms) && is_wait(row->reset_after_ms));
 }
 
 void hr_wire_put_held(struct hr_le_writer *out, const struct hr_wire_held *held)
@@ -325,5 +407,5 @@ enum hr_err hr_wire_get_settle(struct hr_span body, struct hr_wire_settle *ret_s
     uint8_t verb = hr_le_read_u8(&in);
     ret_settle->verb = (enum hr_settle_verb)(verb & ~VERB_ASKED_AGAIN);
     ret_settle->is_asked_again = (verb & VERB_ASKED_AGAIN) != 0;
-    return whole_verdict(&in, (verb & ~VERB_ASKED_AGAIN) <= HR_SETTLE_ASK);
+    return whole_verdict(&in, (verb & ~VERB_ASKED_AGAIN) <= HR_SETTLE_DENIED);
 }

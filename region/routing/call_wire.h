@@ -5,13 +5,15 @@
  *            calls:   id u64, hops u8, method u8, left_us u32, origin u64 if hops > 1, silent u64 if the highest bit of
  *                     hops is set, params (delta_coding.h)
  *   ANSWER   version u8, then answers: id u64, verdict u8, answer (delta_coding.h)
- *   HOLD     version u8, serial u64, priority u64, left_us u32, verb u8 (its highest bit: detail), cost u64,
- *            counters u8 + (id 16 bytes, name u64) each
+ *   HOLD     version u8, serial u64, priority u64, left_us u32, verb u8 (its highest bits: detail, has terms, has an
+ *            age), cost u64, age_ms u64 if it has one, status u16 for REPORT, counters u8 + (id 16 bytes, name u64,
+ *            terms if it has any) each
  *   HELD     version u8, serial u64, result u8, code u8, delay_ms i64, rows u8 + rows:
  *            flags u8, retry_after_ms i64 if it is denied, lease 16 bytes if it has one, four numbers if there are any,
- *            elsewhere u64 if it is shared
+ *            elsewhere u64 if it is shared; if a policy had a part in it, policy u8 and capacity u64 if it has one
  *   SETTLE   version u8, serial u64, verb u8 (its highest bit: is_asked_again)
  *
+ * Terms, ages, policies, the verbs from HR_HOLD_CHARGE on and HR_SETTLE_DENIED are of protocol level 1.
  * A decoder accepts what an encoder writes and nothing else: what it accepts encodes to the same bytes. Versions are
  * never changed in place.
  * Thread: any. Pure. Memory: spans are borrowed from the body. */
@@ -86,8 +88,21 @@ enum hr_hold_verb {
     HR_HOLD_TAKE = 0,
     HR_HOLD_PEEK = 1,
     HR_HOLD_REFUND = 2,
-    HR_HOLD_DENIED = 3 /* a take that another owner has denied: it is decided and counted, and takes nothing */
+    HR_HOLD_DENIED = 3, /* a take that another owner has denied: it is decided and counted, and takes nothing */
+    HR_HOLD_CHARGE = 4,
+    HR_HOLD_RESET = 5,
+    HR_HOLD_REPORT = 6,
 };
+
+/* Is it carried out at once, without a hold (adjustment.h)? */
+static inline bool hr_hold_verb_adjusts(enum hr_hold_verb verb)
+{
+    return verb == HR_HOLD_REFUND || verb >= HR_HOLD_CHARGE;
+}
+
+/* The method that a verb is a part of; and the verb of a method that is routed by its attributes. */
+enum hr_method hr_hold_verb_method(enum hr_hold_verb verb);
+enum hr_hold_verb hr_hold_verb_of(enum hr_method method, bool peek);
 
 /* One owner's part of a request. */
 struct hr_wire_hold {
@@ -97,27 +112,32 @@ struct hr_wire_hold {
     enum hr_hold_verb verb;
     bool detail; /* the rows' numbers are wanted */
     uint64_t cost;
+    uint64_t age_ms; /* of a refund; else 0 */
+    uint16_t status; /* of a report; else 0 */
     uint32_t counter_count;
     struct hr_counter counters[HR_TOUCHED_MAX];
 };
 
 /* On the wire: never renumbered. */
 enum hr_held_result {
-    HR_HELD_YES = 0,    /* all fit, and were taken; of a peek, and where another has denied it: would fit */
-    HR_HELD_NO = 1,     /* denied */
-    HR_HELD_RETRY = 2,  /* another's hold is in the way, and this one must not wait: give back and try again */
-    HR_HELD_BUSY = 3,   /* another's hold was in the way for too long, or the store: code is UNAVAILABLE then */
-    HR_HELD_MOVED = 4,  /* not, or not all, counters of this owner */
-    HR_HELD_FAULT = 5,  /* could not be carried out: code */
-    HR_HELD_GIVEN = 6,  /* refund: something was given back */
-    HR_HELD_NOTHING = 7 /* refund: there was nothing to give back */
+    HR_HELD_YES = 0,     /* all fit, and were taken; of a peek, and where another has denied it: would fit */
+    HR_HELD_NO = 1,      /* denied */
+    HR_HELD_RETRY = 2,   /* another's hold is in the way, and this one must not wait: give back and try again */
+    HR_HELD_BUSY = 3,    /* another's hold was in the way for too long, or the store: code is UNAVAILABLE then */
+    HR_HELD_MOVED = 4,   /* not, or not all, counters of this owner */
+    HR_HELD_FAULT = 5,   /* could not be carried out: code */
+    HR_HELD_CHANGED = 6, /* an adjustment has changed a counter */
+    HR_HELD_NOTHING = 7  /* ... or found nothing to change */
 };
 
 /* What one counter says, and its numbers before the decision and after the take, or all zero. */
 struct hr_held_row {
     struct hr_id128 lease;
     bool allowed, has_lease, wants_share;
-    bool is_shared; /* as in hr_row; never sent to a node of protocol level 0 */
+    bool is_shared;             /* as in hr_row; never sent to a node of protocol level 0 */
+    bool warning, has_capacity; /* likewise, as are the next two */
+    uint8_t reason;
+    uint64_t capacity;
     uint64_t elsewhere;
     uint64_t remaining_before, remaining_after;
     int64_t retry_after_ms, reset_before_ms, reset_after_ms;
@@ -133,7 +153,12 @@ struct hr_wire_held {
 };
 
 /* On the wire: never renumbered. Who holds asks the lead, which answers by one of the others. */
-enum hr_settle_verb { HR_SETTLE_COMMIT = 0, HR_SETTLE_GIVE_BACK = 1, HR_SETTLE_ASK = 2 };
+enum hr_settle_verb {
+    HR_SETTLE_COMMIT = 0,
+    HR_SETTLE_GIVE_BACK = 1,
+    HR_SETTLE_ASK = 2,
+    HR_SETTLE_DENIED = 3, /* give back, but for what count_denied keeps */
+};
 
 struct hr_wire_settle {
     uint64_t serial;
@@ -142,8 +167,8 @@ struct hr_wire_settle {
 };
 
 /* The largest HOLD, HELD and SETTLE. */
-#define HR_HOLD_BYTES_MAX (32U + 24U * HR_TOUCHED_MAX)
-#define HR_HELD_BYTES_MAX (32U + 65U * HR_TOUCHED_MAX)
+#define HR_HOLD_BYTES_MAX (48U + (24U + HR_TERMS_BYTES_MAX) * HR_TOUCHED_MAX)
+#define HR_HELD_BYTES_MAX (32U + 82U * HR_TOUCHED_MAX)
 #define HR_SETTLE_BYTES 10U
 
 /* What one call or answer adds to a letter at most, besides its params or answer. */

@@ -1,6 +1,9 @@
 #include <stddef.h>
 #include <string.h>
 
+#include "limiter/adjust.h"
+#include "limiter/fallback.h"
+#include "region/routing/adjustment.h"
 #include "region/routing/holds_state.h"
 
 /* After a hold that must not wait, the next attempt comes this much later, and a little more by chance, so that two of
@@ -74,15 +77,17 @@ static bool may_hold(const struct hr_coordinator_owner *owner)
     return !owner->has_answered || owner->result == HR_HELD_YES || owner->is_asked_again;
 }
 
-/* Tells all owners what becomes of what they hold. */
-static void settle(struct hr_holds *holds, const struct hr_coordinator *lead, bool commits, struct hr_now now)
+/* Tells all owners what becomes of what they hold. An adjustment that was not answered is called off. */
+static void settle(struct hr_holds *holds, const struct hr_coordinator *lead, enum hr_settle_verb verb,
+                   struct hr_now now)
 {
+    bool commits = verb == HR_SETTLE_COMMIT, adjusts = hr_hold_verb_adjusts(lead->request.verb);
     for (uint32_t i = 0; i < lead->owner_count; i++) {
         const struct hr_coordinator_owner *owner = &lead->owners[i];
         bool keeps = commits && owner->has_answered && !owner->is_silent;
-        const struct hr_wire_settle settle = {lead->serial, keeps ? HR_SETTLE_COMMIT : HR_SETTLE_GIVE_BACK,
+        const struct hr_wire_settle settle = {lead->serial, commits && !keeps ? HR_SETTLE_GIVE_BACK : verb,
                                               owner->is_asked_again};
-        if (!owner->takes || !may_hold(owner)) {
+        if (adjusts ? !owner->is_asked || owner->has_answered : !owner->takes || !may_hold(owner)) {
             continue;
         }
         if (owner->member == hr_holds_self(holds)) {
@@ -124,8 +129,15 @@ static void tell(struct hr_holds *holds, struct hr_coordinator *lead, enum hr_co
 {
     uint32_t number = (uint32_t)(lead - holds->leads) + 1;
     lead->state = HR_COORDINATOR_TOLD; /* before its holds are settled: others that wait for them may go on at once */
-    lead->outcome = outcome;
-    settle(holds, lead, outcome == HR_COORDINATOR_ALLOWED, now);
+    lead->outcome =
+        hr_hold_verb_adjusts(lead->request.verb) ? hr_adjustment_finish(holds, lead, outcome, now) : outcome;
+    bool is_counted = outcome == HR_COORDINATOR_DENIED && lead->counts_denial && !lead->is_denied_by_rule &&
+                      !hr_holds_has_old_member(holds);
+    settle(holds, lead,
+           outcome == HR_COORDINATOR_ALLOWED ? HR_SETTLE_COMMIT
+           : is_counted                      ? HR_SETTLE_DENIED
+                                             : HR_SETTLE_GIVE_BACK,
+           now);
     hr_undo_log_drop(&holds->takings, &lead->shares);
     lead->next = 0;
     if (holds->queue_tail == 0) {
@@ -155,9 +167,13 @@ static void note_touches(const struct hr_holds *holds, struct hr_coordinator *le
 {
     lead->limits = hr_limiter_generation(holds->config.limiter);
     lead->counter_count = touches->count;
+    lead->required_by = touches->required_by;
+    lead->counts_denial = false;
     for (uint32_t i = 0; i < touches->count; i++) {
         lead->counters[i].touch = touches->at[i];
-        lead->counters[i].is_refunded = false;
+        lead->counters[i].is_adjusted = false;
+        lead->counters[i].owner = lead->counters[i].asked = HR_COORDINATOR_NO_OWNER;
+        lead->counts_denial |= lead->request.verb == HR_HOLD_TAKE && hr_limit_counts_denial(touches->at[i].limit);
     }
 }
 
@@ -166,13 +182,16 @@ static void note_touches(const struct hr_holds *holds, struct hr_coordinator *le
 static bool look_up(struct hr_holds *holds, const struct hr_coordinator *lead)
 {
     struct hr_fault fault;
-    enum hr_method method = lead->request.verb == HR_HOLD_REFUND ? HR_METHOD_REFUND : HR_METHOD_CHECK;
+    enum hr_method method = hr_hold_verb_method(lead->request.verb);
     if (!is_up_to_date(holds, lead)) {
         bool is_read = hr_params_decode(method, lead->request.params, &holds->params, &fault);
         const struct hr_request request = hr_params_request(&holds->params, 0);
-        return is_read && hr_limiter_touches(holds->config.limiter, &request, &holds->touches) == HR_OK;
+        return is_read &&
+               hr_limiter_touches_for(holds->config.limiter, &request,
+                                      hr_method_adjustment(method, lead->request.status), &holds->touches) == HR_OK;
     }
     holds->touches.count = lead->counter_count;
+    holds->touches.required_by = lead->required_by;
     for (uint32_t i = 0; i < lead->counter_count; i++) {
         holds->touches.at[i] = lead->counters[i].touch;
     }
@@ -203,23 +222,6 @@ static bool has_result(const struct hr_coordinator *lead, enum hr_held_result re
     return false;
 }
 
-static bool has_refunded(const struct hr_coordinator_owner *owner)
-{
-    return owner->has_answered && (owner->result == HR_HELD_GIVEN || owner->result == HR_HELD_NOTHING);
-}
-
-/* What was given back stays so, whatever becomes of the other counters. */
-static void note_refunds(struct hr_coordinator *lead)
-{
-    enum hr_code code;
-    lead->refunded |= has_result(lead, HR_HELD_GIVEN, &code);
-    for (uint32_t i = 0; i < lead->counter_count; i++) {
-        struct hr_coordinator_counter *counter = &lead->counters[i];
-        counter->is_refunded |=
-            counter->owner != HR_COORDINATOR_NO_OWNER && has_refunded(&lead->owners[counter->owner]);
-    }
-}
-
 /* The same request once more, a little later. */
 static bool retry(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
 {
@@ -228,8 +230,8 @@ static bool retry(struct hr_holds *holds, struct hr_coordinator *lead, struct hr
         return false;
     }
     lead->state = HR_COORDINATOR_PAUSED;
-    note_refunds(lead);
-    settle(holds, lead, false, now);
+    hr_adjustment_note_done(lead);
+    settle(holds, lead, HR_SETTLE_GIVE_BACK, now);
     begin_attempt(holds, lead);
     lead->resume_at = resume_at;
     hr_holds_wake_by(holds, resume_at);
@@ -260,28 +262,56 @@ static void do_without_moved(struct hr_coordinator *lead)
 static bool has_all_owners(const struct hr_coordinator *lead)
 {
     for (uint32_t i = 0; i < lead->counter_count; i++) {
-        if (lead->counters[i].owner == HR_COORDINATOR_NO_OWNER && !lead->counters[i].is_refunded) {
+        if (lead->counters[i].owner == HR_COORDINATOR_NO_OWNER) {
             return false;
         }
     }
     return true;
 }
 
-static void conclude_refund(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
+/* Does a require_limit rule forbid the fallback? A limit in shadow changes no verdict. */
+static bool lacks_required_owner(const struct hr_coordinator *lead)
+{
+    for (uint32_t i = 0; lead->required_by.bytes > 0 && i < lead->counter_count; i++) {
+        const struct hr_touch *touch = &lead->counters[i].touch;
+        if (lead->counters[i].owner == HR_COORDINATOR_NO_OWNER &&
+            hr_terms_mode(&touch->terms, touch->limit) == HR_ENFORCE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void conclude_check(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
 {
     enum hr_code code;
-    lead->is_degraded = !has_all_owners(lead);
-    lead->refunded |= has_result(lead, HR_HELD_GIVEN, &code);
-    if (lead->is_degraded && !lead->refunded) {
-        fail(holds, lead, HR_CODE_UNAVAILABLE, "a counter's owner is unreachable", now);
-    } else {
-        tell(holds, lead, HR_COORDINATOR_GIVEN, now);
+    bool admits = !has_result(lead, HR_HELD_NO, &code), has_owners = has_all_owners(lead);
+    bool has_expired = admits && now.steady >= lead->request.expires_at; /* who asked has gone on, or will ask again */
+    if (has_expired || (!has_owners && !is_up_to_date(holds, lead))) { /* or limits that say something else have come */
+        tell(holds, lead, HR_COORDINATOR_MOVING, now);
+    } else if (admits && !has_owners && lacks_required_owner(lead)) {
+        lead->is_degraded = lead->is_denied_by_rule = true;
+        tell(holds, lead, HR_COORDINATOR_DENIED, now);
+    } else if (has_owners || !hr_unavailable_ask(holds, lead, admits, now.steady)) {
+        admits = has_owners ? admits : hr_unavailable_decide(holds, lead, admits, now);
+        tell(holds, lead, admits ? HR_COORDINATOR_ALLOWED : HR_COORDINATOR_DENIED, now);
     }
+}
+
+/* Another attempt would book the denial a second time. */
+static bool is_denial_booked(const struct hr_coordinator *lead)
+{
+    enum hr_code code;
+    return lead->counts_denial && has_result(lead, HR_HELD_NO, &code);
 }
 
 static void conclude(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
 {
     enum hr_code code = HR_CODE_UNAVAILABLE;
+    if (is_denial_booked(lead)) {
+        conclude_check(holds, lead, now);
+        return;
+    }
     if (has_result(lead, HR_HELD_FAULT, &code)) {
         fail(holds, lead, code, "a node that owns one of its counters could not carry the request out", now);
         return;
@@ -298,17 +328,10 @@ static void conclude(struct hr_holds *holds, struct hr_coordinator *lead, struct
         return;
     }
     do_without_moved(lead);
-    if (lead->request.verb == HR_HOLD_REFUND) {
-        conclude_refund(holds, lead, now);
-        return;
-    }
-    bool admits = !has_result(lead, HR_HELD_NO, &code), has_owners = has_all_owners(lead);
-    bool has_expired = admits && now.steady >= lead->request.expires_at; /* who asked has gone on, or will ask again */
-    if (has_expired || (!has_owners && !is_up_to_date(holds, lead))) { /* or limits that say something else have come */
-        tell(holds, lead, HR_COORDINATOR_MOVING, now);
-    } else if (has_owners || !hr_unavailable_ask(holds, lead, admits, now.steady)) {
-        admits = has_owners ? admits : hr_unavailable_decide(holds, lead, admits, now);
-        tell(holds, lead, admits ? HR_COORDINATOR_ALLOWED : HR_COORDINATOR_DENIED, now);
+    if (hr_hold_verb_adjusts(lead->request.verb)) {
+        tell(holds, lead, HR_COORDINATOR_ADJUSTED, now);
+    } else {
+        conclude_check(holds, lead, now);
     }
 }
 
@@ -336,9 +359,9 @@ static enum split split_by_owner(struct hr_holds *holds, struct hr_coordinator *
     for (uint32_t i = 0; i < lead->counter_count; i++) {
         struct hr_coordinator_counter *counter = &lead->counters[i];
         struct hr_place place = hr_place_of(&holds->config.places, counter->touch.counter, now);
-        counter->owner = HR_COORDINATOR_NO_OWNER;
+        counter->owner = counter->asked = HR_COORDINATOR_NO_OWNER;
         counter->has_row = false;
-        if (counter->is_refunded) {
+        if (counter->is_adjusted) {
             continue;
         }
         if (place.kind == HR_PLACE_MOVING) {
@@ -354,7 +377,7 @@ static enum split split_by_owner(struct hr_holds *holds, struct hr_coordinator *
         if (owner == HR_NO_ENTRY) {
             return SPLIT_TOO_MANY;
         }
-        counter->owner = (uint8_t)owner;
+        counter->owner = counter->asked = (uint8_t)owner;
     }
     return SPLIT_DONE;
 }
@@ -370,11 +393,13 @@ static void fill_hold(struct hr_holds *holds, const struct hr_coordinator *lead,
     hold->verb = lead->request.verb == HR_HOLD_TAKE && !lead->owners[owner].takes ? HR_HOLD_DENIED : lead->request.verb;
     hold->detail = lead->request.detail;
     hold->cost = lead->request.cost;
+    hold->age_ms = lead->request.age_ms;
+    hold->status = lead->request.status;
     hold->counter_count = 0;
     for (uint32_t i = 0; i < lead->counter_count; i++) {
         const struct hr_touch *touch = &lead->counters[i].touch;
         if (lead->counters[i].owner == owner) {
-            hold->counters[hold->counter_count++] = (struct hr_counter){.id = touch->counter, .name = touch->name};
+            hold->counters[hold->counter_count++] = hr_touch_counter(touch);
         }
     }
 }
@@ -383,6 +408,9 @@ static void post_hold(struct hr_holds *holds, const struct hr_coordinator *lead,
 {
     struct hr_le_writer out = hr_le_writer_of(holds->letter, sizeof(holds->letter));
     fill_hold(holds, lead, owner, now);
+    for (uint32_t i = 0; hr_holds_has_old_member(holds) && i < holds->wire.counter_count; i++) {
+        holds->wire.counters[i].terms = (struct hr_terms){0}; /* it could not read them */
+    }
     hr_wire_put_hold(&out, &holds->wire);
     hr_holds_post(holds, lead->owners[owner].member, HR_PEER_MESSAGE_HOLD, &out);
 }
@@ -467,12 +495,16 @@ static void ask(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_n
 static void begin(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
 {
     if (!is_up_to_date(holds, lead)) {
-        if (lead->refunded) { /* by the limits before: nothing is given back twice */
-            tell(holds, lead, HR_COORDINATOR_GIVEN, now);
+        if (lead->is_changed) { /* by the limits before: nothing is done twice */
+            tell(holds, lead, HR_COORDINATOR_ADJUSTED, now);
             return;
         }
         if (!look_up(holds, lead)) {
             fail(holds, lead, HR_CODE_RESOURCE_EXHAUSTED, "the request touches more limits than one request may", now);
+            return;
+        }
+        if (holds->touches.count == 0) { /* a rule may decide it now */
+            tell(holds, lead, HR_COORDINATOR_MOVING, now);
             return;
         }
         note_touches(holds, lead, &holds->touches);
@@ -483,7 +515,7 @@ static void begin(struct hr_holds *holds, struct hr_coordinator *lead, struct hr
         lead->resume_at = now.steady + MOVING_AGAIN_NS;
         hr_holds_wake_by(holds, lead->resume_at);
         if (now.steady >= lead->request.deadline) {
-            tell(holds, lead, lead->refunded ? HR_COORDINATOR_GIVEN : HR_COORDINATOR_MOVING, now);
+            tell(holds, lead, HR_COORDINATOR_MOVING, now);
         }
         return;
     case SPLIT_TOO_MANY:
@@ -566,11 +598,11 @@ void hr_coordinator_standby_held(struct hr_holds *holds, uint64_t from, const st
 
 /* --- time --- */
 
-/* Others are asked when this node's own part is done, which may have waited for the store. Not so a refund, and what it
- * has given back is not to be given back again. */
+/* Others are asked when this node's own part is done, which may have waited for the store. Not so an adjustment,
+ * of which nothing is to be done twice. */
 static bool were_asked_late(const struct hr_coordinator *lead)
 {
-    return lead->request.verb != HR_HOLD_REFUND &&
+    return !hr_hold_verb_adjusts(lead->request.verb) &&
            lead->asked_at - lead->began_at > (lead->request.deadline - lead->began_at) / LATE_PARTS;
 }
 
@@ -588,7 +620,8 @@ static void tend_asking(struct hr_holds *holds, struct hr_coordinator *lead, str
         }
         return;
     }
-    if (lead->was_held_up || were_asked_late(lead)) { /* who does not answer may still be waiting */
+    if ((lead->was_held_up || were_asked_late(lead)) &&
+        !is_denial_booked(lead)) { /* who does not answer may still be waiting */
         give_up(holds, lead, now);
         return;
     }
@@ -643,7 +676,9 @@ static const struct hr_coordinator_counter *find_counter(const struct hr_coordin
 /* The caller sees what stands: after the decision if it was admitted, and before it if nothing was taken. */
 static void fill_row(const struct hr_touch *touch, const struct hr_held_row *held, bool is_taken, struct hr_row *row)
 {
-    uint64_t remaining = is_taken ? held->remaining_after : held->remaining_before, most = touch->limit->rule.capacity;
+    bool is_charged = is_taken || touch->limit->count_denied;
+    uint64_t remaining = is_charged ? held->remaining_after : held->remaining_before;
+    uint64_t most = held->has_capacity ? held->capacity : touch->limit->rule.capacity;
     *row = (struct hr_row){
         .limit = touch->limit,
         .allowed = held->allowed,
@@ -651,10 +686,15 @@ static void fill_row(const struct hr_touch *touch, const struct hr_held_row *hel
         .wants_share = held->wants_share,
         .is_shared = held->is_shared,
         .elsewhere = held->elsewhere,
+        .is_shadow = touch->terms.is_shadow,
+        .warning = held->warning,
+        .reason = held->reason,
+        .has_capacity = held->has_capacity,
+        .capacity = held->capacity,
         .counter = touch->counter,
         .remaining = remaining < most ? remaining : most, /* the limit may have been another when the owner looked */
         .retry_after_ms = held->retry_after_ms,
-        .reset_after_ms = is_taken ? held->reset_after_ms : held->reset_before_ms,
+        .reset_after_ms = is_charged ? held->reset_after_ms : held->reset_before_ms,
         .lease = held->lease,
     };
 }
@@ -662,14 +702,19 @@ static void fill_row(const struct hr_touch *touch, const struct hr_held_row *hel
 /* A limit that has come since, or that had no say when its owner looked and has one now. */
 static bool had_no_say(const struct hr_touch *touch, const struct hr_coordinator_counter *counter, bool is_taken)
 {
-    return counter == NULL || (is_taken && !counter->row.allowed && touch->limit->mode == HR_ENFORCE);
+    return counter == NULL ||
+           (is_taken && !counter->row.allowed && hr_terms_mode(&touch->terms, touch->limit) == HR_ENFORCE);
 }
 
 /* False: what denied the request is not there any more, or has no say now. Nothing was taken. */
-static bool fill_decision(struct hr_holds *holds, const struct hr_coordinator *lead)
+static bool fill_decision(struct hr_holds *holds, const struct hr_coordinator *lead, struct hr_now now)
 {
     struct hr_decision *decision = &holds->after;
     bool is_taken = lead->outcome == HR_COORDINATOR_ALLOWED;
+    if (lead->is_denied_by_rule) {
+        hr_decision_by_rule(decision, holds->touches.required_by, false, HR_FALLBACK_RETRY_MS);
+        return holds->touches.required_by.bytes > 0;
+    }
     decision->row_count = 0;
     for (uint32_t i = 0; i < holds->touches.count; i++) {
         const struct hr_touch *touch = &holds->touches.at[i];
@@ -679,6 +724,9 @@ static bool fill_decision(struct hr_holds *holds, const struct hr_coordinator *l
         }
         struct hr_row *row = &decision->rows[decision->row_count++];
         fill_row(touch, &counter->row, is_taken, row);
+        if (lead->request.windows) {
+            row->window_ms = hr_rule_window_ms(hr_terms_rule(&touch->terms, touch->limit), now.wall);
+        }
     }
     hr_decision_reduce(decision, lead->delay_ms);
     return decision->allowed == is_taken;
@@ -699,7 +747,6 @@ bool hr_holds_has_done(const struct hr_holds *holds)
 
 bool hr_holds_next_done(struct hr_holds *holds, struct hr_now now, struct hr_coordinator_done *ret_done)
 {
-    (void)now;
     if (holds->queue_head == 0) {
         return false;
     }
@@ -707,7 +754,8 @@ bool hr_holds_next_done(struct hr_holds *holds, struct hr_now now, struct hr_coo
     holds->queue_head = lead->next;
     holds->queue_tail = holds->queue_head == 0 ? 0 : holds->queue_tail;
     bool is_moving = lead->outcome == HR_COORDINATOR_MOVING;
-    bool is_fault = !is_moving && (lead->outcome == HR_COORDINATOR_FAULT || !look_up(holds, lead));
+    bool is_decided = lead->outcome == HR_COORDINATOR_ALLOWED || lead->outcome == HR_COORDINATOR_DENIED;
+    bool is_fault = lead->outcome == HR_COORDINATOR_FAULT || (is_decided && !look_up(holds, lead));
     *ret_done = (struct hr_coordinator_done){
         .job = lead->request.job,
         .verb = lead->request.verb,
@@ -719,14 +767,14 @@ bool hr_holds_next_done(struct hr_holds *holds, struct hr_now now, struct hr_coo
         .words =
             lead->outcome == HR_COORDINATOR_FAULT ? lead->words : "the limits changed while the request was decided",
         .degraded = lead->is_degraded,
-        .refunded = lead->refunded,
+        .refunded = lead->is_changed,
         .detail = lead->request.detail,
         .first_counter = lead->counter_count > 0 ? lead->counters[0].touch.counter : (struct hr_id128){0, 0},
         .decision = &holds->after,
     };
-    if (!is_moving && !is_fault && lead->outcome != HR_COORDINATOR_GIVEN) {
+    if (is_decided && !is_fault) {
         /* Where the limits have changed, it may be led again by those of now. */
-        ret_done->is_moving = !fill_decision(holds, lead) && !is_up_to_date(holds, lead);
+        ret_done->is_moving = !fill_decision(holds, lead, now) && !is_up_to_date(holds, lead);
     }
     if (is_moving || !ret_done->is_moving) {
         count_done(holds, lead);

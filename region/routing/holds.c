@@ -2,6 +2,7 @@
 
 #include "base/defect.h"
 #include "gossip/protocol_level.h"
+#include "region/routing/adjustment.h"
 #include "region/routing/holds_state.h"
 
 /* A hold that waits gives up in time for its lead to hear of it. */
@@ -127,6 +128,16 @@ static struct hr_hold *find_hold(struct hr_holds *holds, struct hr_hold_key key)
 
 /* --- letters --- */
 
+bool hr_holds_has_old_member(struct hr_holds *holds)
+{
+    const struct hr_members *members = holds->config.members;
+    if (!holds->config.is_one_process && holds->view != members->view + 1) {
+        holds->view = members->view + 1;
+        holds->has_old_member = hr_region_level(members) == 0;
+    }
+    return holds->has_old_member;
+}
+
 void hr_holds_post(struct hr_holds *holds, uint64_t to, enum hr_peer_message_kind kind, const struct hr_le_writer *body)
 {
     const struct hr_peer_message letter = {
@@ -166,9 +177,10 @@ static struct hr_span tell_lead(struct hr_holds *holds, struct hr_hold_key key, 
         hr_coordinator_held(holds, key.lead, &holds->held, now);
         return HR_SPAN("");
     }
-    for (uint32_t i = 0; i < holds->held.row_count; i++) {
+    for (uint32_t i = 0; hr_holds_has_old_member(holds) && i < holds->held.row_count; i++) {
         struct hr_held_row *row = &holds->held.rows[i];
-        row->is_shared = row->is_shared && (holds->config.is_one_process || hr_region_level(holds->config.members) > 0);
+        row->is_shared = row->warning = row->has_capacity = false;
+        row->reason = HR_REASON_NONE;
     }
     hr_wire_put_held(&out, &holds->held);
     hr_holds_post(holds, key.lead, HR_PEER_MESSAGE_HELD, &out);
@@ -215,6 +227,10 @@ static void fill_row(const struct hr_row *before, const struct hr_row *after, bo
         .retry_after_ms = before->retry_after_ms,
         .has_lease = after->has_lease,
         .wants_share = before->wants_share,
+        .warning = before->warning,
+        .reason = before->reason,
+        .has_capacity = before->has_capacity,
+        .capacity = before->has_capacity ? before->capacity : 0,
     };
     if (after->has_lease) {
         row->lease = after->lease;
@@ -266,6 +282,30 @@ static enum hr_err decide(struct hr_holds *holds, struct hr_request *request, st
     return hr_limiter_take_part(holds->config.limiter, request, part, now, &holds->before, holds->took, ret_taken);
 }
 
+/* Answers a request that is denied, here or by another owner, and decides it once more to count that: in the tally,
+ * as a strike, or by count_denied. */
+static bool count_denial(struct hr_holds *holds, struct hr_hold *hold, struct hr_request *request, struct hr_now now)
+{
+    bool has_effect = false;
+    for (uint32_t i = 0; i < holds->before.row_count; i++) {
+        has_effect |= hr_limit_counts_denial(holds->before.rows[i].limit);
+    }
+    enum hr_held_result result = holds->before.allowed ? HR_HELD_YES : HR_HELD_NO;
+    if (holds->wire.verb != HR_HOLD_PEEK && !hold->is_counted && (has_effect || result == HR_HELD_NO)) {
+        uint32_t none;
+        request->peek = false;
+        request->is_denied = holds->wire.verb == HR_HOLD_DENIED;
+        enum hr_err err = decide(holds, request, now, &none);
+        if (err != HR_OK) {
+            return fail(holds, hold, err, now);
+        }
+        if (has_effect) {
+            hr_recent_add(&holds->settled, hold->key.lead, hold->key.serial, HR_COUNTED);
+        }
+    }
+    return answer_rows(holds, hold, result, &holds->before, now);
+}
+
 /* Denied: by another's hold, perhaps. The oldest waits; who must not, does so for a moment, and tries again later. */
 static bool deny_or_wait(struct hr_holds *holds, struct hr_hold *hold, struct hr_request *request, struct hr_now now)
 {
@@ -289,14 +329,7 @@ static bool deny_or_wait(struct hr_holds *holds, struct hr_hold *hold, struct hr
         holds->counts.died++;
         return answer_plainly(holds, hold, way == HR_OUTBOUND_DIE ? HR_HELD_RETRY : HR_HELD_BUSY, 0, now);
     }
-    if (holds->wire.verb != HR_HOLD_PEEK) { /* once more, for the tally alone: it consumes nothing */
-        request->peek = false;
-        enum hr_err err = decide(holds, request, now, &none);
-        if (err != HR_OK) {
-            return fail(holds, hold, err, now);
-        }
-    }
-    return answer_rows(holds, hold, HR_HELD_NO, &holds->before, now);
+    return count_denial(holds, hold, request, now);
 }
 
 static void open_hold(struct hr_holds *holds, struct hr_hold *hold, uint32_t taken_count, hr_ns now)
@@ -334,14 +367,13 @@ static bool take(struct hr_holds *holds, struct hr_hold *hold, struct hr_request
     return answer_rows(holds, hold, HR_HELD_YES, &holds->after, now);
 }
 
-static bool refund(struct hr_holds *holds, struct hr_hold *hold, const struct hr_request *request, struct hr_now now)
+static bool adjust(struct hr_holds *holds, struct hr_hold *hold, struct hr_now now)
 {
-    const struct hr_counters part = {holds->wire.counters, holds->wire.counter_count};
-    enum hr_err err = hr_limiter_refund_part(holds->config.limiter, request, part, now);
+    enum hr_err err = hr_adjustment_carry_out(holds, hold->key.lead, now);
     if (err != HR_OK && err != HR_E_NOT_FOUND) {
         return fail(holds, hold, err, now);
     }
-    enum hr_held_result result = err == HR_OK ? HR_HELD_GIVEN : HR_HELD_NOTHING;
+    enum hr_held_result result = err == HR_OK ? HR_HELD_CHANGED : HR_HELD_NOTHING;
     hr_recent_add(&holds->settled, hold->key.lead, hold->key.serial, (uint8_t)result);
     return answer_plainly(holds, hold, result, 0, now);
 }
@@ -371,8 +403,8 @@ static bool try_hold(struct hr_holds *holds, struct hr_hold *hold, struct hr_now
     }
     uint32_t none;
     struct hr_request request = {.cost = holds->wire.cost, .peek = true, .brief = !holds->wire.detail};
-    if (holds->wire.verb == HR_HOLD_REFUND) {
-        return refund(holds, hold, &request, now);
+    if (hr_hold_verb_adjusts(holds->wire.verb)) {
+        return adjust(holds, hold, now);
     }
     enum hr_err err = decide(holds, &request, now, &none);
     if (err != HR_OK) {
@@ -381,8 +413,11 @@ static bool try_hold(struct hr_holds *holds, struct hr_hold *hold, struct hr_now
     if (!holds->before.allowed) {
         return deny_or_wait(holds, hold, &request, now);
     }
+    if (hold->is_counted && holds->wire.verb == HR_HOLD_TAKE) { /* it fits by now, but this attempt may be over */
+        return answer_plainly(holds, hold, HR_HELD_RETRY, 0, now);
+    }
     return holds->wire.verb == HR_HOLD_TAKE ? take(holds, hold, &request, now)
-                                            : answer_rows(holds, hold, HR_HELD_YES, &holds->before, now);
+                                            : count_denial(holds, hold, &request, now);
 }
 
 /* Tries what stands in holds->wire, and sees to it that it is looked at again where it has to wait. */
@@ -414,8 +449,8 @@ static void post_again(struct hr_holds *holds, const struct hr_hold *hold)
     }
 }
 
-/* A HOLD that came before: answered again where there is an answer. */
-static bool is_repeated(struct hr_holds *holds, struct hr_hold_key key, struct hr_now now)
+/* A HOLD that came before: answered again where there is an answer. A denial is decided again, but not booked again. */
+static bool is_repeated(struct hr_holds *holds, struct hr_hold_key key, struct hr_now now, bool *ret_is_counted)
 {
     uint8_t settled;
     const struct hr_hold *hold = find_hold(holds, key);
@@ -427,6 +462,10 @@ static bool is_repeated(struct hr_holds *holds, struct hr_hold_key key, struct h
         return true;
     }
     if (!hr_recent_find(&holds->settled, key.lead, key.serial, &settled)) {
+        return false;
+    }
+    if (settled == HR_COUNTED) {
+        *ret_is_counted = true;
         return false;
     }
     if (settled != HR_SETTLED) {
@@ -446,7 +485,8 @@ static bool keep_body(struct hr_holds *holds, struct hr_hold *hold)
 void hr_owner_hold(struct hr_holds *holds, uint64_t lead, struct hr_now now)
 {
     const struct hr_hold_key key = {lead, holds->wire.serial};
-    if (is_repeated(holds, key, now)) {
+    bool is_counted = false;
+    if (is_repeated(holds, key, now, &is_counted)) {
         return;
     }
     struct hr_hold *hold = new_hold(holds, key);
@@ -455,6 +495,7 @@ void hr_owner_hold(struct hr_holds *holds, uint64_t lead, struct hr_now now)
         (void)tell_lead(holds, key, now);
         return;
     }
+    hold->is_counted = is_counted;
     hold->priority = holds->wire.priority;
     hold->wait_until = now.steady + (hr_ns)holds->wire.left_us * HR_NS_PER_US / WAIT_PARTS;
     hold->move_until = now.steady + MOVING_NS_MAX;
@@ -484,10 +525,13 @@ static void close_hold(struct hr_holds *holds, struct hr_hold *hold, bool is_ask
     free_hold(holds, hold);
 }
 
-static void give_back(struct hr_holds *holds, uint32_t chain, struct hr_now now)
+static void give_back(struct hr_holds *holds, uint32_t chain, bool is_denied, struct hr_now now)
 {
     for (uint32_t number = chain; number != 0; number = holds->takings.all[number].next) {
         const struct hr_taken *taken = &holds->takings.all[number].taken;
+        if (is_denied && taken->counts_denied) {
+            continue;
+        }
         hr_undo_log_give_back(&holds->takings, number, holds->config.limiter, now);
         holds->returns[taken->counter.lo % HR_RETURNS_COUNT] = ++holds->events;
     }
@@ -502,12 +546,11 @@ void hr_owner_settle(struct hr_holds *holds, uint64_t lead, const struct hr_wire
         return;
     }
     if (hold != NULL) {
-        if (settle->verb == HR_SETTLE_GIVE_BACK || hr_defect(COMMIT_GIVES)) {
-            give_back(holds, hold->taken, now);
+        if (settle->verb != HR_SETTLE_COMMIT || hr_defect(COMMIT_GIVES)) {
+            give_back(holds, hold->taken, settle->verb == HR_SETTLE_DENIED, now);
         }
         close_hold(holds, hold, settle->is_asked_again);
-    } else if (settle->verb == HR_SETTLE_GIVE_BACK &&
-               !hr_recent_find(&holds->settled, key.lead, key.serial, &settled)) {
+    } else if (settle->verb != HR_SETTLE_COMMIT && !hr_recent_find(&holds->settled, key.lead, key.serial, &settled)) {
         /* Its HOLD is late, or was answered without taking anything: one that is late must not take now. */
         hr_recent_add(&holds->settled, key.lead, key.serial, HR_SETTLED);
     }
@@ -583,7 +626,7 @@ void hr_holds_settle(struct hr_holds *holds, uint32_t number, bool keeps, struct
     if (keeps) {
         keep(holds, hold->taken);
     } else {
-        give_back(holds, hold->taken, now);
+        give_back(holds, hold->taken, false, now);
     }
     close_hold(holds, hold, false);
     hr_owner_try_due(holds, now);

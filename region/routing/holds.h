@@ -18,6 +18,8 @@
  *    lead says that it asked more than once, for a letter itself comes at most once (gossip/envelope.h).
  *  - An owner that does not answer by the deadline, and a counter that nobody owns, are decided by the limit's
  *    on_unavailable: see unavailable.h.
+ *  - A denial may count (a penalty's strike, count_denied). Each owner books that once, and such a request is not tried
+ *    again after an owner has denied it.
  *
  * Thread: the owner's. Pure. Memory: handed in. Time: supplied. */
 #ifndef HR_REGION_ROUTING_HOLDS_H
@@ -63,9 +65,11 @@ struct hr_coordinator_request {
     uint64_t job; /* the caller's name for it */
     enum hr_hold_verb verb;
     bool has_id, detail; /* come back when it is done */
-    uint64_t cost;
+    bool windows;        /* the rows are to have window_ms */
+    uint16_t status;     /* of a report */
+    uint64_t cost, age_ms;
     const struct hr_touches *touches; /* by the limits in force; borrowed for the call */
-    struct hr_span params;            /* of a check or a refund, valid */
+    struct hr_span params;            /* of the verb's method, valid */
     hr_ns deadline;
     struct hr_unanswered unanswered; /* an earlier call for this request: that node is not asked again */
     hr_ns expires_at; /* whoever asked may have gone on without an answer: nothing is committed from then on */
@@ -82,7 +86,7 @@ struct hr_coordinator_done {
     enum hr_code code;
     const char *words;
     bool degraded;                      /* the owner of one of its counters could not be asked */
-    bool refunded;                      /* of a refund */
+    bool refunded;                      /* of a refund or another adjustment: it has changed a counter */
     bool detail;                        /* as the params ask */
     struct hr_id128 first_counter;      /* that it touches; 0: none */
     const struct hr_decision *decision; /* of a check; good until the next call */
@@ -131,9 +135,13 @@ struct hr_denial {
 };
 
 /* Would the cost perhaps fit were it not for others' holds, of those that were open when it was first denied? What they
- * keep was spent by then, and who comes later takes nothing from it. Requires: the rows say what remains. */
-bool hr_holds_may_yet_fit(const struct hr_holds *holds, const struct hr_decision *denied, uint64_t cost,
-                          struct hr_denial *denial);
+ * keep was spent by then, and who comes later takes nothing from it. Requires: the rows say what remains, and are of
+ * these touches. */
+bool hr_holds_may_yet_fit(const struct hr_holds *holds, const struct hr_decision *denied,
+                          const struct hr_touches *touches, uint64_t cost, struct hr_denial *denial);
+
+/* Does a node of the region have protocol level 0? O(1) while the members stay the same. */
+bool hr_holds_has_old_member(struct hr_holds *holds);
 
 /* Is there an unsettled hold on this counter? */
 bool hr_holds_has(const struct hr_holds *holds, struct hr_id128 counter);

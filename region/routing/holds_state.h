@@ -52,6 +52,7 @@ struct hr_hold {
     uint32_t due_at;            /* WAITING: place among those to be tried again, and 1; 0: none */
     hr_ns ask_at, keep_at;      /* OPEN: when to ask about it, and when to stop asking */
     bool has_asked;
+    bool is_counted;      /* its HOLD came before, and that denial was booked */
     uint32_t next, place; /* of the free list; in `active` */
     uint32_t chain;       /* the next of the same bucket */
 };
@@ -66,7 +67,7 @@ enum hr_coordinator_state { HR_COORDINATOR_FREE, HR_COORDINATOR_PAUSED, HR_COORD
 enum hr_coordinator_outcome {
     HR_COORDINATOR_ALLOWED,
     HR_COORDINATOR_DENIED,
-    HR_COORDINATOR_GIVEN,
+    HR_COORDINATOR_ADJUSTED,
     HR_COORDINATOR_FAULT,
     HR_COORDINATOR_MOVING
 };
@@ -81,8 +82,9 @@ struct hr_coordinator_owner {
 
 struct hr_coordinator_counter {
     uint8_t owner; /* index; HR_COORDINATOR_NO_OWNER: nobody can be asked */
+    uint8_t asked; /* the same, but it stays when that owner is silent */
     bool has_row;
-    bool is_refunded;      /* in an attempt before: its owner is not asked again */
+    bool is_adjusted;      /* in an attempt before: its owner is not asked again */
     bool is_owed;          /* if is_falling_back: the fallback took the cost */
     uint64_t standby;      /* if is_falling_back: who is asked instead of the owner; 0: nobody */
     struct hr_touch touch; /* its limit is good while the limits are those of hr_coordinator */
@@ -109,10 +111,13 @@ struct hr_coordinator {
     bool is_falling_back; /* all owners have answered or are silent, and a counter has none (unavailable.h) */
     enum hr_hold_verb fallback_verb;
     uint32_t standbys_awaited, standby_tries;
-    bool refunded;            /* something was given back, in any attempt */
-    bool was_held_up;         /* an attempt met another's hold, or an owner that waits for its store */
-    bool awaits_store;        /* ... and the last such attempt the latter */
-    hr_ns began_at, asked_at; /* asked: other owners, in this attempt */
+    bool is_changed;    /* an adjustment has changed a counter, in any attempt */
+    bool counts_denial; /* a denial changes one of its counters */
+    bool is_denied_by_rule;
+    struct hr_span required_by; /* as in hr_touches; good while the limits are the same */
+    bool was_held_up;           /* an attempt met another's hold, or an owner that waits for its store */
+    bool awaits_store;          /* ... and the last such attempt the latter */
+    hr_ns began_at, asked_at;   /* asked: other owners, in this attempt */
     int64_t delay_ms;
     uint32_t shares;      /* chain of what was taken of fallback counters here */
     uint32_t next, place; /* of the free list; in `active` */
@@ -127,8 +132,9 @@ struct hr_holds {
     struct hr_undo_log takings;
     struct hr_ledger *ledger;
     struct hr_standby_grants grants;
-    hr_ns back_off_until;      /* unavailable.c */
-    struct hr_recent settled;  /* by key, where the HOLD may yet come: HR_SETTLED, or what a refund came to */
+    hr_ns back_off_until; /* unavailable.c */
+    struct hr_recent
+        settled; /* by key, where the HOLD may yet come: HR_SETTLED, HR_COUNTED, or what an adjustment came to */
     struct hr_recent returned; /* by owner and serial: what it is not to keep */
     struct hr_hold *holds;
     struct hr_active active_holds;
@@ -145,6 +151,8 @@ struct hr_holds {
     hr_ns wake_at;                      /* nothing is to be done with time before */
     uint64_t returns[HR_RETURNS_COUNT]; /* by `events` */
     struct hr_holds_counts counts;
+    uint64_t view; /* of the members, plus 1, when has_old_member was found */
+    bool has_old_member;
 
     /* Scratch: of the letter at hand. */
     struct hr_wire_hold wire;
@@ -159,6 +167,13 @@ struct hr_holds {
 _Static_assert(HR_HOLD_BYTES_MAX <= HR_HELD_BYTES_MAX, "holds->letter has room for either");
 
 #define HR_SETTLED 0
+#define HR_COUNTED UINT8_MAX
+
+/* Does a denial change the state of this limit? */
+static inline bool hr_limit_counts_denial(const struct hr_limit *limit)
+{
+    return limit->count_denied || limit->penalty != NULL;
+}
 
 static inline uint64_t hr_holds_self(const struct hr_holds *holds)
 {

@@ -119,7 +119,8 @@ static uint64_t returned_at(const struct hr_holds *holds, struct hr_id128 counte
 bool hr_holds_are_in_the_way(const struct hr_holds *holds, const struct hr_touches *touches)
 {
     for (uint32_t i = 0; holds->open_count > 0 && i < touches->count; i++) {
-        if (touches->at[i].limit->mode == HR_ENFORCE && hr_holds_has(holds, touches->at[i].counter)) {
+        if (hr_terms_mode(&touches->at[i].terms, touches->at[i].limit) == HR_ENFORCE &&
+            hr_holds_has(holds, touches->at[i].counter)) {
             return true;
         }
     }
@@ -128,13 +129,14 @@ bool hr_holds_are_in_the_way(const struct hr_holds *holds, const struct hr_touch
 
 static bool denies(const struct hr_row *row)
 {
-    return !row->allowed && row->limit->mode == HR_ENFORCE;
+    return !row->allowed && hr_row_mode(row) == HR_ENFORCE;
 }
 
-/* A global cap also says never where its share has no income now: that may change. */
+/* Does it deny whatever is given back? A global cap also says never where its share has no income now: that may change.
+ */
 static bool is_above(const struct hr_row *row)
 {
-    return row->retry_after_ms == HR_NEVER_MS && !hr_limit_is_strict(row->limit);
+    return row->reason != HR_REASON_NONE || (row->retry_after_ms == HR_NEVER_MS && !hr_limit_is_strict(row->limit));
 }
 
 bool hr_holds_never_fits(const struct hr_decision *denied)
@@ -150,6 +152,7 @@ bool hr_holds_never_fits(const struct hr_decision *denied)
  * does not say what remains to this share. */
 static bool is_held(const struct hr_holds *holds, const struct hr_row *row, uint64_t cost)
 {
+    cost = cost > 0 ? cost : 1; /* cost 0 is denied in debt */
     uint64_t free = hr_limit_is_strict(row->limit) ? cost : row->remaining;
     uint32_t number = hr_undo_log_of(&holds->takings, row->counter);
     for (; number != 0 && free < cost; number = holds->takings.all[number].older) {
@@ -159,12 +162,12 @@ static bool is_held(const struct hr_holds *holds, const struct hr_row *row, uint
 }
 
 /* Does each counter that denies it do so even if all is given back? Then each says so truly. */
-static bool is_final(const struct hr_holds *holds, const struct hr_decision *denied, uint64_t cost)
+static bool is_final(const struct hr_holds *holds, const struct hr_decision *denied, const uint64_t *costs)
 {
     bool is = true;
     for (uint32_t i = 0; is && i < denied->row_count; i++) {
         const struct hr_row *row = &denied->rows[i];
-        is = !denies(row) || is_above(row) || !is_held(holds, row, cost);
+        is = !denies(row) || is_above(row) || !is_held(holds, row, costs[i]);
     }
     return is;
 }
@@ -194,10 +197,14 @@ static bool was_held(const struct hr_holds *holds, struct hr_id128 counter, uint
     return number != 0;
 }
 
-bool hr_holds_may_yet_fit(const struct hr_holds *holds, const struct hr_decision *denied, uint64_t cost,
-                          struct hr_denial *denial)
+bool hr_holds_may_yet_fit(const struct hr_holds *holds, const struct hr_decision *denied,
+                          const struct hr_touches *touches, uint64_t cost, struct hr_denial *denial)
 {
-    if (is_final(holds, denied, cost)) {
+    uint64_t costs[HR_TOUCHED_MAX];
+    for (uint32_t i = 0; i < denied->row_count; i++) {
+        costs[i] = i < touches->count ? hr_terms_cost(&touches->at[i].terms, cost) : cost;
+    }
+    if (is_final(holds, denied, costs)) {
         return false;
     }
     note_denial(holds, denied, denial);
@@ -212,7 +219,11 @@ bool hr_holds_may_yet_fit(const struct hr_holds *holds, const struct hr_decision
 enum hr_outbound hr_hold_way(const struct hr_holds *holds, struct hr_hold *hold, uint32_t *ret_whom)
 {
     enum hr_outbound way = HR_OUTBOUND_FREE;
-    if (is_final(holds, &holds->before, holds->wire.cost)) {
+    uint64_t costs[HR_TOUCHED_MAX];
+    for (uint32_t i = 0; i < holds->before.row_count; i++) {
+        costs[i] = hr_terms_cost(&holds->wire.counters[i].terms, holds->wire.cost);
+    }
+    if (is_final(holds, &holds->before, costs)) {
         return way;
     }
     note_denial(holds, &holds->before, &hold->denial);

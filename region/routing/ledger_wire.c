@@ -10,6 +10,7 @@ void hr_wire_put_ledger_item(struct hr_le_writer *out, const struct hr_ledger_it
         hr_le_write_u64(out, item->units);
         hr_le_write_i64(out, item->age_ns);
         hr_le_write_i64(out, item->period);
+        hr_terms_write(out, &item->counter.terms);
     }
 }
 
@@ -24,6 +25,7 @@ enum hr_err hr_wire_get_ledger_item(struct hr_le_reader *in, struct hr_ledger_it
         item.units = hr_le_read_u64(in);
         item.age_ns = hr_le_read_i64(in);
         item.period = hr_le_read_i64(in);
+        item.counter.terms = hr_terms_read(in);
     }
     if (in->failed) {
         return HR_E_TRUNCATED;

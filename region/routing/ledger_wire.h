@@ -1,7 +1,8 @@
 /* Ledger wire: the body of a LEDGER message (ledger.h). Little-endian. It begins as a CALL does (call_wire.h), with a
  * version and its age, followed by 1 to HR_LEDGER_ITEMS_MAX items:
  *
- *   verb u8, counter 16 bytes, ticket 16 bytes; for CHARGE also limit name u64, units u64, age_ns i64, period i64
+ *   verb u8, counter 16 bytes, ticket 16 bytes; for CHARGE also limit name u64, units u64, age_ns i64, period i64,
+ *   terms (terms.h)
  *
  * Thread: any. Pure. */
 #ifndef HR_REGION_ROUTING_LEDGER_WIRE_H
@@ -10,7 +11,7 @@
 #include "region/routing/call_wire.h"
 
 #define HR_LEDGER_ITEMS_MAX 256U
-#define HR_LEDGER_MESSAGE_BYTES_MAX (17U + 65U * HR_LEDGER_ITEMS_MAX)
+#define HR_LEDGER_MESSAGE_BYTES_MAX (17U + (65U + HR_TERMS_BYTES_MAX) * HR_LEDGER_ITEMS_MAX)
 
 /* On the wire: never renumbered. */
 enum hr_ledger_verb {

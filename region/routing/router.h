@@ -63,7 +63,7 @@ struct hr_router_config {
     struct hr_limiter *limiter; /* this and all below is borrowed for the life of the router */
     struct hr_places places;
     struct hr_outbox *outbox;
-    const struct hr_holds *holds; /* whose holds may be in a request's way */
+    struct hr_holds *holds; /* whose holds may be in a request's way */
 
     /* The members are: each letter arrives, once, and who asked waits. So what came is not looked for among what came
      * before, and a call for which there is no room is answered, not dropped. */
@@ -87,7 +87,7 @@ enum hr_local_kind {
 struct hr_known {
     struct hr_prepared counters; /* that it touches; they are known */
     uint64_t cost;
-    bool has_id, peek, detail;
+    bool has_id, peek, detail, windows;
 };
 
 /* A request whose way is to be found. */

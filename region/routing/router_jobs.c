@@ -213,12 +213,15 @@ void hr_job_do_without(struct hr_router *router, struct hr_job *job, hr_ns now)
     hr_job_make_ready(router, job);
 }
 
-/* A packed decision is a small map whose first key is `allowed`. */
+/* A packed decision is a small map whose first key is `allowed`; a charge's result has `charged` there. */
 static bool is_admission(struct hr_span result)
 {
     static const char allowed[] = "\xa7"
                                   "allowed\xc3";
-    return result.bytes >= sizeof(allowed) && memcmp(result.at + 1, allowed, sizeof(allowed) - 1) == 0;
+    static const char charged[] = "\xa7"
+                                  "charged\xc3";
+    return result.bytes >= sizeof(allowed) && (memcmp(result.at + 1, allowed, sizeof(allowed) - 1) == 0 ||
+                                               memcmp(result.at + 1, charged, sizeof(charged) - 1) == 0);
 }
 
 void hr_router_done(struct hr_router *router, uint64_t id, struct hr_span bytes, bool is_fault)

@@ -1,3 +1,5 @@
+#include "limiter/adjust.h"
+#include "region/routing/level_zero.h"
 #include "region/routing/router_state.h"
 
 /* What is kept is looked at again so soon; or after so great a part of the time that it has waited, if that is more. */
@@ -11,13 +13,16 @@ enum touch { TOUCH_COUNTERS, TOUCH_ONE, TOUCH_NOTHING };
 /* What decides where the request goes: touches, or the id of one counter or lease. TOUCH_NOTHING: it is not valid, and
  * the shard will say so. */
 static enum touch look_at(struct hr_router *router, enum hr_method method, const struct hr_params *params,
-                          struct hr_id128 *ret_one)
+                          struct hr_now now, struct hr_id128 *ret_one)
 {
     struct hr_request request = hr_params_request(params, 0);
     switch (hr_method_form(method, params->present)->routing) {
     case HR_ROUTING_ATTRIBUTES:
-        return hr_limiter_touches(router->config.limiter, &request, &router->touches) == HR_OK ? TOUCH_COUNTERS
-                                                                                               : TOUCH_NOTHING;
+        hr_limiter_advance(router->config.limiter, now);
+        return hr_limiter_touches_for(router->config.limiter, &request, hr_method_adjustment(method, params->status),
+                                      &router->touches) == HR_OK
+                   ? TOUCH_COUNTERS
+                   : TOUCH_NOTHING;
     case HR_ROUTING_KEY:
         *ret_one = hr_limiter_spot_counter(router->config.limiter, params->key);
         return TOUCH_ONE;
@@ -64,7 +69,7 @@ static bool is_one_here(struct hr_router *router, enum hr_method method, const s
                         struct hr_now now)
 {
     struct hr_id128 one = {0, 0};
-    switch (look_at(router, method, params, &one)) {
+    switch (look_at(router, method, params, now, &one)) {
     case TOUCH_COUNTERS:
         return are_here(router, now.steady) && (has_begun || !may_be_hindered(router, method, params, now));
     case TOUCH_ONE:
@@ -148,6 +153,24 @@ void hr_job_keep_moving(struct hr_router *router, struct hr_job *job, hr_ns now)
     keep_or_return(router, job, "its counters are being moved, or the nodes' limits differ", now);
 }
 
+/* Level 0 drops a whole message for one unknown method in it. False: the job has failed. */
+static bool rewrite_for_old_member(struct hr_router *router, struct hr_job *job)
+{
+    struct hr_packer out = {.at = router->rewritten, .room = sizeof(router->rewritten)};
+    struct hr_kept kept;
+    if (!hr_level_zero_rewrite(job->method, hr_blocks_bytes(&router->blocks, job->params), &router->part, &out)) {
+        hr_job_fail(router, job, HR_CODE_UNAVAILABLE, HR_LEVEL_ZERO_TEXT);
+        return false;
+    }
+    if (!hr_blocks_keep(&router->blocks, hr_packer_bytes(&out), &kept)) {
+        hr_job_fail(router, job, HR_CODE_RESOURCE_EXHAUSTED, "too many forwarded requests are in flight");
+        return false;
+    }
+    hr_blocks_free(&router->blocks, &job->params);
+    job->params = kept;
+    return true;
+}
+
 static void ask(struct hr_router *router, struct hr_job *job, uint64_t member, hr_ns now)
 {
     if (hr_job_is_late(job, now)) {
@@ -157,6 +180,9 @@ static void ask(struct hr_router *router, struct hr_job *job, uint64_t member, h
     if (job->hops >= HR_CALL_HOPS_MAX || now >= job->deadline) {
         hr_job_fail(router, job, HR_CODE_UNAVAILABLE,
                     "the nodes do not agree yet on who owns its counters, or their limits differ");
+        return;
+    }
+    if (hr_holds_has_old_member(router->config.holds) && !rewrite_for_old_member(router, job)) {
         return;
     }
     job->state = HR_JOB_ASKING;
@@ -174,6 +200,7 @@ static uint64_t self_of(const struct hr_router *router)
 /* Where its counters are. */
 struct course {
     bool is_moving, is_all_here, is_any_here;
+    bool is_first_lost; /* the owner of the first counter, which remembers ids, cannot be asked */
     uint32_t count;
     uint64_t first; /* who owns the first that somebody who can be asked owns; this node; or 0: nobody */
 };
@@ -188,6 +215,7 @@ static void add_to_course(struct hr_router *router, const struct hr_job *job, st
     bool is_silent = hr_place_is_at_node_of(&place, job->silent);
     bool can_ask = place.kind == HR_PLACE_HERE || (place.kind == HR_PLACE_AT && !is_silent);
     course->is_moving |= place.kind == HR_PLACE_MOVING || is_passed_on;
+    course->is_first_lost |= is_first && !can_ask;
     course->is_all_here &= place.kind == HR_PLACE_HERE;
     course->is_any_here |= place.kind == HR_PLACE_HERE;
     if (can_ask && course->first == 0) {
@@ -200,7 +228,8 @@ static bool is_held_up(struct hr_router *router, struct hr_job *job, struct hr_n
 {
     return job->method == HR_METHOD_CHECK && hr_holds_are_in_the_way(router->config.holds, &router->touches) &&
            is_denied(router, &router->params, now) &&
-           hr_holds_may_yet_fit(router->config.holds, &router->decision, router->params.cost, &job->denial);
+           hr_holds_may_yet_fit(router->config.holds, &router->decision, &router->touches, router->params.cost,
+                                &job->denial);
 }
 
 /* False: it comes too late. */
@@ -224,8 +253,11 @@ static bool hand_out(struct hr_router *router, struct hr_job *job, enum hr_local
 
 static struct hr_known known_of(const struct hr_params *params)
 {
-    return (struct hr_known){
-        .cost = params->cost, .has_id = params->id.bytes > 0, .peek = params->peek, .detail = params->detail};
+    return (struct hr_known){.cost = params->cost,
+                             .has_id = params->id.bytes > 0,
+                             .peek = params->peek,
+                             .detail = params->detail,
+                             .windows = params->windows};
 }
 
 static struct hr_unanswered unanswered_of(const struct hr_router *router, const struct hr_job *job)
@@ -242,12 +274,13 @@ static bool lead(struct hr_router *router, struct hr_job *job, const struct hr_k
         return false;
     }
     router->counts.led++;
-    bool is_refund = job->method == HR_METHOD_REFUND;
+    bool is_check = job->method == HR_METHOD_CHECK; /* others have just been read */
     ret_local->lead = (struct hr_coordinator_request){
         .job = job->id,
-        .verb = is_refund     ? HR_HOLD_REFUND
-                : known->peek ? HR_HOLD_PEEK
-                              : HR_HOLD_TAKE,
+        .verb = hr_hold_verb_of(job->method, known->peek),
+        .windows = known->windows,
+        .status = is_check ? 0 : router->params.status,
+        .age_ms = is_check ? 0 : router->params.age_ms,
         .has_id = known->has_id,
         .detail = known->detail,
         .cost = known->cost,
@@ -319,20 +352,20 @@ static bool go_by_known(struct hr_router *router, struct hr_job *job, const stru
 }
 
 /* Reads a request, and finds out where its counters are. */
-static enum touch explore(struct hr_router *router, const struct hr_job *job, hr_ns now, struct course *course)
+static enum touch explore(struct hr_router *router, const struct hr_job *job, struct hr_now now, struct course *course)
 {
     struct hr_fault fault;
     struct hr_id128 one = {0, 0};
     struct hr_span params = hr_blocks_bytes(&router->blocks, job->params);
     enum touch touch = hr_params_decode(job->method, params, &router->params, &fault)
-                           ? look_at(router, job->method, &router->params, &one)
+                           ? look_at(router, job->method, &router->params, now, &one)
                            : TOUCH_NOTHING;
     uint32_t count = touch == TOUCH_COUNTERS ? router->touches.count : 0;
     for (uint32_t i = 0; i < count; i++) {
-        add_to_course(router, job, router->touches.at[i].counter, now, course);
+        add_to_course(router, job, router->touches.at[i].counter, now.steady, course);
     }
     if (touch == TOUCH_ONE) {
-        add_to_course(router, job, one, now, course);
+        add_to_course(router, job, one, now.steady, course);
     }
     return touch;
 }
@@ -341,13 +374,17 @@ static enum touch explore(struct hr_router *router, const struct hr_job *job, hr
 static bool go(struct hr_router *router, struct hr_job *job, struct hr_now now, struct hr_local *ret_local)
 {
     struct course course = {.is_all_here = true};
-    enum touch touch = explore(router, job, now.steady, &course);
+    enum touch touch = explore(router, job, now, &course);
     if (course.is_moving) {
         hr_job_keep_moving(router, job, now.steady);
         return false;
     }
     if (course.is_all_here) {
         return serve(router, job, now, ret_local);
+    }
+    if (job->method == HR_METHOD_CHARGE && router->params.id.bytes > 0 && course.is_first_lost) {
+        hr_job_fail(router, job, HR_CODE_UNAVAILABLE, "the node that remembers its id is unreachable; send it again");
+        return false;
     }
     if (goes_elsewhere(router, job, &course, router->params.id.bytes > 0)) {
         ask(router, job, course.first, now.steady);
@@ -356,6 +393,11 @@ static bool go(struct hr_router *router, struct hr_job *job, struct hr_now now, 
     if (touch == TOUCH_ONE) {
         hr_job_fail(router, job, job->silent != 0 ? HR_CODE_DEADLINE_EXCEEDED : HR_CODE_UNAVAILABLE,
                     "the owning node is unreachable");
+        return false;
+    }
+    if (job->method != HR_METHOD_CHECK && hr_holds_has_old_member(router->config.holds) &&
+        !hr_level_zero_supports(job->method, &router->params)) {
+        hr_job_fail(router, job, HR_CODE_UNAVAILABLE, HR_LEVEL_ZERO_TEXT);
         return false;
     }
     const struct hr_known known = known_of(&router->params);

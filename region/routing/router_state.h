@@ -81,7 +81,8 @@ struct hr_router {
     struct hr_params params, part; /* scratch */
     struct hr_touches touches;
     struct hr_decision decision;
-    struct hr_delta_coding texts; /* of the letter at hand */
+    struct hr_delta_coding texts;             /* of the letter at hand */
+    char rewritten[HR_CALL_PARAMS_BYTES_MAX]; /* level_zero.h */
     uint8_t letter[HR_PEER_MESSAGE_BYTES_MAX];
 };
 

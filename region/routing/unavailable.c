@@ -55,6 +55,10 @@ static struct hr_held_row row_of(const struct hr_fallback_result *result)
     return (struct hr_held_row){
         .allowed = row->allowed,
         .has_lease = row->has_lease,
+        .warning = row->warning,
+        .reason = row->reason,
+        .has_capacity = row->has_capacity,
+        .capacity = row->has_capacity ? row->capacity : 0,
         .lease = row->has_lease ? row->lease : (struct hr_id128){0, 0},
         .remaining_before = row->remaining + (result->is_taken ? result->taken.cost : 0),
         .remaining_after = row->remaining,
@@ -150,7 +154,7 @@ void hr_standby_hold(struct hr_holds *holds, uint64_t from, struct hr_now now)
 
 static struct hr_counter name_of(const struct hr_coordinator_counter *counter)
 {
-    return (struct hr_counter){.id = counter->touch.counter, .name = counter->touch.name};
+    return hr_touch_counter(&counter->touch);
 }
 
 static void post(struct hr_holds *holds, const struct hr_coordinator *lead, uint32_t index, enum hr_hold_verb verb)
@@ -272,8 +276,12 @@ static void decide_here(struct hr_holds *holds, struct hr_coordinator *lead, uin
     counter->standby = 0;
     counter->has_row = true;
     if (limit->on_unavailable == HR_UNAVAILABLE_ALLOW) {
-        counter->row = (struct hr_held_row){
-            .allowed = true, .remaining_before = limit->rule.capacity, .remaining_after = limit->rule.capacity};
+        uint64_t capacity = hr_terms_rule(&counter->touch.terms, limit)->capacity;
+        counter->row = (struct hr_held_row){.allowed = true,
+                                            .has_capacity = true,
+                                            .capacity = capacity,
+                                            .remaining_before = capacity,
+                                            .remaining_after = capacity};
     } else if (limit->on_unavailable == HR_UNAVAILABLE_DENY || !take_here(holds, lead, counter, is_peek, now)) {
         counter->row = (struct hr_held_row){.retry_after_ms = HR_FALLBACK_RETRY_MS};
     }
@@ -290,7 +298,7 @@ bool hr_unavailable_decide(struct hr_holds *holds, struct hr_coordinator *lead, 
         if (!counter->has_row) {
             decide_here(holds, lead, i, !admits || lead->request.verb == HR_HOLD_PEEK, now);
         }
-        admits &= counter->row.allowed || counter->touch.limit->mode == HR_SHADOW;
+        admits &= counter->row.allowed || hr_terms_mode(&counter->touch.terms, counter->touch.limit) == HR_SHADOW;
     }
     return admits;
 }
@@ -299,10 +307,11 @@ void hr_unavailable_settle(struct hr_holds *holds, const struct hr_coordinator *
 {
     for (uint32_t i = 0; i < lead->counter_count; i++) {
         const struct hr_coordinator_counter *counter = &lead->counters[i];
+        uint64_t cost = hr_terms_cost(&counter->touch.terms, lead->request.cost);
         if (!commits) {
             cancel(holds, lead, i);
-        } else if (counter->is_owed && lead->request.cost > 0 && !counter->row.has_lease) {
-            hr_ledger_add(holds->ledger, name_of(counter), lead->request.cost, lead->request.unanswered, now);
+        } else if (counter->is_owed && cost > 0 && !counter->row.has_lease) {
+            hr_ledger_add(holds->ledger, name_of(counter), cost, lead->request.unanswered, now);
         }
     }
     /* These were taken at this very instant, so nothing has drained and no later take needs adjusting. */

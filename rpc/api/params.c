@@ -791,5 +791,25 @@ struct hr_request hr_params_request(const struct hr_params *params, uint64_t ser
         .cost = params->cost,
         .serial = serial,
         .names = params->names,
+        .wants_windows = params->windows,
+        .limits = params->limits,
+        .limit_count = params->limit_count,
+        .age_ms = params->age_ms,
     };
+}
+
+struct hr_adjustment hr_method_adjustment(enum hr_method method, uint16_t status)
+{
+    switch ((int)method) {
+    case HR_METHOD_REFUND:
+        return (struct hr_adjustment){.kind = HR_ADJUST_REFUND};
+    case HR_METHOD_CHARGE:
+        return (struct hr_adjustment){.kind = HR_ADJUST_CHARGE};
+    case HR_METHOD_RESET:
+        return (struct hr_adjustment){.kind = HR_ADJUST_RESET};
+    case HR_METHOD_REPORT:
+        return (struct hr_adjustment){HR_ADJUST_REPORT, status};
+    default:
+        return (struct hr_adjustment){.kind = HR_ADJUST_NONE};
+    }
 }

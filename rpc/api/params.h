@@ -13,8 +13,8 @@
 
 #include "base/hash.h"
 #include "base/span.h"
+#include "limiter/adjust.h"
 #include "limiter/policy/limit.h"
-#include "limiter/policy/status_set.h"
 #include "rpc/api/fault.h"
 #include "rpc/api/method.h"
 #include "rpc/msgpack/pack_msgpack.h"
@@ -129,5 +129,6 @@ void hr_pack_requests_head(struct hr_packer *packer, uint32_t count);
 
 /* A check or an adjustment as the limiter takes it. The attributes stay where they are. */
 struct hr_request hr_params_request(const struct hr_params *params, uint64_t serial);
+struct hr_adjustment hr_method_adjustment(enum hr_method method, uint16_t status);
 
 #endif

@@ -55,6 +55,8 @@ def pack(value):
         return b"\xc3" if value else b"\xc2"
     if isinstance(value, int):
         return pack_int(value)
+    if isinstance(value, float):
+        return struct.pack(">Bd", 0xCB, value)
     if isinstance(value, str):
         text = value.encode()
         forms = ((0xD9, ">B", 1 << 8), (0xDA, ">H", 1 << 16), (0xDB, ">I", 1 << 32))
@@ -106,6 +108,21 @@ MESSAGES = {
     "request_renew": ("a lease for its whole ttl again", [0, 6, "renew", [{"lease": LEASE}]]),
     "request_refund": ("what an admitted request took", [0, 7, "refund", [{
         "attributes": {"api_key": "k1"}, "cost": 2, "id": b"order-17"}]]),
+    "request_refund_late": ("to one limit, a second and a half later", [0, 15, "refund", [{
+        "attributes": {"api_key": "k1"}, "cost": 2, "limits": ["key-rps"], "age_ms": 1500}]]),
+    "request_refund_key": ("to a throttle key", [0, 16, "refund", [{"cost": 2, "key": "user 17", "rate": "50/s"}]]),
+    "request_charge": ("a cost that is known afterwards", [0, 17, "charge", [{
+        "attributes": {"api_key": "k1"}, "cost": 300, "id": b"order-17", "limits": ["key-rps"]}]]),
+    "request_reset": ("one limit for one key", [0, 18, "reset", [{
+        "attributes": {"api_key": "k1"}, "limits": ["key-rps"]}]]),
+    "request_report": ("how a request ended", [0, 19, "report", [{
+        "attributes": {"api_key": "k1"}, "status": "timeout"}]]),
+    "request_signals_set": ("a gauge", [0, 20, "signals.set", [{"name": "cpu", "value": "-0.850000"}]]),
+    "request_lists_add": ("two entries for ten minutes", [0, 21, "lists.add", [{
+        "name": "tor", "values": ["a", "b"], "ttl": "600000ms"}]]),
+    "request_auth": ("a token", [0, 22, "auth", [{"token": "t0"}]]),
+    "liberal_types": ("attributes that are no texts, and a cost in floating point", [0, 23, "check", [{
+        "attributes": {"user": -17, "paid": True, "plan": None, "items": 3.0}, "cost": 2.0, "id": None}]]),
     "request_limits_list": ("all limits", [0, 8, "limits.list", [{}]]),
     "request_limits_get": ("one limit", [0, 9, "limits.get", [{"name": "key-rps"}]]),
     "request_limits_put": ("a limit as in a limits file", [0, 10, "limits.put", [{
@@ -134,6 +151,10 @@ MESSAGES = {
     "answer_released": ("the lease was held", [1, 5, None, {"released": True}]),
     "answer_renewed": ("the lease is held for 60 s", [1, 6, None, {"renewed": True, "ttl_ms": 60000}]),
     "answer_refunded": ("there was nothing to give back", [1, 7, None, {"refunded": False}]),
+    "answer_charged": ("booked, but one owner was not reached", [1, 17, None, {"charged": True, "degraded": True}]),
+    "answer_rule": ("denied by a rule", [1, 1, None, decision("deny", "no-tor", -1, 0, [], reason="rule")]),
+    "answer_warning": ("admitted under an override, with a warning and the window", [1, 1, None, decision(
+        "allow", None, 0, 0, [row("key-rps", True, "enforce", (200, 30, 0, 850), window_ms=1000)], warning=True)]),
     "answer_members": ("the members, without partitions", [1, 12, None, {"view": 3, "members": [{
         "name": "eu-1", "region": "eu", "state": "alive", "rpc": "10.0.0.1:7400", "gossip": "tcp://10.0.0.1:7401",
         "incarnation": 1}]}]),

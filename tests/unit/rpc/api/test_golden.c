@@ -28,7 +28,10 @@ static const char *const names[] = {
     "request_limits_delete", "request_members",     "request_status",      "request_hot_keys",   "liberal_check",
     "liberal_status",        "notification",        "answer_allow",        "answer_deny",        "answer_delay",
     "answer_lease",          "answer_brief",        "answer_degraded",     "answer_check_many",  "answer_released",
-    "answer_renewed",        "answer_refunded",     "answer_members",      "answer_error",
+    "answer_renewed",        "answer_refunded",     "answer_members",      "answer_error",       "request_refund_late",
+    "request_refund_key",    "request_charge",      "request_reset",       "request_report",     "request_signals_set",
+    "request_lists_add",     "request_auth",        "liberal_types",       "answer_charged",     "answer_rule",
+    "answer_warning",
 };
 
 /* --- requests --- */
@@ -86,6 +89,69 @@ static const struct request requests[] = {
       .cost = 2,
       .id = {"order-17", 8},
       .detail = true}},
+    {"request_refund_late",
+     15,
+     HR_METHOD_REFUND,
+     {.present = BIT(ATTRIBUTES) | BIT(COST) | BIT(LIMITS) | BIT(AGE_MS),
+      .attribute_count = 1,
+      .attributes = {{{"api_key", 7}, {"k1", 2}}},
+      .detail = true,
+      .cost = 2,
+      .limit_count = 1,
+      .limits = {{"key-rps", 7}},
+      .age_ms = 1500}},
+    {"request_refund_key",
+     16,
+     HR_METHOD_REFUND,
+     {.present = BIT(KEY) | BIT(RATE) | BIT(COST),
+      .cost = 2,
+      .detail = true,
+      .key = {"user 17", 7},
+      .rate = {"50/s", 4}}},
+    {"request_charge",
+     17,
+     HR_METHOD_CHARGE,
+     {.present = BIT(ATTRIBUTES) | BIT(COST) | BIT(ID) | BIT(LIMITS),
+      .attribute_count = 1,
+      .attributes = {{{"api_key", 7}, {"k1", 2}}},
+      .detail = true,
+      .cost = 300,
+      .id = {"order-17", 8},
+      .limit_count = 1,
+      .limits = {{"key-rps", 7}}}},
+    {"request_reset",
+     18,
+     HR_METHOD_RESET,
+     {.present = BIT(ATTRIBUTES) | BIT(LIMITS),
+      .attribute_count = 1,
+      .attributes = {{{"api_key", 7}, {"k1", 2}}},
+      .detail = true,
+      .cost = 1,
+      .limit_count = 1,
+      .limits = {{"key-rps", 7}}}},
+    {"request_report",
+     19,
+     HR_METHOD_REPORT,
+     {.present = BIT(ATTRIBUTES) | BIT(STATUS),
+      .attribute_count = 1,
+      .attributes = {{{"api_key", 7}, {"k1", 2}}},
+      .detail = true,
+      .cost = 1,
+      .status = HR_STATUS_TIMEOUT}},
+    {"request_signals_set",
+     20,
+     HR_METHOD_SIGNALS_SET,
+     {.present = BIT(NAME) | BIT(VALUE), .cost = 1, .detail = true, .name = {"cpu", 3}, .value_millionths = -850000}},
+    {"request_lists_add",
+     21,
+     HR_METHOD_LISTS_ADD,
+     {.present = BIT(NAME) | BIT(VALUES) | BIT(TTL),
+      .cost = 1,
+      .detail = true,
+      .name = {"tor", 3},
+      .values = {.packed = {"\241a\241b", 4}, .count = 2},
+      .ttl_ns = 600 * HR_NS_PER_S}},
+    {"request_auth", 22, HR_METHOD_AUTH, {.present = BIT(TOKEN), .cost = 1, .detail = true, .token = {"t0", 2}}},
     {"request_limits_list", 8, HR_METHOD_LIMITS_LIST, {.cost = 1, .detail = true}},
     {"request_limits_get",
      9,
@@ -130,6 +196,15 @@ static void assert_params(const struct hr_params *got, const struct hr_params *w
     assert_int_equal(got->scope, wanted->scope);
     assert_true(hr_id128_equal(got->lease, wanted->lease));
     assert_int_equal(got->requests.count, wanted->requests.count);
+    assert_int_equal(got->limit_count, wanted->limit_count);
+    for (uint32_t i = 0; i < wanted->limit_count; i++) {
+        assert_spans(got->limits[i], wanted->limits[i]);
+    }
+    assert_true(got->age_ms == wanted->age_ms && got->ttl_ns == wanted->ttl_ns);
+    assert_true(got->status == wanted->status && got->value_millionths == wanted->value_millionths);
+    assert_int_equal(got->values.count, wanted->values.count);
+    assert_spans(got->values.packed, wanted->values.packed);
+    assert_spans(got->token, wanted->token);
 }
 
 /* The only event of a frame, which it must use up. */
@@ -247,6 +322,35 @@ static void the_widest_formats_say_the_same(void **state)
     span_free(golden);
 }
 
+static void other_types_are_read_as_their_text(void **state)
+{
+    (void)state;
+    static const struct hr_params wanted = {
+        .present = BIT(ATTRIBUTES) | BIT(COST),
+        .attribute_count = 3,
+        .attributes = {{{"user", 4}, {"-17", 3}}, {{"paid", 4}, {"true", 4}}, {{"items", 5}, {"3", 1}}},
+        .cost = 2,
+        .detail = true};
+    struct hr_span golden = golden_load("liberal_types");
+    struct hr_session_event event = expect_request(golden, 23, HR_METHOD_CHECK);
+    struct hr_params params;
+    must_decode(&event, &params);
+    assert_params(&params, &wanted);
+    span_free(golden);
+}
+
+static void a_degraded_charge_is_its_golden_file(void **state)
+{
+    (void)state;
+    struct hr_span golden = golden_load("answer_charged");
+    char bytes[GOLDEN_BYTES_MAX];
+    struct hr_packer packer = {.at = bytes, .room = sizeof(bytes)};
+    hr_pack_result_head(&packer, 17);
+    hr_pack_adjustment(&packer, HR_METHOD_CHARGE, true, true);
+    assert_spans(hr_packer_bytes(&packer), golden);
+    span_free(golden);
+}
+
 static void no_params_are_an_empty_map(void **state)
 {
     (void)state;
@@ -310,6 +414,19 @@ static const struct hr_decision lease = {.allowed = true,
                                                    .remaining = 7,
                                                    .reset_after_ms = 60000,
                                                    .lease = {0x0011223344556677, 0x8899aabbccddeeff}}}};
+static const struct hr_decision by_rule = {
+    .action = HR_DENY, .reason = HR_REASON_RULE, .rule = {"no-tor", 6}, .retry_after_ms = HR_NEVER_MS};
+static const struct hr_decision warning = {.allowed = true,
+                                           .warning = true,
+                                           .action = HR_ALLOW,
+                                           .row_count = 1,
+                                           .rows = {{.limit = &key_rps,
+                                                     .allowed = true,
+                                                     .has_capacity = true,
+                                                     .capacity = 200,
+                                                     .remaining = 30,
+                                                     .reset_after_ms = 850,
+                                                     .window_ms = 1000}}};
 static const struct hr_decision nothing = {.allowed = true, .action = HR_ALLOW};
 
 static const struct {
@@ -321,6 +438,7 @@ static const struct {
     {"answer_allow", 1, &allow, true, false},    {"answer_deny", 1, &deny, true, false},
     {"answer_delay", 1, &delay, true, false},    {"answer_lease", 1, &lease, true, false},
     {"answer_brief", 2, &nothing, false, false}, {"answer_degraded", 2, &nothing, true, true},
+    {"answer_rule", 1, &by_rule, true, false},   {"answer_warning", 1, &warning, true, false},
 };
 
 static void assert_told_row(const struct hr_response_row *got, const struct hr_row *wanted)
@@ -328,7 +446,7 @@ static void assert_told_row(const struct hr_response_row *got, const struct hr_r
     assert_spans(got->name, wanted->limit->name);
     assert_int_equal(got->allowed, wanted->allowed);
     assert_int_equal(got->mode, wanted->limit->mode);
-    assert_true(got->limit == wanted->limit->rule.capacity);
+    assert_true(got->limit == hr_row_capacity(wanted) && got->window_ms == wanted->window_ms);
     assert_true(got->remaining == wanted->remaining);
     assert_true(got->retry_after_ms == wanted->retry_after_ms);
     assert_true(got->reset_after_ms == wanted->reset_after_ms);
@@ -341,7 +459,9 @@ static void assert_told(const struct hr_response_decision *got, const struct hr_
     assert_int_equal(got->allowed, wanted->allowed);
     assert_int_equal(got->action, wanted->action);
     assert_int_equal(got->degraded, degraded);
-    assert_spans(got->decided_by, wanted->decided_by != NULL ? wanted->decided_by->name : HR_SPAN(""));
+    assert_spans(got->decided_by, hr_decision_decider(wanted));
+    assert_spans(got->reason, hr_span_of(wanted->reason == HR_REASON_NONE ? "" : hr_reason_name(wanted->reason)));
+    assert_int_equal(got->warning, wanted->warning);
     assert_spans(got->node, HR_SPAN("eu-1"));
     assert_spans(got->region, HR_SPAN("eu"));
     assert_true(got->retry_after_ms == wanted->retry_after_ms);
@@ -618,6 +738,8 @@ int main(void)
         cmocka_unit_test(check_many_is_its_golden_file_in_both_directions),
         cmocka_unit_test(a_limit_keeps_its_bytes),
         cmocka_unit_test(the_widest_formats_say_the_same),
+        cmocka_unit_test(other_types_are_read_as_their_text),
+        cmocka_unit_test(a_degraded_charge_is_its_golden_file),
         cmocka_unit_test(no_params_are_an_empty_map),
         cmocka_unit_test(a_notification_has_no_msgid),
         cmocka_unit_test(a_decision_is_its_golden_file_in_both_directions),

@@ -63,32 +63,32 @@ static const struct {
             "an attribute is given twice: \"a\""),
     REFUSED(CHECK,
             "\x81" KEY "\x81\xa1"
-            "A\xa1"
+            "*\xa1"
             "b",
-            "an attribute's name must be 1 to 64 of a-z, 0-9, _ . -, not \"A\""),
+            "an attribute's name must be 1 to 64 letters, digits, _ . or -, not \"*\""),
     REFUSED(CHECK,
             "\x81" KEY "\x81\xa0\xa1"
             "b",
-            "an attribute's name must be 1 to 64 of a-z, 0-9, _ . -, not \"\""),
+            "an attribute's name must be 1 to 64 letters, digits, _ . or -, not \"\""),
     REFUSED(CHECK,
             "\x81" KEY "\x81\xa1"
-            "a\x05",
-            "an attribute must be text of at most 1024 bytes of UTF-8 without NUL: \"a\""),
+            "a\x90",
+            "an attribute must be an integer, a boolean, or text of at most 1024 bytes of UTF-8 without NUL: \"a\""),
     REFUSED(CHECK,
             "\x81" KEY "\x81\xa1"
             "a\xa1\x00",
-            "an attribute must be text of at most 1024 bytes of UTF-8 without NUL: \"a\""),
+            "an attribute must be an integer, a boolean, or text of at most 1024 bytes of UTF-8 without NUL: \"a\""),
     REFUSED(CHECK,
             "\x81" KEY "\x81\xa1"
             "a\xa1\xff",
-            "an attribute must be text of at most 1024 bytes of UTF-8 without NUL: \"a\""),
+            "an attribute must be an integer, a boolean, or text of at most 1024 bytes of UTF-8 without NUL: \"a\""),
     REFUSED(CHECK,
             "\x82" KEY A "\xa4"
             "cost\xff",
             "cost must be a whole number from 0 to 9007199254740991"),
     REFUSED(CHECK,
             "\x82" KEY A "\xa4"
-            "cost\xca\x40\x00\x00\x00",
+            "cost\xca\x40\x20\x00\x00",
             "cost must be a whole number from 0 to 9007199254740991"),
     REFUSED(CHECK,
             "\x82" KEY A "\xa4"
@@ -108,7 +108,7 @@ static const struct {
             "peek must be true or false"),
     REFUSED(CHECK,
             "\x82" KEY A "\xa6"
-            "detail\xc0",
+            "detail\x01",
             "detail must be true or false"),
     REFUSED(CHECK_MANY, "\x80", "a key is missing: \"requests\""),
     REFUSED(CHECK_MANY,
@@ -200,6 +200,50 @@ static const struct {
             "\x81\xa4"
             "peek\xc3",
             "unknown key \"peek\""),
+    REFUSED(REFUND,
+            "\x83" KEY A "\xa4"
+            "cost\x01\xa3"
+            "key\xa1k",
+            "a request with key cannot have \"attributes\""),
+    REFUSED(REFUND,
+            "\x83" KEY A "\xa4"
+            "cost\x01\xa4"
+            "rate\xa3"
+            "1/s",
+            "only a request with key can have \"rate\""),
+    REFUSED(REFUND,
+            "\x81\xa6"
+            "age_ms\xff",
+            "age_ms must be a whole number of milliseconds, 0 or more"),
+    REFUSED(RESET, "\x81" KEY A, "a key is missing: \"limits\""),
+    REFUSED(RESET,
+            "\x81\xa6"
+            "limits\x90",
+            "limits must be an array of names with a length from 1 to 32"),
+    REFUSED(CHARGE,
+            "\x81\xa6"
+            "limits\x91\xa1*",
+            "limits must hold names of limits, not \"*\""),
+    REFUSED(REPORT,
+            "\x81\xa6"
+            "status\xcd\x03\xe8",
+            "status must be a number from 0 to 999, such as 503, or \"timeout\""),
+    REFUSED(SIGNALS_SET,
+            "\x81\xa5"
+            "value\xca\x7f\xc0\x00\x00",
+            "value must be a number of at most 9000000000000 either way"),
+    REFUSED(LISTS_ADD,
+            "\x81\xa3"
+            "ttl\x3c",
+            "ttl must be text with a unit, such as \"90s\" or \"1h\", from 1 ms to 366 days"),
+    REFUSED(LISTS_ADD,
+            "\x81\xa6"
+            "values\x91\xc0",
+            "each of values must be an integer, or text of at most 1024 bytes of UTF-8 without NUL"),
+    REFUSED(AUTH,
+            "\x81\xa5"
+            "token\xa0",
+            "token must be text with a length in bytes from 1 to 512"),
     REFUSED(LIMITS_LIST,
             "\x81\xa4"
             "name\xa1"
@@ -208,12 +252,12 @@ static const struct {
     REFUSED(LIMITS_GET, "\x80", "a key is missing: \"name\""),
     REFUSED(LIMITS_GET,
             "\x81\xa4"
-            "name\xa1_",
-            "name must be 1 to 64 of a-z, 0-9 and -"),
+            "name\xa1*",
+            "name must be 1 to 64 letters, digits, _ . or -"),
     REFUSED(LIMITS_DELETE,
             "\x81\xa4"
             "name\x01",
-            "name must be 1 to 64 of a-z, 0-9 and -"),
+            "name must be 1 to 64 letters, digits, _ . or -"),
     REFUSED(LIMITS_PUT, "\x80", "a key is missing: \"name\""),
     REFUSED(LIMITS_PUT, "\x81\x01\x02", "a key must be text"),
     REFUSED(LIMITS_PUT, "\x90", "a limit must be a map with a size from 1 to 32"),
@@ -225,7 +269,7 @@ static const struct {
     REFUSED(LIMITS_PUT,
             "\x81\xa4"
             "name\xa1 ",
-            "name must be 1 to 64 of a-z, 0-9 and -"),
+            "name must be 1 to 64 letters, digits, _ . or -"),
     REFUSED(LIMITS_PUT,
             "\x81\xa3"
             "key\x91",
@@ -285,14 +329,14 @@ static struct hr_span build_check(char *room, size_t room_bytes, uint32_t attrib
     return hr_packer_bytes(&packer);
 }
 
-/* Does some method take a key of this name? Its value here, nil, is what no key takes. */
+/* Does some method take a key of this name? Its value here, an empty map, is what no key takes. */
 static bool is_key(struct hr_span name)
 {
     char bytes[64];
     struct hr_packer packer = {.at = bytes, .room = sizeof(bytes)};
     hr_pack_map(&packer, 1);
     hr_pack_text(&packer, name);
-    hr_pack_nil(&packer);
+    hr_pack_map(&packer, 0);
     for (unsigned method = 0; method < HR_METHOD_UNKNOWN; method++) {
         struct hr_params params;
         struct hr_fault fault;
@@ -322,7 +366,8 @@ static void every_key_is_found_by_its_name_alone(void **state)
             changed[at] ^= 0x20;
             assert_false(is_key((struct hr_span){changed, keys[i].bytes}));
             const struct hr_span prefix = {keys[i].at, at};
-            assert_int_equal(is_key(prefix), hr_span_equal(prefix, HR_SPAN("id"))); /* of id_ttl_ms */
+            assert_int_equal(is_key(prefix),
+                             hr_span_equal(prefix, HR_SPAN("id")) || hr_span_equal(prefix, HR_SPAN("value")));
         }
     }
 }
