@@ -84,7 +84,7 @@ static enum hr_served no_service(void *user, const struct hr_call *call, struct 
 static void on_connection(uv_stream_t *listener, int status)
 {
     struct taker *taker = listener->data;
-    hr_connections_accept(taker->connections, listener, status);
+    hr_connections_accept(taker->connections, HR_DOOR_RPC, listener, status);
 }
 
 static void listen_at(struct taker *taker, uint16_t port)
