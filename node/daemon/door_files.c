@@ -1,6 +1,7 @@
 #include "node/daemon/door_files.h"
 
 #include <string.h>
+#include <unistd.h>
 
 #include "node/door/envoy/grpc_nghttp2.h"
 
@@ -139,4 +140,32 @@ uint64_t hr_doors_fingerprint(const struct hr_doors *doors)
         sum += codec != NULL && codec->fingerprint != NULL ? codec->fingerprint(doors->config) : 0;
     }
     return sum;
+}
+
+static bool is_unreadable(const char *path)
+{
+    return path[0] != '\0' && access(path, R_OK) != 0;
+}
+
+static bool are_unreadable(const struct hr_tls_config *files)
+{
+    return is_unreadable(files->ca) || is_unreadable(files->certificate) || is_unreadable(files->key);
+}
+
+bool hr_doors_check(const struct hr_node_config *config, const char **ret_note, struct hr_problem *ret_problem)
+{
+    bool skips[HR_DOOR_PARTS] = {is_unreadable(config->tokens_file), false, false}, is_good = true;
+    struct hr_doors doors;
+    for (enum hr_door door = 0; door < HR_DOOR_COUNT; door++) {
+        skips[HR_DOOR_PART_TLS] |= are_unreadable(&config->door_tls[door]);
+    }
+    bool has_note = skips[HR_DOOR_PART_TOKENS] || skips[HR_DOOR_PART_TLS];
+    *ret_note = has_note ? "the files of auth and tls cannot all be read here and were not all checked" : NULL;
+    skips[HR_DOOR_PART_TLS] |= are_unreadable(&config->tls);
+    hr_doors_init(&doors, config);
+    for (enum hr_door_part part = 0; part < HR_DOOR_PARTS && is_good; part++) {
+        is_good = skips[part] || hr_doors_load_part(&doors, part, ret_problem);
+    }
+    hr_doors_free(&doors);
+    return is_good;
 }

@@ -26,4 +26,8 @@ void hr_doors_swap_part(struct hr_doors *one, struct hr_doors *other, enum hr_do
 /* Changes when the files of a codec do. */
 uint64_t hr_doors_fingerprint(const struct hr_doors *doors);
 
+/* For `headroom config check`, whose user may not be allowed to read secrets: reads what it can. *ret_note says that
+ * something was left out, or is NULL. */
+HR_MUST bool hr_doors_check(const struct hr_node_config *config, const char **ret_note, struct hr_problem *ret_problem);
+
 #endif

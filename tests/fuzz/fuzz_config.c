@@ -55,6 +55,9 @@ static void check_endpoints(const struct hr_endpoints *endpoints)
     check_address(&endpoints->rpc);
     check_address(&endpoints->gossip);
     check_address(&endpoints->http);
+    check_address(&endpoints->api);
+    check_address(&endpoints->grpc);
+    check_address(&endpoints->redis);
     require(endpoints->rpc.host[0] != '\0');
 }
 
@@ -105,6 +108,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     if (hr_node_config_parse((struct hr_span){(const char *)data, used}, "f", &config, &problem)) {
         check_config(&config);
         (void)hr_node_config_doubt(&config); /* it must only not read amiss */
+        (void)hr_node_config_exposure(&config);
     } else {
         require(problem.what[0] != '\0' && strncmp(problem.where, "f:", 2) == 0);
     }
