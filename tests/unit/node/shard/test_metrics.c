@@ -26,7 +26,7 @@ static const struct hr_metrics_limit limits[] = {
 static const struct hr_metrics_tally methods[] = {{TEXT("check"), 11}, {TEXT("limits.put"), 1}};
 static const struct hr_metrics_tally errors[] = {{TEXT("NOT_FOUND"), 3}};
 static const struct hr_metrics_tally members[] = {{TEXT("alive"), 5}, {TEXT("dead"), 1}};
-static const struct hr_metrics_listener listeners[] = {{TEXT("rpc"), 4, 9, 1}, {TEXT("http"), 1, 2, 0}};
+static const struct hr_metrics_listener listeners[] = {{TEXT("rpc"), 4, 9, 1, 30}, {TEXT("http"), 1, 2, 0, 5}};
 
 static const struct hr_metrics_source source = {
     .version = TEXT("0.1.0"),
