@@ -22,7 +22,6 @@
 #include "node/core/core.h"
 #include "node/core/members_map.h"
 #include "node/net/doors.h"
-#include "node/net/http_uv.h" /*OLD*/
 #include "node/shard/shard.h"
 #include "node/text/log.h"
 #include "node/worker/worker_uv.h"
@@ -43,7 +42,6 @@ struct hr_control {
     struct hr_store *store; /* NULL: nothing is kept */
     struct hr_store_watch *watch;
     uint64_t damaged_records, damaged_bytes; /* of the store: found at start, and not believed */
-    struct hr_http_server *http;             /* NULL: none */
     const struct hr_cluster_view *cluster;   /* NULL: the node is alone */
     struct hr_now started;
     _Atomic bool has_taken_part; /* since it started, or waited for that long enough: see /readyz */

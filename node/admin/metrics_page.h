@@ -16,7 +16,4 @@ struct hr_page_buffer {
 /* On the thread of that worker. The text lies in the buffer; empty: no memory. */
 struct hr_span hr_metrics_scrape(struct hr_control *control, uint32_t worker, struct hr_page_buffer *buffer);
 
-#define hr_metrics_page(control) HR_SPAN("")                                                  /*OLD*/
-bool hr_control_find_page(void *context, struct hr_span path, struct hr_http_page *ret_page); /*OLD*/
-
 #endif

@@ -50,9 +50,6 @@ void hr_announce_ready(const struct hr_control *control, const char *dev_data)
     for (enum hr_door door = 0; door < HR_DOOR_COUNT; door++) {
         struct hr_address address = *hr_door_address(control->config, door);
         address.port = hr_worker_door_port(control->workers[0], door);
-        if (door == HR_DOOR_OPERATOR && control->http != NULL) {
-            address.port = hr_http_server_port(control->http);
-        } /*OLD*/
         if (address.host[0] != '\0') {
             (void)hr_address_text(&address, addresses.of[door]);
         }

@@ -1,8 +1,6 @@
 #include "node/daemon/daemon_uv.h"
 
-#include <errno.h> /*OLD*/
 #include <stdlib.h>
-#include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
 #include <uv.h>
@@ -163,6 +161,10 @@ static bool preflight(const struct daemon *daemon, struct hr_problem *problem)
     const struct hr_node_config *config = daemon->config;
     const struct hr_limit_set *set = hr_catalog_set(daemon->control.catalog);
     const char *warning = NULL;
+    struct sockaddr_storage http;
+    if (config->listen.http.host[0] != '\0' && !hr_preflight_http(config, &http, problem)) {
+        return false;
+    }
     hr_problem_where(problem, "%s", config->limits);
     bool is_good = hr_preflight_limits(set->limits, set->limit_count, config->region_count, problem) &&
                    hr_preflight_tls(config, &warning, problem);
@@ -234,16 +236,6 @@ static bool find_page(void *user, struct hr_span path, struct hr_page *ret_page)
     return hr_pages_find(&thread->daemon->control, thread->number, path, &thread->page, ret_page);
 }
 
-/*OLD(*/
-static bool find_old_page(void *user, struct hr_span path, struct hr_http_page *ret_page)
-{
-    struct hr_page page = {0};
-    bool is_found = find_page(user, path, &page);
-    *ret_page = (struct hr_http_page){page.status, page.content_type, page.body};
-    return is_found;
-}
-/*OLD)*/
-
 /* A node that stops may have saved its counters already. */
 static void take_limits(void *user, struct hr_limits_file *file, const struct hr_problem *problem)
 {
@@ -260,10 +252,6 @@ static void take_limits(void *user, struct hr_limits_file *file, const struct hr
 static void worker_stopped(void *user)
 {
     struct daemon *daemon = ((struct worker_thread *)user)->daemon;
-    if (daemon->control.http != NULL) {
-        hr_http_server_close(daemon->control.http, NULL, NULL);
-        daemon->control.http = NULL;
-    }
     hr_signals_close(&daemon->signals);
 }
 
@@ -387,28 +375,6 @@ static bool open_workers(struct daemon *daemon, struct hr_problem *problem)
     return is_open;
 }
 
-static bool open_http(struct daemon *daemon, struct hr_problem *problem)
-{
-    struct sockaddr_storage address;
-    if (daemon->config->listen.http.host[0] == '\0' || daemon->control.doors.codecs[HR_DOOR_OPERATOR] != NULL) {
-        return true;
-    }
-    if (!hr_preflight_http(daemon->config, &address, problem)) {
-        return false;
-    }
-    const struct hr_http_server_options options = {.pages = {find_old_page, &daemon->threads[0]},
-                                                   .connections_max = HR_HTTP_CONNECTIONS_MAX,
-                                                   .idle_ms = HR_HTTP_IDLE_MS,
-                                                   .header_ms = HR_HTTP_HEADER_MS};
-    if (hr_http_server_open(&daemon->threads[0].loop, (const struct sockaddr *)&address, &options,
-                            &daemon->control.http) == HR_OK) {
-        return true;
-    }
-    hr_problem_what(problem, "cannot listen: %s", strerror(errno));
-    daemon->control.http = NULL;
-    return false;
-}
-
 /* --- from start to end --- */
 
 static void run_thread(void *user)
@@ -451,7 +417,7 @@ static bool serve(struct daemon *daemon, struct hr_problem *problem)
     daemon->signals.reload = (struct hr_reload){
         .loop = &daemon->threads[0].loop, .catalog = control->catalog, .done = take_limits, .user = daemon};
     hr_readiness_turn(control, control->started);
-    bool is_up = open_workers(daemon, problem) && open_http(daemon, problem);
+    bool is_up = open_workers(daemon, problem);
     if (is_up && !hr_signals_open(&daemon->signals)) {
         hr_problem_what(problem, "cannot listen to signals");
         hr_problem_where(problem, "start");

@@ -4,11 +4,16 @@
 #include <unistd.h>
 
 #include "node/door/envoy/grpc_nghttp2.h"
+#include "node/door/http/codec.h"
+#include "node/door/resp/codec.h"
 
 void hr_doors_init(struct hr_doors *doors, const struct hr_node_config *config)
 {
-    *doors = (struct hr_doors){.config = config};
-    doors->codecs[HR_DOOR_GRPC] = &hr_grpc_codec;
+    *doors = (struct hr_doors){.config = config,
+                               .codecs = {[HR_DOOR_OPERATOR] = &hr_http_codec,
+                                          [HR_DOOR_API] = &hr_http_codec,
+                                          [HR_DOOR_GRPC] = &hr_grpc_codec,
+                                          [HR_DOOR_REDIS] = &hr_resp_codec}};
 }
 
 void hr_doors_free(struct hr_doors *doors)

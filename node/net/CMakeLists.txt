@@ -1,4 +1,4 @@
-# Listeners and connections, on libuv.
+# Listeners, connections and TLS, on libuv.
 headroom_layer(node_net
   FOLDERS .
-  USES hr_node_config hr_gossip_drivers llhttp ssl crypto uv)
+  USES hr_node_config hr_gossip_drivers ssl crypto uv)

@@ -1,4 +1,3 @@
-#include <string.h>
 #include <unistd.h>
 
 #include "node/net/listener.h"
@@ -53,8 +52,7 @@ bool hr_worker_open_listeners(struct hr_worker *worker, struct hr_problem *probl
     }
     for (enum hr_door door = HR_DOOR_RPC + 1; doors != NULL && door < HR_DOOR_COUNT; door++) {
         const struct hr_address *address = hr_door_address(doors->config, door);
-        if (address->host[0] != '\0' && doors->codecs[door] != NULL &&
-            !open_listener(worker, door, *address, problem)) {
+        if (address->host[0] != '\0' && !open_listener(worker, door, *address, problem)) {
             char text[HR_ADDRESS_TEXT_BYTES];
             (void)hr_address_text(address, text);
             hr_problem_where(problem, "listen.%s %s", hr_door_name(door), text);
