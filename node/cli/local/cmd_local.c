@@ -1,6 +1,7 @@
 #include <inttypes.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/units.h"
@@ -26,6 +27,8 @@ static const char help[] =
     "  --regions NAMES   region names, such as eu,us,ap (default eu)\n"
     "  --nodes N         nodes per region (default 1)\n"
     "  --limits FILE     the limits file of all nodes\n"
+    "  --envoy-config DIR\n"
+    "                    a folder of envoyproxy/ratelimit files, for all nodes\n"
     "  --data DIR        keep the nodes' files, data and logs there (default: a fresh temporary folder,\n"
     "                    which is removed after a clean stop)\n"
     "  --wan-delay TIME  one-way delay between regions, such as 80ms; needs headroom-chaos beside headroom\n"
@@ -40,7 +43,7 @@ static const char help[] =
 #define WAN_DELAY_NS_MAX (10 * HR_NS_PER_S)
 
 struct options {
-    const char *regions, *nodes, *limits, *data, *wan_delay;
+    const char *regions, *nodes, *limits, *envoy_config, *data, *wan_delay;
     bool is_json;
 };
 
@@ -48,6 +51,7 @@ struct options {
 
 struct texts {
     char rpc[HR_ADDRESS_TEXT_BYTES], http[HR_ADDRESS_TEXT_BYTES], gossip[HR_ADDRESS_TEXT_BYTES];
+    char api[HR_ADDRESS_TEXT_BYTES], grpc[HR_ADDRESS_TEXT_BYTES], redis[HR_ADDRESS_TEXT_BYTES];
 };
 
 static void addresses_of(const struct hr_local_node *node, struct texts *ret_texts)
@@ -55,6 +59,9 @@ static void addresses_of(const struct hr_local_node *node, struct texts *ret_tex
     (void)hr_address_text(&node->rpc, ret_texts->rpc);
     (void)hr_address_text(&node->http, ret_texts->http);
     (void)hr_address_text(&node->gossip, ret_texts->gossip);
+    (void)hr_address_text(&node->api, ret_texts->api);
+    (void)hr_address_text(&node->grpc, ret_texts->grpc);
+    (void)hr_address_text(&node->redis, ret_texts->redis);
 }
 
 static void print_json(const struct hr_local *local)
@@ -67,12 +74,23 @@ static void print_json(const struct hr_local *local)
         struct texts texts;
         addresses_of(node, &texts);
         (void)printf("%s{\"name\":\"%s\",\"region\":\"%s\",\"rpc\":\"%s\",\"http\":\"%s\",\"gossip\":\"tcp://%s\","
-                     "\"pid\":%" PRIdMAX "}",
+                     "\"api\":\"%s\",\"grpc\":\"%s\",\"redis\":\"%s\",\"pid\":%" PRIdMAX "}",
                      i == 0 ? "" : ",", node->name, local->plan.regions[node->region], texts.rpc, texts.http,
-                     texts.gossip, (intmax_t)local->nodes[i].pid);
+                     texts.gossip, texts.api, texts.grpc, texts.redis, (intmax_t)local->nodes[i].pid);
     }
     (void)puts("]}");
     (void)fflush(stdout); /* whether it could be written, main asks at the end */
+}
+
+static void print_doors(const struct hr_local_plan *plan, int name_width)
+{
+    (void)printf("\n%-*s  %-22s  %-15s  %s\n", name_width, "name", "api", "grpc", "redis");
+    for (uint32_t i = 0; i < plan->node_count; i++) {
+        struct texts texts;
+        addresses_of(&plan->nodes[i], &texts);
+        (void)printf("%-*s  http://%-15s  %-15s  %s\n", name_width, plan->nodes[i].name, texts.api, texts.grpc,
+                     texts.redis);
+    }
 }
 
 static void print_table(const struct hr_local *local)
@@ -94,6 +112,7 @@ static void print_table(const struct hr_local *local)
                      local->plan.regions[node->region], texts.rpc, texts.http, texts.gossip,
                      (intmax_t)local->nodes[i].pid);
     }
+    print_doors(&local->plan, name);
     addresses_of(&local->plan.nodes[0], &texts);
     (void)printf("\nfiles and logs are in %s\nask one with --node %s; stop all with Ctrl-C\n", local->folder,
                  texts.rpc);
@@ -116,6 +135,9 @@ static int prepare(struct hr_local *local, const struct options *options)
         return hr_cmd_fail(&problem);
     }
     local->plan.has_links = options->wan_delay != NULL;
+    if (options->envoy_config != NULL && realpath(options->envoy_config, local->plan.envoy_config) == NULL) {
+        return hr_cmd_fail_errno("cannot use the folder", options->envoy_config);
+    }
     status = hr_local_take_limits(local, options->limits);
     return status == HR_EXIT_DONE ? hr_local_find_programs(local) : status;
 }
@@ -170,7 +192,7 @@ static int take_wan_delay(struct options *options)
     return HR_EXIT_DONE;
 }
 
-enum { REGIONS = HR_OPTION_OWN, NODES, LIMITS, DATA, WAN_DELAY, JSON };
+enum { REGIONS = HR_OPTION_OWN, NODES, LIMITS, ENVOY_CONFIG, DATA, WAN_DELAY, JSON };
 
 static int take_option(struct options *options, int option)
 {
@@ -183,6 +205,9 @@ static int take_option(struct options *options, int option)
         break;
     case LIMITS:
         options->limits = optarg;
+        break;
+    case ENVOY_CONFIG:
+        options->envoy_config = optarg;
         break;
     case DATA:
         options->data = optarg;
@@ -201,6 +226,7 @@ int hr_cmd_local(int argc, char **argv)
     static const struct option table[] = {{"regions", required_argument, NULL, REGIONS},
                                           {"nodes", required_argument, NULL, NODES},
                                           {"limits", required_argument, NULL, LIMITS},
+                                          {"envoy-config", required_argument, NULL, ENVOY_CONFIG},
                                           {"data", required_argument, NULL, DATA},
                                           {"wan-delay", required_argument, NULL, WAN_DELAY},
                                           {"json", no_argument, NULL, JSON},

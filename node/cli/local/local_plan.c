@@ -10,7 +10,7 @@
 #include "limiter/policy/limit.h"
 #include "node/text/value_text.h"
 
-#define PORTS_EACH 4 /* rpc, http, gossip, relay */
+#define PORTS_EACH 7 /* the addresses of a node */
 
 /* --- who there is --- */
 
@@ -23,7 +23,7 @@ static bool fault(struct hr_problem *problem, const char *option, const char *wh
 
 static bool add_region(struct hr_local_plan *plan, struct hr_span name, struct hr_problem *problem)
 {
-    if (!hr_limit_name_is_valid(name) || name.bytes + sizeof("-64") - 1 > HR_CONFIG_NAME_BYTES_MAX) {
+    if (!hr_node_name_is_valid(name) || name.bytes + sizeof("-64") - 1 > HR_CONFIG_NAME_BYTES_MAX) {
         return fault(problem, "--regions", "a region's name must be 1 to 61 of a-z, 0-9 and \"-\"", name);
     }
     if (plan->region_count == HR_LOCAL_REGIONS_MAX) {
@@ -63,7 +63,7 @@ static void name_node(struct hr_local_plan *plan, uint32_t region, uint32_t numb
     node->region = region;
     (void)snprintf(node->name, sizeof(node->name), "%.61s-%u", name, (unsigned)number % 100);
     (void)snprintf(node->rpc.host, sizeof(node->rpc.host), "127.0.0.1");
-    (void)snprintf(node->http.host, sizeof(node->http.host), "127.0.0.1");
+    node->http = node->api = node->grpc = node->redis = node->rpc;
     (void)snprintf(node->gossip.host, sizeof(node->gossip.host), "127.0.%u.1", (unsigned)region + 1);
     node->relay = node->gossip;
 }
@@ -133,11 +133,12 @@ bool hr_local_plan_find_ports(struct hr_local_plan *plan, struct hr_problem *ret
 {
     int held[HR_LOCAL_NODES_MAX * PORTS_EACH];
     uint32_t count = 0;
-    uint32_t next = (uint32_t)getpid() * 64; /* so that clusters that start together begin apart */
+    uint32_t next = (uint32_t)getpid() * 128; /* so that clusters that start together begin apart */
     bool has_all = true;
     for (uint32_t i = 0; i < plan->node_count && has_all; i++) {
-        struct hr_address *addresses[PORTS_EACH] = {&plan->nodes[i].rpc, &plan->nodes[i].http, &plan->nodes[i].gossip,
-                                                    &plan->nodes[i].relay};
+        struct hr_local_node *node = &plan->nodes[i];
+        struct hr_address *addresses[PORTS_EACH] = {&node->rpc, &node->http, &node->gossip, &node->relay,
+                                                    &node->api, &node->grpc, &node->redis};
         for (uint32_t k = 0; k < PORTS_EACH && has_all; k++) {
             held[count] = hold_port(addresses[k], &next);
             has_all = held[count] >= 0;
@@ -187,6 +188,9 @@ void hr_local_plan_write(const struct hr_local_plan *plan, uint32_t node, FILE *
     write_address(out, "listen:  {rpc: \"", &own->rpc);
     write_address(out, ", gossip: \"tcp://", &own->gossip);
     write_address(out, ", http: \"", &own->http);
+    write_address(out, ",\n          api: \"", &own->api);
+    write_address(out, ", grpc: \"", &own->grpc);
+    write_address(out, ", redis: \"", &own->redis);
     write_address(out, "}\nadvertise: {gossip: \"tcp://", reached_at(plan, own));
     (void)fputs("}\ncluster: {name: local, secret_file: secret, join: ", out);
     write_joins(plan, out);
@@ -199,5 +203,10 @@ void hr_local_plan_write(const struct hr_local_plan *plan, uint32_t node, FILE *
         (void)fputs("limits:  ", out);
         hr_text_print_json(out, hr_span_of(plan->limits));
         (void)fputc('\n', out);
+    }
+    if (plan->envoy_config[0] != '\0') {
+        (void)fputs("envoy:   {config: ", out);
+        hr_text_print_json(out, hr_span_of(plan->envoy_config));
+        (void)fputs("}\n", out);
     }
 }
