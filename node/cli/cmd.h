@@ -20,6 +20,7 @@ enum hr_exit {
 int hr_cmd_local(int argc, char **argv);
 int hr_cmd_replay(int argc, char **argv);
 int hr_cmd_test(int argc, char **argv);
+int hr_cmd_token(int argc, char **argv);
 
 /* Those that ask a node (node/cli/client/ask.h). */
 int hr_cmd_bench(int argc, char **argv);

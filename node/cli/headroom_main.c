@@ -17,6 +17,7 @@ static const struct hr_command commands[] = {
     {"replay", "run recorded requests through a limits file", hr_cmd_replay},
     {"status", "print the state of a node", hr_cmd_status},
     {"test", "run test cases against a limits file", hr_cmd_test},
+    {"token", "make a token for a client", hr_cmd_token},
     {"top", "show what a node decides, live", hr_cmd_top},
 };
 

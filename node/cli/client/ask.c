@@ -38,6 +38,21 @@ int hr_ask_option(struct hr_ask *ask, int argc, char **argv, const struct option
         case HR_ASK_JSON:
             ask->json = true;
             break;
+        case HR_ASK_TOKEN:
+            ask->credentials.token = optarg;
+            break;
+        case HR_ASK_TLS:
+            ask->credentials.tls = true;
+            break;
+        case HR_ASK_TLS_CA:
+            ask->credentials.ca = optarg;
+            break;
+        case HR_ASK_TLS_CERT:
+            ask->credentials.certificate = optarg;
+            break;
+        case HR_ASK_TLS_KEY:
+            ask->credentials.key = optarg;
+            break;
         default:
             return option;
         }
@@ -59,14 +74,48 @@ int hr_ask_address(const struct hr_ask *ask, struct hr_address *ret_node)
     return HR_EXIT_DONE;
 }
 
+/* A node of the first release has no tokens, and does not know the method. */
+static int log_in(struct hr_client *client, struct hr_span token)
+{
+    const struct hr_params params = {.present = HR_PARAM_BIT(HR_PARAM_TOKEN), .token = token};
+    struct hr_span result;
+    enum hr_client_end end = hr_client_call(client, HR_METHOD_AUTH, &params, &result);
+    bool is_unknown = end == HR_CLIENT_REFUSED && client->fault.code == HR_CODE_UNIMPLEMENTED;
+    return end == HR_CLIENT_ANSWERED || is_unknown ? HR_EXIT_DONE : hr_ask_fail(client, end);
+}
+
+static int open_with(const struct hr_ask *ask, struct hr_client *client, const struct hr_address *node,
+                     const struct hr_tls_context *tls)
+{
+    struct hr_span token = hr_credentials_token(&ask->credentials);
+    int status = HR_EXIT_DONE;
+    if (!hr_client_open(client, node, ask->timeout_ms)) {
+        return hr_ask_fail(client, HR_CLIENT_UNREACHABLE);
+    }
+    if (tls != NULL && !hr_client_start_tls(client, tls, node->host)) {
+        status = hr_ask_fail(client, HR_CLIENT_UNREACHABLE);
+    } else if (token.bytes > 0) {
+        status = log_in(client, token);
+    }
+    if (status != HR_EXIT_DONE) {
+        hr_client_close(client);
+    }
+    return status;
+}
+
 int hr_ask_open(const struct hr_ask *ask, struct hr_client *client)
 {
     struct hr_address node;
+    struct hr_tls_context *tls = NULL;
     int status = hr_ask_address(ask, &node);
-    if (status != HR_EXIT_DONE) {
-        return status;
+    if (status == HR_EXIT_DONE) {
+        status = hr_credentials_tls(&ask->credentials, &tls);
     }
-    return hr_client_open(client, &node, ask->timeout_ms) ? HR_EXIT_DONE : hr_ask_fail(client, HR_CLIENT_UNREACHABLE);
+    if (status == HR_EXIT_DONE) {
+        status = open_with(ask, client, &node, tls);
+    }
+    hr_tls_context_free(tls);
+    return status;
 }
 
 /* Would the same request fail at any other node too? */
@@ -178,7 +227,7 @@ static int add_attribute(const struct hr_ask *ask, const char *argument, struct 
     }
     const struct hr_attribute attribute = {{argument, (size_t)(equals - argument)}, hr_span_of(equals + 1)};
     if (!hr_attribute_name_is_valid(attribute.name)) {
-        return hr_cmd_usage(ask->command, "an attribute's name must be 1 to 64 of a-z, 0-9, _ . -, not \"%.*s\"",
+        return hr_cmd_usage(ask->command, "an attribute's name must be 1 to 64 of A-Z, a-z, 0-9, _ . -, not \"%.*s\"",
                             (int)(equals - argument), argument);
     }
     if (!hr_attribute_value_is_valid(attribute.value)) {

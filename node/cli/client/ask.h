@@ -11,6 +11,7 @@
 #include "base/err.h"
 #include "base/span.h"
 #include "node/cli/client/client.h"
+#include "node/cli/client/credentials.h"
 #include "node/cli/cmd.h"
 #include "rpc/api/params.h"
 
@@ -23,6 +24,7 @@ struct hr_ask {
     const char *node; /* NULL: HEADROOM_NODE, and where that is not set, HR_ASK_NODE_DEFAULT */
     uint32_t timeout_ms;
     bool json;
+    struct hr_credentials credentials;
 };
 
 #define HR_ASK_NODE_DEFAULT "127.0.0.1:7400"
@@ -32,18 +34,36 @@ struct hr_ask {
     }
 
 /* From HR_ASK_OWN on, options are a command's own. */
-enum hr_ask_option { HR_ASK_NODE = HR_OPTION_OWN, HR_ASK_TIMEOUT, HR_ASK_JSON, HR_ASK_OWN };
+enum hr_ask_option {
+    HR_ASK_NODE = HR_OPTION_OWN,
+    HR_ASK_TIMEOUT,
+    HR_ASK_JSON,
+    HR_ASK_TOKEN,
+    HR_ASK_TLS,
+    HR_ASK_TLS_CA,
+    HR_ASK_TLS_CERT,
+    HR_ASK_TLS_KEY,
+    HR_ASK_OWN
+};
 
-#define HR_ASK_OPTIONS                                                                                    \
-    {"node", required_argument, NULL, HR_ASK_NODE}, {"timeout", required_argument, NULL, HR_ASK_TIMEOUT}, \
-        {"json", no_argument, NULL, HR_ASK_JSON}, HR_OPTIONS_COMMON
+#define HR_ASK_OPTIONS                                                                                                \
+    {"node", required_argument, NULL, HR_ASK_NODE}, {"timeout", required_argument, NULL, HR_ASK_TIMEOUT},             \
+        {"json", no_argument, NULL, HR_ASK_JSON}, {"token", required_argument, NULL, HR_ASK_TOKEN},                   \
+        {"tls", no_argument, NULL, HR_ASK_TLS}, {"tls-ca", required_argument, NULL, HR_ASK_TLS_CA},                   \
+        {"tls-cert", required_argument, NULL, HR_ASK_TLS_CERT}, {"tls-key", required_argument, NULL, HR_ASK_TLS_KEY}, \
+        HR_OPTIONS_COMMON
 
 /* The part of their help that is the same. */
-#define HR_ASK_HELP                                                                        \
-    "  --node HOST:PORT  the node to ask (default: $HEADROOM_NODE, else 127.0.0.1:7400)\n" \
-    "  --timeout TIME    how long to wait, such as 250ms or 5s (default 5s)\n"             \
-    "  --json            print the answer as JSON\n"                                       \
-    "  --help            print this help\n"                                                \
+#define HR_ASK_HELP                                                                                   \
+    "  --node HOST:PORT  the node to ask (default: $HEADROOM_NODE, else 127.0.0.1:7400)\n"            \
+    "  --timeout TIME    how long to wait, such as 250ms or 5s (default 5s)\n"                        \
+    "  --token TOKEN     for a node with tokens (default: $HEADROOM_TOKEN, which ps does not show)\n" \
+    "  --tls             use TLS, and trust the system's CAs (default: on if $HEADROOM_TLS is 1)\n"   \
+    "  --tls-ca FILE     use TLS, and trust this CA (default: $HEADROOM_TLS_CA)\n"                    \
+    "  --tls-cert FILE   use TLS with this client certificate (default: $HEADROOM_TLS_CERT)\n"        \
+    "  --tls-key FILE    its key (default: $HEADROOM_TLS_KEY, else the certificate's file)\n"         \
+    "  --json            print the answer as JSON\n"                                                  \
+    "  --help            print this help\n"                                                           \
     "  --version         print the version\n"
 
 /* As hr_cmd_option, but takes the options above into *ask itself. */
@@ -53,7 +73,7 @@ int hr_ask_option(struct hr_ask *ask, int argc, char **argv, const struct option
 /* The node's address. HR_EXIT_INVALID: it is not written like one. */
 HR_MUST int hr_ask_address(const struct hr_ask *ask, struct hr_address *ret_node);
 
-/* Connects. HR_EXIT_UNREACHABLE: then there is nothing to close. */
+/* Connects, and presents the credentials. After any other status than HR_EXIT_DONE there is nothing to close. */
 HR_MUST int hr_ask_open(const struct hr_ask *ask, struct hr_client *client);
 
 /* Calls. params NULL: none. HR_EXIT_INVALID: the node refused for what was asked; HR_EXIT_UNREACHABLE: for its own

@@ -130,8 +130,36 @@ bool hr_client_open(struct hr_client *client, const struct hr_address *node, uin
     return true;
 }
 
+static bool fail_tls(struct hr_client *client)
+{
+    if (client->tls->is_late) {
+        return fail_late(client);
+    }
+    hr_problem_what(&client->problem, "the TLS connection failed: %s", client->tls->why);
+    hr_problem_where(&client->problem, "%s", client->where);
+    return false;
+}
+
+static hr_ns deadline_of(const struct hr_client *client)
+{
+    return client->deadline_ms * HR_NS_PER_MS;
+}
+
+bool hr_client_start_tls(struct hr_client *client, const struct hr_tls_context *context, const char *host)
+{
+    client->tls = malloc(sizeof(*client->tls));
+    if (client->tls == NULL) {
+        return fail(client, "no memory");
+    }
+    return hr_tls_socket_open(client->tls, context, client->fd, host, deadline_of(client)) || fail_tls(client);
+}
+
 void hr_client_close(struct hr_client *client)
 {
+    if (client->tls != NULL) {
+        hr_tls_socket_close(client->tls);
+        free(client->tls);
+    }
     (void)close(client->fd); /* nothing is owed to it any more */
     free(client->buffer);
 }
@@ -140,6 +168,9 @@ void hr_client_close(struct hr_client *client)
 
 static bool send_all(struct hr_client *client, struct hr_span bytes)
 {
+    if (client->tls != NULL) {
+        return hr_tls_socket_send(client->tls, bytes, deadline_of(client)) || fail_tls(client);
+    }
     while (bytes.bytes > 0) {
         ssize_t sent = send(client->fd, bytes.at, bytes.bytes, MSG_NOSIGNAL);
         if (sent > 0) {
@@ -193,9 +224,17 @@ static bool make_room(struct hr_client *client)
     return true;
 }
 
-static bool receive(struct hr_client *client)
+static bool receive_tls(struct hr_client *client)
 {
-    if (!make_room(client) || !wait_for(client, POLLIN)) {
+    size_t received = hr_tls_socket_receive(client->tls, client->buffer + client->arrived,
+                                            client->room - client->arrived, deadline_of(client));
+    client->arrived += received;
+    return received > 0 || fail_tls(client);
+}
+
+static bool receive_clear(struct hr_client *client)
+{
+    if (!wait_for(client, POLLIN)) {
         return false;
     }
     ssize_t received = recv(client->fd, client->buffer + client->arrived, client->room - client->arrived, 0);
@@ -207,6 +246,11 @@ static bool receive(struct hr_client *client)
         return true;
     }
     return errno == EAGAIN || errno == EINTR || fail_to_reach(client, strerror(errno));
+}
+
+static bool receive(struct hr_client *client)
+{
+    return make_room(client) && (client->tls != NULL ? receive_tls(client) : receive_clear(client));
 }
 
 /* The answer to the last request. Whatever else the node says, it was not asked. */

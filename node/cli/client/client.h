@@ -14,6 +14,7 @@
 
 #include "base/err.h"
 #include "base/span.h"
+#include "node/net/tls_socket.h"
 #include "node/text/address_text.h"
 #include "node/text/problem.h"
 #include "rpc/api/fault.h"
@@ -26,6 +27,7 @@
 
 struct hr_client {
     int fd;
+    struct hr_tls_socket *tls; /* NULL: in clear */
     uint32_t timeout_ms;
     int64_t deadline_ms; /* of what is being done, on the steady clock */
     uint64_t msgid;      /* of the last request */
@@ -39,6 +41,10 @@ struct hr_client {
 
 /* False: it cannot be reached; client->problem says why, and there is nothing to close. */
 HR_MUST bool hr_client_open(struct hr_client *client, const struct hr_address *node, uint32_t timeout_ms);
+
+/* Runs the TLS handshake on a connection that was just opened; `host` is what the certificate must name. False:
+ * client->problem says why, and the client is to be closed. */
+HR_MUST bool hr_client_start_tls(struct hr_client *client, const struct hr_tls_context *context, const char *host);
 
 void hr_client_close(struct hr_client *client);
 

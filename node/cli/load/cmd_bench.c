@@ -248,8 +248,24 @@ static void note_owner(void *user, const struct hr_load_call *call, const struct
     }
 }
 
-static int run(const struct options *options, struct workload *workload)
+/* `auth` as a notification. The node has accepted the token before, so it fits. */
+static struct hr_span pack_login(struct hr_span token, struct hr_packer *out)
 {
+    const struct hr_params params = {.present = HR_PARAM_BIT(HR_PARAM_TOKEN), .token = token};
+    if (token.bytes > 0) {
+        hr_pack_array(out, 3);
+        hr_pack_whole(out, HR_MESSAGE_NOTIFICATION);
+        hr_pack_text(out, hr_method_name(HR_METHOD_AUTH));
+        hr_pack_array(out, 1);
+        hr_params_encode(&params, out);
+    }
+    return hr_packer_fits(out) ? hr_packer_bytes(out) : HR_SPAN("");
+}
+
+static int run(const struct options *options, struct workload *workload, const struct hr_tls_context *tls)
+{
+    char login_bytes[HR_TOKEN_BYTES_MAX + 32];
+    struct hr_packer login = {.at = login_bytes, .room = sizeof(login_bytes)};
     struct hr_load_plan plan = plan_of(options);
     struct hr_load_request request = {.bytes = 0};
     struct hr_load_result result;
@@ -258,6 +274,8 @@ static int run(const struct options *options, struct workload *workload)
         return HR_EXIT_INVALID; /* the name was valid */
     }
     plan.nodes = &workload->nodes;
+    plan.tls = tls;
+    plan.login = pack_login(hr_credentials_token(&options->ask.credentials), &login);
     plan.codec = hr_load_codec_rpc(&request);
     plan.workload = (struct hr_load_workload){workload, next_key, note_owner};
     struct hr_load *load = hr_load_open(&plan, &problem);
@@ -289,7 +307,12 @@ static int bench(const struct options *options)
         return hr_cmd_usage(options->ask.command, "no memory for so many keys");
     }
     hr_load_keys_init(&workload.keys, options->keys, options->skew, SEED);
-    status = run(options, &workload);
+    struct hr_tls_context *tls = NULL;
+    status = hr_credentials_tls(&options->ask.credentials, &tls);
+    if (status == HR_EXIT_DONE) {
+        status = run(options, &workload, tls);
+    }
+    hr_tls_context_free(tls);
     hr_load_owners_free(&workload.owners);
     return status;
 }

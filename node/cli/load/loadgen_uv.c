@@ -7,6 +7,8 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "node/cli/load/load_tls_uv.h"
+
 #define CONTROL_BYTES ((size_t)16 * 1024) /* output room for a handshake and acknowledgements */
 #define WATCH_MS 50
 #define NS_PER_S UINT64_C(1000000000)
@@ -20,6 +22,7 @@ struct connection {
     struct hr_load *load;
     uint32_t node;
     enum { CLOSED, CONNECTING, OPEN, CLOSING } state;
+    struct hr_tls *tls; /* NULL: in clear */
     void *codec_state;
     struct hr_load_call *calls; /* by slot; due_ns 0: free */
     uint32_t *free_slots, free_count;
@@ -45,7 +48,8 @@ struct hr_load {
     uint64_t last_ns;     /* of the last read */
     uint64_t progress_ns; /* when an answer last came, or none was awaited */
     bool is_started, is_over, has_failed;
-    bool is_closed; /* open loop: the time is over, and what was due has had its last chance */
+    bool is_closed;                       /* open loop: the time is over, and what was due has had its last chance */
+    char ciphertext[HR_TLS_RECORD_BYTES]; /* of the last read */
     struct connection connections[];
 };
 
@@ -104,8 +108,22 @@ static void on_written(uv_write_t *writing, int status)
     resume(connection, uv_hrtime());
 }
 
+static void flush_tls(struct connection *connection)
+{
+    struct hr_span plaintext = {connection->output, connection->output_bytes};
+    int status = hr_load_tls_send(connection->tls, (uv_stream_t *)&connection->tcp, &plaintext);
+    connection->output_bytes = plaintext.bytes;
+    if (status != 0) {
+        disconnect(connection, "the node closed the connection", uv_strerror(status));
+    }
+}
+
 static void flush(struct connection *connection)
 {
+    if (connection->state == OPEN && connection->tls != NULL) {
+        flush_tls(connection);
+        return;
+    }
     if (connection->state != OPEN || connection->output_bytes == 0 || connection->writing_bytes > 0) {
         return;
     }
@@ -325,21 +343,40 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer
     struct connection *connection = handle->data;
     size_t room = connection->load->plan.codec.input_bytes - connection->input_bytes;
     (void)suggested;
-    *ret_buffer = uv_buf_init(connection->input + connection->input_bytes, (unsigned)room);
+    *ret_buffer = connection->tls != NULL ? uv_buf_init(connection->load->ciphertext, HR_TLS_RECORD_BYTES)
+                                          : uv_buf_init(connection->input + connection->input_bytes, (unsigned)room);
+}
+
+static void take_ciphertext(struct connection *connection, struct hr_span ciphertext, uint64_t now_ns)
+{
+    size_t count = 0;
+    do {
+        size_t room = connection->load->plan.codec.input_bytes - connection->input_bytes;
+        count = hr_tls_decrypt(connection->tls, &ciphertext, connection->input + connection->input_bytes, room);
+        connection->input_bytes += count;
+        take_answers(connection, now_ns);
+    } while (count > 0 && connection->state == OPEN);
+    if (hr_tls_state(connection->tls) == HR_TLS_FAILED) {
+        disconnect(connection, "the TLS connection failed", hr_tls_failure(connection->tls));
+    }
+    flush(connection);
 }
 
 static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
 {
     struct connection *connection = stream->data;
     struct hr_load *load = connection->load;
-    (void)buffer;
     if (count < 0) {
         disconnect(connection, "the node closed the connection", count == UV_EOF ? "" : uv_strerror((int)count));
         return;
     }
-    connection->input_bytes += (size_t)count;
     uint64_t now_ns = load->last_ns = uv_hrtime();
-    take_answers(connection, now_ns);
+    if (connection->tls != NULL) {
+        take_ciphertext(connection, (struct hr_span){buffer->base, (size_t)count}, now_ns);
+    } else {
+        connection->input_bytes += (size_t)count;
+        take_answers(connection, now_ns);
+    }
     resume(connection, now_ns);
     load->is_over |= load->in_flight == 0 && is_drained(load, now_ns);
 }
@@ -349,7 +386,12 @@ static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
 static void on_connected(uv_connect_t *connecting, int status)
 {
     struct connection *connection = connecting->handle->data;
-    const struct hr_load_codec *codec = &connection->load->plan.codec;
+    const struct hr_load_plan *plan = &connection->load->plan;
+    if (status == 0 && plan->tls != NULL) {
+        hr_tls_free(connection->tls);
+        connection->tls = hr_load_tls_begin(plan->tls, &plan->nodes->all[connection->node]);
+        status = connection->tls != NULL ? 0 : UV_ENOMEM;
+    }
     if (status == 0) {
         status = uv_read_start(connecting->handle, on_alloc, on_read);
     }
@@ -360,7 +402,8 @@ static void on_connected(uv_connect_t *connecting, int status)
     (void)uv_tcp_nodelay(&connection->tcp, 1); /* without it, it is only slower */
     connection->state = OPEN;
     connection->load->connected++;
-    put_control(connection, codec->open(codec->user, connection->codec_state));
+    put_control(connection, plan->codec.open(plan->codec.user, connection->codec_state));
+    put_control(connection, plan->login);
     flush(connection);
 }
 
@@ -536,6 +579,7 @@ void hr_load_close(struct hr_load *load)
     (void)uv_loop_close(&load->loop); /* no handle is left */
     for (uint32_t i = 0; i < load->plan.connections; i++) {
         struct connection *connection = &load->connections[i];
+        hr_tls_free(connection->tls);
         free(connection->codec_state);
         free(connection->calls);
         free(connection->free_slots);

@@ -14,6 +14,7 @@
 #include "base/err.h"
 #include "node/cli/load/load_codec.h"
 #include "node/cli/load/load_nodes.h"
+#include "node/net/tls_openssl.h"
 #include "node/text/problem.h"
 
 #define HR_LOAD_CONNECTIONS_MAX 10000
@@ -40,6 +41,8 @@ struct hr_load_plan {
     const struct hr_load_nodes *nodes;
     struct hr_load_codec codec;
     struct hr_load_workload workload;
+    const struct hr_tls_context *tls; /* NULL: in clear */
+    struct hr_span login;             /* sent first on each connection, and not answered; at most 4 KiB */
     enum hr_load_pacing pacing;
     uint32_t connections, pipeline; /* at least 1 */
     uint64_t requests;              /* how many; UINT64_MAX: until the time is over */
