@@ -201,6 +201,20 @@ static void respell(const struct hr_limit *limit, struct hr_span *json)
     }
 }
 
+bool hr_limits_api_adopt(struct hr_control *control, const struct hr_limit_set *set, struct hr_now now,
+                         struct hr_problem *ret_problem)
+{
+    if (!is_acceptable(control, set, ret_problem)) {
+        return false;
+    }
+    if (load(control, set, now) != HR_OK) {
+        hr_problem_what(ret_problem, "more limits than this node has room for");
+        return false;
+    }
+    hr_catalog_commit(control->catalog);
+    return true;
+}
+
 void hr_limits_api_put(struct hr_control *control, const struct hr_params *params, uint64_t msgid, struct hr_now now,
                        struct hr_packer *out)
 {

@@ -22,6 +22,10 @@ bool hr_limit_record_decode(struct hr_span payload, struct hr_limit_record *ret_
 void hr_limits_api_reload(struct hr_control *control, struct hr_limits_file *file, const struct hr_problem *problem,
                           struct hr_now now);
 
+/* Puts the catalog's prepared set in force, unless it is NULL or this node cannot hold it. Sets ret_problem->what. */
+HR_MUST bool hr_limits_api_adopt(struct hr_control *control, const struct hr_limit_set *set, struct hr_now now,
+                                 struct hr_problem *ret_problem);
+
 /* Puts in force, and keeps, what another node put or deleted: one change at most. To be called in each turn. */
 void hr_limits_api_turn(struct hr_control *control, struct hr_now now);
 
