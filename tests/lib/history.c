@@ -69,7 +69,7 @@ uint64_t history_room(const struct history *history, const struct hr_rule *rule,
 {
     hr_u128_wide full = (hr_u128_wide)rule->capacity * rule->period_ns;
     hr_ns period = (hr_ns)rule->period_ns;
-    switch (rule->algorithm) {
+    switch ((int)rule->algorithm) {
     case HR_TOKEN_BUCKET:
     case HR_GCRA:
     case HR_LEAKY_BUCKET:
@@ -91,7 +91,7 @@ uint64_t history_room(const struct history *history, const struct hr_rule *rule,
 bool history_is_untouched(const struct history *history, const struct hr_rule *rule, hr_ns at)
 {
     hr_ns period = (hr_ns)rule->period_ns;
-    switch (rule->algorithm) {
+    switch ((int)rule->algorithm) {
     case HR_TOKEN_BUCKET:
     case HR_GCRA:
     case HR_LEAKY_BUCKET:

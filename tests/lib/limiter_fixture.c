@@ -49,7 +49,7 @@ struct hr_rule slots(uint64_t n, int64_t ttl_ns)
 
 struct hr_rule any_rule(enum hr_algorithm algorithm, uint64_t n)
 {
-    switch (algorithm) {
+    switch ((int)algorithm) {
     case HR_TOKEN_BUCKET:
     case HR_GCRA:
     case HR_LEAKY_BUCKET:
