@@ -55,7 +55,9 @@ static bool read_words(struct hr_limits_reader *r, const hr_doc_node *fields, st
     limit->scope = (enum hr_scope)scope;
     limit->durability = (enum hr_durability)durability;
     limit->on_unavailable = (enum hr_on_unavailable)answer;
-    return true;
+    return limit->durability != HR_RESERVED || hr_algorithm(limit->rule.algorithm)->form != HR_FORM_RETRY ||
+           hr_limits_fault(r, fields[HR_FIELD_DURABILITY],
+                           "a retry_budget cannot be reserved: it has no fixed amount to reserve");
 }
 
 static bool read_percentages(struct hr_limits_reader *r, const hr_doc_node *fields, struct hr_limit *limit)
@@ -99,10 +101,6 @@ static bool read_cap(struct hr_limits_reader *r, const hr_doc_node *fields, stru
     if (fields[HR_FIELD_CAP] != 0 && limit->scope != HR_SCOPE_GLOBAL) {
         return hr_limits_fault(r, fields[HR_FIELD_CAP], "cap needs \"scope: global\"");
     }
-    if (limit->scope == HR_SCOPE_GLOBAL && hr_algorithm(limit->rule.algorithm)->form == HR_FORM_RETRY) {
-        return hr_limits_fault(r, fields[HR_FIELD_SCOPE],
-                               "a retry_budget has no fixed amount to share among regions; remove \"scope: global\"");
-    }
     return fields[HR_FIELD_ON_PARTITION] == 0 || hr_limit_is_loose(limit) ||
            hr_limits_fault(r, fields[HR_FIELD_ON_PARTITION], "on_partition needs \"cap: loose\"");
 }
@@ -132,6 +130,8 @@ static bool keeps_the_bound(struct hr_limits_reader *r, const hr_doc_node *field
         {fields[HR_FIELD_ANCHOR_DAY] != 0, HR_FIELD_ANCHOR_DAY, "anchor_day",
          "the regions' shares and loans last for a calendar month"},
         {limit->count_denied, HR_FIELD_COUNT_DENIED, "count_denied", "a region cannot spend more than its share"},
+        {hr_algorithm(limit->rule.algorithm)->form == HR_FORM_RETRY, HR_FIELD_SCOPE, "retry_budget",
+         "it has no fixed amount to divide among the regions"},
     };
     for (size_t i = 0; i < HR_COUNT_OF(features); i++) {
         if (features[i].is_used) {

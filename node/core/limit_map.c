@@ -357,7 +357,6 @@ static void put_penalty(struct map *map, const void *source)
     }
 }
 
-/* All of these are of protocol level 1. */
 static void put_policy_keys(struct map *map, const struct hr_limit *limit)
 {
     put_costs(map, limit);
@@ -431,43 +430,6 @@ static void put_limit(struct map *map, const void *source)
 void hr_pack_limit(struct hr_packer *packer, const struct hr_limit *limit)
 {
     pack_map(packer, put_limit, limit);
-}
-
-/* --- what protocol level 0 can read --- */
-
-static bool has_upper_case(struct hr_span name)
-{
-    bool has = false;
-    for (size_t i = 0; i < name.bytes; i++) {
-        has |= name.at[i] >= 'A' && name.at[i] <= 'Z';
-    }
-    return has;
-}
-
-static bool has_level_1_selection(const struct hr_limit *limit)
-{
-    bool has = false;
-    for (uint32_t i = 0; i < limit->key_count; i++) {
-        has |= has_upper_case(limit->key[i]);
-    }
-    for (uint32_t i = 0; i < limit->when_count; i++) {
-        const struct hr_condition *condition = &limit->when[i];
-        has |= has_upper_case(condition->attribute);
-        for (uint32_t k = 0; k < condition->pattern_count; k++) {
-            has |= condition->patterns[k].kind == HR_MATCH_LIST || condition->patterns[k].kind == HR_MATCH_RANGE;
-        }
-    }
-    return has;
-}
-
-bool hr_limit_needs_level_1(const struct hr_limit *limit)
-{
-    struct hr_packer measure = {0};
-    struct map map = {.packer = &measure};
-    put_policy_keys(&map, limit);
-    return map.pairs > 0 || !hr_node_name_is_valid(limit->name) || limit->description.bytes > 0 || limit->denies_all ||
-           limit->anchor_day > 0 || limit->anchor_from.bytes > 0 || limit->rule.max_hold_ns > 0 ||
-           limit->retry_when.count > 0 || has_level_1_selection(limit);
 }
 
 /* --- a value as JSON --- */

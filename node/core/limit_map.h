@@ -14,9 +14,6 @@
 /* Packs the limit as one map. Only what is not the default is in it, besides name and algorithm. */
 void hr_pack_limit(struct hr_packer *packer, const struct hr_limit *limit);
 
-/* Does its map have a key, an operator or a name of the policy language, which a node of level 0 would refuse? */
-bool hr_limit_needs_level_1(const struct hr_limit *limit);
-
 /* Writes any MessagePack value as JSON, without spaces. Map keys must be text, and so must be UTF-8. The packer is used
  * as a bounded text. HR_E_INVALID: a value that JSON does not know, or text that is not UTF-8. HR_E_TOO_MANY: nested
  * too deep. */

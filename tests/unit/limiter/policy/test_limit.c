@@ -81,7 +81,9 @@ static void names_hold_their_bytes_and_lengths_and_no_others(void **state)
         bool is_word = (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
         bool is_limit = hr_limit_name_is_valid((struct hr_span){&c, 1});
         bool is_attribute = hr_attribute_name_is_valid((struct hr_span){&c, 1});
-        if (is_limit != (is_word || c == '-') || is_attribute != (is_word || c == '-' || c == '_' || c == '.')) {
+        bool is_node = hr_node_name_is_valid((struct hr_span){&c, 1});
+        bool is_name = is_word || (c >= 'A' && c <= 'Z') || c == '-' || c == '_' || c == '.';
+        if (is_limit != is_name || is_attribute != is_name || is_node != (is_word || c == '-')) {
             fail_msg("byte %u", byte);
         }
     }

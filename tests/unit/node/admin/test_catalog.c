@@ -160,8 +160,8 @@ static void what_is_wrong_changes_nothing_and_says_why(void **state)
     (void)state;
     static const char *const rows[] = {
         "{\"name\":\"a\",\"algorithm\":\"gcra\"}",
-        "{\"name\":\"a\",\"algorithm\":\"gcra\",\"rate\":\"0/s\"}",
-        "{\"name\":\"A\",\"algorithm\":\"gcra\",\"rate\":\"1/s\"}",
+        "{\"name\":\"a\",\"algorithm\":\"gcra\",\"rate\":\"-1/s\"}",
+        "{\"name\":\"a b\",\"algorithm\":\"gcra\",\"rate\":\"1/s\"}",
         "{\"name\":\"a\",\"algorithm\":\"gcra\",\"rate\":\"1/s\",\"more\":1}",
         "{\"name\":\"x\",\"algorithm\":\"gcra\",\"rate\":\"1/s\"},{}",
         "[]",
@@ -203,7 +203,7 @@ static void what_was_kept_is_in_force_again_and_what_no_longer_reads_is_left_out
     assert_true(hr_catalog_restore(catalog, 3, HR_SPAN("c"), c, &problem));
     assert_true(hr_catalog_restore(catalog, 1, HR_SPAN("a"), HR_SPAN(""), &problem));
     assert_false(hr_catalog_restore(catalog, 4, HR_SPAN("d"), HR_SPAN("{\"name\":\"d\"}"), &problem));
-    assert_false(hr_catalog_restore(catalog, 5, HR_SPAN("NO"), HR_SPAN(""), &problem));
+    assert_false(hr_catalog_restore(catalog, 5, HR_SPAN("n o"), HR_SPAN(""), &problem));
     assert_non_null(hr_catalog_prepare_restored(catalog, &problem));
     hr_catalog_commit(catalog);
     assert_in_force(catalog, "b 2, c 3");
@@ -236,6 +236,51 @@ static void what_was_put_comes_back_in_the_order_of_the_puts(void **state)
         catalog, 0, HR_SPAN("{\"name\":\"nx\",\"algorithm\":\"gcra\",\"rate\":\"8/s\"}"), &problem));
     hr_catalog_commit(catalog);
     assert_in_force(catalog, "nx 8, n1 1, n2 2, n3 3, n4 4, n5 5, n0 9"); /* put first, though it came last */
+    hr_catalog_free(catalog);
+}
+
+#define LISTED(values) "attributes: {u: {fold_case: true}}\nlists: {vip: " values "}\nlimits: []\n"
+
+static bool applies_to(const struct hr_catalog *catalog, const char *user)
+{
+    static struct hr_staged staged;
+    const struct hr_limit_set *set = hr_catalog_set(catalog);
+    const struct hr_attribute attribute = {HR_SPAN("u"), hr_span_of(user)};
+    const struct hr_request request = {.attributes = &attribute, .attribute_count = 1};
+    struct hr_match match;
+    hr_stage_run(set->policy, &request, NULL, (struct hr_now){0}, &staged);
+    assert_int_equal(hr_limit_set_match_staged(set, &staged, &match), HR_OK);
+    return match.count == 1;
+}
+
+static bool reload_with(struct hr_catalog *catalog, const char *text, struct hr_problem *problem)
+{
+    write_file(text);
+    bool is_prepared = hr_catalog_prepare_reload(catalog, hr_catalog_read_file(catalog, problem), problem) != NULL;
+    if (is_prepared) {
+        hr_catalog_commit(catalog);
+    }
+    return is_prepared;
+}
+
+static void a_limit_that_was_put_follows_the_lists_of_the_file(void **state)
+{
+    (void)state;
+    struct hr_problem problem;
+    struct hr_catalog *catalog = open_catalog(LISTED("[ann]"));
+    assert_false(put(catalog, "{\"name\":\"a\",\"rate\":\"1/s\",\"when\":{\"u\":{\"in\":\"other\"}}}"));
+    assert_true(put(catalog, "{\"name\":\"a\",\"rate\":\"1/s\",\"when\":{\"u\":[\"Cy\",{\"in\":\"vip\"}]}}"));
+    assert_true(applies_to(catalog, "ANN") && applies_to(catalog, "cy") && !applies_to(catalog, "bob"));
+    for (int i = 0; i < 3; i++) { /* until the first file is freed */
+        assert_true(reload_with(catalog, LISTED("[bob]"), &problem));
+        assert_true(!applies_to(catalog, "ann") && applies_to(catalog, "bob"));
+    }
+    assert_false(reload_with(catalog, "limits: []\n", &problem));
+    assert_string_equal(problem.what, "the limit a, which was put at run time, does not fit this file: "
+                                      "there is no list \"vip\" under lists");
+    assert_true(applies_to(catalog, "bob"));
+    assert_true(reload_with(catalog, "lists: {vip: []}\nlimits: []\n", &problem));
+    assert_true(applies_to(catalog, "Cy") && !applies_to(catalog, "cy"));
     hr_catalog_free(catalog);
 }
 
@@ -299,7 +344,9 @@ static void values_that_json_or_yaml_would_change_are_refused_or_escaped(void **
         {"\244a\302\205z", 5, HR_OK, "\"a\\u0085z\""},
         {"\243\"\\\n", 4, HR_OK, "\"\\\"\\\\\\u000a\""},
         {"\xa1\xff", 2, HR_E_INVALID, NULL},
-        {"\xca\x00\x00\x00\x00", 5, HR_E_INVALID, NULL},
+        {"\xca\x00\x00\x00\x00", 5, HR_OK, "0"},
+        {"\xca\xbf\x40\x00\x00", 5, HR_OK, "-0.75"},
+        {"\xca\x7f\xc0\x00\x00", 5, HR_E_INVALID, NULL},
         {"\x92\xc0\xc3", 3, HR_OK, "[null,true]"},
         {"\xff", 1, HR_OK, "-1"},
         {"\x81\x01\x02", 3, HR_E_INVALID, NULL},
@@ -344,6 +391,7 @@ int main(void)
         cmocka_unit_test(more_limits_that_all_touch_than_a_decision_has_rows_cannot_be_put),
         cmocka_unit_test(what_was_kept_is_in_force_again_and_what_no_longer_reads_is_left_out),
         cmocka_unit_test(what_was_put_comes_back_in_the_order_of_the_puts),
+        cmocka_unit_test(a_limit_that_was_put_follows_the_lists_of_the_file),
         cmocka_unit_test(a_limit_reads_back_from_its_map),
         cmocka_unit_test(values_that_json_or_yaml_would_change_are_refused_or_escaped),
     };

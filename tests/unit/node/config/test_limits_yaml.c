@@ -27,14 +27,15 @@
 
 /* The beginnings of messages. */
 #define RATE_FORM "rate must be N/s, N/m, N/h, N/d or \"N per 10s\", not "
-#define RATE_RANGE "rate must be from 1 to 2^53 - 1 per 1ms to 366d, not "
-#define ATTRIBUTE_FORM "an attribute's name must be 1 to 64 of a-z, 0-9, \"_\", \".\" and \"-\", not "
-#define NAME_FORM "name must be 1 to 64 of a-z, 0-9 and \"-\", not "
+#define RATE_RANGE "rate must be from 0 to 2^53 - 1 per 1ms to 366d, not "
+#define ATTRIBUTE_FORM "an attribute's name must be 1 to 64 of A-Z, a-z, 0-9, \"_\", \".\" and \"-\", not "
+#define NAME_FORM "name must be 1 to 64 of A-Z, a-z, 0-9, \"_\", \".\" and \"-\", not "
 #define CIDR_FORM "cidr must be a network, as 10.0.0.0/8 or 2001:db8::/32, not "
 #define BURST_FORM "burst must be a whole number, as 100, 10k or 2MiB, not "
 #define NO_ZONE "this machine's zoneinfo has no time zone "
 #define QUOTA_FORM "quota must be N/hour, N/day, N/week, N/month or N/year, not "
 
+#define SECTIONS "attributes, lists, signals, rules, limits"
 #define PERCENT_FORM " must be a percentage with at most four decimals, as 20% or 2.5%, not "
 
 #define S UINT64_C(1000000000)
@@ -87,8 +88,8 @@ static const struct {
     {"limits:\n", "limits must be a list, not nothing", "f:1:8"},
     {"limits: {}\n", "limits must be a list, not a map of keys and values", "f:1:9"},
     {"limits: 3\n", "limits must be a list, not a single value", "f:1:9"},
-    {"limit: []\n", "unknown key \"limit\" in a limits file; expected: limits", "f:1:1"},
-    {"limits: []\nversion: 1\n", "unknown key \"version\" in a limits file; expected: limits", "f:2:1"},
+    {"limit: []\n", "unknown key \"limit\" in a limits file; expected: " SECTIONS, "f:1:1"},
+    {"limits: []\nversion: 1\n", "unknown key \"version\" in a limits file; expected: " SECTIONS, "f:2:1"},
     {"limits: []\nlimits: []\n", "\"limits\" is given twice; first on line 1", "f:2:1"},
     {"limits: []\n---\nlimits: []\n", "a second YAML document begins here; a file holds one", "f:2:1"},
     {"limits: &a []\nx: *b\n", "the alias *b has no complete anchor before it; quote it if it is a pattern", "f:2:4"},
@@ -103,7 +104,7 @@ static const struct {
     {"limits: [[]]\n", "a limit must be a map of keys and values, not a list", "f:1:10"},
     {"limits:\n  -\n", "a limit must be a map of keys and values, not nothing", "f:2:4"},
     {"limits: [{}]\n", "a limit needs \"name\"", "f:1:10"},
-    {LIMIT, "a limit needs \"algorithm\"", "f:2:5"},
+    {LIMIT, "a limit needs \"rate\", \"quota\", \"slots\" or \"retry_when\"", "f:2:5"},
     {LIMIT "    algorithm: leaky\n",
      "algorithm must be one of token_bucket, gcra, leaky_bucket, fixed_window, sliding_window, sliding_log, quota, "
      "concurrency, not \"leaky\"",
@@ -112,15 +113,17 @@ static const struct {
     {LIMIT "    algorithm: [gcra]\n", "algorithm must be a single value, not a list", "f:3:16"},
     {"limits:\n  - algorithm: gcra\n    rate: 1/s\n", "a limit needs \"name\"", "f:2:5"},
     {"limits:\n  - name:\n    algorithm: gcra\n    rate: 1/s\n", "name has no value", "f:2:10"},
-    {"limits:\n  - name: Key\n    algorithm: gcra\n    rate: 1/s\n", NAME_FORM "\"Key\"", "f:2:11"},
+    {"limits:\n  - name: a/b\n    algorithm: gcra\n    rate: 1/s\n", NAME_FORM "\"a/b\"", "f:2:11"},
     {"limits:\n  - name: \"\"\n    algorithm: gcra\n    rate: 1/s\n", NAME_FORM "\"\"", "f:2:11"},
     {"limits:\n  - name: aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\n    algorithm: gcra\n    "
      "rate: 1/s\n",
      NAME_FORM "\"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\"", "f:2:11"},
-    {"limits:\n  - name: a_b\n    algorithm: gcra\n    rate: 1/s\n", NAME_FORM "\"a_b\"", "f:2:11"},
+    {"limits:\n  - name: a b\n    algorithm: gcra\n    rate: 1/s\n", NAME_FORM "\"a b\"", "f:2:11"},
     {BUCKET_RATED "    colour: red\n",
-     "unknown key \"colour\" in a limit; expected: name, key, when, algorithm, rate, burst, quota, time_zone, slots, "
-     "ttl, scope, reserve, slack, mode, durability, on_unavailable, cap, on_partition, on_full",
+     "unknown key \"colour\" in a limit; expected: name, description, key, when, algorithm, rate, burst, quota, "
+     "time_zone, anchor_day, slots, ttl, max_hold, retry_when, ratio, min_retries, window, cost, overrides, warn_at, "
+     "jitter, canary, penalty, count_denied, scope, reserve, slack, mode, durability, on_unavailable, cap, "
+     "on_partition, on_full",
      "f:5:5"},
     {BUCKET_RATED "    rate: 2/s\n", "\"rate\" is given twice; first on line 4", "f:5:5"},
     {BUCKET_RATED "  - name: b\n    algorithm: gcra\n    rate: 1/s\n  - name: a\n    algorithm: gcra\n    rate: 1/s\n",
@@ -129,7 +132,6 @@ static const struct {
     {BUCKET "    rate:\n", "rate has no value", "f:4:10"},
     {BUCKET "    rate: [1]\n", "rate must be a single value, not a list", "f:4:11"},
     {BUCKET "    rate: 5\n", RATE_FORM "\"5\"", "f:4:11"},
-    {BUCKET "    rate: 0/s\n", RATE_RANGE "\"0/s\"", "f:4:11"},
     {BUCKET "    rate: -1/s\n", RATE_FORM "\"-1/s\"", "f:4:11"},
     {BUCKET "    rate: /s\n", RATE_FORM "\"/s\"", "f:4:11"},
     {BUCKET "    rate: 5/\n", RATE_FORM "\"5/\"", "f:4:11"},
@@ -173,14 +175,13 @@ static const struct {
      "a sliding_log remembers each request: its rate may be at most 100000 per period", "f:4:11"},
     {LIMIT "    algorithm: sliding_log\n    rate: 1/s\n    burst: 2\n", "sliding_log takes no burst; it takes: rate",
      "f:5:12"},
-    {LIMIT "    algorithm: sliding_window\n    rate: 0/s\n", RATE_RANGE "\"0/s\"", "f:4:11"},
     {QUOTA, "quota needs \"quota\"", "f:2:5"},
     {QUOTA "    quota: 3\n", QUOTA_FORM "\"3\"", "f:4:12"},
     {QUOTA "    quota: 3/s\n", QUOTA_FORM "\"3/s\"", "f:4:12"},
-    {QUOTA "    quota: 0/day\n", "quota must be from 1 to 2^53 - 1 per period, not \"0/day\"", "f:4:12"},
     {QUOTA "    quota: 3/days\n", QUOTA_FORM "\"3/days\"", "f:4:12"},
-    {QUOTA "    quota: 9007200G/day\n", "quota must be from 1 to 2^53 - 1 per period, not \"9007200G/day\"", "f:4:12"},
-    {QUOTA "    quota: 3/day\n    rate: 1/s\n", "quota takes no rate; it takes: quota, time_zone", "f:5:11"},
+    {QUOTA "    quota: 9007200G/day\n", "quota must be from 0 to 2^53 - 1 per period, not \"9007200G/day\"", "f:4:12"},
+    {QUOTA "    quota: 3/day\n    rate: 1/s\n", "quota takes no rate; it takes: quota, time_zone, anchor_day",
+     "f:5:11"},
     {QUOTA "    quota: 3/day\n    time_zone: Mars/Olympus\n", NO_ZONE "\"Mars/Olympus\"", "f:5:16"},
     {QUOTA "    quota: 3/day\n    time_zone: /etc/passwd\n", NO_ZONE "\"/etc/passwd\"", "f:5:16"},
     {QUOTA "    quota: 3/day\n    time_zone: ../zoneinfo/UTC\n", NO_ZONE "\"../zoneinfo/UTC\"", "f:5:16"},
@@ -190,7 +191,6 @@ static const struct {
     {QUOTA "    quota: 3/day\n    time_zone: Europe/Berlin/\n", NO_ZONE "\"Europe/Berlin/\"", "f:5:16"},
     {QUOTA "    quota: 3/day\n    time_zone: \"Europe/Berlin\\0\"\n", NO_ZONE "\"Europe/Berlin\"", "f:5:16"},
     {CONCURRENCY, "concurrency needs \"slots\"", "f:2:5"},
-    {CONCURRENCY "    slots: 0\n", "slots must be from 1 to 2^53 - 1, not \"0\"", "f:4:12"},
     {CONCURRENCY "    slots: none\n", "slots must be a whole number, as 100, 10k or 2MiB, not \"none\"", "f:4:12"},
     {CONCURRENCY "    slots: 3\n    ttl: 60\n", "ttl must be a duration, as 500ms, 60s, 5m, 1h or 1d, not \"60\"",
      "f:5:10"},
@@ -199,7 +199,8 @@ static const struct {
     {CONCURRENCY "    slots: 3\n    ttl: forever\n",
      "ttl must be a duration, as 500ms, 60s, 5m, 1h or 1d, not \"forever\"", "f:5:10"},
     {CONCURRENCY "    slots: 3\n    ttl:\n", "ttl has no value", "f:5:9"},
-    {CONCURRENCY "    slots: 3\n    rate: 1/s\n", "concurrency takes no rate; it takes: slots, ttl", "f:5:11"},
+    {CONCURRENCY "    slots: 3\n    rate: 1/s\n", "concurrency takes no rate; it takes: slots, ttl, max_hold",
+     "f:5:11"},
     {BUCKET_RATED "    scope: world\n", "scope must be one of region, global, not \"world\"", "f:5:12"},
     {BUCKET_RATED "    reserve: 20%\n", "reserve needs \"scope: global\"", "f:5:14"},
     {BUCKET_RATED "    scope: region\n    slack: 0%\n", "slack needs \"scope: global\"", "f:6:12"},
@@ -229,13 +230,11 @@ static const struct {
      "f:5:21"},
     {BUCKET_RATED "    mode:\n", "mode has no value", "f:5:10"},
     {BUCKET_RATED "    mode: [shadow]\n", "mode must be a single value, not a list", "f:5:11"},
-    {BUCKET_RATED "    mode: Shadow\n", "mode must be one of enforce, shadow, not \"Shadow\"", "f:5:11"},
-    {BUCKET_RATED "    key: api_key\n", "key must be a list, not a single value", "f:5:10"},
     {BUCKET_RATED "    key: []\n", "key must have 1 to 32 entries, not 0", "f:5:10"},
     {BUCKET_RATED "    key:\n", "key must be a list, not nothing", "f:5:9"},
     {BUCKET_RATED "    key: {a: b}\n", "key must be a list, not a map of keys and values", "f:5:10"},
     {BUCKET_RATED "    key: [a, b, a]\n", "\"a\" is given twice; first on line 5", "f:5:17"},
-    {BUCKET_RATED "    key: [Org]\n", ATTRIBUTE_FORM "\"Org\"", "f:5:11"},
+    {BUCKET_RATED "    key: [O/g]\n", ATTRIBUTE_FORM "\"O/g\"", "f:5:11"},
     {BUCKET_RATED "    key: [\"\"]\n", ATTRIBUTE_FORM "\"\"", "f:5:11"},
     {BUCKET_RATED "    key: [[a]]\n", "an attribute's name must be a single value, not a list", "f:5:11"},
     {BUCKET_RATED "    key: [~]\n", "an attribute's name has no value", "f:5:11"},
@@ -248,21 +247,21 @@ static const struct {
     {BUCKET_RATED "    when: {route: }\n", "empty condition: a value must be given, \"\" for an empty one", "f:5:19"},
     {BUCKET_RATED "    when: {route: ~}\n", "empty condition: a value must be given, \"\" for an empty one", "f:5:19"},
     {BUCKET_RATED "    when: {route: []}\n", "empty condition: the list is empty", "f:5:19"},
-    {BUCKET_RATED "    when: {route: {}}\n", "empty condition: a value, cidr or not must be given", "f:5:19"},
+    {BUCKET_RATED "    when: {route: {}}\n", "empty condition: a value or an operator must be given", "f:5:19"},
     {BUCKET_RATED "    when: {route: [a, ~]}\n", "empty condition: a value must be given, \"\" for an empty one",
      "f:5:23"},
     {BUCKET_RATED "    when: {route: [[a]]}\n", "a list inside a list of a condition", "f:5:20"},
-    {BUCKET_RATED "    when: {Route: a}\n", ATTRIBUTE_FORM "\"Route\"", "f:5:12"},
+    {BUCKET_RATED "    when: {R/ute: a}\n", ATTRIBUTE_FORM "\"R/ute\"", "f:5:12"},
     {BUCKET_RATED "    when: {route: a, route: b}\n", "\"route\" is given twice; first on line 5", "f:5:22"},
-    {BUCKET_RATED "    when: {route: {glob: a}}\n", "unknown key \"glob\" in a condition; expected: cidr, not",
-     "f:5:20"},
+    {BUCKET_RATED "    when: {route: {glob: a}}\n",
+     "unknown key \"glob\" in a condition; expected: cidr, not, in, above, at_least, below, at_most", "f:5:20"},
     {BUCKET_RATED "    when: {route: {not: }}\n", "empty condition: a value must be given, \"\" for an empty one",
      "f:5:25"},
     {BUCKET_RATED "    when: {route: {not: []}}\n", "empty condition: the list is empty", "f:5:25"},
-    {BUCKET_RATED "    when: {route: {not: {}}}\n", "empty condition: a value, cidr or not must be given", "f:5:25"},
+    {BUCKET_RATED "    when: {route: {not: {}}}\n", "empty condition: a value or an operator must be given", "f:5:25"},
     {BUCKET_RATED "    when: {route: [{not: [a]}]}\n", "a list inside a list of a condition", "f:5:26"},
     {BUCKET_RATED "    when: {ip: {cidr: 10.0.0.0/8, not: a}}\n",
-     "a condition is either cidr or not; use {not: {cidr: ...}}", "f:5:16"},
+     "cidr, in and not stand alone; write {not: {cidr: ...}}, or a list of alternatives", "f:5:16"},
     {BUCKET_RATED "    when: {ip: {cidr: 10.0.0.0/8, cidr: 10.0.0.0/8}}\n", "\"cidr\" is given twice; first on line 5",
      "f:5:35"},
     {BUCKET_RATED "    when: {ip: {cidr: [10.0.0.0/8]}}\n", "cidr must be a single value, not a list", "f:5:23"},
