@@ -29,6 +29,7 @@ struct base {
 struct edition {
     struct hr_limit_set set;
     struct base *base;
+    struct base *derived;    /* or NULL */
     struct change **changes; /* in the order of their ordinals */
     uint32_t change_count;
     uint32_t overruled_count;   /* limits of the file that were changed */
@@ -72,6 +73,7 @@ static void edition_free(struct edition *edition)
         release_change(edition->changes[i]);
     }
     release_base(edition->base);
+    release_base(edition->derived);
     free(edition->changes);
     free(edition->limits);
     free(edition->memory);
@@ -169,7 +171,8 @@ static bool is_in_base(const struct edition *edition, struct hr_span name)
     return false;
 }
 
-/* The file's limits in its order, each as it was changed; then those that only were put. */
+/* The file's limits in its order, each as it was changed; then those that only were put; then the derived ones
+ * whose names are still free. */
 static uint32_t merge(struct edition *edition, struct hr_limit *limits)
 {
     uint32_t count = 0;
@@ -189,6 +192,12 @@ static uint32_t merge(struct edition *edition, struct hr_limit *limits)
             limits[count++] = change->file->limits[0];
         }
     }
+    for (uint32_t i = 0; edition->derived != NULL && i < edition->derived->file->limit_count; i++) {
+        const struct hr_limit *limit = &edition->derived->file->limits[i];
+        if (change_of(edition, limit->name) == NULL && !is_in_base(edition, limit->name)) {
+            limits[count++] = *limit;
+        }
+    }
     return count;
 }
 
@@ -205,6 +214,7 @@ static uint32_t touch_all(const struct hr_limit *limits, uint32_t count)
 static bool compile(struct edition *edition, struct hr_problem *problem)
 {
     size_t most = (size_t)edition->base->file->limit_count + edition->change_count + 1;
+    most += edition->derived == NULL ? 0 : edition->derived->file->limit_count;
     edition->limits = calloc(most, sizeof(*edition->limits));
     if (edition->limits == NULL) {
         out_of_memory(problem);
@@ -260,6 +270,10 @@ static struct edition *edition_new(struct base *base, const struct edition *from
     }
     edition->base = base;
     base->users++;
+    if (from != NULL && from->derived != NULL) {
+        edition->derived = from->derived;
+        edition->derived->users++;
+    }
     for (uint32_t i = 0; i < old_count; i++) {
         bool is_replaced = added != NULL && hr_span_equal(name_of(from->changes[i]), name_of(added));
         struct change *change = is_replaced ? NULL : carry_over(from->changes[i], from->base, base, problem);
@@ -297,16 +311,39 @@ struct hr_limits_file *hr_catalog_read_file(const struct hr_catalog *catalog, st
                                  : hr_limits_file_load(catalog->path, ret_problem);
 }
 
-const struct hr_limit_set *hr_catalog_prepare_reload(struct hr_catalog *catalog, struct hr_limits_file *file,
-                                                     struct hr_problem *ret_problem)
+/* Takes the file, also on failure. */
+static struct base *base_new(struct hr_limits_file *file, struct hr_problem *problem)
 {
     struct base *base = malloc(sizeof(*base));
     if (base == NULL) {
         hr_limits_file_free(file);
-        out_of_memory(ret_problem);
+        out_of_memory(problem);
         return NULL;
     }
     *base = (struct base){.file = file, .users = 1};
+    return base;
+}
+
+const struct hr_limit_set *hr_catalog_prepare_derived(struct hr_catalog *catalog, struct hr_limits_file *file,
+                                                      struct hr_problem *ret_problem)
+{
+    struct edition from = *catalog->current;
+    from.derived = base_new(file, ret_problem);
+    if (from.derived == NULL) {
+        return NULL;
+    }
+    const struct hr_limit_set *set = prepare(catalog, edition_new(from.base, &from, NULL, ret_problem));
+    release_base(from.derived); /* the edition holds it, if there is one */
+    return set;
+}
+
+const struct hr_limit_set *hr_catalog_prepare_reload(struct hr_catalog *catalog, struct hr_limits_file *file,
+                                                     struct hr_problem *ret_problem)
+{
+    struct base *base = base_new(file, ret_problem);
+    if (base == NULL) {
+        return NULL;
+    }
     const struct hr_limit_set *set = prepare(catalog, edition_new(base, catalog->current, NULL, ret_problem));
     release_base(base); /* the edition holds it, if there is one */
     return set;
@@ -447,8 +484,10 @@ const struct hr_limit_set *hr_catalog_prepare_restored(struct hr_catalog *catalo
     if (catalog->restored_count > 0) {
         qsort(catalog->restored, catalog->restored_count, sizeof(struct change *), by_ordinal);
     }
-    const struct edition restored = {
-        .base = catalog->current->base, .changes = catalog->restored, .change_count = catalog->restored_count};
+    const struct edition restored = {.base = catalog->current->base,
+                                     .derived = catalog->current->derived,
+                                     .changes = catalog->restored,
+                                     .change_count = catalog->restored_count};
     const struct hr_limit_set *set =
         prepare(catalog, edition_new(catalog->current->base, &restored, NULL, ret_problem));
     free_restored(catalog); /* the edition holds them, if there is one */

@@ -42,6 +42,11 @@ const struct hr_limit_set *hr_catalog_prepare_put(struct hr_catalog *catalog, ui
 const struct hr_limit_set *hr_catalog_prepare_delete(struct hr_catalog *catalog, uint64_t ordinal, struct hr_span name,
                                                      struct hr_problem *ret_problem);
 
+/* Prepares a set with these limits, which it takes, behind all others and in place of those derived before: the strict
+ * caps of envoy.config. They use no policy. A limit, put or delete of the same name overrules one. */
+const struct hr_limit_set *hr_catalog_prepare_derived(struct hr_catalog *catalog, struct hr_limits_file *file,
+                                                      struct hr_problem *ret_problem);
+
 /* Puts the prepared set in force. The one before stays until the next commit. */
 void hr_catalog_commit(struct hr_catalog *catalog);
 

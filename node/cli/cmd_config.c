@@ -8,6 +8,7 @@
 
 #include "node/admin/preflight.h"
 #include "node/cli/cmd.h"
+#include "node/cli/envoy_check.h"
 #include "node/config/config_yaml.h"
 #include "node/config/doc_yaml.h"
 #include "node/config/limits_notes.h"
@@ -21,6 +22,7 @@ static const char help[] =
     "and says what is wrong with it and where. The file's own keys tell which of the two it is.\n"
     "Lists and GeoIP databases are read too, and so are the secret and the TLS files: if those\n"
     "cannot be read here, a note says so. Notes also warn of what is valid but probably unintended.\n"
+    "FILE may also be a folder or file of envoyproxy/ratelimit, as envoy.config names it.\n"
     "\n"
     "  --json     print the answer as JSON: {\"ok\":true,\"kind\":\"limits\",\"limits\":N}, or\n"
     "             {\"ok\":true,\"kind\":\"node\",\"node\":NAME,\"region\":NAME,\"limits\":N}, with\n"
@@ -95,6 +97,28 @@ static int check_limits(const char *path, bool is_json)
     return HR_EXIT_DONE;
 }
 
+static int check_envoy(const char *path, bool is_json)
+{
+    struct hr_problem problem;
+    static struct hr_envoy_config config;
+    struct hr_notes notes = {.count = 0};
+    struct hr_envoy_counts counts;
+    hr_envoy_config_init(&config);
+    (void)snprintf(config.folder, sizeof(config.folder), "%s", path);
+    if (!hr_envoy_check(&config, 0, &notes, &counts, &problem)) {
+        return hr_cmd_fail(&problem);
+    }
+    if (is_json) {
+        (void)printf("{\"ok\":true,\"kind\":\"envoy\",\"domains\":%" PRIu32 ",\"limits\":%" PRIu32, counts.domains,
+                     counts.limits);
+        end_json(&notes);
+    } else {
+        hr_envoy_check_print(&config, counts);
+        print_notes(&notes);
+    }
+    return HR_EXIT_DONE;
+}
+
 static void print_node_json(const struct hr_node_config *config, uint32_t limit_count, const struct hr_notes *notes)
 {
     (void)printf("{\"ok\":true,\"kind\":\"node\",\"node\":\"%s\",\"region\":\"%s\",\"limits\":%" PRIu32, config->name,
@@ -103,12 +127,13 @@ static void print_node_json(const struct hr_node_config *config, uint32_t limit_
 }
 
 static void print_node(const struct hr_node_config *config, const char *path, uint32_t limit_count,
-                       const struct hr_notes *notes)
+                       struct hr_envoy_counts envoy, const struct hr_notes *notes)
 {
     (void)printf("%s: ok, node %s in region %s\n", path, config->name, config->region);
     if (config->limits[0] != '\0') {
         print_limits(config->limits, limit_count);
     }
+    hr_envoy_check_print(&config->envoy, envoy);
     print_notes(notes);
 }
 
@@ -149,10 +174,14 @@ static int check_node(const char *path, bool is_json)
     if (config.limits[0] != '\0' && !read_limits(config.limits, config.region_count, &limit_count, &notes, &problem)) {
         return hr_cmd_fail(&problem);
     }
+    struct hr_envoy_counts envoy;
+    if (!hr_envoy_check(&config.envoy, config.region_count, &notes, &envoy, &problem)) {
+        return hr_cmd_fail(&problem);
+    }
     if (is_json) {
         print_node_json(&config, limit_count, &notes);
     } else {
-        print_node(&config, path, limit_count, &notes);
+        print_node(&config, path, limit_count, envoy, &notes);
     }
     return HR_EXIT_DONE;
 }
@@ -160,6 +189,9 @@ static int check_node(const char *path, bool is_json)
 /* The file is read once more by the reader of its kind, which is short work beside a person's reading of the answer. */
 static int check(const char *path, bool is_json)
 {
+    if (hr_envoy_check_applies(path)) {
+        return check_envoy(path, is_json);
+    }
     struct hr_problem problem;
     struct hr_doc *doc = hr_doc_load(path, &problem);
     if (doc == NULL) {
