@@ -93,7 +93,7 @@ class Attributes(unittest.TestCase):
         self.assertIsNone(self.denier(route="payments.create", api_key="k1"))
 
     def test_a_limit_that_is_put_can_use_the_lists(self):
-        limit = {"name": "putLimit", "when": {"guest": {"in": "partners"}, "load": {"above": 0.5}}, "rate": "0/s"}
+        limit = {"name": "putLimit", "when": {"guest": {"in": "partners"}, "load": {"above": "0.5"}}, "rate": "0/s"}
         self.nodes[0].ask("limits.put", limit=limit)
         cluster.until("it has spread", lambda: len(self.nodes[1].ask("limits.list")) == 5)
         self.assertEqual(self.nodes[1].ask("limits.get", name="putLimit")["when"],
