@@ -19,7 +19,7 @@ static void require(bool holds)
 
 static void check_request(const struct hr_request *request)
 {
-    require(request->attribute_count >= 1 && request->attribute_count <= HR_ATTRIBUTES_MAX);
+    require(request->attribute_count <= HR_ATTRIBUTES_MAX);
     require(request->cost <= HR_COST_MAX);
     require(request->serial == NUMBER);
     for (uint32_t i = 0; i < request->attribute_count; i++) {
@@ -38,7 +38,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
         decoder = hr_request_decoder_new();
         require(decoder != NULL);
     }
-    struct hr_request_line line;
+    struct hr_op line;
     struct hr_problem problem = {"", ""};
     struct hr_span text = {(const char *)data, bytes};
     if (hr_request_decode(decoder, text, NUMBER, &line, &problem) != HR_OK) {
@@ -46,9 +46,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
         return 0;
     }
     require(line.at_us >= 0 && line.at_us <= HR_TIME_NS_MAX / HR_NS_PER_US);
-    require(line.release_line < NUMBER);
-    if (line.release_line == 0) {
-        check_request(&line.request);
+    require(line.target < NUMBER && line.status <= HR_STATUS_TIMEOUT);
+    require(line.request.limit_count <= HR_SELECTED_MAX && line.value_count <= HR_VALUES_MAX);
+    check_request(&line.request);
+    for (uint32_t i = 0; i < line.value_count; i++) {
+        require(hr_attribute_value_is_valid(line.values[i]));
     }
     return 0;
 }

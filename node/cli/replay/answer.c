@@ -65,9 +65,9 @@ static char *put_row(char *at, const struct hr_row *row)
     at = PUT(at, "\",\"allowed\":");
     at = put_bool(at, row->allowed);
     at = PUT(at, ",\"mode\":\"");
-    at = put_text(at, hr_mode_name(row->limit->mode));
+    at = put_text(at, hr_mode_name(hr_row_mode(row)));
     at = PUT(at, "\",\"limit\":");
-    at = put_unsigned(at, row->limit->rule.capacity);
+    at = put_unsigned(at, hr_row_capacity(row));
     at = PUT(at, ",\"remaining\":");
     at = put_unsigned(at, row->remaining);
     at = PUT(at, ",\"retry_after_ms\":");
@@ -83,25 +83,33 @@ static char *put_row(char *at, const struct hr_row *row)
     return at;
 }
 
-static char *put_decided_by(char *at, const struct hr_limit *limit)
+static char *put_decided_by(char *at, struct hr_span name)
 {
-    if (limit == NULL) {
+    if (name.bytes == 0) {
         return PUT(at, "null");
     }
     *at++ = '"';
-    at = put_bytes(at, limit->name.at, limit->name.bytes);
+    at = put_bytes(at, name.at, name.bytes);
     *at++ = '"';
     return at;
 }
 
-size_t hr_answer_decision(const struct hr_decision *decision, char *ret_line)
+/* All that follows the opening brace. */
+static char *put_decision(char *at, const struct hr_decision *decision)
 {
-    char *at = PUT(ret_line, "{\"allowed\":");
+    at = PUT(at, "\"allowed\":");
     at = put_bool(at, decision->allowed);
     at = PUT(at, ",\"action\":\"");
     at = put_text(at, hr_action_name(decision->action));
     at = PUT(at, "\",\"decided_by\":");
-    at = put_decided_by(at, decision->decided_by);
+    at = put_decided_by(at, hr_decision_decider(decision));
+    if (decision->reason != HR_REASON_NONE) {
+        at = put_text(PUT(at, ",\"reason\":\""), hr_reason_name(decision->reason));
+        *at++ = '"';
+    }
+    if (decision->warning) {
+        at = PUT(at, ",\"warning\":true");
+    }
     at = PUT(at, ",\"retry_after_ms\":");
     at = put_signed(at, decision->retry_after_ms);
     at = PUT(at, ",\"delay_ms\":");
@@ -113,16 +121,25 @@ size_t hr_answer_decision(const struct hr_decision *decision, char *ret_line)
         }
         at = put_row(at, &decision->rows[i]);
     }
-    at = PUT(at, "]}\n");
-    return (size_t)(at - ret_line);
+    return PUT(at, "]}\n");
 }
 
-size_t hr_answer_released(bool released, char *ret_line)
+size_t hr_answer_decision(const struct hr_decision *decision, char *ret_line)
 {
-    char *at = PUT(ret_line, "{\"released\":");
-    at = put_bool(at, released);
-    at = PUT(at, "}\n");
-    return (size_t)(at - ret_line);
+    return (size_t)(put_decision(PUT(ret_line, "{"), decision) - ret_line);
+}
+
+size_t hr_answer_numbered(const struct hr_decision *decision, uint64_t line, char *ret_line)
+{
+    char *at = put_unsigned(PUT(ret_line, "{\"line\":"), line);
+    return (size_t)(put_decision(PUT(at, ","), decision) - ret_line);
+}
+
+size_t hr_answer_flag(const char *key, bool value, char *ret_line)
+{
+    char *at = put_text(PUT(ret_line, "{\""), key);
+    at = put_bool(PUT(at, "\":"), value);
+    return (size_t)(PUT(at, "}\n") - ret_line);
 }
 
 const char *hr_action_name(enum hr_action action)

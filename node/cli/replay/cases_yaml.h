@@ -12,27 +12,39 @@
 
 #include "base/span.h"
 #include "limiter/policy/limit.h"
+#include "node/cli/replay/op.h"
 #include "node/config/limits_yaml.h"
 #include "node/text/problem.h"
 
 #define HR_CASE_TIMES_MAX 1000000 /* requests of one step */
 
 /* What an expected value is, and so how it is written: value of the enum below. */
-enum hr_want_kind { HR_WANT_BOOL, HR_WANT_COUNT, HR_WANT_WAIT, HR_WANT_ACTION, HR_WANT_LIMIT };
+enum hr_want_kind {
+    HR_WANT_BOOL,
+    HR_WANT_COUNT,
+    HR_WANT_WAIT,
+    HR_WANT_ACTION,
+    HR_WANT_REASON,
+    HR_WANT_MODE,
+    HR_WANT_NAME
+};
 
-/* field of an answer, name in files, kind. The first group is of one decision, the second of many, the third of a
- * release, the last of one limit in a decision. */
+/* field of an answer, name in files, kind. The first group is of one decision, the second of many, the third of any
+ * other op, which gives it its name; the last of one limit in a decision. */
 #define HR_WANT_LIST(X)                                  \
     X(HR_WANT_ALLOWED, "allowed", HR_WANT_BOOL)          \
     X(HR_WANT_DOES, "action", HR_WANT_ACTION)            \
-    X(HR_WANT_DECIDED_BY, "decided_by", HR_WANT_LIMIT)   \
+    X(HR_WANT_DECIDED_BY, "decided_by", HR_WANT_NAME)    \
+    X(HR_WANT_WHY, "reason", HR_WANT_REASON)             \
+    X(HR_WANT_WARNING, "warning", HR_WANT_BOOL)          \
     X(HR_WANT_RETRY, "retry_after_ms", HR_WANT_WAIT)     \
     X(HR_WANT_DELAY, "delay_ms", HR_WANT_COUNT)          \
     X(HR_WANT_ALLOWED_COUNT, "allowed", HR_WANT_COUNT)   \
     X(HR_WANT_DENIED_COUNT, "denied", HR_WANT_COUNT)     \
-    X(HR_WANT_RELEASED, "released", HR_WANT_BOOL)        \
+    X(HR_WANT_DONE, "", HR_WANT_BOOL)                    \
     X(HR_WANT_ROW_TOUCHED, "touched", HR_WANT_BOOL)      \
     X(HR_WANT_ROW_ALLOWED, "allowed", HR_WANT_BOOL)      \
+    X(HR_WANT_ROW_MODE, "mode", HR_WANT_MODE)            \
     X(HR_WANT_ROW_LIMIT, "limit", HR_WANT_COUNT)         \
     X(HR_WANT_ROW_REMAINING, "remaining", HR_WANT_COUNT) \
     X(HR_WANT_ROW_RETRY, "retry_after_ms", HR_WANT_WAIT) \
@@ -44,8 +56,8 @@ enum hr_want_field {
 #undef X
 };
 
-/* One expected value. A limit as a value is its place in the limits file, or HR_WANT_NO_LIMIT; an action is its enum's
- * value. */
+/* One expected value. A name is the place of its limit in the limits file, with the rules counted on behind the limits,
+ * or HR_WANT_NO_LIMIT. An action, a reason or a mode is its enum's value. */
 #define HR_WANT_NO_LIMIT INT64_C(-1)
 
 struct hr_want {
@@ -59,14 +71,14 @@ struct hr_want {
 
 struct hr_case_step {
     uint32_t line;
-    uint32_t times;        /* 1 to HR_CASE_TIMES_MAX */
-    int64_t at_us;         /* Unix time, not before the step above */
-    uint32_t release_step; /* an earlier step of the same test, counted from 0, or HR_CASE_NO_STEP: a check */
-    struct hr_span label;  /* empty: none */
-    struct hr_request request;
+    uint32_t times;       /* 1 to HR_CASE_TIMES_MAX */
+    uint32_t lease_step;  /* release, renew: an earlier check of the same test, counted from 0 */
+    struct hr_span label; /* empty: none */
+    struct hr_op op;      /* its time is not before the step above */
     uint32_t want_count;
     struct hr_want *wants;
     struct hr_attribute *attributes;
+    struct hr_span *texts; /* the op's limits or values */
 };
 
 struct hr_case_test {
@@ -91,7 +103,11 @@ struct hr_cases *hr_cases_load(const char *path, struct hr_problem *ret_problem)
 /* NULL is allowed. */
 void hr_cases_free(struct hr_cases *cases);
 
-const char *hr_want_field_name(enum hr_want_field field);
+/* The place of a limit or rule as a value, and back. */
+int64_t hr_want_place(const struct hr_limits_file *limits, struct hr_span name);
+struct hr_span hr_want_name_at(const struct hr_limits_file *limits, int64_t place);
+
+const char *hr_want_field_name(const struct hr_case_step *step, enum hr_want_field field);
 enum hr_want_kind hr_want_field_kind(enum hr_want_field field);
 
 #endif

@@ -1,6 +1,4 @@
 #include <errno.h>
-#include <fcntl.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,23 +6,25 @@
 
 #include "node/cli/cmd.h"
 #include "node/cli/replay/answer.h"
+#include "node/cli/replay/diff.h"
+#include "node/cli/replay/input.h"
 #include "node/cli/replay/replay.h"
-#include "node/cli/replay/requests_jansson.h"
 #include "node/cli/replay/stream.h"
 #include "node/cli/replay/summary.h"
 #include "node/config/limits_yaml.h"
 
-_Static_assert(HR_LINES_BUFFER_BYTES > HR_REQUEST_LINE_BYTES_MAX, "a line at its longest must reach the decoder");
-
 static const char help[] =
-    "usage: headroom replay --limits FILE [OPTION...] [REQUESTS.jsonl | -]\n"
+    "usage: headroom replay --limits FILE [OPTION...] [REQUESTS | -]\n"
     "\n"
     "Runs recorded requests through the limits of FILE under a virtual clock and prints one\n"
-    "decision for each line, as JSON. The requests come from a file, or from standard input.\n"
+    "answer for each line, as JSON. The requests come from a file, or from standard input.\n"
     "\n"
     "  --limits FILE   the limits file\n"
-    "  --summary       print a table by limit instead of the decisions\n"
-    "  --json          with --summary: print it as JSON\n"
+    "  --format NAME   jsonl (default), or combined: an access log of nginx or Apache,\n"
+    "                  which gives the attributes ip, method, path, user, referer and user_agent\n"
+    "  --summary       print a table by limit instead of the answers\n"
+    "  --against OLD   print who is denied under FILE but allowed under the limits file OLD\n"
+    "  --json          with --summary or --against: print it as JSON\n"
     "  --counters N    room for N live counters (default 4000000), and for a sixteenth as many leases\n"
     "                  and blocks of sliding logs (20 requests each), but at least 8192 of both.\n"
     "                  A counter takes 60 bytes; counters are spread over the whole table,\n"
@@ -32,32 +32,37 @@ static const char help[] =
     "  --help          print this help\n"
     "  --version       print the version\n"
     "\n"
-    "A request line, with Unix time in microseconds:\n"
-    "  {\"at_us\": 1700000000000000, \"attributes\": {\"api_key\": \"k1\"}, \"cost\": 1, \"peek\": false}\n"
-    "or, to give back the leases that line 7 got:\n"
-    "  {\"at_us\": 1700000000000000, \"op\": \"release\", \"line\": 7}\n"
-    "Numbers are whole and written plainly: not 1.0 or 1e2. No line is blank.\n"
+    "A line has its time as at (RFC 3339) or at_us (Unix time in microseconds):\n"
+    "  {\"at\": \"2024-01-01T12:00:00Z\", \"attributes\": {\"api_key\": \"k1\"}, \"cost\": 1}\n"
+    "With op it calls another method: charge, refund, reset, report, signals.set, lists.add or\n"
+    "lists.remove with that method's parameters, or release or renew for the leases of a line:\n"
+    "  {\"at_us\": 1704110401000000, \"op\": \"report\", \"attributes\": {\"ip\": \"::1\"}, \"status\": 401}\n"
+    "  {\"at_us\": 1704110401000000, \"op\": \"release\", \"line\": 1}\n"
     "\n"
     "Exit status: 0 done, 2 wrong usage or invalid input.\n";
 
 struct options {
-    const char *limits_path;
+    const char *limits_path, *against_path;
     const char *requests_path; /* NULL: standard input */
+    enum hr_input_format format;
     uint32_t counters_max;
     bool summary, json;
+};
+
+/* A limits file and its counters. */
+struct engine {
+    struct hr_limits_file *limits;
+    struct hr_replay *replay;
 };
 
 /* One run. What it opened is closed at one place, whatever went wrong on the way. */
 struct run {
     struct options options;
-    int fd;
-    struct hr_limits_file *limits;
-    struct hr_replay *replay;
-    struct hr_request_decoder *decoder;
-    struct hr_lines *lines;
+    struct engine engine, old;
+    struct hr_input *input;
     struct hr_sink *sink;
-    struct hr_summary *summary; /* NULL: print the decisions */
-    uint64_t line_number;
+    struct hr_summary *summary; /* these two NULL: print the answers */
+    struct hr_diff *diff;
     struct hr_problem problem;
 };
 
@@ -73,231 +78,246 @@ static bool parse_counters(const char *text, uint32_t *ret_counters)
     return true;
 }
 
+static bool parse_format(const char *text, enum hr_input_format *ret_format)
+{
+    bool is_log = strcmp(text, "combined") == 0 || strcmp(text, "common") == 0;
+    *ret_format = is_log ? HR_INPUT_ACCESS_LOG : HR_INPUT_JSONL;
+    return is_log || strcmp(text, "jsonl") == 0;
+}
+
+enum { LIMITS = HR_OPTION_OWN, FORMAT, SUMMARY, AGAINST, JSON, COUNTERS };
+
+static int take_option(const char *command, int option, struct options *options)
+{
+    if (option == FORMAT && !parse_format(optarg, &options->format)) {
+        return hr_cmd_usage(command, "--format must be jsonl or combined");
+    }
+    if (option == COUNTERS && !parse_counters(optarg, &options->counters_max)) {
+        return hr_cmd_usage(command, "--counters must be a whole number from 1 to %d", HR_REPLAY_COUNTERS_MAX);
+    }
+    options->limits_path = option == LIMITS ? optarg : options->limits_path;
+    options->against_path = option == AGAINST ? optarg : options->against_path;
+    options->summary |= option == SUMMARY;
+    options->json |= option == JSON;
+    return HR_EXIT_DONE;
+}
+
+static int take_operands(int argc, char **argv, struct options *options)
+{
+    if (options->limits_path == NULL) {
+        return hr_cmd_usage(argv[0], "--limits FILE is missing");
+    }
+    if (argc - optind > 1) {
+        return hr_cmd_usage(argv[0], "one requests file at a time, not also %s", argv[optind + 1]);
+    }
+    if (options->summary && options->against_path != NULL && options->json) {
+        return hr_cmd_usage(argv[0], "--json prints either --summary or --against");
+    }
+    if (optind < argc && strcmp(argv[optind], "-") != 0) {
+        options->requests_path = argv[optind];
+    }
+    return HR_EXIT_DONE;
+}
+
 /* False: the command ends here, with *ret_exit. */
 static bool parse_arguments(int argc, char **argv, struct options *ret_options, int *ret_exit)
 {
-    enum { LIMITS = HR_OPTION_OWN, SUMMARY, JSON, COUNTERS };
     static const struct option table[] = {
         {"limits", required_argument, NULL, LIMITS},
+        {"format", required_argument, NULL, FORMAT},
         {"summary", no_argument, NULL, SUMMARY},
+        {"against", required_argument, NULL, AGAINST},
         {"json", no_argument, NULL, JSON},
         {"counters", required_argument, NULL, COUNTERS},
         HR_OPTIONS_COMMON,
     };
     int option = 0;
     while ((option = hr_cmd_option(argc, argv, table, help, ret_exit)) != HR_OPTION_END) {
-        switch (option) {
-        case LIMITS:
-            ret_options->limits_path = optarg;
-            break;
-        case SUMMARY:
-            ret_options->summary = true;
-            break;
-        case JSON:
-            ret_options->json = true;
-            break;
-        case COUNTERS:
-            if (!parse_counters(optarg, &ret_options->counters_max)) {
-                *ret_exit =
-                    hr_cmd_usage(argv[0], "--counters must be a whole number from 1 to %d", HR_REPLAY_COUNTERS_MAX);
-                return false;
-            }
-            break;
-        default:
+        if (option == HR_OPTION_EXIT) {
+            return false;
+        }
+        *ret_exit = take_option(argv[0], option, ret_options);
+        if (*ret_exit != HR_EXIT_DONE) {
             return false;
         }
     }
-    if (ret_options->limits_path == NULL) {
-        *ret_exit = hr_cmd_usage(argv[0], "--limits FILE is missing");
-        return false;
-    }
-    if (argc - optind > 1) {
-        *ret_exit = hr_cmd_usage(argv[0], "one requests file at a time, not also %s", argv[optind + 1]);
-        return false;
-    }
-    if (optind < argc && strcmp(argv[optind], "-") != 0) {
-        ret_options->requests_path = argv[optind];
-    }
-    return true;
-}
-
-static const char *input_name(const struct run *run)
-{
-    return run->options.requests_path != NULL ? run->options.requests_path : "standard input";
-}
-
-static bool fault_at_input(struct run *run, const char *what)
-{
-    return hr_problem_errno(&run->problem, input_name(run), what);
-}
-
-/* The words are there already. */
-static bool fault_at_line(struct run *run)
-{
-    hr_problem_where(&run->problem, "%s:%" PRIu64, input_name(run), run->line_number);
-    return false;
+    *ret_exit = take_operands(argc, argv, ret_options);
+    return *ret_exit == HR_EXIT_DONE;
 }
 
 static bool fault_at_output(struct run *run)
 {
-    hr_problem_what(&run->problem, "cannot write the answers: %s", strerror(errno));
-    hr_problem_where(&run->problem, "standard output");
-    return false;
+    return hr_problem_errno(&run->problem, "standard output", "cannot write the answers");
 }
 
-static bool open_input(struct run *run)
+static bool open_engine(struct run *run, const char *path, struct engine *engine)
 {
-    run->fd = STDIN_FILENO;
-    if (run->options.requests_path == NULL) {
-        return true;
-    }
-    run->fd = open(run->options.requests_path, O_RDONLY | O_CLOEXEC);
-    return run->fd >= 0 || fault_at_input(run, "cannot open the requests");
-}
-
-static bool open_limits(struct run *run)
-{
-    run->limits = hr_limits_file_load(run->options.limits_path, &run->problem);
-    if (run->limits == NULL) {
+    engine->limits = hr_limits_file_load(path, &run->problem);
+    if (engine->limits == NULL) {
         return false;
     }
-    run->replay = hr_replay_open(run->limits, run->options.counters_max, &run->problem);
-    if (run->replay == NULL) {
-        hr_problem_where(&run->problem, "%s", run->options.limits_path);
+    engine->replay = hr_replay_open(engine->limits, run->options.counters_max, &run->problem);
+    if (engine->replay == NULL) {
+        hr_problem_where(&run->problem, "%s", path);
     }
-    return run->replay != NULL;
+    return engine->replay != NULL;
 }
 
-static bool open_buffers(struct run *run)
+static bool open_outputs(struct run *run)
 {
-    run->decoder = hr_request_decoder_new();
-    run->lines = malloc(sizeof(*run->lines));
+    bool compares = run->options.against_path != NULL;
     run->sink = malloc(sizeof(*run->sink));
-    if (run->options.summary) {
-        run->summary = hr_summary_new(run->limits);
+    run->summary = run->options.summary ? hr_summary_new(run->engine.limits) : NULL;
+    run->diff = compares ? hr_diff_new(run->options.counters_max) : NULL;
+    if (run->sink == NULL || (run->options.summary && run->summary == NULL) || (compares && run->diff == NULL)) {
+        return hr_problem_set(&run->problem, "", "no memory");
     }
-    if (run->decoder == NULL || run->lines == NULL || run->sink == NULL ||
-        (run->options.summary && run->summary == NULL)) {
-        hr_problem_what(&run->problem, "no memory");
-        return false;
-    }
-    hr_lines_init(run->lines, run->fd);
     hr_sink_init(run->sink, STDOUT_FILENO);
     return true;
 }
 
+static bool open_all(struct run *run)
+{
+    const struct options *options = &run->options;
+    if (!open_engine(run, options->limits_path, &run->engine) ||
+        (options->against_path != NULL && !open_engine(run, options->against_path, &run->old))) {
+        return false;
+    }
+    run->input = hr_input_open(options->requests_path, options->format, &run->problem);
+    return run->input != NULL && open_outputs(run);
+}
+
 static void close_all(struct run *run)
 {
+    hr_diff_free(run->diff);
     hr_summary_free(run->summary);
     free(run->sink);
-    free(run->lines);
-    hr_request_decoder_free(run->decoder);
-    hr_replay_close(run->replay);
-    hr_limits_file_free(run->limits);
-    if (run->fd > STDIN_FILENO) {
-        (void)close(run->fd); /* was only read from */
-    }
+    hr_input_close(run->input);
+    hr_replay_close(run->old.replay);
+    hr_limits_file_free(run->old.limits);
+    hr_replay_close(run->engine.replay);
+    hr_limits_file_free(run->engine.limits);
 }
 
-static bool release(struct run *run, const struct hr_request_line *line)
+/* A check from an access log has the status that the server gave. It is reported only if the check is allowed, since a
+ * denied request would not have reached the server. */
+static enum hr_err run_op(struct run *run, const struct engine *engine, const struct hr_op *op,
+                          struct hr_replay_outcome *ret_outcome)
 {
-    bool released = hr_replay_release(run->replay, line->release_line, line->at_us);
-    if (run->summary != NULL) {
-        hr_summary_count_release(run->summary);
+    enum hr_err err = hr_replay_run(engine->replay, op, ret_outcome, &run->problem);
+    if (err != HR_OK || op->kind != HR_OP_CHECK || op->status == 0 || !ret_outcome->decision->allowed) {
+        return err;
+    }
+    struct hr_op report = *op;
+    struct hr_replay_outcome reported;
+    report.kind = HR_OP_REPORT;
+    return hr_replay_run(engine->replay, &report, &reported, &run->problem);
+}
+
+static bool compare(struct run *run, const struct hr_op *op, const struct hr_decision *decision)
+{
+    struct hr_replay_outcome old;
+    struct hr_denier denier;
+    enum hr_err err = run_op(run, &run->old, op, &old);
+    if (err == HR_E_INVALID && decision == NULL) {
+        return true; /* it names a limit, list or signal that only the new file has */
+    }
+    if (err != HR_OK) {
+        const struct hr_problem cause = run->problem;
+        hr_problem_what(&run->problem, "under %s: %s", run->options.against_path, cause.what);
+        return false;
+    }
+    if (decision == NULL || op->request.peek) {
         return true;
     }
+    if (!decision->allowed) {
+        hr_denier_find(decision, hr_replay_stage(run->engine.replay, &op->request), &denier);
+    }
+    return hr_diff_count(run->diff, old.decision->allowed, decision->allowed ? NULL : &denier, op->request.serial) ||
+           hr_problem_set(&run->problem, "", "no memory");
+}
+
+static bool print_answer(struct run *run, const struct hr_op *op, const struct hr_replay_outcome *outcome)
+{
     char *room = hr_sink_room(run->sink, HR_ANSWER_BYTES_MAX);
     if (room == NULL) {
         return fault_at_output(run);
     }
-    hr_sink_wrote(run->sink, hr_answer_released(released, room));
+    if (outcome->decision == NULL) {
+        hr_sink_wrote(run->sink, hr_answer_flag(hr_op_form(op->kind)->result, outcome->is_done, room));
+    } else if (run->options.format == HR_INPUT_ACCESS_LOG) {
+        hr_sink_wrote(run->sink, hr_answer_numbered(outcome->decision, op->request.serial, room));
+    } else {
+        hr_sink_wrote(run->sink, hr_answer_decision(outcome->decision, room));
+    }
     return true;
 }
 
-static bool check(struct run *run, const struct hr_request_line *line)
+static bool answer(struct run *run, const struct hr_op *op)
 {
-    const struct hr_decision *decision = NULL;
-    if (hr_replay_check(run->replay, &line->request, line->at_us, &decision, &run->problem) != HR_OK) {
-        return fault_at_line(run);
+    struct hr_replay_outcome outcome;
+    if (run_op(run, &run->engine, op, &outcome) != HR_OK ||
+        (run->diff != NULL && !compare(run, op, outcome.decision))) {
+        hr_input_where(run->input, op->request.serial, &run->problem);
+        return false;
     }
-    if (run->summary != NULL) {
-        hr_summary_count(run->summary, decision, line->request.peek);
-        return true;
+    if (run->summary != NULL && outcome.decision != NULL) {
+        hr_summary_count(run->summary, outcome.decision, op->request.peek);
+    } else if (run->summary != NULL) {
+        hr_summary_count_op(run->summary, op->kind);
     }
-    char *room = hr_sink_room(run->sink, HR_ANSWER_BYTES_MAX);
-    if (room == NULL) {
-        return fault_at_output(run);
-    }
-    hr_sink_wrote(run->sink, hr_answer_decision(decision, room));
-    return true;
+    return run->summary != NULL || run->diff != NULL || print_answer(run, op, &outcome);
 }
 
-static bool answer_line(struct run *run, struct hr_span text)
-{
-    struct hr_request_line line;
-    run->line_number++;
-    if (hr_request_decode(run->decoder, text, run->line_number, &line, &run->problem) != HR_OK) {
-        return fault_at_line(run);
-    }
-    return line.release_line != 0 ? release(run, &line) : check(run, &line);
-}
-
-static bool fill(struct run *run)
-{
-    enum hr_err err = hr_lines_fill(run->lines);
-    if (err == HR_E_TOO_MANY) {
-        run->line_number++;
-        hr_problem_what(&run->problem, "a line may hold at most %zu bytes", HR_REQUEST_LINE_BYTES_MAX);
-        return fault_at_line(run);
-    }
-    return err == HR_OK || fault_at_input(run, "cannot read the requests");
-}
-
-/* Answers all that the buffer holds, and sends the answers off before it waits for more: whoever types requests into a
- * pipe sees each answer at once. */
+/* Sends the answers off before it waits for more input: whoever types requests into a pipe sees each answer at once. */
 static bool answer_all(struct run *run)
 {
-    for (;;) {
-        struct hr_span text;
-        while (hr_lines_take(run->lines, &text)) {
-            if (!answer_line(run, text)) {
-                return false;
-            }
-        }
-        if (run->lines->ended) {
+    for (bool good = true; good;) {
+        struct hr_op op;
+        switch (hr_input_next(run->input, &op, &run->problem)) {
+        case HR_INPUT_OP:
+            good = answer(run, &op);
+            break;
+        case HR_INPUT_DRY:
+            good = hr_sink_flush(run->sink) == HR_OK ? hr_input_fill(run->input, &run->problem) : fault_at_output(run);
+            break;
+        case HR_INPUT_END:
             return true;
-        }
-        if (hr_sink_flush(run->sink) != HR_OK) {
-            return fault_at_output(run);
-        }
-        if (!fill(run)) {
+        case HR_INPUT_FAILED:
             return false;
         }
     }
+    return false;
 }
 
-static void print_summary(const struct run *run)
+static void print_totals(const struct run *run)
 {
-    if (run->options.json) {
-        hr_summary_print_json(run->summary, stdout);
-    } else {
-        hr_summary_print(run->summary, stdout);
+    struct hr_problem warnings[HR_INPUT_WARNINGS_MAX];
+    if (run->summary != NULL) {
+        (run->options.json ? hr_summary_print_json : hr_summary_print)(run->summary, stdout);
+    }
+    if (run->diff != NULL) {
+        (void)fputs(run->summary != NULL ? "\n" : "", stdout);
+        (run->options.json ? hr_diff_print_json : hr_diff_print)(run->diff, stdout);
+    }
+    uint32_t count = hr_input_warnings(run->input, warnings);
+    for (uint32_t i = 0; i < count; i++) {
+        (void)hr_cmd_fail(&warnings[i]); /* prints it; the exit status stays */
     }
 }
 
 /* Whatever stopped it, the answers to all earlier lines go out first. */
 static bool run_replay(struct run *run)
 {
-    bool good = open_limits(run) && open_input(run) && open_buffers(run);
-    if (!good) {
+    if (!open_all(run)) {
         return false;
     }
-    good = answer_all(run);
+    bool good = answer_all(run);
     if (hr_sink_flush(run->sink) != HR_OK && good) {
         return fault_at_output(run);
     }
-    if (good && run->summary != NULL) {
-        print_summary(run);
+    if (good) {
+        print_totals(run);
     }
     return good;
 }
@@ -305,7 +325,7 @@ static bool run_replay(struct run *run)
 int hr_cmd_replay(int argc, char **argv)
 {
     int status = HR_EXIT_DONE;
-    struct run run = {.options.counters_max = HR_REPLAY_COUNTERS_DEFAULT, .fd = -1};
+    struct run run = {.options.counters_max = HR_REPLAY_COUNTERS_DEFAULT};
     if (!parse_arguments(argc, argv, &run.options, &status)) {
         return status;
     }

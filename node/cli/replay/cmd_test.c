@@ -24,6 +24,7 @@ static const char help[] =
     "      steps:\n"
     "        - {attributes: {api_key: k1}, times: 8, expect: {allowed: 5, denied: 3}}\n"
     "        - {at: 1.1s, attributes: {api_key: k1}, expect: {allowed: true, limits: {key-rps: {remaining: 1}}}}\n"
+    "        - {op: reset, attributes: {api_key: k1}, limits: [key-rps], expect: {reset: true}}\n"
     "\n"
     "Exit status: 0 all tests passed, 1 something differs, 2 wrong usage or invalid input.\n";
 
@@ -42,7 +43,6 @@ struct run {
     const struct hr_case_test *test;
     uint32_t step; /* counted from 0 */
     struct hr_replay *replay;
-    uint64_t serial; /* of the request before */
     struct hr_problem problem;
 };
 
@@ -56,10 +56,15 @@ static void value_text(const struct run *run, enum hr_want_field field, int64_t 
         (void)snprintf(ret_text, VALUE_TEXT_BYTES, "%s", value != 0 ? "true" : "false");
     } else if (kind == HR_WANT_ACTION) {
         (void)snprintf(ret_text, VALUE_TEXT_BYTES, "%s%s%s", quote, hr_action_name((enum hr_action)value), quote);
-    } else if (kind == HR_WANT_LIMIT && value == HR_WANT_NO_LIMIT) {
+    } else if (kind == HR_WANT_MODE) {
+        (void)snprintf(ret_text, VALUE_TEXT_BYTES, "%s%s%s", quote, hr_mode_name((enum hr_mode)value), quote);
+    } else if ((kind == HR_WANT_NAME && value == HR_WANT_NO_LIMIT) ||
+               (kind == HR_WANT_REASON && value == HR_REASON_NONE)) {
         (void)snprintf(ret_text, VALUE_TEXT_BYTES, "null");
-    } else if (kind == HR_WANT_LIMIT) {
-        struct hr_span name = run->cases->limits->limits[value].name;
+    } else if (kind == HR_WANT_REASON) {
+        (void)snprintf(ret_text, VALUE_TEXT_BYTES, "%s%s%s", quote, hr_reason_name((enum hr_reason)value), quote);
+    } else if (kind == HR_WANT_NAME) {
+        struct hr_span name = hr_want_name_at(run->cases->limits, value);
         (void)snprintf(ret_text, VALUE_TEXT_BYTES, "%s%.*s%s", quote, (int)name.bytes, name.at, quote);
     } else if (kind == HR_WANT_WAIT && value == HR_NEVER_MS && !run->json) {
         (void)snprintf(ret_text, VALUE_TEXT_BYTES, "never");
@@ -105,7 +110,7 @@ static void print_difference(const struct run *run, const struct hr_want *want, 
     if (want->limit != NULL) {
         (void)printf("limits.%.*s.", (int)want->limit->name.bytes, want->limit->name.at);
     }
-    (void)printf("%s: wanted %s, got %s\n", hr_want_field_name(want->field), wanted, got);
+    (void)printf("%s: wanted %s, got %s\n", hr_want_field_name(&run->test->steps[run->step], want->field), wanted, got);
 }
 
 static void print_difference_json(const struct run *run, const struct hr_want *want, const char *wanted,
@@ -121,7 +126,8 @@ static void print_difference_json(const struct run *run, const struct hr_want *w
     } else {
         (void)fputs("null", stdout);
     }
-    (void)printf(",\"field\":\"%s\",\"wanted\":%s,\"got\":%s}", hr_want_field_name(want->field), wanted, got);
+    (void)printf(",\"field\":\"%s\",\"wanted\":%s,\"got\":%s}",
+                 hr_want_field_name(&run->test->steps[run->step], want->field), wanted, got);
 }
 
 static void differ(struct run *run, const struct hr_want *want, const char *got)
@@ -148,9 +154,9 @@ static void compare(struct run *run, const struct hr_want *want, int64_t got)
 /* What came of a step, as values that can be compared. */
 
 struct outcome {
-    const struct hr_decision *decision; /* of the last request; an empty one after a release */
+    const struct hr_decision *decision; /* of the last request; an empty one after any other op */
     uint64_t allowed, denied;
-    bool released;
+    bool is_done; /* any of the ops */
 };
 
 static const struct hr_row *find_row(const struct hr_decision *decision, const struct hr_limit *limit)
@@ -168,8 +174,10 @@ static int64_t row_value(const struct hr_row *row, enum hr_want_field field)
     switch ((unsigned)field) {
     case HR_WANT_ROW_ALLOWED:
         return row->allowed;
+    case HR_WANT_ROW_MODE:
+        return hr_row_mode(row);
     case HR_WANT_ROW_LIMIT:
-        return (int64_t)row->limit->rule.capacity;
+        return (int64_t)hr_row_capacity(row);
     case HR_WANT_ROW_REMAINING:
         return (int64_t)row->remaining;
     case HR_WANT_ROW_RETRY:
@@ -188,7 +196,11 @@ static int64_t outcome_value(const struct run *run, const struct outcome *outcom
     case HR_WANT_DOES:
         return (int64_t)decision->action;
     case HR_WANT_DECIDED_BY:
-        return decision->decided_by != NULL ? decision->decided_by - run->cases->limits->limits : HR_WANT_NO_LIMIT;
+        return hr_want_place(run->cases->limits, hr_decision_decider(decision));
+    case HR_WANT_WHY:
+        return decision->reason;
+    case HR_WANT_WARNING:
+        return decision->warning;
     case HR_WANT_RETRY:
         return decision->retry_after_ms;
     case HR_WANT_DELAY:
@@ -198,7 +210,7 @@ static int64_t outcome_value(const struct run *run, const struct outcome *outcom
     case HR_WANT_DENIED_COUNT:
         return (int64_t)outcome->denied;
     default:
-        return outcome->released;
+        return outcome->is_done;
     }
 }
 
@@ -228,35 +240,32 @@ static void compare_all(struct run *run, const struct hr_case_step *step, const 
 
 /* Running */
 
-/* Requests are numbered in the order of the steps, so a step's first number follows from the steps above it. */
-static uint64_t first_serial(const struct hr_case_test *test, uint32_t step)
+/* The serial of a step's i-th request. */
+static uint64_t serial_of(uint32_t step, uint32_t i)
 {
-    uint64_t serial = 1;
-    for (uint32_t i = 0; i < step; i++) {
-        serial += test->steps[i].release_step == HR_CASE_NO_STEP ? test->steps[i].times : 0;
-    }
-    return serial;
+    return (uint64_t)step * HR_CASE_TIMES_MAX + i + 1;
 }
 
-static void run_release(struct run *run, const struct hr_case_step *step, struct outcome *outcome)
+/* A release or a renewal is done for each request of the step that it names. */
+static bool run_step(struct run *run, const struct hr_case_step *step, struct outcome *outcome)
 {
-    uint64_t first = first_serial(run->test, step->release_step);
-    for (uint32_t i = 0; i < run->test->steps[step->release_step].times; i++) {
-        outcome->released |= hr_replay_release(run->replay, first + i, step->at_us);
-    }
-}
-
-static bool run_checks(struct run *run, const struct hr_case_step *step, struct outcome *outcome)
-{
-    struct hr_request request = step->request;
-    for (uint32_t i = 0; i < step->times; i++) {
-        request.serial = ++run->serial;
-        if (hr_replay_check(run->replay, &request, step->at_us, &outcome->decision, &run->problem) != HR_OK) {
+    struct hr_op op = step->op;
+    bool has_lease = op.kind == HR_OP_RELEASE || op.kind == HR_OP_RENEW;
+    uint32_t times = has_lease ? run->test->steps[step->lease_step].times : step->times;
+    for (uint32_t i = 0; i < times; i++) {
+        struct hr_replay_outcome one;
+        op.request.serial = serial_of(run->step, i);
+        op.target = serial_of(step->lease_step, i);
+        if (hr_replay_run(run->replay, &op, &one, &run->problem) != HR_OK) {
             hr_problem_where(&run->problem, "%s:%" PRIu32, run->path, step->line);
             return false;
         }
-        outcome->allowed += outcome->decision->allowed;
-        outcome->denied += !outcome->decision->allowed;
+        outcome->is_done |= one.is_done;
+        if (one.decision != NULL) {
+            outcome->decision = one.decision;
+            outcome->allowed += one.decision->allowed;
+            outcome->denied += !one.decision->allowed;
+        }
     }
     return true;
 }
@@ -267,9 +276,7 @@ static bool run_steps(struct run *run)
     for (run->step = 0; run->step < run->test->step_count; run->step++) {
         const struct hr_case_step *step = &run->test->steps[run->step];
         struct outcome outcome = {.decision = &nothing};
-        if (step->release_step != HR_CASE_NO_STEP) {
-            run_release(run, step, &outcome);
-        } else if (!run_checks(run, step, &outcome)) {
+        if (!run_step(run, step, &outcome)) {
             return false;
         }
         compare_all(run, step, &outcome);
@@ -281,7 +288,6 @@ static bool run_steps(struct run *run)
 static bool run_test(struct run *run)
 {
     uint32_t differences = run->differences;
-    run->serial = 0;
     run->replay = hr_replay_open(run->cases->limits, COUNTERS_MAX, &run->problem);
     if (run->replay == NULL) {
         hr_problem_where(&run->problem, "%s", run->path);

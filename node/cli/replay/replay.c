@@ -1,7 +1,13 @@
 #include "node/cli/replay/replay.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
+
+#include "limiter/adjust.h"
+#include "limiter/signal/live.h"
+#include "node/config/list_file.h"
+#include "node/shard/replies.h"
 
 /* A little sweeping as requests go by: untouched counters leave long before the table is full. The more so the less
  * room is left, so that a full table is rare where what is live leaves as little as a hundredth free. */
@@ -15,18 +21,29 @@
 #define PARTS_MIN 8192
 
 #define SET_ALIGNMENT 16
+#define LIMITER_ALIGNMENT 64
+
+/* Of the ids that are remembered at a time. */
+#define IDS_MAX (1024 * 1024)
+#define ID_ANSWER_BYTES_MAX (UINT64_C(512) * 1024 * 1024)
 
 struct hr_replay {
     struct hr_limit_set set;
     void *set_memory;
-    void *memory; /* the limiter's, mapped */
+    void *memory; /* mapped, for the limiter, the list edits and the replies */
     size_t memory_bytes;
     struct hr_limiter *limiter;
     int64_t now_us;
     uint64_t request_count;
     uint64_t spent_cells; /* by sweeps of the whole table */
+    struct hr_list_edits list_edits;
+    struct hr_replies replies;
     struct hr_decision decision;
+    struct hr_staged staged;
 };
+
+static const struct hr_hash_key secret = {{0}}; /* nothing here is secret, and leases must be the same in every run */
+static const struct hr_replies_sizes replies_sizes = {IDS_MAX, ID_ANSWER_BYTES_MAX};
 
 static struct hr_limiter_sizes sizes_for(uint32_t limit_count, uint32_t counters_max)
 {
@@ -53,18 +70,30 @@ static bool build_set(struct hr_replay *replay, const struct hr_limits_file *lim
     if (err != HR_OK) {
         hr_problem_what(problem, "the limits cannot be used together: %s", hr_err_text(err));
     }
+    replay->set.policy = limits->policy;
     return err == HR_OK;
+}
+
+/* The limiter's memory comes first. */
+static void lay_out(struct hr_replay *replay, size_t limiter_bytes, struct hr_bump *bump)
+{
+    (void)hr_bump_take(bump, 1, limiter_bytes, LIMITER_ALIGNMENT);
+    hr_list_edits_init(&replay->list_edits, bump);
+    hr_replies_init(&replay->replies, &replies_sizes, bump);
 }
 
 /* Without MAP_NORESERVE the kernel may refuse address space that is never touched; with huge pages one counter would
  * make two megabytes real. */
 static bool map_memory(struct hr_replay *replay, const struct hr_limiter_sizes *sizes, struct hr_problem *problem)
 {
-    size_t bytes = hr_limiter_bytes(sizes);
-    if (bytes == 0) {
+    size_t limiter_bytes = hr_limiter_bytes(sizes);
+    if (limiter_bytes == 0) {
         hr_problem_what(problem, "room for %u counters is out of range", sizes->counters_max);
         return false;
     }
+    struct hr_bump measure = {0};
+    lay_out(replay, limiter_bytes, &measure);
+    size_t bytes = measure.taken;
     void *memory = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     if (memory == MAP_FAILED) {
         hr_problem_what(problem, "no address space for %u counters (%zu bytes): lower --counters", sizes->counters_max,
@@ -74,18 +103,19 @@ static bool map_memory(struct hr_replay *replay, const struct hr_limiter_sizes *
     (void)madvise(memory, bytes, MADV_NOHUGEPAGE); /* a kernel without huge pages refuses, rightly */
     replay->memory = memory;
     replay->memory_bytes = bytes;
+    lay_out(replay, limiter_bytes, &(struct hr_bump){.at = memory});
     return true;
 }
 
 static bool start_limiter(struct hr_replay *replay, const struct hr_limiter_sizes *sizes, struct hr_problem *problem)
 {
-    const struct hr_hash_key secret = {{0}}; /* nothing here is secret, and leases must be the same in every run */
     const struct hr_now start = {0, {0}};
-    replay->limiter = hr_limiter_init(sizes, &secret, replay->memory, replay->memory_bytes);
+    replay->limiter = hr_limiter_init(sizes, &secret, replay->memory, hr_limiter_bytes(sizes));
     if (replay->limiter == NULL || hr_limiter_load(replay->limiter, &replay->set, start) != HR_OK) {
         hr_problem_what(problem, "the limiter cannot be started with room for %u counters", sizes->counters_max);
         return false;
     }
+    hr_limiter_live(replay->limiter)->lists = &replay->list_edits;
     return true;
 }
 
@@ -147,6 +177,8 @@ static void explain(const struct hr_replay *replay, enum hr_err err, struct hr_p
 {
     if (err == HR_E_FULL) {
         explain_full(replay, problem);
+    } else if (err == HR_E_INVALID) {
+        hr_problem_what(problem, "%s", hr_limiter_fault(replay->limiter));
     } else if (err == HR_E_TOO_MANY) {
         hr_problem_what(problem, "the request touches more than %d limits", HR_TOUCHED_MAX);
     } else {
@@ -192,33 +224,157 @@ static bool sweep_all(struct hr_replay *replay, struct hr_now now)
     return true;
 }
 
-/* A check sweeps no more than a bounded part of the table. Here nobody waits: before a replay is stopped, all that is
- * untouched has made room. */
-static enum hr_err check(struct hr_replay *replay, const struct hr_request *request, struct hr_now now)
+static enum hr_err call_limiter(struct hr_replay *replay, const struct hr_op *op, struct hr_now now)
 {
-    enum hr_err err = hr_limiter_check(replay->limiter, request, now, &replay->decision);
-    if (err != HR_E_FULL || !sweep_all(replay, now)) {
-        return err;
+    switch ((unsigned)op->kind) {
+    case HR_OP_CHARGE:
+        return hr_limiter_charge(replay->limiter, &op->request, now);
+    case HR_OP_REFUND:
+        return hr_limiter_refund(replay->limiter, &op->request, now);
+    case HR_OP_RESET:
+        return hr_limiter_reset(replay->limiter, &op->request, now);
+    case HR_OP_REPORT:
+        return hr_limiter_report(replay->limiter, &op->request, op->status, now);
+    default:
+        return hr_limiter_check(replay->limiter, &op->request, now, &replay->decision);
     }
-    return hr_limiter_check(replay->limiter, request, now, &replay->decision);
+}
+
+/* The limiter sweeps no more than a bounded part of the table. Here nobody waits: before a replay is stopped, all that
+ * is untouched has made room. HR_E_NOT_FOUND is an answer: there was nothing to change. */
+static enum hr_err use_counters(struct hr_replay *replay, const struct hr_op *op, struct hr_now now,
+                                struct hr_problem *problem)
+{
+    replay->request_count++;
+    sweep_some(replay, now);
+    enum hr_err err = call_limiter(replay, op, now);
+    if (err == HR_E_FULL && sweep_all(replay, now)) {
+        err = call_limiter(replay, op, now);
+    }
+    if (err != HR_OK && err != HR_E_NOT_FOUND) {
+        explain(replay, err, problem);
+    }
+    return err;
 }
 
 enum hr_err hr_replay_check(struct hr_replay *replay, const struct hr_request *request, int64_t at_us,
                             const struct hr_decision **ret_decision, struct hr_problem *ret_problem)
 {
-    struct hr_now now = advance(replay, at_us);
-    replay->request_count++;
-    sweep_some(replay, now);
-    enum hr_err err = check(replay, request, now);
-    if (err != HR_OK) {
-        explain(replay, err, ret_problem);
+    const struct hr_op op = {.kind = HR_OP_CHECK, .request = *request};
+    enum hr_err err = use_counters(replay, &op, advance(replay, at_us), ret_problem);
+    if (err == HR_OK) {
+        *ret_decision = &replay->decision;
+    }
+    return err;
+}
+
+const struct hr_staged *hr_replay_stage(struct hr_replay *replay, const struct hr_request *request)
+{
+    hr_stage_run(replay->set.policy, request, hr_limiter_live(replay->limiter), advance(replay, 0), &replay->staged);
+    return &replay->staged;
+}
+
+static enum hr_err report(struct hr_replay *replay, const struct hr_op *op, struct hr_now now,
+                          struct hr_problem *problem)
+{
+    enum hr_err err = use_counters(replay, op, now, problem);
+    if (err != HR_OK && err != HR_E_NOT_FOUND) {
         return err;
     }
-    *ret_decision = &replay->decision;
+    hr_limiter_report_signals(replay->limiter, &op->request, op->status, now);
     return HR_OK;
 }
 
-bool hr_replay_release(struct hr_replay *replay, uint64_t serial, int64_t at_us)
+static enum hr_err set_gauge(struct hr_replay *replay, const struct hr_op *op, struct hr_now now,
+                             struct hr_problem *problem)
 {
-    return hr_limiter_release_serial(replay->limiter, serial, advance(replay, at_us));
+    const struct hr_signal *signal = hr_policy_signal(replay->set.policy, op->name);
+    if (signal == NULL || signal->kind != HR_SIGNAL_GAUGE) {
+        hr_problem_what(problem, "the limits file has no gauge named \"%.*s\"", (int)op->name.bytes, op->name.at);
+        return HR_E_INVALID;
+    }
+    struct hr_signal_states *signals = &hr_limiter_live(replay->limiter)->signals;
+    hr_signals_set(signals, hr_signals_find(signals, op->name), op->value_millionths, now);
+    return HR_OK;
+}
+
+static enum hr_err edit_list(struct hr_replay *replay, const struct hr_op *op, struct hr_now now,
+                             struct hr_problem *problem)
+{
+    struct hr_list_entry entries[HR_VALUES_MAX];
+    const struct hr_list_change change = {hr_policy_list(replay->set.policy, op->name), entries, op->value_count,
+                                          op->kind == HR_OP_LISTS_REMOVE, op->ttl_ns};
+    if (change.list == NULL) {
+        hr_problem_what(problem, "the limits file has no list named \"%.*s\"", (int)op->name.bytes, op->name.at);
+        return HR_E_INVALID;
+    }
+    for (uint32_t i = 0; i < op->value_count; i++) {
+        if (!hr_list_entry_read(op->values[i], &entries[i], problem)) {
+            return HR_E_INVALID;
+        }
+    }
+    hr_list_edits_expire(&replay->list_edits, now.wall);
+    enum hr_err err = hr_list_edits_apply(&replay->list_edits, &change, now.wall);
+    if (err != HR_OK) {
+        hr_problem_what(problem, "no room for more than %u changes to lists", HR_LIST_EDITS_MAX);
+    }
+    return err;
+}
+
+static enum hr_err run(struct hr_replay *replay, const struct hr_op *op, struct hr_now now, struct hr_problem *problem)
+{
+    switch ((unsigned)op->kind) {
+    case HR_OP_RELEASE:
+        return hr_limiter_release_serial(replay->limiter, op->target, now) ? HR_OK : HR_E_NOT_FOUND;
+    case HR_OP_RENEW:
+        return hr_limiter_renew_serial(replay->limiter, op->target, now) ? HR_OK : HR_E_NOT_FOUND;
+    case HR_OP_REPORT:
+        return report(replay, op, now, problem);
+    case HR_OP_SIGNALS_SET:
+        return set_gauge(replay, op, now, problem);
+    case HR_OP_LISTS_ADD:
+    case HR_OP_LISTS_REMOVE:
+        return edit_list(replay, op, now, problem);
+    default:
+        return use_counters(replay, op, now, problem);
+    }
+}
+
+/* As on a node, each method has ids of its own, and only an op that had an effect or got a decision is remembered. */
+static enum hr_err run_once(struct hr_replay *replay, const struct hr_op *op, struct hr_now now,
+                            struct hr_problem *problem)
+{
+    const struct hr_hash_key key = hr_hash_subkey(&secret, &op->kind, sizeof(op->kind));
+    const struct hr_id128 id = hr_keyed_hash(&key, op->id.at, op->id.bytes);
+    enum hr_reply_state state = HR_REPLY_NEW;
+    struct hr_span kept = HR_SPAN("");
+    if (hr_replies_begin(&replay->replies, id, sizeof(replay->decision), now.steady, &state, &kept) != HR_OK) {
+        hr_problem_what(problem, "too many ids within one minute");
+        return HR_E_FULL;
+    }
+    if (state == HR_REPLY_KNOWN) {
+        memcpy(&replay->decision, kept.at, kept.bytes);
+        return HR_OK;
+    }
+    enum hr_err err = run(replay, op, now, problem);
+    kept.at = (const char *)&replay->decision;
+    kept.bytes =
+        op->kind == HR_OP_CHECK ? (size_t)((char *)(replay->decision.rows + replay->decision.row_count) - kept.at) : 0;
+    if (err != HR_OK || hr_replies_finish(&replay->replies, id, HR_ID_TTL_MS_MAX, kept, now.steady) != HR_OK) {
+        hr_replies_abandon(&replay->replies, id);
+    }
+    return err;
+}
+
+enum hr_err hr_replay_run(struct hr_replay *replay, const struct hr_op *op, struct hr_replay_outcome *ret_outcome,
+                          struct hr_problem *ret_problem)
+{
+    struct hr_now now = advance(replay, op->at_us);
+    bool has_id = op->id.bytes > 0 && !op->request.peek;
+    enum hr_err err = has_id ? run_once(replay, op, now, ret_problem) : run(replay, op, now, ret_problem);
+    if (err != HR_OK && err != HR_E_NOT_FOUND) {
+        return err;
+    }
+    *ret_outcome = (struct hr_replay_outcome){op->kind == HR_OP_CHECK ? &replay->decision : NULL, err == HR_OK};
+    return HR_OK;
 }

@@ -1,49 +1,44 @@
 #include "node/cli/replay/requests_jansson.h"
 
 #include <jansson.h>
+#include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-/* A valid line holds at most 32 pairs of a 64-byte name and a 1,024-byte value. Written wholly in escapes, with
- * jansson's nodes, tables and scratch around them, that is below 300 KiB. So a line that outgrows the arena is
- * malformed, whatever is in it. */
-#define ARENA_BYTES ((size_t)512 * 1024)
+#include "node/text/time_text.h"
+
+/* The largest valid line is a list of values that fills it. With jansson's nodes and scratch around them, that is below
+ * 1.5 MiB. So a line that outgrows the arena is malformed, whatever is in it. */
+#define ARENA_BYTES ((size_t)2 * 1024 * 1024)
 #define ARENA_ALIGNMENT 16
+
+#define EXACT_MAX 9007199254740992.0 /* 2^53: above it, a real number no longer tells neighbouring integers apart */
+#define NUMBER_BYTES 32
 
 struct hr_request_decoder {
     size_t used;
     bool outgrown; /* something found no room: what was read cannot be trusted, as jansson may have cut it short */
     struct hr_attribute attributes[HR_ATTRIBUTES_MAX];
+    struct hr_span limits[HR_SELECTED_MAX], values[HR_VALUES_MAX];
     _Alignas(ARENA_ALIGNMENT) char arena[ARENA_BYTES];
 };
 
-/* What one line is read into. `seen` has the bit of each key that the line had. */
+/* What one line is read into. */
 struct reading {
     struct hr_request_decoder *decoder;
-    struct hr_request_line line;
-    uint64_t number;
-    unsigned seen;
+    struct hr_op op;
+    bool has_time;
+    unsigned fields; /* a bit for each that the line had */
     struct hr_problem *problem;
-};
-
-enum {
-    SAW_AT = 1,
-    SAW_ATTRIBUTES = 2,
-    SAW_COST = 4,
-    SAW_PEEK = 8,
-    SAW_OP = 16,
-    SAW_LINE = 32,
 };
 
 /* jansson knows one allocator for the whole process and hands it no context. Within a decode, this thread's is the
  * decoder's arena; at any other time, and in any other thread, it is the heap. */
 static _Thread_local struct hr_request_decoder *active;
 
-static void *take(size_t bytes)
+static void *take_from_arena(size_t bytes)
 {
-    if (active == NULL) {
-        return malloc(bytes);
-    }
     size_t room = ARENA_BYTES - active->used;
     if (bytes > room) {
         active->outgrown = true;
@@ -53,6 +48,11 @@ static void *take(size_t bytes)
     size_t rounded = (bytes + ARENA_ALIGNMENT - 1) / ARENA_ALIGNMENT * ARENA_ALIGNMENT;
     active->used += rounded < room ? rounded : room;
     return at;
+}
+
+static void *take(size_t bytes)
+{
+    return active != NULL ? take_from_arena(bytes) : malloc(bytes);
 }
 
 /* The arena is given back as a whole, when the next line is decoded. */
@@ -74,102 +74,119 @@ void hr_request_decoder_free(struct hr_request_decoder *decoder)
     free(decoder);
 }
 
-static bool read_integer(const json_t *value, int64_t min, int64_t max, int64_t *ret_number)
+static bool refuse(struct reading *r, const char *words)
 {
-    if (!json_is_integer(value)) {
+    hr_problem_what(r->problem, "%s", words);
+    return false;
+}
+
+/* An integer, also one written as 1.0 or 1e3. */
+static bool as_integer(const json_t *value, int64_t *ret_number)
+{
+    double whole = 0;
+    if (json_is_integer(value)) {
+        *ret_number = json_integer_value(value);
+        return true;
+    }
+    if (!json_is_real(value) || fabs(modf(json_real_value(value), &whole)) > 0 || fabs(whole) > EXACT_MAX) {
         return false;
     }
-    int64_t number = json_integer_value(value);
-    if (number < min || number > max) {
-        return false;
-    }
-    *ret_number = number;
+    *ret_number = (int64_t)whole;
     return true;
 }
 
-static bool read_at(struct reading *r, json_t *value)
+static bool read_whole(struct reading *r, const json_t *value, const char *name, uint64_t max, uint64_t *ret_number)
 {
-    const int64_t max = HR_TIME_NS_MAX / HR_NS_PER_US;
-    if (!read_integer(value, 0, max, &r->line.at_us)) {
-        hr_problem_what(r->problem, "at_us must be a whole number from 0 to %lld", (long long)max);
+    int64_t number = 0;
+    if (!as_integer(value, &number) || number < 0 || (uint64_t)number > max) {
+        hr_problem_what(r->problem, "%s must be a whole number from 0 to %llu", name, (unsigned long long)max);
         return false;
     }
+    *ret_number = (uint64_t)number;
     return true;
 }
 
-static bool read_cost(struct reading *r, json_t *value)
+/* A string, or the text of an integer or a boolean. */
+static bool as_text(const json_t *value, struct hr_span *ret_text)
 {
-    int64_t cost = 0;
-    if (!read_integer(value, 0, (int64_t)HR_COST_MAX, &cost)) {
-        hr_problem_what(r->problem, "cost must be a whole number from 0 to %llu", (unsigned long long)HR_COST_MAX);
-        return false;
+    int64_t number = 0;
+    if (json_is_string(value)) {
+        *ret_text = (struct hr_span){json_string_value(value), json_string_length(value)};
+        return true;
     }
-    r->line.request.cost = (uint64_t)cost;
-    return true;
+    if (json_is_boolean(value)) {
+        *ret_text = json_is_true(value) ? HR_SPAN("true") : HR_SPAN("false");
+        return true;
+    }
+    char *digits = as_integer(value, &number) ? take_from_arena(NUMBER_BYTES) : NULL;
+    if (digits != NULL) {
+        *ret_text = (struct hr_span){digits, (size_t)snprintf(digits, NUMBER_BYTES, "%lld", (long long)number)};
+    }
+    return digits != NULL;
 }
 
-static bool read_peek(struct reading *r, json_t *value)
+static bool read_time(struct reading *r, const char *key, const json_t *value)
 {
-    if (!json_is_boolean(value)) {
-        hr_problem_what(r->problem, "peek must be true or false");
-        return false;
+    struct hr_span text;
+    uint64_t at_us = 0;
+    if (r->has_time) {
+        return refuse(r, "a line has at or at_us, not both");
     }
-    r->line.request.peek = json_is_true(value);
-    return true;
+    r->has_time = true;
+    if (strcmp(key, "at") == 0) {
+        return (as_text(value, &text) && hr_instant_parse(text, &r->op.at_us)) ||
+               refuse(r, "at must be a time in RFC 3339, with its zone, such as \"2024-01-01T12:00:00.250Z\"; "
+                         "Unix time goes into at_us");
+    }
+    bool is_read = read_whole(r, value, key, HR_OP_AT_US_MAX, &at_us);
+    r->op.at_us = (int64_t)at_us;
+    return is_read;
 }
 
-static bool read_op(struct reading *r, json_t *value)
-{
-    if (!json_is_string(value) || strcmp(json_string_value(value), "release") != 0) {
-        hr_problem_what(r->problem, "op must be \"release\"");
-        return false;
-    }
-    return true;
-}
-
-static bool read_line(struct reading *r, json_t *value)
+static bool read_line(struct reading *r, const json_t *value)
 {
     int64_t line = 0;
-    if (!read_integer(value, 1, (int64_t)r->number - 1, &line)) {
-        hr_problem_what(r->problem, "line must be the number of an earlier line");
-        return false;
+    if (!as_integer(value, &line) || line < 1 || (uint64_t)line >= r->op.request.serial) {
+        return refuse(r, "line must be the number of an earlier line");
     }
-    r->line.release_line = (uint64_t)line;
+    r->op.target = (uint64_t)line;
     return true;
 }
 
 static bool read_attribute(struct reading *r, struct hr_span name, const json_t *value)
 {
+    struct hr_span text;
     if (!hr_attribute_name_is_valid(name)) {
-        hr_problem_what(r->problem, "an attribute's name must be 1 to 64 of a-z, 0-9, _ . -, not \"%.*s\"",
+        hr_problem_what(r->problem, "an attribute's name must be 1 to 64 of A-Z, a-z, 0-9, _ . -, not \"%.*s\"",
                         (int)(name.bytes < 80 ? name.bytes : 80), name.at);
         return false;
     }
-    if (!json_is_string(value)) {
-        hr_problem_what(r->problem, "attribute %s must be a string", name.at);
+    if (json_is_null(value)) {
+        return true;
+    }
+    if (!as_text(value, &text)) {
+        hr_problem_what(r->problem, "attribute %s must be a string, an integer or a boolean", name.at);
         return false;
     }
-    struct hr_span text = {json_string_value(value), json_string_length(value)};
     if (!hr_attribute_value_is_valid(text)) {
         hr_problem_what(r->problem, "attribute %s must be at most %d bytes", name.at, HR_ATTRIBUTE_VALUE_BYTES_MAX);
         return false;
     }
-    r->decoder->attributes[r->line.request.attribute_count++] = (struct hr_attribute){name, text};
+    r->decoder->attributes[r->op.request.attribute_count++] = (struct hr_attribute){name, text};
     return true;
 }
 
 static bool read_attributes(struct reading *r, json_t *value)
 {
     if (!json_is_object(value)) {
-        hr_problem_what(r->problem, "attributes must be an object");
-        return false;
+        return refuse(r, "attributes must be an object");
     }
     if (json_object_size(value) < 1 || json_object_size(value) > HR_ATTRIBUTES_MAX) {
         hr_problem_what(r->problem, "attributes must hold 1 to %d pairs, not %zu", HR_ATTRIBUTES_MAX,
                         json_object_size(value));
         return false;
     }
-    r->line.request.attributes = r->decoder->attributes;
+    r->op.request.attributes = r->decoder->attributes;
     for (void *i = json_object_iter(value); i != NULL; i = json_object_iter_next(value, i)) {
         struct hr_span name = {json_object_iter_key(i), json_object_iter_key_len(i)};
         if (!read_attribute(r, name, json_object_iter_value(i))) {
@@ -179,81 +196,98 @@ static bool read_attributes(struct reading *r, json_t *value)
     return true;
 }
 
-static const struct field {
-    const char *name;
-    unsigned saw;
-    bool (*read)(struct reading *r, json_t *value);
-} fields[] = {
-    {"at_us", SAW_AT, read_at},    {"attributes", SAW_ATTRIBUTES, read_attributes},
-    {"cost", SAW_COST, read_cost}, {"peek", SAW_PEEK, read_peek},
-    {"op", SAW_OP, read_op},       {"line", SAW_LINE, read_line},
-};
-
-static const struct field *find_field(const char *name)
+/* An array of 1 to max texts, or one by itself. Returns how many; 0: it is something else. */
+static uint32_t read_texts(struct reading *r, const json_t *value, const char *name, uint32_t max,
+                           struct hr_span *ret_texts)
 {
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
-        if (strcmp(fields[i].name, name) == 0) {
-            return &fields[i];
-        }
+    size_t count = json_is_array(value) ? json_array_size(value) : 1;
+    bool good = count >= 1 && count <= max;
+    for (size_t i = 0; good && i < count; i++) {
+        good = as_text(json_is_array(value) ? json_array_get(value, i) : value, &ret_texts[i]) &&
+               hr_attribute_value_is_valid(ret_texts[i]);
     }
-    return NULL;
+    if (!good) {
+        hr_problem_what(r->problem, "%s must be an array of 1 to %u strings of at most %d bytes", name, max,
+                        HR_ATTRIBUTE_VALUE_BYTES_MAX);
+    }
+    return good ? (uint32_t)count : 0;
 }
 
-static bool read_fields(struct reading *r, json_t *root)
+/* A value of the wrong type is read as an empty text, which no field accepts. */
+static bool read_text_field(struct reading *r, enum hr_op_field field, const json_t *value)
 {
-    for (void *i = json_object_iter(root); i != NULL; i = json_object_iter_next(root, i)) {
-        const char *name = json_object_iter_key(i);
-        const struct field *field = find_field(name);
-        if (field == NULL) {
-            hr_problem_what(r->problem, "unknown key \"%.80s\"", name);
-            return false;
-        }
-        if (!field->read(r, json_object_iter_value(i))) {
-            return false;
-        }
-        r->seen |= field->saw;
+    char digits[NUMBER_BYTES];
+    struct hr_span text = HR_SPAN("");
+    if (field == HR_FIELD_VALUE && json_is_real(value) && fabs(json_real_value(value)) < EXACT_MAX) {
+        text = (struct hr_span){digits, (size_t)snprintf(digits, sizeof(digits), "%.7f", json_real_value(value))};
+    } else {
+        (void)as_text(value, &text);
     }
-    return true;
+    return hr_op_set_text(&r->op, field, text, r->problem);
 }
 
-/* Each key was fine by itself; together they must be a check or a release. */
-static bool is_whole(struct reading *r)
+static bool read_field(struct reading *r, enum hr_op_field field, json_t *value)
 {
-    const unsigned release = SAW_AT | SAW_OP | SAW_LINE;
-    const unsigned check = SAW_AT | SAW_ATTRIBUTES | SAW_COST | SAW_PEEK;
-    bool is_release = (r->seen & SAW_OP) != 0;
-    unsigned required = is_release ? release : SAW_AT | SAW_ATTRIBUTES;
-    unsigned allowed = is_release ? release : check;
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
-        if ((required & ~r->seen & fields[i].saw) != 0) {
-            hr_problem_what(r->problem, "%s is missing", fields[i].name);
-            return false;
-        }
-        if ((r->seen & ~allowed & fields[i].saw) != 0) {
-            hr_problem_what(r->problem, "%s is not allowed in a %s", fields[i].name, is_release ? "release" : "check");
-            return false;
+    struct hr_request *request = &r->op.request;
+    switch ((unsigned)field) {
+    case HR_FIELD_ATTRIBUTES:
+        return read_attributes(r, value);
+    case HR_FIELD_COST:
+        return read_whole(r, value, "cost", HR_COST_MAX, &request->cost);
+    case HR_FIELD_AGE_MS:
+        return read_whole(r, value, "age_ms", HR_COST_MAX, &request->age_ms);
+    case HR_FIELD_PEEK:
+        request->peek = json_is_true(value);
+        return json_is_boolean(value) || refuse(r, "peek must be true or false");
+    case HR_FIELD_LINE:
+        return read_line(r, value);
+    case HR_FIELD_LIMITS:
+        request->limits = r->decoder->limits;
+        request->limit_count = read_texts(r, value, "limits", HR_SELECTED_MAX, r->decoder->limits);
+        return request->limit_count > 0;
+    case HR_FIELD_VALUES:
+        r->op.values = r->decoder->values;
+        r->op.value_count = read_texts(r, value, "values", HR_VALUES_MAX, r->decoder->values);
+        return r->op.value_count > 0;
+    default:
+        return read_text_field(r, field, value);
+    }
+}
+
+/* A key whose value is null counts as absent. */
+static bool read_pair(struct reading *r, const char *key, json_t *value)
+{
+    if (strcmp(key, "at_us") == 0 || strcmp(key, "at") == 0) {
+        return json_is_null(value) || read_time(r, key, value);
+    }
+    if (strcmp(key, "op") == 0) {
+        struct hr_span name = HR_SPAN("");
+        (void)as_text(value, &name);
+        return json_is_null(value) || hr_op_kind_parse(name, &r->op.kind, r->problem);
+    }
+    for (unsigned field = 0; field < HR_FIELD_COUNT; field++) {
+        if (strcmp(key, hr_op_field_name((enum hr_op_field)field)) == 0) {
+            r->fields |= json_is_null(value) ? 0 : 1U << field;
+            return json_is_null(value) || read_field(r, (enum hr_op_field)field, value);
         }
     }
-    return true;
+    hr_problem_what(r->problem, "unknown key \"%.80s\"", key);
+    return false;
 }
 
 static bool read_root(struct reading *r, json_t *root)
 {
+    enum hr_op_field wrong;
     if (!json_is_object(root)) {
-        hr_problem_what(r->problem, "a request must be a JSON object");
-        return false;
+        return refuse(r, "a request must be a JSON object");
     }
-    return read_fields(r, root) && is_whole(r);
-}
-
-static bool is_blank(struct hr_span line)
-{
-    for (size_t i = 0; i < line.bytes; i++) {
-        if (strchr(" \t\r\n", line.at[i]) == NULL || line.at[i] == '\0') {
+    for (void *i = json_object_iter(root); i != NULL; i = json_object_iter_next(root, i)) {
+        if (!read_pair(r, json_object_iter_key(i), json_object_iter_value(i))) {
             return false;
         }
     }
-    return true;
+    return (r->has_time || refuse(r, "at or at_us is missing")) &&
+           hr_op_has_form(r->op.kind, r->fields, &wrong, r->problem);
 }
 
 /* NULL, with the problem's words, where the line is no JSON. */
@@ -261,10 +295,6 @@ static json_t *load(struct hr_request_decoder *decoder, struct hr_span line, str
 {
     if (line.bytes > HR_REQUEST_LINE_BYTES_MAX) {
         hr_problem_what(problem, "a line may hold at most %zu bytes", HR_REQUEST_LINE_BYTES_MAX);
-        return NULL;
-    }
-    if (is_blank(line)) {
-        hr_problem_what(problem, "the line is blank");
         return NULL;
     }
     json_error_t error;
@@ -280,12 +310,11 @@ static json_t *load(struct hr_request_decoder *decoder, struct hr_span line, str
 }
 
 enum hr_err hr_request_decode(struct hr_request_decoder *decoder, struct hr_span line, uint64_t number,
-                              struct hr_request_line *ret_line, struct hr_problem *ret_problem)
+                              struct hr_op *ret_op, struct hr_problem *ret_problem)
 {
     struct reading r = {
         .decoder = decoder,
-        .line.request = {.cost = 1, .serial = number},
-        .number = number,
+        .op.request = {.cost = 1, .serial = number},
         .problem = ret_problem,
     };
     decoder->used = 0;
@@ -297,6 +326,6 @@ enum hr_err hr_request_decode(struct hr_request_decoder *decoder, struct hr_span
     if (!good) {
         return HR_E_INVALID;
     }
-    *ret_line = r.line;
+    *ret_op = r.op;
     return HR_OK;
 }

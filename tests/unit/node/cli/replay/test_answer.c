@@ -58,8 +58,8 @@ static void a_release_says_whether_there_was_a_lease(void **state)
 {
     static char line[HR_ANSWER_BYTES_MAX];
     (void)state;
-    assert_line(line, hr_answer_released(true, line), "{\"released\":true}\n");
-    assert_line(line, hr_answer_released(false, line), "{\"released\":false}\n");
+    assert_line(line, hr_answer_flag("released", true, line), "{\"released\":true}\n");
+    assert_line(line, hr_answer_flag("released", false, line), "{\"released\":false}\n");
 }
 
 static void the_largest_answer_fits_its_room(void **state)
@@ -70,7 +70,13 @@ static void the_largest_answer_fits_its_room(void **state)
     memset(name, 'n', sizeof(name));
     const struct hr_limit limit = {.name = {name, sizeof(name)}, .rule = {.capacity = UINT64_MAX}};
     (void)state;
-    decision = (struct hr_decision){false, HR_DELAY, &limit, INT64_MIN, INT64_MIN, HR_TOUCHED_MAX, {{0}}};
+    decision = (struct hr_decision){.warning = true,
+                                    .action = HR_DELAY,
+                                    .reason = HR_REASON_CHALLENGE,
+                                    .decided_by = &limit,
+                                    .retry_after_ms = INT64_MIN,
+                                    .delay_ms = INT64_MIN,
+                                    .row_count = HR_TOUCHED_MAX};
     for (uint32_t i = 0; i < HR_TOUCHED_MAX; i++) {
         decision.rows[i] = (struct hr_row){.limit = &limit,
                                            .has_lease = true,
@@ -78,7 +84,7 @@ static void the_largest_answer_fits_its_room(void **state)
                                            .retry_after_ms = INT64_MIN,
                                            .reset_after_ms = INT64_MIN};
     }
-    size_t bytes = hr_answer_decision(&decision, line);
+    size_t bytes = hr_answer_numbered(&decision, UINT64_MAX, line);
     assert_true(bytes <= sizeof(line));
     assert_int_equal(line[bytes - 1], '\n');
 }

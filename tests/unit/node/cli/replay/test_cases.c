@@ -97,21 +97,21 @@ static void a_table_is_read_whole(void **state)
     assert_int_equal(cases->test_count, 2);
     const struct hr_case_test *test = &cases->tests[0];
     assert_int_equal(test->step_count, 5);
-    assert_int_equal(test->steps[0].at_us, 1704153600000000);
-    assert_int_equal(test->steps[0].request.cost, 2);
+    assert_int_equal(test->steps[0].op.at_us, 1704153600000000);
+    assert_int_equal(test->steps[0].op.request.cost, 2);
     assert_want(&test->steps[0].wants[0], HR_WANT_DOES, NULL, 1);
-    assert_int_equal(test->steps[1].at_us, 1704153601500000);
+    assert_int_equal(test->steps[1].op.at_us, 1704153601500000);
     assert_int_equal(test->steps[1].want_count, 4);
     assert_want(&test->steps[1].wants[0], HR_WANT_DECIDED_BY, NULL, 1);
     assert_want(&test->steps[1].wants[1], HR_WANT_RETRY, NULL, -1);
     assert_want(&test->steps[1].wants[2], HR_WANT_ROW_TOUCHED, "key-rps", 0);
     assert_want(&test->steps[1].wants[3], HR_WANT_ROW_REMAINING, "jobs", 3);
     assert_int_equal(test->steps[1].wants[3].line, 12);
-    assert_int_equal(test->steps[2].at_us, test->steps[1].at_us);
+    assert_int_equal(test->steps[2].op.at_us, test->steps[1].op.at_us);
     assert_int_equal(test->steps[2].times, 9);
     assert_want(&test->steps[2].wants[1], HR_WANT_DENIED_COUNT, NULL, 5);
-    assert_int_equal(test->steps[3].release_step, 0);
-    assert_int_equal(test->steps[4].release_step, 2);
+    assert_int_equal(test->steps[3].lease_step, 0);
+    assert_int_equal(test->steps[4].lease_step, 2);
     assert_int_equal(cases->tests[1].start_us, 1704067200000000);
     assert_want(&cases->tests[1].steps[0].wants[0], HR_WANT_DECIDED_BY, NULL, HR_WANT_NO_LIMIT);
     hr_cases_free(cases);
@@ -150,7 +150,7 @@ static const struct {
     {STEP("{attributes: {a: b}, times: 02, expect: {allowed: 1}}"), "times", "cases.yaml:5:37"},
     {STEP("{expect: {allowed: true}}"), "attributes", "cases.yaml:5:9"},
     {STEP("{attributes: {}, expect: {allowed: true}}"), "1 to 32", "cases.yaml:5:22"},
-    {STEP("{attributes: {A: b}, expect: {allowed: true}}"), "name", "cases.yaml:5:23"},
+    {STEP("{attributes: {A!: b}, expect: {allowed: true}}"), "name", "cases.yaml:5:23"},
     {STEP("{attributes: {a: b, a: c}, expect: {allowed: true}}"), "twice", "cases.yaml:5:29"},
     {STEP("{attributes: {a: [b]}, expect: {allowed: true}}"), "value", "cases.yaml:5:26"},
     {STEP("{attributes: {a: b}, cost: -1, expect: {allowed: true}}"), "cost", "cases.yaml:5:36"},
@@ -167,7 +167,7 @@ static const struct {
     {STEP("{attributes: {a: b}, expect: {denied: 1}}"), "denied", "cases.yaml:5:39"},
     {STEP("{attributes: {a: b}, expect: {released: true}}"), "released", "cases.yaml:5:39"},
     {STEP("{attributes: {a: b}, expect: {action: pass}}"), "action", "cases.yaml:5:47"},
-    {STEP("{attributes: {a: b}, expect: {decided_by: other}}"), "no limit named \"other\"", "cases.yaml:5:51"},
+    {STEP("{attributes: {a: b}, expect: {decided_by: other}}"), "no limit or rule named \"other\"", "cases.yaml:5:51"},
     {STEP("{attributes: {a: b}, expect: {retry_after_ms: -2}}"), "retry_after_ms", "cases.yaml:5:55"},
     {STEP("{attributes: {a: b}, expect: {delay_ms: never}}"), "delay_ms", "cases.yaml:5:49"},
     {STEP("{attributes: {a: b}, expect: {limits: jobs}}"), "limits", "cases.yaml:5:47"},
@@ -185,6 +185,15 @@ static const struct {
     {STEP(OK_STEP "\n      - {release: 1, cost: 2}"), "has no cost", "cases.yaml:6:28"},
     {STEP(OK_STEP "\n      - {release: 1, expect: {allowed: true}}"), "allowed", "cases.yaml:6:31"},
     {STEP("{at: 2s, attributes: {a: b}}\n      - {at: 1s, attributes: {a: b}}"), "before", "cases.yaml:6:14"},
+    {STEP("{op: take, attributes: {a: b}}"), "op must", "cases.yaml:5:14"},
+    {STEP("{op: release}"), "{release: LABEL}", "cases.yaml:5:14"},
+    {STEP("{op: reset, attributes: {a: b}}"), "limits is missing", "cases.yaml:5:9"},
+    {STEP("{op: reset, attributes: {a: b}, limits: [job]}"), "no limit named", "cases.yaml:5:50"},
+    {STEP("{op: report, attributes: {a: b}, status: 5xx}"), "status must", "cases.yaml:5:50"},
+    {STEP("{attributes: {a: b}, status: 500}"), "not allowed in a check", "cases.yaml:5:38"},
+    {STEP("{op: charge, attributes: {a: b}, expect: {allowed: true}}"), "charged", "cases.yaml:5:51"},
+    {STEP("{attributes: {a: b}, expect: {reason: limit}}"), "reason", "cases.yaml:5:47"},
+    {STEP("{at: 2023-12-31T00:00:00Z, attributes: {a: b}}"), "before", "cases.yaml:5:14"},
     {STEP("{label: l, attributes: {a: b}}\n      - {label: l, attributes: {a: b}}"), "label", "cases.yaml:6:17"},
 };
 

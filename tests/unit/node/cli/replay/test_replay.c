@@ -88,6 +88,15 @@ static void a_time_before_the_last_one_counts_as_the_last_one(void **state)
     close_fixture(&f);
 }
 
+static bool release(struct fixture *f, uint64_t serial, int64_t at_us)
+{
+    const struct hr_op op = {.kind = HR_OP_RELEASE, .at_us = at_us, .target = serial};
+    struct hr_replay_outcome outcome;
+    struct hr_problem problem;
+    assert_int_equal(hr_replay_run(f->replay, &op, &outcome, &problem), HR_OK);
+    return outcome.is_done;
+}
+
 static void a_release_ends_the_leases_of_its_request_once(void **state)
 {
     struct fixture f;
@@ -96,9 +105,9 @@ static void a_release_ends_the_leases_of_its_request_once(void **state)
     assert_true(must_check(&f, "org", "acme", 1)->rows[0].has_lease);
     assert_true(must_check(&f, "org", "acme", 1)->allowed);
     assert_false(must_check(&f, "org", "acme", 1)->allowed);
-    assert_false(hr_replay_release(f.replay, 3, 2)); /* was denied */
-    assert_true(hr_replay_release(f.replay, 1, 2));
-    assert_false(hr_replay_release(f.replay, 1, 2));
+    assert_false(release(&f, 3, 2)); /* was denied */
+    assert_true(release(&f, 1, 2));
+    assert_false(release(&f, 1, 2));
     assert_true(must_check(&f, "org", "acme", 2)->allowed);
     close_fixture(&f);
 }

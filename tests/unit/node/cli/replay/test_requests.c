@@ -24,14 +24,13 @@ static int teardown(void **state)
     return 0;
 }
 
-static enum hr_err decode(void **state, const char *text, struct hr_request_line *ret_line,
-                          struct hr_problem *ret_problem)
+static enum hr_err decode(void **state, const char *text, struct hr_op *ret_line, struct hr_problem *ret_problem)
 {
     memset(ret_problem, 0, sizeof(*ret_problem));
     return hr_request_decode(*state, hr_span_of(text), NUMBER, ret_line, ret_problem);
 }
 
-static void must_decode(void **state, const char *text, struct hr_request_line *ret_line)
+static void must_decode(void **state, const char *text, struct hr_op *ret_line)
 {
     struct hr_problem problem;
     if (decode(state, text, ret_line, &problem) != HR_OK) {
@@ -47,13 +46,13 @@ static void assert_span(struct hr_span span, const char *text)
 
 static void a_check_has_all_its_fields(void **state)
 {
-    struct hr_request_line line;
+    struct hr_op line;
     must_decode(
         state,
         "{\"at_us\":1700000000000001,\"attributes\":{\"api_key\":\"k1\",\"route\":\"\"},\"cost\":3,\"peek\":true}",
         &line);
     assert_int_equal(line.at_us, 1700000000000001);
-    assert_int_equal(line.release_line, 0);
+    assert_int_equal(line.kind, HR_OP_CHECK);
     assert_int_equal(line.request.cost, 3);
     assert_true(line.request.peek);
     assert_int_equal(line.request.serial, NUMBER);
@@ -66,7 +65,7 @@ static void a_check_has_all_its_fields(void **state)
 
 static void cost_is_one_and_peek_is_false_by_default(void **state)
 {
-    struct hr_request_line line;
+    struct hr_op line;
     must_decode(state, "{\"attributes\":{\"a\":\"b\"},\"at_us\":0}", &line);
     assert_int_equal(line.request.cost, 1);
     assert_false(line.request.peek);
@@ -74,10 +73,11 @@ static void cost_is_one_and_peek_is_false_by_default(void **state)
 
 static void a_release_names_an_earlier_line(void **state)
 {
-    struct hr_request_line line;
+    struct hr_op line;
     must_decode(state, "{\"at_us\":5,\"op\":\"release\",\"line\":7}", &line);
     assert_int_equal(line.at_us, 5);
-    assert_int_equal(line.release_line, 7);
+    assert_int_equal(line.kind, HR_OP_RELEASE);
+    assert_int_equal(line.target, 7);
 }
 
 static void whatever_json_allows_is_read(void **state)
@@ -90,9 +90,12 @@ static void whatever_json_allows_is_read(void **state)
         {" { \"at_us\" : 1 , \"attributes\" : { \"a\" : \"x\" } } \t", "x"},
         {"{\"at_us\":1,\"attributes\":{\"\\u0061\":\"\\ud83d\\ude00\"}}\n", "\xf0\x9f\x98\x80"},
         {"{\"at_us\":-0,\"attributes\":{\"a\":\"\\\"\\\\\\/\\t\"}}", "\"\\/\t"},
+        {"{\"at_us\":1.0,\"attributes\":{\"gone\":null,\"a\":-42},\"cost\":null}", "-42"},
+        {"{\"at_us\":1e3,\"attributes\":{\"a\":500.0}}", "500"},
+        {"{\"at\":\"2024-01-01T01:00:00.123456789+01:00\",\"attributes\":{\"a\":true}}", "true"},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        struct hr_request_line line;
+        struct hr_op line;
         must_decode(state, rows[i].text, &line);
         assert_span(line.request.attributes[0].name, "a");
         assert_span(line.request.attributes[0].value, rows[i].value);
@@ -105,8 +108,7 @@ static void whatever_json_allows_is_read(void **state)
 static const struct {
     const char *text, *says;
 } refused[] = {
-    {"", "blank"},
-    {" \t\r", "blank"},
+    {"", "not valid JSON"},
     {"x", "not valid JSON"},
     {"{\"at_us\":1," A "", "not valid JSON"},
     {"{\"at_us\":1," A "} {}", "not valid JSON"},
@@ -118,16 +120,19 @@ static const struct {
     {"{" A "}", "at_us is missing"},
     {"{\"at_us\":1}", "attributes is missing"},
     {"{\"at_us\":1,\"cost\":1}", "attributes is missing"},
-    {"{\"at_us\":1," A ",\"id\":\"x\"}", "unknown key \"id\""},
+    {"{\"at_us\":1," A ",\"key\":\"x\"}", "unknown key \"key\""},
     {"{\"at_us\":1," A ",\"\":\"x\"}", "unknown key \"\""},
     {"{\"at_us\":1,\"at_us\":1," A "}", "duplicate"},
     {"{\"at_us\":1,\"attributes\":{\"a\":\"b\",\"a\":\"b\"}}", "duplicate"},
     {"{\"at_us\":1,\"attributes\":{\"a\":\"b\",\"\\u0061\":\"b\"}}", "duplicate"},
     {"{\"at_us\":-1," A "}", "at_us must"},
-    {"{\"at_us\":1.0," A "}", "at_us must"},
-    {"{\"at_us\":1e3," A "}", "at_us must"},
+    {"{\"at_us\":1.5," A "}", "at_us must"},
+    {"{\"at_us\":1e300," A "}", "at_us must"},
+    {"{\"at\":1700000000," A "}", "Unix time goes into at_us"},
+    {"{\"at\":\"2024-01-01T00:00:00\"," A "}", "with its zone"},
+    {"{\"at\":\"2024-01-01T00:00:00Z\",\"at_us\":1," A "}", "not both"},
     {"{\"at_us\":\"1\"," A "}", "at_us must"},
-    {"{\"at_us\":null," A "}", "at_us must"},
+    {"{\"at_us\":null," A "}", "at_us is missing"},
     {"{\"at_us\":9000000000000001," A "}", "at_us must"},
     {"{\"at_us\":99999999999999999999," A "}", "too big integer"},
     {"{\"at_us\":01," A "}", "not valid JSON"},
@@ -136,13 +141,12 @@ static const struct {
     {"{\"at_us\":1," A ",\"cost\":1.5}", "cost must"},
     {"{\"at_us\":1," A ",\"cost\":true}", "cost must"},
     {"{\"at_us\":1," A ",\"peek\":1}", "peek must"},
-    {"{\"at_us\":1," A ",\"peek\":null}", "peek must"},
     {"{\"at_us\":1,\"attributes\":{}}", "1 to 32 pairs, not 0"},
     {"{\"at_us\":1,\"attributes\":[]}", "attributes must be an object"},
-    {"{\"at_us\":1,\"attributes\":{\"a\":1}}", "attribute a must be a string"},
-    {"{\"at_us\":1,\"attributes\":{\"a\":null}}", "attribute a must be a string"},
+    {"{\"at_us\":1,\"attributes\":{\"a\":1.5}}", "attribute a must be a string"},
+    {"{\"at_us\":1,\"attributes\":{\"a\":[]}}", "attribute a must be a string"},
     {"{\"at_us\":1,\"attributes\":{\"\":\"b\"}}", "attribute's name"},
-    {"{\"at_us\":1,\"attributes\":{\"A\":\"b\"}}", "attribute's name"},
+    {"{\"at_us\":1,\"attributes\":{\"A!\":\"b\"}}", "attribute's name"},
     {"{\"at_us\":1,\"attributes\":{\"a b\":\"b\"}}", "attribute's name"},
     {"{\"at_us\":1,\"attributes\":{\"a\":\"\\u0000\"}}", "not valid JSON"},
     {"{\"at_us\":1,\"attributes\":{\"a\":\"\x80\"}}", "not valid JSON"},
@@ -153,21 +157,30 @@ static const struct {
     {"{\"at_us\":1,\"op\":\"release\"}", "line is missing"},
     {"{\"at_us\":1,\"line\":1}", "attributes is missing"},
     {"{\"op\":\"release\",\"line\":1}", "at_us is missing"},
-    {"{\"at_us\":1,\"op\":\"renew\",\"line\":1}", "op must"},
+    {"{\"at_us\":1,\"op\":\"borrow\",\"line\":1}", "op must"},
     {"{\"at_us\":1,\"op\":1,\"line\":1}", "op must"},
     {"{\"at_us\":1,\"op\":\"release\",\"line\":0}", "line must"},
     {"{\"at_us\":1,\"op\":\"release\",\"line\":8}", "line must"},
     {"{\"at_us\":1,\"op\":\"release\",\"line\":9}", "line must"},
-    {"{\"at_us\":1,\"op\":\"release\",\"line\":1.0}", "line must"},
+    {"{\"at_us\":1,\"op\":\"release\",\"line\":1.5}", "line must"},
     {"{\"at_us\":1,\"op\":\"release\",\"line\":1," A "}", "attributes is not allowed in a release"},
     {"{\"at_us\":1,\"op\":\"release\",\"line\":1,\"cost\":1}", "cost is not allowed in a release"},
     {"{\"at_us\":1," A ",\"line\":1}", "line is not allowed in a check"},
+    {"{\"at_us\":1," A ",\"op\":\"reset\"}", "limits is missing"},
+    {"{\"at_us\":1," A ",\"op\":\"reset\",\"limits\":[]}", "limits must"},
+    {"{\"at_us\":1," A ",\"op\":\"refund\"}", "cost is missing"},
+    {"{\"at_us\":1," A ",\"op\":\"charge\",\"age_ms\":1}", "age_ms is not allowed in a charge"},
+    {"{\"at_us\":1," A ",\"op\":\"report\",\"status\":1000}", "status must"},
+    {"{\"at_us\":1," A ",\"op\":\"report\",\"status\":[]}", "status must"},
+    {"{\"at_us\":1,\"op\":\"signals.set\",\"name\":\"cpu\",\"value\":1e99}", "value must"},
+    {"{\"at_us\":1,\"op\":\"lists.add\",\"name\":\"l\",\"values\":[[]]}", "values must"},
+    {"{\"at_us\":1,\"op\":\"lists.add\",\"name\":\"l\",\"values\":[1],\"ttl\":60}", "ttl must"},
 };
 
 static void a_malformed_line_is_refused_with_words(void **state)
 {
     for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) {
-        struct hr_request_line line;
+        struct hr_op line;
         struct hr_problem problem;
         if (decode(state, refused[i].text, &line, &problem) != HR_E_INVALID) {
             fail_msg("row %zu was accepted: %s", i, refused[i].text);
@@ -180,7 +193,7 @@ static void a_malformed_line_is_refused_with_words(void **state)
 
 static void the_first_line_can_release_nothing(void **state)
 {
-    struct hr_request_line line;
+    struct hr_op line;
     struct hr_problem problem;
     struct hr_span text = HR_SPAN("{\"at_us\":1,\"op\":\"release\",\"line\":1}");
     assert_int_equal(hr_request_decode(*state, text, 1, &line, &problem), HR_E_INVALID);
@@ -191,7 +204,7 @@ static void a_raw_nul_is_refused(void **state)
 {
     static const char text[] = "{\"at_us\":1,\"attributes\":{\"a\":\"x\0y\"}}";
     static const char blank[] = "\0";
-    struct hr_request_line line;
+    struct hr_op line;
     struct hr_problem problem;
     assert_int_equal(hr_request_decode(*state, HR_SPAN(text), NUMBER, &line, &problem), HR_E_INVALID);
     assert_int_equal(hr_request_decode(*state, HR_SPAN(blank), NUMBER, &line, &problem), HR_E_INVALID);
@@ -212,7 +225,7 @@ struct shape {
     size_t pairs, name_bytes, value_bytes;
 };
 
-static enum hr_err decode_shape(void **state, struct shape shape, struct hr_request_line *ret_line)
+static enum hr_err decode_shape(void **state, struct shape shape, struct hr_op *ret_line)
 {
     struct hr_problem problem;
     char *text = malloc(HR_REQUEST_LINE_BYTES_MAX);
@@ -235,7 +248,7 @@ static enum hr_err decode_shape(void **state, struct shape shape, struct hr_requ
 
 static void the_largest_valid_line_is_read_and_one_more_of_anything_is_refused(void **state)
 {
-    struct hr_request_line line;
+    struct hr_op line;
     assert_int_equal(decode_shape(state, (struct shape){32, 64, 1024}, &line), HR_OK);
     assert_int_equal(line.request.attribute_count, 32);
     assert_int_equal(line.request.attributes[31].name.bytes, 64);
@@ -248,7 +261,7 @@ static void the_largest_valid_line_is_read_and_one_more_of_anything_is_refused(v
 static void a_line_that_holds_too_much_is_refused_and_the_next_one_is_read(void **state)
 {
     static const char *const parts[] = {"[", "[1,", "{\"a\":", "1", "\"a\",", " ", "\\u0061"};
-    struct hr_request_line line;
+    struct hr_op line;
     struct hr_problem problem;
     char *text = malloc(HR_REQUEST_LINE_BYTES_MAX + 16);
     assert_non_null(text);
@@ -266,7 +279,7 @@ static void every_prefix_of_a_line_is_refused(void **state)
 {
     static const char text[] =
         "{\"at_us\":17,\"attributes\":{\"api_key\":\"k\\u00fc\",\"r\":\"\xc3\xbc\"},\"cost\":3,\"peek\":true}";
-    struct hr_request_line line;
+    struct hr_op line;
     struct hr_problem problem;
     for (size_t cut = 0; cut < sizeof(text) - 1; cut++) {
         char *copy = malloc(cut + 1); /* of its own size, so that a sanitizer sees a read past the end */

@@ -1,0 +1,258 @@
+#include "node/cli/replay/access_log.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "node/door/http/path.h"
+#include "node/door/http/value.h"
+#include "node/text/time_text.h"
+
+#define TIME_BYTES_MAX 48
+#define METHOD_BYTES_MAX 32
+
+static struct hr_span from(struct hr_span text, size_t at)
+{
+    return (struct hr_span){text.at + at, text.bytes - at};
+}
+
+static struct hr_span skip_spaces(struct hr_span text)
+{
+    while (text.bytes > 0 && text.at[0] == ' ') {
+        text = from(text, 1);
+    }
+    return text;
+}
+
+/* Takes what stands before the next space. */
+static struct hr_span take_word(struct hr_span *rest)
+{
+    struct hr_span text = skip_spaces(*rest);
+    const char *space = memchr(text.at, ' ', text.bytes);
+    size_t bytes = space != NULL ? (size_t)(space - text.at) : text.bytes;
+    *rest = from(text, bytes);
+    return (struct hr_span){text.at, bytes};
+}
+
+/* Takes a quoted field, without its quotes. False: none starts here, or it does not end. */
+static bool take_quoted(struct hr_span *rest, struct hr_span *ret_field)
+{
+    struct hr_span text = skip_spaces(*rest);
+    if (text.bytes == 0 || text.at[0] != '"') {
+        return false;
+    }
+    for (size_t at = 1; at < text.bytes; at += text.at[at] == '\\' ? 2 : 1) {
+        if (text.at[at] == '"') {
+            *ret_field = (struct hr_span){text.at + 1, at - 1};
+            *rest = from(text, at + 1);
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_digits(struct hr_span text)
+{
+    for (size_t i = 0; i < text.bytes; i++) {
+        if (text.at[i] < '0' || text.at[i] > '9') {
+            return false;
+        }
+    }
+    return text.bytes > 0;
+}
+
+/* Time */
+
+/* 1 to 12, or 0. */
+static size_t month_of(const char name[3])
+{
+    static const char names[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
+    for (size_t i = 0; i < 12; i++) {
+        if (memcmp(names + 3 * i, name, 3) == 0) {
+            return i + 1;
+        }
+    }
+    return 0;
+}
+
+/* "10/Oct/2000:13:55:36 -0700", perhaps with a fraction; or RFC 3339, as in nginx's $time_iso8601. */
+static bool parse_time(struct hr_span text, int64_t *ret_us)
+{
+    const size_t date_bytes = sizeof("10/Oct/2000:") - 1, zone_bytes = sizeof(" -0700") - 1;
+    if (text.bytes <= date_bytes + zone_bytes || text.at[2] != '/') {
+        return hr_instant_parse(text, ret_us);
+    }
+    const char *zone = text.at + text.bytes - zone_bytes;
+    if (text.bytes > TIME_BYTES_MAX || text.at[6] != '/' || text.at[11] != ':' || zone[0] != ' ') {
+        return false;
+    }
+    char instant[2 * TIME_BYTES_MAX];
+    (void)snprintf(instant, sizeof(instant), "%.4s-%02zu-%.2sT%.*s%.3s:%.2s", text.at + 7, month_of(text.at + 3),
+                   text.at, (int)(text.bytes - date_bytes - zone_bytes), text.at + date_bytes, zone + 1, zone + 4);
+    return hr_instant_parse(hr_span_of(instant), ret_us);
+}
+
+/* Fields */
+
+/* Apache's vhost_combined begins with HOST:PORT, and has the client where IDENT would be. */
+static bool is_virtual_host(struct hr_span first, struct hr_span second)
+{
+    const char *colon = memchr(first.at, ':', first.bytes);
+    return colon != NULL && is_digits(from(first, (size_t)(colon - first.at) + 1)) &&
+           (memchr(second.at, '.', second.bytes) != NULL || memchr(second.at, ':', second.bytes) != NULL);
+}
+
+/* What stands before the time. The user is all that is left, as it may contain spaces. */
+static void parse_head(struct hr_span head, struct hr_access_line *line)
+{
+    line->client = take_word(&head);
+    struct hr_span second = take_word(&head);
+    if (is_virtual_host(line->client, second)) {
+        const char *colon = memchr(line->client.at, ':', line->client.bytes);
+        line->host = (struct hr_span){line->client.at, (size_t)(colon - line->client.at)};
+        line->client = second;
+        (void)take_word(&head);
+    }
+    line->user = hr_http_trim(head);
+}
+
+static uint32_t parse_status(struct hr_span text)
+{
+    if (text.bytes != 3 || !is_digits(text)) {
+        return 0;
+    }
+    uint32_t status = (uint32_t)((text.at[0] - '0') * 100 + (text.at[1] - '0') * 10 + (text.at[2] - '0'));
+    return status >= 100 && status <= 599 ? status : 0;
+}
+
+/* What stands behind the time. */
+static const char *parse_tail(struct hr_span tail, struct hr_access_line *line)
+{
+    if (!take_quoted(&tail, &line->request)) {
+        return "the request has no closing quote";
+    }
+    line->status = parse_status(take_word(&tail));
+    (void)take_word(&tail);
+    if (take_quoted(&tail, &line->referer)) {
+        (void)take_quoted(&tail, &line->user_agent);
+    }
+    return NULL;
+}
+
+/* The client chooses the user's name, and may put a time into it. But both servers escape quotes there, so the first
+ * `] "` is the one behind the real time. */
+const char *hr_access_line_parse(struct hr_span text, struct hr_access_line *ret_line)
+{
+    struct hr_access_line line = {0};
+    if (text.bytes > HR_ACCESS_LINE_BYTES_MAX) {
+        return "the line is longer than 256 KiB";
+    }
+    text.bytes -= text.bytes > 0 && text.at[text.bytes - 1] == '\r';
+    const char *close = text.bytes > 0 ? memmem(text.at, text.bytes, "] \"", 3) : NULL;
+    const char *open = close != NULL ? memrchr(text.at, '[', (size_t)(close - text.at)) : NULL;
+    if (open == NULL) {
+        return "there is no [TIME] \"REQUEST\"";
+    }
+    const struct hr_span time = {open + 1, (size_t)(close - open) - 1};
+    if (!parse_time(time, &line.at_us)) {
+        return "the time is not like [10/Oct/2024:13:55:36 +0200]";
+    }
+    line.has_fraction = memchr(time.at, '.', time.bytes) != NULL;
+    parse_head((struct hr_span){text.at, (size_t)(open - text.at)}, &line);
+    if (line.client.bytes == 0) {
+        return "the client's address is missing";
+    }
+    const char *fault = parse_tail(from(text, (size_t)(close - text.at) + 1), &line);
+    if (fault == NULL) {
+        *ret_line = line;
+    }
+    return fault;
+}
+
+/* Attributes */
+
+static int hex_value(char digit)
+{
+    if (digit >= '0' && digit <= '9') {
+        return digit - '0';
+    }
+    int letter = digit | 0x20;
+    return letter >= 'a' && letter <= 'f' ? letter - 'a' + 10 : -1;
+}
+
+/* Takes one byte of a field. nginx escapes as \xHH; Apache also as in C. */
+static char take_byte(struct hr_span *rest)
+{
+    static const char letters[] = "\"\\bfnrtv", bytes[] = "\"\\\b\f\n\r\t\v";
+    const char *at = rest->at;
+    if (at[0] == '\\' && rest->bytes >= 4 && at[1] == 'x' && hex_value(at[2]) >= 0 && hex_value(at[3]) >= 0) {
+        *rest = from(*rest, 4);
+        return (char)(hex_value(at[2]) * 16 + hex_value(at[3]));
+    }
+    const char *letter = at[0] == '\\' && rest->bytes >= 2 ? memchr(letters, at[1], sizeof(letters) - 1) : NULL;
+    *rest = from(*rest, letter != NULL ? 2 : 1);
+    return *(letter != NULL ? &bytes[letter - letters] : at);
+}
+
+/* The result lives until the next call. */
+static struct hr_span unescape(struct hr_access_request *request, struct hr_span field)
+{
+    size_t bytes = 0;
+    while (field.bytes > 0) {
+        request->unescaped[bytes++] = take_byte(&field);
+    }
+    return (struct hr_span){request->unescaped, bytes};
+}
+
+static void add(struct hr_access_request *request, const char *name, struct hr_span bytes)
+{
+    char *room = request->values[request->attribute_count];
+    struct hr_span value = hr_http_value(bytes, room);
+    value.at = memmove(room, value.at, value.bytes);
+    request->attributes[request->attribute_count++] = (struct hr_attribute){hr_span_of(name), value};
+}
+
+static void add_field(struct hr_access_request *request, const char *name, struct hr_span field)
+{
+    if (field.bytes > 0 && !hr_span_equal(field, HR_SPAN("-")) && !hr_span_equal(field, HR_SPAN("\"\""))) {
+        add(request, name, unescape(request, field));
+    }
+}
+
+static bool is_method(struct hr_span word)
+{
+    for (size_t i = 0; i < word.bytes; i++) {
+        int letter = word.at[i] | 0x20;
+        if ((letter < 'a' || letter > 'z') && word.at[i] != '-' && word.at[i] != '_') {
+            return false;
+        }
+    }
+    return word.bytes > 0 && word.bytes <= METHOD_BYTES_MAX;
+}
+
+/* "METHOD TARGET HTTP/1.1". Servers also log lines without a version, and targets with spaces. */
+static void add_request_line(struct hr_access_request *request, struct hr_span field)
+{
+    char room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
+    struct hr_span target = unescape(request, field);
+    struct hr_span method = take_word(&target);
+    const char *space = memrchr(target.at, ' ', target.bytes);
+    if (space != NULL && target.at + target.bytes - space > 5 && memcmp(space, " HTTP/", 6) == 0) {
+        target.bytes = (size_t)(space - target.at);
+    }
+    target = hr_http_trim(target);
+    if (is_method(method) && target.bytes > 0) {
+        add(request, "method", method);
+        add(request, "path", hr_http_path(target, room));
+    }
+}
+
+void hr_access_request_read(const struct hr_access_line *line, struct hr_access_request *ret_request)
+{
+    ret_request->attribute_count = 0;
+    add(ret_request, "ip", line->client);
+    add_request_line(ret_request, line->request);
+    add_field(ret_request, "host", line->host);
+    add_field(ret_request, "user", line->user);
+    add_field(ret_request, "referer", line->referer);
+    add_field(ret_request, "user_agent", line->user_agent);
+}

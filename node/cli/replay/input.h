@@ -1,0 +1,46 @@
+/* Input: the ops of `headroom replay`, from a file of JSON lines or from an access log.
+ *
+ * Blank lines and byte order marks are skipped. A JSON line that is wrong ends the input. A line of an access log that
+ * cannot be read is skipped and counted, because real logs contain such lines.
+ *
+ * Thread: one. Memory: heap. */
+#ifndef HR_NODE_CLI_REPLAY_INPUT_H
+#define HR_NODE_CLI_REPLAY_INPUT_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/err.h"
+#include "node/cli/replay/op.h"
+#include "node/text/problem.h"
+
+enum hr_input_format { HR_INPUT_JSONL, HR_INPUT_ACCESS_LOG };
+
+enum hr_input_step {
+    HR_INPUT_OP,
+    HR_INPUT_DRY, /* nothing is left of what has been read: call hr_input_fill */
+    HR_INPUT_END,
+    HR_INPUT_FAILED,
+};
+
+struct hr_input;
+
+/* path NULL: standard input. NULL on failure, with *ret_problem filled in. Close accepts NULL. */
+struct hr_input *hr_input_open(const char *path, enum hr_input_format format, struct hr_problem *ret_problem);
+void hr_input_close(struct hr_input *input);
+
+/* Never blocks. The op lives until the next call, and the serial of its request is the number of its line. An op from
+ * an access log is a check, with the logged status or 0. */
+enum hr_input_step hr_input_next(struct hr_input *input, struct hr_op *ret_op, struct hr_problem *ret_problem);
+
+/* Reads once, and may block. */
+HR_MUST bool hr_input_fill(struct hr_input *input, struct hr_problem *ret_problem);
+
+/* Sets a problem's place to a line of the input. */
+void hr_input_where(const struct hr_input *input, uint64_t line, struct hr_problem *ret_problem);
+
+/* What a user should know about lines that were skipped or came late. Returns how many warnings there are. */
+#define HR_INPUT_WARNINGS_MAX 2
+uint32_t hr_input_warnings(const struct hr_input *input, struct hr_problem ret_warnings[HR_INPUT_WARNINGS_MAX]);
+
+#endif

@@ -1,0 +1,109 @@
+#include "node/cli/replay/op.h"
+
+#include "limiter/policy/amount_text.h"
+#include "rpc/msgpack/scalar.h"
+
+#define F(field) (1U << HR_FIELD_##field)
+
+static const struct hr_op_form forms[HR_OP_KIND_COUNT] = {
+    [HR_OP_CHECK] = {"check", NULL, F(ATTRIBUTES), F(COST) | F(PEEK) | F(LIMITS) | F(ID)},
+    [HR_OP_RELEASE] = {"release", "released", F(LINE), 0},
+    [HR_OP_RENEW] = {"renew", "renewed", F(LINE), 0},
+    [HR_OP_CHARGE] = {"charge", "charged", F(ATTRIBUTES), F(COST) | F(LIMITS) | F(ID)},
+    [HR_OP_REFUND] = {"refund", "refunded", F(ATTRIBUTES) | F(COST), F(LIMITS) | F(AGE_MS) | F(ID)},
+    [HR_OP_RESET] = {"reset", "reset", F(ATTRIBUTES) | F(LIMITS), 0},
+    [HR_OP_REPORT] = {"report", "reported", F(ATTRIBUTES) | F(STATUS), 0},
+    [HR_OP_SIGNALS_SET] = {"signals.set", "set", F(NAME) | F(VALUE), 0},
+    [HR_OP_LISTS_ADD] = {"lists.add", "added", F(NAME) | F(VALUES), F(TTL)},
+    [HR_OP_LISTS_REMOVE] = {"lists.remove", "removed", F(NAME) | F(VALUES), F(TTL)},
+};
+
+const struct hr_op_form *hr_op_form(enum hr_op_kind kind)
+{
+    return &forms[kind];
+}
+
+const char *hr_op_field_name(enum hr_op_field field)
+{
+    static const char *const names[] = {
+#define X(field, name) name,
+        HR_OP_FIELD_LIST(X)
+#undef X
+    };
+    return names[field];
+}
+
+static bool refuse(struct hr_problem *problem, const char *words)
+{
+    hr_problem_what(problem, "%s", words);
+    return false;
+}
+
+bool hr_op_kind_parse(struct hr_span name, enum hr_op_kind *ret_kind, struct hr_problem *ret_problem)
+{
+    for (unsigned kind = 0; kind < HR_OP_KIND_COUNT; kind++) {
+        if (hr_span_equal(hr_span_of(forms[kind].name), name)) {
+            *ret_kind = (enum hr_op_kind)kind;
+            return true;
+        }
+    }
+    return refuse(ret_problem, "op must be check, release, renew, charge, refund, reset, report, signals.set, "
+                               "lists.add or lists.remove");
+}
+
+static bool parse_status(struct hr_span text, uint16_t *ret_status)
+{
+    unsigned status = 0;
+    if (hr_span_equal(text, HR_SPAN("timeout"))) {
+        *ret_status = HR_STATUS_TIMEOUT;
+        return true;
+    }
+    if (text.bytes < 1 || text.bytes > 3) {
+        return false;
+    }
+    for (size_t i = 0; i < text.bytes; i++) {
+        if (text.at[i] < '0' || text.at[i] > '9') {
+            return false;
+        }
+        status = status * 10 + (unsigned)(text.at[i] - '0');
+    }
+    *ret_status = (uint16_t)status;
+    return true;
+}
+
+bool hr_op_set_text(struct hr_op *op, enum hr_op_field field, struct hr_span text, struct hr_problem *ret_problem)
+{
+    switch ((unsigned)field) {
+    case HR_FIELD_ID:
+        op->id = text;
+        return (text.bytes >= 1 && text.bytes <= HR_ID_BYTES_MAX) || refuse(ret_problem, "id must have 1 to 128 bytes");
+    case HR_FIELD_STATUS:
+        return parse_status(text, &op->status) ||
+               refuse(ret_problem, "status must be a number from 0 to 999, such as 503, or timeout");
+    case HR_FIELD_VALUE:
+        return hr_millionths_parse(text, &op->value_millionths) == HR_OK ||
+               refuse(ret_problem, "value must be a number of at most 9000000000000 either way, such as 85 or 0.25");
+    case HR_FIELD_TTL:
+        return hr_period_parse(text, &op->ttl_ns) == HR_OK ||
+               refuse(ret_problem, "ttl must be a time with a unit, such as 90s or 1h, from 1ms to 366d");
+    default:
+        op->name = text;
+        return hr_limit_name_is_valid(text) || refuse(ret_problem, "name must be 1 to 64 of A-Z, a-z, 0-9, _ . -");
+    }
+}
+
+bool hr_op_has_form(enum hr_op_kind kind, unsigned fields, enum hr_op_field *ret_field, struct hr_problem *ret_problem)
+{
+    const struct hr_op_form *form = &forms[kind];
+    unsigned missing = form->required & ~fields, foreign = fields & ~(form->required | form->optional);
+    if ((missing | foreign) == 0) {
+        return true;
+    }
+    *ret_field = (enum hr_op_field)__builtin_ctz(missing != 0 ? missing : foreign);
+    if (missing != 0) {
+        hr_problem_what(ret_problem, "%s is missing", hr_op_field_name(*ret_field));
+    } else {
+        hr_problem_what(ret_problem, "%s is not allowed in a %s", hr_op_field_name(*ret_field), form->name);
+    }
+    return false;
+}

@@ -1,0 +1,122 @@
+/* Lines of access logs, as nginx and Apache write them. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "node/cli/replay/access_log.h"
+
+#define TIME "[10/Oct/2024:13:55:36 +0200]"
+#define TIME_US INT64_C(1728561336000000)
+
+/* As NAME=VALUE with a '|' behind each. */
+static const char *attributes_of(const struct hr_access_line *line)
+{
+    static struct hr_access_request request;
+    static char text[8192];
+    char *at = text;
+    hr_access_request_read(line, &request);
+    for (uint32_t i = 0; i < request.attribute_count; i++) {
+        const struct hr_attribute *attribute = &request.attributes[i];
+        assert_true(hr_attribute_value_is_valid(attribute->value));
+        at = stpcpy(mempcpy(at, attribute->name.at, attribute->name.bytes), "=");
+        at = stpcpy(mempcpy(at, attribute->value.at, attribute->value.bytes), "|");
+    }
+    return text;
+}
+
+static void a_line_gives_its_attributes_and_status(void **state)
+{
+    static const struct {
+        const char *text, *attributes;
+        uint32_t status;
+    } rows[] = {
+        {"192.0.2.1 - - " TIME " \"GET /a?b=c HTTP/1.1\" 200 612 \"-\" \"curl/8\"",
+         "ip=192.0.2.1|method=GET|path=/a|user_agent=curl/8|", 200},
+        {"2001:db8::1 - ann " TIME " \"POST //x/../%6Cogin HTTP/2.0\" 401 -\r",
+         "ip=2001:db8::1|method=POST|path=/login|user=ann|", 401},
+        {"::1 - - " TIME " \"GET / HTTP/1.1\" 200 1 \"http://r/\" \"a\" \"203.0.113.7, 10.0.0.1\" 0.002",
+         "ip=::1|method=GET|path=/|referer=http://r/|user_agent=a|", 200},
+        {"example.com:443 ::1 - - " TIME " \"GET http://h/p HTTP/1.1\" 301 1",
+         "ip=::1|method=GET|path=/p|host=example.com|", 301},
+        {"192.0.2.1:5001 - \"\" " TIME " \"GET /a b\" 400 1", "ip=192.0.2.1:5001|method=GET|path=/a b|", 400},
+        {"h.example - ann [01/Jan/2030:00:00:00 +0000] lee " TIME " \"HEAD / HTTP/1.0\" 499 0",
+         "ip=h.example|method=HEAD|path=/|user=ann [01/Jan/2030:00:00:00 +0000] lee|", 499},
+        {"::1 - - " TIME " \"GET /\\x22\\xC3\\xA9 HTTP/1.1\" 404 1 \"-\" \"\\\"a\\\" \\\\\"",
+         "ip=::1|method=GET|path=/\"\xc3\xa9|user_agent=\"a\" \\|", 404},
+        {"::1 - - " TIME " \"\\x16\\x03\\x01 \\x00\" 400 150 \"-\" \"-\"", "ip=::1|", 400},
+        {"::1 - - " TIME " \"-\" 408 -", "ip=::1|", 408},
+        {"::1 - - " TIME " \"\" 000 0 \"-\" \"cut off", "ip=::1|", 0},
+        {"::1 - - [2024-10-10T11:55:36+00:00] \"quit\" - -", "ip=::1|", 0},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct hr_access_line line;
+        assert_null(hr_access_line_parse(hr_span_of(rows[i].text), &line));
+        assert_string_equal(attributes_of(&line), rows[i].attributes);
+        assert_int_equal(line.status, rows[i].status);
+        assert_int_equal(line.at_us, TIME_US);
+        assert_false(line.has_fraction);
+    }
+}
+
+static void a_time_may_have_a_fraction(void **state)
+{
+    struct hr_access_line line;
+    (void)state;
+    assert_null(hr_access_line_parse(HR_SPAN("::1 - - [10/Oct/2024:06:25:36.025 -0530] \"-\" 200 1"), &line));
+    assert_int_equal(line.at_us, TIME_US + 25000);
+    assert_true(line.has_fraction);
+}
+
+static void other_lines_are_refused_with_the_reason(void **state)
+{
+    static const struct {
+        const char *text, *says;
+    } rows[] = {
+        {"2024/10/10 13:55:36 [error] 7#7: open() failed", "no [TIME]"},
+        {"::1 - - [10/Okt/2024:13:55:36 +0200] \"-\" 200 1", "the time"},
+        {"::1 - - [31/Sep/2024:13:55:36 +0200] \"-\" 200 1", "the time"},
+        {"::1 - - [10/Oct/2024:13:55:36] \"-\" 200 1", "the time"},
+        {TIME " \"-\" 200 1", "address"},
+        {"::1 - - " TIME " \"GET /a\\\"", "closing quote"},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct hr_access_line line;
+        const char *fault = hr_access_line_parse(hr_span_of(rows[i].text), &line);
+        assert_non_null(fault);
+        assert_non_null(strstr(fault, rows[i].says));
+    }
+}
+
+static void no_prefix_of_a_line_is_read_past_its_end(void **state)
+{
+    static const char text[] = "h:80 ::1 - u " TIME " \"GET /\\xff\\x00%zz HTTP/1.1\" 200 1 \"r\\x4\" \"\\xfe\\\"\"";
+    (void)state;
+    for (size_t cut = 1; cut < sizeof(text); cut++) {
+        struct hr_access_line line;
+        char *copy = malloc(cut);
+        assert_non_null(copy);
+        memcpy(copy, text, cut);
+        if (hr_access_line_parse((struct hr_span){copy, cut}, &line) == NULL) {
+            assert_non_null(strstr(attributes_of(&line), "ip=::1|method=GET|"));
+        }
+        free(copy);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_line_gives_its_attributes_and_status),
+        cmocka_unit_test(a_time_may_have_a_fraction),
+        cmocka_unit_test(other_lines_are_refused_with_the_reason),
+        cmocka_unit_test(no_prefix_of_a_line_is_read_past_its_end),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
