@@ -3,10 +3,12 @@
 
 static const struct hr_command commands[] = {
     {"bench", "measure throughput and latency of a node", hr_cmd_bench},
+    {"charge", "book the cost of work that is done", hr_cmd_charge},
     {"check", "ask a node to decide a request", hr_cmd_check},
     {"config", "check a node file or a limits file", hr_cmd_config},
     {"explain", "show which limits apply to a request, and why", hr_cmd_explain},
     {"limits", "list, get, put or delete a node's limits", hr_cmd_limits},
+    {"lists", "add entries to a list, or remove them", hr_cmd_lists},
     {"local", "start a whole cluster on loopback", hr_cmd_local},
     {"members", "list the nodes of the cluster", hr_cmd_members},
     {"peek", "ask a node what it would decide", hr_cmd_peek},
@@ -15,6 +17,9 @@ static const struct hr_command commands[] = {
     {"release", "end a lease", hr_cmd_release},
     {"renew", "restart the ttl of a lease", hr_cmd_renew},
     {"replay", "run recorded requests through a limits file", hr_cmd_replay},
+    {"report", "tell signals and penalties how a request ended", hr_cmd_report_status},
+    {"reset", "clear the counters and penalties of one key", hr_cmd_reset},
+    {"signals", "set a gauge", hr_cmd_signals},
     {"status", "print the state of a node", hr_cmd_status},
     {"test", "run test cases against a limits file", hr_cmd_test},
     {"token", "make a token for a client", hr_cmd_token},

@@ -2,146 +2,57 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "limiter/policy/match.h"
+#include "node/admin/explain.h"
 #include "node/cli/client/ask.h"
 #include "node/config/limits_yaml.h"
 #include "node/text/value_text.h"
-
-#define PATTERNS_SHOWN_MAX 8
+#include "rpc/msgpack/pairs.h"
 
 static const char help[] = "usage: headroom explain ATTRIBUTE... [--limits FILE] [OPTION...]\n"
                            "\n"
-                           "Shows which limits apply to a request with these attributes, and why: which key\n"
-                           "attributes are present and which conditions match. The limits come from FILE, or\n"
-                           "from a node without --limits. Nothing is consumed.\n"
+                           "Shows what the policy makes of a request with these attributes, and why: the attributes\n"
+                           "after normalising, the rule that matches, and the limits that apply, each with its cost,\n"
+                           "override, canary and penalty. Nothing is consumed. Without --limits a node answers,\n"
+                           "by its signals and lists as they are now. headroom peek shows the state of the counters.\n"
                            "\n"
                            "  --limits FILE     the limits file; no node is asked\n" HR_ASK_HELP "\n"
                            "Exit status: 0 done, 2 wrong usage or an invalid file, 3 the node did not answer.\n";
 
-/* Explaining */
-
-static const struct hr_span *find_attribute(const struct hr_params *request, struct hr_span name)
+static bool print_json(struct hr_span map)
 {
-    for (uint32_t i = 0; i < request->attribute_count; i++) {
-        if (hr_span_equal(request->attributes[i].name, name)) {
-            return &request->attributes[i].value;
-        }
-    }
-    return NULL;
+    return hr_value_print_json(stdout, map) == HR_OK && fputc('\n', stdout) != EOF;
 }
 
-static bool touches(const struct hr_limit *limit, const struct hr_params *request)
+static int pack_and_print(const struct hr_explain *explain)
 {
-    for (uint32_t i = 0; i < limit->key_count; i++) {
-        if (find_attribute(request, limit->key[i]) == NULL) {
-            return false;
-        }
+    struct hr_packer measure = {0};
+    hr_explain_pack(explain, HR_SPAN(""), &measure);
+    struct hr_packer packer = {.at = malloc(measure.wanted), .room = measure.wanted};
+    if (packer.at == NULL) {
+        return hr_cmd_fail_errno("cannot explain the request", "");
     }
-    for (uint32_t i = 0; i < limit->when_count; i++) {
-        if (!hr_condition_holds(&limit->when[i], find_attribute(request, limit->when[i].attribute))) {
-            return false;
-        }
-    }
-    return true;
+    hr_explain_pack(explain, HR_SPAN(""), &packer);
+    (void)print_json(hr_packer_bytes(&packer)); /* main asks whether all was written */
+    free(packer.at);
+    return HR_EXIT_DONE;
 }
 
-static void print_pattern(const struct hr_pattern *pattern)
+/* Frees the file. */
+static int explain_here(const struct hr_ask *ask, struct hr_limits_file *file, const struct hr_params *params)
 {
-    (void)fputs(pattern->negated ? "not " : "", stdout);
-    (void)fputs(pattern->kind == HR_MATCH_CIDR ? "in " : "", stdout);
-    hr_text_print_json(stdout, pattern->text);
+    static struct hr_staged staged;
+    const struct hr_request request = hr_params_request(params, 0);
+    const struct hr_explain explain = {file->policy, file->limits, file->limit_count, &request, &staged};
+    int status = HR_EXIT_DONE;
+    hr_stage_run(file->policy, &request, NULL, (struct hr_now){0}, &staged);
+    if (ask->json) {
+        status = pack_and_print(&explain);
+    } else {
+        hr_explain_print(&explain, stdout);
+    }
+    hr_limits_file_free(file);
+    return status;
 }
-
-static void print_patterns(const struct hr_condition *condition)
-{
-    uint32_t shown = condition->pattern_count < PATTERNS_SHOWN_MAX ? condition->pattern_count : PATTERNS_SHOWN_MAX;
-    (void)fputs(condition->negated ? " is not " : " is ", stdout);
-    (void)fputs(condition->pattern_count > 1 ? "any of " : "", stdout);
-    for (uint32_t i = 0; i < shown; i++) {
-        (void)fputs(i > 0 ? ", " : "", stdout);
-        print_pattern(&condition->patterns[i]);
-    }
-    if (shown < condition->pattern_count) {
-        (void)printf(" and %u more", (unsigned)(condition->pattern_count - shown));
-    }
-}
-
-static void print_value(const struct hr_span *value)
-{
-    if (value == NULL) {
-        (void)fputs("it is missing\n", stdout);
-        return;
-    }
-    (void)fputs("it is ", stdout);
-    hr_text_print_json(stdout, *value);
-    (void)fputc('\n', stdout);
-}
-
-static void print_limit(const struct hr_limit *limit, const struct hr_params *request)
-{
-    hr_text_print(stdout, limit->name);
-    (void)puts(touches(limit, request) ? ": touched" : ": not touched");
-    if (limit->key_count == 0) {
-        (void)puts("  one counter for all requests");
-    }
-    for (uint32_t i = 0; i < limit->key_count; i++) {
-        (void)fputs("  key ", stdout);
-        hr_text_print(stdout, limit->key[i]);
-        (void)fputs(": ", stdout);
-        print_value(find_attribute(request, limit->key[i]));
-    }
-    for (uint32_t i = 0; i < limit->when_count; i++) {
-        const struct hr_span *value = find_attribute(request, limit->when[i].attribute);
-        (void)fputs("  when ", stdout);
-        hr_text_print(stdout, limit->when[i].attribute);
-        print_patterns(&limit->when[i]);
-        (void)fputs(hr_condition_holds(&limit->when[i], value) ? ": holds, " : ": fails, ", stdout);
-        print_value(value);
-    }
-}
-
-static void print_limit_json(const struct hr_limit *limit, const struct hr_params *request)
-{
-    (void)fputs("{\"name\":", stdout);
-    hr_text_print_json(stdout, limit->name);
-    (void)printf(",\"touched\":%s,\"key\":[", touches(limit, request) ? "true" : "false");
-    for (uint32_t i = 0; i < limit->key_count; i++) {
-        (void)fputs(i > 0 ? ",{\"attribute\":" : "{\"attribute\":", stdout);
-        hr_text_print_json(stdout, limit->key[i]);
-        (void)printf(",\"present\":%s}", find_attribute(request, limit->key[i]) != NULL ? "true" : "false");
-    }
-    (void)fputs("],\"when\":[", stdout);
-    for (uint32_t i = 0; i < limit->when_count; i++) {
-        const struct hr_span *value = find_attribute(request, limit->when[i].attribute);
-        (void)fputs(i > 0 ? ",{\"attribute\":" : "{\"attribute\":", stdout);
-        hr_text_print_json(stdout, limit->when[i].attribute);
-        (void)printf(",\"present\":%s,\"holds\":%s}", value != NULL ? "true" : "false",
-                     hr_condition_holds(&limit->when[i], value) ? "true" : "false");
-    }
-    (void)fputs("]}", stdout);
-}
-
-static void explain(const struct hr_limits_file *file, const struct hr_params *request)
-{
-    uint32_t touched = 0;
-    for (uint32_t i = 0; i < file->limit_count; i++) {
-        print_limit(&file->limits[i], request);
-        touched += touches(&file->limits[i], request);
-    }
-    (void)printf("touched: %u of %u limits\n", (unsigned)touched, (unsigned)file->limit_count);
-}
-
-static void explain_json(const struct hr_limits_file *file, const struct hr_params *request)
-{
-    (void)fputs("{\"limits\":[", stdout);
-    for (uint32_t i = 0; i < file->limit_count; i++) {
-        (void)fputs(i > 0 ? "," : "", stdout);
-        print_limit_json(&file->limits[i], request);
-    }
-    (void)puts("]}");
-}
-
-/* Where the limits come from */
 
 /* A node's array of limits as a limits file, of which JSON is a form. */
 static struct hr_limits_file *parse_limits(const struct hr_client *client, struct hr_span limits)
@@ -165,30 +76,64 @@ static struct hr_limits_file *parse_limits(const struct hr_client *client, struc
     return file;
 }
 
-static int ask_for_limits(const struct hr_ask *ask, struct hr_limits_file **ret_file)
+/* A node that does not know the method has no policy either, so its limits say all. */
+static int explain_by_limits(const struct hr_ask *ask, struct hr_client *client, const struct hr_params *params)
 {
-    struct hr_client client;
     struct hr_span limits;
-    int status = hr_ask_once(ask, &client, HR_METHOD_LIMITS_LIST, NULL, &limits);
+    int status = hr_ask_call(client, HR_METHOD_LIMITS_LIST, NULL, &limits);
     if (status != HR_EXIT_DONE) {
         return status;
     }
-    *ret_file = parse_limits(&client, limits);
-    if (*ret_file == NULL) {
+    struct hr_limits_file *file = parse_limits(client, limits);
+    return file != NULL ? explain_here(ask, file, params) : hr_ask_garbage(client);
+}
+
+/* Line by line, so that no other control byte of the node's reaches the terminal. */
+static void print_lines(struct hr_span text)
+{
+    for (const char *end; text.bytes > 0 && (end = memchr(text.at, '\n', text.bytes)) != NULL;) {
+        size_t bytes = (size_t)(end - text.at);
+        hr_text_print(stdout, (struct hr_span){text.at, bytes});
+        (void)fputc('\n', stdout);
+        text = (struct hr_span){end + 1, text.bytes - bytes - 1};
+    }
+}
+
+static bool print_text(struct hr_span map)
+{
+    struct hr_pairs pairs;
+    struct hr_pair pair;
+    struct hr_span text;
+    for (enum hr_err err = hr_pairs_begin(&pairs, map); err == HR_OK && hr_pairs_next(&pairs, &pair) == HR_OK;) {
+        if (hr_span_equal(pair.key, HR_SPAN("text")) &&
+            hr_unpack_text(&(struct hr_unpacker){pair.value}, &text) == HR_OK) {
+            print_lines(text);
+            return true;
+        }
+    }
+    return false;
+}
+
+static int explain_at_node(const struct hr_ask *ask, struct hr_params *params)
+{
+    struct hr_client client;
+    struct hr_span result;
+    int status = hr_ask_open(ask, &client);
+    if (status != HR_EXIT_DONE) {
+        return status;
+    }
+    params->present |= HR_PARAM_BIT(HR_PARAM_DETAIL);
+    params->detail = !ask->json;
+    enum hr_client_end end = hr_client_call(&client, HR_METHOD_EXPLAIN, params, &result);
+    if (end == HR_CLIENT_REFUSED && client.fault.code == HR_CODE_UNIMPLEMENTED) {
+        status = explain_by_limits(ask, &client, params);
+    } else if (end != HR_CLIENT_ANSWERED) {
+        status = hr_ask_fail(&client, end);
+    } else if (!(ask->json ? print_json(result) : print_text(result))) {
         status = hr_ask_garbage(&client);
     }
     hr_client_close(&client);
     return status;
-}
-
-static int load_limits(const struct hr_ask *ask, const char *path, struct hr_limits_file **ret_file)
-{
-    struct hr_problem problem;
-    if (path == NULL) {
-        return ask_for_limits(ask, ret_file);
-    }
-    *ret_file = hr_limits_file_load(path, &problem);
-    return *ret_file != NULL ? HR_EXIT_DONE : hr_cmd_fail(&problem);
 }
 
 int hr_cmd_explain(int argc, char **argv)
@@ -196,8 +141,8 @@ int hr_cmd_explain(int argc, char **argv)
     enum { LIMITS = HR_ASK_OWN };
     static const struct option options[] = {{"limits", required_argument, NULL, LIMITS}, HR_ASK_OPTIONS};
     struct hr_ask ask = HR_ASK_INIT(argv[0]);
-    struct hr_params request = {.cost = 1};
-    struct hr_limits_file *file = NULL;
+    struct hr_params params = {.cost = 1};
+    struct hr_problem problem;
     const char *path = NULL;
     int option = 0, status = HR_EXIT_DONE;
     while ((option = hr_ask_option(&ask, argc, argv, options, help, &status)) != HR_OPTION_END) {
@@ -206,18 +151,10 @@ int hr_cmd_explain(int argc, char **argv)
         }
         path = optarg;
     }
-    status = hr_ask_attributes(&ask, argc, argv, &request);
-    if (status == HR_EXIT_DONE) {
-        status = load_limits(&ask, path, &file);
+    status = hr_ask_attributes(&ask, argc, argv, &params);
+    if (status != HR_EXIT_DONE || path == NULL) {
+        return status != HR_EXIT_DONE ? status : explain_at_node(&ask, &params);
     }
-    if (status != HR_EXIT_DONE) {
-        return status;
-    }
-    if (ask.json) {
-        explain_json(file, &request);
-    } else {
-        explain(file, &request);
-    }
-    hr_limits_file_free(file);
-    return HR_EXIT_DONE;
+    struct hr_limits_file *file = hr_limits_file_load(path, &problem);
+    return file != NULL ? explain_here(&ask, file, &params) : hr_cmd_fail(&problem);
 }

@@ -78,7 +78,7 @@ static int get_or_delete(const struct hr_ask *ask, enum hr_method method, const 
     struct hr_span result;
     const struct hr_params params = {.present = HR_PARAM_BIT(HR_PARAM_NAME), .name = hr_span_of(name)};
     if (!hr_limit_name_is_valid(params.name)) {
-        return hr_cmd_usage(ask->command, "a limit's name must be 1 to 64 of a-z, 0-9 and -, not \"%s\"", name);
+        return hr_cmd_usage(ask->command, "a limit's name must be 1 to 64 of A-Z, a-z, 0-9, _ . -, not \"%s\"", name);
     }
     int status = hr_ask_once(ask, &client, method, &params, &result);
     if (status != HR_EXIT_DONE) {

@@ -212,7 +212,7 @@ static int forget_member(const struct hr_ask *ask, const char *name)
 {
     const struct hr_params params = {.present = HR_PARAM_BIT(HR_PARAM_NAME), .name = hr_span_of(name)};
     const struct hr_ask_flag flag = {HR_METHOD_MEMBERS_FORGET, "forgotten", "forgotten", "it was not forgotten"};
-    if (!hr_limit_name_is_valid(params.name)) { /* the same alphabet and length */
+    if (!hr_node_name_is_valid(params.name)) {
         return hr_cmd_usage(ask->command, "a node's name must be 1 to 64 of a-z, 0-9 and -, not \"%s\"", name);
     }
     return hr_ask_flag(ask, &params, &flag);

@@ -22,7 +22,7 @@ static int remove_region(const struct hr_ask *ask, const char *name)
     const struct hr_ask_flag flag = {HR_METHOD_REGIONS_REMOVE, "removed",
                                      "removed: anything that its nodes still admit comes on top of every cap",
                                      "it was not removed"};
-    if (!hr_limit_name_is_valid(params.name)) { /* the same alphabet and length */
+    if (!hr_node_name_is_valid(params.name)) {
         return hr_cmd_usage(ask->command, "a region's name must be 1 to 64 of a-z, 0-9 and -, not \"%s\"", name);
     }
     return hr_ask_flag(ask, &params, &flag);

@@ -33,15 +33,29 @@ static void print_painted(FILE *out, bool colour, const char *paint, const char 
     (void)fprintf(out, "%s%s%s", colour ? paint : "", text, colour ? PLAIN : "");
 }
 
+static bool has_reason(const struct hr_response_decision *decision, enum hr_reason reason)
+{
+    return hr_span_equal(decision->reason, hr_span_of(hr_reason_name(reason)));
+}
+
+static void print_decider(FILE *out, const struct hr_response_decision *decision)
+{
+    if (decision->decided_by.bytes > 0) {
+        (void)fputs(has_reason(decision, HR_REASON_RULE) ? " by rule " : " by ", out);
+        hr_text_print(out, decision->decided_by);
+    }
+}
+
 static void print_denial(FILE *out, const struct hr_response_decision *decision)
 {
     char retry[HR_WAIT_TEXT_BYTES];
-    if (decision->decided_by.bytes > 0) {
-        (void)fputs(" by ", out);
-        hr_text_print(out, decision->decided_by);
+    if (has_reason(decision, HR_REASON_BLOCK)) {
+        (void)fputs(", which blocks this key", out);
+    } else if (has_reason(decision, HR_REASON_CHALLENGE)) {
+        (void)fputs(", which asks for a challenge", out);
     }
     if (decision->retry_after_ms == HR_NEVER_MS) {
-        (void)fputs(", do not retry: the cost exceeds the whole limit", out);
+        (void)fputs(decision->reason.bytes > 0 ? "" : ", do not retry: the cost exceeds the whole limit", out);
     } else {
         hr_wait_text(decision->retry_after_ms, retry);
         (void)fprintf(out, ", retry after %s", retry);
@@ -52,14 +66,19 @@ static void print_verdict(FILE *out, const struct hr_response_decision *decision
 {
     if (!decision->allowed) {
         print_painted(out, look->colour, RED, look->peek ? "would be denied" : "denied");
+        print_decider(out, decision);
         print_denial(out, decision);
     } else {
         print_painted(out, look->colour, GREEN, look->peek ? "would be allowed" : "allowed");
+        print_decider(out, decision);
     }
     if (decision->action == HR_DELAY) {
         char delay[HR_WAIT_TEXT_BYTES];
         hr_wait_text(decision->delay_ms, delay);
         (void)fprintf(out, " after a delay of %s", delay);
+    }
+    if (decision->warning) {
+        print_painted(out, look->colour, YELLOW, ", with a warning: a limit is nearly spent");
     }
     (void)fputc('\n', out);
 }
@@ -144,7 +163,7 @@ static void print_rows(FILE *out, const struct hr_response_decision *decision, b
 {
     const struct widths widths = measure(decision);
     if (decision->row_count == 0) {
-        (void)fputs("  no limit touches this request\n", out);
+        (void)fputs(has_reason(decision, HR_REASON_RULE) ? "" : "  no limit touches this request\n", out);
         return;
     }
     (void)fprintf(out, "  %-*s          %*s  %*s  %*s  %*s\n", widths.name, "limit", widths.remaining, "remaining",
@@ -202,6 +221,11 @@ void hr_decision_print_json(FILE *out, const struct hr_response_decision *decisi
     } else {
         (void)fputs("null", out);
     }
+    if (decision->reason.bytes > 0) {
+        (void)fputs(",\"reason\":", out);
+        hr_text_print_json(out, decision->reason);
+    }
+    (void)fputs(decision->warning ? ",\"warning\":true" : "", out);
     (void)fprintf(out, ",\"retry_after_ms\":%" PRId64 ",\"delay_ms\":%" PRId64 ",\"limits\":[",
                   decision->retry_after_ms, decision->delay_ms);
     for (uint32_t i = 0; i < decision->row_count; i++) {
