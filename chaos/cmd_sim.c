@@ -32,6 +32,7 @@ static const char help[] =
     "  --limits FILE    the limits file (default: one limit of each algorithm)\n"
     "  --caps           use built-in limits with strict global caps\n"
     "  --loose          use built-in limits with loose global caps\n"
+    "  --policy         use built-in limits with rules, costs, overrides and penalties\n"
     "  --workload NAME  mixed (default): any key in any region, with varying costs\n"
     "                   customers: 90 % stay in one region, 8 % roam, 2 % abuse all regions\n"
     "  --workers N      workers per node, 1 to 8 (default 1)\n"
@@ -66,6 +67,7 @@ struct builtin {
 static const struct builtin builtin_regional = {NULL, "built in", &hr_limits_builtin};
 static const struct builtin builtin_strict = {"--caps", "built in, with global caps", &hr_limits_builtin_caps};
 static const struct builtin builtin_loose = {"--loose", "built in, with loose caps", &hr_limits_builtin_loose};
+static const struct builtin builtin_policy = {"--policy", "built in, with a policy", &hr_limits_builtin_policy};
 
 /* 0 where it was not given, but for route. */
 struct wishes {
@@ -158,6 +160,7 @@ enum {
     LIMITS,
     CAPS,
     LOOSE,
+    POLICY,
     WORKLOAD,
     SCHEDULE,
     FAULTS,
@@ -191,7 +194,8 @@ static bool take_option(struct wishes *wishes, int option)
         return true;
     case CAPS:
     case LOOSE:
-        wishes->builtin = option == CAPS ? &builtin_strict : &builtin_loose;
+    case POLICY:
+        wishes->builtin = option == CAPS ? &builtin_strict : option == LOOSE ? &builtin_loose : &builtin_policy;
         return true;
     case WORKLOAD:
         wishes->has_customers = strcmp(optarg, "customers") == 0;
@@ -255,6 +259,7 @@ static bool parse_arguments(int argc, char **argv, struct wishes *wishes, int *r
         {"route", required_argument, NULL, ROUTE},
         {"workload", required_argument, NULL, WORKLOAD},
         {"loose", no_argument, NULL, LOOSE},
+        {"policy", no_argument, NULL, POLICY},
         HR_OPTIONS_COMMON,
     };
     int option, index = 0;

@@ -89,6 +89,7 @@ struct region {
     uint32_t faults;
     bool has_had_fault;
     hr_ns safe_until;
+    hr_ns calm_at;          /* when the last outage ended */
     hr_ns struck_at;        /* when last anything struck or moved */
     hr_ns shifted_at;       /* when last a right moved */
     uint64_t moves, shifts; /* as they were when last looked at */
@@ -116,7 +117,7 @@ struct hr_bounds {
 static struct hr_rule low_rule(const struct hr_rule *rule)
 {
     struct hr_rule low = *rule;
-    switch (rule->algorithm) {
+    switch ((int)rule->algorithm) {
     case HR_FIXED_WINDOW:
     case HR_SLIDING_WINDOW:
         low.algorithm = HR_TOKEN_BUCKET;
@@ -142,7 +143,7 @@ static struct hr_rule low_rule(const struct hr_rule *rule)
 static struct hr_rule high_rule(const struct hr_rule *rule)
 {
     struct hr_rule high = low_rule(rule);
-    switch (rule->algorithm) {
+    switch ((int)rule->algorithm) {
     case HR_FIXED_WINDOW:
     case HR_SLIDING_WINDOW:
     case HR_SLIDING_LOG:
@@ -337,7 +338,7 @@ static void add_pending(struct region *region, const struct hr_shape *shape, boo
 {
     for (uint32_t i = 0; i < shape->touch_count; i++) {
         uint64_t *pending = &region->pending[shape->touches[i].counter];
-        *pending = adds ? *pending + shape->cost : *pending - shape->cost;
+        *pending = adds ? *pending + shape->touches[i].cost : *pending - shape->touches[i].cost;
     }
 }
 
@@ -387,7 +388,7 @@ static enum hr_err charge_all_high(struct hr_bounds *bounds, struct region *regi
 {
     enum hr_err err = HR_OK;
     for (uint32_t i = 0; i < shape->touch_count && err == HR_OK; i++) {
-        err = charge_high(bounds, region, &shape->touches[i], shape->cost, at, NO_LEASE);
+        err = charge_high(bounds, region, &shape->touches[i], shape->touches[i].cost, at, NO_LEASE);
     }
     return err;
 }
@@ -629,6 +630,7 @@ void hr_bounds_condition(struct hr_bounds *bounds, uint32_t index, const struct 
         (void)forgive_moved(bounds, index);
         end_outage(bounds, region, at);
         region->is_wide = false;
+        region->calm_at = at;
     } else if (!region->is_shaky && is_shaky) {
         begin_outage(bounds, region, at);
     }
@@ -652,6 +654,16 @@ void hr_bounds_end_life(struct hr_bounds *bounds, uint32_t node)
 bool hr_bounds_was_calm(const struct hr_bounds *bounds, uint32_t region, hr_ns since)
 {
     return !bounds->regions[region].is_shaky && bounds->regions[region].struck_at + SETTLES_NS <= since;
+}
+
+bool hr_bounds_remembers(const struct hr_bounds *bounds, uint32_t index, const struct hr_limit *limit, hr_ns since)
+{
+    const struct region *region = &bounds->regions[index];
+    if (marks_of(bounds, region).moves == region->outage.marks.moves && hr_bounds_was_calm(bounds, index, since)) {
+        return true;
+    }
+    return limit->durability != HR_MEMORY && since < region->safe_until && since > region->calm_at &&
+           !may_have_lost_both_copies(bounds, region);
 }
 
 /* Is the high bound one, at this time? */
@@ -709,7 +721,7 @@ static void judge_admitted(struct hr_bounds *bounds, const struct hr_bounds_quer
 {
     struct region *region = &bounds->regions[query->region];
     const struct hr_limit *limit = &bounds->config.universe->limits->limits[touch->limit];
-    uint64_t cost = query->shape->cost;
+    uint64_t cost = touch->cost;
     bool fits = fits_low(bounds, query, touch, cost);
     fits = fits || (forgive_moved(bounds, query->region) && fits_low(bounds, query, touch, cost));
     int bytes;
@@ -741,9 +753,8 @@ static enum hr_err charge_low(struct hr_bounds *bounds, const struct hr_bounds_q
     const struct hr_rule *low = &bounds->low[touch->limit];
     hr_ns at = is_bucket(low) ? query->at : query->sent;
     region->bounds[touch->counter].charged_at = query->at;
-    enum hr_err err =
-        hr_model_charge(&region->bounds[touch->counter].low, low, query->shape->cost, steady(fast(at)), lease);
-    bool may_be_forgotten = limit->durability != HR_MEMORY && query->shape->cost > 0;
+    enum hr_err err = hr_model_charge(&region->bounds[touch->counter].low, low, touch->cost, steady(fast(at)), lease);
+    bool may_be_forgotten = limit->durability != HR_MEMORY && touch->cost > 0;
     if (err != HR_OK || !may_be_forgotten) {
         return err;
     }
@@ -751,7 +762,7 @@ static enum hr_err charge_low(struct hr_bounds *bounds, const struct hr_bounds_q
     if (charge == NULL) {
         return HR_E_MEMORY;
     }
-    *charge = (struct charge){query->at, touch->counter, query->shape->cost, lease};
+    *charge = (struct charge){query->at, touch->counter, touch->cost, lease};
     return HR_OK;
 }
 
@@ -784,20 +795,20 @@ static enum hr_err admitted_of_cap(struct hr_bounds *bounds, const struct hr_bou
     bound->span = is_untouched(&bound->low, rule) || span > bound->span ? span : bound->span;
     struct hr_rule low = slackened(bounds, &bounds->world, touch->limit, bound->span);
     low.capacity += limit->rule.capacity * limit->slack_ppm / HR_PPM;
-    bool fits = hr_model_fits(&bound->low, &low, query->shape->cost, now);
+    bool fits = hr_model_fits(&bound->low, &low, touch->cost, now);
     if (!fits && (forgive_moved_anywhere(bounds) || rule->algorithm == HR_QUOTA)) {
         low.capacity = slackened(bounds, &bounds->world, touch->limit, bound->span).capacity +
                        limit->rule.capacity * limit->slack_ppm / HR_PPM;
-        fits = hr_model_fits(&bound->low, &low, query->shape->cost, now);
+        fits = hr_model_fits(&bound->low, &low, touch->cost, now);
     }
     int bytes;
     const char *name = short_name(limit, &bytes);
     hr_checker_note(bounds->config.checker, HR_CHECK_CAP, fits, query->at,
                     "%.*s, counter %u: region %u admitted a request of cost %" PRIu64 " with %" PRIu64 " of %" PRIu64
                     " left for all regions together",
-                    bytes, name, touch->counter, query->region, query->shape->cost,
-                    hr_model_remaining(&bound->low, &low, now), limit->rule.capacity);
-    return hr_model_charge(&bound->low, rule, query->shape->cost, now, NO_LEASE);
+                    bytes, name, touch->counter, query->region, touch->cost, hr_model_remaining(&bound->low, &low, now),
+                    limit->rule.capacity);
+    return hr_model_charge(&bound->low, rule, touch->cost, now, NO_LEASE);
 }
 
 static enum hr_err admitted(struct hr_bounds *bounds, const struct hr_bounds_query *query,
@@ -834,14 +845,13 @@ static enum hr_err admitted_alone(struct hr_bounds *bounds, const struct hr_boun
     low.capacity = 2 * slackened(bounds, &bounds->regions[query->region], touch->limit, alone->span).capacity;
     int bytes;
     const char *name = short_name(limit, &bytes);
-    hr_checker_note(bounds->config.checker, HR_CHECK_DEGRADED, hr_model_fits(model, &low, query->shape->cost, now),
-                    query->at,
+    hr_checker_note(bounds->config.checker, HR_CHECK_DEGRADED, hr_model_fits(model, &low, touch->cost, now), query->at,
                     "%.*s, counter %u: node %u, alone, admitted a request of cost %" PRIu64 " with %" PRIu64
                     " of twice %" PRIu64 " left",
-                    bytes, name, touch->counter, query->node, query->shape->cost, hr_model_remaining(model, &low, now),
+                    bytes, name, touch->counter, query->node, touch->cost, hr_model_remaining(model, &low, now),
                     limit->rule.capacity);
     hr_ns at = is_bucket(&low) ? query->at : query->sent; /* as early as can be, where that says when it is over */
-    return hr_model_charge(model, &low, query->shape->cost, steady(fast(at)), NO_LEASE);
+    return hr_model_charge(model, &low, touch->cost, steady(fast(at)), NO_LEASE);
 }
 
 static struct hr_outage_terms terms_of(const struct hr_bounds *bounds, const struct region *region, uint32_t counter,
@@ -868,19 +878,20 @@ static struct hr_outage_terms terms_of(const struct hr_bounds *bounds, const str
 
 /* A degraded answer over several counters does not say which of them the fallback decided. Such requests are judged
  * together with what the owner admitted, as long as that has forgotten nothing. */
-static void admitted_in_outage(struct hr_bounds *bounds, const struct hr_bounds_query *query, uint32_t counter,
-                               bool is_degraded)
+static void admitted_in_outage(struct hr_bounds *bounds, const struct hr_bounds_query *query,
+                               const struct hr_sim_touch *touch, bool is_degraded)
 {
+    uint32_t counter = touch->counter;
     struct region *region = &bounds->regions[query->region];
     struct outage_count *count = &region->bounds[counter].outage;
     const struct hr_limit *limit = limit_of(bounds, counter);
-    uint64_t cost = query->shape->cost;
+    uint64_t cost = touch->cost;
     count->admitted += cost;
     if (!is_degraded || !has_fallback(bounds, limit)) {
         return;
     }
     count->degraded += query->has_id ? 0 : cost;
-    count->by_fallback += query->shape->touch_count == 1 ? cost : 0;
+    count->by_fallback += query->shape->touch_count == 1 && !query->shape->is_partial ? cost : 0;
     count->cost_max = cost > count->cost_max ? cost : count->cost_max;
     const struct hr_outage_terms terms = terms_of(bounds, region, counter, query->at);
     uint64_t most = hr_fallback_bound(&limit->rule, &terms);
@@ -903,15 +914,15 @@ static enum hr_err allowed(struct hr_bounds *bounds, const struct hr_bounds_quer
         const struct hr_sim_touch *touch = &query->shape->touches[i];
         struct hr_id128 lease = lease_of(told, &bounds->config.universe->limits->limits[touch->limit]);
         if (region->is_shaky) {
-            admitted_in_outage(bounds, query, touch->counter, told->degraded);
+            admitted_in_outage(bounds, query, touch, told->degraded);
         }
         err = told->degraded ? admitted_alone(bounds, query, touch) : admitted(bounds, query, touch, lease);
-        err = err != HR_OK ? err : charge_high(bounds, region, touch, query->shape->cost, query->at, lease);
+        err = err != HR_OK ? err : charge_high(bounds, region, touch, touch->cost, query->at, lease);
     }
     /* A node that went on without an owner's answer may have had the request decided again, by another owner; but it
      * has told of that now, and nobody decides it any more. */
     bool went_on = told->degraded || query->at - query->sent >= slow(HR_CALL_DEADLINE_NS);
-    bool may_be_twice = went_on && query->shape->touch_count > 1;
+    bool may_be_twice = went_on && (query->shape->touch_count > 1 || query->shape->is_partial);
     return err == HR_OK && may_be_twice ? charge_all_high(bounds, region, query->shape, query->at) : err;
 }
 
@@ -926,6 +937,9 @@ static bool had_room(struct hr_bounds *bounds, const struct hr_bounds_query *que
     struct hr_model *model = has_share ? &bound->kept : &bound->high;
     if (hr_limit_is_loose(limit_of(bounds, touch->counter)) && bounds->config.regions > 1) {
         return false; /* that depends on the other regions: loose.h checks it */
+    }
+    if (hr_limit_denies_early(limit_of(bounds, touch->counter))) {
+        return false;
     }
     if (rule->capacity == 0 || !is_known(region, rule, query->sent) || bound->freed_at >= query->sent) {
         return false;
@@ -942,14 +956,16 @@ static bool had_room(struct hr_bounds *bounds, const struct hr_bounds_query *que
 static void judge_denied(struct hr_bounds *bounds, const struct hr_bounds_query *query,
                          const struct hr_response_decision *told)
 {
-    bool is_right = told->degraded, is_of_cap = false;
+    bool is_right = told->degraded || query->shape->rule_decides, is_of_cap = false, is_of_modelled = false;
     for (uint32_t i = 0; i < query->shape->touch_count && !is_right; i++) {
         const struct hr_sim_touch *touch = &query->shape->touches[i];
         const struct hr_limit *limit = &bounds->config.universe->limits->limits[touch->limit];
-        is_right = hr_span_equal(limit->name, told->decided_by) && !had_room(bounds, query, touch, query->shape->cost);
+        is_right = hr_span_equal(limit->name, told->decided_by) && !had_room(bounds, query, touch, touch->cost);
+        is_of_modelled |= hr_span_equal(limit->name, told->decided_by);
         is_of_cap |= hr_span_equal(limit->name, told->decided_by) && is_capped(bounds, limit);
     }
-    is_right = is_right || has_shifted(bounds, query->region, query->at);
+    is_right =
+        is_right || (query->shape->is_partial && !is_of_modelled) || has_shifted(bounds, query->region, query->at);
     hr_checker_note(bounds->config.checker, is_of_cap ? HR_CHECK_RESERVE : HR_CHECK_DENIES, is_right, query->at,
                     "region %u: %.*s denied a request of cost %" PRIu64 ", and its counter had room", query->region,
                     (int)told->decided_by.bytes, told->decided_by.at, query->shape->cost);
@@ -982,7 +998,7 @@ void hr_bounds_repeat(struct hr_bounds *bounds, const struct hr_bounds_query *qu
     struct region *region = &bounds->regions[query->region];
     add_pending(region, query->shape, false);
     for (uint32_t i = 0; region->is_shaky && i < query->shape->touch_count; i++) {
-        region->bounds[query->shape->touches[i].counter].repeated += query->shape->cost;
+        region->bounds[query->shape->touches[i].counter].repeated += query->shape->touches[i].cost;
     }
 }
 
@@ -1001,7 +1017,7 @@ static void judge_charged_once(struct hr_bounds *bounds, const struct hr_bounds_
     const struct region *region = &bounds->regions[query->region];
     const struct hr_limit *limit = limit_of(bounds, touch->counter);
     if (limit->rule.algorithm != HR_QUOTA || limit->scope == HR_SCOPE_GLOBAL || region->is_shaky ||
-        region->is_inexact) {
+        region->is_inexact || hr_limit_denies_early(limit)) {
         return;
     }
     const struct bound *bound = &region->bounds[touch->counter];

@@ -119,4 +119,8 @@ void hr_bounds_end_life(struct hr_bounds *bounds, uint32_t node);
 /* Has nothing struck, started or moved in the region since then, nor lately before? */
 bool hr_bounds_was_calm(const struct hr_bounds *bounds, uint32_t region, hr_ns since);
 
+/* Must the region still know what a counter of this limit was at that time? So it must through one outage, if that was
+ * safe before it and not both copies may be lost. */
+bool hr_bounds_remembers(const struct hr_bounds *bounds, uint32_t index, const struct hr_limit *limit, hr_ns since);
+
 #endif

@@ -56,9 +56,9 @@ static struct counter *decide(struct hr_central *central, const struct hr_centra
         uint64_t margin = rule->capacity - rule->capacity * 17 / 20;
         counter->rule = rule;
         hr_model_advance(&counter->model, rule, request->now);
-        if (!hr_model_fits(&counter->model, rule, request->cost + margin, request->now)) {
+        if (!hr_model_fits(&counter->model, rule, request->touches[i].cost + margin, request->now)) {
             counter->was_above_85 = true;
-            full = hr_model_fits(&counter->model, rule, request->cost, request->now) ? full : counter;
+            full = hr_model_fits(&counter->model, rule, request->touches[i].cost, request->now) ? full : counter;
         }
     }
     return full;
@@ -71,7 +71,7 @@ static enum hr_err charge(struct hr_central *central, const struct hr_central_re
     for (uint32_t i = 0; i < request->touch_count && err == HR_OK; i++) {
         const struct hr_central_touch *touch = &request->touches[i];
         if (request->was_admitted || touch->rule->algorithm != HR_CONCURRENCY) {
-            err = hr_model_charge(&central->counters[touch->counter].model, touch->rule, request->cost, request->now,
+            err = hr_model_charge(&central->counters[touch->counter].model, touch->rule, touch->cost, request->now,
                                   touch->lease);
         }
     }

@@ -31,13 +31,13 @@ struct hr_central_touch {
     uint32_t counter;
     const struct hr_rule *rule; /* always the same for a counter; outlives the central limiter */
     struct hr_id128 lease;      /* that the cluster granted, for a concurrency limit */
+    uint64_t cost;
 };
 
 /* A request and the cluster's decision. */
 struct hr_central_request {
     const struct hr_central_touch *touches;
     uint32_t touch_count;
-    uint64_t cost;
     struct hr_now now; /* the steady time of a counter must not go back */
     bool was_admitted;
     uint32_t denied_by; /* index into touches */

@@ -260,7 +260,7 @@ static void judge(struct hr_checker *checker, const struct hr_decided *decided, 
     hr_checker_note(checker, check, false, decided->at,
                     "%.*s, counter %u of domain %u: a request of cost %" PRIu64 " was admitted with %" PRIu64
                     " of %" PRIu64 " left",
-                    (int)limit->name.bytes, limit->name.at, touch->counter, decided->domain, decided->shape->cost,
+                    (int)limit->name.bytes, limit->name.at, touch->counter, decided->domain, touch->cost,
                     hr_model_remaining(&domain->models[touch->counter], &limit->rule, decided->now),
                     limit->rule.capacity);
 }
@@ -283,7 +283,7 @@ static enum hr_err charge(struct hr_checker *checker, const struct hr_decided *d
     const struct charge charge = {
         .at = decided->now.steady,
         .counter = touch->counter,
-        .cost = decided->shape->cost,
+        .cost = touch->cost,
         .lease = limit->rule.algorithm == HR_CONCURRENCY ? hr_decision_lease(told, limit) : (struct hr_id128){0, 0},
     };
     enum hr_err err =
@@ -300,7 +300,7 @@ static enum hr_err check_admitted(struct hr_checker *checker, const struct hr_de
     for (uint32_t i = 0; i < shape->touch_count; i++) {
         const struct hr_sim_touch *touch = &shape->touches[i];
         const struct hr_rule *rule = &checker->config.universe->limits->limits[touch->limit].rule;
-        bool fits = hr_model_fits(&domain->models[touch->counter], rule, shape->cost, decided->now);
+        bool fits = hr_model_fits(&domain->models[touch->counter], rule, touch->cost, decided->now);
         judge(checker, decided, touch, fits);
         enum hr_err err = charge(checker, decided, touch, told);
         if (err != HR_OK) {
@@ -315,12 +315,12 @@ static void check_denied(struct hr_checker *checker, const struct hr_decided *de
 {
     const struct hr_shape *shape = decided->shape;
     const struct domain *domain = &checker->domains[decided->domain];
-    bool is_right = false;
+    bool is_right = shape->rule_decides || shape->is_partial;
     for (uint32_t i = 0; i < shape->touch_count && !is_right; i++) {
         const struct hr_model *model = &domain->models[shape->touches[i].counter];
-        const struct hr_rule *rule = &checker->config.universe->limits->limits[shape->touches[i].limit].rule;
-        is_right =
-            !hr_model_fits(model, rule, shape->cost, decided->now) || !is_exact(domain, model, rule, decided->now);
+        const struct hr_limit *limit = &checker->config.universe->limits->limits[shape->touches[i].limit];
+        is_right = !hr_model_fits(model, &limit->rule, shape->touches[i].cost, decided->now) ||
+                   !is_exact(domain, model, &limit->rule, decided->now) || hr_limit_denies_early(limit);
     }
     hr_checker_note(checker, HR_CHECK_DENIES, is_right, decided->at,
                     "domain %u: a request of cost %" PRIu64 " was denied, and each of its %u counters has room",
@@ -376,7 +376,8 @@ static void audit_one(struct hr_checker *checker, const struct hr_decided *decid
     uint64_t left = hr_model_remaining(&model, &limit->rule, decided->now);
     const struct hr_response_row *row = hr_decision_row(told, limit->name);
     bool holds = row != NULL && row->remaining <= left &&
-                 (row->remaining == left || !is_exact(domain, &model, &limit->rule, decided->now));
+                 (row->remaining == left || hr_limit_denies_early(limit) ||
+                  !is_exact(domain, &model, &limit->rule, decided->now));
     hr_checker_note(checker, check, holds, decided->at,
                     "%.*s, counter %u of domain %u: the node says %" PRIu64 " are left, the definition %" PRIu64,
                     (int)limit->name.bytes, limit->name.at, touch->counter, decided->domain,

@@ -40,7 +40,8 @@
     X(RESERVE, "reserve-serves", "a healthy region can always use its reserve of a strict cap")                     \
     X(HEALS, "heals", "after the faults, every node answers and every counter matches its model")                   \
     X(LOOSE_BOUND, "loose-bounded", "a loose cap is exceeded by no more than its stated bound: no usage is lost")   \
-    X(LOOSE_SERVES, "loose-serves", "a loose cap that has room admits: no usage is counted twice")
+    X(LOOSE_SERVES, "loose-serves", "a loose cap that has room admits: no usage is counted twice")                  \
+    X(POLICY, "policy-holds", "every node follows the rules, and a block is neither early nor forgotten")
 
 enum hr_check {
 #define X(check, name, text) HR_CHECK_##check,

@@ -6,22 +6,28 @@
 
 #include "base/hash.h"
 #include "chaos/world/random.h"
+#include "limiter/policy/terms_of.h"
 
 #define SET_ALIGNMENT 16
 #define VALUES_MAX 64      /* of one attribute, that limits ask for; more are left out */
 #define VALUE_BYTES_MAX 80 /* of each */
 #define ATTRIBUTES_MAX 24  /* of a request */
+#define NUMBER_MAX 8       /* of an attribute that is a number */
 #define SHAPE_TEXT_BYTES (ATTRIBUTES_MAX * VALUE_BYTES_MAX)
 #define SHAPE_PACKED_BYTES (SHAPE_TEXT_BYTES + ATTRIBUTES_MAX * 72 + 64)
 
 struct attribute {
     struct hr_span name;
+    bool is_number;       /* a cost or an anchor day is read from it */
     uint32_t value_count; /* 0: the attribute only tells counters apart */
     char values[VALUES_MAX][VALUE_BYTES_MAX];
 };
 
 struct maker {
     struct hr_key_space *universe;
+    const struct hr_limits_file *file;
+    struct hr_staged staged;
+    bool *has_no_model; /* of each counter */
     struct hr_rng rng;
     uint32_t attribute_count;
     struct attribute attributes[ATTRIBUTES_MAX];
@@ -73,15 +79,47 @@ static void note_condition(struct maker *maker, const struct hr_condition *condi
 {
     struct attribute *attribute = attribute_of(maker, condition->attribute);
     for (uint32_t i = 0; attribute != NULL && i < condition->pattern_count; i++) {
-        if (attribute->value_count < VALUES_MAX) {
+        bool has_text = condition->patterns[i].kind != HR_MATCH_LIST && condition->patterns[i].kind != HR_MATCH_RANGE;
+        attribute->is_number |= condition->patterns[i].kind == HR_MATCH_RANGE;
+        if (has_text && attribute->value_count < VALUES_MAX) {
             write_value(&condition->patterns[i], attribute->values[attribute->value_count++]);
         }
     }
 }
 
+static void note_when(struct maker *maker, struct hr_when when)
+{
+    for (uint32_t i = 0; i < when.count; i++) {
+        note_condition(maker, &when.conditions[i]);
+    }
+}
+
+static void note_number(struct maker *maker, struct hr_span name)
+{
+    struct attribute *attribute = name.bytes > 0 ? attribute_of(maker, name) : NULL;
+    if (attribute != NULL) {
+        attribute->is_number = true;
+    }
+}
+
+static void note_terms(struct maker *maker, const struct hr_limit *limit)
+{
+    for (uint32_t i = 0; i < limit->cost_count; i++) {
+        note_when(maker, limit->costs[i].when);
+        for (uint32_t k = 0; k < limit->costs[i].from_count; k++) {
+            note_number(maker, limit->costs[i].from[k]);
+        }
+    }
+    for (uint32_t i = 0; i < limit->override_count; i++) {
+        note_when(maker, limit->overrides[i].when);
+    }
+    note_when(maker, limit->retry_when);
+    note_number(maker, limit->anchor_from);
+}
+
 static void note_limits(struct maker *maker)
 {
-    const struct hr_limits_file *limits = maker->universe->limits;
+    const struct hr_limits_file *limits = maker->file;
     for (uint32_t i = 0; i < limits->limit_count; i++) {
         for (uint32_t k = 0; k < limits->limits[i].key_count; k++) {
             (void)attribute_of(maker, limits->limits[i].key[k]);
@@ -89,6 +127,10 @@ static void note_limits(struct maker *maker)
         for (uint32_t k = 0; k < limits->limits[i].when_count; k++) {
             note_condition(maker, &limits->limits[i].when[k]);
         }
+        note_terms(maker, &limits->limits[i]);
+    }
+    for (uint32_t i = 0; limits->policy != NULL && i < limits->policy->rule_count; i++) {
+        note_when(maker, limits->policy->rules[i].when);
     }
     if (maker->attribute_count == 0) {
         (void)attribute_of(maker, HR_SPAN("any")); /* a request has one attribute at least */
@@ -120,7 +162,9 @@ static struct hr_span draw_value(struct maker *maker, const struct attribute *at
 {
     char *at = maker->universe->text + maker->text_used;
     int bytes;
-    if (attribute->value_count > 0 && hr_rng_chance(&maker->rng, 3, 4)) {
+    if (attribute->is_number) {
+        bytes = snprintf(at, VALUE_BYTES_MAX, "%u", 1 + (unsigned)hr_rng_below(&maker->rng, NUMBER_MAX));
+    } else if (attribute->value_count > 0 && hr_rng_chance(&maker->rng, 3, 4)) {
         bytes =
             snprintf(at, VALUE_BYTES_MAX, "%s", attribute->values[hr_rng_below(&maker->rng, attribute->value_count)]);
     } else {
@@ -141,7 +185,8 @@ static void draw_params(struct maker *maker, struct hr_params *params)
                                             HR_PARAM_BIT(HR_PARAM_DETAIL)};
     for (uint32_t i = 0; i < maker->attribute_count; i++) {
         bool is_last_chance = i + 1 == maker->attribute_count && params->attribute_count == 0;
-        if (is_last_chance || maker->is_per_customer || hr_rng_chance(&maker->rng, 31, 32)) {
+        if (is_last_chance || maker->is_per_customer || maker->attributes[i].is_number ||
+            hr_rng_chance(&maker->rng, 31, 32)) {
             params->attributes[params->attribute_count++] =
                 (struct hr_attribute){maker->attributes[i].name, draw_value(maker, &maker->attributes[i])};
         }
@@ -163,7 +208,7 @@ static struct hr_span pack_params(struct maker *maker, const struct hr_params *p
 static struct hr_id128 name_counter(const struct hr_key_space *universe, const struct hr_match *match, uint32_t limit)
 {
     static const struct hr_hash_key key = {{'u'}};
-    uint8_t bytes[ATTRIBUTES_MAX * (VALUE_BYTES_MAX + 1) + sizeof(limit)];
+    uint8_t bytes[HR_ATTRIBUTES_MAX * (HR_ATTRIBUTE_VALUE_BYTES_MAX + 1) + sizeof(limit)];
     size_t used = sizeof(limit);
     memcpy(bytes, &limit, sizeof(limit));
     for (uint32_t i = 0; i < universe->limits->limits[limit].key_count; i++) {
@@ -175,41 +220,61 @@ static struct hr_id128 name_counter(const struct hr_key_space *universe, const s
     return hr_keyed_hash(&key, bytes, used);
 }
 
-static uint32_t number_counter(struct maker *maker, const struct hr_match *match, uint32_t limit)
+static uint32_t number_counter(struct maker *maker, const struct hr_match *match, uint32_t limit, uint32_t variant)
 {
     struct hr_key_space *universe = maker->universe;
     struct hr_id128 name = name_counter(universe, match, limit);
     uint32_t at = (uint32_t)name.lo & maker->index_mask;
     for (; maker->index[at] != 0; at = (at + 1) & maker->index_mask) {
         if (hr_id128_equal(maker->names[maker->index[at] - 1], name)) {
+            maker->has_no_model[maker->index[at] - 1] |= universe->counter_limits[maker->index[at] - 1] != variant;
             return maker->index[at] - 1;
         }
     }
     uint32_t counter = universe->counter_count++;
     maker->index[at] = universe->counter_count;
     maker->names[counter] = name;
-    universe->counter_limits[counter] = limit;
+    universe->counter_limits[counter] = variant;
+    maker->has_no_model[counter] = !hr_limit_is_modelled(&universe->limits->limits[variant]);
     return counter;
 }
 
+static bool add_touch(struct maker *maker, const struct hr_match *match, uint32_t index, struct hr_shape *shape)
+{
+    const struct hr_limit *limit = &maker->file->limits[index];
+    struct hr_request_fault fault;
+    struct hr_terms terms;
+    if (hr_terms_of(limit, &maker->staged, HR_FOR_CHECK, &terms, &fault) != HR_OK) {
+        return false;
+    }
+    if (hr_terms_mode(&terms, limit) == HR_ENFORCE) {
+        uint32_t variant = hr_variants_place(&maker->universe->variants, index, terms.override);
+        shape->touches[shape->touch_count++] = (struct hr_sim_touch){
+            variant, number_counter(maker, match, index, variant), hr_terms_cost(&terms, shape->cost)};
+        shape->holds |= limit->rule.algorithm == HR_CONCURRENCY;
+        shape->has_penalty |= limit->penalty != NULL;
+    }
+    return true;
+}
+
+/* No signal or list changes during a run, so the policy always makes the same of a request. */
 static bool find_touches(struct maker *maker, struct hr_shape *shape)
 {
-    struct hr_key_space *universe = maker->universe;
-    struct hr_match match;
+    struct hr_match match = {0};
     const struct hr_request request = hr_params_request(shape->unpacked, 0);
-    if (hr_limit_set_match(&universe->set, &request, &match) != HR_OK) {
+    hr_stage_run(maker->file->policy, &request, NULL, (struct hr_now){0}, &maker->staged);
+    shape->rule = maker->staged.rule;
+    bool asks_limits = shape->rule == NULL || shape->rule->action == HR_ACCESS_REQUIRE_LIMIT;
+    if (asks_limits && hr_limit_set_match_staged(&maker->universe->set, &maker->staged, &match) != HR_OK) {
         return false;
     }
     shape->touches = calloc(match.count > 0 ? match.count : 1, sizeof(*shape->touches));
-    for (uint32_t i = 0; shape->touches != NULL && i < match.count; i++) {
-        const struct hr_limit *limit = &universe->limits->limits[match.limits[i]];
-        if (limit->mode == HR_ENFORCE) {
-            shape->touches[shape->touch_count++] =
-                (struct hr_sim_touch){match.limits[i], number_counter(maker, &match, match.limits[i])};
-            shape->holds |= limit->rule.algorithm == HR_CONCURRENCY;
-        }
+    bool good = shape->touches != NULL;
+    for (uint32_t i = 0; good && i < match.count; i++) {
+        good = add_touch(maker, &match, match.limits[i], shape);
     }
-    return shape->touches != NULL;
+    shape->rule_decides = shape->rule != NULL && shape->touch_count == 0;
+    return good;
 }
 
 static bool make_shape(struct maker *maker, struct hr_shape *shape)
@@ -219,9 +284,21 @@ static bool make_shape(struct maker *maker, struct hr_shape *shape)
     if (!find_touches(maker, shape)) {
         return false;
     }
-    shape->unpacked->detail = shape->holds;
+    shape->unpacked->detail = shape->holds || shape->has_penalty;
     shape->params = pack_params(maker, shape->unpacked);
     return true;
+}
+
+static void keep_modelled(const struct maker *maker, struct hr_shape *shape)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < shape->touch_count; i++) {
+        if (!maker->has_no_model[shape->touches[i].counter]) {
+            shape->touches[kept++] = shape->touches[i];
+        }
+    }
+    shape->is_partial = kept < shape->touch_count;
+    shape->touch_count = kept;
 }
 
 /* Of each limit the counter that most shapes touch. */
@@ -250,14 +327,17 @@ static bool find_watched(struct hr_key_space *universe)
 
 /* --- all together --- */
 
-static bool build_set(struct hr_key_space *universe)
+static bool build_set(struct hr_key_space *universe, const struct hr_limits_file *limits)
 {
-    const struct hr_limits_file *limits = universe->limits;
     size_t bytes = hr_limit_set_bytes(limits->limits, limits->limit_count);
     bytes = (bytes / SET_ALIGNMENT + 1) * SET_ALIGNMENT; /* aligned_alloc wants a multiple, and more than none */
     universe->set_memory = aligned_alloc(SET_ALIGNMENT, bytes);
-    return universe->set_memory != NULL && hr_limit_set_build(&universe->set, limits->limits, limits->limit_count,
-                                                              universe->set_memory, bytes) == HR_OK;
+    if (universe->set_memory == NULL ||
+        hr_limit_set_build(&universe->set, limits->limits, limits->limit_count, universe->set_memory, bytes) != HR_OK) {
+        return false;
+    }
+    universe->set.policy = limits->policy;
+    return true;
 }
 
 static uint32_t counters_room(const struct hr_key_space *universe)
@@ -278,21 +358,22 @@ static bool make_room(struct maker *maker)
     maker->index = calloc(maker->index_mask, sizeof(*maker->index));
     maker->index_mask--;
     maker->names = calloc(maker->counters_room, sizeof(*maker->names));
+    maker->has_no_model = calloc(maker->counters_room, sizeof(*maker->has_no_model));
     maker->weights = calloc(maker->keys, sizeof(*maker->weights));
     universe->counter_limits = calloc(maker->counters_room, sizeof(*universe->counter_limits));
     universe->watched = calloc(universe->limits->limit_count + 1, sizeof(*universe->watched));
     universe->shapes = calloc(universe->shape_count, sizeof(*universe->shapes));
     universe->unpacked = calloc(universe->shape_count, sizeof(*universe->unpacked));
     universe->text = malloc((size_t)universe->shape_count * (SHAPE_TEXT_BYTES + SHAPE_PACKED_BYTES));
-    return maker->index != NULL && maker->names != NULL && maker->weights != NULL && universe->counter_limits != NULL &&
-           universe->watched != NULL && universe->shapes != NULL && universe->unpacked != NULL &&
-           universe->text != NULL;
+    return maker->index != NULL && maker->has_no_model != NULL && maker->names != NULL && maker->weights != NULL &&
+           universe->counter_limits != NULL && universe->watched != NULL && universe->shapes != NULL &&
+           universe->unpacked != NULL && universe->text != NULL;
 }
 
 static bool make(struct maker *maker)
 {
     struct hr_key_space *universe = maker->universe;
-    if (!make_room(maker) || !build_set(universe)) {
+    if (!hr_variants_init(&universe->variants, maker->file) || !make_room(maker) || !build_set(universe, maker->file)) {
         return false;
     }
     uint64_t sum = 0;
@@ -307,6 +388,9 @@ static bool make(struct maker *maker)
             return false;
         }
     }
+    for (uint32_t i = 0; i < universe->shape_count; i++) {
+        keep_modelled(maker, &universe->shapes[i]);
+    }
     return find_watched(universe);
 }
 
@@ -317,7 +401,8 @@ static struct hr_key_space *new_space(const struct hr_limits_file *limits, uint3
     struct maker *maker = calloc(1, sizeof(*maker));
     bool is_made = false;
     if (universe != NULL && maker != NULL) {
-        universe->limits = limits;
+        universe->limits = &universe->variants.file;
+        maker->file = limits;
         maker->universe = universe;
         maker->rng = hr_random_fork(seed, 2);
         maker->keys = keys;
@@ -328,6 +413,7 @@ static struct hr_key_space *new_space(const struct hr_limits_file *limits, uint3
     if (maker != NULL) {
         free(maker->index);
         free(maker->names);
+        free(maker->has_no_model);
         free(maker->weights);
         free(maker);
     }
@@ -368,5 +454,6 @@ void hr_key_space_free(struct hr_key_space *universe)
     free(universe->watched);
     free(universe->text);
     free(universe->set_memory);
+    hr_variants_deinit(&universe->variants);
     free(universe);
 }

@@ -5,6 +5,8 @@
  * Everything about a request is worked out once, here: its bytes, and its counters, numbered from 0. So a run of a
  * hundred million requests has nothing left to do but draw a number.
  *
+ * A counter has no model where its limit has none (variants.h), or where its requests match different overrides.
+ *
  * Thread: one at a time. Memory: heap. */
 #ifndef HR_CHAOS_CHECK_KEY_SPACE_H
 #define HR_CHAOS_CHECK_KEY_SPACE_H
@@ -14,6 +16,7 @@
 
 #include "base/err.h"
 #include "base/rng.h"
+#include "chaos/check/variants.h"
 #include "limiter/policy/limit_set.h"
 #include "node/config/limits_yaml.h"
 #include "node/text/problem.h"
@@ -23,21 +26,27 @@
 #define HR_SHAPES_MAX 4096
 
 struct hr_sim_touch {
-    uint32_t limit, counter;
+    uint32_t limit, counter; /* limit: among the variants */
+    uint64_t cost;
 };
 
 struct hr_shape {
     uint64_t cost;
-    bool holds;           /* a concurrency limit among its own: the answer names leases, which are to be released */
-    uint32_t touch_count; /* enforced limits alone */
-    struct hr_sim_touch *touches; /* in the file's order */
-    struct hr_span params;        /* packed: a check without an id */
-    struct hr_params *unpacked;   /* the same, for an id to be added: large, and seldom looked at */
+    bool holds;        /* a concurrency limit among its own: the answer names leases, which are to be released */
+    bool has_penalty;  /* among its own: the answer has rows */
+    bool rule_decides; /* no limit is asked */
+    bool is_partial;   /* it also touches a counter that has no model, and may be denied by that */
+    const struct hr_access_rule *rule; /* the first that matches, or NULL */
+    uint32_t touch_count;              /* enforced limits alone */
+    struct hr_sim_touch *touches;      /* in the file's order */
+    struct hr_span params;             /* packed: a check without an id */
+    struct hr_params *unpacked;        /* the same, for an id to be added: large, and seldom looked at */
 };
 
 struct hr_key_space {
-    const struct hr_limits_file *limits; /* borrowed */
-    struct hr_limit_set set;
+    const struct hr_limits_file *limits; /* the variants */
+    struct hr_variants variants;
+    struct hr_limit_set set; /* of the file, which is borrowed */
     void *set_memory;
     uint32_t shape_count, counter_count;
     struct hr_shape *shapes;

@@ -341,7 +341,8 @@ static void check_bounded(struct hr_loose_checker *loose, const struct hr_bounds
 static void check_serves(struct hr_loose_checker *loose, const struct hr_bounds_query *query, struct counter *counter,
                          uint64_t units)
 {
-    if (query->at - query->sent > ANSWER_NS || (loose->was_stepped && is_window(counter))) {
+    if (query->at - query->sent > ANSWER_NS || (loose->was_stepped && is_window(counter)) ||
+        hr_limit_denies_early(counter->limit)) {
         return;
     }
     const struct hr_limit *limit = counter->limit;
@@ -376,11 +377,12 @@ static void note_peek(struct hr_loose_checker *loose, const struct hr_bounds_que
 }
 
 /* A request that lost contact with an owner may be charged by that owner and again by whoever decided instead. */
-static void note_decision(struct hr_loose_checker *loose, const struct hr_bounds_query *query, uint32_t index,
-                          const struct hr_response_decision *decision)
+static void note_decision(struct hr_loose_checker *loose, const struct hr_bounds_query *query,
+                          const struct hr_sim_touch *touch, const struct hr_response_decision *decision)
 {
+    uint32_t index = touch->counter;
     struct counter *counter = &loose->counters[index];
-    uint64_t cost = query->shape->cost;
+    uint64_t cost = touch->cost;
     bool was_retried = decision->degraded || query->at - query->sent >= HR_CALL_DEADLINE_NS - HR_NS_PER_MS;
     struct usage usage = {.counter = index, .region = query->region, .possible = was_retried ? cost : 0};
     if (!decision->allowed && !decision->degraded && hr_span_equal(decision->decided_by, counter->limit->name)) {
@@ -402,8 +404,8 @@ static void note_decision(struct hr_loose_checker *loose, const struct hr_bounds
 enum hr_err hr_loose_checker_note(struct hr_loose_checker *loose, enum hr_loose_event event,
                                   const struct hr_bounds_query *query, const struct hr_response_decision *decision)
 {
-    uint64_t cost = query->shape->cost;
     for (uint32_t i = 0; i < query->shape->touch_count; i++) {
+        uint64_t cost = query->shape->touches[i].cost;
         uint32_t index = query->shape->touches[i].counter;
         struct counter *counter = &loose->counters[index];
         if (counter->limit == NULL) {
@@ -416,7 +418,7 @@ enum hr_err hr_loose_checker_note(struct hr_loose_checker *loose, enum hr_loose_
             break;
         case HR_LOOSE_DECIDED:
             counter->pending -= cost;
-            note_decision(loose, query, index, decision);
+            note_decision(loose, query, &query->shape->touches[i], decision);
             break;
         case HR_LOOSE_REPEATED:
             counter->pending -= cost;

@@ -9,7 +9,7 @@ enum form { BUCKET, FIXED, SLIDING, LOG, QUOTA, LEASES };
 
 static enum form form_of(const struct hr_rule *rule)
 {
-    switch (rule->algorithm) {
+    switch ((int)rule->algorithm) {
     case HR_FIXED_WINDOW:
         return FIXED;
     case HR_SLIDING_WINDOW:

@@ -13,11 +13,10 @@ static uint64_t next_customer(void *user, uint32_t node, hr_ns due)
 static void compare(void *user, const struct hr_run_outcome *outcome)
 {
     struct hr_run_central *central = &((struct hr_run *)user)->central;
-    const struct hr_central_touch touch = {.counter = (uint32_t)outcome->key, .rule = &central->rule};
+    const struct hr_central_touch touch = {.counter = (uint32_t)outcome->key, .rule = &central->rule, .cost = 1};
     const struct hr_central_request request = {
         .touches = &touch,
         .touch_count = 1,
-        .cost = 1,
         .now = {.steady = outcome->answered},
         .was_admitted = outcome->allowed,
     };

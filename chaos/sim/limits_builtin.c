@@ -42,6 +42,36 @@ static const char text_loose[] =
     "  - {name: jobs, when: {plan: batch}, algorithm: concurrency, slots: 30, ttl: 10s, " LOOSE
     "  - {name: whole, when: {plan: pro}, algorithm: gcra, rate: 100/m, on_partition: whole, " LOOSE;
 
+/* Generated keys are k1, k2 and so on, the first the most frequent. */
+static const char text_policy[] =
+    "attributes:\n"
+    "  api_key: {fold_case: true, trim: true}\n"
+    "lists:\n"
+    "  partners: {values: [k5]}\n"
+    "  banned: {values: [k6, k9]}\n"
+    "  large: {values: [k1, k3]}\n"
+    "rules:\n"
+    "  - {name: partners, when: {api_key: {in: partners}}, action: allow}\n"
+    "  - {name: banned, when: {tenant: {in: banned}}, action: deny}\n"
+    "  - {name: critical, when: {route: payments.write}, action: require_limit}\n"
+    "limits:\n"
+    "  - {name: requests, key: api_key, rate: 10/s, burst: 40, jitter: 20%, warn_at: 80%,\n"
+    "     cost: [{when: {route: reports.run}, cost: 5}, {when: {route: batch}, cost: {from: items, max: 6}}],\n"
+    "     overrides: [{when: {api_key: {in: large}}, rate: 40/s, burst: 120}]}\n"
+    "  - {name: tokens, key: tenant, quota: 20k/hour, cost: {from: [items, depth]},\n"
+    "     overrides: [{when: {tenant: {in: large}}, scale: 400%}]}\n"
+    "  - {name: logins, key: api_key, when: {route: auth.login}, algorithm: sliding_log, rate: 20/m,\n"
+    "     penalty: {within: 1m, steps: [{after: 3, do: reduce, to: 50%, for: 20s}, {after: 8, do: block, for: 40s}]}}\n"
+    "  - {name: exports, key: tenant, when: {route: reports.run}, algorithm: fixed_window, rate: 40 per 10s,\n"
+    "     count_denied: true}\n"
+    "  - {name: trial, key: api_key, when: {route: batch}, rate: 2/s, burst: 10, canary: 50%}\n"
+    "  - {name: jobs, key: tenant, when: {route: jobs.run}, slots: 20, ttl: 30s, cost: 1, max_hold: 1m}\n"
+    "  - {name: seats, key: tenant, when: {route: jobs.run}, quota: 300/month, anchor_day: 15,\n"
+    "     overrides: [{when: {plan: pro}, quota: 600/month}]}\n"
+    "  - {name: retries, key: tenant, when: {route: payments.write}, algorithm: retry_budget,\n"
+    "     retry_when: {depth: {above: 6}}, ratio: 10%, min_retries: 3, window: 10s}\n";
+
+const struct hr_span hr_limits_builtin_policy = {text_policy, sizeof(text_policy) - 1};
 const struct hr_span hr_limits_builtin_loose = {text_loose, sizeof(text_loose) - 1};
 const struct hr_span hr_limits_builtin = {text, sizeof(text) - 1};
 const struct hr_span hr_limits_builtin_caps = {text_with_caps, sizeof(text_with_caps) - 1};

@@ -15,4 +15,7 @@ extern const struct hr_span hr_limits_builtin_caps;
 /* Loose global caps per customer, one of each family of algorithms. */
 extern const struct hr_span hr_limits_builtin_loose;
 
+/* The policy language: lists, rules, costs, overrides, penalties, a canary and a retry budget. */
+extern const struct hr_span hr_limits_builtin_policy;
+
 #endif

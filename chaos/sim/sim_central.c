@@ -6,7 +6,7 @@
 static uint32_t central_counter(const struct hr_sim *sim, const struct hr_sim_query *ask,
                                 const struct hr_sim_touch *touch)
 {
-    bool is_global = sim->bounds != NULL && sim->options->limits->limits[touch->limit].scope == HR_SCOPE_GLOBAL;
+    bool is_global = sim->bounds != NULL && sim->universe->limits->limits[touch->limit].scope == HR_SCOPE_GLOBAL;
     return (is_global ? 0 : sim->members[ask->node].region) * sim->universe->counter_count + touch->counter;
 }
 
@@ -35,16 +35,21 @@ void hr_sim_compare(struct hr_sim *sim, const struct hr_sim_query *ask)
     struct hr_central_request request = {
         .touches = touches,
         .touch_count = shape->touch_count,
-        .cost = shape->cost,
         .now = central_now(sim, ask),
         .was_admitted = sim->told.allowed,
         .account = sim->options->has_customers ? account_of(sim, ask->shape) : 0,
     };
+    bool is_comparable = sim->told.allowed || (!shape->rule_decides && !shape->is_partial);
     for (uint32_t i = 0; i < shape->touch_count; i++) {
-        const struct hr_limit *limit = &sim->options->limits->limits[shape->touches[i].limit];
+        const struct hr_limit *limit = &sim->universe->limits->limits[shape->touches[i].limit];
         touches[i] = (struct hr_central_touch){central_counter(sim, ask, &shape->touches[i]), &limit->rule,
-                                               hr_decision_lease(&sim->told, limit)};
+                                               hr_decision_lease(&sim->told, limit), shape->touches[i].cost};
         request.denied_by = hr_span_equal(limit->name, sim->told.decided_by) ? i : request.denied_by;
+        is_comparable &=
+            sim->told.allowed || !hr_limit_denies_early(limit) || !hr_span_equal(limit->name, sim->told.decided_by);
+    }
+    if (!is_comparable) {
+        return; /* the central limiter knows nothing of what denied it */
     }
     enum hr_err err = hr_central_compare(sim->central, &request, &sim->outcome->comparison[hr_sim_phase(sim)]);
     sim->err = sim->err != HR_OK ? sim->err : err;

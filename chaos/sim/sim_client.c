@@ -101,6 +101,14 @@ static void plan_arrival(struct hr_sim *sim, uint32_t region)
     hr_sim_put(sim, at, HR_SIM_ARRIVAL, region, shape);
 }
 
+/* A standalone node is held to its blocks until it first crashes. */
+static bool remembers(void *user, uint32_t domain, const struct hr_limit *limit, hr_ns since)
+{
+    const struct hr_sim *sim = user;
+    return sim->bounds != NULL ? hr_bounds_remembers(sim->bounds, domain, limit, since)
+                               : sim->members[domain].crashes == 0 && limit->durability != HR_MEMORY;
+}
+
 enum hr_err hr_sim_clients_init(struct hr_sim *sim)
 {
     sim->rng = hr_random_fork(sim->options->seed, 4);
@@ -118,7 +126,9 @@ enum hr_err hr_sim_clients_init(struct hr_sim *sim)
     sim->answer = malloc(ANSWER_BYTES_MAX);
     sim->ids = calloc(HR_SIM_IDS, sizeof(*sim->ids));
     sim->central = hr_sim_central_new(sim);
-    if (sim->answer == NULL || sim->central == NULL || sim->ids == NULL ||
+    sim->policy = hr_policy_checker_new(
+        &(struct hr_policy_checker_config){sim->universe, sim->checker, sim->node_count, remembers, sim});
+    if (sim->answer == NULL || sim->policy == NULL || sim->central == NULL || sim->ids == NULL ||
         hr_routes_init(&sim->routes, sim->options->shape, (const char(*)[HR_SIM_PLACE_BYTES_MAX])sim->names,
                        sim->universe->shape_count) != HR_OK) {
         return HR_E_MEMORY;
@@ -133,6 +143,7 @@ void hr_sim_clients_deinit(struct hr_sim *sim)
 {
     hr_routes_deinit(&sim->routes);
     hr_central_free(sim->central);
+    hr_policy_checker_free(sim->policy);
     free(sim->answer);
     free(sim->ids);
     for (uint32_t i = 0; i < HR_SIM_ASK_CHUNKS; i++) {
@@ -247,12 +258,23 @@ static void act_on_decision(struct hr_sim *sim, const struct hr_sim_query *ask)
 
 /* --- judging answers --- */
 
+static uint64_t cost_for(const struct hr_shape *shape, uint32_t counter)
+{
+    for (uint32_t i = 0; i < shape->touch_count; i++) {
+        if (shape->touches[i].counter == counter) {
+            return shape->touches[i].cost;
+        }
+    }
+    return 0;
+}
+
 static void count_on_timelines(struct hr_sim *sim, const struct hr_sim_query *ask, bool allowed)
 {
-    uint64_t cost = sim->universe->shapes[ask->shape].cost;
     uint32_t region = sim->members[ask->node].region, at = (uint32_t)(sim->at / sim->slot_ns);
     for (unsigned watch = sim->watch[ask->shape]; watch != 0; watch &= watch - 1) {
-        struct hr_sim_slot *slot = &sim->outcome->timelines[__builtin_ctz(watch)].slots[at];
+        struct hr_sim_timeline *timeline = &sim->outcome->timelines[__builtin_ctz(watch)];
+        struct hr_sim_slot *slot = &timeline->slots[at];
+        uint64_t cost = cost_for(&sim->universe->shapes[ask->shape], timeline->counter);
         slot->offered += cost;
         slot->admitted += allowed ? cost : 0;
         slot->of_region[region] += allowed ? cost : 0;
@@ -322,6 +344,9 @@ static bool is_repeat_in_cluster(struct hr_sim *sim, const struct hr_sim_query *
 
 static void count_decision(struct hr_sim *sim, const struct hr_sim_query *ask)
 {
+    uint32_t domain = sim->bounds != NULL ? sim->members[ask->node].region : hr_sim_domain(sim, ask->node);
+    const struct hr_policy_query query = {domain, &sim->universe->shapes[ask->shape], ask->sent_at, sim->at};
+    hr_policy_checker_answer(sim->policy, &query, &sim->told);
     hr_sim_compare(sim, ask);
     count_on_timelines(sim, ask, sim->told.allowed);
     sim->outcome->counts.admitted += sim->told.allowed;
@@ -520,6 +545,9 @@ static struct hr_span pack_params(struct hr_sim *sim, const struct hr_sim_query 
 static void note_sent(struct hr_sim *sim, struct hr_sim_query *ask)
 {
     ask->sent_at = ask->sent_at == 0 ? sim->at : ask->sent_at;
+    if (!ask->is_release && !ask->is_look) {
+        hr_policy_checker_ask(sim->policy, &sim->universe->shapes[ask->shape]);
+    }
     if (sim->bounds == NULL) {
         return;
     }

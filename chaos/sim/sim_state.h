@@ -5,6 +5,7 @@
 
 #include "chaos/check/bounds.h"
 #include "chaos/check/loose.h"
+#include "chaos/check/policy.h"
 #include "chaos/sim/load.h"
 #include "chaos/sim/node.h"
 #include "chaos/sim/routes.h"
@@ -130,6 +131,7 @@ struct hr_sim {
     struct hr_sim_member *members;
     struct hr_key_space *universe;
     struct hr_sim_loose loose;
+    struct hr_policy_checker *policy;
     struct hr_central *central;
     struct hr_checker *checker;
     struct hr_bounds *bounds; /* NULL: each node is alone, and the checker knows exactly */

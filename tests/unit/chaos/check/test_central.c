@@ -25,9 +25,8 @@ static int tear_down(void **state)
 /* The cluster decides `count` requests of a customer at one instant. */
 static void decide(void **state, uint32_t customer, uint32_t count, bool was_admitted, struct hr_comparison *comparison)
 {
-    const struct hr_central_touch touch = {.counter = customer, .rule = &bucket};
-    const struct hr_central_request request = {
-        .touches = &touch, .touch_count = 1, .cost = 1, .was_admitted = was_admitted};
+    const struct hr_central_touch touch = {.counter = customer, .rule = &bucket, .cost = 1};
+    const struct hr_central_request request = {.touches = &touch, .touch_count = 1, .was_admitted = was_admitted};
     for (uint32_t i = 0; i < count; i++) {
         assert_int_equal(hr_central_compare(*state, &request, comparison), HR_OK);
         assert_int_equal(comparison->admitted + comparison->wrongly_denied,

@@ -86,7 +86,7 @@ static void the_same_options_give_the_same_trace_and_another_seed_another(void *
 
 static bool is_of_clusters(enum hr_check check)
 {
-    return check >= HR_CHECK_DEGRADED && check != HR_CHECK_HEALS;
+    return check >= HR_CHECK_DEGRADED && check != HR_CHECK_HEALS && check != HR_CHECK_POLICY;
 }
 
 static void calm_nodes_lose_nothing_and_every_invariant_is_asked(void **state)
@@ -211,6 +211,25 @@ static void loose_caps_serve_honest_customers_and_limit_abusers(void **state)
     assert_in_range(middle->wrongly_admitted, 0, middle->central_admitted / 20);
     assert_int_equal(middle->denied_under_85, 0);
     hr_sim_outcome_deinit(&outcome);
+}
+
+static void a_policy_holds_on_one_node_and_through_a_crash_in_a_region(void **state)
+{
+    struct fixture *fixture = *state;
+    struct hr_problem problem = {{0}, {0}};
+    hr_limits_file_free(fixture->limits);
+    fixture->limits = hr_limits_file_parse(hr_limits_builtin_policy, "built in", &problem);
+    assert_non_null(fixture->limits);
+    fixture->options.limits = fixture->limits;
+    for (uint32_t nodes = 1; nodes <= 3; nodes += 2) {
+        struct hr_sim_outcome outcome;
+        fixture->options.shape = (struct hr_sim_shape){1, nodes};
+        hold_under(fixture, 1, &outcome);
+        /* Each decision is held to the rules; what is beyond that number was held to a block. */
+        assert_true(outcome.verdicts[HR_CHECK_POLICY].checked > outcome.counts.admitted + outcome.counts.denied);
+        assert_true(outcome.verdicts[HR_CHECK_ADMITS].checked > 500);
+        hr_sim_outcome_deinit(&outcome);
+    }
 }
 
 static void a_cluster_gives_the_same_trace_for_the_same_options(void **state)
@@ -363,6 +382,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(loose_caps_serve_honest_customers_and_limit_abusers, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_policy_holds_on_one_node_and_through_a_crash_in_a_region, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_same_options_give_the_same_trace_and_another_seed_another, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(calm_nodes_lose_nothing_and_every_invariant_is_asked, set_up, tear_down),
