@@ -11,6 +11,11 @@ add_test(NAME model/quick
   COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/run.py" $<TARGET_FILE:model_stream>
           --seed 1 --decisions 60000)
 
+# The policy language, through `headroom replay`. Without options it takes a new seed and a thousand episodes.
+add_test(NAME model/policy
+  COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/run_policy.py" $<TARGET_FILE:headroom>
+          --seed 1 --episodes 60)
+
 # The zones of zoneinfo against Python's.
 add_executable(model_zone_answers zone_answers.c)
 target_link_libraries(model_zone_answers PRIVATE headroom_options hr_limiter)
