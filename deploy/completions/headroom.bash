@@ -2,41 +2,53 @@
 
 # _headroom_options COMMAND: the options that it takes.
 _headroom_options() {
-    local common='--help --version' ask='--node --timeout --json'
+    local common='--help --version' ask='--node --timeout --token --tls --tls-ca --tls-cert --tls-key --json'
     case $1 in
-    check | refund) echo "--cost --id $ask $common" ;;
+    check) echo "--cost --id $ask $common" ;;
+    charge) echo "--cost --limits --id $ask $common" ;;
+    refund) echo "--cost --limits --age --id $ask $common" ;;
+    report) echo "--status $ask $common" ;;
+    lists) echo "--ttl $ask $common" ;;
     peek) echo "--cost $ask $common" ;;
-    release | renew | status | limits) echo "$ask $common" ;;
-    explain) echo "--limits $ask $common" ;;
-    local) echo "--regions --nodes --limits --data --wan-delay --json $common" ;;
+    release | renew | status | limits | signals) echo "$ask $common" ;;
+    explain | reset) echo "--limits $ask $common" ;;
+    local) echo "--regions --nodes --limits --envoy-config --data --wan-delay --json $common" ;;
     members) echo "--partitions $ask $common" ;;
     region) echo "--lost $ask $common" ;;
+    token) echo "--append --json $common" ;;
     top) echo "--once $ask $common" ;;
     bench)
         echo "--connections --pipeline --requests --seconds --rate --keys --skew --attribute --cost --detail" \
             "--spread --route $ask $common"
         ;;
     config | test) echo "--json $common" ;;
-    replay) echo "--limits --summary --json --counters $common" ;;
+    replay) echo "--limits --format --summary --against --json --counters $common" ;;
     *) echo "$common" ;;
     esac
 }
 
 _headroom() {
     local word=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]} command=${COMP_WORDS[1]}
-    local commands='bench check config explain limits local members peek refund region release renew replay'
-    commands+=' status test top'
+    local commands='bench charge check config explain limits lists local members peek refund region release renew'
+    commands+=' replay report reset signals status test token top'
     COMPREPLY=()
     if [ "$COMP_CWORD" -eq 1 ]; then
         mapfile -t COMPREPLY < <(compgen -W "$commands --help --version" -- "$word")
         return
     fi
+    case $command:$previous in
+    charge:--limits | refund:--limits | reset:--limits) return ;; # names, not a file
+    esac
     case $previous in
-    --limits | put)
+    --format)
+        mapfile -t COMPREPLY < <(compgen -W 'jsonl combined' -- "$word")
+        return
+        ;;
+    --limits | --against | --append | --tls-ca | --tls-cert | --tls-key | put)
         mapfile -t COMPREPLY < <(compgen -f -- "$word")
         return
         ;;
-    --data)
+    --data | --envoy-config)
         mapfile -t COMPREPLY < <(compgen -d -- "$word")
         return
         ;;
@@ -49,6 +61,16 @@ _headroom() {
     *:-*) mapfile -t COMPREPLY < <(compgen -W "$(_headroom_options "$command")" -- "$word") ;;
     limits:*)
         [ "$COMP_CWORD" -ne 2 ] || mapfile -t COMPREPLY < <(compgen -W 'list get put delete' -- "$word")
+        ;;
+    lists:*)
+        [ "$COMP_CWORD" -ne 2 ] || mapfile -t COMPREPLY < <(compgen -W 'add remove' -- "$word")
+        ;;
+    signals:*)
+        [ "$COMP_CWORD" -ne 2 ] || mapfile -t COMPREPLY < <(compgen -W set -- "$word")
+        ;;
+    token:*)
+        [ "$COMP_CWORD" -ne 2 ] || COMPREPLY=(new)
+        [ "$COMP_CWORD" -ne 3 ] || mapfile -t COMPREPLY < <(compgen -W 'check read admin' -- "$word")
         ;;
     local:*)
         [ "$COMP_CWORD" -ne 2 ] || mapfile -t COMPREPLY < <(compgen -W 'cut mute deaf heal' -- "$word")

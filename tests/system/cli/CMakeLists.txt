@@ -1,6 +1,6 @@
 # The command from outside. Each script is one test: python3 SCRIPT HEADROOM SOURCE_DIR.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-foreach(subject IN ITEMS config usage daemon replay tables client completion readme local)
+foreach(subject IN ITEMS config usage daemon replay logs policy tables client completion readme local)
   add_test(NAME cli/${subject}
            COMMAND "${Python3_EXECUTABLE}" "${CMAKE_CURRENT_SOURCE_DIR}/test_${subject}.py"
                    $<TARGET_FILE:headroom> "${PROJECT_SOURCE_DIR}")

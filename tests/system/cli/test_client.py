@@ -176,8 +176,8 @@ class Check(Client):
         for message, *arguments in [
             ("no attribute was given: NAME=VALUE (see headroom check --help)", "check"),
             ('an attribute must be NAME=VALUE, not "k1" (see headroom check --help)', "check", "k1"),
-            ('an attribute\'s name must be 1 to 64 of a-z, 0-9, _ . -, not "K" (see headroom peek --help)',
-             "peek", "K=1"),
+            ('an attribute\'s name must be 1 to 64 of A-Z, a-z, 0-9, _ . -, not "K!" (see headroom peek --help)',
+             "peek", "K!=1"),
             ("the attribute a is given twice (see headroom check --help)", "check", "a=1", "a=2"),
             ("at most 32 attributes (see headroom check --help)", "check", *[f"a{i}=1" for i in range(33)]),
             ("--cost must be a whole number from 0 to 9007199254740991 (see headroom check --help)",

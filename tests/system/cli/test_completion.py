@@ -31,7 +31,7 @@ class Completion(cli.Case):
 
     def test_bash_offers_every_command_and_no_other(self):
         self.assertEqual(self.complete(""), set(self.commands) | {"--help", "--version"})
-        self.assertEqual(self.complete("re"), {"refund", "region", "release", "renew", "replay"})
+        self.assertEqual(self.complete("re"), {"refund", "region", "release", "renew", "replay", "report", "reset"})
 
     def test_bash_offers_every_option_and_no_other(self):
         for command in self.commands:

@@ -1,4 +1,5 @@
 """headroom replay: one answer a line, in order, the same every time; and where it stops."""
+import gzip
 import json
 import os
 import resource
@@ -91,10 +92,23 @@ class Replay(Runs):
         self.assertEqual(self.replay((check(T) * 3).replace("\n", "\r\n")), plain)
         self.assertEqual(self.replay((check(T) * 3).rstrip("\n")), plain)
 
+    def test_lines_as_people_type_them_mean_the_same(self):
+        typed = ('\ufeff{"at": "2023-11-14T23:13:20+01:00", "attributes": {"api_key": 7, "org": null}, "cost": 2.0}\r\n'
+                 '\n \t\r\n'
+                 '{"at": "2023-11-14 22:13:20.250000999z", "attributes": {"api_key": 7.0}, "op": "check"}\n\n')
+        self.assertEqual(self.replay(typed), self.replay(check(T, "7", cost=2) + check(T + 250000, "7")))
+
+    def test_input_of_another_kind_is_named(self):
+        for message, requests in [
+            ("the input is compressed: pipe it through zcat", gzip.compress(check(T).encode(), mtime=0)),
+            ("the input is in UTF-16: convert it to UTF-8", check(T).encode("utf-16")),
+            ("this is a line of an access log: use --format combined",
+             '::1 - - [01/Mar/2024:08:00:00 +0000] "GET / HTTP/1.1" 200 5\n'),
+        ]:
+            self.stops(f"{message} (standard input:1)", requests)
+
     def test_a_malformed_line_stops_it_after_the_answers_to_all_earlier_lines(self):
         for message, line in [
-            ("the line is blank", ""),
-            ("the line is blank", " \r"),
             ("unknown key \"x\"", '{"at_us":1,"attributes":{"a":"b"},"x":1}'),
             ("attributes is missing", '{"at_us":1}'),
             ("at_us must be a whole number from 0 to 9000000000000000", '{"at_us":1.5,"attributes":{"a":"b"}}'),
@@ -119,8 +133,8 @@ class Replay(Runs):
         return result.stdout.decode().splitlines()
 
     def test_a_malformed_line_is_named_by_file_and_number(self):
-        self.write("requests.jsonl", check(T) + "\n")
-        out = self.fails(2, "the line is blank (requests.jsonl:2)",
+        self.write("requests.jsonl", check(T) + "\n[]\n")
+        out = self.fails(2, "a request must be a JSON object (requests.jsonl:3)",
                          "replay", "--limits", "limits.yaml", "requests.jsonl")
         self.assertEqual(len(out.splitlines()), 1)
 
@@ -226,7 +240,8 @@ class Summary(Runs):
                          [(6, 3, 0), (6, 3, 3), (6, 2, 4), (6, 3, 3)])
 
     def test_a_malformed_line_prints_no_table(self):
-        self.assertEqual(self.stops("the line is blank (standard input:2)", check(T) + "\n", "--summary"), [])
+        message = "a request must be a JSON object (standard input:2)"
+        self.assertEqual(self.stops(message, check(T) + "[]\n", "--summary"), [])
 
 
 if __name__ == "__main__":

@@ -1,0 +1,120 @@
+"""The policy language in the commands that need no node: test, replay and explain."""
+import json
+import os
+
+import cli
+
+FOLDER = os.path.join(cli.SOURCE, "tests", "system", "cli", "policy")
+LIMITS = os.path.join(FOLDER, "limits.yaml")
+SAAS = os.path.join(cli.SOURCE, "docs", "examples", "saas", "limits.yaml")
+
+
+def lines(*ops):
+    return "".join(json.dumps({"at": "2024-01-01T00:00:00Z", **op}) + "\n" for op in ops).encode()
+
+
+class Tables(cli.Case):
+    def test_every_need_is_met(self):
+        self.assertRegex(self.prints("test", os.path.join(FOLDER, "cases.yaml")), r"^(\d+) tests, \1 passed, 0 failed")
+
+    def test_differences_name_rules_reasons_and_results(self):
+        self.write("cases.yaml", f"""limits: {LIMITS}
+tests:
+  - name: n
+    steps:
+      - {{attributes: {{route: payments.x}}, expect: {{decided_by: partners, reason: null, warning: true}}}}
+      - {{op: charge, attributes: {{nothing: x}}, expect: {{charged: true}}}}
+      - {{attributes: {{trial: t}}, expect: {{limits: {{nobody: {{mode: enforce}}}}}}}}
+""")
+        self.assertEqual([line.split(": ", 2)[2] for line in self.prints("test", "cases.yaml", status=1).splitlines()[:-1]],
+                         ["decided_by: wanted partners, got critical", "reason: wanted null, got rule",
+                          "warning: wanted true, got false", "charged: wanted true, got false",
+                          "limits.nobody.mode: wanted enforce, got shadow"])
+
+
+class Replay(cli.Case):
+    OPS = lines({"op": "lists.add", "name": "partners", "values": [8], "ttl": "1h"},
+                {"attributes": {"api_key": 8}},
+                {"op": "lists.remove", "name": "partners", "values": ["8"]},
+                {"op": "signals.set", "name": "cpu", "value": 80.5},
+                {"op": "charge", "attributes": {"client": "c"}, "cost": 9, "limits": ["ladder"]},
+                {"op": "refund", "attributes": {"client": "c"}, "cost": 1, "age_ms": 0},
+                {"attributes": {"client": "c"}},
+                {"op": "report", "attributes": {"client": "c"}, "status": "timeout"},
+                {"op": "reset", "attributes": {"client": "c"}, "limits": ["ladder"]})
+
+    def test_each_op_is_answered_as_its_method_is(self):
+        self.assertEqual(self.prints("replay", "--limits", LIMITS, stdin=self.OPS).splitlines(), [
+            '{"added":true}',
+            '{"allowed":true,"action":"allow","decided_by":"partners","reason":"rule","retry_after_ms":0,"delay_ms":0,'
+            '"limits":[]}',
+            '{"removed":true}', '{"set":true}', '{"charged":true}', '{"refunded":true}',
+            '{"allowed":true,"action":"allow","decided_by":null,"warning":true,"retry_after_ms":0,"delay_ms":0,'
+            '"limits":[{"name":"ladder","allowed":true,"mode":"enforce","limit":10,"remaining":1,"retry_after_ms":0,'
+            '"reset_after_ms":86400000}]}',
+            '{"reported":true}', '{"reset":true}'])
+
+    def test_the_summary_counts_rules_and_ops(self):
+        summary = json.loads(self.prints("replay", "--limits", LIMITS, "--summary", "--json", stdin=self.OPS))
+        self.assertEqual([(rule["name"], rule["admitted"]) for rule in summary["rules"]],
+                         [("partners", 1), ("read-only", 0), ("critical", 0)])
+        self.assertEqual((summary["total"]["asked"], summary["other_ops"]), (2, 7))
+        self.assertRegex(self.prints("replay", "--limits", LIMITS, "--summary", stdin=self.OPS),
+                         r"\npartners +rule +1 +1 +0  -\n")
+
+    def test_what_a_node_would_refuse_stops_it(self):
+        for message, op in [
+            ("limit llm-tokens: attribute tokens gives the cost, but is missing", {"attributes": {"llm": "a"}}),
+            ('the limits file has no gauge named "payments"', {"op": "signals.set", "name": "payments", "value": 1}),
+            ('the limits file has no list named "tor"', {"op": "lists.add", "name": "tor", "values": ["a"]}),
+        ]:
+            self.fails(2, f"{message} (standard input:1)", "replay", "--limits", LIMITS, stdin=lines(op))
+
+
+class Explain(cli.Case):
+    def test_text_shows_the_rules_cost_and_override(self):
+        self.assertEqual(self.prints("explain", "--limits", SAAS, "org=acme", "plan=pro", "route=batch", "items=7"), """\
+attributes:
+  org is "acme"
+  plan is "pro"
+  route is "batch"
+  items is "7"
+rule internal: does not match
+  when org is in the list "internal": fails, it is "acme"
+rule suspended: does not match
+  when org is in the list "suspended": fails, it is "acme"
+requests: touched
+  key org: it is "acme"
+  cost 7
+  override 2: limit 200, 100 per 1s
+    when plan is "pro": holds, it is "pro"
+monthly: touched
+  key org: it is "acme"
+  override 2: limit 100000
+    when plan is "pro": holds, it is "pro"
+touched: 2 of 2 limits
+""")
+
+    def test_text_shows_spellings_canaries_penalties_and_verdicts(self):
+        for request, shown in [
+            ("ip=2001:DB8::1", '  ip is "2001:db8::1", sent as "2001:DB8::1", keyed as "2001:db8::/64"\n'),
+            ("trial=t", "  canary of 0%: shadow for this key\n"),
+            ("client=c", "  penalty after 5 strikes within 10m: reduce to 50% for 5m\n"),
+            ("llm=a", "  the request is invalid: limit llm-tokens: attribute tokens gives the cost, but is missing\n"),
+            ("api_key=k7", "\nallowed by rule partners\n"),
+            ("route=payments.x", "\ndenied by rule critical: no enforced limit applies\n"),
+        ]:
+            self.assertIn(shown, self.prints("explain", "--limits", LIMITS, request))
+
+    def test_json_has_the_same(self):
+        told = json.loads(self.prints("explain", "--limits", LIMITS, "--json", "ip=[2001:db8::1]:80", "org=o",
+                                      "plan=pro", "billing_day=15", "route=payments.x", "api_key=k", "trial=t"))
+        limits = {limit["name"]: limit for limit in told["limits"]}
+        self.assertEqual((told["attributes"]["ip"], told["keys"]["ip"]), ("2001:db8::1", "2001:db8::/64"))
+        self.assertEqual(told["rule"], {"name": "critical", "action": "require_limit"})
+        self.assertEqual([limits["monthly"][key] for key in ("override", "limit", "anchor_day")], [1, 1000, 15])
+        self.assertEqual((limits["weighted"]["cost"], limits["nobody"]["mode"]), (1, "shadow"))
+
+
+if __name__ == "__main__":
+    cli.main()
