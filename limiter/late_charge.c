@@ -1,6 +1,7 @@
 #include "limiter/late_charge.h"
 
 #include "base/defect.h"
+#include "limiter/counter.h"
 #include "limiter/fallback.h"
 #include "limiter/limiter_state.h"
 #include "limiter/persist/range.h"
@@ -33,10 +34,19 @@ static bool is_over(const struct hr_late_charge *charge, const struct hr_version
     return true;
 }
 
-void hr_limiter_age_charge(struct hr_limiter *limiter, uint64_t name, struct hr_late_charge *charge, struct hr_now now)
+/* The numbers that the units were admitted under. The limit may have lost that override since. */
+static const struct hr_rule *rule_of(const struct hr_limiter *limiter, const struct hr_version *version,
+                                     struct hr_terms terms)
+{
+    const struct hr_limit *limit = &limiter->set->limits[version->limit];
+    return terms.override <= limit->override_count ? hr_terms_rule(&terms, limit) : &limit->rule;
+}
+
+void hr_limiter_age_charge(struct hr_limiter *limiter, struct hr_counter counter, struct hr_late_charge *charge,
+                           struct hr_now now)
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
-    struct hr_version *version = hr_limiter_fallback_version(limiter, name);
+    struct hr_version *version = hr_limiter_fallback_version(limiter, counter.name);
     hr_ns steady = context.now.steady;
     if (version == NULL) {
         charge->units = 0;
@@ -44,7 +54,7 @@ void hr_limiter_age_charge(struct hr_limiter *limiter, uint64_t name, struct hr_
     }
     hr_limiter_face(&context, version);
     if (hr_algorithm_is_bucket(version->rule.algorithm) && steady > charge->since) {
-        drain(charge, &version->rule, (uint64_t)(steady - charge->since));
+        drain(charge, rule_of(limiter, version, counter.terms), (uint64_t)(steady - charge->since));
     }
     if (charge->units == 0 || is_over(charge, version, steady)) {
         *charge = (struct hr_late_charge){.since = steady, .period = version->clock.current.number};
@@ -70,6 +80,26 @@ static struct hr_cell *open_cell(struct hr_limiter *limiter, const struct hr_ver
     return cell;
 }
 
+/* A counter that has spent nothing does not know its override and anchor day yet. */
+static void start_under_terms(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_terms terms,
+                              struct hr_context *context)
+{
+    struct hr_version *version = &limiter->versions.versions[cell->version], *base = hr_limiter_base(limiter, version);
+    hr_limiter_face(context, version);
+    if (hr_terms_are_plain(&terms) || !hr_state_is_untouched(&cell->state, &version->rule, context)) {
+        return;
+    }
+    struct hr_version *variant =
+        hr_versions_variant(&limiter->versions, base, rule_of(limiter, base, terms), limiter->sweep_pass);
+    if (variant != NULL && variant != version) {
+        hr_counter_switch(limiter, cell, variant, context);
+    }
+    if (version->rule.unit == HR_ANCHORED_MONTH) {
+        hr_quota_set_anchor(&cell->state.quota, context->clock, terms.anchor_day);
+        hr_state_advance(&cell->state, &limiter->versions.versions[cell->version].rule, context);
+    }
+}
+
 /* A charge larger than the reserve voids it, so nothing more is spent until the store has a new record. */
 static void book(struct hr_limiter *limiter, const struct hr_version *version, struct hr_cell *cell, uint64_t units,
                  const struct hr_context *context)
@@ -92,7 +122,7 @@ enum hr_err hr_limiter_book_charge(struct hr_limiter *limiter, struct hr_counter
     if (version == NULL) {
         return HR_E_NOT_FOUND;
     }
-    hr_limiter_age_charge(limiter, counter.name, &charge, now);
+    hr_limiter_age_charge(limiter, counter, &charge, now);
     if (charge.units == 0 || hr_defect(CHARGE_LOST)) {
         return HR_OK;
     }
@@ -108,6 +138,7 @@ enum hr_err hr_limiter_book_charge(struct hr_limiter *limiter, struct hr_counter
         return HR_E_FULL;
     }
     if (hr_state_is_untouched(&receipt->state, rule, &context) || hr_defect(CHARGE_TWICE)) {
+        start_under_terms(limiter, cell, counter.terms, &context);
         book(limiter, &limiter->versions.versions[cell->version], cell, charge.units, &context);
         hr_usage_note_take(receipt, version, 0, &context); /* so that a loose cap reports none of its units */
         (void)hr_state_book(&receipt->state, rule, charge.units > rule->capacity ? charge.units : rule->capacity,

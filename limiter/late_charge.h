@@ -19,7 +19,8 @@ struct hr_late_charge {
 };
 
 /* Removes what no longer counts: everything, if the limit is gone or counts slots. Units may be added afterwards. */
-void hr_limiter_age_charge(struct hr_limiter *limiter, uint64_t name, struct hr_late_charge *charge, struct hr_now now);
+void hr_limiter_age_charge(struct hr_limiter *limiter, struct hr_counter counter, struct hr_late_charge *charge,
+                           struct hr_now now);
 
 /* Books the charge, beyond the limit if need be, unless there is a receipt for `ticket`, whose first word is not 0.
  * Call again after an error. HR_E_PENDING: it is booked, but a reserved counter's record is not stored yet. HR_E_FULL:

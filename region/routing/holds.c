@@ -224,7 +224,7 @@ static void fill_row(const struct hr_row *before, const struct hr_row *after, bo
 {
     *row = (struct hr_held_row){
         .allowed = before->allowed,
-        .retry_after_ms = before->retry_after_ms,
+        .retry_after_ms = after->retry_after_ms, /* count_denied lengthens it */
         .has_lease = after->has_lease,
         .wants_share = before->wants_share,
         .warning = before->warning,

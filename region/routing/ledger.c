@@ -135,7 +135,8 @@ void hr_ledger_add(struct hr_ledger *ledger, struct hr_counter counter, uint64_t
     }
     ledger->wake_at = ledger->count == 0 ? now.steady + STEP_NS : ledger->wake_at;
     struct entry *account = slot != HR_SLOT_NONE ? &ledger->entries[slot] : insert(ledger, counter.id, counter);
-    hr_limiter_age_charge(ledger->config.limiter, counter.name, &account->open, now);
+    account->counter = counter; /* the latest terms */
+    hr_limiter_age_charge(ledger->config.limiter, counter, &account->open, now);
     account->open.units = account->open.units + cost < HR_COST_MAX ? account->open.units + cost : HR_COST_MAX;
     if (call.member != 0) {
         add_doubt(ledger, account, cost, call);
@@ -288,8 +289,8 @@ static void acknowledge(struct hr_ledger *ledger, struct entry *account)
 static void advance_account(struct hr_ledger *ledger, struct entry *account, struct hr_now now)
 {
     struct hr_ledger_item item;
-    hr_limiter_age_charge(ledger->config.limiter, account->counter.name, &account->open, now);
-    hr_limiter_age_charge(ledger->config.limiter, account->counter.name, &account->sent, now);
+    hr_limiter_age_charge(ledger->config.limiter, account->counter, &account->open, now);
+    hr_limiter_age_charge(ledger->config.limiter, account->counter, &account->sent, now);
     account->state = account->sent.units == 0 ? IDLE : account->state;
     const struct hr_place owner = hr_place_of(&ledger->config.places, account->counter.id, now.steady);
     if (owner.kind == HR_PLACE_AT && next_item(ledger, account, now.steady, &item)) {

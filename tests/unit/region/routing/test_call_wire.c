@@ -318,7 +318,7 @@ static void a_value_out_of_bounds_is_refused(void **state)
         {1, 53, 3},    /* more than the first text has */
         {1, 66, 16},   /* the same of one that is empty */
         {2, 20, 0xff}, /* a deadline of an hour */
-        {2, 21, 4},    /* no verb */
+        {2, 21, 7},    /* no verb */
         {2, 29, 0x80}, /* more than any cost */
         {2, 30, 0},    /* no counter */
         {2, 30, 129},  /* too many */
@@ -328,7 +328,7 @@ static void a_value_out_of_bounds_is_refused(void **state)
         {3, 19, 129},  /* too many rows */
         {3, 20, 16},   /* no flag */
         {3, 44, 0xff}, /* more left than any limit has */
-        {4, 9, 3},     /* no verb */
+        {4, 9, 4},     /* no verb */
     };
     for (size_t i = 0; i < COUNT(rows); i++) {
         size_t count = load_golden(letters[rows[i].letter].name, letters[rows[i].letter].version, golden);
