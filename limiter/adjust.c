@@ -173,6 +173,9 @@ static enum hr_err reset(struct hr_limiter *limiter, struct hr_context *context)
     for (uint32_t i = 0; i < limiter->touched_count; i++) {
         const struct hr_touched *touched = &limiter->touched[i];
         any |= hr_penalty_clear(limiter, touched, context);
+        if (hr_algorithm(touched->limit->rule.algorithm)->has_twin) {
+            any |= clear_counter(limiter, hr_retry_budget_twin(touched->id), context);
+        }
         any |= !is_divided(limiter, touched->limit) && clear_counter(limiter, touched->id, context);
     }
     return any ? HR_OK : HR_E_NOT_FOUND;

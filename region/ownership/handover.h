@@ -48,7 +48,7 @@ enum hr_hand_kind {
     HR_HAND_REPLIES = 7,
     HR_HAND_MERGE = 8, /* protocol level 1 */
 };
-enum hr_hand_lease { HR_HAND_LEASE_PUT = 1, HR_HAND_LEASE_END = 2, HR_HAND_LEASE_NONE = 3 };
+enum hr_hand_lease { HR_HAND_LEASE_PUT = 1, HR_HAND_LEASE_END = 2, HR_HAND_LEASE_NONE = 3, HR_HAND_LEASE_PUT_AGED = 4 };
 
 #define HR_HAND_HEAD_BYTES 24
 #define HR_HAND_GIVES 1U /* it passes the partition on; else it is a copy */

@@ -8,7 +8,7 @@
 
 #define QUEUE_BYTES_MAX (64U << 10)
 
-#define LEASE_PUT_BYTES (1 + 16 + HR_LEASE_BYTES)
+#define LEASE_PUT_BYTES (1 + 16 + HR_LEASE_BYTES_MAX)
 #define LEASE_ID_BYTES (1 + 16)
 
 static_assert(HR_HAND_HEAD_BYTES + 4 + HR_SEGMENT_BYTES_MAX + HR_HAND_LEASE_BYTES_MAX <= HR_STREAM_MESSAGE_BYTES_MAX,
@@ -94,7 +94,7 @@ void hr_hand_add_lease_id(struct hr_handover_scratch *hand, enum hr_hand_lease k
 
 void hr_hand_add_lease(struct hr_handover_scratch *hand, const struct hr_lease_snapshot *lease)
 {
-    hr_hand_add_lease_id(hand, HR_HAND_LEASE_PUT, lease->id);
+    hr_hand_add_lease_id(hand, lease->age_ns != 0 ? HR_HAND_LEASE_PUT_AGED : HR_HAND_LEASE_PUT, lease->id);
     hand->lease_bytes += hr_lease_encode(lease, hand->leases + hand->lease_bytes);
 }
 
@@ -190,7 +190,8 @@ static bool apply_lease(struct hr_ownership *tenure, const struct hr_peer *peer,
     bool may = may_apply(tenure, peer, head, id);
     switch (reader->failed ? 0 : kind) {
     case HR_HAND_LEASE_PUT:
-        record.payload = hr_le_read_bytes(reader, HR_LEASE_BYTES);
+    case HR_HAND_LEASE_PUT_AGED: /* of a limit with max_hold, which needs protocol level 1 */
+        record.payload = hr_le_read_bytes(reader, kind == HR_HAND_LEASE_PUT ? HR_LEASE_BYTES : HR_LEASE_BYTES_MAX);
         if (hr_lease_decode(&record, lease) != HR_OK) {
             return false;
         }
