@@ -129,18 +129,33 @@ static bool fault_at_byte(const struct builder *builder, size_t offset)
     return fault_at(builder->doc, line, column, builder->problem);
 }
 
-/* libyaml says of a tab only that it "cannot start any token". */
-static bool is_tab_before(struct hr_span text, yaml_mark_t mark)
+static struct hr_span line_at(struct hr_span text, yaml_mark_t mark)
 {
     const char *at = text.at, *end = text.at + text.bytes;
-    for (size_t line = 0; line < mark.line && at != NULL; line++) {
-        at = memchr(at, '\n', (size_t)(end - at));
-        at = at == NULL ? NULL : at + 1;
+    for (size_t line = 0; at < end; line++) {
+        const char *stop = memchr(at, '\n', (size_t)(end - at));
+        if (line == mark.line) {
+            return (struct hr_span){at, (size_t)((stop == NULL ? end : stop) - at)};
+        }
+        at = stop == NULL ? end : stop + 1;
     }
-    while (at != NULL && at < end && *at == ' ') {
-        at++;
+    return HR_SPAN("");
+}
+
+/* What pasted text brings along, and libyaml's messages do not name. NULL: the line has none of it. */
+static const char *cause_in(struct hr_span line)
+{
+    size_t indent = 0;
+    while (indent < line.bytes && line.at[indent] == ' ') {
+        indent++;
     }
-    return at != NULL && at < end && *at == '\t';
+    if (indent < line.bytes && line.at[indent] == '\t') {
+        return "a tab where YAML wants spaces";
+    }
+    if (line.bytes >= 3 && HR_SPAN_IS(line, "```")) {
+        return "a Markdown code fence; remove this line";
+    }
+    return memmem(line.at, line.bytes, "\xc2\xa0", 2) != NULL ? "a no-break space where YAML wants a plain one" : NULL;
 }
 
 static bool fault_of_parser(struct builder *builder)
@@ -155,8 +170,9 @@ static bool fault_of_parser(struct builder *builder)
         hr_problem_what(builder->problem, "not valid YAML: %s", problem);
         return fault_at_byte(builder, parser->problem_offset);
     }
-    if (is_tab_before(builder->text, parser->problem_mark)) {
-        hr_problem_what(builder->problem, "not valid YAML: a tab where YAML wants spaces");
+    const char *cause = cause_in(line_at(builder->text, parser->problem_mark));
+    if (cause != NULL) {
+        hr_problem_what(builder->problem, "not valid YAML: %s", cause);
     } else {
         hr_problem_what(builder->problem, "not valid YAML: %s%s%s", problem, parser->context == NULL ? "" : " ",
                         parser->context == NULL ? "" : parser->context);

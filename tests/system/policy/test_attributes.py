@@ -94,14 +94,14 @@ class Attributes(unittest.TestCase):
 
     def test_a_limit_that_is_put_can_use_the_lists(self):
         limit = {"name": "putLimit", "when": {"guest": {"in": "partners"}, "load": {"above": "0.5"}}, "rate": "0/s"}
-        self.nodes[0].ask("limits.put", limit=limit)
+        self.nodes[0].ask("limits.put", **limit)
         cluster.until("it has spread", lambda: len(self.nodes[1].ask("limits.list")) == 5)
         self.assertEqual(self.nodes[1].ask("limits.get", name="putLimit")["when"],
                          {"guest": {"in": "partners"}, "load": {"above": "0.5"}})
         self.assertEqual([self.denier(guest="k7", load=load) for load in ("0.6", "1", "0.5")],
                          ["putLimit", "putLimit", None])
         with self.assertRaisesRegex(rpc.Refused, 'there is no list .*nobody'):
-            self.nodes[0].ask("limits.put", limit={**limit, "when": {"guest": {"in": "nobody"}}})
+            self.nodes[0].ask("limits.put", **{**limit, "when": {"guest": {"in": "nobody"}}})
 
     def test_bad_files_leave_the_old_policy_serving_and_good_ones_replace_it(self):
         banned, database = self.folder / "banned.txt", self.folder / "geo.mmdb"

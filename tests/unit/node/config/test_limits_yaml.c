@@ -95,6 +95,8 @@ static const struct {
     {"limits: &a []\nx: *b\n", "the alias *b has no complete anchor before it; quote it if it is a pattern", "f:2:4"},
     {"limits: !!seq []\n", "YAML tags (!...) are not supported", "f:1:9"},
     {"limits: [\n", "not valid YAML: did not find expected node content while parsing a flow node", "f:2:1"},
+    {"```yaml\nlimits: []\n```\n", "not valid YAML: a Markdown code fence; remove this line", "f:1:1"},
+    {LIMIT "    when:\xc2\xa0{a: b}\n", "not valid YAML: a no-break space where YAML wants a plain one", "f:3:13"},
     {"limits:\n\t- name: a\n", "not valid YAML: a tab where YAML wants spaces", "f:2:1"},
     {"limits: \"\\q\"\n", "not valid YAML: found unknown escape character while parsing a quoted scalar", "f:1:10"},
     {"limits: []\n  name: a\n", "not valid YAML: did not find expected key while parsing a block mapping", "f:2:3"},
