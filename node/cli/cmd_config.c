@@ -13,6 +13,7 @@
 #include "node/config/doc_yaml.h"
 #include "node/config/limits_notes.h"
 #include "node/config/limits_yaml.h"
+#include "node/daemon/door_files.h"
 #include "node/daemon/secret.h"
 
 static const char help[] =
@@ -157,6 +158,11 @@ static bool check_keys(const struct hr_node_config *config, struct hr_notes *not
         return false;
     }
     note_doubt(notes, warning);
+    if (!hr_doors_check(config, &warning, problem)) {
+        return false;
+    }
+    note_doubt(notes, warning);
+    note_doubt(notes, hr_node_config_exposure(config));
     return true;
 }
 
