@@ -48,7 +48,8 @@
     X(HR_SLIDING_WINDOW, "sliding_window", hr_sliding_window_ops) \
     X(HR_SLIDING_LOG, "sliding_log", hr_sliding_log_ops)          \
     X(HR_QUOTA, "quota", hr_quota_ops)                            \
-    X(HR_CONCURRENCY, "concurrency", hr_concurrency_ops)
+    X(HR_CONCURRENCY, "concurrency", hr_concurrency_ops)          \
+    X(HR_RETRY_BUDGET, "retry_budget", hr_retry_budget_ops)
 
 enum hr_algorithm {
 #define X(value, name, operations) value,

@@ -8,6 +8,9 @@
 #define RETRY_RATIO_DEFAULT_PPM (HR_PPM / 10)
 #define MIN_RETRIES_DEFAULT 3
 
+/* A retry budget counts as a window does, but is written with keys of its own. */
+enum { RETRY_PARAMETERS = HR_FORM_SLOTS + 1 };
+
 /* The parameters of each form of algorithm are the fields from `first` to `last`; it cannot do without the first. */
 static const struct parameters {
     const char *names;
@@ -18,6 +21,8 @@ static const struct parameters {
     [HR_FORM_WINDOW] = {"rate", HR_FIELD_RATE, HR_FIELD_RATE, HR_TOKEN_BUCKET},
     [HR_FORM_QUOTA] = {"quota, time_zone, anchor_day", HR_FIELD_QUOTA, HR_FIELD_ANCHOR_DAY, HR_QUOTA},
     [HR_FORM_SLOTS] = {"slots, ttl, max_hold", HR_FIELD_SLOTS, HR_FIELD_MAX_HOLD, HR_CONCURRENCY},
+    [RETRY_PARAMETERS] = {"retry_when, ratio, min_retries, window", HR_FIELD_RETRY_WHEN, HR_FIELD_WINDOW,
+                          HR_RETRY_BUDGET},
 };
 
 /* The numbers of a limit or of an override. */
@@ -29,6 +34,11 @@ struct numbers {
 static enum hr_form form_of(const struct hr_rule *rule)
 {
     return hr_algorithm(rule->algorithm)->form;
+}
+
+static const struct parameters *parameters_for(const struct hr_rule *rule)
+{
+    return &parameters_of[rule->algorithm == HR_RETRY_BUDGET ? RETRY_PARAMETERS : (int)form_of(rule)];
 }
 
 /* The algorithms divide by their amounts, so 0 is kept apart from the rule. */
@@ -167,7 +177,7 @@ static bool read_retry_budget(struct hr_limits_reader *r, const hr_doc_node *fie
 static bool read_other_parameters(struct hr_limits_reader *r, const hr_doc_node *fields, struct hr_limit *limit)
 {
     struct hr_rule *rule = &limit->rule;
-    if (form_of(rule) == HR_FORM_RETRY) {
+    if (rule->algorithm == HR_RETRY_BUDGET) {
         return read_retry_budget(r, fields, limit);
     }
     rule->ttl_ns = form_of(rule) == HR_FORM_SLOTS ? TTL_DEFAULT_NS : 0;
@@ -179,7 +189,7 @@ static bool read_other_parameters(struct hr_limits_reader *r, const hr_doc_node 
 
 static bool has_only_own_parameters(struct hr_limits_reader *r, const hr_doc_node *fields, const struct hr_rule *rule)
 {
-    const struct parameters *own = &parameters_of[form_of(rule)];
+    const struct parameters *own = parameters_for(rule);
     for (enum hr_limit_field field = HR_FIELD_RATE; field <= HR_FIELD_WINDOW; field++) {
         if (fields[field] != 0 && (field < own->first || field > own->last)) {
             return hr_limits_fault(r, fields[field], "%s takes no %s; it takes: %s", hr_algorithm_name(rule->algorithm),
@@ -227,7 +237,7 @@ bool hr_limits_read_algorithm(struct hr_limits_reader *r, hr_doc_node node, cons
         !has_only_own_parameters(r, fields, &numbers.rule)) {
         return false;
     }
-    enum hr_limit_field needed = parameters_of[form_of(&numbers.rule)].first;
+    enum hr_limit_field needed = parameters_for(&numbers.rule)->first;
     if (!hr_limits_expect_given(r, node, hr_algorithm_name(numbers.rule.algorithm), fields[needed],
                                 hr_limit_keys.names[needed]) ||
         !read_amounts(r, fields, &numbers)) {
@@ -293,7 +303,7 @@ static bool read_override(struct hr_limits_reader *r, hr_doc_node node, const st
     bool has_amounts = (values[RATE] | values[BURST] | values[QUOTA] | values[SLOTS]) != 0;
     if (has_amounts == (values[SCALE] != 0)) {
         return hr_limits_fault(r, node, "an override needs either \"scale\" or \"%s\"",
-                               hr_limit_keys.names[parameters_of[form_of(&limit->rule)].first]);
+                               hr_limit_keys.names[parameters_for(&limit->rule)->first]);
     }
     return has_amounts ? read_own_amounts(r, fields, limit, override) : read_scale(r, values[SCALE], limit, override);
 }
@@ -303,7 +313,7 @@ bool hr_limits_read_overrides(struct hr_limits_reader *r, hr_doc_node node, stru
     if (node == 0 || !hr_limits_expect_entries(r, node, HR_DOC_LIST, "overrides", HR_OVERRIDES_MAX)) {
         return node == 0;
     }
-    if (form_of(&limit->rule) == HR_FORM_RETRY) {
+    if (limit->rule.algorithm == HR_RETRY_BUDGET) {
         return hr_limits_fault(r, node, "retry_budget takes no overrides; write one limit for each case, with when");
     }
     struct hr_override *overrides = hr_limits_take(r, node, hr_doc_count(r->doc, node), sizeof(*overrides));

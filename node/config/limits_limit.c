@@ -55,7 +55,7 @@ static bool read_words(struct hr_limits_reader *r, const hr_doc_node *fields, st
     limit->scope = (enum hr_scope)scope;
     limit->durability = (enum hr_durability)durability;
     limit->on_unavailable = (enum hr_on_unavailable)answer;
-    return limit->durability != HR_RESERVED || hr_algorithm(limit->rule.algorithm)->form != HR_FORM_RETRY ||
+    return limit->durability != HR_RESERVED || limit->rule.algorithm != HR_RETRY_BUDGET ||
            hr_limits_fault(r, fields[HR_FIELD_DURABILITY],
                            "a retry_budget cannot be reserved: it has no fixed amount to reserve");
 }
@@ -78,9 +78,8 @@ static bool read_percentages(struct hr_limits_reader *r, const hr_doc_node *fiel
 
 static bool read_count_denied(struct hr_limits_reader *r, hr_doc_node node, struct hr_limit *limit)
 {
-    enum hr_form form = hr_algorithm(limit->rule.algorithm)->form;
     return hr_limits_read_bool(r, node, "count_denied", &limit->count_denied) &&
-           (!limit->count_denied || (form != HR_FORM_SLOTS && form != HR_FORM_RETRY) ||
+           (!limit->count_denied || hr_algorithm_has_rate(limit->rule.algorithm) || limit->rule.algorithm == HR_QUOTA ||
             hr_limits_fault(r, node, "count_denied needs a rate or a quota, not %s",
                             hr_algorithm_name(limit->rule.algorithm)));
 }
@@ -130,7 +129,7 @@ static bool keeps_the_bound(struct hr_limits_reader *r, const hr_doc_node *field
         {fields[HR_FIELD_ANCHOR_DAY] != 0, HR_FIELD_ANCHOR_DAY, "anchor_day",
          "the regions' shares and loans last for a calendar month"},
         {limit->count_denied, HR_FIELD_COUNT_DENIED, "count_denied", "a region cannot spend more than its share"},
-        {hr_algorithm(limit->rule.algorithm)->form == HR_FORM_RETRY, HR_FIELD_SCOPE, "retry_budget",
+        {limit->rule.algorithm == HR_RETRY_BUDGET, HR_FIELD_SCOPE, "retry_budget",
          "it has no fixed amount to divide among the regions"},
     };
     for (size_t i = 0; i < HR_COUNT_OF(features); i++) {

@@ -1,5 +1,4 @@
 /* A limit's `penalty` and its steps. */
-#include "limiter/algorithm/algorithm.h"
 #include "node/config/limits_reader.h"
 
 #define WITHIN_DEFAULT_NS (600 * (uint64_t)HR_NS_PER_S)
@@ -10,7 +9,7 @@ static bool read_reduction(struct hr_limits_reader *r, hr_doc_node node, const s
     if (step->action != HR_PENALTY_REDUCE) {
         return node == 0 || hr_limits_fault(r, node, "to needs \"do: reduce\"");
     }
-    if (hr_algorithm(limit->rule.algorithm)->form == HR_FORM_RETRY) {
+    if (limit->rule.algorithm == HR_RETRY_BUDGET) {
         return hr_limits_fault(r, node, "a retry_budget cannot be reduced; use challenge or block");
     }
     return hr_limits_read_percent(r, node, "to", HR_PPM, &step->to_ppm) &&

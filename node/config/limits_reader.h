@@ -10,14 +10,12 @@
 #include <stdint.h>
 
 #include "base/span.h"
-#include "limiter/algorithm/algorithm.h"
 #include "limiter/policy/limit.h"
 #include "limiter/policy/policy.h"
 #include "node/config/doc_yaml.h"
 #include "node/config/geoip_maxminddb.h"
 #include "node/config/zone_file.h"
 
-#define HR_FORM_RETRY (HR_FORM_SLOTS + 1)
 #define HR_COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
 
 /* All that a parsed file points into, besides its text. */

@@ -208,7 +208,7 @@ static void put_amounts(struct map *map, const struct hr_rule *rule, bool denies
     if (form == HR_FORM_BUCKET && !denies_all) {
         put_rate(map, rule->rate, rule->period_ns);
         hr_pack_whole(put_key(map, "burst"), capacity);
-    } else if (form == HR_FORM_BUCKET || form == HR_FORM_WINDOW) {
+    } else if (hr_algorithm_has_rate(rule->algorithm)) {
         put_rate(map, capacity, rule->period_ns);
     } else if (form == HR_FORM_QUOTA) {
         put_quota(map, capacity, rule->unit);

@@ -109,7 +109,7 @@ static const struct {
     {LIMIT, "a limit needs \"rate\", \"quota\", \"slots\" or \"retry_when\"", "f:2:5"},
     {LIMIT "    algorithm: leaky\n",
      "algorithm must be one of token_bucket, gcra, leaky_bucket, fixed_window, sliding_window, sliding_log, quota, "
-     "concurrency, not \"leaky\"",
+     "concurrency, retry_budget, not \"leaky\"",
      "f:3:16"},
     {LIMIT "    algorithm:\n", "algorithm has no value", "f:3:15"},
     {LIMIT "    algorithm: [gcra]\n", "algorithm must be a single value, not a list", "f:3:16"},
