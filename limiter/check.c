@@ -1,6 +1,7 @@
-/* The general path of a check and of a refund: judge every touched counter, reduce, then charge all or none. */
+/* The general path of a check: judge every touched counter, reduce, then charge all or none. */
 #include "base/defect.h"
 #include "base/hot.h"
+#include "limiter/adjust.h"
 #include "limiter/counter.h"
 #include "limiter/fast_path.h"
 #include "limiter/penalty.h"
@@ -216,37 +217,7 @@ enum hr_err hr_limiter_decide_touched(struct hr_limiter *limiter, const struct h
     return decide_any(limiter, request, hr_limiter_settle_now(limiter, now), ret_decision);
 }
 
-enum hr_err hr_limiter_refund_touched(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now)
-{
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
-    enum hr_err err = hr_counter_open_all(limiter, request, &context);
-    if (err != HR_OK) {
-        return err;
-    }
-    bool any = false;
-    for (uint32_t i = 0; i < limiter->touched_count; i++) {
-        struct hr_touched *touched = &limiter->touched[i];
-        const struct hr_rule *rule = &touched->version->rule;
-        context.clock = &touched->version->clock;
-        if (touched->stake != NULL) {
-            hr_strict_judge(limiter, touched, touched->cost, false, &context);
-        }
-        any |= touched->cost > 0 && hr_strict_refund(touched, touched->cost, &context);
-        bool is_given = touched->cell != NULL && touched->cost > 0 && !hr_algorithm(rule->algorithm)->has_leases &&
-                        !hr_state_is_untouched(touched->state, rule, &context);
-        if (is_given) {
-            hr_counter_write_back(touched);
-            hr_usage_note_refund(touched->cell, touched->version, touched->cost, &context);
-            hr_state_give_back(touched->state, rule, touched->cost, &context);
-            hr_limiter_note_change(limiter, touched->cell, touched->version);
-        }
-        any |= is_given;
-    }
-    return any ? HR_OK : HR_E_NOT_FOUND;
-}
-
 enum hr_err hr_limiter_refund(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now)
 {
-    enum hr_err err = hr_limiter_touch(limiter, request);
-    return err != HR_OK ? err : hr_limiter_refund_touched(limiter, request, now);
+    return hr_limiter_adjust(limiter, request, (struct hr_adjustment){.kind = HR_ADJUST_REFUND}, now);
 }

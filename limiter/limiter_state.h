@@ -310,14 +310,12 @@ static inline bool hr_limiter_has_no_cell(const struct hr_version *version)
 struct hr_id128 hr_limiter_lease_name(const struct hr_limiter *limiter, uint64_t serial,
                                       const struct hr_version *version);
 
-/* The steps of a check and of a refund, for whoever leaves some of the counters out in between (part.h): touch fills
+/* The steps of a check, for whoever leaves some of the counters out in between (part.h): touch fills
  * touched_count and `touched` as the request has it at the latest time that was settled; the others go by what stands
  * there then. Errors as for the whole.
  */
 HR_MUST enum hr_err hr_limiter_touch(struct hr_limiter *limiter, const struct hr_request *request);
 HR_MUST enum hr_err hr_limiter_decide_touched(struct hr_limiter *limiter, const struct hr_request *request,
                                               struct hr_now now, struct hr_decision *ret_decision);
-HR_MUST enum hr_err hr_limiter_refund_touched(struct hr_limiter *limiter, const struct hr_request *request,
-                                              struct hr_now now);
 
 #endif

@@ -1,6 +1,7 @@
 #include "limiter/part.h"
 
 #include "base/u128.h"
+#include "limiter/adjust.h"
 #include "limiter/counter.h"
 #include "limiter/usage/slots.h"
 
@@ -157,8 +158,7 @@ enum hr_err hr_limiter_take_part_again(struct hr_limiter *limiter, const struct 
 enum hr_err hr_limiter_refund_part(struct hr_limiter *limiter, const struct hr_request *request,
                                    struct hr_counters part, struct hr_now now)
 {
-    enum hr_err err = hr_limiter_touch_part(limiter, part);
-    return err != HR_OK ? err : hr_limiter_refund_touched(limiter, request, now);
+    return hr_limiter_adjust_part(limiter, request, (struct hr_adjustment){.kind = HR_ADJUST_REFUND}, part, now);
 }
 
 /* --- giving back --- */
