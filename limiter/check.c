@@ -83,8 +83,8 @@ static void tally(struct hr_limiter *limiter, bool is_admitted)
 }
 
 /* count_denied. The wait then includes this request's own cost. Without room the cost is lost, but not the answer. */
-static void book_denied(struct hr_limiter *limiter, bool is_admitted, struct hr_context *context,
-                        struct hr_decision *decision)
+HR_APART static void book_denied(struct hr_limiter *limiter, bool is_admitted, struct hr_context *context,
+                                 struct hr_decision *decision)
 {
     for (uint32_t i = 0; i < limiter->touched_count; i++) {
         struct hr_touched *touched = &limiter->touched[i];
@@ -101,7 +101,7 @@ static void book_denied(struct hr_limiter *limiter, bool is_admitted, struct hr_
 
 /* A blocked key gets no more strikes for asking, so its block ends when it was told. Neither does a fallback give any:
  * what it denies is the outage's fault. */
-static void strike_denied(struct hr_limiter *limiter, struct hr_context *context)
+HR_APART static void strike_denied(struct hr_limiter *limiter, struct hr_context *context)
 {
     for (uint32_t i = 0; i < limiter->touched_count; i++) {
         const struct hr_touched *touched = &limiter->touched[i];
@@ -111,7 +111,7 @@ static void strike_denied(struct hr_limiter *limiter, struct hr_context *context
     }
 }
 
-static void add_windows(const struct hr_limiter *limiter, struct hr_decision *decision)
+HR_APART static void add_windows(const struct hr_limiter *limiter, struct hr_decision *decision)
 {
     for (uint32_t i = 0; i < decision->row_count; i++) {
         const struct hr_touched *touched = &limiter->touched[i];
@@ -139,8 +139,8 @@ static bool judge_all(struct hr_limiter *limiter, const struct hr_request *reque
 }
 
 /* Decides over any limits, all or nothing. */
-HR_APART static enum hr_err decide_any(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now,
-                                       struct hr_decision *decision)
+HR_APART HR_FLAT static enum hr_err decide_any(struct hr_limiter *limiter, const struct hr_request *request,
+                                               struct hr_now now, struct hr_decision *decision)
 {
     struct hr_context context = hr_limiter_context(limiter, now);
     enum hr_err err = hr_counter_open_all(limiter, request, &context);
@@ -199,7 +199,14 @@ enum hr_err hr_limiter_check_prepared(struct hr_limiter *limiter, const struct h
     if (!hr_resolve_prepared(limiter, prepared)) {
         return hr_limiter_check(limiter, request, now, ret_decision);
     }
-    return decide(limiter, request, hr_limiter_settle_now(limiter, now), ret_decision);
+    now = hr_limiter_settle_now(limiter, now);
+    if (hr_fast_path_decide(limiter, request, now.steady, ret_decision)) {
+        return HR_OK;
+    }
+    for (uint32_t i = 0; i < limiter->touched_count; i++) {
+        limiter->touched[i].terms = (struct hr_terms){0};
+    }
+    return decide_any(limiter, request, now, ret_decision);
 }
 
 enum hr_err hr_limiter_throttle(struct hr_limiter *limiter, const struct hr_limit *limit, struct hr_span key,

@@ -81,8 +81,8 @@ static enum hr_err apply_terms(struct hr_limiter *limiter, struct hr_touched *to
 
 /* A reserve stays valid, because it counts units: were it voided, requests under two variants could keep each other
  * waiting for the store. The record is written anew with the next flush. */
-void hr_counter_switch(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_version *version,
-                       struct hr_context *context)
+HR_APART void hr_counter_switch(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_version *version,
+                                struct hr_context *context)
 {
     const struct hr_version *old = &limiter->versions.versions[cell->version];
     (void)hr_limiter_drop_note(limiter, cell);
@@ -92,8 +92,8 @@ void hr_counter_switch(struct hr_limiter *limiter, struct hr_cell *cell, struct 
     hr_limiter_face(context, version);
 }
 
-void hr_counter_move_anchor(struct hr_limiter *limiter, struct hr_cell *cell, uint8_t day,
-                            const struct hr_context *context)
+HR_APART void hr_counter_move_anchor(struct hr_limiter *limiter, struct hr_cell *cell, uint8_t day,
+                                     const struct hr_context *context)
 {
     const struct hr_version *version = &limiter->versions.versions[cell->version];
     if (version->rule.unit != HR_ANCHORED_MONTH) {
@@ -123,7 +123,7 @@ static int64_t period_under(const struct hr_rule *from, const struct hr_rule *to
 /* A cell that does not come to the version at hand by itself. It was written under another rule given on the spot, or
  * by this node's part of a limit when other nodes were live, and is restated; or its limit was gone for a while, and
  * the new one of that name starts afresh. */
-static void settle_version(struct hr_limiter *limiter, struct hr_touched *touched, struct hr_context *context)
+HR_APART static void settle_version(struct hr_limiter *limiter, struct hr_touched *touched, struct hr_context *context)
 {
     struct hr_cell *cell = touched->cell;
     const struct hr_version *old = &limiter->versions.versions[cell->version];
@@ -201,7 +201,7 @@ enum hr_err hr_counter_open_all(struct hr_limiter *limiter, const struct hr_requ
 
 /* Is all that is to be charged covered by what the store knows? If not, the raises that it waits for are on their way.
  */
-static enum hr_err cover(struct hr_limiter *limiter)
+HR_APART static enum hr_err cover(struct hr_limiter *limiter)
 {
     enum hr_err err = HR_OK;
     for (uint32_t i = 0; i < limiter->touched_count; i++) {

@@ -220,7 +220,7 @@ enum hr_err hr_limiter_take_fallback(struct hr_limiter *limiter, const struct hr
     }
     struct hr_request priced = *request;
     priced.cost = known.cost;
-    const struct allowance allowance = allowance_of(&known.rule, view, known.row.remaining);
+    const struct allowance allowance = allowance_of(&known.rule, view, least(known.row.remaining, known.rule.capacity));
     err = touch(limiter, version, counter, &allowance);
     err = err != HR_OK ? err : decide(limiter, &priced, &allowance, now, ret_result);
     if (err == HR_OK) {

@@ -16,7 +16,7 @@ static inline struct hr_cell *ready_cell(const struct hr_limiter *limiter, const
     if (cell == NULL || cell->version != hr_limiter_version_number(limiter, touched->version)) {
         return NULL;
     }
-    bool is_covered = cell->reserve == 0 ? !hr_limiter_is_reserved(limiter, touched)
+    bool is_covered = cell->reserve == 0 ? hr_limiter_durability(limiter, touched->version) != HR_RESERVED
                                          : hr_reserve_has(&limiter->reserves, cell->reserve, cost);
     return is_covered ? cell : NULL;
 }

@@ -4,6 +4,7 @@
 
 #include "base/bump.h"
 #include "base/defect.h"
+#include "base/hot.h"
 #include "limiter/accounts.h"
 #include "limiter/limiter_state.h"
 #include "limiter/persist/merge.h"
@@ -139,8 +140,8 @@ void hr_limiter_note_lowered(struct hr_cell *cell, const struct hr_version *old,
     }
 }
 
-struct hr_version *hr_limiter_restate(struct hr_limiter *limiter, struct hr_cell *cell,
-                                      const struct hr_context *context)
+HR_APART struct hr_version *hr_limiter_restate(struct hr_limiter *limiter, struct hr_cell *cell,
+                                               const struct hr_context *context)
 {
     uint16_t number = hr_versions_restate(&limiter->versions, cell->version, &cell->state, context);
     if (number == 0) {
@@ -234,7 +235,7 @@ static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
     return false;
 }
 
-void hr_limiter_sweep_cells(struct hr_limiter *limiter, uint64_t cells, struct hr_now now)
+HR_APART void hr_limiter_sweep_cells(struct hr_limiter *limiter, uint64_t cells, struct hr_now now)
 {
     struct hr_context context = hr_limiter_context(limiter, now);
     for (uint64_t i = 0; i < cells; i++) {

@@ -37,6 +37,7 @@ struct hr_touched {
     union hr_state *state;       /* in the cell, or fresh */
     uint64_t cost;               /* what the request costs this counter */
     struct hr_allocation *stake; /* of a global cap; else NULL */
+    uint64_t twin_spent;         /* of a retry budget's other counter (retry_row.h) */
     struct hr_penalty_effect standing;
     enum hr_mode mode;
     bool is_closed; /* its amount is 0 */
@@ -93,6 +94,7 @@ struct hr_limiter {
     uint32_t sweep_pass; /* full passes so far */
     struct hr_match match;
     uint64_t match_names; /* the number of the names (limit.h) that it holds for; 0: it is one request's alone */
+    bool is_match_plain;  /* no rule applies, and none of its limits has terms */
     bool draws_room;      /* the request at hand wants a new cell, a log block or a lease, were it charged */
     uint32_t touched_count;
     struct hr_touched touched[HR_TOUCHED_MAX];
@@ -186,8 +188,7 @@ static inline enum hr_durability hr_limiter_durability(const struct hr_limiter *
  * whose leases are records of their own. */
 static inline bool hr_limiter_is_reserved(const struct hr_limiter *limiter, const struct hr_touched *touched)
 {
-    return hr_terms_mode(&touched->terms, touched->limit) == HR_ENFORCE &&
-           !hr_algorithm(touched->version->rule.algorithm)->has_leases &&
+    return touched->mode == HR_ENFORCE && !hr_algorithm(touched->version->rule.algorithm)->has_leases &&
            hr_limiter_durability(limiter, touched->version) == HR_RESERVED;
 }
 

@@ -8,7 +8,8 @@
 
 static struct hr_id128 id_of(const struct hr_touched *touched)
 {
-    return (struct hr_id128){touched->id.hi, touched->id.lo ^ ID_MASK};
+    struct hr_id128 key = touched->terms.is_retry ? hr_retry_budget_twin(touched->id) : touched->id;
+    return (struct hr_id128){key.hi, key.lo ^ ID_MASK};
 }
 
 /* The key's penalty, up to date and with the context turned to it. NULL: it has none. */

@@ -17,7 +17,7 @@ static void stage(struct hr_limiter *limiter, const struct hr_request *request)
     hr_stage_run(limiter->set != NULL ? limiter->set->policy : NULL, request, &limiter->live, now, &limiter->staged);
 }
 
-HR_APART static enum hr_err match_afresh(struct hr_limiter *limiter, const struct hr_request *request)
+static enum hr_err match_limits(struct hr_limiter *limiter, const struct hr_request *request)
 {
     struct hr_match *match = &limiter->match;
     match->count = 0;
@@ -30,6 +30,22 @@ HR_APART static enum hr_err match_afresh(struct hr_limiter *limiter, const struc
     }
     enum hr_err err = limiter->set == NULL ? HR_OK : hr_limit_set_match(limiter->set, request, match);
     limiter->match_names = err == HR_OK && !match->needs_values ? request->names : 0;
+    return err;
+}
+
+static inline struct hr_version *version_of(const struct hr_limiter *limiter, uint32_t limit)
+{
+    return &limiter->versions.versions[limiter->versions.of_limit[limit]];
+}
+
+HR_APART static enum hr_err match_afresh(struct hr_limiter *limiter, const struct hr_request *request)
+{
+    enum hr_err err = match_limits(limiter, request);
+    bool is_plain = err == HR_OK && limiter->rule == NULL;
+    for (uint32_t i = 0; is_plain && i < limiter->match.count; i++) {
+        is_plain = !version_of(limiter, limiter->match.limits[i])->has_terms;
+    }
+    limiter->is_match_plain = is_plain;
     return err;
 }
 
@@ -58,16 +74,10 @@ static inline struct hr_id128 identity(struct hr_limiter *limiter, uint32_t limi
     return hr_keyed_hash(&version->name_key, limiter->key_words, bytes);
 }
 
-static inline struct hr_version *version_of(const struct hr_limiter *limiter, uint32_t limit)
-{
-    return &limiter->versions.versions[limiter->versions.of_limit[limit]];
-}
-
 void hr_resolve_limit(struct hr_limiter *limiter, struct hr_touched *touched, uint32_t limit)
 {
     touched->limit = &limiter->set->limits[limit];
     touched->version = version_of(limiter, limit);
-    touched->terms = (struct hr_terms){0};
 }
 
 /* Asks for the memory that a counter stands in. */
@@ -83,19 +93,17 @@ static inline void fetch(const struct hr_limiter *limiter, const struct hr_versi
     }
 }
 
-/* Which counters: their identities, with the memory they stand in on its way. True: some have terms. */
-static inline bool identify(struct hr_limiter *limiter)
+/* Which counters: their identities, with the memory they stand in on its way. */
+static inline void identify(struct hr_limiter *limiter)
 {
-    bool has_terms = false;
     uint32_t count = limiter->touched_count = limiter->match.count;
     for (uint32_t i = 0; i < count; i++) {
         struct hr_touched *touched = &limiter->touched[i];
         hr_resolve_limit(limiter, touched, limiter->match.limits[i]);
         touched->id = identity(limiter, limiter->match.limits[i], touched->version);
         fetch(limiter, touched->version, touched->id);
-        has_terms |= touched->version->has_terms;
+        touched->terms = (struct hr_terms){0};
     }
-    return has_terms;
 }
 
 static bool is_selected(const struct hr_request *request, const struct hr_limit *limit)
@@ -167,6 +175,7 @@ HR_APART static enum hr_err touch_named(struct hr_limiter *limiter, const struct
         if (err == HR_OK && !is_touched(limiter, limit)) {
             struct hr_touched *touched = &limiter->touched[limiter->touched_count++];
             hr_resolve_limit(limiter, touched, limit);
+            touched->terms = (struct hr_terms){0};
             err = identify_by_key(limiter, touched);
         }
     }
@@ -201,6 +210,7 @@ static enum hr_err read_terms(struct hr_limiter *limiter, const struct hr_reques
         struct hr_touched *touched = &limiter->touched[i];
         if (touched->version->has_terms) {
             err = hr_terms_of(touched->limit, &limiter->staged, request->purpose, &touched->terms, &limiter->fault);
+            touched->id = touched->terms.is_retry ? hr_retry_budget_twin(touched->id) : touched->id;
         }
     }
     return err;
@@ -236,26 +246,22 @@ enum hr_err hr_limiter_touch(struct hr_limiter *limiter, const struct hr_request
     if (err != HR_OK) {
         return err;
     }
-    bool has_terms = identify(limiter);
-    return has_terms || request->limit_count > 0 || limiter->rule != NULL ? refine(limiter, request) : HR_OK;
+    identify(limiter);
+    return limiter->is_match_plain && request->limit_count == 0 ? HR_OK : refine(limiter, request);
 }
 
 void hr_limiter_prepare(struct hr_limiter *limiter, const struct hr_request *request, struct hr_prepared *ret_prepared)
 {
-    enum hr_err err = match(limiter, request);
+    (void)match(limiter, request); /* after an error the match is not plain */
     uint32_t count = limiter->match.count;
-    bool is_known =
-        err == HR_OK && count <= HR_PREPARED_TOUCHED_MAX && limiter->rule == NULL && request->limit_count == 0;
-    for (uint32_t i = 0; is_known && i < count; i++) {
-        uint32_t limit = limiter->match.limits[i];
-        const struct hr_version *version = version_of(limiter, limit);
-        is_known = !version->has_terms;
-        ret_prepared->limits[i] = (uint16_t)limit;
-        ret_prepared->ids[i] = identity(limiter, limit, version);
-    }
     ret_prepared->generation = limiter->versions.generation;
-    ret_prepared->is_known = is_known;
-    ret_prepared->count = is_known ? count : 0;
+    ret_prepared->is_known = limiter->is_match_plain && count <= HR_PREPARED_TOUCHED_MAX && request->limit_count == 0;
+    ret_prepared->count = ret_prepared->is_known ? count : 0;
+    for (uint32_t i = 0; i < ret_prepared->count; i++) {
+        uint32_t limit = limiter->match.limits[i];
+        ret_prepared->limits[i] = (uint16_t)limit;
+        ret_prepared->ids[i] = identity(limiter, limit, version_of(limiter, limit));
+    }
 }
 
 void hr_limiter_fetch(const struct hr_limiter *limiter, const struct hr_prepared *prepared)

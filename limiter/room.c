@@ -1,5 +1,6 @@
 #include "limiter/room.h"
 
+#include "base/hot.h"
 #include "limiter/accounts.h"
 #include "limiter/evict.h"
 
@@ -281,7 +282,7 @@ static enum hr_err insert_new(struct hr_limiter *limiter)
     return HR_OK;
 }
 
-enum hr_err hr_room_make(struct hr_limiter *limiter, const struct hr_context *context)
+HR_APART enum hr_err hr_room_make(struct hr_limiter *limiter, const struct hr_context *context)
 {
     struct claims claims = {0};
     if (!claim_enforced(limiter, context, &claims)) {

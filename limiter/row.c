@@ -1,10 +1,15 @@
 #include "limiter/row.h"
 
+#include "base/hot.h"
+#include "limiter/retry_row.h"
 #include "limiter/share/strict.h"
 
 /* Cost 0 fits unless the counter is in debt: more was spent than the limit allowed. */
 static bool has_room(const struct hr_touched *touched, const struct hr_rule *rule, const struct hr_context *context)
 {
+    if (hr_touched_has_twin(touched)) {
+        return hr_retry_row_fits(touched, context);
+    }
     if (touched->cost > 0) {
         return hr_state_fits(touched->state, rule, touched->cost, context);
     }
@@ -35,6 +40,9 @@ static int64_t reduced_retry_ms(const struct hr_touched *touched, int64_t reduce
 static int64_t level_retry_ms(const struct hr_touched *touched, const struct hr_context *context)
 {
     const struct hr_rule *rule = &touched->version->rule;
+    if (hr_touched_has_twin(touched)) {
+        return hr_retry_row_retry_ms(touched, context);
+    }
     if (touched->stake != NULL && has_room(touched, rule, context)) {
         const struct hr_staked staked = hr_limiter_staked(touched, context);
         return hr_staked_retry_ms(&staked, touched->cost);
@@ -52,7 +60,8 @@ static int64_t with_jitter(struct hr_limiter *limiter, const struct hr_touched *
     return wait_ms + (int64_t)(hr_plain_hash(words, sizeof(words), touched->id.lo) % (most_ms + 1));
 }
 
-int64_t hr_row_retry_ms(struct hr_limiter *limiter, const struct hr_touched *touched, struct hr_context *context)
+HR_APART int64_t hr_row_retry_ms(struct hr_limiter *limiter, const struct hr_touched *touched,
+                                 struct hr_context *context)
 {
     if (hr_touched_is_barred(touched)) {
         return touched->is_closed ? HR_NEVER_MS : sanction_ms(touched, context);
@@ -72,17 +81,24 @@ void hr_row_report(const struct hr_touched *touched, struct hr_context *context,
         row->remaining = hr_state_remaining(touched->state, &touched->version->rule, context);
         row->reset_after_ms = hr_state_reset_ms(touched->state, &touched->version->rule, context);
     }
+    if (hr_touched_has_twin(touched)) {
+        hr_retry_row_report(touched, context, row);
+    }
     if (hr_touched_is_barred(touched)) {
         row->remaining = row->elsewhere = 0;
         row->reset_after_ms = row->retry_after_ms > row->reset_after_ms ? row->retry_after_ms : row->reset_after_ms;
     }
 }
 
-static bool warns(const struct hr_touched *touched, struct hr_context *context)
+HR_APART static bool warns(const struct hr_touched *touched, struct hr_context *context)
 {
     struct hr_row before = {0};
     hr_row_report(touched, context, &before);
-    uint64_t capacity = touched->version->rule.capacity, used = capacity + touched->cost;
+    if (hr_touched_has_twin(touched) && !touched->terms.is_retry) {
+        return false;
+    }
+    uint64_t capacity = before.has_capacity ? before.capacity : touched->version->rule.capacity,
+             used = capacity + touched->cost;
     (void)hr_subtract(&used, before.remaining);
     return hr_u128_le(hr_u128_mul(capacity, touched->limit->warn_ppm), hr_u128_mul(used, HR_PPM));
 }
@@ -100,6 +116,9 @@ int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, con
     const struct hr_rule *rule = &touched->version->rule;
     bool is_barred = hr_touched_is_barred(touched);
     context->clock = &touched->version->clock;
+    if (hr_touched_has_twin(touched)) {
+        hr_retry_row_open(limiter, touched, context);
+    }
     touched->fits = !is_barred && (hr_limiter_has_no_cell(touched->version) || has_room(touched, rule, context));
     if (touched->stake != NULL) { /* what a request would spend counts as demand */
         hr_strict_judge(limiter, touched, touched->cost, !request->peek && !request->is_ahead && !is_barred, context);

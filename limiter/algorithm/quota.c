@@ -1,6 +1,7 @@
 #include "limiter/algorithm/quota.h"
 
 #include "base/defect.h"
+#include "base/hot.h"
 #include "limiter/algorithm/algorithm.h"
 #include "limiter/calendar/civil.h"
 
@@ -48,7 +49,7 @@ uint8_t hr_quota_anchor_of(int64_t period)
     return (uint8_t)hr_floor_mod(period, HR_ANCHORS);
 }
 
-void hr_quota_set_anchor(struct hr_quota *quota, const struct hr_quota_clock *clock, uint8_t day)
+HR_APART void hr_quota_set_anchor(struct hr_quota *quota, const struct hr_quota_clock *clock, uint8_t day)
 {
     int64_t entry = entry_period(clock), today = hr_floor_div(entry, HR_ANCHORS);
     uint8_t own = hr_quota_anchor_of(quota->period);

@@ -1,5 +1,6 @@
 #include "limiter/share/strict.h"
 
+#include "base/hot.h"
 #include "limiter/share/allocations.h"
 
 /* False: there is no room for one more. */
@@ -28,8 +29,8 @@ enum hr_err hr_strict_find(struct hr_limiter *limiter, struct hr_now now)
     return get_stakes(limiter, now.steady) ? HR_OK : HR_E_FULL;
 }
 
-void hr_strict_judge(struct hr_limiter *limiter, struct hr_touched *touched, uint64_t cost, bool asks,
-                     const struct hr_context *context)
+HR_APART void hr_strict_judge(struct hr_limiter *limiter, struct hr_touched *touched, uint64_t cost, bool asks,
+                              const struct hr_context *context)
 {
     const struct hr_staked staked = hr_limiter_staked(touched, context);
     struct hr_allocation_pool *stakes = &limiter->stakes;
@@ -68,7 +69,7 @@ static enum hr_err await_log(const struct hr_pricer *pricer, const struct hr_tou
     return has_room ? HR_E_PENDING : HR_E_FULL;
 }
 
-enum hr_err hr_strict_await_logs(struct hr_limiter *limiter, const struct hr_context *context)
+HR_APART enum hr_err hr_strict_await_logs(struct hr_limiter *limiter, const struct hr_context *context)
 {
     bool waits = false;
     for (uint32_t i = 0; i < limiter->touched_count; i++) {
@@ -90,13 +91,13 @@ enum hr_err hr_strict_await_logs(struct hr_limiter *limiter, const struct hr_con
     return waits ? HR_E_PENDING : HR_OK;
 }
 
-void hr_strict_charge(const struct hr_touched *touched, uint64_t cost, const struct hr_context *context)
+HR_APART void hr_strict_charge(const struct hr_touched *touched, uint64_t cost, const struct hr_context *context)
 {
     const struct hr_staked staked = hr_limiter_staked(touched, context);
     hr_staked_take(&staked, cost);
 }
 
-void hr_strict_report(const struct hr_touched *touched, const struct hr_context *context, struct hr_row *row)
+HR_APART void hr_strict_report(const struct hr_touched *touched, const struct hr_context *context, struct hr_row *row)
 {
     const struct hr_staked staked = hr_limiter_staked(touched, context);
     row->is_shared = true;
