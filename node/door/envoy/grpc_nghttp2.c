@@ -429,7 +429,7 @@ static void drain(void *state)
     (void)nghttp2_submit_ping(connection->session, NGHTTP2_FLAG_NONE, NULL);
 }
 
-static void refuse(void *state, enum hr_refusal why)
+static void refuse(void *state, enum hr_door_refusal why)
 {
     (void)why;
     abort_connection(state, NGHTTP2_ENHANCE_YOUR_CALM);
