@@ -1,13 +1,15 @@
 #include "node/door/envoy/native.h"
 
 #include "node/door/answer.h"
+#include "node/door/http/path.h"
 #include "node/door/http/value.h"
 #include "rpc/api/response.h"
 
 struct attributes {
     uint32_t count;
-    struct hr_attribute at[HR_ATTRIBUTES_MAX];
-    char names[HR_ATTRIBUTES_MAX][HR_ATTRIBUTE_NAME_BYTES_MAX];
+    struct hr_envoy_entry entries[HR_ATTRIBUTES_MAX];
+    struct hr_span names[HR_ATTRIBUTES_MAX];
+    char name_rooms[HR_ATTRIBUTES_MAX][HR_ATTRIBUTE_NAME_BYTES_MAX];
 };
 
 static char name_byte(char byte)
@@ -31,6 +33,13 @@ static struct hr_span name_of(struct hr_span key, char room[HR_ATTRIBUTE_NAME_BY
     return (struct hr_span){room, used};
 }
 
+/* :path is the request's target as the client spelt it. It gets the one spelling that /v1/auth gives it. */
+static struct hr_span value_of(struct hr_envoy_entry entry, char room[HR_ATTRIBUTE_VALUE_BYTES_MAX])
+{
+    return hr_span_equal(entry.key, HR_SPAN(":path")) ? hr_http_path(entry.value, room)
+                                                      : hr_http_value(entry.value, room);
+}
+
 /* False: it is one too many. */
 static bool add(struct attributes *attributes, struct hr_envoy_entry entry)
 {
@@ -38,20 +47,21 @@ static bool add(struct attributes *attributes, struct hr_envoy_entry entry)
     struct hr_span name = name_of(entry.key, room);
     bool is_skipped = name.bytes == 0;
     for (uint32_t i = 0; i < attributes->count && !is_skipped; i++) {
-        is_skipped = hr_span_equal(attributes->at[i].name, name);
+        is_skipped = hr_span_equal(attributes->names[i], name);
     }
     if (is_skipped || attributes->count == HR_ATTRIBUTES_MAX) {
         return is_skipped;
     }
-    name.at = memcpy(attributes->names[attributes->count], name.at, name.bytes);
-    attributes->at[attributes->count++] = (struct hr_attribute){name, entry.value};
+    name.at = memcpy(attributes->name_rooms[attributes->count], name.at, name.bytes);
+    attributes->names[attributes->count] = name;
+    attributes->entries[attributes->count++] = entry;
     return true;
 }
 
 static bool collect(const struct hr_envoy_request *request, struct attributes *attributes)
 {
-    attributes->at[0] = (struct hr_attribute){HR_SPAN("domain"), request->domain};
-    attributes->count = 1;
+    attributes->count = 0;
+    (void)add(attributes, (struct hr_envoy_entry){HR_SPAN("domain"), request->domain});
     for (size_t i = 0; i < request->descriptor_count; i++) {
         const struct hr_envoy_descriptor *descriptor = &request->descriptors[i];
         for (size_t k = 0; k < descriptor->entry_count; k++) {
@@ -91,8 +101,8 @@ bool hr_envoy_native_pack(const struct hr_envoy_request *request, struct hr_pack
     hr_pack_map(params, attributes.count);
     for (uint32_t i = 0; i < attributes.count; i++) {
         char room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
-        hr_pack_text(params, attributes.at[i].name);
-        hr_pack_text(params, hr_http_value(attributes.at[i].value, room));
+        hr_pack_text(params, attributes.names[i]);
+        hr_pack_text(params, value_of(attributes.entries[i], room));
     }
     uint64_t cost = hr_envoy_cost(request, setter);
     if (cost == 0 && !setter->is_refund) { /* would one request be admitted? */
