@@ -1,5 +1,6 @@
 #include "node/admin/control.h"
 
+#include "node/admin/explain_api.h"
 #include "node/admin/fields.h"
 #include "node/admin/limits_api.h"
 #include "node/admin/live_api.h"
@@ -55,6 +56,9 @@ void hr_control_answer(void *user, const struct hr_call *call, struct hr_now now
         return;
     case HR_METHOD_REGIONS_REMOVE:
         hr_members_api_remove_region(control, &params, call->msgid, now, out);
+        return;
+    case HR_METHOD_EXPLAIN:
+        hr_explain_api(control, &params, call->msgid, now, out);
         return;
     case HR_METHOD_STATUS:
         hr_status_pack(control, call->msgid, now, out);
