@@ -36,7 +36,7 @@ void hr_signal_exchange_init(struct hr_signal_exchange *exchange, const struct h
 void hr_signal_exchange_reset(struct hr_signal_exchange *exchange)
 {
     exchange->source_count = 0;
-    exchange->repeat_at = 0;
+    exchange->repeat_at = exchange->informed_at = 0;
     memset(exchange->breakers, 0, sizeof(exchange->breakers));
 }
 
@@ -134,14 +134,14 @@ static void judge(struct hr_signal_exchange *exchange, uint32_t signal, hr_ns no
     const struct hr_signal *spec = exchange->config.signals->all[signal].spec;
     const struct tally sum = add_up(exchange, signal, true, now);
     hr_ns *confirm_at = &exchange->breakers[signal].confirm_at, quarter = (hr_ns)spec->window_ns / 4;
-    bool has_reports = sum.reports != exchange->breakers[signal].reports;
+    bool has_reports = sum.reports > exchange->breakers[signal].reports;
     exchange->breakers[signal].reports = sum.reports;
     exchange->is_counting |= sum.counts.requests > 0;
     if (sum.version % 2 == 1 || !hr_signal_is_failing(spec, sum.counts)) {
         *confirm_at = 0;
     } else if (*confirm_at == 0 && has_reports) {
         *confirm_at = now + (quarter < HR_SIGNAL_CONFIRM_NS ? quarter : HR_SIGNAL_CONFIRM_NS);
-    } else if (*confirm_at != 0 && now >= *confirm_at) {
+    } else if (*confirm_at != 0 && now >= *confirm_at && now >= exchange->informed_at) {
         *confirm_at = 0;
         hr_signals_trip(exchange->config.signals, signal, now);
     }
@@ -234,6 +234,9 @@ void hr_signal_exchange_tick(struct hr_signal_exchange *exchange, hr_ns now)
     struct hr_signal_states *signals = exchange->config.signals;
     if (now < hr_signal_exchange_deadline(exchange)) {
         return;
+    }
+    if (exchange->informed_at == 0) {
+        exchange->informed_at = now + HR_SIGNAL_REPEAT_NS + HR_SIGNAL_CONFIRM_NS;
     }
     signals->is_shared = is_shared(exchange);
     exchange->is_counting = false;

@@ -43,6 +43,7 @@ struct hr_signal_exchange {
     bool is_counting; /* some window holds reports */
     bool has_news;    /* of other nodes, for this node's workers */
     hr_ns ticked_at, repeat_at;
+    hr_ns informed_at;    /* after a reset, all others have repeated their counts by then; 0: no tick since */
     uint64_t sent_counts; /* a hash of them */
     uint64_t malformed;   /* messages */
     struct {

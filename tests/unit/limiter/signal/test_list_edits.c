@@ -1,0 +1,238 @@
+/* Run-time edits over a list of the file. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "limiter/signal/live_codec.h"
+
+#define HOUR (3600 * HR_NS_PER_S)
+
+static struct hr_list list;
+static struct hr_list_edits edits, other;
+static void *memory[3];
+static struct hr_wall now;
+
+static struct hr_list_entry entry_of(const char *text)
+{
+    struct hr_list_entry entry;
+    assert_int_equal(hr_list_entry_parse(hr_span_of(text), &entry), HR_OK);
+    return entry;
+}
+
+static void *open_edits(struct hr_list_edits *opened)
+{
+    struct hr_bump bump = {0};
+    hr_list_edits_init(opened, &bump);
+    void *at = calloc(1, bump.taken);
+    hr_list_edits_init(opened, &(struct hr_bump){.at = at});
+    return at;
+}
+
+static int set_up(void **unused)
+{
+    (void)unused;
+    const struct hr_list_entry entries[] = {entry_of("k7"), entry_of("10.0.0.0/8"), entry_of("10.1.2.3")};
+    struct hr_list_size size = {0};
+    for (int i = 0; i < 3; i++) {
+        hr_list_measure(&size, &entries[i]);
+    }
+    memory[0] = calloc(1, hr_list_bytes(&size));
+    hr_list_init(&list, HR_SPAN("banned"), &size, memory[0]);
+    for (int i = 0; i < 3; i++) {
+        hr_list_add(&list, &entries[i]);
+    }
+    memory[1] = open_edits(&edits);
+    memory[2] = open_edits(&other);
+    now.ns = 1000 * HOUR;
+    return 0;
+}
+
+static int tear_down(void **unused)
+{
+    (void)unused;
+    for (int i = 0; i < 3; i++) {
+        free(memory[i]);
+    }
+    return 0;
+}
+
+static void change(struct hr_list_edits *changed, const char *text, bool is_removal, uint64_t ttl_ns)
+{
+    const struct hr_list_entry entry = entry_of(text);
+    assert_int_equal(hr_list_edits_apply(changed, &(struct hr_list_change){&list, &entry, 1, is_removal, ttl_ns}, now),
+                     HR_OK);
+}
+
+static void add(const char *text, uint64_t ttl_ns)
+{
+    change(&edits, text, false, ttl_ns);
+}
+
+static void drop(const char *text, uint64_t ttl_ns)
+{
+    change(&edits, text, true, ttl_ns);
+}
+
+static bool has_as(const char *text, bool ignores_case)
+{
+    const struct hr_list_probe probe = hr_list_probe_of(hr_span_of(text), ignores_case);
+    return hr_list_edits_has(&edits, &list, &probe, now);
+}
+
+static bool has(const char *text)
+{
+    return has_as(text, false);
+}
+
+static void copy(const struct hr_list_edits *from, struct hr_list_edits *to)
+{
+    for (uint32_t segment = 0; segment < HR_LIST_SEGMENTS; segment++) {
+        for (uint32_t i = 0; i < from->segments[segment].count; i++) {
+            uint8_t bytes[HR_LIST_EDIT_BYTES];
+            struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
+            hr_list_edit_write(&out, &hr_list_edits_of(from, segment)[i]);
+            assert_true(hr_list_edits_read(to, (struct hr_span){(const char *)bytes, out.used}, now));
+        }
+    }
+}
+
+static void an_entry_is_added_to_one_list_until_its_ttl(void **state)
+{
+    (void)state;
+    const struct hr_list_probe probe = hr_list_probe_of(HR_SPAN("k1"), false);
+    add("k1", HOUR);
+    add("k2", 0);
+    assert_false(hr_list_edits_has(&edits, &(struct hr_list){.name = HR_SPAN("partners")}, &probe, now));
+    now.ns += HOUR - 1;
+    assert_true(has("k1") && has("k7") && !has("k3"));
+    now.ns++;
+    assert_true(!has("k1") && has("k2"));
+    hr_list_edits_expire(&edits, now);
+    assert_int_equal(edits.count, 1);
+}
+
+static void an_address_has_one_entry_in_all_spellings(void **state)
+{
+    (void)state;
+    add("2001:DB8:0::/32", 0);
+    add("::ffff:192.0.2.1", 0);
+    assert_true(has("2001:db8:7::1") && has("192.0.2.1") && !has("2001:db9::1") && !has("192.0.2.2"));
+    drop("2001:db8::/32", 0);
+    drop("192.0.2.1/32", 0);
+    assert_false(has("2001:db8:7::1") || has("192.0.2.1"));
+}
+
+static void case_matters_unless_the_attribute_is_folded(void **state)
+{
+    (void)state;
+    add("Ann@Example.org", 0);
+    assert_true(has("Ann@Example.org") && !has("ann@example.org") && has_as("ann@example.org", true));
+    drop("ANN@example.org", 0);
+    assert_true(has("Ann@Example.org") && !has_as("ann@example.org", true));
+}
+
+static void an_entry_of_the_file_can_be_removed(void **state)
+{
+    (void)state;
+    drop("k7", 0);
+    drop("10.0.0.0/8", 0);
+    now.ns += 2 * HR_LIST_TOMBSTONE_NS;
+    hr_list_edits_expire(&edits, now);
+    assert_true(!has("k7") && !has("10.9.9.9") && has("10.1.2.3"));
+    add("k7", 0);
+    assert_true(has("k7"));
+}
+
+static void a_removal_with_a_ttl_is_undone_after_it(void **state)
+{
+    (void)state;
+    add("k1", 0);
+    drop("k1", HOUR);
+    drop("k7", HOUR);
+    drop("k9", HOUR);
+    assert_false(has("k1") || has("k7"));
+    assert_int_equal(hr_list_edits_count(&edits, list.name, now).removed, 3);
+    now.ns += HOUR;
+    assert_true(has("k1") && has("k7") && !has("k9"));
+}
+
+static void a_removal_cuts_a_hole_into_earlier_networks(void **state)
+{
+    (void)state;
+    add("192.0.2.0/24", 0);
+    drop("192.0.2.7", 0);
+    drop("10.1.2.3", 0);
+    assert_true(!has("192.0.2.7") && has("192.0.2.8") && !has("10.1.2.3") && has("10.1.2.4"));
+    add("192.0.0.0/16", 0);
+    assert_true(has("192.0.2.7"));
+}
+
+static void a_node_that_was_away_brings_nothing_back(void **state)
+{
+    (void)state;
+    add("k1", 0);
+    add("k2", 0);
+    copy(&edits, &other);
+    drop("k1", 0);
+    add("k2", HOUR);
+    now.ns += HR_LIST_TOMBSTONE_NS - 1;
+    hr_list_edits_expire(&edits, now);
+    copy(&other, &edits);
+    assert_false(has("k1") || has("k2"));
+    now.ns++;
+    hr_list_edits_expire(&edits, now);
+    assert_int_equal(edits.count, 0);
+}
+
+static void a_later_edit_wins_over_a_clock_that_is_ahead(void **state)
+{
+    (void)state;
+    now.ns += HOUR;
+    change(&other, "k1", false, 0);
+    now.ns -= HOUR;
+    copy(&other, &edits);
+    drop("k1", 0);
+    copy(&other, &edits);
+    assert_false(has("k1"));
+}
+
+static void a_full_table_takes_all_or_nothing(void **state)
+{
+    (void)state;
+    char text[16];
+    for (uint32_t i = 1; i < HR_LIST_EDITS_MAX; i++) {
+        (void)snprintf(text, sizeof(text), "u%u", i);
+        add(text, HOUR);
+    }
+    const struct hr_list_entry two[] = {entry_of("a"), entry_of("b")};
+    const struct hr_list_change both = {.list = &list, .entries = two, .entry_count = 2};
+    assert_int_equal(hr_list_edits_apply(&edits, &both, now), HR_E_FULL);
+    assert_false(has("a"));
+    add("c", 0);
+    drop("u1", 0);
+    assert_true(has("c") && !has("u1") && has("u65535"));
+    now.ns += HOUR;
+    assert_int_equal(hr_list_edits_apply(&edits, &both, now), HR_OK);
+    assert_int_equal(edits.count, 3);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(an_entry_is_added_to_one_list_until_its_ttl, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_address_has_one_entry_in_all_spellings, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(case_matters_unless_the_attribute_is_folded, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_entry_of_the_file_can_be_removed, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_removal_with_a_ttl_is_undone_after_it, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_removal_cuts_a_hole_into_earlier_networks, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_node_that_was_away_brings_nothing_back, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_later_edit_wins_over_a_clock_that_is_ahead, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_full_table_takes_all_or_nothing, set_up, tear_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
