@@ -179,13 +179,14 @@ class Local(cli.Case):
         process = subprocess.Popen([cli.HEADROOM, "local"], stdout=subprocess.PIPE, cwd=self.folder,
                                    env={**os.environ, "TMPDIR": self.folder})
         self.addCleanup(process.stdout.close)
-        lines = [process.stdout.readline() for _ in range(5)]
+        lines = [process.stdout.readline() for _ in range(8)]
         process.send_signal(signal.SIGINT)
         self.assertEqual(process.wait(WAIT_S), 0)
-        self.assertIn(b"stop all with Ctrl-C", lines[4])
+        self.assertIn(b"stop all with Ctrl-C", lines[7])
         head, row = lines[0].split(), lines[1].split()
         self.assertEqual(head, [b"name", b"region", b"rpc", b"http", b"gossip", b"pid"])
         self.assertEqual((row[0], row[1], len(row)), (b"eu-1", b"eu", 6))
+        self.assertEqual((lines[3].split(), len(lines[4].split())), ([b"name", b"api", b"grpc", b"redis"], 4))
 
     def test_what_cannot_be_is_refused_before_anything_starts(self):
         self.write("bad.yaml", "limits: [{name: a}]\n")
