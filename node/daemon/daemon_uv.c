@@ -9,6 +9,8 @@
 #include "node/admin/cluster_log.h"
 #include "node/admin/control.h"
 #include "node/admin/limits_api.h"
+#include "node/admin/live_status.h"
+#include "node/admin/live_store.h"
 #include "node/admin/log_fd.h"
 #include "node/admin/members_api.h"
 #include "node/admin/memory_status.h"
@@ -304,6 +306,8 @@ static void turn(void *user, struct hr_now now)
     if (daemon->notify_socket != NULL && hr_is_ready(&daemon->control) && hr_notify_ready(daemon->notify_socket)) {
         daemon->notify_socket = NULL;
     }
+    hr_live_log_turn(&daemon->control, now.steady);
+    hr_live_store_turn(&daemon->control, now);
     if (hr_core_has_fact(daemon->core) || hr_cap_aliases_are_due(&daemon->control)) {
         stop_others(&daemon->threads[0]);
         hr_limits_api_turn(&daemon->control, now);
