@@ -147,10 +147,7 @@ static void add_limits(struct sample *sample, const struct hr_control *control, 
         add_account(&limit->memory, hr_limiter_account(limiter, i));
         if (caps != NULL && hr_limit_is_strict(&set->limits[i])) {
             struct hr_cap_limit_status status;
-            if (worker > 0) {
-                continue;
-            } /*CAP*/
-            hr_cap_keeper_limit_status(caps, i, now, &status);
+            hr_cap_keeper_worker_status(caps, limiter, i, now, &status);
             add_cap(&limit->cap, &status);
         }
     }

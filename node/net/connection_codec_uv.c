@@ -10,6 +10,10 @@
 /* A larger buffer for them is given back after use. */
 #define SUBMITTED_BYTES_KEPT (256U << 10)
 
+/* Ordinary requests need a little memory too. A connection that holds no more than this may use half of what is kept
+ * for other nodes, so that a few with huge requests do not shut it out. */
+#define MODEST_BYTES (256U << 10)
+
 static struct hr_connection *connection_of(struct hr_channel *channel)
 {
     return ((struct hr_codec_connection *)channel)->connection;
@@ -102,11 +106,14 @@ static void end(struct hr_channel *channel)
 static bool reserve(struct hr_channel *channel, ptrdiff_t bytes)
 {
     struct hr_codec_connection *coded = (struct hr_codec_connection *)channel;
-    if (bytes > 0 && !hr_connection_may_hold(coded->connection, (size_t)bytes)) {
+    struct hr_connections *all = coded->connection->all;
+    bool is_modest = coded->reserved_bytes + (uint64_t)bytes <= MODEST_BYTES &&
+                     all->stats.partial_bytes + (uint64_t)bytes <= all->config.partial_bytes_max / 8 * 7;
+    if (bytes > 0 && !is_modest && !hr_connection_may_hold(coded->connection, (size_t)bytes)) {
         return false;
     }
     coded->reserved_bytes += (uint64_t)bytes;
-    coded->connection->all->stats.partial_bytes += (uint64_t)bytes;
+    all->stats.partial_bytes += (uint64_t)bytes;
     return true;
 }
 

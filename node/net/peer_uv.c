@@ -577,6 +577,19 @@ bool hr_peers_put(struct hr_peers *peers, uint32_t member, struct hr_span addres
     return true;
 }
 
+void hr_peers_connect(struct hr_peers *peers, uint32_t member, struct hr_span address, struct hr_now now)
+{
+    struct peer *peer = peer_of(peers, member);
+    if (peer == NULL || !move(peer, address)) {
+        return;
+    }
+    follow_level(peer);
+    if (peer->way_back != 0 && !hr_connections_is_open(peers->config.connections, peer->way_back)) {
+        peer->way_back = 0;
+    }
+    tend(peer, now.steady);
+}
+
 /* It pauses still, but as after its first failure: whoever is heard and cannot be reached is not called for each word.
  */
 void hr_peers_heard(struct hr_peers *peers, uint32_t member, uint64_t way_back, struct hr_now now)

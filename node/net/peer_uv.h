@@ -75,6 +75,9 @@ void hr_peers_free(struct hr_peers *peers);
 bool hr_peers_put(struct hr_peers *peers, uint32_t member, struct hr_span address, struct hr_span packet,
                   struct hr_now now);
 
+/* Opens the connection ahead of the first packet, if there is none. */
+void hr_peers_connect(struct hr_peers *peers, uint32_t member, struct hr_span address, struct hr_now now);
+
 /* A packet of this member has come. `way_back`: the connection that what is for it is to go by from now on, while that
  * is open and the member has not moved; 0: as before. */
 void hr_peers_heard(struct hr_peers *peers, uint32_t member, uint64_t way_back, struct hr_now now);

@@ -68,6 +68,7 @@ struct hr_worker {
     uint64_t waiting;     /* requests that the shard will answer later */
     uint64_t incarnation; /* of this node, as it was looked at last */
     uint64_t given;       /* LEAVING: partitions, as they were counted last */
+    hr_ns connect_at;     /* with cluster.tls: when the connections to the region are looked at next */
     hr_ns retry_at;       /* SAVING: the store failed, and is not asked before */
     hr_ns phase_ends_at;
     hr_ns timer_is_for;

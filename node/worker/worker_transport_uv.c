@@ -1,4 +1,5 @@
 #include <assert.h>
+#include <string.h>
 
 #include "gossip/protocol_level.h"
 #include "node/core/peer_wire.h"
@@ -6,6 +7,8 @@
 
 /* A turn that has read so much is likely to be followed by one that does, too. */
 #define MUCH_READ_BYTES 512
+
+#define CONNECT_EVERY_NS (100 * HR_NS_PER_MS)
 
 /* Among letters between workers: a packet of another node, as it came. */
 #define PACKET 0
@@ -164,6 +167,25 @@ static void send_packet(struct hr_worker *worker, const struct hr_packet *packet
     }
 }
 
+static bool has_tls(const struct hr_worker *worker)
+{
+    return worker->config.doors != NULL && worker->config.doors->node_client != NULL;
+}
+
+/* A TLS handshake may take longer than cluster.call_deadline, so no request should have to wait for one. */
+static void connect_ahead(struct hr_worker *worker, struct hr_now now)
+{
+    const struct hr_members *members = hr_core_members(worker->config.core);
+    worker->connect_at = has_tls(worker) ? now.steady + CONNECT_EVERY_NS : INT64_MAX;
+    for (uint32_t i = 0; has_tls(worker) && worker->phase == HR_WORKER_SERVING && i < members->count; i++) {
+        const struct hr_member *member = &members->all[i];
+        if (i != members->self && member->state == HR_MEMBER_ALIVE &&
+            strcmp(member->region, members->all[members->self].region) == 0) {
+            hr_peers_connect(worker->peers, i, hr_span_of(member->rpc), now);
+        }
+    }
+}
+
 static void send_packets(struct hr_worker *worker, struct hr_now now)
 {
     struct hr_worker_pool *crew = worker->config.crew;
@@ -178,6 +200,9 @@ static void send_packets(struct hr_worker *worker, struct hr_now now)
     }
     if (worker->peers != NULL) {
         hr_peers_turn(worker->peers, now);
+    }
+    if (worker->peers != NULL && now.steady >= worker->connect_at) {
+        connect_ahead(worker, now);
     }
     if (crew != NULL) {
         hr_worker_pool_publish(crew, number);
@@ -240,14 +265,13 @@ bool hr_worker_open_ways(struct hr_worker *worker, struct hr_problem *problem)
 {
     struct hr_gossip_config gossip = worker->config.gossip;
     struct hr_gossip_problem why = {"out of memory"};
-    bool has_tls = worker->config.doors != NULL && worker->config.doors->node_client != NULL;
     const struct hr_peers_config peers = {.loop = worker->config.loop,
                                           .clock = worker->config.clock,
                                           .peers_max = HR_MEMBERS_MAX,
                                           .connections = worker->connections,
                                           .take = on_peer_back,
                                           .user = worker,
-                                          .tls = has_tls ? tls_for : NULL};
+                                          .tls = has_tls(worker) ? tls_for : NULL};
     worker->peers = worker->config.has_peers ? hr_peers_new(&peers) : NULL;
     if (gossip.listen == NULL) {
         hr_problem_what(problem, "%s", why.what);
