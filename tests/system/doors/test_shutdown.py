@@ -1,0 +1,66 @@
+"""A stop sends clients elsewhere before it drains, and costs them no error."""
+import concurrent.futures
+import contextlib
+import itertools
+import signal
+import threading
+
+import door_clients as doors
+from door_clients import CHECK, DOORS, case, cluster, fixtures
+
+
+def gateway(nodes, is_done):
+    """Keeps a connection, as a proxy does, and goes to the next node if it gets no answer. Returns the answers."""
+    answers = []
+    for node in itertools.cycle(nodes):
+        with contextlib.suppress(ConnectionError), contextlib.closing(doors.Http(node)) as api:
+            while not is_done.wait(0.002):
+                answers.append(api.ask("/v1/check", CHECK))
+                if answers[-1].will_close:
+                    break
+        if is_done.is_set():
+            break
+    return answers
+
+
+class Shutdown(doors.Case):
+    def test_during_the_delay_only_readiness_fails(self):
+        node, = self.nodes()
+        fixtures.edit(node, "node: {", "node: {shutdown_delay: 5m, ")
+        operator = self.closing(doors.Http(node.start(), "http"))
+        node.process.send_signal(signal.SIGTERM)
+        cluster.until("it is not ready", lambda: operator.ask("/readyz").status == 503)
+        self.assertTrue(all(doors.works(node, door) for door in DOORS))
+        self.assertEqual(self.closing(doors.Http(node)).ask("/healthcheck").status // 100, 5)
+        self.assertEqual(node.end(signal.SIGTERM), 1)
+
+    def test_idle_and_unfinished_clients_do_not_hold_it_up(self):
+        node = self.node(tls="")
+        clients = {door: self.closing(doors.client(node, door)) for door in DOORS}
+        self.assertTrue(all(client.works() for client in clients.values()))
+        for door in DOORS:
+            self.closing(doors.connect(node, door, context=None)).sendall(b"\x16")
+        node.stop()
+        clients["grpc"].until(lambda _: clients["grpc"].goaways)
+        self.assertEqual(clients["grpc"].goaways[0][1], doors.grpc_wire.NO_ERROR)
+
+    def test_a_rolling_restart_gives_no_error(self):
+        nodes, is_done = self.nodes(3), threading.Event()
+        nodes[0].cluster.start()
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            gateways = [pool.submit(gateway, nodes[i:] + nodes[:i], is_done) for i in range(3)]
+            try:
+                for node in nodes:
+                    node.stop()
+                    node.start().cluster.settle()
+            finally:
+                is_done.set()
+        answers = [answer for one in gateways for answer in one.result()]
+        self.assertEqual({answer.text for answer in answers if answer.status != 200 or '"allowed":true' not in answer.text}, set())
+        self.assertTrue(any(answer.will_close for answer in answers))
+        for node in nodes:
+            node.kill()
+
+
+if __name__ == "__main__":
+    case.main()

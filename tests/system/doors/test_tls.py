@@ -1,0 +1,99 @@
+"""TLS on every listener, and between the nodes of a region."""
+import pathlib
+import ssl
+
+import door_clients as doors
+from door_clients import CHECK, DOORS, TOKENS, case, cluster, fixtures
+
+SECRET_USER = "somebody-to-be-hidden"
+
+
+def subject(node, door):
+    with doors.connect(node, door) as connection:
+        return connection.getpeercert()["subject"][0][0][1]
+
+
+class Listeners(doors.Case):
+    def test_every_door_speaks_tls_and_nothing_else(self):
+        node = self.node(tls="")
+        anonymous = doors.client_context(node.cluster.folder)
+        for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
+            anonymous.maximum_version = version
+            self.assertEqual([door for door in DOORS if doors.works(node, door, context=anonymous)], list(DOORS))
+        self.assertEqual([door for door in DOORS if doors.works(node, door, context=None)], [])
+        for door, protocol in (("grpc", "h2"), ("api", "http/1.1")):
+            self.assertEqual(self.closing(doors.connect(node, door)).selected_alpn_protocol(), protocol)
+        with self.assertRaisesRegex(doors.rpc.Refused, "UNAUTHENTICATED: this port requires TLS"):
+            self.closing(doors.Rpc(node, context=None)).ask("auth", token="any")
+
+    def test_long_messages_and_deep_pipelines(self):
+        node = self.node(tls="")
+        many = {"requests": [{"attributes": {"user": f"{i:0900}"}, "detail": True} for i in range(1000)]}
+        client, redis = self.closing(doors.Rpc(node)), self.closing(doors.Redis(node))
+        self.assertEqual(case.admitted(client.ask("check_many", **many)), 1000)
+        self.assertEqual(self.closing(doors.Http(node)).ask("/v1/check_many", many).text.count('"allowed":true'), 2000)
+        self.assertEqual(case.admitted(client.ask_all([("check", CHECK)] * 1000)), 1000)
+        redis.socket.sendall(b"".join(doors.command("CL.THROTTLE", f"k{i}", str(i % 9), "1", "3600") for i in range(1000)))
+        self.assertEqual([redis.next()[1] for _ in range(1000)], [f":{i % 9 + 1}" for i in range(1000)])
+
+    def test_close_notify_is_answered(self):
+        node = self.node(tls="")
+        for door in ("rpc", "api", "redis"):
+            with doors.connect(node, door).unwrap() as bare:
+                self.assertEqual(doors.read_to_end(bare), b"")
+
+    def test_client_certificates(self):
+        node = self.node(tls="client_ca: doors-ca.pem")
+        fixtures.certify(node.cluster.folder, "stranger", ca="other-ca")
+        for certificate, admitted in (("client", list(DOORS)), ("stranger", []), (None, [])):
+            context = doors.client_context(node.cluster.folder, certificate)
+            self.assertEqual([door for door in DOORS if doors.works(node, door, context=context)], admitted)
+        self.assertEqual(doors.metric(node, 'headroom_connections_closed_total{reason="tls"}'), 2 * len(DOORS))
+
+    def test_a_reload_renews_certificates_and_keeps_connections(self):
+        node = self.node(tls="")
+        folder = pathlib.Path(node.cluster.folder)
+        clients = [self.closing(doors.client(node, door)) for door in DOORS]
+        doors.certify_server(folder, node.host, "renewed")
+        (folder / "renewed.pem").rename(folder / "server.pem")
+        doors.reload(node, 'event=files_refused section=tls what="the key does not match the certificate"')
+        self.assertEqual({subject(node, door) for door in DOORS}, {"server"})
+        (folder / "renewed.key").rename(folder / "server.key")
+        doors.reload(node, "event=files_reloaded section=tls")
+        self.assertEqual({subject(node, door) for door in DOORS}, {"renewed"})
+        self.assertTrue(all(client.works() for client in clients))
+
+
+class Region(doors.Case):
+    def forward(self, has_cluster_tls):
+        """Returns whether the attributes of forwarded requests could be read on the wire."""
+        nodes = self.nodes(3, has_auth=True, tls="client_ca: doors-ca.pem",
+                           limits=case.limits_file("name: day, key: [user], rate: 4/day"))
+        taps = [self.closing(doors.Tap(node)) for node in nodes]
+        for node in nodes if has_cluster_tls else ():
+            fixtures.use_tls(node)
+        nodes[0].cluster.start()
+        users = [{"user": f"{SECRET_USER}-{i}"} for i in range(30)]
+        calls = [("check", {"attributes": user, "id": f"{SECRET_USER}-{i}"}) for i, user in enumerate(users)]
+        calls += [("check_many", {"requests": [{"attributes": user}]}) for user in users]
+        answers = [answer for node in nodes for answer in self.closing(node.client()).ask_all(calls)]
+        self.assertEqual(case.admitted([answer[0] if isinstance(answer, list) else answer for answer in answers]), 180)
+        self.assertEqual({case.remaining(nodes[0], user) for user in users}, {0})
+        nodes[1].stop()
+        nodes[1].start()
+        nodes[0].cluster.settle()
+        cluster.until("all are reached again", lambda: all(case.remaining(node, users[0]) == 0 for node in nodes))
+        self.assertEqual(doors.metric(nodes[0], "headroom_degraded_decisions_total", TOKENS["read"]), 0)
+        for node in nodes:
+            node.kill()
+        return any(SECRET_USER.encode() in chunk for tap in taps for chunk in tap.chunks)
+
+    def test_nodes_need_no_token_and_no_client_certificate(self):
+        self.assertTrue(self.forward(has_cluster_tls=False))
+
+    def test_cluster_tls_hides_forwarded_requests(self):
+        self.assertFalse(self.forward(has_cluster_tls=True))
+
+
+if __name__ == "__main__":
+    case.main()
