@@ -7,6 +7,7 @@
 #include "node/admin/loose_status.h"
 #include "node/admin/memory_status.h"
 #include "node/admin/totals.h"
+#include "node/door/envoy/metrics.h"
 #include "node/shard/metrics_text.h"
 
 enum { CLOSED_SLOW, CLOSED_BROKEN, CLOSED_FULL, CLOSED_TLS, CLOSED_EVICTED, CLOSED_REASONS };
@@ -16,6 +17,7 @@ struct sample {
     struct hr_metrics_source source;
     struct hr_metrics_limit *limits;
     char (*names)[HR_LIMIT_NAME_BYTES_MAX];
+    char *envoy_text; /* or NULL */
     struct hr_connections_stats connections;
     struct hr_histogram commits;
     struct hr_metrics_pool pools[HR_NODE_POOLS];
@@ -115,6 +117,9 @@ static void read_node(struct sample *sample, const struct hr_control *control, s
     if (ownership != NULL) {
         source->left_out = hr_ownership_counts(ownership, now.steady).left_out;
         source->clock_off_s = hr_clock_off_s(hr_ownership_clock_doubt(ownership));
+    }
+    if (control->doors.shared[HR_DOOR_GRPC] != NULL) {
+        sample->envoy_text = hr_envoy_metrics(control->doors.shared[HR_DOOR_GRPC]);
     }
     read_store(sample, control);
 }
@@ -259,7 +264,8 @@ static struct hr_span write_page(struct sample *sample, const struct hr_node_con
     label_listeners(sample, config);
     sample->source.memory.pools = sample->pools;
     sample->source.memory.pool_count = HR_NODE_POOLS;
-    size_t bytes = hr_metrics_write(&sample->source, buffer->room, buffer->at);
+    const struct hr_span envoy = hr_span_of(sample->envoy_text == NULL ? "" : sample->envoy_text);
+    size_t bytes = hr_metrics_write(&sample->source, buffer->room, buffer->at) + envoy.bytes;
     if (bytes > buffer->room) {
         char *grown = realloc(buffer->at, 2 * bytes);
         if (grown == NULL) {
@@ -268,6 +274,7 @@ static struct hr_span write_page(struct sample *sample, const struct hr_node_con
         *buffer = (struct hr_page_buffer){grown, 2 * bytes};
         (void)hr_metrics_write(&sample->source, buffer->room, buffer->at);
     }
+    memcpy(buffer->at + bytes - envoy.bytes, envoy.at, envoy.bytes);
     return (struct hr_span){buffer->at, bytes};
 }
 
@@ -278,6 +285,7 @@ struct hr_span hr_metrics_scrape(struct hr_control *control, uint32_t worker, st
         take_sample(&sample, control, worker) ? write_page(&sample, control->config, buffer) : HR_SPAN("");
     free(sample.limits);
     free(sample.names);
+    free(sample.envoy_text);
     if (control->pool != NULL) {
         hr_worker_pool_enter(control->pool, worker);
     }

@@ -8,6 +8,7 @@
 #include "node/admin/cap_aliases.h"
 #include "node/admin/cluster_log.h"
 #include "node/admin/control.h"
+#include "node/admin/envoy_caps.h"
 #include "node/admin/limits_api.h"
 #include "node/admin/live_status.h"
 #include "node/admin/live_store.h"
@@ -179,7 +180,7 @@ static bool load_doors(struct daemon *daemon, struct hr_problem *problem)
     daemon->signals.door_reload = (struct hr_door_reload){.loop = &daemon->threads[0].loop,
                                                           .control = &daemon->control,
                                                           .fingerprint = hr_doors_fingerprint(&daemon->control.doors)};
-    return hr_doors_load(&daemon->control.doors, problem);
+    return hr_doors_load(&daemon->control.doors, problem) && hr_envoy_caps_start(&daemon->control, problem);
 }
 
 /* Limits, store, core: all that must be there before anybody can be answered. */

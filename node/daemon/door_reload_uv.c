@@ -1,5 +1,7 @@
 #include "node/daemon/door_reload_uv.h"
 
+#include "node/admin/envoy_caps.h"
+
 #define PART_BIT(part) (1U << (part))
 #define ALL_PARTS (PART_BIT(HR_DOOR_PARTS) - 1)
 
@@ -27,6 +29,10 @@ static void read_files(uv_work_t *work)
 static void install(struct hr_door_reload *reload)
 {
     struct hr_control *control = reload->control;
+    if ((reload->loaded & PART_BIT(HR_DOOR_PART_CODECS)) != 0 &&
+        !hr_envoy_caps_reload(control, &reload->fresh, &reload->problems[HR_DOOR_PART_CODECS])) {
+        reload->loaded &= ~PART_BIT(HR_DOOR_PART_CODECS);
+    }
     for (enum hr_door_part part = 0; part < HR_DOOR_PARTS; part++) {
         if ((reload->loaded & PART_BIT(part)) != 0) {
             hr_doors_swap_part(&control->doors, &reload->fresh, part);
