@@ -190,7 +190,7 @@ static void drain(void *state)
     wake(session);
 }
 
-static void refuse(void *state, enum hr_refusal why)
+static void refuse(void *state, enum hr_door_refusal why)
 {
     struct hr_http_session *session = state;
     if (!session->is_closing && hr_answer_queue_is_empty(&session->queue)) {
