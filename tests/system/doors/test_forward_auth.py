@@ -1,0 +1,154 @@
+"""Forward auth at a real node.
+
+    python3 test_forward_auth.py BUILD"""
+import signal
+import time
+import unittest
+
+from http_node import NodeCase, cluster, request
+
+HOURLY = "algorithm: sliding_log, rate: 2/h"
+
+
+def auth(headers=(), target="/v1/auth", method="GET"):
+    return request(method, target, headers)
+
+
+class Defaults(NodeCase):
+    LIMITS = f"""rules:
+  - {{name: closed, when: {{path: /closed}}, action: deny}}
+limits:
+  - {{name: per-key, key: [api_key], when: {{path: /}}, {HOURLY}}}
+  - {{name: watched, key: [api_key], when: {{path: /}}, mode: shadow, {HOURLY}}}
+  - {{name: burst, key: [api_key], when: {{path: /}}, algorithm: token_bucket, rate: 5/d, burst: 10}}
+  - {{name: line, when: {{method: PUT, host: shop.example, path: /cart}}, algorithm: sliding_log, rate: 100/h}}
+  - {{name: per-ip, key: [ip], when: {{path: /ip}}, {HOURLY}}}
+  - {{name: slot, when: {{path: /slot}}, algorithm: concurrency, slots: 1, ttl: 1h}}
+  - {{name: smooth, when: {{path: /smooth}}, algorithm: leaky_bucket, rate: 5/s, burst: 5}}
+  - {{name: priced, when: {{path: /priced}}, cost: {{from: api_key}}, {HOURLY}}}
+""" + "".join(f"  - {{name: many-{i}, when: {{path: /many}}, algorithm: sliding_log, rate: {50 - i}/h}}\n"
+              for i in range(20))
+
+    def statuses(self, *requests):
+        return [self.send(one).status for one in requests]
+
+    def test_headers_of_both_answers(self):
+        first, _, third = (self.send(auth({"X-Api-Key": "headers"})) for _ in range(3))
+        self.assertEqual((first.status, first.body), (200, b""))
+        self.assertEqual(first.headers["RateLimit-Policy"], '"per-key";q=2;w=3600, "burst";q=10;w=172800')
+        self.assertEqual(first.headers["RateLimit"], '"per-key";r=1;t=3600, "burst";r=9;t=17280')
+        self.assertNotIn("Retry-After", first.headers)
+        self.assertNotIn("X-RateLimit-Limit", first.headers)
+        self.assert_problem(third, 429, "per-key")
+        self.assertEqual(int(third.headers["Retry-After"]), -(-third.json()["retry_after_ms"] // 1000))
+        self.assertTrue(third.headers["RateLimit"].startswith(f'"per-key";r=0;t={third.headers["Retry-After"]}, '))
+
+    def test_headers_name_the_tightest_limits(self):
+        policies = self.send(auth(target="/v1/auth/many")).headers["RateLimit-Policy"].split(", ")
+        self.assertEqual(policies, [f'"many-{i}";q={50 - i};w=3600' for i in range(19, 11, -1)])
+
+    def test_auth403_denies_with_403(self):
+        spent = [self.send(auth({"X-Api-Key": "nginx"}, "/v1/auth403")) for _ in range(3)][-1]
+        self.assertEqual((spent.status, spent.headers["X-Headroom-Status"]), (403, "429"))
+        self.assertIn("Retry-After", spent.headers)
+        for data, status in [(auth(target="/v1/auth403/closed"), "403"), (auth(target="/v1/auth403/priced"), "400"),
+                             (auth({"Bad Name": "x"}, "/v1/auth403"), "400"),
+                             (auth({"X": "x" * 2 ** 21}, "/v1/auth403"), "431")]:
+            response = self.send(data)
+            self.assertEqual((response.status, response.headers["X-Headroom-Status"]), (403, status))
+
+    def test_a_deny_rule_is_403(self):
+        response = self.send(auth({"X-Forwarded-Uri": "/x/../closed?a"}))
+        self.assert_problem(response, 403, "closed")
+        self.assertNotIn("Retry-After", response.headers)
+
+    def test_the_request_line_comes_from_headers_or_from_below(self):
+        forwarded = {"X-Forwarded-Method": "put", "X-Forwarded-Host": "Shop.Example.:443", "X-Forwarded-Uri": "//cart"}
+        forged = b"X-Forwarded-Uri: /other\r\nX-Forwarded-Method: GET\r\nX-Forwarded-Host: other\r\n"
+        for data in (auth(forwarded), b"PUT /v1/auth/%63art?\xff HTTP/1.1\r\nHost: shop.example\r\n" + forged + b"\r\n"):
+            self.assertIn('"line"', self.send(data).headers["RateLimit"])
+
+    def test_the_query_sets_nothing(self):
+        data = auth({"X-Api-Key": "query"}, "/v1/auth?cost=0&peek=true&api_key=other")
+        self.assertEqual(self.statuses(data, data, data), [200, 200, 429])
+
+    def test_any_bytes_are_limited(self):
+        for key in (b"\xff", b"\xfe", b"a\x01b", b"k" * 2000 + b"1", b"k" * 2000 + b"2", b"k" * 2 ** 20):
+            data = auth({"X-Api-Key": key}, method="BREW")
+            self.assertEqual(self.statuses(data, data, data), [200, 200, 429], key[:20])
+        self.assertEqual(self.statuses(auth({"X-Forwarded-Uri": "/" + "x/../" * 100000 + "closed"})), [403])
+
+    def test_a_header_with_two_values_is_refused(self):
+        self.assert_problem(self.send(auth([("X-Api-Key", "a"), ("X-Api-Key", "b")])), 400, "x-api-key")
+        self.assertEqual(self.statuses(auth([("X-Api-Key", "a"), ("X-Api-Key", "a")])), [200])
+
+    def test_a_client_on_a_private_network_cannot_forge_its_address(self):
+        forged = [auth({"X-Forwarded-For": f"198.51.100.{i}, 10.1.1.1"}, "/v1/auth/ip") for i in range(3)]
+        self.assertEqual(self.statuses(*forged, auth({"X-Forwarded-For": "10.1.1.2"}, "/v1/auth/ip")),
+                         [200, 200, 429, 200])
+
+    def test_a_body_is_dropped(self):
+        connection = self.connect().send(request("POST", "/v1/auth", body=b"x" * 2 ** 21) + auth(target="/v1/auth/closed"))
+        self.assertEqual([connection.read().status, connection.read().status], [200, 403])
+
+    def test_slots_are_not_kept_but_those_of_others_count(self):
+        data = auth(target="/v1/auth/slot")
+        self.assertEqual(self.statuses(data, data, data), [200] * 3)
+        self.assertTrue(self.result("check", attributes={"path": "/slot"})["allowed"])
+        self.assertEqual(self.statuses(data), [429])
+
+    def test_a_leaky_bucket_is_waited_out(self):
+        start = time.monotonic()
+        connection = self.connect().send(auth(target="/v1/auth/smooth") * 3 + request("GET", "/nothing"))
+        self.assertEqual([connection.read().status for _ in range(4)], [200, 200, 200, 404])
+        self.assertGreaterEqual(time.monotonic() - start, 0.39)
+
+
+class Configured(NodeCase):
+    LIMITS = f"""limits:
+  - {{name: per-user, key: [user], {HOURLY}}}
+  - {{name: known, when: {{ip: 198.51.100.7}}, algorithm: sliding_log, rate: 100/h}}
+  - {{name: slot, when: {{path: /slot}}, algorithm: concurrency, slots: 1, ttl: 1h}}
+  - {{name: slow, when: {{path: /slow}}, algorithm: leaky_bucket, rate: 1/h, burst: 5}}
+"""
+    MORE = """api:
+  attributes: {user: X-User-Id}
+  trusted_proxies: [loopback, 10.0.0.0/8]
+  x_ratelimit_headers: true
+  hold_slots: true
+  max_delay: 50ms
+"""
+
+    def test_a_mapped_header_and_x_ratelimit(self):
+        headers = self.send(auth({"x-user-ID": "u"})).headers
+        self.assertEqual([headers["X-RateLimit-" + name] for name in ("Limit", "Remaining", "Reset")], ["2", "1", "3600"])
+
+    def test_trusted_hops_are_skipped(self):
+        self.assertIn('"known"', self.send(auth({"X-Forwarded-For": "1.1.1.1, 198.51.100.7, 10.0.0.5"})).headers["RateLimit"])
+
+    def test_the_gateway_releases_slots(self):
+        lease = self.send(auth(target="/v1/auth/slot")).headers["X-Headroom-Lease"]
+        self.assertEqual(self.send(auth(target="/v1/auth/slot")).status, 429)
+        self.assertEqual(self.result("release", lease=lease), {"released": True})
+        self.assertEqual(self.send(auth(target="/v1/auth/slot")).status, 200)
+
+    def test_a_delay_is_bounded(self):
+        self.assertEqual([self.send(auth(target="/v1/auth/slow")).status for _ in range(6)], [200] * 5 + [429])
+
+
+class Stopping(NodeCase):
+    LIMITS = "limits: [{name: slow, algorithm: leaky_bucket, rate: 1/h, burst: 5}]\n"
+    MORE = "api: {max_delay: 1m}\n"
+
+    def test_a_delayed_request_is_answered(self):
+        self.send(auth())
+        connection = self.connect().send(auth())
+        cluster.until("it is charged", lambda: self.result("check", attributes={"a": "b"}, cost=0, peek=True)
+                      ["limits"][0]["remaining"] == 3)
+        self.assertEqual(self.node.end(signal.SIGTERM), 0)
+        response = connection.read()
+        self.assertEqual((response.status, response.headers["Connection"]), (200, "close"))
+
+
+if __name__ == "__main__":
+    unittest.main()
