@@ -9,7 +9,7 @@ http:
     headroom:
       forwardAuth: {address: "http://127.0.0.1:7413/v1/auth", trustForwardHeader: false, maxResponseBodySize: 4096}
     headroom-retry:
-      retry: {attempts: 3}
+      retry: {attempts: 10}
   services:
     app:
       loadBalancer:
@@ -19,4 +19,4 @@ http:
     headroom-nodes:
       loadBalancer:
         servers: [{url: "http://10.0.0.1:7403"}, {url: "http://10.0.0.2:7403"}, {url: "http://10.0.0.3:7403"}]
-        healthCheck: {path: /readyz, interval: 1s, timeout: 500ms}
+        healthCheck: {path: /readyz, interval: 1s}

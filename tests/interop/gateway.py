@@ -196,16 +196,17 @@ def check_rolling_restart(region, gateways):
         while not done.is_set():
             for name, path, key in (("honest", "/plenty", honest), ("spent", "/keyed", spent)):
                 try:
-                    seen[name, gateway.ask(path, key).status] += 1
+                    seen.append((name, gateway.ask(path, key).status))
                 except (OSError, http.client.HTTPException) as problem:
-                    seen[name, repr(problem)] += 1
+                    seen.append((name, repr(problem)))
             done.wait(0.01)
 
     def wait_for_traffic():
-        goals = [seen["spent", 429] + 20 for seen in counts]
-        cluster.until("traffic", lambda: all(seen["spent", 429] >= goal for seen, goal in zip(counts, goals)))
+        """Three of these outlast the second for which gateways avoid a node that was down."""
+        goals = [len(seen) + 100 for seen in counts]
+        cluster.until("traffic", lambda: all(len(seen) >= goal for seen, goal in zip(counts, goals)))
 
-    done, counts, keys = threading.Event(), [collections.Counter() for _ in gateways], [new_key() for _ in gateways]
+    done, counts, keys = threading.Event(), [[] for _ in gateways], [new_key() for _ in gateways]
     for gateway, key in zip(gateways, keys):
         spend(gateway, "/keyed", key)
     threads = [threading.Thread(target=load, args=arguments) for arguments in zip(gateways, keys, counts)]
@@ -222,6 +223,6 @@ def check_rolling_restart(region, gateways):
         done.set()
         for thread in threads:
             thread.join()
-    wrong = {gateway.name: seen for gateway, seen in zip(gateways, counts)
+    wrong = {gateway.name: collections.Counter(seen) for gateway, seen in zip(gateways, counts)
              if set(seen) != {("honest", 200), ("spent", 429)}}
     assert not wrong, wrong

@@ -8,7 +8,7 @@ local Headroom = {}
 Headroom.__index = Headroom
 
 local CONNECT_MS = 250
-local AVOID_S = 2 -- how long a node that has failed is skipped
+local AVOID_S = 2 -- how long a node that has failed is tried last
 
 -- The client's headers that are not passed on: they describe its connection or body, or are ours to set.
 local DROPPED = {}
@@ -77,24 +77,28 @@ local function exchange(self, node, request)
     return response, err
 end
 
--- Tries the nodes in turn, but not those that have just failed. If all have, it tries one.
-local function call(self, request)
-    local all_failed = true
-    for _, node in ipairs(self.nodes) do
-        all_failed = all_failed and node.avoid_until > ngx.now()
-    end
+-- The nodes in turn, those that have just failed last. While all have, only one: an outage costs one timeout.
+local function candidates(self)
+    local sound, failed = {}, {}
     self.turn = self.turn + 1
-    local first = self.turn
-    for i = 1, all_failed and 1 or #self.nodes do
-        local node = self.nodes[(first + i) % #self.nodes + 1]
-        if all_failed or node.avoid_until <= ngx.now() then
-            local response, err = exchange(self, node, request)
-            if response then
-                return response
-            end
-            node.avoid_until = ngx.now() + AVOID_S
-            ngx.log(ngx.ERR, "headroom: ", node.host, ":", node.port, ": ", err)
+    for i = 1, #self.nodes do
+        local node = self.nodes[(self.turn + i) % #self.nodes + 1]
+        table.insert(node.avoid_until > ngx.now() and failed or sound, node)
+    end
+    for i = 1, #sound > 0 and #failed or 1 do
+        table.insert(sound, failed[i])
+    end
+    return sound
+end
+
+local function call(self, request)
+    for _, node in ipairs(candidates(self)) do
+        local response, err = exchange(self, node, request)
+        node.avoid_until = response and 0 or ngx.now() + AVOID_S
+        if response then
+            return response
         end
+        ngx.log(ngx.ERR, "headroom: ", node.host, ":", node.port, ": ", err)
     end
 end
 

@@ -51,7 +51,7 @@ class Api(NodeCase):
                 (request("POST", "/v1/check", body=b'{"a":"\xff"}'), 400, "not JSON"),
                 (call("check", attributes={"a": "b"}, cost=1.5), 400, "cost must be a whole number"),
                 (call("check", **{'a"\\\r\n': 1}), 400, 'unknown key "a"\\??"'),
-                (call("limits.get", name="none"), 404, "none"),
+                (call("limits.get", name="none"), 404, "no limit of that name"),
                 (call("peer"), 404, "no such method"),
                 (call("limits.delete", name="per-key"), 403, ""),
                 (request("GET", "/v1/check"), 405, "POST"),
@@ -83,12 +83,12 @@ class Api(NodeCase):
 
     def test_pipelined_responses_keep_their_order(self):
         kinds = [lambda i: call("throttle", key=f"p{i}", rate=f"{i + 1}/h"), lambda i: request("GET", "/livez"),
-                 lambda i: call("limits.get", name=f"none-{i}")]
+                 lambda i: call("status", **{f"none-{i}": 1})]
         connection = self.connect().send(b"".join(kinds[i % 3](i) for i in range(300)))
         for i in range(0, 300, 3):
             self.assertEqual(connection.read().json()["limits"][0]["limit"], i + 1)
             self.assertEqual(connection.read().status, 200)
-            self.assert_problem(connection.read(), 404, f"none-{i + 2}")
+            self.assert_problem(connection.read(), 400, f"none-{i + 2}")
 
     def test_chunks_and_continue(self):
         body = json.dumps({"attributes": {"api_key": "chunks"}}).encode()
