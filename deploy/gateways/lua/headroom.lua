@@ -102,18 +102,23 @@ local function call(self, request)
     end
 end
 
+local function as_list(values)
+    return type(values) == "table" and values or {values}
+end
+
 local function auth_request(self)
-    local var = ngx.var
+    local var, headers = ngx.var, ngx.req.get_headers(0)
+    local forwarded = table.concat(as_list(headers["x-forwarded-for"]), ",")
     local lines = {
         "GET /v1/auth HTTP/1.1\r\n", self.common,
-        "X-Forwarded-For: ", var.proxy_add_x_forwarded_for, "\r\n",
+        "X-Forwarded-For: ", forwarded, ",", var.remote_addr, "\r\n",
         "X-Forwarded-Method: ", var.request_method, "\r\n",
         "X-Forwarded-Uri: ", var.request_uri, "\r\n",
         "X-Forwarded-Host: ", var.host, "\r\n",
     }
-    for name, values in pairs(ngx.req.get_headers(0)) do
+    for name, values in pairs(headers) do
         if not DROPPED[name] then
-            for _, value in ipairs(type(values) == "table" and values or {values}) do
+            for _, value in ipairs(as_list(values)) do
                 lines[#lines + 1] = name .. ": " .. value .. "\r\n"
             end
         end
