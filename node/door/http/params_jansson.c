@@ -2,7 +2,6 @@
 
 #include <jansson.h>
 
-#include "base/units.h"
 #include "base/utf8.h"
 #include "rpc/msgpack/frame.h"
 
@@ -12,7 +11,7 @@
 /* JSON has one kind of number: 1.0 and 1e3 are whole. */
 static void pack_real(struct hr_packer *out, double number)
 {
-    if (number >= -(double)HR_ANSWER_MAX && number <= (double)HR_ANSWER_MAX && number == (double)(int64_t)number) {
+    if (number >= -0x1p63 && number < 0x1p63 && number == (double)(int64_t)number) {
         hr_pack_signed(out, (int64_t)number);
         return;
     }
