@@ -31,6 +31,11 @@ static struct hr_span host_name(struct hr_span host)
     return name;
 }
 
+struct hr_span hr_http_host(struct hr_span authority, char room[HR_ATTRIBUTE_VALUE_BYTES_MAX])
+{
+    return fold(host_name(authority), 'A', room);
+}
+
 static void pack_pair(struct hr_packer *params, const struct hr_header_mapping *mapping, struct hr_span value)
 {
     hr_pack_text(params, (struct hr_span){mapping->attribute, mapping->attribute_bytes});
@@ -46,7 +51,7 @@ static void pack_request_line(struct hr_packer *params, const struct hr_http_req
     struct hr_span host = present & BIT(HR_MAPPING_HOST) ? request->mapped[HR_MAPPING_HOST] : request->host;
     pack_pair(params, &mappings[HR_MAPPING_METHOD], fold(method, 'a', room));
     pack_pair(params, &mappings[HR_MAPPING_PATH], hr_http_path(target, room));
-    pack_pair(params, &mappings[HR_MAPPING_HOST], fold(host_name(host), 'A', room));
+    pack_pair(params, &mappings[HR_MAPPING_HOST], hr_http_host(host, room));
 }
 
 bool hr_http_pack_check(struct hr_packer *params, const struct hr_http_request *request, struct hr_span path_below,
