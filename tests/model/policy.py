@@ -24,10 +24,6 @@ NS = {"s": 10**9, "m": 60 * 10**9, "h": 3600 * 10**9}
 NEVER = model.NEVER
 
 
-class Invalid(Exception):
-    """INVALID_ARGUMENT."""
-
-
 def duration_ns(text):
     return int(text[:-1]) * NS[text[-1]]
 
@@ -67,13 +63,13 @@ class List:
     """Each entry is in the list or not by its last edit that has not expired, and else by the file."""
 
     def __init__(self, values):
-        self.in_file, self.edits = set(values), {}
+        self.in_file, self.edits = set(values), []
 
     def edit(self, values, is_added, until):
-        self.edits.update({value: (is_added, until) for value in values})
+        self.edits += [(value, is_added, until) for value in values]
 
     def has(self, value, now):
-        live = {entry: is_added for entry, (is_added, until) in self.edits.items() if now < until}
+        live = {entry: is_added for entry, is_added, until in self.edits if now < until}
         entries = {entry for entry in self.in_file | set(live) if live.get(entry, True)}
         return any(model.matches({"cidr": entry}, value) if "/" in entry else entry == value for entry in entries)
 
@@ -239,9 +235,7 @@ class Limiter:
             cost = (self.first(cost) or {"cost": own})["cost"]
         if isinstance(cost, int):
             return cost
-        factors = [self.values.get(name, cost.get("default")) for name in cost["from"]]
-        if None in factors:
-            raise Invalid
+        factors = [self.values.get(name, cost["default"]) for name in cost["from"]]
         return min(math.prod(map(int, factors)), cost.get("max", math.inf))
 
     def numbers_of(self, spec, standing):
@@ -255,7 +249,7 @@ class Limiter:
 
     def touch(self, spec, op):
         """With a copy of the counter, by this request's numbers."""
-        place = spec["name"], tuple(self.keys[name] for name in spec["key"])
+        place = spec["name"], tuple(self.keys[name] for name in spec.get("key", []))
         standing = self.standings.setdefault(place, Standing(spec.get("penalty")))
         rule = self.numbers_of(spec, standing)
         counter = copy.copy(self.counters.get(place)) or model.COUNTERS[rule.algorithm](rule)
@@ -269,7 +263,7 @@ class Limiter:
 
     def touches(self, op):
         return [self.touch(spec, op) for spec in self.policy["limits"]
-                if all(name in self.keys for name in spec["key"]) and self.holds(spec) and
+                if all(name in self.keys for name in spec.get("key", [])) and self.holds(spec) and
                 spec["name"] in op.get("limits", [spec["name"]])]
 
     def run(self, op):
@@ -302,6 +296,7 @@ class Limiter:
         step, until = gate
         capacity = counter.rule.capacity
         warns = "warn_at" in spec and capacity - counter.remaining(now) + touch.cost >= part(spec["warn_at"]) * capacity
+        _, reduced_until = touch.standing.step(True, now.steady)
         if not peek:
             self.counters[touch.place] = counter
             if touch.cost > 0 and step is None and ((fit and allowed) or spec.get("count_denied")):
@@ -312,22 +307,26 @@ class Limiter:
         return {"name": spec["name"], "allowed": fit, "mode": "shadow" if touch.is_shadow else "enforce",
                 "limit": capacity, "remaining": 0 if step else counter.remaining(now), "retry_after_ms": retry_ms,
                 "reason": step and step["do"], "warns": warns,
+                "reduced_ms": None if fit or step or not reduced_until else model.ms_up(reduced_until - now.steady),
                 "jitter": 0 if step else part(spec.get("jitter", "0%"))}
 
     # -------------------------------------------------------- other ops
 
-    def adjusted(self, op):
-        """A rule that decides a request keeps its cost from the counters, too."""
+    def unless_exempt(self, op):
+        """An allow rule exempts a request from the limits. A deny rule does not undo work that was done."""
         rule = self.first(self.policy["rules"])
-        touches = self.touches(op) if rule is None or rule["action"] == "require_limit" else []
-        return [touch for touch in touches if not isinstance(touch.counter, model.Concurrency)]
+        return [] if rule and rule["action"] == "allow" else self.touches(op)
+
+    def adjusted(self, op):
+        return [touch for touch in self.unless_exempt(op) if not isinstance(touch.counter, model.Concurrency)]
 
     def charge(self, op):
-        touches = [touch for touch in self.adjusted(op) if touch.cost > 0]
+        touches = self.adjusted(op)
         for touch in touches:
             self.counters[touch.place] = touch.counter
-            touch.counter.take(touch.cost, self.now)
-        return {"charged": bool(touches)}
+            if touch.cost > 0:
+                touch.counter.take(touch.cost, self.now)
+        return {"charged": any(touch.cost > 0 for touch in touches)}
 
     def refund(self, op):
         touches = self.adjusted(op)
@@ -336,16 +335,16 @@ class Limiter:
                                  for touch in touches])}
 
     def reset(self, op):
+        """For the limits that it names, whatever their conditions say."""
         was_there = False
-        for touch in self.touches(op):
+        for touch in [self.touch(spec, op) for spec in self.policy["limits"] if spec["name"] in op["limits"]]:
             was_there |= touch.counter.reset_ns(self.now) > 0 or not touch.standing.is_clear(self.now.steady)
             self.counters.pop(touch.place, None)
             del self.standings[touch.place]
         return {"reset": was_there}
 
     def report(self, op):
-        rule = self.first(self.policy["rules"])
-        for touch in self.touches(op) if rule is None or rule["action"] == "require_limit" else []:
+        for touch in self.unless_exempt(op):
             if status_is(touch.spec.get("penalty", {}).get("on_status", []), op["status"]):
                 touch.standing.strike(self.now.steady)
         for signal in self.signals.values():

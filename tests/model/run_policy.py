@@ -85,7 +85,7 @@ def any_limit(rnd, name):
     limit.update(rnd.choice(rare))
     if period == "month":
         limit["anchor_day"] = {"from": "billing_day"} if "user" in limit["key"] else rnd.choice((1, 15, 30))
-    return limit
+    return {key: value for key, value in limit.items() if value != []}
 
 
 def any_policy(rnd):
@@ -102,14 +102,14 @@ def any_policy(rnd):
     }
 
 
-def any_attributes(rnd):
-    attributes = {name: rnd.choice(values) for name, values in VALUES.items() if rnd.random() < 0.9}
+def any_attributes(rnd, chance=0.9):
+    attributes = {name: rnd.choice(values) for name, values in VALUES.items() if rnd.random() < chance}
     if rnd.random() < 0.05:
         attributes["signal.cpu"] = 99
     return {**attributes, "billing_day": BILLING_DAYS[attributes.get("user", "ann").strip().lower()]}
 
 
-def any_op(rnd, limits):
+def any_op(rnd, limits, ttl):
     request = {"attributes": any_attributes(rnd), "cost": rnd.choice((1, 1, 1, 1, 0, 2, 5, 30))}
     names = [limit["name"] for limit in limits]
     refundable = [limit["name"] for limit in limits if limit["algorithm"] != "sliding_log"]
@@ -122,27 +122,33 @@ def any_op(rnd, limits):
         "charge": lambda: {"op": "charge", **request, "limits": rnd.sample(names, rnd.randint(1, len(names)))},
         "refund": lambda: {"op": "refund", **request, "limits": refundable,
                            "age_ms": rnd.choice((0, 0, 500, 8000, 70_000, 4_000_000))},
-        "reset": lambda: {"op": "reset", "attributes": request["attributes"], "limits": [rnd.choice(names)]},
+        "reset": lambda: {"op": "reset", "attributes": any_attributes(rnd, 1), "limits": [rnd.choice(names)]},
         "report": lambda: {"op": "report", "attributes": request["attributes"],
                            "status": rnd.choice((200, 200, 401, 503, "timeout"))},
         "gauge": lambda: {"op": "signals.set", "name": "cpu", "value": rnd.choice((10, 80, 80.5, 99))},
         "list": lambda: {"op": rnd.choice(("lists.add", "lists.remove")), "name": name,
-                         "values": [rnd.choice(ENTRIES[name])], **rnd.choice(({}, {"ttl": "20s"}))},
+                         "values": [rnd.choice(ENTRIES[name])], **ttl},
     }[kind]()
 
 
 def any_ops(rnd, limits):
-    at_us = START_US
+    at_us, ttl = START_US, rnd.choice(({}, {"ttl": "20s"}))
     for _ in range(EPISODE_OPS):
         at_us += STEP_US * rnd.choices((0, 1, 4, 40, 7200, 6 * 172_800), (50, 35, 10, 3, 1, 1))[0]
-        yield {"at_us": at_us, **any_op(rnd, limits)}
+        yield {"at_us": at_us, **any_op(rnd, limits, ttl)}
+
+
+def wait_is_right(want, got_ms):
+    """Jitter may lengthen a wait, and the end of a reduction may shorten it."""
+    wait_ms, reduced_ms = want["retry_after_ms"], want["reduced_ms"]
+    if wait_ms == model.NEVER:
+        return got_ms == model.NEVER or (reduced_ms is not None and got_ms >= reduced_ms)
+    return min(wait_ms, reduced_ms or wait_ms) <= got_ms <= wait_ms * (1 + want["jitter"])
 
 
 def row_differs(want, got):
-    least = want["retry_after_ms"]
-    most = least if least == model.NEVER else least * (1 + want["jitter"])
     return (any(want[key] != got[key] for key in ("name", "allowed", "mode", "limit", "remaining")) or
-            not least <= got["retry_after_ms"] <= most)
+            not wait_is_right(want, got["retry_after_ms"]))
 
 
 def differs(want, got):

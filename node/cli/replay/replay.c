@@ -226,18 +226,16 @@ static bool sweep_all(struct hr_replay *replay, struct hr_now now)
 
 static enum hr_err call_limiter(struct hr_replay *replay, const struct hr_op *op, struct hr_now now)
 {
-    switch ((unsigned)op->kind) {
-    case HR_OP_CHARGE:
-        return hr_limiter_charge(replay->limiter, &op->request, now);
-    case HR_OP_REFUND:
-        return hr_limiter_refund(replay->limiter, &op->request, now);
-    case HR_OP_RESET:
-        return hr_limiter_reset(replay->limiter, &op->request, now);
-    case HR_OP_REPORT:
-        return hr_limiter_report(replay->limiter, &op->request, op->status, now);
-    default:
+    static const enum hr_adjust_kind kinds[HR_OP_KIND_COUNT] = {
+        [HR_OP_CHARGE] = HR_ADJUST_CHARGE,
+        [HR_OP_REFUND] = HR_ADJUST_REFUND,
+        [HR_OP_RESET] = HR_ADJUST_RESET,
+        [HR_OP_REPORT] = HR_ADJUST_REPORT,
+    };
+    if (op->kind == HR_OP_CHECK) {
         return hr_limiter_check(replay->limiter, &op->request, now, &replay->decision);
     }
+    return hr_limiter_adjust(replay->limiter, &op->request, (struct hr_adjustment){kinds[op->kind], op->status}, now);
 }
 
 /* The limiter sweeps no more than a bounded part of the table. Here nobody waits: before a replay is stopped, all that
