@@ -148,7 +148,8 @@ def scaled(rule, factor):
 
 
 def refund(counter, cost, age_ns, now):
-    """Gives back no more than still counts of a charge of that age. Returns whether that was anything."""
+    """Gives back no more than still counts of a charge of that age. Age 0 is an unknown one. Returns whether that
+    was anything."""
     before, then = copy.deepcopy(counter), now.steady - age_ns
     rule = counter.rule
     if isinstance(counter, model.Bucket):
@@ -158,8 +159,9 @@ def refund(counter, cost, age_ns, now):
     if isinstance(counter, model.SlidingWindow):
         counter.reshape(rule, now)
         windows_ago = counter.window - then // rule.period_ns
-        counter.spent -= min(cost, counter.spent) if windows_ago == 0 else 0
-        counter.before -= min(cost, counter.before) if windows_ago == 1 else 0
+        here = min(cost, counter.spent) if windows_ago == 0 else 0
+        counter.spent -= here
+        counter.before -= min(cost - here, counter.before) if windows_ago == 1 or age_ns == 0 else 0
         return counter.view(now) != before.view(now)
     is_quota = isinstance(counter, model.Quota)
     begin = counter.current(now)[0] if is_quota else now.steady - now.steady % rule.period_ns
