@@ -7,6 +7,8 @@ import unittest
 
 import cli
 
+API, ANY_PORT = "127.0.0.1:7403", "127.0.0.1:0"
+
 
 def shown():
     """Each command of README.md with the lines that it prints."""
@@ -32,7 +34,7 @@ class Readme(unittest.TestCase):
 
     def starts(self, command, lines):
         """A node: it prints so much, and then serves all commands after it."""
-        node = subprocess.Popen(["sh", "-c", f"exec {command} --rpc 127.0.0.1:0"], cwd=cli.SOURCE, text=True,
+        node = subprocess.Popen(["sh", "-c", f"exec {command.replace(API, ANY_PORT)} --rpc {ANY_PORT}"], cwd=cli.SOURCE, text=True,
                                 stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
         self.addCleanup(node.stdout.close)
         self.addCleanup(node.wait)
@@ -40,11 +42,12 @@ class Readme(unittest.TestCase):
         printed = [node.stdout.readline() for _ in lines]
         self.assertEqual(masked(printed), masked(lines))
         self.environment["HEADROOM_NODE"] = re.search(r"rpc (\S+),", printed[0])[1]
+        self.api = re.search(r"api http://(\S+),", printed[0])[1]
 
     def prints(self, commands):
         """Do they print what is shown?"""
         for command, lines in commands:
-            result = subprocess.run(["sh", "-c", command], cwd=cli.SOURCE, text=True,
+            result = subprocess.run(["sh", "-c", command.replace(API, self.api)], cwd=cli.SOURCE, text=True,
                                     env=self.environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=120,
                                     check=False)
             if masked(result.stdout.splitlines()) != masked(lines):
