@@ -36,7 +36,9 @@ static void require(bool holds)
 
 static void check_request(const struct hr_params *params)
 {
-    require(params->attribute_count >= 1 && params->attribute_count <= HR_ATTRIBUTES_MAX);
+    require(params->attribute_count >= 1 || params->is_converted || (params->present & HR_PARAM_BIT(HR_PARAM_KEY)) != 0);
+    require(params->limit_count <= HR_SELECTED_MAX && params->status <= HR_STATUS_TIMEOUT);
+    require(params->attribute_count <= HR_ATTRIBUTES_MAX);
     require(params->cost <= HR_COST_MAX && params->id.bytes <= HR_ID_BYTES_MAX);
     for (uint32_t i = 0; i < params->attribute_count; i++) {
         require(hr_attribute_name_is_valid(params->attributes[i].name));
@@ -84,6 +86,7 @@ static void check_alike(struct hr_span map, bool is_valid, const struct hr_param
     }
     require(quick.present == params->present && quick.attribute_count == params->attribute_count);
     require(quick.cost == params->cost && quick.peek == params->peek && quick.detail == params->detail);
+    require(quick.windows == params->windows && quick.limit_count == params->limit_count);
     require(hr_span_equal(quick.id, params->id));
     for (uint32_t i = 0; i < params->attribute_count; i++) {
         require(hr_span_equal(quick.attributes[i].name, params->attributes[i].name));
@@ -103,7 +106,7 @@ static void check_params(enum hr_method method, struct hr_span map)
         check_fault(&fault);
         return;
     }
-    if (method == HR_METHOD_CHECK || method == HR_METHOD_REFUND) {
+    if (hr_method_info(method)->routing == HR_ROUTING_ATTRIBUTES) {
         check_request(&params);
     }
     require(params.requests.count <= HR_REQUESTS_MAX);
@@ -115,6 +118,11 @@ static void check_params(enum hr_method method, struct hr_span map)
         count--;
     }
     require(count == 0 && params.requests.values.bytes == 0);
+    struct hr_span value;
+    while (hr_values_next(&params.values, &value)) {
+        require(hr_attribute_value_is_valid(value));
+    }
+    require(params.values.count == 0 && params.values.packed.bytes == 0);
 }
 
 static void check_value(struct hr_span value)

@@ -95,6 +95,30 @@ static void put_held(struct hr_le_writer *out)
     hr_wire_put_held(out, &held);
 }
 
+static void put_hold_terms(struct hr_le_writer *out)
+{
+    static const struct hr_wire_hold hold = {.serial = SERIAL, .priority = 42, .left_us = 9000, .verb = HR_HOLD_REFUND, .cost = 3, .age_ms = 1500, .counter_count = 2,
+        .counters = {{{1, 2}, 3, {.has_cost = true, .cost = 500, .override = 2, .anchor_day = 15, .is_retry = true, .is_shadow = true}}, {.id = {4, 5}, .name = 6}},
+    };
+    hr_wire_put_hold(out, &hold);
+}
+
+static void put_hold_report(struct hr_le_writer *out)
+{
+    static const struct hr_wire_hold hold = {.serial = SERIAL, .priority = 42, .left_us = 9000, .verb = HR_HOLD_REPORT, .cost = 3, .status = 401, .counter_count = 2,
+        .counters = {{.id = {1, 2}, .name = 3}, {.id = {4, 5}, .name = 6}},
+    };
+    hr_wire_put_hold(out, &hold);
+}
+
+static void put_held_policy(struct hr_le_writer *out)
+{
+    static const struct hr_wire_held held = {.serial = SERIAL, .result = HR_HELD_NO, .row_count = 2,
+        .rows = {{.allowed = true, .warning = true, .has_capacity = true, .capacity = 200}, {.retry_after_ms = 60000, .reason = HR_REASON_BLOCK}},
+    };
+    hr_wire_put_held(out, &held);
+}
+
 static void put_settle(struct hr_le_writer *out)
 {
     const struct hr_wire_settle settle = {SERIAL, HR_SETTLE_GIVE_BACK, true};
@@ -191,6 +215,9 @@ static const struct {
     {"hold", 2, put_hold, again_hold, {0}},
     {"held", 2, put_held, again_held, {0}},
     {"settle", 2, put_settle, again_settle, {0}},
+    {"hold_terms", 2, put_hold_terms, again_hold, {0}},
+    {"hold_report", 2, put_hold_report, again_hold, {0}},
+    {"held_policy", 2, put_held_policy, again_held, {0}},
 };
 
 static size_t load_golden(const char *name, unsigned version, uint8_t *ret_bytes)
@@ -329,6 +356,9 @@ static void a_value_out_of_bounds_is_refused(void **state)
         {3, 20, 16},   /* no flag */
         {3, 44, 0xff}, /* more left than any limit has */
         {4, 9, 4},     /* no verb */
+        {5, 37, 1}, /* an age of millennia */
+        {6, 31, 9}, /* no status */
+        {7, 21, 13}, /* a rule as a row's reason */
     };
     for (size_t i = 0; i < COUNT(rows); i++) {
         size_t count = load_golden(letters[rows[i].letter].name, letters[rows[i].letter].version, golden);
