@@ -98,6 +98,7 @@ enum hr_err hr_shard_load(struct hr_shard *shard, const struct hr_limit_set *set
     enum hr_err err = hr_limiter_load(shard->limiter, set, now);
     if (err == HR_OK) {
         shard->limits = set->limits;
+        shard->limit_count = set->limit_count;
         hr_topk_clear(&shard->hot_keys);
     }
     return err;

@@ -7,9 +7,34 @@
 
 /* --- decisions --- */
 
+static bool has_limit(const struct hr_shard *shard, struct hr_span name)
+{
+    for (uint32_t i = 0; i < shard->limit_count; i++) {
+        if (hr_span_equal(shard->limits[i].name, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* What the limiter has found wrong with a request. */
+static void blame_request(const struct hr_shard *shard, const struct hr_params *params, struct hr_fault *fault)
+{
+    for (uint32_t i = 0; i < params->limit_count; i++) {
+        if (!has_limit(shard, params->limits[i])) {
+            hr_fault_set(fault, HR_CODE_NOT_FOUND, "limits: no limit is named ");
+            hr_fault_add_text(fault, params->limits[i]);
+            return;
+        }
+    }
+    hr_fault_begin(fault, HR_CODE_INVALID_ARGUMENT);
+    hr_fault_add_text(fault, hr_span_of(hr_limiter_fault(shard->limiter)));
+}
+
 /* Why a request was not carried out. HR_E_MEMORY and HR_E_RANGE are the shard's own: no room for an answer to keep, and
  * no room for another rule given on the spot. */
-static void fault_of(const struct hr_shard *shard, enum hr_err err, struct hr_fault *fault)
+static void fault_of(const struct hr_shard *shard, const struct hr_params *params, enum hr_err err,
+                     struct hr_fault *fault)
 {
     static const struct {
         enum hr_err err;
@@ -24,8 +49,7 @@ static void fault_of(const struct hr_shard *shard, enum hr_err err, struct hr_fa
          "the store is not responding, and a limit with durability reserved must write before it admits"},
     };
     if (err == HR_E_INVALID) {
-        hr_fault_begin(fault, HR_CODE_INVALID_ARGUMENT);
-        hr_fault_add_text(fault, hr_span_of(hr_limiter_fault(shard->limiter)));
+        blame_request(shard, params, fault);
         return;
     }
     for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
@@ -43,11 +67,12 @@ void hr_shard_refuse(uint64_t msgid, const struct hr_fault *fault, struct hr_pac
     hr_pack_error(out, msgid, fault);
 }
 
-void hr_shard_refuse_for(const struct hr_shard *shard, uint64_t msgid, enum hr_err err, struct hr_packer *out)
+void hr_shard_refuse_for(const struct hr_shard *shard, const struct hr_call *call, enum hr_err err,
+                         struct hr_packer *out)
 {
     struct hr_fault fault;
-    fault_of(shard, err, &fault);
-    hr_shard_refuse(msgid, &fault, out);
+    fault_of(shard, &hr_shard_asked_by(shard, call)->params, err, &fault);
+    hr_shard_refuse(call->msgid, &fault, out);
 }
 
 static void note_hot_keys(struct hr_shard *shard)
@@ -249,7 +274,7 @@ static inline enum hr_err check_one(struct hr_shard *shard, const struct hr_shar
 static void pack_refusal(const struct hr_shard *shard, enum hr_err err, struct hr_packer *out)
 {
     struct hr_fault fault;
-    fault_of(shard, err, &fault);
+    fault_of(shard, &shard->one.params, err, &fault);
     hr_pack_refusal(out, &fault);
 }
 
@@ -306,7 +331,7 @@ static const char *read_rule(const struct hr_params *params, struct hr_limit *li
 {
     static const char fault[] = "rate: expected a rate as in a limits file, such as 50/s; only buckets take a burst";
     struct hr_rate rate;
-    if (hr_rate_parse(params->rate, &rate) != HR_OK) {
+    if (hr_rate_parse_or_zero(params->rate, &rate) != HR_OK) {
         return fault;
     }
     bool is_bucket = hr_algorithm_is_bucket(params->algorithm);

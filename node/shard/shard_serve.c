@@ -204,7 +204,7 @@ enum hr_served hr_shard_serve(struct hr_shard *shard, const struct hr_call *call
     if (err == HR_OK) {
         hr_shard_note_change(shard, now.steady);
     } else {
-        hr_shard_refuse_for(shard, call->msgid, err, out);
+        hr_shard_refuse_for(shard, call, err, out);
     }
     return HR_SERVED_ANSWERED;
 }
@@ -220,7 +220,7 @@ static void let_go(struct hr_shard *shard, const struct hr_call *call, struct hr
                    struct hr_packer *out)
 {
     if (out->wanted > 0) {
-        hr_shard_refuse_for(shard, call->msgid, HR_E_PENDING, out);
+        hr_shard_refuse_for(shard, call, HR_E_PENDING, out);
     } else {
         hr_shard_abandon_claim(shard, &shard->asked.params, progress);
     }
@@ -252,7 +252,7 @@ static bool try_again(struct hr_shard *shard, uint32_t index, struct hr_now now,
     if (err == HR_OK) {
         hr_shard_note_change(shard, now.steady);
     } else {
-        hr_shard_refuse_for(shard, call.msgid, err, out);
+        hr_shard_refuse_for(shard, &call, err, out);
     }
     return true;
 }

@@ -17,6 +17,7 @@ struct hr_shard_asked {
 struct hr_shard {
     struct hr_limiter *limiter;
     const struct hr_limit *limits; /* of the set in force */
+    uint32_t limit_count;
     struct hr_origin origin;
     char admitted[sizeof(struct hr_origin) + HR_ROW_BYTES_MAX]; /* the decision that most requests get, packed */
     size_t admitted_bytes;
@@ -74,7 +75,8 @@ void hr_shard_abandon_claim(struct hr_shard *shard, const struct hr_params *para
 
 /* Its answer is why it was not carried out, instead of whatever of an answer was begun. */
 void hr_shard_refuse(uint64_t msgid, const struct hr_fault *fault, struct hr_packer *out);
-void hr_shard_refuse_for(const struct hr_shard *shard, uint64_t msgid, enum hr_err err, struct hr_packer *out);
+void hr_shard_refuse_for(const struct hr_shard *shard, const struct hr_call *call, enum hr_err err,
+                         struct hr_packer *out);
 
 /* The limit that a request with a key describes. False: it is not valid here, and that is packed as its answer. */
 bool hr_shard_throttle_limit(const struct hr_shard *shard, uint64_t msgid, struct hr_limit *ret_limit,

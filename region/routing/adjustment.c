@@ -24,7 +24,7 @@ void hr_adjustment_note_done(struct hr_coordinator *lead)
             continue;
         }
         enum hr_held_result result = lead->owners[counter->owner].result;
-        counter->is_adjusted |= result == HR_HELD_CHANGED || result == HR_HELD_NOTHING;
+        counter->is_done |= result == HR_HELD_CHANGED || result == HR_HELD_NOTHING;
         lead->is_changed |= result == HR_HELD_CHANGED;
     }
 }
@@ -55,7 +55,7 @@ static void defer_charges(struct hr_holds *holds, struct hr_coordinator *lead, s
 {
     for (uint32_t i = 0; i < lead->counter_count; i++) {
         const struct hr_coordinator_counter *counter = &lead->counters[i];
-        if (!counter->is_adjusted) {
+        if (!counter->is_done) {
             hr_ledger_add(holds->ledger, hr_touch_counter(&counter->touch),
                           hr_terms_cost(&counter->touch.terms, lead->request.cost), doubt_of(holds, lead, counter),
                           now);
@@ -70,7 +70,7 @@ enum hr_coordinator_outcome hr_adjustment_finish(struct hr_holds *holds, struct 
     enum hr_hold_verb verb = lead->request.verb;
     hr_adjustment_note_done(lead);
     for (uint32_t i = 0; i < lead->counter_count; i++) {
-        lead->is_degraded |= !lead->counters[i].is_adjusted;
+        lead->is_degraded |= !lead->counters[i].is_done;
     }
     if (!lead->is_degraded) {
         return HR_COORDINATOR_ADJUSTED;

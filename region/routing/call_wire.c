@@ -258,10 +258,12 @@ enum hr_err hr_wire_get_hold(struct hr_span body, struct hr_wire_hold *ret_hold)
 #define POLICY_REASON_MASK 3U
 #define POLICY_WARNING 4U
 #define POLICY_HAS_CAPACITY 8U
+#define POLICY_HAS_EARNED 16U
 
 static uint8_t policy_of(const struct hr_held_row *row)
 {
-    return (uint8_t)(row->reason | (row->warning ? POLICY_WARNING : 0) | (row->has_capacity ? POLICY_HAS_CAPACITY : 0));
+    return (uint8_t)(row->reason | (row->warning ? POLICY_WARNING : 0) | (row->has_capacity ? POLICY_HAS_CAPACITY : 0) |
+                     (row->earned != 0 ? POLICY_HAS_EARNED : 0));
 }
 
 static bool has_numbers(const struct hr_held_row *row)
@@ -300,6 +302,9 @@ static void put_row(struct hr_le_writer *out, const struct hr_held_row *row)
     if (row->has_capacity) {
         hr_le_write_u64(out, row->capacity);
     }
+    if (row->earned != 0) {
+        hr_le_write_u64(out, row->earned);
+    }
 }
 
 static bool is_wait(int64_t ms)
@@ -314,7 +319,9 @@ static bool get_policy(struct hr_le_reader *in, struct hr_held_row *row)
     row->warning = (policy & POLICY_WARNING) != 0;
     row->has_capacity = (policy & POLICY_HAS_CAPACITY) != 0;
     row->capacity = row->has_capacity ? hr_le_read_u64(in) : 0;
-    return policy == policy_of(row) && row->reason != HR_REASON_RULE && row->capacity <= HR_COST_MAX;
+    row->earned = (policy & POLICY_HAS_EARNED) != 0 ? hr_le_read_u64(in) : 0;
+    return policy == policy_of(row) && row->earned <= HR_COST_MAX - row->capacity && row->reason != HR_REASON_RULE &&
+           row->capacity <= HR_COST_MAX;
 }
 
 static bool get_row(struct hr_le_reader *in, struct hr_held_row *row)

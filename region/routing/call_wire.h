@@ -10,8 +10,8 @@
  *            terms if it has any) each
  *   HELD     version u8, serial u64, result u8, code u8, delay_ms i64, rows u8 + rows:
  *            flags u8, retry_after_ms i64 if it is denied, lease 16 bytes if it has one, four numbers if there are any,
- *            elsewhere u64 if it is shared; if a policy had a part in it, policy u8 and capacity u64 if it has one
- *   SETTLE   version u8, serial u64, verb u8 (its highest bit: is_asked_again)
+ *            elsewhere u64 if it is shared; if a policy had a part in it, policy u8 and capacity u64 and earned u64 if
+ * it has them SETTLE   version u8, serial u64, verb u8 (its highest bit: is_asked_again)
  *
  * Terms, ages, policies, the verbs from HR_HOLD_CHARGE on and HR_SETTLE_DENIED are of protocol level 1.
  * A decoder accepts what an encoder writes and nothing else: what it accepts encodes to the same bytes. Versions are
@@ -138,6 +138,7 @@ struct hr_held_row {
     bool warning, has_capacity; /* likewise, as are the next two */
     uint8_t reason;
     uint64_t capacity;
+    uint64_t earned; /* by how much the take has raised that: a retry budget's first try */
     uint64_t elsewhere;
     uint64_t remaining_before, remaining_after;
     int64_t retry_after_ms, reset_before_ms, reset_after_ms;
@@ -168,7 +169,7 @@ struct hr_wire_settle {
 
 /* The largest HOLD, HELD and SETTLE. */
 #define HR_HOLD_BYTES_MAX (48U + (24U + HR_TERMS_BYTES_MAX) * HR_TOUCHED_MAX)
-#define HR_HELD_BYTES_MAX (32U + 82U * HR_TOUCHED_MAX)
+#define HR_HELD_BYTES_MAX (32U + 90U * HR_TOUCHED_MAX)
 #define HR_SETTLE_BYTES 10U
 
 /* What one call or answer adds to a letter at most, besides its params or answer. */

@@ -104,6 +104,12 @@ static void settle(struct hr_holds *holds, const struct hr_coordinator *lead, en
     }
 }
 
+static enum hr_settle_verb denial_verb(struct hr_holds *holds, const struct hr_coordinator *lead)
+{
+    bool is_counted = lead->counts_denial && !lead->is_denied_by_rule && !hr_holds_has_old_member(holds);
+    return is_counted ? HR_SETTLE_DENIED : HR_SETTLE_GIVE_BACK;
+}
+
 /* An owner that held when nobody waited for it any more, or that asks. What was not taken back is kept, also where this
  * node does not remember it: it may have been told "allowed". */
 static void tell_late(struct hr_holds *holds, uint64_t owner, uint64_t serial)
@@ -131,12 +137,10 @@ static void tell(struct hr_holds *holds, struct hr_coordinator *lead, enum hr_co
     lead->state = HR_COORDINATOR_TOLD; /* before its holds are settled: others that wait for them may go on at once */
     lead->outcome =
         hr_hold_verb_adjusts(lead->request.verb) ? hr_adjustment_finish(holds, lead, outcome, now) : outcome;
-    bool is_counted = outcome == HR_COORDINATOR_DENIED && lead->counts_denial && !lead->is_denied_by_rule &&
-                      !hr_holds_has_old_member(holds);
     settle(holds, lead,
-           outcome == HR_COORDINATOR_ALLOWED ? HR_SETTLE_COMMIT
-           : is_counted                      ? HR_SETTLE_DENIED
-                                             : HR_SETTLE_GIVE_BACK,
+           outcome == HR_COORDINATOR_ALLOWED  ? HR_SETTLE_COMMIT
+           : outcome == HR_COORDINATOR_DENIED ? denial_verb(holds, lead)
+                                              : HR_SETTLE_GIVE_BACK,
            now);
     hr_undo_log_drop(&holds->takings, &lead->shares);
     lead->next = 0;
@@ -171,7 +175,7 @@ static void note_touches(const struct hr_holds *holds, struct hr_coordinator *le
     lead->counts_denial = false;
     for (uint32_t i = 0; i < touches->count; i++) {
         lead->counters[i].touch = touches->at[i];
-        lead->counters[i].is_adjusted = false;
+        lead->counters[i].is_done = lead->counters[i].has_row = false;
         lead->counters[i].owner = lead->counters[i].asked = HR_COORDINATOR_NO_OWNER;
         lead->counts_denial |= lead->request.verb == HR_HOLD_TAKE && hr_limit_counts_denial(touches->at[i].limit);
     }
@@ -222,6 +226,27 @@ static bool has_result(const struct hr_coordinator *lead, enum hr_held_result re
     return false;
 }
 
+static bool is_denied(const struct hr_coordinator *lead)
+{
+    enum hr_code code;
+    return lead->is_denied || has_result(lead, HR_HELD_NO, &code);
+}
+
+/* Then the verdict stands: starting again would book it a second time. */
+static bool is_denial_booked(const struct hr_coordinator *lead)
+{
+    return lead->counts_denial && is_denied(lead);
+}
+
+/* Owners that have answered with rows keep them, and are not asked again. */
+static void keep_denial(struct hr_coordinator *lead)
+{
+    lead->is_denied = true;
+    for (uint32_t i = 0; i < lead->counter_count; i++) {
+        lead->counters[i].is_done = lead->counters[i].has_row;
+    }
+}
+
 /* The same request once more, a little later. */
 static bool retry(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
 {
@@ -230,8 +255,11 @@ static bool retry(struct hr_holds *holds, struct hr_coordinator *lead, struct hr
         return false;
     }
     lead->state = HR_COORDINATOR_PAUSED;
+    if (is_denial_booked(lead)) {
+        keep_denial(lead);
+    }
     hr_adjustment_note_done(lead);
-    settle(holds, lead, HR_SETTLE_GIVE_BACK, now);
+    settle(holds, lead, lead->is_denied ? denial_verb(holds, lead) : HR_SETTLE_GIVE_BACK, now);
     begin_attempt(holds, lead);
     lead->resume_at = resume_at;
     hr_holds_wake_by(holds, resume_at);
@@ -262,7 +290,7 @@ static void do_without_moved(struct hr_coordinator *lead)
 static bool has_all_owners(const struct hr_coordinator *lead)
 {
     for (uint32_t i = 0; i < lead->counter_count; i++) {
-        if (lead->counters[i].owner == HR_COORDINATOR_NO_OWNER) {
+        if (lead->counters[i].owner == HR_COORDINATOR_NO_OWNER && !lead->counters[i].is_done) {
             return false;
         }
     }
@@ -284,8 +312,7 @@ static bool lacks_required_owner(const struct hr_coordinator *lead)
 
 static void conclude_check(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
 {
-    enum hr_code code;
-    bool admits = !has_result(lead, HR_HELD_NO, &code), has_owners = has_all_owners(lead);
+    bool admits = !is_denied(lead), has_owners = has_all_owners(lead);
     bool has_expired = admits && now.steady >= lead->request.expires_at; /* who asked has gone on, or will ask again */
     if (has_expired || (!has_owners && !is_up_to_date(holds, lead))) { /* or limits that say something else have come */
         tell(holds, lead, HR_COORDINATOR_MOVING, now);
@@ -298,21 +325,11 @@ static void conclude_check(struct hr_holds *holds, struct hr_coordinator *lead, 
     }
 }
 
-/* Another attempt would book the denial a second time. */
-static bool is_denial_booked(const struct hr_coordinator *lead)
-{
-    enum hr_code code;
-    return lead->counts_denial && has_result(lead, HR_HELD_NO, &code);
-}
-
 static void conclude(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
 {
     enum hr_code code = HR_CODE_UNAVAILABLE;
-    if (is_denial_booked(lead)) {
-        conclude_check(holds, lead, now);
-        return;
-    }
-    if (has_result(lead, HR_HELD_FAULT, &code)) {
+    bool is_booked = is_denial_booked(lead);
+    if (!is_booked && has_result(lead, HR_HELD_FAULT, &code)) {
         fail(holds, lead, code, "a node that owns one of its counters could not carry the request out", now);
         return;
     }
@@ -323,7 +340,7 @@ static void conclude(struct hr_holds *holds, struct hr_coordinator *lead, struct
     if ((is_held_up || has_moved) && retry(holds, lead, now)) {
         return;
     }
-    if (is_held_up) {
+    if (is_held_up && !is_booked) {
         give_up(holds, lead, now);
         return;
     }
@@ -360,8 +377,8 @@ static enum split split_by_owner(struct hr_holds *holds, struct hr_coordinator *
         struct hr_coordinator_counter *counter = &lead->counters[i];
         struct hr_place place = hr_place_of(&holds->config.places, counter->touch.counter, now);
         counter->owner = counter->asked = HR_COORDINATOR_NO_OWNER;
-        counter->has_row = false;
-        if (counter->is_adjusted) {
+        counter->has_row &= counter->is_done;
+        if (counter->is_done) {
             continue;
         }
         if (place.kind == HR_PLACE_MOVING) {
@@ -431,13 +448,12 @@ static void post_again(struct hr_holds *holds, struct hr_coordinator *lead, hr_n
 /* Asks those owners that were not asked yet. False: there are none. */
 static bool ask_others(struct hr_holds *holds, struct hr_coordinator *lead, hr_ns now)
 {
-    enum hr_code code;
-    bool any = false, is_denied = has_result(lead, HR_HELD_NO, &code);
+    bool any = false, takes = lead->request.verb == HR_HOLD_TAKE && !is_denied(lead);
     for (uint32_t i = 0; i < lead->owner_count; i++) {
         struct hr_coordinator_owner *owner = &lead->owners[i];
         if (!owner->is_asked) {
             any = owner->is_asked = true;
-            owner->takes = lead->request.verb == HR_HOLD_TAKE && !is_denied;
+            owner->takes = takes;
             post_hold(holds, lead, i, now);
         }
     }
@@ -483,7 +499,7 @@ static void ask(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_n
         struct hr_coordinator_owner *owner = &lead->owners[i];
         if (owner->member == hr_holds_self(holds)) {
             owner->is_asked = true;
-            owner->takes = lead->request.verb == HR_HOLD_TAKE;
+            owner->takes = lead->request.verb == HR_HOLD_TAKE && !lead->is_denied;
             fill_hold(holds, lead, i, now.steady);
             hr_owner_hold(holds, owner->member, now);
             return;
@@ -495,8 +511,8 @@ static void ask(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_n
 static void begin(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
 {
     if (!is_up_to_date(holds, lead)) {
-        if (lead->is_changed) { /* by the limits before: nothing is done twice */
-            tell(holds, lead, HR_COORDINATOR_ADJUSTED, now);
+        if (lead->is_changed || lead->is_denied) { /* by the limits before: nothing is done twice */
+            tell(holds, lead, lead->is_denied ? HR_COORDINATOR_DENIED : HR_COORDINATOR_ADJUSTED, now);
             return;
         }
         if (!look_up(holds, lead)) {
@@ -515,7 +531,7 @@ static void begin(struct hr_holds *holds, struct hr_coordinator *lead, struct hr
         lead->resume_at = now.steady + MOVING_AGAIN_NS;
         hr_holds_wake_by(holds, lead->resume_at);
         if (now.steady >= lead->request.deadline) {
-            tell(holds, lead, HR_COORDINATOR_MOVING, now);
+            tell(holds, lead, lead->is_denied ? HR_COORDINATOR_DENIED : HR_COORDINATOR_MOVING, now);
         }
         return;
     case SPLIT_TOO_MANY:
@@ -678,7 +694,7 @@ static void fill_row(const struct hr_touch *touch, const struct hr_held_row *hel
 {
     bool is_charged = is_taken || touch->limit->count_denied;
     uint64_t remaining = is_charged ? held->remaining_after : held->remaining_before;
-    uint64_t most = held->has_capacity ? held->capacity : touch->limit->rule.capacity;
+    uint64_t most = held->has_capacity ? held->capacity + (is_taken ? held->earned : 0) : touch->limit->rule.capacity;
     *row = (struct hr_row){
         .limit = touch->limit,
         .allowed = held->allowed,
@@ -690,7 +706,7 @@ static void fill_row(const struct hr_touch *touch, const struct hr_held_row *hel
         .warning = held->warning,
         .reason = held->reason,
         .has_capacity = held->has_capacity,
-        .capacity = held->capacity,
+        .capacity = most,
         .counter = touch->counter,
         .remaining = remaining < most ? remaining : most, /* the limit may have been another when the owner looked */
         .retry_after_ms = held->retry_after_ms,

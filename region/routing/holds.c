@@ -181,6 +181,7 @@ static struct hr_span tell_lead(struct hr_holds *holds, struct hr_hold_key key, 
         struct hr_held_row *row = &holds->held.rows[i];
         row->is_shared = row->warning = row->has_capacity = false;
         row->reason = HR_REASON_NONE;
+        row->earned = 0;
     }
     hr_wire_put_held(&out, &holds->held);
     hr_holds_post(holds, key.lead, HR_PEER_MESSAGE_HELD, &out);
@@ -242,6 +243,7 @@ static void fill_row(const struct hr_row *before, const struct hr_row *after, bo
         row->reset_after_ms = after->reset_after_ms;
         row->is_shared = after->is_shared;
         row->elsewhere = after->elsewhere;
+        row->earned = after->capacity > before->capacity ? after->capacity - before->capacity : 0;
     }
 }
 
@@ -286,12 +288,13 @@ static enum hr_err decide(struct hr_holds *holds, struct hr_request *request, st
  * as a strike, or by count_denied. */
 static bool count_denial(struct hr_holds *holds, struct hr_hold *hold, struct hr_request *request, struct hr_now now)
 {
-    bool has_effect = false;
+    bool has_effect = false, may_switch = false; /* also a denied request moves a counter to its override */
     for (uint32_t i = 0; i < holds->before.row_count; i++) {
         has_effect |= hr_limit_counts_denial(holds->before.rows[i].limit);
+        may_switch |= holds->before.rows[i].limit->override_count > 0;
     }
     enum hr_held_result result = holds->before.allowed ? HR_HELD_YES : HR_HELD_NO;
-    if (holds->wire.verb != HR_HOLD_PEEK && !hold->is_counted && (has_effect || result == HR_HELD_NO)) {
+    if (holds->wire.verb != HR_HOLD_PEEK && !hold->is_counted && (has_effect || may_switch || result == HR_HELD_NO)) {
         uint32_t none;
         request->peek = false;
         request->is_denied = holds->wire.verb == HR_HOLD_DENIED;

@@ -18,8 +18,8 @@
  *    lead says that it asked more than once, for a letter itself comes at most once (gossip/envelope.h).
  *  - An owner that does not answer by the deadline, and a counter that nobody owns, are decided by the limit's
  *    on_unavailable: see unavailable.h.
- *  - A denial may count (a penalty's strike, count_denied). Each owner books that once, and such a request is not tried
- *    again after an owner has denied it.
+ *  - A denial may count (a penalty's strike, count_denied). Each owner books that once: another attempt asks only those
+ *    that have not.
  *
  * Thread: the owner's. Pure. Memory: handed in. Time: supplied. */
 #ifndef HR_REGION_ROUTING_HOLDS_H

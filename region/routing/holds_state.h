@@ -84,7 +84,7 @@ struct hr_coordinator_counter {
     uint8_t owner; /* index; HR_COORDINATOR_NO_OWNER: nobody can be asked */
     uint8_t asked; /* the same, but it stays when that owner is silent */
     bool has_row;
-    bool is_adjusted;      /* in an attempt before: its owner is not asked again */
+    bool is_done;          /* in an attempt before: its owner is not asked again */
     bool is_owed;          /* if is_falling_back: the fallback took the cost */
     uint64_t standby;      /* if is_falling_back: who is asked instead of the owner; 0: nobody */
     struct hr_touch touch; /* its limit is good while the limits are those of hr_coordinator */
@@ -113,6 +113,7 @@ struct hr_coordinator {
     uint32_t standbys_awaited, standby_tries;
     bool is_changed;    /* an adjustment has changed a counter, in any attempt */
     bool counts_denial; /* a denial changes one of its counters */
+    bool is_denied;     /* an earlier attempt has booked the denial */
     bool is_denied_by_rule;
     struct hr_span required_by; /* as in hr_touches; good while the limits are the same */
     bool was_held_up;           /* an attempt met another's hold, or an owner that waits for its store */

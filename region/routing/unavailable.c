@@ -194,7 +194,8 @@ bool hr_unavailable_ask_again(struct hr_holds *holds, struct hr_coordinator *lea
 /* 0: nobody is to be asked. */
 static uint64_t standby_for(const struct hr_holds *holds, const struct hr_coordinator_counter *counter, hr_ns now)
 {
-    if (counter->owner != HR_COORDINATOR_NO_OWNER || counter->touch.limit->on_unavailable != HR_UNAVAILABLE_LOCAL) {
+    if (counter->owner != HR_COORDINATOR_NO_OWNER || counter->is_done ||
+        counter->touch.limit->on_unavailable != HR_UNAVAILABLE_LOCAL) {
         return 0;
     }
     if (now < holds->back_off_until && !hr_rule_is_long(&counter->touch.limit->rule)) {

@@ -36,7 +36,8 @@ static void require(bool holds)
 
 static void check_request(const struct hr_params *params)
 {
-    require(params->attribute_count >= 1 || params->is_converted || (params->present & HR_PARAM_BIT(HR_PARAM_KEY)) != 0);
+    require(params->attribute_count >= 1 || params->is_converted ||
+            (params->present & HR_PARAM_BIT(HR_PARAM_KEY)) != 0);
     require(params->limit_count <= HR_SELECTED_MAX && params->status <= HR_STATUS_TIMEOUT);
     require(params->attribute_count <= HR_ATTRIBUTES_MAX);
     require(params->cost <= HR_COST_MAX && params->id.bytes <= HR_ID_BYTES_MAX);

@@ -80,12 +80,14 @@ class Adjustments:
             self.assertEqual((refund["refunded"], refund["limits"][0]["remaining"]), (True, 4))
             self.assertEqual([self.ask("reset", key=rule["key"])["reset"] for _ in range(2)], [True, False])
             self.assertEqual(self.ask("throttle", peek=True, **rule)["limits"][0]["remaining"], 10)
+        self.assertEqual(self.ask("throttle", key="closed", rate="0/s")["retry_after_ms"], -1)
 
     def test_a_mistake_is_named_and_changes_nothing(self):
-        for method, params, words in (("charge", {"limits": ["calls", "tokns"]}, "tokns"),
-                                      ("reset", {"limits": ["login"]}, "user"),
-                                      ("charge", {"attributes": {"org": "typo", "tokens": "many"}}, "tokens")):
-            with self.assertRaisesRegex(rpc.Refused, f"INVALID_ARGUMENT.*{words}"):
+        for method, params, words in (("charge", {"limits": ["calls", "tokns"]}, "NOT_FOUND.*tokns"),
+                                      ("reset", {"limits": ["login"]}, "INVALID_ARGUMENT.*user"),
+                                      ("charge", {"attributes": {"org": "typo", "tokens": "many"}},
+                                       "INVALID_ARGUMENT.*tokens")):
+            with self.assertRaisesRegex(rpc.Refused, words):
                 self.ask(method, **{"attributes": {"org": "typo"}, **params})
         self.assertEqual(left(self.nodes[0], org="typo")["calls"], 60)
 

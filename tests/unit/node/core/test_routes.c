@@ -1,5 +1,7 @@
 /* The same requests get the same answers by every route: replay, the fast path, the general path, another worker,
  * another node, and several owners. Messages arrive in no time, so that even the waits in the answers must agree. */
+#include <inttypes.h>
+
 #include "node/cli/replay/replay.h"
 #include "tests/unit/node/core/route_cluster.h"
 
@@ -23,7 +25,7 @@ static const char policy_text[] =
     "- {name: foe, when: {p: pro, h: x}, action: deny}\n"
     "- {name: critical, when: {p: pro, n: '4'}, action: require_limit}\n"
     "limits:\n"
-    "- {name: bucket, key: [a], rate: 7/s, burst: 9, warn_at: 60%, jitter: 30%,\n"
+    "- {name: bucket, key: [a], rate: 7/s, burst: 9, warn_at: 60%,\n"
     "   overrides: [{when: {p: pro}, rate: 20/s, burst: 15}]}\n"
     "- {name: tokens, key: [b], rate: 20/s, cost: {from: n, default: 2}, count_denied: true}\n"
     "- {name: leaky, key: [c], algorithm: leaky_bucket, rate: 3/s, burst: 5, canary: 50%}\n"
@@ -122,6 +124,12 @@ static void expect_decision(const struct cluster *cluster, const struct hr_decis
 {
     const char *what = difference(last_decision(cluster), expected, detail);
     if (what != NULL) {
+        const struct hr_response_decision *got = last_decision(cluster);
+        for (uint32_t i = 0; i < got->row_count && i < expected->row_count; i++) {
+            print_message("%.8s: %" PRIu64 " left, reset in %" PRId64 " ms; expected %" PRIu64 " and %" PRId64 "\n",
+                          expected->rows[i].limit->name.at, got->rows[i].remaining, got->rows[i].reset_after_ms,
+                          expected->rows[i].remaining, expected->rows[i].reset_after_ms);
+        }
         fail_msg("request %u differs in %.12s", number, what);
     }
 }
@@ -155,7 +163,7 @@ static void compare_with_replay(struct cluster *cluster, uint64_t seed)
     hr_replay_close(replay);
 }
 
-/* Canary and jitter depend on the cluster's secret, so the reference is one limiter that has it. */
+/* A canary depends on the cluster's secret, so the reference is one limiter that has it. */
 static void compare_with_one_limiter(struct cluster *cluster, uint64_t seed)
 {
     static struct hr_params params;

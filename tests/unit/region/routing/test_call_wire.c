@@ -97,15 +97,33 @@ static void put_held(struct hr_le_writer *out)
 
 static void put_hold_terms(struct hr_le_writer *out)
 {
-    static const struct hr_wire_hold hold = {.serial = SERIAL, .priority = 42, .left_us = 9000, .verb = HR_HOLD_REFUND, .cost = 3, .age_ms = 1500, .counter_count = 2,
-        .counters = {{{1, 2}, 3, {.has_cost = true, .cost = 500, .override = 2, .anchor_day = 15, .is_retry = true, .is_shadow = true}}, {.id = {4, 5}, .name = 6}},
+    static const struct hr_wire_hold hold = {
+        .serial = SERIAL,
+        .priority = 42,
+        .left_us = 9000,
+        .verb = HR_HOLD_REFUND,
+        .cost = 3,
+        .age_ms = 1500,
+        .counter_count = 2,
+        .counters =
+            {{{1, 2},
+              3,
+              {.has_cost = true, .cost = 500, .override = 2, .anchor_day = 15, .is_retry = true, .is_shadow = true}},
+             {.id = {4, 5}, .name = 6}},
     };
     hr_wire_put_hold(out, &hold);
 }
 
 static void put_hold_report(struct hr_le_writer *out)
 {
-    static const struct hr_wire_hold hold = {.serial = SERIAL, .priority = 42, .left_us = 9000, .verb = HR_HOLD_REPORT, .cost = 3, .status = 401, .counter_count = 2,
+    static const struct hr_wire_hold hold = {
+        .serial = SERIAL,
+        .priority = 42,
+        .left_us = 9000,
+        .verb = HR_HOLD_REPORT,
+        .cost = 3,
+        .status = 401,
+        .counter_count = 2,
         .counters = {{.id = {1, 2}, .name = 3}, {.id = {4, 5}, .name = 6}},
     };
     hr_wire_put_hold(out, &hold);
@@ -113,8 +131,12 @@ static void put_hold_report(struct hr_le_writer *out)
 
 static void put_held_policy(struct hr_le_writer *out)
 {
-    static const struct hr_wire_held held = {.serial = SERIAL, .result = HR_HELD_NO, .row_count = 2,
-        .rows = {{.allowed = true, .warning = true, .has_capacity = true, .capacity = 200}, {.retry_after_ms = 60000, .reason = HR_REASON_BLOCK}},
+    static const struct hr_wire_held held = {
+        .serial = SERIAL,
+        .result = HR_HELD_NO,
+        .row_count = 2,
+        .rows = {{.allowed = true, .warning = true, .has_capacity = true, .capacity = 200},
+                 {.retry_after_ms = 60000, .reason = HR_REASON_BLOCK}},
     };
     hr_wire_put_held(out, &held);
 }
@@ -356,9 +378,9 @@ static void a_value_out_of_bounds_is_refused(void **state)
         {3, 20, 16},   /* no flag */
         {3, 44, 0xff}, /* more left than any limit has */
         {4, 9, 4},     /* no verb */
-        {5, 37, 1}, /* an age of millennia */
-        {6, 31, 9}, /* no status */
-        {7, 21, 13}, /* a rule as a row's reason */
+        {5, 37, 1},    /* an age of millennia */
+        {6, 31, 9},    /* no status */
+        {7, 21, 13},   /* a rule as a row's reason */
     };
     for (size_t i = 0; i < COUNT(rows); i++) {
         size_t count = load_golden(letters[rows[i].letter].name, letters[rows[i].letter].version, golden);
