@@ -32,9 +32,12 @@ static uint64_t units_left(const struct hr_touched *touched, hr_ns age_ns, const
     }
     bool counts;
     hr_ns now = context->now.steady;
-    if (rule->algorithm == HR_QUOTA || hr_limiter_has_no_cell(touched->version)) {
+    if (hr_limiter_has_no_cell(touched->version)) {
         counts =
             context->now.wall.ns - age_ns >= hr_allocation_window_of(rule, context->clock, context->now.wall).begin_ns;
+    } else if (rule->algorithm == HR_QUOTA) { /* with an anchor day each counter has a period of its own */
+        counts = (context->now.wall.ns - age_ns) / HR_NS_PER_S >=
+                 hr_period_numbered(rule->zone, rule->unit, touched->state->quota.period).begin_s;
     } else if (rule->algorithm == HR_SLIDING_LOG) {
         counts = age_ns < (hr_ns)rule->period_ns;
     } else {

@@ -288,10 +288,11 @@ static enum hr_err decide(struct hr_holds *holds, struct hr_request *request, st
  * as a strike, or by count_denied. */
 static bool count_denial(struct hr_holds *holds, struct hr_hold *hold, struct hr_request *request, struct hr_now now)
 {
-    bool has_effect = false, may_switch = false; /* also a denied request moves a counter to its override */
+    bool has_effect = false,
+         may_switch = false; /* also a denied request moves a counter to its override and anchor day */
     for (uint32_t i = 0; i < holds->before.row_count; i++) {
         has_effect |= hr_limit_counts_denial(holds->before.rows[i].limit);
-        may_switch |= holds->before.rows[i].limit->override_count > 0;
+        may_switch |= holds->before.rows[i].limit->override_count > 0 || holds->wire.counters[i].terms.anchor_day != 0;
     }
     enum hr_held_result result = holds->before.allowed ? HR_HELD_YES : HR_HELD_NO;
     if (holds->wire.verb != HR_HOLD_PEEK && !hold->is_counted && (has_effect || may_switch || result == HR_HELD_NO)) {
