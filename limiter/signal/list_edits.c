@@ -181,12 +181,13 @@ void hr_list_edits_merge(struct hr_list_edits *edits, const struct hr_list_edit 
 
 static bool is_removed(const struct hr_list_edit *edit, struct hr_wall now)
 {
-    return edit != NULL && now.ns < edit->removed_until;
+    return edit != NULL && now.ns < edit->removed_until &&
+           (now.ns >= edit->added_until || edit->removed_until <= edit->added_until);
 }
 
 static bool is_added(const struct hr_list_edit *edit, struct hr_wall now)
 {
-    return edit != NULL && now.ns >= edit->removed_until && now.ns < edit->added_until;
+    return edit != NULL && now.ns < edit->added_until && !is_removed(edit, now);
 }
 
 /* Where case is ignored, the latest edit of any spelling counts. */
@@ -310,11 +311,12 @@ static void apply_one(struct hr_list_edits *edits, const struct hr_list_change *
     edit.version = (uint64_t)now > edits->latest ? (uint64_t)now : edits->latest + 1;
     if (!change->is_removal) {
         edit.added_until = until;
+        edit.removed_until = old != NULL && old->removed_until > until ? old->removed_until : 0;
     } else if (change->ttl_ns == 0) {
         edit.removed_until = covered_until(edits, change->list, entry);
     } else {
-        edit.removed_until = until;
-        edit.added_until = old == NULL ? 0 : old->added_until;
+        edit.added_until = old != NULL && old->added_until > until ? old->added_until : 0;
+        edit.removed_until = old != NULL && edit.added_until == 0 ? later(until, old->removed_until) : until;
     }
     /* A removal may undo an addition that is still on its way here. */
     int64_t undone_until = old != NULL ? old->keep_until : change->is_removal ? until : 0;

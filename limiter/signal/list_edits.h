@@ -1,11 +1,12 @@
 /* List edits: what lists.add and lists.remove have changed, on top of the lists of the limits file.
  *
  * An edit is about one entry (a text, an address or a network) of one list, and holds a hash of the two, no text. It
- * says until when the entry is removed, and until when it is added after that; later the file decides again. A removal
- * also cuts its addresses out of the wider networks that the list had at the time. Times are of the wall clock, because
- * edits are stored and go to all regions. Of two edits of one entry the later one wins, so they merge in any order.
+ * says until when the entry is removed, and until when it is added. The one that ends first holds first; after both,
+ * the file decides again. A removal also cuts its addresses out of the wider networks that the list had at the time.
+ * Times are of the wall clock, because edits are stored and go to all regions. Of two edits of one entry the later one
+ * wins, so they merge in any order.
  *
- * The table is divided by hash into segments, which are the unit of replication and of storage (list_segment.h).
+ * The table is divided by hash into segments, which are the unit of replication and of storage.
  *
  * Thread: any number of readers, or one writer. Pure. Memory: handed in, zero-filled. */
 #ifndef HR_LIMITER_SIGNAL_LIST_EDITS_H

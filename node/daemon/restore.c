@@ -83,9 +83,12 @@ static enum hr_err visit_lease(void *user, const struct hr_record *record)
     struct hr_restore *restore = user;
     struct hr_lease_snapshot image;
     enum hr_err err = hr_lease_decode(record, &image);
-    return err != HR_OK
-               ? err
-               : hr_lease_order_add(&restore->leases, &image, hr_down_time_since(&restore->down, image.saved_at));
+    if (err != HR_OK) {
+        return err;
+    }
+    int64_t elapsed_ns = hr_down_time_since(&restore->down, image.saved_at);
+    image.age_ns += hr_clamp_time(elapsed_ns);
+    return hr_lease_order_add(&restore->leases, &image, elapsed_ns);
 }
 
 static void restore_leases(struct hr_restore *restore)

@@ -73,6 +73,20 @@ class Rolling(case.Case):
             self.assertIn(spent - admitted, range(degraded + 1), counter)
         self.assertLessEqual(*traffic.most_tight())
 
+    def test_the_policy_language_waits_for_every_node(self):
+        region = self.enterContext(cluster.Cluster(released(), self.folder, "limits: []\n", size=2, deadline="1s"))
+        new, old = region.start().nodes
+        upgrade(new)
+        calls = {"limits.put": {"name": "priced", "key": "ip", "rate": "9/h", "cost": 2},
+                 "signals.set": {"name": "cpu", "value": 1}, "lists.add": {"name": "banned", "values": ["a"]}}
+        for method, params in calls.items():
+            with self.assertRaisesRegex(rpc.Refused, "node n2 in eu does not support.*upgrade every node first"):
+                new.ask(method, **params)
+        new.ask("limits.put", name="spelled", key="ip", rate="100/minute")
+        cluster.until("the old node reads a new spelling", lambda: "spelled" in state.limit_names(old))
+        upgrade(old)
+        self.assertEqual(new.ask("limits.put", **calls["limits.put"])["name"], "priced")
+
     def test_a_region(self):
         self.upgrade_region("periodic", workers=1)
 

@@ -161,6 +161,21 @@ static void a_removal_with_a_ttl_is_undone_after_it(void **state)
     assert_true(has("k1") && has("k7") && !has("k9"));
 }
 
+static void a_change_with_a_ttl_does_not_end_a_removal(void **state)
+{
+    (void)state;
+    drop("k7", 0);
+    add("k7", HOUR);
+    assert_true(has("k7"));
+    now.ns += HOUR;
+    assert_false(has("k7"));
+    add("k7", HOUR);
+    drop("k7", 2 * HOUR);
+    assert_false(has("k7"));
+    now.ns += 2 * HOUR;
+    assert_false(has("k7"));
+}
+
 static void a_removal_cuts_a_hole_into_earlier_networks(void **state)
 {
     (void)state;
@@ -229,6 +244,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(case_matters_unless_the_attribute_is_folded, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_entry_of_the_file_can_be_removed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_removal_with_a_ttl_is_undone_after_it, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_change_with_a_ttl_does_not_end_a_removal, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_removal_cuts_a_hole_into_earlier_networks, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_node_that_was_away_brings_nothing_back, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_later_edit_wins_over_a_clock_that_is_ahead, set_up, tear_down),

@@ -68,7 +68,7 @@ static void draft_of(struct draft *draft, size_t taker)
 static void a_lease_comes_back_as_it_was(void **state)
 {
     (void)state;
-    struct hr_lease_snapshot lease = {id, {3, 4}, {5, 6}, 7, 8, 9}, found;
+    struct hr_lease_snapshot lease = {id, {3, 4}, {5, 6}, 7, 8, 9, 0}, found;
     struct draft draft;
     draft_lease(&draft, lease);
     struct hr_record record = record_of(&draft);

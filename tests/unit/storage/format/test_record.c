@@ -64,7 +64,7 @@ static struct hr_counter_snapshot counter(void)
 
 static struct hr_lease_snapshot lease(void)
 {
-    return (struct hr_lease_snapshot){id, other_id, id, HR_COST_MAX, HR_PERIOD_NS_MAX, HR_TIME_NS_MAX};
+    return (struct hr_lease_snapshot){id, other_id, id, HR_COST_MAX, HR_PERIOD_NS_MAX, HR_TIME_NS_MAX, 0};
 }
 
 static void seal_counter(struct sealed *sealed)
@@ -85,8 +85,8 @@ static void seal_lease(struct sealed *sealed)
 {
     uint8_t payload[HR_LEASE_BYTES_MAX];
     struct hr_lease_snapshot saved = lease();
-    assert_int_equal(hr_lease_encode(&saved, payload), sizeof(payload));
-    seal(sealed, hr_store_key_of_id(HR_RECORD_LEASE, id), payload, sizeof(payload));
+    assert_int_equal(hr_lease_encode(&saved, payload), HR_LEASE_BYTES);
+    seal(sealed, hr_store_key_of_id(HR_RECORD_LEASE, id), payload, HR_LEASE_BYTES);
 }
 
 static void seal_identity(struct sealed *sealed)
