@@ -158,7 +158,7 @@ static void an_allowance_stays_spent_when_the_limit_changes(void **state)
 static struct hr_late_charge charge_of(uint64_t units)
 {
     struct hr_late_charge charge = {0};
-    hr_limiter_age_charge(fixture.limiter, counter.name, &charge, fixture.now);
+    hr_limiter_age_charge(fixture.limiter, counter, &charge, fixture.now);
     charge.units = units;
     return charge;
 }
