@@ -79,7 +79,8 @@ HR_MUST enum hr_err hr_limiter_check(struct hr_limiter *limiter, const struct hr
 struct hr_prepared {
     uint32_t generation; /* of the limits at the time */
     uint32_t count;
-    bool is_known; /* count and the arrays say which counters the request touches */
+    bool is_known;    /* count and the arrays say which counters the request touches */
+    bool needs_owner; /* where it is not known: as hr_limiter_needs_owner */
     uint16_t limits[HR_PREPARED_TOUCHED_MAX];
     struct hr_id128 ids[HR_PREPARED_TOUCHED_MAX];
 };
@@ -108,7 +109,8 @@ bool hr_limiter_admit_prepared(struct hr_limiter *limiter, const struct hr_prepa
  * concurrency limit lends slots. */
 bool hr_limiter_is_yes_or_no(const struct hr_limiter *limiter, const struct hr_prepared *prepared);
 
-/* Would the request be denied for want of a fallback if an owner were silent? That is so under a strict cap. */
+/* Would the request be denied for want of a fallback if an owner were silent? That is so under a strict cap, and a
+ * require_limit rule. */
 bool hr_limiter_needs_owner(const struct hr_limiter *limiter, const struct hr_prepared *prepared);
 
 /* Decides a request by a limit given on the spot, whose counters go by a text: `limit` has a rule with a rate, and

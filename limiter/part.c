@@ -55,6 +55,7 @@ void hr_limiter_prepare_counters(const struct hr_limiter *limiter, struct hr_cou
 {
     ret_prepared->generation = limiter->versions.generation;
     ret_prepared->is_known = true;
+    ret_prepared->needs_owner = false;
     for (uint32_t i = 0; i < counters.count; i++) {
         uint16_t number = hr_versions_named(&limiter->versions, counters.at[i].name);
         ret_prepared->is_known &= number != 0;

@@ -74,7 +74,9 @@ static struct hr_cell *open_for_strike(struct hr_limiter *limiter, const struct 
         return NULL;
     }
     struct hr_cell *cell = hr_table_find(&limiter->table, id_of(touched));
-    cell = cell != NULL ? cell : hr_limiter_insert_cell(limiter, id_of(touched), version);
+    if (cell == NULL && hr_room_permits_new_log(limiter, version)) {
+        cell = hr_limiter_insert_cell(limiter, id_of(touched), version);
+    }
     if (cell == NULL) {
         return NULL;
     }

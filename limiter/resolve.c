@@ -200,20 +200,30 @@ static enum hr_err select_limits(struct hr_limiter *limiter, const struct hr_req
     return HR_OK;
 }
 
+static enum hr_err read_terms_of(struct hr_limiter *limiter, struct hr_touched *touched, enum hr_purpose purpose)
+{
+    enum hr_err err = hr_terms_of(touched->limit, &limiter->staged, purpose, &touched->terms, &limiter->fault);
+    touched->id = err == HR_OK && touched->terms.is_retry ? hr_retry_budget_twin(touched->id) : touched->id;
+    return err;
+}
+
+/* A limit in shadow must not change the answer: where it cannot read its terms, it is left out. */
 static enum hr_err read_terms(struct hr_limiter *limiter, const struct hr_request *request)
 {
     if (limiter->touched_count > 0 && limiter->set->policy == NULL) {
         stage(limiter, request);
     }
-    enum hr_err err = HR_OK;
-    for (uint32_t i = 0; err == HR_OK && i < limiter->touched_count; i++) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < limiter->touched_count; i++) {
         struct hr_touched *touched = &limiter->touched[i];
-        if (touched->version->has_terms) {
-            err = hr_terms_of(touched->limit, &limiter->staged, request->purpose, &touched->terms, &limiter->fault);
-            touched->id = touched->terms.is_retry ? hr_retry_budget_twin(touched->id) : touched->id;
+        if (!touched->version->has_terms || read_terms_of(limiter, touched, request->purpose) == HR_OK) {
+            limiter->touched[count++] = *touched;
+        } else if (hr_limit_is_enforced_for(touched->limit, &limiter->staged)) {
+            return HR_E_INVALID;
         }
     }
-    return err;
+    limiter->touched_count = count;
+    return HR_OK;
 }
 
 static bool is_any_enforced(const struct hr_limiter *limiter)
@@ -250,14 +260,35 @@ enum hr_err hr_limiter_touch(struct hr_limiter *limiter, const struct hr_request
     return limiter->is_match_plain && request->limit_count == 0 ? HR_OK : refine(limiter, request);
 }
 
+static bool has_no_fallback(const struct hr_limiter *limiter, uint32_t number)
+{
+    const struct hr_limit *limit = &limiter->set->limits[number];
+    return version_of(limiter, number)->cap.number != 0 && limit->mode == HR_ENFORCE &&
+           limit->on_unavailable != HR_UNAVAILABLE_ALLOW;
+}
+
+HR_APART static bool match_needs_owner(const struct hr_limiter *limiter)
+{
+    bool needs = limiter->rule != NULL;
+    for (uint32_t i = 0; i < limiter->match.count; i++) {
+        needs |= has_no_fallback(limiter, limiter->match.limits[i]);
+    }
+    return needs;
+}
+
 void hr_limiter_prepare(struct hr_limiter *limiter, const struct hr_request *request, struct hr_prepared *ret_prepared)
 {
-    (void)match(limiter, request); /* after an error the match is not plain */
+    enum hr_err err = match(limiter, request); /* after an error the match is not plain */
     uint32_t count = limiter->match.count;
     ret_prepared->generation = limiter->versions.generation;
     ret_prepared->is_known = limiter->is_match_plain && count <= HR_PREPARED_TOUCHED_MAX && request->limit_count == 0;
-    ret_prepared->count = ret_prepared->is_known ? count : 0;
-    for (uint32_t i = 0; i < ret_prepared->count; i++) {
+    if (!ret_prepared->is_known) {
+        ret_prepared->count = 0;
+        ret_prepared->needs_owner = err == HR_OK && match_needs_owner(limiter);
+        return;
+    }
+    ret_prepared->count = count;
+    for (uint32_t i = 0; i < count; i++) {
         uint32_t limit = limiter->match.limits[i];
         ret_prepared->limits[i] = (uint16_t)limit;
         ret_prepared->ids[i] = identity(limiter, limit, version_of(limiter, limit));
@@ -322,10 +353,11 @@ bool hr_limiter_is_yes_or_no(const struct hr_limiter *limiter, const struct hr_p
 
 bool hr_limiter_needs_owner(const struct hr_limiter *limiter, const struct hr_prepared *prepared)
 {
+    if (!prepared->is_known) {
+        return prepared->needs_owner;
+    }
     for (uint32_t i = 0; i < prepared->count && hr_resolve_is_current(limiter, prepared); i++) {
-        const struct hr_limit *limit = &limiter->set->limits[prepared->limits[i]];
-        if (version_of(limiter, prepared->limits[i])->cap.number != 0 && limit->mode == HR_ENFORCE &&
-            limit->on_unavailable != HR_UNAVAILABLE_ALLOW) {
+        if (has_no_fallback(limiter, prepared->limits[i])) {
             return true;
         }
     }

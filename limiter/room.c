@@ -87,6 +87,12 @@ bool hr_room_claim(struct hr_limiter *limiter, struct hr_id128 counter, const st
     return is_permitted(limiter, version, pool, HR_CLAIM_COPY) && free_up(limiter, pool, units, &counter, now);
 }
 
+bool hr_room_permits_new_log(struct hr_limiter *limiter, const struct hr_version *version)
+{
+    return is_permitted(limiter, version, HR_POOL_COUNTERS, HR_CLAIM_NEW_KEY) &&
+           is_permitted(limiter, version, HR_POOL_LOG_BLOCKS, HR_CLAIM_NEW_KEY);
+}
+
 /* --- cells and reserves --- */
 
 static struct hr_cell *insert(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_version *version)
@@ -140,6 +146,12 @@ void hr_room_sweep_due(struct hr_limiter *limiter, struct hr_now now)
 
 /* --- the request at hand --- */
 
+static bool lacks_reserve(const struct hr_limiter *limiter, const struct hr_touched *touched)
+{
+    return hr_limiter_is_reserved(limiter, touched) && limiter->sizes.reserves_max > 0 &&
+           (touched->cell == NULL || touched->cell->reserve == 0);
+}
+
 /* The most that charging a counter can take. */
 static struct need most_needed(const struct hr_limiter *limiter, const struct hr_touched *touched)
 {
@@ -151,23 +163,22 @@ static struct need most_needed(const struct hr_limiter *limiter, const struct hr
         [HR_POOL_COUNTERS] = touched->cell == NULL,
         [HR_POOL_LOG_BLOCKS] = ops->has_log,
         [HR_POOL_LEASES] = ops->has_leases,
-        [HR_POOL_RESERVES] = hr_limiter_is_reserved(limiter, touched) && limiter->sizes.reserves_max > 0 &&
-                             (touched->cell == NULL || touched->cell->reserve == 0),
+        [HR_POOL_RESERVES] = lacks_reserve(limiter, touched),
     }};
 }
 
 void hr_room_find(struct hr_limiter *limiter)
 {
-    uint32_t units = 0;
+    bool draws = false;
     for (uint32_t i = 0; i < limiter->touched_count; i++) {
         struct hr_touched *touched = &limiter->touched[i];
-        touched->cell = hr_limiter_has_no_cell(touched->version) ? NULL : hr_table_find(&limiter->table, touched->id);
-        const struct need need = most_needed(limiter, touched);
-        for (enum hr_pool pool = 0; pool < HR_POOLS; pool++) {
-            units |= need.of[pool];
-        }
+        const struct hr_algorithm_ops *ops = hr_algorithm(touched->version->rule.algorithm);
+        bool has_cell = !hr_limiter_has_no_cell(touched->version);
+        touched->cell = has_cell ? hr_table_find(&limiter->table, touched->id) : NULL;
+        draws |=
+            has_cell && (touched->cell == NULL || ops->has_log || ops->has_leases || lacks_reserve(limiter, touched));
     }
-    limiter->draws_room = units > 0;
+    limiter->draws_room = draws;
 }
 
 static bool may_be_refused(const struct hr_limiter *limiter, const struct hr_touched *touched)

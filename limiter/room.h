@@ -21,6 +21,9 @@ HR_MUST bool hr_room_make_one(struct hr_limiter *limiter, struct hr_touched *tou
 HR_MUST bool hr_room_claim(struct hr_limiter *limiter, struct hr_id128 counter, const struct hr_version *version,
                            enum hr_pool pool, uint32_t units);
 
+/* A claim may take more of a pool than a request may. Would a request get a new counter with a log block? */
+bool hr_room_permits_new_log(struct hr_limiter *limiter, const struct hr_version *version);
+
 /* The error for a failed claim: HR_E_FULL, or HR_E_NOT_FOUND for a shadow limit, whose loss changes no answer. */
 enum hr_err hr_room_error(const struct hr_limiter *limiter, const struct hr_version *version);
 

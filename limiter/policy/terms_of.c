@@ -125,6 +125,11 @@ static bool is_in_canary(const struct hr_limit *limit, const struct hr_staged *s
     return hash % HR_PPM < limit->canary_ppm;
 }
 
+bool hr_limit_is_enforced_for(const struct hr_limit *limit, const struct hr_staged *staged)
+{
+    return limit->mode == HR_ENFORCE && (!limit->has_canary || is_in_canary(limit, staged));
+}
+
 bool hr_limit_has_terms(const struct hr_limit *limit)
 {
     return limit->cost_count > 0 || limit->override_count > 0 || limit->anchor_from.bytes > 0 || limit->has_canary ||

@@ -22,6 +22,9 @@ const struct hr_span *hr_staged_key(const struct hr_staged *staged, struct hr_sp
 /* Can the limit's terms be other than plain? */
 bool hr_limit_has_terms(const struct hr_limit *limit);
 
+/* By its mode and canary. */
+bool hr_limit_is_enforced_for(const struct hr_limit *limit, const struct hr_staged *staged);
+
 /* Requires: the limit applies to the request. HR_E_INVALID, with *ret_fault: an attribute for the cost or anchor day is
  * missing or malformed. A reset or report reads neither. */
 HR_MUST enum hr_err hr_terms_of(const struct hr_limit *limit, const struct hr_staged *staged, enum hr_purpose purpose,

@@ -251,6 +251,22 @@ static void one_key_holds_few_strikes_and_a_flood_evicts_no_block(void **state)
     assert_false(take(&node, "user=bob", 1));
 }
 
+static void a_flood_of_strikes_leaves_room_for_other_limits(void **state)
+{
+    (void)state;
+    char key[32];
+    open_node(&node,
+              LOGIN(", on_full: refuse") "- {name: log, key: ip, algorithm: sliding_log, rate: 5/h, on_full: refuse}");
+    for (int i = 0; i < 1000; i++) {
+        (void)snprintf(key, sizeof(key), "user=%d", i);
+        assert_false(take(&node, key, 11));
+    }
+    for (int i = 0; i < 5; i++) {
+        (void)snprintf(key, sizeof(key), "ip=%d", i);
+        assert_true(take(&node, key, 1));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -267,6 +283,7 @@ int main(void)
         cmocka_unit_test_teardown(the_fallback_upholds_a_block, close_one),
         cmocka_unit_test_teardown(regions_add_up_strikes_and_share_a_reset, close_two),
         cmocka_unit_test_teardown(one_key_holds_few_strikes_and_a_flood_evicts_no_block, close_one),
+        cmocka_unit_test_teardown(a_flood_of_strikes_leaves_room_for_other_limits, close_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -54,6 +54,10 @@ static void a_critical_route_needs_an_enforced_limit(void **state)
     assert_true(is_decided_by("") && decision.reason == HR_REASON_NONE);
     assert_false(take(&node, "route=payments.create api_key=k1", 1));
     assert_true(is_decided_by("keys"));
+    struct hr_prepared prepared;
+    const struct hr_request request = request_of("route=payments.create api_key=k1", 1);
+    hr_limiter_prepare(node.limiter, &request, &prepared);
+    assert_true(hr_limiter_needs_owner(node.limiter, &prepared));
 }
 
 static void no_shortcut_passes_a_rule(void **state)
@@ -117,6 +121,15 @@ static void a_bad_cost_is_named_and_takes_nothing(void **state)
         assert_non_null(strstr(hr_limiter_fault(node.limiter), "attribute tokens"));
     }
     assert_int_equal(remaining(&node, "org=a tokens=2.0"), 60);
+}
+
+static void a_shadow_limit_without_its_cost_is_skipped(void **state)
+{
+    (void)state;
+    open_node(&node, "limits:\n- {name: a, rate: 1/s, cost: {from: n}, mode: shadow}\n"
+                     "- {name: b, key: k, rate: 1/s, cost: {from: n}, canary: 0%}\n- {name: c, rate: 9/s, cost: 2}");
+    assert_true(take(&node, "k=1", 1));
+    assert_true(decision.row_count == 1 && decision.rows[0].remaining == 7);
 }
 
 static void the_first_matching_cost_holds(void **state)
@@ -460,6 +473,7 @@ int main(void)
         cmocka_unit_test_teardown(spellings_of_an_address_are_one_key, close_one),
         cmocka_unit_test_teardown(each_limit_takes_its_own_cost_or_none_does, close_one),
         cmocka_unit_test_teardown(a_bad_cost_is_named_and_takes_nothing, close_one),
+        cmocka_unit_test_teardown(a_shadow_limit_without_its_cost_is_skipped, close_one),
         cmocka_unit_test_teardown(the_first_matching_cost_holds, close_one),
         cmocka_unit_test_teardown(a_request_can_name_its_limits, close_one),
         cmocka_unit_test_teardown(a_change_of_plan_keeps_what_was_spent, close_one),
