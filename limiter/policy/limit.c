@@ -89,13 +89,6 @@ struct hr_rule hr_rule_scale(const struct hr_rule *rule, uint32_t ppm)
     struct hr_rule result = *rule;
     result.capacity =
         scaled(rule->capacity, ppm, hr_algorithm(rule->algorithm)->has_log ? HR_LOG_LIMIT_MAX : HR_COST_MAX);
-    if (rule->min_retries > 0) {
-        result.min_retries = (uint32_t)scaled(rule->min_retries, ppm, UINT32_MAX);
-        result.capacity = result.min_retries;
-    }
-    if (rule->ratio_ppm > 0) {
-        result.ratio_ppm = (uint32_t)scaled(rule->ratio_ppm, ppm, HR_PPM);
-    }
     if (rule->rate > 0) {
         uint64_t stretch = denominator_of(rule->rate, ppm);
         if (rule->period_ns > HR_PERIOD_NS_MAX / stretch || rule->rate > HR_COST_MAX / stretch) {

@@ -247,7 +247,7 @@ const char *hr_algorithm_name(enum hr_algorithm algorithm);
 const char *hr_rule_fault(const struct hr_rule *rule);
 
 /* The rule with its amounts times ppm / HR_PPM, rounded down but at least 1. A bucket whose rate does not divide gets a
- * longer period instead, so that it stays exact. ppm is 1 to HR_SCALE_PPM_MAX. */
+ * longer period instead, so that it stays exact. ppm is 1 to HR_SCALE_PPM_MAX. Not for a retry budget. */
 struct hr_rule hr_rule_scale(const struct hr_rule *rule, uint32_t ppm);
 
 /* The valid shapes: a limit's name [A-Za-z0-9_.-]{1,64}, an attribute's name the same, and an attribute's

@@ -9,6 +9,7 @@
 #include "node/text/file_bytes.h"
 
 #define NODES_COUNT_FIRST 256
+#define NO_BREAK_SPACE "\xc2\xa0"
 #define ANCHORS_MAX 1024
 #define MERGED_KEYS_MAX 64
 #define SHOWN_BYTES_MAX 64  /* of the input in a message: leaves room for the rest of it */
@@ -129,12 +130,12 @@ static bool fault_at_byte(const struct builder *builder, size_t offset)
     return fault_at(builder->doc, line, column, builder->problem);
 }
 
-static struct hr_span line_at(struct hr_span text, yaml_mark_t mark)
+static struct hr_span line_at(struct hr_span text, size_t number)
 {
     const char *at = text.at, *end = text.at + text.bytes;
     for (size_t line = 0; at < end; line++) {
         const char *stop = memchr(at, '\n', (size_t)(end - at));
-        if (line == mark.line) {
+        if (line == number) {
             return (struct hr_span){at, (size_t)((stop == NULL ? end : stop) - at)};
         }
         at = stop == NULL ? end : stop + 1;
@@ -142,9 +143,16 @@ static struct hr_span line_at(struct hr_span text, yaml_mark_t mark)
     return HR_SPAN("");
 }
 
-/* What pasted text brings along, and libyaml's messages do not name. NULL: the line has none of it. */
-static const char *cause_in(struct hr_span line)
+static bool has_no_break_space(struct hr_span text)
 {
+    return memmem(text.at, text.bytes, NO_BREAK_SPACE, sizeof(NO_BREAK_SPACE) - 1) != NULL;
+}
+
+/* What pasted text brings along, and libyaml's messages do not name. NULL: none of it is at the mark. A key with a
+ * no-break space after it is noticed only on the next line. */
+static const char *cause_at(struct hr_span text, yaml_mark_t mark)
+{
+    struct hr_span line = line_at(text, mark.line);
     size_t indent = 0;
     while (indent < line.bytes && line.at[indent] == ' ') {
         indent++;
@@ -155,7 +163,10 @@ static const char *cause_in(struct hr_span line)
     if (line.bytes >= 3 && HR_SPAN_IS(line, "```")) {
         return "a Markdown code fence; remove this line";
     }
-    return memmem(line.at, line.bytes, "\xc2\xa0", 2) != NULL ? "a no-break space where YAML wants a plain one" : NULL;
+    if (has_no_break_space(line) || (mark.line > 0 && has_no_break_space(line_at(text, mark.line - 1)))) {
+        return "a no-break space where YAML wants a plain one";
+    }
+    return NULL;
 }
 
 static bool fault_of_parser(struct builder *builder)
@@ -170,7 +181,7 @@ static bool fault_of_parser(struct builder *builder)
         hr_problem_what(builder->problem, "not valid YAML: %s", problem);
         return fault_at_byte(builder, parser->problem_offset);
     }
-    const char *cause = cause_in(line_at(builder->text, parser->problem_mark));
+    const char *cause = cause_at(builder->text, parser->problem_mark);
     if (cause != NULL) {
         hr_problem_what(builder->problem, "not valid YAML: %s", cause);
     } else {
@@ -665,6 +676,10 @@ static bool fault_of_key(const struct hr_doc *doc, hr_doc_node key, const struct
 {
     char names[NAMES_BYTES_MAX];
     struct hr_span text = hr_doc_text(doc, key);
+    if (has_no_break_space(text)) {
+        return hr_doc_fault(doc, key, ret_problem, "the key \"%.*s\" has a no-break space in it; type a plain one",
+                            hr_doc_shown(text), text.at);
+    }
     join_words(keys, names);
     return hr_doc_fault(doc, key, ret_problem, "unknown key \"%.*s\" in %s; expected: %s", hr_doc_shown(text), text.at,
                         keys->what, names);

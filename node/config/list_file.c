@@ -50,11 +50,15 @@ bool hr_list_entry_read(struct hr_span text, struct hr_list_entry *ret_entry, st
     return true;
 }
 
+/* A line ends with LF, CR LF or CR. */
 static struct hr_span take_line(struct hr_span *text)
 {
-    const char *end = memchr(text->at, '\n', text->bytes);
-    struct hr_span line = {text->at, end == NULL ? text->bytes : (size_t)(end - text->at)};
-    size_t taken = line.bytes + (end != NULL);
+    struct hr_span line = {text->at, 0};
+    while (line.bytes < text->bytes && text->at[line.bytes] != '\n' && text->at[line.bytes] != '\r') {
+        line.bytes++;
+    }
+    size_t left = text->bytes - line.bytes;
+    size_t taken = line.bytes + (left >= 2 && memcmp(text->at + line.bytes, "\r\n", 2) == 0 ? 2U : left > 0 ? 1U : 0U);
     *text = (struct hr_span){text->at + taken, text->bytes - taken};
     return line;
 }

@@ -18,8 +18,8 @@
 static void every_algorithm_has_the_name_of_the_manual(void **state)
 {
     (void)state;
-    static const char *const names[] = {"token_bucket",   "gcra",        "leaky_bucket", "fixed_window",
-                                        "sliding_window", "sliding_log", "quota",        "concurrency"};
+    static const char *const names[] = {"token_bucket", "gcra",  "leaky_bucket", "fixed_window", "sliding_window",
+                                        "sliding_log",  "quota", "concurrency",  "retry_budget"};
     for (size_t i = 0; i < COUNT_OF(names); i++) {
         assert_string_equal(hr_algorithm_name((enum hr_algorithm)i), names[i]);
     }
@@ -62,7 +62,7 @@ static void each_number_out_of_its_range_is_named(void **state)
         {{HR_CONCURRENCY, .capacity = 1, .ttl_ns = PERIOD_MAX}, NULL},
         {{HR_CONCURRENCY, .capacity = 1, .ttl_ns = SECOND_NS / 1000 - 1}, TTL},
         {{HR_CONCURRENCY, .capacity = 1, .ttl_ns = PERIOD_MAX + 1}, TTL},
-        {{(enum hr_algorithm)(HR_CONCURRENCY + 1), .capacity = 1}, "the algorithm is unknown"},
+        {{(enum hr_algorithm)(HR_RETRY_BUDGET + 1), .capacity = 1}, "the algorithm is unknown"},
     };
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
         const char *fault = hr_rule_fault(&rows[i].rule);

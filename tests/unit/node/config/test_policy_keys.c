@@ -251,7 +251,7 @@ static void a_list_file_has_comments_and_any_line_ends(void **state)
 {
     (void)state;
     static const char *const found[] = {"k1", "a#b", "a;b", "two words", "10.9.9.9", "192.0.2.1", "::1", "last"};
-    const struct hr_span text = HR_SPAN("\xef\xbb\xbfk1\r\n# note\r\n\r\n  a#b # why\na;b\ntwo words\t\n; header\n"
+    const struct hr_span text = HR_SPAN("\xef\xbb\xbfk1\r\n# note\r\n\r\n  a#b # why\ra;b\ntwo words\t\n; header\n"
                                         "10.0.0.0/8 ; SBL1\n192.0.2.1#x\n0::1\nk1\nlast");
     struct hr_list_size size = {0};
     struct hr_problem problem;
@@ -266,7 +266,7 @@ static void a_list_file_has_comments_and_any_line_ends(void **state)
         assert_true(hr_list_has(&list, &probe, NULL));
     }
     free(memory);
-    assert_false(hr_list_file_measure(HR_SPAN("a\n\n  192.0.2.1-192.0.2.9\n"), "l", &size, &problem));
+    assert_false(hr_list_file_measure(HR_SPAN("a\r\n\r  192.0.2.1-192.0.2.9\n"), "l", &size, &problem));
     assert_string_equal(problem.where, "l:3:3");
 }
 
