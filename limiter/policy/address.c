@@ -20,17 +20,42 @@ static bool read_whole(struct hr_span text, unsigned max, unsigned *ret_number)
     return number <= max;
 }
 
-static bool read_address(struct hr_span text, struct hr_cidr *cidr)
+/* What inet_pton accepts, without its copy and its call for each byte. */
+static bool read_v4(struct hr_span text, uint8_t *address)
+{
+    size_t at = 0;
+    for (size_t part = 0; part < 4; part++) {
+        size_t first = at;
+        unsigned number = 0;
+        for (; at < text.bytes && at < first + 3 && text.at[at] >= '0' && text.at[at] <= '9'; at++) {
+            number = number * 10 + (unsigned)(text.at[at] - '0');
+        }
+        if (at == first || number > UINT8_MAX || (text.at[first] == '0' && at > first + 1) ||
+            (part < 3 && (at == text.bytes || text.at[at++] != '.'))) {
+            return false;
+        }
+        address[part] = (uint8_t)number;
+    }
+    return at == text.bytes;
+}
+
+static bool read_v6(struct hr_span text, uint8_t *address)
 {
     char copy[INET6_ADDRSTRLEN];
-    if (text.bytes == 0 || text.bytes >= sizeof(copy) || memchr(text.at, '\0', text.bytes) != NULL) {
+    if (text.bytes == 0 || text.bytes >= sizeof(copy) || memchr(text.at, ':', text.bytes) == NULL ||
+        memchr(text.at, '\0', text.bytes) != NULL) {
         return false;
     }
     memcpy(copy, text.at, text.bytes);
     copy[text.bytes] = '\0';
-    cidr->family_bytes = memchr(text.at, ':', text.bytes) == NULL ? 4 : 16;
+    return inet_pton(AF_INET6, copy, address) == 1;
+}
+
+static bool read_address(struct hr_span text, struct hr_cidr *cidr)
+{
+    cidr->family_bytes = read_v4(text, cidr->address) ? 4 : 16;
     cidr->prefix_bits = (uint8_t)(cidr->family_bytes * 8);
-    return inet_pton(cidr->family_bytes == 4 ? AF_INET : AF_INET6, copy, cidr->address) == 1;
+    return cidr->family_bytes == 4 || read_v6(text, cidr->address);
 }
 
 /* RFC 4291, 2.5.5.2. */

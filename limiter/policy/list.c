@@ -6,10 +6,9 @@
 #include "base/hash.h"
 #include "limiter/policy/fold.h"
 
-/* A slot is 0, or the upper half of an entry's hash and 1 + the offset of its record. A record is two bytes of length
- * and the text; or NETWORK, two bytes of family and prefix, and the address. */
+/* Most values are in no list. Their lookups read only the tags, which stay in the cache where the rest would not.
+ * A record is two bytes of length and the text; or NETWORK, two bytes of family and prefix, and the address. */
 #define NETWORK 0xffU
-#define OFFSET_MASK UINT64_C(0xffffffff)
 #define PREFIXES_MAX 129
 
 enum hr_err hr_list_entry_parse(struct hr_span text, struct hr_list_entry *ret_entry)
@@ -98,7 +97,7 @@ static void write_record(uint8_t *record, const struct hr_list_entry *entry)
 
 static struct hr_list_entry entry_in(const struct hr_list *list, uint64_t slot)
 {
-    const uint8_t *record = list->records + (slot & OFFSET_MASK) - 1;
+    const uint8_t *record = list->records + list->offsets[slot];
     struct hr_list_entry entry = {.text = HR_SPAN("")};
     if (record[0] == NETWORK) {
         entry.network.family_bytes = record[1];
@@ -110,9 +109,9 @@ static struct hr_list_entry entry_in(const struct hr_list *list, uint64_t slot)
     return entry;
 }
 
-static bool has_tag(uint64_t slot, uint64_t hash)
+static uint8_t tag_of(uint64_t hash)
 {
-    return (slot ^ hash) <= OFFSET_MASK;
+    return (uint8_t)(hash >> 56 == 0 ? 1 : hash >> 56);
 }
 
 /* At most half are used. */
@@ -133,16 +132,15 @@ void hr_list_measure(struct hr_list_size *size, const struct hr_list_entry *entr
 
 size_t hr_list_bytes(const struct hr_list_size *size)
 {
-    return slot_count(size) * sizeof(uint64_t) + size->record_bytes;
+    return slot_count(size) * (sizeof(uint32_t) + sizeof(uint8_t)) + size->record_bytes;
 }
 
 void hr_list_init(struct hr_list *list, struct hr_span name, const struct hr_list_size *size, void *memory)
 {
-    uint64_t *slots = memory;
-    *list = (struct hr_list){.name = name,
-                             .slot_mask = slot_count(size) - 1,
-                             .slots = slots,
-                             .records = (uint8_t *)(slots + slot_count(size))};
+    uint32_t count = slot_count(size), *offsets = memory;
+    uint8_t *tags = (uint8_t *)(offsets + count);
+    *list = (struct hr_list){
+        .name = name, .slot_mask = count - 1, .tags = tags, .offsets = offsets, .records = tags + count};
 }
 
 static void add_prefix(struct hr_list *list, const struct hr_cidr *network)
@@ -165,15 +163,16 @@ void hr_list_add(struct hr_list *list, const struct hr_list_entry *entry)
     uint64_t hash =
         is_network ? hash_of_network(words_of(&entry->network), entry->network.prefix_bits) : hash_of_text(entry->text);
     uint64_t at = hash & list->slot_mask;
-    for (; list->slots[at] != 0; at = (at + 1) & list->slot_mask) {
-        if (has_tag(list->slots[at], hash)) {
-            struct hr_list_entry other = entry_in(list, list->slots[at]);
+    for (; list->tags[at] != 0; at = (at + 1) & list->slot_mask) {
+        if (list->tags[at] == tag_of(hash)) {
+            struct hr_list_entry other = entry_in(list, at);
             if (is_same(&other, entry)) {
                 return;
             }
         }
     }
-    list->slots[at] = (hash & ~OFFSET_MASK) | (list->record_bytes + 1);
+    list->tags[at] = tag_of(hash);
+    list->offsets[at] = (uint32_t)list->record_bytes;
     write_record(list->records + list->record_bytes, entry);
     list->record_bytes += record_bytes(entry);
     list->entry_count++;
@@ -185,9 +184,9 @@ void hr_list_add(struct hr_list *list, const struct hr_list_entry *entry)
 static bool has_under(const struct hr_list *list, uint64_t hash, const struct hr_list_probe *probe,
                       const struct hr_list_filter *filter)
 {
-    for (uint64_t at = hash & list->slot_mask; list->slots[at] != 0; at = (at + 1) & list->slot_mask) {
-        if (has_tag(list->slots[at], hash)) {
-            struct hr_list_entry entry = entry_in(list, list->slots[at]);
+    for (uint64_t at = hash & list->slot_mask; list->tags[at] != 0; at = (at + 1) & list->slot_mask) {
+        if (list->tags[at] == tag_of(hash)) {
+            struct hr_list_entry entry = entry_in(list, at);
             if (hr_list_entry_matches(&entry, probe) &&
                 (filter == NULL || !filter->is_removed(filter->context, &entry))) {
                 return true;
@@ -197,7 +196,7 @@ static bool has_under(const struct hr_list *list, uint64_t hash, const struct hr
     return false;
 }
 
-/* In a long list each prefix length is a cache miss, so all are requested before the first is read. */
+/* In a long list each prefix length may be a cache miss, so all are requested before the first is read. */
 static bool has_address(const struct hr_list *list, const struct hr_list_probe *probe,
                         const struct hr_list_filter *filter)
 {
@@ -206,7 +205,7 @@ static bool has_address(const struct hr_list *list, const struct hr_list_probe *
     struct words address = words_of(&probe->address);
     for (unsigned i = 0; i < count; i++) {
         hashes[i] = hash_of_network(address, list->prefixes[family][i]);
-        __builtin_prefetch(&list->slots[hashes[i] & list->slot_mask]);
+        __builtin_prefetch(&list->tags[hashes[i] & list->slot_mask]);
     }
     for (unsigned i = 0; i < count; i++) {
         if (has_under(list, hashes[i], probe, filter)) {

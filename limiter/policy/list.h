@@ -42,7 +42,8 @@ struct hr_list {
     struct hr_span name;
     uint32_t entry_count; /* distinct entries; a zero-filled list is empty */
     uint32_t slot_mask;
-    uint64_t *slots;
+    uint8_t *tags;     /* of each slot: a byte of its entry's hash; 0: it is empty */
+    uint32_t *offsets; /* of each slot's record */
     uint8_t *records;
     size_t record_bytes;
     uint8_t prefix_count[2]; /* IPv4, IPv6 */

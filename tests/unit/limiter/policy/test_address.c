@@ -76,10 +76,28 @@ static void texts_are_those_of_inet_ntop_and_read_back(void **state)
     }
 }
 
+static void ipv4_is_read_as_inet_pton_reads_it(void **state)
+{
+    (void)state;
+    static const char *const parts[] = {"0", "7", "10", "99", "255", "256", "00", "01", "1000", "", "1x", "1.1"};
+    const size_t count = sizeof(parts) / sizeof(parts[0]);
+    for (size_t i = 0; i < count * count * count * count; i++) {
+        char text[32];
+        uint8_t wanted[4];
+        struct hr_cidr address;
+        (void)snprintf(text, sizeof(text), "%s.%s.%s.%s", parts[i % count], parts[i / count % count],
+                       parts[i / count / count % count], parts[i / count / count / count]);
+        bool is_address = hr_ip_parse(hr_span_of(text), &address);
+        assert_int_equal(is_address, inet_pton(AF_INET, text, wanted) == 1);
+        assert_true(!is_address || memcmp(address.address, wanted, sizeof(wanted)) == 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ports_brackets_and_zones_are_dropped),
+        cmocka_unit_test(ipv4_is_read_as_inet_pton_reads_it),
         cmocka_unit_test(texts_are_those_of_inet_ntop_and_read_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
