@@ -34,7 +34,7 @@ static const char policy_text[] =
     "- {name: log, key: [f], algorithm: sliding_log, rate: 4/s, penalty: {within: 2s, on_status: [401], steps: [\n"
     "   {after: 2, do: reduce, to: 50%, for: 1s}, {after: 4, do: challenge, for: 300ms}, {after: 6, do: block, for: "
     "1s}]}}\n"
-    "- {name: quota, key: [g], quota: 400/month, anchor_day: {from: n}, cost: [{when: {p: pro}, cost: 0}]}\n"
+    "- {name: quota, key: [g], quota: 400/month, anchor_day: {from: day}, cost: [{when: {p: pro}, cost: 0}]}\n"
     "- {name: slots, key: [h], slots: 4, ttl: 900ms, cost: 1}\n"
     "- {name: retries, key: [e], algorithm: retry_budget, retry_when: {p: free}, ratio: 10%, min_retries: 1, window: "
     "2s}\n"
@@ -77,6 +77,7 @@ static enum hr_method draw_policy_request(struct hr_rng *rng, const struct hr_li
     if (hr_rng_chance(rng, 1, 2)) {
         add_attribute(params, "n", numbers[hr_rng_below(rng, COUNT(numbers))]);
     }
+    add_attribute(params, "day", numbers[hr_rng_below(rng, COUNT(numbers))]);
     bool selects = method == HR_METHOD_RESET || (method != HR_METHOD_REPORT && hr_rng_chance(rng, 1, 4));
     for (uint32_t i = 0; selects && i < set->limit_count; i++) {
         bool applies = false;
