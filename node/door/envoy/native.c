@@ -1,6 +1,7 @@
 #include "node/door/envoy/native.h"
 
 #include "node/door/answer.h"
+#include "node/door/http/attributes.h"
 #include "node/door/http/path.h"
 #include "node/door/http/value.h"
 #include "rpc/api/response.h"
@@ -26,6 +27,9 @@ static char name_byte(char byte)
 /* PATH and :path become path; "X-Api Key" becomes x-api_key. */
 static struct hr_span name_of(struct hr_span key, char room[HR_ATTRIBUTE_NAME_BYTES_MAX])
 {
+    if (hr_span_equal(key, HR_SPAN(":authority"))) {
+        return HR_SPAN("host");
+    }
     size_t used = 0;
     for (size_t i = key.bytes > 0 && key.at[0] == ':'; i < key.bytes && used < HR_ATTRIBUTE_NAME_BYTES_MAX; i++) {
         room[used++] = name_byte(key.at[i]);
@@ -33,11 +37,14 @@ static struct hr_span name_of(struct hr_span key, char room[HR_ATTRIBUTE_NAME_BY
     return (struct hr_span){room, used};
 }
 
-/* :path is the request's target as the client spelt it. It gets the one spelling that /v1/auth gives it. */
+/* :path and :authority are as the client spelt them. They get the one spelling that /v1/auth gives them. */
 static struct hr_span value_of(struct hr_envoy_entry entry, char room[HR_ATTRIBUTE_VALUE_BYTES_MAX])
 {
-    return hr_span_equal(entry.key, HR_SPAN(":path")) ? hr_http_path(entry.value, room)
-                                                      : hr_http_value(entry.value, room);
+    if (hr_span_equal(entry.key, HR_SPAN(":path"))) {
+        return hr_http_path(entry.value, room);
+    }
+    return hr_span_equal(entry.key, HR_SPAN(":authority")) ? hr_http_host(entry.value, room)
+                                                           : hr_http_value(entry.value, room);
 }
 
 /* False: it is one too many. */
@@ -70,6 +77,12 @@ static bool collect(const struct hr_envoy_request *request, struct attributes *a
             }
         }
     }
+    /* Envoy's name for the client cannot be chosen. With `ip` too, one limits file serves every gateway. */
+    for (uint32_t i = 0; i < attributes->count; i++) {
+        if (hr_span_equal(attributes->names[i], HR_SPAN("remote_address"))) {
+            return add(attributes, (struct hr_envoy_entry){HR_SPAN("ip"), attributes->entries[i].value});
+        }
+    }
     return true;
 }
 
@@ -88,7 +101,7 @@ bool hr_envoy_native_pack(const struct hr_envoy_request *request, struct hr_pack
 {
     struct attributes attributes;
     if (!collect(request, &attributes)) {
-        hr_fault_set(ret_fault, HR_CODE_INVALID_ARGUMENT, "a request in a native domain has at most 31 different keys");
+        hr_fault_set(ret_fault, HR_CODE_INVALID_ARGUMENT, "the entries make more than 32 attributes, with `domain`");
         return false;
     }
     const struct hr_envoy_descriptor *setter = cost_setter(request);
