@@ -1,0 +1,128 @@
+"""Real nodes with Envoy's doors open and a config folder, and shorthands for requests and statuses."""
+import contextlib
+import http.client
+import json
+import os
+import pathlib
+import sys
+import tempfile
+import time
+
+TESTS = pathlib.Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(TESTS / "system" / "region"))
+from cluster import Cluster, until
+import grpc_wire
+
+HOUR_S = 3600
+
+
+def avoid_full_hour(seconds=60):
+    """Windows of an hour and more end at a full hour, and a test must not cross one."""
+    until("the full hour has passed", lambda: 1 < time.time() % HOUR_S < HOUR_S - seconds, seconds + 30)
+
+
+class Doors:
+    """A cluster whose nodes have the api, grpc and http ports. `files` is the config folder: names and texts."""
+
+    def __init__(self, build, folder, files, limits="limits: []\n", size=1, workers=1, envoy="", more=""):
+        self.folder = pathlib.Path(folder)
+        self.config = self.folder / "envoy"
+        self.config.mkdir(exist_ok=True)
+        for name, text in files.items():
+            (self.config / name).write_text(text, encoding="utf-8")
+        self.cluster = Cluster(build, folder, limits, size=size, deadline="10s", workers=workers)
+        self.nodes = self.cluster.nodes
+        for node in self.nodes:
+            node.api_port, node.grpc_port = node.rpc_port + 2000, node.rpc_port + 3000
+            node.write(http=True)
+            lines = pathlib.Path(node.file).read_text(encoding="utf-8").splitlines()
+            if size == 1:
+                lines = [line.replace(f', gossip: "{node.gossip}"', "") for line in lines if "cluster:" not in line]
+            text = "\n".join([*lines, f"envoy: {{config: envoy, {envoy}}}", more]).replace(
+                "listen: {", f'listen: {{api: "{node.host}:{node.api_port}", grpc: "{node.host}:{node.grpc_port}", ')
+            pathlib.Path(node.file).write_text(text, encoding="utf-8")
+
+    def start(self):
+        for node in self.nodes:
+            node.start()
+        if len(self.nodes) > 1:
+            self.cluster.settle()
+        for node in self.nodes:
+            until("it is ready", lambda node=node: is_ready(node))
+
+
+def is_ready(node):
+    try:
+        return fetch(node, "GET", "/healthcheck")[0] == 200
+    except ConnectionRefusedError:
+        return False
+
+
+@contextlib.contextmanager
+def running(build, files, prepare=None, **options):
+    """Started Doors. Nodes must end cleanly, which is when sanitizers report leaks."""
+    with tempfile.TemporaryDirectory() as folder:
+        doors = Doors(build, folder, files, **options)
+        with doors.cluster:
+            if prepare:
+                prepare(doors)
+            avoid_full_hour()
+            doors.start()
+            yield doors
+            for node in doors.nodes:
+                if node.process is not None:
+                    node.stop()
+
+
+def fetch(node, method, path, body=None, headers=None, port=None):
+    """Status, content type and body."""
+    with contextlib.closing(http.client.HTTPConnection(node.host, port or node.api_port, timeout=30)) as connection:
+        connection.request(method, path, body, headers or {})
+        response = connection.getresponse()
+        return response.status, response.headers["Content-Type"], response.read().decode()
+
+
+def post_json(node, request, **headers):
+    """Status and response; None for an error."""
+    status, content_type, body = fetch(node, "POST", "/json", json.dumps(request), headers)
+    expected = {200: "application/json", 429: "application/json", 400: "text/plain"}.get(status, "")
+    assert content_type.startswith(expected), (status, content_type)
+    return status, json.loads(body) if status in (200, 429) else None
+
+
+def connect(node, **options):
+    return grpc_wire.Connection(node.host, node.grpc_port, **options)
+
+
+def timeless(response):
+    """Without durationUntilReset."""
+    if isinstance(response, dict):
+        for status in response["statuses"]:
+            status.pop("durationUntilReset", None)
+    return response
+
+
+def descriptor(*entries, **options):
+    """descriptor("user=ann", "route=pay", hitsAddend=2)"""
+    return {"entries": [dict(zip(("key", "value"), entry.split("=", 1))) for entry in entries], **options}
+
+
+def request(domain, *descriptors, **options):
+    """A descriptor of one entry may be given as its text."""
+    return {"domain": domain, **options,
+            "descriptors": [descriptor(one) if isinstance(one, str) else one for one in descriptors]}
+
+
+def brief(response):
+    """"OK: 2/3 over/5 -": the verdict, and for each status what is left of which limit."""
+    def of_status(status):
+        left = "over" if status["code"] == "OVER_LIMIT" else status.get("limitRemaining", 0)
+        if "currentLimit" in status:
+            return f"{left}/{status['currentLimit'].get('requestsPerUnit', 0)}"
+        return {0: "-", 2**32 - 1: "unlimited"}.get(left, left)
+    return f"{response['overallCode']}: {' '.join(of_status(status) for status in response['statuses'])}"
+
+
+def build_folder():
+    """Takes the build folder off the command line, which is then unittest's."""
+    return os.path.abspath(sys.argv.pop(1))
