@@ -1,0 +1,89 @@
+# Envoy beside one instance of a service: envoy -c envoy-sidecar.yaml
+# A local token bucket sheds a flood first; Headroom decides the rest, for all instances together.
+# Each node needs listen.grpc, and `envoy: {native_domains: [sidecar]}` to decide by its limits file.
+# When Headroom is down, only the local limit holds. To refuse requests with 500, set failure_mode_deny to true.
+static_resources:
+  listeners:
+    - address: {socket_address: {address: 0.0.0.0, port_value: 8000}}
+      filter_chains:
+        - filters:
+            - name: envoy.filters.network.http_connection_manager
+              typed_config:
+                "@type": type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
+                stat_prefix: sidecar
+                original_ip_detection_extensions: # X-Forwarded-For is believed only from your own proxies
+                  - name: envoy.http.original_ip_detection.xff
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.http.original_ip_detection.xff.v3.XffConfig
+                      xff_trusted_cidrs: {cidrs: [{address_prefix: 10.0.1.0, prefix_len: 24}]}
+                route_config:
+                  virtual_hosts:
+                    - name: app
+                      domains: ["*"]
+                      routes:
+                        - {match: {prefix: /}, route: {cluster: app}}
+                      rate_limits: # the attributes ip, host, path, method and api_key
+                        - actions: [{remote_address: {}}]
+                        - actions: [{request_headers: {descriptor_key: ":authority", header_name: ":authority"}}]
+                        - actions: [{request_headers: {descriptor_key: ":path", header_name: ":path"}}]
+                        - actions: [{request_headers: {descriptor_key: ":method", header_name: ":method"}}]
+                        - actions: [{request_headers: {descriptor_key: api_key, header_name: x-api-key}}]
+                http_filters:
+                  - name: envoy.filters.http.local_ratelimit
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.local_ratelimit.v3.LocalRateLimit
+                      stat_prefix: local
+                      token_bucket: {max_tokens: 2000, tokens_per_fill: 2000, fill_interval: 1s} # what this instance can bear
+                      filter_enabled: {default_value: {numerator: 100}, runtime_key: local_limit_enabled}
+                      filter_enforced: {default_value: {numerator: 100}, runtime_key: local_limit_enforced}
+                      response_headers_to_add: [{header: {key: retry-after, value: "1"}}]
+                  - name: envoy.filters.http.ratelimit
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.ratelimit.v3.RateLimit
+                      domain: sidecar
+                      timeout: 0.25s
+                      failure_mode_deny: false
+                      enable_retry_after_header: true
+                      enable_x_ratelimit_headers: DRAFT_VERSION_03
+                      rate_limit_service:
+                        transport_api_version: V3
+                        grpc_service:
+                          envoy_grpc: {cluster_name: headroom}
+                          # initial_metadata: [{key: authorization, value: Bearer TOKEN}]
+                          retry_policy: # only what no node has counted
+                            retry_on: connect-failure,refused-stream
+                            num_retries: 2
+                            retry_back_off: {base_interval: 0.002s, max_interval: 0.25s} # Envoy also times a try by max_interval
+                            host_selection_retry_max_attempts: 3
+                            retry_host_predicate:
+                              - name: envoy.retry_host_predicates.previous_hosts
+                                typed_config:
+                                  "@type": type.googleapis.com/envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate
+                  - name: envoy.filters.http.router
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.router.v3.Router
+
+  clusters:
+    - name: app
+      load_assignment:
+        cluster_name: app
+        endpoints:
+          - lb_endpoints:
+              - endpoint: {address: {socket_address: {address: 127.0.0.1, port_value: 8080}}}
+
+    - name: headroom
+      typed_extension_protocol_options:
+        envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
+          "@type": type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions
+          explicit_http_config: {http2_protocol_options: {}}
+      circuit_breakers: # beyond a threshold Envoy does not ask, and the request passes
+        thresholds: [{max_requests: 65536, max_pending_requests: 65536, max_retries: 65536}]
+      health_checks:
+        - {grpc_health_check: {}, interval: 1s, no_traffic_interval: 1s, timeout: 1s, unhealthy_threshold: 2, healthy_threshold: 1}
+      load_assignment:
+        cluster_name: headroom
+        endpoints:
+          - lb_endpoints:
+              - endpoint: {address: {socket_address: {address: 10.0.0.1, port_value: 7404}}}
+              - endpoint: {address: {socket_address: {address: 10.0.0.2, port_value: 7404}}}
+              - endpoint: {address: {socket_address: {address: 10.0.0.3, port_value: 7404}}}
