@@ -139,7 +139,8 @@ def main(build, *names):
     chosen = [start for start in GATEWAYS if not names or start.__name__ in names]
     with contextlib.ExitStack() as stack:
         def launch(start, suffix, change):
-            proxy = stack.enter_context(start(Site(build, folder / (start.__name__ + suffix), region, upstream, change)))
+            site = Site(build, folder / (start.__name__ + suffix), region, upstream, change)
+            proxy = stack.enter_context(start(site))
             proxy.wait_until_limiting()
             return proxy
 

@@ -70,7 +70,8 @@ class NodeCase(unittest.TestCase):
         cls.node = region.nodes[0]
         cls.port = cls.node.rpc_port + 2000
         file = pathlib.Path(cls.node.file)
-        file.write_text(file.read_text().replace("listen: {", f'listen: {{api: "{region.host}:{cls.port}", ') + cls.MORE)
+        door = f'listen: {{api: "{region.host}:{cls.port}", '
+        file.write_text(file.read_text().replace("listen: {", door) + cls.MORE)
         for name, text in cls.FILES.items():
             pathlib.Path(folder, name).write_text(text, encoding="utf-8")
         cls.node.start()

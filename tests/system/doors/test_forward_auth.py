@@ -65,7 +65,8 @@ limits:
     def test_the_request_line_comes_from_headers_or_from_below(self):
         forwarded = {"X-Forwarded-Method": "put", "X-Forwarded-Host": "Shop.Example.:443", "X-Forwarded-Uri": "//cart"}
         forged = b"X-Forwarded-Uri: /other\r\nX-Forwarded-Method: GET\r\nX-Forwarded-Host: other\r\n"
-        for data in (auth(forwarded), b"PUT /v1/auth/%63art?\xff HTTP/1.1\r\nHost: shop.example\r\n" + forged + b"\r\n"):
+        below = b"PUT /v1/auth/%63art?\xff HTTP/1.1\r\nHost: shop.example\r\n" + forged + b"\r\n"
+        for data in (auth(forwarded), below):
             self.assertIn('"line"', self.send(data).headers["RateLimit"])
 
     def test_the_query_sets_nothing(self):
@@ -88,7 +89,8 @@ limits:
                          [200, 200, 429, 200])
 
     def test_a_body_is_dropped(self):
-        connection = self.connect().send(request("POST", "/v1/auth", body=b"x" * 2 ** 21) + auth(target="/v1/auth/closed"))
+        connection = self.connect().send(request("POST", "/v1/auth", body=b"x" * 2 ** 21))
+        connection.send(auth(target="/v1/auth/closed"))
         self.assertEqual([connection.read().status, connection.read().status], [200, 403])
 
     def test_slots_are_not_kept_but_those_of_others_count(self):
@@ -121,10 +123,12 @@ class Configured(NodeCase):
 
     def test_a_mapped_header_and_x_ratelimit(self):
         headers = self.send(auth({"x-user-ID": "u"})).headers
-        self.assertEqual([headers["X-RateLimit-" + name] for name in ("Limit", "Remaining", "Reset")], ["2", "1", "3600"])
+        values = [headers["X-RateLimit-" + name] for name in ("Limit", "Remaining", "Reset")]
+        self.assertEqual(values, ["2", "1", "3600"])
 
     def test_trusted_hops_are_skipped(self):
-        self.assertIn('"known"', self.send(auth({"X-Forwarded-For": "1.1.1.1, 198.51.100.7, 10.0.0.5"})).headers["RateLimit"])
+        response = self.send(auth({"X-Forwarded-For": "1.1.1.1, 198.51.100.7, 10.0.0.5"}))
+        self.assertIn('"known"', response.headers["RateLimit"])
 
     def test_the_gateway_releases_slots(self):
         lease = self.send(auth(target="/v1/auth/slot")).headers["X-Headroom-Lease"]

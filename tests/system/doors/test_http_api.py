@@ -29,7 +29,8 @@ class Api(NodeCase):
         self.assertEqual(self.send(request("POST", "/v1/status")).json().keys(), self.node.ask("status").keys())
 
     def test_a_denial_is_200(self):
-        self.assertEqual([self.result("throttle", key="k", rate="2/h")["allowed"] for _ in range(3)], [True, True, False])
+        allowed = [self.result("throttle", key="k", rate="2/h")["allowed"] for _ in range(3)]
+        self.assertEqual(allowed, [True, True, False])
 
     def test_methods_share_counters(self):
         attributes = {"api_key": 7, "plan": None, "paid": True}
