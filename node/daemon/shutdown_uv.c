@@ -7,8 +7,8 @@ static void on_step(uv_timer_t *timer)
     struct hr_shutdown *shutdown = timer->data;
     const struct hr_control *control = shutdown->control;
     hr_ns now = hr_clock_steady();
-    if (now < shutdown->doors_close_at) {
-        return;
+    if (now < shutdown->doors_close_at && !hr_worker_are_doors_drained(control->workers[0])) {
+        return; /* unless the node was displaced meanwhile, and has stopped by itself */
     }
     bool are_drained = true;
     hr_worker_close_doors(control->workers[0]);

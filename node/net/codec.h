@@ -19,7 +19,6 @@
 
 #include "base/span.h"
 #include "base/units.h"
-#include "gossip/envelope.h"
 #include "node/config/config_yaml.h"
 #include "node/text/problem.h"
 #include "rpc/api/fault.h"
@@ -57,8 +56,6 @@ enum hr_door_refusal {
     HR_REFUSAL_SLOW,    /* a request took more than HR_PARTIAL_NS_MAX to arrive */
     HR_REFUSAL_NO_ROOM, /* the unconsumed bytes exceed HR_UNCONSUMED_BYTES_MAX, or the node's bound for all of them */
 };
-
-#define HR_REFUSAL_SLOW 0U /*OLD*/
 
 /* The most that `read` may leave unconsumed. */
 #define HR_UNCONSUMED_BYTES_MAX (2U << 20)
@@ -101,7 +98,7 @@ struct hr_codec {
     size_t state_bytes;  /* of one connection: zero-filled, aligned as by malloc, never moved */
     struct hr_span busy; /* sent as it is to a client beyond the connection limit; may be empty */
 
-    /* False: no memory. The connection is closed, and `close` is not called. */
+    /* It must not write or submit: a TLS handshake may be yet to come. False: no memory; `close` is not called. */
     bool (*open)(void *state, struct hr_channel *channel);
 
     /* Returns how many bytes it consumed; the layer keeps the rest, and shows it again with what follows. Before each
@@ -125,7 +122,7 @@ struct hr_codec {
     void (*drain)(void *state);
 
     /* Optional. The layer ends the connection next: write a last word, if the protocol has one. */
-    void (*refuse)(void *state, unsigned why); /* an hr_door_refusal */
+    void (*refuse)(void *state, enum hr_door_refusal why);
 
     /* Optional. The connection is gone: free everything. Of the channel only hr_channel_reserve may be used. */
     void (*close)(void *state);

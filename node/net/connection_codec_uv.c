@@ -455,7 +455,6 @@ static struct hr_peer_address peer_of(const struct hr_connection *connection)
     return peer;
 }
 
-/* What the codec writes at open would go out before a TLS handshake, so it is flushed with the first read. */
 bool hr_codec_connection_open(struct hr_connection *connection, const struct hr_codec *codec)
 {
     struct hr_connections *all = connection->all;

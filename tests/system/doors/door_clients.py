@@ -8,6 +8,7 @@ import re
 import signal
 import socket
 import ssl
+import subprocess
 import sys
 import threading
 from unittest import mock
@@ -25,6 +26,7 @@ TOKENS = {role: f"hr_{role}_0123456789" for role in ("check", "read", "admin")}
 LIMITS = case.limits_file("name: day, key: [user], rate: 1000000/day")
 CHECK = {"attributes": {"user": "ann"}}
 ENVOY_REQUEST = {"domain": "d", "descriptors": [{"entries": [{"key": "k", "value": "v"}]}]}
+ALLOWED = 'headroom_decisions_total{limit="day",result="allowed"}'
 TIMEOUT_S = 60
 
 
@@ -126,6 +128,14 @@ def stop_all(nodes):
     for node in nodes:
         if node.process is not None:
             node.stop()
+
+
+def failed_start(node):
+    """What it says."""
+    ended = subprocess.run([node.cluster.program, "--config", node.file], capture_output=True, text=True, check=False,
+                           timeout=TIMEOUT_S)
+    assert ended.returncode == 2, ended
+    return ended.stderr
 
 
 def reload(node, event):

@@ -1,10 +1,9 @@
 """Every method, door and role; and what a reload of the tokens does."""
 import pathlib
 import re
-import subprocess
 
 import door_clients as doors
-from door_clients import CHECK, TOKENS, case, cluster
+from door_clients import CHECK, TOKENS, case
 
 ROLES = {
     "check": "check check_many throttle release renew refund charge reset report",
@@ -92,10 +91,11 @@ class Access(doors.Case):
         checks = [("check", CHECK)] * 40
         self.assertTrue(node.ask("check", **CHECK)["allowed"])
         client.notify("check", **CHECK)
-        answers = client.ask_all([*checks, ("auth", {"token": TOKENS["check"]}), *checks, ("auth", {"token": "no"}), *checks])
+        login, bad_login = ("auth", {"token": TOKENS["check"]}), ("auth", {"token": "no"})
+        answers = client.ask_all([*checks, login, *checks, bad_login, *checks])
         self.assertEqual(answers[40], {"name": "check-user", "role": "check"})
         self.assertEqual([isinstance(answer, dict) for answer in answers], [False] * 40 + [True] * 41 + [False] * 41)
-        self.assertEqual(doors.metric(node, 'headroom_decisions_total{limit="day",result="allowed"}', TOKENS["read"]), 41)
+        self.assertEqual(doors.metric(node, doors.ALLOWED, TOKENS["read"]), 41)
         client.notify("auth", token=TOKENS["read"])
         client.notify("limits.put", **NEW_LIMIT)
         self.assertEqual(client.code("limits.get", name="new"), "NOT_FOUND")
@@ -123,10 +123,7 @@ class Access(doors.Case):
     def test_a_node_does_not_start_without_its_tokens(self):
         node, = self.nodes(has_auth=True)
         pathlib.Path(node.cluster.folder, "tokens").unlink()
-        ended = subprocess.run([node.cluster.program, "--config", node.file], capture_output=True, text=True, check=False,
-                               timeout=cluster.START_S_MAX)
-        self.assertEqual(ended.returncode, 2)
-        self.assertIn("/tokens)", ended.stderr)
+        self.assertIn("/tokens)", doors.failed_start(node))
 
 
 if __name__ == "__main__":

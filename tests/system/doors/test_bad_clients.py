@@ -29,16 +29,19 @@ HUGE = {"rpc": (CHECK_BEGUN + b"\xdb\x7f\0\0\0", b"RESOURCE_EXHAUSTED"), "http":
 def endless_requests(door):
     """Yields batches of requests."""
     if door != "grpc":
-        one = {"rpc": rpc.pack([0, 1, "check", [{**doors.CHECK, "detail": True}]]), "redis": doors.command("ECHO", "x" * 900),
-               "http": b"GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n", "api": b"GET /openapi.json HTTP/1.1\r\nHost: a\r\n\r\n"}[door]
+        one = {"rpc": rpc.pack([0, 1, "check", [{**doors.CHECK, "detail": True}]]),
+               "http": b"GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n",
+               "api": b"GET /openapi.json HTTP/1.1\r\nHost: a\r\n\r\n",
+               "redis": doors.command("ECHO", "x" * 900)}[door]
         while True:
             yield one * 100
     yield HTTP2_START + grpc_wire.frame(grpc_wire.WINDOW_UPDATE, 0, 0, struct.pack(">I", grpc_wire.WINDOW_MAX - 65535))
-    body = grpc_wire.prefixed(grpc_wire.encode_request({"domain": "d", "descriptors": doors.ENVOY_REQUEST["descriptors"] * 32}))
+    request = {"domain": "d", "descriptors": doors.ENVOY_REQUEST["descriptors"] * 32}
+    body = grpc_wire.prefixed(grpc_wire.encode_request(request))
     head = grpc_wire.header_block(grpc_wire.call_headers(grpc_wire.SHOULD_RATE_LIMIT))
     for first in range(1, 2**31 - 200, 200):
-        yield b"".join(grpc_wire.frame(grpc_wire.HEADERS, grpc_wire.END_HEADERS, stream, head) + grpc_wire.data_frames(stream, body)
-                       for stream in range(first, first + 200, 2))
+        yield b"".join(grpc_wire.frame(grpc_wire.HEADERS, grpc_wire.END_HEADERS, stream, head) +
+                       grpc_wire.data_frames(stream, body) for stream in range(first, first + 200, 2))
 
 
 # Each of these returns once the node has ended the connection, and else times out.
@@ -66,6 +69,7 @@ def is_silent(node, door, first=b""):
 
 def never_reads(node, door):
     with doors.connect(node, door) as connection, contextlib.suppress(ConnectionError, ssl.SSLError):
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)
         for batch in endless_requests(door):
             connection.sendall(batch)
 
@@ -104,8 +108,10 @@ class BadClients(doors.Case):
                 for connection in connections:
                     connection.sendall(beginning + b" " * 900_000)
                 self.assertTrue(all(doors.works(node, door) for door in DOORS))
-                cluster.until("all but what fits are refused", lambda all_=connections: len(select.select(all_, [], [], 0)[0]) >= 9)
-                self.assertIn(b" 503 ", select.select(connections, [], [], 0)[0][0].recv(100))
+                cluster.until("all but what fits are refused",
+                              lambda all_=connections: len(select.select(all_, [], [], 0)[0]) >= 9)
+                refused = select.select(connections, [], [], 0)[0]
+                self.assertIn(b"HTTP/1.1 503", [connection.recv(12) for connection in refused])
 
     def test_at_the_limit_clients_are_told_and_probes_and_nodes_get_in(self):
         node, = self.nodes(workers=1, more="rpc: {connections: 8}")

@@ -2,10 +2,9 @@
 import concurrent.futures
 import re
 import socket
-import subprocess
 
 import door_clients as doors
-from door_clients import DOORS, case, cluster
+from door_clients import ALLOWED, DOORS, case
 
 H = "Host: a\r\n"
 LIVE = f"GET /livez HTTP/1.1\r\n{H}"
@@ -67,7 +66,8 @@ class OperatorPort(doors.Case):
         node = self.node()
         for text, statuses in ROWS:
             with self.subTest(text[:70]):
-                self.assertEqual([int(one) for one in re.findall(r"HTTP/1\.1 (\d{3}) ", exchange(node, text + OTHER))], statuses)
+                answers = exchange(node, text + OTHER)
+                self.assertEqual([int(one) for one in re.findall(r"HTTP/1\.1 (\d{3}) ", answers)], statuses)
         self.assertRegex(exchange(node, f"{LIVE}\r\n"), r"(?s)Cache-Control: no-store\r\n.*\r\nok\n$")
         self.assertRegex(exchange(node, f"HEAD /livez HTTP/1.1\r\n{H}\r\n"), r"(?s)Content-Length: 3\r\n.*\r\n$")
         self.assertIn("Allow: GET, HEAD\r\n", exchange(node, f"{POST}\r\n"))
@@ -80,14 +80,10 @@ class OperatorPort(doors.Case):
         for door in DOORS[1:]:
             node, = self.nodes()
             with socket.create_server((node.host, doors.port(node, door)), reuse_port=True):
-                ended = subprocess.run([node.cluster.program, "--config", node.file], capture_output=True, text=True,
-                                       check=False, timeout=cluster.START_S_MAX)
-            self.assertEqual(ended.returncode, 2)
-            self.assertIn(f"Address already in use (listen.{door} {node.host}:", ended.stderr)
+                self.assertIn(f"Address already in use (listen.{door} {node.host}:", doors.failed_start(node))
 
     def test_scrapes_beside_load_and_changes_count_every_door(self):
         node, rounds = self.node(workers=3), 150
-        allowed = 'headroom_decisions_total{limit="day",result="allowed"}'
         clients = [self.closing(doors.client(node, door)) for door in ("rpc", "api", "grpc", "redis") * 2]
 
         def change_limits():
@@ -96,13 +92,14 @@ class OperatorPort(doors.Case):
 
         with concurrent.futures.ThreadPoolExecutor(12) as pool:
             loads = [pool.submit(lambda one=one: all(one.works() for _ in range(rounds))) for one in clients]
-            scrapes = [pool.submit(lambda: [doors.metric(node, allowed) for _ in range(40)]) for _ in range(2)]
+            scrapes = [pool.submit(lambda: [doors.metric(node, ALLOWED) for _ in range(40)]) for _ in range(2)]
             pool.submit(change_limits).result()
         self.assertTrue(all(load.result() for load in loads))
         self.assertTrue(all(scrape.result() == sorted(scrape.result()) for scrape in scrapes))
-        self.assertEqual(doors.metric(node, allowed), 4 * rounds)
+        self.assertEqual(doors.metric(node, ALLOWED), 4 * rounds)
         for door, more in (("rpc", 20), ("api", 0), ("grpc", 0), ("redis", 0)):
-            self.assertEqual(doors.metric(node, f'headroom_listener_requests_total{{listener="{door}"}}'), 2 * rounds + more)
+            requests = doors.metric(node, f'headroom_listener_requests_total{{listener="{door}"}}')
+            self.assertEqual(requests, 2 * rounds + more)
 
 
 if __name__ == "__main__":

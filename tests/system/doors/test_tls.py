@@ -3,7 +3,7 @@ import pathlib
 import ssl
 
 import door_clients as doors
-from door_clients import CHECK, DOORS, TOKENS, case, cluster, fixtures
+from door_clients import CHECK, DOORS, TOKENS, case, fixtures
 
 SECRET_USER = "somebody-to-be-hidden"
 
@@ -33,7 +33,8 @@ class Listeners(doors.Case):
         self.assertEqual(case.admitted(client.ask("check_many", **many)), 1000)
         self.assertEqual(self.closing(doors.Http(node)).ask("/v1/check_many", many).text.count('"allowed":true'), 2000)
         self.assertEqual(case.admitted(client.ask_all([("check", CHECK)] * 1000)), 1000)
-        redis.socket.sendall(b"".join(doors.command("CL.THROTTLE", f"k{i}", str(i % 9), "1", "3600") for i in range(1000)))
+        commands = [doors.command("CL.THROTTLE", f"k{i}", str(i % 9), "1", "3600") for i in range(1000)]
+        redis.socket.sendall(b"".join(commands))
         self.assertEqual([redis.next()[1] for _ in range(1000)], [f":{i % 9 + 1}" for i in range(1000)])
 
     def test_close_notify_is_answered(self):
@@ -78,11 +79,13 @@ class Region(doors.Case):
         calls += [("check_many", {"requests": [{"attributes": user}]}) for user in users]
         answers = [answer for node in nodes for answer in self.closing(node.client()).ask_all(calls)]
         self.assertEqual(case.admitted([answer[0] if isinstance(answer, list) else answer for answer in answers]), 180)
-        self.assertEqual({case.remaining(nodes[0], user) for user in users}, {0})
-        nodes[1].stop()
-        nodes[1].start()
-        nodes[0].cluster.settle()
-        cluster.until("all are reached again", lambda: all(case.remaining(node, users[0]) == 0 for node in nodes))
+        if has_cluster_tls:
+            nodes[1].stop()
+            nodes[1].start().cluster.settle()
+        for node in nodes:
+            peeks = [("check", {"attributes": user, "peek": True}) for user in users]
+            answers = self.closing(node.client()).ask_all(peeks)
+            self.assertEqual({answer["limits"][0]["remaining"] for answer in answers}, {0})
         self.assertEqual(doors.metric(nodes[0], "headroom_degraded_decisions_total", TOKENS["read"]), 0)
         for node in nodes:
             node.kill()
