@@ -254,7 +254,8 @@ void hr_connection_send_tls_output(struct hr_connection *connection)
         char *base; /* libuv only reads it */
     } bytes = {output.at};
     if (output.bytes > 0) {
-        send_raw(connection, &(uv_buf_t){.base = bytes.base, .len = output.bytes}, 1);
+        const uv_buf_t buffer = {.base = bytes.base, .len = output.bytes};
+        send_raw(connection, &buffer, 1);
         hr_tls_clear_output(connection->tls);
     }
 }

@@ -9,7 +9,7 @@ from test_rolling import released, upgrade
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "doors"))
 from door_clients import Tap, fixtures
 
-LIMITS = case.limits_file("name: day, key: [user], algorithm: token_bucket, rate: 1000/day")
+LIMITS = case.limits_file("name: day, key: [user], algorithm: token_bucket, rate: 1000/d")
 
 
 class Tls(case.Case):
