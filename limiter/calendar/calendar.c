@@ -86,11 +86,16 @@ int64_t hr_anchored_month(int64_t day, uint8_t anchor)
     return (next - 1) * HR_ANCHORS + anchor;
 }
 
-static struct hr_period last_day_of(const struct hr_zone *zone, int64_t number)
+static struct hr_period anchored_numbered(const struct hr_zone *zone, int64_t number)
 {
-    struct hr_period period = dates_numbered(zone, HR_DAY, hr_floor_div(number, HR_ANCHORS));
-    period.number = number;
-    return period;
+    int64_t last = hr_floor_div(number, HR_ANCHORS);
+    uint8_t anchor = (uint8_t)hr_floor_mod(number, HR_ANCHORS);
+    int64_t first = anchor == 0 ? last : anchor_date(number_of_day(HR_MONTH, last + 1) - 1, anchor);
+    return (struct hr_period){
+        .number = number,
+        .begin_s = first_instant(zone, first * HR_S_PER_DAY),
+        .end_s = first_instant(zone, (last + 1) * HR_S_PER_DAY),
+    };
 }
 
 /* ---- Hours ---- */
@@ -150,14 +155,14 @@ struct hr_period hr_period_at(const struct hr_zone *zone, enum hr_calendar_unit 
         return hour_at(zone, at_s);
     }
     int64_t day = hr_floor_div(latest_local(zone, at_s), HR_S_PER_DAY);
-    return unit == HR_ANCHORED_MONTH ? last_day_of(zone, day * HR_ANCHORS)
+    return unit == HR_ANCHORED_MONTH ? anchored_numbered(zone, day * HR_ANCHORS)
                                      : dates_numbered(zone, unit, number_of_day(unit, day));
 }
 
 struct hr_period hr_period_numbered(const struct hr_zone *zone, enum hr_calendar_unit unit, int64_t number)
 {
     if (unit == HR_ANCHORED_MONTH) {
-        return last_day_of(zone, number);
+        return anchored_numbered(zone, number);
     }
     return unit == HR_HOUR ? hour_at(zone, number) : dates_numbered(zone, unit, number);
 }

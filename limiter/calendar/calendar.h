@@ -28,8 +28,8 @@ enum hr_calendar_unit {
 };
 
 /* Months that begin on an anchor day differ from counter to counter. Such a month's number is its last day's times
- * HR_ANCHORS, plus the anchor day. hr_period_at gives a single day, with anchor 0, and hr_period_numbered a month's
- * last day: so a month is over when its number is below the current period's, as for any unit. */
+ * HR_ANCHORS, plus the anchor day. hr_period_at gives a single day, with anchor 0: so a
+ * month is over when its number is below the current period's, as for any unit. */
 #define HR_ANCHORS 32
 
 /* The number of the month that holds a day. The anchor is 1 to 31; a shorter month begins on its last day. */

@@ -312,6 +312,20 @@ static void a_billing_month_ends_on_its_day(void **state)
     assert_int_equal(ask(&node, &request), HR_E_INVALID);
 }
 
+static void a_billing_month_begins_where_the_one_before_ends(void **state)
+{
+    (void)state;
+    for (uint8_t anchor = 1; anchor <= 31; anchor++) {
+        int64_t day = hr_civil_month_begin(2023, 12);
+        struct hr_period month = hr_period_numbered(NULL, HR_ANCHORED_MONTH, hr_anchored_month(day, anchor));
+        for (int i = 0; i < 30; i++) {
+            int64_t end_s = month.end_s;
+            month = hr_period_numbered(NULL, HR_ANCHORED_MONTH, hr_anchored_month(end_s / HR_S_PER_DAY, anchor));
+            assert_int_equal(month.begin_s, end_s);
+        }
+    }
+}
+
 static void a_new_anchor_day_moves_the_end_and_keeps_the_count(void **state)
 {
     (void)state;
@@ -484,6 +498,7 @@ int main(void)
         cmocka_unit_test_teardown(a_bucket_refills_as_fast_in_the_other_region, close_two),
         cmocka_unit_test_teardown(the_fallback_goes_by_the_terms, close_one),
         cmocka_unit_test_teardown(a_billing_month_ends_on_its_day, close_one),
+        cmocka_unit_test(a_billing_month_begins_where_the_one_before_ends),
         cmocka_unit_test_teardown(a_new_anchor_day_moves_the_end_and_keeps_the_count, close_one),
         cmocka_unit_test_teardown(a_reload_that_adds_an_anchor_day_keeps_the_count_until_then, close_one),
         cmocka_unit_test_teardown(regions_share_a_billing_month, close_two),
