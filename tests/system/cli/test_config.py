@@ -68,8 +68,8 @@ class Config(cli.Case):
             ('node needs "name" (n.yaml:1:7)', "node: {}\n"),
             ("limits must be a list, not a single value (bad.yaml:1:9)", NODE + "limits: bad.yaml\n"),
             ("cannot open the file: No such file or directory (absent.yaml)", NODE + "limits: absent.yaml\n"),
-            ('unknown key "colour" in a limits file;  
-              expected: attributes, lists, signals, rules, limits (n.yaml:1:1)', "colour: red\n"),
+            ('unknown key "colour" in a limits file; expected: attributes, lists, signals, rules, limits (n.yaml:1:1)',
+             "colour: red\n"),
             ("the file is empty (n.yaml:1:1)", ""),
         ]:
             with self.subTest(text=text):
