@@ -276,6 +276,11 @@ class Limiter:
 
     # -------------------------------------------------------- check
 
+    def fits(self, touch):
+        """A counter in debt denies even cost 0. Slots are never in debt."""
+        takes_no_slot = touch.cost == 0 and isinstance(touch.counter, model.Concurrency)
+        return takes_no_slot or touch.counter.fits(touch.cost, self.now)
+
     def check(self, op):
         rule = self.first(self.policy["rules"])
         touches = self.touches(op) if rule is None or rule["action"] == "require_limit" else []
@@ -283,7 +288,7 @@ class Limiter:
             allowed = rule["action"] == "allow"
             return {"allowed": allowed, "decided_by": rule["name"], "reason": "rule", "warning": None, "limits": []}
         gates = [touch.standing.step(False, self.now.steady) for touch in touches]
-        fits = [step is None and touch.counter.fits(touch.cost, self.now) for touch, (step, _) in zip(touches, gates)]
+        fits = [step is None and self.fits(touch) for touch, (step, _) in zip(touches, gates)]
         allowed = all(fit or touch.is_shadow for touch, fit in zip(touches, fits))
         rows = [self.row(touch, gate, fit, allowed, op.get("peek")) for touch, gate, fit in zip(touches, gates, fits)]
         enforced = [row for row in rows if row["mode"] == "enforce"]

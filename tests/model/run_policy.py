@@ -67,7 +67,8 @@ def any_cost(rnd):
 def any_penalty(rnd):
     steps = [{"after": 2, "do": "reduce", "to": "50%"}, {"after": 4, "do": "challenge"}, {"after": 7, "do": "block"}]
     chosen = [{**step, "for": rnd.choice(("3s", "20s", "1m"))} for step in steps if rnd.random() < 0.7]
-    return {"within": rnd.choice(("10s", "1m")), "on_status": [401, "5xx"], "steps": chosen or [{**steps[2], "for": "5s"}]}
+    return {"within": rnd.choice(("10s", "1m")), "on_status": [401, "5xx"],
+            "steps": chosen or [{**steps[2], "for": "5s"}]}
 
 
 def any_limit(rnd, name):
@@ -208,7 +209,7 @@ def run_episode(headroom, seed, met):
 
 
 def run_retry_episode(headroom, seed, met):
-    """A budget's window may slide in steps: a unit counts for three quarters of it at least. So there are two bounds."""
+    """Between two bounds, since a unit counts for the whole window at most, and for three quarters at least."""
     rnd = random.Random(seed)
     (percent, least), window_us = rnd.choice(((0, 3), (10, 3), (50, 0))), 20 * STEP_US
     file = {"limits": [{"name": "budget", "algorithm": "retry_budget", "retry_when": {"retry": "true"},

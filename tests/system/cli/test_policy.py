@@ -26,7 +26,8 @@ tests:
       - {{op: charge, attributes: {{nothing: x}}, expect: {{charged: true}}}}
       - {{attributes: {{trial: t}}, expect: {{limits: {{nobody: {{mode: enforce}}}}}}}}
 """)
-        self.assertEqual([line.split(": ", 2)[2] for line in self.prints("test", "cases.yaml", status=1).splitlines()[:-1]],
+        differences = self.prints("test", "cases.yaml", status=1).splitlines()[:-1]
+        self.assertEqual([line.split(": ", 2)[2] for line in differences],
                          ["decided_by: wanted partners, got critical", "reason: wanted null, got rule",
                           "warning: wanted true, got false", "charged: wanted true, got false",
                           "limits.nobody.mode: wanted enforce, got shadow"])
@@ -73,7 +74,8 @@ class Replay(cli.Case):
 
 class Explain(cli.Case):
     def test_text_shows_the_rules_cost_and_override(self):
-        self.assertEqual(self.prints("explain", "--limits", SAAS, "org=acme", "plan=pro", "route=batch", "items=7"), """\
+        text = self.prints("explain", "--limits", SAAS, "org=acme", "plan=pro", "route=batch", "items=7")
+        self.assertEqual(text, """\
 attributes:
   org is "acme"
   plan is "pro"

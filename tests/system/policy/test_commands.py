@@ -24,7 +24,10 @@ limits:
   - name: login
     key: user
     rate: 10/day
-    penalty: {within: 1h, on_status: [401], steps: [{after: 1, do: challenge, for: 1h}, {after: 3, do: block, for: 1h}]}
+    penalty:
+      within: 1h
+      on_status: [401]
+      steps: [{after: 1, do: challenge, for: 1h}, {after: 3, do: block, for: 1h}]
 """
 
 
@@ -37,7 +40,8 @@ class Commands(case.Case):
         """The exit status and all that was printed."""
         address = f"{self.nodes[node].host}:{self.nodes[node].rpc_port}"
         ran = subprocess.run([os.path.join(case.OPTIONS.build, "headroom"), *command.split(), "--node", address,
-                              "--timeout", "30s"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+                              "--timeout", "30s"],
+                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
         return ran.returncode, ran.stdout
 
     def says(self, node, command, status, start):
