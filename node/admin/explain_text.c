@@ -173,7 +173,7 @@ static void print_terms(FILE *out, const struct hr_explain *explain, const struc
         print_override(out, explain, limit, terms->override);
     }
     if (terms->anchor_day != 0 || limit->anchor_day != 0) {
-        (void)fprintf(out, "  the month begins on day %u\n",
+        (void)fprintf(out, "  the month begins on day %d\n",
                       terms->anchor_day != 0 ? terms->anchor_day : limit->anchor_day);
     }
     if (limit->retry_when.count > 0) {

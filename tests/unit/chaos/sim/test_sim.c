@@ -213,7 +213,7 @@ static void loose_caps_serve_honest_customers_and_limit_abusers(void **state)
     hr_sim_outcome_deinit(&outcome);
 }
 
-static void a_policy_holds_on_one_node_and_through_a_crash_in_a_region(void **state)
+static void a_policy_holds_on_one_node_and_in_a_region(void **state)
 {
     struct fixture *fixture = *state;
     struct hr_problem problem = {{0}, {0}};
@@ -382,7 +382,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(loose_caps_serve_honest_customers_and_limit_abusers, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_policy_holds_on_one_node_and_through_a_crash_in_a_region, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_policy_holds_on_one_node_and_in_a_region, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_same_options_give_the_same_trace_and_another_seed_another, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(calm_nodes_lose_nothing_and_every_invariant_is_asked, set_up, tear_down),
