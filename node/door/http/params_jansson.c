@@ -11,7 +11,7 @@
 /* JSON has one kind of number: 1.0 and 1e3 are whole. */
 static void pack_real(struct hr_packer *out, double number)
 {
-    if (number >= -0x1p63 && number < 0x1p63 && number == (double)(int64_t)number) {
+    if (number >= (double)INT64_MIN && number < -(double)INT64_MIN && number == (double)(int64_t)number) {
         hr_pack_signed(out, (int64_t)number);
         return;
     }
