@@ -73,8 +73,8 @@ static void keep(void *arena, void *taken)
 
 void *hr_arena_unpack(struct hr_arena *arena, const ProtobufCMessageDescriptor *type, struct hr_span bytes)
 {
-    return protobuf_c_message_unpack(type, &(ProtobufCAllocator){take, keep, arena}, bytes.bytes,
-                                     (const uint8_t *)bytes.at);
+    ProtobufCAllocator allocator = {take, keep, arena};
+    return protobuf_c_message_unpack(type, &allocator, bytes.bytes, (const uint8_t *)bytes.at);
 }
 
 void hr_protobuf_pack(const ProtobufCMessage *message, struct hr_packer *out)

@@ -17,24 +17,25 @@ static uint64_t capacity_of(const struct hr_envoy_charge *charge)
     return (uint64_t)charge->rate.requests + (is_look(charge) || charge->rate.requests == 0);
 }
 
-static char *prepend_number(char *at, uint64_t number)
+/* Writes the digits before room[end], and returns where they begin. */
+static size_t prepend_number(char *room, size_t end, uint64_t number)
 {
     do {
-        *--at = (char)('0' + number % 10);
+        room[--end] = (char)('0' + number % 10);
         number /= 10;
     } while (number > 0);
-    return at;
+    return end;
 }
 
 /* "100/3600s" */
 static struct hr_span rate_text(const struct hr_envoy_charge *charge, char room[RATE_BYTES_MAX])
 {
-    char *at = room + RATE_BYTES_MAX - 1;
-    *at = 's';
-    at = prepend_number(at, hr_envoy_window_s(charge->rate));
-    *--at = '/';
-    at = prepend_number(at, capacity_of(charge));
-    return (struct hr_span){at, (size_t)(room + RATE_BYTES_MAX - at)};
+    size_t start = RATE_BYTES_MAX - 1;
+    room[start] = 's';
+    start = prepend_number(room, start, hr_envoy_window_s(charge->rate));
+    room[--start] = '/';
+    start = prepend_number(room, start, capacity_of(charge));
+    return (struct hr_span){room + start, RATE_BYTES_MAX - start};
 }
 
 static void pack_text_pair(struct hr_packer *params, struct hr_span key, struct hr_span value)

@@ -106,7 +106,7 @@ static bool check_ignored(const struct reader *r, hr_doc_node node, const char *
         return refuse_float(r, node);
     }
     for (hr_doc_node item = hr_doc_first(r->doc, node); item != 0; item = hr_doc_next(r->doc, item)) {
-        enum key key = KEY_COUNT;
+        enum key key = KEY_DOMAIN;
         bool is_good = kind == HR_DOC_LIST
                            ? hr_doc_expect(r->doc, item, HR_DOC_MAP, "an item of a list", r->problem) &&
                                  check_ignored(r, item, what)
@@ -121,7 +121,7 @@ static bool check_ignored(const struct reader *r, hr_doc_node node, const char *
 
 static bool ignore_misplaced(const struct reader *r, hr_doc_node node, enum key key, const struct form *form)
 {
-    if (key >= KEY_SCOPE) {
+    if (key == KEY_SCOPE || key == KEY_CAP || key == KEY_DURABILITY) {
         return hr_doc_fault(r->doc, node, r->problem, "%s belongs in a rate_limit, not in %s", key_names[key],
                             form->what);
     }
@@ -141,7 +141,7 @@ static bool read_fields(const struct reader *r, hr_doc_node map, const struct fo
     }
     for (hr_doc_node node = hr_doc_first(r->doc, map); node != 0; node = hr_doc_next(r->doc, node)) {
         hr_doc_node value = hr_doc_value(r->doc, node);
-        enum key key = KEY_COUNT;
+        enum key key = KEY_DOMAIN;
         if (!read_key(r, node, form->what, &key)) {
             return false;
         }

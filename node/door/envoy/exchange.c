@@ -30,7 +30,8 @@ struct hr_envoy_exchange {
 
 /* --- memory --- */
 
-static struct hr_envoy_exchange *lay_out(struct hr_bump *bump, uint32_t count, size_t name_bytes)
+/* The exchange is at the start of the block. */
+static void lay_out(struct hr_bump *bump, uint32_t count, size_t name_bytes)
 {
     struct hr_envoy_exchange *exchange = hr_bump_take(bump, 1, sizeof(*exchange), _Alignof(struct hr_envoy_exchange));
     struct hr_envoy_status *statuses = hr_bump_take(bump, count, sizeof(*statuses), _Alignof(struct hr_envoy_status));
@@ -46,7 +47,6 @@ static struct hr_envoy_exchange *lay_out(struct hr_bump *bump, uint32_t count, s
         memset(statuses, 0, count * sizeof(*statuses));
         memset(items, 0, count * sizeof(*items));
     }
-    return exchange;
 }
 
 static struct hr_envoy_exchange *allocate(struct hr_channel *channel, const struct hr_envoy_request *request,
@@ -54,14 +54,15 @@ static struct hr_envoy_exchange *allocate(struct hr_channel *channel, const stru
 {
     uint32_t count = (uint32_t)request->descriptor_count;
     struct hr_bump size = {NULL, 0};
-    (void)lay_out(&size, count, name_bytes);
-    uint8_t *memory = malloc(size.taken);
-    if (memory == NULL || !hr_channel_reserve(channel, (ptrdiff_t)size.taken)) {
-        free(memory);
+    lay_out(&size, count, name_bytes);
+    struct hr_envoy_exchange *exchange = malloc(size.taken);
+    if (exchange == NULL || !hr_channel_reserve(channel, (ptrdiff_t)size.taken)) {
+        free(exchange);
         hr_fault_set(ret_fault, HR_CODE_RESOURCE_EXHAUSTED, "no memory for another request");
         return NULL;
     }
-    struct hr_envoy_exchange *exchange = lay_out(&(struct hr_bump){memory, 0}, count, name_bytes);
+    struct hr_bump block = {(uint8_t *)exchange, 0};
+    lay_out(&block, count, name_bytes);
     exchange->channel = channel;
     exchange->first_tag = first_tag;
     return exchange;
@@ -80,6 +81,7 @@ void hr_envoy_exchange_free(struct hr_envoy_exchange *exchange)
 /* The request, and for each of its descriptors the node that it reached, if that has a limit. */
 struct matches {
     const struct hr_envoy_request *request;
+    size_t count;
     const struct hr_envoy_node *nodes[HR_ENVOY_DESCRIPTORS_MAX];
 };
 
@@ -92,7 +94,7 @@ static const struct hr_envoy_limit *limit_at(const struct matches *matches, size
 
 static bool is_replaced(const struct matches *matches, struct hr_span name)
 {
-    for (size_t i = 0; name.bytes > 0 && i < matches->request->descriptor_count; i++) {
+    for (size_t i = 0; name.bytes > 0 && i < matches->count; i++) {
         const struct hr_envoy_limit *other = limit_at(matches, i);
         for (uint32_t k = 0; other != NULL && k < other->replaces_count; k++) {
             if (hr_span_equal(other->replaces[k], name)) {
@@ -132,7 +134,9 @@ static void begin_descriptor(struct hr_envoy_exchange *exchange, const struct ma
     if (descriptor->has_limit) {
         /* It may share the configured limit's counter, so it is kept in the same way. */
         item->charge.rate = descriptor->limit;
-        item->charge.placement = limit == NULL ? (struct hr_envoy_placement){HR_SCOPE_REGION} : limit->placement;
+        if (limit != NULL) {
+            item->charge.placement = limit->placement;
+        }
         submit(exchange, matches->request, index, NULL);
     } else if (limit != NULL && limit->rate.unit == HR_ENVOY_NO_UNIT) {
         exchange->statuses[index].remaining = UINT32_MAX;
@@ -177,7 +181,8 @@ static struct hr_envoy_exchange *begin_configured(struct hr_channel *channel, co
     struct matches matches;
     size_t name_bytes = 0;
     matches.request = request;
-    for (size_t i = 0; i < request->descriptor_count; i++) {
+    matches.count = request->descriptor_count;
+    for (size_t i = 0; i < matches.count; i++) {
         const struct hr_envoy_node *node = hr_envoy_tree_walk(tree, domain, &request->descriptors[i]);
         matches.nodes[i] = node != NULL && node->limit != NULL ? node : NULL;
         name_bytes += matches.nodes[i] == NULL ? 0 : node->limit->name.bytes;
@@ -187,7 +192,7 @@ static struct hr_envoy_exchange *begin_configured(struct hr_channel *channel, co
         return NULL;
     }
     exchange->tree_serial = tree->serial;
-    for (uint32_t i = 0; i < request->descriptor_count; i++) {
+    for (uint32_t i = 0; i < matches.count; i++) {
         begin_descriptor(exchange, &matches, i);
     }
     return exchange;

@@ -33,7 +33,7 @@ static void release(struct hr_grpc_peer *peer, struct hr_grpc_buffer *buffer)
 
 static struct hr_span contents(const struct hr_grpc_buffer *buffer)
 {
-    return buffer->room == 0 ? HR_SPAN("") : (struct hr_span){buffer->at + buffer->start, buffer->end - buffer->start};
+    return buffer->at == NULL ? HR_SPAN("") : (struct hr_span){buffer->at + buffer->start, buffer->end - buffer->start};
 }
 
 static bool append(struct hr_grpc_peer *peer, struct hr_grpc_buffer *buffer, struct hr_span bytes)
@@ -51,7 +51,8 @@ static bool append(struct hr_grpc_peer *peer, struct hr_grpc_buffer *buffer, str
         }
         memcpy(at, kept.at, kept.bytes);
         release(peer, buffer);
-        *buffer = (struct hr_grpc_buffer){at, 0, kept.bytes, room};
+        *buffer = (struct hr_grpc_buffer){.end = kept.bytes, .room = room};
+        buffer->at = at;
     }
     memcpy(buffer->at + buffer->end, bytes.at, bytes.bytes);
     buffer->end += bytes.bytes;
