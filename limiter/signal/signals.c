@@ -28,7 +28,8 @@ uint32_t hr_signals_find_id(const struct hr_signal_states *signals, uint64_t id)
 uint32_t hr_signals_find(const struct hr_signal_states *signals, struct hr_span name)
 {
     for (uint32_t i = 0; i < signals->count; i++) {
-        if (hr_span_equal(signals->all[i].spec->name, name)) {
+        const struct hr_signal *spec = signals->all[i].spec;
+        if (hr_span_equal(spec->name, name) || hr_span_equal(spec->attribute, name)) {
             return i;
         }
     }
@@ -53,7 +54,10 @@ void hr_signals_load(struct hr_signal_states *signals, const struct hr_policy *p
         const struct hr_signal *spec = &policy->signals[i];
         uint64_t id = id_of(spec);
         uint32_t before = hr_signals_find_id(&old, id);
-        *state = before == HR_SIGNAL_NONE ? (struct hr_signal_state){.id = id} : old.all[before];
+        *state = (struct hr_signal_state){.id = id};
+        if (before != HR_SIGNAL_NONE) {
+            *state = old.all[before];
+        }
         hr_ns bucket_ns = (hr_ns)(spec->window_ns + HR_SIGNAL_BUCKETS - 1) / HR_SIGNAL_BUCKETS;
         if (state->bucket_ns != bucket_ns) {
             clear_window(state);

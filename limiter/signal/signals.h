@@ -69,7 +69,7 @@ struct hr_signal_reading {
 /* Takes a new policy's signals; policy may be NULL. One that keeps its name and kind keeps its state. */
 void hr_signals_load(struct hr_signal_states *signals, const struct hr_policy *policy);
 
-/* HR_SIGNAL_NONE: there is no such signal. */
+/* The name may begin with "signal.". HR_SIGNAL_NONE: there is no such signal. */
 uint32_t hr_signals_find(const struct hr_signal_states *signals, struct hr_span name);
 uint32_t hr_signals_find_id(const struct hr_signal_states *signals, uint64_t id);
 

@@ -7,7 +7,7 @@ static void pack_signal(struct hr_core *first, uint32_t signal, hr_ns now, struc
     const struct hr_signal_states *signals = &hr_core_live(first)->signals;
     const struct hr_signal_reading reading = hr_signals_read(signals, signal, now);
     bool is_gauge = signals->all[signal].spec->kind == HR_SIGNAL_GAUGE;
-    hr_pack_map(out, is_gauge ? 2 : 4);
+    hr_pack_map(out, 4);
     hr_pack_key(out, "name");
     hr_pack_text(out, signals->all[signal].spec->name);
     hr_pack_key(out, "value");
@@ -16,7 +16,12 @@ static void pack_signal(struct hr_core *first, uint32_t signal, hr_ns now, struc
     } else {
         hr_pack_nil(out);
     }
-    if (!is_gauge) {
+    if (is_gauge) {
+        hr_pack_key(out, "requests");
+        hr_pack_nil(out);
+        hr_pack_key(out, "errors");
+        hr_pack_nil(out);
+    } else {
         const struct hr_report_counts counts = hr_core_breaker_counts(first, signal, now);
         hr_pack_number_field(out, "requests", counts.requests);
         hr_pack_number_field(out, "errors", counts.errors);

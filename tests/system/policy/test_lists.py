@@ -40,7 +40,8 @@ class Lists(case.Case):
         asked = ["k1", "k2", "42", "k7", "2001:db8::1", "10.1.2.3", "10.1.2.4"]
         all_ban(["k1", "42", "k7", "2001:db8::1", "10.1.2.3", "10.1.2.4"], asked, nodes)
         nodes[1].kill()
-        self.assertEqual(nodes[2].ask("lists.remove", name="banned", values=["k1", "k7", "10.1.2.3"]), {"removed": True})
+        answer = nodes[2].ask("lists.remove", name="banned", values=["k1", "k7", "10.1.2.3"])
+        self.assertEqual(answer, {"removed": True})
         nodes[3].ask("lists.add", name="banned", values=MANY, ttl="1h")
         nodes[1].start()
         all_ban(["42", "2001:db8::1", "10.1.2.4"] + MANY, asked + MANY, nodes)

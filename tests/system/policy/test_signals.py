@@ -115,7 +115,7 @@ class Signals(case.Case):
         pool = self.pool([node] * CONNECTIONS)
         report(pool, 500, 24)
         self.agree(pool, "POST", "read-only")
-        node.ask("signals.set", name="cpu", value="80.5")
+        node.ask("signals.set", name="signal.cpu", value="80.5")
         self.assertEqual(deniers(pool, "PUT"), {"shed"})
         node.stop()
         pool = self.pool([node.start()] * CONNECTIONS)

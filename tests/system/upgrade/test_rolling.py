@@ -85,6 +85,7 @@ class Rolling(case.Case):
         new.ask("limits.put", name="spelled", key="ip", rate="100/minute")
         cluster.until("the old node reads a new spelling", lambda: "spelled" in state.limit_names(old))
         upgrade(old)
+        cluster.until("all nodes are known to be new", lambda: put_loose(new) is None)
         self.assertEqual(new.ask("limits.put", **calls["limits.put"])["name"], "priced")
 
     def test_a_region(self):
