@@ -44,8 +44,8 @@ find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
 add_test(NAME golden/rpc
   COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/golden/rpc/write.py" --check)
 
-# headroom_scripts(PREFIX LABEL): each test_NAME.py of the current folder is the test PREFIX/NAME, run with the folder of
-# the programs as its argument. Exit status 77 skips it.
+# headroom_scripts(PREFIX LABEL): each test_NAME.py of the current folder is the test PREFIX/NAME, run with the folder
+# of the programs as its argument. Exit status 77 skips it.
 function(headroom_scripts prefix label)
   file(GLOB scripts CONFIGURE_DEPENDS test_*.py)
   foreach(script IN LISTS scripts)

@@ -34,7 +34,8 @@ class Readme(unittest.TestCase):
 
     def starts(self, command, lines):
         """A node: it prints so much, and then serves all commands after it."""
-        node = subprocess.Popen(["sh", "-c", f"exec {command.replace(API, ANY_PORT)} --rpc {ANY_PORT}"], cwd=cli.SOURCE, text=True,
+        command = command.replace(API, ANY_PORT)
+        node = subprocess.Popen(["sh", "-c", f"exec {command} --rpc {ANY_PORT}"], cwd=cli.SOURCE, text=True,
                                 stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
         self.addCleanup(node.stdout.close)
         self.addCleanup(node.wait)

@@ -50,7 +50,8 @@ class Credentials(unittest.TestCase):
     def test_options_and_the_environment_both_work(self):
         self.assertIn("allowed", self.headroom("check", "k=1", "--token", self.tokens["check"], *TLS).stdout)
         result = self.headroom("status", "--json", HEADROOM_TOKEN=self.tokens["admin"] + "\r\n",
-                               HEADROOM_TLS_CA="node.pem", HEADROOM_TLS_CERT="client.pem", HEADROOM_TLS_KEY="client.key")
+                               HEADROOM_TLS_CA="node.pem", HEADROOM_TLS_CERT="client.pem",
+                               HEADROOM_TLS_KEY="client.key")
         self.assertEqual(json.loads(result.stdout)["node"], self.node.name)
 
     def test_bench_measures_through_tls(self):

@@ -1,4 +1,4 @@
-"""charge, refund, reset and report on real nodes: with several workers, in a region, and under loose and strict caps."""
+"""charge, refund, reset and report on real nodes: with several workers, in a region, and under global caps."""
 import os
 import sys
 import tempfile

@@ -1,4 +1,4 @@
-"""Overrides, costs and penalties on real nodes: over several owners, through kill -9 and restart, and in two regions."""
+"""Overrides, costs and penalties on real nodes: over several owners, through kill -9 and restart, in two regions."""
 import os
 import sys
 import time
