@@ -271,7 +271,8 @@ static struct hr_span write_page(struct sample *sample, const struct hr_node_con
         if (grown == NULL) {
             return HR_SPAN("");
         }
-        *buffer = (struct hr_page_buffer){grown, 2 * bytes};
+        buffer->at = grown;
+        buffer->room = 2 * bytes;
         (void)hr_metrics_write(&sample->source, buffer->room, buffer->at);
     }
     memcpy(buffer->at + bytes - envoy.bytes, envoy.at, envoy.bytes);

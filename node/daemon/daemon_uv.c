@@ -290,7 +290,8 @@ static void turn(void *user, struct hr_now now)
         store_generation(daemon, life);
     }
     if (word != HR_CLUSTER_FINE) {
-        daemon->is_displaced = daemon->control.is_draining = true;
+        daemon->is_displaced = true;
+        daemon->control.is_draining = true;
         daemon->is_usurped |= word == HR_CLUSTER_USURPED;
         hr_worker_drain(daemon->control.workers[0]);
     }
