@@ -136,7 +136,8 @@ static inline struct hr_request request_of(const char *text, uint64_t cost)
         text += name + 1 + value;
         text += *text == ' ';
     }
-    return (struct hr_request){.attributes = attributes, .attribute_count = count, .cost = cost, .serial = ++serial};
+    serial++;
+    return (struct hr_request){.attributes = attributes, .attribute_count = count, .cost = cost, .serial = serial};
 }
 
 /* As a shard does it: through the shortcuts, if they take it. */
