@@ -25,9 +25,9 @@ list(TRANSFORM served APPEND .proto)
 add_custom_command(OUTPUT "${generated}/schema_set.c"
   COMMAND "${PROTOC_C}" --proto_path=. "--descriptor_set_out=${generated}/schema_set.bin" ${served}
   COMMAND "${CMAKE_COMMAND}" -DNAME=hr_grpc_schema "-DFROM=${generated}/schema_set.bin" "-DTO=${generated}/schema_set.c"
-          -P "${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake"
+          -P "${PROJECT_SOURCE_DIR}/cmake/embed.cmake"
   WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}/proto"
-  DEPENDS ${originals} embed.cmake
+  DEPENDS ${originals} "${PROJECT_SOURCE_DIR}/cmake/embed.cmake"
   VERBATIM)
 
 add_library(envoy_proto STATIC ${code} "${generated}/schema_set.c")

@@ -1,5 +1,5 @@
 # The library `openapi`: openapi.json as the array hr_openapi.
-set(embed "${PROJECT_SOURCE_DIR}/node/door/envoy/embed.cmake")
+set(embed "${PROJECT_SOURCE_DIR}/cmake/embed.cmake")
 add_custom_command(OUTPUT openapi.c
   COMMAND "${CMAKE_COMMAND}" -DNAME=hr_openapi "-DFROM=${CMAKE_CURRENT_SOURCE_DIR}/openapi.json" -DTO=openapi.c
           -P "${embed}"
