@@ -3,6 +3,10 @@
 #include "node/net/listener.h"
 #include "node/worker/worker_state.h"
 
+/* A node that has not joined its region knows no counters, and would admit keys that are spent. Gateways do not wait
+ * for /readyz, so their connections stay in the listen queue until it is ready, or for this long. */
+#define JOIN_WAIT_NS (3 * HR_NS_PER_S)
+
 static void on_connection(uv_stream_t *stream, int status)
 {
     struct hr_worker *worker = stream->data;
@@ -17,6 +21,11 @@ static enum hr_port_use port_use(const struct hr_worker_config *config)
         return HR_PORT_ALONE;
     }
     return config->crew != NULL && config->number == 0 ? HR_PORT_SHARED_FIRST : HR_PORT_SHARED;
+}
+
+static bool start_accepting(struct hr_worker_listener *listener)
+{
+    return uv_listen((uv_stream_t *)&listener->tcp, HR_LISTENER_BACKLOG, on_connection) == 0;
 }
 
 static bool open_listener(struct hr_worker *worker, enum hr_door door, struct hr_address address,
@@ -37,7 +46,8 @@ static bool open_listener(struct hr_worker *worker, enum hr_door door, struct hr
     worker->handles++;
     if (uv_tcp_open(&listener->tcp, fd) != 0) {
         (void)close(fd); /* no byte was written to it */
-    } else if (uv_listen((uv_stream_t *)&listener->tcp, HR_LISTENER_BACKLOG, on_connection) == 0) {
+    } else if (door >= HR_DOOR_API || start_accepting(listener)) {
+        worker->are_doors_waiting |= door >= HR_DOOR_API;
         return true;
     }
     hr_listener_explain(problem, &address, "out of memory or descriptors");
@@ -60,6 +70,29 @@ bool hr_worker_open_listeners(struct hr_worker *worker, struct hr_problem *probl
         }
     }
     return true;
+}
+
+static bool is_node_ready(const struct hr_worker *worker)
+{
+    struct hr_page page;
+    return worker->config.page == NULL ||
+           (worker->config.page(worker->config.user, HR_SPAN("/readyz"), &page) && page.status == 200);
+}
+
+void hr_worker_start_doors(struct hr_worker *worker, hr_ns now)
+{
+    if (worker->doors_wait_until == 0) {
+        worker->doors_wait_until = now + JOIN_WAIT_NS;
+    }
+    if (now < worker->doors_wait_until && !is_node_ready(worker)) {
+        return;
+    }
+    worker->are_doors_waiting = false;
+    for (enum hr_door door = HR_DOOR_API; door < HR_DOOR_COUNT; door++) {
+        if (worker->listeners[door].is_open && !start_accepting(&worker->listeners[door])) {
+            worker->are_doors_waiting = true; /* the next turn tries again */
+        }
+    }
 }
 
 void hr_worker_close_listener(struct hr_worker *worker, enum hr_door door)

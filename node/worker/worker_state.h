@@ -50,6 +50,8 @@ struct hr_worker {
     struct hr_peers *peers; /* this and the next two: NULL where the node is alone */
     struct hr_gossip *gossip;
     struct hr_inbox *inbox;
+    bool are_doors_waiting; /* they listen, but do not accept yet */
+    hr_ns doors_wait_until;
     _Atomic bool must_close_doors, are_doors_closed;
     enum hr_worker_phase phase;
     bool is_abandoned;    /* it could not be opened: it frees itself when its handles are closed */
@@ -86,6 +88,9 @@ void hr_worker_on_handle_closed(uv_handle_t *handle);
 
 /* False: *problem says why; those that were opened are yet to be closed. */
 bool hr_worker_open_listeners(struct hr_worker *worker, struct hr_problem *problem);
+
+/* In each turn while are_doors_waiting. */
+void hr_worker_start_doors(struct hr_worker *worker, hr_ns now);
 
 /* If it is open. */
 void hr_worker_close_listener(struct hr_worker *worker, enum hr_door door);

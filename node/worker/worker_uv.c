@@ -420,7 +420,7 @@ static void set_timer(struct hr_worker *worker, hr_ns now)
     hr_ns deadline = hr_core_deadline(worker->config.core);
     hr_ns held_until = hr_connections_deadline(worker->connections);
     deadline = held_until < deadline ? held_until : deadline;
-    if (worker->phase != HR_WORKER_SERVING && deadline > now + DRAIN_STEP_NS) {
+    if ((worker->phase != HR_WORKER_SERVING || worker->are_doors_waiting) && deadline > now + DRAIN_STEP_NS) {
         deadline = now + DRAIN_STEP_NS;
     }
     deadline = worker->is_stalled ? now : deadline;
@@ -440,6 +440,9 @@ static void take_turn(struct hr_worker *worker)
     struct hr_now now = take_events(worker, hr_worker_take_letters(worker, hr_clock_now(worker->config.clock)));
     if (worker->config.turn != NULL && worker->phase < HR_WORKER_SAVING) {
         worker->config.turn(worker->config.user, now);
+    }
+    if (worker->are_doors_waiting) {
+        hr_worker_start_doors(worker, now.steady);
     }
     do {
         now = run_errands(worker, now);

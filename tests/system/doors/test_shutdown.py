@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import signal
 import threading
+import time
 
 import door_clients as doors
 from door_clients import CHECK, DOORS, case, cluster, fixtures
@@ -43,6 +44,17 @@ class Shutdown(doors.Case):
         node.stop()
         clients["grpc"].until(lambda _: clients["grpc"].goaways)
         self.assertEqual(clients["grpc"].goaways[0][1], doors.grpc_wire.NO_ERROR)
+
+    def test_a_node_that_restarts_waits_for_its_region_before_it_answers_a_gateway(self):
+        nodes = self.nodes(3)
+        nodes[0].cluster.start()
+        for node in nodes:
+            node.kill()
+        began = time.monotonic()
+        answer = self.closing(doors.Http(nodes[0].start())).ask("/v1/check", CHECK)
+        self.assertGreaterEqual(time.monotonic() - began, 3)
+        self.assertIn('"degraded":true', answer.text)
+        nodes[0].kill()
 
     def test_a_rolling_restart_gives_no_error(self):
         nodes, is_done = self.nodes(3), threading.Event()
