@@ -423,6 +423,7 @@ static bool serve(struct daemon *daemon, struct hr_problem *problem)
     daemon->signals.reload = (struct hr_reload){
         .loop = &daemon->threads[0].loop, .catalog = control->catalog, .done = take_limits, .user = daemon};
     hr_readiness_turn(control, control->started);
+    hr_signals_defer_stops();
     bool is_up = open_workers(daemon, problem);
     if (is_up && !hr_signals_open(&daemon->signals)) {
         hr_problem_what(problem, "cannot listen to signals");

@@ -1,6 +1,7 @@
 #include "node/daemon/signals_uv.h"
 
 #include <signal.h>
+#include <stdatomic.h>
 #include <unistd.h>
 
 void hr_signals_block_reloads(bool holds)
@@ -9,6 +10,20 @@ void hr_signals_block_reloads(bool holds)
     (void)sigemptyset(&hangup); /* none of these can fail */
     (void)sigaddset(&hangup, SIGHUP);
     (void)pthread_sigmask(holds ? SIG_BLOCK : SIG_UNBLOCK, &hangup, NULL);
+}
+
+static atomic_int early_stop; /* the signal; 0: none came */
+
+static void note_early_stop(int number)
+{
+    atomic_store(&early_stop, number);
+}
+
+void hr_signals_defer_stops(void)
+{
+    const struct sigaction action = {.sa_handler = note_early_stop, .sa_flags = SA_RESTART};
+    (void)sigaction(SIGTERM, &action, NULL); /* neither can fail */
+    (void)sigaction(SIGINT, &action, NULL);
 }
 
 static void on_signal(uv_signal_t *handle, int number)
@@ -40,7 +55,8 @@ bool hr_signals_open(struct hr_signals *signals)
         }
     }
     signals->is_open = true;
-    return true;
+    int number = atomic_load(&early_stop);
+    return number == 0 || raise(number) == 0;
 }
 
 void hr_signals_close(struct hr_signals *signals)

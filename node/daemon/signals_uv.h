@@ -22,6 +22,9 @@ struct hr_signals {
 /* SIGHUP is held while nobody listens to it: at the start (headroomd_main.c), at the end, and on all other threads. */
 void hr_signals_block_reloads(bool holds);
 
+/* Before the first port opens: a SIGTERM or SIGINT from now on is acted on after hr_signals_open. */
+void hr_signals_defer_stops(void);
+
 bool hr_signals_open(struct hr_signals *signals);
 void hr_signals_close(struct hr_signals *signals);
 
