@@ -24,6 +24,25 @@ static_resources:
                         - actions: [{request_headers: {descriptor_key: ":method", header_name: ":method"}}]
                         - actions: [{request_headers: {descriptor_key: api_key, header_name: x-api-key}}]
                 http_filters:
+                  - name: envoy.filters.http.lua # Envoy would count only the first X-Api-Key, even an empty one
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.lua.v3.Lua
+                      default_source_code:
+                        inline_string: |
+                          function envoy_on_request(request)
+                            local headers, key = request:headers(), nil
+                            for i = 0, headers:getNumValues("x-api-key") - 1 do
+                              local value = headers:getAtIndex("x-api-key", i) or ""
+                              if value ~= "" then
+                                if key and key ~= value then
+                                  return request:respond({[":status"] = "400"}, "X-Api-Key has two different values\n")
+                                end
+                                key = value
+                              end
+                            end
+                            headers:remove("x-api-key")
+                            if key then headers:add("x-api-key", key) end
+                          end
                   - name: envoy.filters.http.ratelimit
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.ratelimit.v3.RateLimit

@@ -37,6 +37,25 @@ static_resources:
                       filter_enabled: {default_value: {numerator: 100}, runtime_key: local_limit_enabled}
                       filter_enforced: {default_value: {numerator: 100}, runtime_key: local_limit_enforced}
                       response_headers_to_add: [{header: {key: retry-after, value: "1"}}]
+                  - name: envoy.filters.http.lua # Envoy would count only the first X-Api-Key, even an empty one
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.lua.v3.Lua
+                      default_source_code:
+                        inline_string: |
+                          function envoy_on_request(request)
+                            local headers, key = request:headers(), nil
+                            for i = 0, headers:getNumValues("x-api-key") - 1 do
+                              local value = headers:getAtIndex("x-api-key", i) or ""
+                              if value ~= "" then
+                                if key and key ~= value then
+                                  return request:respond({[":status"] = "400"}, "X-Api-Key has two different values\n")
+                                end
+                                key = value
+                              end
+                            end
+                            headers:remove("x-api-key")
+                            if key then headers:add("x-api-key", key) end
+                          end
                   - name: envoy.filters.http.ratelimit
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.ratelimit.v3.RateLimit

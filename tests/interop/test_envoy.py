@@ -71,6 +71,20 @@ def check_grpcurl(program, node):
     assert answers[0]["statuses"][0]["durationUntilReset"].endswith("s"), answers
 
 
+def check_key_lines(envoy):
+    """A further X-Api-Key line gives no new counter, and an empty one is no key."""
+    key, empty = new_key(), [("X-Api-Key", "")]
+    gateway.spend(envoy, "/keyed", key)
+    for headers in (new_key() + key, key + new_key(), empty + new_key() + key):
+        expect(envoy, 400, "/keyed", headers)
+    for headers in (key + key, empty + key, key + empty):
+        expect(envoy, 429, "/keyed", headers)
+    for headers in (empty, empty + empty, []):
+        for _ in range(gateway.LIMIT + 1):
+            expect(envoy, 200, "/keyed", headers)
+    gateway.spend(envoy, "/keyed", [("X-Api-Key", new_key()[0][1] + ",with a comma")])
+
+
 def check_trusted_proxy(sidecar):
     client = new_source()
     gateway.spend(sidecar, "/login", [("X-Forwarded-For", client)])
@@ -108,6 +122,7 @@ def one_region(build, folder, sites, python, grpcurl):
         for envoy in (edge, sidecar):
             gateway.check_limit(envoy)
             gateway.check_evasion(envoy)
+            check_key_lines(envoy)
         check_trusted_proxy(sidecar)
         gateway.check_rolling_restart(region, [edge, sidecar, closed])
         check_outage(region, edge, closed, small)
