@@ -16,6 +16,7 @@ sys.path.insert(0, str(HERE.parent / "system" / "region"))
 import cluster  # noqa: E402  its folder is known only now
 
 RECIPES = HERE.parent.parent / "deploy" / "gateways"
+DOCS = HERE.parent.parent / "docs"
 LIMIT = 5
 LIMITS = f"""limits:
   - {{name: per-key, key: [api_key], algorithm: sliding_log, rate: {LIMIT}/h, when: {{path: "/keyed*"}}}}
@@ -88,10 +89,36 @@ class Region(cluster.Cluster):
         return f"{self.host}:{next(self.ports)}"
 
 
-def copy_recipe(name, folder, replacements):
-    """A recipe as users copy it, with nothing changed but its addresses and paths, or the line that it offers."""
+def with_tls(name, text):
+    """A recipe with the diff, if any, that the manual prints under its name."""
+    def side(hunk, other):
+        return "".join(line[1:] for line in hunk.splitlines(keepends=True) if line[0] != other)
+
+    manual = (DOCS / "GATEWAYS.md").read_text() + (DOCS / "ENVOY.md").read_text()
+    for diff in re.findall(rf"`{re.escape(name)}`[^\n]*:\n\n```diff\n(.*?)```", manual, re.DOTALL):
+        for hunk in diff.split("@@\n"):
+            assert text.count(side(hunk, "+")) == 1, f"{name} does not fit the manual's\n{hunk}"
+            text = text.replace(side(hunk, "+"), side(hunk, "-"))
+    return text
+
+
+def tls_cases(folder):
+    """Writes server.pem and server.key. Returns changes to the manual's TLS lines: the right ones, then wrong ones."""
+    for name in ("server", "other"):
+        subprocess.run(f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN={name} "
+                       f"-addext subjectAltName=DNS:headroom.internal -keyout {name}.key -out {name}.pem".split(),
+                       cwd=folder, check=True, capture_output=True)
+    right = {"/etc/headroom/ca.pem": str(folder / "server.pem")}
+    return right, {"name": {**right, "headroom.internal": "other.internal"},
+                   "ca": {"/etc/headroom/ca.pem": str(folder / "other.pem")}}
+
+
+def copy_recipe(name, folder, replacements, tls=False):
+    """A recipe as users copy it, with nothing changed but its addresses and paths, or the lines that are offered."""
     text = (RECIPES / name).read_text()
-    text = re.sub("|".join(map(re.escape, replacements)), lambda found: replacements[found[0]], text)
+    text = with_tls(name, text) if tls else text
+    longest_first = sorted(replacements, key=len, reverse=True)
+    text = re.sub("|".join(map(re.escape, longest_first)), lambda found: replacements[found[0]], text)
     assert not re.search(r"10\.0\.0\.\d|[ \"]:80\b|listen 80", text), f"{name} has an address that is not on loopback"
     (folder / name).write_text(text)
     return folder / name
@@ -136,16 +163,20 @@ class Gateway:
     def ask(self, path, headers=(), **options):
         return ask(self.address, path, headers, **options)
 
-    def wait_until_limiting(self):
-        """It may listen, and fail open, before it has found the nodes."""
-        def limits():
+    def wait_for(self, *statuses):
+        """Until a client that keeps asking with one key gets one of these."""
+        def answers():
             assert self.process.poll() is None, f"{self.name} has ended"
             try:
-                return self.ask("/keyed", key).status == 429
+                return self.ask("/keyed", key).status in statuses
             except (ConnectionError, socket.timeout):
                 return False
         key = new_key()
-        cluster.until(f"{self.name} limits", limits)
+        cluster.until(f"{self.name} answers one of {statuses}", answers)
+
+    def wait_until_limiting(self):
+        """It may listen, and fail open, before it has found the nodes."""
+        self.wait_for(429)
 
 
 def new_key():
@@ -187,6 +218,13 @@ def check_evasion(gateway, spellings=SPELLINGS):
     expect(gateway, 200, "/login", [("X-Forwarded-For", source)], source=new_source())
     for value in (b"\xff\xfe", b"k" * 5000):
         spend(gateway, "/keyed", [("X-Api-Key", new_key()[0][1].encode() + value)])
+
+
+def check_no_node_is_trusted(gateway):
+    """For a gateway that fails closed."""
+    gateway.wait_for(500, 502, 503)
+    for _ in range(LIMIT):
+        assert gateway.ask("/free").status in (500, 502, 503), gateway.name
 
 
 def check_rolling_restart(region, gateways):

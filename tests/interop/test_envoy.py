@@ -17,6 +17,7 @@ from envoy_nodes import avoid_full_hour, brief, post_json, request
 
 GRPCURL = "1.9.3"
 SERVICE = "envoy.service.ratelimit.v3.RateLimitService"
+CLOSED = {"failure_mode_deny: false": "failure_mode_deny: true"}
 CLIENTS = """domain: clients
 descriptors: [{key: user, rate_limit: {name: daily, unit: day, requests_per_unit: 2}}]
 """
@@ -37,7 +38,7 @@ class Sites:
     def __init__(self, program, folder, upstream, stack):
         self.program, self.folder, self.upstream, self.stack = program, folder, upstream, stack
 
-    def start(self, name, recipe, region, nodes, changes=None):
+    def start(self, name, recipe, region, nodes, changes=None, tls=False):
         """Besides the addresses, the recipe's timeouts change: on a busy machine Envoy would otherwise fail open."""
         folder, address = self.folder / name, region.free_address()
         folder.mkdir()
@@ -47,7 +48,7 @@ class Sites:
         names |= {socket_address("0.0.0.0:8000"): socket_address(address), "10.0.1.0": "127.0.0.0",
                   "0.25s": "15s", "timeout: 1s": "timeout: 15s", **(changes or {})}
         command = [self.program, "--concurrency", "1", "--disable-hot-restart", "--log-level", "warn", "-c",
-                   copy_recipe(recipe, folder, names)]
+                   copy_recipe(recipe, folder, names, tls)]
         return self.stack.enter_context(Gateway(name, address, command, folder))
 
 
@@ -110,8 +111,7 @@ def one_region(build, folder, sites, python, grpcurl):
         region.start()
         edge = sites.start("edge", "envoy-edge.yaml", region, region.nodes)
         sidecar = sites.start("sidecar", "envoy-sidecar.yaml", region, region.nodes)
-        closed = sites.start("closed", "envoy-edge.yaml", region, region.nodes,
-                             {"failure_mode_deny: false": "failure_mode_deny: true"})
+        closed = sites.start("closed", "envoy-edge.yaml", region, region.nodes, CLOSED)
         small = sites.start("small", "envoy-sidecar.yaml", region, region.nodes,
                             {"2000, tokens_per_fill: 2000, fill_interval: 1s": "50, fill_interval: 86400s"})
         avoid_full_hour()
@@ -126,6 +126,21 @@ def one_region(build, folder, sites, python, grpcurl):
         check_trusted_proxy(sidecar)
         gateway.check_rolling_restart(region, [edge, sidecar, closed])
         check_outage(region, edge, closed, small)
+
+
+def over_tls(build, folder, sites):
+    folder.mkdir()
+    right, wrong = gateway.tls_cases(folder)
+    more = "envoy: {native_domains: [edge, sidecar]}\ntls: {grpc: {certificate: server.pem, key: server.key}}\n"
+    with gateway.Region(build, folder, more=more, size=1) as region:
+        region.start()
+        for name in ("edge", "sidecar"):
+            envoy = sites.start(f"{name}-tls", f"envoy-{name}.yaml", region, region.nodes, right, tls=True)
+            envoy.wait_until_limiting()
+            gateway.check_limit(envoy)
+        for what, change in wrong.items():
+            envoy = sites.start(f"wrong-{what}", "envoy-edge.yaml", region, region.nodes, CLOSED | change, tls=True)
+            gateway.check_no_node_is_trusted(envoy)
 
 
 def check_loose_limit(envoys, nodes):
@@ -187,6 +202,8 @@ def main(build):
             one_region(build, folder / "one", sites, tools / "python", grpcurl)
         with contextlib.ExitStack() as stack:
             two_regions(build, folder / "two", Sites(tools / "envoy", folder, upstream, stack))
+        with contextlib.ExitStack() as stack:
+            over_tls(build, folder / "tls", Sites(tools / "envoy", folder, upstream, stack))
 
 
 if __name__ == "__main__":

@@ -24,18 +24,19 @@ rules:
 class Site:
     """Where one gateway runs: its folder, and what stands for the addresses and paths of its recipe."""
 
-    def __init__(self, build, folder, region, upstream, change):
+    def __init__(self, build, folder, region, upstream, change, tls=False):
         folder.mkdir()
+        self.tls = tls
         self.build, self.folder, self.address = build, folder, region.free_address()
         self.root = programs.debian(build, "gateways", PACKAGES)
-        self.names = {f"10.0.0.{i}:7403": node.api for i, node in enumerate(region.nodes, 1)}
+        self.names = {f"10.0.0.{i + 1}:7403": region.nodes[i % len(region.nodes)].api for i in range(3)}
         self.names |= {"10.0.0.9:8080": upstream.address, "127.0.0.1:7413": region.free_address(),
                        "listen 80": f"listen {self.address}", "bind :80": f"bind {self.address}",
                        '":80"': f'"{self.address}"', ":80 {": f"http://{self.address} {{",
                        "/etc/headroom/lua": str(gateway.RECIPES / "lua"), "/etc/headroom": str(folder), **change}
 
     def copy(self, name):
-        return copy_recipe(name, self.folder, self.names)
+        return copy_recipe(name, self.folder, self.names, self.tls)
 
     def run(self, *command):
         env = {**programs.environment(self.root), "HOME": str(self.folder)}
@@ -135,6 +136,26 @@ def check_outage(region, failing_open, failing_closed):
         assert proxy.ask("/free").status in (500, 502, 503), proxy.name
 
 
+def check_tls(build, folder, upstream, chosen):
+    def launch(start, suffix, change):
+        """HAProxy and nginx count the handshake as connecting, which can take long on a busy machine."""
+        change = {**GATEWAYS[start], "250ms": "15s", **change}
+        return start(Site(build, folder / f"{start.__name__}-{suffix}", region, upstream, change, tls=True))
+
+    folder.mkdir()
+    right, wrong = gateway.tls_cases(folder)
+    more = "tls: {api: {certificate: server.pem, key: server.key}}\n"
+    with gateway.Region(build, folder, more=more, size=1) as region:
+        region.start()
+        for start in chosen:
+            with launch(start, "tls", right) as proxy:
+                proxy.wait_until_limiting()
+                gateway.check_limit(proxy)
+            for what, change in wrong.items():
+                with launch(start, f"wrong-{what}", change) as proxy:
+                    gateway.check_no_node_is_trusted(proxy)
+
+
 def main(build, *names):
     chosen = [start for start in GATEWAYS if not names or start.__name__ in names]
     with contextlib.ExitStack() as stack:
@@ -155,6 +176,7 @@ def main(build, *names):
                 check_slots(proxy, upstream)
         gateway.check_rolling_restart(region, proxies)
         check_outage(region, proxies, [launch(start, "-closed", GATEWAYS[start]) for start in chosen])
+        check_tls(build, folder / "tls", upstream, chosen)
     print("gateways:", ", ".join(proxy.name for proxy in proxies), "ok")
 
 

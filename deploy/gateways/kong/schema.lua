@@ -6,6 +6,7 @@ return {
             {nodes = {type = "array", required = true, len_min = 1, elements = {type = "string", match = "^.+:%d+$"}}},
             {fail_open = {type = "boolean", default = true}},
             {token = {type = "string", referenceable = true}},
+            {tls_name = {type = "string"}},
             {timeout = {type = "integer", default = 6000}},
         }}},
     },

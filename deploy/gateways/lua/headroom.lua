@@ -3,6 +3,8 @@
 --   nodes      the api addresses of a region's nodes, as "HOST:PORT". A name needs nginx's `resolver`
 --   fail_open  whether requests pass when no node answers; default true
 --   token      a token with the role check, if the nodes ask for one
+--   tls_name   turns TLS on, for nodes with tls.api: the DNS name that their certificates must have. They are verified
+--              against nginx's `lua_ssl_trusted_certificate`
 --   timeout    milliseconds to wait for an answer, longer than the nodes' api.max_delay; default 6000
 local Headroom = {}
 Headroom.__index = Headroom
@@ -27,12 +29,15 @@ function Headroom.new(options)
         local host, port = address:match("^(.+):(%d+)$")
         assert(host, "headroom: a node must be HOST:PORT, not " .. address)
         nodes[i] = {host = host, port = tonumber(port), avoid_until = 0}
+        -- A pooled connection is not verified again, so each name has its own pool.
+        nodes[i].options = {pool = "headroom " .. address .. " " .. (options.tls_name or "")}
     end
     assert(#nodes > 0, "headroom: nodes is empty")
     return setmetatable({
         nodes = nodes,
         turn = 0,
         fail_open = options.fail_open ~= false,
+        tls_name = options.tls_name,
         timeout = options.timeout or 6000,
         common = "Host: headroom\r\n" .. (options.token and "X-Headroom-Token: " .. options.token .. "\r\n" or ""),
     }, Headroom)
@@ -59,7 +64,11 @@ local function exchange(self, node, request)
     local socket = ngx.socket.tcp()
     socket:settimeouts(CONNECT_MS, self.timeout, self.timeout)
     local response
-    local ok, err = socket:connect(node.host, node.port)
+    local ok, err = socket:connect(node.host, node.port, node.options)
+    if ok and self.tls_name and socket:getreusedtimes() == 0 then
+        socket:settimeout(self.timeout) -- a busy node may need longer than CONNECT_MS for this
+        ok, err = socket:sslhandshake(false, self.tls_name, true)
+    end
     if ok then
         ok, err = socket:send(request)
     end
