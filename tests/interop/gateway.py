@@ -1,6 +1,8 @@
 """What the tests of gateways share: a real upstream, a region of three nodes, and the checks that every recipe in
 deploy/gateways/ must pass. All of it is on loopback. Clients differ by their source addresses."""
 import collections
+import contextlib
+import hashlib
 import http.client
 import http.server
 import itertools
@@ -17,6 +19,7 @@ import cluster  # noqa: E402  its folder is known only now
 
 RECIPES = HERE.parent.parent / "deploy" / "gateways"
 DOCS = HERE.parent.parent / "docs"
+TOKEN = "a-token-for-this-test"
 LIMIT = 5
 LIMITS = f"""limits:
   - {{name: per-key, key: [api_key], algorithm: sliding_log, rate: {LIMIT}/h, when: {{path: "/keyed*"}}}}
@@ -87,6 +90,16 @@ class Region(cluster.Cluster):
 
     def free_address(self):
         return f"{self.host}:{next(self.ports)}"
+
+
+@contextlib.contextmanager
+def node_with_auth(build, folder, more=""):
+    """A region of one node, which knows TOKEN."""
+    folder.mkdir()
+    (folder / "tokens").write_text(f"check gateway {hashlib.sha256(TOKEN.encode()).hexdigest()}\n")
+    with Region(build, folder, more=more + "auth: {tokens_file: tokens}\n", size=1) as region:
+        region.nodes[0].start()
+        yield region
 
 
 def with_tls(name, text):

@@ -143,6 +143,17 @@ def over_tls(build, folder, sites):
             gateway.check_no_node_is_trusted(envoy)
 
 
+def with_auth(build, folder, sites):
+    """Unlike the other gateways, Envoy fails open without a token."""
+    with gateway.node_with_auth(build, folder, "envoy: {native_domains: [edge]}\n") as region:
+        token = {"# initial_metadata": "initial_metadata", "TOKEN": gateway.TOKEN}
+        sites.start("token", "envoy-edge.yaml", region, region.nodes, token).wait_until_limiting()
+        envoy, key = sites.start("no-token", "envoy-edge.yaml", region, region.nodes), new_key()
+        envoy.wait_for(200)
+        for _ in range(gateway.LIMIT + 1):
+            expect(envoy, 200, "/keyed", key)
+
+
 def check_loose_limit(envoys, nodes):
     """The regions take turns, each once it has heard of the other's hit."""
     key = new_key()
@@ -200,10 +211,9 @@ def main(build):
         with contextlib.ExitStack() as stack:
             sites = Sites(tools / "envoy", folder, upstream, stack)
             one_region(build, folder / "one", sites, tools / "python", grpcurl)
-        with contextlib.ExitStack() as stack:
-            two_regions(build, folder / "two", Sites(tools / "envoy", folder, upstream, stack))
-        with contextlib.ExitStack() as stack:
-            over_tls(build, folder / "tls", Sites(tools / "envoy", folder, upstream, stack))
+        for case in (two_regions, over_tls, with_auth):
+            with contextlib.ExitStack() as stack:
+                case(build, folder / case.__name__, Sites(tools / "envoy", folder, upstream, stack))
 
 
 if __name__ == "__main__":

@@ -156,6 +156,14 @@ def check_tls(build, folder, upstream, chosen):
                     gateway.check_no_node_is_trusted(proxy)
 
 
+def check_missing_token(build, folder, upstream, chosen):
+    with gateway.node_with_auth(build, folder) as region:
+        for start in chosen:
+            with start(Site(build, folder / start.__name__, region, upstream, {})) as proxy:
+                proxy.wait_for(401)
+                expect(proxy, 401, "/free")
+
+
 def main(build, *names):
     chosen = [start for start in GATEWAYS if not names or start.__name__ in names]
     with contextlib.ExitStack() as stack:
@@ -177,6 +185,7 @@ def main(build, *names):
         gateway.check_rolling_restart(region, proxies)
         check_outage(region, proxies, [launch(start, "-closed", GATEWAYS[start]) for start in chosen])
         check_tls(build, folder / "tls", upstream, chosen)
+        check_missing_token(build, folder / "auth", upstream, chosen)
     print("gateways:", ", ".join(proxy.name for proxy in proxies), "ok")
 
 
