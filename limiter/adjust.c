@@ -1,9 +1,11 @@
 #include "limiter/adjust.h"
 
+#include "limiter/clear.h"
 #include "limiter/counter.h"
 #include "limiter/penalty.h"
 #include "limiter/refund.h"
 #include "limiter/resolve.h"
+#include "limiter/room.h"
 #include "limiter/throttle.h"
 #include "limiter/usage/slots.h"
 
@@ -132,39 +134,41 @@ static enum hr_err charge(struct hr_limiter *limiter, const struct hr_request *r
 
 /* --- reset and report --- */
 
-/* A quota is refunded rather than zeroed: it keeps its period, and a later merge (merge.h) does not undo the reset. */
-static void clear_state(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version,
-                        const struct hr_context *context)
-{
-    const struct hr_rule *rule = &version->rule;
-    if (hr_algorithm(rule->algorithm)->has_leases) {
-        hr_concurrency_clear(&cell->state.concurrency, &limiter->leases);
-        hr_slots_note_change(limiter, cell, context);
-        return;
-    }
-    hr_usage_note_reset(cell, version, context);
-    if (hr_algorithm_is_bucket(rule->algorithm) || rule->algorithm == HR_QUOTA) {
-        hr_state_give_back(&cell->state, rule, HR_COST_MAX, context);
-    } else {
-        hr_state_clear(&cell->state, rule, context);
-        hr_state_advance(&cell->state, rule, context);
-    }
-    hr_limiter_note_change(limiter, cell, version);
-    if (cell->reserve != 0) { /* else its record would stay as it is */
-        hr_reserve_void(&limiter->reserves, cell->reserve);
-    }
-}
-
-/* False: it was untouched. */
-static bool clear_counter(struct hr_limiter *limiter, struct hr_id128 id, struct hr_context *context)
+/* False: there was nothing to clear. Other regions may hold usage of a loose counter that is untouched here. */
+static bool clear_counter(struct hr_limiter *limiter, struct hr_id128 id, bool is_loose, struct hr_context *context)
 {
     struct hr_cell *cell = hr_table_find(&limiter->table, id);
     const struct hr_version *version = cell == NULL ? NULL : hr_limiter_bring_up_to_date(limiter, cell, context);
-    if (version == NULL || hr_state_is_untouched(&cell->state, &version->rule, context)) {
+    if (version == NULL) {
         return false;
     }
-    clear_state(limiter, cell, version, context);
+    bool has_leases = hr_algorithm(version->rule.algorithm)->has_leases;
+    bool is_shared = !has_leases && hr_usage_is_on(&limiter->usage) && (is_loose || (cell->flags & HR_CELL_USAGE) != 0);
+    if (is_shared) {
+        hr_usage_note_reset(cell, version, context);
+    } else if (hr_state_is_untouched(&cell->state, &version->rule, context)) {
+        return false;
+    }
+    if (has_leases) {
+        hr_concurrency_clear(&cell->state.concurrency, &limiter->leases);
+        hr_slots_note_change(limiter, cell, context);
+    } else {
+        hr_counter_clear(limiter, cell, version, context);
+    }
     return true;
+}
+
+/* A loose counter that this region has not heard of gets a cell, to carry the reset to the others. */
+static bool reset_counter(struct hr_limiter *limiter, const struct hr_touched *touched, struct hr_id128 id,
+                          struct hr_context *context)
+{
+    bool is_loose = touched->version->is_loose && hr_usage_is_on(&limiter->usage) &&
+                    !hr_algorithm(touched->version->rule.algorithm)->has_leases;
+    if (is_loose && hr_table_find(&limiter->table, id) == NULL) {
+        hr_room_sweep_due(limiter, context->now);
+        (void)hr_limiter_insert_cell(limiter, id, touched->version);
+    }
+    return clear_counter(limiter, id, is_loose, context);
 }
 
 static enum hr_err reset(struct hr_limiter *limiter, struct hr_context *context)
@@ -174,9 +178,9 @@ static enum hr_err reset(struct hr_limiter *limiter, struct hr_context *context)
         const struct hr_touched *touched = &limiter->touched[i];
         any |= hr_penalty_clear(limiter, touched, context);
         if (hr_algorithm(touched->limit->rule.algorithm)->has_twin) {
-            any |= clear_counter(limiter, hr_retry_budget_twin(touched->id), context);
+            any |= reset_counter(limiter, touched, hr_retry_budget_twin(touched->id), context);
         }
-        any |= !is_divided(limiter, touched->limit) && clear_counter(limiter, touched->id, context);
+        any |= !is_divided(limiter, touched->limit) && reset_counter(limiter, touched, touched->id, context);
     }
     return any ? HR_OK : HR_E_NOT_FOUND;
 }
@@ -273,12 +277,12 @@ enum hr_err hr_limiter_reset_key(struct hr_limiter *limiter, struct hr_span key,
     const struct hr_versions *versions = &limiter->versions;
     const struct hr_id128 key_id = hr_limiter_spot_counter(limiter, key);
     const struct hr_rule *last = NULL;
-    bool any = clear_counter(limiter, key_id, &context); /* as protocol level 0 names it */
+    bool any = clear_counter(limiter, key_id, false, &context); /* as protocol level 0 names it */
     for (uint32_t i = versions->spot_first; i < versions->spot_end; i++) {
         const struct hr_rule *rule = &versions->versions[i].rule;
         bool is_seen = last != NULL && last->period_ns == rule->period_ns && last->algorithm == rule->algorithm;
         if (versions->versions[i].in_use && !is_seen) {
-            any |= clear_counter(limiter, hr_throttle_id(limiter, key_id, rule), &context);
+            any |= clear_counter(limiter, hr_throttle_id(limiter, key_id, rule), false, &context);
             last = rule;
         }
     }

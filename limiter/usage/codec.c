@@ -6,7 +6,7 @@
 #include "base/varint.h"
 #include "limiter/usage/usage.h"
 
-enum { FLAG_WHOLE = 1, FLAG_CONFIRMED = 2, FLAG_FROM_STRICT = 4, FLAG_TO_STRICT = 8 };
+enum { FLAG_WHOLE = 1, FLAG_CONFIRMED = 2, FLAG_FROM_STRICT = 4, FLAG_TO_STRICT = 8, FLAG_EPOCH = 16 };
 
 static_assert(HR_SNAPSHOT_USAGE_BYTES_MAX >= 1 + 3 * HR_VARINT_BYTES_MAX + HR_USAGE_REGIONS_MAX * (4 + 4 + 8 + 8),
               "the head and all regions' totals");
@@ -25,6 +25,17 @@ struct hr_usage_totals hr_usage_read_totals(struct hr_le_reader *in)
     totals.spent = hr_varint_read_up_to(in, HR_COST_MAX);
     totals.refunded = hr_varint_read_up_to(in, HR_COST_MAX);
     return totals;
+}
+
+void hr_usage_write_epoch(struct hr_le_writer *out, struct hr_usage_epoch epoch)
+{
+    hr_varint_write(out, (uint64_t)epoch.since << 1 | (epoch.is_reset ? 1U : 0U));
+}
+
+struct hr_usage_epoch hr_usage_read_epoch(struct hr_le_reader *in)
+{
+    uint64_t word = hr_varint_read_up_to(in, (uint64_t)UINT32_MAX << 1 | 1);
+    return (struct hr_usage_epoch){(uint32_t)(word >> 1), (word & 1) != 0};
 }
 
 void hr_usage_prepare_save(struct hr_usage_pool *pool, const struct hr_table *table, const struct hr_cell *cell)
@@ -58,10 +69,14 @@ void hr_usage_save(const struct hr_usage_pool *pool, const struct hr_cell *cell,
     hr_le_write_u8(&out,
                    (uint8_t)((record->keeps_whole ? FLAG_WHOLE : 0) | (record->confirmed != 0 ? FLAG_CONFIRMED : 0) |
                              (record->has_strict_usage ? FLAG_FROM_STRICT : 0) |
-                             (record->is_in_strict_share ? FLAG_TO_STRICT : 0)));
+                             (record->is_in_strict_share ? FLAG_TO_STRICT : 0) |
+                             (record->epoch.since != 0 ? FLAG_EPOCH : 0)));
     hr_varint_write(&out,
                     hr_algorithm_is_bucket((enum hr_algorithm)snapshot->algorithm) ? 0 : (uint64_t)record->period);
     hr_varint_write(&out, hr_usage_min(record->presumed, HR_COST_MAX));
+    if (record->epoch.since != 0) {
+        hr_usage_write_epoch(&out, record->epoch);
+    }
     for (uint32_t region = 0; region < pool->regions.count; region++) {
         struct hr_usage_totals totals = hr_usage_totals(record, region);
         if (hr_defect(USAGE_LOST) && region == pool->regions.self) {
@@ -87,6 +102,9 @@ static bool read_record(const struct hr_counter_snapshot *snapshot, const struct
     record->is_in_strict_share = (flags & FLAG_TO_STRICT) != 0;
     record->period = (int64_t)hr_varint_read(&in);
     record->presumed = hr_varint_read_up_to(&in, HR_COST_MAX);
+    if ((flags & FLAG_EPOCH) != 0) {
+        record->epoch = hr_usage_read_epoch(&in);
+    }
     while (!in.failed && in.used < in.bytes) {
         uint32_t tag = hr_le_read_u32(&in);
         struct hr_usage_totals totals = hr_usage_read_totals(&in);

@@ -1,8 +1,9 @@
 /* Usage codec: a record (pool.h) as a part of its counter's snapshot, so that both are stored, copied and handed over
  * together.
  *
- *     flags u8, period varint, presumed varint, then for each region that has totals: tag u32, totals
+ *     flags u8, period varint, presumed varint, epoch if flagged, then for each region that has totals: tag u32, totals
  *     totals: generation varint, spent varint, refunded varint
+ *     epoch: varint of since x 2 + is_reset
  *
  * What was still to be reported is not saved: a new owner reports everything. Thread: the limiter's. Pure. */
 #ifndef HR_LIMITER_USAGE_CODEC_H
@@ -15,6 +16,8 @@
 
 void hr_usage_write_totals(struct hr_le_writer *out, struct hr_usage_totals totals);
 struct hr_usage_totals hr_usage_read_totals(struct hr_le_reader *in);
+void hr_usage_write_epoch(struct hr_le_writer *out, struct hr_usage_epoch epoch);
+struct hr_usage_epoch hr_usage_read_epoch(struct hr_le_reader *in);
 
 /* Before a dirty cell is saved: asks for the records of the dirty cells around it, so that their cache misses overlap.
  */

@@ -49,6 +49,7 @@ static void export_totals(const struct hr_usage_counter *counter, struct hr_usag
 {
     struct hr_usage *record = counter->record;
     uint32_t self = counter->pool->regions.self;
+    report->epoch = record->epoch;
     report->totals = hr_usage_totals(record, self);
     if (counter->kind == HR_USAGE_DECAYING && counter->level == 0 && !hr_usage_is_significant(counter)) {
         report->totals.spent -= record->unreported; /* a few units that have drained matter to nobody */
@@ -130,7 +131,8 @@ static uint8_t regions_to_resync(const struct hr_usage_counter *counter, uint8_t
         struct hr_usage_totals totals = hr_usage_totals(counter->record, region);
         active |= totals.spent + totals.refunded > 0 ? 1U << region : 0;
     }
-    bool concerns_all = counter->kind == HR_USAGE_SLOTS || (active >> counter->pool->regions.self & 1) != 0;
+    bool concerns_all = counter->kind == HR_USAGE_SLOTS || counter->record->epoch.is_reset ||
+                        (active >> counter->pool->regions.self & 1) != 0;
     return (uint8_t)(concerns_all ? wanted : wanted & active);
 }
 

@@ -1,5 +1,6 @@
 /* Books the reports of other regions. */
 #include "base/defect.h"
+#include "limiter/clear.h"
 #include "limiter/counter.h"
 #include "limiter/penalty.h"
 #include "limiter/room.h"
@@ -316,6 +317,15 @@ bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *r
     counter.record->keeps_whole = report->rule.name == 0 ? report->rule.keeps_whole : version->keeps_whole;
     if (counter.kind == HR_USAGE_SLOTS) {
         return !origin->is_reordered && hr_slots_import(limiter, &counter, report, origin->region);
+    }
+    if (hr_usage_epoch_replaces(counter.record->epoch, report->epoch)) { /* the sender has not heard of a reset */
+        counter.record->unsent |= (uint8_t)(1U << origin->region);
+        hr_usage_mark(counter.pool, counter.index, true);
+        return true;
+    }
+    if (hr_usage_epoch_replaces(report->epoch, counter.record->epoch)) {
+        hr_usage_enter_epoch(&counter, report->epoch);
+        hr_counter_clear(limiter, cell, version, &context);
     }
     import_totals(limiter, &counter, report, origin);
     return true;

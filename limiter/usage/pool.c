@@ -5,7 +5,7 @@
 
 #include "base/units.h"
 
-static_assert(sizeof(struct hr_usage) == 48, "96 bytes a record at three regions");
+static_assert(sizeof(struct hr_usage) == 56, "104 bytes a record at three regions");
 
 /* A total has 53 bits; each of the two words holds half of the generation above them. */
 #define TOTAL_BITS 53

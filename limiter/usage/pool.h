@@ -23,6 +23,17 @@ struct hr_usage_totals {
     uint32_t generation;      /* another one each time that the region starts again at 0; 0 for totals of a period */
 };
 
+/* When a region began to count a counter's totals. A reset begins a new epoch, which replaces every earlier one. */
+struct hr_usage_epoch {
+    uint32_t since; /* seconds of the wall clock; 0: the start of the period */
+    bool is_reset;  /* else it began with the record, and replaces nothing */
+};
+
+static inline bool hr_usage_epoch_replaces(struct hr_usage_epoch epoch, struct hr_usage_epoch other)
+{
+    return epoch.is_reset && epoch.since > other.since;
+}
+
 struct hr_usage {
     struct hr_id128 id;
     union {
@@ -43,7 +54,8 @@ struct hr_usage {
     bool keeps_whole : 1;        /* on_partition: whole */
     bool has_strict_usage : 1;   /* convert.h: what the counter spent while it was strict is in the totals */
     bool is_in_strict_share : 1; /* ... or the reverse */
-    uint64_t totals[][2];        /* by region, packed: see hr_usage_totals */
+    struct hr_usage_epoch epoch;
+    uint64_t totals[][2]; /* by region, packed: see hr_usage_totals */
 };
 
 struct hr_usage_regions {

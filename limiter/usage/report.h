@@ -24,6 +24,7 @@ struct hr_usage_rule {
 struct hr_usage_report {
     struct hr_id128 id;
     struct hr_usage_rule rule;
+    struct hr_usage_epoch epoch;   /* of all totals below */
     struct hr_usage_totals totals; /* the sender's; concurrency: `spent` is the slots that it holds */
     struct hr_usage_totals yours;  /* is_resync: the receiver's own, which it may have lost */
     int64_t period;                /* windows and quotas */

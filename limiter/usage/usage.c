@@ -8,6 +8,10 @@
 /* All regions together leave less than this part of what remains unreported. */
 #define UNREPORTED_PART 8
 
+/* A record of decaying usage can be dropped and made again, and an old reset must not clear the new one. So its epoch
+ * begins when it is made, less this allowance for the clocks of other regions; and a reset is kept for as long. */
+#define CLOCK_SKEW_S 10
+
 enum hr_usage_kind hr_usage_kind_of(enum hr_algorithm algorithm)
 {
     const struct hr_algorithm_ops *ops = hr_algorithm(algorithm);
@@ -61,13 +65,29 @@ static void add_spent(struct hr_usage_counter *counter, uint64_t units)
     record->failures = 0;
 }
 
+static uint32_t wall_seconds(const struct hr_context *context)
+{
+    int64_t seconds = context->now.wall.ns / HR_NS_PER_S;
+    return seconds < 0 ? 0 : (uint32_t)hr_usage_min((uint64_t)seconds, UINT32_MAX);
+}
+
+static bool has_recent_reset(const struct hr_usage *record, const struct hr_context *context)
+{
+    return record->epoch.is_reset && wall_seconds(context) < (uint64_t)record->epoch.since + CLOCK_SKEW_S;
+}
+
 static void enter_period(const struct hr_usage_counter *counter)
 {
     struct hr_usage *record = counter->record;
     int64_t period = hr_usage_period_of(&counter->cell->state, &counter->version->rule);
     if (record->period != period) {
         record->period = period;
-        record->presumed = record->unreported = record->unsent = 0;
+        record->presumed = record->unreported = 0;
+        /* A reset ends with its period. But an empty anchored month also changes its number to take an anchor day. */
+        if (counter->version->rule.unit != HR_ANCHORED_MONTH || !has_recent_reset(record, counter->context)) {
+            record->epoch = (struct hr_usage_epoch){0};
+            record->unsent = 0;
+        }
         memset(record->totals, 0, counter->pool->regions.count * sizeof(record->totals[0]));
     }
 }
@@ -128,6 +148,9 @@ struct hr_usage_counter hr_usage_open(struct hr_cell *cell, const struct hr_vers
         enter_period(&counter);
     } else if (counter.kind == HR_USAGE_DECAYING) {
         decay(&counter);
+    }
+    if (found == 0 && counter.kind == HR_USAGE_DECAYING) {
+        counter.record->epoch.since = (uint32_t)hr_usage_excess(wall_seconds(context), CLOCK_SKEW_S);
     }
     if (found == 0 && counter.level > 0) {
         if (counter.kind != HR_USAGE_SLOTS) {
@@ -291,18 +314,25 @@ void hr_usage_note_undo(struct hr_cell *cell, const struct hr_version *version, 
     }
 }
 
+void hr_usage_enter_epoch(struct hr_usage_counter *counter, struct hr_usage_epoch epoch)
+{
+    struct hr_usage *record = counter->record;
+    record->epoch = epoch;
+    record->presumed = record->unreported = record->own = 0;
+    memset(record->totals, 0, counter->pool->regions.count * sizeof(record->totals[0]));
+    counter->level = 0;
+}
+
 void hr_usage_note_reset(struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context)
 {
-    if ((cell->flags & HR_CELL_USAGE) == 0 || !hr_usage_is_on(context->usage)) {
-        return;
-    }
+    hr_state_advance(&cell->state, &version->rule, context);
     struct hr_usage_counter counter = hr_usage_open(cell, version, context);
-    const struct hr_sliding_window *window = &cell->state.sliding_window;
-    bool is_sliding = version->rule.algorithm == HR_SLIDING_WINDOW; /* its level weighs the previous window less */
-    uint64_t held = is_sliding ? hr_usage_min(window->previous + window->current, HR_COST_MAX) : counter.level;
-    add_refunded(&counter, hr_usage_excess(held, counter.record->presumed));
-    counter.record->presumed = 0;
-    counter.record->own = 0;
+    uint32_t now = wall_seconds(context), last = counter.record->epoch.since;
+    uint32_t since = now > last ? now : (uint32_t)hr_usage_min((uint64_t)last + 1, UINT32_MAX);
+    hr_usage_enter_epoch(&counter, (struct hr_usage_epoch){since, true});
+    counter.record->unsent = hr_usage_other_regions(counter.pool);
+    counter.record->failures = 0;
+    hr_usage_mark(counter.pool, counter.index, true);
 }
 
 static bool has_refunds(const struct hr_usage_pool *pool, const struct hr_usage *record)
@@ -327,7 +357,11 @@ bool hr_usage_is_needed(const struct hr_cell *cell, const struct hr_version *ver
     if (kind == HR_USAGE_PERIODIC) { /* other regions would ignore totals that started again within the period */
         union hr_state state = cell->state;
         hr_state_advance(&state, rule, context);
-        return record->period == hr_usage_period_of(&state, rule) && has_refunds(pool, record);
+        return record->period == hr_usage_period_of(&state, rule) &&
+               (record->epoch.is_reset || has_refunds(pool, record));
+    }
+    if (has_recent_reset(record, context) || (record->epoch.is_reset && record->unsent != 0)) {
+        return true;
     }
     /* The report of a release may have to be sent again, until the slots have expired in the other region. */
     hr_ns kept_ns = 2 * HR_USAGE_ACK_NS_MAX + (record->unsent != 0 ? (hr_ns)rule->ttl_ns : 0);

@@ -78,8 +78,12 @@ void hr_usage_note_refund(struct hr_cell *cell, const struct hr_version *version
 void hr_usage_note_undo(struct hr_cell *cell, const struct hr_version *version, uint64_t cost,
                         const struct hr_context *context);
 
-/* Before a counter is cleared: all that it holds counts as refunded here, whichever region spent it. */
+/* Before a counter is cleared: begins a new epoch, which the other regions hear of on the next tick. Not for slots.
+ * Requires: hr_usage_is_on. */
 void hr_usage_note_reset(struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context);
+
+/* Drops the totals of all regions. The caller clears the counter's state. */
+void hr_usage_enter_epoch(struct hr_usage_counter *counter, struct hr_usage_epoch epoch);
 
 /* Must an untouched counter stay for the sake of its record? */
 bool hr_usage_is_needed(const struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context);

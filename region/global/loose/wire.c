@@ -6,7 +6,7 @@
 #include "region/partition.h"
 
 enum { HEAD_MAP = 1, HEAD_CAUGHT_UP = 2 };
-enum { REPORT_SLOT = 0x0f, REPORT_RULE = 0x10, REPORT_RESYNC = 0x20, REPORT_REPEAT = 0x40, REPORT_UNKNOWN = 0x80 };
+enum { REPORT_SLOT = 0x0f, REPORT_RULE = 0x10, REPORT_RESYNC = 0x20, REPORT_REPEAT = 0x40, REPORT_EPOCH = 0x80 };
 
 void hr_loose_write_head(struct hr_le_writer *out, const struct hr_loose_head *head)
 {
@@ -55,7 +55,8 @@ static void write_flags_and_rule(struct hr_le_writer *out, struct hr_loose_rules
                                  const struct hr_usage_report *report)
 {
     const struct hr_usage_rule *rule = &report->rule;
-    uint32_t flags = (report->is_resync ? REPORT_RESYNC : 0U) | (report->is_repeat ? REPORT_REPEAT : 0U);
+    uint32_t flags = (report->is_resync ? REPORT_RESYNC : 0U) | (report->is_repeat ? REPORT_REPEAT : 0U) |
+                     (report->epoch.since != 0 ? REPORT_EPOCH : 0U);
     for (uint32_t slot = 0; slot < rules->count && slot < HR_LOOSE_RULE_SLOTS; slot++) {
         if (is_same_rule(&rules->slots[slot], rule)) {
             hr_le_write_u8(out, (uint8_t)(flags | slot));
@@ -89,6 +90,9 @@ void hr_loose_write_report(struct hr_le_writer *out, struct hr_loose_rules *rule
     enum hr_usage_kind kind = hr_usage_kind_of(report->rule.algorithm);
     write_flags_and_rule(out, rules, report);
     hr_le_write_id(out, report->id);
+    if (report->epoch.since != 0) {
+        hr_usage_write_epoch(out, report->epoch);
+    }
     hr_usage_write_totals(out, report->totals);
     if (report->is_resync) {
         hr_usage_write_totals(out, report->yours);
@@ -134,7 +138,7 @@ bool hr_loose_read_report(struct hr_le_reader *in, struct hr_loose_rules *rules,
         in->failed |= slot != rules->count++ % HR_LOOSE_RULE_SLOTS;
         read_rule(in, &rules->slots[slot]);
     }
-    if (in->failed || slot >= rules->count || (flags & REPORT_UNKNOWN) != 0) {
+    if (in->failed || slot >= rules->count) {
         return false;
     }
     *report = (struct hr_usage_report){
@@ -143,6 +147,9 @@ bool hr_loose_read_report(struct hr_le_reader *in, struct hr_loose_rules *rules,
         .is_resync = (flags & REPORT_RESYNC) != 0,
         .is_repeat = (flags & REPORT_REPEAT) != 0,
     };
+    if ((flags & REPORT_EPOCH) != 0) {
+        report->epoch = hr_usage_read_epoch(in);
+    }
     read_numbers(in, report);
     return !in->failed;
 }

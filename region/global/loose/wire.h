@@ -7,9 +7,9 @@
  *     else:               reports
  *
  *     report   flags u8, whose low four bits are a slot for rules; the rule for that slot, if flagged; id 16;
- *              totals (limiter/usage/codec.h); the receiver's totals, if flagged; then as varints
- *              concurrency: ttl_ns    windows, quotas: period    decaying usage: fresh, level, own
- *     rule     name u64, algorithm u8, keeps whole u8, then as varints: period, capacity, rate
+ *              epoch, if flagged, and totals (limiter/usage/codec.h); the receiver's totals, if flagged; then as
+ * varints concurrency: ttl_ns    windows, quotas: period    decaying usage: fresh, level, own rule     name u64,
+ * algorithm u8, keeps whole u8, then as varints: period, capacity, rate
  *
  * Thread: any. Pure. */
 #ifndef HR_REGION_GLOBAL_LOOSE_WIRE_H

@@ -24,12 +24,17 @@ limits:
     rate: 100 per 360d
     penalty: {within: 1h, on_status: [401], steps: [{after: 2, do: challenge, for: 1h}]}
   - {name: all-logins, when: {route: login}, rate: 10000 per 360d}
+  - {name: retries, key: [caller], algorithm: retry_budget, retry_when: {retry: "1"}, ratio: 10%, min_retries: 3,
+     window: 1h}
 """
 ALGORITHMS = ("token_bucket", "fixed_window", "sliding_window", "sliding_log")
 GLOBAL_LIMITS = case.limits_file(
     *(f"name: {name}, key: [user], algorithm: {name}, rate: 90 per 360d, scope: global, cap: loose"
       for name in ALGORITHMS),
     "name: quota, key: [user], quota: 90/year, scope: global, cap: loose",
+    "name: bill, key: [account], quota: 90/month, anchor_day: {from: day}, scope: global, cap: loose",
+    'name: retries, key: [caller], algorithm: retry_budget, retry_when: {retry: "1"}, ratio: 10%, min_retries: 3, '
+    "window: 1h, scope: global, cap: loose",
     "name: backend, key: [service], quota: 90/year, scope: global")
 KEYS = range(8)  # enough for every worker and node to own some counters
 
@@ -70,6 +75,15 @@ class Adjustments:
             self.assertEqual(self.ask("reset", attributes={"user": user}, limits=["login"]), {"reset": True})
             self.assertEqual(left(self.nodes[0], **login), {"login": 100, "all-logins": 10000 - 3 * (user + 1)})
             self.assertTrue(self.ask("check", attributes=login, peek=True)["allowed"])
+
+    def test_a_reset_clears_both_counts_of_a_retry_budget(self):
+        for caller in KEYS:
+            first, retry = {"caller": caller}, {"caller": caller, "retry": "1"}
+            self.assertTrue(self.ask("check", attributes=first, cost=100)["allowed"])
+            self.assertTrue(self.ask("check", attributes=retry, cost=12)["allowed"])
+            self.assertEqual(left(self.nodes[0], **retry), {"retries": 1})
+            self.ask("reset", attributes=retry if caller % 2 else first, limits=["retries"])
+            self.assertEqual(left(self.nodes[0], **retry), {"retries": 3})
 
     def test_a_throttle_key_is_refunded_and_reset(self):
         for key in KEYS:
@@ -138,26 +152,53 @@ class Regions(case.Case):
         world = regions.World(case.OPTIONS.build, folder, GLOBAL_LIMITS, names=("eu", "us"), size=1, deadline="5s")
         cls.enterClassContext(world).start()
         cls.eu, cls.us = world.nodes("eu")[0], world.nodes("us")[0]
+        cluster.until("the regions are linked", lambda: all(
+            (loose := node.ask("status")["loose"]) and loose["share_percent"] == 100 and
+            all(region["up"] for region in loose["regions"]) for node in (cls.eu, cls.us)))
 
-    def await_left(self, expected):
+    def await_left(self, expected, attributes):
         for node in (self.eu, self.us):
             cluster.until(f"{node.region} has {expected} left",
-                          lambda node=node: set(left(node, user="ann").values()) == {expected})
+                          lambda node=node: set(left(node, **attributes).values()) == {expected})
 
     def test_other_regions_follow_under_a_loose_cap(self):
         ann, names = {"user": "ann"}, [*ALGORITHMS, "quota"]
-        cluster.until("the regions are linked", lambda: all(
-            (loose := node.ask("status")["loose"]) and loose["share_percent"] == 100 and
-            all(region["up"] for region in loose["regions"]) for node in (self.eu, self.us)))
         self.eu.ask("charge", attributes=ann, cost=120)
-        self.await_left(0)
+        self.await_left(0, ann)
         self.assertFalse(self.us.ask("check", attributes=ann, cost=0)["allowed"])
         self.eu.ask("refund", attributes=ann, cost=50, age_ms=1)
-        self.await_left(20)
+        self.await_left(20, ann)
         self.us.ask("reset", attributes=ann, limits=names)
-        self.await_left(90)
+        self.await_left(90, ann)
         self.assertTrue(self.eu.ask("check", attributes=ann, cost=40)["allowed"])
-        self.await_left(50)
+        self.await_left(50, ann)
+
+    def test_a_reset_clears_usage_that_was_not_reported(self):
+        light = {"user": "cy", "account": "cy", "day": 15}
+        self.assertTrue(self.eu.ask("check", attributes=light, cost=2)["allowed"])
+        self.assertEqual(self.us.ask("reset", attributes={"user": "cy", "account": "cy"},
+                                     limits=[*ALGORITHMS, "quota", "bill"]), {"reset": True})
+        self.await_left(90, light)
+        self.assertTrue(self.eu.ask("check", attributes=light, cost=40)["allowed"])
+        self.await_left(50, light)
+
+    def test_resets_in_both_regions_free_once(self):
+        dee = {"user": "dee"}
+        self.eu.ask("charge", attributes=dee, cost=90)
+        self.await_left(0, dee)
+        for node in (self.eu, self.us):
+            node.ask("reset", attributes=dee, limits=[*ALGORITHMS, "quota"])
+        # Usage in the region of the later reset is not cleared by either.
+        self.assertTrue(self.us.ask("check", attributes=dee, cost=60)["allowed"])
+        self.await_left(30, dee)
+
+    def test_a_reset_clears_both_counts_of_a_loose_retry_budget(self):
+        retry = {"caller": "web", "retry": "1"}
+        self.assertTrue(self.eu.ask("check", attributes={"caller": "web"}, cost=100)["allowed"])
+        self.assertTrue(self.eu.ask("check", attributes=retry, cost=12)["allowed"])
+        self.await_left(1, retry)
+        self.us.ask("reset", attributes={"caller": "web"}, limits=["retries"])
+        self.await_left(3, retry)
 
     def test_a_strict_cap_refuses_what_would_break_its_bound(self):
         both = {"service": "db", "user": "bob"}

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
+#include "limiter/adjust.h"
 #include "limiter/persist/save.h"
 #include "region/global/loose/wire.h"
 #include "storage/format/segment.h"
@@ -535,6 +536,97 @@ static void the_largest_costs_overflow_nothing(void **state)
     finish();
 }
 
+static void reset(uint32_t r)
+{
+    struct fixture_request asked;
+    const struct hr_span name = HR_SPAN("l");
+    fixture_request(ANN, 1, &asked);
+    asked.request.limits = &name;
+    asked.request.limit_count = 1;
+    assert_int_equal(hr_limiter_reset(world.regions[r].limiter, &asked.request, world.regions[r].now), HR_OK);
+}
+
+static void a_reset_clears_usage_that_was_not_reported(void **state)
+{
+    (void)state;
+    for (int algorithm = 0; algorithm < HR_CONCURRENCY; algorithm++) {
+        start(slow(algorithm, 100));
+        take(A, 2);
+        reset(B);
+        take(B, 1);
+        run_ms(5000);
+        assert_remaining(99);
+        finish();
+    }
+}
+
+static void resets_in_all_regions_free_once_despite_lost_and_replayed_reports(void **state)
+{
+    (void)state;
+    for (int algorithm = 0; algorithm < HR_CONCURRENCY; algorithm++) {
+        start(slow(algorithm, 100));
+        take(A, 100);
+        run_ms(100);
+        world.loss_percent = 30;
+        for (uint32_t r = 0; r < REGIONS; r++) {
+            reset(r);
+        }
+        reset(B);
+        run_ms(1000);
+        world.loss_percent = 0;
+        run_ms(5000);
+        assert_remaining(100);
+        assert_int_equal(take(A, 60), 60);
+        run_ms(100);
+        for (uint32_t i = 0; i < world.sent_count; i++) {
+            assert_true(deliver(&world.sent[i]));
+        }
+        run_ms(100);
+        assert_remaining(40);
+        finish();
+    }
+}
+
+static void a_reset_outlasts_a_partition_and_a_hand_over(void **state)
+{
+    (void)state;
+    for (int algorithm = 0; algorithm < HR_CONCURRENCY; algorithm++) {
+        struct fixture next;
+        start(slow(algorithm, 100));
+        take(A, 50);
+        run_ms(100);
+        cut();
+        reset(B);
+        run_ms(20000);
+        heal();
+        assert_remaining(100);
+        take(A, 30);
+        open_region(&next, three(A));
+        next.now = world.regions[A].now;
+        copy_through_segment(&world.regions[A], &next, 0);
+        replace_owner_of_a(&next);
+        assert_remaining(70);
+        finish();
+    }
+}
+
+static void an_old_reset_does_not_clear_a_region_that_has_forgotten_it(void **state)
+{
+    (void)state;
+    start(bucket(HR_TOKEN_BUCKET, 100, DAYS(300), 100));
+    reset(A);
+    run_ms(9000);
+    world.is_cut = true;
+    take(A, 10);
+    run_ms(20000);
+    assert_int_equal(pool(B)->used, 0);
+    take(B, 30);
+    heal();
+    assert_int_equal(fixture_remaining(&world.regions[A], ANN, "l"), 60);
+    assert_int_equal(fixture_remaining(&world.regions[B], ANN, "l"), 60);
+    finish();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -556,6 +648,10 @@ int main(void)
         cmocka_unit_test(a_report_from_the_next_period_waits_for_it),
         cmocka_unit_test(a_regional_limit_that_becomes_loose_adds_up_its_regions),
         cmocka_unit_test(the_largest_costs_overflow_nothing),
+        cmocka_unit_test(a_reset_clears_usage_that_was_not_reported),
+        cmocka_unit_test(resets_in_all_regions_free_once_despite_lost_and_replayed_reports),
+        cmocka_unit_test(a_reset_outlasts_a_partition_and_a_hand_over),
+        cmocka_unit_test(an_old_reset_does_not_clear_a_region_that_has_forgotten_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
