@@ -93,6 +93,7 @@ struct hr_pattern {
     enum { HR_MATCH_EXACT, HR_MATCH_GLOB, HR_MATCH_CIDR, HR_MATCH_LIST, HR_MATCH_RANGE } kind;
     bool negated;        /* {not: X} as an entry of a list */
     bool ignores_case;   /* list: the attribute has fold_case */
+    bool ignores_space;  /* list: the attribute has trim */
     struct hr_span text; /* exact and glob; as written for cidr; the name of a list */
     struct hr_cidr cidr;
     const struct hr_list *list; /* one of the policy's */

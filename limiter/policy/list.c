@@ -17,7 +17,7 @@ enum hr_err hr_list_entry_parse(struct hr_span text, struct hr_list_entry *ret_e
     if (text.bytes == 0 || !hr_attribute_value_is_valid(text)) {
         return HR_E_INVALID;
     }
-    if (!hr_ip_parse(text, &entry.network) && hr_cidr_parse(text, &entry.network) == HR_E_RANGE) {
+    if (!hr_ip_parse(hr_trim(text), &entry.network) && hr_cidr_parse(hr_trim(text), &entry.network) == HR_E_RANGE) {
         return HR_E_RANGE;
     }
     *ret_entry = entry;
@@ -37,14 +37,15 @@ bool hr_list_entry_matches(const struct hr_list_entry *entry, const struct hr_li
     if (entry->network.family_bytes != 0) {
         return hr_cidr_contains(&entry->network, &probe->address);
     }
-    return hr_span_equal(probe->ignores_case ? hr_fold_case(entry->text, folded) : entry->text, probe->text);
+    struct hr_span text = probe->ignores_space ? hr_trim(entry->text) : entry->text;
+    return hr_span_equal(probe->ignores_case ? hr_fold_case(text, folded) : text, probe->text);
 }
 
-/* Of the folded text, so that one table serves attributes with and without fold_case. */
+/* Of the trimmed and folded text, so that one table serves attributes with and without trim and fold_case. */
 static uint64_t hash_of_text(struct hr_span text)
 {
     char buffer[HR_ATTRIBUTE_VALUE_BYTES_MAX];
-    struct hr_span folded = hr_fold_case(text, buffer);
+    struct hr_span folded = hr_fold_case(hr_trim(text), buffer);
     return hr_plain_hash(folded.at, folded.bytes, 0);
 }
 

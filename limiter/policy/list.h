@@ -31,6 +31,7 @@ struct hr_list_probe {
     struct hr_span text;
     struct hr_cidr address; /* family_bytes 0: the value is no address */
     bool ignores_case;      /* the attribute has fold_case: the text is folded, and entries match in any case */
+    bool ignores_space;     /* it has trim: the text is trimmed, and entries match with white space around them */
 };
 
 struct hr_list_probe hr_list_probe_of(struct hr_span value, bool ignores_case);

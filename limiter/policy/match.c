@@ -48,7 +48,8 @@ static bool is_in_range(const struct hr_number_range *range, struct hr_span valu
 static bool is_in_list(const struct hr_pattern *pattern, struct hr_span value, const struct hr_live *live,
                        struct hr_wall now)
 {
-    const struct hr_list_probe probe = hr_list_probe_of(value, pattern->ignores_case);
+    struct hr_list_probe probe = hr_list_probe_of(value, pattern->ignores_case);
+    probe.ignores_space = pattern->ignores_space;
     return hr_list_edits_has(live == NULL ? NULL : live->lists, pattern->list, &probe, now);
 }
 

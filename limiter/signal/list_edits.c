@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/le.h"
+#include "limiter/policy/fold.h"
 
 #define ID_INPUT_BYTES (1 + HR_LIMIT_NAME_BYTES_MAX + 2 + HR_ATTRIBUTE_VALUE_BYTES_MAX)
 #define NO_PREFIX (-1)
@@ -32,6 +33,18 @@ static uint32_t list_hash(struct hr_span name)
     return (uint32_t)hr_plain_hash(name.at, name.bytes, 0);
 }
 
+/* The halves of a spelling, so that a lookup can ignore either. */
+#define SPELLING_CASE UINT64_C(0xffffffff00000000)
+#define SPELLING_SPACE UINT64_C(0x00000000ffffffff)
+
+static uint64_t spelling_of(struct hr_span text)
+{
+    struct hr_span inner = hr_trim(text);
+    size_t before = (size_t)(inner.at - text.at), after = text.bytes - before - inner.bytes;
+    uint64_t space = hr_plain_hash(inner.at + inner.bytes, after, hr_plain_hash(text.at, before, 0));
+    return (hr_plain_hash(inner.at, inner.bytes, 0) & SPELLING_CASE) | (space & SPELLING_SPACE);
+}
+
 /* An edit that only says which entry it is about. */
 static struct hr_list_edit key_of(struct hr_span list, const struct hr_list_entry *entry)
 {
@@ -50,11 +63,10 @@ static struct hr_list_edit key_of(struct hr_span list, const struct hr_list_entr
         hr_le_write_u8(&writer, network->address[bit / 8] & (uint8_t)(0xff00U >> kept));
     }
     if (key.family_bytes == 0) {
-        for (size_t i = 0; i < entry->text.bytes; i++) {
-            uint8_t byte = (uint8_t)entry->text.at[i];
-            hr_le_write_u8(&writer, byte >= 'A' && byte <= 'Z' ? (uint8_t)(byte - 'A' + 'a') : byte);
-        }
-        key.spelling = hr_plain_hash(entry->text.at, entry->text.bytes, 0);
+        char buffer[HR_ATTRIBUTE_VALUE_BYTES_MAX];
+        struct hr_span folded = hr_fold_case(hr_trim(entry->text), buffer);
+        hr_le_write_bytes(&writer, folded.at, folded.bytes);
+        key.spelling = spelling_of(entry->text);
     }
     key.id = hr_keyed_hash(&no_secret, input, writer.used);
     return key;
@@ -190,19 +202,37 @@ static bool is_added(const struct hr_list_edit *edit, struct hr_wall now)
     return edit != NULL && now.ns < edit->added_until && !is_removed(edit, now);
 }
 
-/* Where case is ignored, the latest edit of any spelling counts. */
+/* A removal of what the list did not hold still undoes an earlier addition that arrives late. */
+static bool is_in_force(const struct hr_list_edit *edit, struct hr_wall now)
+{
+    bool is_tombstone = edit->added_until == 0 && edit->removed_until == 0 && now.ns < edit->keep_until;
+    return is_tombstone || is_added(edit, now) || is_removed(edit, now);
+}
+
+/* The edits of all spellings of the key's text. */
+static struct range spellings_of(const struct hr_list_edits *edits, struct hr_list_edit key)
+{
+    key.spelling = 0;
+    struct range range = seek(edits, &key);
+    struct hr_list_edit *end = range.at;
+    while (end < range.end && hr_id128_equal(end->id, key.id)) {
+        end++;
+    }
+    return (struct range){range.at, end};
+}
+
+/* Of the spellings that the probe does not tell apart, the latest edit that is in force. */
 static const struct hr_list_edit *find_text(const struct hr_list_edits *edits, struct hr_span list,
                                             const struct hr_list_probe *probe, struct hr_wall now)
 {
-    struct hr_list_edit key = key_of(list, &(struct hr_list_entry){.text = probe->text});
-    if (!probe->ignores_case) {
-        return find(edits, &key);
+    if (probe->text.bytes > HR_ATTRIBUTE_VALUE_BYTES_MAX) {
+        return NULL;
     }
-    const struct hr_list_edit *latest = NULL;
-    key.spelling = 0;
-    for (struct range range = seek(edits, &key); range.at < range.end && hr_id128_equal(range.at->id, key.id);
-         range.at++) {
-        if (now.ns < range.at->keep_until && (latest == NULL || range.at->version > latest->version)) {
+    const struct hr_list_edit key = key_of(list, &(struct hr_list_entry){.text = probe->text}), *latest = NULL;
+    uint64_t compared = (probe->ignores_case ? 0 : SPELLING_CASE) | (probe->ignores_space ? 0 : SPELLING_SPACE);
+    for (struct range range = spellings_of(edits, key); range.at < range.end; range.at++) {
+        if (((range.at->spelling ^ key.spelling) & compared) == 0 && is_in_force(range.at, now) &&
+            (latest == NULL || range.at->version > latest->version)) {
             latest = range.at;
         }
     }
@@ -288,12 +318,20 @@ static int64_t covered_until(const struct hr_list_edits *edits, const struct hr_
 {
     const struct hr_cidr *network = &entry->network;
     const struct hidden narrower = {.shortest = network->prefix_bits + 1, .longest = HR_LIST_PREFIXES};
-    struct hr_list_probe probe = {entry->text, *network, true};
+    char buffer[HR_ATTRIBUTE_VALUE_BYTES_MAX];
+    struct hr_list_probe probe = {.text = hr_fold_case(hr_trim(entry->text), buffer),
+                                  .address = *network,
+                                  .ignores_case = true,
+                                  .ignores_space = true};
     probe.address.prefix_bits = (uint8_t)(8 * network->family_bytes);
     if (hr_list_has(list, &probe, &(struct hr_list_filter){is_hidden, &narrower})) {
         return HR_LIST_FOREVER;
     }
     int64_t until = 0;
+    const struct hr_list_edit key = key_of(list->name, entry);
+    for (struct range range = spellings_of(edits, key); range.at < range.end; range.at++) {
+        until = range.at->spelling == key.spelling ? until : later(until, range.at->added_until);
+    }
     for (int bits = 0; network->family_bytes != 0 && bits < network->prefix_bits; bits++) {
         const struct hr_list_edit *wider = find_network(edits, list->name, *network, bits);
         until = wider == NULL ? until : later(until, wider->added_until);

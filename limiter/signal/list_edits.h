@@ -32,7 +32,7 @@
 #define HR_LIST_TOMBSTONE_NS (7 * HR_S_PER_DAY * HR_NS_PER_S)
 
 struct hr_list_edit {
-    struct hr_id128 id;                             /* of the list and the entry, a text in lower case */
+    struct hr_id128 id;                             /* of the list and the entry, a text trimmed and folded */
     uint64_t spelling;                              /* of a text as it was written; 0 for a network */
     uint64_t version;                               /* above 0 */
     int64_t removed_until, added_until, keep_until; /* wall clock, ns */

@@ -70,6 +70,7 @@ static bool read_in(struct hr_limits_reader *r, hr_doc_node node, struct subject
     }
     pattern->kind = HR_MATCH_LIST;
     pattern->ignores_case = subject.declared != NULL && subject.declared->fold_case;
+    pattern->ignores_space = subject.declared != NULL && subject.declared->trim;
     pattern->list = hr_policy_list(r->policy, pattern->text);
     return pattern->list != NULL || hr_limits_fault(r, node, "there is no list \"%.*s\" under lists",
                                                     hr_doc_shown(pattern->text), pattern->text.at);

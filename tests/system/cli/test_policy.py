@@ -72,6 +72,39 @@ class Replay(cli.Case):
             self.fails(2, f"{message} (standard input:1)", "replay", "--limits", LIMITS, stdin=lines(op))
 
 
+class Decisions(cli.Case):
+    def answers(self, limits, *ops):
+        """Of the checks. An op's `at` is in seconds."""
+        self.write("l.yaml", limits)
+        text = "".join(json.dumps({"at_us": (1704067200 + op.pop("at", 0)) * 10**6, **op}) + "\n" for op in ops)
+        answers = map(json.loads, self.prints("replay", "--limits", "l.yaml", stdin=text.encode()).splitlines())
+        return [answer for answer in answers if "allowed" in answer]
+
+    def test_any_spelling_edits_a_list_for_a_normalized_attribute(self):
+        limits = """attributes: {both: {fold_case: true, trim: true}, fold: {fold_case: true}, trim: {trim: true}}
+lists: {l: [Bob@X.com, ann@x.com, " pad "]}
+rules: [%s]
+limits: []
+""" % ", ".join(f"{{name: {name}, when: {{{name}: {{in: l}}}}, action: deny}}"
+                for name in ("both", "fold", "trim", "exact"))
+        for edits, value, banned_for in [
+            ([], "pad", "both trim"),
+            (["-bob@x.com", "-Bob@X.com"], "bob@x.com", ""),
+            (["-Ann@x.com"], "ann@x.com", "trim exact"),
+            (["- ann@x.com "], "ann@x.com", "fold exact"),
+            (["+Eve", "-eve"], "Eve", "trim exact"),
+            (["-eve", "+Eve "], "eve", "both"),
+            (["+ÉVA"], "éva", "both fold"),
+            (["+éva", "-ÉVA"], "éva", "trim exact"),
+        ]:
+            for at in 0, 30 * 86400:
+                ops = [{"op": "lists.add" if edit[0] == "+" else "lists.remove", "name": "l", "values": [edit[1:]]}
+                       for edit in edits]
+                ops += [{"at": at, "attributes": {name: value}} for name in ("both", "fold", "trim", "exact")]
+                denials = [answer["decided_by"] for answer in self.answers(limits, *ops) if not answer["allowed"]]
+                self.assertEqual(denials, banned_for.split(), (edits, at))
+
+
 class Explain(cli.Case):
     def test_text_shows_the_rules_cost_and_override(self):
         text = self.prints("explain", "--limits", SAAS, "org=acme", "plan=pro", "route=batch", "items=7")
