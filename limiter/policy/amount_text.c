@@ -252,7 +252,12 @@ enum hr_err hr_rate_parse_or_zero(struct hr_span text, struct hr_rate *ret_rate)
     if (period_err != HR_OK || amount_err != HR_OK || period_ns > HR_PERIOD_NS_MAX / amount.denominator) {
         return HR_E_RANGE;
     }
-    *ret_rate = (struct hr_rate){amount.numerator, period_ns * amount.denominator};
+    *ret_rate = (struct hr_rate){
+        .amount = amount.numerator,
+        .period_ns = period_ns * amount.denominator,
+        .default_burst = amount.numerator / amount.denominator + (amount.numerator % amount.denominator != 0),
+        .is_stretched = amount.denominator > 1,
+    };
     return HR_OK;
 }
 

@@ -27,6 +27,8 @@ HR_MUST enum hr_err hr_period_parse(struct hr_span text, uint64_t *ret_period_ns
 struct hr_rate {
     uint64_t amount;
     uint64_t period_ns;
+    uint64_t default_burst; /* the amount as written, rounded up */
+    bool is_stretched;      /* the amount was written with a fraction */
 };
 
 /* An amount per period: "50/s", "50/minute", "50 per 10s". A fraction stretches the period: "0.5/s" is 1 per 2s. */

@@ -132,7 +132,7 @@ struct hr_override {
     struct hr_rule rule; /* complete: the limit's with the override's numbers, or scaled by hr_rule_scale */
     uint32_t scale_ppm;  /* as written, where is_scaled */
     bool is_scaled;
-    bool denies_all; /* as in hr_limit */
+    bool denies_all, is_stretched; /* as in hr_limit */
 };
 
 enum hr_penalty_action { HR_PENALTY_REDUCE, HR_PENALTY_CHALLENGE, HR_PENALTY_BLOCK };
@@ -169,6 +169,7 @@ struct hr_limit {
     enum hr_on_full on_full;           /* evict holds only where hr_limit_can_evict */
     uint8_t anchor_day;                /* monthly quota: its period begins on this day, 1 to 31; 0: the first */
     bool denies_all;                   /* the amount is 0, as in `0/s`; the rule then has 1 in its place */
+    bool is_stretched;                 /* the rate was written with a fraction; only for notes */
     bool count_denied;                 /* a denied request is charged too */
     bool has_canary;
     uint32_t canary_ppm; /* has_canary: the part of the keys that is enforced, 0 to HR_PPM */

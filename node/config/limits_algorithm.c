@@ -28,7 +28,7 @@ static const struct parameters {
 /* The numbers of a limit or of an override. */
 struct numbers {
     struct hr_rule rule;
-    bool denies_all;
+    bool denies_all, is_stretched;
 };
 
 static enum hr_form form_of(const struct hr_rule *rule)
@@ -68,7 +68,11 @@ static bool read_rate(struct hr_limits_reader *r, hr_doc_node node, struct numbe
     }
     set_capacity(numbers, rate.amount);
     numbers->rule.period_ns = rate.period_ns;
-    numbers->rule.rate = form_of(&numbers->rule) == HR_FORM_BUCKET ? numbers->rule.capacity : 0;
+    numbers->is_stretched = rate.is_stretched;
+    if (form_of(&numbers->rule) == HR_FORM_BUCKET) {
+        numbers->rule.rate = numbers->rule.capacity;
+        set_capacity(numbers, rate.default_burst);
+    }
     return true;
 }
 
@@ -245,6 +249,7 @@ bool hr_limits_read_algorithm(struct hr_limits_reader *r, hr_doc_node node, cons
     }
     limit->rule = numbers.rule;
     limit->denies_all = numbers.denies_all;
+    limit->is_stretched = numbers.is_stretched;
     return read_other_parameters(r, fields, limit) && is_valid(r, fields[needed], &limit->rule);
 }
 
@@ -265,12 +270,13 @@ static bool read_scale(struct hr_limits_reader *r, hr_doc_node node, const struc
 static bool read_own_amounts(struct hr_limits_reader *r, const hr_doc_node *fields, const struct hr_limit *limit,
                              struct hr_override *override)
 {
-    struct numbers numbers = {limit->rule, limit->denies_all};
+    struct numbers numbers = {.rule = limit->rule, .denies_all = limit->denies_all};
     enum hr_form form = form_of(&limit->rule);
     if (!has_only_own_parameters(r, fields, &limit->rule) || !read_amounts(r, fields, &numbers)) {
         return false;
     }
     override->denies_all = numbers.denies_all;
+    override->is_stretched = numbers.is_stretched;
     override->rule = numbers.denies_all ? limit->rule : numbers.rule;
     hr_doc_node node =
         fields[parameters_of[form].first] != 0 ? fields[parameters_of[form].first] : fields[HR_FIELD_BURST];

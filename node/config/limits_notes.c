@@ -3,7 +3,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "limiter/algorithm/algorithm.h"
 #include "limiter/policy/overlap.h"
+#include "node/text/time_text.h"
 
 #define SLIDING_WINDOW_RATE_MIN 10
 #define SUBJECT_BYTES 96
@@ -165,14 +167,32 @@ static void note_small_window(struct hr_notes *notes, const struct subject *subj
     }
 }
 
+/* A window counts whole units, so a fraction makes it longer, and all of it can be spent at once. */
+static void note_stretched_window(struct hr_notes *notes, const struct subject *subject, const struct hr_rule *rule)
+{
+    char period[HR_WAIT_TEXT_BYTES];
+    if (!hr_algorithm_is_bucket(rule->algorithm) && rule->capacity > 1) {
+        hr_wait_text((int64_t)(rule->period_ns / HR_NS_PER_MS), period);
+        hr_notes_add(
+            notes, "%s has a fractional rate, which makes a window of %" PRIu64 " per %s; all of that can pass at once",
+            subject->text, rule->capacity, period);
+    }
+}
+
 static void note_numbers(struct hr_notes *notes, const struct hr_limit *limit, uint32_t region_count)
 {
     const struct subject subject = named("", limit->name);
     if (!limit->denies_all) {
         note_small_window(notes, &subject, &limit->rule);
     }
+    if (limit->is_stretched) {
+        note_stretched_window(notes, &subject, &limit->rule);
+    }
     for (uint32_t i = 0; i < limit->override_count; i++) {
         const struct subject override = part_of("override", i, limit);
+        if (limit->overrides[i].is_stretched) {
+            note_stretched_window(notes, &override, &limit->overrides[i].rule);
+        }
         if (!limit->overrides[i].denies_all) {
             note_small_window(notes, &override, &limit->overrides[i].rule);
         }

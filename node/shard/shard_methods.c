@@ -337,8 +337,10 @@ static const char *read_rule(const struct hr_params *params, struct hr_limit *li
     bool is_bucket = hr_algorithm_is_bucket(params->algorithm);
     limit->denies_all = rate.amount == 0;
     rate.amount += limit->denies_all;
+    rate.default_burst += limit->denies_all;
+    uint64_t burst = params->burst > 0 ? params->burst : rate.default_burst;
     limit->rule.algorithm = params->algorithm;
-    limit->rule.capacity = is_bucket && params->burst > 0 ? params->burst : rate.amount;
+    limit->rule.capacity = is_bucket ? burst : rate.amount;
     limit->rule.rate = is_bucket ? rate.amount : 0;
     limit->rule.period_ns = rate.period_ns;
     return hr_rule_fault(&limit->rule) != NULL || (!is_bucket && params->burst > 0) ? fault : NULL;

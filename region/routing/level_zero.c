@@ -36,20 +36,25 @@ static void drop_new_names(struct hr_params *params)
     params->attribute_count = kept;
 }
 
-/* As "100 per 60000ms". One that cannot be read is left for the owner to refuse. */
-static struct hr_span plain_rate(struct hr_span text, struct hr_packer *room)
+/* As "100 per 60000ms". One that cannot be read is left for the owner to refuse. A fraction's default burst is
+ * not the amount that results, so it is spelled out. */
+static void make_rate_plain(struct hr_params *params, struct hr_packer *room)
 {
     struct hr_rate rate;
     struct hr_digits amount, period;
-    if (hr_rate_parse(text, &rate) != HR_OK) {
-        return text;
+    if (hr_rate_parse(params->rate, &rate) != HR_OK) {
+        return;
+    }
+    if (rate.is_stretched && params->burst == 0 && hr_algorithm_is_bucket(params->algorithm)) {
+        params->burst = rate.default_burst;
+        params->present |= BIT(BURST);
     }
     const struct hr_span parts[] = {hr_digits_of(rate.amount, &amount), HR_SPAN(" per "),
                                     hr_digits_of(rate.period_ns / HR_NS_PER_MS, &period), HR_SPAN("ms")};
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
         hr_pack_raw(room, parts[i].at, parts[i].bytes);
     }
-    return hr_packer_bytes(room);
+    params->rate = hr_packer_bytes(room);
 }
 
 bool hr_level_zero_rewrite(enum hr_method method, struct hr_span map, struct hr_params *scratch, struct hr_packer *out)
@@ -62,7 +67,7 @@ bool hr_level_zero_rewrite(enum hr_method method, struct hr_span map, struct hr_
     scratch->present &= ~(BIT(WINDOWS) | BIT(AGE_MS) | BIT(COUNT_DENIED) | BIT(DURABILITY) | BIT(ANY_PERIOD));
     if (method == HR_METHOD_THROTTLE) {
         scratch->present &= ~BIT(PEEK);
-        scratch->rate = plain_rate(scratch->rate, &(struct hr_packer){.at = rate, .room = sizeof(rate)});
+        make_rate_plain(scratch, &(struct hr_packer){.at = rate, .room = sizeof(rate)});
     }
     drop_new_names(scratch);
     hr_params_encode(scratch, out);

@@ -104,6 +104,14 @@ limits: []
                 denials = [answer["decided_by"] for answer in self.answers(limits, *ops) if not answer["allowed"]]
                 self.assertEqual(denials, banned_for.split(), (edits, at))
 
+    def test_the_default_burst_is_the_written_amount_rounded_up(self):
+        for rate, burst, wait_ms in ("16.67/s", 17, 60), ("0.99/s", 1, 1011), ("0.5/s", 1, 2000), ("1.5k/s", 1500, 1):
+            for numbers in f"rate: {rate}", f"rate: 7/h, overrides: [{{when: {{p: x}}, rate: {rate}}}]":
+                first, second = self.answers(f"limits: [{{name: a, {numbers}}}]",
+                                             {"attributes": {"p": "x"}, "cost": burst}, {"attributes": {"p": "x"}})
+                self.assertEqual((first["allowed"], first["limits"][0]["limit"], second["retry_after_ms"]),
+                                 (True, burst, wait_ms), numbers)
+
 
 class Explain(cli.Case):
     def test_text_shows_the_rules_cost_and_override(self):

@@ -31,6 +31,8 @@ static void a_request_is_rewritten_or_refused(void **state)
         {HR_METHOD_CHECK, BYTES("\201" ATTRIBUTES "\201\241a\300"), BYTES("\201" ATTRIBUTES "\201\241-\240")},
         {HR_METHOD_THROTTLE, BYTES("\204" KEY "\244rate\2452/min\244peek\302\252any_period\303"),
          BYTES("\202" KEY "\244rate\2552 per 60000ms")},
+        {HR_METHOD_THROTTLE, BYTES("\202" KEY "\244rate\2451.5/s"),
+         BYTES("\203" KEY "\244rate\2543 per 2000ms\245burst\2")},
         {HR_METHOD_REFUND, BYTES("\203" PLAIN "\244cost\1\246age_ms\0"), BYTES("\202" PLAIN "\244cost\1")},
         {HR_METHOD_REFUND, BYTES("\203" PLAIN "\244cost\1\246age_ms\1"), BYTES("")},
         {HR_METHOD_REFUND, BYTES("\203" KEY "\244cost\1\244rate\2431/s"), BYTES("")},
