@@ -226,22 +226,22 @@ static enum hr_err read_terms(struct hr_limiter *limiter, const struct hr_reques
     return HR_OK;
 }
 
-static bool is_any_enforced(const struct hr_limiter *limiter)
+static bool is_rule_satisfied(const struct hr_limiter *limiter)
 {
     for (uint32_t i = 0; i < limiter->touched_count; i++) {
-        if (hr_terms_mode(&limiter->touched[i].terms, limiter->touched[i].limit) == HR_ENFORCE) {
+        if (hr_limit_satisfies_rule(limiter->touched[i].limit, &limiter->staged)) {
             return true;
         }
     }
     return false;
 }
 
-/* A rule that is left with no counter decides: so does require_limit where no enforced limit applies. */
+/* A rule that is left with no counter decides: so does require_limit where no limit satisfies it. */
 HR_APART static enum hr_err refine(struct hr_limiter *limiter, const struct hr_request *request)
 {
     enum hr_err err = request->limit_count > 0 ? select_limits(limiter, request) : HR_OK;
     err = err != HR_OK ? err : read_terms(limiter, request);
-    if (err == HR_OK && limiter->rule != NULL && !is_any_enforced(limiter)) {
+    if (err == HR_OK && limiter->rule != NULL && !is_rule_satisfied(limiter)) {
         limiter->touched_count = 0;
     }
     return err;

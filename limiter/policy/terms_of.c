@@ -130,6 +130,17 @@ bool hr_limit_is_enforced_for(const struct hr_limit *limit, const struct hr_stag
     return limit->mode == HR_ENFORCE && (!limit->has_canary || is_in_canary(limit, staged));
 }
 
+bool hr_limit_satisfies_rule(const struct hr_limit *limit, const struct hr_staged *staged)
+{
+    for (uint32_t i = 0; i < limit->key_count; i++) {
+        const struct hr_span *value = hr_staged_key(staged, limit->key[i]);
+        if (value == NULL || value->bytes == 0) {
+            return false;
+        }
+    }
+    return hr_limit_is_enforced_for(limit, staged);
+}
+
 bool hr_limit_has_terms(const struct hr_limit *limit)
 {
     return limit->cost_count > 0 || limit->override_count > 0 || limit->anchor_from.bytes > 0 || limit->has_canary ||

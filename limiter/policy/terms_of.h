@@ -25,6 +25,10 @@ bool hr_limit_has_terms(const struct hr_limit *limit);
 /* By its mode and canary. */
 bool hr_limit_is_enforced_for(const struct hr_limit *limit, const struct hr_staged *staged);
 
+/* Does a limit that applies to the request satisfy a require_limit rule? It is enforced, and no value of its key is
+ * empty. */
+bool hr_limit_satisfies_rule(const struct hr_limit *limit, const struct hr_staged *staged);
+
 /* Requires: the limit applies to the request. HR_E_INVALID, with *ret_fault: an attribute for the cost or anchor day is
  * missing or malformed. A reset or report reads neither. */
 HR_MUST enum hr_err hr_terms_of(const struct hr_limit *limit, const struct hr_staged *staged, enum hr_purpose purpose,

@@ -216,7 +216,7 @@ static void print_limit(FILE *out, const struct hr_explain *explain, const struc
 void hr_explain_print(const struct hr_explain *explain, FILE *out)
 {
     const struct hr_access_rule *rule = explain->staged->rule;
-    uint32_t touched = 0, enforced = 0;
+    uint32_t touched = 0, enforced = 0, satisfying = 0;
     if (explain->policy != NULL) {
         print_attributes(out, explain);
         print_rules(out, explain);
@@ -227,11 +227,13 @@ void hr_explain_print(const struct hr_explain *explain, FILE *out)
         print_limit(out, explain, &explain->limits[i], &explained);
         touched += explained.is_touched;
         enforced += explained.is_touched && hr_terms_mode(&explained.terms, &explain->limits[i]) == HR_ENFORCE;
+        satisfying += explained.is_touched && hr_limit_satisfies_rule(&explain->limits[i], explain->staged);
     }
     (void)fprintf(out, "touched: %" PRIu32 " of %" PRIu32 " limits\n", touched, explain->limit_count);
-    if (rule != NULL && enforced == 0) {
+    if (rule != NULL && satisfying == 0) {
+        const char *why =
+            enforced == 0 ? ": no enforced limit applies" : ": each enforced limit has an empty value in its key";
         (void)fprintf(out, "%s by rule %.*s%s\n", rule->action == HR_ACCESS_ALLOW ? "allowed" : "denied",
-                      (int)rule->name.bytes, rule->name.at,
-                      rule->action == HR_ACCESS_REQUIRE_LIMIT ? ": no enforced limit applies" : "");
+                      (int)rule->name.bytes, rule->name.at, rule->action == HR_ACCESS_REQUIRE_LIMIT ? why : "");
     }
 }

@@ -284,7 +284,7 @@ class Limiter:
     def check(self, op):
         rule = self.first(self.policy["rules"])
         touches = self.touches(op) if rule is None or rule["action"] == "require_limit" else []
-        if rule and all(touch.is_shadow for touch in touches):
+        if rule and all(touch.is_shadow or "" in touch.place[1] for touch in touches):
             allowed = rule["action"] == "allow"
             return {"allowed": allowed, "decided_by": rule["name"], "reason": "rule", "warning": None, "limits": []}
         gates = [touch.standing.step(False, self.now.steady) for touch in touches]

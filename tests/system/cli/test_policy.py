@@ -112,6 +112,19 @@ limits: []
                 self.assertEqual((first["allowed"], first["limits"][0]["limit"], second["retry_after_ms"]),
                                  (True, burst, wait_ms), numbers)
 
+    def test_an_empty_key_does_not_satisfy_require_limit(self):
+        limits = """attributes: {k: {trim: true}}
+rules: [{name: keyed, when: {route: pay}, action: require_limit}]
+limits: [{name: a, key: k, rate: 2/h}, {name: b, key: [org, user], rate: 9/h}]
+"""
+        requests = [{"k": ""}, {"k": " "}, {"org": "o", "user": ""}, {"k": "x"}, {"k": "", "org": "o", "user": "u"},
+                    {"k": "", "route": "other"}, {"k": "", "org": "o", "user": "u"}]
+        answers = self.answers(limits, *({"attributes": {"route": "pay", **request}} for request in requests))
+        self.assertEqual([answer["decided_by"] for answer in answers], ["keyed"] * 3 + [None] * 3 + ["a"])
+        self.assertIn("\ndenied by rule keyed: each enforced limit has an empty value in its key\n",
+                      self.prints("explain", "--limits", "l.yaml", "route=pay", "k="))
+        self.assertNotIn("denied", self.prints("explain", "--limits", "l.yaml", "route=pay", "k=", "org=o", "user=u"))
+
 
 class Explain(cli.Case):
     def test_text_shows_the_rules_cost_and_override(self):
