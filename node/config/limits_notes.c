@@ -223,10 +223,64 @@ static void note_conditions(struct hr_notes *notes, const struct hr_policy *poli
     }
 }
 
+static bool is_always_enforced(const struct hr_limit *limit)
+{
+    return limit->mode == HR_ENFORCE && (!limit->has_canary || limit->canary_ppm == HR_PPM);
+}
+
+static bool has_in_key(const struct hr_limit *limit, struct hr_span name)
+{
+    for (uint32_t i = 0; i < limit->key_count; i++) {
+        if (hr_span_equal(limit->key[i], name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Is some limit enforced for every request that matches `when` and touches `limit`? */
+static bool is_covered(const struct hr_limits_file *file, struct hr_when when, const struct hr_limit *limit)
+{
+    const struct hr_when own = {limit->when, limit->when_count};
+    bool covers = false;
+    for (uint32_t i = 0; !covers && i < file->limit_count; i++) {
+        const struct hr_limit *other = &file->limits[i];
+        covers =
+            is_always_enforced(other) && hr_when_implies(when, own, (struct hr_when){other->when, other->when_count});
+        for (uint32_t k = 0; covers && k < other->key_count; k++) {
+            covers = has_in_key(limit, other->key[k]);
+        }
+    }
+    return covers;
+}
+
+/* A limit that is only being tried out does not satisfy the rule. One note for a rule is enough. */
+static void note_required_limit(struct hr_notes *notes, const struct hr_limits_file *file,
+                                const struct hr_access_rule *rule)
+{
+    for (uint32_t i = 0; rule->action == HR_ACCESS_REQUIRE_LIMIT && i < file->limit_count; i++) {
+        const struct hr_limit *limit = &file->limits[i];
+        if (!is_always_enforced(limit) &&
+            !hr_when_excludes(rule->when, (struct hr_when){limit->when, limit->when_count}) &&
+            !is_covered(file, rule->when, limit)) {
+            hr_notes_add(notes,
+                         "the rule %.*s denies requests %s %.*s unless another limit is enforced for them, and none is "
+                         "sure to be",
+                         (int)rule->name.bytes, rule->name.at,
+                         limit->mode == HR_ENFORCE ? "outside the canary of" : "under the shadow limit",
+                         (int)limit->name.bytes, limit->name.at);
+            return;
+        }
+    }
+}
+
 void hr_notes_add_limits(struct hr_notes *notes, const struct hr_limits_file *file, uint32_t region_count)
 {
     if (file->policy != NULL) {
         note_policy(notes, file->policy);
+        for (uint32_t i = 0; i < file->policy->rule_count && notes->count < HR_NOTES_MAX; i++) {
+            note_required_limit(notes, file, &file->policy->rules[i]);
+        }
     }
     for (uint32_t i = 0; i < file->limit_count && notes->count < HR_NOTES_MAX; i++) {
         note_numbers(notes, &file->limits[i], region_count);

@@ -210,6 +210,9 @@ static void every_mistake_is_named_with_its_place(void **state)
 }
 
 #define RULES(first, second) "rules: [{name: r, " first "}, {name: s, " second "}]\n"
+#define REQUIRED "rules: [{name: r, when: {p: pay}, action: require_limit}]\n"
+#define CANARY_AND(other) \
+    REQUIRED "limits: [{name: a, key: k, rate: 1/s, canary: 10%}, {name: b, rate: 1/s, " other "}]"
 #define NEVER " can never match: "
 
 /* A file, and how its only note begins. */
@@ -229,6 +232,13 @@ static const char *const traps[][2] = {
     {RULES("when: {p: a.b}, action: allow", "when: {p: 'a.*'}, action: deny") "limits: []", NULL},
     {RULES("when: {p: a}, action: allow", "action: deny") LIMIT("rate: 1/s"), "a" NEVER "the rule s decides"},
     {RULES("when: {p: a}, action: require_limit", "action: deny") LIMIT("rate: 1/s"), NULL},
+    {REQUIRED LIMIT("key: k, rate: 1/s, canary: 10%"), "the rule r denies requests outside the canary of a unless"},
+    {REQUIRED LIMIT("rate: 1/s, mode: shadow"), "the rule r denies requests under the shadow limit a unless"},
+    {REQUIRED LIMIT("key: k, rate: 1/s, canary: 100%"), NULL},
+    {REQUIRED LIMIT("rate: 1/s, mode: shadow, when: {p: other}"), NULL},
+    {CANARY_AND("key: k, when: {p: pay}"), NULL},
+    {CANARY_AND("key: org"), "the rule r denies requests outside the canary of a"},
+    {CANARY_AND("key: k, when: {plan: free}"), "the rule r denies requests outside the canary of a"},
     {LIMIT("rate: 1/s, when: {p: free}, overrides: [{when: {p: pro}, rate: 2/s}]"),
      "override 1 of a" NEVER "it contradicts"},
     {LIMIT("rate: 1/s, overrides: [{when: {n: {above: 80}}, scale: 50%}, {when: {n: {above: 90}}, scale: 10%}]"),
