@@ -11,7 +11,7 @@
 #include "limiter/usage/slots.h"
 
 static void charge(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_request *request,
-                   const struct hr_context *context, struct hr_row *row)
+                   struct hr_context *context, struct hr_row *row)
 {
     if (touched->stake != NULL) {
         hr_strict_charge(touched, touched->cost, context);
@@ -28,6 +28,9 @@ static void charge(struct hr_limiter *limiter, struct hr_touched *touched, const
     if (row->has_lease) {
         struct hr_id128 name = hr_limiter_lease_name(limiter, request->serial, touched->version);
         row->lease = grant.lease = hr_lease_id_of(name, touched->id);
+    }
+    if (touched->cell->version != hr_limiter_version_number(limiter, touched->version)) {
+        hr_counter_switch(limiter, touched->cell, touched->version, context);
     }
     hr_counter_write_back(touched);
     if (touched->version->is_loose) {

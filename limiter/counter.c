@@ -154,16 +154,30 @@ static void open_copy(struct hr_touched *touched, const struct hr_version *writt
     hr_state_advance(&touched->fresh, rule, context);
 }
 
+/* A bucket that is refilling takes a slower rate, or that of an amount of 0, only when a check is admitted and charged.
+ */
+HR_APART static bool keeps_rate(const struct hr_touched *touched, const struct hr_version *version,
+                                const struct hr_context *context)
+{
+    const struct hr_rule *from = &version->rule, *to = &touched->version->rule;
+    if (!hr_algorithm_is_bucket(from->algorithm) || hr_state_is_untouched(&touched->cell->state, from, context)) {
+        return false;
+    }
+    return touched->is_closed ||
+           !hr_u128_le(hr_u128_mul(from->rate, to->period_ns), hr_u128_mul(to->rate, from->period_ns));
+}
+
 /* Variants of one limit differ in their state only if they are buckets, whose state can be copied. */
-static void open_state(struct hr_limiter *limiter, struct hr_touched *touched, bool only_looks,
+static void open_state(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_request *request,
                        struct hr_context *context)
 {
+    bool only_looks = request->peek;
     struct hr_cell *cell = touched->cell;
     struct hr_version *version = cell == NULL ? touched->version : hr_limiter_bring_up_to_date(limiter, cell, context);
     if (version != touched->version) {
         if (!hr_limiter_is_of_limit(limiter, version, touched->version)) {
             settle_version(limiter, touched, context);
-        } else if (!only_looks) {
+        } else if (!only_looks && !(request->purpose == HR_FOR_CHECK && keeps_rate(touched, version, context))) {
             hr_counter_switch(limiter, cell, touched->version, context);
         }
         version = &limiter->versions.versions[cell->version];
@@ -192,7 +206,7 @@ enum hr_err hr_counter_open_all(struct hr_limiter *limiter, const struct hr_requ
     hr_room_locate(limiter, context->now);
     enum hr_err err = hr_strict_find(limiter, context->now);
     for (uint32_t i = 0; err == HR_OK && i < limiter->touched_count; i++) {
-        open_state(limiter, &limiter->touched[i], request->peek, context);
+        open_state(limiter, &limiter->touched[i], request, context);
     }
     return err;
 }
@@ -244,7 +258,13 @@ enum hr_err hr_counter_book(struct hr_limiter *limiter, struct hr_touched *touch
         return HR_E_FULL;
     }
     struct hr_cell *cell = touched->cell;
-    hr_counter_write_back(touched);
+    bool has_kept_rate = cell->version != hr_limiter_version_number(limiter, version);
+    if (has_kept_rate) {
+        version = &limiter->versions.versions[cell->version];
+        hr_limiter_face(context, version);
+    } else {
+        hr_counter_write_back(touched);
+    }
     cell->flags &= (uint16_t)~HR_CELL_LOWERED;
     context->booked_prefix = (uint32_t)(cell->id.hi >> 32);
     hr_usage_note_take(cell, version, units, context);
@@ -256,5 +276,8 @@ enum hr_err hr_counter_book(struct hr_limiter *limiter, struct hr_touched *touch
         hr_reserve_take(&limiter->reserves, cell->reserve, units);
     }
     hr_limiter_note_change(limiter, cell, version);
+    if (has_kept_rate) {
+        open_copy(touched, version, context);
+    }
     return HR_OK;
 }

@@ -15,7 +15,8 @@ HR_MUST enum hr_err hr_limiter_touch_part(struct hr_limiter *limiter, struct hr_
 HR_MUST enum hr_err hr_limiter_touch_key(struct hr_limiter *limiter, const struct hr_limit *limit, struct hr_span key);
 
 /* For each touched counter: sets its cost, mode and version by its terms and penalty, finds its cell and allocation,
- * and brings its state to now. A peek leaves the counter under the numbers that it has. Errors as for a check. */
+ * and brings its state to now. A peek leaves the counter under the numbers that it has. So does a check that would slow
+ * a bucket's refill: whoever admits it calls hr_counter_switch. Errors as for a check. */
 HR_MUST enum hr_err hr_counter_open_all(struct hr_limiter *limiter, const struct hr_request *request,
                                         struct hr_context *context);
 

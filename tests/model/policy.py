@@ -5,6 +5,7 @@ line of `headroom replay`. The counters are those of model.py. Time is in whole 
 
 Where the definition leaves room, the choice is:
   - A counter takes the numbers of each request that is not a peek, keeps what it has spent, and drains by them.
+    A bucket that is not full takes a slower rate from a check only if that is admitted and costs something.
   - A strike is a denial by the limit's counter or by its challenge, not one by its block. A step that holds is not
     extended.
   - A breaker that gets no report while half open closes after another cool-down and a window.
@@ -145,6 +146,11 @@ def rule_of(spec, anchor_day):
 def scaled(rule, factor):
     """The generator picks rates that scale to whole numbers."""
     return rule._replace(capacity=max(1, math.floor(rule.capacity * factor)), rate=max(1, int(rule.rate * factor)))
+
+
+def is_slowed(counter, rule, now):
+    return (isinstance(counter, model.Bucket) and counter.level(now) > 0 and
+            Fraction(rule.rate, rule.period_ns) < Fraction(counter.rule.rate, counter.rule.period_ns))
 
 
 def refund(counter, cost, age_ns, now):
@@ -305,9 +311,14 @@ class Limiter:
         warns = "warn_at" in spec and capacity - counter.remaining(now) + touch.cost >= part(spec["warn_at"]) * capacity
         _, reduced_until = touch.standing.step(True, now.steady)
         if not peek:
-            self.counters[touch.place] = counter
+            before = self.counters.get(touch.place)
+            keeps_rate = is_slowed(before, counter.rule, now) and not (fit and allowed and touch.cost > 0)
+            kept = self.counters[touch.place] = before if keeps_rate else counter
             if touch.cost > 0 and step is None and ((fit and allowed) or spec.get("count_denied")):
-                counter.take(touch.cost, now, *([0] if isinstance(counter, model.Concurrency) else []))
+                kept.take(touch.cost, now, *([0] if isinstance(counter, model.Concurrency) else []))
+            if keeps_rate:
+                rule, counter = counter.rule, copy.copy(kept)
+                counter.reshape(rule, now)
             if not fit and "penalty" in spec and (step is None or step["do"] != "block"):
                 touch.standing.strike(now.steady)
         retry_ms = 0 if fit else model.ms_up(until - now.steady) if step else counter.retry_ms(touch.cost, now)

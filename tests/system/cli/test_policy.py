@@ -125,6 +125,18 @@ limits: [{name: a, key: k, rate: 2/h}, {name: b, key: [org, user], rate: 9/h}]
                       self.prints("explain", "--limits", "l.yaml", "route=pay", "k="))
         self.assertNotIn("denied", self.prints("explain", "--limits", "l.yaml", "route=pay", "k=", "org=o", "user=u"))
 
+    def test_only_an_admitted_request_slows_the_refill(self):
+        for count_denied, plan, spent, left in [("false", "day", 200, 100), ("false", "closed", 200, 100),
+                                                ("true", "day", 200, 99), ("false", "day", 9, 190)]:
+            limits = f"""limits:
+  - {{name: a, rate: 10/s, count_denied: {count_denied}, overrides: [{{when: {{plan: closed}}, rate: 0/s}},
+     {{when: {{plan: pro}}, rate: 100/s, burst: 200}}, {{when: {{plan: day}}, rate: 10/day}}]}}
+"""
+            _, slower, later = self.answers(limits, {"attributes": {"plan": "pro"}, "cost": spent},
+                                            {"attributes": {"plan": plan}},
+                                            {"at": 1, "attributes": {"plan": "pro"}, "cost": 0})
+            self.assertEqual((slower["allowed"], later["limits"][0]["remaining"]), (spent == 9, left), plan)
+
 
 class Explain(cli.Case):
     def test_text_shows_the_rules_cost_and_override(self):
