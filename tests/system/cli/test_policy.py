@@ -137,6 +137,16 @@ limits: [{name: a, key: k, rate: 2/h}, {name: b, key: [org, user], rate: 9/h}]
                                             {"at": 1, "attributes": {"plan": "pro"}, "cost": 0})
             self.assertEqual((slower["allowed"], later["limits"][0]["remaining"]), (spent == 9, left), plan)
 
+    def test_charge_and_refund_use_a_limits_own_cost_and_say_so(self):
+        limits = "limits: [{name: plain, rate: 100/h}, {name: own, rate: 100/h, cost: {from: n}}]"
+        answer, = self.answers(limits, {"op": "charge", "attributes": {"n": 50}, "cost": 9},
+                               {"op": "refund", "attributes": {"n": 20}, "cost": 2},
+                               {"attributes": {"n": 0}, "cost": 0})
+        self.assertEqual([row["remaining"] for row in answer["limits"]], [93, 70])
+        for command in "charge", "refund":
+            self.assertIn("A limit with its own cost computes the amount from the attributes",
+                          " ".join(self.prints(command, "--help").split()))
+
 
 class Explain(cli.Case):
     def test_text_shows_the_rules_cost_and_override(self):
