@@ -1595,6 +1595,26 @@ static void throttle_decides_by_the_rate_that_came_with_it_and_is_saved(void **s
     close_rig(rig);
 }
 
+static void throttle_rounds_a_fractional_rate_up_for_its_burst(void **state)
+{
+    (void)state;
+    struct hr_limit limit = limit_of("q", quota_rule(100), HR_RESERVED);
+    struct rig *rig = open_rig(&limit, 1);
+    const struct hr_params params = {.present = HR_PARAM_BIT(HR_PARAM_KEY) | HR_PARAM_BIT(HR_PARAM_RATE),
+                                     .cost = 1,
+                                     .detail = true,
+                                     .key = HR_SPAN("k"),
+                                     .rate = HR_SPAN("2.25/h")};
+    for (int i = 0; i < 4; i++) {
+        struct hr_packer packer = params_packer(rig);
+        hr_params_encode(&params, &packer);
+        assert_int_equal(serve(rig, HR_METHOD_THROTTLE, &packer), HR_SERVED_ANSWERED);
+        assert_true(read_decision(rig));
+        assert_int_equal(rig->decision.allowed, i < 3);
+    }
+    close_rig(rig);
+}
+
 static struct hr_limit slots_limit(void)
 {
     return limit_of("s", (struct hr_rule){.algorithm = HR_CONCURRENCY, .capacity = 10, .ttl_ns = (uint64_t)MS(60000)},
@@ -1763,6 +1783,7 @@ int main(void)
         cmocka_unit_test(a_large_flush_goes_in_small_batches_where_the_store_is_quick),
         cmocka_unit_test(a_lease_that_is_over_at_start_is_deleted),
         cmocka_unit_test(throttle_decides_by_the_rate_that_came_with_it_and_is_saved),
+        cmocka_unit_test(throttle_rounds_a_fractional_rate_up_for_its_burst),
         cmocka_unit_test(leases_outlive_a_crash_and_end_by_release_or_ttl),
         cmocka_unit_test(a_lease_that_was_released_stays_released_though_the_store_failed),
         cmocka_unit_test(a_lease_that_ran_out_before_it_was_saved_is_no_damage),
