@@ -29,7 +29,9 @@ static void charge(struct hr_limiter *limiter, struct hr_touched *touched, const
         struct hr_id128 name = hr_limiter_lease_name(limiter, request->serial, touched->version);
         row->lease = grant.lease = hr_lease_id_of(name, touched->id);
     }
+    touched->slowed_from = 0;
     if (touched->cell->version != hr_limiter_version_number(limiter, touched->version)) {
+        touched->slowed_from = touched->cell->version;
         hr_counter_switch(limiter, touched->cell, touched->version, context);
     }
     hr_counter_write_back(touched);

@@ -40,7 +40,8 @@ struct hr_touched {
     uint64_t twin_spent;         /* of a retry budget's other counter (retry_row.h) */
     struct hr_penalty_effect standing;
     enum hr_mode mode;
-    bool is_closed; /* its amount is 0 */
+    uint16_t slowed_from; /* once charged: as in hr_taken */
+    bool is_closed;       /* its amount is 0 */
     bool fits;
     bool is_charged;
 };

@@ -94,6 +94,7 @@ static void note_taken(struct hr_limiter *limiter, const struct hr_touched *touc
     }
     const struct hr_algorithm_ops *ops = hr_algorithm(touched->version->rule.algorithm);
     taken->mark = now;
+    taken->slowed_from = touched->slowed_from;
     if (row->has_lease) {
         taken->lease = row->lease;
     }
@@ -207,6 +208,39 @@ static bool can_undo(const struct hr_limiter *limiter, const struct hr_version *
                                !hr_algorithm_is_bucket(version->rule.algorithm));
 }
 
+/* The variant that a bucket returns to when the request that slowed it is denied after all. NULL: it was not slowed, or
+ * a later request has been charged at the slower rate. */
+static struct hr_version *version_before(struct hr_limiter *limiter, const struct hr_cell *cell,
+                                         const struct hr_taken *taken)
+{
+    struct hr_version *before = &limiter->versions.versions[taken->slowed_from];
+    const struct hr_version *version = &limiter->versions.versions[cell->version];
+    if (taken->slowed_from == 0 || cell->version != taken->version || !before->in_use || before->is_retired ||
+        !hr_limiter_is_of_limit(limiter, before, version)) {
+        return NULL;
+    }
+    struct hr_u128 after = hr_u128_add(taken->before, hr_u128_mul(taken->cost, version->rule.period_ns));
+    return hr_u128_le(cell->state.gcra.arrival, after) ? before : NULL;
+}
+
+static void restore_rate(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_version *before,
+                         struct hr_context *context)
+{
+    if (before != NULL) {
+        hr_counter_switch(limiter, cell, before, context);
+        hr_limiter_note_change(limiter, cell, before);
+    }
+}
+
+void hr_limiter_keep_denied(struct hr_limiter *limiter, const struct hr_taken *taken, struct hr_now now)
+{
+    struct hr_cell *cell = taken->slowed_from == 0 ? NULL : hr_table_find(&limiter->table, taken->counter);
+    if (cell != NULL) {
+        struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+        restore_rate(limiter, cell, version_before(limiter, cell, taken), &context);
+    }
+}
+
 struct hr_u128 hr_limiter_give_back(struct hr_limiter *limiter, const struct hr_taken *taken, struct hr_now now)
 {
     struct hr_u128 moved = {0};
@@ -222,6 +256,7 @@ struct hr_u128 hr_limiter_give_back(struct hr_limiter *limiter, const struct hr_
     }
     struct hr_version *version = hr_limiter_bring_up_to_date(limiter, cell, &context);
     if (can_undo(limiter, version, taken)) {
+        struct hr_version *before = version_before(limiter, cell, taken);
         hr_limiter_base(limiter, version)->tally.returned += !taken->is_trial;
         if (hr_algorithm_is_bucket(version->rule.algorithm)) {
             moved = hr_bucket_owed(&version->rule, taken, limiter->steady);
@@ -231,6 +266,7 @@ struct hr_u128 hr_limiter_give_back(struct hr_limiter *limiter, const struct hr_
             hr_slots_note_change(limiter, cell, &context);
             hr_limiter_note_change(limiter, cell, version);
         }
+        restore_rate(limiter, cell, before, &context);
     }
     return moved;
 }

@@ -89,6 +89,9 @@ HR_MUST enum hr_err hr_limiter_take_part_again(struct hr_limiter *limiter, const
 /* What a trial (limit.h) took stays taken: only now does it count as admitted. Of others that was counted before. */
 void hr_limiter_keep(struct hr_limiter *limiter, const struct hr_taken *taken);
 
+/* Another owner has denied the request, and the cost stays taken (count_denied). A bucket gets its rate back. */
+void hr_limiter_keep_denied(struct hr_limiter *limiter, const struct hr_taken *taken, struct hr_now now);
+
 /* Gives back what was taken and is not free yet. A counter whose rule has changed since keeps the charge.
  *
  * Returns by how much a bucket's arrival time has moved up, else 0. What was taken from it later drains as much sooner:

@@ -67,9 +67,10 @@ struct hr_taken {
     struct hr_u128 before; /* buckets: the arrival time without this cost, at the time of the take or later */
     int64_t mark;          /* windows and quotas: the window's number; log, buckets: the time of the take */
     uint16_t version;
-    bool counts_denied; /* count_denied: it stays taken if another owner denies the request */
-    bool is_trial;      /* not counted as admitted before it is kept */
-    uint32_t number;    /* of a global cap's stake (allocation.h); else 0 */
+    uint16_t slowed_from; /* buckets: the version whose rate this take has replaced; else 0 */
+    bool counts_denied;   /* count_denied: it stays taken if another owner denies the request */
+    bool is_trial;        /* not counted as admitted before it is kept */
+    uint32_t number;      /* of a global cap's stake (allocation.h); else 0 */
 };
 
 /* A snapshot that is being restored. */

@@ -534,6 +534,7 @@ static void give_back(struct hr_holds *holds, uint32_t chain, bool is_denied, st
     for (uint32_t number = chain; number != 0; number = holds->takings.all[number].next) {
         const struct hr_taken *taken = &holds->takings.all[number].taken;
         if (is_denied && taken->counts_denied) {
+            hr_limiter_keep_denied(holds->config.limiter, taken, now);
             continue;
         }
         hr_undo_log_give_back(&holds->takings, number, holds->config.limiter, now);
