@@ -122,8 +122,10 @@ static void assert_same_params(const struct hr_params *a, const struct hr_params
     for (uint32_t i = 0; i < a->attribute_count; i++) {
         assert_ptr_equal(a->attributes[i].name.at, b->attributes[i].name.at);
         assert_int_equal(a->attributes[i].name.bytes, b->attributes[i].name.bytes);
-        assert_ptr_equal(a->attributes[i].value.at, b->attributes[i].value.at);
-        assert_int_equal(a->attributes[i].value.bytes, b->attributes[i].value.bytes);
+        assert_true(hr_span_equal(a->attributes[i].value, b->attributes[i].value));
+        if (!a->is_converted) { /* else the text of a number is in the params themselves */
+            assert_ptr_equal(a->attributes[i].value.at, b->attributes[i].value.at);
+        }
     }
     assert_true(a->cost == b->cost && a->peek == b->peek && a->detail == b->detail);
     assert_true(hr_span_equal(a->id, b->id));
