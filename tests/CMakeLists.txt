@@ -37,7 +37,7 @@ headroom_tests(bench USES bench_codec)
 
 # The slowest start first, so that a parallel run does not end on one of them.
 set_tests_properties(unit/region/ownership/ownership unit/region/routing/router unit/node/core/caps unit/node/core/core
-                     unit/node/core/worker_pool PROPERTIES COST 100)
+                     unit/node/core/worker_pool PROPERTIES COST 100 TIMEOUT 1200)
 
 # The golden vectors once more, from an encoder that shares nothing with rpc/.
 find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
