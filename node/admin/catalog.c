@@ -243,7 +243,7 @@ static bool compile(struct edition *edition, struct hr_problem *problem)
     return true;
 }
 
-/* Puts a change, which it shares, in its place. */
+/* Puts a change in its place, and takes over the reference. */
 static void insert(struct edition *edition, struct change *change)
 {
     uint32_t at = edition->change_count++;
@@ -251,7 +251,6 @@ static void insert(struct edition *edition, struct change *change)
         edition->changes[at] = edition->changes[at - 1];
     }
     edition->changes[at] = change;
-    change->users++;
 }
 
 /* An edition of these parts, which it shares; `added` (or NULL) takes the place of the change of its name. */
@@ -279,13 +278,13 @@ static struct edition *edition_new(struct base *base, const struct edition *from
         struct change *change = is_replaced ? NULL : carry_over(from->changes[i], from->base, base, problem);
         if (change != NULL) {
             insert(edition, change);
-            release_change(change);
         } else if (!is_replaced) {
             edition_free(edition);
             return NULL;
         }
     }
     if (added != NULL) {
+        added->users++;
         insert(edition, added);
         edition->added = added;
     }
