@@ -197,7 +197,7 @@ class Local(cli.Case):
             ("at most 8 regions (--regions)", "--regions", ",".join(f"r{i}" for i in range(9))),
             ("--nodes must be a whole number from 1 to 64 (see headroom local --help)", "--nodes", "0"),
             ("from 1 to 32 nodes in each of 2 regions (--nodes)", "--regions", "eu,us", "--nodes", "33"),
-            ("a limit needs \"algorithm\" (bad.yaml:1:10)", "--limits", "bad.yaml"),
+            ('a limit needs "rate", "quota", "slots" or "retry_when" (bad.yaml:1:10)', "--limits", "bad.yaml"),
             ("cannot make the folder: No such file or directory (no/such)", "--data", "no/such"),
             ("expected cut, mute, deaf or heal, not eu (see headroom local --help)", "eu"),
             ("local cut takes one REGION, and --data DIR (see headroom local --help)", "cut", "eu"),
