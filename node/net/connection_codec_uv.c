@@ -16,7 +16,7 @@
 
 static struct hr_connection *connection_of(struct hr_channel *channel)
 {
-    return ((struct hr_codec_connection *)channel)->connection;
+    return ((struct hr_codec_connection *)(void *)channel)->connection;
 }
 
 /* Is the codec still to be called, and listened to? */
@@ -105,7 +105,7 @@ static void end(struct hr_channel *channel)
 
 static bool reserve(struct hr_channel *channel, ptrdiff_t bytes)
 {
-    struct hr_codec_connection *coded = (struct hr_codec_connection *)channel;
+    struct hr_codec_connection *coded = (struct hr_codec_connection *)(void *)channel;
     struct hr_connections *all = coded->connection->all;
     bool is_modest = coded->reserved_bytes + (uint64_t)bytes <= MODEST_BYTES &&
                      all->stats.partial_bytes + (uint64_t)bytes <= all->config.partial_bytes_max / 8 * 7;

@@ -45,7 +45,7 @@ static void submit(struct hr_channel *channel, enum hr_method method, uint64_t t
     struct hr_params params;
     struct hr_fault fault;
     struct hr_unpacker in = {hr_packer_bytes(packer)};
-    struct hr_span map;
+    struct hr_span map = HR_SPAN("");
     require(hr_packer_fits(packer) && hr_unpack_skip(&in, &map) == HR_OK && in.left.bytes == 0);
     bool is_valid = hr_params_decode(method, map, &params, &fault);
     require((is_valid || peer->has_permit) && peer->call_count < CALLS_MAX);

@@ -70,7 +70,8 @@ static void put_hold(struct hr_le_writer *out)
         .detail = true,
         .cost = 3,
         .counter_count = 2,
-        .counters = {{{0xabc0000000000001, 2}, 0x0102030405060708}, {{0xdef0000000000000, 4}, 0x1112131415161718}},
+        .counters = {{.id = {0xabc0000000000001, 2}, .name = 0x0102030405060708},
+                     {.id = {0xdef0000000000000, 4}, .name = 0x1112131415161718}},
     };
     hr_wire_put_hold(out, &hold);
 }
@@ -398,7 +399,9 @@ static void a_counter_that_is_named_twice_is_refused(void **state)
 {
     (void)state;
     static uint8_t bytes[HR_HOLD_BYTES_MAX];
-    static struct hr_wire_hold hold = {.counter_count = 3, .counters = {{{1, 2}, 3}, {{1, 3}, 3}, {{1, 2}, 4}}};
+    static struct hr_wire_hold hold = {
+        .counter_count = 3,
+        .counters = {{.id = {1, 2}, .name = 3}, {.id = {1, 3}, .name = 3}, {.id = {1, 2}, .name = 4}}};
     struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
     hr_wire_put_hold(&out, &hold);
     assert_int_equal(hr_wire_get_hold((struct hr_span){(const char *)out.at, out.used}, &hold), HR_E_CORRUPT);
