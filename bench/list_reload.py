@@ -2,6 +2,7 @@
 reloads and for as long between them. Prints how long a reload takes to have effect, and the slowest answers.
 
     python3 bench/list_reload.py BUILD"""
+import importlib
 import ipaddress
 import pathlib
 import random
@@ -13,7 +14,7 @@ import time
 from collections.abc import Callable
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests" / "system" / "region"))
-import cluster  # noqa: E402  its folder is known only now
+cluster = importlib.import_module("cluster")  # the tests', which a type checker would take for bench/cluster.py
 
 ENTRIES = 1_000_000
 ROUNDS = 7
