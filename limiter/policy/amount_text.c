@@ -23,11 +23,9 @@ static const struct unit amount_units[] = {
 };
 
 static const struct unit period_units[] = {
-    {"ms millisecond milliseconds", SECOND / 1000},
-    {"s S sec secs second seconds", SECOND},
-    {"m min mins minute minutes", SECOND * 60},
-    {"h H hr hrs hour hours", SECOND * 3600},
-    {"d D day days", SECOND * 86400},
+    {"s S sec secs second seconds", SECOND}, /* first: each `throttle` looks its unit up */
+    {"ms millisecond milliseconds", SECOND / 1000}, {"m min mins minute minutes", SECOND * 60},
+    {"h H hr hrs hour hours", SECOND * 3600},       {"d D day days", SECOND * 86400},
     {"w W week weeks", SECOND * 7 * 86400},
 };
 
@@ -242,7 +240,7 @@ enum hr_err hr_rate_parse_or_zero(struct hr_span text, struct hr_rate *ret_rate)
     if (!split_rate(text, &amount_text, &period)) {
         return HR_E_INVALID;
     }
-    const struct unit *unit = find_unit(period_units, COUNT_OF(period_units), period);
+    const struct unit *unit = is_digit(period, 0) ? NULL : find_unit(period_units, COUNT_OF(period_units), period);
     uint64_t period_ns = unit == NULL ? 0 : unit->times;
     enum hr_err period_err = unit == NULL ? hr_period_parse(period, &period_ns) : HR_OK;
     enum hr_err amount_err = read_amount(amount_text, &amount);
