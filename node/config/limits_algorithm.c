@@ -195,7 +195,8 @@ static bool has_only_own_parameters(struct hr_limits_reader *r, const hr_doc_nod
 {
     const struct parameters *own = parameters_for(rule);
     for (enum hr_limit_field field = HR_FIELD_RATE; field <= HR_FIELD_WINDOW; field++) {
-        if (fields[field] != 0 && (field < own->first || field > own->last)) {
+        bool is_foreign = field < own->first || field > own->last;
+        if (is_foreign && fields[field] != 0) {
             return hr_limits_fault(r, fields[field], "%s takes no %s; it takes: %s", hr_algorithm_name(rule->algorithm),
                                    hr_limit_keys.names[field], own->names);
         }
