@@ -351,6 +351,7 @@ bool hr_limiter_release_serial(struct hr_limiter *limiter, uint64_t serial, stru
 {
     bool any = false;
     struct hr_id128 lease;
+    now = hr_limiter_settle_now(limiter, now);
     for (uint32_t i = 0; i < limiter->versions.limit_count; i++) {
         any |= find_serial(limiter, serial, i, &lease) && hr_limiter_release(limiter, lease, now);
     }

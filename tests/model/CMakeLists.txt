@@ -10,6 +10,10 @@ add_test(NAME model/selftest COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SO
 add_test(NAME model/quick
   COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/run.py" $<TARGET_FILE:model_stream>
           --seed 1 --decisions 60000)
+# The clock steps back after a release that finds no lease.
+add_test(NAME model/idle_release
+  COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/run.py" $<TARGET_FILE:model_stream>
+          --seed 4291600775 --episode 40)
 
 # The policy language, through `headroom replay`. Without options it takes a new seed and a thousand episodes.
 add_test(NAME model/policy
