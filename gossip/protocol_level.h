@@ -2,7 +2,7 @@
  *
  * The level is part of the member's incarnation (generation.h): it is the number of leading one bits of the refutation
  * count. Nodes of every level relay it with each rumor, and it changes together with the generation. A level 0 node
- * counts from 0 and would need 2^19 refutations in one run to be misread; a level 1 node has 2^18.
+ * counts from 0 and would need 2^19 refutations in one run to be misread; a level 1 node has 2^18, and so on.
  *
  * Pure. */
 #ifndef HR_GOSSIP_PROTOCOL_LEVEL_H
@@ -12,7 +12,7 @@
 
 #include "gossip/swim/member.h"
 
-#define HR_PROTOCOL_LEVEL 1 /* of this build */
+#define HR_PROTOCOL_LEVEL 2 /* of this build */
 
 /* The first incarnation of a generation at that level. */
 uint64_t hr_first_incarnation(uint64_t generation, uint32_t level);

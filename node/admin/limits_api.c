@@ -239,7 +239,7 @@ void hr_limits_api_put(struct hr_control *control, const struct hr_params *param
         hr_pack_failure(out, msgid, HR_CODE_INVALID_ARGUMENT, problem.what);
         return;
     }
-    if (hr_cluster_level(members) < HR_PROTOCOL_LEVEL) {
+    if (hr_cluster_level(members) == 0) {
         respell(find_limit(set, change.name), &change.json);
     }
     if (put_in_force(control, set, &change, msgid, now, out)) {
