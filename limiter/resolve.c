@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/hot.h"
+#include "limiter/policy/placement.h"
 
 /* Only a check can be refused by a rule. A reset is for the counters, whoever is exempt from them. */
 static const struct hr_access_rule *rule_for(const struct hr_staged *staged, enum hr_purpose purpose)
@@ -61,6 +62,20 @@ static inline enum hr_err match(struct hr_limiter *limiter, const struct hr_requ
     return match_afresh(limiter, request);
 }
 
+/* Moves a counter of a limit with shard_by to its tenant's partition. tenant may be NULL: it stays where it is. */
+HR_APART static struct hr_id128 place(struct hr_limiter *limiter, const struct hr_version *version, struct hr_id128 id,
+                                      const struct hr_span *tenant)
+{
+    if (tenant == NULL) {
+        return id;
+    }
+    struct hr_key_text text = {.words = limiter->key_words};
+    hr_key_text_add(&text, *tenant);
+    size_t bytes = hr_key_text_end(&text, limiter->key_words);
+    return hr_placement_id(&limiter->set->limits[version->limit], id,
+                           hr_keyed_hash(&version->tenant_key, limiter->key_words, bytes));
+}
+
 /* A counter's identity: a keyed hash, under a key made of the limit's name, of its key's values, each behind its
  * length. */
 static inline struct hr_id128 identity(struct hr_limiter *limiter, uint32_t limit, const struct hr_version *version)
@@ -71,7 +86,11 @@ static inline struct hr_id128 identity(struct hr_limiter *limiter, uint32_t limi
         hr_key_text_add(&text, *hr_match_key_value(limiter->set, &limiter->match, limit, i));
     }
     size_t bytes = hr_key_text_end(&text, limiter->key_words);
-    return hr_keyed_hash(&version->name_key, limiter->key_words, bytes);
+    struct hr_id128 id = hr_keyed_hash(&version->name_key, limiter->key_words, bytes);
+    if (limiter->set->limits[limit].shard_by.bytes > 0) {
+        id = place(limiter, version, id, hr_match_tenant(limiter->set, &limiter->match, limit));
+    }
+    return id;
 }
 
 void hr_resolve_limit(struct hr_limiter *limiter, struct hr_touched *touched, uint32_t limit)
@@ -147,6 +166,12 @@ static enum hr_err identify_by_key(struct hr_limiter *limiter, struct hr_touched
     }
     touched->id =
         hr_keyed_hash(&touched->version->name_key, limiter->key_words, hr_key_text_end(&text, limiter->key_words));
+    const struct hr_span shard_by = touched->limit->shard_by;
+    const struct hr_span *tenant = shard_by.bytes > 0 ? hr_staged_key(&limiter->staged, shard_by) : NULL;
+    if (shard_by.bytes > 0 && tenant == NULL) {
+        return hr_limiter_refuse(limiter, "attribute ", shard_by, " is the limit's shard_by, but is missing");
+    }
+    touched->id = place(limiter, touched->version, touched->id, tenant);
     return HR_OK;
 }
 

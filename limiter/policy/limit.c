@@ -120,6 +120,8 @@ enum hr_path hr_limit_path(const struct hr_limit *limit)
     known.durability = limit->durability;
     known.on_unavailable = limit->on_unavailable;
     known.on_full = limit->on_full;
+    known.shard_by = limit->shard_by;
+    known.shard_with = limit->shard_with;
     known.description = limit->description;
 
     const struct hr_algorithm_ops *ops = hr_algorithm(limit->rule.algorithm);

@@ -171,6 +171,7 @@ struct hr_limit {
     bool denies_all;                   /* the amount is 0, as in `0/s`; the rule then has 1 in its place */
     bool is_stretched;                 /* the rate was written with a fraction; only for notes */
     bool count_denied;                 /* a denied request is charged too */
+    bool audit;                        /* the decision log has every decision that touches it */
     bool has_canary;
     uint32_t canary_ppm; /* has_canary: the part of the keys that is enforced, 0 to HR_PPM */
     uint32_t warn_ppm;   /* 0: never */
@@ -181,6 +182,8 @@ struct hr_limit {
     const struct hr_penalty *penalty;    /* NULL: none */
     struct hr_span anchor_from;          /* the attribute with the anchor day; where it is absent, anchor_day holds */
     struct hr_when retry_when;           /* retry budget: which requests are retries */
+    struct hr_span shard_by;             /* the attribute whose value places its counters (placement.h); or empty */
+    struct hr_span shard_with;           /* they go where the limit of this name has that value's counter; or empty */
     struct hr_span description;
 };
 

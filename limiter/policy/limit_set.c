@@ -38,7 +38,7 @@ static void lay_out(struct hr_limit_set *set, struct hr_bump *bump)
     uint32_t attributes = 0, values = 0;
     for (uint32_t i = 0; i < set->limit_count; i++) {
         const struct hr_limit *limit = &set->limits[i];
-        attributes += limit->key_count + limit->when_count;
+        attributes += limit->key_count + limit->when_count + (limit->shard_by.bytes > 0);
         for (uint32_t k = 0; k < limit->when_count; k++) {
             values += names_values(&limit->when[k]) ? limit->when[k].pattern_count : 0;
         }
@@ -162,6 +162,9 @@ static void survey(struct hr_limit_set *set, uint32_t index, uint32_t *next)
         if (names_values(condition)) {
             count_values(set, condition);
         }
+    }
+    if (limit->shard_by.bytes > 0) {
+        set->attributes[(*next)++] = number_of(set, limit->shard_by);
     }
 }
 
@@ -318,6 +321,12 @@ const struct hr_span *hr_match_key_value(const struct hr_limit_set *set, const s
         at++; /* it is there: the limit would not be touched without it */
     }
     return &match->attributes[match->places[at]].value;
+}
+
+const struct hr_span *hr_match_tenant(const struct hr_limit_set *set, const struct hr_match *match, uint32_t limit)
+{
+    const struct hr_limit *sharded = &set->limits[limit];
+    return value_of(match, set->attributes[set->attribute_from[limit] + sharded->key_count + sharded->when_count]);
 }
 
 static bool applies(const struct hr_limit_set *set, struct hr_match *match, uint32_t index)

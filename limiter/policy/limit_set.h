@@ -87,4 +87,7 @@ HR_MUST enum hr_err hr_limit_set_match_staged(const struct hr_limit_set *set, co
 const struct hr_span *hr_match_key_value(const struct hr_limit_set *set, const struct hr_match *match, uint32_t limit,
                                          uint32_t i);
 
+/* The request's value for the `shard_by` of a touched limit, which has one. NULL: the request lacks it. */
+const struct hr_span *hr_match_tenant(const struct hr_limit_set *set, const struct hr_match *match, uint32_t limit);
+
 #endif

@@ -61,6 +61,7 @@ struct hr_access_rule {
     struct hr_span name;
     struct hr_when when;
     enum hr_access action;
+    bool audit; /* the decision log has every request that it matches */
 };
 
 struct hr_policy {

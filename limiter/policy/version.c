@@ -3,6 +3,7 @@
 #include <stdalign.h>
 #include <string.h>
 
+#include "limiter/policy/placement.h"
 #include "limiter/policy/terms_of.h"
 #include "limiter/share/cap_alias.h"
 
@@ -79,16 +80,20 @@ static void index_by_name(struct hr_versions *versions)
     }
 }
 
-static struct hr_id128 shape_of(const struct hr_limit *limit)
+static struct hr_id128 shape_with(struct hr_id128 shape, struct hr_span name)
 {
     static const struct hr_hash_key no_secret = {{0}};
+    const struct hr_id128 chain[2] = {shape, hr_keyed_hash(&no_secret, name.at, name.bytes)};
+    return hr_keyed_hash(&no_secret, chain, sizeof(chain));
+}
+
+static struct hr_id128 shape_of(const struct hr_limit *limit)
+{
     struct hr_id128 shape = {limit->key_count, 0};
     for (uint32_t i = 0; i < limit->key_count; i++) {
-        struct hr_id128 part = hr_keyed_hash(&no_secret, limit->key[i].at, limit->key[i].bytes);
-        struct hr_id128 chain[2] = {shape, part};
-        shape = hr_keyed_hash(&no_secret, chain, sizeof(chain));
+        shape = shape_with(shape, limit->key[i]);
     }
-    return shape;
+    return hr_placement_is_by_key(limit) ? shape : shape_with(shape_with(shape, limit->shard_by), limit->shard_with);
 }
 
 /* A counter with a stake has no other state but a guard's: between such a limit and a regional one it starts afresh.
@@ -150,6 +155,7 @@ static struct hr_version new_version(const struct hr_limit *limit, const struct 
         .key_shape = shape_of(limit),
         .name_key = hr_hash_subkey(secret, limit->name.at, limit->name.bytes),
         .limit_id = hr_versions_limit_id(secret, limit->name),
+        .tenant_key = hr_placement_tenant_key(limit, secret),
         .durability = limit->durability,
     };
     if (has_stakes && hr_limit_is_strict(limit)) {
@@ -222,6 +228,7 @@ static uint16_t settle(struct hr_versions *versions, const struct hr_version *ve
         old->clock.current = version->clock.current; /* new tzdata may move the end of the period */
         old->clock.anchor_day = version->clock.anchor_day;
         old->clock.is_anchor_fixed = version->clock.is_anchor_fixed;
+        old->tenant_key = version->tenant_key;
         old->durability = version->durability;
         old->strict_number = version->strict_number;
         return *place;

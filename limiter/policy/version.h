@@ -22,10 +22,11 @@
 
 struct hr_version {
     struct hr_rule rule;
-    struct hr_quota_clock clock; /* quota; of a retired version: as it stood when it retired */
-    int64_t first_period;        /* quota: the calendar period in force when this version began */
-    struct hr_hash_key name_key; /* made of the limit's name: the key for its counters' identities */
-    struct hr_id128 limit_id;    /* made of the limit's name: says in the store whose counter a record is */
+    struct hr_quota_clock clock;   /* quota; of a retired version: as it stood when it retired */
+    int64_t first_period;          /* quota: the calendar period in force when this version began */
+    struct hr_hash_key name_key;   /* made of the limit's name: the key for its counters' identities */
+    struct hr_id128 limit_id;      /* made of the limit's name: says in the store whose counter a record is */
+    struct hr_hash_key tenant_key; /* shard_by: the key for its tenants' places (placement.h) */
     enum hr_durability durability;
     enum hr_path path;
     struct hr_cap cap;         /* of a limit that holds over all regions (allocation.h) */

@@ -4,21 +4,26 @@
 
 #include "gossip/protocol_level.h"
 
-#define LEVEL 1
+#define METHODS_LEVEL 1 /* has all methods that hr_upgrade_allows_method is asked about */
 
 struct feature {
     bool is_used;
+    uint32_t level; /* the first that has it */
     const char *text;
 };
 
-static const char *first_used(const struct feature *features, size_t count)
+/* The member of the lowest level must know every feature that is used. */
+static bool allows(const struct hr_member *old, struct hr_span owner, const struct feature *features, size_t count,
+                   struct hr_problem *problem)
 {
     for (size_t i = 0; i < count; i++) {
-        if (features[i].is_used) {
-            return features[i].text;
+        if (features[i].is_used && features[i].level > hr_member_level(old)) {
+            hr_problem_what(problem, "%.*s has %s, which node %s in %s does not support; upgrade every node first",
+                            (int)owner.bytes, owner.at, features[i].text, old->name, old->region);
+            return false;
         }
     }
-    return NULL;
+    return true;
 }
 
 /* Level 0 has lower-case letters, digits and these others in names. */
@@ -56,73 +61,72 @@ static bool has_new_condition(const struct hr_limit *limit)
     return has;
 }
 
-static const char *new_in_limit(const struct hr_limit *limit)
+static bool allows_limit(const struct hr_member *old, const struct hr_limit *limit, struct hr_problem *problem)
 {
     const struct feature features[] = {
-        {hr_limit_is_loose(limit), "\"cap: loose\""},
-        {limit->on_full == HR_FULL_REFUSE, "\"on_full: refuse\""},
-        {limit->rule.algorithm > HR_CONCURRENCY, "\"algorithm: retry_budget\""},
-        {limit->cost_count > 0, "\"cost\""},
-        {limit->override_count > 0, "\"overrides\""},
-        {limit->penalty != NULL, "\"penalty\""},
-        {limit->warn_ppm > 0, "\"warn_at\""},
-        {limit->jitter_ppm > 0, "\"jitter\""},
-        {limit->has_canary, "\"canary\""},
-        {limit->anchor_day > 0 || limit->anchor_from.bytes > 0, "\"anchor_day\""},
-        {limit->rule.max_hold_ns > 0, "\"max_hold\""},
-        {limit->count_denied, "\"count_denied\""},
-        {limit->description.bytes > 0, "\"description\""},
-        {limit->denies_all, "an amount of 0"},
-        {has_new_condition(limit), "a condition on a list or a range"},
-        {!is_old_name(limit->name, "-"), "a name with capitals, '_' or '.'"},
-        {has_new_attribute_name(limit), "an attribute with capitals"},
+        {hr_limit_is_loose(limit), 1, "\"cap: loose\""},
+        {limit->on_full == HR_FULL_REFUSE, 1, "\"on_full: refuse\""},
+        {limit->rule.algorithm > HR_CONCURRENCY, 1, "\"algorithm: retry_budget\""},
+        {limit->cost_count > 0, 1, "\"cost\""},
+        {limit->override_count > 0, 1, "\"overrides\""},
+        {limit->penalty != NULL, 1, "\"penalty\""},
+        {limit->warn_ppm > 0, 1, "\"warn_at\""},
+        {limit->jitter_ppm > 0, 1, "\"jitter\""},
+        {limit->has_canary, 1, "\"canary\""},
+        {limit->anchor_day > 0 || limit->anchor_from.bytes > 0, 1, "\"anchor_day\""},
+        {limit->rule.max_hold_ns > 0, 1, "\"max_hold\""},
+        {limit->count_denied, 1, "\"count_denied\""},
+        {limit->description.bytes > 0, 1, "\"description\""},
+        {limit->denies_all, 1, "an amount of 0"},
+        {has_new_condition(limit), 1, "a condition on a list or a range"},
+        {!is_old_name(limit->name, "-"), 1, "a name with capitals, '_' or '.'"},
+        {has_new_attribute_name(limit), 1, "an attribute with capitals"},
+        {limit->shard_by.bytes > 0, 2, "\"shard_by\""},
+        {limit->audit, 2, "\"audit\""},
     };
-    return first_used(features, sizeof(features) / sizeof(features[0]));
+    return allows(old, limit->name, features, sizeof(features) / sizeof(features[0]), problem);
 }
 
-static const char *new_in_policy(const struct hr_policy *policy)
+static bool has_audited_rule(const struct hr_policy *policy)
 {
-    const struct feature features[] = {
-        {policy->attribute_count > 0, "\"attributes\""},
-        {policy->list_count > 0, "\"lists\""},
-        {policy->signal_count > 0, "\"signals\""},
-        {policy->rule_count > 0, "\"rules\""},
-    };
-    return first_used(features, sizeof(features) / sizeof(features[0]));
-}
-
-/* feature may be NULL: there is nothing new. */
-static bool allows(const struct hr_member *old, struct hr_span owner, const char *feature, struct hr_problem *problem)
-{
-    if (feature != NULL) {
-        hr_problem_what(problem, "%.*s has %s, which node %s in %s does not support; upgrade every node first",
-                        (int)owner.bytes, owner.at, feature, old->name, old->region);
+    bool has = false;
+    for (uint32_t i = 0; i < policy->rule_count; i++) {
+        has |= policy->rules[i].audit;
     }
-    return feature == NULL;
+    return has;
+}
+
+static bool allows_policy(const struct hr_member *old, const struct hr_policy *policy, struct hr_problem *problem)
+{
+    const struct feature features[] = {
+        {policy->attribute_count > 0, 1, "\"attributes\""},     {policy->list_count > 0, 1, "\"lists\""},
+        {policy->signal_count > 0, 1, "\"signals\""},           {policy->rule_count > 0, 1, "\"rules\""},
+        {has_audited_rule(policy), 2, "a rule with \"audit\""},
+    };
+    return allows(old, HR_SPAN("the limits file"), features, sizeof(features) / sizeof(features[0]), problem);
 }
 
 bool hr_upgrade_allows_limit(const struct hr_members *members, const struct hr_limit *limit,
                              struct hr_problem *ret_problem)
 {
-    const struct hr_member *old = hr_member_below_level(members, LEVEL);
-    return old == NULL || allows(old, limit->name, new_in_limit(limit), ret_problem);
+    const struct hr_member *old = hr_member_below_level(members, HR_PROTOCOL_LEVEL);
+    return old == NULL || allows_limit(old, limit, ret_problem);
 }
 
 bool hr_upgrade_allows_set(const struct hr_members *members, const struct hr_limit_set *set,
                            struct hr_problem *ret_problem)
 {
-    const struct hr_member *old = hr_member_below_level(members, LEVEL);
-    bool is_allowed = old == NULL || set->policy == NULL ||
-                      allows(old, HR_SPAN("the limits file"), new_in_policy(set->policy), ret_problem);
+    const struct hr_member *old = hr_member_below_level(members, HR_PROTOCOL_LEVEL);
+    bool is_allowed = old == NULL || set->policy == NULL || allows_policy(old, set->policy, ret_problem);
     for (uint32_t i = 0; old != NULL && is_allowed && i < set->limit_count; i++) {
-        is_allowed = allows(old, set->limits[i].name, new_in_limit(&set->limits[i]), ret_problem);
+        is_allowed = allows_limit(old, &set->limits[i], ret_problem);
     }
     return is_allowed;
 }
 
 bool hr_upgrade_allows_method(const struct hr_members *members, struct hr_span method, struct hr_problem *ret_problem)
 {
-    const struct hr_member *old = hr_member_below_level(members, LEVEL);
+    const struct hr_member *old = hr_member_below_level(members, METHODS_LEVEL);
     if (old != NULL) {
         hr_problem_what(ret_problem, "node %s in %s does not support %.*s; upgrade every node first", old->name,
                         old->region, (int)method.bytes, method.at);

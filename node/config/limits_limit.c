@@ -173,6 +173,37 @@ static bool read_on_full(struct hr_limits_reader *r, hr_doc_node node, struct hr
                "on_full must be refuse: quotas, leases, reserved counters and strict global caps are never evicted");
 }
 
+static bool read_shard_by_map(struct hr_limits_reader *r, hr_doc_node node, struct hr_limit *limit)
+{
+    enum { ATTRIBUTE, WITH, KEYS };
+    static const char *const names[KEYS] = {"attribute", "with"};
+    static const struct hr_doc_keys keys = {"shard_by", KEYS, names};
+    hr_doc_node values[KEYS];
+    return hr_doc_fields(r->doc, node, &keys, values, r->problem) &&
+           hr_limits_expect_given(r, node, keys.what, values[ATTRIBUTE], "attribute") &&
+           hr_limits_read_attribute(r, values[ATTRIBUTE], &limit->shard_by) &&
+           (values[WITH] == 0 || hr_limits_read_name(r, values[WITH], "with", &limit->shard_with));
+}
+
+/* `org`, `[org]` as in a key, or `{attribute: org, with: monthly}`. */
+static bool read_shard_by(struct hr_limits_reader *r, hr_doc_node node, struct hr_limit *limit)
+{
+    if (node == 0) {
+        return true;
+    }
+    if (limit->key_count == 0) {
+        return hr_limits_fault(r, node, "shard_by needs a key: a counter for all requests belongs to no tenant");
+    }
+    if (hr_doc_kind(r->doc, node) == HR_DOC_MAP) {
+        return read_shard_by_map(r, node, limit);
+    }
+    if (hr_doc_kind(r->doc, node) == HR_DOC_SCALAR) {
+        return hr_limits_read_attribute(r, node, &limit->shard_by);
+    }
+    return hr_doc_count(r->doc, node) == 1 ? hr_limits_read_attribute(r, hr_doc_first(r->doc, node), &limit->shard_by)
+                                           : hr_limits_fault(r, node, "shard_by takes one attribute");
+}
+
 bool hr_limits_read_limit(struct hr_limits_reader *r, hr_doc_node node, struct hr_limit *limit, hr_doc_node *ret_name)
 {
     hr_doc_node fields[HR_LIMIT_FIELDS];
@@ -188,5 +219,6 @@ bool hr_limits_read_limit(struct hr_limits_reader *r, hr_doc_node node, struct h
            hr_limits_read_penalty(r, fields[HR_FIELD_PENALTY], limit) && read_words(r, fields, limit) &&
            read_percentages(r, fields, limit) && read_count_denied(r, fields[HR_FIELD_COUNT_DENIED], limit) &&
            read_cap(r, fields, limit) && read_strict_cap(r, fields, limit) &&
-           read_on_full(r, fields[HR_FIELD_ON_FULL], limit);
+           read_on_full(r, fields[HR_FIELD_ON_FULL], limit) && read_shard_by(r, fields[HR_FIELD_SHARD_BY], limit) &&
+           hr_limits_read_bool(r, fields[HR_FIELD_AUDIT], "audit", &limit->audit);
 }

@@ -193,8 +193,8 @@ bool hr_limits_read_signals(struct hr_limits_reader *r, hr_doc_node node, struct
 
 static bool read_rule(struct hr_limits_reader *r, hr_doc_node node, struct hr_access_rule *rule)
 {
-    enum { NAME, RULE_WHEN, ACTION, DESCRIPTION, KEYS };
-    static const char *const names[KEYS] = {"name", "when", "action", "description"};
+    enum { NAME, RULE_WHEN, ACTION, AUDIT, DESCRIPTION, KEYS };
+    static const char *const names[KEYS] = {"name", "when", "action", "audit", "description"};
     static const char *const actions[] = {
         [HR_ACCESS_ALLOW] = "allow", [HR_ACCESS_DENY] = "deny", [HR_ACCESS_REQUIRE_LIMIT] = "require_limit"};
     static const struct hr_doc_keys keys = {"a rule", KEYS, names}, words = {"action", HR_COUNT_OF(actions), actions};
@@ -214,6 +214,7 @@ static bool read_rule(struct hr_limits_reader *r, hr_doc_node node, struct hr_ac
     }
     rule->action = (enum hr_access)action;
     return hr_limits_read_when(r, values[RULE_WHEN], "when", &rule->when) &&
+           hr_limits_read_bool(r, values[AUDIT], "audit", &rule->audit) &&
            hr_limits_read_description(r, values[DESCRIPTION], &description);
 }
 

@@ -122,6 +122,8 @@ bool hr_limits_fault_of_amount(struct hr_limits_reader *r, hr_doc_node node, enu
     X(HR_FIELD_MODE, "mode")                     \
     X(HR_FIELD_DURABILITY, "durability")         \
     X(HR_FIELD_ON_UNAVAILABLE, "on_unavailable") \
+    X(HR_FIELD_SHARD_BY, "shard_by")             \
+    X(HR_FIELD_AUDIT, "audit")                   \
     X(HR_FIELD_CAP, "cap")                       \
     X(HR_FIELD_ON_PARTITION, "on_partition")     \
     X(HR_FIELD_ON_FULL, "on_full")

@@ -381,6 +381,25 @@ static void put_policy_keys(struct map *map, const struct hr_limit *limit)
     if (limit->count_denied) {
         hr_pack_bool(put_key(map, "count_denied"), true);
     }
+    if (limit->audit) {
+        hr_pack_bool(put_key(map, "audit"), true);
+    }
+}
+
+static void put_shard_with(struct map *map, const void *source)
+{
+    const struct hr_limit *limit = source;
+    hr_pack_text(put_key(map, "attribute"), limit->shard_by);
+    hr_pack_text(put_key(map, "with"), limit->shard_with);
+}
+
+static void put_shard_by(struct map *map, const struct hr_limit *limit)
+{
+    if (limit->shard_with.bytes > 0) {
+        pack_map(put_key(map, "shard_by"), put_shard_with, limit);
+    } else {
+        put_span_if_any(map, "shard_by", limit->shard_by);
+    }
 }
 
 static void put_words(struct map *map, const struct hr_limit *limit)
@@ -415,6 +434,7 @@ static void put_limit(struct map *map, const void *source)
     if (limit->key_count > 0) {
         put_names(map, "key", limit->key, limit->key_count);
     }
+    put_shard_by(map, limit);
     put_when(map, "when", (struct hr_when){limit->when, limit->when_count});
     put_algorithm(map, limit);
     put_policy_keys(map, limit);

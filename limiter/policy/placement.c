@@ -1,0 +1,40 @@
+#include "limiter/policy/placement.h"
+
+#define KEY_BITS (UINT64_MAX >> HR_PLACEMENT_BITS)
+
+struct hr_hash_key hr_placement_tenant_key(const struct hr_limit *limit, const struct hr_hash_key *secret)
+{
+    /* No limit's name has a space. */
+    const struct hr_span name = limit->shard_with.bytes > 0 ? limit->shard_with : HR_SPAN("shard by");
+    return hr_hash_subkey(secret, name.at, name.bytes);
+}
+
+bool hr_placement_extends_key(const struct hr_limit *limit)
+{
+    for (uint32_t i = 0; i < limit->key_count; i++) {
+        if (hr_span_equal(limit->key[i], limit->shard_by)) {
+            return false;
+        }
+    }
+    return limit->shard_by.bytes > 0;
+}
+
+struct hr_id128 hr_placement_id(const struct hr_limit *limit, struct hr_id128 key, struct hr_id128 tenant)
+{
+    if (hr_placement_extends_key(limit)) { /* else tenants in one partition would share a key's counter */
+        key = (struct hr_id128){key.hi ^ tenant.lo, key.lo ^ tenant.hi};
+    }
+    return (struct hr_id128){(tenant.hi & ~KEY_BITS) | (key.hi & KEY_BITS), key.lo};
+}
+
+bool hr_placement_is_by_key(const struct hr_limit *limit)
+{
+    return limit->shard_by.bytes == 0 || (hr_span_equal(limit->shard_with, limit->name) && limit->key_count == 1 &&
+                                          hr_span_equal(limit->key[0], limit->shard_by));
+}
+
+bool hr_placement_is_same(const struct hr_limit *a, const struct hr_limit *b)
+{
+    return (hr_placement_is_by_key(a) && hr_placement_is_by_key(b)) ||
+           (hr_span_equal(a->shard_by, b->shard_by) && hr_span_equal(a->shard_with, b->shard_with));
+}
