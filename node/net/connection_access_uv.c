@@ -107,7 +107,9 @@ enum hr_served hr_connection_serve(struct hr_connection *connection, unsigned ro
                                    struct hr_now now, struct hr_packer *out)
 {
     struct hr_connections *all = connection->all;
-    enum hr_role role = hr_method_info(call->method)->role;
+    /* The only check that the operator's port submits is the dashboard's peek, which changes nothing. */
+    bool is_peek = connection->door == HR_DOOR_OPERATOR && call->method == HR_METHOD_CHECK;
+    enum hr_role role = is_peek ? HR_ROLE_READ : hr_method_info(call->method)->role;
     all->stats.requests[call->method]++;
     if ((roles & HR_ROLE_BIT(role)) == 0) {
         struct hr_fault fault;
