@@ -10,6 +10,7 @@ include(HeadroomLlhttp)  # the library llhttp
 include(HeadroomLayer)   # headroom_layer(), headroom_program(), headroom_tests(), headroom_fuzzers()
 
 # Lowest first: a folder may use only itself and those above it in this list (docs/ARCHITECTURE.md).
+add_subdirectory(clients/c)
 add_subdirectory(base)
 add_subdirectory(limiter)
 add_subdirectory(rpc)

@@ -1,0 +1,1 @@
+# libheadroom, the C client.
