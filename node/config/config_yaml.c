@@ -35,13 +35,15 @@ enum section {
     SECTION_TLS,
     SECTION_AUTH,
     SECTION_LOG,
+    SECTION_SAFE_ATTRIBUTES,
+    SECTION_AUDIT,
     SECTION_CHAOS,
     SECTION_COUNT,
 };
 
 static const char *const section_names[SECTION_COUNT] = {
-    "node", "listen", "advertise", "cluster", "regions", "limits", "memory", "storage",
-    "rpc",  "api",    "envoy",     "tls",     "auth",    "log",    "chaos",
+    "node", "listen", "advertise", "cluster", "regions", "limits",          "memory", "storage", "rpc",
+    "api",  "envoy",  "tls",       "auth",    "log",     "safe_attributes", "audit",  "chaos",
 };
 
 static const char *const door_names[HR_DOOR_COUNT] = {"rpc", "http", "api", "grpc", "redis"};
@@ -189,8 +191,9 @@ static bool read_shutdown_delay(struct reader *r, hr_doc_node node)
 
 static bool read_node(struct reader *r, hr_doc_node section)
 {
-    enum { NAME, REGION, DATA, WORKERS, HOST, WEIGHT, SHUTDOWN_DELAY, COUNT };
-    static const char *const names[COUNT] = {"name", "region", "data", "workers", "host", "weight", "shutdown_delay"};
+    enum { NAME, REGION, DATA, WORKERS, HOST, WEIGHT, SHUTDOWN_DELAY, WATCH, COUNT };
+    static const char *const names[COUNT] = {"name", "region", "data",           "workers",
+                                             "host", "weight", "shutdown_delay", "watch"};
     static const struct hr_doc_keys keys = {"node", COUNT, names};
     hr_doc_node values[COUNT];
     struct hr_node_config *config = r->config;
@@ -205,7 +208,8 @@ static bool read_node(struct reader *r, hr_doc_node section)
            hr_config_read_path(&r->in, values[DATA], "node.data", config->data) &&
            (values[WORKERS] == 0 || read_workers(r, values[WORKERS])) &&
            (values[HOST] == 0 || read_host(r, values[HOST])) && read_node_weight(r, values[WEIGHT]) &&
-           read_shutdown_delay(r, values[SHUTDOWN_DELAY]);
+           read_shutdown_delay(r, values[SHUTDOWN_DELAY]) &&
+           (values[WATCH] == 0 || hr_doc_bool(r->in.doc, values[WATCH], "node.watch", &config->watch, r->in.problem));
 }
 
 static bool read_listen(struct reader *r, hr_doc_node section)
@@ -287,8 +291,9 @@ static bool read_tls(struct reader *r, hr_doc_node section)
 
 static bool read_cluster(struct reader *r, hr_doc_node section)
 {
-    enum { NAME, JOIN, SECRET_FILE, TLS, CALL_DEADLINE, COUNT };
-    static const char *const names[COUNT] = {"name", "join", "secret_file", "tls", "call_deadline"};
+    enum { NAME, JOIN, SECRET_FILE, TLS, CALL_DEADLINE, BOOTSTRAP_EXPECT, COUNT };
+    static const char *const names[COUNT] = {"name", "join", "secret_file", "tls", "call_deadline", "bootstrap_expect"};
+    static const struct hr_amount_bounds expect = {"cluster.bootstrap_expect", 1, HR_JOINS_MAX};
     static const struct hr_duration_bounds deadline = {"cluster.call_deadline", 10, "from 1ms to 10s"};
     static const struct hr_doc_keys keys = {"cluster", COUNT, names};
     hr_doc_node values[COUNT];
@@ -302,7 +307,8 @@ static bool read_cluster(struct reader *r, hr_doc_node section)
            (values[SECRET_FILE] == 0 ||
             hr_config_read_path(&r->in, values[SECRET_FILE], "cluster.secret_file", r->config->secret_file)) &&
            (values[TLS] == 0 || read_tls(r, values[TLS])) &&
-           hr_config_read_duration(&r->in, values[CALL_DEADLINE], &deadline, &r->config->call_deadline_ns);
+           hr_config_read_duration(&r->in, values[CALL_DEADLINE], &deadline, &r->config->call_deadline_ns) &&
+           hr_config_read_amount(&r->in, values[BOOTSTRAP_EXPECT], &expect, &r->config->bootstrap_expect);
 }
 
 /* {weight: 2}; a region without is worth 1. */
@@ -513,6 +519,16 @@ static bool read_log(struct reader *r, hr_doc_node section)
     return true;
 }
 
+static bool read_safe_attributes(struct reader *r, hr_doc_node section)
+{
+    return hr_safe_attributes_read(&r->in, section, &r->config->safe_attributes);
+}
+
+static bool read_audit(struct reader *r, hr_doc_node section)
+{
+    return hr_audit_config_read(&r->in, section, &r->config->audit);
+}
+
 static bool read_chaos(struct reader *r, hr_doc_node section)
 {
     return hr_doc_bool(r->in.doc, section, "chaos", &r->config->chaos, r->in.problem);
@@ -544,6 +560,7 @@ static void fill_defaults(struct hr_node_config *config)
     };
     hr_api_config_init(&config->api);
     hr_envoy_config_init(&config->envoy);
+    hr_audit_config_init(&config->audit);
 }
 
 /* What follows from other values, where nothing was given. */
@@ -581,8 +598,10 @@ static bool read_file(struct reader *r)
 {
     static const struct hr_doc_keys keys = {"a node file", SECTION_COUNT, section_names};
     static bool (*const readers[SECTION_COUNT])(struct reader * r, hr_doc_node section) = {
-        read_node, read_listen, read_advertise, read_cluster,  read_regions, read_limits, read_memory, read_storage,
-        read_rpc,  read_api,    read_envoy,     read_door_tls, read_auth,    read_log,    read_chaos,
+        read_node,   read_listen,   read_advertise, read_cluster, read_regions,
+        read_limits, read_memory,   read_storage,   read_rpc,     read_api,
+        read_envoy,  read_door_tls, read_auth,      read_log,     read_safe_attributes,
+        read_audit,  read_chaos,
     };
     hr_doc_node sections[SECTION_COUNT], root = hr_doc_root(r->in.doc);
     if (!hr_doc_fields(r->in.doc, root, &keys, sections, r->in.problem) ||

@@ -15,6 +15,7 @@
 #include "base/span.h"
 #include "gossip/swim/member.h" /* HR_WORKERS_MAX */
 #include "node/config/api_config.h"
+#include "node/config/audit_config.h"
 #include "node/config/config_values.h"
 #include "node/config/doc_yaml.h"
 #include "node/config/envoy_config.h"
@@ -61,6 +62,7 @@ struct hr_node_config {
     char host[HR_HOST_NAME_BYTES_MAX + 1];   /* what fails together with this node; empty: not known */
     uint32_t weight;                         /* its part of the region's counters, 1 to HR_WEIGHT_MAX */
     uint64_t shutdown_delay_ns;              /* after SIGTERM: how long it serves on while /readyz fails */
+    bool watch;                              /* files that SIGHUP reloads are also reloaded when they change */
 
     struct hr_endpoints listen;    /* rpc always; no gossip: the node is alone; no http: it does not serve it */
     struct hr_endpoints advertise; /* rpc and gossip, as others reach them; never http. Port 0: the one listened at */
@@ -72,6 +74,7 @@ struct hr_node_config {
     struct hr_address joins[HR_JOINS_MAX];
     struct hr_tls_config tls;
     uint64_t call_deadline_ns; /* how long a counter's owner, another node, may take to answer */
+    uint64_t bootstrap_expect; /* nodes that must have met before they form a new region; 0: not given */
 
     uint32_t region_count; /* 1 or more: this node's own is always among them */
     struct hr_region_config regions[HR_REGIONS_MAX];
@@ -101,6 +104,9 @@ struct hr_node_config {
     /* log */
     enum hr_log_format log_format;
     enum hr_log_level log_level_min;
+
+    struct hr_safe_attributes safe_attributes;
+    struct hr_audit_config audit;
 
     bool chaos; /* faults may be injected from outside */
 };

@@ -90,6 +90,8 @@ struct hr_shard *hr_shard_init(const struct hr_shard_config *config, void *memor
         return NULL;
     }
     pack_admitted(shard);
+    shard->observers.state = config->first_serial;
+    shard->observers.live = hr_limiter_live(shard->limiter);
     return shard;
 }
 
@@ -100,6 +102,7 @@ enum hr_err hr_shard_load(struct hr_shard *shard, const struct hr_limit_set *set
         shard->limits = set->limits;
         shard->limit_count = set->limit_count;
         hr_topk_clear(&shard->hot_keys);
+        hr_observers_load(&shard->observers, set);
     }
     return err;
 }
@@ -145,6 +148,11 @@ struct hr_limiter *hr_shard_limiter(struct hr_shard *shard)
     return shard->limiter;
 }
 
+struct hr_observers *hr_shard_observers(struct hr_shard *shard)
+{
+    return &shard->observers;
+}
+
 struct hr_metrics_use hr_shard_replies(const struct hr_shard *shard)
 {
     const struct hr_replies *replies = &shard->replies;
@@ -165,6 +173,8 @@ struct hr_shard_parts hr_shard_parts(struct hr_shard *shard)
         .origin = &shard->origin,
         .serial = &shard->serial,
         .counts = &shard->counts,
+        .observers = &shard->observers,
+        .decision = &shard->decision,
     };
 }
 

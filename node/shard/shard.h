@@ -25,6 +25,7 @@
 #include "limiter/persist/save.h"
 #include "node/shard/counter_log.h"
 #include "node/shard/metrics_text.h"
+#include "node/shard/observer.h"
 #include "node/shard/replies.h"
 #include "node/shard/reply_log.h"
 #include "node/shard/topk.h"
@@ -189,6 +190,7 @@ HR_MUST enum hr_err hr_shard_restore_replies(struct hr_shard *shard, const struc
 
 struct hr_shard_counts hr_shard_counts(const struct hr_shard *shard);
 struct hr_limiter *hr_shard_limiter(struct hr_shard *shard);
+struct hr_observers *hr_shard_observers(struct hr_shard *shard);
 struct hr_metrics_use hr_shard_replies(const struct hr_shard *shard); /* bytes of kept answers */
 
 /* One decision in so many is looked at for hot keys: a sketch costs more than a decision. What it counts is to be
@@ -205,6 +207,8 @@ struct hr_shard_parts {
     const struct hr_origin *origin;
     uint64_t *serial; /* of the next request: leases are named by it */
     struct hr_shard_counts *counts;
+    struct hr_observers *observers;
+    const struct hr_decision *decision; /* that hr_shard_pack_rows has packed last */
 };
 struct hr_shard_parts hr_shard_parts(struct hr_shard *shard);
 

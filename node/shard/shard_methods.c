@@ -108,18 +108,34 @@ static inline enum hr_err decide_request(struct hr_shard *shard, const struct hr
     return err;
 }
 
+/* Of shard->decision. */
+static inline void observe(struct hr_shard *shard, const struct hr_params *params, struct hr_now now)
+{
+    uint32_t draw = hr_observers_draw(&shard->observers);
+    hr_observers_use_draw(&shard->observers);
+    if (hr_observers_may_want(&shard->observers, draw) && !params->peek) {
+        hr_observers_report(&shard->observers, &(struct hr_final_decision){params, &shard->decision, draw, false}, now);
+    }
+}
+
 static inline enum hr_err decide(struct hr_shard *shard, const struct hr_shard_asked *asked, struct hr_now now)
 {
     struct hr_request request = hr_params_request(&asked->params, shard->serial);
-    request.brief = !asked->params.detail;
-    return decide_request(shard, &request, &asked->prepared, now);
+    bool needs_values = hr_observers_need_values(&shard->observers, hr_observers_draw(&shard->observers));
+    request.brief = !asked->params.detail && !needs_values;
+    enum hr_err err = decide_request(shard, &request, &asked->prepared, now);
+    if (err == HR_OK) {
+        observe(shard, &asked->params, now);
+    }
+    return err;
 }
 
 const struct hr_decision *hr_shard_decide_prepared(struct hr_shard *shard, const struct hr_prepared *prepared,
                                                    uint32_t cost, bool detail, bool is_denied, struct hr_now now)
 {
+    bool is_brief = !detail && shard->observers.count == 0; /* a denial may be observed by the worker that asked */
     const struct hr_request request = {
-        .cost = cost, .serial = shard->serial, .peek = is_denied, .is_trial = true, .brief = !detail};
+        .cost = cost, .serial = shard->serial, .peek = is_denied, .is_trial = true, .brief = is_brief};
     if (!prepared->is_known || decide_request(shard, &request, prepared, now) != HR_OK) {
         return NULL;
     }
@@ -379,6 +395,7 @@ static enum hr_err throttle(struct hr_shard *shard, uint64_t msgid, struct hr_no
                                 &request, now, &shard->decision);
     if (err == HR_OK) {
         count_decision(shard, params->peek);
+        observe(shard, params, now);
         pack_decision(shard, params, out);
     }
     return err == HR_E_TOO_MANY ? HR_E_RANGE : err;

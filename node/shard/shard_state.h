@@ -51,6 +51,7 @@ struct hr_shard {
     hr_ns changed_since,
         sent_since; /* the oldest change that is not in a batch yet, and in the one on its way; 0: none */
     hr_ns tick_at;
+    struct hr_observers observers;
 };
 
 /* What was found out about a call; of one that was not prepared, what has been decoded last. */
