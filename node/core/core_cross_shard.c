@@ -118,6 +118,10 @@ bool hr_core_send_cross_request(struct hr_core *core, const struct hr_call *call
         !hr_shard_is_simple(core->shard, call, &asker->cost, &asker->detail)) {
         return false;
     }
+    asker->draw = hr_observers_draw(core->parts.observers);
+    hr_observers_use_draw(core->parts.observers);
+    asker->answers_detail = asker->detail;
+    asker->detail |= hr_observers_want_admission(core->parts.observers, asker->draw);
     asker->worker = HR_CROSS_REQUEST_OF_CLIENT;
     asker->connection = call->connection;
     asker->msgid = call->msgid;
@@ -252,7 +256,7 @@ static void settle(struct hr_core *core, const struct hr_cross_request_done *don
     }
     bool is_admitted = done->is_decided && done->allowed;
     hr_holds_settle(core->holds, asker->hold, is_admitted, now);
-    if (done->is_decided && !is_admitted && asker->detail) {
+    if (done->is_decided && !is_admitted && (asker->detail || core->parts.observers->count > 0)) {
         (void)look_at_own(core, asker, (struct hr_counters){own, list_own(asker, own)}, now); /* else as they were */
     }
 }
@@ -265,6 +269,19 @@ static void pass_back(struct hr_core *core, const struct hr_cross_request_done *
         answer_whole(core, asker->worker, (uint16_t)asker->msgid, done->is_decided);
     } else {
         answer_rows(core, asker->worker, (uint16_t)asker->msgid, asker->rows, asker->count);
+    }
+}
+
+static void observe(struct hr_core *core, const struct hr_cross_request_done *done, struct hr_now now)
+{
+    struct hr_observers *observers = core->parts.observers;
+    struct hr_fault fault;
+    uint32_t draw = done->asker->draw;
+    bool is_wanted =
+        done->allowed ? hr_observers_want_admission(observers, draw) : hr_observers_may_want(observers, draw);
+    if (is_wanted && hr_params_decode(HR_METHOD_CHECK, done->params, &core->params, &fault)) {
+        hr_observers_report(observers, &(struct hr_final_decision){&core->params, core->parts.decision, draw, false},
+                            now);
     }
 }
 
@@ -292,7 +309,9 @@ static void pack(struct hr_core *core, const struct hr_cross_request_done *done,
     for (uint32_t i = 0; asker->windows && i < asker->count; i++) {
         rows[i].window_ms = hr_shard_window_ms(core->shard, asker->counters[i], now);
     }
-    (void)hr_shard_pack_rows(core->shard, asker->msgid, counters, rows, asker->detail, out);
+    if (hr_shard_pack_rows(core->shard, asker->msgid, counters, rows, asker->answers_detail, out)) {
+        observe(core, done, now);
+    }
 }
 
 bool hr_core_next_cross_request(struct hr_core *core, struct hr_now now, struct hr_packer *out,

@@ -104,9 +104,11 @@ static inline bool admit(struct hr_shard *shard, const struct hr_call *call, str
 {
     const struct hr_shard_asked *asked = hr_shard_asked_by(shard, call);
     if (!is_simple(call, &asked->params) || asked->params.detail ||
+        hr_observers_want_admission(&shard->observers, hr_observers_draw(&shard->observers)) ||
         !admit_prepared(shard, &asked->prepared, asked->params.cost, now)) {
         return false;
     }
+    hr_observers_use_draw(&shard->observers);
     hr_shard_pack_admitted(shard, call->msgid, out);
     return true;
 }
