@@ -5,7 +5,8 @@
  *
  *   PORT          of two, each gets every other connection
  *   REQUEST_FILE  a request as it is sent; each k0000000000 in it becomes a key: k and ten digits, below KEYS, drawn
- *                 evenly. Several make it a batch: a request is then so many checks.
+ *                 evenly. Several make it a batch: a request is then so many checks. A t0000000000 becomes the
+ *                 key's tenant, one of 2,000.
  *   MS            for how long; 0: each key once, in order, and nothing more
  *   RATE          requests a second; 0: as answers come. A request that has to wait counts its latency from when it was
  *                 due. What is due at one time goes to one connection, as far as DEPTH allows, and what is due next to
@@ -24,6 +25,7 @@
 #define INPUT_BYTES ((size_t)512 * 1024)
 #define REQUEST_BYTES_MAX ((size_t)64 * 1024)
 #define BATCH_MAX 1024
+#define TENANTS 2000
 #define NS_PER_S UINT64_C(1000000000)
 #define SILENCE_NS (30 * NS_PER_S)
 #define SEED UINT64_C(1)
@@ -32,6 +34,7 @@ struct request {
     size_t bytes;
     uint32_t key_count;
     uint32_t keys[BATCH_MAX]; /* where their digits are */
+    uint32_t tenant;          /* the same; 0: it has none */
     char at[REQUEST_BYTES_MAX];
 };
 
@@ -72,21 +75,26 @@ static struct hr_span open_connection(void *user, void *state)
     return codec_hello(&load->codec);
 }
 
-static bool write_request(void *user, void *state, const struct hr_load_call *call, char *ret_bytes)
+static size_t write_request(void *user, void *state, const struct hr_load_call *call, char *ret_bytes)
 {
     struct load *load = user;
     struct connection *connection = state;
     uint16_t *slot = &connection->slots[connection->sent % CODEC_FLIGHT_MAX];
     memcpy(ret_bytes, load->request.at, load->request.bytes);
     if (*slot != 0 || !codec_number(&connection->stream, ret_bytes, connection->sent)) {
-        return false;
+        return 0;
     }
+    uint64_t key = 0;
     for (uint32_t i = 0; i < load->request.key_count; i++) {
-        write_key(ret_bytes + load->request.keys[i], next_key(load));
+        key = next_key(load);
+        write_key(ret_bytes + load->request.keys[i], key);
+    }
+    if (load->request.tenant != 0) {
+        write_key(ret_bytes + load->request.tenant, key % TENANTS);
     }
     *slot = (uint16_t)(call->slot + 1);
     connection->sent++;
-    return true;
+    return load->request.bytes;
 }
 
 static enum hr_load_read read_answer(void *state, struct hr_span arrived, struct hr_load_answer *answer)
@@ -110,7 +118,7 @@ static enum hr_load_read read_answer(void *state, struct hr_span arrived, struct
 
 static bool read_request(struct request *request, const char *path)
 {
-    static const char key[] = "k0000000000";
+    static const char key[] = "k0000000000", tenant[] = "t0000000000";
     FILE *file = fopen(path, "rb");
     if (file == NULL) {
         return false;
@@ -118,6 +126,8 @@ static bool read_request(struct request *request, const char *path)
     request->bytes = fread(request->at, 1, sizeof(request->at), file);
     (void)fclose(file); /* it was only read */
     const char *at = request->at, *end = at + request->bytes;
+    const char *tenant_at = memmem(at, request->bytes, tenant, strlen(tenant));
+    request->tenant = tenant_at != NULL ? (uint32_t)(tenant_at + 1 - at) : 0;
     while (request->key_count < BATCH_MAX && (at = memmem(at, (size_t)(end - at), key, strlen(key))) != NULL) {
         request->keys[request->key_count++] = (uint32_t)(at + 1 - request->at);
         at += strlen(key);

@@ -14,35 +14,42 @@
 #define DRAWS_MAX 64     /* of a key, until one suits the node */
 #define SEED UINT64_C(1) /* each run asks for the same keys */
 
-static const char help[] =
-    "usage: headroom bench [OPTION...]\n"
-    "\n"
-    "Sends checks to a node from one thread, and prints throughput and latency.\n"
-    "\n"
-    "  --connections N   connections (default 50)\n"
-    "  --pipeline D      requests in flight on each of them (default 1)\n"
-    "  --requests N      stop after N requests\n"
-    "  --seconds S       stop after S seconds (default 5)\n"
-    "  --rate R          send R requests a second, open loop (default: closed loop). Latency\n"
-    "                    counts from when a request was due; requests that are still queued\n"
-    "                    at the end are reported as unsent\n"
-    "  --keys N          number of distinct keys (default 1000000)\n"
-    "  --skew S          Zipf exponent of the keys, such as 0.99 (default 0: uniform)\n"
-    "  --attribute NAME  the attribute that holds the key (default api_key)\n"
-    "  --cost N          what each request costs (default 1)\n"
-    "  --spread          spread the connections over all nodes of the node's region\n"
-    "  --route           like --spread, but send each key to its owner, as learned from\n"
-    "                    the answers (at most 16777216 keys)\n"
-    "  --detail on|off   ask for the numbers of each limit touched (default off)\n" HR_ASK_HELP "\n"
-    "Latencies are in microseconds; a quantile is at most an eighth too high.\n"
-    "\n"
-    "Exit status: 0 done, 2 wrong usage, 3 the node did not answer.\n";
+static const char help[] = "usage: headroom bench [OPTION...]\n"
+                           "\n"
+                           "Sends checks to a node from one thread, and prints throughput and latency.\n"
+                           "\n"
+                           "  --file FILE       send the checks of this file in a cycle, to measure your own policy;\n"
+                           "                    - is standard input. Their times and ids are ignored. They are\n"
+                           "                    charged like any other, so do not use nodes that serve customers\n"
+                           "  --format F        of the file: jsonl (default), or combined for an access log\n"
+                           "  --connections N   connections (default 50)\n"
+                           "  --pipeline D      requests in flight on each of them (default 1)\n"
+                           "  --requests N      stop after N requests\n"
+                           "  --seconds S       stop after S seconds (default 5)\n"
+                           "  --rate R          send R requests a second, open loop (default: closed loop). Latency\n"
+                           "                    counts from when a request was due; requests that are still queued\n"
+                           "                    at the end are reported as unsent\n"
+                           "  --keys N          number of distinct keys (default 1000000)\n"
+                           "  --skew S          Zipf exponent of the keys, such as 0.99 (default 0: uniform)\n"
+                           "  --attribute NAME  the attribute that holds the key (default api_key)\n"
+                           "  --cost N          what each request costs (default 1)\n"
+                           "  --spread          spread the connections over all nodes of the node's region\n"
+                           "  --route           like --spread, but send each key to its owner, as learned from\n"
+                           "                    the answers (at most 16777216 keys)\n"
+                           "  --detail on|off   ask for the numbers of each limit touched (default off; with\n"
+                           "                    --file, on)\n" HR_ASK_HELP "\n"
+                           "Latencies are in microseconds; a quantile is at most an eighth too high.\n"
+                           "\n"
+                           "Exit status: 0 done, 1 the file is wrong, 2 wrong usage, 3 the node did not answer.\n";
 
 struct options {
     struct hr_ask ask;
     uint64_t connections, pipeline, requests, seconds, rate, keys;
     double skew;
-    bool spread, route;
+    bool spread, route, has_detail;
+    const char *file;
+    enum hr_input_format format;
+    const char *generator_option; /* the last one that describes generated requests */
     struct hr_load_check check;
 };
 
@@ -58,7 +65,9 @@ enum {
     COST,
     DETAIL,
     SPREAD,
-    ROUTE
+    ROUTE,
+    FILE_PATH,
+    FORMAT
 };
 
 static int take_skew(struct options *options)
@@ -79,6 +88,7 @@ static int take_detail(struct options *options)
         return hr_cmd_usage(options->ask.command, "--detail must be on or off");
     }
     options->check.detail = is_on;
+    options->has_detail = true;
     return HR_EXIT_DONE;
 }
 
@@ -115,7 +125,20 @@ static int take_number(struct options *options, int option)
 
 static int take_option(struct options *options, int option)
 {
+    static const char *const of_generator[] = {
+        [KEYS - CONNECTIONS] = "--keys", [SKEW - CONNECTIONS] = "--skew",   [ATTRIBUTE - CONNECTIONS] = "--attribute",
+        [COST - CONNECTIONS] = "--cost", [ROUTE - CONNECTIONS] = "--route", [FORMAT - CONNECTIONS] = NULL};
+    if (of_generator[option - CONNECTIONS] != NULL) {
+        options->generator_option = of_generator[option - CONNECTIONS];
+    }
     switch (option) {
+    case FILE_PATH:
+        options->file = optarg;
+        return HR_EXIT_DONE;
+    case FORMAT:
+        return hr_input_format_parse(optarg, &options->format)
+                   ? HR_EXIT_DONE
+                   : hr_cmd_usage(options->ask.command, "--format must be jsonl or combined");
     case SKEW:
         return take_skew(options);
     case ATTRIBUTE:
@@ -149,6 +172,8 @@ static bool parse(int argc, char **argv, struct options *options, int *ret_exit)
         {"detail", required_argument, NULL, DETAIL},
         {"spread", no_argument, NULL, SPREAD},
         {"route", no_argument, NULL, ROUTE},
+        {"file", required_argument, NULL, FILE_PATH},
+        {"format", required_argument, NULL, FORMAT},
         HR_ASK_OPTIONS,
     };
     int option = 0;
@@ -162,9 +187,12 @@ static bool parse(int argc, char **argv, struct options *options, int *ret_exit)
         }
     }
     if (optind < argc) {
-        *ret_exit = hr_cmd_usage(argv[0], "bench takes no argument, not %s", argv[optind]);
+        *ret_exit = hr_cmd_usage(argv[0], "bench takes no argument, not %s; a file of requests goes after --file",
+                                 argv[optind]);
     } else if (options->requests > 0 && options->seconds > 0) {
         *ret_exit = hr_cmd_usage(argv[0], "either --requests or --seconds");
+    } else if (options->file != NULL && options->generator_option != NULL) {
+        *ret_exit = hr_cmd_usage(argv[0], "either --file or %s", options->generator_option);
     } else if (options->route && options->keys > HR_LOAD_ROUTED_KEYS_MAX) {
         *ret_exit = hr_cmd_usage(argv[0], "--route takes at most 16777216 --keys");
     } else {
@@ -179,6 +207,9 @@ static void print_result(const struct hr_load_result *result, uint32_t node_coun
                  (double)result->elapsed_ns / 1e9, hr_load_per_second(result));
     (void)printf("allowed %" PRIu64 ", denied %" PRIu64 ", errors %" PRIu64 ", unsent %" PRIu64 "\n", result->allowed,
                  result->denied, result->errors, result->unsent);
+    if (result->degraded > 0) {
+        (void)printf("degraded, because an owner did not answer in time: %" PRIu64 "\n", result->degraded);
+    }
     if (node_count > 1) {
         (void)printf("of %" PRIu32 " nodes; forwarded to another node: %" PRIu64 "\n", node_count, result->elsewhere);
     }
@@ -194,6 +225,7 @@ static void print_result_json(const struct hr_load_result *result)
                  ",\"denied\":%" PRIu64 ",\"errors\":%" PRIu64 ",\"unsent\":%" PRIu64 ",\"elsewhere\":%" PRIu64 ",",
                  result->latency.count, (double)result->elapsed_ns / 1e9, hr_load_per_second(result), result->allowed,
                  result->denied, result->errors, result->unsent, result->elsewhere);
+    (void)printf("\"degraded\":%" PRIu64 ",", result->degraded);
     (void)printf("\"latency_us\":{\"p50\":%" PRIu64 ",\"p90\":%" PRIu64 ",\"p99\":%" PRIu64 ",\"p99_9\":%" PRIu64
                  ",\"max\":%" PRIu64 "}}\n",
                  hr_load_quantile_us(result, 500), hr_load_quantile_us(result, 900), hr_load_quantile_us(result, 990),
@@ -216,7 +248,8 @@ struct workload {
     struct hr_load_nodes nodes;
     struct hr_load_keys keys;
     struct hr_load_owners owners; /* only with --route */
-    uint64_t elsewhere;
+    struct hr_load_file file;     /* only with --file */
+    uint64_t elsewhere, degraded;
 };
 
 /* With --route, a key that the node owns or whose owner is unknown. The draws are bounded: it may own none. */
@@ -232,12 +265,14 @@ static uint64_t next_key(void *user, uint32_t node, uint64_t due_ns)
     return key;
 }
 
-static void note_owner(void *user, const struct hr_load_call *call, const struct hr_load_answer *answer,
-                       uint64_t now_ns)
+static void note_answer(void *user, const struct hr_load_call *call, const struct hr_load_answer *answer,
+                        uint64_t now_ns)
 {
     struct workload *workload = user;
     struct hr_span name;
+    bool is_degraded = false;
     (void)now_ns;
+    workload->degraded += hr_unpack_flag(answer->result, HR_SPAN("degraded"), &is_degraded) == HR_OK && is_degraded;
     if (workload->nodes.count < 2 || hr_unpack_word(answer->result, HR_SPAN("node"), &name) != HR_OK) {
         return;
     }
@@ -276,8 +311,8 @@ static int run(const struct options *options, struct workload *workload, const s
     plan.nodes = &workload->nodes;
     plan.tls = tls;
     plan.login = pack_login(hr_credentials_token(&options->ask.credentials), &login);
-    plan.codec = hr_load_codec_rpc(&request);
-    plan.workload = (struct hr_load_workload){workload, next_key, note_owner};
+    plan.codec = options->file != NULL ? hr_load_codec_file(&workload->file) : hr_load_codec_rpc(&request);
+    plan.workload = (struct hr_load_workload){workload, next_key, note_answer};
     struct hr_load *load = hr_load_open(&plan, &problem);
     bool is_done = load != NULL && hr_load_run(load, &result, &problem);
     hr_load_close(load);
@@ -286,6 +321,7 @@ static int run(const struct options *options, struct workload *workload, const s
         return HR_EXIT_UNREACHABLE;
     }
     result.elsewhere = workload->elsewhere;
+    result.degraded = workload->degraded;
     if (options->ask.json) {
         print_result_json(&result);
     } else {
@@ -294,27 +330,59 @@ static int run(const struct options *options, struct workload *workload, const s
     return HR_EXIT_DONE;
 }
 
-static int bench(const struct options *options)
+static int bench(const struct options *options, struct workload *workload)
 {
-    static struct workload workload;
     bool is_region = options->spread || options->route;
-    int status = is_region ? hr_load_nodes_region(&options->ask, &workload.nodes)
-                           : hr_load_nodes_one(&options->ask, &workload.nodes);
+    int status = is_region ? hr_load_nodes_region(&options->ask, &workload->nodes)
+                           : hr_load_nodes_one(&options->ask, &workload->nodes);
     if (status != HR_EXIT_DONE) {
         return status;
     }
-    if (options->route && hr_load_owners_init(&workload.owners, options->keys) != HR_OK) {
+    if (options->route && hr_load_owners_init(&workload->owners, options->keys) != HR_OK) {
         return hr_cmd_usage(options->ask.command, "no memory for so many keys");
     }
-    hr_load_keys_init(&workload.keys, options->keys, options->skew, SEED);
+    hr_load_keys_init(&workload->keys, options->keys, options->skew, SEED);
     struct hr_tls_context *tls = NULL;
     status = hr_credentials_tls(&options->ask.credentials, &tls);
     if (status == HR_EXIT_DONE) {
-        status = run(options, &workload, tls);
+        status = run(options, workload, tls);
     }
     hr_tls_context_free(tls);
-    hr_load_owners_free(&workload.owners);
+    hr_load_owners_free(&workload->owners);
     return status;
+}
+
+static void print_warnings(const struct hr_input *input, const struct hr_load_file *file)
+{
+    struct hr_problem warnings[HR_INPUT_WARNINGS_MAX];
+    uint32_t count = hr_input_warnings(input, warnings);
+    for (uint32_t i = 0; i < count; i++) {
+        (void)hr_cmd_fail(&warnings[i]); /* prints it; the exit status stays */
+    }
+    if (file->other_count > 0) {
+        (void)fprintf(stderr, "headroom: lines that are not checks are left out: %" PRIu64 "\n", file->other_count);
+    }
+}
+
+static int read_file(const struct options *options, struct hr_load_file *file)
+{
+    struct hr_problem problem;
+    const char *path = strcmp(options->file, "-") != 0 ? options->file : NULL;
+    struct hr_input *input = hr_input_open(path, options->format, &problem);
+    if (input == NULL) {
+        return hr_cmd_fail(&problem);
+    }
+    hr_input_make_time_optional(input);
+    bool is_read = hr_load_file_read(file, input, options->check.detail || !options->has_detail, &problem);
+    if (is_read && file->count == 0) {
+        (void)hr_problem_set(&problem, options->file, "it has no checks");
+        is_read = false;
+    }
+    if (is_read) {
+        print_warnings(input, file);
+    }
+    hr_input_close(input);
+    return is_read ? HR_EXIT_DONE : hr_cmd_fail(&problem);
 }
 
 int hr_cmd_bench(int argc, char **argv)
@@ -333,5 +401,11 @@ int hr_cmd_bench(int argc, char **argv)
     if (options.requests == 0 && options.seconds == 0) {
         options.seconds = 5;
     }
-    return bench(&options);
+    static struct workload workload;
+    status = options.file != NULL ? read_file(&options, &workload.file) : HR_EXIT_DONE;
+    if (status == HR_EXIT_DONE) {
+        status = bench(&options, &workload);
+    }
+    hr_load_file_free(&workload.file);
+    return status;
 }

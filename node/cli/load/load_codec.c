@@ -3,7 +3,7 @@
 #include "rpc/api/response.h"
 #include "rpc/api/session.h"
 
-#define INPUT_BYTES ((size_t)64 * 1024) /* no answer to a check of one attribute is larger */
+#define INPUT_BYTES ((size_t)64 * 1024) /* no answer to a check is larger */
 
 static struct hr_span open_session(void *request, void *session)
 {
@@ -13,11 +13,18 @@ static struct hr_span open_session(void *request, void *session)
     return HR_SPAN("");
 }
 
-static bool write_check(void *request, void *session, const struct hr_load_call *call, char *ret_bytes)
+static size_t write_check(void *user, void *session, const struct hr_load_call *call, char *ret_bytes)
 {
+    const struct hr_load_request *request = user;
     (void)session;
     hr_load_request_write(request, call->slot, call->key, ret_bytes);
-    return true;
+    return request->bytes;
+}
+
+static size_t write_from_file(void *file, void *session, const struct hr_load_call *call, char *ret_bytes)
+{
+    (void)session;
+    return hr_load_file_write(file, call->slot, ret_bytes);
 }
 
 static enum hr_load_read read_decision(void *session, struct hr_span arrived, struct hr_load_answer *answer)
@@ -49,6 +56,19 @@ struct hr_load_codec hr_load_codec_rpc(struct hr_load_request *request)
         .input_bytes = INPUT_BYTES,
         .open = open_session,
         .write = write_check,
+        .read = read_decision,
+    };
+}
+
+struct hr_load_codec hr_load_codec_file(struct hr_load_file *file)
+{
+    return (struct hr_load_codec){
+        .user = file,
+        .state_bytes = sizeof(struct hr_session),
+        .request_bytes = file->longest,
+        .input_bytes = INPUT_BYTES,
+        .open = open_session,
+        .write = write_from_file,
         .read = read_decision,
     };
 }

@@ -5,6 +5,7 @@
 #ifndef HR_NODE_CLI_LOAD_LOAD_CODEC_H
 #define HR_NODE_CLI_LOAD_LOAD_CODEC_H
 
+#include "node/cli/load/load_file.h"
 #include "node/cli/load/loadgen.h"
 
 /* A request in flight. */
@@ -33,13 +34,16 @@ struct hr_load_codec {
     size_t input_bytes; /* holds the largest answer */
     /* Initializes a new connection's state. Returns what to send first. */
     struct hr_span (*open)(void *user, void *state);
-    /* Writes request_bytes. False: the protocol's flow control allows no request now. */
-    bool (*write)(void *user, void *state, const struct hr_load_call *call, char *ret_bytes);
+    /* Writes at most request_bytes, and returns how many. 0: the protocol's flow control allows no request now. */
+    size_t (*write)(void *user, void *state, const struct hr_load_call *call, char *ret_bytes);
     /* Reads the first message. *answer comes zeroed. */
     enum hr_load_read (*read)(void *state, struct hr_span arrived, struct hr_load_answer *answer);
 };
 
 /* Sends copies of `request`, which must outlive the codec. */
 struct hr_load_codec hr_load_codec_rpc(struct hr_load_request *request);
+
+/* Sends the requests of `file` in a cycle. */
+struct hr_load_codec hr_load_codec_file(struct hr_load_file *file);
 
 #endif

@@ -68,13 +68,26 @@ uint64_t hr_load_keys_next(struct hr_load_keys *keys)
 
 /* Requests */
 
+void hr_load_pack_check_head(struct hr_packer *out)
+{
+    hr_pack_request_head(out, UINT32_MAX, HR_SPAN("check"));
+}
+
+void hr_load_set_msgid(char *request, uint32_t msgid)
+{
+    for (int i = 3; i >= 0; i--) {
+        request[MSGID_AT + i] = (char)(msgid & 0xff);
+        msgid >>= 8;
+    }
+}
+
 enum hr_err hr_load_request_init(struct hr_load_request *request, const struct hr_load_check *check)
 {
     struct hr_packer packer = {.at = request->at, .room = sizeof(request->at)};
     if (check->attribute.bytes > HR_ATTRIBUTE_NAME_BYTES_MAX) {
         return HR_E_RANGE;
     }
-    hr_pack_request_head(&packer, UINT32_MAX, HR_SPAN("check")); /* takes five bytes, as each msgid written later */
+    hr_load_pack_check_head(&packer);
     hr_pack_map(&packer, 2 + (check->cost != 1));
     hr_pack_text(&packer, HR_SPAN("attributes"));
     hr_pack_map(&packer, 1);
@@ -94,10 +107,7 @@ enum hr_err hr_load_request_init(struct hr_load_request *request, const struct h
 void hr_load_request_write(const struct hr_load_request *request, uint32_t msgid, uint64_t key, char *ret_bytes)
 {
     memcpy(ret_bytes, request->at, request->bytes);
-    for (int i = 3; i >= 0; i--) {
-        ret_bytes[MSGID_AT + i] = (char)(msgid & 0xff);
-        msgid >>= 8;
-    }
+    hr_load_set_msgid(ret_bytes, msgid);
     for (int i = HR_LOAD_KEY_DIGITS - 1; key > 0; i--) {
         ret_bytes[request->key_at + (uint32_t)i] = (char)('0' + key % 10);
         key /= 10;

@@ -12,6 +12,7 @@
 #include "base/histogram.h"
 #include "base/rng.h"
 #include "base/span.h"
+#include "rpc/msgpack/pack_msgpack.h"
 
 /* Keys: numbers in [0, count), 0 the most frequent: the k-th with a frequency in proportion to 1 / (k + 1)^skew (Zipf's
  * law), by rejection-inversion (Hoermann, Derflinger 1996): a few logarithms for each, whatever the count. Skew 0:
@@ -30,6 +31,10 @@ struct hr_load_keys {
 /* count: 1 to HR_LOAD_KEYS_MAX. skew: 0 to HR_LOAD_SKEW_MAX. */
 void hr_load_keys_init(struct hr_load_keys *keys, uint64_t count, double skew, uint64_t seed);
 uint64_t hr_load_keys_next(struct hr_load_keys *keys);
+
+/* A check up to its parameters, with room for any msgid; and that msgid, in a copy of the request. */
+void hr_load_pack_check_head(struct hr_packer *out);
+void hr_load_set_msgid(char *request, uint32_t msgid);
 
 /* Request: a check, encoded once; each one sent is a copy with its own msgid and key. */
 #define HR_LOAD_KEY_DIGITS 10
@@ -69,6 +74,7 @@ uint64_t hr_load_due_count(const struct hr_load_schedule *schedule, uint64_t now
 struct hr_load_result {
     uint64_t elapsed_ns;
     uint64_t allowed, denied, errors;
+    uint64_t degraded;  /* answers that say so */
     uint64_t elsewhere; /* answers that another node than the one asked decided; where nodes have names */
     uint64_t unsent;    /* due before the end, but no window ever had room for them: the node could not keep up */
     struct hr_histogram latency; /* of all answers */

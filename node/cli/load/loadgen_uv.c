@@ -179,12 +179,14 @@ static bool put_call(struct connection *connection, struct hr_load_call call)
 {
     const struct hr_load_codec *codec = &connection->load->plan.codec;
     call.slot = connection->free_slots[connection->free_count - 1];
-    if (!codec->write(codec->user, connection->codec_state, &call, connection->output + connection->output_bytes)) {
+    char *end = connection->output + connection->output_bytes;
+    size_t bytes = codec->write(codec->user, connection->codec_state, &call, end);
+    if (bytes == 0) {
         return false;
     }
     connection->calls[call.slot] = call;
     connection->free_count--;
-    connection->output_bytes += codec->request_bytes;
+    connection->output_bytes += bytes;
     connection->load->in_flight++;
     return true;
 }

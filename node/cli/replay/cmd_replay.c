@@ -78,18 +78,11 @@ static bool parse_counters(const char *text, uint32_t *ret_counters)
     return true;
 }
 
-static bool parse_format(const char *text, enum hr_input_format *ret_format)
-{
-    bool is_log = strcmp(text, "combined") == 0 || strcmp(text, "common") == 0;
-    *ret_format = is_log ? HR_INPUT_ACCESS_LOG : HR_INPUT_JSONL;
-    return is_log || strcmp(text, "jsonl") == 0;
-}
-
 enum { LIMITS = HR_OPTION_OWN, FORMAT, SUMMARY, AGAINST, JSON, COUNTERS };
 
 static int take_option(const char *command, int option, struct options *options)
 {
-    if (option == FORMAT && !parse_format(optarg, &options->format)) {
+    if (option == FORMAT && !hr_input_format_parse(optarg, &options->format)) {
         return hr_cmd_usage(command, "--format must be jsonl or combined");
     }
     if (option == COUNTERS && !parse_counters(optarg, &options->counters_max)) {

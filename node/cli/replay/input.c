@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/utf8.h"
@@ -28,6 +29,13 @@ struct hr_input {
     struct hr_access_request request;
     struct hr_lines lines;
 };
+
+bool hr_input_format_parse(const char *text, enum hr_input_format *ret_format)
+{
+    bool is_log = strcmp(text, "combined") == 0 || strcmp(text, "common") == 0;
+    *ret_format = is_log ? HR_INPUT_ACCESS_LOG : HR_INPUT_JSONL;
+    return is_log || strcmp(text, "jsonl") == 0;
+}
 
 struct hr_input *hr_input_open(const char *path, enum hr_input_format format, struct hr_problem *ret_problem)
 {
@@ -65,6 +73,13 @@ void hr_input_close(struct hr_input *input)
     hr_request_decoder_free(input->decoder);
     hr_log_order_free(input->order);
     free(input);
+}
+
+void hr_input_make_time_optional(struct hr_input *input)
+{
+    if (input->decoder != NULL) {
+        hr_request_decoder_make_time_optional(input->decoder);
+    }
 }
 
 void hr_input_where(const struct hr_input *input, uint64_t line, struct hr_problem *ret_problem)

@@ -16,6 +16,9 @@
 
 enum hr_input_format { HR_INPUT_JSONL, HR_INPUT_ACCESS_LOG };
 
+/* "jsonl", "combined" or "common". False: none of them. */
+bool hr_input_format_parse(const char *text, enum hr_input_format *ret_format);
+
 enum hr_input_step {
     HR_INPUT_OP,
     HR_INPUT_DRY, /* nothing is left of what has been read: call hr_input_fill */
@@ -28,6 +31,9 @@ struct hr_input;
 /* path NULL: standard input. NULL on failure, with *ret_problem filled in. Close accepts NULL. */
 struct hr_input *hr_input_open(const char *path, enum hr_input_format format, struct hr_problem *ret_problem);
 void hr_input_close(struct hr_input *input);
+
+/* For a reader that ignores times: a JSON line may lack its own. */
+void hr_input_make_time_optional(struct hr_input *input);
 
 /* Never blocks. The op lives until the next call, and the serial of its request is the number of its line. An op from
  * an access log is a check, with the logged status or 0. */

@@ -18,6 +18,7 @@
 
 struct hr_request_decoder {
     size_t used;
+    bool is_time_optional;
     bool outgrown; /* something found no room: what was read cannot be trusted, as jansson may have cut it short */
     struct hr_attribute attributes[HR_ATTRIBUTES_MAX];
     struct hr_span limits[HR_SELECTED_MAX], values[HR_VALUES_MAX];
@@ -286,7 +287,7 @@ static bool read_root(struct reading *r, json_t *root)
             return false;
         }
     }
-    return (r->has_time || refuse(r, "at or at_us is missing")) &&
+    return (r->has_time || r->decoder->is_time_optional || refuse(r, "at or at_us is missing")) &&
            hr_op_has_form(r->op.kind, r->fields, &wrong, r->problem);
 }
 
@@ -307,6 +308,11 @@ static json_t *load(struct hr_request_decoder *decoder, struct hr_span line, str
         hr_problem_what(problem, "not valid JSON: %s", error.text);
     }
     return root;
+}
+
+void hr_request_decoder_make_time_optional(struct hr_request_decoder *decoder)
+{
+    decoder->is_time_optional = true;
 }
 
 enum hr_err hr_request_decode(struct hr_request_decoder *decoder, struct hr_span line, uint64_t number,
