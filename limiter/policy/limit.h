@@ -201,6 +201,7 @@ static inline bool hr_limit_is_strict(const struct hr_limit *limit)
  * shadow: would have). One that it had room for and another limit denied is neither; peeks are not counted. */
 struct hr_tally {
     uint64_t admitted, denied;
+    uint64_t shadow_denied, canary_denied; /* of `denied`, those that changed no answer: by `mode`, and by `canary` */
     uint64_t returned; /* of those admitted, given back since; for what is counted never goes down, the next are not */
 };
 struct hr_attribute {
