@@ -182,6 +182,12 @@ void hr_core_set_gauge(struct hr_core *first, uint32_t gauge, int64_t value, str
 /* The reports in a breaker's window, of the whole region. */
 struct hr_report_counts hr_core_breaker_counts(const struct hr_core *first, uint32_t breaker, hr_ns now);
 
+/* The dashboard's messages within a region (HR_PEER_MESSAGE_ACTIVITY), which the first core only carries. `from` and
+ * `to` are member ids. The handler runs within hr_core_receive, and may send. Any message may be lost. */
+typedef void hr_core_activity_handler(void *user, uint64_t from, struct hr_span body, struct hr_now now);
+void hr_core_set_activity_handler(struct hr_core *first, hr_core_activity_handler *handler, void *user);
+void hr_core_send_activity(struct hr_core *first, uint64_t to, struct hr_span body);
+
 /* Seeds are still being looked up: see hr_ownership_extend_discovery. For the first core of a node in a region. */
 void hr_core_extend_discovery(struct hr_core *core, hr_ns now);
 

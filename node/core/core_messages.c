@@ -49,6 +49,11 @@ static void receive_of_region(struct hr_core *core, const struct hr_opened *lett
     case HR_PEER_MESSAGE_SIGNALS:
         hr_signal_exchange_receive(&core->signals, letter->from, letter->body, now.steady);
         break;
+    case HR_PEER_MESSAGE_ACTIVITY:
+        if (core->activity_handler != NULL) {
+            core->activity_handler(core->activity_user, letter->from, letter->body, now);
+        }
+        break;
     default:
         break; /* HR_PEER_MESSAGE_CAPS goes between regions */
     }
@@ -153,6 +158,19 @@ bool hr_core_next_packet(struct hr_core *core, struct hr_now now, struct hr_pack
         }
     }
     return false;
+}
+
+void hr_core_set_activity_handler(struct hr_core *first, hr_core_activity_handler *handler, void *user)
+{
+    first->activity_handler = handler;
+    first->activity_user = user;
+}
+
+void hr_core_send_activity(struct hr_core *first, uint64_t to, struct hr_span body)
+{
+    const struct hr_peer_message message = {
+        .to = to, .lane = HR_LANE_PEER, .kind = HR_PEER_MESSAGE_ACTIVITY, .body = body};
+    (void)hr_outbox_put(&first->outbox, &message); /* the outbox counts what it drops */
 }
 
 /* --- letters between the cores of the node --- */

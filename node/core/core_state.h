@@ -65,7 +65,9 @@ struct hr_core {
     struct hr_live *live;            /* the limiter's */
     struct hr_list_edits list_edits; /* this and their exchange are the first core's */
     struct hr_list_exchange lists;
-    struct hr_signal_exchange signals; /* runs where there is a router */
+    struct hr_signal_exchange signals;          /* runs where there is a router */
+    hr_core_activity_handler *activity_handler; /* may be NULL */
+    void *activity_user;
     struct hr_core_store store;
     bool has_left;
     hr_ns now;               /* of the event at hand */
