@@ -134,7 +134,9 @@ static void lead_local(struct hr_core *core, const struct hr_local *local, struc
     if (!claim(core, local, now)) {
         return;
     }
-    if (hr_holds_lead(core->holds, &local->lead, now) != HR_OK) {
+    struct hr_coordinator_request request = local->lead;
+    request.wants_values = hr_observers_need_values(core->parts.observers, hr_observers_draw_for(local->job));
+    if (hr_holds_lead(core->holds, &request, now) != HR_OK) {
         const struct hr_coordinator_done none = {
             .verb = local->lead.verb, .has_id = local->lead.has_id, .params = local->params};
         settle_claim(core, &none, false, HR_SPAN(""), now.steady);
@@ -150,6 +152,19 @@ static void count_led(struct hr_core *core, const struct hr_coordinator_done *do
     bool is_decision = done->verb == HR_HOLD_TAKE && !done->is_fault;
     counts->decisions += is_decision;
     counts->denied += is_decision && !done->decision->allowed;
+}
+
+static void observe_led(struct hr_core *core, const struct hr_coordinator_done *done, struct hr_now now)
+{
+    struct hr_fault fault;
+    const struct hr_final_decision decided = {&core->params, done->decision, hr_observers_draw_for(done->job),
+                                              done->degraded};
+    bool lacks_values =
+        !done->has_values && hr_observers_need_values(core->parts.observers, decided.draw); /* a rate has just risen */
+    if (done->verb == HR_HOLD_TAKE && !lacks_values && hr_observers_may_want(core->parts.observers, decided.draw) &&
+        hr_params_decode(HR_METHOD_CHECK, done->params, &core->params, &fault)) {
+        hr_observers_report(core->parts.observers, &decided, now);
+    }
 }
 
 /* A request that was led has come to its end. */
@@ -172,6 +187,7 @@ static void answer_led(struct hr_core *core, const struct hr_coordinator_done *d
     } else {
         const struct hr_decision_form form = {core->parts.origin, done->detail, done->degraded};
         hr_pack_decision(&out, done->decision, &form);
+        observe_led(core, done, now);
     }
     bool is_decided = !hr_hold_verb_adjusts(done->verb) || done->refunded;
     settle_claim(core, done, is_decided, hr_packer_bytes(&out), now.steady);

@@ -408,7 +408,7 @@ static void fill_hold(struct hr_holds *holds, const struct hr_coordinator *lead,
     hold->priority = lead->priority;
     hold->left_us = (uint32_t)(left / HR_NS_PER_US);
     hold->verb = lead->request.verb == HR_HOLD_TAKE && !lead->owners[owner].takes ? HR_HOLD_DENIED : lead->request.verb;
-    hold->detail = lead->request.detail;
+    hold->detail = lead->request.detail || lead->request.wants_values;
     hold->cost = lead->request.cost;
     hold->age_ms = lead->request.age_ms;
     hold->status = lead->request.status;
@@ -785,6 +785,7 @@ bool hr_holds_next_done(struct hr_holds *holds, struct hr_now now, struct hr_coo
         .degraded = lead->is_degraded,
         .refunded = lead->is_changed,
         .detail = lead->request.detail,
+        .has_values = lead->request.detail || lead->request.wants_values,
         .first_counter = lead->counter_count > 0 ? lead->counters[0].touch.counter : (struct hr_id128){0, 0},
         .decision = &holds->after,
     };

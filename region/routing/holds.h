@@ -65,6 +65,7 @@ struct hr_coordinator_request {
     uint64_t job; /* the caller's name for it */
     enum hr_hold_verb verb;
     bool has_id, detail; /* come back when it is done */
+    bool wants_values;   /* the rows are to be filled in as for detail, for an observer */
     bool windows;        /* the rows are to have window_ms */
     uint16_t status;     /* of a report */
     uint64_t cost, age_ms;
@@ -88,6 +89,7 @@ struct hr_coordinator_done {
     bool degraded;                      /* the owner of one of its counters could not be asked */
     bool refunded;                      /* of a refund or another adjustment: it has changed a counter */
     bool detail;                        /* as the params ask */
+    bool has_values;                    /* the rows are filled in as for detail */
     struct hr_id128 first_counter;      /* that it touches; 0: none */
     const struct hr_decision *decision; /* of a check; good until the next call */
 };
