@@ -10,7 +10,7 @@
 #include "node/cli/cmd.h"
 #include "node/cli/envoy_check.h"
 #include "node/config/config_yaml.h"
-#include "node/config/doc_yaml.h"
+#include "node/config/env_doc.h"
 #include "node/config/limits_notes.h"
 #include "node/config/limits_yaml.h"
 #include "node/daemon/door_files.h"
@@ -199,7 +199,7 @@ static int check(const char *path, bool is_json)
         return check_envoy(path, is_json);
     }
     struct hr_problem problem;
-    struct hr_doc *doc = hr_doc_load(path, &problem);
+    struct hr_doc *doc = hr_env_doc_load_unexpanded(path, &problem);
     if (doc == NULL) {
         return hr_cmd_fail(&problem);
     }

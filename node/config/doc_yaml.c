@@ -59,6 +59,7 @@ struct builder {
     struct hr_doc *doc;
     struct hr_problem *problem;
     struct hr_span text;
+    hr_doc_rewrite *rewrite; /* or NULL */
     yaml_parser_t parser;
     uint32_t depth, depth_max, document_count;
     struct level levels[HR_DOC_DEEP_MAX];
@@ -399,11 +400,17 @@ static bool on_scalar(struct builder *builder, yaml_event_t *event)
     if (!node_new(builder, event, HR_DOC_SCALAR, &node)) {
         return false;
     }
-    struct node *scalar = &builder->doc->nodes[node];
-    scalar->is_plain = event->data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
-    scalar->text_bytes = (uint32_t)event->data.scalar.length; /* no longer than the file */
-    scalar->text = (char *)event->data.scalar.value;
+    struct hr_doc_raw raw = {(char *)event->data.scalar.value, event->data.scalar.length,
+                             event->data.scalar.style == YAML_PLAIN_SCALAR_STYLE};
     event->data.scalar.value = NULL; /* moved */
+    bool is_good = builder->rewrite == NULL || builder->rewrite(&raw, builder->problem);
+    struct node *scalar = &builder->doc->nodes[node];
+    scalar->is_plain = raw.is_plain;
+    scalar->text_bytes = (uint32_t)raw.bytes; /* of the order of the file's size */
+    scalar->text = raw.text;
+    if (!is_good) {
+        return fault_at_mark(builder, event->start_mark);
+    }
     struct anchor *anchor;
     return add(builder, node) && add_anchor(builder, &event->data.scalar.anchor, node, &anchor) &&
            end_value(builder, node, (struct extent){.values = 1, .bytes = scalar->text_bytes}, anchor);
@@ -522,14 +529,16 @@ static struct hr_doc *fail(struct hr_doc *doc, const char *path, struct hr_probl
     return NULL;
 }
 
-static struct hr_doc *parse(struct hr_span text, const char *path, uint32_t depth_max, struct hr_problem *ret_problem)
+static struct hr_doc *parse(struct hr_span text, const char *path, uint32_t depth_max, hr_doc_rewrite *rewrite,
+                            struct hr_problem *ret_problem)
 {
     if (text.bytes > HR_DOC_BYTES_MAX) {
         return fail(NULL, path, ret_problem, "the file is too long");
     }
     text = hr_utf8_skip_bom(text);
     struct hr_doc *doc = doc_new(path);
-    struct builder builder = {.doc = doc, .problem = ret_problem, .text = text, .depth_max = depth_max};
+    struct builder builder = {
+        .doc = doc, .problem = ret_problem, .text = text, .rewrite = rewrite, .depth_max = depth_max};
     if (doc == NULL || yaml_parser_initialize(&builder.parser) == 0) {
         return fail(doc, path, ret_problem, "not enough memory to read the file");
     }
@@ -550,12 +559,18 @@ static struct hr_doc *parse(struct hr_span text, const char *path, uint32_t dept
 
 struct hr_doc *hr_doc_parse(struct hr_span text, const char *path, struct hr_problem *ret_problem)
 {
-    return parse(text, path, HR_DOC_DEPTH_MAX, ret_problem);
+    return parse(text, path, HR_DOC_DEPTH_MAX, NULL, ret_problem);
+}
+
+struct hr_doc *hr_doc_parse_rewriting(struct hr_span text, const char *path, hr_doc_rewrite *rewrite,
+                                      struct hr_problem *ret_problem)
+{
+    return parse(text, path, HR_DOC_DEPTH_MAX, rewrite, ret_problem);
 }
 
 struct hr_doc *hr_doc_parse_deep(struct hr_span text, const char *path, struct hr_problem *ret_problem)
 {
-    return parse(text, path, HR_DOC_DEEP_MAX, ret_problem);
+    return parse(text, path, HR_DOC_DEEP_MAX, NULL, ret_problem);
 }
 
 struct hr_doc *hr_doc_load(const char *path, struct hr_problem *ret_problem)

@@ -38,6 +38,20 @@ struct hr_doc *hr_doc_parse(struct hr_span text, const char *path, struct hr_pro
 /* hr_doc_parse with HR_DOC_DEEP_MAX for its depth, for files that hold a tree. */
 struct hr_doc *hr_doc_parse_deep(struct hr_span text, const char *path, struct hr_problem *ret_problem);
 
+/* A scalar as the parser found it. The text is from malloc. */
+struct hr_doc_raw {
+    char *text;
+    size_t bytes;
+    bool is_plain;
+};
+
+/* May change a scalar, or free its text and set another. False: ret_problem->what says what is wrong with it. */
+typedef bool hr_doc_rewrite(struct hr_doc_raw *scalar, struct hr_problem *ret_problem);
+
+/* hr_doc_parse that passes each scalar through `rewrite` (or NULL) once, before aliases copy it. */
+struct hr_doc *hr_doc_parse_rewriting(struct hr_span text, const char *path, hr_doc_rewrite *rewrite,
+                                      struct hr_problem *ret_problem);
+
 /* NULL is allowed. */
 void hr_doc_free(struct hr_doc *doc);
 
