@@ -1,5 +1,6 @@
 /* Reload: reads the limits file anew on a thread of libuv's pool, so that no request waits for its disk, or for the
- * YAML in it. However often that is asked for while it goes on, it is done once more.
+ * YAML in it. However often that is asked for while it goes on, it is done once more. With a watch, a change of the
+ * files asks for it too.
  *
  * Thread: the loop's, which does not end while a file is read. Memory: the struct; the heap for what is read. */
 #ifndef HR_NODE_ADMIN_RELOAD_UV_H
@@ -9,6 +10,7 @@
 #include <uv.h>
 
 #include "node/admin/catalog.h"
+#include "node/config/file_watch.h"
 
 /* Takes the file. NULL: *problem says why there is none. */
 typedef void hr_reload_done(void *user, struct hr_limits_file *file, const struct hr_problem *problem);
@@ -19,10 +21,16 @@ struct hr_reload {
     const struct hr_catalog *catalog;
     hr_reload_done *done;
     void *user;
+    struct hr_file_watch *watch; /* borrowed; NULL: the files are not watched */
+    const char *path;            /* of the limits file; needed with a watch */
 
     bool is_reading, is_due_again;
+    hr_ns polled_at;
     uv_work_t first, work;
-    struct hr_limits_file *file; /* this and the next are the pool's while it reads */
+
+    /* The pool's while it reads. */
+    bool is_asked, has_result;
+    struct hr_limits_file *file;
     struct hr_problem problem;
 };
 
@@ -31,5 +39,8 @@ struct hr_reload {
 void hr_reload_start(struct hr_reload *reload);
 
 void hr_reload_ask(struct hr_reload *reload);
+
+/* In each turn of the loop: polls the watch when that is due. */
+void hr_reload_turn(struct hr_reload *reload, hr_ns now);
 
 #endif

@@ -3,6 +3,7 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "limiter/policy/amount_text.h"
 #include "node/cli/cmd.h"
@@ -17,6 +18,7 @@ static const char help[] =
     "  --dev               one node on loopback, without a file; its data in a fresh temporary folder\n"
     "  --data DIR          with --dev: keep the data there\n"
     "  --limits FILE       with --dev: the limits file\n"
+    "  --watch             with --dev: reload the limits file when it changes\n"
     "  --rpc HOST:PORT     with --dev: where to listen (default 127.0.0.1:7400)\n"
     "  --http HOST:PORT    with --dev: where to serve probes and metrics (default 127.0.0.1, any free port)\n"
     "  --api HOST:PORT     with --dev: where to serve the JSON API and forward auth (default off)\n"
@@ -32,7 +34,7 @@ static const char help[] =
 struct arguments {
     const char *config, *data, *limits, *rpc, *http, *api, *grpc, *redis, *envoy_config, *workers;
     const char *dev_option; /* one that was given, of those that need --dev */
-    bool is_dev;
+    bool is_dev, watch;
 };
 
 /* An option with an empty value is a script whose variable was not set: it does not mean the default. */
@@ -46,7 +48,20 @@ static bool take(const char **place, const char *option, const char *value, int 
     return true;
 }
 
-enum option_code { CONFIG = HR_OPTION_OWN, DEV, DATA, LIMITS, RPC, HTTP, API, GRPC, REDIS, ENVOY_CONFIG, WORKERS };
+enum option_code {
+    CONFIG = HR_OPTION_OWN,
+    DEV,
+    DATA,
+    LIMITS,
+    RPC,
+    HTTP,
+    API,
+    GRPC,
+    REDIS,
+    ENVOY_CONFIG,
+    WORKERS,
+    WATCH
+};
 
 static bool take_option(int option, struct arguments *arguments, int *ret_exit)
 {
@@ -73,6 +88,8 @@ static bool take_option(int option, struct arguments *arguments, int *ret_exit)
         return take(&arguments->envoy_config, "--envoy-config", optarg, ret_exit);
     case WORKERS:
         return take(&arguments->workers, "--workers", optarg, ret_exit);
+    case WATCH:
+        return arguments->watch = true;
     default:
         return false; /* HR_OPTION_EXIT, which has set *ret_exit */
     }
@@ -81,13 +98,19 @@ static bool take_option(int option, struct arguments *arguments, int *ret_exit)
 /* False: *ret_exit is to be returned. */
 static bool read_arguments(int argc, char **argv, struct arguments *ret_arguments, int *ret_exit)
 {
-    static const struct option options[] = {
-        {"config", required_argument, NULL, CONFIG},   {"dev", no_argument, NULL, DEV},
-        {"data", required_argument, NULL, DATA},       {"limits", required_argument, NULL, LIMITS},
-        {"rpc", required_argument, NULL, RPC},         {"http", required_argument, NULL, HTTP},
-        {"api", required_argument, NULL, API},         {"grpc", required_argument, NULL, GRPC},
-        {"redis", required_argument, NULL, REDIS},     {"envoy-config", required_argument, NULL, ENVOY_CONFIG},
-        {"workers", required_argument, NULL, WORKERS}, HR_OPTIONS_COMMON};
+    static const struct option options[] = {{"config", required_argument, NULL, CONFIG},
+                                            {"dev", no_argument, NULL, DEV},
+                                            {"data", required_argument, NULL, DATA},
+                                            {"limits", required_argument, NULL, LIMITS},
+                                            {"rpc", required_argument, NULL, RPC},
+                                            {"http", required_argument, NULL, HTTP},
+                                            {"api", required_argument, NULL, API},
+                                            {"grpc", required_argument, NULL, GRPC},
+                                            {"redis", required_argument, NULL, REDIS},
+                                            {"envoy-config", required_argument, NULL, ENVOY_CONFIG},
+                                            {"workers", required_argument, NULL, WORKERS},
+                                            {"watch", no_argument, NULL, WATCH},
+                                            HR_OPTIONS_COMMON};
     int option;
     while ((option = hr_cmd_option(argc, argv, options, help, ret_exit)) != HR_OPTION_END) {
         if (!take_option(option, ret_arguments, ret_exit)) {
@@ -146,6 +169,7 @@ static bool configure(const struct arguments *arguments, struct hr_node_config *
         return hr_node_config_load(arguments->config, config, problem);
     }
     hr_node_config_dev(config);
+    config->watch = arguments->watch;
     return set_path(config->data, sizeof(config->data), arguments->data, problem) &&
            set_path(config->limits, sizeof(config->limits), arguments->limits, problem) &&
            set_address(&config->listen.rpc, arguments->rpc, "--rpc", problem) &&
@@ -167,6 +191,22 @@ static void hold_reloads(void)
     (void)sigprocmask(SIG_BLOCK, &hangup, NULL);
 }
 
+static void exit_by_signal(int number)
+{
+    _exit(128 + number);
+}
+
+/* The first process of a container gets no signal that it has no handler for. It could not be stopped while it reads
+ * its store, before the daemon takes these over. */
+static void allow_early_stop(void)
+{
+    const struct sigaction action = {.sa_handler = exit_by_signal};
+    if (getpid() == 1) {
+        (void)sigaction(SIGTERM, &action, NULL); /* neither can fail */
+        (void)sigaction(SIGINT, &action, NULL);
+    }
+}
+
 int main(int argc, char **argv)
 {
     static struct hr_node_config config;
@@ -176,6 +216,7 @@ int main(int argc, char **argv)
     int status = HR_EXIT_DONE;
     hr_cmd_begin("headroomd");
     hold_reloads();
+    allow_early_stop();
     if (argc > 0) {
         argv[0] = no_command; /* as which its help and its options are asked for */
     }

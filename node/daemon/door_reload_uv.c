@@ -6,6 +6,26 @@
 #define ALL_PARTS (PART_BIT(HR_DOOR_PARTS) - 1)
 
 /* On a thread of the pool. */
+static void read_part(struct hr_door_reload *reload, enum hr_door_part part)
+{
+    struct hr_file_watch *watch = reload->watches == NULL ? NULL : reload->watches[part];
+    bool is_asked = (reload->wanted & PART_BIT(part)) != 0;
+    reload->wanted &= ~PART_BIT(part);
+    if (hr_doors_section(&reload->fresh, part) == NULL ||
+        !(is_asked || (watch != NULL && hr_file_watch_poll(watch, reload->polled_at)))) {
+        return;
+    }
+    if (is_asked && watch != NULL) {
+        hr_file_watch_accept(watch);
+    }
+    bool is_loaded = hr_doors_load_part(&reload->fresh, part, &reload->problems[part]);
+    if (is_asked || !hr_file_watch_has_changed(watch)) {
+        reload->wanted |= PART_BIT(part);
+        reload->loaded |= is_loaded ? PART_BIT(part) : 0;
+    }
+}
+
+/* On a thread of the pool. */
 static void read_files(uv_work_t *work)
 {
     struct hr_door_reload *reload = work->data;
@@ -15,13 +35,7 @@ static void read_files(uv_work_t *work)
         reload->wanted |= PART_BIT(HR_DOOR_PART_CODECS);
     }
     for (enum hr_door_part part = 0; part < HR_DOOR_PARTS; part++) {
-        if (hr_doors_section(&reload->fresh, part) == NULL) {
-            reload->wanted &= ~PART_BIT(part);
-        }
-        if ((reload->wanted & PART_BIT(part)) != 0 &&
-            hr_doors_load_part(&reload->fresh, part, &reload->problems[part])) {
-            reload->loaded |= PART_BIT(part);
-        }
+        read_part(reload, part);
     }
 }
 
@@ -100,11 +114,13 @@ void hr_door_reload_ask(struct hr_door_reload *reload)
 
 void hr_door_reload_turn(struct hr_door_reload *reload, hr_ns now)
 {
-    if (now < reload->look_at || reload->is_reading) {
+    if (now - reload->polled_at < HR_NS_PER_S || reload->is_reading) {
         return;
     }
-    reload->look_at = now + HR_NS_PER_S;
-    if (hr_doors_section(&reload->control->doors, HR_DOOR_PART_CODECS) != NULL && !reload->control->is_draining) {
+    const struct hr_control *control = reload->control;
+    reload->polled_at = now;
+    if (!control->is_draining &&
+        (control->config->watch || hr_doors_section(&control->doors, HR_DOOR_PART_CODECS) != NULL)) {
         start(reload, 0);
     }
 }

@@ -1,5 +1,6 @@
-/* Door reload: reads the doors' files anew (door_files.h) after SIGHUP, and a codec's when they change. That happens on
- * libuv's pool, so that no request waits for a disk. A part that cannot be read stays as it was, and is logged.
+/* Door reload: reads the doors' files anew (door_files.h) after SIGHUP, and when they change: a codec's always, the
+ * others if they are watched. That happens on libuv's pool, so that no request waits for a disk. A part that cannot be
+ * read stays as it was, and is logged.
  *
  * Thread: the first worker's, whose loop does not end while files are read. Memory: the struct; the heap. */
 #ifndef HR_NODE_DAEMON_DOOR_RELOAD_UV_H
@@ -8,16 +9,18 @@
 #include <uv.h>
 
 #include "node/admin/control.h"
+#include "node/config/file_watch.h"
 #include "node/daemon/door_files.h"
 
 struct hr_door_reload {
     /* To be set before; the rest is zero-filled. */
     uv_loop_t *loop;
     struct hr_control *control;
-    uint64_t fingerprint; /* taken before the files were read */
+    uint64_t fingerprint;                 /* taken before the files were read */
+    struct hr_file_watch *const *watches; /* borrowed: one or NULL for each part; NULL: none */
 
     bool is_reading, is_asked;
-    hr_ns look_at;
+    hr_ns polled_at;
     unsigned failing; /* a bit for each part */
     uv_work_t work;
 
@@ -30,7 +33,7 @@ struct hr_door_reload {
 /* Reads all. If that is under way already, it is done once more. */
 void hr_door_reload_ask(struct hr_door_reload *reload);
 
-/* In each turn of the loop: looks for changes once a second. */
+/* In each turn of the loop: looks for changes when that is due. */
 void hr_door_reload_turn(struct hr_door_reload *reload, hr_ns now);
 
 #endif

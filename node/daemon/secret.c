@@ -33,8 +33,10 @@ static bool is_closed_to_others(const char *path, struct hr_problem *ret_problem
         return hr_problem_errno(ret_problem, path, "cannot open the secret");
     }
     if (S_ISREG(status.st_mode) && (status.st_mode & (S_IROTH | S_IWOTH)) != 0) {
-        return hr_problem_set(ret_problem, path,
-                              "any user of this machine can read or change the secret; use chmod o-rw");
+        return hr_problem_set(
+            ret_problem, path,
+            "any user of this machine can read or change the secret; use chmod o-rw, or in Kubernetes "
+            "defaultMode: 0440 with an fsGroup");
     }
     return true;
 }

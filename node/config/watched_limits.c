@@ -1,0 +1,48 @@
+#include "node/config/watched_limits.h"
+
+#include "node/config/config_values.h"
+
+/* 0: the node is none, is no map, or lacks the key. */
+static hr_doc_node find_value(const struct hr_doc *doc, hr_doc_node map, const char *name)
+{
+    if (map == 0 || hr_doc_kind(doc, map) != HR_DOC_MAP) {
+        return 0;
+    }
+    hr_doc_node key = hr_doc_first(doc, map);
+    while (key != 0 && !hr_span_equal(hr_doc_text(doc, key), hr_span_of(name))) {
+        key = hr_doc_next(doc, key);
+    }
+    return key == 0 ? 0 : hr_doc_value(doc, key);
+}
+
+/* The files at SECTION.*.FIELD. */
+static void add_named(struct hr_file_watch *watch, const struct hr_config_source *source, const char *section,
+                      const char *field)
+{
+    const struct hr_doc *doc = source->doc;
+    hr_doc_node map = find_value(doc, hr_doc_root(doc), section);
+    if (map == 0 || hr_doc_kind(doc, map) != HR_DOC_MAP) {
+        return;
+    }
+    for (hr_doc_node key = hr_doc_first(doc, map); key != 0; key = hr_doc_next(doc, key)) {
+        char path[HR_CONFIG_PATH_BYTES_MAX + 1];
+        hr_doc_node name = find_value(doc, hr_doc_value(doc, key), field);
+        if (name != 0 && hr_config_read_path(source, name, field, path)) {
+            hr_file_watch_add(watch, path);
+        }
+    }
+}
+
+void hr_watch_limits(struct hr_file_watch *watch, const char *path)
+{
+    struct hr_problem ignored; /* loading the limits reports it */
+    hr_file_watch_add(watch, path);
+    struct hr_doc *doc = hr_doc_load(path, &ignored);
+    if (doc != NULL) {
+        const struct hr_config_source source = {doc, path, &ignored};
+        add_named(watch, &source, "lists", "file");
+        add_named(watch, &source, "attributes", "geoip");
+        hr_doc_free(doc);
+    }
+    hr_file_watch_prune(watch);
+}

@@ -1,0 +1,11 @@
+/* Watched limits: the files that make up a node's limits. Thread: any. Reads the limits file. */
+#ifndef HR_NODE_CONFIG_WATCHED_LIMITS_H
+#define HR_NODE_CONFIG_WATCHED_LIMITS_H
+
+#include "node/config/file_watch.h"
+
+/* Makes the watch follow the limits file, and the lists and GeoIP databases that it names, and nothing else. The file
+ * may be invalid: a list that is missing is then watched until it appears. */
+void hr_watch_limits(struct hr_file_watch *watch, const char *path);
+
+#endif
