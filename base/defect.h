@@ -38,6 +38,12 @@
     X(ADVANCE_WHOLE, "advance-whole", "without a copy, a long limit is divided like a short one")      \
     X(CHARGE_LOST, "charge-lost", "an owner acknowledges a late charge without booking it")            \
     X(CHARGE_TWICE, "charge-twice", "an owner books a repeated late charge again")                     \
+    X(BLOCK_FREE, "block-free", "a request takes one unit from a block, whatever it costs")            \
+    X(BLOCK_REFILLS, "block-refills", "a bucket refills units that are still outstanding")             \
+    X(BLOCK_OUTLIVES, "block-outlives", "a node goes on spending a block that has expired")            \
+    X(RETURN_LOST, "return-lost", "an owner keeps the charge for units that came back")                \
+    X(RECALL_SKIPPED, "recall-skipped", "an owner denies without recalling outstanding units")         \
+    X(DENIAL_STAYS, "denial-stays", "a node goes on denying for a bucket that has refilled")           \
     X(FACT_OLDER, "fact-older", "of two versions of a fact the older holds")                           \
     X(NEVER_REFUTES, "never-refutes", "a node does not deny that it is dead")                          \
     X(USAGE_TWICE, "usage-twice", "a loose cap books another region's usage twice")                    \

@@ -46,7 +46,8 @@ enum hr_peer_message_kind {
     HR_PEER_MESSAGE_SIGNALS = 20,      /* gossip/signal_exchange.h */
     HR_PEER_MESSAGE_LISTS = 21,        /* gossip/list_exchange.h */
     HR_PEER_MESSAGE_ACTIVITY = 22,     /* node/admin/activity_exchange.h. This and later kinds need protocol level 2 */
-    HR_PEER_MESSAGE_KIND_MAX = 22,     /* no kind is greater */
+    HR_PEER_MESSAGE_HOT = 23,          /* region/hot/hot_wire.h */
+    HR_PEER_MESSAGE_KIND_MAX = 23,     /* no kind is greater */
 };
 
 struct hr_peer_message {

@@ -1,5 +1,5 @@
 headroom_layer(limiter PURE
-  FOLDERS . algorithm calendar persist policy share signal table usage
+  FOLDERS . algorithm calendar hot persist policy share signal table usage
   USES hr_base utf8proc)
 
 # All algorithms implement the same signatures, and none needs every parameter.

@@ -101,10 +101,22 @@ static enum hr_err narrow_touched(struct hr_limiter *limiter, struct hr_adjustme
 
 /* --- refund and charge --- */
 
+static bool awaits_recall(struct hr_limiter *limiter, enum hr_adjust_kind kind, struct hr_context *context)
+{
+    return hr_limiter_has_outstanding(limiter) && hr_outstanding_delays_adjustment(limiter, kind, context);
+}
+
+static enum hr_err open_all(struct hr_limiter *limiter, const struct hr_request *request, enum hr_adjust_kind kind,
+                            struct hr_context *context)
+{
+    enum hr_err err = hr_counter_open_all(limiter, request, context);
+    return err == HR_OK && awaits_recall(limiter, kind, context) ? HR_E_PENDING : err;
+}
+
 static enum hr_err refund(struct hr_limiter *limiter, const struct hr_request *request, struct hr_context *context)
 {
     const hr_ns age_ns = (hr_ns)hr_usage_min(request->age_ms, HR_PERIOD_NS_MAX / HR_NS_PER_MS) * HR_NS_PER_MS;
-    enum hr_err err = hr_counter_open_all(limiter, request, context);
+    enum hr_err err = open_all(limiter, request, HR_ADJUST_REFUND, context);
     bool any = false;
     for (uint32_t i = 0; err == HR_OK && i < limiter->touched_count; i++) {
         struct hr_touched *touched = &limiter->touched[i];
@@ -119,7 +131,7 @@ static enum hr_err refund(struct hr_limiter *limiter, const struct hr_request *r
 /* Room and the store's cover come first, so that an error leaves every counter as it was. */
 static enum hr_err charge(struct hr_limiter *limiter, const struct hr_request *request, struct hr_context *context)
 {
-    enum hr_err err = hr_counter_open_all(limiter, request, context);
+    enum hr_err err = open_all(limiter, request, HR_ADJUST_CHARGE, context);
     for (uint32_t i = 0; err == HR_OK && i < limiter->touched_count; i++) {
         limiter->touched[i].is_charged = limiter->touched[i].cost > 0;
     }
@@ -210,7 +222,7 @@ static enum hr_err adjust_touched(struct hr_limiter *limiter, const struct hr_re
     case HR_ADJUST_CHARGE:
         return charge(limiter, request, &context);
     case HR_ADJUST_RESET:
-        return reset(limiter, &context);
+        return awaits_recall(limiter, HR_ADJUST_RESET, &context) ? HR_E_PENDING : reset(limiter, &context);
     case HR_ADJUST_REPORT:
         return report(limiter, adjustment.status, &context);
     case HR_ADJUST_NONE:

@@ -153,6 +153,9 @@ HR_APART HR_FLAT static enum hr_err decide_any(struct hr_limiter *limiter, const
         return err;
     }
     bool all_fit = judge_all(limiter, request, &context, decision);
+    if (hr_limiter_has_outstanding(limiter) && hr_outstanding_delays_check(limiter, request)) {
+        return HR_E_PENDING;
+    }
     bool is_admitted = decision->allowed && !request->is_denied;
     if ((is_admitted || hr_defect(DENIED_CHARGES)) && !request->peek) {
         err = charge_all(limiter, request, &context, decision);
@@ -176,12 +179,32 @@ HR_APART HR_FLAT static enum hr_err decide_any(struct hr_limiter *limiter, const
     return HR_OK;
 }
 
-/* Decides over the limits whose counters have been identified. */
-static inline enum hr_err decide(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now,
-                                 struct hr_decision *decision)
+/* A peek may have to wait for outstanding units, which only the general path knows. */
+static inline bool decide_fast(struct hr_limiter *limiter, const struct hr_request *request, hr_ns now,
+                               struct hr_decision *decision)
 {
-    return hr_fast_path_decide(limiter, request, now.steady, decision) ? HR_OK
-                                                                       : decide_any(limiter, request, now, decision);
+    return !(request->peek && hr_limiter_has_outstanding(limiter)) &&
+           hr_fast_path_decide(limiter, request, now, decision);
+}
+
+/* Decides over the limits whose counters have been identified. */
+static enum hr_err decide(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now,
+                          struct hr_decision *decision)
+{
+    return decide_fast(limiter, request, now.steady, decision) ? HR_OK : decide_any(limiter, request, now, decision);
+}
+
+/* The same for a prepared request, whose terms are plain but not filled in. */
+static enum hr_err decide_plain(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now,
+                                struct hr_decision *decision)
+{
+    if (decide_fast(limiter, request, now.steady, decision)) {
+        return HR_OK;
+    }
+    for (uint32_t i = 0; i < limiter->touched_count; i++) {
+        limiter->touched[i].terms = (struct hr_terms){0};
+    }
+    return decide_any(limiter, request, now, decision);
 }
 
 enum hr_err hr_limiter_check(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now,
@@ -194,7 +217,11 @@ enum hr_err hr_limiter_check(struct hr_limiter *limiter, const struct hr_request
         hr_decision_by_rule(ret_decision, limiter->rule->name, allowed, allowed ? 0 : HR_NEVER_MS);
         return HR_OK;
     }
-    return err != HR_OK ? err : decide(limiter, request, now, ret_decision);
+    if (err != HR_OK) {
+        return err;
+    }
+    return limiter->plan != NULL ? hr_hot_decide(limiter, request, now, decide, ret_decision)
+                                 : decide(limiter, request, now, ret_decision);
 }
 
 enum hr_err hr_limiter_check_prepared(struct hr_limiter *limiter, const struct hr_request *request,
@@ -205,13 +232,8 @@ enum hr_err hr_limiter_check_prepared(struct hr_limiter *limiter, const struct h
         return hr_limiter_check(limiter, request, now, ret_decision);
     }
     now = hr_limiter_settle_now(limiter, now);
-    if (hr_fast_path_decide(limiter, request, now.steady, ret_decision)) {
-        return HR_OK;
-    }
-    for (uint32_t i = 0; i < limiter->touched_count; i++) {
-        limiter->touched[i].terms = (struct hr_terms){0};
-    }
-    return decide_any(limiter, request, now, ret_decision);
+    return limiter->plan != NULL ? hr_hot_decide(limiter, request, now, decide_plain, ret_decision)
+                                 : decide_plain(limiter, request, now, ret_decision);
 }
 
 enum hr_err hr_limiter_throttle(struct hr_limiter *limiter, const struct hr_limit *limit, struct hr_span key,

@@ -277,6 +277,9 @@ enum hr_err hr_limiter_load(struct hr_limiter *limiter, const struct hr_limit_se
         limiter->rule = NULL;
         hr_signals_load(&limiter->live.signals, set->policy);
     }
+    if (err == HR_OK && hr_limiter_has_outstanding(limiter)) {
+        hr_outstanding_reload(limiter);
+    }
     return err;
 }
 

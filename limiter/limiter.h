@@ -58,7 +58,8 @@ const char *hr_limiter_fault(const struct hr_limiter *limiter);
  * HR_E_INVALID: a cost or anchor day cannot be read from its attributes, or `limits` has an unknown name.
  * HR_E_TOO_MANY: it touches more than HR_TOUCHED_MAX limits. HR_E_FULL: a limit that cannot evict has overflowed
  * (table/budget.h). HR_E_PENDING: a limit of durability reserved must first tell the
- * store (save.h); ask again when it has. Takes O(limits touched). */
+ * store (save.h), or units must come back from other nodes (hot/outstanding.h); ask again then. Takes O(limits
+ * touched). */
 HR_MUST enum hr_err hr_limiter_check(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now,
                                      struct hr_decision *ret_decision);
 

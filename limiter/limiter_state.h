@@ -7,6 +7,7 @@
 
 #include "base/rng.h"
 #include "limiter/algorithm/algorithm.h"
+#include "limiter/hot/outstanding.h"
 #include "limiter/limiter.h"
 #include "limiter/persist/journal.h"
 #include "limiter/persist/reserve.h"
@@ -105,7 +106,14 @@ struct hr_limiter {
     struct hr_request_fault fault;
     struct hr_staged staged;
     struct hr_live live;
+    struct hr_outstanding_pool *outstanding; /* NULL: it advances nothing */
+    const struct hr_hot_plan *plan;          /* of the request at hand, or NULL */
 };
+
+static inline bool hr_limiter_has_outstanding(const struct hr_limiter *limiter)
+{
+    return limiter->outstanding != NULL && limiter->outstanding->count > 0;
+}
 
 /* The instant as the limiter takes it: within bounds, for rates never before the latest, and for calendar periods by a
  * clock that is believed. */
@@ -174,6 +182,9 @@ static inline struct hr_version *hr_limiter_bring_up_to_date(struct hr_limiter *
     hr_limiter_face(context, version);
     if (!hr_limiter_moves_when_charged(version)) {
         hr_state_advance(&cell->state, &version->rule, context);
+    }
+    if ((cell->flags & HR_CELL_OUTSTANDING) != 0) {
+        hr_outstanding_hold_refill(limiter, cell, context->now.steady);
     }
     return version;
 }

@@ -1,0 +1,226 @@
+#include "limiter/hot/block.h"
+
+#include "base/defect.h"
+#include "limiter/limiter_state.h"
+
+/* --- which limits --- */
+
+static struct hr_version *version_of(const struct hr_limiter *limiter, uint32_t limit)
+{
+    return &limiter->versions.versions[limiter->versions.of_limit[limit]];
+}
+
+static bool is_bucket(const struct hr_rule *rule)
+{
+    return rule->algorithm == HR_TOKEN_BUCKET || rule->algorithm == HR_GCRA;
+}
+
+bool hr_limiter_may_be_hot(const struct hr_limiter *limiter, uint32_t limit)
+{
+    const struct hr_version *version = version_of(limiter, limit);
+    enum hr_algorithm algorithm = version->rule.algorithm;
+    bool counts_units = is_bucket(&version->rule) || algorithm == HR_QUOTA || algorithm == HR_FIXED_WINDOW ||
+                        algorithm == HR_SLIDING_WINDOW;
+    return counts_units && version->path != HR_PATH_GENERAL && version->cap.number == 0 &&
+           version->durability != HR_RESERVED;
+}
+
+uint64_t hr_limiter_hot_digest(const struct hr_limiter *limiter, uint32_t limit)
+{
+    const struct hr_rule *rule = &version_of(limiter, limit)->rule;
+    uint8_t bytes[32];
+    struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
+    hr_le_write_u64(&out, rule->capacity);
+    hr_le_write_u64(&out, rule->rate);
+    hr_le_write_u64(&out, rule->period_ns);
+    hr_le_write_u32(&out, rule->zone == NULL ? 0 : rule->zone->id);
+    hr_le_write_u8(&out, (uint8_t)rule->algorithm);
+    hr_le_write_u8(&out, (uint8_t)rule->unit);
+    return hr_plain_hash(bytes, out.used, 0);
+}
+
+const struct hr_limit *hr_limiter_limit(const struct hr_limiter *limiter, uint32_t limit)
+{
+    return &limiter->set->limits[limit];
+}
+
+uint32_t hr_limiter_limit_index(const struct hr_limiter *limiter, const struct hr_limit *limit)
+{
+    return (uint32_t)(limit - limiter->set->limits);
+}
+
+/* --- one block --- */
+
+/* The level is an estimate, so the cost need not fit it. */
+static void lower_level(struct hr_hot_block *block, const struct hr_rule *rule, uint64_t cost, hr_ns now)
+{
+    if (!is_bucket(rule)) {
+        (void)hr_subtract(&block->remaining, cost);
+    } else if (hr_gcra_fits(&block->bucket, rule, cost, now)) {
+        hr_gcra_take(&block->bucket, rule, cost, now);
+    }
+}
+
+void hr_hot_block_set_level(struct hr_hot_block *block, const struct hr_rule *rule, const struct hr_hot_news *news,
+                            hr_ns now)
+{
+    const struct hr_u128 most = hr_u128_mul(HR_COST_MAX, rule->period_ns);
+    const struct hr_u128 debt = hr_u128_le(news->level.debt, most) ? news->level.debt : most;
+    block->bucket.arrival = hr_u128_add(hr_u128_mul((uint64_t)news->asked_at, rule->rate), debt);
+    block->remaining = news->level.remaining < rule->capacity ? news->level.remaining : rule->capacity;
+    block->reset_ms = news->level.reset_ms;
+    block->told_at = news->asked_at;
+    block->lag_ms = hr_ms_ceil(now - news->asked_at);
+    lower_level(block, rule, block->spent - news->spent, now);
+}
+
+enum hr_hot_verdict hr_hot_block_judge(const struct hr_hot_block *block, const struct hr_rule *rule, uint64_t cost,
+                                       hr_ns now)
+{
+    if (now >= block->valid_until || cost > rule->capacity) {
+        return HR_HOT_ASK_OWNER;
+    }
+    if (!block->is_exhausted) {
+        return block->spent + block->promised + cost <= block->granted ? HR_HOT_ADMIT : HR_HOT_ASK_OWNER;
+    }
+    bool may_fit = is_bucket(rule) ? hr_gcra_fits(&block->bucket, rule, cost, now) : cost <= block->remaining;
+    return may_fit ? HR_HOT_ASK_OWNER : HR_HOT_DENY;
+}
+
+void hr_hot_block_presume(struct hr_hot_block *block, const struct hr_rule *rule, uint64_t cost, hr_ns now)
+{
+    if (is_bucket(rule)) {
+        lower_level(block, rule, cost, now);
+    }
+}
+
+void hr_hot_block_unpresume(struct hr_hot_block *block, const struct hr_rule *rule, uint64_t cost, hr_ns now)
+{
+    if (is_bucket(rule)) {
+        hr_gcra_give_back(&block->bucket, rule, cost, now);
+    }
+}
+
+void hr_limiter_spend_block(struct hr_limiter *limiter, struct hr_hot_block *block, uint32_t limit, uint64_t cost,
+                            hr_ns now)
+{
+    struct hr_version *version = version_of(limiter, limit);
+    block->spent += hr_defect(BLOCK_FREE) ? 1 : cost;
+    lower_level(block, &version->rule, cost, now);
+    version->tally.admitted++;
+}
+
+static int64_t reset_after_ms(const struct hr_hot_block *block, hr_ns now)
+{
+    int64_t passed_ms = (now - block->told_at) / HR_NS_PER_MS;
+    return block->reset_ms > passed_ms ? block->reset_ms - passed_ms : 0;
+}
+
+/* One more millisecond covers the drift between the two clocks in a block's life. */
+int64_t hr_limiter_deny_by_block(struct hr_limiter *limiter, struct hr_hot_block *block, uint32_t limit, uint64_t cost,
+                                 hr_ns now)
+{
+    struct hr_version *version = version_of(limiter, limit);
+    const struct hr_rule *rule = &version->rule;
+    int64_t wait_ms = is_bucket(rule) ? hr_gcra_retry_ms(&block->bucket, rule, cost, now) : reset_after_ms(block, now);
+    wait_ms += block->lag_ms + 1;
+    block->has_denied = true;
+    version->tally.denied++;
+    return wait_ms < HR_ANSWER_MAX ? wait_ms : HR_ANSWER_MAX;
+}
+
+void hr_hot_block_report(const struct hr_hot_block *block, const struct hr_rule *rule, hr_ns now, struct hr_row *row)
+{
+    row->remaining = is_bucket(rule) ? hr_gcra_remaining(&block->bucket, rule, now) : block->remaining;
+    row->reset_after_ms = is_bucket(rule) ? hr_gcra_reset_ms(&block->bucket, rule, now) : reset_after_ms(block, now);
+    row->reset_after_ms = row->retry_after_ms > row->reset_after_ms ? row->retry_after_ms : row->reset_after_ms;
+}
+
+/* --- a check by blocks and by this node's own counters --- */
+
+/* A touched counter that a block decides. */
+struct by_block {
+    struct hr_hot_block *block;
+    const struct hr_limit *limit;
+    uint32_t row;
+    bool fits;
+};
+
+void hr_limiter_use_blocks(struct hr_limiter *limiter, const struct hr_hot_plan *plan)
+{
+    limiter->plan = plan;
+}
+
+static struct hr_hot_block *block_of(const struct hr_hot_plan *plan, struct hr_id128 counter)
+{
+    for (uint32_t i = 0; i < plan->count; i++) {
+        if (hr_id128_equal(plan->blocks[i]->counter, counter)) {
+            return plan->blocks[i];
+        }
+    }
+    return NULL;
+}
+
+/* Leaves this node's own counters in limiter->touched, and returns how many others there are. */
+static uint32_t set_blocks_aside(struct hr_limiter *limiter, struct by_block *ret_aside)
+{
+    uint32_t own = 0, count = 0;
+    for (uint32_t i = 0; i < limiter->touched_count; i++) {
+        const struct hr_touched *touched = &limiter->touched[i];
+        struct hr_hot_block *block = block_of(limiter->plan, touched->id);
+        if (block != NULL) {
+            ret_aside[count++] = (struct by_block){block, touched->limit, i, !block->is_exhausted};
+        } else if (own++ != i) {
+            limiter->touched[own - 1] = *touched;
+        }
+    }
+    limiter->touched_count = own;
+    return count;
+}
+
+static void settle_block(struct hr_limiter *limiter, const struct by_block *aside, const struct hr_request *request,
+                         bool is_admitted, struct hr_row *row)
+{
+    const struct hr_rule *rule = &aside->limit->rule;
+    uint32_t limit = hr_limiter_limit_index(limiter, aside->limit);
+    *row = (struct hr_row){.limit = aside->limit, .counter = aside->block->counter, .allowed = aside->fits};
+    hr_hot_block_note_demand(aside->block, request->cost);
+    if (is_admitted) {
+        hr_limiter_spend_block(limiter, aside->block, limit, request->cost, limiter->steady);
+    } else if (!aside->fits) {
+        row->retry_after_ms = hr_limiter_deny_by_block(limiter, aside->block, limit, request->cost, limiter->steady);
+    }
+    if (!request->brief) {
+        hr_hot_block_report(aside->block, rule, limiter->steady, row);
+    }
+    if (request->wants_windows) {
+        row->window_ms = hr_rule_window_ms(rule, limiter->wall);
+    }
+}
+
+enum hr_err hr_hot_decide(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now,
+                          hr_hot_decide_own *decide_own, struct hr_decision *ret_decision)
+{
+    struct by_block aside[HR_PREPARED_TOUCHED_MAX];
+    struct hr_request own_request = *request;
+    uint32_t count = set_blocks_aside(limiter, aside);
+    for (uint32_t i = 0; i < count; i++) {
+        own_request.is_denied |= !aside[i].fits;
+    }
+    enum hr_err err = decide_own(limiter, &own_request, now, ret_decision);
+    if (err != HR_OK) {
+        return err;
+    }
+    bool is_admitted = ret_decision->allowed && !own_request.is_denied;
+    uint32_t own = ret_decision->row_count;
+    ret_decision->row_count += count;
+    for (uint32_t row = ret_decision->row_count; count > 0;) { /* merges from the back, into the file's order */
+        if (aside[count - 1].row == --row) {
+            settle_block(limiter, &aside[--count], request, is_admitted, &ret_decision->rows[row]);
+        } else {
+            ret_decision->rows[row] = ret_decision->rows[--own];
+        }
+    }
+    hr_decision_reduce(ret_decision, ret_decision->delay_ms);
+    return HR_OK;
+}

@@ -1,0 +1,275 @@
+#include "limiter/hot/outstanding.h"
+
+#include "base/defect.h"
+#include "base/hot.h"
+#include "limiter/counter.h"
+
+/* --- records --- */
+
+void hr_outstanding_pool_init(struct hr_outstanding_pool *pool, uint32_t count_max, struct hr_bump *bump)
+{
+    *pool = (struct hr_outstanding_pool){.count_max = count_max, .first_free = HR_SLOT_NONE};
+    pool->all = hr_bump_take(bump, count_max, sizeof(*pool->all), 64);
+    hr_id_index_init(&pool->index, count_max, bump);
+}
+
+void hr_limiter_attach_outstanding(struct hr_limiter *limiter, struct hr_outstanding_pool *pool)
+{
+    limiter->outstanding = pool;
+}
+
+struct hr_outstanding *hr_outstanding_find(const struct hr_outstanding_pool *pool, struct hr_id128 counter)
+{
+    uint32_t slot = pool->count == 0 ? HR_SLOT_NONE : hr_id_index_find(&pool->index, counter);
+    return slot == HR_SLOT_NONE ? NULL : &pool->all[slot];
+}
+
+static struct hr_outstanding *add_record(struct hr_outstanding_pool *pool, struct hr_counter counter, uint16_t version)
+{
+    if (pool->count == pool->count_max) {
+        return NULL;
+    }
+    uint32_t slot = pool->first_free != HR_SLOT_NONE ? pool->first_free : pool->fresh++;
+    pool->first_free = slot == pool->first_free ? pool->all[slot].next_free : HR_SLOT_NONE;
+    pool->all[slot] = (struct hr_outstanding){.counter = counter, .version = version, .window = INT64_MIN};
+    hr_id_index_insert(&pool->index, counter.id, slot);
+    pool->count++;
+    return &pool->all[slot];
+}
+
+struct hr_outstanding *hr_outstanding_open(struct hr_limiter *limiter, struct hr_counter counter, uint64_t digest)
+{
+    uint16_t version = hr_versions_named(&limiter->versions, counter.name);
+    uint32_t limit = limiter->versions.versions[version].limit;
+    if (version == 0 || !hr_limiter_may_be_hot(limiter, limit) || hr_limiter_hot_digest(limiter, limit) != digest) {
+        return NULL;
+    }
+    struct hr_outstanding *record = hr_outstanding_find(limiter->outstanding, counter.id);
+    record = record != NULL ? record : add_record(limiter->outstanding, counter, version);
+    if (record == NULL || record->version != version) {
+        return NULL;
+    }
+    record->references++;
+    return record;
+}
+
+void hr_outstanding_close(struct hr_limiter *limiter, struct hr_outstanding *record)
+{
+    struct hr_outstanding_pool *pool = limiter->outstanding;
+    if (--record->references > 0) {
+        return;
+    }
+    struct hr_cell *cell = hr_table_find(&limiter->table, record->counter.id);
+    if (cell != NULL) {
+        cell->flags &= (uint16_t)~HR_CELL_OUTSTANDING;
+    }
+    hr_id_index_erase(&pool->index, record->counter.id);
+    record->next_free = pool->first_free;
+    pool->first_free = (uint32_t)(record - pool->all);
+    pool->count--;
+}
+
+void hr_outstanding_recall(struct hr_outstanding_pool *pool, struct hr_outstanding *record)
+{
+    if (record->holders > 0 && !record->is_recalled) {
+        record->is_recalled = pool->has_new_recall = true;
+    }
+}
+
+void hr_outstanding_reload(struct hr_limiter *limiter)
+{
+    struct hr_outstanding_pool *pool = limiter->outstanding;
+    for (struct hr_outstanding *record = pool->all; record < pool->all + pool->fresh; record++) {
+        if (record->references > 0 && record->version != 0) {
+            record->version = hr_versions_newest(&limiter->versions, record->version);
+            hr_outstanding_recall(pool, record);
+        }
+    }
+}
+
+/* --- the counter --- */
+
+HR_APART void hr_outstanding_hold_refill(const struct hr_limiter *limiter, struct hr_cell *cell, hr_ns now)
+{
+    const struct hr_rule *rule = &limiter->versions.versions[cell->version].rule;
+    if (!hr_algorithm_is_bucket(rule->algorithm) || hr_defect(BLOCK_REFILLS)) {
+        return;
+    }
+    const struct hr_outstanding *record = hr_outstanding_find(limiter->outstanding, cell->id);
+    if (record == NULL || record->version == 0) {
+        return;
+    }
+    struct hr_u128 least =
+        hr_u128_add(hr_u128_mul((uint64_t)now, rule->rate), hr_u128_mul(record->units, rule->period_ns));
+    if (hr_u128_le(cell->state.gcra.arrival, least)) {
+        cell->state.gcra.arrival = least;
+    }
+}
+
+/* Opens the counter as limiter->touched[0]. NULL: the record is void, or becomes so because its cell was evicted. */
+static struct hr_touched *open_counter(struct hr_limiter *limiter, struct hr_outstanding *record,
+                                       struct hr_context *context)
+{
+    const struct hr_request request = {.purpose = HR_FOR_CHARGE};
+    struct hr_touched *touched = &limiter->touched[0];
+    if (record->version == 0 || hr_limiter_touch_part(limiter, (struct hr_counters){&record->counter, 1}) != HR_OK ||
+        hr_counter_open_all(limiter, &request, context) != HR_OK) {
+        return NULL;
+    }
+    if (record->units > 0 && (touched->cell == NULL || (touched->cell->flags & HR_CELL_OUTSTANDING) == 0)) {
+        record->version = 0;
+        return NULL;
+    }
+    hr_limiter_face(context, touched->version);
+    return touched;
+}
+
+static hr_ns window_left_ns(const struct hr_touched *touched, const struct hr_context *context)
+{
+    const struct hr_rule *rule = &touched->version->rule;
+    if (hr_algorithm_is_bucket(rule->algorithm)) {
+        return INT64_MAX;
+    }
+    if (rule->algorithm == HR_QUOTA) { /* the milliseconds are rounded up */
+        return (hr_algorithm(HR_QUOTA)->reset_ms(touched->state, rule, context) - 1) * HR_NS_PER_MS;
+    }
+    return (hr_ns)rule->period_ns - context->now.steady % (hr_ns)rule->period_ns;
+}
+
+static struct hr_hot_level level_of(const struct hr_touched *touched, uint64_t unspent,
+                                    const struct hr_context *context)
+{
+    const struct hr_rule *rule = &touched->version->rule;
+    union hr_state state = *touched->state;
+    struct hr_hot_level level = {0};
+    hr_state_give_back(&state, rule, unspent, context);
+    level.remaining = hr_state_remaining(&state, rule, context);
+    if (hr_algorithm_is_bucket(rule->algorithm)) {
+        level.debt = hr_u128_sub_floor(state.gcra.arrival, hr_u128_mul((uint64_t)context->now.steady, rule->rate));
+    } else {
+        level.reset_ms = hr_state_reset_ms(touched->state, rule, context);
+    }
+    return level;
+}
+
+bool hr_outstanding_view(struct hr_limiter *limiter, struct hr_outstanding *record, uint64_t unspent, struct hr_now now,
+                         struct hr_outstanding_view *ret_view)
+{
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    const struct hr_touched *touched = open_counter(limiter, record, &context);
+    if (touched == NULL) {
+        return false;
+    }
+    const struct hr_rule *rule = &touched->version->rule;
+    struct hr_taken marked = {0};
+    hr_algorithm(rule->algorithm)->mark(touched->state, rule, &marked);
+    if (record->window != marked.mark && record->window != INT64_MIN) {
+        record->version = 0;
+        return false;
+    }
+    record->window = marked.mark;
+    *ret_view =
+        (struct hr_outstanding_view){level_of(touched, unspent, &context), rule, window_left_ns(touched, &context)};
+    return true;
+}
+
+bool hr_outstanding_advance(struct hr_limiter *limiter, struct hr_outstanding *record, uint64_t units,
+                            struct hr_now now)
+{
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_touched *touched = open_counter(limiter, record, &context);
+    if (touched == NULL || hr_counter_book(limiter, touched, units, &context) != HR_OK) {
+        return false;
+    }
+    touched->cell->flags |= HR_CELL_OUTSTANDING;
+    record->units += units;
+    return true;
+}
+
+void hr_outstanding_release(struct hr_limiter *limiter, struct hr_outstanding *record, uint64_t units,
+                            struct hr_now now)
+{
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    if (units > 0 && hr_algorithm_is_bucket(limiter->versions.versions[record->version].rule.algorithm)) {
+        (void)open_counter(limiter, record, &context); /* holds the refill until now */
+    }
+    record->units -= units;
+}
+
+void hr_outstanding_give_back(struct hr_limiter *limiter, const struct hr_outstanding *record, uint64_t units,
+                              hr_ns released_at, struct hr_now now)
+{
+    const struct hr_cell *cell = hr_table_find(&limiter->table, record->counter.id);
+    if (record->version == 0 || units == 0 || cell == NULL || (cell->flags & HR_CELL_OUTSTANDING) == 0) {
+        return;
+    }
+    bool is_bucket = hr_algorithm_is_bucket(limiter->versions.versions[record->version].rule.algorithm);
+    const struct hr_taken taken = {.counter = record->counter.id,
+                                   .cost = units,
+                                   .mark = is_bucket ? released_at : record->window,
+                                   .version = record->version,
+                                   .is_trial = true};
+    (void)hr_limiter_give_back(limiter, &taken, now);
+}
+
+/* --- requests that wait --- */
+
+/* A peek or a cost of 0 is sent for its numbers, so those are to be exact. A trial only precedes a check. */
+static bool asks_for_level(const struct hr_request *request, const struct hr_touched *touched)
+{
+    return !request->brief && ((request->peek && !request->is_trial) || touched->cost == 0);
+}
+
+HR_APART bool hr_outstanding_delays_check(struct hr_limiter *limiter, const struct hr_request *request)
+{
+    bool delays = false;
+    for (uint32_t i = 0; i < limiter->touched_count; i++) {
+        const struct hr_touched *touched = &limiter->touched[i];
+        bool may_yet_fit =
+            !touched->fits && touched->cost <= touched->version->rule.capacity && !hr_defect(RECALL_SKIPPED);
+        struct hr_outstanding *record = may_yet_fit || asks_for_level(request, touched)
+                                            ? hr_outstanding_find(limiter->outstanding, touched->id)
+                                            : NULL;
+        if (record != NULL && record->units > 0) {
+            hr_outstanding_recall(limiter->outstanding, record);
+            delays = true;
+        }
+    }
+    return delays;
+}
+
+/* A refund must not give back units that are yet to be spent; of a bucket, the held refill sees to that. */
+static bool depends_on(const struct hr_outstanding *record, const struct hr_touched *touched, enum hr_adjust_kind kind,
+                       struct hr_context *context)
+{
+    if (kind == HR_ADJUST_RESET) {
+        return record->holders > 0;
+    }
+    const struct hr_rule *rule = &touched->version->rule;
+    hr_limiter_face(context, touched->version);
+    if (kind == HR_ADJUST_CHARGE) {
+        return record->units > 0 && !hr_state_fits(touched->state, rule, touched->cost, context);
+    }
+    return record->deniers > 0 || (record->units > 0 && !hr_algorithm_is_bucket(rule->algorithm) &&
+                                   hr_state_spent(touched->state, rule, context) < record->units + touched->cost);
+}
+
+HR_APART bool hr_outstanding_delays_adjustment(struct hr_limiter *limiter, enum hr_adjust_kind kind,
+                                               struct hr_context *context)
+{
+    bool delays = false;
+    for (uint32_t i = 0; i < limiter->touched_count; i++) {
+        struct hr_outstanding *record = hr_outstanding_find(limiter->outstanding, limiter->touched[i].id);
+        if (record != NULL && depends_on(record, &limiter->touched[i], kind, context)) {
+            hr_outstanding_recall(limiter->outstanding, record);
+            delays = true;
+        }
+    }
+    for (uint32_t i = 0; kind == HR_ADJUST_RESET && !delays && i < limiter->touched_count; i++) {
+        struct hr_outstanding *record = hr_outstanding_find(limiter->outstanding, limiter->touched[i].id);
+        if (record != NULL) { /* an overdue return would be taken off what is spent after the reset */
+            record->version = 0;
+        }
+    }
+    return delays;
+}

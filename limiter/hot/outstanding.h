@@ -1,0 +1,98 @@
+/* Outstanding units: what a counter's owner has advanced to other nodes, and does not know to be spent yet
+ * (docs/adr/0024-hot-counters.md).
+ *
+ * Units are charged when they are advanced, so the store, the standby and other regions count them like any others.
+ * Two things are special while they are outstanding:
+ *
+ *  - A bucket does not refill them: they may be spent at any moment, and refill plus late spending would exceed its
+ *    burst. Its debt stays at or above the outstanding units.
+ *  - A request whose outcome depends on them gets HR_E_PENDING, and the counter is marked for recall.
+ *
+ * region/hot/grantor.h knows who holds the units, and carries out the recall.
+ *
+ * Thread: the limiter's. Pure. Memory: handed in. */
+#ifndef HR_LIMITER_HOT_OUTSTANDING_H
+#define HR_LIMITER_HOT_OUTSTANDING_H
+
+#include "base/bump.h"
+#include "base/id_index.h"
+#include "limiter/adjust.h"
+#include "limiter/hot/block.h"
+#include "limiter/part.h"
+
+/* A flag of the cell. Code that decides without hr_limiter_bring_up_to_date must call hr_outstanding_hold_refill
+ * before it reads such a bucket, and must leave denials of such a counter to the general path. */
+#define HR_CELL_OUTSTANDING 0x200U
+
+struct hr_cell;
+
+struct hr_outstanding {
+    struct hr_counter counter;
+    uint64_t units;
+    int64_t window;      /* the window or calendar period that the units were charged to */
+    uint32_t references; /* hr_outstanding_open less hr_outstanding_close */
+    uint32_t holders;    /* nodes that may decide by themselves; the grantor counts them */
+    uint32_t deniers;    /* those of them that were told that the counter is exhausted */
+    uint32_t next_free;
+    uint16_t version; /* of its limit. 0: void, for the counter was reset, replaced or has entered another window */
+    bool is_recalled;
+};
+
+struct hr_outstanding_pool {
+    struct hr_outstanding *all;
+    struct hr_id_index index;
+    uint32_t count, count_max, fresh, first_free;
+    bool has_new_recall; /* for the grantor, which clears it */
+};
+
+/* Takes its memory, zero-filled, from the bump. The limiter borrows the pool for its life. */
+void hr_outstanding_pool_init(struct hr_outstanding_pool *pool, uint32_t count_max, struct hr_bump *bump);
+void hr_limiter_attach_outstanding(struct hr_limiter *limiter, struct hr_outstanding_pool *pool);
+
+/* NULL: the counter has no record. */
+struct hr_outstanding *hr_outstanding_find(const struct hr_outstanding_pool *pool, struct hr_id128 counter);
+
+/* Finds or makes the record of a counter whose limit has this digest (hr_limiter_hot_digest), and takes a reference.
+ * NULL: the limit differs or cannot be hot, or there is no room. */
+struct hr_outstanding *hr_outstanding_open(struct hr_limiter *limiter, struct hr_counter counter, uint64_t digest);
+void hr_outstanding_close(struct hr_limiter *limiter, struct hr_outstanding *record);
+
+void hr_outstanding_recall(struct hr_outstanding_pool *pool, struct hr_outstanding *record);
+
+/* After a load: recalls every counter, and follows its limit to the version in force. */
+void hr_outstanding_reload(struct hr_limiter *limiter);
+
+/* The counter's level as if `unspent` of the outstanding units had come back, and for how long its window lasts.
+ * False: the record is void. */
+struct hr_outstanding_view {
+    struct hr_hot_level level;
+    const struct hr_rule *rule;
+    hr_ns window_left_ns; /* INT64_MAX for a bucket */
+};
+bool hr_outstanding_view(struct hr_limiter *limiter, struct hr_outstanding *record, uint64_t unspent, struct hr_now now,
+                         struct hr_outstanding_view *ret_view);
+
+/* Charges units that hr_outstanding_view has just found room for. False: there is no memory for the counter. */
+bool hr_outstanding_advance(struct hr_limiter *limiter, struct hr_outstanding *record, uint64_t units,
+                            struct hr_now now);
+
+/* These units can no longer be spent later than now. They stay charged, and a bucket starts to refill them. */
+void hr_outstanding_release(struct hr_limiter *limiter, struct hr_outstanding *record, uint64_t units,
+                            struct hr_now now);
+
+/* Units that were released at `released_at` turn out to be unspent. */
+void hr_outstanding_give_back(struct hr_limiter *limiter, const struct hr_outstanding *record, uint64_t units,
+                              hr_ns released_at, struct hr_now now);
+
+/* --- for the limiter's own files --- */
+
+/* Raises a bucket's debt to its outstanding units. Requires: the cell has HR_CELL_OUTSTANDING, and a version in force.
+ */
+void hr_outstanding_hold_refill(const struct hr_limiter *limiter, struct hr_cell *cell, hr_ns now);
+
+/* Must the request at hand wait for a recall? It is started then. Requires: hr_limiter_has_outstanding; the touched
+ * counters are open, except for a reset, and those of a check are judged. */
+bool hr_outstanding_delays_check(struct hr_limiter *limiter, const struct hr_request *request);
+bool hr_outstanding_delays_adjustment(struct hr_limiter *limiter, enum hr_adjust_kind kind, struct hr_context *context);
+
+#endif
