@@ -44,6 +44,18 @@ static int64_t entry_period(const struct hr_quota_clock *clock)
     return clock->has_floor && clock->floor > clock->current.number ? clock->floor : clock->current.number;
 }
 
+bool hr_quota_is_current(const struct hr_quota *quota, const struct hr_rule *rule, const struct hr_quota_clock *clock)
+{
+    return rule->unit != HR_ANCHORED_MONTH && quota->period == clock->current.number &&
+           quota->period == entry_period(clock);
+}
+
+int64_t hr_quota_ms_until_end(struct hr_period period, struct hr_wall wall)
+{
+    int64_t seconds = period.end_s - wall_s(wall); /* end_s may lie past HR_TIME_NS_MAX */
+    return seconds * (HR_NS_PER_S / HR_NS_PER_MS) - wall.ns % HR_NS_PER_S / HR_NS_PER_MS;
+}
+
 uint8_t hr_quota_anchor_of(int64_t period)
 {
     return (uint8_t)hr_floor_mod(period, HR_ANCHORS);
@@ -106,8 +118,7 @@ static uint64_t spent(const union hr_state *state, const struct hr_rule *rule, c
 static void take(union hr_state *state, const struct hr_rule *rule, uint64_t cost, struct hr_grant grant,
                  const struct hr_context *context)
 {
-    state->quota.used += cost;
-    state->quota.recent += (int64_t)cost;
+    hr_quota_take(&state->quota, cost);
 }
 
 static void give_back(union hr_state *state, const struct hr_rule *rule, uint64_t cost,
@@ -122,8 +133,7 @@ static int64_t reset_ms(const union hr_state *state, const struct hr_rule *rule,
     if (state->quota.period != period.number) {
         period = hr_period_numbered(rule->zone, rule->unit, state->quota.period);
     }
-    int64_t seconds = period.end_s - wall_s(context->now.wall); /* end_s may lie past HR_TIME_NS_MAX */
-    return seconds * (HR_NS_PER_S / HR_NS_PER_MS) - context->now.wall.ns % HR_NS_PER_S / HR_NS_PER_MS;
+    return hr_quota_ms_until_end(period, context->now.wall);
 }
 
 static void adopt(union hr_state *state, const struct hr_rule *from, const struct hr_rule *to, int64_t to_period,
@@ -178,6 +188,7 @@ static void restore(union hr_state *state, const struct hr_rule *rule, const str
 
 const struct hr_algorithm_ops hr_quota_ops = {.form = HR_FORM_QUOTA,
                                               .allocation = HR_ALLOCATION_ESCROW,
+                                              .has_fast_path = true,
                                               .advance = advance,
                                               .spent = spent,
                                               .take = take,

@@ -44,6 +44,24 @@ void hr_quota_set_anchor(struct hr_quota *quota, const struct hr_quota_clock *cl
 /* The anchor day in the number of an anchored month. */
 uint8_t hr_quota_anchor_of(int64_t period);
 
+/* Is the counter in the period that the clock shows, so that advance would leave it as it is? */
+bool hr_quota_is_current(const struct hr_quota *quota, const struct hr_rule *rule, const struct hr_quota_clock *clock);
+
+/* These two require that, or a counter that has been advanced. */
+static inline uint64_t hr_quota_remaining(const struct hr_quota *quota, const struct hr_rule *rule)
+{
+    return quota->used < rule->capacity ? rule->capacity - quota->used : 0;
+}
+
+static inline void hr_quota_take(struct hr_quota *quota, uint64_t cost)
+{
+    quota->used += cost;
+    quota->recent += (int64_t)cost;
+}
+
+/* Rounded up. */
+int64_t hr_quota_ms_until_end(struct hr_period period, struct hr_wall wall);
+
 /* Both limits have one calendar: a period's number says the same under either. */
 #define HR_PERIOD_SAME INT64_MIN
 
