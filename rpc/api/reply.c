@@ -2,6 +2,7 @@
 
 #include "rpc/api/hex.h"
 #include "rpc/api/message.h"
+#include "rpc/msgpack/put.h"
 
 #define TEXT(literal)                  \
     {                                  \
@@ -10,7 +11,6 @@
 
 static const struct hr_span action_names[] = {
     [HR_ALLOW] = TEXT("allow"), [HR_DELAY] = TEXT("delay"), [HR_DENY] = TEXT("deny")};
-static const struct hr_span mode_names[] = {[HR_ENFORCE] = TEXT("enforce"), [HR_SHADOW] = TEXT("shadow")};
 
 /* Writes a key, of at most 31 bytes, which have a head of one byte. */
 #define KEY(packer, name) pack_key((packer), "" name, sizeof(name) - 1)
@@ -39,45 +39,61 @@ enum hr_err hr_origin_init(struct hr_origin *origin, struct hr_span node, struct
 /* The longest row, every name and number at its longest, must have room. */
 _Static_assert(
     sizeof(" name allowed mode limit remaining retry_after_ms reset_after_ms share lease region_remaining window_ms") +
-            3 + HR_LIMIT_NAME_BYTES_MAX + 1 + sizeof(" enforce") + 6 * 9 + 2 + HR_LEASE_TEXT_BYTES <=
+            3 + HR_LIMIT_NAME_BYTES_MAX + 1 + sizeof(" enforce") + 6 * HR_PUT_INTEGER_BYTES + 2 + HR_LEASE_TEXT_BYTES <=
         HR_ROW_BYTES_MAX,
     "a row may outgrow its room");
 
-static void pack_row(struct hr_packer *packer, const struct hr_row *row)
+/* As KEY, where there is room. */
+#define PUT_KEY(at, name) HR_PUT_LITERAL(hr_put_byte((at), 0xa0 | (sizeof(name) - 1)), name)
+
+/* The keys that most rows do not have. */
+static char *put_row_extras(char *at, const struct hr_row *row)
 {
-    hr_pack_map(packer, 7 + (uint32_t)row->has_lease + (uint32_t)row->wants_share + (uint32_t)row->is_shared +
-                            (uint32_t)(row->window_ms != 0));
-    KEY(packer, "name");
-    hr_pack_text(packer, row->limit->name);
-    KEY(packer, "allowed");
-    hr_pack_bool(packer, row->allowed);
-    KEY(packer, "mode");
-    hr_pack_text(packer, mode_names[hr_row_mode(row)]);
-    KEY(packer, "limit");
-    hr_pack_whole(packer, hr_row_capacity(row));
-    KEY(packer, "remaining");
-    hr_pack_whole(packer, row->remaining);
-    KEY(packer, "retry_after_ms");
-    hr_pack_signed(packer, row->retry_after_ms);
-    KEY(packer, "reset_after_ms");
-    hr_pack_signed(packer, row->reset_after_ms);
     if (row->window_ms != 0) {
-        KEY(packer, "window_ms");
-        hr_pack_whole(packer, row->window_ms);
+        at = hr_put_whole(PUT_KEY(at, "window_ms"), row->window_ms);
     }
     if (row->is_shared) {
-        KEY(packer, "region_remaining");
-        hr_pack_whole(packer, row->remaining > row->elsewhere ? row->remaining - row->elsewhere : 0);
+        uint64_t in_region = row->remaining > row->elsewhere ? row->remaining - row->elsewhere : 0;
+        at = hr_put_whole(PUT_KEY(at, "region_remaining"), in_region);
     }
     if (row->wants_share) {
-        KEY(packer, "share");
-        hr_pack_bool(packer, true);
+        at = hr_put_bool(PUT_KEY(at, "share"), true);
     }
     if (row->has_lease) {
         char digits[HR_LEASE_TEXT_BYTES];
         hr_hex_write(row->lease, digits);
-        KEY(packer, "lease");
-        hr_pack_text(packer, (struct hr_span){digits, sizeof(digits)});
+        at = hr_put_text(PUT_KEY(at, "lease"), (struct hr_span){digits, sizeof(digits)});
+    }
+    return at;
+}
+
+/* Needs HR_ROW_BYTES_MAX of room. */
+static char *put_row(char *at, const struct hr_row *row)
+{
+    unsigned extras = (unsigned)row->has_lease + row->wants_share + row->is_shared + (row->window_ms != 0);
+    at = hr_put_byte(at, 0x80 | (7 + extras));
+    at = hr_put_text(PUT_KEY(at, "name"), row->limit->name);
+    at = hr_put_bool(PUT_KEY(at, "allowed"), row->allowed);
+    at = PUT_KEY(at, "mode");
+    at = hr_row_mode(row) == HR_SHADOW ? PUT_KEY(at, "shadow") : PUT_KEY(at, "enforce");
+    at = hr_put_whole(PUT_KEY(at, "limit"), hr_row_capacity(row));
+    at = hr_put_whole(PUT_KEY(at, "remaining"), row->remaining);
+    at = hr_put_signed(PUT_KEY(at, "retry_after_ms"), row->retry_after_ms);
+    at = hr_put_signed(PUT_KEY(at, "reset_after_ms"), row->reset_after_ms);
+    return extras == 0 ? at : put_row_extras(at, row);
+}
+
+/* In place, unless the packer is nearly full. */
+static void pack_row(struct hr_packer *packer, const struct hr_row *row)
+{
+    char spare[HR_ROW_BYTES_MAX];
+    bool has_room = hr_packer_has_room(packer, HR_ROW_BYTES_MAX);
+    char *at = has_room ? packer->at + packer->wanted : spare;
+    size_t bytes = (size_t)(put_row(at, row) - at);
+    if (has_room) {
+        packer->wanted += bytes;
+    } else {
+        hr_pack_raw(packer, spare, bytes);
     }
 }
 
