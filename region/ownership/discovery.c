@@ -8,6 +8,9 @@
 #define WAIT_NS_MAX (450 * HR_NS_PER_MS)
 #define WAIT_GAP_NS (40 * HR_NS_PER_MS)
 
+/* After an extension not even a complete group founds the region for this long: more than the time between turns. */
+#define HOLD_NS (500 * HR_NS_PER_MS)
+
 static hr_ns later(hr_ns a, hr_ns b)
 {
     return a > b ? a : b;
@@ -42,6 +45,7 @@ void hr_discovery_note_peer(struct hr_ownership *tenure, hr_ns now)
 void hr_ownership_extend_discovery(struct hr_ownership *tenure, hr_ns now)
 {
     tenure->discovery.extended_at = now;
+    tenure->discovery.held_until = now + HOLD_NS;
 }
 
 void hr_ownership_note_seeds(struct hr_ownership *tenure, bool has_silent_seed)
@@ -93,7 +97,7 @@ bool hr_discovery_tick(struct hr_ownership *tenure, hr_ns now)
     const struct survey peers = survey_peers(tenure, now);
     set_incomplete(tenure, discovery->has_silent_seed || peers.has_silent_peer);
     let_requests_wait(discovery, now);
-    if (tenure->is_leaving || now < tenure->bereft_until) {
+    if (tenure->is_leaving || now < tenure->bereft_until || now < discovery->held_until) {
         return false;
     }
     hr_ns quiet_since = later(later(discovery->found_peer_at, discovery->extended_at), tenure->bereft_until);

@@ -15,9 +15,9 @@
 struct hr_ownership;
 
 struct hr_discovery {
-    hr_ns found_peer_at;         /* the last new peer, or the start */
-    hr_ns extended_at;           /* see hr_ownership_extend_discovery */
-    hr_ns wait_from, wait_until; /* requests wait for an owner during this time, instead of using on_unavailable */
+    hr_ns found_peer_at;           /* the last new peer, or the start */
+    hr_ns extended_at, held_until; /* see hr_ownership_extend_discovery */
+    hr_ns wait_from, wait_until;   /* requests wait for an owner during this time, instead of using on_unavailable */
     bool has_silent_seed;
     bool is_incomplete; /* it has no map, and a seed or a member has not answered; heartbeats say so */
 };

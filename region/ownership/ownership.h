@@ -127,7 +127,7 @@ void hr_ownership_members_changed(struct hr_ownership *tenure, hr_ns now);
 /* Before each tick while there is no partition map: is some seed not a live member yet? */
 void hr_ownership_note_seeds(struct hr_ownership *tenure, bool has_silent_seed);
 
-/* Seeds are still being looked up: the wait of HR_OWNERSHIP_ALONE_NS starts again. */
+/* More nodes are expected: no region is founded now, and the wait of HR_OWNERSHIP_ALONE_NS starts again. */
 void hr_ownership_extend_discovery(struct hr_ownership *tenure, hr_ns now);
 
 /* A clean stop: from the first call on everything is handed over. True: it is, and the region goes on without this
