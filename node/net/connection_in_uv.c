@@ -5,6 +5,9 @@
 
 #include "node/net/connection_state.h"
 
+/* After a gap this long between two reads, the client may have given up. */
+#define STALL_NS_MIN (20 * HR_NS_PER_MS)
+
 /* --- requests in --- */
 
 /* Field by field: the session has just written them one by one, and who reads two at once waits for both. */
@@ -405,6 +408,21 @@ void hr_connection_on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret
     *ret_buffer = (uv_buf_t){.base = connection->kept + kept, .len = connection->kept_room - kept};
 }
 
+/* A client that gives up on a stalled node resets the connection and asks another node. The kernel still delivers what
+ * it had sent, and serving that would charge it twice. Only the first read after a gap pays for the system call. */
+static bool is_abandoned(struct hr_connection *connection)
+{
+    hr_ns now = hr_clock_steady_now(connection->all->config.clock);
+    bool follows_gap = now - connection->read_at >= STALL_NS_MIN;
+    connection->read_at = now;
+    if (!follows_gap || connection->is_node) {
+        return false;
+    }
+    struct sockaddr_storage address;
+    int bytes = sizeof(address);
+    return uv_tcp_getpeername(&connection->tcp, (struct sockaddr *)&address, &bytes) == UV_ENOTCONN;
+}
+
 void hr_connection_on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
 {
     struct hr_connection *connection = stream->data;
@@ -423,7 +441,7 @@ void hr_connection_on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *b
         hr_connection_note_peers_end(connection, hr_clock_steady_now(all->config.clock));
         return;
     }
-    if (count < 0) {
+    if (count < 0 || is_abandoned(connection)) {
         hr_connection_close(connection);
         return;
     }

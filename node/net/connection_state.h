@@ -91,6 +91,7 @@ struct hr_connection {
     bool has_ended;      /* the peer will send no more */
     bool is_shut;        /* we will send no more, and all was sent */
     hr_ns ends_at;       /* ENDING: the latest */
+    hr_ns read_at;       /* when bytes were last read */
     struct hr_owed owed; /* what the outbox has for it */
     char *kept;          /* what has arrived and no event has consumed yet */
     size_t kept_bytes, kept_room;
