@@ -51,6 +51,7 @@ struct hr_control {
     struct hr_now reloaded;         /* the last reload that succeeded */
     struct hr_problem reload_fault; /* of the last one, if it failed */
     struct hr_refused *refused;
+    struct hr_dashboard *dashboard;
     struct hr_live_watch live;
     struct hr_cap_aliases aliases; /* cap_aliases.h has these three */
     uint64_t aliases_view, aliases_generations;

@@ -6,6 +6,7 @@
 
 #include "limiter/policy/amount_text.h"
 #include "limiter/policy/limit.h"
+#include "node/config/env_doc.h"
 
 #define COUNT_OF(array) (uint32_t)(sizeof(array) / sizeof((array)[0]))
 
@@ -637,13 +638,13 @@ static bool from_doc(struct hr_doc *doc, const char *path, struct hr_node_config
 
 bool hr_node_config_load(const char *path, struct hr_node_config *ret_config, struct hr_problem *ret_problem)
 {
-    return from_doc(hr_doc_load(path, ret_problem), path, ret_config, ret_problem);
+    return from_doc(hr_env_doc_load(path, ret_problem), path, ret_config, ret_problem);
 }
 
 bool hr_node_config_parse(struct hr_span text, const char *path, struct hr_node_config *ret_config,
                           struct hr_problem *ret_problem)
 {
-    return from_doc(hr_doc_parse(text, path, ret_problem), path, ret_config, ret_problem);
+    return from_doc(hr_env_doc_parse(text, path, ret_problem), path, ret_config, ret_problem);
 }
 
 void hr_node_config_dev(struct hr_node_config *ret_config)

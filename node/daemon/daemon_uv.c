@@ -19,6 +19,7 @@
 #include "node/admin/preflight.h"
 #include "node/admin/readiness.h"
 #include "node/daemon/announce.h"
+#include "node/daemon/bootstrap.h"
 #include "node/daemon/core_config.h"
 #include "node/daemon/core_memory.h"
 #include "node/daemon/data_folder.h"
@@ -27,6 +28,8 @@
 #include "node/daemon/resources.h"
 #include "node/daemon/restore.h"
 #include "node/daemon/signals_uv.h"
+#include "node/daemon/version_gate.h"
+#include "node/daemon/watches.h"
 #include "node/net/clock.h"
 #include "node/shard/shard.h"
 #include "node/worker/worker_pool_uv.h"
@@ -77,6 +80,9 @@ struct daemon {
     bool is_usurped;   /* ... as another node took its name */
     struct hr_control control;
     struct hr_signals signals;
+    struct hr_watches watches;
+    struct hr_bootstrap bootstrap;
+    struct hr_version_gate gate;
 };
 
 /* --- the store --- */
@@ -179,6 +185,7 @@ static bool load_doors(struct daemon *daemon, struct hr_problem *problem)
 {
     daemon->signals.door_reload = (struct hr_door_reload){.loop = &daemon->threads[0].loop,
                                                           .control = &daemon->control,
+                                                          .watches = daemon->watches.doors,
                                                           .fingerprint = hr_doors_fingerprint(&daemon->control.doors)};
     return hr_doors_load(&daemon->control.doors, problem) && hr_envoy_caps_start(&daemon->control, problem);
 }
@@ -188,7 +195,8 @@ static bool prepare(struct daemon *daemon, struct hr_problem *problem)
 {
     const struct hr_node_config *config = daemon->config;
     struct hr_restore restore;
-    bool has_secret = hr_data_folder_load_secret(&daemon->data, &daemon->control, problem);
+    bool has_secret = hr_watches_open(&daemon->watches, config, problem) &&
+                      hr_data_folder_load_secret(&daemon->data, &daemon->control, problem);
     hr_restore_init(&restore, &daemon->control, daemon->data.path);
     daemon->control.catalog =
         has_secret ? hr_catalog_new(config->limits[0] == '\0' ? NULL : config->limits, problem) : NULL;
@@ -302,8 +310,14 @@ static void turn(void *user, struct hr_now now)
         if (daemon->draft.seeds.has_unresolved && uptime < HR_SEEDS_LOOKUP_NS_MAX && hr_swim_is_unanswered(swim)) {
             hr_core_extend_discovery(daemon->core, now.steady);
         }
+        hr_bootstrap_turn(&daemon->bootstrap, &daemon->control, now.steady);
+        if (!hr_version_gate_turn(&daemon->gate, &daemon->control, &daemon->signals.reload)) {
+            daemon->control.is_draining = true;
+            hr_worker_drain(daemon->control.workers[0]);
+        }
     }
     hr_readiness_turn(&daemon->control, now);
+    hr_reload_turn(&daemon->signals.reload, now.steady);
     hr_door_reload_turn(&daemon->signals.door_reload, now.steady);
     if (daemon->notify_socket != NULL && hr_is_ready(&daemon->control) && hr_notify_ready(daemon->notify_socket)) {
         daemon->notify_socket = NULL;
@@ -420,8 +434,12 @@ static bool serve(struct daemon *daemon, struct hr_problem *problem)
         control->cluster = &daemon->view;
     }
     daemon->signals.control = control;
-    daemon->signals.reload = (struct hr_reload){
-        .loop = &daemon->threads[0].loop, .catalog = control->catalog, .done = take_limits, .user = daemon};
+    daemon->signals.reload = (struct hr_reload){.loop = &daemon->threads[0].loop,
+                                                .catalog = control->catalog,
+                                                .done = take_limits,
+                                                .user = daemon,
+                                                .watch = daemon->watches.limits,
+                                                .path = daemon->config->limits};
     hr_readiness_turn(control, control->started);
     hr_signals_defer_stops();
     bool is_up = open_workers(daemon, problem);
@@ -440,7 +458,10 @@ static bool serve(struct daemon *daemon, struct hr_problem *problem)
         hr_problem_what(problem, "another process runs under this node's name: see the log");
         hr_problem_where(problem, "node %s", daemon->config->name);
     }
-    return is_up && !daemon->is_displaced;
+    if (daemon->gate.is_closed) {
+        *problem = daemon->gate.problem;
+    }
+    return is_up && !daemon->is_displaced && !daemon->gate.is_closed;
 }
 
 static void close_all(struct daemon *daemon)
@@ -457,6 +478,7 @@ static void close_all(struct daemon *daemon)
     hr_catalog_free(daemon->control.catalog);
     hr_refused_free(daemon->control.refused);
     hr_doors_free(&daemon->control.doors);
+    hr_watches_close(&daemon->watches);
     if (daemon->data.is_temporary) {
         hr_data_folder_remove(&daemon->data);
     }

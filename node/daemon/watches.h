@@ -1,0 +1,21 @@
+/* Watches: the files that node.watch makes a node reload by itself. They are those that SIGHUP reloads.
+ * Thread: any; each watch then belongs to its reloader. Memory: heap. */
+#ifndef HR_NODE_DAEMON_WATCHES_H
+#define HR_NODE_DAEMON_WATCHES_H
+
+#include "node/config/config_yaml.h"
+#include "node/config/file_watch.h"
+#include "node/daemon/door_files.h"
+
+/* Zero-filled before it is opened. Each is NULL without node.watch. */
+struct hr_watches {
+    struct hr_file_watch *limits;
+    struct hr_file_watch *doors[HR_DOOR_PARTS]; /* none for the codecs, which follow their own files */
+};
+
+/* Before the files are first read, so that no change is missed. Close it also after a failure. */
+HR_MUST bool hr_watches_open(struct hr_watches *watches, const struct hr_node_config *config,
+                             struct hr_problem *ret_problem);
+void hr_watches_close(struct hr_watches *watches);
+
+#endif
