@@ -1,5 +1,6 @@
-# What operators ask for: limits, status, members and metrics.
+# What operators ask for: limits, status, members, metrics and the dashboard.
 headroom_layer(node_admin
-  FOLDERS .
+  FOLDERS . dashboard
   USES hr_node_worker)
-set_source_files_properties(metrics_page.c status.c PROPERTIES COMPILE_DEFINITIONS HEADROOM_VERSION="${HEADROOM_BUILD}")
+set_source_files_properties(metrics_page.c status.c dashboard/overview.c
+  PROPERTIES COMPILE_DEFINITIONS HEADROOM_VERSION="${HEADROOM_BUILD}")

@@ -1,0 +1,150 @@
+#include "node/admin/dashboard/overview.h"
+
+#include "node/admin/fields.h"
+#include "node/admin/memory_status.h"
+#include "node/admin/readiness.h"
+#include "node/admin/totals.h"
+
+static void pack_flag(struct hr_packer *out, const char *key, bool flag)
+{
+    hr_pack_key(out, key);
+    hr_pack_bool(out, flag);
+}
+
+static void pack_name(struct hr_packer *out, struct hr_span name)
+{
+    hr_pack_key(out, "name");
+    hr_pack_text(out, name);
+}
+
+/* --- this node --- */
+
+static void pack_cap(struct hr_span name, const struct hr_cap_limit_status *status, struct hr_packer *out)
+{
+    hr_pack_map(out, 6);
+    pack_name(out, name);
+    hr_pack_number_field(out, "base", status->home);
+    hr_pack_number_field(out, "hot", status->hot);
+    hr_pack_number_field(out, "share", status->share);
+    hr_pack_number_field(out, "lent", status->lent);
+    hr_pack_number_field(out, "borrowed", status->borrowed);
+}
+
+static void pack_caps(const struct hr_control *control, struct hr_now now, struct hr_packer *out)
+{
+    const struct hr_limit_set *set = hr_catalog_set(control->catalog);
+    struct hr_cap_keeper *keeper = hr_core_caps(control->cores[0]);
+    uint32_t strict[HR_OVERVIEW_CAPS_MAX], count = 0;
+    for (uint32_t i = 0; keeper != NULL && i < set->limit_count && count < HR_OVERVIEW_CAPS_MAX; i++) {
+        if (hr_limit_is_strict(&set->limits[i])) {
+            strict[count++] = i;
+        }
+    }
+    hr_pack_array(out, count);
+    for (uint32_t i = 0; i < count; i++) {
+        struct hr_cap_limit_status status;
+        hr_cap_keeper_limit_status(keeper, strict[i], now, &status);
+        pack_cap(set->limits[strict[i]].name, &status, out);
+    }
+}
+
+static uint32_t fullest_pool_percent(const struct hr_control *control, hr_ns now)
+{
+    struct hr_metrics_pool pools[HR_NODE_POOLS] = {0};
+    uint32_t percent = 0;
+    for (uint32_t i = 0; i < control->worker_count; i++) {
+        hr_add_pools(control, i, now, pools);
+    }
+    for (uint32_t i = 0; i < HR_NODE_POOLS; i++) {
+        percent = pools[i].percent > percent ? pools[i].percent : percent;
+    }
+    return percent;
+}
+
+static bool is_store_failing(const struct hr_control *control, hr_ns now)
+{
+    int64_t lag_ns = now - hr_total_oldest_change(control, now);
+    return control->store != NULL &&
+           hr_store_watch_fault(control->watch, lag_ns, control->config->flush_interval_ns) != HR_OK;
+}
+
+void hr_overview_pack_node(const struct hr_control *control, struct hr_now now, struct hr_packer *out)
+{
+    const struct hr_ownership *ownership = hr_core_ownership(control->cores[0]);
+    hr_pack_map(out, 11);
+    hr_pack_text_field(out, "version", HEADROOM_VERSION);
+    hr_pack_number_field(out, "uptime_ms", hr_ms_between(control->started.steady, now.steady));
+    hr_pack_number_field(out, "workers", control->worker_count);
+    hr_pack_number_field(out, "counters", hr_total_usage(control).counters);
+    hr_pack_number_field(out, "pool_percent", fullest_pool_percent(control, now.steady));
+    pack_flag(out, "ready", hr_is_ready(control));
+    pack_flag(out, "draining", control->is_draining);
+    pack_flag(out, "has_lease", ownership == NULL || hr_ownership_counts(ownership, now.steady).has_lease);
+    pack_flag(out, "store_failing", is_store_failing(control, now.steady));
+    pack_flag(out, "reload_failed", control->has_reload_fault || control->has_door_fault);
+    hr_pack_key(out, "caps");
+    pack_caps(control, now, out);
+}
+
+/* --- regions --- */
+
+void hr_overview_pack_regions(const struct hr_control *control, hr_ns now, struct hr_packer *out)
+{
+    struct hr_cap_status status = {0};
+    if (hr_core_caps(control->cores[0]) != NULL) {
+        hr_cap_keeper_status(hr_core_caps(control->cores[0]), now, &status);
+    }
+    hr_pack_array(out, status.region_count);
+    for (uint32_t i = 0; i < status.region_count; i++) {
+        hr_pack_map(out, 2);
+        pack_name(out, status.regions[i].name);
+        pack_flag(out, "removed", status.regions[i].is_stopped);
+    }
+}
+
+/* --- limits --- */
+
+static bool is_notable(const struct hr_limit *limit)
+{
+    return limit->mode == HR_SHADOW || limit->has_canary || limit->scope == HR_SCOPE_GLOBAL;
+}
+
+static void pack_limit(const struct hr_limit *limit, struct hr_packer *out)
+{
+    static const char *const units[HR_ANCHORED_MONTH + 1] = {"hour", "day", "week", "month", "year", "month"};
+    const struct hr_rule *rule = &limit->rule;
+    hr_pack_map(out, 9);
+    pack_name(out, limit->name);
+    hr_pack_text_field(out, "algorithm", hr_algorithm_name(rule->algorithm));
+    hr_pack_text_field(out, "mode", limit->mode == HR_SHADOW ? "shadow" : limit->has_canary ? "canary" : "enforce");
+    hr_pack_number_field(out, "canary_ppm", limit->canary_ppm);
+    hr_pack_text_field(out, "cap", hr_limit_is_strict(limit) ? "strict" : hr_limit_is_loose(limit) ? "loose" : "");
+    hr_pack_number_field(out, "amount", limit->denies_all ? 0 : rule->rate > 0 ? rule->rate : rule->capacity);
+    hr_pack_number_field(out, "period_us", rule->period_ns / 1000);
+    hr_pack_text_field(out, "unit", rule->algorithm == HR_QUOTA ? units[rule->unit] : "");
+    hr_pack_key(out, "key");
+    hr_pack_array(out, limit->key_count);
+    for (uint32_t i = 0; i < limit->key_count; i++) {
+        hr_pack_text(out, limit->key[i]);
+    }
+}
+
+/* Returns how much room is left. */
+static uint32_t pack_some_limits(const struct hr_limit_set *set, bool notable, uint32_t room, struct hr_packer *out)
+{
+    for (uint32_t i = 0; i < set->limit_count && room > 0; i++) {
+        if (is_notable(&set->limits[i]) == notable) {
+            pack_limit(&set->limits[i], out);
+            room--;
+        }
+    }
+    return room;
+}
+
+void hr_overview_pack_limits(const struct hr_limit_set *set, struct hr_packer *out)
+{
+    uint32_t room = set->limit_count < HR_OVERVIEW_LIMITS_MAX ? set->limit_count : HR_OVERVIEW_LIMITS_MAX;
+    hr_pack_array(out, room);
+    room = pack_some_limits(set, true, room, out);
+    (void)pack_some_limits(set, false, room, out);
+}
