@@ -2,57 +2,14 @@
 
 #include <inttypes.h>
 
+#include "node/door/web/files.h"
+
 /* A chart, in tenths of a pixel. */
 #define LEFT 560
 #define TOP 220
 #define WIDTH 8900
 #define HEIGHT 1700
 #define LANE 90
-
-static const char style[] =
-    ":root{--bg:#fbfbf9;--card:#fff;--ink:#1d2327;--soft:#667077;--line:#e3e6e3;--grid:#eceeec;--accent:#0b6e69;"
-    "--offered:#c4cfd4;--cap:#b3261e;--good:#1a7f37;--bad:#b3261e;--shade:#f2b84b;--node:#8250df;--clock:#bf6a02;"
-    "--disk:#0969da;--net:#cf222e;--r0:#0b6e69;--r1:#4a7fc1;--r2:#9a63b8;--r3:#c96a8b;--r4:#5aa9a3;"
-    "--r5:#8fb3dd;--r6:#c7a3d8;--r7:#e2a9bd}"
-    "@media screen and "
-    "(prefers-color-scheme:dark){:root{--bg:#14181b;--card:#1b2125;--ink:#e6eaec;--soft:#93a0a7;--line:#2c3439;"
-    "--grid:#262d32;--accent:#3fb8ad;--offered:#47545c;--cap:#ff7b72;--good:#56d364;--bad:#ff7b72;--shade:#9a6f1c;"
-    "--node:#b392f0;--clock:#e3a04f;--disk:#58a6ff;--net:#ff7b72;--r0:#3fb8ad;--r1:#6ea0e6;--r2:#b98ad6;--r3:#e38fae;--"
-    "r4:#8fd6cf;"
-    "--r5:#a9c8ee;--r6:#d9bfe8;--r7:#f0c3d2}}"
-    "*{box-sizing:border-box}body{margin:0;background:var(--bg);color:var(--ink);"
-    "font:15px/1.5 system-ui,-apple-system,'Segoe UI',Roboto,'DejaVu Sans',sans-serif}"
-    "main{max-width:1040px;margin:0 auto;padding:40px 24px 64px}"
-    "header{display:flex;align-items:flex-start;gap:24px;justify-content:space-between;flex-wrap:wrap}"
-    "h1{font-size:26px;line-height:1.2;margin:0 0 4px;letter-spacing:-.01em}h2{font-size:17px;margin:40px 0 12px}"
-    "h3{font-size:15px;margin:0}p{margin:0}.soft{color:var(--soft)}"
-    ".badge{font-weight:650;font-size:17px;padding:8px 18px;border-radius:999px;border:1.5px solid currentColor;"
-    "white-space:nowrap}.good{color:var(--good)}.bad{color:var(--bad)}"
-    ".facts{display:grid;grid-template-columns:repeat(auto-fit,minmax(130px,1fr));gap:1px;background:var(--line);"
-    "border:1px solid var(--line);border-radius:10px;overflow:hidden;margin-top:28px}"
-    ".facts div{background:var(--card);padding:12px 16px}.facts b{display:block;font-size:19px;font-weight:600;"
-    "font-variant-numeric:tabular-nums}.facts span{color:var(--soft);font-size:13px}"
-    ".card{background:var(--card);border:1px solid var(--line);border-radius:10px;padding:16px 18px;margin-bottom:16px;"
-    "break-inside:avoid}.card svg{display:block;width:100%;height:auto;margin-top:10px}"
-    ".scroll{overflow-x:auto}table{border-collapse:collapse;width:100%;font-variant-numeric:tabular-nums}"
-    "td:first-child,td:nth-child(2){white-space:nowrap}th,td{text-align:left;padding:7px 14px 7px 0;border-bottom:1px "
-    "solid var(--line);vertical-align:top}"
-    "th{font-size:13px;font-weight:500;color:var(--soft)}tr:last-child td{border-bottom:0}.n{text-align:right}"
-    "code,pre{font:13px/1.5 ui-monospace,'SF Mono',Menlo,'DejaVu Sans Mono',monospace}"
-    "pre{background:var(--card);border:1px solid var(--line);border-radius:10px;padding:12px 16px;margin:0;"
-    "white-space:pre-wrap;overflow-wrap:anywhere}"
-    ".legend{display:flex;flex-wrap:wrap;gap:6px 18px;color:var(--soft);font-size:13px;margin-bottom:12px}"
-    ".legend i{display:inline-block;width:12px;height:12px;border-radius:3px;margin-right:6px;vertical-align:-1px}"
-    ".figures{display:flex;flex-wrap:wrap;gap:2px 28px;margin-top:8px;color:var(--soft);font-size:13px}"
-    ".figures b{color:var(--ink);font-size:15px;font-weight:600;font-variant-numeric:tabular-nums;margin-right:5px}"
-    ".figures i{display:inline-block;width:12px;height:12px;border-radius:3px;margin-right:6px;vertical-align:-1px}"
-    "svg text{font:11px system-ui,'DejaVu Sans',sans-serif;fill:var(--soft);font-variant-numeric:tabular-nums}"
-    "summary{cursor:pointer;color:var(--soft)}details[open] summary{margin-bottom:8px}"
-    "@media(max-width:600px){main{padding:24px 14px 40px}}"
-    "@media print{:root{--bg:#fff;--card:#fff}body{font-size:10pt}main{max-width:none;padding:0}details{display:none}"
-    "h2{margin-top:24px}h2,h2+p,.legend{break-after:avoid}tr,pre,.legend{break-inside:avoid}.scroll{break-inside:auto}"
-    "td,th{padding-top:4px;padding-bottom:4px}.facts{background:var(--card)}"
-    ".legend i,.figures i{print-color-adjust:exact;-webkit-print-color-adjust:exact}}";
 
 /* --- text --- */
 
@@ -102,7 +59,8 @@ void hr_page_begin(const char *title, FILE *out)
                 "<title>Headroom chaos, ",
                 out);
     hr_page_text(hr_span_of(title), out);
-    (void)fprintf(out, "</title><style>%s</style></head><body><main><header><div><h1>", style);
+    (void)fprintf(out, "</title><style>%.*s</style></head><body><main><header><div><h1>", (int)hr_web_page_css_bytes,
+                  (const char *)hr_web_page_css);
     hr_page_text(hr_span_of(title), out);
     (void)fputs("</h1><p class=\"soft\">", out);
 }

@@ -1,6 +1,7 @@
 # The front doors: one codec for each protocol other than MessagePack-RPC.
 add_subdirectory(envoy)
 add_subdirectory(http)
+add_subdirectory(web)
 headroom_layer(node_door
   FOLDERS . envoy http resp
-  USES hr_node_net jansson llhttp nghttp2 envoy_proto openapi)
+  USES hr_node_net jansson llhttp nghttp2 envoy_proto openapi web_files)

@@ -12,10 +12,14 @@ struct bounds {
 /* Caddy and Traefik pass on heads of 1 MiB, and repeat the target in a header. */
 static const struct bounds api_bounds = {HR_UNCONSUMED_BYTES_MAX, HR_FRAME_BYTES_MAX};
 static const struct bounds operator_bounds = {8192, 1024};
+static const struct bounds dashboard_call_bounds = {8192, HR_FRAME_BYTES_MAX};
 
 static const struct bounds *bounds_of(const struct hr_http_session *session)
 {
-    return session->channel->door == HR_DOOR_API ? &api_bounds : &operator_bounds;
+    if (session->channel->door == HR_DOOR_API) {
+        return &api_bounds;
+    }
+    return session->form.route == HR_HTTP_ROUTE_METHOD ? &dashboard_call_bounds : &operator_bounds;
 }
 
 static bool open_session(void *state, struct hr_channel *channel)

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "node/door/envoy/json_jansson.h"
+#include "node/door/http/dashboard.h"
 #include "node/door/http/forward_auth.h"
 #include "node/door/http/params_jansson.h"
 #include "node/door/http/value.h"
@@ -37,7 +38,7 @@ static bool is_at_or_below(struct hr_span path, struct hr_span root)
 enum hr_http_route hr_http_route_of(enum hr_door door, struct hr_span path)
 {
     if (door != HR_DOOR_API) {
-        return HR_HTTP_ROUTE_PAGE;
+        return hr_http_dashboard_method(path) == HR_METHOD_UNKNOWN ? HR_HTTP_ROUTE_PAGE : HR_HTTP_ROUTE_METHOD;
     }
     if (is_at_or_below(path, HR_SPAN(AUTH))) {
         return HR_HTTP_ROUTE_AUTH;
@@ -84,13 +85,21 @@ static bool find_page(struct hr_channel *channel, struct hr_span path, struct hr
         *ret_page = hr_envoy_healthcheck(channel);
         return true;
     }
+    if (channel->door == HR_DOOR_API && starts_with(path, HR_SPAN(HR_HTTP_DASHBOARD_ROOT))) {
+        return false;
+    }
     return hr_channel_page(channel, path, ret_page);
 }
 
 static void serve_page(struct hr_http_session *session, const struct hr_http_request *request, struct hr_span path)
 {
     struct hr_page page;
+    struct hr_http_response file;
     bool is_read = session->form.is_head || hr_span_equal(request->method, HR_SPAN("GET"));
+    if (is_read && session->channel->door == HR_DOOR_OPERATOR && hr_http_dashboard_file(path, &file)) {
+        hr_http_respond(session, hr_http_begin_response(session), &file);
+        return;
+    }
     bool is_found = find_page(session->channel, path, &page);
     if (!is_read && (is_found || session->channel->door == HR_DOOR_OPERATOR)) {
         hr_http_refuse(session, 405, HR_CODE_UNIMPLEMENTED, "use GET");
@@ -101,19 +110,32 @@ static void serve_page(struct hr_http_session *session, const struct hr_http_req
     }
 }
 
+static bool is_dashboard(const struct hr_http_session *session)
+{
+    return session->channel->door == HR_DOOR_OPERATOR;
+}
+
+static enum hr_method method_at(const struct hr_http_session *session, struct hr_span path)
+{
+    if (is_dashboard(session)) {
+        return hr_http_dashboard_method(path);
+    }
+    return session->form.route == HR_HTTP_ROUTE_ENVOY ? HR_METHOD_CHECK : hr_method_find(after(path, HR_SPAN(API)));
+}
+
 /* False: it was refused. */
 static bool accept_call(struct hr_http_session *session, const struct hr_http_request *request, struct hr_span path)
 {
     struct hr_fault fault;
-    bool is_envoy = session->form.route == HR_HTTP_ROUTE_ENVOY;
-    session->method = is_envoy ? HR_METHOD_CHECK : hr_method_find(after(path, HR_SPAN(API)));
+    session->method = method_at(session, path);
+    enum hr_role role = is_dashboard(session) ? HR_ROLE_READ : hr_method_info(session->method)->role;
     if (session->method == HR_METHOD_UNKNOWN || session->method == HR_METHOD_PEER) {
         hr_http_refuse(session, 404, HR_CODE_UNIMPLEMENTED, "there is no such method; /openapi.json lists them");
     } else if (!hr_span_equal(request->method, HR_SPAN("POST"))) {
         hr_http_refuse(session, 405, HR_CODE_UNIMPLEMENTED, "use POST");
     } else if (request->is_cross_site) { /* any content type is taken, so a browser would not ask first */
         hr_http_refuse(session, 403, HR_CODE_PERMISSION_DENIED, "pages of other sites may not call this API");
-    } else if (!hr_channel_permits(session->channel, hr_method_info(session->method)->role, &fault)) {
+    } else if (!hr_channel_permits(session->channel, role, &fault)) {
         hr_http_respond_fault(session, hr_http_begin_response(session), hr_http_status_of(fault.code), &fault);
     } else {
         return true;
@@ -168,6 +190,8 @@ static void begin_call(struct hr_http_session *session, const struct hr_http_pen
     } else if (!hr_packer_fits(&params)) {
         hr_fault_set(&fault, HR_CODE_RESOURCE_EXHAUSTED, "the body is too large");
         hr_http_respond_fault(session, pending, 413, &fault);
+    } else if (is_dashboard(session) && !hr_http_dashboard_restrict(session->method, &params, &fault)) {
+        hr_http_respond_fault(session, pending, 400, &fault);
     } else {
         hr_channel_submit(session->channel, session->method, hr_http_tag_of(pending), &params);
     }

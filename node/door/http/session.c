@@ -73,7 +73,7 @@ void hr_http_respond_fault(struct hr_http_session *session, const struct hr_http
     char room[HR_HTTP_PROBLEM_BYTES_MAX];
     struct hr_packer body = {room, sizeof(room), 0};
     struct hr_http_response response = {status, HR_HTTP_PROBLEM_TYPE, headers_of_fault(pending, status), {room, 0}};
-    if (session->channel->door == HR_DOOR_OPERATOR) {
+    if (session->channel->door == HR_DOOR_OPERATOR && pending->form.route == HR_HTTP_ROUTE_PAGE) {
         response.content_type = "text/plain; charset=utf-8";
         hr_http_put_escaped(&body, hr_http_status_text(status));
         HR_HTTP_PUT(&body, "\n");

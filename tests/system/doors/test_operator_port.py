@@ -16,7 +16,7 @@ CHUNKED = "Transfer-Encoding: chunked\r\n\r\n"
 ROWS = [
     *((f"{line} HTTP/1.1\r\n{H}\r\n", [status, 404]) for line, status in {
         "GET /livez": 200, "GET /readyz": 200, "HEAD /livez": 200, "GET /livez?full=1": 200, "GET http://a/livez": 200,
-        "GET http://a": 404, "GET HTTP://A:1/livez?q": 200, "GET /livez/": 404, "GET /live": 404, "GET /": 404,
+        "GET http://a": 404, "GET HTTP://A:1/livez?q": 200, "GET /livez/": 404, "GET /live": 404, "GET /": 200,
         "GET /LIVEZ": 404, "POST /livez": 405, "GET /v1/auth": 404, "GET /livez?" + "x" * 2000: 200,
         "GET /livez" + "x" * 2000: 404}.items()),
     (f"{LIVE}Connection: close\r\n\r\n", [200]),

@@ -1,0 +1,141 @@
+// The node's JSON, and the requests for it. Paths are relative, so the page also works under a proxy's prefix.
+
+/**
+ * What one node decided during one interval.
+ * @typedef {[name: string, admitted: number, denied: number, wouldDeny: number]} LimitRow
+ * @typedef {[label: string, admitted: number, denied: number]} RouteRow
+ * @typedef {[counter: string, limit: string, admitted: number, denied: number]} KeyRow
+ * @typedef {[lengthMs: number, admitted: number, denied: number, degraded: number,
+ *            limits: LimitRow[], routes: RouteRow[], keys: KeyRow[]]} SampleBody
+ */
+
+/**
+ * A node's part of a strict cap. `base` is of one counter; the rest are sums over the `hot` counters.
+ * @typedef {{name: string, base: number, hot: number, share: number, lent: number, borrowed: number}} Cap
+ */
+
+/**
+ * @typedef {object} NodeStatus
+ * @property {string} version
+ * @property {number} uptime_ms
+ * @property {number} workers
+ * @property {number} counters
+ * @property {number} pool_percent how full its fullest memory pool is
+ * @property {boolean} ready
+ * @property {boolean} draining
+ * @property {boolean} has_lease
+ * @property {boolean} store_failing
+ * @property {boolean} reload_failed
+ * @property {Cap[]} caps
+ */
+
+/**
+ * @typedef {object} Member
+ * @property {string} name
+ * @property {string} region
+ * @property {"alive" | "suspect" | "dead" | "left"} state
+ * @property {"current" | "loading" | "silent" | "unsupported" | "none"} coverage how its samples are coming in
+ * @property {NodeStatus | null} status
+ */
+
+/**
+ * @typedef {object} Limit
+ * @property {string} name
+ * @property {string} algorithm
+ * @property {"enforce" | "shadow" | "canary"} mode
+ * @property {number} canary_ppm
+ * @property {"" | "strict" | "loose"} cap empty unless it is global
+ * @property {number} amount
+ * @property {number} period_us
+ * @property {string} unit a quota's period
+ * @property {string[]} key
+ */
+
+/**
+ * @typedef {object} Activity
+ * @property {string} node the one that answers
+ * @property {string} region
+ * @property {number} run changes when that node restarts, which voids the cursor
+ * @property {number} uptime_ms
+ * @property {number} cursor for the next request
+ * @property {number} pending samples that did not fit this response
+ * @property {number} limit_count may exceed the length of `limits`
+ * @property {Limit[]} limits
+ * @property {{name: string, removed: boolean}[]} regions
+ * @property {Member[]} members of all regions
+ * @property {[node: string, ageMs: number, body: SampleBody][]} samples
+ */
+
+/**
+ * The results of `explain` and of a peek, as far as the page uses them (docs/PROTOCOL.md).
+ * @typedef {{attribute: string, present: boolean, holds?: boolean}} Requirement
+ * @typedef {{name: string, touched: boolean, key: Requirement[], when: Requirement[], error?: string, cost?: number,
+ *            override?: number}} ExplainedLimit
+ * @typedef {{attributes?: Record<string, string>, rule?: {name: string, action: string} | null,
+ *            limits: ExplainedLimit[]}} Explanation
+ * @typedef {{name: string, allowed: boolean, mode: string, limit: number, remaining: number,
+ *            reset_after_ms: number}} Counter
+ * @typedef {{allowed: boolean, decided_by: string | null, reason?: string, retry_after_ms: number, delay_ms: number,
+ *            degraded?: boolean, limits?: Counter[]}} Decision
+ * @typedef {{attributes: Record<string, unknown>, cost: number}} Question
+ */
+
+const TIMEOUT_MS = 8000;
+const TOKEN_KEY = "headroom-token";
+
+/** The node answered with an error. */
+export class HttpError extends Error {
+    /**
+     * @param {number} status
+     * @param {string} message
+     */
+    constructor(status, message) {
+        super(message);
+        this.status = status;
+    }
+}
+
+let token = "";
+try {
+    token = sessionStorage.getItem(TOKEN_KEY) ?? "";
+} catch {
+    // Storage is blocked: the token lasts until the page is reloaded.
+}
+
+export function hasToken() {
+    return token !== "";
+}
+
+/** @param {string} value empty: none */
+export function setToken(value) {
+    token = value;
+    try {
+        sessionStorage.setItem(TOKEN_KEY, value);
+    } catch {
+        // As above.
+    }
+}
+
+/**
+ * The token has a header of its own, which leaves `Authorization` to a proxy in front.
+ * @param {string} path
+ * @param {RequestInit} [options]
+ */
+async function request(path, options) {
+    const headers = new Headers(hasToken() ? {"X-Headroom-Token": token} : {});
+    const response = await fetch(`dashboard/${path}`, {...options, headers, signal: AbortSignal.timeout(TIMEOUT_MS)});
+    if (response.ok) {
+        return response.json();
+    }
+    const isProblem = response.headers.get("Content-Type") === "application/problem+json";
+    throw new HttpError(response.status, isProblem ? (await response.json()).detail : `status ${response.status}`);
+}
+
+/** @type {(cursor: number) => Promise<Activity>} */
+export const fetchActivity = (cursor) => request(`activity/${cursor}`);
+
+/** @type {(question: Question) => Promise<Explanation>} */
+export const explain = (question) => request("explain", {method: "POST", body: JSON.stringify(question)});
+
+/** @type {(question: Question) => Promise<Decision>} */
+export const peek = (question) => request("peek", {method: "POST", body: JSON.stringify(question)});

@@ -1,0 +1,91 @@
+// Builds elements. Strings only ever become text nodes or attribute values, never markup.
+
+/** @typedef {Node | string} Child */
+
+/**
+ * @param {keyof HTMLElementTagNameMap} tag
+ * @param {string} className
+ * @param {Child[]} children
+ */
+export function element(tag, className, ...children) {
+    const made = document.createElement(tag);
+    if (className !== "") {
+        made.className = className;
+    }
+    made.append(...children);
+    return made;
+}
+
+/**
+ * @template {keyof SVGElementTagNameMap} Tag
+ * @param {Tag} tag
+ * @param {Record<string, string | number>} attributes
+ * @param {Child[]} children
+ */
+export function svgElement(tag, attributes, ...children) {
+    const made = document.createElementNS("http://www.w3.org/2000/svg", tag);
+    for (const [name, value] of Object.entries(attributes)) {
+        made.setAttribute(name, String(value));
+    }
+    made.append(...children);
+    return made;
+}
+
+/** @param {string} id */
+export function byId(id) {
+    const found = document.getElementById(id);
+    if (found === null) {
+        throw new Error(`the page has no #${id}`);
+    }
+    return found;
+}
+
+/** @param {string} id */
+export function inputById(id) {
+    return /** @type {HTMLInputElement} */ (byId(id));
+}
+
+/**
+ * Replaces an element's content, unless the user has selected text within it in order to copy it.
+ * @param {string} id
+ * @param {Child[]} children
+ */
+export function fill(id, ...children) {
+    const parent = byId(id);
+    const selection = getSelection();
+    if (selection === null || selection.isCollapsed || !parent.contains(selection.anchorNode)) {
+        parent.replaceChildren(...children);
+    }
+}
+
+/**
+ * A paragraph of the page's own words, in which `this` is code.
+ * @param {string} className
+ * @param {string} text
+ */
+export function prose(className, text) {
+    return element("p", className, ...text.split("`").map((part, i) => i % 2 ? element("code", "", part) : part));
+}
+
+/**
+ * @param {[heading: string, className?: string][]} columns
+ * @param {Child[][]} rows
+ */
+export function table(columns, rows) {
+    const head = columns.map(([heading, className]) => element("th", className ?? "", heading));
+    const body = rows.map((row) =>
+        element("tr", "", ...row.map((cell, i) => element("td", columns[i][1] ?? "", cell))));
+    return element("table", "", element("thead", "", element("tr", "", ...head)), element("tbody", "", ...body));
+}
+
+/**
+ * A small bar with a text beside it.
+ * @param {number} part 0 to 1
+ * @param {string} series the bar's class
+ * @param {string} text
+ */
+export function meter(part, series, text) {
+    const bar = element("i", series);
+    bar.style.width = `${100 * Math.min(Math.max(part, 0), 1)}%`;
+    return element("span", "", element("span", "meter", bar), text);
+}
