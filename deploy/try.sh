@@ -3,7 +3,7 @@
 # loopback, 40 ms apart, with a loose limit per customer and a strict cap. Loads them in three phases of N seconds
 # (default 15): steady, with one region cut off, and healed. Then headroom-chaos compares a cluster with a central
 # limiter for 10,000 customers, and writes an HTML report.
-# --keep leaves the first cluster running and prints its addresses.
+# --keep leaves the first cluster running and prints its addresses, and those of its dashboards.
 # HEADROOM_BIN names a folder with built programs, to skip the build.
 set -eu
 cd "$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)"
@@ -300,6 +300,9 @@ if [ -n "$keep" ]; then
     trap - EXIT INT TERM
     echo
     echo "the cluster is running; rpc at: $(nodes_of rpc | tr '\n' ' ')"
+    for region in $regions; do
+        echo "the dashboard of $region: http://$(nodes_of http "$region" | sed -n 1p)/"
+    done
     echo "files and logs are in $folder/cluster; stop it with: kill $cluster"
     echo "the report: $PWD/build/try.html"
     exit 0

@@ -199,6 +199,7 @@ void hr_local_plan_write(const struct hr_local_plan *plan, uint32_t node, FILE *
         (void)fprintf(out, "%s\"%s\": {}", region == 0 ? "" : ", ", plan->regions[region]);
     }
     (void)fputs(plan->has_chaos ? "}\nchaos: true\n" : "}\n", out);
+    (void)fputs("safe_attributes: [route, plan]\n", out);
     if (plan->limits[0] != '\0') {
         (void)fputs("limits:  ", out);
         hr_text_print_json(out, hr_span_of(plan->limits));
