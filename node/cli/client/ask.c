@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/units.h"
 #include "node/text/time_text.h"
@@ -59,96 +60,48 @@ int hr_ask_option(struct hr_ask *ask, int argc, char **argv, const struct option
     }
 }
 
-int hr_ask_address(const struct hr_ask *ask, struct hr_address *ret_node)
+static int find_nodes(const struct hr_ask *ask, const char **ret_list)
 {
-    const char *from_environment = getenv("HEADROOM_NODE");
     const char *source = ask->node != NULL ? "--node" : "HEADROOM_NODE";
-    const char *text = ask->node != NULL ? ask->node : from_environment;
-    if (text == NULL || (ask->node == NULL && text[0] == '\0')) {
-        text = HR_ASK_NODE_DEFAULT;
+    const char *list = ask->node != NULL ? ask->node : getenv("HEADROOM_NODE");
+    if (list == NULL || (ask->node == NULL && list[0] == '\0')) {
+        list = HR_ASK_NODE_DEFAULT;
     }
-    if (hr_address_parse(hr_span_of(text), ret_node) != HR_OK || ret_node->port == 0) {
-        return hr_cmd_usage(ask->command, "%s must be HOST:PORT, as 127.0.0.1:7400 or [::1]:7400, not \"%s\"", source,
-                            text);
+    for (const char *at = list;; at++) {
+        struct hr_address node;
+        at += strspn(at, " ");
+        const struct hr_span text = {at, strcspn(at, ",")};
+        if (hr_address_parse(text, &node) != HR_OK || node.port == 0) {
+            return hr_cmd_usage(ask->command, "%s must be HOST:PORT, as 127.0.0.1:7400 or [::1]:7400, not \"%.*s\"",
+                                source, (int)text.bytes, text.at);
+        }
+        at += text.bytes;
+        if (*at == '\0') {
+            *ret_list = list;
+            return HR_EXIT_DONE;
+        }
     }
-    return HR_EXIT_DONE;
-}
-
-/* A node of the first release has no tokens, and does not know the method. */
-static int log_in(struct hr_client *client, struct hr_span token)
-{
-    const struct hr_params params = {.present = HR_PARAM_BIT(HR_PARAM_TOKEN), .token = token};
-    struct hr_span result;
-    enum hr_client_end end = hr_client_call(client, HR_METHOD_AUTH, &params, &result);
-    bool is_unknown = end == HR_CLIENT_REFUSED && client->fault.code == HR_CODE_UNIMPLEMENTED;
-    return end == HR_CLIENT_ANSWERED || is_unknown ? HR_EXIT_DONE : hr_ask_fail(client, end);
-}
-
-static int open_with(const struct hr_ask *ask, struct hr_client *client, const struct hr_address *node,
-                     const struct hr_tls_context *tls)
-{
-    struct hr_span token = hr_credentials_token(&ask->credentials);
-    int status = HR_EXIT_DONE;
-    if (!hr_client_open(client, node, ask->timeout_ms)) {
-        return hr_ask_fail(client, HR_CLIENT_UNREACHABLE);
-    }
-    if (tls != NULL && !hr_client_start_tls(client, tls, node->host)) {
-        status = hr_ask_fail(client, HR_CLIENT_UNREACHABLE);
-    } else if (token.bytes > 0) {
-        status = log_in(client, token);
-    }
-    if (status != HR_EXIT_DONE) {
-        hr_client_close(client);
-    }
-    return status;
 }
 
 int hr_ask_open(const struct hr_ask *ask, struct hr_client *client)
 {
-    struct hr_address node;
-    struct hr_tls_context *tls = NULL;
-    int status = hr_ask_address(ask, &node);
+    struct headroom_options options = {.timeout_ms = ask->timeout_ms};
+    char token[HR_CREDENTIALS_TOKEN_BYTES];
+    int status = find_nodes(ask, &options.nodes);
     if (status == HR_EXIT_DONE) {
-        status = hr_credentials_tls(&ask->credentials, &tls);
+        status = hr_credentials_options(&ask->credentials, token, &options);
     }
-    if (status == HR_EXIT_DONE) {
-        status = open_with(ask, client, &node, tls);
+    if (status == HR_EXIT_DONE && !hr_client_open_with(client, options)) {
+        status = hr_ask_fail(client, HR_CLIENT_REFUSED);
     }
-    hr_tls_context_free(tls);
     return status;
-}
-
-/* Would the same request fail at any other node too? */
-static bool is_askers_fault(enum hr_code code)
-{
-    switch (code) {
-    case HR_CODE_INVALID_ARGUMENT:
-    case HR_CODE_NOT_FOUND:
-    case HR_CODE_UNAUTHENTICATED:
-    case HR_CODE_PERMISSION_DENIED:
-    case HR_CODE_UNIMPLEMENTED:
-        return true;
-    case HR_CODE_UNAVAILABLE:
-    case HR_CODE_RESOURCE_EXHAUSTED:
-    case HR_CODE_DEADLINE_EXCEEDED:
-    case HR_CODE_INTERNAL:
-        break;
-    }
-    return false;
 }
 
 int hr_ask_fail(const struct hr_client *client, enum hr_client_end end)
 {
-    if (end == HR_CLIENT_UNREACHABLE) {
-        (void)hr_cmd_fail(&client->problem);
-        return HR_EXIT_UNREACHABLE;
-    }
-    struct hr_problem problem;
-    struct hr_span code = hr_code_name(client->fault.code), words = hr_fault_text(&client->fault);
-    hr_problem_what(&problem, "%.*s: %.*s", (int)code.bytes, code.at, (int)words.bytes, words.at);
-    hr_problem_where(&problem, "%s", client->where);
-    (void)hr_cmd_fail(&problem);
-    return is_askers_fault(client->fault.code) ? HR_EXIT_INVALID : HR_EXIT_UNREACHABLE;
+    bool would_fail_anywhere = end == HR_CLIENT_REFUSED && client->status <= HEADROOM_UNIMPLEMENTED;
+    (void)hr_cmd_fail(&client->problem);
+    return would_fail_anywhere ? HR_EXIT_INVALID : HR_EXIT_UNREACHABLE;
 }
 
 int hr_ask_garbage(const struct hr_client *client)

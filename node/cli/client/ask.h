@@ -21,7 +21,7 @@
 /* Set all to zero, and timeout_ms to HR_ASK_TIMEOUT_MS. */
 struct hr_ask {
     const char *command;
-    const char *node; /* NULL: HEADROOM_NODE, and where that is not set, HR_ASK_NODE_DEFAULT */
+    const char *node; /* one or several; NULL: HEADROOM_NODE, or else HR_ASK_NODE_DEFAULT */
     uint32_t timeout_ms;
     bool json;
     struct hr_credentials credentials;
@@ -55,7 +55,8 @@ enum hr_ask_option {
 
 /* The part of their help that is the same. */
 #define HR_ASK_HELP                                                                                   \
-    "  --node HOST:PORT  the node to ask (default: $HEADROOM_NODE, else 127.0.0.1:7400)\n"            \
+    "  --node HOST:PORT  the node to ask (default: $HEADROOM_NODE, else 127.0.0.1:7400);\n"           \
+    "                    with several, separated by commas, the first that answers\n"                 \
     "  --timeout TIME    how long to wait, such as 250ms or 5s (default 5s)\n"                        \
     "  --token TOKEN     for a node with tokens (default: $HEADROOM_TOKEN, which ps does not show)\n" \
     "  --tls             use TLS, and trust the system's CAs (default: on if $HEADROOM_TLS is 1)\n"   \
@@ -69,9 +70,6 @@ enum hr_ask_option {
 /* As hr_cmd_option, but takes the options above into *ask itself. */
 int hr_ask_option(struct hr_ask *ask, int argc, char **argv, const struct option *options, const char *help,
                   int *ret_exit);
-
-/* The node's address. HR_EXIT_INVALID: it is not written like one. */
-HR_MUST int hr_ask_address(const struct hr_ask *ask, struct hr_address *ret_node);
 
 /* Connects, and presents the credentials. After any other status than HR_EXIT_DONE there is nothing to close. */
 HR_MUST int hr_ask_open(const struct hr_ask *ask, struct hr_client *client);
@@ -97,7 +95,7 @@ HR_MUST int hr_ask_flag(const struct hr_ask *ask, const struct hr_params *params
 /* Says that the node's answer is not what the method answers. HR_EXIT_UNREACHABLE. */
 int hr_ask_garbage(const struct hr_client *client);
 
-/* Says what client->problem, or client->fault, holds. */
+/* Says what client->problem holds. */
 int hr_ask_fail(const struct hr_client *client, enum hr_client_end end);
 
 /* NAME=VALUE arguments, all that are left of argv, into params. HR_EXIT_INVALID: one is wrong, or there is none. */

@@ -125,7 +125,7 @@ static int explain_at_node(const struct hr_ask *ask, struct hr_params *params)
     params->present |= HR_PARAM_BIT(HR_PARAM_DETAIL);
     params->detail = !ask->json;
     enum hr_client_end end = hr_client_call(&client, HR_METHOD_EXPLAIN, params, &result);
-    if (end == HR_CLIENT_REFUSED && client.fault.code == HR_CODE_UNIMPLEMENTED) {
+    if (client.status == HEADROOM_UNIMPLEMENTED) {
         status = explain_by_limits(ask, &client, params);
     } else if (end != HR_CLIENT_ANSWERED) {
         status = hr_ask_fail(&client, end);

@@ -1,5 +1,6 @@
 #include "node/cli/client/credentials.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "node/cli/cmd.h"
@@ -20,26 +21,45 @@ struct hr_span hr_credentials_token(const struct hr_credentials *credentials)
     return (struct hr_span){token, strcspn(token, "\r\n")}; /* from a file, it may have kept its line's end */
 }
 
+static int find_tls(const struct hr_credentials *credentials, struct headroom_options *options)
+{
+    const char *flag = given_or(NULL, "HEADROOM_TLS");
+    bool is_on = credentials->tls || (flag != NULL && strcmp(flag, "0") != 0 && strcmp(flag, "false") != 0);
+    options->tls_ca = given_or(credentials->ca, "HEADROOM_TLS_CA");
+    options->tls_certificate = given_or(credentials->certificate, "HEADROOM_TLS_CERT");
+    options->tls_key = given_or(credentials->key, "HEADROOM_TLS_KEY");
+    if (options->tls_key != NULL && options->tls_certificate == NULL) {
+        struct hr_problem problem;
+        (void)hr_problem_set(&problem, "--tls-cert", "a key needs its certificate");
+        return hr_cmd_fail(&problem);
+    }
+    if (is_on || options->tls_ca != NULL || options->tls_certificate != NULL) {
+        options->flags |= HEADROOM_TLS;
+    }
+    return HR_EXIT_DONE;
+}
+
+int hr_credentials_options(const struct hr_credentials *credentials, char token[HR_CREDENTIALS_TOKEN_BYTES],
+                           struct headroom_options *options)
+{
+    struct hr_span given = hr_credentials_token(credentials);
+    (void)snprintf(token, HR_CREDENTIALS_TOKEN_BYTES, "%.*s", (int)given.bytes, given.at);
+    options->token = token;
+    return find_tls(credentials, options);
+}
+
 int hr_credentials_tls(const struct hr_credentials *credentials, struct hr_tls_context **ret_context)
 {
     struct hr_problem problem;
-    struct hr_tls_options options = {
-        .ca = given_or(credentials->ca, "HEADROOM_TLS_CA"),
-        .certificate = given_or(credentials->certificate, "HEADROOM_TLS_CERT"),
-        .key = given_or(credentials->key, "HEADROOM_TLS_KEY"),
-    };
-    const char *flag = given_or(NULL, "HEADROOM_TLS");
-    bool is_on = credentials->tls || (flag != NULL && strcmp(flag, "0") != 0 && strcmp(flag, "false") != 0);
+    struct headroom_options found = {0};
+    int status = find_tls(credentials, &found);
     *ret_context = NULL;
-    if (options.key != NULL && options.certificate == NULL) {
-        hr_problem_what(&problem, "a key needs its certificate");
-        hr_problem_where(&problem, "--tls-cert");
-        return hr_cmd_fail(&problem);
+    if (status != HR_EXIT_DONE || (found.flags & HEADROOM_TLS) == 0) {
+        return status;
     }
-    if (!is_on && options.ca == NULL && options.certificate == NULL) {
-        return HR_EXIT_DONE;
-    }
-    options.key = options.key != NULL ? options.key : options.certificate;
+    const struct hr_tls_options options = {.ca = found.tls_ca,
+                                           .certificate = found.tls_certificate,
+                                           .key = found.tls_key != NULL ? found.tls_key : found.tls_certificate};
     *ret_context = hr_tls_context_new(&options, &problem);
     return *ret_context != NULL ? HR_EXIT_DONE : hr_cmd_fail(&problem);
 }

@@ -1,0 +1,272 @@
+/* The public calls: what each sends, whether it may be repeated, and what a check decides when no node does. */
+#include <string.h>
+
+#include "clients/c/client.h"
+#include "clients/c/clock.h"
+#include "clients/c/failover.h"
+#include "clients/c/frame.h"
+#include "clients/c/request_msgpack.h"
+
+#define CHECK_TIMEOUT_MS 2000
+#define OTHER_TIMEOUT_MS 5000 /* these must wait for a failover, while a check gets a degraded answer */
+#define PROBE_INTERVAL_MS 1000
+#define ID_BYTES 16
+#define ID_TTL_MARGIN_MS 1000
+
+/* More than any valid request has. A node drops the connection for a huge one, which would look like an outage and let
+ * the request through. */
+#define PARAMS_BYTES_MAX 65536
+
+static bool refuse(struct headroom *client, const char *why)
+{
+    return hrc_fail(&client->error, HEADROOM_INVALID_ARGUMENT, "%s", why);
+}
+
+static bool fail_to_decode(struct headroom *client)
+{
+    return hrc_fail(&client->error, HEADROOM_BAD_ANSWER, "cannot decode the node's answer (%s)", client->node);
+}
+
+/* Starts a call that takes a request. */
+static bool begin_request(struct headroom *client, const struct headroom_request *given,
+                          struct headroom_request *ret_request)
+{
+    static const struct hrc_sized type = {"headroom_request",
+                                          offsetof(struct headroom_request, age_ms) + sizeof(uint64_t), sizeof(*given)};
+    if (!hrc_client_begin(client) || !hrc_copy_sized(given, &type, ret_request, &client->error)) {
+        return false;
+    }
+    for (size_t i = 0; i < ret_request->attribute_count; i++) {
+        if (ret_request->attributes == NULL || ret_request->attributes[i].name == NULL) {
+            return refuse(client, "an attribute's name is NULL");
+        }
+    }
+    for (size_t i = 0; i < ret_request->limit_count; i++) {
+        if (ret_request->limits == NULL || ret_request->limits[i] == NULL) {
+            return refuse(client, "a limit's name is NULL");
+        }
+    }
+    return true;
+}
+
+/* Runs a call with the params that were just encoded. */
+static bool run_encoded(struct headroom *client, struct hrc_call *call)
+{
+    if (client->params.is_short) {
+        return hrc_fail_memory(&client->error);
+    }
+    if (client->params.size > PARAMS_BYTES_MAX) {
+        return refuse(client, "the request is too large: at most 32 attributes, each of at most 1,024 bytes");
+    }
+    call->params = hrc_buffer_bytes(&client->params);
+    return hrc_call_run(client, call);
+}
+
+static bool run(struct headroom *client, struct hrc_call *call, const struct hrc_params *params)
+{
+    hrc_encode_params(&client->params, params);
+    return run_encoded(client, call);
+}
+
+static bool was_refused_for(const struct headroom *client, enum headroom_status status, const char *words)
+{
+    return client->error.status == status && strstr(client->error.text, words) != NULL;
+}
+
+/* Runs a check, charge or refund under an id, so that retries consume nothing. */
+static bool run_with_id(struct headroom *client, struct hrc_call *call, struct hrc_params params)
+{
+    char id[ID_BYTES];
+    if (params.request->id != NULL && params.request->id[0] != '\0') {
+        params.id = (struct headroom_bytes){params.request->id, strlen(params.request->id)};
+        return run(client, call, &params);
+    }
+    if (!hrc_random(id, sizeof(id), &client->error)) {
+        return false;
+    }
+    params.id = (struct headroom_bytes){id, sizeof(id)};
+    params.id_ttl_ms = (uint32_t)hrc_min(call->timeout_ms, HRC_RESEND_MS_MAX) + ID_TTL_MARGIN_MS;
+    bool is_done = run(client, call, &params);
+    params.id_ttl_ms = 0;
+    if (was_refused_for(client, HEADROOM_INVALID_ARGUMENT, "unknown key \"id_ttl_ms\"")) { /* by the first release */
+        is_done = run(client, call, &params);
+    }
+    /* A flood that fills a node's memory for ids must not switch the limits off. */
+    if (was_refused_for(client, HEADROOM_RESOURCE_EXHAUSTED, "to remember") && !call->is_in_doubt) {
+        params.id = (struct headroom_bytes){0};
+        call->delivery = HRC_ONCE;
+        is_done = run(client, call, &params);
+    }
+    return is_done;
+}
+
+/* --- decisions --- */
+
+static bool is_callers_fault(enum headroom_status status)
+{
+    return status >= HEADROOM_INVALID_ARGUMENT && status <= HEADROOM_UNIMPLEMENTED;
+}
+
+/* A circuit breaker: after a check has timed out without any answer, the next ones fail at once, except for one short
+ * probe a second. Otherwise an outage would stall every request of the application for the whole timeout. */
+static bool ask_for_decision(struct headroom *client, const struct hrc_params *params)
+{
+    struct hrc_call call = hrc_call_begin(client, "check", CHECK_TIMEOUT_MS);
+    if (call.started_ms < client->probe_at_ms) {
+        return hrc_fail(&client->error, HEADROOM_TIMEOUT, "no node answered a moment ago (%s)", client->node);
+    }
+    if (client->probe_at_ms != 0) {
+        call.timeout_ms = hrc_min(call.timeout_ms, call.attempt_ms);
+    }
+    bool is_done = params->peek ? run(client, &call, params) : run_with_id(client, &call, *params);
+    bool is_outage = client->error.status == HEADROOM_TIMEOUT && !call.was_answered && call.delivery == HRC_REPEATABLE;
+    client->probe_at_ms = is_outage ? hrc_now_ms() + PROBE_INTERVAL_MS : 0;
+    return is_done &&
+           (hrc_decode_decision(client->decision_arena, call.result, &client->decision) || fail_to_decode(client));
+}
+
+static enum headroom_status decide(struct headroom *client, const struct headroom_request *given,
+                                   struct hrc_params params, const struct headroom_decision **ret_decision)
+{
+    struct headroom_request request;
+    params.request = &request;
+    *ret_decision = &client->decision;
+    if (begin_request(client, given, &request) && ask_for_decision(client, &params)) {
+        return HEADROOM_OK;
+    }
+    enum headroom_status failure = client->error.status;
+    if (!client->is_open || is_callers_fault(failure)) {
+        client->decision = (struct headroom_decision){.failure = failure, .retry_after_ms = -1};
+        return failure;
+    }
+    client->decision = (struct headroom_decision){.failure = failure,
+                                                  .allowed = !client->fails_closed,
+                                                  .retry_after_ms = client->fails_closed ? PROBE_INTERVAL_MS : 0};
+    return HEADROOM_OK;
+}
+
+enum headroom_status headroom_check(struct headroom *client, const struct headroom_request *request, uint64_t cost,
+                                    const struct headroom_decision **ret_decision)
+{
+    return decide(client, request, (struct hrc_params){.cost = cost}, ret_decision);
+}
+
+enum headroom_status headroom_peek(struct headroom *client, const struct headroom_request *request, uint64_t cost,
+                                   const struct headroom_decision **ret_decision)
+{
+    return decide(client, request, (struct hrc_params){.cost = cost, .peek = true}, ret_decision);
+}
+
+/* --- the other calls --- */
+
+static void read_flag(struct headroom *client, const struct hrc_call *call, const char *key, bool *ret_flag)
+{
+    bool flag = false;
+    if (!hrc_decode_flag(client->arena, call->result, key, &flag)) {
+        (void)fail_to_decode(client);
+    } else if (ret_flag != NULL) {
+        *ret_flag = flag;
+    }
+}
+
+enum headroom_status headroom_charge(struct headroom *client, const struct headroom_request *request, uint64_t cost,
+                                     bool *ret_charged)
+{
+    struct headroom_request copy;
+    struct hrc_call call = hrc_call_begin(client, "charge", OTHER_TIMEOUT_MS);
+    if (begin_request(client, request, &copy) &&
+        run_with_id(client, &call, (struct hrc_params){.request = &copy, .cost = cost})) {
+        read_flag(client, &call, "charged", ret_charged);
+    }
+    return client->error.status;
+}
+
+enum headroom_status headroom_refund(struct headroom *client, const struct headroom_request *request, uint64_t cost,
+                                     bool *ret_refunded)
+{
+    struct headroom_request copy;
+    struct hrc_call call = hrc_call_begin(client, "refund", OTHER_TIMEOUT_MS);
+    if (begin_request(client, request, &copy) &&
+        run_with_id(client, &call, (struct hrc_params){.request = &copy, .cost = cost, .age_ms = copy.age_ms})) {
+        read_flag(client, &call, "refunded", ret_refunded);
+    }
+    return client->error.status;
+}
+
+static bool run_on_lease(struct headroom *client, struct hrc_call *call, const char *lease)
+{
+    if (!hrc_client_begin(client)) {
+        return false;
+    }
+    if (lease == NULL) {
+        return refuse(client, "the lease is NULL");
+    }
+    hrc_encode_pair(&client->params, "lease", lease);
+    return run_encoded(client, call);
+}
+
+enum headroom_status headroom_renew(struct headroom *client, const char *lease, int64_t *ret_ttl_ms)
+{
+    int64_t ttl_ms = 0;
+    struct hrc_call call = hrc_call_begin(client, "renew", OTHER_TIMEOUT_MS);
+    if (run_on_lease(client, &call, lease) &&
+        (hrc_decode_renewal(client->arena, call.result, &ttl_ms) || fail_to_decode(client)) && ret_ttl_ms != NULL) {
+        *ret_ttl_ms = ttl_ms;
+    }
+    return client->error.status;
+}
+
+enum headroom_status headroom_release(struct headroom *client, const char *lease, bool *ret_released)
+{
+    struct hrc_call call = hrc_call_begin(client, "release", OTHER_TIMEOUT_MS);
+    if (run_on_lease(client, &call, lease)) {
+        read_flag(client, &call, "released", ret_released);
+    }
+    return client->error.status;
+}
+
+enum headroom_status headroom_report(struct headroom *client, const struct headroom_request *request, int status)
+{
+    struct headroom_request copy;
+    struct hrc_call call = hrc_call_begin(client, "report", OTHER_TIMEOUT_MS);
+    call.delivery = HRC_BEST_EFFORT;
+    if (begin_request(client, request, &copy)) {
+        hrc_encode_report(&client->params, &copy, status);
+        if (!run_encoded(client, &call) && call.is_in_doubt) {
+            hrc_error_clear(&client->error);
+        }
+    }
+    return client->error.status;
+}
+
+/* Anything but one whole value would corrupt the stream. */
+static bool is_one_value(struct headroom_bytes bytes)
+{
+    struct headroom_bytes value;
+    return bytes.data != NULL && hrc_frame_take(&bytes, &value) && bytes.size == 0;
+}
+
+enum headroom_status headroom_call(struct headroom *client, const char *method, struct headroom_bytes params,
+                                   unsigned flags, struct headroom_bytes *ret_result)
+{
+    struct hrc_call call = hrc_call_begin(client, method, OTHER_TIMEOUT_MS);
+    call.params = params;
+    call.delivery = flags == HEADROOM_IDEMPOTENT ? HRC_REPEATABLE : HRC_ONCE;
+    if (!hrc_client_begin(client)) {
+        return client->error.status;
+    }
+    if (method == NULL || (flags & ~HEADROOM_IDEMPOTENT) != 0) {
+        (void)refuse(client, method == NULL ? "the method is NULL" : "flags has an unknown bit");
+    } else if (params.size > 0 && !is_one_value(params)) {
+        (void)refuse(client, "params must be one MessagePack map, of at most 16 levels");
+    } else if (hrc_call_run(client, &call) && ret_result != NULL) {
+        *ret_result = call.result;
+    }
+    return client->error.status;
+}
+
+enum headroom_status headroom_connect(struct headroom *client)
+{
+    struct hrc_call call = hrc_call_begin(client, NULL, OTHER_TIMEOUT_MS);
+    return hrc_client_begin(client) && hrc_call_run(client, &call) ? HEADROOM_OK : client->error.status;
+}

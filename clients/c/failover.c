@@ -1,0 +1,210 @@
+#include "clients/c/failover.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "clients/c/clock.h"
+#include "clients/c/request_msgpack.h"
+
+#define ATTEMPT_MS_MAX 500 /* by default */
+#define PAUSE_MS_FIRST 10
+#define PAUSE_MS_MAX 200
+#define ROUNDS_MAX 2 /* of failed connections: behind one address may be a load balancer */
+#define AWAY_MS 30000
+#define AVOID_MS 5000
+
+enum outcome {
+    ANSWERED,
+    REFUSED,  /* with the node's error */
+    NOT_SENT, /* there is no connection */
+    LOST,     /* it was sent, and no answer came */
+};
+
+static int64_t deadline_of(const struct hrc_call *call)
+{
+    return call->started_ms + call->timeout_ms;
+}
+
+/* --- one attempt --- */
+
+static enum outcome exchange(struct headroom *client, const char *method, struct headroom_bytes params,
+                             int64_t deadline_ms, struct headroom_bytes *ret_result)
+{
+    struct headroom_bytes message;
+    hrc_encode_request(&client->request, ++client->msgid, method, params);
+    if (client->request.is_short) {
+        (void)hrc_fail_memory(&client->error);
+        return NOT_SENT;
+    }
+    if (!hrc_connection_send(&client->connection, hrc_buffer_bytes(&client->request), deadline_ms, &client->error)) {
+        return LOST;
+    }
+    while (hrc_connection_receive(&client->connection, deadline_ms, &message, &client->error)) {
+        switch (hrc_decode_message(client->arena, message, client->msgid, ret_result, &client->error)) {
+        case HRC_MESSAGE_RESULT:
+            return ANSWERED;
+        case HRC_MESSAGE_REFUSAL:
+            return REFUSED;
+        case HRC_MESSAGE_INVALID:
+            (void)hrc_fail(&client->error, HEADROOM_BAD_ANSWER, HRC_NOT_A_NODE);
+            return LOST;
+        case HRC_MESSAGE_OTHER:
+            break;
+        }
+    }
+    return LOST;
+}
+
+/* A node of the first release has no tokens, and does not know the method. */
+static enum outcome log_in(struct headroom *client, int64_t deadline_ms)
+{
+    struct headroom_bytes result;
+    enum outcome outcome = exchange(client, "auth", hrc_buffer_bytes(&client->login), deadline_ms, &result);
+    if (outcome == ANSWERED || (outcome == REFUSED && client->error.status == HEADROOM_UNIMPLEMENTED)) {
+        return ANSWERED;
+    }
+    hrc_connection_abort(&client->connection);
+    return outcome == REFUSED ? REFUSED : NOT_SENT;
+}
+
+static enum outcome ensure_connection(struct headroom *client, int64_t deadline_ms)
+{
+    const struct hrc_node *node = hrc_nodes_current(&client->nodes);
+    union hrc_address address;
+    client->node = node->text;
+    if (hrc_connection_is_usable(&client->connection)) {
+        return ANSWERED;
+    }
+    hrc_connection_close(&client->connection);
+    if (!hrc_nodes_resolve(&client->nodes, deadline_ms, &address, &client->error) ||
+        !hrc_connection_open(&client->connection, &address, node->host.name, deadline_ms, &client->error)) {
+        return NOT_SENT;
+    }
+    return client->login.size > 0 ? log_in(client, deadline_ms) : ANSWERED;
+}
+
+static enum outcome attempt(struct headroom *client, struct hrc_call *call)
+{
+    int64_t deadline_ms = hrc_min(hrc_now_ms() + call->attempt_ms, deadline_of(call));
+    enum outcome outcome = ensure_connection(client, deadline_ms);
+    if (outcome != ANSWERED || call->method == NULL) {
+        return outcome;
+    }
+    deadline_ms = call->delivery == HRC_ONCE ? deadline_of(call) : deadline_ms;
+    return exchange(client, call->method, call->params, deadline_ms, &call->result);
+}
+
+/* --- between attempts --- */
+
+static void move_on(struct headroom *client)
+{
+    hrc_connection_abort(&client->connection);
+    hrc_nodes_advance(&client->nodes);
+    client->home_at_ms = hrc_now_ms() + AWAY_MS;
+}
+
+/* Only with a request that can be repeated, in case the home node is still silent. */
+static void return_home_if_due(struct headroom *client, const struct hrc_call *call)
+{
+    const struct hrc_place home = {0};
+    if (call->delivery == HRC_REPEATABLE && !hrc_place_equal(client->nodes.place, home) &&
+        call->started_ms >= client->home_at_ms) {
+        hrc_connection_close(&client->connection);
+        client->nodes.place = home;
+    }
+}
+
+/* What one call has been through. */
+struct retries {
+    unsigned failed_connections; /* in a row */
+    int64_t pause_ms;
+};
+
+/* The node did not answer. True: try the next. */
+static bool recover_from_failure(struct headroom *client, struct hrc_call *call, struct retries *retries)
+{
+    if (client->error.status == HEADROOM_TIMEOUT) {
+        client->silent = client->nodes.place;
+        client->silent_until_ms = hrc_now_ms() + AVOID_MS;
+        call->attempt_ms = hrc_min(2 * call->attempt_ms, call->timeout_ms);
+        retries->failed_connections = 0;
+    } else {
+        retries->failed_connections++;
+    }
+    move_on(client);
+    return retries->failed_connections < ROUNDS_MAX * hrc_nodes_stops(&client->nodes);
+}
+
+/* The node answered with an error. True: try again, as during a failover. A silent node is passed over: it is probably
+ * the owner that this one could not reach. */
+static bool recover_from_refusal(struct headroom *client, const struct hrc_call *call, struct retries *retries)
+{
+    enum headroom_status status = client->error.status;
+    const struct timespec until = hrc_timespec(hrc_now_ms() + retries->pause_ms);
+    if (call->delivery != HRC_REPEATABLE || (status != HEADROOM_UNAVAILABLE && status != HEADROOM_DEADLINE_EXCEEDED) ||
+        hrc_now_ms() + 2 * retries->pause_ms >= deadline_of(call)) {
+        return false;
+    }
+    move_on(client);
+    if (hrc_now_ms() < client->silent_until_ms && hrc_place_equal(client->nodes.place, client->silent)) {
+        move_on(client);
+    }
+    while (clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &until, NULL) == EINTR) {
+    }
+    *retries = (struct retries){.pause_ms = hrc_min(2 * retries->pause_ms, PAUSE_MS_MAX)};
+    return true;
+}
+
+static bool has_time_left(const struct hrc_call *call)
+{
+    return hrc_now_ms() - call->started_ms <
+           hrc_min(call->timeout_ms, call->is_in_doubt ? HRC_RESEND_MS_MAX : INT64_MAX);
+}
+
+static bool give_up(struct headroom *client, const struct hrc_call *call)
+{
+    struct hrc_error *error = &client->error;
+    if (error->status == HEADROOM_TIMEOUT) {
+        bool is_seconds = call->timeout_ms % 1000 == 0;
+        size_t used = strlen(error->text);
+        (void)snprintf(error->text + used, sizeof(error->text) - used, " within %lld%s",
+                       (long long)(is_seconds ? call->timeout_ms / 1000 : call->timeout_ms), is_seconds ? "s" : "ms");
+    }
+    hrc_error_locate(error, client->node);
+    return false;
+}
+
+struct hrc_call hrc_call_begin(const struct headroom *client, const char *method, int64_t default_timeout_ms)
+{
+    int64_t timeout_ms = client->timeout_ms > 0 ? client->timeout_ms : default_timeout_ms;
+    int64_t attempt_ms = hrc_min((timeout_ms + 1) / 2, ATTEMPT_MS_MAX);
+    return (struct hrc_call){.method = method,
+                             .delivery = HRC_REPEATABLE,
+                             .started_ms = hrc_now_ms(),
+                             .timeout_ms = timeout_ms,
+                             .attempt_ms = client->attempt_timeout_ms > 0 ? client->attempt_timeout_ms : attempt_ms};
+}
+
+bool hrc_call_run(struct headroom *client, struct hrc_call *call)
+{
+    struct retries retries = {.pause_ms = PAUSE_MS_FIRST};
+    bool may_retry = true;
+    return_home_if_due(client, call);
+    do {
+        enum outcome outcome = attempt(client, call);
+        call->was_answered |= outcome == ANSWERED || outcome == REFUSED;
+        if (outcome == ANSWERED) {
+            hrc_error_clear(&client->error);
+            return true;
+        }
+        call->is_in_doubt |= outcome == LOST || client->error.status == HEADROOM_DEADLINE_EXCEEDED;
+        if (outcome == REFUSED) {
+            may_retry = recover_from_refusal(client, call, &retries);
+        } else {
+            may_retry = recover_from_failure(client, call, &retries) &&
+                        (outcome == NOT_SENT || call->delivery == HRC_REPEATABLE);
+        }
+    } while (may_retry && has_time_left(call));
+    return give_up(client, call);
+}

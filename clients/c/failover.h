@@ -1,0 +1,38 @@
+/* Failover: gets one request answered by some node before a deadline. docs/PROTOCOL.md has the rules, which the Python
+ * client follows too. */
+#ifndef HR_CLIENTS_C_FAILOVER_H
+#define HR_CLIENTS_C_FAILOVER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "clients/c/client.h"
+
+/* A node remembers an id for 60 s at most, so nothing is sent again later than this. */
+#define HRC_RESEND_MS_MAX 59000
+
+enum hrc_delivery {
+    HRC_REPEATABLE,  /* running it twice does no harm */
+    HRC_ONCE,        /* once it is sent, its answer is awaited until the deadline */
+    HRC_BEST_EFFORT, /* once it is sent, its answer is awaited for one attempt, and may be missing */
+};
+
+struct hrc_call {
+    const char *method; /* NULL: only connect */
+    struct headroom_bytes params;
+    enum hrc_delivery delivery;
+    int64_t started_ms, timeout_ms;
+    int64_t attempt_ms; /* of the next attempt */
+
+    bool was_answered; /* some node has answered, if only with an error */
+    bool is_in_doubt;  /* some node may have run it without saying so */
+    struct headroom_bytes result;
+};
+
+/* A call that starts now, with the client's timeout, or else `default_timeout_ms`. */
+struct hrc_call hrc_call_begin(const struct headroom *client, const char *method, int64_t default_timeout_ms);
+
+/* False: client->error says why. The same call may be run again with other params, in the time that it has left. */
+bool hrc_call_run(struct headroom *client, struct hrc_call *call);
+
+#endif
