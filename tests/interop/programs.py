@@ -60,12 +60,12 @@ def environment(root):
             "LUA_PATH": f"{root}/usr/share/lua/5.1/?.lua;;"}
 
 
-def conda(build, name, version):
-    """A program of conda-forge, by micromamba."""
+def conda(build, name, version, program=None):
+    """A program of conda-forge, by micromamba. By default it has the package's name."""
     def fetch(folder):
         run(["micromamba", "create", "-y", "-q", "-p", folder, "--override-channels", "-c", "conda-forge",
              f"{name}={version}"])
-    return fetched(build, name, version, fetch) / "bin" / name
+    return fetched(build, name, version, fetch) / "bin" / (program or name)
 
 
 def pypi(build, name, requirements):

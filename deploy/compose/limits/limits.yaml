@@ -1,0 +1,2 @@
+limits:
+  - {name: per-key, key: [api_key], algorithm: token_bucket, rate: 5/m}
