@@ -127,6 +127,9 @@ static void note_limits(struct maker *maker)
         for (uint32_t k = 0; k < limits->limits[i].when_count; k++) {
             note_condition(maker, &limits->limits[i].when[k]);
         }
+        if (limits->limits[i].shard_by.bytes > 0) {
+            (void)attribute_of(maker, limits->limits[i].shard_by);
+        }
         note_terms(maker, &limits->limits[i]);
     }
     for (uint32_t i = 0; limits->policy != NULL && i < limits->policy->rule_count; i++) {
@@ -204,19 +207,26 @@ static struct hr_span pack_params(struct maker *maker, const struct hr_params *p
 
 /* --- their counters --- */
 
+static size_t append_value(uint8_t *bytes, size_t used, const struct hr_span *value)
+{
+    bytes[used] = (uint8_t)value->bytes;
+    memcpy(bytes + used + 1, value->at, value->bytes);
+    return used + 1 + value->bytes;
+}
+
 /* Length-prefixed values under the limit's number: no two counters have one name. */
 static struct hr_id128 name_counter(const struct hr_key_space *universe, const struct hr_match *match, uint32_t limit)
 {
     static const struct hr_hash_key key = {{'u'}};
-    uint8_t bytes[HR_ATTRIBUTES_MAX * (HR_ATTRIBUTE_VALUE_BYTES_MAX + 1) + sizeof(limit)];
+    uint8_t bytes[(HR_ATTRIBUTES_MAX + 1) * (HR_ATTRIBUTE_VALUE_BYTES_MAX + 1) + sizeof(limit)];
     size_t used = sizeof(limit);
     memcpy(bytes, &limit, sizeof(limit));
     for (uint32_t i = 0; i < universe->limits->limits[limit].key_count; i++) {
-        const struct hr_span *value = hr_match_key_value(&universe->set, match, limit, i);
-        bytes[used++] = (uint8_t)value->bytes;
-        memcpy(bytes + used, value->at, value->bytes);
-        used += value->bytes;
+        used = append_value(bytes, used, hr_match_key_value(&universe->set, match, limit, i));
     }
+    bool is_sharded = universe->limits->limits[limit].shard_by.bytes > 0;
+    const struct hr_span *tenant = is_sharded ? hr_match_tenant(&universe->set, match, limit) : NULL;
+    used = tenant != NULL ? append_value(bytes, used, tenant) : used;
     return hr_keyed_hash(&key, bytes, used);
 }
 

@@ -19,7 +19,7 @@ _headroom_options() {
     top) echo "--once $ask $common" ;;
     bench)
         echo "--connections --pipeline --requests --seconds --rate --keys --skew --attribute --cost --detail" \
-            "--spread --route $ask $common"
+            "--file --format --spread --route $ask $common"
         ;;
     config | test) echo "--json $common" ;;
     replay) echo "--limits --format --summary --against --json --counters $common" ;;

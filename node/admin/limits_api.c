@@ -6,6 +6,7 @@
 #include "gossip/protocol_level.h"
 #include "node/admin/cap_aliases.h"
 #include "node/admin/fields.h"
+#include "node/admin/placement_guard.h"
 #include "node/admin/preflight.h"
 #include "node/admin/upgrade.h"
 #include "node/core/limit_map.h"
@@ -185,7 +186,8 @@ void hr_limits_api_turn(struct hr_control *control, struct hr_now now)
 
 static bool is_acceptable(const struct hr_control *control, const struct hr_limit_set *set, struct hr_problem *problem)
 {
-    return set != NULL && hr_preflight_limits(set->limits, set->limit_count, control->config->region_count, problem);
+    return set != NULL && hr_preflight_limits(set->limits, set->limit_count, control->config->region_count, problem) &&
+           hr_placement_guard_allows(hr_catalog_set(control->catalog), set, problem);
 }
 
 /* Older nodes know fewer spellings, such as "100/minute": they get the limit as limits.get writes it. */

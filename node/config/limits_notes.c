@@ -274,6 +274,22 @@ static void note_required_limit(struct hr_notes *notes, const struct hr_limits_f
     }
 }
 
+/* Limits of one tenant share an owner only if their shard_by is the same. One note is enough. */
+static void note_placement(struct hr_notes *notes, const struct hr_limits_file *file)
+{
+    const struct hr_limit *first = NULL;
+    for (const struct hr_limit *limit = file->limits; limit < file->limits + file->limit_count; limit++) {
+        first = first == NULL && limit->shard_by.bytes > 0 ? limit : first;
+        if (first != NULL && hr_span_equal(first->shard_by, limit->shard_by) &&
+            !hr_span_equal(first->shard_with, limit->shard_with)) {
+            hr_notes_add(notes,
+                         "%.*s and %.*s differ in the \"with\" of shard_by, so their counters do not share an owner",
+                         (int)first->name.bytes, first->name.at, (int)limit->name.bytes, limit->name.at);
+            return;
+        }
+    }
+}
+
 void hr_notes_add_limits(struct hr_notes *notes, const struct hr_limits_file *file, uint32_t region_count)
 {
     if (file->policy != NULL) {
@@ -286,6 +302,7 @@ void hr_notes_add_limits(struct hr_notes *notes, const struct hr_limits_file *fi
         note_numbers(notes, &file->limits[i], region_count);
         note_conditions(notes, file->policy, &file->limits[i]);
     }
+    note_placement(notes, file);
     for (uint32_t i = 0; i < file->limit_count; i++) { /* suggestions come after warnings */
         const struct hr_limit *limit = &file->limits[i];
         if (hr_limit_is_strict(limit) && limit->key_count > 0) {

@@ -88,6 +88,18 @@ static hr_doc_node unless_empty(const struct hr_doc *doc, hr_doc_node node)
     return is_empty ? 0 : node;
 }
 
+/* Not for a whole file: it would also split limits that span tenants, such as one by address. */
+static bool has_no_shard_by(struct hr_limits_reader *r, hr_doc_node root)
+{
+    hr_doc_node key = hr_doc_kind(r->doc, root) == HR_DOC_MAP ? hr_doc_first(r->doc, root) : 0;
+    for (; key != 0; key = hr_doc_next(r->doc, key)) {
+        if (hr_doc_kind(r->doc, key) == HR_DOC_SCALAR && hr_span_equal(hr_doc_text(r->doc, key), HR_SPAN("shard_by"))) {
+            return hr_limits_fault(r, key, "shard_by goes into each limit whose counters belong to one tenant");
+        }
+    }
+    return true;
+}
+
 /* `limits` is needed even where it is empty, so that a file that was cut short before it is not taken for whole. */
 static bool read_file(struct hr_limits_reader *r, struct loaded *loaded)
 {
@@ -97,7 +109,7 @@ static bool read_file(struct hr_limits_reader *r, struct loaded *loaded)
     struct hr_policy *policy = &loaded->policy;
     hr_doc_node root = hr_doc_root(r->doc), sections[SECTIONS];
     r->policy = policy;
-    if (!hr_doc_fields(r->doc, root, &keys, sections, r->problem) ||
+    if (!has_no_shard_by(r, root) || !hr_doc_fields(r->doc, root, &keys, sections, r->problem) ||
         !hr_limits_read_declared_attributes(r, unless_empty(r->doc, sections[ATTRIBUTES]), policy) ||
         !hr_limits_read_lists(r, unless_empty(r->doc, sections[LISTS]), policy) ||
         !hr_limits_read_signals(r, unless_empty(r->doc, sections[SIGNALS]), policy) ||

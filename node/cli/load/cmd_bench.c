@@ -40,7 +40,7 @@ static const char help[] = "usage: headroom bench [OPTION...]\n"
                            "                    --file, on)\n" HR_ASK_HELP "\n"
                            "Latencies are in microseconds; a quantile is at most an eighth too high.\n"
                            "\n"
-                           "Exit status: 0 done, 1 the file is wrong, 2 wrong usage, 3 the node did not answer.\n";
+                           "Exit status: 0 done, 2 wrong usage or a wrong file, 3 the node did not answer.\n";
 
 struct options {
     struct hr_ask ask;
