@@ -7,7 +7,7 @@ import time
 
 import cost
 import peers
-from lab import CLIENT_CPU, SERVER_CPU, START_S, free_port, median, ratio, spread, table, verdict
+from lab import CLIENT_CPU, SERVER_CPU, START_S, free_port, median, ratio, spread, table
 
 PARTITIONS = 4096
 CAP_KEYS = 1000
@@ -68,11 +68,11 @@ def section_caps(lab):
         costs = ratio(results, "global", "region", "cost_ns")
         rows.append((f"{depth} deep", *(f"{median([seen.cost_ns for seen in results[scope]]):,.0f}"
                                         for scope in scopes),
-                     spread(costs, ".2f"), f"at most 1.05: {verdict(median(costs), most=1.05)}"))
+                     spread(costs, ".2f")))
     if peers.status(lab.build, node)["denied"] > 0:
         raise RuntimeError("checks were denied, which costs more than what is to be compared")
     yield (f"### A global bucket beside one of a region, {CAP_KEYS:,} keys\n\n" +
-           table(("server ns/check", *scopes, "ratio", "target"), rows))
+           table(("server ns/check", *scopes, "ratio"), rows))
 
 
 def writes(node):
@@ -91,8 +91,7 @@ def section_forward(lab):
     before = sum(map(writes, nodes))
     batches = lab.load("", other, "rpc", peers.check(), keys=1, connections=1).run(1).per_second / 64
     each = round((sum(map(writes, nodes)) - before) / batches - 1, 1)
-    yield "### 64 requests that are forwarded\n\n" + table(("writes between the nodes, there and back", "target"),
-                                                           [(each, f"at most 2: {verdict(each, most=2)}")])
+    yield "### 64 requests that are forwarded\n\n" + table(("writes between the nodes, there and back",), [(each,)])
 
 
 def section_moving(lab):

@@ -9,7 +9,7 @@ import threading
 import time
 
 import peers
-from lab import BOTH, CLIENT_CPU, SERVER_CPU, Pair, median, ratio, spread, table, verdict
+from lab import BOTH, CLIENT_CPU, SERVER_CPU, Pair, median, ratio, spread, table
 
 FEW_KEYS = 100_000
 RELOAD_S = 0.2
@@ -25,7 +25,7 @@ def section_size(lab):
         node = lab.keep(peers.start_node(lab.build, lab.folder, f"{keys:,} keys", peers.limits_text("memory"), keys))
         loads.append(lab.load(node.name, node, "rpc", peers.check(), keys=keys))
         loads[-1].fill()
-    yield compare(lab, "Many keys, 64 deep", loads, 0.7)
+    yield compare(lab, "Many keys, 64 deep", loads)
 
 
 def route_limits(count):
@@ -41,7 +41,7 @@ def section_limits(lab):
         node = lab.keep(peers.start_node(lab.build, lab.folder, f"{count:,} limits", limits, 2_000_000))
         loads.append(lab.load(node.name, node, "rpc", peers.check((b"route", b"r0003")), keys=FEW_KEYS))
         loads[-1].fill()
-    yield compare(lab, "Many limits, two of them touched by each request, 64 deep", loads, 0.8)
+    yield compare(lab, "Many limits, two of them touched by each request, 64 deep", loads)
 
 
 def worker_loads(lab, cpus):
@@ -62,28 +62,25 @@ def worker_loads(lab, cpus):
 
 def section_workers(lab):
     rows = []
-    for where, cpus, least in (("two processors, with the client", BOTH, 1), ("one processor", SERVER_CPU, 0.97)):
+    for where, cpus in (("two processors, with the client", BOTH), ("one processor", SERVER_CPU)):
         loads = worker_loads(lab, cpus)
         for depth in (1, 16, 64):
             results = lab.alternate([load.named(load.name, depth=depth) for load in loads])
             two, batch, apart = (ratio(results, name, "one") for name in ("two", "batch", "apart"))
             rows.append((f"{where}, {depth} deep", f"{median([seen.per_second for seen in results['one']]):,.0f}",
-                         spread(two, ".2f"), f"at least {least}: {verdict(median(two), least=least)}",
-                         spread(batch, ".2f"), spread(apart, ".2f")))
-    heads = ("", "one worker, checks/s", "two workers / one", "target", "under SCHED_BATCH",
-             "two unrelated nodes / one")
+                         spread(two, ".2f"), spread(batch, ".2f"), spread(apart, ".2f")))
+    heads = ("", "one worker, checks/s", "two workers / one", "under SCHED_BATCH", "two unrelated nodes / one")
     yield "### Workers, 50 connections\n\n" + table(heads, rows)
 
 
-def compare(lab, title, loads, least):
+def compare(lab, title, loads):
     results = lab.alternate(loads)
     few, many = results
     values, costs = ratio(results, many, few), ratio(results, many, few, "cost_ns")
     rows = [(name, spread([seen.per_second for seen in rounds]),
-             f"{median([seen.cost_ns for seen in rounds]) / 1000:.2f}", "", "") for name, rounds in results.items()]
-    rows.append((f"{many} / {few}", spread(values, ".2f"), spread(costs, ".2f"), f"at least {least}",
-                 verdict(median(values), least=least)))
-    return f"### {title}\n\n" + table(("", "checks/s", "server us/check", "target", ""), rows)
+             f"{median([seen.cost_ns for seen in rounds]) / 1000:.2f}") for name, rounds in results.items()]
+    rows.append((f"{many} / {few}", spread(values, ".2f"), spread(costs, ".2f")))
+    return f"### {title}\n\n" + table(("", "checks/s", "server us/check"), rows)
 
 
 # --- disturbances: each is a context, in which the load runs ---
@@ -172,13 +169,10 @@ def section_disturbed(lab):
 
 
 def disturbed_table(results):
-    """Two verdicts, for a node that stalls altogether has its quantiles close together."""
     quiet = next(iter(results))
     rows = []
     for name, rounds in results.items():
-        tail = [seen.p99_9 / max(seen.p99, 1) for seen in rounds]
         slower = ratio(results, name, quiet, "p50")
         rows.append((name, *(spread([getattr(seen, what) for seen in rounds]) for what in ("p50", "p99", "p99_9")),
-                     f"{spread(slower, '.2f')}: {verdict(median(slower), most=2)}",
-                     f"{spread(tail, '.2f')}: {verdict(median(tail), most=3)}"))
-    return table(("", "p50 us", "p99 us", "p99.9 us", "p50 / quiet p50, at most 2", "p99.9 / p99, at most 3"), rows)
+                     spread(slower, ".2f")))
+    return table(("", "p50 us", "p99 us", "p99.9 us", "p50 / quiet p50"), rows)

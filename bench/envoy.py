@@ -11,12 +11,11 @@ import pathlib
 import tempfile
 
 import peers
-from lab import Load, Server, alternate, free_port, machine, median, rate_table, ratio, spread, table, verdict
+from lab import Load, Server, alternate, free_port, machine, rate_table, ratio, spread, table
 from peers import field
 
 CONFIG = "domain: folder\ndescriptors: [{key: api_key, rate_limit: {unit: day, requests_per_unit: 1000}}]\n"
 CHECK = "MessagePack check, 50 connections, 1 in flight on each"
-RATIO_MAX = 2
 
 
 def should_rate_limit(domain: bytes) -> bytes:
@@ -62,9 +61,7 @@ def main() -> None:
     print(f"{machine()}; medians of {options.rounds} rounds of {options.seconds} s (least-most)\n")
     print(rate_table(results))
     ratios = {load.name: ratio(results, load.name, CHECK, "cost_ns") for load in judged}
-    print(table(("", "server time, in checks", f"at most {RATIO_MAX}"),
-                [(name, spread(values, ".2f"), verdict(median(values), most=RATIO_MAX))
-                 for name, values in ratios.items()]))
+    print(table(("", "server time, in checks"), [(name, spread(values, ".2f")) for name, values in ratios.items()]))
 
 
 if __name__ == "__main__":

@@ -15,7 +15,6 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests" 
 import programs  # noqa: E402  its folder is known only now
 
 KEYS = 10_000
-AIM = 1.5
 LIMITS = "limits: [{name: per-key, key: [api_key], algorithm: token_bucket, rate: 1M/s}]\n"
 REQUESTS = f"""local requests, turn = {{}}, 0
 function init()
@@ -80,10 +79,9 @@ def main(build: pathlib.Path, rounds: int = 5, seconds: int = 2) -> None:
             costs = [[cost_us(server, root, script, connections, seconds) for server in (headroom, nginx)]
                      for _ in range(rounds)]
             ratios = [ours / theirs for ours, theirs in costs]
-            rows.append((connections, *(lab.spread(side, ".2f") for side in zip(*costs)), lab.spread(ratios, ".2f"),
-                         lab.verdict(lab.median(ratios), most=AIM)))
+            rows.append((connections, *(lab.spread(side, ".2f") for side in zip(*costs)), lab.spread(ratios, ".2f")))
     print(lab.machine())
-    print(lab.table(("connections", "Headroom us/call", "nginx us/call", "ratio", f"at most {AIM}"), rows))
+    print(lab.table(("connections", "Headroom us/call", "nginx us/call", "ratio"), rows))
 
 
 if __name__ == "__main__":

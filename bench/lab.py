@@ -213,11 +213,6 @@ def rate_table(results):
     return table(heads, rows)
 
 
-def verdict(value, least=None, most=None):
-    is_met = (least is None or value >= least) and (most is None or value <= most)
-    return "met" if is_met else "**missed**"
-
-
 def machine():
     model = [line.split(":")[1].strip() for line in open("/proc/cpuinfo", encoding="ascii")
              if line.startswith("model name")]

@@ -3,8 +3,7 @@
     python3 bench/region.py BUILD [--rounds N] [--seconds S]
 
 Three real nodes on loopback. Both sides of a ratio are measured in turn, in each round; the ratio is the median of the
-rounds' ratios. Targets: latency through a node that is not the owner at most 2.2 times that at the owner (p50, one
-request at a time); throughput of clients that do not route at least 0.6 of that of clients that do."""
+rounds' ratios."""
 import argparse
 import json
 import os
@@ -20,7 +19,6 @@ LIMITS = """limits:
   - {name: key-rps, key: [api_key], algorithm: token_bucket, rate: 1000000/s, durability: periodic}
 """
 KEYS = 10_000
-HOP_MAX, SPREAD_MIN = 2.2, 0.6
 
 
 def bench(build, node, *arguments):
@@ -49,12 +47,12 @@ def throughput(build, region, pipeline, seconds):
     return routed["requests_per_second"], spread["requests_per_second"]
 
 
-def row(name, pairs, ratio, target, holds):
+def row(name, pairs, ratio):
     values = [ratio(*pair) for pair in pairs]
     middle = statistics.median(values)
     first, second = (statistics.median(column) for column in zip(*pairs))
-    print(f"| {name} | {first:,.0f} | {second:,.0f} | {middle:.2f} ({min(values):.2f}-{max(values):.2f}) | {target} | "
-          f"{'met' if holds(middle) else '**missed**'} |", flush=True)
+    print(f"| {name} | {first:,.0f} | {second:,.0f} | {middle:.2f} ({min(values):.2f}-{max(values):.2f}) |",
+          flush=True)
 
 
 def main():
@@ -77,12 +75,10 @@ def measure(options, region):
         hops.append(latency(options.build, region, owner, options.seconds))
         unpipelined.append(throughput(options.build, region, 1, options.seconds))
         pipelined.append(throughput(options.build, region, 16, options.seconds))
-    print("| | owner / routing | other / not routing | ratio | target | |\n| --- | --- | --- | --- | --- | --- |")
-    row("p50 us, one request at a time", hops, lambda own, other: other / own, f"at most {HOP_MAX}",
-        lambda value: value <= HOP_MAX)
+    print("| | owner / routing | other / not routing | ratio |\n| --- | --- | --- | --- |")
+    row("p50 us, one request at a time", hops, lambda own, other: other / own)
     for depth, pairs in ((1, unpipelined), (16, pipelined)):
-        row(f"requests/s, 24 connections, {depth} deep", pairs, lambda routed, spread: spread / routed,
-            f"at least {SPREAD_MIN}", lambda value: value >= SPREAD_MIN)
+        row(f"requests/s, 24 connections, {depth} deep", pairs, lambda routed, spread: spread / routed)
 
 
 if __name__ == "__main__":

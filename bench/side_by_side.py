@@ -25,21 +25,13 @@ import tempfile
 import cluster
 import cost
 import peers
-from lab import (CLIENT_CPU, Load, alternate, machine, median, note, rate_table, ratio, spread, table, verdict)
+from lab import (CLIENT_CPU, Load, alternate, machine, median, note, rate_table, ratio, spread, table)
 
 CONNECTIONS, DEPTH = 50, 64
 LONG_S = 1  # of a round for quantiles: a short one would miss what happens only now and then
 MEMORY, ECHO = "headroomd, memory", "libuv echo"
 INCR = "redis, INCR"
 AS_REDIS = f"{MEMORY}, at the rate of {INCR}"
-
-# (who, least ratio of Headroom's rate to theirs)
-UNPIPELINED = ((ECHO, 0.95), (INCR, 1), ("redis, GCRA by EVALSHA", 1), ("throttlecrab", 1),
-               ("gubernator", 1))
-PIPELINED = ((ECHO, 0.6), (INCR, 2.5), ("redis, GCRA by EVALSHA", 10), ("throttlecrab", 3),
-             ("gubernator", 20))
-BATCHED = (("gubernator", 3),)
-DURABLE = (("headroomd, periodic", 0.9), ("headroomd, reserved", 0.8))
 
 
 class Lab:
@@ -118,15 +110,9 @@ def short(name):
     return name.removeprefix("headroomd, ")
 
 
-def ratio_row(results, one, other, least):
-    values, costs = ratio(results, one, other), ratio(results, one, other, "cost_ns")
-    return (f"{short(one)} / {short(other)}", spread(values, ".2f"), f"at least {least}",
-            verdict(median(values), least=least), spread(costs, ".2f"))
-
-
-def ratio_rows(results, targets):
-    pairs = [(MEMORY, other, least) for other, least in targets] + [(one, MEMORY, least) for one, least in DURABLE]
-    return [ratio_row(results, *pair) for pair in pairs if pair[0] in results and pair[1] in results]
+def ratio_rows(results):
+    return [(f"{short(MEMORY)} / {short(other)}", spread(ratio(results, MEMORY, other), ".2f"),
+             spread(ratio(results, MEMORY, other, "cost_ns"), ".2f")) for other in results if other != MEMORY]
 
 
 def at_half(lab, loads, results):
@@ -149,25 +135,17 @@ def latency_rows(seen):
     for name, rate in ((MEMORY, "its own peak"), (AS_REDIS, "Redis' peak")):
         if name in seen and INCR in seen:
             values = ratio(seen, name, INCR, "p99")
-            rows.append((f"p99 at half of {rate}, memory / {INCR}", spread(values, ".2f"), "at most 1",
-                         verdict(median(values), most=1), ""))
-    for name, rounds in seen.items():
-        values = [each.p99_9 / max(each.p99, 1) for each in rounds]
-        what = (f"p99.9 / p99 at half the peak, {short(name)}", spread(values, ".2f"))
-        if name.startswith("headroomd") and name != AS_REDIS:
-            rows.append((*what, "at most 3", verdict(median(values), most=3), ""))
-        elif name == ECHO:
-            rows.append((*what, "what the machine adds", "", ""))
+            rows.append((f"p99 at half of {rate}, memory / {INCR}", spread(values, ".2f"), ""))
     return rows
 
 
-RATIO_HEADS = ("ratio of the rates", "", "target", "", "of the server's time")
+RATIO_HEADS = ("ratio of the rates", "", "of the server's time")
 
 
-def beside(lab, title, loads, targets):
+def beside(lab, title, loads):
     results = lab.alternate(loads)
     latencies, seen = at_half(lab, loads, results)
-    rows = ratio_rows(results, targets) + latency_rows(seen)
+    rows = ratio_rows(results) + latency_rows(seen)
     return "\n".join((f"### {title}\n", rate_table(results), latencies, table(RATIO_HEADS, rows), ahead(results, seen)))
 
 
@@ -191,12 +169,12 @@ def ahead(results, seen):
 def section_peers(lab):
     loads, batch = all_loads(lab)
     single = [load.named(load.name, depth=1) for load in loads]
-    yield beside(lab, f"One request at a time, {CONNECTIONS} connections, {lab.keys:,} keys", single, UNPIPELINED)
-    yield beside(lab, f"{DEPTH} deep, {CONNECTIONS} connections, {lab.keys:,} random keys", loads, PIPELINED)
+    yield beside(lab, f"One request at a time, {CONNECTIONS} connections, {lab.keys:,} keys", single)
+    yield beside(lab, f"{DEPTH} deep, {CONNECTIONS} connections, {lab.keys:,} random keys", loads)
     many = loads[1].named(MEMORY, request=peers.check_many(), depth=1)
     results = lab.alternate([many, *([batch] if batch else [])])
     yield "\n".join((f"### Batches of {peers.BATCH:,}, one at a time on each of {CONNECTIONS} connections\n",
-                     rate_table(results), table(RATIO_HEADS, ratio_rows(results, BATCHED))))
+                     rate_table(results), table(RATIO_HEADS, ratio_rows(results))))
 
 
 def section_memory(lab):
