@@ -8,6 +8,7 @@
 #include "node/admin/cap_aliases.h"
 #include "node/admin/cluster_log.h"
 #include "node/admin/control.h"
+#include "node/admin/dashboard/dashboard.h"
 #include "node/admin/envoy_caps.h"
 #include "node/admin/limits_api.h"
 #include "node/admin/live_status.h"
@@ -190,6 +191,14 @@ static bool load_doors(struct daemon *daemon, struct hr_problem *problem)
     return hr_doors_load(&daemon->control.doors, problem) && hr_envoy_caps_start(&daemon->control, problem);
 }
 
+static bool make_dashboard(struct daemon *daemon, struct hr_problem *problem)
+{
+    daemon->control.dashboard = hr_dashboard_new(&daemon->control, &daemon->data.secret);
+    hr_problem_what(problem, "not enough memory");
+    hr_problem_where(problem, "start");
+    return daemon->control.dashboard != NULL;
+}
+
 /* Limits, store, core: all that must be there before anybody can be answered. */
 static bool prepare(struct daemon *daemon, struct hr_problem *problem)
 {
@@ -215,7 +224,8 @@ static bool prepare(struct daemon *daemon, struct hr_problem *problem)
             return false;
         }
     }
-    return hr_restore_counters(&restore, daemon->life, &daemon->data.secret, problem);
+    return hr_restore_counters(&restore, daemon->life, &daemon->data.secret, problem) &&
+           make_dashboard(daemon, problem);
 }
 
 /* --- what one worker does for all --- */
@@ -324,6 +334,7 @@ static void turn(void *user, struct hr_now now)
     }
     hr_live_log_turn(&daemon->control, now.steady);
     hr_live_store_turn(&daemon->control, now);
+    hr_dashboard_turn(daemon->control.dashboard, now);
     if (hr_core_has_fact(daemon->core) || hr_cap_aliases_are_due(&daemon->control)) {
         stop_others(&daemon->threads[0]);
         hr_limits_api_turn(&daemon->control, now);
@@ -475,6 +486,7 @@ static void close_all(struct daemon *daemon)
         hr_core_memory_close(&daemon->threads[i].memory);
     }
     hr_worker_pool_free(daemon->control.pool);
+    hr_dashboard_free(daemon->control.dashboard);
     hr_catalog_free(daemon->control.catalog);
     hr_refused_free(daemon->control.refused);
     hr_doors_free(&daemon->control.doors);
