@@ -44,6 +44,31 @@ struct hr_decision {
     struct hr_row rows[HR_TOUCHED_MAX];
 };
 
+/* A row with nothing more to say. Every member is named, or gcc clears the whole with an instruction that is slow to
+ * start. */
+static inline void hr_row_init(struct hr_row *row, const struct hr_limit *limit, struct hr_id128 counter, bool allowed)
+{
+    *row = (struct hr_row){
+        .limit = limit,
+        .allowed = allowed,
+        .has_lease = false,
+        .wants_share = false,
+        .is_shared = false,
+        .is_shadow = false,
+        .has_capacity = false,
+        .warning = false,
+        .reason = HR_REASON_NONE,
+        .counter = counter,
+        .capacity = 0,
+        .window_ms = 0,
+        .remaining = 0,
+        .elsewhere = 0,
+        .retry_after_ms = 0,
+        .reset_after_ms = 0,
+        .lease = {0, 0},
+    };
+}
+
 /* The mode and the `limit` that answers show: after canary, overrides and penalties. */
 static inline enum hr_mode hr_row_mode(const struct hr_row *row)
 {

@@ -54,6 +54,27 @@ static inline bool is_ready(const struct hr_limiter *limiter, const struct hr_ce
                               : hr_reserve_has(&limiter->reserves, cell->reserve, cost);
 }
 
+/* While units are advanced to other nodes a denial is not final: the general path recalls them. */
+static inline enum reach judge_cell(struct hr_limiter *limiter, struct hr_touched *touched, uint64_t cost, hr_ns now)
+{
+    struct hr_version *version = touched->version;
+    struct hr_cell *cell = touched->cell;
+    bool has_outstanding = (cell->flags & HR_CELL_OUTSTANDING) != 0;
+    if (is_quota(touched)) {
+        hr_quota_clock_set(&version->clock, &version->rule, limiter->wall);
+        if (!hr_quota_is_current(&cell->state.quota, &version->rule, &version->clock)) {
+            return REACH_NONE;
+        }
+        touched->fits = cost <= hr_quota_remaining(&cell->state.quota, &version->rule);
+    } else {
+        if (has_outstanding) {
+            hr_outstanding_hold_refill(limiter, cell, now);
+        }
+        touched->fits = hr_gcra_fits(&cell->state.gcra, &version->rule, cost, now);
+    }
+    return touched->fits || !has_outstanding ? REACH_CHARGE : REACH_NONE;
+}
+
 /* Finds the counter and sets `fits`. */
 static inline enum reach judge(struct hr_limiter *limiter, struct hr_touched *touched, uint64_t cost, hr_ns now)
 {
@@ -64,21 +85,12 @@ static inline enum reach judge(struct hr_limiter *limiter, struct hr_touched *to
     if (is_strict(touched)) {
         return judge_strict(limiter, touched, cost, now);
     }
-    const struct hr_cell *cell = touched->cell = hr_table_find(&limiter->table, touched->id);
-    if (cell == NULL) {
+    touched->cell = hr_table_find(&limiter->table, touched->id);
+    if (touched->cell == NULL) {
         touched->fits = true;
         return REACH_LOOK;
     }
-    if (!is_ready(limiter, cell, version, cost)) {
-        return REACH_NONE;
-    }
-    if (!is_quota(touched)) {
-        touched->fits = hr_gcra_fits(&cell->state.gcra, &version->rule, cost, now);
-        return REACH_CHARGE;
-    }
-    hr_quota_clock_set(&version->clock, &version->rule, limiter->wall);
-    touched->fits = cost <= hr_quota_remaining(&cell->state.quota, &version->rule);
-    return hr_quota_is_current(&cell->state.quota, &version->rule, &version->clock) ? REACH_CHARGE : REACH_NONE;
+    return is_ready(limiter, touched->cell, version, cost) ? judge_cell(limiter, touched, cost, now) : REACH_NONE;
 }
 
 struct verdict {
@@ -194,7 +206,7 @@ static int64_t retry_ms(const struct hr_touched *touched, uint64_t cost, struct 
 static void fill_row(const struct hr_touched *touched, const struct hr_request *request, struct hr_now now,
                      struct hr_row *row)
 {
-    *row = (struct hr_row){.limit = touched->limit, .counter = touched->id, .allowed = touched->fits};
+    hr_row_init(row, touched->limit, touched->id, touched->fits);
     if (!touched->fits) {
         row->retry_after_ms = retry_ms(touched, request->cost, now);
     }
@@ -209,11 +221,11 @@ static void fill_row(const struct hr_touched *touched, const struct hr_request *
 HR_FLAT bool hr_fast_path_decide(struct hr_limiter *limiter, const struct hr_request *request, hr_ns now,
                                  struct hr_decision *decision)
 {
-    if (request->is_ahead || request->is_denied) {
+    if (request->is_ahead) {
         return false;
     }
     const struct verdict verdict = judge_all(limiter, limiter->touched, limiter->touched_count, request->cost, now);
-    bool charges = verdict.all_fit && !request->peek;
+    bool charges = verdict.all_fit && !request->peek && !request->is_denied;
     if (verdict.reach < (charges ? REACH_CHARGE : REACH_LOOK) || (verdict.has_strict && !charges)) {
         return false;
     }

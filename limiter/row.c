@@ -123,15 +123,11 @@ int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, con
     if (touched->stake != NULL) { /* what a request would spend counts as demand */
         hr_strict_judge(limiter, touched, touched->cost, !request->peek && !request->is_ahead && !is_barred, context);
     }
-    *ret_row = (struct hr_row){
-        .limit = touched->limit,
-        .counter = touched->id,
-        .allowed = touched->fits,
-        .is_shadow = touched->terms.is_shadow,
-        .reason = touched->is_closed ? HR_REASON_NONE : (uint8_t)touched->standing.reason,
-        .has_capacity = touched->is_closed || touched->version->base != 0,
-        .capacity = touched->is_closed ? 0 : rule->capacity,
-    };
+    hr_row_init(ret_row, touched->limit, touched->id, touched->fits);
+    ret_row->is_shadow = touched->terms.is_shadow;
+    ret_row->reason = touched->is_closed ? HR_REASON_NONE : (uint8_t)touched->standing.reason;
+    ret_row->has_capacity = touched->is_closed || touched->version->base != 0;
+    ret_row->capacity = touched->is_closed ? 0 : rule->capacity;
     if (!touched->fits) {
         ret_row->wants_share = !is_barred && hr_strict_wants_share(touched, touched->cost, context);
         ret_row->retry_after_ms = hr_row_retry_ms(limiter, touched, context);

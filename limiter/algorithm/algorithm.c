@@ -2,6 +2,8 @@
 
 #include <assert.h>
 
+#include "base/hot.h"
+
 static_assert(sizeof(union hr_state) == 24, "the table counts on it (table.h)");
 
 #define X(value, name, operations) extern const struct hr_algorithm_ops operations;
@@ -34,7 +36,7 @@ static const struct hr_algorithm_ops *ops(const struct hr_rule *rule)
     return hr_algorithm(rule->algorithm);
 }
 
-uint64_t hr_rule_window_ms(const struct hr_rule *rule, struct hr_wall wall)
+HR_APART uint64_t hr_rule_window_ms(const struct hr_rule *rule, struct hr_wall wall)
 {
     if (ops(rule)->form == HR_FORM_QUOTA) {
         struct hr_period period = hr_period_at(rule->zone, rule->unit, wall.ns / HR_NS_PER_S);

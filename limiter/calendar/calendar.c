@@ -1,5 +1,6 @@
 #include "limiter/calendar/calendar.h"
 
+#include "base/hot.h"
 #include "base/units.h"
 #include "limiter/calendar/civil.h"
 
@@ -149,7 +150,7 @@ static struct hr_period hour_at(const struct hr_zone *zone, int64_t at_s)
     return (struct hr_period){.number = begin_s, .begin_s = begin_s, .end_s = hour_end(zone, at_s)};
 }
 
-struct hr_period hr_period_at(const struct hr_zone *zone, enum hr_calendar_unit unit, int64_t at_s)
+HR_APART struct hr_period hr_period_at(const struct hr_zone *zone, enum hr_calendar_unit unit, int64_t at_s)
 {
     if (unit == HR_HOUR) {
         return hour_at(zone, at_s);

@@ -115,6 +115,7 @@ static void compare_one(struct pair *pair)
     drawn.request.peek = hr_rng_chance(rng, 1, 8);
     drawn.request.brief = hr_rng_chance(rng, 1, 8);
     drawn.request.is_trial = hr_rng_chance(rng, 1, 8);
+    drawn.request.is_denied = hr_rng_chance(rng, 1, 10);
     drawn.request.wants_windows = hr_rng_chance(rng, 1, 4);
     decide_fast(pair, &drawn.request);
     struct fixture *general = &pair->general;
