@@ -192,6 +192,41 @@ enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter
     return HR_OK;
 }
 
+/* Is the image nothing but a new debt for a bucket that is here, and is saved, under the same numbers? */
+static bool is_new_debt(const struct hr_limiter *limiter, const struct hr_cell *cell,
+                        const struct hr_counter_snapshot *image)
+{
+    const struct hr_version *version = &limiter->versions.versions[cell->version];
+    const struct hr_rule *rule = &version->rule;
+    bool has_only_debt = image->words[0] == 0 && image->ahead == 0 && image->usage_bytes == 0 && cell->reserve == 0 &&
+                         (cell->flags & HR_CELL_USAGE) == 0;
+    bool has_same_rule = !version->is_retired && version->base == 0 &&
+                         hr_id128_equal(image->limit, version->limit_id) && image->algorithm == rule->algorithm &&
+                         image->rate == rule->rate && image->period_ns == rule->period_ns;
+    return has_only_debt && has_same_rule && hr_algorithm_is_bucket(rule->algorithm) &&
+           hr_algorithm(rule->algorithm)->is_valid(image) && hr_limiter_durability(limiter, version) != HR_MEMORY;
+}
+
+/* Most copies are new debts. They go to the journal as the owner's changes do, so the counter is visited once. */
+enum hr_err hr_limiter_apply_and_save(struct hr_limiter *limiter, const struct hr_counter_snapshot *image,
+                                      struct hr_now now)
+{
+    struct hr_cell *cell = hr_table_find(&limiter->table, image->id);
+    if (cell == NULL || !is_new_debt(limiter, cell, image)) {
+        enum hr_err err = hr_limiter_apply(limiter, image, 0, now);
+        if (err == HR_OK) {
+            hr_limiter_save_again(limiter, image->id);
+        }
+        return err;
+    }
+    const struct hr_version *version = &limiter->versions.versions[cell->version];
+    struct hr_u128 untouched = hr_u128_mul((uint64_t)hr_limiter_settle_now(limiter, now).steady, version->rule.rate);
+    cell->state.gcra.arrival = hr_u128_add(untouched, (struct hr_u128){0, image->words[1]});
+    cell->flags |= HR_CELL_APPLIED;
+    hr_limiter_note_change(limiter, cell, version);
+    return HR_OK;
+}
+
 void hr_limiter_apply_lease_end(struct hr_limiter *limiter, struct hr_id128 lease, struct hr_now now)
 {
     (void)hr_limiter_release(limiter, lease, now); /* it may be over here already */

@@ -58,6 +58,10 @@ HR_MUST enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr
 HR_MUST enum hr_err hr_limiter_apply_lease(struct hr_limiter *limiter, const struct hr_lease_snapshot *image,
                                            int64_t elapsed_ns, struct hr_now now);
 
+/* For a standby: hr_limiter_apply of an image that was made just now, and then the counter is saved. */
+HR_MUST enum hr_err hr_limiter_apply_and_save(struct hr_limiter *limiter, const struct hr_counter_snapshot *image,
+                                              struct hr_now now);
+
 /* Around a whole copy of a range: what stands there and does not come with it is dropped at its end, not before, so
  * that a copy that breaks off leaves no gap. False: some of it could not go just now; call end again later. */
 void hr_limiter_range_begin(struct hr_limiter *limiter, struct hr_range range);

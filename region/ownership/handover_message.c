@@ -8,6 +8,9 @@
 
 #define QUEUE_BYTES_MAX (64U << 10)
 
+/* Counters whose memory is asked for before the first of them is applied. */
+#define FETCHED_TOGETHER 16U
+
 #define LEASE_PUT_BYTES (1 + 16 + HR_LEASE_BYTES_MAX)
 #define LEASE_ID_BYTES (1 + 16)
 
@@ -147,12 +150,21 @@ static void apply_counter(struct hr_ownership *tenure, const struct hr_peer *pee
 {
     const struct hr_counter_snapshot *counter = &tenure->hand.counter;
     struct hr_limiter *limiter = limiter_of(tenure, counter->id);
-    bool is_merged = head->kind == HR_HAND_SNAPSHOTS && peer->in.is_merged;
-    enum hr_err err =
-        is_merged ? hr_limiter_merge_or_apply(limiter, counter, now) : hr_limiter_apply(limiter, counter, 0, now);
-    note_applied(tenure, err);
-    if (err == HR_OK && head->kind == HR_HAND_COPY) { /* a whole one is saved when it is whole */
-        hr_limiter_save_again(limiter, counter->id);
+    if (head->kind == HR_HAND_COPY) {
+        note_applied(tenure, hr_limiter_apply_and_save(limiter, counter, now));
+    } else if (head->kind == HR_HAND_SNAPSHOTS && peer->in.is_merged) { /* these are saved when the range is whole */
+        note_applied(tenure, hr_limiter_merge_or_apply(limiter, counter, now));
+    } else {
+        note_applied(tenure, hr_limiter_apply(limiter, counter, 0, now));
+    }
+}
+
+/* Asks for the memory of the next counters of a segment. */
+static void fetch_counters(const struct hr_ownership *tenure, struct hr_segment_reader *ahead)
+{
+    struct hr_id128 id;
+    for (uint32_t i = 0; i < FETCHED_TOGETHER && hr_segment_next_id(ahead, &id) == HR_OK; i++) {
+        hr_limiter_prepare_restore(limiter_of(tenure, id), id);
     }
 }
 
@@ -167,7 +179,12 @@ static void apply_counters(struct hr_ownership *tenure, const struct hr_peer *pe
         return;
     }
     enum hr_err err = hr_segment_open(&record, &hand->reader);
-    while (err == HR_OK && (err = hr_segment_next(&hand->reader, &hand->counter, &is_forgotten)) == HR_OK) {
+    struct hr_segment_reader ahead = hand->reader;
+    for (uint32_t i = 0; err == HR_OK && (err = hr_segment_next(&hand->reader, &hand->counter, &is_forgotten)) == HR_OK;
+         i++) {
+        if (i % FETCHED_TOGETHER == 0) {
+            fetch_counters(tenure, &ahead);
+        }
         if (!may_apply(tenure, peer, head, hand->counter.id)) {
             tenure->counts.refused += head->kind != HR_HAND_COPY;
         } else if (is_forgotten) {

@@ -23,28 +23,25 @@ static void flush_copy(struct hr_ownership *tenure, struct hr_peer *peer)
     peer->copy_number = number != 0 ? number : peer->copy_number;
 }
 
+struct recipient {
+    const struct hr_ownership *tenure;
+    const struct hr_peer *peer;
+};
+
+static bool counter_goes_to(const void *user, struct hr_id128 counter)
+{
+    const struct recipient *to = user;
+    return goes_to(to->tenure, to->peer, hr_partition_of(counter));
+}
+
 static void copy_segment(struct hr_ownership *tenure, struct hr_peer *peer, const struct hr_record *record)
 {
     struct hr_handover_scratch *hand = &tenure->hand;
-    bool is_forgotten;
     flush_copy(tenure, peer); /* of one segment all were saved at one time */
-    if (hr_segment_open(record, &hand->reader) != HR_OK) {
-        return;
+    if (hr_segment_open(record, &hand->reader) == HR_OK) {
+        hr_segment_filter(&hand->reader, counter_goes_to, &(struct recipient){tenure, peer}, &hand->segment);
+        flush_copy(tenure, peer);
     }
-    while (hr_segment_next(&hand->reader, &hand->counter, &is_forgotten) == HR_OK) {
-        if (!goes_to(tenure, peer, hr_partition_of(hand->counter.id))) {
-            continue;
-        }
-        if (!hr_segment_has_room(&hand->segment)) {
-            flush_copy(tenure, peer);
-        }
-        if (is_forgotten) {
-            hr_segment_forget(&hand->segment, hand->counter.id, hand->reader.saved_at);
-        } else {
-            hr_segment_put(&hand->segment, &hand->counter);
-        }
-    }
-    flush_copy(tenure, peer);
 }
 
 /* Records of caps go by the id of their counter, behind one byte; others of that kind are the node's own affair. */

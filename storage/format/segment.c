@@ -4,6 +4,7 @@
 #include <endian.h>
 #include <string.h>
 
+#include "base/load.h"
 #include "base/varint.h"
 
 #define TAG_RULE 0x10
@@ -11,13 +12,14 @@
 #define TAG_ENTRIES 0x40
 #define TAG_DEBT 0x60
 #define TAG_USAGE 0x80
+#define DEBT_BYTES (1 + 16 + 8)
 #define SLOT_MASK (HR_SEGMENT_RULES_MAX - 1)
 
 static_assert(HR_SEGMENT_COUNTER_BYTES_MAX >=
                   (1 + 16 + 1 + 2 * HR_VARINT_BYTES_MAX) + (1 + 16 + 4 * HR_VARINT_BYTES_MAX + 1) +
                       HR_SNAPSHOT_ENTRIES_MAX * (HR_VARINT_BYTES_MAX + 5) + 1 + HR_SNAPSHOT_USAGE_BYTES_MAX,
               "a rule, a counter and its entries");
-static_assert(HR_SEGMENT_COUNTER_BYTES_MAX >= 8 + (1 + 16 + 1 + 2 * HR_VARINT_BYTES_MAX) + HR_DEBTS_MAX * (1 + 16 + 8),
+static_assert(HR_SEGMENT_COUNTER_BYTES_MAX >= 8 + (1 + 16 + 1 + 2 * HR_VARINT_BYTES_MAX) + HR_DEBTS_MAX * DEBT_BYTES,
               "the head, a rule and some debts");
 
 /* --- keys --- */
@@ -242,4 +244,64 @@ enum hr_err hr_segment_next(struct hr_segment_reader *reader, struct hr_counter_
         return in->failed ? HR_E_CORRUPT : HR_OK;
     }
     return in->failed ? HR_E_CORRUPT : HR_E_NOT_FOUND;
+}
+
+/* --- without decoding --- */
+
+/* What comes next; at the end, no tag that there is. */
+static uint8_t peek_tag(const struct hr_le_reader *in)
+{
+    return in->failed || in->used >= in->bytes ? UINT8_MAX : (uint8_t)in->at[in->used];
+}
+
+enum hr_err hr_segment_next_id(struct hr_segment_reader *reader, struct hr_id128 *ret_id)
+{
+    struct hr_le_reader *in = &reader->in;
+    uint8_t tag = peek_tag(in);
+    if ((tag & ~SLOT_MASK) == TAG_DEBT && (reader->filed >> (tag & SLOT_MASK) & 1) != 0 &&
+        in->bytes - in->used >= DEBT_BYTES) {
+        *ret_id = (struct hr_id128){hr_load64(in->at + in->used + 1), hr_load64(in->at + in->used + 9)};
+        in->used += DEBT_BYTES;
+        return HR_OK;
+    }
+    struct hr_counter_snapshot image;
+    bool is_forgotten;
+    enum hr_err err = hr_segment_next(reader, &image, &is_forgotten);
+    if (err == HR_OK) {
+        *ret_id = image.id;
+    }
+    return err;
+}
+
+/* Copies what has been read since `from`. */
+static void copy_read(struct hr_segment_writer *writer, const struct hr_le_reader *in, size_t from)
+{
+    memcpy(writer->at + writer->used, in->at + from, in->used - from);
+    writer->used += in->used - from;
+}
+
+/* Every rule is copied, so each stays in its slot, and the copy is no longer than the segment. */
+void hr_segment_filter(struct hr_segment_reader *reader, hr_segment_wants *wants, const void *user,
+                       struct hr_segment_writer *writer)
+{
+    struct hr_le_reader *in = &reader->in;
+    size_t end = 0; /* of the last counter that is wanted */
+    if (in->bytes > HR_SEGMENT_BYTES_MAX) {
+        return;
+    }
+    copy_read(writer, in, 0);
+    for (;;) {
+        size_t from = in->used;
+        struct hr_id128 id;
+        if ((peek_tag(in) & ~SLOT_MASK) == TAG_RULE) {
+            read_rule(reader, hr_le_read_u8(in) & SLOT_MASK);
+            copy_read(writer, in, from);
+        } else if (hr_segment_next_id(reader, &id) != HR_OK) {
+            break;
+        } else if (wants(user, id)) {
+            copy_read(writer, in, from);
+            end = writer->used;
+        }
+    }
+    writer->used = end;
 }

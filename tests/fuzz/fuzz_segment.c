@@ -56,6 +56,32 @@ static void require_comes_back(const struct hr_store_key *key, const struct hr_c
     require(hr_segment_next(&reader, &back, &was_forgotten) == HR_E_NOT_FOUND);
 }
 
+static bool is_odd(const void *user, struct hr_id128 counter)
+{
+    (void)user;
+    return counter.lo % 2 == 1;
+}
+
+/* A filtered copy has the wanted ids, as far as the segment makes sense, and makes sense to its end. */
+static void require_filters(const struct hr_store_key *key, struct hr_span payload)
+{
+    static uint8_t memory[HR_SEGMENT_BYTES_MAX];
+    struct hr_segment_writer writer;
+    struct hr_segment_reader source, copy;
+    struct hr_counter_snapshot image;
+    struct hr_id128 id;
+    bool is_forgotten;
+    hr_segment_clear(&writer, memory);
+    open_segment(key, payload, &source);
+    hr_segment_filter(&source, is_odd, NULL, &writer);
+    open_segment(key, payload, &source);
+    open_segment(key, (struct hr_span){(const char *)memory, writer.used > 0 ? writer.used : 8}, &copy);
+    while (hr_segment_next(&source, &image, &is_forgotten) == HR_OK) {
+        require(!is_odd(NULL, image.id) || (hr_segment_next_id(&copy, &id) == HR_OK && hr_id128_equal(id, image.id)));
+    }
+    require(hr_segment_next_id(&copy, &id) == HR_E_NOT_FOUND);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
     const struct hr_store_key key = hr_segment_key(1);
@@ -69,5 +95,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     while (hr_segment_next(&reader, &image, &is_forgotten) == HR_OK) {
         require_comes_back(&key, &image, is_forgotten);
     }
+    require_filters(&key, record.payload);
     return 0;
 }

@@ -597,6 +597,47 @@ static void what_is_dropped_hides_no_other_counter_from_a_change_of_its_limit(vo
     }
 }
 
+/* Takes all changes out of one limiter and gives them to a standby. Returns how many there were. */
+static uint32_t copy_changes(struct fixture *from, struct fixture *standby)
+{
+    struct hr_counter_snapshot image;
+    uint32_t count = 0;
+    for (; hr_limiter_next_changed(from->limiter, from->now, &image); count++) {
+        assert_int_equal(hr_limiter_apply_and_save(standby->limiter, &image, standby->now), HR_OK);
+    }
+    return count;
+}
+
+/* What the standby saves goes to a third limiter, which stands for its store. */
+static void a_standby_has_and_saves_each_change_of_a_counter(void **state)
+{
+    (void)state;
+    static const enum hr_algorithm algorithms[] = {HR_TOKEN_BUCKET, HR_LEAKY_BUCKET, HR_QUOTA};
+    for (size_t i = 0; i < COUNT(algorithms); i++) {
+        const struct fixture_limit limit = {
+            .name = "l", .key = "user", .rule = any_rule(algorithms[i], CAPACITY), .durability = HR_PERIODIC};
+        struct fixture all_three[3];
+        for (size_t k = 0; k < COUNT(all_three); k++) {
+            open_pair_member(&all_three[k], algorithms[i]);
+            fixture_load(&all_three[k], &limit, 1);
+        }
+        for (uint32_t round = 1; round <= 20; round++) {
+            assert_true(fixture_take(&all_three[0], name_of(round % 3), round));
+            assert_int_equal(copy_changes(&all_three[0], &all_three[1]), 1);
+            assert_int_equal(copy_changes(&all_three[1], &all_three[2]), 1);
+            assert_true(left_of(&all_three[0], round % 3) <= CAPACITY - round);
+            assert_int_equal(left_of(&all_three[1], round % 3), left_of(&all_three[0], round % 3));
+            assert_int_equal(left_of(&all_three[2], round % 3), left_of(&all_three[0], round % 3));
+            for (size_t k = 0; k < COUNT(all_three); k++) {
+                fixture_pass(&all_three[k], MS(70));
+            }
+        }
+        for (size_t k = 0; k < COUNT(all_three); k++) {
+            fixture_close(&all_three[k]);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -617,6 +658,7 @@ int main(void)
         cmocka_unit_test(a_counter_of_a_rule_given_on_the_spot_moves_also_where_a_part_has_the_same_rule),
         cmocka_unit_test(what_is_dropped_hides_no_other_counter_from_a_refresh),
         cmocka_unit_test(what_is_dropped_hides_no_other_counter_from_a_change_of_its_limit),
+        cmocka_unit_test(a_standby_has_and_saves_each_change_of_a_counter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

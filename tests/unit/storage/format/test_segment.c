@@ -319,6 +319,63 @@ static void keys_are_in_the_order_of_their_numbers(void **state)
     }
 }
 
+static bool is_in_mask(const void *mask, struct hr_id128 counter)
+{
+    return (*(const uint64_t *)mask >> counter.lo % 64 & 1) != 0;
+}
+
+/* Debts, other counters and forgotten ones, under more rules than there are slots. */
+static void put_mixed(struct hr_rng *rng)
+{
+    struct hr_counter_snapshot image = image_of(hr_rng_below(rng, 2 * HR_SEGMENT_RULES_MAX), 0);
+    image.id.lo = hr_rng_next(rng);
+    if (hr_rng_chance(rng, 1, 2)) {
+        put(&image, hr_rng_chance(rng, 1, 4));
+        return;
+    }
+    image.ahead = image.words[0] = image.words[2] = 0;
+    hr_segment_put_debts(&rig.writer, &image, &(struct hr_debt){image.id, image.words[1]}, 1);
+    rig.images[rig.count] = image;
+    rig.forgotten[rig.count++] = false;
+}
+
+/* Replaces the rig's segment by a filtered copy, and its images by those that are to be in it. */
+static void filter_rig(uint64_t mask)
+{
+    static uint8_t source[HR_SEGMENT_BYTES_MAX];
+    struct hr_record record = record_of(rig.writer.used);
+    struct hr_segment_reader reader;
+    record.payload.at = memcpy(source, rig.memory, rig.writer.used);
+    assert_int_equal(hr_segment_open(&record, &reader), HR_OK);
+    hr_segment_clear(&rig.writer, rig.memory);
+    hr_segment_filter(&reader, is_in_mask, &mask, &rig.writer);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < rig.count; i++) {
+        rig.images[count] = rig.images[i];
+        rig.forgotten[count] = rig.forgotten[i];
+        count += is_in_mask(&mask, rig.images[i].id);
+    }
+    rig.count = count;
+}
+
+static void a_filtered_segment_has_the_wanted_counters_and_no_others(void **state)
+{
+    (void)state;
+    struct hr_rng rng = {1};
+    for (int round = 0; round < 20; round++) {
+        uint32_t count;
+        open_rig();
+        while (hr_segment_has_room(&rig.writer)) {
+            put_mixed(&rng);
+        }
+        filter_rig(round == 0 ? UINT64_MAX : hr_rng_next(&rng));
+        assert_int_equal(read_back(rig.writer.used, &count), HR_E_NOT_FOUND);
+        assert_true(count == rig.count && count > 100);
+        filter_rig(0);
+        assert_int_equal(rig.writer.used, 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -326,6 +383,7 @@ int main(void)
         cmocka_unit_test(the_largest_counter_takes_no_more_than_was_asked_for),
         cmocka_unit_test(debts_come_back_as_counters_and_take_no_more_room_than_one),
         cmocka_unit_test(a_debt_has_these_bytes),
+        cmocka_unit_test(a_filtered_segment_has_the_wanted_counters_and_no_others),
         cmocka_unit_test(each_truncated_prefix_gives_what_is_whole_and_no_more),
         cmocka_unit_test(what_nobody_writes_is_not_believed),
         cmocka_unit_test(a_time_or_key_out_of_bounds_is_not_believed),
