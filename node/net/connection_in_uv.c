@@ -14,13 +14,11 @@
 static inline void begin_call(const struct hr_connection *connection, const struct hr_session_event *event,
                               struct hr_call *call)
 {
-    call->connection = connection->id;
-    call->msgid = event->msgid;
-    call->method = event->method;
-    call->params.at = event->params.at;
-    call->params.bytes = event->params.bytes;
-    call->fit = event->fit;
-    call->prepared = 0;
+    *call = (struct hr_call){.connection = connection->id,
+                             .msgid = event->msgid,
+                             .method = event->method,
+                             .params = {event->params.at, event->params.bytes},
+                             .fit = event->fit};
 }
 
 static void serve_request(struct hr_connection *connection, const struct hr_call *call, struct hr_now now,
@@ -185,13 +183,11 @@ static size_t gather_alike(struct hr_connection *connection, struct hr_span arri
     size_t used;
     *ret_count = hr_session_next_checks(&connection->session, arrived, HR_TOGETHER_MAX, checks, &used);
     for (uint32_t i = 0; i < *ret_count; i++) {
-        calls[i].connection = connection->id;
-        calls[i].msgid = checks[i].msgid;
-        calls[i].method = HR_METHOD_CHECK;
-        calls[i].params.at = checks[i].params.at;
-        calls[i].params.bytes = checks[i].params.bytes;
-        calls[i].fit = checks[i].fit;
-        calls[i].prepared = 0;
+        calls[i] = (struct hr_call){.connection = connection->id,
+                                    .msgid = checks[i].msgid,
+                                    .method = HR_METHOD_CHECK,
+                                    .params = {checks[i].params.at, checks[i].params.bytes},
+                                    .fit = checks[i].fit};
     }
     return used;
 }

@@ -66,12 +66,14 @@ enum hr_err hr_wire_open_calls(struct hr_span body, struct hr_le_reader *ret_in,
 
 /* Of the byte that says how often a call was sent. */
 #define HOPS_SILENT 0x80U
+#define HOPS_TAKES_COMPACT 0x40U
 
 void hr_wire_put_call(struct hr_le_writer *out, struct hr_delta_coding *texts, const struct hr_wire_call *call,
                       struct hr_span params)
 {
     hr_le_write_u64(out, call->id);
-    hr_le_write_u8(out, (uint8_t)(call->hops | (call->silent != 0 ? HOPS_SILENT : 0)));
+    hr_le_write_u8(out, (uint8_t)(call->hops | (call->silent != 0 ? HOPS_SILENT : 0) |
+                                  (call->takes_compact ? HOPS_TAKES_COMPACT : 0)));
     hr_le_write_u8(out, (uint8_t)call->method);
     hr_le_write_u32(out, call->left_us);
     if (call->hops > 1) {
@@ -91,7 +93,8 @@ enum hr_err hr_wire_get_call(struct hr_le_reader *in, struct hr_delta_coding *te
     bool has_silent = (hops & HOPS_SILENT) != 0;
     call.left_us = hr_le_read_u32(in);
     call.method = (enum hr_method)method;
-    call.hops = hops & (uint8_t)~HOPS_SILENT;
+    call.takes_compact = (hops & HOPS_TAKES_COMPACT) != 0;
+    call.hops = hops & (uint8_t) ~(HOPS_SILENT | HOPS_TAKES_COMPACT);
     call.origin = call.hops > 1 ? hr_le_read_u64(in) : 0;
     call.silent = has_silent ? hr_le_read_u64(in) : 0;
     enum hr_routing routing = hr_method_info((enum hr_method)method)->routing;

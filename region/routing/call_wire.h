@@ -3,7 +3,7 @@
  *
  *   CALL     version u8, stamp i64, ago_ns i64, then
  *            calls:   id u64, hops u8, method u8, left_us u32, origin u64 if hops > 1, silent u64 if the highest bit of
- *                     hops is set, params (delta_coding.h)
+ *                     hops is set, params (delta_coding.h). The next bit of hops is takes_compact
  *   ANSWER   version u8, then answers: id u64, verdict u8, answer (delta_coding.h)
  *   HOLD     version u8, serial u64, priority u64, left_us u32, verb u8 (its highest bits: detail, has terms, has an
  *            age), cost u64, age_ms u64 if it has one, status u16 for REPORT, counters u8 + (id 16 bytes, name u64,
@@ -13,7 +13,8 @@
  *            elsewhere u64 if it is shared; if a policy had a part in it, policy u8 and capacity u64 and earned u64 if
  * it has them SETTLE   version u8, serial u64, verb u8 (its highest bit: is_asked_again)
  *
- * Terms, ages, policies, the verbs from HR_HOLD_CHARGE on and HR_SETTLE_DENIED are of protocol level 1.
+ * Terms, ages, policies, the verbs from HR_HOLD_CHARGE on and HR_SETTLE_DENIED are of protocol level 1;
+ * takes_compact is of level 2.
  * A decoder accepts what an encoder writes and nothing else: what it accepts encodes to the same bytes. Versions are
  * never changed in place.
  * Thread: any. Pure. Memory: spans are borrowed from the body. */
@@ -68,12 +69,13 @@ struct hr_wire_call {
     uint64_t silent; /* member who was asked before under this id, and has not answered; 0: none */
     uint8_t hops;    /* how often it was sent, 1 or more */
     enum hr_method method;
-    uint32_t left_us; /* until its deadline, when the letter was written */
+    uint32_t left_us;   /* until its deadline, when the letter was written */
+    bool takes_compact; /* the origin can expand a compact decision (rpc/api/compact.h) */
 };
 
 /* On the wire: never renumbered. */
 enum hr_call_verdict {
-    HR_VERDICT_RESULT = 0,  /* bytes are MessagePack */
+    HR_VERDICT_RESULT = 0,  /* bytes are MessagePack, or a compact decision */
     HR_VERDICT_FAULT = 1,   /* ... are the text `CODE: message` */
     HR_VERDICT_NOT_NOW = 2, /* none: nothing was done, nor will be for this call; whoever waits may ask again */
 };

@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "region/routing/router_state.h"
+#include "rpc/api/compact.h"
 #include "rpc/api/message.h"
 
 /* --- memory and lists --- */
@@ -220,6 +221,9 @@ static bool is_admission(struct hr_span result)
                                   "allowed\xc3";
     static const char charged[] = "\xa7"
                                   "charged\xc3";
+    if (hr_is_compact(result)) {
+        return hr_compact_is_allowed(result);
+    }
     return result.bytes >= sizeof(allowed) && (memcmp(result.at + 1, allowed, sizeof(allowed) - 1) == 0 ||
                                                memcmp(result.at + 1, charged, sizeof(charged) - 1) == 0);
 }
@@ -258,10 +262,11 @@ void hr_router_wait_for_store(struct hr_router *router, uint64_t id)
     }
 }
 
-/* The text `CODE: message` as a fault again. */
-static void read_fault(struct hr_span text, struct hr_fault *fault)
+/* Of a job whose result could not be packed: its text `CODE: message` as a fault again. */
+static void read_fault(const struct hr_router *router, const struct hr_job *job, struct hr_fault *fault)
 {
-    const char *colon = text.bytes > 0 ? memchr(text.at, ':', text.bytes) : NULL;
+    struct hr_span text = hr_blocks_bytes(&router->blocks, job->answer);
+    const char *colon = job->verdict == HR_VERDICT_FAULT && text.bytes > 0 ? memchr(text.at, ':', text.bytes) : NULL;
     size_t name_bytes = colon == NULL ? 0 : (size_t)(colon - text.at);
     enum hr_code code = HR_CODE_INTERNAL;
     if (colon == NULL || name_bytes + 2 > text.bytes || !hr_code_find((struct hr_span){text.at, name_bytes}, &code)) {
@@ -272,29 +277,39 @@ static void read_fault(struct hr_span text, struct hr_fault *fault)
     hr_fault_add_text(fault, (struct hr_span){colon + 2, text.bytes - name_bytes - 2});
 }
 
-static void pack_answer(const struct hr_router *router, const struct hr_job *job, struct hr_packer *out)
+/* False, with nothing packed: it has none. */
+static bool pack_result(const struct hr_router *router, const struct hr_job *job, struct hr_packer *out)
 {
     struct hr_span bytes = hr_blocks_bytes(&router->blocks, job->answer);
-    if (job->verdict == HR_VERDICT_RESULT) {
-        hr_pack_result_head(out, job->asker.msgid);
-        hr_pack_raw(out, bytes.at, bytes.bytes);
-        return;
+    if (job->verdict != HR_VERDICT_RESULT) {
+        return false;
     }
-    struct hr_fault fault;
-    read_fault(bytes, &fault);
-    hr_pack_error(out, job->asker.msgid, &fault);
+    if (hr_is_compact(bytes)) {
+        return hr_compact_expand(bytes, out);
+    }
+    hr_pack_raw(out, bytes.at, bytes.bytes);
+    return true;
+}
+
+static void pack_answer(const struct hr_router *router, const struct hr_job *job, struct hr_packer *out)
+{
+    size_t begin = out->wanted;
+    hr_pack_result_head(out, job->asker.msgid);
+    if (!pack_result(router, job, out)) {
+        struct hr_fault fault;
+        read_fault(router, job, &fault);
+        out->wanted = begin;
+        hr_pack_error(out, job->asker.msgid, &fault);
+    }
 }
 
 static void pack_part(const struct hr_router *router, const struct hr_job *job, struct hr_packer *out)
 {
-    struct hr_span bytes = hr_blocks_bytes(&router->blocks, job->answer);
-    if (job->verdict == HR_VERDICT_RESULT) {
-        hr_pack_raw(out, bytes.at, bytes.bytes);
-        return;
+    if (!pack_result(router, job, out)) {
+        struct hr_fault fault;
+        read_fault(router, job, &fault);
+        hr_pack_refusal(out, &fault);
     }
-    struct hr_fault fault;
-    read_fault(bytes, &fault);
-    hr_pack_refusal(out, &fault);
 }
 
 void hr_gather_free(struct hr_router *router, uint32_t index)

@@ -28,11 +28,11 @@ static void put_calls(struct hr_le_writer *out)
         struct hr_wire_call call;
         struct hr_span params;
     } all[] = {
-        {{0x1122334455667788, 0, 0, 1, HR_METHOD_CHECK, 15000}, params},
-        {{7, 1002, 0, 2, HR_METHOD_REFUND, 10000000}, none},
-        {{8, 0, 0, 1, HR_METHOD_CHECK, 15000}, params},
-        {{9, 0, 64, 1, HR_METHOD_CHECK, 1}, other},
-        {{10, 1002, 1004, 2, HR_METHOD_CHECK, 1}, other},
+        {{0x1122334455667788, 0, 0, 1, HR_METHOD_CHECK, 15000, false}, params},
+        {{7, 1002, 0, 2, HR_METHOD_REFUND, 10000000, false}, none},
+        {{8, 0, 0, 1, HR_METHOD_CHECK, 15000, false}, params},
+        {{9, 0, 64, 1, HR_METHOD_CHECK, 1, false}, other},
+        {{10, 1002, 1004, 2, HR_METHOD_CHECK, 1, false}, other},
     };
     hr_delta_coding_begin(&texts);
     hr_wire_begin_calls(out, (struct hr_wire_age){0x0102030405060708, 50000000});

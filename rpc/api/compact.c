@@ -1,0 +1,143 @@
+#include "rpc/api/compact.h"
+
+#include <assert.h>
+
+#include "rpc/msgpack/put.h"
+#include "rpc/msgpack/unpack.h"
+
+#define ROW_ALLOWED 1U
+#define ROW_SHADOW 2U
+#define ROW_WARNING 4U
+#define ROW_FLAGS (ROW_ALLOWED | ROW_SHADOW | ROW_WARNING)
+
+#define ROW_BYTES_MAX (2 + HR_LIMIT_NAME_BYTES_MAX + 1 + 5 * HR_PUT_INTEGER_BYTES)
+#define BYTES_MAX (4 + sizeof(struct hr_origin) + (size_t)HR_COMPACT_ROWS_MAX * ROW_BYTES_MAX)
+
+static_assert(sizeof(struct hr_origin) <= UINT8_MAX, "its length is one byte");
+
+/* --- writing --- */
+
+static bool can_be_compact(const struct hr_decision *decision, const struct hr_decision_form *form)
+{
+    bool can = form->detail && !form->degraded && decision->reason == HR_REASON_NONE && decision->delay_ms == 0 &&
+               decision->row_count <= HR_COMPACT_ROWS_MAX;
+    for (uint32_t i = 0; can && i < decision->row_count; i++) {
+        const struct hr_row *row = &decision->rows[i];
+        can = !row->has_lease && !row->wants_share && !row->is_shared;
+    }
+    return can;
+}
+
+static char *put_limit(char *at, const struct hr_row *row)
+{
+    at = hr_put_text(at, row->limit->name);
+    at = hr_put_whole(at, hr_row_capacity(row));
+    return hr_put_whole(at, row->window_ms);
+}
+
+static char *put_level(char *at, const struct hr_row *row)
+{
+    at = hr_put_byte(at, (row->allowed ? ROW_ALLOWED : 0) | (hr_row_mode(row) == HR_SHADOW ? ROW_SHADOW : 0) |
+                             (row->warning ? ROW_WARNING : 0));
+    at = hr_put_whole(at, row->remaining);
+    at = hr_put_signed(at, row->retry_after_ms);
+    return hr_put_signed(at, row->reset_after_ms);
+}
+
+void hr_pack_decision_compact(struct hr_packer *packer, const struct hr_decision *decision,
+                              const struct hr_decision_form *form)
+{
+    if (!can_be_compact(decision, form) || !hr_packer_has_room(packer, BYTES_MAX)) {
+        hr_pack_decision(packer, decision, form);
+        return;
+    }
+    char *at = hr_put_byte(packer->at + packer->wanted, HR_COMPACT_MARK);
+    at = hr_put_raw(hr_put_byte(at, form->origin->bytes), form->origin->packed, form->origin->bytes);
+    at = hr_put_byte(at, decision->row_count);
+    for (uint32_t i = 0; i < decision->row_count; i++) {
+        at = put_limit(at, &decision->rows[i]);
+    }
+    for (uint32_t i = 0; i < decision->row_count; i++) {
+        at = put_level(at, &decision->rows[i]);
+    }
+    packer->wanted = (size_t)(hr_put_byte(at, decision->allowed) - packer->at);
+}
+
+/* --- reading --- */
+
+static bool read_byte(struct hr_unpacker *in, uint32_t max, uint32_t *ret_byte)
+{
+    if (in->left.bytes == 0 || (uint8_t)in->left.at[0] > max) {
+        return false;
+    }
+    *ret_byte = (uint8_t)in->left.at[0];
+    hr_unpack_step(in, 1);
+    return true;
+}
+
+static bool read_origin(struct hr_unpacker *in, struct hr_origin *origin)
+{
+    if (!read_byte(in, sizeof(origin->packed), &origin->bytes) || origin->bytes > in->left.bytes) {
+        return false;
+    }
+    memcpy(origin->packed, in->left.at, origin->bytes);
+    hr_unpack_step(in, origin->bytes);
+    return true;
+}
+
+/* Of `limit`, only what an answer shows is set. */
+static bool read_limit(struct hr_unpacker *in, struct hr_limit *limit, struct hr_row *row)
+{
+    hr_row_init(row, limit, (struct hr_id128){0, 0}, true);
+    row->has_capacity = true;
+    limit->mode = HR_ENFORCE;
+    return hr_unpack_text(in, &limit->name) == HR_OK && limit->name.bytes <= HR_LIMIT_NAME_BYTES_MAX &&
+           hr_unpack_whole(in, &row->capacity) == HR_OK && hr_unpack_whole(in, &row->window_ms) == HR_OK;
+}
+
+static bool read_level(struct hr_unpacker *in, struct hr_row *row)
+{
+    uint32_t flags;
+    if (!read_byte(in, ROW_FLAGS, &flags)) {
+        return false;
+    }
+    row->allowed = (flags & ROW_ALLOWED) != 0;
+    row->is_shadow = (flags & ROW_SHADOW) != 0;
+    row->warning = (flags & ROW_WARNING) != 0;
+    return hr_unpack_whole(in, &row->remaining) == HR_OK && hr_unpack_signed(in, &row->retry_after_ms) == HR_OK &&
+           hr_unpack_signed(in, &row->reset_after_ms) == HR_OK;
+}
+
+static bool read_rows(struct hr_unpacker *in, struct hr_limit *limits, struct hr_decision *decision)
+{
+    bool is_read = read_byte(in, HR_COMPACT_ROWS_MAX, &decision->row_count);
+    for (uint32_t i = 0; is_read && i < decision->row_count; i++) {
+        is_read = read_limit(in, &limits[i], &decision->rows[i]);
+    }
+    for (uint32_t i = 0; is_read && i < decision->row_count; i++) {
+        is_read = read_level(in, &decision->rows[i]);
+    }
+    return is_read;
+}
+
+bool hr_compact_expand(struct hr_span compact, struct hr_packer *packer)
+{
+    struct hr_unpacker in = {compact};
+    struct hr_origin origin;
+    struct hr_limit limits[HR_COMPACT_ROWS_MAX];
+    struct hr_decision decision;
+    uint32_t allowed;
+    if (!hr_is_compact(compact)) {
+        return false;
+    }
+    hr_unpack_step(&in, 1);
+    if (!read_origin(&in, &origin) || !read_rows(&in, limits, &decision) || !read_byte(&in, 1, &allowed)) {
+        return false;
+    }
+    hr_decision_reduce(&decision, 0);
+    if (in.left.bytes > 0 || decision.allowed != (allowed == 1)) {
+        return false;
+    }
+    hr_pack_decision(packer, &decision, &(struct hr_decision_form){.origin = &origin, .detail = true});
+    return true;
+}

@@ -1,0 +1,42 @@
+/* Compact decision: a full answer without its keys, as the node that decided sends it to the node that the client
+ * asked, which expands it (protocol level 2; docs/adr/0029-compact-answers.md). Clients never see it.
+ *
+ *   0xc1          which begins no MessagePack value
+ *   origin        length u8, then `node` and `region` as packed
+ *   row count     u8
+ *   for each row  name, capacity, window_ms
+ *   for each row  flags u8, remaining, retry_after_ms, reset_after_ms
+ *   allowed       u8
+ *
+ * Names and numbers are MessagePack. What stays the same from answer to answer comes first, so that the delta coding of
+ * a message between nodes leaves it out.
+ *
+ * Thread: any. Pure. Memory: the packer's. */
+#ifndef HR_RPC_API_COMPACT_H
+#define HR_RPC_API_COMPACT_H
+
+#include "rpc/api/reply.h"
+
+#define HR_COMPACT_MARK 0xc1U
+#define HR_COMPACT_ROWS_MAX 8U
+
+/* Packs a decision that follows from its rows alone and has no lease, delay, penalty or strict cap; any other as
+ * hr_pack_decision does. So it does without detail, where the answer is short anyway. */
+void hr_pack_decision_compact(struct hr_packer *packer, const struct hr_decision *decision,
+                              const struct hr_decision_form *form);
+
+static inline bool hr_is_compact(struct hr_span result)
+{
+    return result.bytes > 0 && (uint8_t)result.at[0] == HR_COMPACT_MARK;
+}
+
+/* Requires: hr_is_compact. */
+static inline bool hr_compact_is_allowed(struct hr_span compact)
+{
+    return compact.at[compact.bytes - 1] == 1;
+}
+
+/* Packs what hr_pack_decision would have. False, with nothing packed: it is malformed. */
+HR_MUST bool hr_compact_expand(struct hr_span compact, struct hr_packer *packer);
+
+#endif
