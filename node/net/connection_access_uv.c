@@ -103,8 +103,25 @@ static void serve_auth(struct hr_connection *connection, const struct hr_call *c
     free(params);
 }
 
-enum hr_served hr_connection_serve(struct hr_connection *connection, unsigned roles, const struct hr_call *call,
-                                   struct hr_now now, struct hr_packer *out)
+/* The name is copied first: the tokens may be reloaded while the call waits for the other workers. */
+static enum hr_served serve_change(struct hr_connection *connection, const struct hr_token_digest *digest,
+                                   const struct hr_call *call, struct hr_now now, struct hr_packer *out)
+{
+    const struct hr_connections_config *config = &connection->all->config;
+    const struct hr_doors *doors = config->doors;
+    const struct hr_token *found = doors->tokens != NULL ? hr_tokens_find(doors->tokens, digest) : NULL;
+    const struct hr_token token = found != NULL ? *found : (struct hr_token){.name = ""};
+    enum hr_served served = config->serve(config->user, call, now, out);
+    bool has_answer = served == HR_SERVED_ANSWERED && hr_packer_fits(out);
+    const struct hr_door_change change = {call->method, connection->door, hr_span_of(token.name), call->params,
+                                          has_answer ? hr_packer_bytes(out) : HR_SPAN("")};
+    doors->on_change(doors->on_change_user, &change);
+    return served;
+}
+
+enum hr_served hr_connection_serve(struct hr_connection *connection, unsigned roles,
+                                   const struct hr_token_digest *digest, const struct hr_call *call, struct hr_now now,
+                                   struct hr_packer *out)
 {
     struct hr_connections *all = connection->all;
     /* The only check that the operator's port submits is the dashboard's peek, which changes nothing. */
@@ -120,6 +137,9 @@ enum hr_served hr_connection_serve(struct hr_connection *connection, unsigned ro
     if (call->method == HR_METHOD_AUTH && connection->door == HR_DOOR_RPC) {
         serve_auth(connection, call, out);
         return HR_SERVED_ANSWERED;
+    }
+    if (hr_method_is_change(call->method, role) && all->config.doors->on_change != NULL) {
+        return serve_change(connection, digest, call, now, out);
     }
     return all->config.serve(all->config.user, call, now, out);
 }

@@ -72,7 +72,7 @@ static void submit(struct hr_channel *channel, enum hr_method method, uint64_t t
     size_t from = list->params_bytes;
     bool fits = hr_packer_fits(params) && params->wanted > 0 && append_params(list, hr_packer_bytes(params));
     list->calls[list->count++] =
-        (struct hr_submitted_call){tag, method, connection->roles, from, fits ? params->wanted : 0};
+        (struct hr_submitted_call){tag, method, connection->roles, connection->digest, from, fits ? params->wanted : 0};
     connection->session.in_flight++;
     if (method != HR_METHOD_CHECK && hr_method_info(method)->routing == HR_ROUTING_NONE) {
         hr_connection_rest(connection); /* it pauses all workers: one in each turn */
@@ -194,8 +194,10 @@ static void put_answer(struct hr_connection *connection, uint64_t tag, const str
 }
 
 /* Returns whether it was answered at once. */
-static bool run_call(struct hr_connection *connection, const struct hr_call *call, unsigned roles)
+static bool run_call(struct hr_connection *connection, const struct hr_call *call,
+                     const struct hr_submitted_call *submitted)
 {
+    unsigned roles = submitted->roles;
     struct hr_connections *all = connection->all;
     struct hr_now now = connection->coded->channel.now;
     struct hr_packer answer = {.at = all->answer_buffer, .room = HR_ANSWER_BYTES_MAX};
@@ -208,7 +210,7 @@ static bool run_call(struct hr_connection *connection, const struct hr_call *cal
         hr_pack_error(&answer, call->msgid, &fault);
     } else if (may_admit && all->config.admit(all->config.user, call, 1, now, &answer) == 1) {
         all->stats.requests[HR_METHOD_CHECK]++;
-    } else if (hr_connection_serve(connection, roles, call, now, &answer) == HR_SERVED_WAITING) {
+    } else if (hr_connection_serve(connection, roles, &submitted->digest, call, now, &answer) == HR_SERVED_WAITING) {
         return false;
     }
     put_answer(connection, call->msgid, &answer);
@@ -264,7 +266,7 @@ static uint32_t run_submitted(struct hr_connection *connection)
             struct hr_call calls[HR_TOGETHER_MAX];
             uint32_t count = gather(connection, done, calls);
             for (uint32_t i = 0; i < count; i++) {
-                answered += run_call(connection, &calls[i], all->running.calls[done++].roles);
+                answered += run_call(connection, &calls[i], &all->running.calls[done++]);
             }
         }
         clear_submitted(&all->running);

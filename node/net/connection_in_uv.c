@@ -26,7 +26,8 @@ static void serve_request(struct hr_connection *connection, const struct hr_call
 {
     struct hr_connections *all = connection->all;
     struct hr_packer answer = hr_connections_begin_answer(all);
-    if (hr_connection_serve(connection, connection->roles, call, now, &answer) == HR_SERVED_WAITING) {
+    if (hr_connection_serve(connection, connection->roles, &connection->digest, call, now, &answer) ==
+        HR_SERVED_WAITING) {
         return;
     }
     hr_session_answered(&connection->session, 1);
@@ -102,7 +103,7 @@ static void serve_notification(struct hr_connection *connection, const struct hr
         return;
     }
     if (event->method != HR_METHOD_PEER) {
-        (void)hr_connection_serve(connection, connection->roles, &call, now, &dropped);
+        (void)hr_connection_serve(connection, connection->roles, &connection->digest, &call, now, &dropped);
         return;
     }
     all->stats.requests[HR_METHOD_PEER]++;

@@ -57,8 +57,9 @@ struct hr_codec_connection {
 struct hr_submitted_call {
     uint64_t tag;
     enum hr_method method;
-    unsigned roles;     /* the connection's, at that time */
-    size_t from, bytes; /* of its params; 0 bytes: they did not fit */
+    unsigned roles;                /* the connection's, at that time */
+    struct hr_token_digest digest; /* likewise */
+    size_t from, bytes;            /* of its params; 0 bytes: they did not fit */
 };
 
 struct hr_submitted {
@@ -218,9 +219,10 @@ enum hr_login hr_connection_login(struct hr_connection *connection, struct hr_sp
 void hr_connection_explain_refusal(const struct hr_connection *connection, unsigned roles, enum hr_role role,
                                    struct hr_fault *ret_fault);
 
-/* Carries out one call, if those roles permit it. */
-enum hr_served hr_connection_serve(struct hr_connection *connection, unsigned roles, const struct hr_call *call,
-                                   struct hr_now now, struct hr_packer *out);
+/* Carries out one call, if those roles permit it. `digest` is of the token that they came from. */
+enum hr_served hr_connection_serve(struct hr_connection *connection, unsigned roles,
+                                   const struct hr_token_digest *digest, const struct hr_call *call, struct hr_now now,
+                                   struct hr_packer *out);
 
 /* --- connection_in_uv.c --- */
 

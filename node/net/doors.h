@@ -19,6 +19,15 @@
 /* Of the operator's port, for each worker. They are not part of rpc.connections. */
 #define HR_OPERATOR_CONNECTIONS_MAX 64U
 
+/* A call that changes something (hr_method_is_change) and had the role for it. Borrowed for the call of on_change. */
+struct hr_door_change {
+    enum hr_method method;
+    enum hr_door door;
+    struct hr_span token; /* its name; empty: the node has no tokens */
+    struct hr_span params;
+    struct hr_span answer; /* the whole response; empty: it went to other workers or nodes, and follows later */
+};
+
 struct hr_doors {
     const struct hr_node_config *config;
     const struct hr_codec *codecs[HR_DOOR_COUNT];     /* NULL for the RPC, which is part of the layer */
@@ -26,6 +35,8 @@ struct hr_doors {
     struct hr_tls_context *tls[HR_DOOR_COUNT];        /* NULL: cleartext */
     struct hr_tls_context *node_server, *node_client; /* from cluster.tls; NULL without */
     struct hr_tokens *tokens;                         /* NULL: the node file has no `auth` */
+    void (*on_change)(void *user, const struct hr_door_change *change); /* on the worker's thread; may be NULL */
+    void *on_change_user;
 };
 
 #endif

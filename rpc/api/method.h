@@ -64,7 +64,7 @@ enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER, HR_ROLE
     (P(BURST) | P(ALGORITHM) | P(SCOPE) | P(CAP) | P(ON_PARTITION) | P(COUNT_DENIED) | P(DURABILITY) | P(ANY_PERIOD))
 
 /* Enum value (sent between nodes: append only), name, routing, role, required and optional parameters. limits.put also
- * takes every key of a limit. */
+ * takes every key of a limit, and audit.search has those of node/audit/query.h. */
 #define HR_METHOD_LIST(X)                                                                                         \
     X(CHECK, "check", ATTRIBUTES, CHECK, P(ATTRIBUTES),                                                           \
       P(COST) | P(ID) | P(ID_TTL_MS) | P(PEEK) | P(DETAIL) | P(LIMITS) | P(WINDOWS))                              \
@@ -91,7 +91,8 @@ enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER, HR_ROLE
     X(LISTS_ADD, "lists.add", NONE, ADMIN, P(NAME) | P(VALUES), P(TTL))                                           \
     X(LISTS_REMOVE, "lists.remove", NONE, ADMIN, P(NAME) | P(VALUES), P(TTL))                                     \
     X(AUTH, "auth", NONE, ANY, P(TOKEN), 0)                                                                       \
-    X(EXPLAIN, "explain", NONE, READ, P(ATTRIBUTES), P(COST) | P(DETAIL))
+    X(EXPLAIN, "explain", NONE, READ, P(ATTRIBUTES), P(COST) | P(DETAIL))                                         \
+    X(AUDIT_SEARCH, "audit.search", NONE, ADMIN, 0, 0)
 
 /* Methods that take a throttle's `key` in place of `attributes`: required and optional parameters of that form. */
 #define HR_KEY_FORM_LIST(X)                                           \
@@ -118,6 +119,12 @@ struct hr_span hr_method_name(enum hr_method method);
 
 /* The form of the method that a request with these parameters has: hr_method_info, or its row of HR_KEY_FORM_LIST. */
 const struct hr_method_info *hr_method_form(enum hr_method method, unsigned present);
+
+/* Is it one that the decision log records as a change? */
+static inline bool hr_method_is_change(enum hr_method method, enum hr_role role)
+{
+    return role == HR_ROLE_ADMIN ? method != HR_METHOD_AUDIT_SEARCH : method == HR_METHOD_RESET;
+}
 
 /* HR_METHOD_UNKNOWN: there is none of that name. */
 enum hr_method hr_method_find(struct hr_span name);
