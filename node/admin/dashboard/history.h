@@ -12,7 +12,7 @@
 #include "base/units.h"
 
 #define HR_SAMPLE_INTERVAL_NS (2 * HR_NS_PER_S)
-#define HR_SAMPLE_BYTES_MAX (24U << 10)
+#define HR_SAMPLE_BYTES_MAX (28U << 10)
 #define HR_HISTORY_NS (600 * HR_NS_PER_S)
 #define HR_HISTORY_SAMPLES_MAX 32768U
 #define HR_HISTORY_BYTES_MAX (32U << 20)

@@ -14,7 +14,8 @@
 #define ROW_BYTES 68
 
 static_assert(HR_RECORDED_LIMITS_MAX * (HR_LIMIT_NAME_BYTES_MAX + ROW_BYTES - HR_LEASE_TEXT_BYTES) +
-                      (HR_RECORDED_ROUTES_MAX + HR_RECORDED_KEYS_MAX + 1) * (HR_COUNT_LABEL_BYTES_MAX + ROW_BYTES) <=
+                      (HR_RECORDED_ROUTES_MAX + HR_RECORDED_KEYS_MAX + HR_RECORDED_OTHERS_MAX + 1) *
+                          (HR_COUNT_LABEL_BYTES_MAX + ROW_BYTES) <=
                   HR_SAMPLE_BYTES_MAX,
               "any sample fits");
 
@@ -27,7 +28,7 @@ struct totals {
 struct hr_recorder {
     const struct hr_control *control;
     struct totals before; /* when the interval began */
-    struct hr_counts routes, keys;
+    struct hr_counts routes, keys, others;
     char body[HR_SAMPLE_BYTES_MAX];
     struct hr_sampler samplers[]; /* by worker */
 };
@@ -85,12 +86,14 @@ static bool read_workers(struct hr_recorder *recorder, struct totals *totals)
     totals->denied = counts.denied;
     hr_counts_clear(&recorder->routes);
     hr_counts_clear(&recorder->keys);
+    hr_counts_clear(&recorder->others);
     for (uint32_t i = 0; i < control->worker_count; i++) {
         const struct hr_holds *holds = hr_core_holds(control->cores[i]);
         struct hr_sampler *sampler = &recorder->samplers[i];
         totals->degraded += holds == NULL ? 0 : hr_holds_counts(holds).degraded;
         hr_counts_move_top(&sampler->routes, HR_RECORDED_ROUTES_MAX, &recorder->routes);
         hr_counts_move_top(&sampler->keys, HR_RECORDED_KEYS_MAX, &recorder->keys);
+        hr_counts_move_top(&sampler->others, HR_RECORDED_OTHERS_MAX, &recorder->others);
         hr_sampler_begin_interval(sampler);
     }
     return true;
@@ -134,7 +137,7 @@ static void pack_counts(struct hr_counts *counts, uint32_t count_max, bool with_
 static struct hr_span pack_body(struct hr_recorder *recorder, const struct totals *totals)
 {
     struct hr_packer out = {recorder->body, sizeof(recorder->body), 0};
-    hr_pack_array(&out, 7);
+    hr_pack_array(&out, 8);
     hr_pack_whole(&out, hr_ms_between(recorder->before.at, totals->at));
     hr_pack_whole(&out, totals->admitted - recorder->before.admitted);
     hr_pack_whole(&out, totals->denied - recorder->before.denied);
@@ -142,6 +145,7 @@ static struct hr_span pack_body(struct hr_recorder *recorder, const struct total
     pack_limits(&totals->limits, &out);
     pack_counts(&recorder->routes, HR_RECORDED_ROUTES_MAX, false, &out);
     pack_counts(&recorder->keys, HR_RECORDED_KEYS_MAX, true, &out);
+    pack_counts(&recorder->others, HR_RECORDED_OTHERS_MAX, false, &out);
     return hr_packer_bytes(&out);
 }
 

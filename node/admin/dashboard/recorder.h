@@ -1,10 +1,10 @@
 /* Recorder: sums up what all workers of this node decided during one interval, as the body of a sample:
  *
  *   [length in ms, admitted, denied, degraded,
- *    [[limit, admitted, denied, would deny]...], [[route, admitted, denied]...], [[counter, limit, admitted,
- * denied]...]]
+ *    [[limit, admitted, denied, would deny]...], [[route, admitted, denied]...],
+ *    [[counter, limit, admitted, denied]...], [["throttle" or "rule NAME", admitted, denied]...]]
  *
- * Totals and limits are exact; routes and counters are sampled (sampler.h). Later versions may append to any array.
+ * Totals and limits are exact; the rest is sampled (sampler.h). Later versions may append to any array.
  *
  * Thread: the first worker's. Memory: heap. */
 #ifndef HR_NODE_ADMIN_DASHBOARD_RECORDER_H
@@ -16,6 +16,7 @@
 #define HR_RECORDED_LIMITS_MAX 128U
 #define HR_RECORDED_ROUTES_MAX 32U
 #define HR_RECORDED_KEYS_MAX 16U
+#define HR_RECORDED_OTHERS_MAX 16U
 
 struct hr_recorder;
 

@@ -1,5 +1,7 @@
 #include "node/admin/dashboard/sampler.h"
 
+#include <stdio.h>
+
 /* Rates are halved from HR_PPM, so that an observation stands for a whole number of decisions down to 1 in 64, and for
  * nearly one below that. */
 #define RATE_PPM_MIN 30U
@@ -33,13 +35,25 @@ static const struct hr_attribute *route_of(const struct hr_observation *observat
     return path;
 }
 
+static struct hr_count *entry_labelled(const struct hr_sampler *sampler, struct hr_counts *counts, struct hr_span label)
+{
+    return hr_counts_entry(counts, hr_keyed_hash(&sampler->key, label.at, label.bytes), label);
+}
+
+static struct hr_count *rule_entry(struct hr_sampler *sampler, struct hr_span name)
+{
+    char label[sizeof("rule ") + HR_LIMIT_NAME_BYTES_MAX];
+    (void)snprintf(label, sizeof(label), "rule %.*s", (int)name.bytes, name.at);
+    return entry_labelled(sampler, &sampler->others, hr_span_of(label));
+}
+
 static struct hr_count *route_entry(struct hr_sampler *sampler, const struct hr_attribute *route)
 {
     char hash[HR_HASHED_VALUE_BYTES];
     struct hr_span label = hr_attribute_is_safe(sampler->safe, route->name)
                                ? route->value
                                : hr_attribute_hash(&sampler->key, route->value, hash);
-    return hr_counts_entry(&sampler->routes, hr_keyed_hash(&sampler->key, label.at, label.bytes), label);
+    return entry_labelled(sampler, &sampler->routes, label);
 }
 
 static void observe(void *user, const struct hr_observation *observation)
@@ -50,6 +64,11 @@ static void observe(void *user, const struct hr_observation *observation)
     uint64_t weight = HR_PPM / observation->rate_ppm;
     if (route != NULL) {
         add(route_entry(sampler, route), decision->allowed, weight);
+    }
+    if (observation->is_throttle) {
+        add(entry_labelled(sampler, &sampler->others, HR_SPAN("throttle")), decision->allowed, weight);
+    } else if (decision->reason == HR_REASON_RULE) {
+        add(rule_entry(sampler, decision->rule), decision->allowed, weight);
     }
     for (uint32_t i = 0; i < decision->row_count; i++) {
         const struct hr_row *row = &decision->rows[i];

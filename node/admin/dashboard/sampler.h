@@ -21,6 +21,7 @@ struct hr_sampler {
     uint64_t decisions;      /* that the interval's observations stand for */
     struct hr_counts routes; /* by `route`, or else `path`; labelled with the value if it is safe, else with its hash */
     struct hr_counts keys;   /* by counter; labelled with the limit's name */
+    struct hr_counts others; /* what no limit tallies: "throttle", and "rule NAME" for each rule that decided */
 };
 
 /* Joins the observers. The sampler is zero-filled, and stays at its address. */

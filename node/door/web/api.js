@@ -3,10 +3,10 @@
 /**
  * What one node decided during one interval.
  * @typedef {[name: string, admitted: number, denied: number, wouldDeny: number]} LimitRow
- * @typedef {[label: string, admitted: number, denied: number]} RouteRow
+ * @typedef {[label: string, admitted: number, denied: number]} LabelRow of a route, a rule or all throttles
  * @typedef {[counter: string, limit: string, admitted: number, denied: number]} KeyRow
  * @typedef {[lengthMs: number, admitted: number, denied: number, degraded: number,
- *            limits: LimitRow[], routes: RouteRow[], keys: KeyRow[]]} SampleBody
+ *            limits: LimitRow[], routes: LabelRow[], keys: KeyRow[], others: LabelRow[]]} SampleBody
  */
 
 /**

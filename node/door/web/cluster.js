@@ -75,13 +75,28 @@ export function renderHealth(text, tone, notices) {
     fill("notices", ...notices.map((notice) => prose("notice", notice)));
 }
 
-/** @param {Activity} activity */
-function renderHeader(activity) {
+/**
+ * @param {Timeline} timeline
+ * @returns {(Condition & {subject: string})[]}
+ */
+function degradation({region, degraded}) {
+    const all = region.admitted.recentRate + region.denied.recentRate;
+    const notice = `are degraded: ${percent(degraded.recentRate, all)} were made without a counter's owner. A node ` +
+        "is down or overloaded, or `cluster.call_deadline` is too short.";
+    return degraded.recentRate > all / 100 ? [{subject: "Decisions", word: "degraded", tone: "warn", notice}] : [];
+}
+
+/**
+ * @param {Activity} activity
+ * @param {Timeline} timeline
+ */
+function renderHeader(activity, timeline) {
     const members = regionMembers(activity);
     const troubles = [
         ...members.map((member) => ({subject: member.name, ...conditionOf(member)})),
         ...regionsOf(activity).filter(({notice}) => notice)
             .map((region) => ({subject: `Region ${region.name}`, ...region})),
+        ...degradation(timeline),
     ].filter(({tone}) => tone === "warn" || tone === "bad");
     const notices = troubles.flatMap(({subject, notice}) => notice ? [`${subject} ${notice}`] : []);
     if (troubles.length === 0) {
@@ -175,7 +190,7 @@ function renderCaps(activity, timeline) {
  * @param {Timeline} timeline
  */
 export function renderCluster(activity, timeline) {
-    renderHeader(activity);
+    renderHeader(activity, timeline);
     renderNodes(activity, timeline);
     renderRegions(activity);
     renderCaps(activity, timeline);

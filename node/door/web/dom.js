@@ -73,8 +73,11 @@ export function prose(className, text) {
  */
 export function table(columns, rows) {
     const head = columns.map(([heading, className]) => element("th", className ?? "", heading));
-    const body = rows.map((row) =>
-        element("tr", "", ...row.map((cell, i) => element("td", columns[i][1] ?? "", cell))));
+    const body = rows.map((row) => element("tr", "", ...columns.map(([heading, className], i) => {
+        const cell = element("td", className ?? "", row[i]);
+        cell.dataset.heading = heading; // shown in the cell where the screen is narrow
+        return cell;
+    })));
     return element("table", "", element("thead", "", element("tr", "", ...head)), element("tbody", "", ...body));
 }
 

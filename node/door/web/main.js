@@ -25,12 +25,12 @@ let latest;
 let wake = () => {};
 
 /**
- * Until the user chooses, the shortest range that holds all history.
+ * Until the user chooses, the shortest range that holds most of the history.
  * @param {Activity} activity
  */
 function rangeMs(activity) {
     const lengthS = history.lengthMs(activity) / 1000;
-    const range = ranges.find((one) => isRangeChosen ? one.checked : Number(one.value) >= lengthS)
+    const range = ranges.find((one) => isRangeChosen ? one.checked : Number(one.value) >= 0.6 * lengthS)
         ?? ranges[ranges.length - 1];
     range.checked = true;
     return 1000 * Number(range.value);
@@ -84,7 +84,10 @@ async function poll() {
     } catch (error) {
         return showFailure(error);
     }
-    if (!history.take(activity) || activity.pending > 0) {
+    if (!history.take(activity)) {
+        return LOADING_POLL_MS;
+    }
+    if (activity.pending > 0) {
         return 0;
     }
     latest = {activity, atEpochMs: Date.now()};

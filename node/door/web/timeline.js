@@ -115,7 +115,8 @@ export class History {
         const latest = new Map(this.samples.map((sample) => [sample.node, sample.end]));
         const ends = regionMembers(activity)
             .filter((member) => member.coverage === "current")
-            .map((member) => latest.get(member.name) ?? activity.uptime_ms);
+            .map((member) => latest.get(member.name) ?? 0)
+            .filter((end) => activity.uptime_ms - end < 4 * SLOT_MS); // not one that has only just started
         return Math.min(activity.uptime_ms, ...ends);
     }
 
@@ -185,7 +186,7 @@ export class Timeline {
 
     /** @param {Sample} sample */
     #add(sample) {
-        const [lengthMs, admitted, denied, degraded, limits, routes, keys] = sample.body;
+        const [lengthMs, admitted, denied, degraded, limits, routes, keys, others] = sample.body;
         const parts = this.#overlaps(sample.end - lengthMs, sample.end);
         if (parts.length === 0) {
             return;
@@ -195,6 +196,7 @@ export class Timeline {
         this.reporting.add(parts, lengthMs / SLOT_MS);
         this.#entry("nodes", sample.node).add(parts, admitted, denied);
         limits.forEach((row) => this.#entry("limits", row[0]).add(parts, row[1], row[2], row[3]));
+        others.forEach((row) => this.#entry("limits", row[0]).add(parts, row[1], row[2]));
         routes.filter((row) => this.shown.routes.has(row[0]))
             .forEach((row) => this.#entry("routes", row[0]).add(parts, row[1], row[2]));
         keys.filter((row) => this.shown.keys.has(row[0]))

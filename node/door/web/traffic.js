@@ -8,6 +8,7 @@ import {compact, describeLimit, describeMode, percent, whole} from "./format.js"
 /** @import {Series, Timeline, Traffic} from "./timeline.js" */
 
 const LIMIT_CARDS_MAX = 12;
+const THROTTLE = "rates given by Envoy, Redis or the caller";
 
 /** How the node writes a value that is not listed as safe. */
 const HASHED = /^#[0-9a-f]{32}$/;
@@ -20,7 +21,7 @@ function renderFacts(timeline) {
         [compact(admitted.recentRate), "admitted per second"],
         [compact(denied.recentRate), "denied per second"],
         [percent(denied.recentRate, admitted.recentRate + denied.recentRate), "of requests denied"],
-        [compact(wouldDeny), "shadow denials per second"],
+        [compact(wouldDeny), "would deny per second"],
     ];
     fill("facts", ...facts.map(([value, what]) =>
         element("div", "", element("b", "", value), element("span", "", what))));
@@ -49,7 +50,7 @@ function limitCard(timeline, name, limit) {
     return element(
         "section", "card",
         element("h3", "", name, ...tags.flatMap((tag) => tag ? [element("span", "tag", tag)] : [])),
-        element("p", "soft small", limit === undefined ? "" : describeLimit(limit)),
+        element("p", "soft small", limit ? describeLimit(limit) : name === "throttle" ? THROTTLE : ""),
         figures(traffic, [["would deny", traffic.wouldDeny]]),
         areaChart(timeline, traffic, 2),
     );
