@@ -1,10 +1,38 @@
 #include "node/admin/pages.h"
 
+#include "node/admin/dashboard/dashboard.h"
 #include "node/admin/readiness.h"
+#include "node/door/http/dashboard.h"
+
+#define ACTIVITY HR_HTTP_DASHBOARD_ROOT "activity/"
+#define CURSOR_DIGITS_MAX 16
 
 static struct hr_page text_page(unsigned status, const char *text)
 {
     return (struct hr_page){status, "text/plain; charset=utf-8", hr_span_of(text)};
+}
+
+static struct hr_page data_page(const char *content_type, struct hr_span text)
+{
+    return text.bytes > 0 ? (struct hr_page){200, content_type, text} : text_page(500, "not enough memory\n");
+}
+
+/* /dashboard/activity/CURSOR */
+static bool parse_activity_path(struct hr_span path, uint64_t *ret_cursor)
+{
+    const size_t start = sizeof(ACTIVITY) - 1;
+    uint64_t cursor = 0;
+    if (path.bytes <= start || path.bytes > start + CURSOR_DIGITS_MAX || !HR_SPAN_IS(path, ACTIVITY)) {
+        return false;
+    }
+    for (size_t i = start; i < path.bytes; i++) {
+        if (path.at[i] < '0' || path.at[i] > '9') {
+            return false;
+        }
+        cursor = 10 * cursor + (uint64_t)(path.at[i] - '0');
+    }
+    *ret_cursor = cursor;
+    return true;
 }
 
 bool hr_pages_find(struct hr_control *control, uint32_t worker, struct hr_span path, struct hr_page_buffer *buffer,
@@ -19,9 +47,12 @@ bool hr_pages_find(struct hr_control *control, uint32_t worker, struct hr_span p
         return true;
     }
     if (hr_span_equal(path, HR_SPAN("/metrics"))) {
-        struct hr_span text = hr_metrics_scrape(control, worker, buffer);
-        *ret_page = text.bytes > 0 ? (struct hr_page){200, HR_METRICS_CONTENT_TYPE, text}
-                                   : text_page(500, "not enough memory\n");
+        *ret_page = data_page(HR_METRICS_CONTENT_TYPE, hr_metrics_scrape(control, worker, buffer));
+        return true;
+    }
+    uint64_t cursor = 0;
+    if (parse_activity_path(path, &cursor)) {
+        *ret_page = data_page("application/json", hr_dashboard_read(control->dashboard, worker, cursor, buffer));
         return true;
     }
     return false;

@@ -1,4 +1,4 @@
-/* Pages for operators: /livez, /readyz and /metrics. None of them pauses the workers together.
+/* Pages for operators: /livez, /readyz, /metrics and the dashboard's data. Only the last pauses the workers together.
  * Thread: any worker's. Memory: the buffer. */
 #ifndef HR_NODE_ADMIN_PAGES_H
 #define HR_NODE_ADMIN_PAGES_H
