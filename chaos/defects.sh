@@ -43,6 +43,7 @@ charge-twice    1 $fallback
 copy-dropped    1 1 3 400 80s --keys 10 --limits $spared.yaml --schedule chaos/defects/several.txt
 fact-older      6 1 3 150 90s
 never-refutes   1 1 3 150 90s
+tenant-merges   1 1 3 150 60s --keys 10 --limits chaos/defects/tenants.yaml
 cap-whole       1 3 2 100 60s --caps
 cap-part        1 3 2 100 60s --caps
 cap-lent        1 3 2 100 60s --keys 10 --limits chaos/defects/lent.yaml

@@ -70,6 +70,15 @@ static void plan_turn(struct hr_sim *sim, struct hr_sim_member *member, hr_ns de
     }
 }
 
+static void count_traffic(struct hr_sim *sim, struct hr_sim_member *member, struct hr_span packet)
+{
+    struct hr_sim_traffic *traffic = &member->traffic, *busiest = &sim->outcome->busiest;
+    traffic->messages++;
+    traffic->bytes += packet.bytes;
+    busiest->messages = traffic->messages > busiest->messages ? traffic->messages : busiest->messages;
+    busiest->bytes = traffic->bytes > busiest->bytes ? traffic->bytes : busiest->bytes;
+}
+
 static void send_packets(struct hr_sim *sim, uint32_t node, struct hr_now now)
 {
     struct hr_sim_member *member = &sim->members[node];
@@ -77,6 +86,7 @@ static void send_packets(struct hr_sim *sim, uint32_t node, struct hr_now now)
     uint32_t to;
     while (hr_sim_node_next_packet(&member->node, now, &packet, &to)) {
         const struct hr_sim_packet sent = {node, to, packet.lane, packet.bytes};
+        count_traffic(sim, member, packet.bytes);
         hr_net_send(sim->net, &sent, sim->at);
     }
 }
@@ -336,6 +346,7 @@ static void deliver(struct hr_sim *sim, const struct hr_sim_packet *packet)
 {
     struct hr_sim_member *member = &sim->members[packet->to];
     fold_packet(sim, packet);
+    count_traffic(sim, member, packet->bytes);
     if (!hr_sim_node_is_up(&member->node)) {
         return;
     }

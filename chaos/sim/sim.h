@@ -77,6 +77,11 @@ struct hr_sim_counts {
     uint64_t events;
 };
 
+/* What one node sent to other nodes and received from them. */
+struct hr_sim_traffic {
+    uint64_t messages, bytes;
+};
+
 struct hr_sim_outcome {
     uint64_t trace;      /* a hash over everything that happened */
     hr_ns ended_at;      /* the end, or where it was stopped at the first violation */
@@ -84,6 +89,7 @@ struct hr_sim_outcome {
     struct hr_verdict verdicts[HR_CHECK_COUNT];
     struct hr_sim_counts counts;
     struct hr_sim_net_counts net;
+    struct hr_sim_traffic busiest; /* the greatest of each number among the nodes */
     uint64_t strikes[HR_STRIKE_COUNT]; /* how often each kind struck */
     struct hr_histogram latency[HR_PHASE_COUNT];
     struct hr_comparison comparison[HR_PHASE_COUNT];

@@ -83,6 +83,7 @@ struct hr_sim_member {
     uint32_t region;
     bool is_paused, is_committing, is_leaving;
     uint64_t crashes;
+    struct hr_sim_traffic traffic;
     uint64_t inherited;                 /* partitions that came unasked, in former lives */
     uint64_t uncopied;                  /* ... and without a complete copy */
     uint64_t lineage;                   /* of its charter, when it was last seen */
