@@ -39,7 +39,10 @@ void hr_limiter_open_accounts(struct hr_limiter *limiter)
     for (uint32_t i = 0, from = 0; i < limiter->set->limit_count; i++) {
         const struct hr_limit *limit = &limiter->set->limits[i];
         struct hr_version *version = version_of(limiter, i);
-        version->account = version->account != 0 ? version->account : hr_budget_open(budget, &from);
+        if (version->account == 0) {
+            version->account = hr_budget_open(budget, &from);
+            hr_stats_open(&limiter->stats, version->account);
+        }
         if (version->account != 0) {
             budget->accounts[version->account].retention = retention_of(limit, version);
         }
@@ -89,6 +92,23 @@ struct hr_account_report hr_limiter_account(const struct hr_limiter *limiter, ui
         .refused = account->refused,
         .short_of = account->short_of,
     };
+}
+
+void hr_limiter_set_is_own(struct hr_limiter *limiter, hr_stats_is_own *is_own, const void *user)
+{
+    limiter->stats.is_own = is_own;
+    limiter->stats.user = user;
+}
+
+struct hr_limit_stats *hr_limiter_stats(struct hr_limiter *limiter, uint32_t limit)
+{
+    return &limiter->stats.by_account[account_of(limiter, limit)];
+}
+
+void hr_limiter_count_slots(struct hr_limiter *limiter, struct hr_now now)
+{
+    const struct hr_context context = hr_limiter_context(limiter, now);
+    hr_stats_count_slots(&limiter->stats, &context);
 }
 
 bool hr_limiter_next_overflow(struct hr_limiter *limiter, hr_ns now, uint32_t *cursor,

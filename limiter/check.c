@@ -83,7 +83,11 @@ static void tally(struct hr_limiter *limiter, bool is_admitted)
         const struct hr_touched *touched = &limiter->touched[i];
         struct hr_tally *tally = &hr_limiter_base(limiter, touched->version)->tally;
         tally->admitted += is_admitted && touched->fits;
-        tally->denied += !touched->fits;
+        if (!touched->fits) {
+            tally->denied++;
+            tally->shadow_denied += touched->limit->mode == HR_SHADOW;
+            tally->canary_denied += touched->limit->mode != touched->mode;
+        }
     }
 }
 

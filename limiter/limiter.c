@@ -34,6 +34,7 @@ static struct hr_limiter *lay_out(const struct hr_limiter_sizes *sizes, struct h
     parts->versions.has_stakes = sizes->shares_max > 0;
     parts->forgotten.ids = hr_bump_take(bump, sizes->saves ? HR_FORGOTTEN_MAX : 0, sizeof(struct hr_id128), 64);
     hr_budget_init(&parts->budget, sizes->limits_max, bump);
+    parts->stats.by_account = hr_bump_take(bump, parts->budget.account_count_max, sizeof(struct hr_limit_stats), 64);
     parts->logs.held = parts->budget.held[HR_POOL_LOG_BLOCKS];
     parts->leases.held = parts->budget.held[HR_POOL_LEASES];
     parts->reserves.held = parts->budget.held[HR_POOL_RESERVES];
@@ -231,6 +232,9 @@ static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
     if ((cell->flags & HR_CELL_LOWERED) != 0 && hr_state_remaining(&cell->state, &version->rule, context) > 0) {
         cell->flags &= (uint16_t)~HR_CELL_LOWERED;
     }
+    if (version->rule.algorithm == HR_QUOTA) {
+        hr_stats_count_quota(&limiter->stats, cell, version, context);
+    }
     hr_limiter_refresh_cell(limiter, cell);
     return false;
 }
@@ -245,6 +249,7 @@ HR_APART void hr_limiter_sweep_cells(struct hr_limiter *limiter, uint64_t cells,
         if (++limiter->sweep_at == hr_table_cell_count(&limiter->table)) {
             limiter->sweep_at = 0;
             limiter->sweep_pass++;
+            hr_stats_end_pass(&limiter->stats);
             hr_versions_free_passed(&limiter->versions, limiter->sweep_pass);
             hr_versions_free_idle_spots(&limiter->versions, limiter->sweep_pass);
         }

@@ -15,6 +15,7 @@
 #include "limiter/policy/version.h"
 #include "limiter/share/allocation.h"
 #include "limiter/signal/live.h"
+#include "limiter/stats.h"
 #include "limiter/table/budget.h"
 #include "limiter/table/key_text.h"
 #include "limiter/table/table.h"
@@ -108,6 +109,7 @@ struct hr_limiter {
     struct hr_live live;
     struct hr_outstanding_pool *outstanding; /* NULL: it advances nothing */
     const struct hr_hot_plan *plan;          /* of the request at hand, or NULL */
+    struct hr_stats stats;
 };
 
 static inline bool hr_limiter_has_outstanding(const struct hr_limiter *limiter)

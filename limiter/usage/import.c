@@ -296,6 +296,23 @@ static void import_totals(struct hr_limiter *limiter, struct hr_usage_counter *c
     }
 }
 
+/* For monitoring: by how much the counter is above its limit, without what silent regions are presumed to spend. */
+static uint64_t overshoot(const struct hr_usage_counter *counter)
+{
+    const struct hr_rule *rule = &counter->version->rule;
+    bool has_presumed_slots = counter->kind == HR_USAGE_SLOTS && counter->pool->side.silent_weight > 0;
+    if (rule->algorithm == HR_STRIKES || has_presumed_slots) {
+        return 0;
+    }
+    uint64_t spent = hr_state_spent(&counter->cell->state, rule, counter->context);
+    return hr_usage_excess(spent, rule->capacity + counter->record->presumed);
+}
+
+static void note_overshoot(struct hr_limiter *limiter, const struct hr_usage_counter *counter, uint64_t before)
+{
+    limiter->stats.by_account[counter->version->account].overshoot += hr_usage_excess(overshoot(counter), before);
+}
+
 bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *report,
                      const struct hr_usage_origin *origin, struct hr_now now)
 {
@@ -315,8 +332,11 @@ bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *r
     }
     struct hr_usage_counter counter = hr_usage_open(cell, version, &context);
     counter.record->keeps_whole = report->rule.name == 0 ? report->rule.keeps_whole : version->keeps_whole;
+    uint64_t before = overshoot(&counter);
     if (counter.kind == HR_USAGE_SLOTS) {
-        return !origin->is_reordered && hr_slots_import(limiter, &counter, report, origin->region);
+        bool is_booked = !origin->is_reordered && hr_slots_import(limiter, &counter, report, origin->region);
+        note_overshoot(limiter, &counter, before);
+        return is_booked;
     }
     if (hr_usage_epoch_replaces(counter.record->epoch, report->epoch)) { /* the sender has not heard of a reset */
         counter.record->unsent |= (uint8_t)(1U << origin->region);
@@ -328,5 +348,6 @@ bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *r
         hr_counter_clear(limiter, cell, version, &context);
     }
     import_totals(limiter, &counter, report, origin);
+    note_overshoot(limiter, &counter, before);
     return true;
 }

@@ -4,6 +4,7 @@
 
 #include "base/bump.h"
 #include "limiter/share/allocations.h"
+#include "limiter/stats.h"
 #include "node/core/core_state.h"
 #include "region/global/loose/peers.h"
 
@@ -305,6 +306,11 @@ static bool init_region(struct hr_core *core, const struct hr_core_config *confi
     return core->tenure != NULL;
 }
 
+static bool is_own(const void *core, struct hr_id128 counter, struct hr_now now)
+{
+    return hr_core_is_own(core, counter, now);
+}
+
 static bool init_protocols(struct hr_core *core, const struct hr_core_config *config, const struct memory *memory,
                            struct hr_bump *bump, struct hr_now now)
 {
@@ -316,6 +322,7 @@ static bool init_protocols(struct hr_core *core, const struct hr_core_config *co
     core->tenure = core->first->tenure;
     lay_out_protocols(config, core, bump);
     hr_shard_set_is_here(core->shard, hr_core_is_here, core);
+    hr_limiter_set_is_own(hr_shard_limiter(core->shard), is_own, core);
     if (has_caps(config)) {
         lay_out_caps(config, core, bump, now);
     } else if (core->first->caps != NULL) {

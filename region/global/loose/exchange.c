@@ -455,6 +455,7 @@ struct hr_loose_status hr_loose_status(const struct hr_loose *loose)
     status.failed = loose->flight.failed;
     for (uint32_t region = 0; region < status.regions->count; region++) {
         status.in_contact |= (uint8_t)(loose->peers.regions[region].has_owners ? 1U << region : 0);
+        status.heard_at[region] = loose->peers.regions[region].heard_at;
     }
     for (uint32_t worker = 0; worker < loose->config.worker_count; worker++) {
         status.counters += pool_of(loose, worker)->used;

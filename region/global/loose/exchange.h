@@ -45,8 +45,9 @@ void hr_loose_tick(struct hr_loose *loose, uint32_t removed, struct hr_now now);
 struct hr_loose_status {
     bool is_active;
     const struct hr_cap_regions *regions;
-    uint8_t in_contact; /* bit per other region all of whose owners answer */
-    uint32_t share_ppm; /* this side's part of all weights */
+    uint8_t in_contact;             /* bit per other region all of whose owners answer */
+    hr_ns heard_at[HR_REGIONS_MAX]; /* as in hr_loose_region */
+    uint32_t share_ppm;             /* this side's part of all weights */
     uint64_t counters, backlog;
     uint64_t sent, received, failed; /* reports */
     uint64_t sent_bytes;             /* of the messages that carried reports, with their envelopes */

@@ -25,6 +25,7 @@ void hr_loose_peers_start(struct hr_loose_peers *peers, hr_ns now)
 {
     for (uint32_t region = 0; region < peers->config.count; region++) {
         peers->regions[region].contact_until = peers->regions[region].owners_until = now + HR_LOOSE_OWNERLESS_NS;
+        peers->regions[region].heard_at = now;
     }
 }
 
@@ -154,6 +155,7 @@ struct hr_usage_origin hr_loose_peers_hear(struct hr_loose_peers *peers, uint32_
     }
     update_contact(peers, peer, now);
     update_routes(peers, peer->region);
+    region->heard_at = region->has_owners ? now : region->heard_at;
 
     /* The message took at most a round trip. What that does not explain of its apparent delay is the clocks'. */
     hr_ns delay_ns = now - head->sent_at;

@@ -43,6 +43,7 @@ struct hr_loose_route {
 
 struct hr_loose_region {
     hr_ns contact_until, owners_until; /* it is silent from the earlier one on */
+    hr_ns heard_at;                    /* of its last message while all routes were up; at first, the start */
     hr_ns healing_until, silence_ns;   /* of its last silence */
     bool is_stale;                     /* its routes must be computed again */
     bool has_owners;                   /* all routes are up */
