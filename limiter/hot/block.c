@@ -83,6 +83,9 @@ enum hr_hot_verdict hr_hot_block_judge(const struct hr_hot_block *block, const s
     if (!block->is_exhausted) {
         return block->spent + block->promised + cost <= block->granted ? HR_HOT_ADMIT : HR_HOT_ASK_OWNER;
     }
+    if (hr_defect(DENIAL_STAYS)) {
+        return HR_HOT_DENY;
+    }
     bool may_fit = is_bucket(rule) ? hr_gcra_fits(&block->bucket, rule, cost, now) : cost <= block->remaining;
     return may_fit ? HR_HOT_ASK_OWNER : HR_HOT_DENY;
 }

@@ -31,24 +31,30 @@ static struct hr_outstanding *add_record(struct hr_outstanding_pool *pool, struc
     }
     uint32_t slot = pool->first_free != HR_SLOT_NONE ? pool->first_free : pool->fresh++;
     pool->first_free = slot == pool->first_free ? pool->all[slot].next_free : HR_SLOT_NONE;
-    pool->all[slot] = (struct hr_outstanding){.counter = counter, .version = version, .window = INT64_MIN};
+    pool->all[slot] = (struct hr_outstanding){.counter = counter, .version = version};
     hr_id_index_insert(&pool->index, counter.id, slot);
     pool->count++;
     return &pool->all[slot];
 }
 
+static bool has_digest(const struct hr_limiter *limiter, uint16_t version, uint64_t digest)
+{
+    uint32_t limit = limiter->versions.versions[version].limit;
+    return version != 0 && hr_limiter_may_be_hot(limiter, limit) && hr_limiter_hot_digest(limiter, limit) == digest;
+}
+
 struct hr_outstanding *hr_outstanding_open(struct hr_limiter *limiter, struct hr_counter counter, uint64_t digest)
 {
     uint16_t version = hr_versions_named(&limiter->versions, counter.name);
-    uint32_t limit = limiter->versions.versions[version].limit;
-    if (version == 0 || !hr_limiter_may_be_hot(limiter, limit) || hr_limiter_hot_digest(limiter, limit) != digest) {
+    if (!has_digest(limiter, version, digest)) {
         return NULL;
     }
     struct hr_outstanding *record = hr_outstanding_find(limiter->outstanding, counter.id);
     record = record != NULL ? record : add_record(limiter->outstanding, counter, version);
-    if (record == NULL || record->version != version) {
+    if (record == NULL || record->version != version || record->is_outdated) {
         return NULL;
     }
+    record->digest = digest;
     record->references++;
     return record;
 }
@@ -82,6 +88,9 @@ void hr_outstanding_reload(struct hr_limiter *limiter)
     for (struct hr_outstanding *record = pool->all; record < pool->all + pool->fresh; record++) {
         if (record->references > 0 && record->version != 0) {
             record->version = hr_versions_newest(&limiter->versions, record->version);
+            record->is_outdated |= !has_digest(limiter, record->version, record->digest);
+        }
+        if (record->is_outdated) {
             hr_outstanding_recall(pool, record);
         }
     }
@@ -131,7 +140,8 @@ static hr_ns window_left_ns(const struct hr_touched *touched, const struct hr_co
         return INT64_MAX;
     }
     if (rule->algorithm == HR_QUOTA) { /* the milliseconds are rounded up */
-        return (hr_algorithm(HR_QUOTA)->reset_ms(touched->state, rule, context) - 1) * HR_NS_PER_MS;
+        int64_t left_ms = hr_algorithm(HR_QUOTA)->reset_ms(touched->state, rule, context) - 1;
+        return left_ms < INT64_MAX / HR_NS_PER_MS ? left_ms * HR_NS_PER_MS : INT64_MAX;
     }
     return (hr_ns)rule->period_ns - context->now.steady % (hr_ns)rule->period_ns;
 }
@@ -146,8 +156,9 @@ static struct hr_hot_level level_of(const struct hr_touched *touched, uint64_t u
     level.remaining = hr_state_remaining(&state, rule, context);
     if (hr_algorithm_is_bucket(rule->algorithm)) {
         level.debt = hr_u128_sub_floor(state.gcra.arrival, hr_u128_mul((uint64_t)context->now.steady, rule->rate));
-    } else {
-        level.reset_ms = hr_state_reset_ms(touched->state, rule, context);
+    } else { /* as it is once the holder has spent something */
+        (void)hr_state_book(&state, rule, 1, context);
+        level.reset_ms = hr_state_reset_ms(&state, rule, context);
     }
     return level;
 }
@@ -156,20 +167,15 @@ bool hr_outstanding_view(struct hr_limiter *limiter, struct hr_outstanding *reco
                          struct hr_outstanding_view *ret_view)
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
-    const struct hr_touched *touched = open_counter(limiter, record, &context);
+    const struct hr_touched *touched = record->is_outdated ? NULL : open_counter(limiter, record, &context);
     if (touched == NULL) {
         return false;
     }
     const struct hr_rule *rule = &touched->version->rule;
     struct hr_taken marked = {0};
     hr_algorithm(rule->algorithm)->mark(touched->state, rule, &marked);
-    if (record->window != marked.mark && record->window != INT64_MIN) {
-        record->version = 0;
-        return false;
-    }
-    record->window = marked.mark;
-    *ret_view =
-        (struct hr_outstanding_view){level_of(touched, unspent, &context), rule, window_left_ns(touched, &context)};
+    *ret_view = (struct hr_outstanding_view){level_of(touched, unspent, &context), rule, marked.mark,
+                                             window_left_ns(touched, &context)};
     return true;
 }
 
@@ -196,17 +202,17 @@ void hr_outstanding_release(struct hr_limiter *limiter, struct hr_outstanding *r
     record->units -= units;
 }
 
-void hr_outstanding_give_back(struct hr_limiter *limiter, const struct hr_outstanding *record, uint64_t units,
-                              hr_ns released_at, struct hr_now now)
+void hr_outstanding_give_back(struct hr_limiter *limiter, const struct hr_outstanding *record,
+                              const struct hr_unspent *unspent, struct hr_now now)
 {
     const struct hr_cell *cell = hr_table_find(&limiter->table, record->counter.id);
-    if (record->version == 0 || units == 0 || cell == NULL || (cell->flags & HR_CELL_OUTSTANDING) == 0) {
+    if (record->version == 0 || unspent->units == 0 || cell == NULL || (cell->flags & HR_CELL_OUTSTANDING) == 0) {
         return;
     }
     bool is_bucket = hr_algorithm_is_bucket(limiter->versions.versions[record->version].rule.algorithm);
     const struct hr_taken taken = {.counter = record->counter.id,
-                                   .cost = units,
-                                   .mark = is_bucket ? released_at : record->window,
+                                   .cost = unspent->units,
+                                   .mark = is_bucket ? unspent->released_at : unspent->window,
                                    .version = record->version,
                                    .is_trial = true};
     (void)hr_limiter_give_back(limiter, &taken, now);

@@ -29,12 +29,13 @@ struct hr_cell;
 struct hr_outstanding {
     struct hr_counter counter;
     uint64_t units;
-    int64_t window;      /* the window or calendar period that the units were charged to */
+    uint64_t digest;     /* of its limit */
     uint32_t references; /* hr_outstanding_open less hr_outstanding_close */
     uint32_t holders;    /* nodes that may decide by themselves; the grantor counts them */
     uint32_t deniers;    /* those of them that were told that the counter is exhausted */
     uint32_t next_free;
-    uint16_t version; /* of its limit. 0: void, for the counter was reset, replaced or has entered another window */
+    uint16_t version; /* of its limit. 0: void, for the counter was reset or evicted, or its limit is gone */
+    bool is_outdated; /* the limit has changed: units still come back, but none are advanced */
     bool is_recalled;
 };
 
@@ -59,14 +60,15 @@ void hr_outstanding_close(struct hr_limiter *limiter, struct hr_outstanding *rec
 
 void hr_outstanding_recall(struct hr_outstanding_pool *pool, struct hr_outstanding *record);
 
-/* After a load: recalls every counter, and follows its limit to the version in force. */
+/* After a load: follows each limit to the version in force, and recalls the counters of those that changed. */
 void hr_outstanding_reload(struct hr_limiter *limiter);
 
 /* The counter's level as if `unspent` of the outstanding units had come back, and for how long its window lasts.
- * False: the record is void. */
+ * False: the record is void or outdated. */
 struct hr_outstanding_view {
     struct hr_hot_level level;
     const struct hr_rule *rule;
+    int64_t window;       /* the number of the window or calendar period */
     hr_ns window_left_ns; /* INT64_MAX for a bucket */
 };
 bool hr_outstanding_view(struct hr_limiter *limiter, struct hr_outstanding *record, uint64_t unspent, struct hr_now now,
@@ -80,9 +82,15 @@ bool hr_outstanding_advance(struct hr_limiter *limiter, struct hr_outstanding *r
 void hr_outstanding_release(struct hr_limiter *limiter, struct hr_outstanding *record, uint64_t units,
                             struct hr_now now);
 
-/* Units that were released at `released_at` turn out to be unspent. */
-void hr_outstanding_give_back(struct hr_limiter *limiter, const struct hr_outstanding *record, uint64_t units,
-                              hr_ns released_at, struct hr_now now);
+/* Units that were released turn out to be unspent. What has refilled since, or whose window is over, is free already.
+ */
+struct hr_unspent {
+    uint64_t units;
+    int64_t window;
+    hr_ns released_at;
+};
+void hr_outstanding_give_back(struct hr_limiter *limiter, const struct hr_outstanding *record,
+                              const struct hr_unspent *unspent, struct hr_now now);
 
 /* --- for the limiter's own files --- */
 

@@ -15,6 +15,7 @@
 #define OUTBOX_BYTES (8U << 20)
 
 #define COUNTERS_PER_LEDGER_ENTRY 16
+#define BLOCKS_PER_CALL 2
 
 /* Between the cores of one node a request waits for as long as it takes: nobody dies there alone. Well below what a
  * call can tell, for the clock of a turn may be a little behind that of a request. */
@@ -190,6 +191,28 @@ static void lay_out_caps(const struct hr_core_config *config, struct hr_core *co
     hr_batch_init(&to->store.caps_batch, batch, CAPS_BATCH_BYTES);
 }
 
+static uint64_t held_units(const void *user, struct hr_id128 counter)
+{
+    const struct hr_core *core = user;
+    return hr_holds_units(core->holds, counter);
+}
+
+static struct hr_hot *lay_out_hot(struct hr_core *core, const struct hr_holds_config *holds, uint32_t calls,
+                                  struct hr_bump *bump)
+{
+    const struct hr_hot_config hot = {
+        .blocks_max = BLOCKS_PER_CALL * calls,
+        .grantor = {.first_serial = holds->first_serial,
+                    .limiter = holds->limiter,
+                    .places = holds->places,
+                    .held = held_units,
+                    .user = core},
+        .members = holds->members,
+        .outbox = holds->outbox,
+    };
+    return hr_hot_init(&hot, bump);
+}
+
 /* Requests over several owners take their way by these, whether the owners are nodes or cores of one node. */
 static void lay_out_ways(const struct hr_core_config *config, struct hr_core *core, struct hr_bump *bump)
 {
@@ -200,7 +223,7 @@ static void lay_out_ways(const struct hr_core_config *config, struct hr_core *co
     uint64_t first = config->rng_seed >> 12; /* message ids are below 2^53 */
     const struct hr_members *members = core == NULL ? NULL : is_crew ? &core->crew : core->members;
     const struct hr_places places = hr_core_places(core, is_crew);
-    const struct hr_holds_config holds = {
+    struct hr_holds_config holds = {
         .holds_max = calls / 4 + 1,
         .leads_max = calls / (is_crew ? 4 : 8) + 1,
         .ledger_max = is_crew ? 0 : config->shard.sizes.counters_max / COUNTERS_PER_LEDGER_ENTRY,
@@ -214,6 +237,7 @@ static void lay_out_ways(const struct hr_core_config *config, struct hr_core *co
         .self = core == NULL ? 0 : core->self,
         .is_one_process = is_crew,
     };
+    holds.hot = is_crew ? NULL : lay_out_hot(core, &holds, calls, bump);
     struct hr_holds *own_holds = hr_holds_init(&holds, bump);
     const struct hr_router_config router = {
         .jobs_max = calls,
@@ -225,6 +249,7 @@ static void lay_out_ways(const struct hr_core_config *config, struct hr_core *co
         .places = places,
         .outbox = holds.outbox,
         .holds = own_holds,
+        .hot = holds.hot,
         .is_one_process = is_crew,
     };
     struct hr_router *own_router = hr_router_init(&router, bump);
@@ -236,6 +261,7 @@ static void lay_out_ways(const struct hr_core_config *config, struct hr_core *co
     if (core != NULL) {
         core->outbox = outbox;
         core->holds = own_holds;
+        core->hot = holds.hot;
         core->router = own_router;
         core->errands = errands;
     }
@@ -386,6 +412,9 @@ enum hr_err hr_core_load(struct hr_core *core, const struct hr_limit_set *set, s
         hr_signal_exchange_reset(&core->signals);
         core->lists.has_lists = set->policy != NULL && set->policy->list_count > 0;
     }
+    if (err == HR_OK && core->hot != NULL) {
+        hr_holder_return_all(&core->hot->holder, now.steady);
+    }
     if (err == HR_OK && core->caps != NULL) {
         if (core->first == core) {
             hr_cap_keeper_load(core->caps, set, now);
@@ -524,6 +553,11 @@ const struct hr_router *hr_core_router(const struct hr_core *core)
 const struct hr_holds *hr_core_holds(const struct hr_core *core)
 {
     return core->holds;
+}
+
+struct hr_hot_counts hr_core_hot_counts(const struct hr_core *core)
+{
+    return core->hot == NULL ? (struct hr_hot_counts){0} : hr_hot_counts(core->hot);
 }
 
 uint64_t hr_core_refused(const struct hr_core *core, enum hr_refusal reason)

@@ -34,10 +34,28 @@ void hr_core_answer_routed(struct hr_core *core, uint64_t job, struct hr_span re
     hr_router_done(core->router, job, is_fault ? text : message.result, is_fault);
 }
 
-static void serve_local(struct hr_core *core, const struct hr_call *call, struct hr_now now)
+enum hr_served hr_core_serve_shard(struct hr_core *core, const struct hr_call *call, const struct hr_hot_plan *plan,
+                                   struct hr_now now, struct hr_packer *out)
+{
+    struct hr_limiter *limiter = hr_shard_limiter(core->shard);
+    hr_limiter_use_blocks(limiter, plan);
+    enum hr_served served = hr_shard_serve(core->shard, call, now, out);
+    hr_limiter_use_blocks(limiter, NULL);
+    return served;
+}
+
+void hr_core_resume_recalled(struct hr_core *core, struct hr_now now)
+{
+    hr_shard_wake(core->shard);
+    hr_holds_stir(core->holds, now);
+    hr_shard_note_change(core->shard, now.steady);
+}
+
+static void serve_local(struct hr_core *core, const struct hr_call *call, const struct hr_hot_plan *plan,
+                        struct hr_now now)
 {
     struct hr_packer out = {.at = core->answer, .room = sizeof(core->answer)};
-    switch (hr_shard_serve(core->shard, call, now, &out)) {
+    switch (hr_core_serve_shard(core, call, plan, now, &out)) {
     case HR_SERVED_ANSWERED:
         hr_core_answer_routed(core, call->msgid, hr_packer_fits(&out) ? hr_packer_bytes(&out) : HR_SPAN(""));
         return;
@@ -230,7 +248,7 @@ static bool go_on(struct hr_core *core, struct hr_now now)
             continue;
         }
         if (local.kind == HR_LOCAL_SERVE) {
-            serve_local(core, &calls[i], now);
+            serve_local(core, &calls[i], local.plan, now);
         } else {
             lead_local(core, &local, now);
         }

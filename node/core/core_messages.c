@@ -21,6 +21,14 @@ static uint32_t find_node(struct hr_core *core, uint64_t worker)
     return *found = hr_members_find_node_again(core->members, worker, *found);
 }
 
+static void receive_hot(struct hr_core *core, uint64_t from, struct hr_span body, struct hr_now now)
+{
+    if (hr_hot_receive(core->hot, from, body, now)) {
+        hr_core_resume_recalled(core, now);
+    }
+    hr_shard_note_change(core->shard, now.steady);
+}
+
 /* A letter among the nodes of one region. */
 static void receive_of_region(struct hr_core *core, const struct hr_opened *letter, uint32_t from, struct hr_now now)
 {
@@ -46,6 +54,9 @@ static void receive_of_region(struct hr_core *core, const struct hr_opened *lett
         hr_holds_receive(core->holds, letter->from, letter->kind, letter->body, now);
         hr_shard_note_change(core->shard, now.steady);
         break;
+    case HR_PEER_MESSAGE_HOT:
+        receive_hot(core, letter->from, letter->body, now);
+        break;
     case HR_PEER_MESSAGE_SIGNALS:
         hr_signal_exchange_receive(&core->signals, letter->from, letter->body, now.steady);
         break;
@@ -62,7 +73,7 @@ static void receive_of_region(struct hr_core *core, const struct hr_opened *lett
 /* Kinds of letters that are for the node as a whole. */
 static bool is_common(enum hr_peer_message_kind kind)
 {
-    if (kind >= HR_PEER_MESSAGE_STANDBY_HOLD && kind <= HR_PEER_MESSAGE_SIGNALS) {
+    if ((kind >= HR_PEER_MESSAGE_STANDBY_HOLD && kind <= HR_PEER_MESSAGE_SIGNALS) || kind == HR_PEER_MESSAGE_HOT) {
         return false;
     }
     return kind < HR_PEER_MESSAGE_CALL || kind > HR_PEER_MESSAGE_SETTLE;
@@ -127,12 +138,16 @@ static bool address_letter(struct hr_core *core, const struct hr_peer_message *l
 
 static bool next_letter(struct hr_core *core, struct hr_now now, struct hr_peer_message *ret_letter)
 {
+    if (core->hot != NULL && hr_hot_has_messages(core->hot)) {
+        hr_hot_flush(core->hot);
+    }
     return hr_outbox_next(&core->outbox, ret_letter) || hr_router_next_letter(core->router, now, ret_letter);
 }
 
 bool hr_core_has_packet(const struct hr_core *core)
 {
     return core->outbox.count > 0 || hr_cross_shard_has_letter(&core->errands) ||
+           (core->hot != NULL && hr_hot_has_messages(core->hot)) ||
            (core->router != NULL && hr_router_has_letter(core->router));
 }
 
@@ -183,6 +198,8 @@ void hr_core_receive_letter(struct hr_core *core, uint32_t from, enum hr_peer_me
         core->is_nudged = true;
     } else if (kind == HR_PEER_MESSAGE_SIGNALS) {
         hr_signal_exchange_receive(&core->signals, core->node + from, body, now.steady);
+    } else if (kind == HR_PEER_MESSAGE_HOT) {
+        receive_hot(core, core->node + from, body, now);
     } else if (kind == HR_PEER_MESSAGE_CROSS_SHARD) {
         hr_core_run_cross_shard(core, from, body, now);
     } else if (kind == HR_PEER_MESSAGE_CROSS_SHARD_DONE) {

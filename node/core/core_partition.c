@@ -151,7 +151,9 @@ static void apply_reply(void *user, uint32_t partition, struct hr_span reply, hr
 
 static bool is_busy(void *user, uint32_t partition)
 {
-    return hr_holds_of_partition(core_of(user, partition)->holds, partition);
+    const struct hr_core *first = user;
+    struct hr_core *core = core_of(first, partition);
+    return hr_hot_delays_handover(core->hot, partition, first->now) || hr_holds_of_partition(core->holds, partition);
 }
 
 struct hr_ownership_replies hr_core_ownership_replies(struct hr_core *core)

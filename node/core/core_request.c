@@ -23,11 +23,11 @@ static bool is_for_shard(struct hr_core *core, const struct hr_call *call, const
 }
 
 /* To where it can be decided. False: there is no room, and that is its answer. */
-static bool send_off(struct hr_core *core, const struct hr_call *call, struct hr_now now, struct hr_packer *out)
+static bool send_off(struct hr_core *core, const struct hr_call *call, const struct hr_known *known, struct hr_now now,
+                     struct hr_packer *out)
 {
     const struct hr_asker asker = {call->connection, call->msgid, call->method};
-    struct hr_known known;
-    if (hr_router_take(core->router, &asker, call->params, hr_core_known_of(core, call, &known), now)) {
+    if (hr_router_take(core->router, &asker, call->params, known, now)) {
         return true;
     }
     struct hr_fault fault;
@@ -36,17 +36,29 @@ static bool send_off(struct hr_core *core, const struct hr_call *call, struct hr
     return false;
 }
 
+static enum hr_served serve_here(struct hr_core *core, const struct hr_call *call, const struct hr_hot_plan *plan,
+                                 struct hr_now now, struct hr_packer *out)
+{
+    enum hr_served served = hr_core_serve_shard(core, call, plan, now, out);
+    if (core->caps != NULL) {
+        hr_cap_keeper_serve(core->caps, hr_shard_limiter(core->shard), now);
+    }
+    return served;
+}
+
 static enum hr_served serve_in_region(struct hr_core *core, const struct hr_call *call, struct hr_now now,
                                       struct hr_packer *out)
 {
     if (is_for_shard(core, call, hr_shard_prepared(core->shard, call), now)) {
-        enum hr_served served = hr_shard_serve(core->shard, call, now, out);
-        if (core->caps != NULL) {
-            hr_cap_keeper_serve(core->caps, hr_shard_limiter(core->shard), now);
-        }
-        return served;
+        return serve_here(core, call, NULL, now, out);
     }
-    if (!hr_core_send_cross_request(core, call, now) && !send_off(core, call, now, out)) {
+    struct hr_known read;
+    const struct hr_known *known = hr_core_known_of(core, call, &read);
+    const struct hr_hot_plan *plan = known == NULL ? NULL : hr_router_plan(core->router, known, now.steady);
+    if (plan != NULL) {
+        return serve_here(core, call, plan, now, out);
+    }
+    if (!hr_core_send_cross_request(core, call, now) && !send_off(core, call, known, now, out)) {
         return HR_SERVED_ANSWERED;
     }
     return HR_SERVED_WAITING; /* next_answer goes on with it: what else has been prepared is not to be disturbed */
@@ -106,7 +118,7 @@ static bool take_answer(struct hr_core *core, const struct hr_call *call, struct
 {
     bool is_routed = call->connection == HR_CORE_ROUTED, is_let_go = out->wanted == 0;
     if (!is_routed) {
-        return !is_let_go || !send_off(core, call, now, out);
+        return !is_let_go || !send_off(core, call, NULL, now, out);
     }
     if (is_let_go) {
         hr_router_keep(core->router, call->msgid, "its counters are being moved", now);
@@ -121,7 +133,7 @@ static bool take_answer(struct hr_core *core, const struct hr_call *call, struct
 static bool next_errand_answer(struct hr_core *core, struct hr_now now, struct hr_packer *out, struct hr_call *ret_call)
 {
     while (hr_core_next_cross_request(core, now, out, ret_call)) {
-        if (out->wanted > 0 || !send_off(core, ret_call, now, out)) {
+        if (out->wanted > 0 || !send_off(core, ret_call, NULL, now, out)) {
             return true;
         }
     }

@@ -58,6 +58,7 @@ struct hr_core {
     uint64_t view;                     /* of the members that the tenure knows */
     struct hr_ownership *tenure;
     struct hr_holds *holds;
+    struct hr_hot *hot;              /* NULL: the node is alone */
     struct hr_router *router;        /* NULL, and no holds: every counter is this core's */
     struct hr_cross_shard errands;   /* to the other cores of the node; worker_count is 0 where there are none */
     struct hr_cap_keeper *caps;      /* NULL: there is no other region */
@@ -112,6 +113,13 @@ void hr_core_note_members(struct hr_core *core, hr_ns now);
 
 /* Does all that is to be done here for the router, the holds and the caps, until nothing is. */
 void hr_core_do_local(struct hr_core *core, struct hr_now now);
+
+/* hr_shard_serve with blocks for some counters (hr_limiter_use_blocks). `plan` may be NULL. */
+enum hr_served hr_core_serve_shard(struct hr_core *core, const struct hr_call *call, const struct hr_hot_plan *plan,
+                                   struct hr_now now, struct hr_packer *out);
+
+/* Requests that waited for a recall of blocks are tried again. */
+void hr_core_resume_recalled(struct hr_core *core, struct hr_now now);
 
 /* What the shard has read of a call, for the router. NULL: it was not prepared, or touches too much. */
 const struct hr_known *hr_core_known_of(const struct hr_core *core, const struct hr_call *call, struct hr_known *known);

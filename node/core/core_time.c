@@ -22,6 +22,7 @@ hr_ns hr_core_deadline(const struct hr_core *core)
     first = sooner(first, hr_router_deadline(core->router));
     first = sooner(first, hr_signal_exchange_deadline(&core->signals));
     first = sooner(first, hr_holds_deadline(core->holds));
+    first = core->hot == NULL ? first : sooner(first, hr_hot_deadline(core->hot));
     first = sooner(first, hr_ledger_deadline(hr_holds_ledger(core->holds)));
     return core->is_alone || core->first != core ? first : sooner(first, region_deadline(core));
 }
@@ -34,6 +35,9 @@ bool hr_core_is_region_due(const struct hr_core *core, struct hr_now now)
 static void tick_ways(struct hr_core *core, struct hr_now now)
 {
     hr_signal_exchange_tick(&core->signals, now.steady);
+    if (core->hot != NULL && hr_hot_tick(core->hot, now)) {
+        hr_core_resume_recalled(core, now);
+    }
     hr_router_tick(core->router, now);
     bool has_charged = hr_ledger_tick(hr_holds_ledger(core->holds), now);
     if (has_charged || hr_holds_open_count(core->holds) > 0) { /* a hold may be given back */
@@ -108,14 +112,27 @@ void hr_core_extend_discovery(struct hr_core *core, hr_ns now)
     hr_ownership_extend_discovery(core->tenure, now);
 }
 
+static bool stop_hot_counters(struct hr_core *first, hr_ns now)
+{
+    bool have_stopped = hr_hot_stop(first->hot, now);
+    for (uint32_t worker = 1; worker < first->slice.count; worker++) {
+        have_stopped &= hr_hot_stop(first->all[worker]->hot, now);
+    }
+    return have_stopped;
+}
+
 bool hr_core_leave(struct hr_core *core, struct hr_now now)
 {
     hr_core_begin_event(core, now);
     if (core->is_alone || core->first != core || core->has_left || hr_swim_is_displaced(core->swim)) {
         return true;
     }
+    bool has_no_blocks = stop_hot_counters(core, now.steady);
     if (!hr_ownership_leave(core->tenure, now.steady)) {
-        return hr_ownership_is_last(core->tenure);
+        return has_no_blocks && hr_ownership_is_last(core->tenure);
+    }
+    if (!has_no_blocks) {
+        return false;
     }
     core->has_left = true;
     hr_swim_leave(core->swim, now.steady);

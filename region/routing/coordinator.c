@@ -137,6 +137,7 @@ static void tell(struct hr_holds *holds, struct hr_coordinator *lead, enum hr_co
     lead->state = HR_COORDINATOR_TOLD; /* before its holds are settled: others that wait for them may go on at once */
     lead->outcome =
         hr_hold_verb_adjusts(lead->request.verb) ? hr_adjustment_finish(holds, lead, outcome, now) : outcome;
+    hr_coordinator_settle_blocks(holds, lead, outcome == HR_COORDINATOR_ALLOWED, now.steady);
     settle(holds, lead,
            outcome == HR_COORDINATOR_ALLOWED  ? HR_SETTLE_COMMIT
            : outcome == HR_COORDINATOR_DENIED ? denial_verb(holds, lead)
@@ -176,6 +177,7 @@ static void note_touches(const struct hr_holds *holds, struct hr_coordinator *le
     for (uint32_t i = 0; i < touches->count; i++) {
         lead->counters[i].touch = touches->at[i];
         lead->counters[i].is_done = lead->counters[i].has_row = false;
+        lead->counters[i].block_use = HR_BLOCK_UNUSED;
         lead->counters[i].owner = lead->counters[i].asked = HR_COORDINATOR_NO_OWNER;
         lead->counts_denial |= lead->request.verb == HR_HOLD_TAKE && hr_limit_counts_denial(touches->at[i].limit);
     }
@@ -313,7 +315,9 @@ static bool lacks_required_owner(const struct hr_coordinator *lead)
 static void conclude_check(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
 {
     bool admits = !is_denied(lead), has_owners = has_all_owners(lead);
-    bool has_expired = admits && now.steady >= lead->request.expires_at; /* who asked has gone on, or will ask again */
+    /* Who asked has gone on, or will ask again; or a block has ended. */
+    bool has_expired =
+        admits && (now.steady >= lead->request.expires_at || !hr_coordinator_has_blocks(holds, lead, now.steady));
     if (has_expired || (!has_owners && !is_up_to_date(holds, lead))) { /* or limits that say something else have come */
         tell(holds, lead, HR_COORDINATOR_MOVING, now);
     } else if (admits && !has_owners && lacks_required_owner(lead)) {
@@ -525,6 +529,7 @@ static void begin(struct hr_holds *holds, struct hr_coordinator *lead, struct hr
         }
         note_touches(holds, lead, &holds->touches);
     }
+    hr_coordinator_use_blocks(holds, lead, now.steady);
     switch (split_by_owner(holds, lead, now.steady)) {
     case SPLIT_MOVING:
         lead->owner_count = 0;

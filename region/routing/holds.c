@@ -267,7 +267,7 @@ static bool fail(struct hr_holds *holds, struct hr_hold *hold, enum hr_err err, 
     switch ((int)err) {
     case HR_E_NOT_FOUND: /* the limits here and there differ for a moment */
         return answer_plainly(holds, hold, HR_HELD_MOVED, 0, now);
-    case HR_E_PENDING: /* for the store: stir will come */
+    case HR_E_PENDING: /* for the store or a recall: stir will come */
         return now.steady >= hold->wait_until && answer_plainly(holds, hold, HR_HELD_BUSY, HR_CODE_UNAVAILABLE, now);
     case HR_E_FULL:
     case HR_E_TOO_MANY:
@@ -297,7 +297,7 @@ static bool count_denial(struct hr_holds *holds, struct hr_hold *hold, struct hr
     enum hr_held_result result = holds->before.allowed ? HR_HELD_YES : HR_HELD_NO;
     if (holds->wire.verb != HR_HOLD_PEEK && !hold->is_counted && (has_effect || may_switch || result == HR_HELD_NO)) {
         uint32_t none;
-        request->peek = false;
+        request->peek = request->is_trial = false;
         request->is_denied = holds->wire.verb == HR_HOLD_DENIED;
         enum hr_err err = decide(holds, request, now, &none);
         if (err != HR_OK) {
@@ -360,7 +360,7 @@ static bool take(struct hr_holds *holds, struct hr_hold *hold, struct hr_request
     if (!hr_undo_log_has_room(&holds->takings, holds->wire.counter_count)) {
         return fail(holds, hold, HR_E_FULL, now);
     }
-    request->peek = false;
+    request->peek = request->is_trial = false;
     request->serial = (*holds->config.request_serial)++;
     enum hr_err err =
         hr_limiter_take_part_again(holds->config.limiter, request, now, &holds->after, holds->took, &taken_count);
@@ -406,7 +406,10 @@ static bool try_hold(struct hr_holds *holds, struct hr_hold *hold, struct hr_now
         return answer_plainly(holds, hold, HR_HELD_MOVED, 0, now);
     }
     uint32_t none;
-    struct hr_request request = {.cost = holds->wire.cost, .peek = true, .brief = !holds->wire.detail};
+    struct hr_request request = {.cost = holds->wire.cost,
+                                 .peek = true,
+                                 .is_trial = holds->wire.verb != HR_HOLD_PEEK,
+                                 .brief = !holds->wire.detail};
     if (hr_hold_verb_adjusts(holds->wire.verb)) {
         return adjust(holds, hold, now);
     }

@@ -34,6 +34,7 @@
 #include "gossip/outbox.h"
 #include "gossip/swim/member.h"
 #include "limiter/part.h"
+#include "region/hot/hot.h"
 #include "region/place.h"
 #include "region/routing/call_wire.h"
 #include "region/routing/ledger.h"
@@ -52,6 +53,7 @@ struct hr_holds_config {
     const struct hr_members *members; /* who is there */
     struct hr_places places;
     struct hr_outbox *outbox;
+    struct hr_hot *hot;       /* NULL: no counter is hot */
     uint64_t *request_serial; /* the limiter's: leases are named by it */
     uint64_t first_serial;    /* random, so that holds of two lives never share a key */
     uint64_t self;            /* the id to which others write */
@@ -147,6 +149,9 @@ bool hr_holds_has_old_member(struct hr_holds *holds);
 
 /* Is there an unsettled hold on this counter? */
 bool hr_holds_has(const struct hr_holds *holds, struct hr_id128 counter);
+
+/* How many units those hold. */
+uint64_t hr_holds_units(const struct hr_holds *holds, struct hr_id128 counter);
 
 /* Are there unsettled holds on counters of this partition? It is handed over when there are none. */
 bool hr_holds_of_partition(const struct hr_holds *holds, uint32_t partition);

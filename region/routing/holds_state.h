@@ -80,11 +80,19 @@ struct hr_coordinator_owner {
     enum hr_code code;
 };
 
+/* What a request has to do with its counter's block (coordinator_hot.c). */
+enum hr_block_use {
+    HR_BLOCK_UNUSED,
+    HR_BLOCK_PROMISED, /* it is spent from the block at the commit */
+    HR_BLOCK_PRESUMED, /* the counter is exhausted, and this request goes to its owner for what has refilled */
+};
+
 struct hr_coordinator_counter {
+    enum hr_block_use block_use;
     uint8_t owner; /* index; HR_COORDINATOR_NO_OWNER: nobody can be asked */
     uint8_t asked; /* the same, but it stays when that owner is silent */
     bool has_row;
-    bool is_done;          /* in an attempt before: its owner is not asked again */
+    bool is_done;          /* in an attempt before, or by a block: its owner is not asked */
     bool is_owed;          /* if is_falling_back: the fallback took the cost */
     uint64_t standby;      /* if is_falling_back: who is asked instead of the owner; 0: nobody */
     struct hr_touch touch; /* its limit is good while the limits are those of hr_coordinator */
@@ -113,7 +121,7 @@ struct hr_coordinator {
     uint32_t standbys_awaited, standby_tries;
     bool is_changed;    /* an adjustment has changed a counter, in any attempt */
     bool counts_denial; /* a denial changes one of its counters */
-    bool is_denied;     /* an earlier attempt has booked the denial */
+    bool is_denied;     /* by a block, or an earlier attempt has booked the denial */
     bool is_denied_by_rule;
     struct hr_span required_by; /* as in hr_touches; good while the limits are the same */
     bool was_held_up;           /* an attempt met another's hold, or an owner that waits for its store */
@@ -219,6 +227,15 @@ void hr_owner_settle(struct hr_holds *holds, uint64_t lead, const struct hr_wire
 
 /* Tries again what waited for a hold that is settled now. */
 void hr_owner_try_due(struct hr_holds *holds, struct hr_now now);
+
+/* --- coordinator_hot.c --- */
+
+/* Before an attempt: decides the counters that blocks can. */
+void hr_coordinator_use_blocks(struct hr_holds *holds, struct hr_coordinator *lead, hr_ns now);
+
+/* Can the promised units still be spent? A commit requires it. */
+bool hr_coordinator_has_blocks(struct hr_holds *holds, const struct hr_coordinator *lead, hr_ns now);
+void hr_coordinator_settle_blocks(struct hr_holds *holds, struct hr_coordinator *lead, bool commits, hr_ns now);
 
 /* --- coordinator.c --- */
 void hr_coordinator_held(struct hr_holds *holds, uint64_t from, const struct hr_wire_held *held, struct hr_now now);

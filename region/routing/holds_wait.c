@@ -111,6 +111,16 @@ bool hr_holds_has(const struct hr_holds *holds, struct hr_id128 counter)
     return holds->open_count > 0 && hr_undo_log_of(&holds->takings, counter) != 0;
 }
 
+uint64_t hr_holds_units(const struct hr_holds *holds, struct hr_id128 counter)
+{
+    uint64_t units = 0;
+    uint32_t number = hr_undo_log_of(&holds->takings, counter);
+    for (; number != 0 && units < HR_COST_MAX; number = holds->takings.all[number].older) {
+        units += holds->takings.all[number].taken.cost;
+    }
+    return units < HR_COST_MAX ? units : HR_COST_MAX;
+}
+
 static uint64_t returned_at(const struct hr_holds *holds, struct hr_id128 counter)
 {
     return holds->returns[counter.lo % HR_RETURNS_COUNT];

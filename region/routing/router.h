@@ -6,6 +6,7 @@
  * the node that was asked, if any of its counters is here; one with an id must go, so that a retry of it, through
  * whatever node, meets the same memory of earlier answers.
  *
+ *  - Hot counters (region/hot/hot.h) do not count for the way: the node that decides spends them from its blocks.
  *  - A call is sent on at most HR_CALL_HOPS_MAX times; a call that came before is not carried out again. A letter comes
  * at most once (gossip/envelope.h).
  *  - A partition that is just moving keeps its requests for a moment.
@@ -64,6 +65,7 @@ struct hr_router_config {
     struct hr_places places;
     struct hr_outbox *outbox;
     struct hr_holds *holds; /* whose holds may be in a request's way */
+    struct hr_hot *hot;     /* NULL: no counter is hot */
 
     /* The members are: each letter arrives, once, and who asked waits. So what came is not looked for among what came
      * before, and a call for which there is no room is answered, not dropped. */
@@ -105,6 +107,7 @@ struct hr_local {
     enum hr_method method;
     struct hr_span params;              /* good until done */
     struct hr_coordinator_request lead; /* of a lead */
+    const struct hr_hot_plan *plan;     /* for the shard: as hr_router_plan */
 };
 
 struct hr_router_counts {
@@ -128,6 +131,10 @@ struct hr_router *hr_router_init(const struct hr_router_config *config, struct h
  * begun it goes on with the rest, whatever others hold: what is decided already cannot be decided elsewhere. */
 bool hr_router_is_here(struct hr_router *router, enum hr_method method, struct hr_span params, bool has_begun,
                        struct hr_now now);
+
+/* May the shard decide a client's check at once, with blocks for the counters that are not here? NULL: no. Else the
+ * plan is for hr_limiter_use_blocks, and good until the next call on the router. */
+const struct hr_hot_plan *hr_router_plan(struct hr_router *router, const struct hr_known *known, hr_ns now);
 
 /* Takes a client's request on its way. `known`: what is known of it, or NULL. False: there is no room. */
 bool hr_router_take(struct hr_router *router, const struct hr_asker *asker, struct hr_span params,

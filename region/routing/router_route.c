@@ -50,7 +50,7 @@ static bool are_here(const struct hr_router *router, hr_ns now)
 static bool is_denied(struct hr_router *router, const struct hr_params *params, struct hr_now now)
 {
     struct hr_request request = hr_params_request(params, 0);
-    request.peek = true;
+    request.peek = request.is_trial = true;
     return hr_limiter_check(router->config.limiter, &request, now, &router->decision) == HR_OK &&
            !router->decision.allowed;
 }
@@ -200,6 +200,8 @@ static uint64_t self_of(const struct hr_router *router)
 /* Where its counters are. */
 struct course {
     bool is_moving, is_all_here, is_any_here;
+    bool
+        is_passed_on; /* who sent this here, for its first counter, has just passed that on; word of it is on its way */
     bool is_first_lost; /* the owner of the first counter, which remembers ids, cannot be asked */
     uint32_t count;
     uint64_t first; /* who owns the first that somebody who can be asked owns; this node; or 0: nobody */
@@ -210,11 +212,10 @@ static void add_to_course(struct hr_router *router, const struct hr_job *job, st
 {
     bool is_first = course->count++ == 0;
     struct hr_place place = hr_place_of(&router->config.places, id, now);
-    /* Who sent this here, for its first counter, has just passed that on: the word of it is on its way. */
-    bool is_passed_on = is_first && hr_place_is_at_node_of(&place, job->via);
     bool is_silent = hr_place_is_at_node_of(&place, job->silent);
     bool can_ask = place.kind == HR_PLACE_HERE || (place.kind == HR_PLACE_AT && !is_silent);
-    course->is_moving |= place.kind == HR_PLACE_MOVING || is_passed_on;
+    course->is_moving |= place.kind == HR_PLACE_MOVING;
+    course->is_passed_on |= is_first && hr_place_is_at_node_of(&place, job->via);
     course->is_first_lost |= is_first && !can_ask;
     course->is_all_here &= place.kind == HR_PLACE_HERE;
     course->is_any_here |= place.kind == HR_PLACE_HERE;
@@ -274,6 +275,7 @@ static bool lead(struct hr_router *router, struct hr_job *job, const struct hr_k
         return false;
     }
     router->counts.led++;
+    hr_router_note_lead(router, job, known, now);
     bool is_check = job->method == HR_METHOD_CHECK; /* others have just been read */
     ret_local->lead = (struct hr_coordinator_request){
         .job = job->id,
@@ -327,28 +329,51 @@ static bool may_be_held_up(const struct hr_router *router, const struct hr_prepa
     return false;
 }
 
-/* Does without reading the request what can be done so. False: it is for this node, and is to be read where it is not
- * known, or where all is here and a hold may be in the way. */
-static bool go_by_known(struct hr_router *router, struct hr_job *job, const struct hr_known *known, hr_ns now,
-                        struct course *ret_course)
+/* Of the counters whose bits are not set in `left_out`. A request without an id that finds one of its counters here may
+ * have been sent for that one, because its first is hot. */
+static struct course course_of(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,
+                               uint32_t left_out, hr_ns now)
 {
     struct course course = {.is_all_here = true};
-    for (uint32_t i = 0; known != NULL && i < known->counters.count; i++) {
-        add_to_course(router, job, known->counters.ids[i], now, &course);
+    for (uint32_t i = 0; i < known->counters.count; i++) {
+        if ((left_out >> i & 1) == 0) {
+            add_to_course(router, job, known->counters.ids[i], now, &course);
+        }
     }
-    *ret_course = course;
-    if (known == NULL) {
-        return false;
+    course.is_moving |= course.is_passed_on && (known->has_id || !course.is_any_here);
+    return course;
+}
+
+/* What becomes of a request whose counters are known. */
+enum known_way {
+    KNOWN_GONE,  /* it has been sent on, or is kept */
+    KNOWN_SERVE, /* the shard decides it, with router->plan */
+    KNOWN_LEAD,
+    KNOWN_READ, /* all is here, but a hold may be in the way */
+};
+
+/* Only the node that was asked leaves all hot counters out of the way. Nodes may disagree on which are hot, and would
+ * send the request back and forth. */
+static enum known_way go_by_known(struct hr_router *router, struct hr_job *job, const struct hr_known *known, hr_ns now)
+{
+    const struct hr_hot_counters found = hr_router_find_hot(router, known, now);
+    struct course course = course_of(router, job, known, found.by_block, now);
+    if (course.is_all_here) {
+        return !may_be_held_up(router, &known->counters) ? KNOWN_SERVE : found.by_block != 0 ? KNOWN_LEAD : KNOWN_READ;
+    }
+    if (found.hot != found.by_block && job->hops == 0 && job->silent == 0 && !course.is_moving) {
+        course = course_of(router, job, known, found.hot, now);
     }
     if (course.is_moving) {
         hr_job_keep_moving(router, job, now);
-        return true;
+        return KNOWN_GONE;
     }
-    if (goes_elsewhere(router, job, &course, known->has_id)) {
-        ask(router, job, course.first, now);
-        return true;
+    if (!goes_elsewhere(router, job, &course, known->has_id)) {
+        return KNOWN_LEAD;
     }
-    return course.is_all_here && !may_be_held_up(router, &known->counters);
+    hr_router_note_forward(router, job, known, found.hot, now);
+    ask(router, job, course.first, now);
+    return KNOWN_GONE;
 }
 
 /* Reads a request, and finds out where its counters are. */
@@ -375,7 +400,7 @@ static bool go(struct hr_router *router, struct hr_job *job, struct hr_now now, 
 {
     struct course course = {.is_all_here = true};
     enum touch touch = explore(router, job, now, &course);
-    if (course.is_moving) {
+    if (course.is_moving || course.is_passed_on) {
         hr_job_keep_moving(router, job, now.steady);
         return false;
     }
@@ -415,7 +440,6 @@ static const struct hr_known *known_before(const struct hr_router *router, const
 bool hr_router_go(struct hr_router *router, uint64_t id, const struct hr_known *known, struct hr_now now,
                   struct hr_local *ret_local)
 {
-    struct course course;
     struct hr_job *job = hr_job_find(router, id);
     if (job == NULL || job->state != HR_JOB_READY) {
         return false;
@@ -426,11 +450,19 @@ bool hr_router_go(struct hr_router *router, uint64_t id, const struct hr_known *
         job->deadline = now.steady + (wait > again ? wait : again);
         job->keep_until = job->keep_until == 0 ? router->gathers[job->gather].keep_until : job->keep_until;
     }
-    if (go_by_known(router, job, known, now.steady, &course)) {
-        return course.is_all_here && hand_out(router, job, HR_LOCAL_SERVE, now.steady, ret_local);
+    if (router->config.hot != NULL && router->active_count > 1) {
+        hr_holder_note_concurrency(&router->config.hot->holder, now.steady);
+    }
+    enum known_way way = known == NULL ? KNOWN_READ : go_by_known(router, job, known, now.steady);
+    if (way == KNOWN_GONE || (way == KNOWN_SERVE && !hand_out(router, job, HR_LOCAL_SERVE, now.steady, ret_local))) {
+        return false;
+    }
+    if (way == KNOWN_SERVE) {
+        ret_local->plan = router->plan.count > 0 ? &router->plan : NULL;
+        return true;
     }
     bool is_led =
-        !course.is_all_here && hr_limiter_touches_prepared(router->config.limiter, &known->counters, &router->touches);
+        way == KNOWN_LEAD && hr_limiter_touches_prepared(router->config.limiter, &known->counters, &router->touches);
     return is_led ? lead(router, job, known, now.steady, ret_local) : go(router, job, now, ret_local);
 }
 
@@ -452,13 +484,12 @@ uint32_t hr_router_next_ready(struct hr_router *router, struct hr_ready *ret_rea
 
 void hr_job_start(struct hr_router *router, struct hr_job *job, const struct hr_known *known, hr_ns deadline, hr_ns now)
 {
-    struct course course;
     if (known != NULL) {
         job->known = *known;
     }
     job->deadline = deadline;
     job->keep_until = deadline + HR_CALL_KEPT_NS;
-    if (!go_by_known(router, job, known, now, &course) || course.is_all_here) {
+    if (known == NULL || go_by_known(router, job, known, now) != KNOWN_GONE) {
         hr_job_make_ready(router, job);
     }
 }

@@ -1,8 +1,8 @@
 /* Router state: what the files of router.h share. Nobody else includes this.
  *
- * Lowest first: router_jobs.c keeps requests from when they come until they are answered; router_route.c finds out
- * where each is to be decided; router_messages.c is what other nodes ask and answer; router.c takes what clients ask,
- * and minds the time. Each calls only those before it. */
+ * Lowest first: router_jobs.c keeps requests from when they come until they are answered; router_hot.c knows hot
+ * counters; router_route.c finds out where each is to be decided; router_messages.c is what other nodes ask and answer;
+ * router.c takes what clients ask, and minds the time. Each calls only those before it. */
 #ifndef HR_REGION_ROUTING_ROUTER_STATE_H
 #define HR_REGION_ROUTING_ROUTER_STATE_H
 
@@ -80,6 +80,7 @@ struct hr_router {
     struct hr_router_counts counts;
     struct hr_params params, part; /* scratch */
     struct hr_touches touches;
+    struct hr_hot_plan plan;
     struct hr_decision decision;
     struct hr_delta_coding texts;             /* of the letter at hand */
     char rewritten[HR_CALL_PARAMS_BYTES_MAX]; /* level_zero.h */
@@ -126,6 +127,21 @@ void hr_job_do_without(struct hr_router *router, struct hr_job *job, hr_ns now);
 /* The next part of a check_many sets out. Its time runs from when its way is looked for. */
 void hr_gather_begin_part(struct hr_router *router, struct hr_gather *gather);
 void hr_gather_free(struct hr_router *router, uint32_t index);
+
+/* --- router_hot.c --- */
+
+/* Among a check's counters, a bit for each. */
+struct hr_hot_counters {
+    uint32_t hot;      /* this worker has a block of it, or owns it and has advanced one */
+    uint32_t by_block; /* its block decides this request; router->plan has these */
+};
+struct hr_hot_counters hr_router_find_hot(struct hr_router *router, const struct hr_known *known, hr_ns now);
+
+/* Count the demand for other nodes' counters. For a forward, blocks are of use only if all its counters become hot. A
+ * lead requires that router->touches are the job's. */
+void hr_router_note_forward(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,
+                            uint32_t hot, hr_ns now);
+void hr_router_note_lead(struct hr_router *router, const struct hr_job *job, const struct hr_known *known, hr_ns now);
 
 /* --- router_route.c --- */
 

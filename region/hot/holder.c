@@ -1,0 +1,272 @@
+#include "region/hot/holder.h"
+
+#include "base/defect.h"
+
+#define RENEW_NS (100 * HR_NS_PER_MS)
+#define IDLE_NS (500 * HR_NS_PER_MS)
+
+/* Demand is measured over at least this time. */
+#define MEASURE_NS_MIN (10 * HR_NS_PER_MS)
+
+/* A return is repeated after this time, or after a quarter of the time since the first. */
+#define RETURN_AGAIN_NS (10 * HR_NS_PER_MS)
+#define RETURNING_NS_MAX (10 * HR_NS_PER_S)
+
+/* The smallest useful block, in requests. */
+#define REQUESTS_MIN 16U
+
+enum block_state { BLOCK_FREE, BLOCK_OPENING, BLOCK_OPEN, BLOCK_RETURNING };
+
+struct hr_held_block {
+    enum block_state state;
+    uint32_t limit;    /* FREE: the next free block */
+    uint64_t renew_at; /* when so many units are spent or promised */
+    hr_ns due_at;
+    struct hr_hot_block block;
+    uint64_t owner, advance;
+    uint64_t wanted, least, reported;
+    hr_ns since; /* it is in this state */
+    hr_ns reported_at, used_at;
+};
+
+void hr_holder_init(struct hr_holder *holder, const struct hr_holder_config *config, struct hr_bump *bump)
+{
+    *holder = (struct hr_holder){.config = *config, .first_free = HR_SLOT_NONE};
+    holder->blocks = hr_bump_take(bump, config->blocks_max, sizeof(*holder->blocks), 64);
+    hr_id_index_init(&holder->index, config->blocks_max, bump);
+    hr_demand_init(&holder->demand, 2 * config->blocks_max, bump);
+}
+
+static uint32_t slot_of(const struct hr_holder *holder, const struct hr_held_block *held)
+{
+    return (uint32_t)(held - holder->blocks);
+}
+
+static void post(struct hr_holder *holder, const struct hr_held_block *held, struct hr_hot_entry entry)
+{
+    entry.slot = slot_of(holder, held);
+    entry.advance = held->advance;
+    entry.spent = held->block.spent;
+    hr_hot_post(holder->config.batches, held->owner, &entry);
+}
+
+static uint64_t greater(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+/* --- ending --- */
+
+/* Nothing is spent of it from now on. */
+static void withdraw(struct hr_holder *holder, struct hr_held_block *held)
+{
+    if (held->state != BLOCK_RETURNING) {
+        hr_id_index_erase(&holder->index, held->block.counter);
+        holder->open_count--;
+        holder->counts.spent += held->block.spent - held->reported;
+    }
+}
+
+static void drop(struct hr_holder *holder, struct hr_held_block *held)
+{
+    withdraw(holder, held);
+    held->state = BLOCK_FREE;
+    held->limit = holder->first_free;
+    holder->first_free = slot_of(holder, held);
+    holder->count--;
+}
+
+static void give_back(struct hr_holder *holder, struct hr_held_block *held, hr_ns now)
+{
+    if (held->state == BLOCK_OPENING) {
+        drop(holder, held);
+        return;
+    }
+    withdraw(holder, held);
+    held->since = held->state == BLOCK_RETURNING ? held->since : now;
+    held->state = BLOCK_RETURNING;
+    held->due_at = now + (hr_ns)greater(RETURN_AGAIN_NS, (uint64_t)(now - held->since) / 4);
+    post(holder, held, (struct hr_hot_entry){.verb = HR_HOT_RETURN});
+}
+
+/* The counter is still in demand. */
+static void interrupt(struct hr_holder *holder, struct hr_held_block *held, hr_ns now)
+{
+    hr_demand_resume(&holder->demand, held->block.counter, now);
+    give_back(holder, held, now);
+}
+
+void hr_holder_return_all(struct hr_holder *holder, hr_ns now)
+{
+    for (uint32_t i = 0; holder->open_count > 0 && i < holder->fresh; i++) {
+        if (holder->blocks[i].state == BLOCK_OPENING || holder->blocks[i].state == BLOCK_OPEN) {
+            interrupt(holder, &holder->blocks[i], now);
+        }
+    }
+}
+
+/* --- asking --- */
+
+void hr_holder_open(struct hr_holder *holder, const struct hr_touch *touch, uint64_t cost, hr_ns now)
+{
+    const struct hr_place place = hr_place_of(&holder->config.places, touch->counter, now);
+    hr_demand_forget(&holder->demand, touch->counter);
+    if (place.kind != HR_PLACE_AT || holder->count == holder->config.blocks_max ||
+        hr_id_index_find(&holder->index, touch->counter) != HR_SLOT_NONE) {
+        return;
+    }
+    uint32_t slot = holder->first_free != HR_SLOT_NONE ? holder->first_free : holder->fresh++;
+    struct hr_held_block *held = &holder->blocks[slot];
+    holder->first_free = slot == holder->first_free ? held->limit : HR_SLOT_NONE;
+    *held = (struct hr_held_block){.state = BLOCK_OPENING,
+                                   .limit = hr_limiter_limit_index(holder->config.limiter, touch->limit),
+                                   .due_at = now + RENEW_NS,
+                                   .block = {.counter = touch->counter, .largest_cost = cost},
+                                   .owner = place.member,
+                                   .since = now,
+                                   .used_at = now};
+    hr_id_index_insert(&holder->index, touch->counter, slot);
+    holder->count++;
+    holder->open_count++;
+    holder->concurrent_at = now;
+    post(holder, held,
+         (struct hr_hot_entry){.verb = HR_HOT_OPEN,
+                               .counter = touch->counter,
+                               .name = touch->name,
+                               .digest = hr_limiter_hot_digest(holder->config.limiter, held->limit)});
+}
+
+/* A block grows at once, and shrinks by half at a time. */
+static void resize(struct hr_held_block *held, hr_ns now)
+{
+    struct hr_hot_block *block = &held->block;
+    uint64_t measured_ns = greater((uint64_t)(now - held->reported_at), MEASURE_NS_MIN);
+    uint64_t demand = hr_u128_saturate(hr_u128_div(hr_u128_mul(block->demanded, RENEW_NS), measured_ns), HR_COST_MAX);
+    held->least = block->largest_cost > 0 ? REQUESTS_MIN * block->largest_cost : held->least;
+    held->wanted = greater(greater(2 * demand, held->wanted / 2), held->least);
+    held->used_at = block->demanded > 0 ? now : held->used_at;
+    block->demanded = block->largest_cost = 0;
+    block->has_denied = false;
+}
+
+static void report(struct hr_holder *holder, struct hr_held_block *held, hr_ns now)
+{
+    resize(held, now);
+    holder->counts.spent += held->block.spent - held->reported;
+    held->reported = held->block.spent;
+    held->reported_at = now;
+    held->due_at = now + RENEW_NS;
+    held->renew_at = UINT64_MAX;
+    post(holder, held,
+         (struct hr_hot_entry){.verb = HR_HOT_REPORT, .stamp = now, .wanted = held->wanted, .least = held->least});
+}
+
+struct hr_hot_block *hr_holder_find(struct hr_holder *holder, struct hr_id128 counter, hr_ns now)
+{
+    uint32_t slot = holder->open_count == 0 ? HR_SLOT_NONE : hr_id_index_find(&holder->index, counter);
+    if (slot == HR_SLOT_NONE || now >= holder->blocks[slot].block.valid_until) {
+        return NULL;
+    }
+    struct hr_held_block *held = &holder->blocks[slot];
+    if (held->block.spent + held->block.promised >= held->renew_at) {
+        report(holder, held, now);
+    }
+    return &held->block;
+}
+
+/* --- what owners say --- */
+
+static void receive_grant(struct hr_holder *holder, struct hr_held_block *held, const struct hr_hot_entry *grant,
+                          hr_ns now)
+{
+    struct hr_hot_block *block = &held->block;
+    bool has_expired = block->valid_until != 0 && now >= block->valid_until; /* its promises are not kept track of */
+    if (has_expired || grant->stamp < block->told_at || grant->stamp > held->reported_at ||
+        grant->spent > block->spent) {
+        return;
+    }
+    const struct hr_hot_news news = {grant->level, grant->spent, grant->stamp};
+    hr_hot_block_set_level(block, &hr_limiter_limit(holder->config.limiter, held->limit)->rule, &news, now);
+    block->granted = greater(block->granted, grant->granted);
+    block->is_exhausted = grant->is_exhausted;
+    block->valid_until = grant->stamp + grant->life_ns - grant->life_ns / HR_CLOCKS_APART;
+    if (hr_defect(BLOCK_OUTLIVES)) {
+        block->valid_until = INT64_MAX;
+    }
+    /* Promised units are not reported, so a renewal for their sake alone would bring nothing. */
+    uint64_t half = grant->spent + (block->granted - grant->spent) / 2;
+    held->renew_at = grant->is_exhausted ? UINT64_MAX : greater(half, block->spent + block->promised + 1);
+    if (!grant->is_exhausted && block->spent >= half && block->spent > grant->spent) {
+        report(holder, held, now);
+    }
+}
+
+static void receive_when_opening(struct hr_holder *holder, struct hr_held_block *held, const struct hr_hot_entry *entry,
+                                 hr_ns now)
+{
+    if (entry->verb == HR_HOT_OPENED && hr_id128_equal(entry->counter, held->block.counter)) {
+        held->state = BLOCK_OPEN;
+        held->advance = entry->advance;
+        held->since = now;
+        report(holder, held, now);
+    } else if (entry->verb == HR_HOT_CLOSED && entry->advance == 0) {
+        drop(holder, held);
+    }
+}
+
+void hr_holder_receive(struct hr_holder *holder, uint64_t from, const struct hr_hot_entry *entry, hr_ns now)
+{
+    struct hr_held_block *held = entry->slot < holder->fresh ? &holder->blocks[entry->slot] : NULL;
+    if (held == NULL || held->state == BLOCK_FREE || held->owner != from) {
+        return;
+    }
+    if (held->state == BLOCK_OPENING) {
+        receive_when_opening(holder, held, entry, now);
+    } else if (entry->advance != held->advance || entry->verb == HR_HOT_OPENED) {
+        return;
+    } else if (entry->verb == HR_HOT_CLOSED) {
+        drop(holder, held);
+    } else if (entry->verb == HR_HOT_GRANT) {
+        if (held->state == BLOCK_OPEN) {
+            receive_grant(holder, held, entry, now);
+        }
+    } else if (entry->verb == HR_HOT_RECALL && held->state == BLOCK_OPEN) {
+        interrupt(holder, held, now);
+    } else {
+        give_back(holder, held, now);
+    }
+}
+
+/* --- time --- */
+
+/* The level of an exhausted counter is of use only while it denies. */
+static bool is_useful(const struct hr_holder *holder, const struct hr_held_block *held, hr_ns now)
+{
+    const struct hr_hot_block *block = &held->block;
+    bool is_used = block->is_exhausted ? block->has_denied : block->demanded > 0 || now - held->used_at < IDLE_NS;
+    return is_used && now - holder->concurrent_at < IDLE_NS;
+}
+
+static void tend(struct hr_holder *holder, struct hr_held_block *held, hr_ns now)
+{
+    if (held->state == BLOCK_OPEN && is_useful(holder, held, now)) {
+        report(holder, held, now);
+    } else if (held->state == BLOCK_RETURNING && now - held->since >= RETURNING_NS_MAX) {
+        drop(holder, held);
+    } else {
+        give_back(holder, held, now);
+    }
+}
+
+void hr_holder_tick(struct hr_holder *holder, hr_ns now)
+{
+    for (uint32_t i = 0; i < holder->fresh; i++) {
+        struct hr_held_block *held = &holder->blocks[i];
+        hr_ns ends_at = held->block.valid_until != 0 ? held->block.valid_until : held->since + HR_HOT_LIFE_NS;
+        if (held->state == BLOCK_OPEN && now >= ends_at) {
+            interrupt(holder, held, now);
+        } else if (held->state != BLOCK_FREE && now >= held->due_at) {
+            tend(holder, held, now);
+        }
+    }
+}

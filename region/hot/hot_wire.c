@@ -1,0 +1,143 @@
+#include "region/hot/hot_wire.h"
+
+/* --- entries --- */
+
+static void put_grant(struct hr_le_writer *out, const struct hr_hot_entry *entry)
+{
+    hr_le_write_u64(out, entry->granted);
+    hr_le_write_u32(out, (uint32_t)entry->life_ns);
+    hr_le_write_u8(out, entry->is_exhausted);
+    hr_le_write_u64(out, entry->level.remaining);
+    hr_le_write_u64(out, entry->level.debt.hi);
+    hr_le_write_u64(out, entry->level.debt.lo);
+    hr_le_write_i64(out, entry->level.reset_ms);
+}
+
+static bool get_grant(struct hr_le_reader *in, struct hr_hot_entry *entry)
+{
+    entry->granted = hr_le_read_u64(in);
+    entry->life_ns = hr_le_read_u32(in);
+    uint8_t is_exhausted = hr_le_read_u8(in);
+    entry->is_exhausted = is_exhausted == 1;
+    entry->level.remaining = hr_le_read_u64(in);
+    entry->level.debt.hi = hr_le_read_u64(in);
+    entry->level.debt.lo = hr_le_read_u64(in);
+    entry->level.reset_ms = hr_le_read_i64(in);
+    return is_exhausted <= 1 && entry->granted <= HR_COST_MAX && entry->life_ns <= HR_HOT_LIFE_NS &&
+           entry->level.reset_ms >= 0 && entry->level.reset_ms <= HR_ANSWER_MAX;
+}
+
+static bool has_counter(enum hr_hot_verb verb)
+{
+    return verb == HR_HOT_OPEN || verb == HR_HOT_OPENED;
+}
+
+static bool has_stamp(enum hr_hot_verb verb)
+{
+    return verb == HR_HOT_REPORT || verb == HR_HOT_GRANT;
+}
+
+void hr_hot_put_entry(struct hr_le_writer *out, const struct hr_hot_entry *entry)
+{
+    hr_le_write_u8(out, (uint8_t)entry->verb);
+    hr_le_write_u32(out, entry->slot);
+    hr_le_write_u64(out, entry->advance);
+    if (has_counter(entry->verb)) {
+        hr_le_write_id(out, entry->counter);
+    }
+    if (has_stamp(entry->verb)) {
+        hr_le_write_i64(out, entry->stamp);
+    }
+    if (has_stamp(entry->verb) || entry->verb == HR_HOT_RETURN) {
+        hr_le_write_u64(out, entry->spent);
+    }
+    if (entry->verb == HR_HOT_OPEN) {
+        hr_le_write_u64(out, entry->name);
+        hr_le_write_u64(out, entry->digest);
+    } else if (entry->verb == HR_HOT_REPORT) {
+        hr_le_write_u64(out, entry->wanted);
+        hr_le_write_u64(out, entry->least);
+    } else if (entry->verb == HR_HOT_GRANT) {
+        put_grant(out, entry);
+    }
+}
+
+bool hr_hot_get_entry(struct hr_le_reader *in, struct hr_hot_entry *ret_entry)
+{
+    uint8_t verb = hr_le_read_u8(in);
+    if (verb < HR_HOT_OPEN || verb > HR_HOT_CLOSED) {
+        return false;
+    }
+    struct hr_hot_entry entry = {.verb = (enum hr_hot_verb)verb};
+    bool is_valid = true;
+    entry.slot = hr_le_read_u32(in);
+    entry.advance = hr_le_read_u64(in);
+    if (has_counter(entry.verb)) {
+        entry.counter = hr_le_read_id(in);
+    }
+    if (has_stamp(entry.verb)) {
+        entry.stamp = hr_le_read_i64(in);
+    }
+    if (has_stamp(entry.verb) || entry.verb == HR_HOT_RETURN) {
+        entry.spent = hr_le_read_u64(in);
+    }
+    if (entry.verb == HR_HOT_OPEN) {
+        entry.name = hr_le_read_u64(in);
+        entry.digest = hr_le_read_u64(in);
+    } else if (entry.verb == HR_HOT_REPORT) {
+        entry.wanted = hr_le_read_u64(in);
+        entry.least = hr_le_read_u64(in);
+    } else if (entry.verb == HR_HOT_GRANT) {
+        is_valid = get_grant(in, &entry);
+    }
+    if (!is_valid || in->failed || entry.stamp < 0 || entry.spent > HR_COST_MAX) {
+        return false;
+    }
+    *ret_entry = entry;
+    return true;
+}
+
+/* --- batches --- */
+
+static void send(struct hr_outbox *outbox, struct hr_hot_batch *batch)
+{
+    const struct hr_peer_message message = {.to = batch->to,
+                                            .lane = HR_LANE_PEER,
+                                            .kind = HR_PEER_MESSAGE_HOT,
+                                            .body = {(const char *)batch->bytes, batch->used}};
+    (void)hr_outbox_put(outbox, &message); /* one that finds no room is lost, as on the way */
+    batch->used = 0;
+}
+
+void hr_hot_flush_batches(struct hr_hot_batches *batches)
+{
+    for (uint32_t i = 0; i < batches->count; i++) {
+        send(batches->outbox, &batches->all[i]);
+    }
+    batches->count = 0;
+}
+
+static struct hr_hot_batch *batch_for(struct hr_hot_batches *batches, uint64_t to)
+{
+    for (uint32_t i = 0; i < batches->count; i++) {
+        if (batches->all[i].to == to) {
+            return &batches->all[i];
+        }
+    }
+    if (batches->count == HR_HOT_BATCHES) {
+        hr_hot_flush_batches(batches);
+    }
+    batches->all[batches->count].to = to;
+    return &batches->all[batches->count++];
+}
+
+void hr_hot_post(struct hr_hot_batches *batches, uint64_t to, const struct hr_hot_entry *entry)
+{
+    struct hr_hot_batch *batch = batch_for(batches, to);
+    if (batch->used + HR_HOT_ENTRY_BYTES_MAX > sizeof(batch->bytes)) {
+        send(batches->outbox, batch);
+    }
+    struct hr_le_writer out = hr_le_writer_of(batch->bytes + batch->used, HR_HOT_ENTRY_BYTES_MAX);
+    hr_hot_put_entry(&out, entry);
+    batch->used += out.used;
+}

@@ -1,0 +1,77 @@
+/* Hot wire: the body of HR_PEER_MESSAGE_HOT, a sequence of entries, and their batching by receiver.
+ *
+ *     holder                owner
+ *     OPEN     ---------->           which counter
+ *              <----------  OPENED   the number of a new advance, without units
+ *     REPORT   ---------->           units spent so far, and how many the holder wants in hand
+ *              <----------  GRANT    units granted so far, for how long, and the counter's level
+ *              <----------  RECALL   the holder is to return the block; REFUSE: and not to ask again soon
+ *     RETURN   ---------->           units spent in the end
+ *              <----------  CLOSED   the advance is not known (any more)
+ *
+ * Amounts are totals since OPENED, so entries may be lost, repeated or reordered. Integers are little-endian.
+ *
+ * Thread: the worker's. Pure. Memory: the struct. */
+#ifndef HR_REGION_HOT_HOT_WIRE_H
+#define HR_REGION_HOT_HOT_WIRE_H
+
+#include "base/le.h"
+#include "gossip/outbox.h"
+#include "limiter/hot/block.h"
+
+/* The longest time for which a grant is valid, from when the holder sent its report. */
+#define HR_HOT_LIFE_NS (250 * HR_NS_PER_MS)
+
+/* On the wire: never renumbered. */
+enum hr_hot_verb {
+    HR_HOT_OPEN = 1,
+    HR_HOT_REPORT,
+    HR_HOT_RETURN,
+    HR_HOT_OPENED,
+    HR_HOT_GRANT,
+    HR_HOT_RECALL,
+    HR_HOT_REFUSE,
+    HR_HOT_CLOSED,
+};
+
+struct hr_hot_entry {
+    enum hr_hot_verb verb;
+    uint32_t slot;             /* the holder's name for the block */
+    uint64_t advance;          /* the owner's; 0 in OPEN, and in the CLOSED that refuses it */
+    struct hr_id128 counter;   /* OPEN, OPENED */
+    uint64_t name, digest;     /* OPEN: of its limit */
+    hr_ns stamp;               /* REPORT: the holder's clock. GRANT repeats it */
+    uint64_t spent;            /* REPORT, RETURN. GRANT repeats it */
+    uint64_t wanted, least;    /* REPORT: units in hand; fewer than `least` are of no use */
+    uint64_t granted;          /* this and the rest: GRANT */
+    hr_ns life_ns;             /* at most HR_HOT_LIFE_NS */
+    bool is_exhausted;         /* the holder may deny by the level */
+    struct hr_hot_level level; /* with the holder's unspent units counted as free */
+};
+
+#define HR_HOT_ENTRY_BYTES_MAX 80U
+
+void hr_hot_put_entry(struct hr_le_writer *out, const struct hr_hot_entry *entry);
+
+/* False: the entry is truncated or out of range, and nothing behind it can be read. */
+bool hr_hot_get_entry(struct hr_le_reader *in, struct hr_hot_entry *ret_entry);
+
+#define HR_HOT_BATCHES 32U
+#define HR_HOT_BATCH_BYTES 4096U
+
+/* Zero-filled but for the outbox: empty. */
+struct hr_hot_batches {
+    struct hr_outbox *outbox;
+    uint32_t count;
+    struct hr_hot_batch {
+        uint64_t to;
+        size_t used;
+        uint8_t bytes[HR_HOT_BATCH_BYTES];
+    } all[HR_HOT_BATCHES];
+};
+
+/* The entry reaches the outbox with the next flush, or sooner. */
+void hr_hot_post(struct hr_hot_batches *batches, uint64_t to, const struct hr_hot_entry *entry);
+void hr_hot_flush_batches(struct hr_hot_batches *batches);
+
+#endif
