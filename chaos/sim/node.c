@@ -249,14 +249,34 @@ enum hr_err hr_sim_node_start(struct hr_sim_node *node, const struct hr_sim_disk
     return err;
 }
 
+static void add_hot(struct hr_grantor_counts *sum, struct hr_grantor_counts counts)
+{
+    sum->advanced += counts.advanced;
+    sum->returned += counts.returned;
+    sum->lost += counts.lost;
+    sum->recalls += counts.recalls;
+}
+
+void hr_sim_node_add_hot(const struct hr_sim_node *node, struct hr_grantor_counts *sum)
+{
+    add_hot(sum, node->hot);
+    for (uint32_t i = 0; hr_sim_node_is_up(node) && i < node->config.workers && node->cores[i] != NULL; i++) {
+        add_hot(sum, hr_core_hot_counts(node->cores[i]).grantor);
+    }
+}
+
 void hr_sim_node_stop(struct hr_sim_node *node)
 {
+    struct hr_grantor_counts hot = {0};
+    hr_sim_node_add_hot(node, &hot);
+    node->hot = hot;
     for (uint32_t i = 0; i <= node->config.workers; i++) {
         if (node->memory[i].at != NULL) {
             (void)munmap(node->memory[i].at, node->memory[i].bytes); /* a whole mapping of our own: cannot fail */
         }
         node->memory[i].at = NULL;
     }
+    memset(node->cores, 0, sizeof(node->cores));
     node->core = NULL;
 }
 

@@ -52,6 +52,7 @@ struct hr_sim_node {
     uint32_t saving;                                     /* whose batch the disk had last */
     uint32_t found[HR_SIM_FOUND];                        /* which peers members are, by their number */
     uint64_t fast_path_count;                            /* checks answered by the fast path, over all restarts */
+    struct hr_grantor_counts hot;                        /* of the lives that are over */
     uint64_t lives;                                      /* so far */
     uint64_t life; /* the number of this one (gossip/generation.h); its disk has it before anybody hears of it */
 };
@@ -88,6 +89,9 @@ void hr_sim_node_receive(struct hr_sim_node *node, struct hr_span packet, struct
 uint32_t hr_sim_node_job_count(const struct hr_sim_node *node);
 uint32_t hr_sim_node_hold_count(const struct hr_sim_node *node);
 hr_ns hr_sim_node_oldest_change(const struct hr_sim_node *node, hr_ns now);
+
+/* Adds what it has advanced of hot counters, over all restarts. */
+void hr_sim_node_add_hot(const struct hr_sim_node *node, struct hr_grantor_counts *sum);
 
 /* The next packet it sends, and to which of its peers. False: none. A packet for nobody's address is left out. */
 bool hr_sim_node_next_packet(struct hr_sim_node *node, struct hr_now now, struct hr_packet *ret_packet,

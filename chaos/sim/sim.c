@@ -642,6 +642,7 @@ static void report(struct hr_sim *sim)
     for (uint32_t i = 0; i < sim->node_count; i++) {
         outcome->counts.batches_lost += sim->members[i].disk.lost;
         outcome->counts.fast_path += sim->members[i].node.fast_path_count;
+        hr_sim_node_add_hot(&sim->members[i].node, &outcome->counts.hot);
     }
 }
 

@@ -21,6 +21,7 @@
 #include "chaos/world/place.h"
 #include "node/config/limits_yaml.h"
 #include "node/text/problem.h"
+#include "region/hot/grantor.h"
 
 struct hr_sim_options {
     uint64_t seed;
@@ -75,6 +76,7 @@ struct hr_sim_counts {
     uint64_t fast_path; /* answered by hr_core_admit */
     uint64_t crashes, syncs, syncs_failed, batches_lost;
     uint64_t events;
+    struct hr_grantor_counts hot;
 };
 
 /* What one node sent to other nodes and received from them. */
@@ -89,7 +91,7 @@ struct hr_sim_outcome {
     struct hr_verdict verdicts[HR_CHECK_COUNT];
     struct hr_sim_counts counts;
     struct hr_sim_net_counts net;
-    struct hr_sim_traffic busiest; /* the greatest of each number among the nodes */
+    struct hr_sim_traffic busiest;     /* the greatest of each number among the nodes */
     uint64_t strikes[HR_STRIKE_COUNT]; /* how often each kind struck */
     struct hr_histogram latency[HR_PHASE_COUNT];
     struct hr_comparison comparison[HR_PHASE_COUNT];
