@@ -1,0 +1,34 @@
+"""Clients for the Headroom rate limiter: `Client` blocks, `AsyncClient` is for asyncio.
+
+    client = headroom.Client(["10.0.0.1:7400", "10.0.0.2:7400", "10.0.0.3:7400"])
+    if client.check({"api_key": key}):
+        ...
+
+The middleware for FastAPI, Starlette and other ASGI applications is in `headroom.asgi`.
+"""
+
+from ._async import AsyncClient
+from ._decision import Decision, Limit
+from ._errors import Denied, Error, InvalidArgument, Unauthorized, Unavailable
+from ._failover import Options
+from ._headers import response_headers
+from ._lease import Lease
+from ._methods import Attributes, Check
+from ._sync import Client
+
+__all__ = [
+    "AsyncClient",
+    "Attributes",
+    "Check",
+    "Client",
+    "Decision",
+    "Denied",
+    "Error",
+    "InvalidArgument",
+    "Lease",
+    "Limit",
+    "Options",
+    "Unauthorized",
+    "Unavailable",
+    "response_headers",
+]

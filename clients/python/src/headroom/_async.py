@@ -1,0 +1,255 @@
+"""The asyncio client. All calls of an event loop are pipelined on one connection."""
+
+import asyncio
+import contextlib
+import functools
+import socket
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Sequence
+from typing import Any, Concatenate, ParamSpec, Self, TypeAlias, TypeVar, Unpack, cast
+
+from . import _methods
+from ._decision import Decision
+from ._errors import Denied
+from ._failover import Exchange, Failover, Options, Steps
+from ._lease import Lease
+from ._sockets import CLOSED, reset_on_close, shuffled
+from ._wire import Address, Decoder
+
+P = ParamSpec("P")
+T = TypeVar("T")
+Release: TypeAlias = Callable[[], Awaitable[None]]
+
+
+def _awaitable(method: Callable[Concatenate[Failover, P], Steps[T]]
+               ) -> Callable[Concatenate["AsyncClient", P], Coroutine[Any, Any, T]]:
+    @functools.wraps(method)
+    async def run(self: "AsyncClient", /, *args: P.args, **kwargs: P.kwargs) -> T:
+        return await self._run(method(self._core, *args, **kwargs))
+
+    return run
+
+
+class AsyncClient:
+    """A client for the nodes of one region. It connects on first use, so it may be made before the event loop."""
+
+    def __init__(self, nodes: str | Iterable[str] = "127.0.0.1:7400", **options: Unpack[Options]) -> None:
+        self._core = Failover(nodes, options)
+        self._connections: dict[tuple[asyncio.AbstractEventLoop, Address], _Connection] = {}
+        self._tasks: set[asyncio.Task[Any]] = set()
+
+    check = _awaitable(_methods.check)
+    check_many = _awaitable(_methods.check_many)
+    throttle = _awaitable(_methods.throttle)
+    charge = _awaitable(_methods.charge)
+    refund = _awaitable(_methods.refund)
+    reset = _awaitable(_methods.reset)
+    report = _awaitable(_methods.report)
+    renew = _awaitable(_methods.renew)
+    release = _awaitable(_methods.release)
+    call = _awaitable(_methods.call)
+    pipeline = _awaitable(_methods.pipeline)
+
+    @contextlib.asynccontextmanager
+    async def lease(self, attributes: _methods.Attributes, *, cost: int = 1, limits: Sequence[str] | None = None
+                    ) -> AsyncIterator[Lease]:
+        """Checks a request and waits out its delay, or raises `Denied`. A task renews its slots during the block, and
+        they are released at the end, also after a cancellation."""
+        lease, release = await self._acquire(self.check(attributes, cost=cost, limits=limits))
+        if not lease.decision:
+            raise Denied(lease.decision)
+        try:
+            await asyncio.sleep(lease.decision.delay)
+            yield lease
+        finally:
+            await release()
+
+    async def aclose(self) -> None:
+        """Finishes releases that are under way, and closes this event loop's connections. A later call opens anew."""
+        loop = asyncio.get_running_loop()
+        if tasks := [task for task in self._tasks.copy() if task.get_loop() is loop]:
+            await asyncio.wait(tasks)
+        for node in self._core.nodes:
+            if connection := self._connections.get((loop, node)):
+                connection.task.cancel()
+                await asyncio.wait([connection.task])
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.aclose()
+
+    async def _acquire(self, check: Coroutine[Any, Any, Decision]) -> tuple[Lease, Release]:
+        """Runs a check, and renews its slots until the returned function is called."""
+        checking = self._spawn(check)
+        try:
+            lease = Lease(self._core, await asyncio.shield(checking))
+        except asyncio.CancelledError:
+            self._spawn(self._release_unwanted(checking))
+            raise
+        renewer = asyncio.create_task(self._renew(lease)) if lease._interval() else None
+
+        async def release() -> None:
+            nonlocal renewer
+            if renewer:
+                renewer.cancel()
+                renewer = None
+                # While the owner fails over, the release goes on in the background.
+                await asyncio.wait([self._spawn(self._run(lease._release()))], timeout=self._core.patience)
+
+        return lease, release
+
+    async def _renew(self, lease: Lease) -> None:
+        while interval := lease._interval():
+            await asyncio.sleep(interval)
+            await self._run(lease._renew())
+
+    async def _release_unwanted(self, checking: Awaitable[Decision]) -> None:
+        with contextlib.suppress(Exception):  # Its caller is gone.
+            await self._run(Lease(self._core, await checking)._release())
+
+    def _spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+        """A task that outlives its caller's cancellation."""
+        task = asyncio.create_task(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return task
+
+    async def _run(self, steps: Steps[T]) -> T:
+        while True:
+            try:
+                step = next(steps)
+            except StopIteration as end:
+                result: T = end.value
+                return result
+            if isinstance(step, Exchange):
+                await self._connection_to(step.node).carry_out(step)
+            else:
+                await asyncio.sleep(step)
+
+    def _connection_to(self, node: Address) -> "_Connection":
+        key = asyncio.get_running_loop(), node
+        if key not in self._connections:
+            self._connections[key] = _Connection(self._core, node, on_end=lambda: self._connections.pop(key))
+        return self._connections[key]
+
+
+class _Connection(asyncio.Protocol):
+    """Its task connects, and ends with the connection. So the end of the event loop closes it too."""
+
+    def __init__(self, core: Failover, node: Address, on_end: Callable[[], object]) -> None:
+        self._loop = asyncio.get_running_loop()
+        self._greeting = core.greeting
+        self._on_end = on_end
+        self._transport: asyncio.Transport | None = None
+        self._decoder = Decoder()
+        self._heard_at = time.monotonic()
+        self._has_ended = False
+        self._waiters: dict[Exchange, asyncio.Future[None]] = {}
+        self._exchanges: dict[int, Exchange] = {}  # By msgid.
+        self.task = self._loop.create_task(self._stay_open(core, node), name=f"headroom-{node}")
+        self.task.add_done_callback(lambda _: self._end(ConnectionError("the client was closed")))
+
+    async def carry_out(self, exchange: Exchange) -> None:
+        """Returns when the exchange is complete or has a problem."""
+        waiter = self._waiters[exchange] = self._loop.create_future()
+        self._exchanges.update(dict.fromkeys(exchange.msgids, exchange))
+        if self._transport:
+            self._send(self._transport, exchange)
+        began_at = time.monotonic()
+        timer: asyncio.TimerHandle
+
+        # A timer, not asyncio.timeout: the loop reads before it runs timers, so its own stall is no node's silence.
+        def watch() -> None:
+            nonlocal timer
+            now, quiet_since = time.monotonic(), max(began_at, self._heard_at)
+            if now < exchange.expires_at(quiet_since):
+                timer = self._loop.call_later(exchange.expires_at(quiet_since) - now, watch)
+            elif exchange.sent and now >= quiet_since + exchange.patience:
+                self._end(TimeoutError())
+            else:
+                self._finish(exchange, TimeoutError())
+
+        timer = self._loop.call_later(exchange.expires_at(began_at) - began_at, watch)
+        try:
+            await waiter
+        finally:
+            timer.cancel()
+            self._finish(exchange)
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.Transport, transport)
+        self._heard_at = time.monotonic()
+        if self._has_ended:
+            self._transport.abort()
+            return
+        self._transport.write(self._greeting)
+        for exchange in self._waiters:
+            self._send(self._transport, exchange)
+
+    def data_received(self, data: bytes) -> None:
+        self._heard_at = time.monotonic()
+        try:
+            responses = self._decoder.feed(data)
+        except ConnectionError as problem:
+            self._end(problem)
+            return
+        for msgid, outcome in responses:
+            if exchange := self._exchanges.get(msgid):
+                exchange.answers[msgid] = outcome
+                if exchange.is_complete:
+                    self._finish(exchange)
+
+    def eof_received(self) -> None:
+        self._end(ConnectionError(CLOSED))
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self._end(ConnectionError(str(exc or CLOSED)))
+
+    async def _stay_open(self, core: Failover, node: Address) -> None:
+        try:
+            async with asyncio.timeout(core.timeout):
+                resolved = await self._loop.getaddrinfo(node.host, None, type=socket.SOCK_STREAM)
+            *others, last = shuffled(resolved)
+            for host in others:
+                with contextlib.suppress(OSError):
+                    await self._connect(core, node, host, core.patience)
+                    break
+            else:
+                await self._connect(core, node, last, core.timeout)
+            await self._loop.create_future()
+        except OSError as problem:
+            self._end(problem)
+
+    async def _connect(self, core: Failover, node: Address, host: str, timeout: float) -> None:
+        async with asyncio.timeout(timeout):
+            await self._loop.create_connection(lambda: self, host, node.port, ssl=core.tls,
+                                               server_hostname=node.host if core.tls else None)
+
+    @staticmethod
+    def _send(transport: asyncio.Transport, exchange: Exchange) -> None:
+        if not transport.is_closing():  # Else `connection_lost` is on its way.
+            exchange.sent = True
+            transport.write(exchange.data)
+
+    def _finish(self, exchange: Exchange, problem: OSError | None = None) -> None:
+        if waiter := self._waiters.pop(exchange, None):
+            exchange.problem = problem
+            for msgid in exchange.msgids:
+                del self._exchanges[msgid]
+            if not waiter.done():
+                waiter.set_result(None)
+
+    def _end(self, problem: OSError) -> None:
+        if self._has_ended:
+            return
+        self._has_ended = True
+        self._on_end()
+        self.task.cancel()
+        if self._transport and not self._transport.is_closing():
+            if self._waiters:
+                reset_on_close(self._transport.get_extra_info("socket"))
+            self._transport.abort()
+        for exchange in list(self._waiters):
+            self._finish(exchange, problem)

@@ -1,0 +1,249 @@
+"""Deadlines, failover and retries, without I/O.
+
+A call is a generator of steps. The client that drives it carries each step out: it fills in an `Exchange`, or sleeps
+for a number of seconds.
+
+A request is *in doubt* if it was sent and nothing says that the node has not carried it out. Such a request is sent
+again only if that cannot charge twice: it has an id, or its method is idempotent.
+"""
+
+import itertools
+import logging
+import math
+import os
+import random
+import ssl
+import time
+from collections.abc import Callable, Container, Generator, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Literal, TypeAlias, TypedDict, TypeVar
+
+from ._errors import Error, Unavailable, parse_error
+from ._wire import Address, encode
+
+log = logging.getLogger("headroom")
+
+DECIDES = frozenset({"check", "check_many", "throttle"})
+TAKES_ID = frozenset({"check", "charge", "refund"})
+IDEMPOTENT = frozenset({"renew", "release", "reset", "explain", "status", "members", "hot_keys", "limits.list",
+                        "limits.get"})
+TRANSIENT = frozenset({"UNAVAILABLE", "DEADLINE_EXCEEDED"})
+IDS_FULL = "too many request ids"
+TIMEOUT_MAX = 59.0  # Nodes remember an id for a minute at most.
+PIPELINE_MAX = 256  # A node stops reading from a client that leaves many answers unread.
+RETURN_AFTER = 30.0  # Clients go back to their first node, so that the load evens out after a rolling restart.
+WARNING_INTERVAL = 5.0
+
+
+class Options(TypedDict, total=False):
+    """The keyword arguments of both clients and of the middleware."""
+
+    timeout: float
+    """Seconds for one call, with all its retries. Default: 2 for a decision, and 5 for the rest."""
+    fail: Literal["open", "closed", "raise"]
+    """When no node can answer: admit, deny, or raise `Unavailable`. Default: "open"."""
+    token: str | None
+    tls: ssl.SSLContext | bool
+    """True trusts the system's certificate authorities."""
+
+
+@dataclass(slots=True, eq=False)
+class Exchange:
+    """Requests for one node. The client sends `data`, and collects answers until it has all or they expire."""
+
+    node: Address
+    data: bytes
+    msgids: Sequence[int]
+    patience: float
+    """A node that sends nothing for so long is silent, and its connection is reset."""
+    deadline: float
+
+    sent: bool = False
+    answers: dict[int, Any] = field(default_factory=dict)
+    problem: OSError | None = None
+
+    @property
+    def is_complete(self) -> bool:
+        return len(self.answers) == len(self.msgids)
+
+    def expires_at(self, heard_at: float) -> float:
+        return min(self.deadline, heard_at + self.patience)
+
+
+T = TypeVar("T")
+Steps: TypeAlias = Generator[Exchange | float, None, T]
+
+
+class _Request:
+    """One request over all its attempts. `outcome` is its result, or the latest error."""
+
+    def __init__(self, method: str, params: Mapping[str, Any], timeout: float) -> None:
+        self.method = method
+        self.params = {key: value for key, value in params.items() if value is not None}
+        self.outcome: Any = Unavailable("DEADLINE_EXCEEDED", "the timeout was over before the request was sent")
+        self.is_done = self.is_in_doubt = self.was_unauthenticated = False
+        self.is_repeatable = method in IDEMPOTENT or "id" in self.params or bool(params.get("peek"))
+        self.has_generated_id = not self.is_repeatable and method in TAKES_ID and "attributes" in params
+        if self.has_generated_id:
+            self.params.update(id=os.urandom(16), id_ttl_ms=math.ceil(timeout * 1000) + 1000)
+            self.is_repeatable = True
+
+    def fail(self, error: Error, *, in_doubt: bool) -> None:
+        self.outcome = error
+        self.is_in_doubt |= in_doubt
+        self.is_done = in_doubt and not self.is_repeatable
+
+    def answer(self, outcome: Any) -> None:
+        if not isinstance(outcome, Error):
+            self.outcome, self.is_done = outcome, True
+        elif outcome.code in TRANSIENT:
+            # A decision is all or nothing. An adjustment may have been carried out in part.
+            self.fail(outcome, in_doubt=outcome.code != "UNAVAILABLE" or self.method not in DECIDES)
+        elif outcome.code == "UNAUTHENTICATED" and not self.was_unauthenticated:
+            # The node may have learnt the token since the connection was opened.
+            self.outcome, self.was_unauthenticated = outcome, True
+        elif outcome.message.startswith(IDS_FULL) and self.has_generated_id and not self.is_in_doubt:
+            # Nothing was charged. An answer that cannot be retried is better than none.
+            del self.params["id"], self.params["id_ttl_ms"]
+            self.outcome = outcome
+            self.has_generated_id = self.is_repeatable = False
+        else:
+            self.outcome, self.is_done = outcome, True
+
+
+class Failover:
+    """The nodes of a region, and which of them is in use.
+
+    Threads share it without a lock. Each field is replaced whole, and a lost update costs one more attempt."""
+
+    def __init__(self, nodes: str | Iterable[str], options: Options, clock: Callable[[], float] = time.monotonic):
+        if unknown := options.keys() - Options.__optional_keys__:
+            raise TypeError(f"unknown option {min(unknown)!r}")
+        self.nodes = list(dict.fromkeys(map(Address.parse, nodes.split(",") if isinstance(nodes, str) else nodes)))
+        self.timeout = options.get("timeout", 2.0)
+        self._long_timeout = options.get("timeout", 5.0)  # Some methods must wait for a failover to end.
+        self.fail = options.get("fail", "open")
+        if not self.nodes:
+            raise ValueError("nodes is empty")
+        if not 0 < self.timeout <= TIMEOUT_MAX:
+            raise ValueError(f"timeout is in seconds, above 0 and at most {TIMEOUT_MAX:g}, not {self.timeout!r}")
+        if self.fail not in ("open", "closed", "raise"):
+            raise ValueError(f"fail is 'open', 'closed' or 'raise', not {self.fail!r}")
+        tls, token = options.get("tls"), options.get("token")
+        if not isinstance(tls, ssl.SSLContext | bool | None):
+            raise TypeError("tls is True or an ssl.SSLContext, such as ssl.create_default_context(cafile=...)")
+        self.tls = ssl.create_default_context() if tls is True else tls or None
+        self.greeting = encode(0, "auth", {"token": token.strip()}) if token else b""
+        """The first bytes of each connection. Nobody waits for their answer."""
+        self.patience = self.timeout / 4
+        self.clock = clock
+        self._msgids = itertools.count(1)
+        self._first = self._current = random.SystemRandom().choice(self.nodes)
+        self._outage: str | None = None
+        self._probe_at = self._return_at = self._warn_at = -math.inf
+
+    def warn(self, message: str) -> None:
+        if self.clock() >= self._warn_at:
+            self._warn_at = self.clock() + WARNING_INTERVAL
+            log.warning("%s", message)
+
+    def call(self, method: str, params: Mapping[str, Any]) -> Steps[Any]:
+        """The result, or an Error."""
+        return (yield from self.pipeline([(method, params)]))[0]
+
+    def pipeline(self, calls: Iterable[tuple[str, Mapping[str, Any]]]) -> Steps[list[Any]]:
+        """For each call its result, or an Error."""
+        calls = list(calls)
+        timeout = self.timeout if all(method in DECIDES for method, _ in calls) else self._long_timeout
+        requests = [_Request(method, params, timeout) for method, params in calls]
+        yield from self._complete(requests, self.clock() + timeout)
+        return [request.outcome for request in requests]
+
+    def check_many(self, checks: Iterable[Mapping[str, Any]]) -> Steps[list[Any]]:
+        """For each check its result, or an Error. Those that fail within the batch are retried on their own."""
+        deadline = self.clock() + self.timeout
+        requests = [_Request("check", params, self.timeout) for params in checks]
+        if not requests:
+            return []
+        batch = _Request("check_many", {"requests": [request.params for request in requests]}, self.timeout)
+        batch.is_repeatable = True
+        yield from self._complete([batch], deadline)
+        if isinstance(batch.outcome, Error):
+            return [batch.outcome] * len(requests)
+        for request, result in zip(requests, batch.outcome):
+            request.is_in_doubt = batch.is_in_doubt
+            request.answer(parse_error(result["error"]) if "error" in result else result)
+        yield from self._complete([request for request in requests if not request.is_done], deadline)
+        return [request.outcome for request in requests]
+
+    def _complete(self, requests: list[_Request], deadline: float) -> Steps[None]:
+        if requests and (outage := self._outage):
+            if self.clock() < self._probe_at:
+                for request in requests:
+                    request.outcome = Unavailable("UNAVAILABLE", outage)
+                return
+            self._probe_at = self.clock() + self.patience  # This call is the probe.
+        for start in range(0, len(requests), PIPELINE_MAX):
+            yield from self._retry(requests[start:start + PIPELINE_MAX], deadline)
+
+    def _retry(self, pending: list[_Request], deadline: float) -> Steps[None]:
+        started_at = self.clock()
+        if started_at >= self._return_at:
+            self._current = self._first
+        node, pause, refusals = self._current, 0.01, 0
+        failures: dict[Address, str] = {}
+        # One refusal more than there are nodes, because the first may be an old connection's to a node that is back.
+        while pending and refusals <= len(self.nodes) and self.clock() < deadline:
+            exchange = yield from self._attempt(node, pending, deadline)
+            pending = [request for request in pending if not request.is_done]
+            if exchange.is_complete:
+                self._outage, refusals = None, 0
+                failures.pop(node, None)
+                if any(request.outcome.code in TRANSIENT for request in pending):
+                    yield max(0.0, min(random.uniform(pause / 2, pause), deadline - self.clock()))
+                    node, pause = self._after(node, failures), min(2 * pause, 0.2)
+            else:
+                refusals += not isinstance(exchange.problem, TimeoutError)
+                failures[node] = _describe(exchange)
+                node = self._leave(node, failures)
+        if len(failures) == len(self.nodes):
+            self._begin_outage("; ".join(failures.values()), self.clock() - started_at)
+
+    def _attempt(self, node: Address, requests: list[_Request], deadline: float) -> Steps[Exchange]:
+        msgids = [next(self._msgids) for _ in requests]
+        data = b"".join(encode(msgid, one.method, one.params) for msgid, one in zip(msgids, requests))
+        if any(one.was_unauthenticated for one in requests):
+            data = self.greeting + data
+        # What cannot be sent again gains nothing from giving up early.
+        patience = self.patience * (1 if all(one.is_repeatable for one in requests) else 2)
+        exchange = Exchange(node, data, msgids, patience, deadline)
+        yield exchange
+        for msgid, request in zip(msgids, requests):
+            if msgid in exchange.answers:
+                request.answer(exchange.answers[msgid])
+            else:
+                request.fail(Unavailable("UNAVAILABLE", _describe(exchange)), in_doubt=exchange.sent)
+        return exchange
+
+    def _after(self, node: Address, failed: Container[Address]) -> Address:
+        """The next node in the ring, but one that has failed only if all have."""
+        place = self.nodes.index(node) + 1
+        return min(self.nodes[place:] + self.nodes[:place], key=lambda other: other in failed)
+
+    def _leave(self, node: Address, failures: dict[Address, str]) -> Address:
+        following = self._after(node, failures)
+        if self._current == node != following:
+            self._current, self._return_at = following, self.clock() + RETURN_AFTER
+            log.info("%s; moving to %s", failures[node], following)
+        return following
+
+    def _begin_outage(self, why: str, took: float) -> None:
+        """Calls fail at once for a while, so that an outage does not cost each of them the whole timeout."""
+        self._probe_at = self.clock() + min(max(took, 0.1), 1.0)
+        self._outage = why
+
+
+def _describe(exchange: Exchange) -> str:
+    if isinstance(exchange.problem, TimeoutError):
+        return f"{exchange.node} did not answer in time"
+    return f"{exchange.node}: {exchange.problem}"

@@ -1,0 +1,39 @@
+"""A decision as HTTP response headers, the same as forward auth sends (draft-ietf-httpapi-ratelimit-headers)."""
+
+import math
+
+from ._decision import Decision, Limit
+
+POLICIES_MAX = 8
+FIELD_INTEGER_MAX = 999_999_999_999_999  # RFC 9651, 3.3.1
+
+
+def response_headers(decision: Decision, *, x_ratelimit: bool = False) -> dict[str, str]:
+    """`RateLimit-Policy`, `RateLimit` and `Retry-After`. With `x_ratelimit`, also the three `X-RateLimit-` headers."""
+    limits = sorted((limit for limit in decision.limits if limit.mode == "enforce"), key=_tightness)[:POLICIES_MAX]
+    headers = {}
+    if limits:
+        headers["RateLimit-Policy"] = ", ".join(_item(one, q=one.limit, w=one.window) for one in limits)
+        headers["RateLimit"] = ", ".join(_item(one, r=one.remaining, t=_reset(one)) for one in limits)
+    if limits and x_ratelimit:
+        headers["X-RateLimit-Limit"] = str(limits[0].limit)
+        headers["X-RateLimit-Remaining"] = str(limits[0].remaining)
+        headers["X-RateLimit-Reset"] = str(_reset(limits[0]))
+    if not decision.allowed and decision.retry_after:
+        headers["Retry-After"] = str(math.ceil(decision.retry_after))
+    return headers
+
+
+def _reset(limit: Limit) -> int:
+    """For a limit that denies, when a retry fits, so that it agrees with Retry-After."""
+    return max(0, math.ceil(limit.retry_after if not limit.allowed and limit.retry_after else limit.reset_after))
+
+
+def _tightness(limit: Limit) -> tuple[bool, int]:
+    return limit.allowed, limit.remaining if limit.allowed else -_reset(limit)
+
+
+def _item(limit: Limit, **parameters: float | None) -> str:
+    # A limit's name has no character that needs an escape.
+    return f'"{limit.name}"' + "".join(f";{key}={min(math.ceil(value), FIELD_INTEGER_MAX)}"
+                                       for key, value in parameters.items() if value is not None)

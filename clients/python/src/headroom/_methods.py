@@ -1,0 +1,121 @@
+"""The protocol's methods, without I/O. Each is written once here, and becomes a method of both clients."""
+
+import uuid
+from collections.abc import Iterable, Mapping, Sequence
+from ipaddress import IPv4Address, IPv6Address
+from typing import Any, Literal, Required, TypeAlias, TypedDict
+
+from ._decision import Decision
+from ._errors import Error, Unavailable
+from ._failover import Failover, Steps
+
+Attributes: TypeAlias = Mapping[str, str | bytes | int | uuid.UUID | IPv4Address | IPv6Address | None]
+"""What limits know of a request. None stands for an absent attribute."""
+
+
+class Check(TypedDict, total=False):
+    """One request of `check_many`: the arguments of `check`."""
+
+    attributes: Required[Attributes]
+    cost: int
+    limits: Sequence[str]
+    peek: bool
+    id: str | bytes
+
+
+def check(core: Failover, /, attributes: Attributes, *, cost: int = 1, limits: Sequence[str] | None = None,
+          peek: bool = False, id: str | bytes | None = None) -> Steps[Decision]:
+    """Decides a request, and charges `cost` if it is admitted.
+
+    `limits` names the only limits that apply. `peek` charges nothing. The client's own retries need no `id`: give one
+    to get the same answer when you repeat the call within a minute."""
+    params = _select(attributes, limits, cost=cost, peek=peek or None, id=id, windows=True)
+    return _decision(core, (yield from core.call("check", params)))
+
+
+def check_many(core: Failover, /, requests: Iterable[Check]) -> Steps[list[Decision]]:
+    """Decides up to 1,000 requests in one round trip. If one is malformed, none is charged."""
+    checks = [_select(**dict[str, Any]({"limits": None, **request}), windows=True) for request in requests]
+    return [_decision(core, outcome) for outcome in (yield from core.check_many(checks))]
+
+
+def throttle(core: Failover, /, key: str, rate: str, *, cost: int = 1, burst: int | None = None, peek: bool = False,
+             **more: str | bool) -> Steps[Decision]:
+    """Decides by a rate such as "10/m" that needs no configured limit. `more`: the method's other parameters.
+
+    It takes no id, so the `fail` option decides if a node dies while the request is with it."""
+    params = {"key": key, "rate": rate, "cost": cost, "burst": burst, "peek": peek or None, **more}
+    return _decision(core, (yield from core.call("throttle", params)))
+
+
+def charge(core: Failover, /, attributes: Attributes, *, cost: int | None = None, limits: Sequence[str] | None = None,
+           id: str | bytes | None = None) -> Steps[bool]:
+    """Books a cost that is known only after the work, into debt if need be."""
+    return _confirmed(core, "charged", (yield from core.call("charge", _select(attributes, limits, cost=cost, id=id))))
+
+
+def refund(core: Failover, /, attributes: Attributes, *, cost: int = 1, limits: Sequence[str] | None = None,
+           age: float | None = None, id: str | bytes | None = None) -> Steps[bool]:
+    """Gives a cost back. With `age`, the seconds since the charge, nothing is credited to a later window."""
+    params = _select(attributes, limits, cost=cost, age_ms=None if age is None else round(age * 1000), id=id)
+    return _confirmed(core, "refunded", (yield from core.call("refund", params)))
+
+
+def reset(core: Failover, /, attributes: Attributes, *, limits: Sequence[str]) -> Steps[bool]:
+    """Clears one key's counters, leases and penalties in these limits."""
+    return _confirmed(core, "reset", (yield from core.call("reset", _select(attributes, limits))))
+
+
+def report(core: Failover, /, attributes: Attributes, status: int | Literal["timeout"]) -> Steps[bool]:
+    """Tells breakers and penalties how a request ended."""
+    return _confirmed(core, "reported", (yield from core.call("report", _select(attributes, None, status=status))))
+
+
+def renew(core: Failover, /, lease: str) -> Steps[bool]:
+    """Extends a lease that `check` returned."""
+    return _confirmed(core, "renewed", (yield from core.call("renew", {"lease": lease})))
+
+
+def release(core: Failover, /, lease: str) -> Steps[bool]:
+    """Frees the slots of a lease that `check` returned."""
+    return _confirmed(core, "released", (yield from core.call("release", {"lease": lease})))
+
+
+def call(core: Failover, method: str, /, **params: Any) -> Steps[Any]:
+    """Any method of the protocol, with its result as the node sent it. Raises every error, whatever `fail` says."""
+    outcome = yield from core.call(method, params)
+    if isinstance(outcome, Error):
+        raise outcome
+    return outcome
+
+
+def pipeline(core: Failover, /, calls: Iterable[tuple[str, Mapping[str, Any]]]) -> Steps[list[Any]]:
+    """Sends (method, params) pairs without waiting for each answer. Returns their results in order, with an `Error`
+    in the place of each call that failed. The node may carry them out in any order."""
+    return (yield from core.pipeline(calls))
+
+
+def _select(attributes: Attributes, limits: Sequence[str] | None, **more: object) -> dict[str, Any]:
+    present = {name: value for name, value in attributes.items() if value is not None}
+    return {"attributes": present, "limits": [limits] if isinstance(limits, str) else limits, **more}
+
+
+def _is_outage(core: Failover, outcome: object) -> bool:
+    """Raises an error that the `fail` option does not cover."""
+    if not isinstance(outcome, Error):
+        return False
+    if core.fail == "raise" or not isinstance(outcome, Unavailable):
+        raise outcome
+    core.warn(f"failing {core.fail}: {outcome}")
+    return True
+
+
+def _decision(core: Failover, outcome: Any) -> Decision:
+    if not _is_outage(core, outcome):
+        return Decision.from_wire(outcome)
+    allowed = core.fail == "open"
+    return Decision(allowed, retry_after=0.0 if allowed else 1.0, degraded=True, failure=str(outcome))
+
+
+def _confirmed(core: Failover, key: str, outcome: Any) -> bool:
+    return not _is_outage(core, outcome) and bool(outcome[key])

@@ -1,0 +1,110 @@
+"""Parts of an HTTP request as attribute values. These must equal forward auth's (node/door/http/), byte for byte, so
+that a client has the same counters at a gateway and in the middleware."""
+
+import re
+import socket
+from collections.abc import Iterable, Sequence
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
+from typing import TypeAlias
+from urllib.parse import unquote_to_bytes
+
+from ._siphash import siphash_hex
+
+IpAddress: TypeAlias = IPv4Address | IPv6Address
+
+VALUE_BYTES_MAX = 1024
+START_BYTES_MAX = VALUE_BYTES_MAX - 33  # Leaves room for "#" and the hash.
+FORWARDED_LINES_MAX = 8
+LOOPBACK = IPv4Address("127.0.0.1")
+NAMED_NETWORKS = {
+    "loopback": ["127.0.0.0/8", "::1/128"],
+    "private": ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"],
+}
+
+
+def value(raw: bytes) -> bytes:
+    """Any bytes as a valid value. What is too long or no text becomes its start, "#" and a hash of the whole."""
+    if len(raw) <= VALUE_BYTES_MAX and _is_text(raw):
+        return raw
+    end = START_BYTES_MAX
+    while START_BYTES_MAX - 3 < end < len(raw) and raw[end] & 0xC0 == 0x80:  # Not within a character.
+        end -= 1
+    start = raw[:end]
+    if not _is_text(start):
+        start = _escape(start)
+    return start + b"#" + siphash_hex(raw).encode()
+
+
+def _is_text(raw: bytes) -> bool:
+    return 0 not in raw and (raw.isascii() or raw.decode(errors="replace").encode() == raw)
+
+
+def _escape(raw: bytes) -> bytes:
+    escaped = bytearray()
+    for byte in raw:
+        if len(escaped) + 3 > START_BYTES_MAX:
+            break
+        escaped += bytes([byte]) if 0 < byte < 0x80 else b"%%%02X" % byte
+    return bytes(escaped)
+
+
+def host(authority: bytes) -> bytes:
+    """In lower case, without the port and a final dot."""
+    name = b"".join(authority.partition(b"]")[:2]) if authority.startswith(b"[") else authority.partition(b":")[0]
+    return value(name.rstrip(b".")).lower()
+
+
+_TARGET = re.compile(rb"(?:[A-Za-z]+://[^/?#]*)?([^?#]*)")
+_SEPARATOR = re.compile(rb"[/\\]|%2[Ff]|%5[Cc]")
+
+
+def path(target: bytes) -> bytes:
+    """Without the query, parameters, repeated slashes and dot segments, and with escapes decoded once."""
+    match = _TARGET.match(target)
+    names: list[bytes] = []
+    for segment in _SEPARATOR.split(match[1] if match else b""):
+        name = unquote_to_bytes(segment.partition(b";")[0])
+        ends_in_name = name not in (b"", b".", b"..")
+        if ends_in_name:
+            names.append(name)
+        elif name == b"..":
+            del names[-1:]
+    return value((b"/" + b"/".join(names if ends_in_name else [*names, b""]))[:VALUE_BYTES_MAX])
+
+
+class Proxies:
+    """Finds the client behind trusted proxies. None trusts a peer on a private network for the last entry only."""
+
+    def __init__(self, trusted: Iterable[str] | None) -> None:
+        self._are_named = trusted is not None
+        names = NAMED_NETWORKS if trusted is None else [trusted] if isinstance(trusted, str) else trusted
+        self._networks: list[IPv4Network | IPv6Network] = [
+            ip_network(network, strict=False) for name in names for network in NAMED_NETWORKS.get(name, [name])]
+
+    def client(self, peer: str, forwarded_for: Sequence[bytes]) -> str:
+        """A peer without an IP address, as on a Unix socket, counts as loopback."""
+        client = _parse_address(peer) or LOOPBACK
+        if forwarded_for and self._trusts(client):
+            entries = b",".join(forwarded_for[-FORWARDED_LINES_MAX:]).decode("latin-1").split(",")
+            for entry in filter(None, (entry.strip(" \t") for entry in reversed(entries))):
+                address = _parse_address(entry)
+                client = address or client
+                if not (address and self._are_named and self._trusts(address)):
+                    break
+        return socket.inet_ntop(socket.AF_INET if client.version == 4 else socket.AF_INET6, client.packed)
+
+    def _trusts(self, address: IpAddress) -> bool:
+        return any(address in network for network in self._networks)
+
+
+def _parse_address(entry: str) -> IpAddress | None:
+    """Of "1.2.3.4:80", "[::1]:80" and "fe80::1%eth0" the address alone."""
+    if entry.startswith("["):
+        entry = entry[1:].partition("]")[0]
+    elif entry.count(":") == 1:
+        entry = entry.partition(":")[0]
+    try:
+        address = ip_address(entry.partition("%")[0])
+    except ValueError:
+        return None
+    return address.ipv4_mapped or address if isinstance(address, IPv6Address) else address

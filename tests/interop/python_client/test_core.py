@@ -1,0 +1,141 @@
+"""The failover rules and the decoder, driven without sockets on a clock of the test's own."""
+import random
+import unittest
+
+import headroom
+import msgpack
+from headroom._errors import parse_error
+from headroom._failover import Exchange, Failover
+from headroom._wire import Address, Decoder
+
+REFUSED, CLOSED, SILENT, OK = "refused", "closed", "silent", {"ok": True}
+FULL = "RESOURCE_EXHAUSTED: too many request ids to remember"
+CHECK = {"attributes": {"k": "v"}}
+
+
+class Script:
+    def __init__(self, nodes="a,b,c", **options):
+        self.now = 0.0
+        self.core = Failover(nodes, options, lambda: self.now)
+
+    def call(self, method, params, events):
+        """events: what happens to each attempt; the last one repeats. Keeps (node, params) of each in `attempts`."""
+        self.attempts = []
+        steps = self.core.call(method, params)
+        try:
+            while True:
+                step = next(steps)
+                if isinstance(step, Exchange):
+                    self.play(step, events[min(len(self.attempts), len(events) - 1)])
+                else:
+                    self.now += step
+        except StopIteration as end:
+            return end.value
+
+    def play(self, exchange, event):
+        self.attempts.append((exchange.node, msgpack.unpackb(exchange.data)[3][0]))
+        exchange.sent = event != REFUSED
+        if event == SILENT:
+            self.now, exchange.problem = exchange.expires_at(self.now), TimeoutError()
+        elif event in (REFUSED, CLOSED):
+            exchange.problem = ConnectionError(event)
+        else:
+            exchange.answers[exchange.msgids[0]] = parse_error(event) if isinstance(event, str) else event
+
+    def nodes(self):
+        return [node for node, _ in self.attempts]
+
+
+class Rules(unittest.TestCase):
+    def test_what_is_sent_again(self):
+        for method, params, first, attempts in [
+                ("check", CHECK, CLOSED, 2), ("check", CHECK, SILENT, 2), ("charge", CHECK, CLOSED, 2),
+                ("refund", CHECK, "UNAVAILABLE: x", 2), ("check", CHECK, "DEADLINE_EXCEEDED: x", 2),
+                ("release", {}, CLOSED, 2), ("throttle", {"peek": True}, CLOSED, 2), ("report", CHECK, REFUSED, 2),
+                ("throttle", {}, REFUSED, 2), ("throttle", {}, "UNAVAILABLE: x", 2), ("throttle", {}, CLOSED, 1),
+                ("throttle", {}, SILENT, 1), ("throttle", {}, "DEADLINE_EXCEEDED: x", 1), ("report", CHECK, CLOSED, 1),
+                ("report", CHECK, "UNAVAILABLE: x", 1), ("refund", {"key": "k"}, CLOSED, 1),
+                ("limits.put", {}, CLOSED, 1), ("check", CHECK, "INVALID_ARGUMENT: x", 1),
+                ("check", CHECK, "RESOURCE_EXHAUSTED: counters", 1), ("check", {**CHECK, "id": "mine"}, FULL, 1)]:
+            with self.subTest(method=method, params=params, first=first):
+                script = Script()
+                self.assertEqual(script.call(method, params, [first, OK]) == OK, attempts == 2)
+                self.assertEqual(len(set(script.nodes())), attempts)
+                self.assertEqual(script.attempts[0][1], script.attempts[-1][1])
+
+    def test_an_id_is_kept_a_second_longer_than_its_call_can_take(self):
+        for method, options, ttl_ms in [("check", {}, 3000), ("charge", {}, 6000), ("charge", {"timeout": 59}, 60000)]:
+            script = Script(**options)
+            script.call(method, CHECK, [OK])
+            self.assertEqual(script.attempts[0][1]["id_ttl_ms"], ttl_ms)
+
+    def test_a_full_pool_drops_the_id_only_if_nothing_is_in_doubt(self):
+        script = Script()
+        self.assertEqual(script.call("check", CHECK, [REFUSED, FULL, OK]), OK)
+        self.assertEqual(script.attempts[-1][1], CHECK)
+        for events in [CLOSED, FULL, OK], [FULL, CLOSED, OK]:
+            self.assertIsInstance(script.call("check", CHECK, events), headroom.Unavailable)
+            self.assertEqual(len(script.attempts), 2)
+
+    def test_a_silent_node_is_skipped_while_the_others_wait_for_a_failover(self):
+        script = Script()
+        self.assertEqual(script.call("charge", CHECK, [SILENT, *["UNAVAILABLE: x"] * 9, OK]), OK)
+        self.assertNotIn(script.nodes()[0], script.nodes()[1:])
+
+    def test_the_client_stays_on_the_next_node_and_returns_later(self):
+        script = Script()
+        script.call("check", CHECK, [REFUSED, OK])
+        first, second = script.nodes()
+        for script.now, node in (29, second), (31, first):
+            script.call("check", CHECK, [OK])
+            self.assertEqual(script.nodes(), [node])
+
+    def test_in_an_outage_calls_fail_at_once_until_a_probe_succeeds(self):
+        for event, took, rest in (SILENT, 2, 1), (REFUSED, 0, 0.1):
+            script = Script()
+            self.assertIsInstance(script.call("check", CHECK, [event]), headroom.Unavailable)
+            self.assertEqual((script.now, len(set(script.nodes()))), (took, 3))
+            self.assertIsInstance(script.call("check", CHECK, [OK]), headroom.Unavailable)
+            self.assertEqual(script.attempts, [])
+            script.now += rest
+            self.assertEqual([script.call("check", CHECK, [OK]) for _ in range(2)], [OK, OK])
+
+    def test_any_faults_end_by_the_deadline_and_repeat_only_one_id(self):
+        dice = random.Random(1)
+        for _ in range(2000):
+            script = Script("a,b,c"[:dice.choice([1, 3, 5])])
+            events = dice.choices([REFUSED, CLOSED, SILENT, FULL, "UNAVAILABLE: x", "DEADLINE_EXCEEDED: x"], k=12)
+            script.call("check", CHECK, [*events, OK])
+            ids = [params.get("id") for (_, params), event in zip(script.attempts, [*events, OK])
+                   if event not in (REFUSED, FULL, "UNAVAILABLE: x")]
+            self.assertLessEqual(script.now, 2.000001)
+            self.assertTrue(len(ids) <= 1 or (len(set(ids)) == 1 and ids[0]), events)
+
+
+class Inputs(unittest.TestCase):
+    def test_addresses(self):
+        for text, parsed in {"a": ("a", 7400), " a:1 ": ("a", 1), "[::1]:2": ("::1", 2), "tcp://a:3": ("a", 3)}.items():
+            self.assertEqual(Address.parse(text), parsed)
+        for text in "", ":1", "a:b", "a:0", "a:70000", "http://a:1", "::1", "a..b", "u@a":
+            self.assertRaisesRegex(ValueError, "HOST:PORT", headroom.Client, [text])
+
+    def test_options(self):
+        self.assertRaisesRegex(ValueError, "empty", headroom.Client, [])
+        self.assertRaisesRegex(ValueError, "seconds", headroom.Client, timeout=500)
+        self.assertRaisesRegex(ValueError, "'closed'", headroom.Client, fail="deny")
+        self.assertRaisesRegex(TypeError, "SSLContext", headroom.Client, tls="ca.pem")
+        self.assertRaisesRegex(TypeError, "'tokn'", headroom.AsyncClient, tokn="x")
+
+    def test_the_decoder_takes_any_pieces_and_refuses_garbage_in_one_way(self):
+        good = msgpack.packb([1, 7, None, {"allowed": True, "limits": [{"name": "a"}]}])
+        decoder = Decoder()
+        self.assertEqual([msgid for byte in good * 2 for msgid, _ in decoder.feed(bytes([byte]))], [7, 7])
+        dice, refused = random.Random(1), 0
+        for _ in range(5000):
+            damaged = bytearray(good)
+            damaged[dice.randrange(len(good))] = dice.randrange(256)
+            try:
+                Decoder().feed(bytes(damaged))
+            except ConnectionError:
+                refused += 1
+        self.assertGreater(refused, 0)

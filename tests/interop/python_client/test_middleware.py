@@ -1,0 +1,318 @@
+"""The middleware under uvicorn, beside a real node's forward auth, and the FastAPI example."""
+import asyncio
+import contextlib
+import http.client
+import json
+import math
+import os
+import random
+import re
+import socket
+import subprocess
+import sys
+import time
+
+import gateway
+import headroom
+import websockets.exceptions
+import websockets.sync.client
+from headroom.asgi import RateLimitMiddleware
+from support import PATIENT, ROOT, NodeCase, cluster, new_key, until
+
+EXAMPLES = ROOT / "clients" / "python" / "examples"
+
+
+async def plain_app(scope, receive, send):
+    await send({"type": "http.response.start", "status": 200, "headers": [(b"x-own", b"1")]})
+    await send({"type": "http.response.body", "body": b""})
+
+
+def scope_of(headers=(), path=b"/", peer="127.0.0.1", **more):
+    return {"type": "http", "method": "GET", "path": "/", "raw_path": path, "client": peer and (peer, 1),
+            "headers": [(name.lower().encode(), value) for name, value in headers], **more}
+
+
+class MiddlewareCase(NodeCase):
+    """Calls the middleware as a server would, with bytes that some servers would refuse."""
+
+    def setUp(self):
+        self.runner = self.enterContext(asyncio.Runner())
+
+    def wrap(self, app=plain_app, **options):
+        return RateLimitMiddleware(app, **{"nodes": [self.address], **PATIENT, **options})
+
+    def call(self, middleware, scope, on_send=lambda message: None, received="http.request"):
+        messages = []
+
+        async def receive():
+            return {"type": received}
+
+        async def send(message):
+            on_send(message)
+            messages.append(message)
+
+        self.runner.run(middleware(scope, receive, send))
+        headers = {name.decode(): value.decode() for name, value in messages[0].get("headers", ())} if messages else {}
+        return gateway.Response(messages[0].get("status") if messages else None, headers,
+                                b"".join(message.get("body", b"") for message in messages))
+
+    def forward_auth(self, scope):
+        """What a gateway at the scope's peer address would get."""
+        lines = [b"X-Forwarded-Uri: " + scope["raw_path"], b"X-Forwarded-Method: " + scope["method"].encode(),
+                 *(name + b": " + value for name, value in scope["headers"])]
+        host, port = self.node.api.split(":")
+        with socket.create_connection((host, port), cluster.ANSWER_S_MAX, (scope["client"][0], 0)) as connection:
+            connection.sendall(b"\r\n".join([b"GET /v1/auth HTTP/1.1", *lines, b"", b""]))
+            with http.client.HTTPResponse(connection) as response:
+                response.begin()
+                return gateway.Response(response.status, {name.lower(): value for name, value in response.getheaders()},
+                                        response.read())
+
+
+class SameAttributes(MiddlewareCase):
+    """Each attribute has a counter of its own. Both sides charge it only if they derive the same value."""
+    NAMES = "ip", "method", "path", "host", "api_key"
+    LIMITS = "limits:\n" + "".join(f"  - {{name: {name}, key: {name}, rate: 1/d, burst: 100000}}\n" for name in NAMES)
+    OPTIONS = {}
+    PATHS = [b"/", b"/", b"/", b"\\", b".", b"..", b"/../", b"a", b"Login", b"%2f", b"%5C", b"%2e", b"%2E%2e", b";",
+             b"%3b", b"?", b"#", b"%", b"%4", b"%25", b"%00", b"%ff", "é".encode(), b"\xc3", b"x" * 500,
+             "€".encode() * 170, b"http://h"]
+    ADDRESSES = [b"198.51.100.7", b"198.51.100.8:80", b"10.1.2.3", b"127.0.0.1", b"[2001:DB8:0::1]:80", b"fe80::1%eth0",
+                 b"::ffff:10.0.0.1", b"::1.2.3.4", b"fc00::1", b"unknown", b"", b"01.2.3.4", b"1.2.3", b"[", b"\xe9"]
+    HOSTS = [b"Shop.Example", b".", b":8080", b"[::1]", b"[", b"\xc9", b"h" * 600]
+    KEYS = [b"k", b"K", b" ", b"\xff", "€".encode() * 170, b"y" * 511]
+
+    def random_scope(self, dice):
+        def text(pieces, most, between=b""):
+            return between.join(dice.choices(pieces, k=dice.randint(1, most)))
+        headers = [("Host", text(self.HOSTS, 3)), ("X-Api-Key", text(self.KEYS, 4)),
+                   *(("X-Forwarded-For", text(self.ADDRESSES, 3, b" , ")) for _ in range(dice.randint(0, 3)))]
+        return scope_of(headers, text(self.PATHS, 9), dice.choice(["127.0.0.1", "127.0.0.9"]),
+                        method=dice.choice(["GET", "post"]))
+
+    def test_both_charge_the_same_counters(self):
+        def remaining(response):
+            items = [item.split(";") for item in response.headers["ratelimit"].split(", ")]
+            return {name: int(left.removeprefix("r=")) for name, left, _ in items}
+
+        dice, middleware = random.Random(1), self.wrap(**self.OPTIONS)
+        for _ in range(250):
+            scope = self.random_scope(dice)
+            before, ours, after = (remaining(ask(scope)) for ask in
+                                   (self.forward_auth, lambda one: self.call(middleware, one), self.forward_auth))
+            self.assertEqual((ours, after), tuple({name: left - n for name, left in before.items()} for n in (1, 2)),
+                             scope)
+
+
+class SameAttributesBehindNamedProxies(SameAttributes):
+    MORE = "api: {trusted_proxies: [127.0.0.1, private], attributes: {api_key: X-Other, host: X-Api-Key}}\n"
+    OPTIONS = {"trusted_proxies": ["127.0.0.1", "private"], "attributes": {"api_key": "X-Other", "host": "X-Api-Key"}}
+
+
+class SameAnswers(MiddlewareCase):
+    MORE = "api: {x_ratelimit_headers: true}\n"
+    LIMITS = """rules: [{name: closed, when: {path: /closed}, action: deny}]
+limits:
+  - {name: two, key: api_key, when: {path: /two}, rate: 2/d,
+     penalty: {within: 1h, steps: [{after: 1, do: block, for: 2h}]}}
+  - {name: log, key: api_key, when: {path: /two}, algorithm: sliding_log, rate: 2/h}
+  - {name: slots, key: api_key, when: {path: /two}, slots: 3}
+  - {name: trial, key: api_key, when: {path: /two}, rate: 1/d, mode: shadow}
+  - {name: never, key: api_key, when: {path: /never}, rate: 0/s}
+  - {name: costly, key: api_key, when: {path: /costly}, rate: 9/d, cost: {from: tokens}}
+""" + "".join(f"  - {{name: l{n}, key: api_key, when: {{path: /many}}, rate: {20 - n // 2}/d}}\n" for n in range(10))
+
+    def test_status_headers_and_body(self):
+        middleware, statuses = self.wrap(x_ratelimit_headers=True), []
+        keys = new_key().encode(), new_key().encode()
+        began_at = time.monotonic()
+        for path in b"/two", b"/two", b"/two", b"/two", b"/never", b"/closed", b"/many", b"/free", b"/costly":
+            theirs = self.forward_auth(scope_of([("Host", b"h"), ("X-Api-Key", keys[0])], path))
+            ours = self.call(middleware, scope_of([("Host", b"h"), ("X-Api-Key", keys[1])], path))
+            self.assert_alike(ours, theirs, time.monotonic() - began_at)
+            statuses.append(ours.status)
+        self.assertEqual(statuses, [200, 200, 429, 429, 429, 403, 200, 200, 400])
+
+    def test_conflicting_headers(self):
+        scope = scope_of([("Host", b"h"), ("X-Api-Key", b"a"), ("X-Api-Key", b"b")])
+        self.assert_alike(self.call(self.wrap(), scope), self.forward_auth(scope), 0)
+
+    def assert_alike(self, ours, theirs, slack):
+        """Times may differ by what the test has taken so far."""
+        def split(response):
+            headers = {name: value for name, value in response.headers.items()
+                       if name not in ("x-own", "content-length", "date", "cache-control")}
+            text = json.dumps([response.status, headers, response.body.decode()], sort_keys=True)
+            times = r'(;t=|retry-after": "|-reset": "|retry_after_ms\\":)(\d+)'
+            seconds = [int(number) / (1000 if "_ms" in name else 1) for name, number in re.findall(times, text)]
+            return re.sub(times, r"\1T", text), seconds
+
+        (our_text, our_times), (their_text, their_times) = split(ours), split(theirs)
+        self.assertEqual(our_text, their_text)
+        for one, other in zip(our_times, their_times):
+            self.assertAlmostEqual(one, other, delta=math.ceil(slack) if slack > 0.9 else 0.95)
+
+
+class Behaviour(MiddlewareCase):
+    LIMITS = """signals:
+  errors: {when: {path: /report}, errors: [500], above: 99%, min_requests: 1000, window: 10m, cool_down: 1m}
+limits:
+  - {name: slot, key: api_key, slots: 1, ttl: 1h}
+  - {name: user, key: user, rate: 1/d}
+  - {name: smooth, key: path, when: {path: "/smooth*"}, algorithm: leaky_bucket, rate: 1/h, burst: 5}
+"""
+
+    def setUp(self):
+        super().setUp()
+        self.key = new_key()
+        self.scope = scope_of([("X-Api-Key", self.key.encode())])
+
+    def free_slots(self):
+        return self.remaining("slot", api_key=self.key)
+
+    def test_a_slot_is_free_just_before_the_client_has_the_whole_response(self):
+        for headers, expected in ([], [0, 0, 0, 1]), ([(b"Content-Length", b"2")], [0, 0, 1, 1]):
+            async def stream(scope, receive, send, headers=headers):
+                await send({"type": "http.response.start", "status": 200, "headers": headers})
+                for chunk in b"a", b"b", b"":
+                    await send({"type": "http.response.body", "body": chunk, "more_body": bool(chunk)})
+            free = []
+            response = self.call(self.wrap(stream), self.scope, lambda _, free=free: free.append(self.free_slots()))
+            self.assertEqual((response.body, free), (b"ab", expected))
+
+    def test_an_error_frees_the_slot_and_reaches_the_server(self):
+        for error in KeyError, asyncio.CancelledError:
+            async def broken(scope, receive, send, error=error):
+                self.assertEqual((self.free_slots(), scope["headroom"].allowed), (0, True))
+                raise error
+            self.assertRaises(error, self.call, self.wrap(broken), self.scope)
+            self.assertEqual(self.free_slots(), 1)
+
+    def test_a_crash_is_reported_but_a_hang_up_is_not(self):
+        async def broken(scope, receive, send):
+            await receive()
+            raise KeyError
+
+        def counts():
+            signals = self.node.ask("status")["signals"]
+            return signals[0]["requests"], signals[0]["errors"]
+
+        scope = scope_of(path=b"/report")
+        self.call(self.wrap(), scope)
+        self.assertRaises(KeyError, self.call, self.wrap(broken, report=True), scope, received="http.disconnect")
+        self.assertRaises(KeyError, self.call, self.wrap(broken, report=True), scope)
+        self.call(self.wrap(report=True), scope)
+        until("both reports are counted", lambda: counts() == (2, 1))
+
+    def test_a_delay_is_waited_out_up_to_max_delay(self):
+        middleware, began_at = self.wrap(max_delay=0.2), time.monotonic()
+        self.assertEqual([self.call(middleware, scope_of(path=b"/smooth")).status for _ in range(2)], [200, 200])
+        self.assertGreater(time.monotonic() - began_at, 0.2)
+
+    def test_identify_adds_attributes_of_any_length_or_skips_the_check(self):
+        async def identify(scope):
+            return scope["user"] and {"user": scope["user"]}
+        middleware = self.wrap(identify=identify)
+        users = ["u" * 5000, "u" * 5000, "u" * 5001, None, None]
+        statuses = [self.call(middleware, scope_of(user=user)).status for user in users]
+        self.assertEqual(statuses, [200, 429, 200, 200, 200])
+
+    def test_a_client_cannot_forge_its_address_or_the_request_line(self):
+        forged = [("X-Forwarded-For", b"198.51.100.7"), ("X-Forwarded-Uri", b"/b"), ("X-Forwarded-Method", b"PUT")]
+        self.assertEqual(self.wrap()._attributes(scope_of(forged, b"/a", "203.0.113.1"), {}),
+                         {"ip": "203.0.113.1", "method": b"GET", "path": b"/a", "host": b""})
+        unix_socket = {**scope_of(forged, None, None), "path": "/a;b%41"}
+        self.assertEqual(self.wrap()._attributes(unix_socket, {}),
+                         {"ip": "198.51.100.7", "method": b"GET", "path": b"/a;b%41", "host": b""})
+
+    def test_an_outage(self):
+        nowhere = self.region.free_address()
+        for fail, status in ("open", 200), ("closed", 503), ("raise", 503):
+            response = self.call(self.wrap(nodes=nowhere, fail=fail, report=True), self.scope)
+            self.assertEqual(response.status, status)
+            self.assertNotIn(nowhere.encode(), response.body)
+
+    def test_a_websocket_is_closed_if_the_server_cannot_send_a_response(self):
+        sent = []
+        with headroom.Client(self.address, **PATIENT) as client, client.lease({"api_key": self.key}):
+            self.call(self.wrap(), {**self.scope, "type": "websocket"}, sent.append, "websocket.connect")
+        self.assertEqual(sent, [{"type": "websocket.close"}])
+
+
+class Example(NodeCase):
+    LIMITS = (EXAMPLES / "limits.yaml").read_text()
+
+    @classmethod
+    def setUpClass(cls):
+        def answers():
+            with contextlib.suppress(ConnectionRefusedError):
+                return gateway.ask(cls.app, "/health").status == 200
+
+        super().setUpClass()
+        cls.app = cls.region.free_address()
+        host, port = cls.app.split(":")
+        cls.log = cls.folder / "uvicorn.log"
+        with open(cls.log, "wb") as log:
+            cls.server = subprocess.Popen(
+                [sys.executable, "-B", "-W", "always::ResourceWarning", "-m", "uvicorn", "fastapi_app:app",
+                 "--host", host, "--port", port, "--lifespan", "on"],
+                cwd=EXAMPLES, env={**os.environ, "HEADROOM_NODES": cls.address}, stdout=log, stderr=log)
+        cls.addClassCleanup(cls.server.kill)
+        until("uvicorn answers", answers)
+
+    @classmethod
+    def tearDownClass(cls):
+        cls.server.terminate()
+        cls.server.wait(cluster.STOP_S_MAX)
+        log = cls.log.read_text()
+        assert "Application shutdown complete" in log and not re.search("Traceback|ResourceWarning", log), log
+
+    def setUp(self):
+        self.key = new_key()
+
+    def ask(self, path, **options):
+        return gateway.ask(self.app, path, [("X-Api-Key", self.key)], **options)
+
+    def slot_is_free(self):
+        return self.remaining("streams", api_key=self.key, path="/live/") == 1
+
+    def test_a_key_gets_429_when_it_is_spent(self):
+        first = self.ask("/items/1")
+        self.assertEqual((first.status, first.body), (200, b'{"number":1}'))
+        self.assertEqual(first.headers["RateLimit"], '"per-key";r=99;t=36')
+        self.node.ask("charge", attributes={"api_key": self.key}, cost=1000)
+        denied = self.ask("/items/1")
+        self.assertEqual((denied.status, json.loads(denied.body)["decided_by"]), (429, "per-key"))
+        self.assertGreater(int(denied.headers["Retry-After"]), 0)
+        self.assertEqual(self.ask("/health").status, 200)
+
+    def test_reported_failures_block_a_login(self):
+        self.assertEqual([self.ask("/login", method="POST").status for _ in range(3)], [401] * 3)
+        peek = {"attributes": {"ip": "127.0.0.1", "method": "POST", "path": "/login"}, "peek": True}
+        until("the last report has arrived", lambda: not self.node.ask("check", **peek)["allowed"])
+        self.assertEqual(json.loads(self.ask("//x/../%6cogin", method="POST").body)["reason"], "block")
+
+    def test_a_handler_charges_what_the_work_cost(self):
+        self.assertEqual(self.ask("/summaries?text=a+b+c+d+e", method="POST").body, b'"a b c"')
+        self.assertEqual(self.remaining("words", api_key=self.key, path="/summaries"), 994)
+
+    def test_a_stream_holds_its_slot_until_the_client_hangs_up(self):
+        with contextlib.closing(http.client.HTTPConnection(self.app, timeout=cluster.ANSWER_S_MAX)) as connection:
+            connection.request("GET", "/live/ticks", headers={"X-Api-Key": self.key})
+            with connection.getresponse() as response:
+                self.assertEqual(response.readline(), b"tick\n")
+                self.assertEqual(self.ask("/live/ticks").status, 429)
+        until("the slot is free", self.slot_is_free)
+
+    def test_a_websocket_holds_its_slot_and_another_gets_429(self):
+        def connect():
+            return websockets.sync.client.connect(f"ws://{self.app}/live/echo", proxy=None,
+                                                  additional_headers={"X-Api-Key": self.key})
+        with connect() as first:
+            first.send("hello")
+            self.assertEqual(first.recv(), "hello")
+            self.assertIn('"streams";r=0', first.response.headers["RateLimit"])
+            with self.assertRaises(websockets.exceptions.InvalidStatus) as refusal, connect():
+                pass
+            self.assertEqual(refusal.exception.response.status_code, 429)
+        until("the slot is free", self.slot_is_free)

@@ -1,0 +1,61 @@
+"""The Python client, as users get it: installed from a wheel and from a git URL. The tests in python_client/ then run
+against the installed wheel.
+
+    python3 test_python_client.py BUILD [UNITTEST_ARGUMENT...]"""
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+
+import programs
+
+TESTS = pathlib.Path(__file__).resolve().parent / "python_client"
+PACKAGE = TESTS.parents[2] / "clients" / "python"
+# The faults mostly wait, so they run beside the rest.
+GROUPS = [["test_faults"], [file.stem for file in sorted(TESTS.glob("test_*.py")) if file.stem != "test_faults"]]
+OFFLINE = ["--quiet", "--no-index", "--no-deps", "--no-build-isolation", "--no-cache-dir"]
+
+
+def run(*command):
+    subprocess.run(command, check=True, env={**os.environ, "PIP_DISABLE_PIP_VERSION_CHECK": "1"})
+
+
+def files_of(package):
+    return {file.name: file.read_bytes() for file in package.iterdir() if file.is_file()}
+
+
+def install(python, folder):
+    """The folder with the wheel's contents. The repository is a copy, so that uncommitted changes count."""
+    repository = folder / "repository"
+    shutil.copytree(PACKAGE, repository / "clients" / "python", ignore=shutil.ignore_patterns("__pycache__"))
+    git = ["git", "-C", repository, "-c", "user.name=test", "-c", "user.email=test@example.com"]
+    run(*git, "init", "--quiet")
+    run(*git, "add", ".")
+    run(*git, "commit", "--quiet", "--no-gpg-sign", "--message", "test")
+    pip = [python, "-m", "pip"]
+    run(*pip, "wheel", *OFFLINE, "--wheel-dir", folder, repository / "clients" / "python")
+    run(*pip, "install", *OFFLINE, "--target", folder / "wheel", *folder.glob("*.whl"))
+    run(*pip, "install", *OFFLINE, "--target", folder / "git", f"git+file://{repository}#subdirectory=clients/python")
+    sources = files_of(PACKAGE / "src" / "headroom")
+    assert "py.typed" in sources
+    assert files_of(folder / "wheel" / "headroom") == files_of(folder / "git" / "headroom") == sources
+    assert "Requires-Dist: msgpack" in next(folder.glob("wheel/*.dist-info/METADATA")).read_text()
+    return folder / "wheel"
+
+
+def main(build, *arguments):
+    python = programs.pypi(build, "python-client", TESTS / "requirements.txt") / "python"
+    with tempfile.TemporaryDirectory() as folder:
+        path = [install(python, pathlib.Path(folder)), TESTS.parent]
+        environment = {"PATH": os.environ["PATH"], "PYTHONPATH": os.pathsep.join(map(str, path)),
+                       "HEADROOM_BUILD": os.path.abspath(build), "OTEL_SDK_DISABLED": "true",
+                       **{name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")}}
+        runs = [subprocess.Popen([python, "-B", "-m", "unittest", *names], cwd=TESTS, env=environment)
+                for names in ([arguments] if arguments else GROUPS)]
+        sys.exit(any([run.wait() for run in runs]))
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
