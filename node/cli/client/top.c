@@ -267,7 +267,7 @@ static void print_caps(FILE *out, const struct hr_top_sample *now, uint32_t rows
 
 static void print_keys(FILE *out, const struct hr_top_sample *now, uint32_t rows_max)
 {
-    (void)fprintf(out, "\n%-32s  %10s  %10s  %8s  %s\n", "counter (1 in 8)", "count", "denied", "too high", "limit");
+    (void)fprintf(out, "\n%-32s  %10s  %10s  %8s  %s\n", "counter (sampled)", "count", "denied", "too high", "limit");
     for (uint32_t i = 0; i < now->key_count && i < rows_max; i++) {
         const struct hr_top_key *key = &now->keys[i];
         (void)fprintf(out, "%-32s  %10" PRIu64 "  %10" PRIu64 "  %8" PRIu64 "  %s\n", key->counter, key->count,

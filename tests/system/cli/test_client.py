@@ -343,7 +343,7 @@ limit    mode       admitted/s      denied/s
 trial    shadow           1000             0
 key-rps  enforce            16             2
 
-counter (1 in 8)                       count      denied  too high  limit
+counter (sampled)                      count      denied  too high  limit
 {LEASE}          99           5         1  key-rps
 """)
         self.assertEqual(json.loads(self.prints("top", "--json")), {"status": STATUS, "hot_keys": HOT_KEYS})
