@@ -1,0 +1,10 @@
+# libheadroom, through two small applications.
+find_package(Threads REQUIRED)
+add_executable(client_shell shell.c resolver.c)
+target_link_libraries(client_shell PRIVATE hr_libheadroom)
+target_link_options(client_shell PRIVATE LINKER:--wrap=getaddrinfo)
+add_executable(client_load load.c)
+target_link_libraries(client_load PRIVATE headroom_options libheadroom Threads::Threads)
+
+headroom_scripts(client doors)
+set_tests_properties(client/cluster PROPERTIES LABELS region TIMEOUT 300 PROCESSORS 2)

@@ -1,0 +1,98 @@
+"""An application of libheadroom, on default settings, while the nodes of its region restart, crash and stall."""
+import json
+import subprocess
+import unittest
+
+import application as app
+import cluster
+
+LIMITS = (f"limits: [{app.bucket('checked', 'checked')}, {app.bucket('charged', 'charged')}, "
+          f"{app.bucket('units', 'k')}, {app.bucket('refunded', 'job')}, {{name: jobs, key: job, slots: 1000}}]")
+ROUNDS = 200
+
+
+class Load:
+    def __init__(self, nodes):
+        self.process = subprocess.Popen([f"{app.PROGRAMS}/client_load", ",".join(map(app.address, nodes))],
+                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+
+    def rounds(self):
+        print(file=self.process.stdin, flush=True)
+        return json.loads(self.process.stdout.readline())["rounds"]
+
+    def run_on(self):
+        goal = self.rounds() + ROUNDS
+        cluster.until("the application goes on", lambda: self.rounds() >= goal)
+
+    def stop(self):
+        output = self.process.communicate()[0]
+        assert self.process.returncode == 0
+        return json.loads(output)
+
+
+class Faults(app.Case):
+    def start(self, deadline="100ms"):
+        self.region = self.enterContext(cluster.Cluster(app.BUILD, self.folder, LIMITS, deadline=deadline)).start()
+        return self.region.nodes
+
+    def spent(self, attribute, keys):
+        """Once every owner has been charged what was admitted in its absence."""
+        nodes = self.region.running()
+        self.region.settle()
+        cluster.until("no charge is pending",
+                      lambda: not any(node.ask("status")["cluster"]["fallback_pending"] for node in nodes))
+
+        def peek(key):
+            decision = nodes[0].ask("check", attributes={attribute: key}, cost=0, peek=True)
+            return not decision.get("degraded") and decision["limits"]
+
+        return sum(app.BURST - cluster.until("the owner answers", lambda key=key: peek(key))[0]["remaining"]
+                   for key in keys)
+
+    def under_load(self, *faults):
+        """Returns the application's counts, and for each limit what was spent beyond them."""
+        load = Load(self.region.nodes)
+        self.addCleanup(load.process.kill)
+        load.run_on()
+        for fault in faults:
+            fault()
+            load.run_on()
+        counts = load.stop()
+        excess = {name: self.spent(name, [f"k{i}" for i in range(counts["keys"])]) - counts[name]
+                  for name in ("checked", "charged")}
+        print(self.id(), counts, "excess", excess)
+        self.assertEqual((counts["errors"], counts["fallbacks"]), (0, 0))
+        self.assertEqual(counts["checked"], counts["rounds"])
+        return counts, excess
+
+    def test_a_rolling_restart(self):
+        nodes = self.start(deadline="1s")  # a busy machine must not look like a silent owner
+        steps = [step for node in nodes for step in (node.stop, node.start, self.region.settle)]
+        _, excess = self.under_load(*steps)
+        self.assertLessEqual(max(excess.values()), 0)
+
+    def test_a_crash(self):
+        node = self.start()[0]
+        counts, excess = self.under_load(node.kill, self.region.settle)
+        self.assertLessEqual(max(excess.values()), counts["threads"])  # those in flight: see docs/CONSISTENCY.md
+
+    def test_a_stall(self):
+        node = self.start()[0]
+        counts, excess = self.under_load(node.pause, self.region.settle, node.resume, self.region.settle)
+        self.assertLessEqual(max(excess.values()), counts["threads"])
+
+    def test_a_node_that_resumes_does_not_run_abandoned_requests(self):
+        nodes = self.start()
+        keys = (f"k{i}" for i in range(1000))
+        key = next(key for key in keys if nodes[1].ask("check", attributes={"k": key}, peek=True)["node"] == "n1")
+        connected, fresh = (self.client(*map(app.address, nodes), attempt_timeout_ms=0) for _ in range(2))
+        connected("peek", key)
+        nodes[0].pause()
+        for call in connected, fresh:
+            self.assert_has(call("check", key), failure=app.OK, allowed=1)
+        nodes[0].resume()
+        self.assertEqual(self.spent("k", [key]), 2)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,119 @@
+"""libheadroom against one real node."""
+import pathlib
+import socket
+import subprocess
+import threading
+import unittest
+
+import application as app
+import cluster
+
+LIMITS = f"limits: [{app.bucket('units', 'k')}, {{name: jobs, key: k, slots: 9, cost: 1, ttl: 1h}}]"
+
+
+class Node(app.Case):
+    def start(self, settings=""):
+        node = self.enterContext(cluster.Cluster(app.BUILD, self.folder, LIMITS, 1)).nodes[0]
+        node.write(join=[])
+        file = pathlib.Path(node.file)
+        text = file.read_text()
+        file.write_text(text.replace("memory: {", f"memory: {{{settings}, ") if settings else text)
+        return node
+
+    def answer_dropper(self, node):
+        """A proxy that passes a request on, waits until the node has answered, and closes."""
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+
+        def serve():
+            with listener.accept()[0] as client, socket.create_connection((node.host, node.rpc_port)) as server:
+                server.sendall(client.recv(65536))
+                server.recv(1)
+
+        thread = threading.Thread(target=serve)
+        thread.start()
+        self.addCleanup(thread.join)
+        return "127.0.0.1:%d" % listener.getsockname()[1]
+
+    def test_each_call_does_its_job(self):
+        call = self.client(app.address(self.start().start()))
+        taken = call("check", "k1", 5)
+        self.assert_has(taken, status=app.OK, allowed=1, units=app.BURST - 5, jobs=8)
+        self.assert_has(call("renew", taken.lease), status=app.OK, ttl_ms=3600000)
+        self.assert_has(call("release", taken.lease), status=app.OK, done=1)
+        self.assert_has(call("release", taken.lease), status=app.OK, done=0)
+        self.assert_has(call("renew", taken.lease), status=app.OK, ttl_ms=0)
+        self.assert_has(call("charge", "k1", 10), status=app.OK, done=1)
+        self.assert_has(call("refund", "k1", 3), status=app.OK, done=1)
+        self.assert_has(call("peek", "k1", 0), units=app.BURST - 12)
+        self.assert_has(call("check", "k1", app.BURST + 1), status=app.OK, allowed=0, retry_after_ms=-1)
+        self.assert_has(call("report", "k1", 503), status=app.OK)
+        self.assert_has(call("report", "k1", -1), status=app.OK)
+        self.assert_has(call("report", "k1", 1000), status=app.INVALID_ARGUMENT)
+        self.assert_has(call("check", "x" * 1025), status=app.INVALID_ARGUMENT, allowed=0)
+        self.assert_has(call("call", "status", 0), status=app.OK)
+        self.assert_has(call("call", "nothing", 0), status=app.UNIMPLEMENTED)
+
+    def test_a_lost_answer_is_not_charged_twice(self):
+        node = self.start().start()
+        for name, cost, spent in ("check", 5, 5), ("charge", 10, 15), ("refund", 3, 12):
+            call = self.client(self.answer_dropper(node), app.address(node))
+            self.assert_has(call(name, "k1", cost), status=app.OK, node=app.address(node))
+            self.assert_has(call("peek", "k1", 0), units=app.BURST - spent)
+
+    def test_limits_hold_when_the_memory_for_ids_is_full(self):
+        node = self.start("replies: 1000").start()
+        call = self.client(app.address(node))
+        spent = next(i for i in range(10000) if call("charge", own_id=f"id{i}").status == app.RESOURCE_EXHAUSTED)
+        self.assert_has(call("charge"), status=app.OK)
+        self.assert_has(call("check"), failure=app.OK, units=app.BURST - spent - 2)
+
+    def test_a_report_finds_a_node_that_has_restarted(self):
+        node = self.start().start()
+        call = self.client(app.address(node))
+        call("check")
+        node.stop()
+        node.start()
+        self.assert_has(call("report", "k1", 1000), status=app.INVALID_ARGUMENT)  # so the node has seen it
+
+    def test_parent_and_child_both_go_on_after_a_fork(self):
+        call = self.client(app.address(self.start().start()))
+        self.assertEqual([app.BURST - call(name).units for name in ("check", "fork", "check", "fork")], [1, 2, 3, 4])
+
+    def test_tls_and_tokens(self):
+        node = self.start()
+        for name in "node", "client":
+            subprocess.run(f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN={name} "
+                           f"-addext subjectAltName=IP:{node.host} -keyout {name}.key -out {name}.pem".split(),
+                           cwd=self.folder, check=True, capture_output=True)
+        token = subprocess.run([f"{app.BUILD}/headroom", "token", "new", "check", "app", "--append", "tokens"],
+                               cwd=self.folder, check=True, capture_output=True, text=True).stdout.strip()
+        with open(node.file, "a", encoding="utf-8") as file:
+            file.write("auth: {tokens_file: tokens}\n"
+                       "tls: {rpc: {certificate: node.pem, key: node.key, client_ca: client.pem}}\n")
+        right = {"token": token, "tls_ca": "node.pem", "tls_certificate": "client.pem", "tls_key": "client.key"}
+        call = self.client(app.address(node.start()), **right)
+        self.assert_has(call("check"), failure=app.OK, units=app.BURST - 1)
+        node.stop()
+        node.start()
+        self.assert_has(call("check"), failure=app.OK, units=app.BURST - 2)
+        for wrong, status, words in (({"token": "wrong"}, app.UNAUTHENTICATED, "token"),
+                                     ({"tls_ca": "client.pem"}, app.UNREACHABLE, "certificate"),
+                                     ({"tls_ca": "none.pem"}, app.INVALID_ARGUMENT, "none.pem"),
+                                     ({"tls_key": "node.key"}, app.INVALID_ARGUMENT, "does not match"),
+                                     ({"tls_certificate": ""}, app.INVALID_ARGUMENT, "needs tls_certificate")):
+            outcome = self.client(app.address(node), **{**right, **wrong})("connect")
+            self.assert_has(outcome, status=status)
+            self.assertIn(words, outcome.error)
+
+    def test_a_certificate_must_name_the_node(self):
+        node = self.start()
+        subprocess.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=node "
+                       "-addext subjectAltName=DNS:other.test -keyout node.key -out node.pem".split(),
+                       cwd=self.folder, check=True, capture_output=True)
+        with open(node.file, "a", encoding="utf-8") as file:
+            file.write("tls: {rpc: {certificate: node.pem, key: node.key}}\n")
+        self.assertIn("mismatch", self.client(app.address(node.start()), tls_ca="node.pem")("connect").error)
+
+
+if __name__ == "__main__":
+    unittest.main()
