@@ -164,6 +164,8 @@ void hr_sim_print_json(const struct hr_sim_told *told, FILE *out)
                   counts->asked, counts->admitted, counts->denied, counts->refused, counts->lost, counts->repeated,
                   counts->waited, counts->crashes);
     (void)fprintf(out, "\"fast_path\":%" PRIu64 ",", counts->fast_path);
+    (void)fprintf(out, "\"busiest_node\":{\"messages\":%" PRIu64 ",\"bytes\":%" PRIu64 "},",
+                  told->outcome->busiest.messages, told->outcome->busiest.bytes);
     hr_comparison_print_json((struct hr_comparison_table){HR_PHASE_COUNT, hr_phase_names, told->outcome->comparison},
                              out);
     (void)fputc(',', out);
