@@ -15,7 +15,8 @@ foreach(name IN LISTS names)
   string(MAKE_C_IDENTIFIER "hr_web_${name}" array)
   cmake_path(GET name EXTENSION extension)
   add_custom_command(OUTPUT ${array}.c
-    COMMAND "${CMAKE_COMMAND}" -DNAME=${array} "-DFROM=${CMAKE_CURRENT_SOURCE_DIR}/${name}" -DTO=${array}.c -P "${embed}"
+    COMMAND "${CMAKE_COMMAND}" -DNAME=${array} "-DFROM=${CMAKE_CURRENT_SOURCE_DIR}/${name}"
+            -DTO=${array}.c -P "${embed}"
     DEPENDS ${name} "${embed}"
     VERBATIM)
   target_sources(web_files PRIVATE "${CMAKE_CURRENT_BINARY_DIR}/${array}.c")
