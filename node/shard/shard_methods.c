@@ -4,6 +4,7 @@
 #include "limiter/usage/report.h"
 #include "node/shard/shard_state.h"
 #include "region/place.h"
+#include "rpc/api/compact.h"
 
 /* --- decisions --- */
 
@@ -286,6 +287,22 @@ static inline enum hr_err check_one(struct hr_shard *shard, const struct hr_shar
 
 /* --- methods --- */
 
+/* The answer to a request with an id is kept for whoever sends it again, so that one is never compact. */
+static inline enum hr_err check(struct hr_shard *shard, const struct hr_call *call, struct hr_now now,
+                                struct hr_progress *progress, struct hr_packer *out)
+{
+    const struct hr_shard_asked *asked = hr_shard_asked_by(shard, call);
+    if (!call->takes_compact || asked->params.id.bytes > 0) {
+        return check_one(shard, asked, now, progress, out);
+    }
+    enum hr_err err = decide(shard, asked, now);
+    if (err == HR_OK) {
+        const struct hr_decision_form form = {.origin = &shard->origin, .detail = asked->params.detail};
+        hr_pack_decision_compact(out, &shard->decision, &form);
+    }
+    return err;
+}
+
 /* One of a check_many that cannot be carried out: the others are. */
 static void pack_refusal(const struct hr_shard *shard, enum hr_err err, struct hr_packer *out)
 {
@@ -409,7 +426,7 @@ enum hr_err hr_shard_carry_out(struct hr_shard *shard, const struct hr_call *cal
     switch ((int)call->method) {
     case HR_METHOD_CHECK:
         hr_pack_result_head(out, call->msgid);
-        return check_one(shard, hr_shard_asked_by(shard, call), now, progress, out);
+        return check(shard, call, now, progress, out);
     case HR_METHOD_CHECK_MANY:
         if (is_fresh) {
             hr_pack_result_head(out, call->msgid);

@@ -29,6 +29,7 @@ struct hr_call {
     struct hr_span params; /* a whole map; borrowed for the call */
     hr_fit fit;            /* of the params to the shard's stencil, where that is known */
     uint32_t prepared;     /* set by hr_shard_prepare; else 0 */
+    bool takes_compact;    /* a check without an id may be answered as in rpc/api/compact.h */
 };
 
 /* What a request has come to when it is tried again: the same for one that is tried for the first time, zero-filled. */
