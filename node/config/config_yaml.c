@@ -38,13 +38,14 @@ enum section {
     SECTION_LOG,
     SECTION_SAFE_ATTRIBUTES,
     SECTION_AUDIT,
+    SECTION_METRICS, /* after the safe attributes */
     SECTION_CHAOS,
     SECTION_COUNT,
 };
 
 static const char *const section_names[SECTION_COUNT] = {
     "node", "listen", "advertise", "cluster", "regions", "limits",          "memory", "storage", "rpc",
-    "api",  "envoy",  "tls",       "auth",    "log",     "safe_attributes", "audit",  "chaos",
+    "api",  "envoy",  "tls",       "auth",    "log",     "safe_attributes", "audit",  "metrics", "chaos",
 };
 
 static const char *const door_names[HR_DOOR_COUNT] = {"rpc", "http", "api", "grpc", "redis"};
@@ -445,6 +446,11 @@ static bool read_api(struct reader *r, hr_doc_node section)
     return hr_api_config_read(&r->in, section, &r->config->api);
 }
 
+static bool read_metrics(struct reader *r, hr_doc_node section)
+{
+    return hr_metrics_config_read(&r->in, section, &r->config->safe_attributes, &r->config->metric_labels);
+}
+
 static bool read_envoy(struct reader *r, hr_doc_node section)
 {
     return hr_envoy_config_read(&r->in, section, &r->config->envoy);
@@ -602,7 +608,7 @@ static bool read_file(struct reader *r)
         read_node,   read_listen,   read_advertise, read_cluster, read_regions,
         read_limits, read_memory,   read_storage,   read_rpc,     read_api,
         read_envoy,  read_door_tls, read_auth,      read_log,     read_safe_attributes,
-        read_audit,  read_chaos,
+        read_audit,  read_metrics,  read_chaos,
     };
     hr_doc_node sections[SECTION_COUNT], root = hr_doc_root(r->in.doc);
     if (!hr_doc_fields(r->in.doc, root, &keys, sections, r->in.problem) ||

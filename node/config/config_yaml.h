@@ -19,6 +19,7 @@
 #include "node/config/config_values.h"
 #include "node/config/doc_yaml.h"
 #include "node/config/envoy_config.h"
+#include "node/config/metrics_config.h"
 #include "node/text/address_text.h"
 #include "node/text/log.h"
 #include "node/text/problem.h"
@@ -106,6 +107,7 @@ struct hr_node_config {
     enum hr_log_level log_level_min;
 
     struct hr_safe_attributes safe_attributes;
+    struct hr_labels metric_labels;
     struct hr_audit_config audit;
 
     bool chaos; /* faults may be injected from outside */

@@ -37,6 +37,7 @@ static struct hr_shard_config shard_of(const struct hr_node_config *config, cons
         .replies_bytes = times * replies_bytes,
         .replies_max = times * config->replies_max,
         .hot_keys_max = HOT_KEYS_MAX,
+        .meter = {.is_on = true, .labels = config->metric_labels},
     };
 }
 

@@ -31,6 +31,7 @@ static struct hr_shard *lay_out(const struct hr_shard_config *config, struct hr_
     const struct hr_replies_sizes replies = {.count_max = config->replies_max, .bytes_max = config->replies_bytes};
     hr_replies_init(&parts->replies, &replies, bump);
     hr_topk_init(&parts->hot_keys, config->hot_keys_max, 0, bump);
+    hr_meter_init(&parts->meter, &config->meter, bump);
     void *batch = hr_bump_take(bump, 1, HR_SHARD_BATCH_BYTES, 64);
     hr_batch_init(&parts->batch, batch, HR_SHARD_BATCH_BYTES);
     size_t waiting_bytes = (size_t)config->waiting_max * HR_WAITING_BYTES_EACH + HR_WAITING_BYTES_MORE;
@@ -92,6 +93,9 @@ struct hr_shard *hr_shard_init(const struct hr_shard_config *config, void *memor
     pack_admitted(shard);
     shard->observers.state = config->first_serial;
     shard->observers.live = hr_limiter_live(shard->limiter);
+    if (config->meter.is_on) {
+        hr_meter_start(&shard->meter, &shard->observers, shard->limiter);
+    }
     return shard;
 }
 
@@ -126,6 +130,7 @@ void hr_shard_tick(struct hr_shard *shard, struct hr_now now)
     cells *= shard->log->is_folding ? FOLD_PACE : 1;
     hr_limiter_sweep(shard->limiter, (uint32_t)cells, now);
     hr_topk_tick(&shard->hot_keys, now.steady);
+    hr_meter_tick(&shard->meter, now.steady);
     hr_replies_expire(&shard->replies, now.steady);
     hr_waiting_wake_older(&shard->waiting, now.steady - HR_WAITING_NS_MAX); /* to be tried once more, then refused */
     shard->tick_at = hr_next_beat(now.steady, every);
@@ -151,6 +156,11 @@ struct hr_limiter *hr_shard_limiter(struct hr_shard *shard)
 struct hr_observers *hr_shard_observers(struct hr_shard *shard)
 {
     return &shard->observers;
+}
+
+struct hr_meter *hr_shard_meter(struct hr_shard *shard)
+{
+    return &shard->meter;
 }
 
 struct hr_metrics_use hr_shard_replies(const struct hr_shard *shard)

@@ -24,6 +24,7 @@
 #include "limiter/part.h"
 #include "limiter/persist/save.h"
 #include "node/shard/counter_log.h"
+#include "node/shard/meter.h"
 #include "node/shard/metrics_text.h"
 #include "node/shard/observer.h"
 #include "node/shard/replies.h"
@@ -61,6 +62,7 @@ struct hr_shard_config {
     size_t replies_bytes;        /* answers to requests with an id, kept for 60 s */
     uint32_t replies_max;
     uint32_t hot_keys_max;
+    struct hr_meter_config meter;
     struct hr_slice slice; /* among the shards of its node */
 };
 
@@ -190,6 +192,7 @@ HR_MUST enum hr_err hr_shard_restore_replies(struct hr_shard *shard, const struc
 
 struct hr_shard_counts hr_shard_counts(const struct hr_shard *shard);
 struct hr_limiter *hr_shard_limiter(struct hr_shard *shard);
+struct hr_meter *hr_shard_meter(struct hr_shard *shard);
 struct hr_observers *hr_shard_observers(struct hr_shard *shard);
 struct hr_metrics_use hr_shard_replies(const struct hr_shard *shard); /* bytes of kept answers */
 

@@ -52,6 +52,7 @@ struct hr_shard {
         sent_since; /* the oldest change that is not in a batch yet, and in the one on its way; 0: none */
     hr_ns tick_at;
     struct hr_observers observers;
+    struct hr_meter meter;
 };
 
 /* What was found out about a call; of one that was not prepared, what has been decoded last. */
