@@ -52,6 +52,8 @@ struct hr_control {
     struct hr_problem reload_fault; /* of the last one, if it failed */
     struct hr_refused *refused;
     struct hr_dashboard *dashboard;
+    struct hr_audit *audit; /* NULL, as is the next: there is no decision log */
+    struct hr_writer *audit_writer;
     struct hr_live_watch live;
     struct hr_cap_aliases aliases; /* cap_aliases.h has these three */
     uint64_t aliases_view, aliases_generations;

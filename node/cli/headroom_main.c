@@ -1,7 +1,9 @@
 #include "node/cli/cmd.h"
+#include "node/cli/cmd_audit.h"
 #include "node/cli/cmd_config.h"
 
 static const struct hr_command commands[] = {
+    {"audit", "search the decision log", hr_cmd_audit},
     {"bench", "measure throughput and latency of a node", hr_cmd_bench},
     {"charge", "book the cost of work that is done", hr_cmd_charge},
     {"check", "ask a node to decide a request", hr_cmd_check},

@@ -20,6 +20,8 @@
 #include "node/admin/preflight.h"
 #include "node/admin/readiness.h"
 #include "node/daemon/announce.h"
+#include "node/daemon/audit_search_uv.h"
+#include "node/daemon/audit_uv.h"
 #include "node/daemon/bootstrap.h"
 #include "node/daemon/core_config.h"
 #include "node/daemon/core_memory.h"
@@ -55,6 +57,7 @@ struct worker_thread {
     struct hr_core_memory memory;
     struct hr_memory_log memory_log;
     struct hr_page_buffer page;
+    struct hr_searches searches;
     struct hr_worker *_Atomic worker; /* read by the store's thread */
 };
 
@@ -225,7 +228,7 @@ static bool prepare(struct daemon *daemon, struct hr_problem *problem)
         }
     }
     return hr_restore_counters(&restore, daemon->life, &daemon->data.secret, problem) &&
-           make_dashboard(daemon, problem);
+           make_dashboard(daemon, problem) && hr_audit_open(&daemon->control, &daemon->data, problem);
 }
 
 /* --- what one worker does for all --- */
@@ -251,6 +254,12 @@ static void answer(void *user, const struct hr_call *call, struct hr_now now, st
     let_others_go(thread);
 }
 
+static enum hr_served search(void *user, const struct hr_call *call, struct hr_packer *out)
+{
+    struct worker_thread *thread = user;
+    return hr_searches_begin(&thread->searches, &thread->daemon->control, &thread->loop, call, out);
+}
+
 static bool find_page(void *user, struct hr_span path, struct hr_page *ret_page)
 {
     struct worker_thread *thread = user;
@@ -267,6 +276,7 @@ static void take_limits(void *user, struct hr_limits_file *file, const struct hr
     }
     stop_others(&daemon->threads[0]);
     hr_limits_api_reload(&daemon->control, file, problem, hr_clock_now(&daemon->clock));
+    hr_audit_note_reload(daemon->control.audit, "limits", !daemon->control.has_reload_fault);
     let_others_go(&daemon->threads[0]);
 }
 
@@ -292,15 +302,17 @@ static void store_generation(struct daemon *daemon, uint64_t life)
     }
 }
 
-static void log_memory(void *user, struct hr_now now)
+static void turn_of_each(void *user, struct hr_now now)
 {
     struct worker_thread *thread = user;
     hr_memory_log_turn(&thread->memory_log, &thread->daemon->control, thread->number, now.steady);
+    hr_audit_turn(thread->daemon->control.audit, thread->number, now.steady);
+    hr_searches_turn(&thread->searches, thread->worker);
 }
 
 static void turn(void *user, struct hr_now now)
 {
-    log_memory(user, now);
+    turn_of_each(user, now);
     struct daemon *daemon = ((struct worker_thread *)user)->daemon;
     uint64_t life = 0;
     enum hr_cluster_word word = hr_cluster_log_turn(&daemon->cluster_log, daemon->core, &daemon->log, now, &life);
@@ -375,8 +387,9 @@ static bool open_worker(struct daemon *daemon, struct worker_thread *thread, str
         .session = {.frame_bytes_max = HR_FRAME_BYTES_MAX, .in_flight_max = daemon->config->in_flight_max},
         .partial_bytes_max = daemon->config->partial_bytes_max / daemon->thread_count,
         .control = answer,
+        .search = search,
         .page = find_page,
-        .turn = is_first ? turn : log_memory,
+        .turn = is_first ? turn : turn_of_each,
         .stopped = is_first ? worker_stopped : NULL,
         .user = thread,
     };
@@ -477,11 +490,13 @@ static bool serve(struct daemon *daemon, struct hr_problem *problem)
 
 static void close_all(struct daemon *daemon)
 {
+    hr_audit_close(daemon->control.audit);
     hr_store_close(daemon->control.store); /* answers all tickets first */
     for (uint32_t i = 0; i < daemon->thread_count; i++) {
         if (daemon->threads[i].worker != NULL) {
             hr_worker_free(daemon->threads[i].worker);
         }
+        hr_searches_turn(&daemon->threads[i].searches, NULL);
         free(daemon->threads[i].page.at);
         hr_core_memory_close(&daemon->threads[i].memory);
     }

@@ -98,6 +98,7 @@ void hr_observers_report(struct hr_observers *observers, const struct hr_final_d
     struct hr_observation observation = {
         .decision = decided->decision,
         .cost = decided->params->cost,
+        .is_denial = is_denied,
         .is_throttle = (decided->params->present & HR_PARAM_BIT(HR_PARAM_KEY)) != 0,
         .is_degraded = decided->is_degraded,
         .is_audited = is_audited,

@@ -33,6 +33,7 @@ struct hr_observation {
 
     uint32_t rate_ppm;                 /* the chance that it had: it stands for HR_PPM / rate_ppm decisions */
     uint64_t cost;                     /* the request's */
+    bool is_denial;                    /* it is sampled as one: see hr_sample_rates */
     bool is_throttle;                  /* the row's limit is the inline rule, and none of the set */
     bool is_degraded;                  /* an owner could not be asked */
     bool is_audited;                   /* it touched a limit or matched a rule that has `audit: true` */

@@ -5,13 +5,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "limiter/calendar/civil.h"
 #include "limiter/policy/limit.h"
+#include "node/text/time_text.h"
 
 /* Kept free while fields are written, so that any line can still be marked and ended. */
 #define TAIL_BYTES (sizeof(",\"cut\":true}\n") - 1)
 
-#define PIECE_BYTES_MAX 64 /* of a number, an escape or a time */
+#define PIECE_BYTES_MAX 64 /* of a number or an escape */
 
 struct line {
     enum hr_log_format format;
@@ -183,26 +183,14 @@ static void put_field(struct line *line, const struct hr_log_field *field)
     }
 }
 
-/* RFC 3339 in UTC, to the millisecond, cut and not rounded: an event is never shown after its time. */
-static struct hr_log_field time_field(struct hr_wall at, char ret_text[PIECE_BYTES_MAX])
-{
-    int64_t ms = hr_clamp_time(at.ns) / HR_NS_PER_MS;
-    int64_t day = ms / (HR_S_PER_DAY * 1000), ms_of_day = ms % (HR_S_PER_DAY * 1000);
-    int64_t year = hr_civil_year_of(day), s = ms_of_day / 1000;
-    int month = hr_civil_month_of(year, day);
-    (void)snprintf(ret_text, PIECE_BYTES_MAX,
-                   "%04" PRId64 "-%02d-%02" PRId64 "T%02" PRId64 ":%02" PRId64 ":%02" PRId64 ".%03" PRId64 "Z", year,
-                   month, day - hr_civil_month_begin(year, month) + 1, s / 3600, s / 60 % 60, s % 60, ms_of_day % 1000);
-    return hr_log_text("ts", hr_span_of(ret_text));
-}
-
 size_t hr_log_line(const struct hr_log_event *event, enum hr_log_format format, char ret_line[HR_LOG_LINE_BYTES_MAX])
 {
     static const char *const levels[] = {"debug", "info", "warn", "error"};
     struct line line = {.format = format, .room = HR_LOG_LINE_BYTES_MAX - TAIL_BYTES, .at = ret_line};
-    char time[PIECE_BYTES_MAX];
+    char time[HR_INSTANT_TEXT_BYTES];
+    hr_instant_text(event->at, time);
     const struct hr_log_field head[] = {
-        time_field(event->at, time),
+        hr_log_text("ts", hr_span_of(time)),
         hr_log_text("level", hr_span_of(levels[event->level])),
         hr_log_text("event", hr_span_of(event->name)),
     };

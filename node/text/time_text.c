@@ -269,3 +269,26 @@ void hr_wait_text(int64_t wait_ms, char ret_text[HR_WAIT_TEXT_BYTES])
         two_units_text(wait_ms, ret_text);
     }
 }
+
+static void put_digits(char *end, int count, int64_t number)
+{
+    for (int i = 1; i <= count; i++, number /= 10) {
+        end[-i] = (char)('0' + number % 10);
+    }
+}
+
+void hr_instant_text(struct hr_wall at, char ret_text[HR_INSTANT_TEXT_BYTES])
+{
+    int64_t ms = hr_clamp_time(at.ns) / HR_NS_PER_MS;
+    int64_t day = ms / (HR_S_PER_DAY * 1000), s = ms / 1000 % HR_S_PER_DAY;
+    int64_t year = hr_civil_year_of(day);
+    int month = hr_civil_month_of(year, day);
+    memcpy(ret_text, "0000-00-00T00:00:00.000Z", HR_INSTANT_TEXT_BYTES);
+    put_digits(ret_text + 4, 4, year);
+    put_digits(ret_text + 7, 2, month);
+    put_digits(ret_text + 10, 2, day - hr_civil_month_begin(year, month) + 1);
+    put_digits(ret_text + 13, 2, s / 3600);
+    put_digits(ret_text + 16, 2, s / 60 % 60);
+    put_digits(ret_text + 19, 2, s % 60);
+    put_digits(ret_text + 23, 3, ms % 1000);
+}

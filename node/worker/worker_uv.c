@@ -34,6 +34,9 @@ static enum hr_served serve(void *user, const struct hr_call *call, struct hr_no
         worker->waiting++;
         return served;
     }
+    if (call->method == HR_METHOD_AUDIT_SEARCH && worker->config.search != NULL) {
+        return worker->config.search(worker->config.user, call, out);
+    }
     if (served == HR_SERVED_ELSEWHERE) {
         answer_elsewhere(worker, call, now, out);
     }
@@ -69,6 +72,16 @@ static void deliver_answers(struct hr_worker *worker, struct hr_now now)
         worker->waiting--;
         hr_connections_end_answer(worker->connections, &call, &answer);
     }
+}
+
+struct hr_packer hr_worker_begin_answer(struct hr_worker *worker)
+{
+    return hr_connections_begin_answer(worker->connections);
+}
+
+void hr_worker_end_answer(struct hr_worker *worker, const struct hr_call *call, struct hr_packer *answer)
+{
+    hr_connections_end_answer(worker->connections, call, answer);
 }
 
 /* --- other workers of this node --- */

@@ -52,6 +52,9 @@ struct hr_worker;
 /* Answers a method that is not a shard's, at once. Where it packs nothing the answer is UNIMPLEMENTED. */
 typedef void hr_worker_control(void *user, const struct hr_call *call, struct hr_now now, struct hr_packer *out);
 
+/* Begins to answer audit.search. HR_SERVED_WAITING: the answer follows in a turn, by hr_worker_end_answer. */
+typedef enum hr_served hr_worker_search(void *user, const struct hr_call *call, struct hr_packer *out);
+
 /* Something to be done in each turn. */
 typedef void hr_worker_turn(void *user, struct hr_now now);
 
@@ -76,10 +79,11 @@ struct hr_worker_config {
     struct hr_session_limits session;
     uint64_t partial_bytes_max; /* as in connection_uv.h */
     hr_worker_control *control; /* may be NULL */
+    hr_worker_search *search;   /* may be NULL */
     hr_connections_page *page;  /* may be NULL */
     hr_worker_turn *turn;       /* may be NULL */
     hr_worker_stopped *stopped; /* may be NULL */
-    void *user;                 /* of all four */
+    void *user;                 /* of all five */
 };
 
 /* Listens; requests are answered as soon as the loop runs. HR_E_IO: it cannot listen there; *ret_problem says why.
@@ -111,6 +115,10 @@ static inline uint16_t hr_worker_number_of(uint64_t ticket)
 {
     return (uint16_t)(ticket >> HR_CORE_TICKET_BITS);
 }
+
+/* For `turn`: the answer to a call that `search` has kept waiting. A drain does not wait for it. */
+struct hr_packer hr_worker_begin_answer(struct hr_worker *worker);
+void hr_worker_end_answer(struct hr_worker *worker, const struct hr_call *call, struct hr_packer *answer);
 
 /* Runs the loop until nothing is left on it. */
 void hr_worker_run(struct hr_worker *worker);

@@ -8,7 +8,8 @@ from door_clients import CHECK, TOKENS, case
 ROLES = {
     "check": "check check_many throttle release renew refund charge reset report",
     "read": "limits.list limits.get members status hot_keys explain",
-    "admin": "limits.put limits.delete members.forget regions.remove chaos.clock signals.set lists.add lists.remove",
+    "admin": "limits.put limits.delete members.forget regions.remove chaos.clock signals.set lists.add lists.remove "
+             "audit.search",
 }
 METHODS = {method: role for role, methods in ROLES.items() for method in methods.split()}
 CALLERS = {"nobody": None, "stranger": "hr_unknown", **TOKENS}

@@ -1,0 +1,217 @@
+#include "node/audit/entry.h"
+
+#include "node/audit/envoy_key.h"
+#include "node/audit/json_out.h"
+#include "rpc/api/hex.h"
+
+void hr_entry_begin(struct hr_entry_author *author, struct hr_span event, struct hr_wall at, struct hr_packer *out)
+{
+    if (author->time_text[0] == '\0' || author->time_ms != at.ns / HR_NS_PER_MS) {
+        author->time_ms = at.ns / HR_NS_PER_MS;
+        hr_instant_text(at, author->time_text);
+    }
+    HR_JSON_PUT(out, HR_ENTRY_START);
+    hr_pack_raw(out, author->time_text, HR_INSTANT_TEXT_BYTES - 1);
+    HR_JSON_PUT(out, "\",\"event\":");
+    hr_json_name(out, event);
+    HR_JSON_PUT(out, ",\"node\":");
+    hr_json_name(out, author->node);
+    HR_JSON_PUT(out, ",\"region\":");
+    hr_json_name(out, author->region);
+}
+
+/* --- attributes --- */
+
+/* A signal's value is the node's own: the stage drops what a request says for one. */
+static bool is_signal(const struct hr_entry_author *author, struct hr_span name)
+{
+    struct hr_span signal = hr_signal_name_in(name);
+    return signal.bytes > 0 && hr_policy_signal(author->policy.policy, signal) != NULL;
+}
+
+static void put_attribute(const struct hr_entry_author *author, const struct hr_attribute *attribute, bool is_own,
+                          struct hr_packer *out)
+{
+    char hash[HR_HASHED_VALUE_BYTES];
+    hr_json_name(out, attribute->name);
+    hr_pack_byte(out, ':');
+    if (is_own || hr_attribute_is_safe(author->safe, attribute->name)) {
+        hr_json_text(out, attribute->value);
+    } else {
+        hr_json_name(out, hr_attribute_hash(&author->key, attribute->value, hash));
+    }
+}
+
+static bool has_name(const struct hr_attribute *attributes, uint32_t count, struct hr_span name)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (hr_span_equal(attributes[i].name, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The entries of an Envoy descriptor count as attributes, so that a customer is found by them. */
+static void put_descriptor(const struct hr_entry_author *author, const struct hr_attribute *attributes, uint32_t count,
+                           struct hr_packer *out)
+{
+    struct hr_envoy_key key;
+    uint32_t at = 0;
+    while (at < count && !hr_envoy_key_split(attributes[at].value, &key)) {
+        at++;
+    }
+    for (uint32_t i = 0; at < count && i < key.count; i++) {
+        if (!has_name(attributes, count, key.entries[i].name) && !has_name(key.entries, i, key.entries[i].name)) {
+            hr_pack_byte(out, ',');
+            put_attribute(author, &key.entries[i], false, out);
+        }
+    }
+}
+
+void hr_entry_attributes(const struct hr_entry_author *author, const struct hr_attribute *attributes, uint32_t count,
+                         struct hr_packer *out)
+{
+    HR_JSON_PUT(out, ",\"attributes\":{");
+    for (uint32_t i = 0; i < count; i++) {
+        if (i > 0) {
+            hr_pack_byte(out, ',');
+        }
+        put_attribute(author, &attributes[i], is_signal(author, attributes[i].name), out);
+    }
+    put_descriptor(author, attributes, count, out);
+    hr_pack_byte(out, '}');
+}
+
+/* --- decisions --- */
+
+/* null: no wait helps. */
+static void put_wait(int64_t wait_ms, struct hr_packer *out)
+{
+    if (wait_ms == HR_NEVER_MS) {
+        HR_JSON_PUT(out, "null");
+    } else {
+        hr_json_whole(out, (uint64_t)wait_ms);
+    }
+}
+
+static void put_row(const struct hr_row *row, struct hr_packer *out)
+{
+    char counter[HR_LEASE_TEXT_BYTES];
+    hr_hex_write(row->counter, counter);
+    HR_JSON_PUT(out, "{\"name\":");
+    hr_json_name(out, row->limit->name);
+    HR_JSON_PUT(out, ",\"allowed\":");
+    hr_json_bool(out, row->allowed);
+    if (hr_row_mode(row) == HR_SHADOW) {
+        HR_JSON_PUT(out, ",\"mode\":\"shadow\"");
+    }
+    HR_JSON_PUT(out, ",\"limit\":");
+    hr_json_whole(out, hr_row_capacity(row));
+    HR_JSON_PUT(out, ",\"remaining\":");
+    hr_json_whole(out, row->remaining);
+    HR_JSON_PUT(out, ",\"reset_after_ms\":");
+    put_wait(row->reset_after_ms, out);
+    HR_JSON_PUT(out, ",\"counter\":");
+    hr_json_name(out, (struct hr_span){counter, sizeof(counter)});
+    hr_pack_byte(out, '}');
+}
+
+static struct hr_span reason_of(const struct hr_decision *decision)
+{
+    if (decision->reason != HR_REASON_NONE) {
+        return hr_span_of(hr_reason_name(decision->reason));
+    }
+    if (!decision->allowed) {
+        return HR_SPAN("limit");
+    }
+    for (uint32_t i = 0; i < decision->row_count; i++) {
+        if (!decision->rows[i].allowed) {
+            return HR_SPAN("shadow");
+        }
+    }
+    return decision->row_count == 0 ? HR_SPAN("no_limit") : HR_SPAN("within_limits");
+}
+
+static void put_verdict(const struct hr_decision *decision, struct hr_packer *out)
+{
+    struct hr_span decider = hr_decision_decider(decision);
+    HR_JSON_PUT(out, ",\"allowed\":");
+    hr_json_bool(out, decision->allowed);
+    HR_JSON_PUT(out, ",\"reason\":");
+    hr_json_name(out, reason_of(decision));
+    if (decider.bytes > 0) {
+        HR_JSON_PUT(out, ",\"decided_by\":");
+        hr_json_name(out, decider);
+    }
+    if (!decision->allowed) {
+        HR_JSON_PUT(out, ",\"retry_after_ms\":");
+        put_wait(decision->retry_after_ms, out);
+    }
+    if (decision->delay_ms > 0) {
+        HR_JSON_PUT(out, ",\"delay_ms\":");
+        put_wait(decision->delay_ms, out);
+    }
+}
+
+static void put_circumstances(const struct hr_entry_author *author, const struct hr_observation *observation,
+                              struct hr_packer *out)
+{
+    if (observation->rule != NULL) {
+        HR_JSON_PUT(out, ",\"rule\":");
+        hr_json_name(out, observation->rule->name);
+    }
+    if (observation->is_degraded) {
+        HR_JSON_PUT(out, ",\"degraded\":true");
+    }
+    if (observation->is_audited) {
+        HR_JSON_PUT(out, ",\"audit\":true");
+    }
+    HR_JSON_PUT(out, ",\"cost\":");
+    hr_json_whole(out, observation->cost);
+    HR_JSON_PUT(out, ",\"sample_rate\":");
+    hr_json_millionths(out, observation->rate_ppm);
+    HR_JSON_PUT(out, ",\"policy_version\":");
+    hr_json_name(out, hr_policy_version_text(&author->policy));
+}
+
+void hr_entry_decision(struct hr_entry_author *author, const struct hr_observation *observation, struct hr_packer *out)
+{
+    const struct hr_decision *decision = observation->decision;
+    hr_entry_begin(author, HR_SPAN("decision"), observation->now.wall, out);
+    put_verdict(decision, out);
+    put_circumstances(author, observation, out);
+    hr_entry_attributes(author, observation->attributes, observation->attribute_count, out);
+    HR_JSON_PUT(out, ",\"limits\":[");
+    for (uint32_t i = 0; i < decision->row_count; i++) {
+        if (i > 0) {
+            hr_pack_byte(out, ',');
+        }
+        put_row(&decision->rows[i], out);
+    }
+    HR_JSON_PUT(out, "]}\n");
+}
+
+/* --- the log's own --- */
+
+void hr_entry_loss(struct hr_entry_author *author, const struct hr_loss *loss, struct hr_wall at, struct hr_packer *out)
+{
+    char since[HR_INSTANT_TEXT_BYTES];
+    hr_entry_begin(author, HR_SPAN("lost"), at, out);
+    HR_JSON_PUT(out, ",\"missing\":");
+    hr_json_whole(out, loss->count);
+    HR_JSON_PUT(out, ",\"cause\":");
+    hr_json_name(out, hr_span_of(loss->cause));
+    if (loss->since.ns != 0) {
+        hr_instant_text(loss->since, since);
+        HR_JSON_PUT(out, ",\"since\":");
+        hr_json_name(out, hr_span_of(since));
+    }
+    HR_JSON_PUT(out, "}\n");
+}
+
+void hr_entry_mark(struct hr_entry_author *author, const char *event, struct hr_wall at, struct hr_packer *out)
+{
+    hr_entry_begin(author, hr_span_of(event), at, out);
+    HR_JSON_PUT(out, "}\n");
+}

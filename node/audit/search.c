@@ -1,0 +1,67 @@
+#include "node/audit/search.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* The clock of a file's time stamps may lag, or be another machine's. */
+#define CLOCK_SLACK_S 3600
+
+void hr_search_step_free(struct hr_search_step *step)
+{
+    free(step->memory);
+    free(step->lines);
+    *step = (struct hr_search_step){0};
+}
+
+/* `text` begins at `from` in the file; unless that is 0, what is before its first newline is left for the next step. */
+static void scan(const struct hr_query *query, struct hr_span text, uint64_t from, struct hr_search_step *step)
+{
+    size_t end = text.bytes;
+    while (end > 0 && step->count < query->count) {
+        size_t line_end = text.at[end - 1] == '\n' ? end - 1 : end;
+        const char *before = memrchr(text.at, '\n', line_end);
+        if (before == NULL && from > 0) {
+            end = end == text.bytes ? 0 : end; /* a line that fills a whole step is no entry */
+            break;
+        }
+        end = before == NULL ? 0 : (size_t)(before - text.at) + 1;
+        const struct hr_span line = {text.at + end, line_end - end};
+        if (hr_query_matches(query, line)) {
+            step->lines[step->count++] = line;
+        }
+    }
+    step->offset = from + end;
+}
+
+int hr_search_step(int fd, const struct hr_query *query, uint64_t offset, struct hr_search_step *ret_step)
+{
+    struct stat status;
+    *ret_step = (struct hr_search_step){0};
+    if (fstat(fd, &status) != 0) {
+        return errno;
+    }
+    if (!S_ISREG(status.st_mode)) {
+        return S_ISDIR(status.st_mode) ? EISDIR : ESPIPE;
+    }
+    ret_step->is_too_old = status.st_mtime + CLOCK_SLACK_S < query->since.ns / HR_NS_PER_S;
+    uint64_t end = offset == 0 || offset > (uint64_t)status.st_size ? (uint64_t)status.st_size : offset;
+    size_t bytes = end < HR_SEARCH_STEP_BYTES ? (size_t)end : HR_SEARCH_STEP_BYTES;
+    if (ret_step->is_too_old || bytes == 0) {
+        return 0;
+    }
+    ret_step->memory = malloc(bytes);
+    ret_step->lines = calloc(query->count, sizeof(*ret_step->lines));
+    ssize_t count = ret_step->memory == NULL || ret_step->lines == NULL
+                        ? -1
+                        : pread(fd, ret_step->memory, bytes, (off_t)(end - bytes));
+    if (count < 0) {
+        int error = errno;
+        hr_search_step_free(ret_step);
+        return error;
+    }
+    scan(query, (struct hr_span){ret_step->memory, (size_t)count}, end - bytes, ret_step);
+    return 0;
+}

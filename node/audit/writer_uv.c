@@ -1,0 +1,360 @@
+#include "node/audit/writer_uv.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include "base/ring.h"
+#include "node/audit/log_file.h"
+
+#define PERIOD_NS (25 * HR_NS_PER_MS)
+#define BATCH_BYTES ((size_t)2 * HR_ENTRY_BYTES_MAX)
+
+/* A disk that has failed is well again when it has taken everything for so long. */
+#define CALM_NS (10 * HR_NS_PER_S)
+
+/* Twenty digits and a newline. */
+#define LOST_TEXT_BYTES 21
+
+enum cause { CAUSE_OVERFLOW, CAUSE_DISK, CAUSE_EARLIER_RUN, CAUSES };
+
+struct queue {
+    struct hr_ring ring;
+    void *memory;
+    _Atomic uint64_t dropped; /* and not collected yet */
+};
+
+struct hr_writer {
+    struct hr_writer_config config;
+    struct queue *queues;
+    _Atomic uint64_t written, lost;
+    uv_thread_t thread;
+    uv_cond_t stop;
+    uv_mutex_t lock; /* of all that follows, and of taking from the queues */
+    bool is_stopping, is_failing;
+    struct hr_wall failed_at;
+    struct hr_wall flushed_at;     /* the start of the last flush: what is dropped is no older */
+    struct hr_loss losses[CAUSES]; /* of which the log has not been told */
+    uint64_t saved_lost;           /* what the file of lost entries says */
+    int lost_fd;
+    struct hr_log_file file;
+    char batch[BATCH_BYTES];
+};
+
+void hr_audit_path(const struct hr_audit_config *audit, const char *data_folder, char *ret_path, size_t room)
+{
+    bool is_given = audit->file[0] != '\0';
+    (void)snprintf(ret_path, room, "%s%s", is_given ? audit->file : data_folder,
+                   is_given ? "" : "/" HR_AUDIT_FILE_NAME);
+}
+
+static struct hr_wall wall_of(const struct hr_writer *writer)
+{
+    return writer->config.wall(writer->config.user);
+}
+
+/* --- what is lost --- */
+
+static void note_loss(struct hr_writer *writer, enum cause cause, uint64_t count)
+{
+    struct hr_loss *loss = &writer->losses[cause];
+    loss->since = loss->count == 0 ? writer->flushed_at : loss->since;
+    loss->count += count;
+    writer->lost += count;
+}
+
+static void save_lost(struct hr_writer *writer, bool is_forced)
+{
+    char text[LOST_TEXT_BYTES + 1];
+    uint64_t count = 0;
+    for (enum cause cause = 0; cause < CAUSES; cause++) {
+        count += writer->losses[cause].count;
+    }
+    if (count == writer->saved_lost && !is_forced) {
+        return;
+    }
+    (void)snprintf(text, sizeof(text), "%20" PRIu64 "\n", count);
+    if (pwrite(writer->lost_fd, text, LOST_TEXT_BYTES, 0) == LOST_TEXT_BYTES) {
+        writer->saved_lost = count;
+    }
+}
+
+/* Without that file the log works all the same. */
+static void restore_lost(struct hr_writer *writer)
+{
+    char path[HR_LOG_PATH_BYTES], text[LOST_TEXT_BYTES + 1] = "";
+    (void)snprintf(path, sizeof(path), "%s/" HR_AUDIT_LOST_NAME, writer->config.data_folder);
+    writer->lost_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (pread(writer->lost_fd, text, LOST_TEXT_BYTES, 0) == LOST_TEXT_BYTES) {
+        writer->losses[CAUSE_EARLIER_RUN].count = strtoull(text, NULL, 10);
+    }
+    save_lost(writer, true);
+}
+
+/* --- writing --- */
+
+static void note_outcome(struct hr_writer *writer, int error)
+{
+    struct hr_wall now = wall_of(writer);
+    if (error != 0 && !writer->is_failing) {
+        const char *why = uv_strerror(uv_translate_sys_error(error));
+        hr_log_write(writer->config.log,
+                     &(struct hr_log_event){now, HR_LOG_ERROR, "audit_failing",
+                                            HR_LOG_FIELDS(hr_log_text("why", hr_span_of(why)),
+                                                          hr_log_text("where", hr_span_of(writer->file.path)))});
+    }
+    if (error != 0) {
+        writer->is_failing = true;
+        writer->failed_at = now;
+    } else if (writer->is_failing && now.ns - writer->failed_at.ns >= CALM_NS) {
+        writer->is_failing = false;
+        hr_log_write(writer->config.log, &(struct hr_log_event){now, HR_LOG_INFO, "audit_recovered", 0, NULL});
+    }
+}
+
+/* Returns how many bytes were written. */
+static size_t append(struct hr_writer *writer, struct hr_span lines)
+{
+    size_t bytes = 0;
+    note_outcome(writer, hr_log_file_append(&writer->file, lines, &bytes));
+    return bytes;
+}
+
+/* False: the disk did not take that either. */
+static bool report_losses(struct hr_writer *writer)
+{
+    char line[512];
+    for (enum cause cause = 0; cause < CAUSES; cause++) {
+        struct hr_packer out = {.at = line, .room = sizeof(line)};
+        if (writer->losses[cause].count == 0) {
+            continue;
+        }
+        hr_entry_loss(&writer->config.author, &writer->losses[cause], wall_of(writer), &out);
+        if (append(writer, hr_packer_bytes(&out)) < out.wanted) {
+            return false;
+        }
+        writer->losses[cause].count = 0;
+    }
+    return true;
+}
+
+static uint64_t count_lines(const char *text, size_t bytes)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < bytes; i++) {
+        count += text[i] == '\n';
+    }
+    return count;
+}
+
+/* No entry goes into the file before the report of a gap in front of it. */
+static void write_entries(struct hr_writer *writer, struct hr_span lines, uint64_t count)
+{
+    size_t bytes = report_losses(writer) && count > 0 ? append(writer, lines) : 0;
+    uint64_t failed = count_lines(lines.at + bytes, lines.bytes - bytes);
+    writer->written += count - failed;
+    note_loss(writer, CAUSE_DISK, failed);
+}
+
+/* Takes no more than a ring's worth, so that a busy queue does not starve the others. Returns whether more is left. */
+static bool flush_queue(struct hr_writer *writer, struct queue *queue)
+{
+    bool has_more = true;
+    for (uint64_t taken = 0; has_more && taken < queue->ring.bytes_max;) {
+        struct hr_packer batch = {.at = writer->batch, .room = BATCH_BYTES};
+        struct hr_span entry;
+        uint64_t count = 0;
+        uint8_t kind;
+        for (; batch.wanted <= BATCH_BYTES - HR_ENTRY_BYTES_MAX && hr_ring_next(&queue->ring, &kind, &entry); count++) {
+            hr_pack_raw(&batch, entry.at, entry.bytes);
+        }
+        has_more = hr_ring_has_next(&queue->ring);
+        if (count > 0) {
+            write_entries(writer, hr_packer_bytes(&batch), count);
+        }
+        taken += batch.wanted;
+    }
+    note_loss(writer, CAUSE_OVERFLOW, atomic_exchange(&queue->dropped, 0));
+    return has_more;
+}
+
+/* Requires: the lock. Returns whether more is left. */
+static bool flush(struct hr_writer *writer)
+{
+    struct hr_wall began = wall_of(writer);
+    bool has_more = false;
+    for (uint32_t i = 0; i < writer->config.queue_count; i++) {
+        has_more |= flush_queue(writer, &writer->queues[i]);
+    }
+    (void)report_losses(writer); /* else next time */
+    save_lost(writer, false);
+    writer->flushed_at = began;
+    return has_more;
+}
+
+static void write_mark(struct hr_writer *writer, const char *event)
+{
+    struct hr_packer out = {.at = writer->batch, .room = BATCH_BYTES};
+    hr_entry_mark(&writer->config.author, event, wall_of(writer), &out);
+    write_entries(writer, hr_packer_bytes(&out), 1);
+    save_lost(writer, false);
+}
+
+/* It polls, so that a worker never makes a system call for an entry. */
+static void run(void *user)
+{
+    struct hr_writer *writer = user;
+    uv_mutex_lock(&writer->lock);
+    write_mark(writer, "started");
+    while (!writer->is_stopping) {
+        hr_ns pause_ns = flush(writer) ? HR_NS_PER_MS / 10 : PERIOD_NS; /* a search needs the lock in between */
+        (void)uv_cond_timedwait(&writer->stop, &writer->lock, (uint64_t)pause_ns);
+    }
+    (void)flush(writer);
+    write_mark(writer, "stopped");
+    uv_mutex_unlock(&writer->lock);
+}
+
+void hr_writer_put(struct hr_writer *writer, uint32_t queue, const struct hr_packer *entry)
+{
+    struct queue *own = &writer->queues[queue];
+    if (hr_packer_fits(entry) && entry->wanted <= hr_ring_letter_bytes_max((uint32_t)own->ring.bytes_max) &&
+        hr_ring_put(&own->ring, 0, hr_packer_bytes(entry))) {
+        (void)hr_ring_publish(&own->ring);
+    } else {
+        own->dropped++;
+    }
+}
+
+int hr_writer_open_file(struct hr_writer *writer, uint64_t *generation)
+{
+    char path[HR_LOG_PATH_BYTES + 16];
+    uv_mutex_lock(&writer->lock);
+    if (*generation == 0) {
+        (void)flush(writer);
+        *generation = writer->file.generation;
+    }
+    uint64_t age = writer->file.generation - *generation;
+    int fd = -1, error = writer->file.is_stream ? ESPIPE : ENOENT;
+    if (!writer->file.is_stream && age < writer->file.file_count) {
+        hr_log_file_path(writer->file.path, (uint32_t)age, path);
+        fd = open(path, O_RDONLY | O_CLOEXEC);
+        error = errno;
+    }
+    uv_mutex_unlock(&writer->lock);
+    errno = error;
+    return fd;
+}
+
+struct hr_writer_counts hr_writer_counts(const struct hr_writer *writer)
+{
+    return (struct hr_writer_counts){writer->written, writer->lost};
+}
+
+/* --- from start to end --- */
+
+static bool make_queues(struct hr_writer *writer)
+{
+    uint32_t bytes = HR_RING_BYTES_MIN;
+    while (bytes < writer->config.audit->buffer_bytes) {
+        bytes *= 2;
+    }
+    size_t all_bytes = writer->config.queue_count * sizeof(struct queue);
+    writer->queues = aligned_alloc(alignof(struct queue), all_bytes);
+    if (writer->queues == NULL) {
+        return false;
+    }
+    memset(writer->queues, 0, all_bytes);
+    for (uint32_t i = 0; i < writer->config.queue_count; i++) {
+        struct queue *queue = &writer->queues[i];
+        queue->memory = malloc(bytes);
+        if (queue->memory == NULL) {
+            return false;
+        }
+        hr_ring_init(&queue->ring, queue->memory, bytes);
+    }
+    return true;
+}
+
+static void free_writer(struct hr_writer *writer)
+{
+    for (uint32_t i = 0; writer->queues != NULL && i < writer->config.queue_count; i++) {
+        free(writer->queues[i].memory);
+    }
+    if (writer->lost_fd >= 0) {
+        (void)close(writer->lost_fd);
+    }
+    hr_log_file_close(&writer->file);
+    free(writer->queues);
+    free(writer);
+}
+
+/* A disk that is full, or a pipe without a reader, may be well later. */
+static bool open_log(struct hr_writer *writer, struct hr_problem *problem)
+{
+    const struct hr_audit_config *audit = writer->config.audit;
+    struct hr_log_file *file = &writer->file;
+    hr_audit_path(audit, writer->config.data_folder, file->path, sizeof(file->path));
+    file->bytes_max = audit->file_bytes_max;
+    file->file_count = audit->file_count;
+    file->generation =
+        (uint64_t)(writer->flushed_at.ns / HR_NS_PER_US) + HR_AUDIT_FILES_MAX; /* no earlier run had it */
+    int error = hr_log_file_open(file);
+    errno = error;
+    return error == 0 || error == ENOSPC || error == EDQUOT || error == ENXIO ||
+           hr_problem_errno(problem, file->path, "cannot open the decision log");
+}
+
+static bool start_thread(struct hr_writer *writer)
+{
+    if (uv_mutex_init(&writer->lock) != 0) {
+        return false;
+    }
+    if (uv_cond_init(&writer->stop) == 0) {
+        if (uv_thread_create(&writer->thread, run, writer) == 0) {
+            return true;
+        }
+        uv_cond_destroy(&writer->stop);
+    }
+    uv_mutex_destroy(&writer->lock);
+    return false;
+}
+
+struct hr_writer *hr_writer_open(const struct hr_writer_config *config, struct hr_problem *ret_problem)
+{
+    struct hr_writer *writer = calloc(1, sizeof(*writer));
+    hr_problem_set(ret_problem, "audit.buffer", "not enough memory for the decision log");
+    if (writer == NULL) {
+        return NULL;
+    }
+    writer->config = *config;
+    writer->flushed_at = wall_of(writer);
+    writer->losses[CAUSE_OVERFLOW].cause = "overflow";
+    writer->losses[CAUSE_DISK].cause = "disk";
+    writer->losses[CAUSE_EARLIER_RUN].cause = "earlier_run";
+    restore_lost(writer);
+    if (!make_queues(writer) || !open_log(writer, ret_problem) || !start_thread(writer)) {
+        free_writer(writer);
+        return NULL;
+    }
+    return writer;
+}
+
+void hr_writer_close(struct hr_writer *writer)
+{
+    if (writer == NULL) {
+        return;
+    }
+    uv_mutex_lock(&writer->lock);
+    writer->is_stopping = true;
+    uv_cond_signal(&writer->stop);
+    uv_mutex_unlock(&writer->lock);
+    (void)uv_thread_join(&writer->thread); /* fails only for what is no thread */
+    uv_cond_destroy(&writer->stop);
+    uv_mutex_destroy(&writer->lock);
+    free_writer(writer);
+}

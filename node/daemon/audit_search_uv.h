@@ -1,0 +1,27 @@
+/* Audit search: answers the method audit.search. Each call is one step through the node's own files
+ * (node/audit/search.h), on a thread of libuv's pool, so that no worker waits for the disk.
+ *
+ * Thread: one worker's. Memory: heap, for at most HR_SEARCHES_MAX at a time. */
+#ifndef HR_NODE_DAEMON_AUDIT_SEARCH_UV_H
+#define HR_NODE_DAEMON_AUDIT_SEARCH_UV_H
+
+#include "node/admin/control.h"
+
+#define HR_SEARCHES_MAX 8
+
+struct hr_search;
+
+/* Zero-filled at first. */
+struct hr_searches {
+    uint32_t count; /* running or done */
+    struct hr_search *done;
+};
+
+/* HR_SERVED_WAITING: hr_searches_turn will answer. Else the answer is packed. */
+enum hr_served hr_searches_begin(struct hr_searches *searches, const struct hr_control *control, uv_loop_t *loop,
+                                 const struct hr_call *call, struct hr_packer *out);
+
+/* In each turn of the worker; with NULL for it once its loop has ended, to free what is left. */
+void hr_searches_turn(struct hr_searches *searches, struct hr_worker *worker);
+
+#endif

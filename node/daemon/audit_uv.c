@@ -1,0 +1,171 @@
+#include "node/daemon/audit_uv.h"
+
+#include <stdlib.h>
+
+#include "node/audit/recorder.h"
+
+struct hr_audit {
+    struct hr_control *control;
+    struct hr_recorder *recorders; /* of each worker, whose number is its queue's */
+    uv_mutex_t lock;               /* of the rest, and of the queue of changes, which is the last */
+    struct hr_entry_author author;
+    struct hr_params params;
+    struct hr_staged staged;
+    char entry[HR_ENTRY_BYTES_MAX];
+};
+
+/* --- changes --- */
+
+/* Requires: the lock. The limits change only while all workers are paused, and the caller is one. */
+static void put_change(struct hr_audit *audit, const struct hr_change *change)
+{
+    const struct hr_control *control = audit->control;
+    struct hr_packer out = {.at = audit->entry, .room = sizeof(audit->entry)};
+    hr_policy_version_update(&audit->author.policy, &audit->author.key, hr_catalog_set(control->catalog),
+                             hr_limiter_generation(hr_shard_limiter(hr_core_shard(control->cores[0]))));
+    hr_entry_change(&audit->author, change, hr_clock_now(control->clock).wall, &out);
+    hr_writer_put(control->audit_writer, control->worker_count, &out);
+}
+
+/* Of an error only the code is taken: its message may quote a value. */
+static void read_answer(const struct hr_door_change *made, struct hr_change *change)
+{
+    struct hr_message message;
+    struct hr_fault fault;
+    if (made->answer.bytes == 0 || hr_message_decode(made->answer, &message) != HR_OK) {
+        change->result = HR_SPAN("forwarded");
+    } else if (hr_unpack_error(message.error, &fault)) {
+        change->result = hr_code_name(fault.code);
+    } else {
+        change->result = HR_SPAN("ok");
+        change->limit = made->method == HR_METHOD_LIMITS_PUT ? message.result : HR_SPAN("");
+    }
+}
+
+static void read_params(struct hr_audit *audit, struct hr_change *change)
+{
+    const struct hr_params *params = change->params = &audit->params;
+    struct hr_staged *staged = &audit->staged;
+    if ((params->present & HR_PARAM_BIT(HR_PARAM_NAME)) != 0) {
+        change->name = params->name;
+    }
+    if ((params->present & HR_PARAM_BIT(HR_PARAM_KEY)) != 0) {
+        staged->own_attributes[0] = (struct hr_attribute){HR_SPAN("key"), params->key};
+        change->attributes = staged->own_attributes;
+        change->attribute_count = 1;
+    }
+    if ((params->present & HR_PARAM_BIT(HR_PARAM_ATTRIBUTES)) != 0) {
+        const struct hr_request request = hr_params_request(params, 0);
+        const struct hr_policy *policy = hr_catalog_set(audit->control->catalog)->policy;
+        hr_stage_run(policy, &request, NULL, hr_clock_now(audit->control->clock), staged);
+        change->attributes = staged->attributes;
+        change->attribute_count = staged->attribute_count;
+        while (change->attribute_count > 0 && /* signals come last, and say nothing about a reset */
+               hr_signal_name_in(staged->attributes[change->attribute_count - 1].name).bytes > 0) {
+            change->attribute_count--;
+        }
+    }
+}
+
+static void on_change(void *user, const struct hr_door_change *made)
+{
+    struct hr_audit *audit = user;
+    struct hr_fault fault;
+    struct hr_change change = {
+        .action = hr_method_name(made->method), .token = made->token, .door = hr_span_of(hr_door_name(made->door))};
+    read_answer(made, &change);
+    uv_mutex_lock(&audit->lock);
+    if (hr_params_decode(made->method, made->params, &audit->params, &fault)) {
+        read_params(audit, &change);
+    }
+    put_change(audit, &change);
+    uv_mutex_unlock(&audit->lock);
+}
+
+void hr_audit_note_reload(struct hr_audit *audit, const char *section, bool is_loaded)
+{
+    if (audit == NULL) {
+        return;
+    }
+    const struct hr_change change = {
+        .action = HR_SPAN("reload"), .name = hr_span_of(section), .result = hr_span_of(is_loaded ? "ok" : "refused")};
+    uv_mutex_lock(&audit->lock);
+    put_change(audit, &change);
+    uv_mutex_unlock(&audit->lock);
+}
+
+/* --- from start to end --- */
+
+static struct hr_wall wall_of(void *user)
+{
+    const struct hr_control *control = user;
+    return hr_clock_now(control->clock).wall;
+}
+
+static void start_recorders(struct hr_audit *audit)
+{
+    struct hr_control *control = audit->control;
+    for (uint32_t i = 0; i < control->worker_count; i++) {
+        struct hr_recorder *recorder = &audit->recorders[i];
+        recorder->shard = hr_core_shard(control->cores[i]);
+        recorder->writer = control->audit_writer;
+        recorder->queue = i;
+        recorder->author = audit->author;
+        hr_recorder_start(recorder, &control->config->audit);
+    }
+}
+
+bool hr_audit_open(struct hr_control *control, const struct hr_data_folder *data, struct hr_problem *ret_problem)
+{
+    const struct hr_node_config *config = control->config;
+    if (!config->audit.is_on) {
+        return true;
+    }
+    struct hr_audit *audit = calloc(1, sizeof(*audit));
+    struct hr_recorder *recorders = calloc(control->worker_count, sizeof(*recorders));
+    if (audit == NULL || recorders == NULL || uv_mutex_init(&audit->lock) != 0) {
+        free(audit);
+        free(recorders);
+        return hr_problem_set(ret_problem, "audit", "not enough memory for the decision log");
+    }
+    control->audit = audit;
+    audit->control = control;
+    audit->recorders = recorders;
+    audit->author = (struct hr_entry_author){.node = hr_span_of(config->name),
+                                             .region = hr_span_of(config->region),
+                                             .safe = &config->safe_attributes,
+                                             .key = hr_attribute_hash_key(&data->secret)};
+    const struct hr_writer_config writer = {
+        &config->audit, data->path, control->worker_count + 1, audit->author, control->log, wall_of, control};
+    control->audit_writer = hr_writer_open(&writer, ret_problem);
+    if (control->audit_writer == NULL) {
+        return false;
+    }
+    start_recorders(audit);
+    control->doors.on_change = on_change;
+    control->doors.on_change_user = audit;
+    return true;
+}
+
+void hr_audit_close(struct hr_audit *audit)
+{
+    if (audit == NULL) {
+        return;
+    }
+    hr_writer_close(audit->control->audit_writer);
+    uv_mutex_destroy(&audit->lock);
+    free(audit->recorders);
+    free(audit);
+}
+
+void hr_audit_turn(struct hr_audit *audit, uint32_t worker, hr_ns now)
+{
+    if (audit != NULL) {
+        hr_recorder_turn(&audit->recorders[worker], now);
+    }
+}
+
+struct hr_hash_key hr_audit_key(const struct hr_audit *audit)
+{
+    return audit->author.key;
+}

@@ -1,0 +1,298 @@
+"""The decision log of real nodes, and `headroom audit`: every route and door, rotation, a full disk, an overflow."""
+import collections
+import contextlib
+import json
+import os
+import pathlib
+import re
+import subprocess
+import threading
+
+from door_clients import TOKENS, Case, Grpc, Http, Redis, case, cluster, connect, grpc_wire, reload
+
+LIMITS = """
+attributes:
+  email: {fold_case: true, trim: true}
+  ip: {type: ip, v4_prefix: 24}
+lists:
+  banned: {values: [mallory]}
+signals:
+  load: {gauge: true, ttl: 1h}
+rules:
+  - {name: no-entry, when: {guest: {in: banned}}, action: deny, audit: true}
+  - {name: staff, when: {staff: "yes"}, action: allow, audit: true}
+  - {name: payments, when: {route: pay}, action: require_limit, audit: true}
+limits:
+  - {name: per-key, key: [api_key], rate: 3 per 360d, audit: true}
+  - {name: per-org, key: [org], rate: 1M per 360d}
+  - {name: per-email, key: [email], rate: 1 per 360d}
+  - {name: per-ip, key: [ip], rate: 1 per 360d, when: {route: login}}
+  - {name: trial, key: [tester], rate: 1 per 360d, mode: shadow}
+  - {name: kept, key: [account], quota: 1000/year, durability: reserved, audit: true}
+"""
+BUCKETS = case.limits_file("name: a, key: [a], rate: 2 per 360d", "name: b, key: [b], rate: 1M per 360d")
+AUDITED = case.limits_file("name: all, key: [user], rate: 1M per 360d, audit: true")
+ONLY_AUDITED = "audit: {admitted: 0%, denied: 0%}"
+
+
+def run_audit(*words, token=TOKENS["admin"]):
+    program = os.path.join(case.OPTIONS.build, "headroom")
+    return subprocess.run([program, "audit", *map(str, words)], capture_output=True, text=True, check=False, timeout=120,
+                          env={**os.environ, "HEADROOM_TOKEN": token})
+
+
+def at(node):
+    return "--node", f"{node.host}:{node.rpc_port}", "--timeout", "60s"
+
+
+def entries(*words, event="decision"):
+    done = run_audit("--json", *words)
+    assert done.returncode == 0, done
+    return [entry for entry in map(json.loads, done.stdout.splitlines()) if entry["event"] == event]
+
+
+def checks(count, **attributes):
+    return [{"attributes": attributes}] * count
+
+
+class AuditCase(Case):
+    def start(self, size=1, **options):
+        nodes = self.nodes(size, **options)
+        for node in nodes:
+            node.start()
+        if size > 1:
+            nodes[0].cluster.settle()
+        return nodes
+
+
+class Decisions(AuditCase):
+    def test_audited_limits_and_rules_are_complete_in_a_region(self):
+        nodes = self.start(3, limits=LIMITS, has_auth=True, more=ONLY_AUDITED)
+        clients = [self.closing(node.client()) for node in nodes]
+        expected = collections.Counter()
+        for number in range(40):
+            key, org = {"api_key": f"k{number}"}, {"org": f"o{number}"}
+            for attributes in (key, {**key, **org}, {"account": number}, {"guest": "mallory"}, {"staff": "yes"},
+                               {"route": "pay", **org}):
+                for form in ({}, {"detail": False}, {"id": f"{number} {attributes}"}):
+                    client = self.dice.choice(clients)
+                    answer = client.ask("check", attributes=attributes, **form)
+                    expected[answer["allowed"], answer["decided_by"]] += 1
+                client.ask("check", attributes=attributes, **form)  # repeats the answer
+                self.dice.choice(clients).ask("check", attributes=attributes, peek=True)
+                for answer in self.dice.choice(clients).ask("check_many", requests=checks(2, **attributes)):
+                    expected[answer["allowed"], answer["decided_by"]] += 1
+            self.dice.choice(clients).ask("check", attributes=org)  # not audited
+        found = entries(*at(nodes[1]), "--since", "1h")
+        self.assertEqual(collections.Counter((one["allowed"], one.get("decided_by")) for one in found), expected)
+        self.assertEqual({one["node"] for one in found}, {node.name for node in nodes})
+        self.assertEqual(len({one["policy_version"] for one in found}), 1)
+        self.assertEqual(found, sorted(found, key=lambda one: one["ts"]))
+
+        own = entries(*at(nodes[2]), "api_key=k7", "--since", "1h")
+        self.assertEqual([one["limits"][0]["remaining"] for one in own if one["allowed"]], [2, 1, 0])
+        self.assertEqual([one["reason"] for one in own], ["within_limits"] * 3 + ["limit"] * 7)
+        self.assertTrue(all(one["limits"][0]["reset_after_ms"] > 10**9 for one in own), own)
+        self.assertEqual(entries(*at(nodes[0]), "api_key=k7", "--denied", "--last", 2), own[-2:])
+        self.assertEqual(entries(*at(nodes[0]), "api_key=k7", "--admitted"), own[:3])
+        self.assertEqual(len(entries(*at(nodes[0]), "api_key=k7", "org=o7")), 5)
+        self.assertEqual(entries(*at(nodes[0]), "org=k7") + entries(*at(nodes[0]), "--until", "1h"), [])
+        self.assertRegex(run_audit(*at(nodes[0]), "api_key=k7", "--last", 1).stdout,
+                         r"Z  n\d  denied by limit per-key, retry after 1\d\dd.*\n    api_key=k7 org=#[0-9a-f]{8}.*\n"
+                         r"    per-key: 0 of 3 left, resets in 3\d\dd.* \(denies\)\n    per-org: ")
+        refused = run_audit(*at(nodes[0]), token=TOKENS["read"])
+        self.assertEqual((refused.returncode, refused.stdout), (2, ""))
+        self.assertIn("PERMISSION_DENIED", refused.stderr)
+
+        nodes[2].kill()
+        answers = clients[0].ask("check_many", requests=[{"attributes": {"api_key": f"late{number}", "tag": "late"}}
+                                                         for number in range(40)])
+        done = run_audit(*at(nodes[0]), "--json", "tag=late")
+        self.assertEqual(done.returncode, 3)
+        self.assertIn("the entries of node n3 are missing", done.stderr)
+        late = [json.loads(line) for line in done.stdout.splitlines()]
+        self.assertEqual(len(late), sum("allowed" in answer for answer in answers))
+        self.assertEqual(sum("degraded" in one for one in late), sum("degraded" in answer for answer in answers))
+
+    def test_shortcuts_are_sampled_with_their_counter_values(self):
+        for size, workers in (1, 1), (1, 2), (2, 2):
+            node = self.start(size, workers=workers, limits=BUCKETS, more="audit: {admitted: 100%, denied: 100%}")[0]
+            client = self.closing(node.client())
+            for number in range(30):
+                for attributes in ({"a": f"alone{number}"}, {"a": number, "b": number}):
+                    for _ in range(3):
+                        self.assertNotIn("limits", client.ask("check", attributes=attributes, detail=False))
+            seen = collections.Counter((one["allowed"], *(row["remaining"] for row in one["limits"]))
+                                       for one in entries(*at(node)))
+            self.assertEqual(seen, dict.fromkeys([(True, 1), (True, 0), (False, 0), (True, 1, 999999), (True, 0, 999998),
+                                                  (False, 0, 999998)], 30), (size, workers))
+
+    def test_admissions_and_denials_have_rates_of_their_own(self):
+        node = self.start(limits=BUCKETS, more="audit: {admitted: 10%, denied: 50%}")[0]
+        client = self.closing(node.client())
+        for number in range(4):
+            client.ask_all([("check", {"attributes": {name: number}, "detail": False}) for name in "ab" * 1000])
+        seen = collections.Counter((one["allowed"], one["sample_rate"]) for one in entries(*at(node)))
+        self.assertEqual(set(seen), {(True, 0.1), (False, 0.5)})
+        self.assertAlmostEqual(seen[True, 0.1], 400, delta=7 * 19)  # seven standard deviations
+        self.assertAlmostEqual(seen[False, 0.5], 2000, delta=7 * 32)
+
+    def test_by_default_denials_are_found_however_the_customer_is_spelled(self):
+        node = self.start(limits=LIMITS, more="safe_attributes: [route]")[0]
+        client, route = self.closing(node.client()), 'a"b\\c\n\x9b<é>'
+        for attributes in ({"email": " Ann@Example.COM", "route": route}, {"ip": "[::ffff:192.0.2.7]:80", "route": "login"},
+                           {"tester": "t"}):
+            client.ask("check_many", requests=checks(2, **attributes))
+        for _ in range(2):
+            client.ask("throttle", key="t1", rate="1 per 360d")
+        for source in at(node), ("--config", node.file):
+            for asked in "email=ANN@example.com ", "ip=192.0.2.7", f"route={route}", "key=t1":
+                self.assertEqual([one["allowed"] for one in entries(*source, asked)], [False], asked)
+        self.assertEqual(entries(*at(node), "email=ann@example.com")[0]["attributes"]["route"], route)
+        self.assertIn("route=a\"b\\c?", run_audit(*at(node), "email=ann@example.com").stdout)
+        self.assertIn("trial: 0 of 1 left", run_audit(*at(node), "tester=t", "--denied").stdout)
+        self.assertIn("no entries", run_audit(*at(node), "email=bob@example.com").stdout)
+        self.assertIn("since must be a duration", run_audit(*at(node), "--since", "yesterday").stderr)
+
+    def test_an_envoy_customer_is_found_by_a_descriptor_entry(self):
+        node = self.nodes(more="envoy: {config: envoy}")[0]
+        folder = pathlib.Path(node.cluster.folder, "envoy")
+        folder.mkdir()
+        (folder / "d.yaml").write_text("domain: d\ndescriptors: [{key: user, rate_limit: {unit: day, requests_per_unit: 1}}]")
+        request = {"domain": "d", "hitsAddend": 2, "descriptors": [{"entries": [{"key": "user", "value": "é|=%41"}]}]}
+        self.closing(Grpc(node.start())).call(grpc_wire.SHOULD_RATE_LIMIT, grpc_wire.encode_request(request))
+        self.assertEqual([one["allowed"] for one in entries(*at(node), "user=é|=%41", "domain=d")], [False])
+
+
+class Changes(AuditCase):
+    def test_every_door_logs_changes_with_the_name_of_the_token(self):
+        node = self.start(limits=LIMITS, has_auth=True, more="safe_attributes: plan\n" + ONLY_AUDITED)[0]
+        client, api = self.closing(node.client()), self.closing(Http(node, token=TOKENS["admin"]))
+        limit = {"name": "new", "key": ["org"], "rate": "5/s", "when": {"plan": "free", "api_key": "k1"}}
+        client.ask("limits.put", **limit)
+        api.ask("/v1/limits.delete", {"name": "new"})
+        api.ask("/v1/lists.add", {"name": "banned", "values": ["k1", "k2"], "ttl": "1h"})
+        client.ask("lists.remove", name="banned", values=["k2"])
+        client.notify("signals.set", name="load", value="0.25")
+        client.code("members.forget", name="nobody")
+        client.code("regions.remove", name="mars")
+        client.ask("reset", attributes={"email": "ANN"}, limits=["per-email"])
+        self.closing(Redis(node, TOKENS["check"])).ask("DEL", "t1")
+        reload(node, "files_reloaded")
+        cluster.until("both reloads are logged", lambda: len(entries(*at(node), event="change")) == 11)
+        found = entries(*at(node), "--changes", event="change")
+        self.assertCountEqual([(one["action"], one.get("name"), one["token"], one.get("door")) for one in found], [
+            ("limits.put", "new", "admin-user", "rpc"), ("limits.delete", "new", "admin-user", "api"),
+            ("lists.add", "banned", "admin-user", "api"), ("lists.remove", "banned", "admin-user", "rpc"),
+            ("signals.set", "load", "admin-user", "rpc"), ("members.forget", "nobody", "admin-user", "rpc"),
+            ("regions.remove", "mars", "admin-user", "rpc"), ("reset", None, "admin-user", "rpc"),
+            ("reset", None, "check-user", "redis"), ("reload", "limits", None, None), ("reload", "auth", None, None)])
+        change = {one["action"]: one for one in found}
+        self.assertEqual((change["limits.put"]["result"], change["members.forget"]["result"]), ("ok", "NOT_FOUND"))
+        self.assertEqual(change["limits.put"]["limit"]["when"], {"plan": "free", "api_key": change["lists.add"]["values"][0]})
+        self.assertEqual((change["signals.set"]["value"], change["lists.add"]["ttl_ms"]), (0.25, 3_600_000))
+        self.assertNotEqual(change["limits.put"]["policy_version"], change["limits.delete"]["policy_version"])
+        self.assertEqual(change["reload"]["policy_version"], change["limits.delete"]["policy_version"])
+        for asked, actions in ("api_key=k1", ["limits.put", "lists.add"]), ("email=Ann", ["reset"]), ("key=t1", ["reset"]):
+            self.assertCountEqual([one["action"] for one in entries(*at(node), asked, event="change")], actions)
+        self.assertIn("lists.add banned, 2 values for 1h: ok  (token admin-user, door api, policy ",
+                      run_audit(*at(node), "--changes").stdout)
+        self.assertEqual(len(json.loads(api.ask("/v1/audit.search", {"kind": "changes", "count": 2}).text)["lines"]), 2)
+
+    def test_pipelined_requests_keep_their_own_tokens(self):
+        node = self.start(has_auth=True)[0]
+        body, connection = '{"key": "k"}', self.closing(connect(node, "api"))
+        connection.sendall("".join(f"POST /v1/reset HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer {TOKENS[role]}\r\n"
+                                   f"Content-Length: {len(body)}\r\n\r\n{body}" for role in ("check", "admin")).encode())
+        cluster.until("both are logged", lambda: len(entries(*at(node), event="change")) == 2)
+        self.assertEqual([one["token"] for one in entries(*at(node), event="change")], ["check-user", "admin-user"])
+
+
+class Files(AuditCase):
+    def send(self, node, count, user="ann"):
+        answers = node.ask("check_many", requests=checks(count, user=user))
+        self.assertEqual(case.admitted(answers), count)
+
+    def test_rotated_files_are_searched_and_the_oldest_is_dropped(self):
+        node = self.start(limits=AUDITED, more="audit: {file: log.jsonl, file_max: 16KiB, files: 4}")[0]
+        log = pathlib.Path(node.cluster.folder, "log.jsonl")
+        self.send(node, 100)
+        left = [one["limits"][0]["remaining"] for one in entries(*at(node), "user=ann")]
+        self.assertEqual(left, list(range(999_999, 999_899, -1)))
+        self.send(node, 900)
+        found = entries(*at(node), "user=ann")
+        self.assertEqual([one["limits"][0]["remaining"] for one in found][::-1], list(range(999_000, 999_000 + len(found))))
+        files = sorted(log.parent.glob("log.jsonl*"))
+        self.assertEqual([file.name for file in files], ["log.jsonl", "log.jsonl.1", "log.jsonl.2", "log.jsonl.3"])
+        self.assertTrue(all(15_000 < file.stat().st_size <= 16_384 for file in files[1:]))
+        self.assertEqual(entries("--file", log, "user=ann"), found)
+        self.assertEqual(entries(*(f"--file={file}" for file in files), "user=ann"), found)
+
+        log.rename(log.with_name("moved"))
+        self.send(node, 1, "bob")
+        self.assertEqual(len(entries(*at(node), "user=bob")), 1)
+
+    def test_an_overflow_is_counted_in_the_log(self):
+        node = self.nodes(limits=AUDITED, more="audit: {file: pipe, buffer: 64KiB}")[0]
+        pipe = pathlib.Path(node.cluster.folder, "pipe")
+        os.mkfifo(pipe)
+        reader = self.enterContext(open(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK), "rb"))
+        node.start()
+        for _ in range(5):
+            self.send(node, 1000)  # answered, though nobody reads the log
+        os.set_blocking(reader.fileno(), True)
+        text = []
+        thread = threading.Thread(target=lambda: text.append(reader.read()))
+        thread.start()
+        node.stop()
+        thread.join()
+        found = []
+        for line in text[0].splitlines():
+            with contextlib.suppress(ValueError):  # a pipe cannot take a torn line back
+                found.append(json.loads(line))
+        self.assertIn("overflow", {one.get("cause") for one in found})
+        self.assertEqual(sum(one.get("missing", one["event"] == "decision") for one in found), 5000)
+
+    def small_disk(self, folder):
+        folder.mkdir()
+        if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", folder], check=False).returncode != 0:
+            self.skipTest("only root can make a small file system")
+        self.addCleanup(subprocess.run, ["umount", "-l", folder], check=True)
+
+    def test_a_full_disk_is_counted_in_the_log_even_across_a_restart(self):
+        node = self.nodes(limits=AUDITED, more="audit: {file: disk/log}")[0]
+        disk = pathlib.Path(node.cluster.folder, "disk")
+        self.small_disk(disk)
+        node.start()
+
+        def fill():
+            entries(*at(node))  # a search writes what waits
+            with self.assertRaisesRegex(OSError, "No space"):
+                (disk / "filler").write_bytes(bytes(2 << 20))
+
+        def tally():
+            entries(*at(node))
+            found = [json.loads(line) for line in (disk / "log").read_text().splitlines()]
+            return sum(one.get("missing", 1) for one in found), {one["cause"] for one in found if "cause" in one}
+
+        self.send(node, 10)
+        fill()
+        self.send(node, 500)
+        self.assertLess(len(entries(*at(node))), 500)
+        self.assertRegex(node.read_log(), "event=audit_failing why=\"no space left on device\"")
+        (disk / "filler").unlink()
+        self.assertEqual(tally(), (1 + 510, {"disk"}))  # with `started`
+        self.assertTrue(re.search(r"\d+ entries are missing since .*, cause: disk", run_audit(*at(node), "user=x").stdout))
+
+        fill()
+        self.send(node, 500)
+        node.stop()
+        (disk / "filler").unlink()
+        node.start()
+        cluster.until("the log has started", lambda: len(entries(*at(node), event="started")) == 2)
+        total, causes = tally()
+        self.assertEqual((total, "earlier_run" in causes), (3 + 1010, True))
+
+
+if __name__ == "__main__":
+    case.main()
