@@ -31,7 +31,7 @@ headroom_tests(rpc USES hr_rpc)
 add_subdirectory(unit/storage)
 add_subdirectory(unit/gossip)
 headroom_tests(region USES route_sim region_sim)
-headroom_tests(node USES hr_command)
+headroom_tests(node USES hr_command limiter_fixture)
 headroom_tests(chaos USES hr_chaos)
 headroom_tests(bench USES bench_codec)
 
