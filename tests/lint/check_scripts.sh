@@ -10,15 +10,18 @@ files() {
         grep -vxFf tests/lint/unchecked.txt
 }
 
-if ! cmp -s tests/lint/requirements.txt $tools/requirements.txt; then
+# The Python client is checked against the types of the packages that it and its example import.
+client_needs=tests/interop/python_client/requirements.txt
+if ! cat tests/lint/requirements.txt $client_needs | cmp -s - $tools/requirements.txt; then
     python3 -m venv --clear $tools
-    $tools/bin/pip install --quiet -r tests/lint/requirements.txt
-    cp tests/lint/requirements.txt $tools
+    $tools/bin/pip install --quiet -r tests/lint/requirements.txt -r $client_needs
+    cat tests/lint/requirements.txt $client_needs >$tools/requirements.txt
 fi
 
 status=0
 files '*.sh' '*.bash' .ci | xargs -r shellcheck --external-sources || status=1
 files '*.py' | xargs -r $tools/bin/ruff check || status=1
 # One at a time: they are separate programs, and two may have the same name.
-files '*.py' ':!tests' | xargs -r -n 1 $tools/bin/mypy --config-file tests/lint/mypy.ini || status=1
+files '*.py' ':!tests' ':!clients/python' | xargs -r -n 1 $tools/bin/mypy --config-file tests/lint/mypy.ini || status=1
+$tools/bin/mypy --strict --cache-dir build/mypy-client clients/python/src/headroom clients/python/examples || status=1
 exit $status
