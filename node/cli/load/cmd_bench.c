@@ -6,6 +6,7 @@
 #include "base/units.h"
 #include "node/cli/client/ask.h"
 #include "node/cli/load/loadgen_uv.h"
+#include "rpc/api/message.h"
 #include "rpc/api/response.h"
 
 #define SECONDS_MAX 86400
