@@ -62,23 +62,34 @@ static inline enum hr_err match(struct hr_limiter *limiter, const struct hr_requ
     return match_afresh(limiter, request);
 }
 
+/* The tenant that was hashed last for one request: its limits mostly have the same. Zero-filled: none. */
+struct hashed_tenant {
+    const struct hr_span *value;
+    const struct hr_hash_key *key;
+    struct hr_id128 hash;
+};
+
 /* Moves a counter of a limit with shard_by to its tenant's partition. tenant may be NULL: it stays where it is. */
 HR_APART static struct hr_id128 place(struct hr_limiter *limiter, const struct hr_version *version, struct hr_id128 id,
-                                      const struct hr_span *tenant)
+                                      const struct hr_span *tenant, struct hashed_tenant *last)
 {
     if (tenant == NULL) {
         return id;
     }
-    struct hr_key_text text = {.words = limiter->key_words};
-    hr_key_text_add(&text, *tenant);
-    size_t bytes = hr_key_text_end(&text, limiter->key_words);
-    return hr_placement_id(&limiter->set->limits[version->limit], id,
-                           hr_keyed_hash(&version->tenant_key, limiter->key_words, bytes));
+    if (tenant != last->value || memcmp(&version->tenant_key, last->key, sizeof(*last->key)) != 0) {
+        struct hr_key_text text = {.words = limiter->key_words};
+        hr_key_text_add(&text, *tenant);
+        size_t bytes = hr_key_text_end(&text, limiter->key_words);
+        *last = (struct hashed_tenant){tenant, &version->tenant_key,
+                                       hr_keyed_hash(&version->tenant_key, limiter->key_words, bytes)};
+    }
+    return hr_placement_id(&limiter->set->limits[version->limit], id, last->hash);
 }
 
 /* A counter's identity: a keyed hash, under a key made of the limit's name, of its key's values, each behind its
  * length. */
-static inline struct hr_id128 identity(struct hr_limiter *limiter, uint32_t limit, const struct hr_version *version)
+static inline struct hr_id128 identity(struct hr_limiter *limiter, uint32_t limit, const struct hr_version *version,
+                                       struct hashed_tenant *tenant)
 {
     struct hr_key_text text = {.words = limiter->key_words};
     uint32_t key_count = limiter->set->limits[limit].key_count;
@@ -86,9 +97,10 @@ static inline struct hr_id128 identity(struct hr_limiter *limiter, uint32_t limi
         hr_key_text_add(&text, *hr_match_key_value(limiter->set, &limiter->match, limit, i));
     }
     size_t bytes = hr_key_text_end(&text, limiter->key_words);
-    struct hr_id128 id = hr_keyed_hash(&version->name_key, limiter->key_words, bytes);
+    struct hr_id128 id =
+        key_count == 0 ? version->keyless_id : hr_keyed_hash(&version->name_key, limiter->key_words, bytes);
     if (limiter->set->limits[limit].shard_by.bytes > 0) {
-        id = place(limiter, version, id, hr_match_tenant(limiter->set, &limiter->match, limit));
+        id = place(limiter, version, id, hr_match_tenant(limiter->set, &limiter->match, limit), tenant);
     }
     return id;
 }
@@ -116,10 +128,11 @@ static inline void fetch(const struct hr_limiter *limiter, const struct hr_versi
 static inline void identify(struct hr_limiter *limiter)
 {
     uint32_t count = limiter->touched_count = limiter->match.count;
+    struct hashed_tenant tenant = {0};
     for (uint32_t i = 0; i < count; i++) {
         struct hr_touched *touched = &limiter->touched[i];
         hr_resolve_limit(limiter, touched, limiter->match.limits[i]);
-        touched->id = identity(limiter, limiter->match.limits[i], touched->version);
+        touched->id = identity(limiter, limiter->match.limits[i], touched->version, &tenant);
         fetch(limiter, touched->version, touched->id);
         touched->terms = (struct hr_terms){0};
     }
@@ -171,7 +184,7 @@ static enum hr_err identify_by_key(struct hr_limiter *limiter, struct hr_touched
     if (shard_by.bytes > 0 && tenant == NULL) {
         return hr_limiter_refuse(limiter, "attribute ", shard_by, " is the limit's shard_by, but is missing");
     }
-    touched->id = place(limiter, touched->version, touched->id, tenant);
+    touched->id = place(limiter, touched->version, touched->id, tenant, &(struct hashed_tenant){0});
     return HR_OK;
 }
 
@@ -312,11 +325,12 @@ void hr_limiter_prepare(struct hr_limiter *limiter, const struct hr_request *req
         ret_prepared->needs_owner = err == HR_OK && match_needs_owner(limiter);
         return;
     }
+    struct hashed_tenant tenant = {0};
     ret_prepared->count = count;
     for (uint32_t i = 0; i < count; i++) {
         uint32_t limit = limiter->match.limits[i];
         ret_prepared->limits[i] = (uint16_t)limit;
-        ret_prepared->ids[i] = identity(limiter, limit, version_of(limiter, limit));
+        ret_prepared->ids[i] = identity(limiter, limit, version_of(limiter, limit), &tenant);
     }
 }
 

@@ -158,6 +158,7 @@ static struct hr_version new_version(const struct hr_limit *limit, const struct 
         .tenant_key = hr_placement_tenant_key(limit, secret),
         .durability = limit->durability,
     };
+    version.keyless_id = hr_keyed_hash(&version.name_key, "", 0);
     if (has_stakes && hr_limit_is_strict(limit)) {
         version.cap = cap_of(limit, version.limit_id, version.key_shape, false);
     }

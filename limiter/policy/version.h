@@ -27,6 +27,7 @@ struct hr_version {
     struct hr_hash_key name_key;   /* made of the limit's name: the key for its counters' identities */
     struct hr_id128 limit_id;      /* made of the limit's name: says in the store whose counter a record is */
     struct hr_hash_key tenant_key; /* shard_by: the key for its tenants' places (placement.h) */
+    struct hr_id128 keyless_id;    /* the hash of no values: the id of the one counter of a limit without a key */
     enum hr_durability durability;
     enum hr_path path;
     struct hr_cap cap;         /* of a limit that holds over all regions (allocation.h) */
