@@ -1,5 +1,7 @@
 #include "limiter/policy/placement.h"
 
+#include "base/defect.h"
+
 #define KEY_BITS (UINT64_MAX >> HR_PLACEMENT_BITS)
 
 struct hr_hash_key hr_placement_tenant_key(const struct hr_limit *limit, const struct hr_hash_key *secret)
@@ -21,6 +23,9 @@ bool hr_placement_extends_key(const struct hr_limit *limit)
 
 struct hr_id128 hr_placement_id(const struct hr_limit *limit, struct hr_id128 key, struct hr_id128 tenant)
 {
+    if (hr_defect(TENANT_MERGES)) {
+        key = (struct hr_id128){limit->name.bytes, 0};
+    }
     if (hr_placement_extends_key(limit)) { /* else tenants in one partition would share a key's counter */
         key = (struct hr_id128){key.hi ^ tenant.lo, key.lo ^ tenant.hi};
     }
