@@ -5,13 +5,13 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 
 #include "node/config/watched_limits.h"
-#include "tests/lib/temp_dir.h"
 
 static struct hr_file_watch *watch;
 static hr_ns now;
@@ -130,14 +130,16 @@ static void the_files_that_a_limits_file_names_are_followed(void **state)
     assert_int_equal(changes(), 0);
 }
 
-static struct temp_dir folder;
+static char folder[256];
 
 static int set_up(void **state)
 {
     (void)state;
-    temp_dir_make(&folder);
+    const char *base = getenv("TMPDIR");
+    (void)snprintf(folder, sizeof(folder), "%s/headroom-XXXXXX", base == NULL ? P_tmpdir : base);
+    assert_non_null(mkdtemp(folder));
     watch = hr_file_watch_new();
-    return chdir(folder.path);
+    return chdir(folder);
 }
 
 static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *place)
@@ -150,7 +152,7 @@ static int tear_down(void **state)
 {
     (void)state;
     hr_file_watch_free(watch);
-    return nftw(folder.path, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+    return nftw(folder, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
