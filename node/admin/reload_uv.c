@@ -69,3 +69,8 @@ void hr_reload_turn(struct hr_reload *reload, hr_ns now)
         start(reload, false);
     }
 }
+
+void hr_reload_close(struct hr_reload *reload)
+{
+    hr_limits_file_free(reload->held);
+}

@@ -1,5 +1,6 @@
 #include "node/config/watched_limits.h"
 
+#include "base/hash.h"
 #include "node/config/config_values.h"
 
 /* 0: the node is none, is no map, or lacks the key. */
@@ -33,16 +34,36 @@ static void add_named(struct hr_file_watch *watch, const struct hr_config_source
     }
 }
 
-void hr_watch_limits(struct hr_file_watch *watch, const char *path)
+static uint64_t hash_field(const struct hr_doc *doc, hr_doc_node limit, const char *field, uint64_t seed)
+{
+    hr_doc_node value = find_value(doc, limit, field);
+    const struct hr_span text = value == 0 ? HR_SPAN("") : hr_doc_text(doc, value);
+    return hr_plain_hash(text.at, text.bytes, seed);
+}
+
+static uint64_t digest_limits(const struct hr_doc *doc)
+{
+    uint64_t sum = 0;
+    hr_doc_node list = find_value(doc, hr_doc_root(doc), "limits");
+    for (hr_doc_node limit = list == 0 ? 0 : hr_doc_first(doc, list); limit != 0; limit = hr_doc_next(doc, limit)) {
+        sum += hash_field(doc, limit, "algorithm", hash_field(doc, limit, "name", 0));
+    }
+    return sum;
+}
+
+uint64_t hr_watch_limits(struct hr_file_watch *watch, const char *path)
 {
     struct hr_problem ignored; /* loading the limits reports it */
+    uint64_t digest = 0;
     hr_file_watch_add(watch, path);
     struct hr_doc *doc = hr_doc_load(path, &ignored);
     if (doc != NULL) {
         const struct hr_config_source source = {doc, path, &ignored};
         add_named(watch, &source, "lists", "file");
         add_named(watch, &source, "attributes", "geoip");
+        digest = digest_limits(doc);
         hr_doc_free(doc);
     }
     hr_file_watch_prune(watch);
+    return digest;
 }

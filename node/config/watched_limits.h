@@ -2,10 +2,14 @@
 #ifndef HR_NODE_CONFIG_WATCHED_LIMITS_H
 #define HR_NODE_CONFIG_WATCHED_LIMITS_H
 
+#include <stdint.h>
+
 #include "node/config/file_watch.h"
 
 /* Makes the watch follow the limits file, and the lists and GeoIP databases that it names, and nothing else. The file
- * may be invalid: a list that is missing is then watched until it appears. */
-void hr_watch_limits(struct hr_file_watch *watch, const char *path);
+ * may be invalid: a list that is missing is then watched until it appears.
+ *
+ * Returns a digest of what all nodes of a region must agree on: the limits' names and algorithms, in any order. */
+uint64_t hr_watch_limits(struct hr_file_watch *watch, const char *path);
 
 #endif
