@@ -78,7 +78,7 @@ def main(build: pathlib.Path, rounds: int = 15, requests: int = 300) -> None:
         os.sched_setaffinity(0, {int(lab.CLIENT_CPU)})
         results = [{app.name: latency_us(app, requests) for app in apps} for _ in range(rounds + 1)][1:]
     added = {app: [result[app] - result["bare"] for result in results] for app in APPS}
-    rows = [("bare", lab.spread([result["bare"] for result in results]), "", "", "")]
+    rows: list[tuple[str, ...]] = [("bare", lab.spread([result["bare"] for result in results]), "", "", "")]
     for app in list(APPS)[1:]:
         ratios = [ours / theirs for ours, theirs in zip(added["headroom"], added[app])]
         comparison = ("", "") if app == "headroom" else (lab.spread(ratios, ".2f"),

@@ -55,7 +55,7 @@ class AsyncClient:
                     ) -> AsyncIterator[Lease]:
         """Checks a request and waits out its delay, or raises `Denied`. A task renews its slots during the block, and
         they are released at the end, also after a cancellation."""
-        lease, release = await self._acquire(self.check(attributes, cost=cost, limits=limits))
+        lease, release = await self._acquire(attributes, cost, limits)
         if not lease.decision:
             raise Denied(lease.decision)
         try:
@@ -80,14 +80,11 @@ class AsyncClient:
     async def __aexit__(self, *_: object) -> None:
         await self.aclose()
 
-    async def _acquire(self, check: Coroutine[Any, Any, Decision]) -> tuple[Lease, Release]:
-        """Runs a check, and renews its slots until the returned function is called."""
-        checking = self._spawn(check)
-        try:
-            lease = Lease(self._core, await asyncio.shield(checking))
-        except asyncio.CancelledError:
-            self._spawn(self._release_unwanted(checking))
-            raise
+    async def _acquire(self, attributes: _methods.Attributes, cost: int = 1, limits: Sequence[str] | None = None
+                       ) -> tuple[Lease, Release]:
+        """Checks a request, and renews its slots until the returned function is called."""
+        check = _methods.check(self._core, attributes, cost=cost, limits=limits)
+        lease = Lease(self._core, await self._run(check, on_cancel=self._release_unwanted))
         renewer = asyncio.create_task(self._renew(lease)) if lease._interval() else None
 
         async def release() -> None:
@@ -105,9 +102,10 @@ class AsyncClient:
             await asyncio.sleep(interval)
             await self._run(lease._renew())
 
-    async def _release_unwanted(self, checking: Awaitable[Decision]) -> None:
+    async def _release_unwanted(self, check: Steps[Decision], finished: asyncio.Event) -> None:
         with contextlib.suppress(Exception):  # Its caller is gone.
-            await self._run(Lease(self._core, await checking)._release())
+            await finished.wait()
+            await self._run(Lease(self._core, await self._run(check))._release())
 
     def _spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """A task that outlives its caller's cancellation."""
@@ -116,17 +114,25 @@ class AsyncClient:
         task.add_done_callback(self._tasks.discard)
         return task
 
-    async def _run(self, steps: Steps[T]) -> T:
+    async def _run(self, steps: Steps[T],
+                   on_cancel: Callable[[Steps[T], asyncio.Event], Coroutine[Any, Any, None]] | None = None) -> T:
+        """After a cancellation, `on_cancel` takes over the remaining steps in a task of its own."""
         while True:
             try:
                 step = next(steps)
             except StopIteration as end:
                 result: T = end.value
                 return result
-            if isinstance(step, Exchange):
-                await self._connection_to(step.node).carry_out(step)
-            else:
+            if not isinstance(step, Exchange):
                 await asyncio.sleep(step)
+                continue
+            finished = self._connection_to(step.node).start(step)
+            try:
+                await finished.wait()
+            except asyncio.CancelledError:
+                if on_cancel:
+                    self._spawn(on_cancel(steps, finished))
+                raise
 
     def _connection_to(self, node: Address) -> "_Connection":
         key = asyncio.get_running_loop(), node
@@ -146,37 +152,34 @@ class _Connection(asyncio.Protocol):
         self._decoder = Decoder()
         self._heard_at = time.monotonic()
         self._has_ended = False
-        self._waiters: dict[Exchange, asyncio.Future[None]] = {}
+        self._waiters: dict[Exchange, asyncio.Event] = {}
+        self._timers: dict[Exchange, asyncio.TimerHandle] = {}
         self._exchanges: dict[int, Exchange] = {}  # By msgid.
         self.task = self._loop.create_task(self._stay_open(core, node), name=f"headroom-{node}")
         self.task.add_done_callback(lambda _: self._end(ConnectionError("the client was closed")))
 
-    async def carry_out(self, exchange: Exchange) -> None:
-        """Returns when the exchange is complete or has a problem."""
-        waiter = self._waiters[exchange] = self._loop.create_future()
-        self._exchanges.update(dict.fromkeys(exchange.msgids, exchange))
+    def start(self, exchange: Exchange) -> asyncio.Event:
+        """The event is set when the exchange is complete or has a problem."""
         if self._transport:
             self._send(self._transport, exchange)
-        began_at = time.monotonic()
-        timer: asyncio.TimerHandle
+        self._exchanges.update(dict.fromkeys(exchange.msgids, exchange))
+        self._waiters[exchange] = finished = asyncio.Event()
+        self._set_timer(exchange, time.monotonic())
+        return finished
 
-        # A timer, not asyncio.timeout: the loop reads before it runs timers, so its own stall is no node's silence.
-        def watch() -> None:
-            nonlocal timer
-            now, quiet_since = time.monotonic(), max(began_at, self._heard_at)
-            if now < exchange.expires_at(quiet_since):
-                timer = self._loop.call_later(exchange.expires_at(quiet_since) - now, watch)
-            elif exchange.sent and now >= quiet_since + exchange.patience:
-                self._end(TimeoutError())
-            else:
-                self._finish(exchange, TimeoutError())
+    def _set_timer(self, exchange: Exchange, quiet_since: float) -> None:
+        """The loop reads before it runs timers, so a stall of its own is not taken for the node's silence."""
+        delay = exchange.expires_at(quiet_since) - time.monotonic()
+        self._timers[exchange] = self._loop.call_later(delay, self._on_timer, exchange, quiet_since)
 
-        timer = self._loop.call_later(exchange.expires_at(began_at) - began_at, watch)
-        try:
-            await waiter
-        finally:
-            timer.cancel()
-            self._finish(exchange)
+    def _on_timer(self, exchange: Exchange, quiet_since: float) -> None:
+        now, quiet_since = time.monotonic(), max(quiet_since, self._heard_at)
+        if now < exchange.expires_at(quiet_since):
+            self._set_timer(exchange, quiet_since)
+        elif exchange.sent and now >= quiet_since + exchange.patience:
+            self._end(TimeoutError())
+        else:
+            self._finish(exchange, TimeoutError())
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
@@ -234,12 +237,11 @@ class _Connection(asyncio.Protocol):
             transport.write(exchange.data)
 
     def _finish(self, exchange: Exchange, problem: OSError | None = None) -> None:
-        if waiter := self._waiters.pop(exchange, None):
-            exchange.problem = problem
-            for msgid in exchange.msgids:
-                del self._exchanges[msgid]
-            if not waiter.done():
-                waiter.set_result(None)
+        exchange.problem = problem
+        for msgid in exchange.msgids:
+            del self._exchanges[msgid]
+        self._timers.pop(exchange).cancel()
+        self._waiters.pop(exchange).set()
 
     def _end(self, problem: OSError) -> None:
         if self._has_ended:

@@ -13,8 +13,8 @@ def response_headers(decision: Decision, *, x_ratelimit: bool = False) -> dict[s
     limits = sorted((limit for limit in decision.limits if limit.mode == "enforce"), key=_tightness)[:POLICIES_MAX]
     headers = {}
     if limits:
-        headers["RateLimit-Policy"] = ", ".join(_item(one, q=one.limit, w=one.window) for one in limits)
-        headers["RateLimit"] = ", ".join(_item(one, r=one.remaining, t=_reset(one)) for one in limits)
+        headers["RateLimit-Policy"] = ", ".join(map(_policy, limits))
+        headers["RateLimit"] = ", ".join(map(_state, limits))
     if limits and x_ratelimit:
         headers["X-RateLimit-Limit"] = str(limits[0].limit)
         headers["X-RateLimit-Remaining"] = str(limits[0].remaining)
@@ -33,7 +33,10 @@ def _tightness(limit: Limit) -> tuple[bool, int]:
     return limit.allowed, limit.remaining if limit.allowed else -_reset(limit)
 
 
-def _item(limit: Limit, **parameters: float | None) -> str:
-    # A limit's name has no character that needs an escape.
-    return f'"{limit.name}"' + "".join(f";{key}={min(math.ceil(value), FIELD_INTEGER_MAX)}"
-                                       for key, value in parameters.items() if value is not None)
+def _policy(limit: Limit) -> str:
+    window = f";w={math.ceil(limit.window)}" if limit.window else ""
+    return f'"{limit.name}";q={min(limit.limit, FIELD_INTEGER_MAX)}{window}'  # No name needs an escape.
+
+
+def _state(limit: Limit) -> str:
+    return f'"{limit.name}";r={min(limit.remaining, FIELD_INTEGER_MAX)};t={_reset(limit)}'

@@ -4,18 +4,16 @@ that a client has the same counters at a gateway and in the middleware."""
 import re
 import socket
 from collections.abc import Iterable, Sequence
-from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
-from typing import TypeAlias
+from ipaddress import ip_network
 from urllib.parse import unquote_to_bytes
 
 from ._siphash import siphash_hex
 
-IpAddress: TypeAlias = IPv4Address | IPv6Address
-
 VALUE_BYTES_MAX = 1024
 START_BYTES_MAX = VALUE_BYTES_MAX - 33  # Leaves room for "#" and the hash.
 FORWARDED_LINES_MAX = 8
-LOOPBACK = IPv4Address("127.0.0.1")
+LOOPBACK = bytes([127, 0, 0, 1])
+IPV4_MAPPED = bytes(10) + b"\xff\xff"
 NAMED_NETWORKS = {
     "loopback": ["127.0.0.0/8", "::1/128"],
     "private": ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"],
@@ -54,12 +52,15 @@ def host(authority: bytes) -> bytes:
     return value(name.rstrip(b".")).lower()
 
 
+_PLAIN = re.compile(rb"(?:/[A-Za-z0-9_~-][A-Za-z0-9_~.-]*)*/?")
 _TARGET = re.compile(rb"(?:[A-Za-z]+://[^/?#]*)?([^?#]*)")
 _SEPARATOR = re.compile(rb"[/\\]|%2[Ff]|%5[Cc]")
 
 
 def path(target: bytes) -> bytes:
     """Without the query, parameters, repeated slashes and dot segments, and with escapes decoded once."""
+    if 0 < len(target) <= VALUE_BYTES_MAX and _PLAIN.fullmatch(target):
+        return target
     match = _TARGET.match(target)
     names: list[bytes] = []
     for segment in _SEPARATOR.split(match[1] if match else b""):
@@ -78,8 +79,8 @@ class Proxies:
     def __init__(self, trusted: Iterable[str] | None) -> None:
         self._are_named = trusted is not None
         names = NAMED_NETWORKS if trusted is None else [trusted] if isinstance(trusted, str) else trusted
-        self._networks: list[IPv4Network | IPv6Network] = [
-            ip_network(network, strict=False) for name in names for network in NAMED_NETWORKS.get(name, [name])]
+        networks = [ip_network(text, strict=False) for name in names for text in NAMED_NETWORKS.get(name, [name])]
+        self._ranges = [(network[0].packed, network[-1].packed) for network in networks]
 
     def client(self, peer: str, forwarded_for: Sequence[bytes]) -> str:
         """A peer without an IP address, as on a Unix socket, counts as loopback."""
@@ -91,20 +92,20 @@ class Proxies:
                 client = address or client
                 if not (address and self._are_named and self._trusts(address)):
                     break
-        return socket.inet_ntop(socket.AF_INET if client.version == 4 else socket.AF_INET6, client.packed)
+        return socket.inet_ntop(socket.AF_INET if len(client) == 4 else socket.AF_INET6, client)
 
-    def _trusts(self, address: IpAddress) -> bool:
-        return any(address in network for network in self._networks)
+    def _trusts(self, address: bytes) -> bool:
+        return any(len(first) == len(address) and first <= address <= last for first, last in self._ranges)
 
 
-def _parse_address(entry: str) -> IpAddress | None:
-    """Of "1.2.3.4:80", "[::1]:80" and "fe80::1%eth0" the address alone."""
+def _parse_address(entry: str) -> bytes | None:
+    """Of "1.2.3.4:80", "[::1]:80" and "fe80::1%eth0" the address alone, in 4 or 16 bytes."""
     if entry.startswith("["):
         entry = entry[1:].partition("]")[0]
     elif entry.count(":") == 1:
         entry = entry.partition(":")[0]
+    entry = entry.partition("%")[0]
     try:
-        address = ip_address(entry.partition("%")[0])
-    except ValueError:
+        return socket.inet_pton(socket.AF_INET6 if ":" in entry else socket.AF_INET, entry).removeprefix(IPV4_MAPPED)
+    except (OSError, ValueError):
         return None
-    return address.ipv4_mapped or address if isinstance(address, IPv6Address) else address

@@ -83,7 +83,7 @@ class RateLimitMiddleware:
             return
         try:
             attributes = self._attributes(scope, more)
-            lease, release = await self.client._acquire(self.client.check(attributes))
+            lease, release = await self.client._acquire(attributes)
         except InvalidArgument as error:
             await _refuse(scope, receive, send, 400, [], detail=error.message, code=error.code)
             return
