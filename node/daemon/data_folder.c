@@ -6,6 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "node/audit/log_file.h"
+#include "node/audit/writer_uv.h"
 #include "node/daemon/secret.h"
 #include "node/daemon/secret_mark.h"
 #include "node/daemon/temp_folder.h"
@@ -93,11 +95,14 @@ bool hr_data_folder_check_secret(const struct hr_data_folder *folder, const stru
 
 void hr_data_folder_remove(const struct hr_data_folder *folder)
 {
-    static const char *const files[] = {"store/data.mdb", "store/lock.mdb", "store/headroom.lock", "store", "secret"};
+    static const char *const files[] = {"store/data.mdb", "store/lock.mdb", "store/headroom.lock",
+                                        "store",          "secret",         HR_AUDIT_LOST_NAME};
     char path[sizeof(folder->path) + 32];
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
         (void)snprintf(path, sizeof(path), "%s/%s", folder->path, files[i]);
         (void)remove(path); /* what is not there need not be removed */
     }
+    (void)snprintf(path, sizeof(path), "%s/" HR_AUDIT_FILE_NAME, folder->path);
+    hr_log_file_remove(path);
     (void)rmdir(folder->path);
 }

@@ -1,6 +1,7 @@
 #include "node/daemon/door_reload_uv.h"
 
 #include "node/admin/envoy_caps.h"
+#include "node/daemon/audit_uv.h"
 
 #define PART_BIT(part) (1U << (part))
 #define ALL_PARTS (PART_BIT(HR_DOOR_PARTS) - 1)
@@ -63,6 +64,8 @@ static void log_part(const struct hr_door_reload *reload, enum hr_door_part part
 {
     const struct hr_log_field section = hr_log_text("section", hr_span_of(hr_doors_section(&reload->fresh, part)));
     const struct hr_problem *problem = &reload->problems[part];
+    hr_audit_note_reload(reload->control->audit, hr_doors_section(&reload->fresh, part),
+                         (reload->loaded & PART_BIT(part)) != 0);
     if ((reload->loaded & PART_BIT(part)) != 0) {
         hr_control_log(reload->control, HR_LOG_INFO, "files_reloaded", HR_LOG_FIELDS(section));
         return;
