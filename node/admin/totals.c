@@ -41,6 +41,8 @@ struct hr_tally hr_total_tally(const struct hr_control *control, uint32_t limit)
         struct hr_tally one = hr_limiter_tally(hr_shard_limiter(hr_core_shard(control->cores[i])), limit);
         sum.admitted += one.admitted;
         sum.denied += one.denied;
+        sum.shadow_denied += one.shadow_denied;
+        sum.canary_denied += one.canary_denied;
     }
     return sum;
 }
