@@ -8,7 +8,7 @@ const struct hr_meter_bounds hr_level_bounds_ppm = {6, {100000, 250000, 500000, 
 
 void hr_meter_init(struct hr_meter *meter, const struct hr_meter_config *config, struct hr_bump *bump)
 {
-    *meter = (struct hr_meter){.admissions_left = HR_METER_BUDGET_MAX, .denials_left = HR_METER_BUDGET_MAX};
+    *meter = (struct hr_meter){.admissions.left = HR_METER_BUDGET_MAX, .denials.left = HR_METER_BUDGET_MAX};
     hr_label_counts_init(&meter->labels, &config->labels, bump);
     hr_label_counts_init(&meter->node_labels, &config->labels, bump);
 }
@@ -17,20 +17,25 @@ void hr_meter_init(struct hr_meter *meter, const struct hr_meter_config *config,
 
 static struct hr_sample_rates rates_of(const struct hr_meter *meter)
 {
-    return (struct hr_sample_rates){meter->admissions_left > 0 ? HR_PPM : HR_PPM / HR_METER_SAMPLE,
-                                    meter->denials_left > 0 ? HR_PPM : HR_PPM / HR_METER_SAMPLE};
+    return (struct hr_sample_rates){meter->admissions.is_spent ? HR_PPM / HR_METER_SAMPLE : HR_PPM,
+                                    meter->denials.is_spent ? HR_PPM / HR_METER_SAMPLE : HR_PPM};
 }
 
-static void spend(struct hr_meter *meter, uint32_t *left)
+static void spend(struct hr_meter *meter, struct hr_meter_budget *budget)
 {
-    if (*left > 0 && --*left == 0) {
+    if (!budget->is_spent && --budget->left == 0) {
+        budget->is_spent = true;
         hr_observers_set_rates(meter->observers, meter->observer, rates_of(meter));
     }
 }
 
-static uint32_t refilled(uint32_t left, uint64_t more)
+static void refill(struct hr_meter_budget *budget, uint64_t more)
 {
-    return more < HR_METER_BUDGET_MAX - left ? left + (uint32_t)more : HR_METER_BUDGET_MAX;
+    if (more < HR_METER_BUDGET_MAX - budget->left) {
+        budget->left += (uint32_t)more;
+    } else {
+        *budget = (struct hr_meter_budget){.left = HR_METER_BUDGET_MAX};
+    }
 }
 
 void hr_meter_tick(struct hr_meter *meter, hr_ns now)
@@ -41,8 +46,8 @@ void hr_meter_tick(struct hr_meter *meter, hr_ns now)
     }
     hr_ns more = (now - meter->refilled_at) / each_ns;
     meter->refilled_at += more * each_ns;
-    meter->admissions_left = refilled(meter->admissions_left, (uint64_t)more);
-    meter->denials_left = refilled(meter->denials_left, (uint64_t)more);
+    refill(&meter->admissions, (uint64_t)more);
+    refill(&meter->denials, (uint64_t)more);
     hr_observers_set_rates(meter->observers, meter->observer, rates_of(meter));
 }
 
@@ -126,7 +131,7 @@ static void observe(void *user, const struct hr_observation *observation)
     const struct sample sample = {observation, HR_PPM / observation->rate_ppm};
     bool is_sampled_as_denial = !decision->allowed || has_denying_row(decision);
     /* A fallback does not know the levels, and the rows of what a shadow limit would deny may lack them. */
-    bool has_levels = !observation->is_degraded && (!is_sampled_as_denial || meter->admissions_left > 0);
+    bool has_levels = !observation->is_degraded && (!is_sampled_as_denial || !meter->admissions.is_spent);
     if (!decision->allowed) {
         measure_denial(meter, &sample);
     }
@@ -136,7 +141,7 @@ static void observe(void *user, const struct hr_observation *observation)
     const struct hr_label_amounts amounts = {decision->allowed ? sample.weight : 0,
                                              decision->allowed ? 0 : sample.weight, observation->now.steady};
     hr_label_counts_add(&meter->labels, observation->attributes, observation->attribute_count, amounts);
-    spend(meter, is_sampled_as_denial ? &meter->denials_left : &meter->admissions_left);
+    spend(meter, is_sampled_as_denial ? &meter->denials : &meter->admissions);
 }
 
 void hr_meter_start(struct hr_meter *meter, struct hr_observers *observers, struct hr_limiter *limiter)

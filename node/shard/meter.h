@@ -34,11 +34,16 @@ struct hr_meter_config {
     struct hr_labels labels;
 };
 
+struct hr_meter_budget {
+    uint32_t left;
+    bool is_spent; /* until it is full again: each rise of a rate loses the requests that are under way */
+};
+
 struct hr_meter {
     struct hr_observers *observers; /* NULL: it is off */
     uint32_t observer;
     struct hr_limiter *limiter;
-    uint32_t admissions_left, denials_left; /* of the budgets */
+    struct hr_meter_budget admissions, denials;
     hr_ns refilled_at;
 
     uint64_t rule_denials;              /* decided by a rule, and so by no limit */
