@@ -1,14 +1,21 @@
 #include "node/admin/metrics_page.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/admin/fields.h"
 #include "node/admin/loose_status.h"
 #include "node/admin/memory_status.h"
+#include "node/admin/metrics_cluster.h"
 #include "node/admin/totals.h"
+#include "node/audit/writer_uv.h"
 #include "node/door/envoy/metrics.h"
+#include "node/shard/metrics_labels.h"
 #include "node/shard/metrics_text.h"
+
+/* A combination of labels that has had no request for so long makes room for others. */
+#define LABELS_IDLE_NS (3600 * HR_NS_PER_S)
 
 enum { CLOSED_SLOW, CLOSED_BROKEN, CLOSED_FULL, CLOSED_TLS, CLOSED_EVICTED, CLOSED_REASONS };
 
@@ -17,7 +24,7 @@ struct sample {
     struct hr_metrics_source source;
     struct hr_metrics_limit *limits;
     char (*names)[HR_LIMIT_NAME_BYTES_MAX];
-    char *envoy_text; /* or NULL */
+    char *envoy_text, *labels_text; /* or NULL */
     struct hr_connections_stats connections;
     struct hr_histogram commits;
     struct hr_metrics_pool pools[HR_NODE_POOLS];
@@ -25,6 +32,9 @@ struct sample {
     struct hr_metrics_tally members[HR_MEMBER_LEFT + 1];
     struct hr_metrics_listener listeners[HR_DOOR_COUNT];
     struct hr_metrics_region regions[HR_REGIONS_MAX];
+    struct hr_metrics_shard shards[HR_WORKERS_MAX];
+    struct hr_metrics_signal signals[HR_SIGNALS_MAX];
+    struct hr_label_counts *labels; /* the node's; only until the survey ends */
 };
 
 /* --- the node as a whole; the first worker is paused --- */
@@ -40,46 +50,35 @@ static bool name_limits(struct sample *sample, const struct hr_limit_set *set)
         struct hr_span name = set->limits[i].name;
         name.bytes = name.bytes < sizeof(*sample->names) ? name.bytes : sizeof(*sample->names);
         memcpy(sample->names[i], name.at, name.bytes);
-        sample->limits[i].name = (struct hr_span){sample->names[i], name.bytes};
+        sample->limits[i] = (struct hr_metrics_limit){
+            .name = {sample->names[i], name.bytes},
+            .algorithm = set->limits[i].rule.algorithm,
+            .is_loose = hr_limit_is_loose(&set->limits[i]),
+            .is_on_trial = set->limits[i].mode == HR_SHADOW || set->limits[i].has_canary,
+        };
     }
     sample->source.limits = sample->limits;
     sample->source.limit_count = set->limit_count;
     return true;
 }
 
-/* How many members are in each state, in the order of the states. A node that is alone is one that is alive. */
-static void count_members(const struct hr_control *control, struct hr_metrics_tally tallies[HR_MEMBER_LEFT + 1])
+static uint32_t read_signals(const struct hr_signal_states *states, hr_ns now, struct hr_metrics_signal *signals)
 {
-    for (int state = HR_MEMBER_ALIVE; state <= HR_MEMBER_LEFT; state++) {
-        const char *name = hr_member_state_name((enum hr_member_state)state);
-        tallies[state] = (struct hr_metrics_tally){.name = hr_span_of(name)};
-    }
-    if (control->cluster == NULL) {
-        tallies[HR_MEMBER_ALIVE].count = 1;
-        return;
-    }
-    const struct hr_members *members = control->cluster->members;
-    for (uint32_t i = 0; i < members->count; i++) {
-        tallies[members->all[i].state].count++;
-    }
-}
-
-/* What is known of the other regions. */
-static uint32_t region_metrics(const struct hr_control *control, struct hr_now now, struct hr_metrics_region *regions)
-{
-    struct hr_cap_status status;
-    uint32_t count = 0;
-    if (hr_core_caps(control->cores[0]) == NULL) {
-        return 0;
-    }
-    hr_cap_keeper_status(hr_core_caps(control->cores[0]), now.steady, &status);
-    for (uint32_t k = 0; k < status.region_count; k++) {
-        if (k != status.self && status.regions[k].word_age_ns >= 0) {
-            regions[count++] =
-                (struct hr_metrics_region){status.regions[k].name, (uint64_t)status.regions[k].word_age_ns};
+    for (uint32_t i = 0; i < states->count; i++) {
+        const struct hr_signal *spec = states->all[i].spec;
+        const struct hr_signal_reading reading = hr_signals_read(states, i, now);
+        (void)snprintf(signals[i].name, sizeof(signals[i].name), "%.*s", (int)spec->name.bytes, spec->name.at);
+        if (spec->kind != HR_SIGNAL_GAUGE) {
+            signals[i].state = (enum hr_metrics_signal_state)hr_signals_breaker(states, i, now);
+        } else if (reading.is_present) {
+            signals[i].state = HR_METRICS_FRESH;
+            (void)snprintf(signals[i].value, sizeof(signals[i].value), "%.*s", (int)reading.text.bytes,
+                           reading.text.at);
+        } else {
+            signals[i].state = HR_METRICS_STALE;
         }
     }
-    return count;
+    return states->count;
 }
 
 static void read_store(struct sample *sample, const struct hr_control *control)
@@ -103,23 +102,36 @@ static void read_node(struct sample *sample, const struct hr_control *control, s
     struct hr_metrics_source *source = &sample->source;
     const struct hr_ownership *ownership = hr_core_ownership(control->cores[0]);
     source->version = hr_span_of(HEADROOM_VERSION);
+    source->region = hr_span_of(control->config->region);
+    source->node = hr_span_of(control->config->name);
     source->started_at_unix_ns = (uint64_t)control->started.wall.ns;
     source->log_losses = control->log_fd->lost_lines;
     source->reload = (struct hr_metrics_reload){!control->has_reload_fault, (uint64_t)control->reloaded.wall.ns,
                                                 source->limit_count};
     source->has_door_fault = control->has_door_fault;
-    count_members(control, sample->members);
+    hr_metrics_read_members(control, sample->members);
     source->members = (struct hr_metrics_tallies){sample->members, HR_MEMBER_LEFT + 1};
     source->view = control->cluster == NULL ? 1 : control->cluster->members->view;
     source->loose = hr_loose_metrics(control->cores[0]);
     source->regions = sample->regions;
-    source->region_count = region_metrics(control, now, sample->regions);
+    source->region_count = hr_metrics_read_regions(control, now.steady, sample->regions);
+    source->shards = sample->shards;
+    source->shard_count = control->worker_count;
+    source->imbalance_permille = hr_metrics_read_partitions(control, sample->shards);
+    source->signals = sample->signals;
+    source->signal_count = read_signals(&hr_core_live(control->cores[0])->signals, now.steady, sample->signals);
+    sample->labels = &hr_shard_meter(hr_core_shard(control->cores[0]))->node_labels;
     if (ownership != NULL) {
         source->left_out = hr_ownership_counts(ownership, now.steady).left_out;
         source->clock_off_s = hr_clock_off_s(hr_ownership_clock_doubt(ownership));
     }
     if (control->doors.shared[HR_DOOR_GRPC] != NULL) {
         sample->envoy_text = hr_envoy_metrics(control->doors.shared[HR_DOOR_GRPC]);
+    }
+    if (control->audit_writer != NULL) {
+        const struct hr_writer_counts entries = hr_writer_counts(control->audit_writer);
+        source->audit_written = entries.written;
+        source->audit_lost = entries.lost;
     }
     read_store(sample, control);
 }
@@ -144,11 +156,15 @@ static void add_limits(struct sample *sample, const struct hr_control *control, 
     const struct hr_limit_set *set = hr_catalog_set(control->catalog);
     struct hr_limiter *limiter = hr_shard_limiter(hr_core_shard(control->cores[worker]));
     struct hr_cap_keeper *caps = hr_core_caps(control->cores[0]);
+    hr_limiter_count_slots(limiter, now);
     for (uint32_t i = 0; i < set->limit_count; i++) {
         struct hr_metrics_limit *limit = &sample->limits[i];
         struct hr_tally tally = hr_limiter_tally(limiter, i);
         limit->allowed += tally.admitted;
-        *(set->limits[i].mode == HR_SHADOW ? &limit->shadow_denied : &limit->denied) += tally.denied;
+        limit->denied += tally.denied - tally.shadow_denied;
+        limit->shadow_denied += tally.shadow_denied;
+        limit->canary_denied += tally.canary_denied;
+        hr_stats_add(&limit->stats, hr_limiter_stats(limiter, i));
         add_account(&limit->memory, hr_limiter_account(limiter, i));
         if (caps != NULL && hr_limit_is_strict(&set->limits[i])) {
             struct hr_cap_limit_status status;
@@ -157,14 +173,37 @@ static void add_limits(struct sample *sample, const struct hr_control *control, 
         }
     }
     struct hr_account_report throttle = hr_limiter_account(limiter, set->limit_count);
-    sample->source.memory.throttle.name = throttle.name;
-    add_account(&sample->source.memory.throttle, throttle);
+    sample->source.throttle.name = throttle.name;
+    add_account(&sample->source.throttle.memory, throttle);
+    hr_stats_add(&sample->source.throttle.stats, hr_limiter_stats(limiter, set->limit_count));
+}
+
+static void add_answers(struct sample *sample, struct hr_shard *shard, uint32_t worker, hr_ns now)
+{
+    const struct hr_shard_counts counts = hr_shard_counts(shard);
+    struct hr_meter *meter = hr_shard_meter(shard);
+    sample->shards[worker].decisions = counts.decisions;
+    sample->source.allowed += counts.decisions - counts.denied;
+    sample->source.denied += counts.denied;
+    sample->source.rule_denials += meter->rule_denials;
+    hr_label_counts_move(&meter->labels, sample->labels);
+    hr_label_counts_expire(&meter->labels, now - LABELS_IDLE_NS);
 }
 
 static void add_use(struct hr_metrics_use *sum, struct hr_metrics_use one)
 {
     sum->used += one.used;
     sum->max += one.max;
+}
+
+static void add_hot(struct hr_metrics_hot *sum, struct hr_hot_counts one)
+{
+    sum->counters += one.counters;
+    sum->blocks += one.blocks;
+    sum->advanced += one.grantor.advanced;
+    sum->returned += one.grantor.returned;
+    sum->lost += one.grantor.lost;
+    sum->spent += one.holder.spent;
 }
 
 static void add_worker(struct sample *sample, const struct hr_control *control, uint32_t worker, struct hr_now now)
@@ -180,7 +219,9 @@ static void add_worker(struct sample *sample, const struct hr_control *control, 
     add_use(&source->replies, hr_shard_replies(shard));
     source->degraded += holds == NULL ? 0 : hr_holds_counts(holds).degraded;
     source->store.lag_ns = lag_ns > source->store.lag_ns ? lag_ns : source->store.lag_ns;
+    add_hot(&source->hot, hr_core_hot_counts(control->cores[worker]));
     add_limits(sample, control, worker, now);
+    add_answers(sample, shard, worker, now.steady);
     hr_add_pools(control, worker, now.steady, sample->pools);
     if (control->workers[worker] != NULL) {
         hr_add_connections(&sample->connections, hr_worker_stats(control->workers[worker]));
@@ -200,11 +241,25 @@ static bool read_worker(struct sample *sample, const struct hr_control *control,
     return true;
 }
 
+/* The node's label counts are the survey's, so they are written before it ends. False: no memory. */
+static bool write_labels(struct sample *sample, hr_ns now)
+{
+    size_t bytes = hr_metrics_write_labels(sample->labels, 0, NULL);
+    sample->labels_text = calloc(bytes + 1, 1);
+    if (sample->labels_text == NULL) {
+        return false;
+    }
+    (void)hr_metrics_write_labels(sample->labels, bytes, sample->labels_text);
+    hr_label_counts_expire(sample->labels, now - LABELS_IDLE_NS);
+    return true;
+}
+
 /* With several workers, this one has left its core when it returns. False: no memory. */
 static bool take_sample(struct sample *sample, const struct hr_control *control, uint32_t self)
 {
+    hr_ns now = hr_clock_now(control->clock).steady;
     if (control->pool == NULL) {
-        return read_worker(sample, control, 0);
+        return read_worker(sample, control, 0) && write_labels(sample, now);
     }
     bool is_whole = true;
     hr_worker_pool_begin_survey(control->pool, self);
@@ -213,6 +268,7 @@ static bool take_sample(struct sample *sample, const struct hr_control *control,
         is_whole = read_worker(sample, control, i);
         hr_worker_pool_resume_one(control->pool, i);
     }
+    is_whole = is_whole && write_labels(sample, now);
     hr_worker_pool_end_survey(control->pool);
     return is_whole;
 }
@@ -265,7 +321,9 @@ static struct hr_span write_page(struct sample *sample, const struct hr_node_con
     sample->source.memory.pools = sample->pools;
     sample->source.memory.pool_count = HR_NODE_POOLS;
     const struct hr_span envoy = hr_span_of(sample->envoy_text == NULL ? "" : sample->envoy_text);
-    size_t bytes = hr_metrics_write(&sample->source, buffer->room, buffer->at) + envoy.bytes;
+    const struct hr_span labels = hr_span_of(sample->labels_text);
+    size_t own_bytes = hr_metrics_write(&sample->source, buffer->room, buffer->at);
+    size_t bytes = own_bytes + labels.bytes + envoy.bytes;
     if (bytes > buffer->room) {
         char *grown = realloc(buffer->at, 2 * bytes);
         if (grown == NULL) {
@@ -275,7 +333,8 @@ static struct hr_span write_page(struct sample *sample, const struct hr_node_con
         buffer->room = 2 * bytes;
         (void)hr_metrics_write(&sample->source, buffer->room, buffer->at);
     }
-    memcpy(buffer->at + bytes - envoy.bytes, envoy.at, envoy.bytes);
+    memcpy(buffer->at + own_bytes, labels.at, labels.bytes);
+    memcpy(buffer->at + own_bytes + labels.bytes, envoy.at, envoy.bytes);
     return (struct hr_span){buffer->at, bytes};
 }
 
@@ -287,6 +346,7 @@ struct hr_span hr_metrics_scrape(struct hr_control *control, uint32_t worker, st
     free(sample.limits);
     free(sample.names);
     free(sample.envoy_text);
+    free(sample.labels_text);
     if (control->pool != NULL) {
         hr_worker_pool_enter(control->pool, worker);
     }
