@@ -1,54 +1,24 @@
 """What a node says at /metrics, under the eyes of Prometheus' own tool: `promtool check metrics` has nothing to say.
 
-    python3 promtool.py BUILD
-
-promtool is the one in PATH, or that of Debian's package, which is unpacked into BUILD/promtool and not installed: its
-service has no business on this machine. Where it cannot be had this says so and exits with 77, in CI with 1."""
+    python3 promtool.py BUILD"""
 import os
 import pathlib
 import re
-import shutil
 import subprocess
 import sys
 import tempfile
 import urllib.request
 
+import programs
+
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib", "py"))
 import rpc  # noqa: E402  its folder is known only now
 
-FETCH_S_MAX = 120
 LIMITS = """limits:
   - {name: key-rps, key: [api_key], algorithm: token_bucket, rate: 5/s, burst: 5}
   - {name: all-day, algorithm: quota, quota: 1000/day, durability: reserved}
   - {name: export, when: {route: export}, algorithm: concurrency, slots: 2, ttl: 1m}
 """
-
-
-def skip(why):
-    print(f"skipped: {why}")
-    sys.exit(1 if os.environ.get("CI") else 77)
-
-
-def fetch(folder):
-    """Debian's, unpacked."""
-    folder.mkdir(exist_ok=True)
-    try:
-        subprocess.run(["apt-get", "-q", "download", "prometheus"], cwd=folder, check=True, timeout=FETCH_S_MAX,
-                       capture_output=True)
-        for package in folder.glob("prometheus_*.deb"):
-            subprocess.run(["dpkg-deb", "-x", package, folder], check=True)
-            package.unlink()
-    except (OSError, subprocess.SubprocessError) as problem:
-        skip(f"promtool is not installed, and Debian's cannot be had: {problem}")
-
-
-def find_promtool(build):
-    own = build / "promtool" / "usr" / "bin" / "promtool"
-    if shutil.which("promtool"):
-        return shutil.which("promtool")
-    if not own.exists():
-        fetch(build / "promtool")
-    return own if own.exists() else skip("Debian's package has no promtool")
 
 
 def use(client):
@@ -82,7 +52,7 @@ def metrics(build, folder):
 
 def main():
     build = pathlib.Path(sys.argv[1]).resolve()
-    promtool = find_promtool(build)
+    promtool = programs.debian(build, "prometheus", ["prometheus"]) / "usr/bin/promtool"
     with tempfile.TemporaryDirectory() as folder:
         text = metrics(build, pathlib.Path(folder))
     assert b"headroom_decisions_total" in text, text.decode()

@@ -1,0 +1,173 @@
+# Prometheus rules for Headroom. docs/MONITORING.md says what to do about each alert.
+# After a change: promtool test rules alerts_test.yaml
+groups:
+  - name: headroom-traffic
+    rules:
+      - record: region_result:headroom_answers:rate5m
+        expr: |
+          sum by (job, region, result) (
+            rate(headroom_answers_total[5m]) * on (job, instance) group_left (region) headroom_node_info
+          )
+      - record: region:headroom_answers:rate5m
+        expr: sum by (job, region) (region_result:headroom_answers:rate5m)
+      - record: region:headroom_answers:baseline1h
+        expr: avg_over_time(region:headroom_answers:rate5m[1h] offset 10m)
+      - record: region:headroom_denied:ratio_rate5m
+        expr: |
+          sum by (job, region) (region_result:headroom_answers:rate5m{result="denied"})
+          / (region:headroom_answers:rate5m > 0)
+      - record: limit:headroom_quota_exhausted:ratio_rate5m
+        expr: |
+          sum by (job, limit) (rate(headroom_quota_exhausted_total[5m]))
+          / (sum by (job, limit) (rate(headroom_decisions_total[5m])) > 0)
+      - record: limit:headroom_quota_exhausted_keys:ratio
+        expr: sum by (job, limit) (headroom_quota_exhausted_keys) / (sum by (job, limit) (headroom_quota_keys) > 0)
+      - record: shard:headroom_shard_decisions:rate5m
+        expr: |
+          sum by (job, region, instance, shard) (
+            rate(headroom_shard_decisions_total[5m]) * on (job, instance) group_left (region) headroom_node_info
+          )
+      # A worker's part of its region's load over its part of the 4096 partitions. 1 is even, whatever the weights.
+      - record: shard:headroom_shard_imbalance:ratio
+        expr: |
+          shard:headroom_shard_decisions:rate5m
+          / on (job, instance, shard) group_left () (headroom_shard_partitions / 4096 > 0)
+          / on (job, region) group_left () (region:headroom_answers:rate5m > 0)
+
+      - alert: HeadroomHighDenialRatio
+        expr: region:headroom_denied:ratio_rate5m > 0.1 and region:headroom_answers:rate5m > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests in {{ $labels.region }} are denied."
+      - alert: HeadroomQuotaExhaustion
+        expr: |
+          limit:headroom_quota_exhausted:ratio_rate5m > 0.25
+          or (limit:headroom_quota_exhausted:ratio_rate5m > 0 and limit:headroom_quota_exhausted_keys:ratio >= 0.1)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Keys have used up the quota {{ $labels.limit }}; it denies {{ $value | humanizePercentage }} of its requests."
+      - alert: HeadroomShardImbalance
+        expr: shard:headroom_shard_imbalance:ratio > 1.5 and shard:headroom_shard_decisions:rate5m > 1000
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Worker {{ $labels.shard }} of {{ $labels.instance }} has {{ printf "%.1f" $value }} times its share of the load.'
+      - alert: HeadroomTrafficSpike
+        expr: |
+          region:headroom_answers:rate5m / (region:headroom_answers:baseline1h > 1) > 3
+          and region:headroom_answers:rate5m > 10
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Traffic in {{ $labels.region }} is over three times that of the last hour."
+      - alert: HeadroomTrafficDrop
+        expr: region:headroom_answers:rate5m / (region:headroom_answers:baseline1h > 10) < 0.25
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Traffic in {{ $labels.region }} is under a quarter of that of the last hour."
+
+  - name: headroom-cluster
+    rules:
+      - alert: HeadroomDegradedAnswers
+        expr: |
+          sum by (job, region) (
+            rate(headroom_degraded_decisions_total[2m]) * on (job, instance) group_left (region) headroom_node_info
+          )
+          / sum by (job, region) (
+            rate(headroom_answers_total[2m]) * on (job, instance) group_left (region) headroom_node_info
+          ) > 0.01
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the answers in {{ $labels.region }} are made without the counter's owner."
+      - alert: HeadroomRegionSilent
+        expr: |
+          max by (job, region, peer_region) (
+            headroom_region_live_nodes * on (job, instance) group_left (region) headroom_node_info
+          ) == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.region }} hears no node of {{ $labels.peer_region }}."
+      - alert: HeadroomGlobalLimitsStale
+        expr: |
+          max by (job, region, peer_region) (
+            headroom_global_staleness_seconds * on (job, instance) group_left (region) headroom_node_info
+          ) > 10
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.region }} gets no reports about global limits from {{ $labels.peer_region }}."
+      - alert: HeadroomNodeDead
+        expr: max by (job) (headroom_members{state="dead"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Dead nodes: {{ $value }}."
+      - alert: HeadroomScrapeFailing
+        expr: up == 0 and on (job, instance) last_over_time(headroom_node_info[1d])
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer at /metrics."
+
+  - name: headroom-node
+    rules:
+      - alert: HeadroomPoolNearFull
+        expr: headroom_pool_used_ratio > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The pool {{ $labels.pool }} of {{ $labels.instance }} is {{ $value | humanizePercentage }} full."
+      - alert: HeadroomCountersLeftOut
+        expr: increase(headroom_left_out_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no room for the counters of other nodes."
+      - alert: HeadroomRequestsFailing
+        expr: rate(headroom_errors_total{code=~"UNAVAILABLE|RESOURCE_EXHAUSTED|INTERNAL"}[2m]) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} answers requests with {{ $labels.code }}."
+      - alert: HeadroomConnectionsRefused
+        expr: rate(headroom_connections_refused_total[2m]) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses connections to {{ $labels.listener }}."
+      - alert: HeadroomStoreFailing
+        expr: rate(headroom_store_failures_total[2m]) > 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write to its disk."
+      - alert: HeadroomAuditEntriesLost
+        expr: increase(headroom_audit_entries_total{result="lost"}[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has lost entries of its decision log."
+      - alert: HeadroomReloadFailed
+        expr: headroom_limits_last_reload_successful == 0 or headroom_files_last_reload_successful == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has refused a changed file, and runs on the old one."
+      - alert: HeadroomClockWrong
+        expr: headroom_clock_off_seconds > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off its region's."
+      - alert: HeadroomBreakerOpen
+        expr: |
+          max by (job, region, signal) (
+            (1 - headroom_signal_state{state="closed"}) * on (job, instance) group_left (region) headroom_node_info
+          ) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The breaker {{ $labels.signal }} in {{ $labels.region }} has not closed for five minutes."

@@ -1,0 +1,424 @@
+# promtool test rules alerts_test.yaml. Samples are a minute apart: a counter that grows by 600 is 10 a second.
+rule_files: [alerts.yaml]
+evaluation_interval: 1m
+
+tests:
+  - name: a busy, healthy region is quiet, also where weights are 3 to 1
+    interval: 1m
+    input_series:
+      - {series: 'headroom_node_info{job="h", instance="a", region="eu"}', values: '1x90'}
+      - {series: 'headroom_node_info{job="h", instance="b", region="eu"}', values: '1x90'}
+      - {series: 'headroom_answers_total{job="h", instance="a", result="allowed"}', values: '0+342000x90'}
+      - {series: 'headroom_answers_total{job="h", instance="a", result="denied"}', values: '0+18000x90'}
+      - {series: 'headroom_answers_total{job="h", instance="b", result="allowed"}', values: '0+120000x90'}
+      - {series: 'headroom_answers_total{job="h", instance="b", result="denied"}', values: '0x90'}
+      - {series: 'headroom_shard_decisions_total{job="h", instance="a", shard="0"}', values: '0+360000x90'}
+      - {series: 'headroom_shard_partitions{job="h", instance="a", shard="0"}', values: '3072x90'}
+      - {series: 'headroom_shard_decisions_total{job="h", instance="b", shard="0"}', values: '0+120000x90'}
+      - {series: 'headroom_shard_partitions{job="h", instance="b", shard="0"}', values: '1024x90'}
+      - {series: 'headroom_quota_exhausted_total{job="h", instance="a", limit="monthly"}', values: '0+60x90'}
+      - {series: 'headroom_decisions_total{job="h", instance="a", limit="monthly", result="denied"}', values: '0+60x90'}
+      - {series: 'headroom_decisions_total{job="h", instance="a", limit="monthly", result="allowed"}', values: '0+6000x90'}
+      - {series: 'headroom_quota_keys{job="h", instance="a", limit="monthly"}', values: '100x90'}
+      - {series: 'headroom_quota_exhausted_keys{job="h", instance="a", limit="monthly"}', values: '2x90'}
+      - {series: 'headroom_errors_total{job="h", instance="a", code="INVALID_ARGUMENT"}', values: '0+60x90'}
+      - {series: 'up{job="h", instance="a"}', values: '1x90'}
+      - {series: 'headroom_region_live_nodes{job="h", instance="a", peer_region="us"}', values: '3x90'}
+      - {series: 'headroom_global_staleness_seconds{job="h", instance="a", peer_region="us", cap="loose"}', values: '0.3x90'}
+      - {series: 'headroom_members{job="h", instance="a", state="dead"}', values: '0x90'}
+      - {series: 'headroom_pool_used_ratio{job="h", instance="a", pool="counters"}', values: '0.7x90'}
+      - {series: 'headroom_degraded_decisions_total{job="h", instance="a"}', values: '0x90'}
+      - {series: 'headroom_left_out_total{job="h", instance="a"}', values: '0x90'}
+      - {series: 'headroom_errors_total{job="h", instance="a", code="UNAVAILABLE"}', values: '0x90'}
+      - {series: 'headroom_connections_refused_total{job="h", instance="a", listener="rpc"}', values: '0x90'}
+      - {series: 'headroom_store_failures_total{job="h", instance="a"}', values: '0x90'}
+      - {series: 'headroom_audit_entries_total{job="h", instance="a", result="lost"}', values: '0x90'}
+      - {series: 'headroom_clock_off_seconds{job="h", instance="a"}', values: '0x90'}
+      - {series: 'headroom_limits_last_reload_successful{job="h", instance="a"}', values: '1x90'}
+      - {series: 'headroom_files_last_reload_successful{job="h", instance="a"}', values: '1x90'}
+      - {series: 'headroom_signal_state{job="h", instance="a", signal="payments", state="closed"}', values: '1x90'}
+    promql_expr_test:
+      - {expr: 'max_over_time(ALERTS{alertstate="firing"}[1d])', eval_time: 90m, exp_samples: []}
+
+  - name: an idle region is quiet
+    interval: 1m
+    input_series:
+      - {series: 'headroom_node_info{job="h", instance="a", region="eu"}', values: '1x90'}
+      - {series: 'headroom_answers_total{job="h", instance="a", result="allowed"}', values: '0x90'}
+      - {series: 'headroom_answers_total{job="h", instance="a", result="denied"}', values: '0x90'}
+      - {series: 'headroom_shard_decisions_total{job="h", instance="a", shard="0"}', values: '0x90'}
+      - {series: 'headroom_shard_partitions{job="h", instance="a", shard="0"}', values: '4096x90'}
+      - {series: 'headroom_quota_exhausted_total{job="h", instance="a", limit="monthly"}', values: '0+0x90'}
+      - {series: 'headroom_decisions_total{job="h", instance="a", limit="monthly", result="denied"}', values: '0+0x90'}
+      - {series: 'headroom_decisions_total{job="h", instance="a", limit="monthly", result="allowed"}', values: '0+0x90'}
+      - {series: 'headroom_quota_keys{job="h", instance="a", limit="monthly"}', values: '0x90'}
+      - {series: 'headroom_quota_exhausted_keys{job="h", instance="a", limit="monthly"}', values: '0x90'}
+      - {series: 'up{job="h", instance="a"}', values: '1x90'}
+      - {series: 'headroom_region_live_nodes{job="h", instance="a", peer_region="us"}', values: '3x90'}
+      - {series: 'headroom_global_staleness_seconds{job="h", instance="a", peer_region="us", cap="loose"}', values: '0.3x90'}
+      - {series: 'headroom_members{job="h", instance="a", state="dead"}', values: '0x90'}
+      - {series: 'headroom_pool_used_ratio{job="h", instance="a", pool="counters"}', values: '0x90'}
+      - {series: 'headroom_degraded_decisions_total{job="h", instance="a"}', values: '0x90'}
+      - {series: 'headroom_left_out_total{job="h", instance="a"}', values: '0x90'}
+      - {series: 'headroom_errors_total{job="h", instance="a", code="UNAVAILABLE"}', values: '0x90'}
+      - {series: 'headroom_connections_refused_total{job="h", instance="a", listener="rpc"}', values: '0x90'}
+      - {series: 'headroom_store_failures_total{job="h", instance="a"}', values: '0x90'}
+      - {series: 'headroom_audit_entries_total{job="h", instance="a", result="lost"}', values: '0x90'}
+      - {series: 'headroom_clock_off_seconds{job="h", instance="a"}', values: '0x90'}
+      - {series: 'headroom_limits_last_reload_successful{job="h", instance="a"}', values: '1x90'}
+      - {series: 'headroom_files_last_reload_successful{job="h", instance="a"}', values: '1x90'}
+      - {series: 'headroom_signal_state{job="h", instance="a", signal="payments", state="closed"}', values: '1x90'}
+    promql_expr_test:
+      - {expr: 'max_over_time(ALERTS{alertstate="firing"}[1d])', eval_time: 90m, exp_samples: []}
+
+  - name: a few denied requests, and the first traffic after an idle hour, are no news
+    interval: 1m
+    input_series:
+      - {series: 'headroom_node_info{job="h", instance="a", region="eu"}', values: '1x90'}
+      - {series: 'headroom_answers_total{job="h", instance="a", result="allowed"}', values: '0x70 6000+6000x19'}
+      - {series: 'headroom_answers_total{job="h", instance="a", result="denied"}', values: '0+6x90'}
+    promql_expr_test:
+      - {expr: 'max_over_time(ALERTS{alertstate="firing"}[1d])', eval_time: 80m, exp_samples: []}
+
+  - name: a restart with a moment of fallback is quiet
+    interval: 1m
+    input_series:
+      - {series: 'headroom_node_info{job="h", instance="b", region="eu"}', values: '1x40'}
+      - {series: 'headroom_node_info{job="h", instance="a", region="eu"}', values: '1x19 stale 1x19'}
+      - {series: 'up{job="h", instance="a"}', values: '1x19 0 1x19'}
+      - {series: 'headroom_answers_total{job="h", instance="a", result="allowed"}', values: '0+6000x19 stale 0+6000x19'}
+      - {series: 'headroom_answers_total{job="h", instance="a", result="denied"}', values: '0x19 stale 0x19'}
+      - {series: 'headroom_answers_total{job="h", instance="b", result="allowed"}', values: '0+6000x40'}
+      - {series: 'headroom_answers_total{job="h", instance="b", result="denied"}', values: '0x40'}
+      - {series: 'headroom_degraded_decisions_total{job="h", instance="b"}', values: '0x19 3000x20'}
+      - {series: 'headroom_errors_total{job="h", instance="b", code="UNAVAILABLE"}', values: '0x19 50x20'}
+      - {series: 'headroom_members{job="h", instance="b", state="dead"}', values: '0x19 1 0x19'}
+    promql_expr_test:
+      - {expr: 'max_over_time(ALERTS{alertstate="firing"}[1d])', eval_time: 40m, exp_samples: []}
+
+  - name: one busy key on a region with little load is quiet
+    interval: 1m
+    input_series:
+      - {series: 'headroom_node_info{job="h", instance="a", region="eu"}', values: '1x30'}
+      - {series: 'headroom_node_info{job="h", instance="b", region="eu"}', values: '1x30'}
+      - {series: 'headroom_answers_total{job="h", instance="a", result="allowed"}', values: '0+6000x30'}
+      - {series: 'headroom_answers_total{job="h", instance="a", result="denied"}', values: '0x30'}
+      - {series: 'headroom_answers_total{job="h", instance="b", result="allowed"}', values: '0x30'}
+      - {series: 'headroom_answers_total{job="h", instance="b", result="denied"}', values: '0x30'}
+      - {series: 'headroom_shard_decisions_total{job="h", instance="a", shard="0"}', values: '0+6000x30'}
+      - {series: 'headroom_shard_partitions{job="h", instance="a", shard="0"}', values: '2048x30'}
+      - {series: 'headroom_shard_decisions_total{job="h", instance="b", shard="0"}', values: '0x30'}
+      - {series: 'headroom_shard_partitions{job="h", instance="b", shard="0"}', values: '2048x30'}
+    promql_expr_test:
+      - {expr: 'max_over_time(ALERTS{alertstate="firing"}[1d])', eval_time: 30m, exp_samples: []}
+
+  - name: a quota in shadow is quiet however many keys have used it up
+    interval: 1m
+    input_series:
+      - {series: 'headroom_quota_exhausted_total{job="h", instance="a", limit="monthly"}', values: '0+0x30'}
+      - {series: 'headroom_decisions_total{job="h", instance="a", limit="monthly", result="denied"}', values: '0+0x30'}
+      - {series: 'headroom_decisions_total{job="h", instance="a", limit="monthly", result="allowed"}', values: '0+600x30'}
+      - {series: 'headroom_quota_keys{job="h", instance="a", limit="monthly"}', values: '10x30'}
+      - {series: 'headroom_quota_exhausted_keys{job="h", instance="a", limit="monthly"}', values: '10x30'}
+    promql_expr_test:
+      - {expr: 'max_over_time(ALERTS{alertstate="firing"}[1d])', eval_time: 30m, exp_samples: []}
+
+  - name: a target that is no Headroom node is not ours to report
+    interval: 1m
+    input_series:
+      - {series: 'up{job="h", instance="a"}', values: '0x30'}
+    promql_expr_test:
+      - {expr: 'max_over_time(ALERTS{alertstate="firing"}[1d])', eval_time: 30m, exp_samples: []}
+
+  - name: denials are summed over the region
+    interval: 1m
+    input_series:
+      - {series: 'headroom_node_info{job="h", instance="a", region="eu"}', values: '1x30'}
+      - {series: 'headroom_node_info{job="h", instance="b", region="eu"}', values: '1x30'}
+      - {series: 'headroom_answers_total{job="h", instance="a", result="allowed"}', values: '0+600x30'}
+      - {series: 'headroom_answers_total{job="h", instance="a", result="denied"}', values: '0+600x30'}
+      - {series: 'headroom_answers_total{job="h", instance="b", result="allowed"}', values: '0+1200x30'}
+      - {series: 'headroom_answers_total{job="h", instance="b", result="denied"}', values: '0x30'}
+    alert_rule_test:
+      - {alertname: HeadroomHighDenialRatio, eval_time: 9m, exp_alerts: []}
+      - alertname: HeadroomHighDenialRatio
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: h, region: eu}
+            exp_annotations: {summary: "25% of the requests in eu are denied."}
+
+  - name: many keys have used up a quota
+    interval: 1m
+    input_series:
+      - {series: 'headroom_quota_exhausted_total{job="h", instance="a", limit="monthly"}', values: '0+30x30'}
+      - {series: 'headroom_decisions_total{job="h", instance="a", limit="monthly", result="denied"}', values: '0+30x30'}
+      - {series: 'headroom_decisions_total{job="h", instance="a", limit="monthly", result="allowed"}', values: '0+570x30'}
+      - {series: 'headroom_quota_keys{job="h", instance="a", limit="monthly"}', values: '100x30'}
+      - {series: 'headroom_quota_exhausted_keys{job="h", instance="a", limit="monthly"}', values: '20x30'}
+    alert_rule_test:
+      - {alertname: HeadroomQuotaExhaustion, eval_time: 9m, exp_alerts: []}
+      - alertname: HeadroomQuotaExhaustion
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: h, limit: monthly}
+            exp_annotations: {summary: "Keys have used up the quota monthly; it denies 5% of its requests."}
+
+  - name: a strict quota, whose keys are not counted, is used up
+    interval: 1m
+    input_series:
+      - {series: 'headroom_quota_exhausted_total{job="h", instance="a", limit="monthly"}', values: '0+300x30'}
+      - {series: 'headroom_decisions_total{job="h", instance="a", limit="monthly", result="denied"}', values: '0+300x30'}
+      - {series: 'headroom_decisions_total{job="h", instance="a", limit="monthly", result="allowed"}', values: '0+300x30'}
+    alert_rule_test:
+      - {alertname: HeadroomQuotaExhaustion, eval_time: 9m, exp_alerts: []}
+      - alertname: HeadroomQuotaExhaustion
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: h, limit: monthly}
+            exp_annotations: {summary: "Keys have used up the quota monthly; it denies 50% of its requests."}
+
+  - name: one worker has most of the load
+    interval: 1m
+    input_series:
+      - {series: 'headroom_node_info{job="h", instance="a", region="eu"}', values: '1x30'}
+      - {series: 'headroom_node_info{job="h", instance="b", region="eu"}', values: '1x30'}
+      - {series: 'headroom_answers_total{job="h", instance="a", result="allowed"}', values: '0+540000x30'}
+      - {series: 'headroom_answers_total{job="h", instance="a", result="denied"}', values: '0x30'}
+      - {series: 'headroom_answers_total{job="h", instance="b", result="allowed"}', values: '0+60000x30'}
+      - {series: 'headroom_answers_total{job="h", instance="b", result="denied"}', values: '0x30'}
+      - {series: 'headroom_shard_decisions_total{job="h", instance="a", shard="0"}', values: '0+540000x30'}
+      - {series: 'headroom_shard_partitions{job="h", instance="a", shard="0"}', values: '2048x30'}
+      - {series: 'headroom_shard_decisions_total{job="h", instance="b", shard="0"}', values: '0+60000x30'}
+      - {series: 'headroom_shard_partitions{job="h", instance="b", shard="0"}', values: '2048x30'}
+    alert_rule_test:
+      - {alertname: HeadroomShardImbalance, eval_time: 14m, exp_alerts: []}
+      - alertname: HeadroomShardImbalance
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: h, region: eu, instance: a, shard: "0"}
+            exp_annotations: {summary: "Worker 0 of a has 1.8 times its share of the load."}
+
+  - name: traffic rises tenfold and stays there
+    interval: 1m
+    input_series:
+      - {series: 'headroom_node_info{job="h", instance="a", region="eu"}', values: '1x150'}
+      - {series: 'headroom_answers_total{job="h", instance="a", result="allowed"}', values: '0+600x70 48000+6000x79'}
+      - {series: 'headroom_answers_total{job="h", instance="a", result="denied"}', values: '0x150'}
+    alert_rule_test:
+      - {alertname: HeadroomTrafficSpike, eval_time: 70m, exp_alerts: []}
+      - alertname: HeadroomTrafficSpike
+        eval_time: 76m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: h, region: eu}
+            exp_annotations: {summary: "Traffic in eu is over three times that of the last hour."}
+      - {alertname: HeadroomTrafficSpike, eval_time: 150m, exp_alerts: []}
+
+  - name: traffic ends
+    interval: 1m
+    input_series:
+      - {series: 'headroom_node_info{job="h", instance="a", region="eu"}', values: '1x150'}
+      - {series: 'headroom_answers_total{job="h", instance="a", result="allowed"}', values: '0+6000x70 420000x79'}
+      - {series: 'headroom_answers_total{job="h", instance="a", result="denied"}', values: '0x150'}
+    alert_rule_test:
+      - {alertname: HeadroomTrafficDrop, eval_time: 70m, exp_alerts: []}
+      - alertname: HeadroomTrafficDrop
+        eval_time: 78m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: h, region: eu}
+            exp_annotations: {summary: "Traffic in eu is under a quarter of that of the last hour."}
+      - {alertname: HeadroomTrafficDrop, eval_time: 150m, exp_alerts: []}
+
+  - name: the fallback decides for ten minutes
+    interval: 1m
+    input_series:
+      - {series: 'headroom_node_info{job="h", instance="a", region="eu"}', values: '1x30'}
+      - {series: 'headroom_answers_total{job="h", instance="a", result="allowed"}', values: '0+600x30'}
+      - {series: 'headroom_answers_total{job="h", instance="a", result="denied"}', values: '0x30'}
+      - {series: 'headroom_degraded_decisions_total{job="h", instance="a"}', values: '0x10 300+300x9 3000x10'}
+    alert_rule_test:
+      - {alertname: HeadroomDegradedAnswers, eval_time: 12m, exp_alerts: []}
+      - alertname: HeadroomDegradedAnswers
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: h, region: eu}
+            exp_annotations: {summary: "50% of the answers in eu are made without the counter's owner."}
+      - {alertname: HeadroomDegradedAnswers, eval_time: 25m, exp_alerts: []}
+
+  - name: a region is silent once no node hears it
+    interval: 1m
+    input_series:
+      - {series: 'headroom_node_info{job="h", instance="a", region="eu"}', values: '1x30'}
+      - {series: 'headroom_node_info{job="h", instance="b", region="eu"}', values: '1x30'}
+      - {series: 'headroom_region_live_nodes{job="h", instance="a", peer_region="us"}', values: '0x20 3x9'}
+      - {series: 'headroom_region_live_nodes{job="h", instance="b", peer_region="us"}', values: '3x10 0x9 3x9'}
+    alert_rule_test:
+      - {alertname: HeadroomRegionSilent, eval_time: 12m, exp_alerts: []}
+      - alertname: HeadroomRegionSilent
+        eval_time: 14m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: h, region: eu, peer_region: us}
+            exp_annotations: {summary: "eu hears no node of us."}
+      - {alertname: HeadroomRegionSilent, eval_time: 22m, exp_alerts: []}
+
+  - name: usage reports stop
+    interval: 1m
+    input_series:
+      - {series: 'headroom_node_info{job="h", instance="a", region="eu"}', values: '1x20'}
+      - {series: 'headroom_global_staleness_seconds{job="h", instance="a", peer_region="us", cap="loose"}', values: '0.2x5 30+60x14'}
+    alert_rule_test:
+      - {alertname: HeadroomGlobalLimitsStale, eval_time: 7m, exp_alerts: []}
+      - alertname: HeadroomGlobalLimitsStale
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: h, region: eu, peer_region: us}
+            exp_annotations: {summary: "eu gets no reports about global limits from us."}
+
+  - name: a node stays dead
+    interval: 1m
+    input_series:
+      - {series: 'headroom_members{job="h", instance="a", state="dead"}', values: '0x5 1x14'}
+      - {series: 'headroom_members{job="h", instance="b", state="dead"}', values: '0x5 1x14'}
+    alert_rule_test:
+      - {alertname: HeadroomNodeDead, eval_time: 9m, exp_alerts: []}
+      - alertname: HeadroomNodeDead
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: h}
+            exp_annotations: {summary: "Dead nodes: 1."}
+
+  - name: a node cannot be scraped
+    interval: 1m
+    input_series:
+      - {series: 'headroom_node_info{job="h", instance="a", region="eu"}', values: '1x5 stale'}
+      - {series: 'up{job="h", instance="a"}', values: '1x5 0x14'}
+    alert_rule_test:
+      - {alertname: HeadroomScrapeFailing, eval_time: 9m, exp_alerts: []}
+      - alertname: HeadroomScrapeFailing
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: h, instance: a}
+            exp_annotations: {summary: "a does not answer at /metrics."}
+
+  - name: a pool fills
+    interval: 1m
+    input_series:
+      - {series: 'headroom_pool_used_ratio{job="h", instance="a", pool="leases"}', values: '0.8x5 0.9x14'}
+    alert_rule_test:
+      - {alertname: HeadroomPoolNearFull, eval_time: 9m, exp_alerts: []}
+      - alertname: HeadroomPoolNearFull
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: h, instance: a, pool: leases}
+            exp_annotations: {summary: "The pool leases of a is 90% full."}
+
+  - name: copies find no room
+    interval: 1m
+    input_series:
+      - {series: 'headroom_left_out_total{job="h", instance="a"}', values: '0x5 40x24'}
+    alert_rule_test:
+      - {alertname: HeadroomCountersLeftOut, eval_time: 5m, exp_alerts: []}
+      - alertname: HeadroomCountersLeftOut
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: h, instance: a}
+            exp_annotations: {summary: "a has no room for the counters of other nodes."}
+      - {alertname: HeadroomCountersLeftOut, eval_time: 20m, exp_alerts: []}
+
+  - name: requests keep failing
+    interval: 1m
+    input_series:
+      - {series: 'headroom_errors_total{job="h", instance="a", code="UNAVAILABLE"}', values: '0x5 10+10x14'}
+    alert_rule_test:
+      - {alertname: HeadroomRequestsFailing, eval_time: 9m, exp_alerts: []}
+      - alertname: HeadroomRequestsFailing
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: h, instance: a, code: UNAVAILABLE}
+            exp_annotations: {summary: "a answers requests with UNAVAILABLE."}
+
+  - name: connections keep being refused
+    interval: 1m
+    input_series:
+      - {series: 'headroom_connections_refused_total{job="h", instance="a", listener="rpc"}', values: '0x5 10+10x14'}
+    alert_rule_test:
+      - {alertname: HeadroomConnectionsRefused, eval_time: 9m, exp_alerts: []}
+      - alertname: HeadroomConnectionsRefused
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: h, instance: a, listener: rpc}
+            exp_annotations: {summary: "a refuses connections to rpc."}
+
+  - name: the disk is full
+    interval: 1m
+    input_series:
+      - {series: 'headroom_store_failures_total{job="h", instance="a"}', values: '0x5 10+10x14'}
+    alert_rule_test:
+      - {alertname: HeadroomStoreFailing, eval_time: 7m, exp_alerts: []}
+      - alertname: HeadroomStoreFailing
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: h, instance: a}
+            exp_annotations: {summary: "a cannot write to its disk."}
+
+  - name: the decision log loses entries
+    interval: 1m
+    input_series:
+      - {series: 'headroom_audit_entries_total{job="h", instance="a", result="lost"}', values: '0x5 40x24'}
+      - {series: 'headroom_audit_entries_total{job="h", instance="a", result="written"}', values: '0+60x29'}
+    alert_rule_test:
+      - {alertname: HeadroomAuditEntriesLost, eval_time: 5m, exp_alerts: []}
+      - alertname: HeadroomAuditEntriesLost
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: h, instance: a, result: lost}
+            exp_annotations: {summary: "a has lost entries of its decision log."}
+      - {alertname: HeadroomAuditEntriesLost, eval_time: 20m, exp_alerts: []}
+
+  - name: a limits file is refused
+    interval: 1m
+    input_series:
+      - {series: 'headroom_limits_last_reload_successful{job="h", instance="a"}', values: '1x5 0x14'}
+    alert_rule_test:
+      - {alertname: HeadroomReloadFailed, eval_time: 9m, exp_alerts: []}
+      - alertname: HeadroomReloadFailed
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: h, instance: a}
+            exp_annotations: {summary: "a has refused a changed file, and runs on the old one."}
+
+  - name: a certificate is refused
+    interval: 1m
+    input_series:
+      - {series: 'headroom_files_last_reload_successful{job="h", instance="a"}', values: '1x5 0x14'}
+    alert_rule_test:
+      - {alertname: HeadroomReloadFailed, eval_time: 9m, exp_alerts: []}
+      - alertname: HeadroomReloadFailed
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: h, instance: a}
+            exp_annotations: {summary: "a has refused a changed file, and runs on the old one."}
+
+  - name: a clock is two hours off
+    interval: 1m
+    input_series:
+      - {series: 'headroom_clock_off_seconds{job="h", instance="a"}', values: '0x5 7200x14'}
+    alert_rule_test:
+      - {alertname: HeadroomClockWrong, eval_time: 9m, exp_alerts: []}
+      - alertname: HeadroomClockWrong
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: h, instance: a}
+            exp_annotations: {summary: "The clock of a is 2h 0m 0s off its region's."}
+
+  - name: a breaker does not close
+    interval: 1m
+    input_series:
+      - {series: 'headroom_node_info{job="h", instance="a", region="eu"}', values: '1x20'}
+      - {series: 'headroom_signal_state{job="h", instance="a", signal="payments", state="closed"}', values: '1x5 0x14'}
+    alert_rule_test:
+      - {alertname: HeadroomBreakerOpen, eval_time: 9m, exp_alerts: []}
+      - alertname: HeadroomBreakerOpen
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: h, region: eu, signal: payments}
+            exp_annotations: {summary: "The breaker payments in eu has not closed for five minutes."}
