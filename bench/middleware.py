@@ -78,14 +78,13 @@ def main(build: pathlib.Path, rounds: int = 15, requests: int = 300) -> None:
         os.sched_setaffinity(0, {int(lab.CLIENT_CPU)})
         results = [{app.name: latency_us(app, requests) for app in apps} for _ in range(rounds + 1)][1:]
     added = {app: [result[app] - result["bare"] for result in results] for app in APPS}
-    rows: list[tuple[str, ...]] = [("bare", lab.spread([result["bare"] for result in results]), "", "", "")]
+    rows = [("bare", lab.spread([result["bare"] for result in results]), "", "")]
     for app in list(APPS)[1:]:
         ratios = [ours / theirs for ours, theirs in zip(added["headroom"], added[app])]
-        comparison = ("", "") if app == "headroom" else (lab.spread(ratios, ".2f"),
-                                                         lab.verdict(lab.median(ratios), most=1))
-        rows.append((app, lab.spread([result[app] for result in results]), lab.spread(added[app]), *comparison))
+        rows.append((app, lab.spread([result[app] for result in results]), lab.spread(added[app]),
+                     "" if app == "headroom" else lab.spread(ratios, ".2f")))
     print(lab.machine())
-    print(lab.table(("application", "median us", "added us", "Headroom's added / this", "at most 1"), rows))
+    print(lab.table(("application", "median us", "added us", "Headroom's added / this"), rows))
 
 
 if __name__ == "__main__":

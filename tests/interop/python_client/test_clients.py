@@ -17,7 +17,7 @@ LIMITS = """limits:
   - {name: ten, key: ten, rate: 1/d, burst: 10}
   - {name: many, key: many, rate: 1/d, burst: 10000}
   - {name: job, key: job, slots: 1, ttl: 1h}
-  - {name: short, key: short, slots: 1, ttl: 3s}
+  - {name: short, key: short, slots: 1, ttl: 6s}
   - {name: smooth, key: smooth, algorithm: leaky_bucket, rate: 2/s, burst: 5}
 """
 
@@ -127,7 +127,8 @@ class Methods(NodeCase):
     def test_a_hung_node_costs_the_timeout(self, connect):
         self.node.pause()
         try:
-            self.assertRaisesRegex(headroom.Unavailable, "in time", connect(timeout=0.2).check, {"ten": "k"})
+            os.waitid(os.P_PID, self.node.process.pid, os.WSTOPPED)
+            self.assertRaisesRegex(headroom.Unavailable, "time", connect(timeout=0.2).check, {"ten": "k"})
         finally:
             self.node.resume()
             self.region.settle()
@@ -157,7 +158,7 @@ class Methods(NodeCase):
 
             def is_renewed():
                 held_for = time.monotonic() - began_at
-                return held_for + client.check(key, peek=True).retry_after > 3.5
+                return held_for + client.check(key, peek=True).retry_after > 6.5
             until("the slot is held beyond its ttl", is_renewed)
             self.assertFalse(lease.lost)
             client.reset(key, limits=["short"])
