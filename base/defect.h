@@ -42,7 +42,8 @@
     X(BLOCK_REFILLS, "block-refills", "a bucket refills units that are still outstanding")             \
     X(BLOCK_OUTLIVES, "block-outlives", "a node goes on spending a block that has expired")            \
     X(RETURN_LOST, "return-lost", "an owner keeps the charge for units that came back")                \
-    X(RECALL_SKIPPED, "recall-skipped", "an owner denies without recalling outstanding units")         \
+    X(RECALL_SKIPPED, "recall-skipped", "an owner answers without recalling outstanding units")        \
+    X(BLOCK_MOVES, "block-moves", "a hand-over does not wait for outstanding blocks")                  \
     X(DENIAL_STAYS, "denial-stays", "a node goes on denying for a bucket that has refilled")           \
     X(FACT_OLDER, "fact-older", "of two versions of a fact the older holds")                           \
     X(NEVER_REFUTES, "never-refutes", "a node does not deny that it is dead")                          \

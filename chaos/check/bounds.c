@@ -25,6 +25,12 @@
 /* An answer takes less than this, where nothing strikes. */
 #define LEASE_SPARE_NS (2 * HR_NS_PER_S)
 
+/* The least capacity of a hot counter; the part of it that may be outstanding; and how long a unit may be, where
+ * nothing strikes. */
+#define HOT_CAPACITY_MIN 128
+#define HOT_PARTS 4
+#define HOT_REPORTED_NS (120 * HR_NS_PER_MS)
+
 #define NO_LEASE ((struct hr_id128){0, 0})
 
 /* One counter during the present outage. */
@@ -926,6 +932,18 @@ static enum hr_err allowed(struct hr_bounds *bounds, const struct hr_bounds_quer
     return err == HR_OK && may_be_twice ? charge_all_high(bounds, region, query->shape, query->at) : err;
 }
 
+/* How much more than its requests a counter may have been charged, because it was hot. */
+static uint64_t hot_excess(const struct hr_bounds *bounds, uint32_t index, const struct hr_limit *limit)
+{
+    const struct hr_bounds_hot hot = bounds->config.hot(bounds->config.user, index);
+    const struct hr_rule *rule = &limit->rule;
+    if (hot.advanced == 0 || rule->capacity < HOT_CAPACITY_MIN || limit->durability == HR_RESERVED) {
+        return 0;
+    }
+    uint64_t most = is_bucket(rule) ? rule->capacity / HOT_PARTS : 0, late = drained(rule, HOT_REPORTED_NS);
+    return bounds->regions[index].has_had_fault ? most + hot.lost : late < most ? late : most;
+}
+
 /* Had this counter room for so much, at any time since the request was sent? */
 static bool had_room(struct hr_bounds *bounds, const struct hr_bounds_query *query, const struct hr_sim_touch *touch,
                      uint64_t cost)
@@ -949,7 +967,10 @@ static bool had_room(struct hr_bounds *bounds, const struct hr_bounds_query *que
         return false;
     }
     uint64_t more = region->pending[touch->counter] + drained(rule, query->at - query->sent);
-    return hr_model_fits(model, rule, cost + more, steady(slow(query->at)));
+    const struct hr_now now = steady(slow(query->at));
+    return hr_model_fits(model, rule, cost + more, now) &&
+           hr_model_fits(model, rule, cost + more + hot_excess(bounds, query->region, limit_of(bounds, touch->counter)),
+                         now);
 }
 
 /* The limit that the answer names has no room, by the definition of decided_by. */
@@ -1022,7 +1043,7 @@ static void judge_charged_once(struct hr_bounds *bounds, const struct hr_bounds_
     }
     const struct bound *bound = &region->bounds[touch->counter];
     uint64_t least = hr_model_remaining(&bound->high, &bounds->high[touch->limit], steady(slow(query->at)));
-    least = minus(least, region->pending[touch->counter] + bound->repeated);
+    least = minus(least, region->pending[touch->counter] + bound->repeated + hot_excess(bounds, query->region, limit));
     hr_checker_note(bounds->config.checker, HR_CHECK_ONCE, remaining >= least, query->at,
                     "%.*s, counter %u of region %u: %" PRIu64 " are left, but its requests leave at least %" PRIu64,
                     (int)limit->name.bytes, limit->name.at, touch->counter, query->region, remaining, least);

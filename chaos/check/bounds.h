@@ -29,6 +29,9 @@
  * admits during an outage is held to fallback_bound.h. After the outage a quota must show what the fallback admitted
  * exactly once, unless a process ended or a right moved.
  *
+ * Once a region has advanced units of hot counters, a bucket of 128 or more may have refilled late (CONSISTENCY.md),
+ * and after a fault the units that were lost count as possibly spent.
+ *
  * Thread: one at a time. Memory: heap. Time: since the run began. */
 #ifndef HR_CHAOS_CHECK_BOUNDS_H
 #define HR_CHAOS_CHECK_BOUNDS_H
@@ -53,6 +56,11 @@ struct hr_bounds_marks {
     uint64_t lapses; /* changes when an ownership lease runs out */
 };
 
+/* Units of hot counters in a region: all that were advanced, and those whose holder or owner was lost. */
+struct hr_bounds_hot {
+    uint64_t advanced, lost;
+};
+
 struct hr_bounds_config {
     const struct hr_key_space *universe; /* borrowed, as is all below */
     struct hr_checker *checker;          /* takes the verdicts */
@@ -60,6 +68,7 @@ struct hr_bounds_config {
     struct hr_bounds_marks (*marks)(void *user, uint32_t region);
     void *user;
     uint32_t workers; /* of each node */
+    struct hr_bounds_hot (*hot)(void *user, uint32_t region);
 };
 
 /* NULL: no memory. */

@@ -35,6 +35,7 @@
     X(OWNER, "one-owner", "a partition never has two owners at once")                                               \
     X(VIEWS, "views-agree", "after the faults, nodes agree on members and owners in time")                          \
     X(HOLDS, "holds-end", "after the faults, every hold is committed or aborted")                                   \
+    X(BLOCKS, "blocks-covered", "the owner of a hot counter accounts for every block that may still be spent")      \
     X(FACTS, "facts-agree", "replicated entries never revert, and reach every node after the faults")               \
     X(CAP, "cap-holds", "all regions together never exceed a strict cap, in any interval")                          \
     X(RESERVE, "reserve-serves", "a healthy region can always use its reserve of a strict cap")                     \

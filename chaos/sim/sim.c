@@ -274,6 +274,7 @@ void hr_sim_start(struct hr_sim *sim, uint32_t node)
         return;
     }
     member->is_committing = false;
+    member->started_at = sim->at;
     member->whole_from = 0;
     member->turn_at = INT64_MAX;
     hr_sim_turn(sim, node, hr_sim_now(sim, member));
@@ -456,7 +457,7 @@ static enum hr_err init(struct hr_sim *sim, struct hr_problem *problem)
     const struct hr_checker_config checker = {sim->universe, sim->node_count, options->flush_interval_ns};
     sim->checker = hr_checker_new(&checker);
     const struct hr_bounds_config bounds = {sim->universe, sim->checker, options->shape.regions, options->shape.nodes,
-                                            hr_sim_marks,  sim,          options->workers};
+                                            hr_sim_marks,  sim,          options->workers,       hr_sim_hot};
     bool is_cluster = options->shape.nodes > 1;
     sim->bounds = is_cluster && sim->checker != NULL ? hr_bounds_new(&bounds) : NULL;
     if (sim->names == NULL || sim->checker == NULL || (is_cluster && sim->bounds == NULL)) {
@@ -549,6 +550,7 @@ static void carry_out(struct hr_sim *sim, const struct hr_sim_event *event)
         break;
     case HR_SIM_OWNERS:
         hr_sim_watch_owners(sim);
+        hr_sim_watch_blocks(sim);
         hr_sim_put(sim, sim->at + OWNERS_NS, HR_SIM_OWNERS, 0, 0);
         break;
     case HR_SIM_FACT:

@@ -83,6 +83,7 @@ struct hr_sim_member {
     uint32_t region;
     bool is_paused, is_committing, is_leaving;
     uint64_t crashes;
+    hr_ns started_at;
     struct hr_sim_traffic traffic;
     uint64_t inherited;                 /* partitions that came unasked, in former lives */
     uint64_t uncopied;                  /* ... and without a complete copy */
@@ -232,9 +233,11 @@ void hr_sim_loose_note(struct hr_sim *sim, enum hr_loose_event event, const stru
 /* sim_watch.c: what a cluster's nodes know of each other */
 void hr_sim_watch(struct hr_sim *sim);
 void hr_sim_watch_owners(struct hr_sim *sim);
+void hr_sim_watch_blocks(struct hr_sim *sim);
 void hr_sim_watch_region(struct hr_sim *sim, uint32_t region); /* its condition, for the bounds */
 void hr_sim_check_healed(struct hr_sim *sim);
 struct hr_bounds_marks hr_sim_marks(void *user, uint32_t region);
+struct hr_bounds_hot hr_sim_hot(void *user, uint32_t region);
 void hr_sim_put_fact(struct hr_sim *sim, uint32_t node);
 void hr_sim_take_facts(struct hr_sim *sim, uint32_t node);
 HR_MUST enum hr_err hr_sim_restore_facts(struct hr_sim *sim, uint32_t node);

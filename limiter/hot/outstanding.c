@@ -231,12 +231,11 @@ HR_APART bool hr_outstanding_delays_check(struct hr_limiter *limiter, const stru
     bool delays = false;
     for (uint32_t i = 0; i < limiter->touched_count; i++) {
         const struct hr_touched *touched = &limiter->touched[i];
-        bool may_yet_fit =
-            !touched->fits && touched->cost <= touched->version->rule.capacity && !hr_defect(RECALL_SKIPPED);
+        bool may_yet_fit = !touched->fits && touched->cost <= touched->version->rule.capacity;
         struct hr_outstanding *record = may_yet_fit || asks_for_level(request, touched)
                                             ? hr_outstanding_find(limiter->outstanding, touched->id)
                                             : NULL;
-        if (record != NULL && record->units > 0) {
+        if (record != NULL && record->units > 0 && !hr_defect(RECALL_SKIPPED)) {
             hr_outstanding_recall(limiter->outstanding, record);
             delays = true;
         }

@@ -555,6 +555,11 @@ const struct hr_holds *hr_core_holds(const struct hr_core *core)
     return core->holds;
 }
 
+const struct hr_hot *hr_core_hot(const struct hr_core *core)
+{
+    return core->hot;
+}
+
 struct hr_hot_counts hr_core_hot_counts(const struct hr_core *core)
 {
     return core->hot == NULL ? (struct hr_hot_counts){0} : hr_hot_counts(core->hot);

@@ -206,6 +206,7 @@ struct hr_swim *hr_core_swim(struct hr_core *core);
 const struct hr_ownership *hr_core_ownership(const struct hr_core *core);
 const struct hr_router *hr_core_router(const struct hr_core *core);
 const struct hr_holds *hr_core_holds(const struct hr_core *core);
+const struct hr_hot *hr_core_hot(const struct hr_core *core);
 struct hr_hot_counts hr_core_hot_counts(const struct hr_core *core); /* zeros where the node is alone */
 
 /* How many packets were refused for that reason: the first core's count is all cores', as they stood still last. */

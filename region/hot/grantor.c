@@ -233,6 +233,7 @@ static void receive_report(struct hr_grantor *grantor, struct hr_advance *advanc
     }
     if (report->spent > advance->spent) {
         hr_outstanding_release(grantor->config.limiter, advance->record, report->spent - advance->spent, now);
+        grantor->counts.spent += report->spent - advance->spent;
         advance->spent = report->spent;
     }
     struct hr_hot_entry answer = {
@@ -250,6 +251,7 @@ static void receive_return(struct hr_grantor *grantor, struct hr_advance *advanc
     if (!hr_defect(RETURN_LOST)) {
         hr_outstanding_give_back(grantor->config.limiter, advance->record, &unspent, now);
     }
+    grantor->counts.spent += spent - advance->spent;
     grantor->counts.returned += unspent.units;
     tell(grantor, advance, HR_HOT_CLOSED);
     free_advance(grantor, advance);

@@ -24,7 +24,7 @@ struct hr_held_block {
     hr_ns due_at;
     struct hr_hot_block block;
     uint64_t owner, advance;
-    uint64_t wanted, least, reported;
+    uint64_t wanted, least;
     hr_ns since; /* it is in this state */
     hr_ns reported_at, used_at;
 };
@@ -63,7 +63,6 @@ static void withdraw(struct hr_holder *holder, struct hr_held_block *held)
     if (held->state != BLOCK_RETURNING) {
         hr_id_index_erase(&holder->index, held->block.counter);
         holder->open_count--;
-        holder->counts.spent += held->block.spent - held->reported;
     }
 }
 
@@ -152,8 +151,6 @@ static void resize(struct hr_held_block *held, hr_ns now)
 static void report(struct hr_holder *holder, struct hr_held_block *held, hr_ns now)
 {
     resize(held, now);
-    holder->counts.spent += held->block.spent - held->reported;
-    held->reported = held->block.spent;
     held->reported_at = now;
     held->due_at = now + RENEW_NS;
     held->renew_at = UINT64_MAX;
@@ -172,6 +169,17 @@ struct hr_hot_block *hr_holder_find(struct hr_holder *holder, struct hr_id128 co
         report(holder, held, now);
     }
     return &held->block;
+}
+
+const struct hr_hot_block *hr_holder_next_valid(const struct hr_holder *holder, uint32_t *cursor, hr_ns now)
+{
+    while (*cursor < holder->fresh) {
+        const struct hr_held_block *held = &holder->blocks[(*cursor)++];
+        if (held->state == BLOCK_OPEN && now < held->block.valid_until) {
+            return &held->block;
+        }
+    }
+    return NULL;
 }
 
 /* --- what owners say --- */

@@ -24,10 +24,6 @@ struct hr_holder_config {
     struct hr_hot_batches *batches;
 };
 
-struct hr_holder_counts {
-    uint64_t spent; /* units, as far as they are reported */
-};
-
 struct hr_held_block;
 
 struct hr_holder {
@@ -37,7 +33,6 @@ struct hr_holder {
     struct hr_id_index index; /* of those that are OPENING or OPEN */
     uint32_t count, open_count, fresh, first_free;
     hr_ns request_at, concurrent_at;
-    struct hr_holder_counts counts;
 };
 
 /* Takes its memory, zero-filled, from the bump. */
@@ -64,6 +59,9 @@ void hr_holder_open(struct hr_holder *holder, const struct hr_touch *touch, uint
 /* The counter's block if it has a valid grant, else NULL. One that runs low is renewed. It is good until the next
  * receive, tick or return_all. */
 struct hr_hot_block *hr_holder_find(struct hr_holder *holder, struct hr_id128 counter, hr_ns now);
+
+/* The same for all counters, for checks. *cursor starts at 0. NULL: there are no more. */
+const struct hr_hot_block *hr_holder_next_valid(const struct hr_holder *holder, uint32_t *cursor, hr_ns now);
 
 /* An OPENED, GRANT, RECALL, REFUSE or CLOSED. */
 void hr_holder_receive(struct hr_holder *holder, uint64_t from, const struct hr_hot_entry *entry, hr_ns now);

@@ -1,5 +1,6 @@
 #include "region/hot/hot.h"
 
+#include "base/defect.h"
 #include "gossip/protocol_level.h"
 
 #define TICK_NS (10 * HR_NS_PER_MS)
@@ -85,6 +86,9 @@ void hr_hot_flush(struct hr_hot *hot)
 
 bool hr_hot_delays_handover(struct hr_hot *hot, uint32_t partition, hr_ns now)
 {
+    if (hr_defect(BLOCK_MOVES)) {
+        return false;
+    }
     hr_grantor_pause(&hot->grantor, now + HANDOVER_PAUSE_NS);
     return hr_grantor_has_holders_in(&hot->grantor, partition);
 }
@@ -100,6 +104,5 @@ bool hr_hot_stop(struct hr_hot *hot, hr_ns now)
 
 struct hr_hot_counts hr_hot_counts(const struct hr_hot *hot)
 {
-    return (struct hr_hot_counts){hot->grantor.outstanding.count, hot->holder.open_count, hot->grantor.counts,
-                                  hot->holder.counts};
+    return (struct hr_hot_counts){hot->grantor.outstanding.count, hot->holder.open_count, hot->grantor.counts};
 }

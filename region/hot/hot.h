@@ -35,7 +35,6 @@ struct hr_hot_counts {
     uint32_t counters; /* of this worker, with blocks at other nodes */
     uint32_t blocks;   /* of other nodes' counters, held here */
     struct hr_grantor_counts grantor;
-    struct hr_holder_counts holder;
 };
 
 /* Takes its memory, zero-filled, from the bump; while that only measures, it returns NULL. */

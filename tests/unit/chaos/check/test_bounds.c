@@ -29,6 +29,13 @@ struct fixture {
     struct hr_bounds_marks marks;
 };
 
+static struct hr_bounds_hot nothing_hot(void *user, uint32_t region)
+{
+    (void)user;
+    (void)region;
+    return (struct hr_bounds_hot){0};
+}
+
 static struct hr_bounds_marks marks_of(void *user, uint32_t region)
 {
     const struct fixture *fixture = user;
@@ -59,7 +66,8 @@ static int set_up_with(void **state, const char *text, uint32_t regions)
     const struct hr_checker_config checker = {fixture->universe, 3, 100 * HR_NS_PER_MS};
     fixture->checker = hr_checker_new(&checker);
     assert_non_null(fixture->checker);
-    const struct hr_bounds_config bounds = {fixture->universe, fixture->checker, regions, 3, marks_of, fixture, 1};
+    const struct hr_bounds_config bounds = {fixture->universe, fixture->checker, regions, 3,
+                                            marks_of,          fixture,          1,       nothing_hot};
     fixture->bounds = hr_bounds_new(&bounds);
     fixture->shape = find_shape(fixture->universe);
     assert_non_null(fixture->bounds);
