@@ -10,9 +10,9 @@
 #define BUSY_COUNT_MIN 6U
 #define BUSY_GAP_NS_MAX (200 * HR_NS_PER_MS)
 
-/* A busy worker needs other nodes' counters 5,000 times a second. */
+/* A busy worker needs other nodes' counters 2,000 times a second. */
 #define BUSY_SPAN_NS (100 * HR_NS_PER_MS)
-#define BUSY_REQUESTS 500U
+#define BUSY_REQUESTS 200U
 
 void hr_demand_init(struct hr_demand *demand, uint32_t slots_min, struct hr_bump *bump)
 {

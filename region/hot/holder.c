@@ -3,7 +3,8 @@
 #include "base/defect.h"
 
 #define RENEW_NS (100 * HR_NS_PER_MS)
-#define IDLE_NS (500 * HR_NS_PER_MS)
+#define IDLE_NS HR_NS_PER_S
+#define SEQUENTIAL_NS (500 * HR_NS_PER_MS)
 
 /* Demand is measured over at least this time. */
 #define MEASURE_NS_MIN (10 * HR_NS_PER_MS)
@@ -252,7 +253,7 @@ static bool is_useful(const struct hr_holder *holder, const struct hr_held_block
 {
     const struct hr_hot_block *block = &held->block;
     bool is_used = block->is_exhausted ? block->has_denied : block->demanded > 0 || now - held->used_at < IDLE_NS;
-    return is_used && now - holder->concurrent_at < IDLE_NS;
+    return is_used && now - holder->concurrent_at < SEQUENTIAL_NS;
 }
 
 static void tend(struct hr_holder *holder, struct hr_held_block *held, hr_ns now)
