@@ -45,6 +45,21 @@ static struct hr_ledger_counts sum_ledgers(struct hr_core *const *cores, uint32_
     return sum;
 }
 
+static struct hr_hot_counts sum_hot(struct hr_core *const *cores, uint32_t count)
+{
+    struct hr_hot_counts sum = {0};
+    for (uint32_t i = 0; i < count; i++) {
+        const struct hr_hot_counts hot = hr_core_hot_counts(cores[i]);
+        sum.counters += hot.counters;
+        sum.blocks += hot.blocks;
+        sum.grantor.advanced += hot.grantor.advanced;
+        sum.grantor.returned += hot.grantor.returned;
+        sum.grantor.lost += hot.grantor.lost;
+        sum.grantor.recalls += hot.grantor.recalls;
+    }
+    return sum;
+}
+
 void hr_pack_region_status(struct hr_core *const *cores, uint32_t core_count, struct hr_worker_traffic traffic,
                            struct hr_now now, struct hr_packer *out)
 {
@@ -57,6 +72,7 @@ void hr_pack_region_status(struct hr_core *const *cores, uint32_t core_count, st
     struct hr_holds_counts holds;
     sum_counts(cores, core_count, &router, &holds);
     const struct hr_ledger_counts ledger = sum_ledgers(cores, core_count);
+    const struct hr_hot_counts hot = sum_hot(cores, core_count);
     const struct {
         const char *key;
         uint64_t number;
@@ -78,6 +94,12 @@ void hr_pack_region_status(struct hr_core *const *cores, uint32_t core_count, st
         {"fallback_pending", ledger.entries},
         {"fallback_charged", ledger.charged},
         {"fallback_dropped", ledger.dropped},
+        {"hot_counters", hot.counters},
+        {"hot_blocks", hot.blocks},
+        {"hot_advanced", hot.grantor.advanced},
+        {"hot_returned", hot.grantor.returned},
+        {"hot_lost", hot.grantor.lost},
+        {"hot_recalls", hot.grantor.recalls},
         {"gossip_sent", traffic.gossip_sent},
         {"gossip_received", traffic.gossip_received},
         {"peer_packets_sent", traffic.peer_sent},
