@@ -294,7 +294,7 @@ static bool make_shape(struct maker *maker, struct hr_shape *shape)
     if (!find_touches(maker, shape)) {
         return false;
     }
-    shape->unpacked->detail = shape->holds || shape->has_penalty;
+    shape->unpacked->detail = shape->holds || shape->has_penalty || maker->shape % 4 == 0;
     shape->params = pack_params(maker, shape->unpacked);
     return true;
 }
