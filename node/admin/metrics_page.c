@@ -203,7 +203,7 @@ static void add_hot(struct hr_metrics_hot *sum, struct hr_hot_counts one)
     sum->advanced += one.grantor.advanced;
     sum->returned += one.grantor.returned;
     sum->lost += one.grantor.lost;
-    sum->spent += one.holder.spent;
+    sum->spent += one.grantor.spent;
 }
 
 static void add_worker(struct sample *sample, const struct hr_control *control, uint32_t worker, struct hr_now now)
