@@ -463,7 +463,9 @@ static bool serve(struct daemon *daemon, struct hr_problem *problem)
                                                 .done = take_limits,
                                                 .user = daemon,
                                                 .watch = daemon->watches.limits,
-                                                .path = daemon->config->limits};
+                                                .path = daemon->config->limits,
+                                                .control = control,
+                                                .digest = daemon->watches.limits_digest};
     hr_readiness_turn(control, control->started);
     hr_signals_defer_stops();
     bool is_up = open_workers(daemon, problem);
@@ -505,6 +507,7 @@ static void close_all(struct daemon *daemon)
     hr_catalog_free(daemon->control.catalog);
     hr_refused_free(daemon->control.refused);
     hr_doors_free(&daemon->control.doors);
+    hr_reload_close(&daemon->signals.reload);
     hr_watches_close(&daemon->watches);
     if (daemon->data.is_temporary) {
         hr_data_folder_remove(&daemon->data);

@@ -15,11 +15,12 @@ bool hr_watches_open(struct hr_watches *watches, const struct hr_node_config *co
         return true;
     }
     struct hr_file_watch *tokens = hr_file_watch_new(), *tls = hr_file_watch_new();
-    *watches = (struct hr_watches){hr_file_watch_new(), {[HR_DOOR_PART_TOKENS] = tokens, [HR_DOOR_PART_TLS] = tls}};
+    *watches = (struct hr_watches){.limits = hr_file_watch_new(),
+                                   .doors = {[HR_DOOR_PART_TOKENS] = tokens, [HR_DOOR_PART_TLS] = tls}};
     if (watches->limits == NULL || tokens == NULL || tls == NULL) {
         return hr_problem_set(ret_problem, "node.watch", "not enough memory");
     }
-    hr_watch_limits(watches->limits, config->limits);
+    watches->limits_digest = hr_watch_limits(watches->limits, config->limits);
     hr_file_watch_add(tokens, config->tokens_file);
     add_tls(tls, &config->tls);
     for (enum hr_door door = 0; door < HR_DOOR_COUNT; door++) {

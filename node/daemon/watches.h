@@ -10,6 +10,7 @@
 /* Zero-filled before it is opened. Each is NULL without node.watch. */
 struct hr_watches {
     struct hr_file_watch *limits;
+    uint64_t limits_digest;                     /* at the start: see hr_watch_limits */
     struct hr_file_watch *doors[HR_DOOR_PARTS]; /* none for the codecs, which follow their own files */
 };
 
