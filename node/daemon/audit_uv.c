@@ -1,5 +1,6 @@
 #include "node/daemon/audit_uv.h"
 
+#include <signal.h>
 #include <stdlib.h>
 
 #include "node/audit/recorder.h"
@@ -115,12 +116,23 @@ static void start_recorders(struct hr_audit *audit)
     }
 }
 
+static void warn_of_audited(const struct hr_control *control)
+{
+    const struct hr_limit_set *set = hr_catalog_set(control->catalog);
+    if (hr_has_audited_limit(set) || hr_has_audited_rule(set)) {
+        const char *what = "a limit or rule has audit: true, but the node file says audit: false";
+        hr_control_log(control, HR_LOG_WARN, "not_audited", HR_LOG_FIELDS(hr_log_text("what", hr_span_of(what))));
+    }
+}
+
 bool hr_audit_open(struct hr_control *control, const struct hr_data_folder *data, struct hr_problem *ret_problem)
 {
     const struct hr_node_config *config = control->config;
     if (!config->audit.is_on) {
+        warn_of_audited(control);
         return true;
     }
+    (void)signal(SIGXFSZ, SIG_IGN); /* a limit on the size of files is then like a full disk */
     struct hr_audit *audit = calloc(1, sizeof(*audit));
     struct hr_recorder *recorders = calloc(control->worker_count, sizeof(*recorders));
     if (audit == NULL || recorders == NULL || uv_mutex_init(&audit->lock) != 0) {

@@ -5,20 +5,32 @@ static uint32_t higher(uint32_t a, uint32_t b)
     return a > b ? a : b;
 }
 
+bool hr_has_audited_limit(const struct hr_limit_set *set)
+{
+    bool has = false;
+    for (uint32_t i = 0; i < set->limit_count; i++) {
+        has |= set->limits[i].audit;
+    }
+    return has;
+}
+
+bool hr_has_audited_rule(const struct hr_limit_set *set)
+{
+    bool has = false;
+    for (uint32_t i = 0; set->policy != NULL && i < set->policy->rule_count; i++) {
+        has |= set->policy->rules[i].audit;
+    }
+    return has;
+}
+
 static void find_audited(struct hr_observers *observers)
 {
-    const struct hr_limit_set *set = observers->set;
     bool is_wanted = false;
-    for (uint32_t i = 0; set != NULL && i < observers->count; i++) {
+    for (uint32_t i = 0; observers->set != NULL && i < observers->count; i++) {
         is_wanted |= observers->at[i].wants_audited;
     }
-    observers->audits_limits = observers->audits_rules = false;
-    for (uint32_t i = 0; is_wanted && i < set->limit_count; i++) {
-        observers->audits_limits |= set->limits[i].audit;
-    }
-    for (uint32_t i = 0; is_wanted && set->policy != NULL && i < set->policy->rule_count; i++) {
-        observers->audits_rules |= set->policy->rules[i].audit;
-    }
+    observers->audits_limits = is_wanted && hr_has_audited_limit(observers->set);
+    observers->audits_rules = is_wanted && hr_has_audited_rule(observers->set);
 }
 
 void hr_observers_set_rates(struct hr_observers *observers, uint32_t number, struct hr_sample_rates rates)

@@ -84,6 +84,9 @@ void hr_observers_set_rates(struct hr_observers *observers, uint32_t number, str
 /* The set in force, borrowed until the next. */
 void hr_observers_load(struct hr_observers *observers, const struct hr_limit_set *set);
 
+bool hr_has_audited_limit(const struct hr_limit_set *set);
+bool hr_has_audited_rule(const struct hr_limit_set *set);
+
 /* The next request's draw, below HR_PPM. It stays the same until it is used up. */
 static inline uint32_t hr_observers_draw(const struct hr_observers *observers)
 {

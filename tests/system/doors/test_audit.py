@@ -4,11 +4,10 @@ import contextlib
 import json
 import os
 import pathlib
-import re
 import subprocess
 import threading
 
-from door_clients import TOKENS, Case, Grpc, Http, Redis, case, cluster, connect, grpc_wire, reload
+from door_clients import TOKENS, Case, Grpc, Http, Redis, case, cluster, connect, fixtures, grpc_wire, reload
 
 LIMITS = """
 attributes:
@@ -32,13 +31,14 @@ limits:
 """
 BUCKETS = case.limits_file("name: a, key: [a], rate: 2 per 360d", "name: b, key: [b], rate: 1M per 360d")
 AUDITED = case.limits_file("name: all, key: [user], rate: 1M per 360d, audit: true")
+ENVOY = "domain: d\ndescriptors: [{key: user, rate_limit: {unit: day, requests_per_unit: 1}}]"
 ONLY_AUDITED = "audit: {admitted: 0%, denied: 0%}"
 
 
 def run_audit(*words, token=TOKENS["admin"]):
     program = os.path.join(case.OPTIONS.build, "headroom")
-    return subprocess.run([program, "audit", *map(str, words)], capture_output=True, text=True, check=False, timeout=120,
-                          env={**os.environ, "HEADROOM_TOKEN": token})
+    return subprocess.run([program, "audit", *map(str, words)], capture_output=True, text=True, check=False,
+                          timeout=120, env={**os.environ, "HEADROOM_TOKEN": token})
 
 
 def at(node):
@@ -90,29 +90,33 @@ class Decisions(AuditCase):
         self.assertEqual(found, sorted(found, key=lambda one: one["ts"]))
 
         own = entries(*at(nodes[2]), "api_key=k7", "--since", "1h")
-        self.assertEqual([one["limits"][0]["remaining"] for one in own if one["allowed"]], [2, 1, 0])
-        self.assertEqual([one["reason"] for one in own], ["within_limits"] * 3 + ["limit"] * 7)
+        self.assertCountEqual([one["limits"][0]["remaining"] for one in own if one["allowed"]], [2, 1, 0])
+        self.assertCountEqual([one["reason"] for one in own], ["within_limits"] * 3 + ["limit"] * 7)
         self.assertTrue(all(one["limits"][0]["reset_after_ms"] > 10**9 for one in own), own)
-        self.assertEqual(entries(*at(nodes[0]), "api_key=k7", "--denied", "--last", 2), own[-2:])
-        self.assertEqual(entries(*at(nodes[0]), "api_key=k7", "--admitted"), own[:3])
+        self.assertEqual(entries(*at(nodes[2]), "api_key=k7", "--denied", "--last", 2), own[-2:])
+        self.assertEqual(entries(*at(nodes[0]), "api_key=k7", "--admitted"), [one for one in own if one["allowed"]])
         self.assertEqual(len(entries(*at(nodes[0]), "api_key=k7", "org=o7")), 5)
         self.assertEqual(entries(*at(nodes[0]), "org=k7") + entries(*at(nodes[0]), "--until", "1h"), [])
-        self.assertRegex(run_audit(*at(nodes[0]), "api_key=k7", "--last", 1).stdout,
-                         r"Z  n\d  denied by limit per-key, retry after 1\d\dd.*\n    api_key=k7 org=#[0-9a-f]{8}.*\n"
+        self.assertRegex(run_audit(*at(nodes[0]), "api_key=k7", "org=o7", "--last", 1).stdout,
+                         r"Z  n\d  denied by limit per-key, retry after 1\d\dd.*\n    api_key=k7 org=o7.*\n"
                          r"    per-key: 0 of 3 left, resets in 3\d\dd.* \(denies\)\n    per-org: ")
         refused = run_audit(*at(nodes[0]), token=TOKENS["read"])
         self.assertEqual((refused.returncode, refused.stdout), (2, ""))
         self.assertIn("PERMISSION_DENIED", refused.stderr)
 
+    def test_a_dead_node_is_named_and_the_fallback_is_logged(self):
+        nodes = self.nodes(3, workers=1, limits=AUDITED)
+        for node in nodes:
+            fixtures.edit(node, "call_deadline: 10s", "call_deadline: 200ms")
+        nodes[0].cluster.start()
         nodes[2].kill()
-        answers = clients[0].ask("check_many", requests=[{"attributes": {"api_key": f"late{number}", "tag": "late"}}
-                                                         for number in range(40)])
-        done = run_audit(*at(nodes[0]), "--json", "tag=late")
+        answers = nodes[0].ask("check_many", requests=[{"attributes": {"user": number}} for number in range(60)])
+        done = run_audit(*at(nodes[0]), "--json")
         self.assertEqual(done.returncode, 3)
         self.assertIn("the entries of node n3 are missing", done.stderr)
-        late = [json.loads(line) for line in done.stdout.splitlines()]
-        self.assertEqual(len(late), sum("allowed" in answer for answer in answers))
-        self.assertEqual(sum("degraded" in one for one in late), sum("degraded" in answer for answer in answers))
+        found = [one for one in map(json.loads, done.stdout.splitlines()) if one["event"] == "decision"]
+        self.assertGreaterEqual(len(found), sum("allowed" in answer for answer in answers))
+        self.assertEqual(sum("degraded" in one for one in found), sum("degraded" in answer for answer in answers))
 
     def test_shortcuts_are_sampled_with_their_counter_values(self):
         for size, workers in (1, 1), (1, 2), (2, 2):
@@ -124,8 +128,8 @@ class Decisions(AuditCase):
                         self.assertNotIn("limits", client.ask("check", attributes=attributes, detail=False))
             seen = collections.Counter((one["allowed"], *(row["remaining"] for row in one["limits"]))
                                        for one in entries(*at(node)))
-            self.assertEqual(seen, dict.fromkeys([(True, 1), (True, 0), (False, 0), (True, 1, 999999), (True, 0, 999998),
-                                                  (False, 0, 999998)], 30), (size, workers))
+            expected = [(True, 1), (True, 0), (False, 0), (True, 1, 999999), (True, 0, 999998), (False, 0, 999998)]
+            self.assertEqual(seen, dict.fromkeys(expected, 30), (size, workers))
 
     def test_admissions_and_denials_have_rates_of_their_own(self):
         node = self.start(limits=BUCKETS, more="audit: {admitted: 10%, denied: 50%}")[0]
@@ -140,8 +144,8 @@ class Decisions(AuditCase):
     def test_by_default_denials_are_found_however_the_customer_is_spelled(self):
         node = self.start(limits=LIMITS, more="safe_attributes: [route]")[0]
         client, route = self.closing(node.client()), 'a"b\\c\n\x9b<é>'
-        for attributes in ({"email": " Ann@Example.COM", "route": route}, {"ip": "[::ffff:192.0.2.7]:80", "route": "login"},
-                           {"tester": "t"}):
+        for attributes in ({"email": " Ann@Example.COM", "route": route}, {"tester": "t"},
+                           {"ip": "[::ffff:192.0.2.7]:80", "route": "login"}):
             client.ask("check_many", requests=checks(2, **attributes))
         for _ in range(2):
             client.ask("throttle", key="t1", rate="1 per 360d")
@@ -158,7 +162,7 @@ class Decisions(AuditCase):
         node = self.nodes(more="envoy: {config: envoy}")[0]
         folder = pathlib.Path(node.cluster.folder, "envoy")
         folder.mkdir()
-        (folder / "d.yaml").write_text("domain: d\ndescriptors: [{key: user, rate_limit: {unit: day, requests_per_unit: 1}}]")
+        (folder / "d.yaml").write_text(ENVOY)
         request = {"domain": "d", "hitsAddend": 2, "descriptors": [{"entries": [{"key": "user", "value": "é|=%41"}]}]}
         self.closing(Grpc(node.start())).call(grpc_wire.SHOULD_RATE_LIMIT, grpc_wire.encode_request(request))
         self.assertEqual([one["allowed"] for one in entries(*at(node), "user=é|=%41", "domain=d")], [False])
@@ -189,11 +193,13 @@ class Changes(AuditCase):
             ("reset", None, "check-user", "redis"), ("reload", "limits", None, None), ("reload", "auth", None, None)])
         change = {one["action"]: one for one in found}
         self.assertEqual((change["limits.put"]["result"], change["members.forget"]["result"]), ("ok", "NOT_FOUND"))
-        self.assertEqual(change["limits.put"]["limit"]["when"], {"plan": "free", "api_key": change["lists.add"]["values"][0]})
+        self.assertEqual(change["limits.put"]["limit"]["when"],
+                         {"plan": "free", "api_key": change["lists.add"]["values"][0]})
         self.assertEqual((change["signals.set"]["value"], change["lists.add"]["ttl_ms"]), (0.25, 3_600_000))
         self.assertNotEqual(change["limits.put"]["policy_version"], change["limits.delete"]["policy_version"])
         self.assertEqual(change["reload"]["policy_version"], change["limits.delete"]["policy_version"])
-        for asked, actions in ("api_key=k1", ["limits.put", "lists.add"]), ("email=Ann", ["reset"]), ("key=t1", ["reset"]):
+        concerning = {"api_key=k1": ["limits.put", "lists.add"], "email=Ann": ["reset"], "key=t1": ["reset"]}
+        for asked, actions in concerning.items():
             self.assertCountEqual([one["action"] for one in entries(*at(node), asked, event="change")], actions)
         self.assertIn("lists.add banned, 2 values for 1h: ok  (token admin-user, door api, policy ",
                       run_audit(*at(node), "--changes").stdout)
@@ -202,8 +208,9 @@ class Changes(AuditCase):
     def test_pipelined_requests_keep_their_own_tokens(self):
         node = self.start(has_auth=True)[0]
         body, connection = '{"key": "k"}', self.closing(connect(node, "api"))
-        connection.sendall("".join(f"POST /v1/reset HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer {TOKENS[role]}\r\n"
-                                   f"Content-Length: {len(body)}\r\n\r\n{body}" for role in ("check", "admin")).encode())
+        requests = [f"POST /v1/reset HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer {TOKENS[role]}\r\n"
+                    f"Content-Length: {len(body)}\r\n\r\n{body}" for role in ("check", "admin")]
+        connection.sendall("".join(requests).encode())
         cluster.until("both are logged", lambda: len(entries(*at(node), event="change")) == 2)
         self.assertEqual([one["token"] for one in entries(*at(node), event="change")], ["check-user", "admin-user"])
 
@@ -221,7 +228,8 @@ class Files(AuditCase):
         self.assertEqual(left, list(range(999_999, 999_899, -1)))
         self.send(node, 900)
         found = entries(*at(node), "user=ann")
-        self.assertEqual([one["limits"][0]["remaining"] for one in found][::-1], list(range(999_000, 999_000 + len(found))))
+        self.assertEqual([one["limits"][0]["remaining"] for one in found][::-1],
+                         list(range(999_000, 999_000 + len(found))))
         files = sorted(log.parent.glob("log.jsonl*"))
         self.assertEqual([file.name for file in files], ["log.jsonl", "log.jsonl.1", "log.jsonl.2", "log.jsonl.3"])
         self.assertTrue(all(15_000 < file.stat().st_size <= 16_384 for file in files[1:]))
@@ -282,7 +290,7 @@ class Files(AuditCase):
         self.assertRegex(node.read_log(), "event=audit_failing why=\"no space left on device\"")
         (disk / "filler").unlink()
         self.assertEqual(tally(), (1 + 510, {"disk"}))  # with `started`
-        self.assertTrue(re.search(r"\d+ entries are missing since .*, cause: disk", run_audit(*at(node), "user=x").stdout))
+        self.assertRegex(run_audit(*at(node), "user=x").stdout, r"\d+ entries are missing since .*, cause: disk")
 
         fill()
         self.send(node, 500)

@@ -88,7 +88,8 @@ class Privacy(Case):
         grpc, redis = self.closing(Grpc(node, token)), self.closing(Redis(node, token))
         for domain, key in [("shop", "user"), ("native", "api_key"), (MARK, "user")] * 3:
             request = {"domain": domain, "descriptors": [{"entries": [{"key": key, "value": MARK}]}]}
-            self.assertEqual(grpc.call(grpc_wire.SHOULD_RATE_LIMIT, grpc_wire.encode_request(request), **grpc.headers).status, 0)
+            call = grpc.call(grpc_wire.SHOULD_RATE_LIMIT, grpc_wire.encode_request(request), **grpc.headers)
+            self.assertEqual(call.status, 0)
             api.ask("/json", request)
         for words in ["CL.THROTTLE", MARK, "0", "1", "3600"], ["CL.THROTTLE", MARK, MARK], ["DEL", MARK], [MARK]:
             redis.ask(*words)
