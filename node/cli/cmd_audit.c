@@ -46,14 +46,21 @@ enum {
     LIMITS
 };
 
+static bool grow(struct hr_audit_found *found)
+{
+    size_t room = 2 * found->room + 64;
+    struct hr_audit_line *grown = reallocarray(found->lines, room, sizeof(*grown));
+    if (grown == NULL) {
+        return false;
+    }
+    found->lines = grown;
+    found->room = room;
+    return true;
+}
+
 bool hr_audit_found_add(struct hr_audit_found *found, struct hr_span line)
 {
-    if (found->count == found->room) {
-        struct hr_audit_line *grown = reallocarray(found->lines, 2 * found->room + 64, sizeof(*grown));
-        found->room = grown == NULL ? found->room : 2 * found->room + 64;
-        found->lines = grown == NULL ? found->lines : grown;
-    }
-    char *text = found->count < found->room ? strndup(line.at, line.bytes) : NULL;
+    char *text = found->count < found->room || grow(found) ? strndup(line.at, line.bytes) : NULL;
     if (text == NULL) {
         (void)hr_cmd_fail_errno("cannot hold all entries; use --since or --last", "");
         return false;
@@ -139,11 +146,6 @@ static int take_kind(struct hr_audit_request *request, const char *kind)
 
 static int take_option(struct hr_audit_request *request, int option)
 {
-    const char **const texts[] = {[SINCE - SINCE] = &request->since,
-                                  [UNTIL - SINCE] = &request->until,
-                                  [CONFIG - SINCE] = &request->config,
-                                  [SECRET - SINCE] = &request->secret_file,
-                                  [LIMITS - SINCE] = &request->limits};
     switch (option) {
     case DENIED:
     case ADMITTED:
@@ -161,8 +163,18 @@ static int take_option(struct hr_audit_request *request, int option)
         }
         request->paths[request->path_count++] = optarg;
         return HR_EXIT_DONE;
+    case SINCE:
+    case UNTIL:
+        *(option == SINCE ? &request->since : &request->until) = optarg;
+        return HR_EXIT_DONE;
+    case CONFIG:
+        request->config = optarg;
+        return HR_EXIT_DONE;
+    case SECRET:
+        request->secret_file = optarg;
+        return HR_EXIT_DONE;
     default:
-        *texts[option - SINCE] = optarg;
+        request->limits = optarg;
         return HR_EXIT_DONE;
     }
 }
