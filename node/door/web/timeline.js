@@ -168,7 +168,7 @@ export class Timeline {
      */
     isIncomplete(slot) {
         const nodes = this.reporting.values[slot];
-        return nodes > 0.99 && nodes < this.nodeCount - 0.99;
+        return nodes > 0.5 && nodes < this.nodeCount - 0.5;
     }
 
     /** @param {number} slot */

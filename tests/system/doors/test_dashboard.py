@@ -1,0 +1,96 @@
+"""What the dashboard fetches from the operator's port. tests/interop/test_dashboard.py has the page itself."""
+import collections
+import json
+
+import door_clients as doors
+from door_clients import TOKENS, case, cluster
+
+ACTIVITY = "/dashboard/activity/"
+LIMITS = case.limits_file(
+    "name: day, key: [user], algorithm: sliding_log, rate: 4/day, "
+    "overrides: [{when: {user: vip-customer}, rate: 9/day}]",
+    "name: by-ip, key: [ip], algorithm: sliding_log, rate: 1000/day",
+    "name: trial, key: [team], algorithm: sliding_log, rate: 1/day, canary: 0%"
+) + "rules: [{name: banned, when: {user: mallory}, action: deny}]\n"
+
+
+class Reader:
+    """Adds the samples up, as the page does."""
+
+    def __init__(self, client):
+        self.client, self.cursor, self.text, self.members = client, 0, "", {}
+        self.sums = collections.defaultdict(collections.Counter)
+
+    def poll(self):
+        response = self.client.ask(f"{ACTIVITY}{self.cursor}")
+        activity = json.loads(response.text)
+        self.text += response.text
+        self.cursor, self.members = activity["cursor"], {member["name"]: member for member in activity["members"]}
+        for _, _, (_, admitted, denied, _, limits, routes, _, others) in activity["samples"]:
+            for name, *numbers in [["all", admitted, denied], *limits, *routes, *others]:
+                self.sums[name].update(dict(enumerate(numbers)))
+        return self
+
+    def sum(self, name):
+        return list(self.sums.get(name, {}).values())
+
+
+class Dashboard(doors.Case):
+    def test_any_node_has_the_exact_figures_of_the_region(self):
+        nodes = self.nodes(size=3, limits=LIMITS, more="safe_attributes: [route]")
+        nodes[0].cluster.start()
+        checks = [("check", case.check({"user": f"customer-{i}", "route": "/a"})) for i in range(10)]
+        checks += [("check", case.check({"team": f"customer-{i}", "ip": "customer"})) for i in range(10)]
+        checks += [("check", case.check({"user": "mallory"})),
+                   ("throttle", {"key": "customer", "rate": "2/day", "algorithm": "sliding_log"})]
+        for node in nodes * 2:
+            self.closing(node.client()).ask_all(checks)
+        readers = [Reader(self.closing(doors.Http(node, "http"))) for node in nodes]
+        wanted = {"all": [102, 30], "day": [40, 20, 0], "by-ip": [60, 0, 0], "trial": [10, 0, 50], "/a": [40, 20],
+                  "rule banned": [0, 6], "throttle": [2, 4]}
+        cluster.until("all samples", lambda: all(
+            sum(reader.poll().sum(name)) >= sum(wanted[name]) for reader in readers for name in wanted))
+        for reader in readers:
+            self.assertEqual({name: reader.sum(name) for name in reader.sums}, wanted)
+            self.assertNotIn("customer", reader.text)
+
+        nodes[2].kill()
+        cluster.until("n3 is dead", lambda: readers[0].poll().members["n3"]["state"] == "dead")
+        nodes[2].start().cluster.settle()
+        nodes[2].ask("check", attributes={"route": "/b"})
+        cluster.until("the sample of n3's second run", lambda: readers[0].poll().sum("/b"))
+        self.assertEqual(readers[0].sum("all"), [103, 30])
+
+    def test_data_needs_the_role_read_and_files_need_none(self):
+        node = self.node(has_auth=True)
+        for role, status in ((None, 401), ("check", 403), ("read", 200), ("admin", 200)):
+            client = self.closing(doors.Http(node, "http", TOKENS.get(role)))
+            self.assertEqual(client.ask(f"{ACTIVITY}0").status, status)
+            self.assertEqual(client.ask("/dashboard/explain", doors.CHECK).status, status)
+            self.assertEqual(client.ask("/dashboard/peek", doors.CHECK).status, status)
+            self.assertEqual(client.ask("/dashboard/main.js").status, 200)
+            self.assertIn("default-src 'none'", client.ask("/").getheader("Content-Security-Policy"))
+        api = self.closing(doors.Http(node, "api", TOKENS["admin"]))
+        self.assertEqual([api.ask(path).status for path in ("/", "/dashboard/main.js", f"{ACTIVITY}0")], [404] * 3)
+
+    def test_nothing_is_charged_and_bad_requests_are_told(self):
+        node = self.node(limits=LIMITS)
+        client = self.closing(doors.Http(node, "http"))
+        question = {"attributes": {"user": "ann", "note": "x" * 1024}, "cost": 2}
+        for _ in range(3):
+            self.assertTrue(json.loads(client.ask("/dashboard/peek", question).text)["allowed"])
+        for more in ({"peek": False}, {"peek": None}, {"id": "a"}, {"detail": True}):
+            response = client.ask("/dashboard/peek", {**question, **more})
+            self.assertEqual((response.status, json.loads(response.text)["detail"]),
+                             (400, 'the dashboard takes only "attributes" and "cost"'))
+        self.assertEqual(case.remaining(node, {"user": "ann"}), 4)
+        self.assertNotIn("vip-customer", client.ask("/dashboard/explain", question).text)
+        self.assertIn("attributes", json.loads(client.ask("/dashboard/peek", {}).text)["detail"])
+        self.assertEqual(client.ask("/dashboard/peek").status, 405)
+        self.assertEqual(client.ask("/v1/check", doors.CHECK).status, 405)
+        for cursor, status in (("9" * 16, 200), ("9" * 17, 404), ("", 404), ("-1", 404), ("1x", 404)):
+            self.assertEqual(client.ask(ACTIVITY + cursor).status, status)
+
+
+if __name__ == "__main__":
+    case.main()
