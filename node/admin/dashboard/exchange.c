@@ -167,7 +167,8 @@ static void keep_status(struct hr_exchange_peer *peer, struct hr_span status)
 {
     char *copy = realloc(peer->status, status.bytes);
     if (copy != NULL) {
-        peer->status = memcpy(copy, status.at, status.bytes);
+        memcpy(copy, status.at, status.bytes);
+        peer->status = copy;
         peer->status_bytes = status.bytes;
     }
 }
