@@ -181,17 +181,27 @@ static void begin_exchange(struct hr_http_session *session, struct hr_http_pendi
     }
 }
 
+/* Returns 0, or the status of the fault. */
+static unsigned pack_call(const struct hr_http_session *session, struct hr_span body, struct hr_packer *params,
+                          struct hr_fault *ret_fault)
+{
+    if (!hr_http_pack_params(params, body, ret_fault)) {
+        return 400;
+    }
+    if (!hr_packer_fits(params)) {
+        hr_fault_set(ret_fault, HR_CODE_RESOURCE_EXHAUSTED, "the body is too large");
+        return 413;
+    }
+    return is_dashboard(session) && !hr_http_dashboard_restrict(session->method, params, ret_fault) ? 400 : 0;
+}
+
 static void begin_call(struct hr_http_session *session, const struct hr_http_pending *pending, struct hr_span body)
 {
     struct hr_packer params = hr_channel_begin_call(session->channel);
     struct hr_fault fault;
-    if (!hr_http_pack_params(&params, body, &fault)) {
-        hr_http_respond_fault(session, pending, 400, &fault);
-    } else if (!hr_packer_fits(&params)) {
-        hr_fault_set(&fault, HR_CODE_RESOURCE_EXHAUSTED, "the body is too large");
-        hr_http_respond_fault(session, pending, 413, &fault);
-    } else if (is_dashboard(session) && !hr_http_dashboard_restrict(session->method, &params, &fault)) {
-        hr_http_respond_fault(session, pending, 400, &fault);
+    unsigned status = pack_call(session, body, &params, &fault);
+    if (status != 0) {
+        hr_http_respond_fault(session, pending, status, &fault);
     } else {
         hr_channel_submit(session->channel, session->method, hr_http_tag_of(pending), &params);
     }
