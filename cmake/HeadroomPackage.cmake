@@ -1,6 +1,7 @@
 # The documentation, the service, and a package for Debian: cd build/release && cpack -G DEB
 
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs/" DESTINATION "${CMAKE_INSTALL_DOCDIR}" PATTERN man EXCLUDE)
+install(DIRECTORY "${PROJECT_SOURCE_DIR}/deploy/monitoring" DESTINATION "${CMAKE_INSTALL_DATADIR}/headroom")
 install(FILES "${PROJECT_SOURCE_DIR}/deploy/systemd/headroomd.service" DESTINATION lib/systemd/system)
 install(FILES "${PROJECT_SOURCE_DIR}/deploy/systemd/headroom.conf" DESTINATION lib/sysusers.d)
 
