@@ -27,10 +27,16 @@ static struct layout layout_of(uint8_t first)
     if (first < 0x80 || first >= 0xe0) {
         return (struct layout){0}; /* fixint */
     }
-    if (first < 0xa0) {
-        return (struct layout){.values_each = first < 0x90 ? 2 : 1, .count = first & 0x0f}; /* fixmap, fixarray */
+    if (first < 0x90) {
+        return (struct layout){.values_each = 2, .count = first & 0x0f}; /* fixmap */
     }
-    return first < 0xc0 ? (struct layout){.count = first & 0x1f} : from_c0[first - 0xc0];
+    if (first < 0xa0) {
+        return (struct layout){.values_each = 1, .count = first & 0x0f}; /* fixarray */
+    }
+    if (first < 0xc0) {
+        return (struct layout){.count = first & 0x1f}; /* fixstr */
+    }
+    return from_c0[first - 0xc0];
 }
 
 /* Passes one scalar, or one container's header. HRC_FRAME_WHOLE: *ret_values are inside it. */

@@ -39,7 +39,7 @@ class Package(unittest.TestCase):
         cls.example = next(cls.prefix.rglob("example.c"))
         region = cls.enterClassContext(cluster.Cluster(BUILD, str(cls.folder), LIMITS, 1))
         region.nodes[0].write(join=[])
-        cls.node = region.nodes[0].start()
+        cls.node = region.start().nodes[0]
 
     def run_program(self, *command, status=0):
         environment = {**os.environ, "PKG_CONFIG_PATH": str(self.library.parent / "pkgconfig"),

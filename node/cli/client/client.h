@@ -15,7 +15,6 @@
 #include "clients/c/headroom.h"
 #include "node/text/address_text.h"
 #include "node/text/problem.h"
-#include "rpc/api/message.h"
 #include "rpc/api/method.h"
 #include "rpc/api/params.h"
 

@@ -6,5 +6,9 @@ target_link_options(client_shell PRIVATE LINKER:--wrap=getaddrinfo)
 add_executable(client_load load.c)
 target_link_libraries(client_load PRIVATE headroom_options libheadroom Threads::Threads)
 
+# Built here for the warnings and the static analysis; tests/interop/test_c_package.py builds it as a user would.
+add_executable(client_example "${PROJECT_SOURCE_DIR}/clients/c/example/example.c")
+target_link_libraries(client_example PRIVATE headroom_options libheadroom)
+
 headroom_scripts(client doors)
 set_tests_properties(client/cluster PROPERTIES LABELS region TIMEOUT 300 PROCESSORS 2)

@@ -7,7 +7,7 @@ import application as app
 import cluster
 
 LIMITS = (f"limits: [{app.bucket('checked', 'checked')}, {app.bucket('charged', 'charged')}, "
-          f"{app.bucket('units', 'k')}, {app.bucket('refunded', 'job')}, {{name: jobs, key: job, slots: 1000}}]")
+          f"{app.bucket('refunded', 'job')}, {{name: jobs, key: job, slots: 1000}}]")
 ROUNDS = 200
 
 
@@ -80,18 +80,6 @@ class Faults(app.Case):
         node = self.start()[0]
         counts, excess = self.under_load(node.pause, self.region.settle, node.resume, self.region.settle)
         self.assertLessEqual(max(excess.values()), counts["threads"])
-
-    def test_a_node_that_resumes_does_not_run_abandoned_requests(self):
-        nodes = self.start()
-        keys = (f"k{i}" for i in range(1000))
-        key = next(key for key in keys if nodes[1].ask("check", attributes={"k": key}, peek=True)["node"] == "n1")
-        connected, fresh = (self.client(*map(app.address, nodes), attempt_timeout_ms=0) for _ in range(2))
-        connected("peek", key)
-        nodes[0].pause()
-        for call in connected, fresh:
-            self.assert_has(call("check", key), failure=app.OK, allowed=1)
-        nodes[0].resume()
-        self.assertEqual(self.spent("k", [key]), 2)
 
 
 if __name__ == "__main__":

@@ -150,11 +150,11 @@ class Failover(app.Case):
         cluster.until("both nodes were chosen", connect)
 
     def test_the_command_fails_over_too(self):
-        closing, good = self.node(raw=b""), self.node({"release": {"released": True}})
+        closing, good = self.node(raw=b""), self.node()
         nodes = f"{self.refusing()},{closing.address}, {good.address}"
         for command in ["charge", "k=1"], ["release", "0" * 32]:
             subprocess.run([f"{app.BUILD}/headroom", *command, "--node", nodes], check=True, capture_output=True)
-        self.assertEqual(closing.asked, good.asked)
+        cluster.until("both nodes got the same", lambda: dict(closing.asked) == dict(good.asked))
         self.assertEqual(len(good.asked[0][1]["id"]), 16)
 
 

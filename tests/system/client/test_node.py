@@ -1,5 +1,7 @@
 """libheadroom against one real node."""
+import os
 import pathlib
+import signal
 import socket
 import subprocess
 import threading
@@ -12,13 +14,15 @@ LIMITS = f"limits: [{app.bucket('units', 'k')}, {{name: jobs, key: k, slots: 9, 
 
 
 class Node(app.Case):
-    def start(self, settings=""):
+    def prepare(self, memory=""):
         node = self.enterContext(cluster.Cluster(app.BUILD, self.folder, LIMITS, 1)).nodes[0]
         node.write(join=[])
         file = pathlib.Path(node.file)
-        text = file.read_text()
-        file.write_text(text.replace("memory: {", f"memory: {{{settings}, ") if settings else text)
+        file.write_text(file.read_text().replace("memory: {", "memory: {" + memory))
         return node
+
+    def start(self, memory=""):
+        return self.prepare(memory).cluster.start().nodes[0]
 
     def answer_dropper(self, node):
         """A proxy that passes a request on, waits until the node has answered, and closes."""
@@ -35,7 +39,7 @@ class Node(app.Case):
         return "127.0.0.1:%d" % listener.getsockname()[1]
 
     def test_each_call_does_its_job(self):
-        call = self.client(app.address(self.start().start()))
+        call = self.client(app.address(self.start()))
         taken = call("check", "k1", 5)
         self.assert_has(taken, status=app.OK, allowed=1, units=app.BURST - 5, jobs=8)
         self.assert_has(call("renew", taken.lease), status=app.OK, ttl_ms=3600000)
@@ -54,21 +58,32 @@ class Node(app.Case):
         self.assert_has(call("call", "nothing", 0), status=app.UNIMPLEMENTED)
 
     def test_a_lost_answer_is_not_charged_twice(self):
-        node = self.start().start()
+        node = self.start()
         for name, cost, spent in ("check", 5, 5), ("charge", 10, 15), ("refund", 3, 12):
             call = self.client(self.answer_dropper(node), app.address(node))
             self.assert_has(call(name, "k1", cost), status=app.OK, node=app.address(node))
             self.assert_has(call("peek", "k1", 0), units=app.BURST - spent)
 
+    def test_a_node_that_resumes_does_not_run_abandoned_requests(self):
+        node = self.start()
+        connected, fresh = (self.client(app.address(node), timeout_ms=200) for _ in range(2))
+        cluster.until("the client is connected", lambda: connected("peek").failure == app.OK)
+        node.pause()
+        os.waitid(os.P_PID, node.process.pid, os.WSTOPPED)
+        for call in connected, fresh:
+            self.assert_has(call("check"), failure=app.TIMEOUT)
+        node.resume()
+        self.assert_has(self.client(app.address(node))("check"), units=app.BURST - 1)
+
     def test_limits_hold_when_the_memory_for_ids_is_full(self):
-        node = self.start("replies: 1000").start()
+        node = self.start("replies: 1000, ")
         call = self.client(app.address(node))
         spent = next(i for i in range(10000) if call("charge", own_id=f"id{i}").status == app.RESOURCE_EXHAUSTED)
         self.assert_has(call("charge"), status=app.OK)
         self.assert_has(call("check"), failure=app.OK, units=app.BURST - spent - 2)
 
     def test_a_report_finds_a_node_that_has_restarted(self):
-        node = self.start().start()
+        node = self.start()
         call = self.client(app.address(node))
         call("check")
         node.stop()
@@ -76,11 +91,11 @@ class Node(app.Case):
         self.assert_has(call("report", "k1", 1000), status=app.INVALID_ARGUMENT)  # so the node has seen it
 
     def test_parent_and_child_both_go_on_after_a_fork(self):
-        call = self.client(app.address(self.start().start()))
+        call = self.client(app.address(self.start()))
         self.assertEqual([app.BURST - call(name).units for name in ("check", "fork", "check", "fork")], [1, 2, 3, 4])
 
     def test_tls_and_tokens(self):
-        node = self.start()
+        node = self.prepare()
         for name in "node", "client":
             subprocess.run(f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN={name} "
                            f"-addext subjectAltName=IP:{node.host} -keyout {name}.key -out {name}.pem".split(),
@@ -91,11 +106,12 @@ class Node(app.Case):
             file.write("auth: {tokens_file: tokens}\n"
                        "tls: {rpc: {certificate: node.pem, key: node.key, client_ca: client.pem}}\n")
         right = {"token": token, "tls_ca": "node.pem", "tls_certificate": "client.pem", "tls_key": "client.key"}
-        call = self.client(app.address(node.start()), **right)
-        self.assert_has(call("check"), failure=app.OK, units=app.BURST - 1)
-        node.stop()
-        node.start()
-        self.assert_has(call("check"), failure=app.OK, units=app.BURST - 2)
+        call = self.client(app.address(node), **right)
+        for spent in 1, 2:
+            node.end(signal.SIGTERM)
+            node.start()
+            cluster.until("the node owns its counters", lambda: not call("peek").degraded)
+            self.assert_has(call("check"), failure=app.OK, units=app.BURST - spent)
         for wrong, status, words in (({"token": "wrong"}, app.UNAUTHENTICATED, "token"),
                                      ({"tls_ca": "client.pem"}, app.UNREACHABLE, "certificate"),
                                      ({"tls_ca": "none.pem"}, app.INVALID_ARGUMENT, "none.pem"),
@@ -106,7 +122,7 @@ class Node(app.Case):
             self.assertIn(words, outcome.error)
 
     def test_a_certificate_must_name_the_node(self):
-        node = self.start()
+        node = self.prepare()
         subprocess.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=node "
                        "-addext subjectAltName=DNS:other.test -keyout node.key -out node.pem".split(),
                        cwd=self.folder, check=True, capture_output=True)
