@@ -7,7 +7,8 @@ set -eu
 build=${1:?usage: tidy.sh BUILD CHECKS FILE} checks=$2 file=$3
 passed=${XDG_CACHE_HOME:-$HOME/.cache}/headroom/tidy
 
-headers=$(clang-14 -M -MT x -std=c11 -D_GNU_SOURCE -I. -I"$build/generated" -I/usr/share/include/llhttp "$file")
+headers=$(clang-14 -M -MT x -std=c11 -D_GNU_SOURCE -I. -I"$build/generated" -I/usr/share/include/llhttp \
+    -idirafter clients/c "$file")
 
 inputs() {
     printf '%s\n' "${headers#x:}" | tr -s ' \134' '\n' | grep .
