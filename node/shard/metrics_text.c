@@ -193,7 +193,7 @@ static void put_hot(struct hr_metrics_writer *writer, const struct hr_metrics_ho
     hr_metrics_single(writer, "headroom_hot_blocks", "Blocks of other nodes' counters that this node holds.",
                       hot->blocks);
     put_tallies(writer, "headroom_hot_units_total",
-                "Units that this node advanced to others, got back or lost; or spent of their blocks.", "event",
+                "Units of blocks that this node advanced to others, and what became of them.", "event",
                 &(struct hr_metrics_tallies){units, sizeof(units) / sizeof(units[0])});
 }
 
