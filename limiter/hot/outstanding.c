@@ -49,8 +49,9 @@ struct hr_outstanding *hr_outstanding_open(struct hr_limiter *limiter, struct hr
     if (!has_digest(limiter, version, digest)) {
         return NULL;
     }
-    struct hr_outstanding *record = hr_outstanding_find(limiter->outstanding, counter.id);
-    record = record != NULL ? record : add_record(limiter->outstanding, counter, version);
+    struct hr_outstanding_pool *pool = limiter->outstanding;
+    uint32_t slot = hr_id_index_find(&pool->index, counter.id);
+    struct hr_outstanding *record = slot != HR_SLOT_NONE ? &pool->all[slot] : add_record(pool, counter, version);
     if (record == NULL || record->version != version || record->is_outdated) {
         return NULL;
     }
@@ -80,6 +81,13 @@ void hr_outstanding_recall(struct hr_outstanding_pool *pool, struct hr_outstandi
     if (record->holders > 0 && !record->is_recalled) {
         record->is_recalled = pool->has_new_recall = true;
     }
+}
+
+bool hr_outstanding_is_exhausted_bucket(const struct hr_limiter *limiter, struct hr_id128 counter)
+{
+    const struct hr_outstanding *record = hr_outstanding_find(limiter->outstanding, counter);
+    return record != NULL && record->deniers > 0 && record->version != 0 &&
+           hr_algorithm_is_bucket(limiter->versions.versions[record->version].rule.algorithm);
 }
 
 void hr_outstanding_reload(struct hr_limiter *limiter)

@@ -60,6 +60,9 @@ void hr_outstanding_close(struct hr_limiter *limiter, struct hr_outstanding *rec
 
 void hr_outstanding_recall(struct hr_outstanding_pool *pool, struct hr_outstanding *record);
 
+/* Is it a bucket that other nodes deny by themselves? Requires: the limiter has a pool. */
+bool hr_outstanding_is_exhausted_bucket(const struct hr_limiter *limiter, struct hr_id128 counter);
+
 /* After a load: follows each limit to the version in force, and recalls the counters of those that changed. */
 void hr_outstanding_reload(struct hr_limiter *limiter);
 

@@ -197,7 +197,7 @@ static void receive_grant(struct hr_holder *holder, struct hr_held_block *held, 
     const struct hr_hot_news news = {grant->level, grant->spent, grant->stamp};
     hr_hot_block_set_level(block, &hr_limiter_limit(holder->config.limiter, held->limit)->rule, &news, now);
     block->granted = greater(block->granted, grant->granted);
-    block->is_exhausted = grant->is_exhausted;
+    block->is_exhausted = grant->is_exhausted || (hr_defect(DENIAL_STAYS) && block->is_exhausted);
     block->valid_until = grant->stamp + grant->life_ns - grant->life_ns / HR_CLOCKS_APART;
     if (hr_defect(BLOCK_OUTLIVES)) {
         block->valid_until = INT64_MAX;

@@ -147,10 +147,10 @@ bool hr_holds_may_yet_fit(const struct hr_holds *holds, const struct hr_decision
 /* Does a node of the region have protocol level 0? O(1) while the members stay the same. */
 bool hr_holds_has_old_member(struct hr_holds *holds);
 
-/* Is there an unsettled hold on this counter? */
+/* Is there an unsettled hold on this counter that a denial must wait for? */
 bool hr_holds_has(const struct hr_holds *holds, struct hr_id128 counter);
 
-/* How many units those hold. */
+/* The units of all its unsettled holds. */
 uint64_t hr_holds_units(const struct hr_holds *holds, struct hr_id128 counter);
 
 /* Are there unsettled holds on counters of this partition? It is handed over when there are none. */

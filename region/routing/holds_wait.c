@@ -106,9 +106,16 @@ static enum hr_outbound way_of(const struct hr_holds *holds, struct hr_id128 cou
     return way;
 }
 
+/* Other nodes deny such a bucket's requests without waiting for its holds, and some hold is always open on it. */
+static bool is_exhausted_bucket(const struct hr_holds *holds, struct hr_id128 counter)
+{
+    return holds->config.hot != NULL && hr_outstanding_is_exhausted_bucket(holds->config.limiter, counter);
+}
+
 bool hr_holds_has(const struct hr_holds *holds, struct hr_id128 counter)
 {
-    return holds->open_count > 0 && hr_undo_log_of(&holds->takings, counter) != 0;
+    return holds->open_count > 0 && hr_undo_log_of(&holds->takings, counter) != 0 &&
+           !is_exhausted_bucket(holds, counter);
 }
 
 uint64_t hr_holds_units(const struct hr_holds *holds, struct hr_id128 counter)
@@ -162,6 +169,9 @@ bool hr_holds_never_fits(const struct hr_decision *denied)
  * does not say what remains to this share. */
 static bool is_held(const struct hr_holds *holds, const struct hr_row *row, uint64_t cost)
 {
+    if (is_exhausted_bucket(holds, row->counter)) {
+        return false;
+    }
     cost = cost > 0 ? cost : 1; /* cost 0 is denied in debt */
     uint64_t free = hr_limit_is_strict(row->limit) ? cost : row->remaining;
     uint32_t number = hr_undo_log_of(&holds->takings, row->counter);

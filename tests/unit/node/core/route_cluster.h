@@ -171,7 +171,8 @@ static void close_cluster(struct cluster *cluster)
 }
 
 /* Asks a core the way a connection does. The answer is in cluster->answer, at once or when time has passed. */
-static void send_call(struct cluster *cluster, uint32_t index, enum hr_method method, const struct hr_params *params)
+static inline void send_call(struct cluster *cluster, uint32_t index, enum hr_method method,
+                             const struct hr_params *params)
 {
     char bytes[512];
     struct hr_packer encoded = {.at = bytes, .room = sizeof(bytes)};
@@ -189,14 +190,14 @@ static void send_call(struct cluster *cluster, uint32_t index, enum hr_method me
     run_until_quiet(cluster);
 }
 
-static struct hr_message last_answer(const struct cluster *cluster)
+static inline struct hr_message last_answer(const struct cluster *cluster)
 {
     struct hr_message message;
     assert_int_equal(hr_message_decode(hr_packer_bytes(&cluster->answer), &message), HR_OK);
     return message;
 }
 
-static const struct hr_response_decision *last_decision(const struct cluster *cluster)
+static inline const struct hr_response_decision *last_decision(const struct cluster *cluster)
 {
     static struct hr_response_decision decision;
     assert_int_equal(hr_unpack_decision(&(struct hr_unpacker){last_answer(cluster).result}, &decision), HR_OK);
@@ -204,7 +205,7 @@ static const struct hr_response_decision *last_decision(const struct cluster *cl
 }
 
 /* False also where the result has no such key. */
-static bool last_flag(const struct cluster *cluster, struct hr_span key)
+static inline bool last_flag(const struct cluster *cluster, struct hr_span key)
 {
     bool flag = false;
     struct hr_fault fault;

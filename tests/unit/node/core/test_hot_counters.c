@@ -1,0 +1,402 @@
+/* Hot counters in a region of three cores. Requests are concurrent where several are sent before any message moves. */
+#include "tests/unit/node/core/route_cluster.h"
+
+#define MS UINT64_C(1000) /* advance() takes microseconds */
+#define KEYS 3000U
+
+#define PER_KEY "  - {name: key, key: [key], rate: 1000/s}\n"
+#define QUOTA(amount) "limits:\n  - {name: all, quota: " amount "/month}\n" PER_KEY
+#define BUCKET(numbers) "limits:\n  - {name: all, " numbers "}\n" PER_KEY
+
+static struct cluster cluster;
+
+static struct {
+    uint64_t sent, admitted, denied, failed;
+    struct hr_response_decision last;
+} seen;
+
+static void note_answer(struct hr_span answer)
+{
+    struct hr_message message;
+    struct hr_fault fault;
+    assert_int_equal(hr_message_decode(answer, &message), HR_OK);
+    if (hr_unpack_error(message.error, &fault)) {
+        seen.failed++;
+    } else if (hr_unpack_decision(&(struct hr_unpacker){message.result}, &seen.last) == HR_OK) {
+        seen.admitted += seen.last.allowed;
+        seen.denied += !seen.last.allowed;
+    }
+}
+
+static bool exchange_of(uint32_t index)
+{
+    struct hr_core *core = cluster.cores[index];
+    struct hr_packer out = {.at = cluster.frame, .room = sizeof(cluster.frame)};
+    struct hr_call call;
+    struct hr_packet packet;
+    bool any = false;
+    if (hr_core_deadline(core) <= cluster.now.steady) {
+        hr_core_tick_region(core, cluster.now);
+        hr_core_tick(core, cluster.now);
+    }
+    for (; hr_core_next_answer(core, cluster.now, &out, &call); out.wanted = 0) {
+        note_answer(hr_packer_bytes(&out));
+    }
+    for (; hr_core_next_packet(core, cluster.now, &packet); any = true) {
+        int to = packet.address.at[packet.address.bytes - 1] - '0';
+        if (!cluster.is_mute[index] && !cluster.is_deaf[to]) {
+            hr_core_receive(cluster.cores[to], packet.bytes, cluster.now);
+        }
+    }
+    return any;
+}
+
+/* Lets time pass, in steps of a millisecond at most, and all messages arrive. */
+static void pass(uint64_t us)
+{
+    do {
+        uint64_t step = us < MS ? us : MS;
+        us -= step;
+        cluster.now.wall.ns = cluster.now.steady += (hr_ns)step * 1000;
+        for (bool any = true; any;) {
+            any = exchange_of(0);
+            any |= exchange_of(1);
+            any |= exchange_of(2);
+        }
+    } while (us > 0);
+}
+
+static void send(uint32_t index, enum hr_method method, struct hr_params params)
+{
+    char key[16], bytes[256];
+    int key_bytes = snprintf(key, sizeof(key), "k%u", (unsigned)(seen.sent++ % KEYS));
+    params.present |= BIT(ATTRIBUTES);
+    params.attribute_count = 1;
+    params.attributes[0] = (struct hr_attribute){HR_SPAN("key"), {key, (size_t)key_bytes}};
+    struct hr_packer encoded = {.at = bytes, .room = sizeof(bytes)};
+    hr_params_encode(&params, &encoded);
+    struct hr_call call = {.connection = 1, .method = method, .params = hr_packer_bytes(&encoded)};
+    struct hr_packer out = {.at = cluster.frame, .room = sizeof(cluster.frame)};
+    hr_core_prepare(cluster.cores[index], &call, 1);
+    if (hr_core_serve(cluster.cores[index], &call, cluster.now, &out) == HR_SERVED_ANSWERED) {
+        note_answer(hr_packer_bytes(&out));
+    }
+}
+
+static struct hr_params costing(uint64_t cost)
+{
+    return (struct hr_params){.present = BIT(COST) | BIT(DETAIL), .cost = cost, .detail = true};
+}
+
+/* Nine concurrent checks each millisecond. */
+static void load(uint32_t ms)
+{
+    for (uint32_t i = 0; i < ms; i++) {
+        for (uint32_t k = 0; k < 9; k++) {
+            send(k % 3, HR_METHOD_CHECK, costing(1));
+        }
+        pass(MS);
+    }
+}
+
+static const struct hr_response_decision *ask(uint32_t index, struct hr_params params)
+{
+    uint64_t answered = seen.admitted + seen.denied;
+    send(index, HR_METHOD_CHECK, params);
+    pass(1);
+    for (uint32_t ms = 0; seen.admitted + seen.denied == answered; ms++) {
+        assert_in_range(ms, 0, 400);
+        pass(MS);
+    }
+    return &seen.last;
+}
+
+static uint64_t peek_all(uint32_t index)
+{
+    struct hr_params params = costing(1);
+    params.present |= BIT(PEEK);
+    params.peek = true;
+    uint64_t admitted = seen.admitted, remaining = ask(index, params)->rows[0].remaining;
+    seen.admitted = admitted;
+    return remaining;
+}
+
+struct totals {
+    uint64_t blocks, led, advanced, lost, admitted, denied;
+};
+
+static struct totals totals(void)
+{
+    struct totals sum = {0};
+    for (uint32_t i = 0; i < CORES_MAX; i++) {
+        const struct hr_hot_counts hot = hr_core_hot_counts(cluster.cores[i]);
+        const struct hr_tally tally = hr_limiter_tally(hr_shard_limiter(hr_core_shard(cluster.cores[i])), 0);
+        sum.blocks += hot.blocks;
+        sum.advanced += hot.grantor.advanced;
+        sum.lost += hot.grantor.lost;
+        sum.led += hr_holds_counts(hr_core_holds(cluster.cores[i])).led;
+        sum.admitted += tally.admitted - tally.returned;
+        sum.denied += tally.denied;
+    }
+    return sum;
+}
+
+static uint32_t find_holder(void)
+{
+    return hr_core_hot_counts(cluster.cores[0]).blocks > 0 ? 0 : 1;
+}
+
+static uint32_t find_owner(void)
+{
+    uint32_t owner = 0;
+    while (hr_core_hot_counts(cluster.cores[owner]).counters == 0) {
+        assert_in_range(++owner, 1, CORES_MAX - 1);
+    }
+    return owner;
+}
+
+static void open_region(const char *limits)
+{
+    memset(&seen, 0, sizeof(seen));
+    open_cluster(&cluster, NODES, limits, 1);
+}
+
+static void open_hot(const char *limits)
+{
+    open_region(limits);
+    load(400);
+    assert_int_equal(totals().blocks, 2);
+}
+
+static int close_region(void **state)
+{
+    (void)state;
+    close_cluster(&cluster);
+    return 0;
+}
+
+static void requests_under_a_hot_counter_need_no_hold(void **state)
+{
+    (void)state;
+    open_hot(QUOTA("1000000"));
+    uint64_t led = totals().led;
+    load(500);
+    assert_int_equal(totals().led, led);
+    assert_int_equal(seen.admitted, seen.sent);
+    assert_int_equal(totals().admitted, seen.sent);
+    assert_true(hr_span_equal(seen.last.rows[0].name, HR_SPAN("all")));
+    assert_in_range(seen.last.rows[0].remaining, 1000000 - seen.sent - 3600, 1000000 - seen.sent + 900);
+    assert_int_equal(peek_all(0), 1000000 - seen.admitted);
+}
+
+static void a_sequential_caller_sees_every_unit(void **state)
+{
+    (void)state;
+    open_region(QUOTA("1000000"));
+    for (uint32_t i = 1; i <= 5000; i++) {
+        assert_int_equal(ask(i % 3, costing(1))->rows[0].remaining, 1000000 - i);
+        pass(200);
+    }
+    assert_int_equal(totals().advanced, 0);
+}
+
+static void answers_are_exact_again_after_the_load(void **state)
+{
+    (void)state;
+    open_hot(QUOTA("1000000"));
+    for (uint32_t i = 0; i < 800; i++) {
+        uint64_t remaining = ask(i % 3, costing(1))->rows[0].remaining;
+        assert_true(i < 650 || remaining == 1000000 - seen.admitted);
+        pass(MS);
+    }
+    assert_int_equal(totals().blocks, 0);
+}
+
+static void a_quota_admits_all_of_its_units_before_it_denies(void **state)
+{
+    (void)state;
+    open_hot(QUOTA("9000"));
+    load(600);
+    assert_int_equal(seen.admitted, 9000);
+    assert_int_equal(seen.denied, 0);
+    load(500);
+    assert_int_equal(seen.admitted, 9000);
+    assert_int_equal(seen.failed, 0);
+    assert_int_equal(totals().denied, seen.denied);
+}
+
+static void a_request_that_needs_outstanding_units_waits_for_them(void **state)
+{
+    (void)state;
+    open_hot("limits:\n  - {name: all, quota: 1000000/month}\n");
+    assert_true(ask(find_holder(), costing(1000000 - seen.admitted))->allowed);
+    assert_false(ask(0, costing(1))->allowed);
+}
+
+static void a_request_that_another_limit_denies_spends_no_block(void **state)
+{
+    (void)state;
+    open_hot(QUOTA("1000000"));
+    uint64_t admitted = seen.admitted;
+    for (uint32_t i = 0; i < 6; i++) { /* the same key twice: more than its burst, and less than a block */
+        seen.sent = 0;
+        admitted += ask(i % 3, costing(i == 0 ? 990 : 100))->allowed ? 990 : 0;
+    }
+    assert_int_equal(seen.denied, 5);
+    assert_int_equal(peek_all(0), 1000000 - admitted);
+}
+
+/* The bucket stands full for long while blocks are out, and is then asked for everything at one instant. */
+static void a_bucket_does_not_refill_outstanding_units(void **state)
+{
+    (void)state;
+    open_hot("limits:\n  - {name: all, rate: 100000/s, burst: 20000}\n");
+    pass(50 * MS);
+    uint64_t before = seen.admitted;
+    for (uint32_t i = 0; i < 3000; i++) {
+        send(i % 3, HR_METHOD_CHECK, costing(10));
+        pass(0);
+    }
+    assert_in_range((seen.admitted - before) * 10, 20000 - 900, 20000);
+}
+
+static void an_exhausted_counter_is_denied_without_its_owner(void **state)
+{
+    (void)state;
+    open_hot(BUCKET("rate: 10/s, burst: 10"));
+    uint64_t led = totals().led, admitted = seen.admitted;
+    load(1000);
+    assert_in_range(seen.admitted - admitted, 9, 11);
+    assert_in_range(totals().led - led, 1, 100);
+    assert_int_equal(seen.failed, 0);
+    const struct hr_response_decision *denial = ask(find_holder(), costing(2));
+    assert_false(denial->allowed);
+    assert_in_range(denial->retry_after_ms, 100, 203);
+    pass((uint64_t)denial->retry_after_ms * MS);
+    assert_true(ask(find_holder(), costing(2))->allowed);
+}
+
+static void a_reset_or_a_refund_ends_local_denials(void **state)
+{
+    (void)state;
+    open_hot(QUOTA("100"));
+    send(find_holder(), HR_METHOD_REFUND, (struct hr_params){.present = BIT(COST), .cost = 9});
+    pass(MS);
+    load(400);
+    assert_int_equal(seen.admitted, 109);
+    assert_int_equal(totals().blocks, 2);
+    send(find_holder(), HR_METHOD_RESET, (struct hr_params){0});
+    pass(MS);
+    load(1);
+    assert_int_equal(seen.admitted, 118);
+}
+
+static void a_reset_takes_blocks_back_first(void **state)
+{
+    (void)state;
+    open_hot(QUOTA("1000000"));
+    send(find_holder(), HR_METHOD_RESET, (struct hr_params){0});
+    pass(MS);
+    load(5);
+    assert_int_equal(peek_all(1), 1000000 - 45);
+}
+
+static void a_lowered_limit_takes_blocks_back(void **state)
+{
+    (void)state;
+    open_hot(QUOTA("1000000"));
+    struct hr_limit limits[] = {cluster.file->limits[0], cluster.file->limits[1]};
+    struct hr_limit_set set;
+    size_t bytes = hr_limit_set_bytes(limits, COUNT(limits));
+    void *memory = test_malloc(bytes);
+    limits[0].rule.capacity = seen.admitted + 5;
+    assert_int_equal(hr_limit_set_build(&set, limits, COUNT(limits), memory, bytes), HR_OK);
+    assert_int_equal(hr_core_load(cluster.cores[find_owner()], &set, cluster.now), HR_OK);
+    pass(1);
+    load(300);
+    assert_int_equal(seen.admitted, limits[0].rule.capacity);
+    test_free(memory);
+}
+
+/* The cluster starts 10 s before midnight. */
+static void no_block_outlives_its_period(void **state)
+{
+    (void)state;
+    open_region("limits:\n  - {name: all, quota: 1000000/day}\n");
+    pass(9500 * MS);
+    load(500);
+    assert_true(totals().advanced > 0);
+    load(500);
+    assert_int_equal(peek_all(0), 1000000 - 4500);
+}
+
+static void the_units_of_a_silent_holder_come_back_late(void **state)
+{
+    (void)state;
+    open_hot("limits:\n  - {name: all, quota: 1000000/month}\n");
+    uint32_t holder = find_holder(), owner = find_owner();
+    cluster.is_mute[holder] = true;
+    assert_in_range(peek_all(owner), 1000000 - seen.admitted - 1200, 1000000 - seen.admitted - 1);
+    cluster.is_mute[holder] = false;
+    pass(200 * MS);
+    assert_int_equal(peek_all(owner), 1000000 - seen.admitted);
+    assert_int_equal(totals().lost, 0);
+}
+
+static void leave(uint32_t index)
+{
+    for (uint32_t ms = 0; !hr_core_leave(cluster.cores[index], cluster.now); ms++) {
+        assert_in_range(ms, 0, 20000);
+        pass(MS);
+    }
+    pass(MS);
+    cluster.is_mute[index] = cluster.is_deaf[index] = true;
+    assert_int_equal(peek_all((index + 1) % 3), 1000000 - seen.admitted);
+}
+
+static void a_holder_that_stops_loses_nothing(void **state)
+{
+    (void)state;
+    open_hot(QUOTA("1000000"));
+    leave(find_holder());
+}
+
+static void an_owner_that_stops_loses_nothing(void **state)
+{
+    (void)state;
+    open_hot(QUOTA("1000000"));
+    leave(find_owner());
+}
+
+static void reserved_counters_are_never_hot(void **state)
+{
+    (void)state;
+    open_region(BUCKET("rate: 1000000/s, durability: reserved"));
+    load(400);
+    assert_int_equal(totals().advanced, 0);
+}
+
+#define TEST(name) cmocka_unit_test_teardown(name, close_region)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(requests_under_a_hot_counter_need_no_hold),
+        TEST(a_sequential_caller_sees_every_unit),
+        TEST(answers_are_exact_again_after_the_load),
+        TEST(a_quota_admits_all_of_its_units_before_it_denies),
+        TEST(a_request_that_needs_outstanding_units_waits_for_them),
+        TEST(a_request_that_another_limit_denies_spends_no_block),
+        TEST(a_bucket_does_not_refill_outstanding_units),
+        TEST(an_exhausted_counter_is_denied_without_its_owner),
+        TEST(a_reset_or_a_refund_ends_local_denials),
+        TEST(a_reset_takes_blocks_back_first),
+        TEST(a_lowered_limit_takes_blocks_back),
+        TEST(no_block_outlives_its_period),
+        TEST(the_units_of_a_silent_holder_come_back_late),
+        TEST(a_holder_that_stops_loses_nothing),
+        TEST(an_owner_that_stops_loses_nothing),
+        TEST(reserved_counters_are_never_hot),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
