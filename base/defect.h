@@ -50,6 +50,8 @@
     X(USAGE_TWICE, "usage-twice", "a loose cap books another region's usage twice")                    \
     X(USAGE_ECHOED, "usage-echoed", "a region reports imported usage as its own")                      \
     X(USAGE_LOST, "usage-lost", "a hand-over drops usage that was not reported yet")                   \
+    X(COMPACT_ADMITS, "compact-admits", "a compact answer loses that a limit denies")                  \
+    X(COPY_STALE, "copy-stale", "a standby keeps the first debt that it heard of a bucket")            \
     X(TENANT_MERGES, "tenant-merges", "shard_by gives all keys of a tenant one counter")               \
     X(CAP_WHOLE, "cap-whole", "each region takes the whole of a global cap for its own")               \
     X(CAP_PART, "cap-part", "a region has an eighth of its part of a global cap")                      \

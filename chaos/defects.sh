@@ -30,6 +30,8 @@ evicts-early    2 1 3 30 60s
 charter-older   8 1 3 30 60s
 handover-loses  4 1 3 150 90s
 copy-dropped    4 1 3 150 90s
+copy-stale      4 1 3 150 90s
+compact-admits  1 1 3 150 90s
 standby-spared  1 1 3 4000 80s --keys 1 --route 100 --limits $spared.yaml --schedule $spared.txt
 hold-twice      7 1 3 150 90s
 commit-gives    1 1 3 150 90s

@@ -248,6 +248,7 @@ static bool go_on(struct hr_core *core, struct hr_now now)
             continue;
         }
         if (local.kind == HR_LOCAL_SERVE) {
+            calls[i].takes_compact = local.takes_compact;
             serve_local(core, &calls[i], local.plan, now);
         } else {
             lead_local(core, &local, now);

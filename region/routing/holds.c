@@ -128,14 +128,22 @@ static struct hr_hold *find_hold(struct hr_holds *holds, struct hr_hold_key key)
 
 /* --- letters --- */
 
-bool hr_holds_has_old_member(struct hr_holds *holds)
+uint32_t hr_holds_region_level(struct hr_holds *holds)
 {
     const struct hr_members *members = holds->config.members;
-    if (!holds->config.is_one_process && holds->view != members->view + 1) {
-        holds->view = members->view + 1;
-        holds->has_old_member = hr_region_level(members) == 0;
+    if (holds->config.is_one_process) {
+        return HR_PROTOCOL_LEVEL;
     }
-    return holds->has_old_member;
+    if (holds->view != members->view + 1) {
+        holds->view = members->view + 1;
+        holds->region_level = hr_region_level(members);
+    }
+    return holds->region_level;
+}
+
+bool hr_holds_has_old_member(struct hr_holds *holds)
+{
+    return hr_holds_region_level(holds) == 0;
 }
 
 void hr_holds_post(struct hr_holds *holds, uint64_t to, enum hr_peer_message_kind kind, const struct hr_le_writer *body)

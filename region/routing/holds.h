@@ -144,7 +144,8 @@ struct hr_denial {
 bool hr_holds_may_yet_fit(const struct hr_holds *holds, const struct hr_decision *denied,
                           const struct hr_touches *touches, uint64_t cost, struct hr_denial *denial);
 
-/* Does a node of the region have protocol level 0? O(1) while the members stay the same. */
+/* The lowest protocol level in the region, and whether that is 0. O(1) while the members stay the same. */
+uint32_t hr_holds_region_level(struct hr_holds *holds);
 bool hr_holds_has_old_member(struct hr_holds *holds);
 
 /* Is there an unsettled hold on this counter that a denial must wait for? */

@@ -160,8 +160,8 @@ struct hr_holds {
     hr_ns wake_at;                      /* nothing is to be done with time before */
     uint64_t returns[HR_RETURNS_COUNT]; /* by `events` */
     struct hr_holds_counts counts;
-    uint64_t view; /* of the members, plus 1, when has_old_member was found */
-    bool has_old_member;
+    uint64_t view; /* of the members, plus 1, when region_level was found */
+    uint32_t region_level;
 
     /* Scratch: of the letter at hand. */
     struct hr_wire_hold wire;

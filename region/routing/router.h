@@ -107,6 +107,7 @@ struct hr_local {
     enum hr_method method;
     struct hr_span params;              /* good until done */
     struct hr_coordinator_request lead; /* of a lead */
+    bool takes_compact;                 /* who waits for it can expand a compact decision */
     const struct hr_hot_plan *plan;     /* for the shard: as hr_router_plan */
 };
 

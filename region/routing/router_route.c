@@ -248,6 +248,7 @@ static bool hand_out(struct hr_router *router, struct hr_job *job, enum hr_local
         .job = job->id,
         .method = job->method,
         .params = hr_blocks_bytes(&router->blocks, job->params),
+        .takes_compact = job->takes_compact,
     };
     return true;
 }

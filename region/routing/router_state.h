@@ -27,7 +27,8 @@ struct hr_job {
     uint8_t hops; /* how often it was sent before it came here; 0: it is a client's */
     enum hr_call_verdict verdict;
     bool is_out;
-    bool awaits_store; /* LOCAL, and another node's: the shard has it, which asks again whether it is in time */
+    bool takes_compact; /* of another node's: as in hr_wire_call */
+    bool awaits_store;  /* LOCAL, and another node's: the shard has it, which asks again whether it is in time */
     struct hr_kept params, answer;
     hr_ns deadline, resume_at, keep_until; /* deadline 0: its time does not run yet */
     hr_ns patience;                        /* so much longer who is asked may take: an owner has said that it waits */
