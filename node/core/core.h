@@ -188,6 +188,10 @@ typedef void hr_core_activity_handler(void *user, uint64_t from, struct hr_span 
 void hr_core_set_activity_handler(struct hr_core *first, hr_core_activity_handler *handler, void *user);
 void hr_core_send_activity(struct hr_core *first, uint64_t to, struct hr_span body);
 
+/* hr_reload_barrier_set and hr_reload_barrier_poll (gossip/reload_barrier.h) of the node's barrier. */
+void hr_core_set_newest_limits(struct hr_core *first, uint64_t digest, hr_ns now);
+const struct hr_member *hr_core_await_limits(struct hr_core *first, hr_ns now);
+
 /* Seeds are still being looked up: see hr_ownership_extend_discovery. For the first core of a node in a region. */
 void hr_core_extend_discovery(struct hr_core *core, hr_ns now);
 

@@ -60,6 +60,9 @@ static void receive_of_region(struct hr_core *core, const struct hr_opened *lett
     case HR_PEER_MESSAGE_SIGNALS:
         hr_signal_exchange_receive(&core->signals, letter->from, letter->body, now.steady);
         break;
+    case HR_PEER_MESSAGE_RELOAD:
+        hr_reload_barrier_receive(&core->reload_barrier, core->members, &core->outbox, from, letter->body);
+        break;
     case HR_PEER_MESSAGE_ACTIVITY:
         if (core->activity_handler != NULL) {
             core->activity_handler(core->activity_user, letter->from, letter->body, now);
@@ -186,6 +189,16 @@ void hr_core_send_activity(struct hr_core *first, uint64_t to, struct hr_span bo
     const struct hr_peer_message message = {
         .to = to, .lane = HR_LANE_PEER, .kind = HR_PEER_MESSAGE_ACTIVITY, .body = body};
     (void)hr_outbox_put(&first->outbox, &message); /* the outbox counts what it drops */
+}
+
+void hr_core_set_newest_limits(struct hr_core *first, uint64_t digest, hr_ns now)
+{
+    hr_reload_barrier_set(&first->reload_barrier, digest, now);
+}
+
+const struct hr_member *hr_core_await_limits(struct hr_core *first, hr_ns now)
+{
+    return hr_reload_barrier_poll(&first->reload_barrier, first->members, &first->outbox, now);
 }
 
 /* --- letters between the cores of the node --- */

@@ -7,6 +7,7 @@
 #define HR_NODE_CORE_CORE_STATE_H
 
 #include "gossip/list_exchange.h"
+#include "gossip/reload_barrier.h"
 #include "gossip/signal_exchange.h"
 #include "node/core/core.h"
 #include "node/core/cross_shard.h"
@@ -69,6 +70,7 @@ struct hr_core {
     struct hr_signal_exchange signals;          /* runs where there is a router */
     hr_core_activity_handler *activity_handler; /* may be NULL */
     void *activity_user;
+    struct hr_reload_barrier reload_barrier;
     struct hr_core_store store;
     bool has_left;
     hr_ns now;               /* of the event at hand */
