@@ -19,6 +19,8 @@ if(BUILD_TESTING)
   add_test(NAME chaos/fallback
     COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/fallback.sh" "$<TARGET_FILE:headroom-chaos>" 3)
   set_tests_properties(chaos/fallback PROPERTIES LABELS sim TIMEOUT 900)
+  add_test(NAME chaos/hot COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/hot.sh" "$<TARGET_FILE:headroom-chaos>" 2)
+  set_tests_properties(chaos/hot PROPERTIES LABELS sim TIMEOUT 900)
   add_test(NAME chaos/smoke
     COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/smoke.sh" "$<TARGET_FILE:headroom-chaos>" 4)
   set_tests_properties(chaos/smoke PROPERTIES LABELS sim TIMEOUT 900)

@@ -562,7 +562,10 @@ const struct hr_hot *hr_core_hot(const struct hr_core *core)
 
 struct hr_hot_counts hr_core_hot_counts(const struct hr_core *core)
 {
-    return core->hot == NULL ? (struct hr_hot_counts){0} : hr_hot_counts(core->hot);
+    if (core->hot == NULL) {
+        return (struct hr_hot_counts){0};
+    }
+    return hr_hot_counts(core->hot);
 }
 
 uint64_t hr_core_refused(const struct hr_core *core, enum hr_refusal reason)

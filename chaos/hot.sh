@@ -1,0 +1,22 @@
+#!/bin/sh
+# chaos/hot.sh HEADROOM-CHAOS SEEDS: loads under which counters are hot, under scripted and random faults. A run in which
+# no units were advanced fails, because it has shown nothing.
+set -eu
+chaos=$1
+seeds=$2
+files=$(dirname -- "$0")/defects
+
+sim() {
+    if ! report=$("$chaos" sim --regions 1 --rps 3000 --lasts 50s --keys 30 --no-shrink "$@" 2>&1) ||
+        ! printf '%s\n' "$report" | grep -q '^hot counters'; then
+        printf '%s\n%s\n' "$*" "$report"
+        exit 1
+    fi
+}
+
+for seed in $(seq "$seeds"); do
+    sim --seed "$seed" --nodes 3 --limits "$files/hot.yaml" --schedule "$files/hot.txt"
+    sim --seed "$seed" --nodes $((3 + seed % 3)) --workers $((1 + seed % 2)) --limits "$files/hot.yaml"
+    sim --seed "$seed" --nodes 3 --limits "$files/exhausted.yaml"
+done
+echo "hot counters held under $seeds seeds"
