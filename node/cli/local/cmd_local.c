@@ -114,10 +114,10 @@ static void print_table(const struct hr_local *local)
     }
     print_doors(&local->plan, name);
     addresses_of(&local->plan.nodes[0], &texts);
-    (void)printf("\nthe dashboard of %s is at http://%s/", local->plan.regions[local->plan.nodes[0].region],
-                 texts.http);
     (void)printf("\nfiles and logs are in %s\nask one with --node %s; stop all with Ctrl-C\n", local->folder,
                  texts.rpc);
+    (void)printf("the dashboard of %s is at http://%s/\n", local->plan.regions[local->plan.nodes[0].region],
+                 texts.http);
     (void)fflush(stdout); /* whether it could be written, main asks at the end */
 }
 

@@ -179,11 +179,12 @@ class Local(cli.Case):
         process = subprocess.Popen([cli.HEADROOM, "local"], stdout=subprocess.PIPE, cwd=self.folder,
                                    env={**os.environ, "TMPDIR": self.folder})
         self.addCleanup(process.stdout.close)
-        lines = [process.stdout.readline() for _ in range(8)]
+        lines = [process.stdout.readline() for _ in range(9)]
         process.send_signal(signal.SIGINT)
         self.assertEqual(process.wait(WAIT_S), 0)
         self.assertIn(b"stop all with Ctrl-C", lines[7])
         head, row = lines[0].split(), lines[1].split()
+        self.assertEqual(lines[8], b"the dashboard of eu is at " + row[3] + b"/\n")
         self.assertEqual(head, [b"name", b"region", b"rpc", b"http", b"gossip", b"pid"])
         self.assertEqual((row[0], row[1], len(row)), (b"eu-1", b"eu", 6))
         self.assertEqual((lines[3].split(), len(lines[4].split())), ([b"name", b"api", b"grpc", b"redis"], 4))
