@@ -4,6 +4,10 @@
 _headroom_options() {
     local common='--help --version' ask='--node --timeout --token --tls --tls-ca --tls-cert --tls-key --json'
     case $1 in
+    audit)
+        echo "--since --until --denied --admitted --changes --last --this-node --all-regions" \
+            "--config --file --secret-file --limits $ask $common"
+        ;;
     check) echo "--cost --id $ask $common" ;;
     charge) echo "--cost --limits --id $ask $common" ;;
     refund) echo "--cost --limits --age --id $ask $common" ;;
@@ -29,7 +33,7 @@ _headroom_options() {
 
 _headroom() {
     local word=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]} command=${COMP_WORDS[1]}
-    local commands='bench charge check config explain limits lists local members peek refund region release renew'
+    local commands='audit bench charge check config explain limits lists local members peek refund region release renew'
     commands+=' replay report reset signals status test token top'
     COMPREPLY=()
     if [ "$COMP_CWORD" -eq 1 ]; then
@@ -44,7 +48,7 @@ _headroom() {
         mapfile -t COMPREPLY < <(compgen -W 'jsonl combined' -- "$word")
         return
         ;;
-    --limits | --against | --append | --tls-ca | --tls-cert | --tls-key | put)
+    --limits | --config | --file | --secret-file | --against | --append | --tls-ca | --tls-cert | --tls-key | put)
         mapfile -t COMPREPLY < <(compgen -f -- "$word")
         return
         ;;
