@@ -792,13 +792,14 @@ bool hr_doc_number(const struct hr_doc *doc, hr_doc_node node, const char *what,
 bool hr_doc_bool(const struct hr_doc *doc, hr_doc_node node, const char *what, bool *ret_value,
                  struct hr_problem *ret_problem)
 {
-    static const char *const names[] = {"false", "true"};
-    const struct hr_doc_keys words = {what, 2, names};
+    static const char *const names[] = {"false", "true", "False", "True", "FALSE", "TRUE"};
+    const struct hr_doc_keys words = {what, 2, names}, capitalized = {what, 4, names + 2};
     uint32_t index = 0;
-    if (!hr_doc_choice(doc, node, &words, &index, ret_problem)) {
+    if (!find_word(&capitalized, hr_doc_text(doc, node), &index) &&
+        !hr_doc_choice(doc, node, &words, &index, ret_problem)) {
         return false;
     }
-    *ret_value = index == 1;
+    *ret_value = index % 2 == 1;
     return true;
 }
 

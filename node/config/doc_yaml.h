@@ -108,7 +108,7 @@ HR_MUST bool hr_doc_scalar(const struct hr_doc *doc, hr_doc_node node, const cha
 HR_MUST bool hr_doc_number(const struct hr_doc *doc, hr_doc_node node, const char *what, uint64_t max,
                            uint64_t *ret_number, struct hr_problem *ret_problem);
 
-/* true or false. */
+/* true or false, also as True or TRUE. */
 HR_MUST bool hr_doc_bool(const struct hr_doc *doc, hr_doc_node node, const char *what, bool *ret_value,
                          struct hr_problem *ret_problem);
 
