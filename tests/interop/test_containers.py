@@ -29,7 +29,7 @@ QUICK = {"shutdownDelaySeconds": 0, "nodeFile": {"cluster": {"call_deadline": "5
 
 
 def limits(amount, more=""):
-    return f"limits:\n  - {{name: q, key: [user], algorithm: sliding_window, rate: {amount}/365d}}\n{more}"
+    return f"limits:\n  - {{name: q, key: [user], algorithm: token_bucket, rate: {amount}/365d}}\n{more}"
 
 
 def ask_for_all(node, **params):
@@ -92,6 +92,7 @@ class Chart(Case):
             containers.stop([eu.pods[ordinal]])
             eu.create(ordinal)
             until_ready([eu.pods[ordinal]])
+            containers.settle(eu.running())
             self.assertEqual(ask_for_all(eu.pods[ordinal]), {96 + ordinal})
 
         template = eu.template()
@@ -129,26 +130,32 @@ class Chart(Case):
                   "secret": {"existingSecret": "shared"}, "auth": {"existingSecret": "tokens"},
                   "listeners": {"grpc": True, "redis": True}, "clusterTls": {"existingSecret": "nodes"},
                   "tls": {"existingSecret": "server", "listeners": ["rpc", "api", "grpc", "redis", "http"]}}
-        eu = self.install("eu", shared | {"region": "eu", "join": ["tcp://us-headroom-0.us.example:7401"]})
+        eu = self.install("eu", shared | {"region": "eu", "replicas": 2,
+                                          "join": ["tcp://us-headroom-0.us.example:7401"]})
         us = self.install("us", shared | {"region": "us", "gossip": {"advertiseHost": "${POD_NAME}.us.example"},
-                                          "persistence": {"enabled": False}, "workers": 2})
+                                          "persistence": {"enabled": False}, "workers": 2, "replicas": 1})
         server = certificate(self.folder)
         secrets = (kubelet.secret("shared", {"secret": b"0123456789abcdef"}) | kubelet.secret("server", server) |
                    kubelet.secret("nodes", certificate(self.folder)) | tokens(admin="first", read="scraper"))
         for release in eu, us:
             release.objects |= secrets
             release.tls, release.token = ssl.create_default_context(cadata=server["ca.crt"].decode()), "first"
-            release.create(0, 1, 2)
+            release.create(*range(release.values["replicas"]))
         pods = eu.running() + us.running()
         self.image.publish(eu.records() + us.records() + [(f"{pod.name}.us.example", pod.host) for pod in us.running()])
         until_ready(pods)
         for pod in pods:
-            cluster.until("all have met", lambda pod=pod: [*cluster.Cluster.states(pod).values()] == ["alive"] * 6)
+            cluster.until("all have met", lambda pod=pod: [*cluster.Cluster.states(pod).values()] == ["alive"] * 3)
         containers.settle(eu.running())
         containers.settle(us.running())
-        self.assertTrue(eu.pods[1].ask("check", attributes={"org": "acme"}, cost=30)["allowed"])
-        cluster.until("us knows what eu has spent", lambda: us.pods[2].ask(
-            "check", attributes={"org": "acme"}, peek=True)["limits"][0]["remaining"] <= 60)
+
+        def left_in_us():
+            return us.pods[0].ask("check", attributes={"org": "acme"}, peek=True)["limits"][0]["remaining"]
+
+        cluster.until("us has all of the cap", lambda: left_in_us() == 90)
+        answer = eu.pods[1].ask("check", attributes={"org": "acme"}, cost=30)
+        self.assertEqual((answer["allowed"], answer.get("degraded")), (True, None))
+        cluster.until("us knows what eu has spent", lambda: left_in_us() == 60)
 
         pod = eu.pods[0]
         port = int(eu.template()["metadata"]["annotations"]["prometheus.io/port"])
