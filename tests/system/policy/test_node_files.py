@@ -30,7 +30,7 @@ def until_logged(node, event):
 class NodeFiles(case.Case):
     def watching(self, limits):
         node = self.region(limits, size=1, workers=2).nodes[0]
-        edit(node, "workers:", "watch: true, workers:")
+        edit(node, "workers:", "watch: True, workers:")
         node.cluster.start()
         return node, pathlib.Path(node.cluster.limits_file)
 
@@ -62,6 +62,38 @@ class NodeFiles(case.Case):
         node.process.send_signal(signal.SIGHUP)
         cluster.until("SIGHUP still reloads", lambda: case.remaining(node, ANN) == 28)
         node.stop()
+
+    def test_a_region_takes_a_new_limit_together(self):
+        region = self.region(quota(5), deadline="5s", workers=2)
+        first, last, unwatched = region.nodes
+        files = {node: pathlib.Path(node.data + "-limits.yaml") for node in (first, last)}
+        for node, path in files.items():
+            path.write_text(quota(5))
+            node.write(limits=path)
+            edit(node, "workers:", "watch: true, workers:")
+        region.start()
+
+        def names(node):
+            return [limit["name"] for limit in node.ask("limits.list")]
+
+        files[first].write_text(quota(6))
+        until_logged(first, "reloaded")  # other numbers need no agreement
+        more = quota(6) + "  - {name: new, key: [user], rate: 9/h}\n"
+        files[first].write_text(more)
+        until_logged(first, "reload_waiting")
+        self.assertEqual(names(first), ["q"])
+        self.assertEqual(case.admitted([first.ask("check", attributes={"user": f"u{i}"}) for i in range(50)]), 50)
+        files[last].write_text(more)
+        cluster.until("both have it", lambda: names(first) == names(last) == ["q", "new"])
+        self.assertEqual(names(unwatched), ["q"])
+
+        for path, node in (files[last], last), (files[first], first):
+            path.write_text(more + f"  - {{name: only-{node.name}, key: [org], rate: 9/h}}\n")
+        cluster.until("they differ, and wait", lambda: first.read_log().count("reload_waiting") == 2)
+        first.process.send_signal(signal.SIGHUP)
+        cluster.until("SIGHUP does not wait", lambda: len(names(first)) == 3)
+        self.assertEqual(names(last), ["q", "new"])
+        last.stop()
 
     def test_a_new_region_waits_for_the_expected_nodes_and_a_known_one_does_not(self):
         region = self.region(quota(5), deadline="5s")
