@@ -685,47 +685,53 @@ bool hr_params_decode(enum hr_method method, struct hr_span map, struct hr_param
 /* Of checks that are not alike, one in so many is learned: where no two are, to learn each would be for nothing. */
 #define LEARNED_OF_OTHERS 4
 
-/* An id differs each time. */
-#define ALIKE_KEYS (BIT(ATTRIBUTES) | BIT(COST) | BIT(PEEK) | BIT(DETAIL) | BIT(WINDOWS))
+#define ALIKE_KEYS (BIT(ATTRIBUTES) | BIT(COST) | BIT(ID) | BIT(ID_TTL_MS) | BIT(PEEK) | BIT(DETAIL) | BIT(WINDOWS))
 
 static void learn(struct hr_alike *alike, struct hr_span map, const struct hr_params *params)
 {
-    struct hr_span values[HR_TEMPLATE_TEXTS_MAX];
-    if (params->attribute_count > HR_TEMPLATE_TEXTS_MAX || (params->present & ~ALIKE_KEYS) != 0 ||
-        params->is_converted) {
+    struct hr_span texts[HR_TEMPLATE_TEXTS_MAX];
+    bool has_id = params->id.bytes > 0;
+    uint32_t count = params->attribute_count + has_id;
+    if (count > HR_TEMPLATE_TEXTS_MAX || (params->present & ~ALIKE_KEYS) != 0 || params->is_converted) {
         return;
     }
+    bool is_id_first = has_id && params->id.at < params->attributes[0].name.at;
+    if (has_id) {
+        texts[is_id_first ? 0 : count - 1] = params->id;
+        alike->name_bytes[is_id_first ? 0 : count - 1] = 0;
+    }
     for (uint32_t i = 0; i < params->attribute_count; i++) {
-        values[i] = params->attributes[i].value;
-        alike->name_bytes[i] = (uint32_t)params->attributes[i].name.bytes;
+        texts[is_id_first + i] = params->attributes[i].value;
+        alike->name_bytes[is_id_first + i] = (uint32_t)params->attributes[i].name.bytes;
     }
     alike->present = params->present;
     alike->cost = params->cost;
+    alike->id_ttl_ms = params->id_ttl_ms;
     alike->peek = params->peek;
     alike->detail = params->detail;
     alike->windows = params->windows;
-    hr_template_cut(&alike->stencil, map, values, params->attribute_count);
+    hr_template_cut(&alike->stencil, map, texts, count);
 }
 
-/* The attributes of a map that fits: their names stand right before their values' heads. False: a value is not valid.
- */
-static bool read_attributes_alike(const struct hr_alike *alike, struct hr_span map, hr_fit fit,
-                                  struct hr_params *params)
+/* The texts of a map that matches. An attribute's name stands right before its value. False: one is not valid. */
+static bool read_texts_alike(const struct hr_alike *alike, struct hr_span map, struct hr_params *params)
 {
     const char *at = map.at;
-    params->attribute_count = alike->stencil.text_count;
-    for (uint32_t i = 0; i < params->attribute_count; i++) {
-        struct hr_attribute *attribute = &params->attributes[i];
-        size_t bytes = hr_fit_text_bytes(fit, i);
+    struct hr_attribute *attribute = params->attributes;
+    for (uint32_t i = 0; i < alike->stencil.text_count; i++) {
         at += alike->stencil.pieces[i];
-        attribute->name = (struct hr_span){at - alike->name_bytes[i], alike->name_bytes[i]};
-        at += hr_template_head_bytes(bytes);
-        attribute->value = (struct hr_span){at, bytes};
-        at += bytes;
-        if (!hr_attribute_value_is_valid(attribute->value)) {
+        const struct hr_span name = {at - alike->name_bytes[i], alike->name_bytes[i]}, text = hr_template_text(at);
+        if (name.bytes > 0 ? !hr_attribute_value_is_valid(text) : text.bytes < 1 || text.bytes > HR_ID_BYTES_MAX) {
             return false;
         }
+        if (name.bytes > 0) {
+            *attribute++ = (struct hr_attribute){name, text};
+        } else {
+            params->id = text;
+        }
+        at = text.at + text.bytes;
     }
+    params->attribute_count = (uint32_t)(attribute - params->attributes);
     return true;
 }
 
@@ -739,12 +745,13 @@ static bool read_alike(const struct hr_alike *alike, struct hr_span map, hr_fit 
     params->names = alike->stencil.number;
     params->present = alike->present;
     params->cost = alike->cost;
+    params->id_ttl_ms = alike->id_ttl_ms;
     params->peek = alike->peek;
     params->detail = alike->detail;
     params->windows = alike->windows;
     params->limit_count = 0;
     set_empty(&params->id);
-    return read_attributes_alike(alike, map, fit, params);
+    return read_texts_alike(alike, map, params);
 }
 
 HR_APART static bool read_unlike(struct hr_alike *alike, struct hr_span map, struct hr_params *ret_params,

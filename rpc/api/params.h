@@ -95,13 +95,14 @@ struct hr_params {
 HR_MUST bool hr_params_decode(enum hr_method method, struct hr_span map, struct hr_params *ret_params,
                               struct hr_fault *ret_fault);
 
-/* What the check before was, but for its attributes' values: the next is likely to be alike. Zero-filled: nothing.
- * Belongs to who decodes checks one after another. */
+/* What the check before was, but for its attributes' values and its id: the next is likely to be alike. Zero-filled:
+ * nothing. Belongs to who decodes checks one after another. */
 struct hr_alike {
     struct hr_template stencil;
-    uint32_t name_bytes[HR_TEMPLATE_TEXTS_MAX];
+    uint32_t name_bytes[HR_TEMPLATE_TEXTS_MAX]; /* of the attribute that each text is the value of; 0: it is the id */
     unsigned present;
     uint64_t cost;
+    uint16_t id_ttl_ms;
     bool peek, detail, windows;
     uint32_t others; /* checks that were not alike */
 };

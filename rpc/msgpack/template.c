@@ -24,7 +24,7 @@ static inline const char *read_head(const char *at, const char *end, size_t *ret
 /* Where the text's head begins, at `from` or behind; NULL: it is not one that read_head takes. */
 static const char *find_head(struct hr_span map, const char *from, struct hr_span text)
 {
-    size_t head_bytes = hr_template_head_bytes(text.bytes), read_bytes = 0;
+    size_t head_bytes = text.bytes < 32 ? 1 : 2, read_bytes = 0;
     if (text.at < from || (size_t)(text.at - from) < head_bytes) {
         return NULL;
     }
@@ -84,7 +84,6 @@ size_t hr_template_match(const struct hr_template *stencil, struct hr_span bytes
 {
     const char *at = bytes.at, *end = bytes.at + bytes.bytes, *piece = stencil->bytes;
     uint32_t count = stencil->text_count;
-    hr_fit fit = (hr_fit)stencil->number << 32;
     for (uint32_t i = 0; count > 0; i++) {
         size_t piece_bytes = stencil->pieces[i], text_bytes = 0;
         if (piece_bytes > (size_t)(end - at) || !is_same(piece, at, piece_bytes)) {
@@ -92,7 +91,7 @@ size_t hr_template_match(const struct hr_template *stencil, struct hr_span bytes
         }
         at += piece_bytes;
         if (i == count) {
-            *ret_fit = fit;
+            *ret_fit = stencil->number;
             return (size_t)(at - bytes.at);
         }
         piece += piece_bytes;
@@ -100,7 +99,6 @@ size_t hr_template_match(const struct hr_template *stencil, struct hr_span bytes
         if (text == NULL) {
             return 0;
         }
-        fit |= (hr_fit)text_bytes << (8 * i);
         at = text + text_bytes;
     }
     return 0;

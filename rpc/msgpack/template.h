@@ -12,8 +12,8 @@
 
 #include "base/span.h"
 
-#define HR_TEMPLATE_TEXTS_MAX 4
-#define HR_TEMPLATE_BYTES_MAX 192 /* of all that stays */
+#define HR_TEMPLATE_TEXTS_MAX 16
+#define HR_TEMPLATE_BYTES_MAX 512 /* of all that stays */
 
 struct hr_template {
     uint32_t number;                            /* another one each time it is cut */
@@ -22,25 +22,20 @@ struct hr_template {
     char bytes[HR_TEMPLATE_BYTES_MAX];
 };
 
-/* The bytes of the head of a text of so many, below 256, in its shortest form as str. */
-static inline size_t hr_template_head_bytes(size_t text_bytes)
-{
-    return text_bytes < 32 ? 1 : 2;
-}
-
-/* That a map matches, to be handed on with it so that it is looked at once: the stencil's number, and the sizes of the
- * texts, a byte each, the first one lowest. One word, as it is copied with each request. */
-typedef uint64_t hr_fit;
+/* That a map matches, to be handed on with it so that it is compared once: the template's number. */
+typedef uint32_t hr_fit;
 #define HR_FIT_UNKNOWN 0
 
 static inline bool hr_fit_is_to(hr_fit fit, const struct hr_template *stencil)
 {
-    return fit != HR_FIT_UNKNOWN && fit >> 32 == stencil->number;
+    return fit != HR_FIT_UNKNOWN && fit == stencil->number;
 }
 
-static inline size_t hr_fit_text_bytes(hr_fit fit, uint32_t text)
+/* In a map that matches: the text whose head is there, right behind a piece. */
+static inline struct hr_span hr_template_text(const char *head)
 {
-    return (uint8_t)(fit >> (8 * text));
+    bool is_short = (uint8_t)head[0] != 0xd9;
+    return (struct hr_span){head + (is_short ? 1 : 2), is_short ? (uint8_t)head[0] & 0x1fU : (uint8_t)head[1]};
 }
 
 /* Cuts it out of `map`: a whole value, whose texts, which lie in it and in this order, may differ. Where it cannot, as

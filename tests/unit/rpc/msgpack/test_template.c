@@ -23,16 +23,19 @@ static const struct hr_session_limits limits = {FRAME_BYTES_MAX, UINT32_MAX};
 /* What clients of a few programs send: how many attributes, and which keys beside them. */
 struct program {
     uint32_t attribute_count;
-    bool has_cost, has_peek, has_detail, has_id, has_attributes_last;
+    bool has_cost, has_peek, has_detail, has_id, has_id_ttl, has_attributes_last;
 };
 
 static struct program random_program(struct hr_rng *rng)
 {
-    return (struct program){.attribute_count = 1 + (uint32_t)hr_rng_below(rng, HR_TEMPLATE_TEXTS_MAX + 1),
+    return (struct program){.attribute_count = hr_rng_chance(rng, 1, 8)
+                                                   ? HR_TEMPLATE_TEXTS_MAX + 1 - (uint32_t)hr_rng_below(rng, 3)
+                                                   : 1 + (uint32_t)hr_rng_below(rng, 5),
                             .has_cost = hr_rng_chance(rng, 1, 2),
                             .has_peek = hr_rng_chance(rng, 1, 4),
                             .has_detail = hr_rng_chance(rng, 1, 2),
-                            .has_id = hr_rng_chance(rng, 1, 6),
+                            .has_id = hr_rng_chance(rng, 1, 3),
+                            .has_id_ttl = hr_rng_chance(rng, 1, 2),
                             .has_attributes_last = hr_rng_chance(rng, 1, 3)};
 }
 
@@ -57,12 +60,16 @@ static void pack_value(struct hr_rng *rng, struct hr_packer *packer)
 
 static void pack_attributes(struct hr_rng *rng, const struct program *program, struct hr_packer *packer)
 {
-    static const struct hr_span names[] = {{"a", 1}, {"api_key", 7}, {"user", 4}, {"ip", 2}, {"path", 4}};
+    static const char name[HR_TEMPLATE_TEXTS_MAX + 2] = "a_long_name_of_17";
     hr_pack_text(packer, HR_SPAN("attributes"));
     hr_pack_map(packer, program->attribute_count);
     for (uint32_t i = 0; i < program->attribute_count; i++) {
-        hr_pack_text(packer, names[i]);
-        pack_value(rng, packer);
+        hr_pack_text(packer, (struct hr_span){name, i + 1});
+        if (i < 3 || i + 2 >= program->attribute_count) { /* else hardly any map with many would be valid */
+            pack_value(rng, packer);
+        } else {
+            hr_pack_text(packer, (struct hr_span){name, hr_rng_below(rng, sizeof(name))});
+        }
     }
 }
 
@@ -82,13 +89,18 @@ static void pack_others(struct hr_rng *rng, const struct program *program, struc
     }
     if (program->has_id) {
         hr_pack_text(packer, HR_SPAN("id"));
-        hr_pack_text(packer, HR_SPAN("same"));
+        pack_value(rng, packer);
+    }
+    if (program->has_id && program->has_id_ttl) {
+        hr_pack_text(packer, HR_SPAN("id_ttl_ms"));
+        hr_pack_whole(packer, hr_rng_chance(rng, 1, 10) ? 1000 : 2000);
     }
 }
 
 static void pack_map(struct hr_rng *rng, const struct program *program, struct hr_packer *packer)
 {
-    hr_pack_map(packer, 1 + (uint32_t)program->has_cost + program->has_peek + program->has_detail + program->has_id);
+    hr_pack_map(packer, 1 + (uint32_t)program->has_cost + program->has_peek + program->has_detail + program->has_id +
+                            (program->has_id && program->has_id_ttl));
     if (program->has_attributes_last) {
         pack_others(rng, program, packer);
         pack_attributes(rng, program, packer);
@@ -128,7 +140,7 @@ static void assert_same_params(const struct hr_params *a, const struct hr_params
         }
     }
     assert_true(a->cost == b->cost && a->peek == b->peek && a->detail == b->detail);
-    assert_true(hr_span_equal(a->id, b->id));
+    assert_true(hr_span_equal(a->id, b->id) && a->id_ttl_ms == b->id_ttl_ms);
 }
 
 /* The names of the last params that had a number for them. */
