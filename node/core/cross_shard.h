@@ -10,8 +10,8 @@
  * Letters between the workers of one node are never lost, so an errand has no deadline; and they are read by the
  * program that wrote them.
  *
- * Thread: the worker's. Pure. Memory: handed in, 964 KiB and 128 more for each worker. Every call is O(1), besides
- * copying. */
+ * Thread: the worker's. Pure. Memory: handed in, some 1.5 MiB, and 128 KiB more for each worker. Every call is O(1),
+ * besides copying. */
 #ifndef HR_NODE_CORE_CROSS_SHARD_H
 #define HR_NODE_CORE_CROSS_SHARD_H
 
@@ -31,7 +31,7 @@
  * the way of a call. */
 #define HR_CROSS_SHARD_MAX 2048U
 #define HR_CROSS_REQUEST_COUNTERS_MAX 4U
-#define HR_CROSS_REQUEST_PARAMS_BYTES_MAX 128U
+#define HR_CROSS_REQUEST_PARAMS_BYTES_MAX 256U
 
 /* One counter that is asked. */
 struct hr_cross_request {
