@@ -1,4 +1,4 @@
-/* TLS 1.2 and 1.3 over bytes in memory: the caller owns the socket. tls_socket.h wraps it for a simple client.
+/* TLS 1.2 and 1.3 over bytes in memory: the caller owns the socket.
  *
  *   socket -> hr_tls_decrypt -> plaintext          plaintext -> hr_tls_encrypt -> hr_tls_output -> socket
  *
