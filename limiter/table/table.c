@@ -206,15 +206,22 @@ struct hr_cell *hr_table_walk_on(const struct hr_table *table, struct hr_table_w
     return cell != NULL ? cell : next_stripe(table, walk);
 }
 
+/* gcc takes a function that only prefetches for one without effect, and drops the calls to it. */
+static inline void prefetch(const char *at)
+{
+    __builtin_prefetch(at, 1);
+    __asm__ volatile("");
+}
+
 void hr_table_prefetch(const struct hr_table *table, struct hr_id128 id)
 {
     const char *home = (const char *)&table->cells[home_of(table, id)];
     bool is_full = table->count > table->count_max / 4 * 3;
     size_t bytes = (is_full ? CELLS_WHEN_FULL : GLANCE_CELLS) * sizeof(struct hr_cell);
     for (size_t at = 0; at < bytes; at += 64) {
-        __builtin_prefetch(home + at, 1);
+        prefetch(home + at);
     }
-    __builtin_prefetch(home + bytes - 1, 1); /* cells and lines begin apart */
+    prefetch(home + bytes - 1); /* cells and lines begin apart */
 }
 
 static void mark_block_of(struct hr_table *table, const struct hr_cell *cell)
@@ -272,7 +279,7 @@ static void fetch_block(const struct hr_table *table, uint64_t block)
 {
     const char *cells = (const char *)&table->cells[block * HR_TABLE_BLOCK_CELLS];
     for (size_t i = 0; i < HR_TABLE_BLOCK_CELLS * sizeof(struct hr_cell); i += 64) {
-        __builtin_prefetch(cells + i, 1);
+        prefetch(cells + i);
     }
 }
 
