@@ -41,7 +41,7 @@ static inline struct hr_span hr_packer_bytes(const struct hr_packer *packer)
 /* Bytes that are MessagePack already. Here, and inline, because a decision is mostly made of them. */
 __attribute__((always_inline)) static inline void hr_pack_raw(struct hr_packer *packer, const char *bytes, size_t count)
 {
-    if (hr_packer_has_room(packer, count) && count > 0) {
+    if (packer->wanted <= packer->room && count <= packer->room - packer->wanted && count > 0) {
         memcpy(packer->at + packer->wanted, bytes, count);
     }
     packer->wanted += count;
