@@ -18,6 +18,13 @@ static const char limits_text[] =
     "- {name: slots, key: [h], algorithm: concurrency, slots: 4, ttl: 900ms}\n"
     "- {name: shadow, key: [a], when: {a: x}, algorithm: token_bucket, rate: 1/s, mode: shadow}\n";
 
+/* All of these take the fast path, several at a time. */
+static const char plain_text[] = "limits:\n"
+                                 "- {name: bucket, key: [a], rate: 3/s, burst: 9}\n"
+                                 "- {name: daily, key: [b], quota: 60/day}\n"
+                                 "- {name: monthly, key: [c], quota: 150/month}\n"
+                                 "- {name: all, rate: 100/s, burst: 12}\n";
+
 static const char policy_text[] =
     "attributes: {a: {fold_case: true}}\n"
     "rules:\n"
@@ -141,7 +148,7 @@ static void ask_any(struct cluster *cluster, enum hr_method method, const struct
     send_call(cluster, (uint32_t)hr_rng_below(&cluster->rng, cluster->count), method, params);
 }
 
-static void compare_with_replay(struct cluster *cluster, uint64_t seed)
+static void compare_with_replay(struct cluster *cluster, uint64_t seed, bool has_delays)
 {
     static struct hr_params params;
     struct hr_problem problem;
@@ -159,7 +166,7 @@ static void compare_with_replay(struct cluster *cluster, uint64_t seed)
         expect_decision(cluster, expected, params.detail, i);
         actions[expected->action]++;
     }
-    assert_true(actions[HR_ALLOW] > 100 && actions[HR_DELAY] > 10 && actions[HR_DENY] > 100);
+    assert_true(actions[HR_ALLOW] > 100 && (actions[HR_DELAY] > 10) == has_delays && actions[HR_DENY] > 100);
     assert_int_equal(cluster->fast > 0, cluster->route != GENERAL);
     assert_int_equal(cluster->waited > 0, cluster->count > 1);
     hr_replay_close(replay);
@@ -205,7 +212,10 @@ static void run_route(enum route route)
     for (uint64_t seed = 1; seed <= 4; seed++) {
         print_message("seed %u\n", (unsigned)seed);
         open_cluster(&cluster, route, limits_text, seed);
-        compare_with_replay(&cluster, seed);
+        compare_with_replay(&cluster, seed, true);
+        close_cluster(&cluster);
+        open_cluster(&cluster, route, plain_text, seed);
+        compare_with_replay(&cluster, seed, false);
         close_cluster(&cluster);
         open_cluster(&cluster, route, policy_text, seed);
         compare_with_one_limiter(&cluster, seed);
