@@ -1,5 +1,6 @@
 #include "limiter/persist/range.h"
 
+#include "base/defect.h"
 #include "limiter/limiter_state.h"
 #include "limiter/persist/merge.h"
 #include "limiter/persist/save.h"
@@ -221,7 +222,9 @@ enum hr_err hr_limiter_apply_and_save(struct hr_limiter *limiter, const struct h
     }
     const struct hr_version *version = &limiter->versions.versions[cell->version];
     struct hr_u128 untouched = hr_u128_mul((uint64_t)hr_limiter_settle_now(limiter, now).steady, version->rule.rate);
-    cell->state.gcra.arrival = hr_u128_add(untouched, (struct hr_u128){0, image->words[1]});
+    if (!hr_defect(COPY_STALE)) {
+        cell->state.gcra.arrival = hr_u128_add(untouched, (struct hr_u128){0, image->words[1]});
+    }
     cell->flags |= HR_CELL_APPLIED;
     hr_limiter_note_change(limiter, cell, version);
     return HR_OK;

@@ -1,4 +1,5 @@
 #include "region/routing/router_state.h"
+#include "rpc/api/compact.h"
 
 /* Calls and answers of one letter together; one that is longer goes alone. */
 #define LETTER_BYTES 65536U
@@ -70,6 +71,7 @@ static void receive_call(struct hr_router *router, uint64_t from, const struct h
     job->origin_id = call->id;
     job->spared = call->silent;
     job->via = from;
+    job->takes_compact = call->takes_compact;
     job->expires_at = now.steady + left;
     hr_job_start(router, job, NULL, now.steady + left / WAY_PARTS, now.steady);
 }
@@ -171,6 +173,8 @@ static void write_job(struct hr_router *router, const struct hr_job *job, hr_ns 
         .hops = (uint8_t)(job->hops + 1),
         .method = job->method,
         .left_us = left < HR_CALL_LEFT_US_MAX ? (uint32_t)left : HR_CALL_LEFT_US_MAX,
+        .takes_compact =
+            (is_own || job->takes_compact) && hr_holds_region_level(router->config.holds) >= HR_COMPACT_LEVEL,
     };
     hr_wire_put_call(out, &router->texts, &call, hr_blocks_bytes(&router->blocks, job->params));
 }

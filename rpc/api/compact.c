@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "base/defect.h"
 #include "rpc/msgpack/put.h"
 #include "rpc/msgpack/unpack.h"
 
@@ -137,6 +138,10 @@ bool hr_compact_expand(struct hr_span compact, struct hr_packer *packer)
     hr_decision_reduce(&decision, 0);
     if (in.left.bytes > 0 || decision.allowed != (allowed == 1)) {
         return false;
+    }
+    if (hr_defect(COMPACT_ADMITS)) {
+        decision.row_count = 0;
+        hr_decision_reduce(&decision, 0);
     }
     hr_pack_decision(packer, &decision, &(struct hr_decision_form){.origin = &origin, .detail = true});
     return true;
