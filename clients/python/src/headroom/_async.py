@@ -123,10 +123,11 @@ class AsyncClient:
             except StopIteration as end:
                 result: T = end.value
                 return result
-            if not isinstance(step, Exchange):
-                await asyncio.sleep(step)
-                continue
-            finished = self._connection_to(step.node).start(step)
+            if isinstance(step, Exchange):
+                finished = self._connection_to(step.node).start(step)
+            else:
+                finished = asyncio.Event()
+                asyncio.get_running_loop().call_later(step, finished.set)
             try:
                 await finished.wait()
             except asyncio.CancelledError:
