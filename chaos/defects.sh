@@ -12,6 +12,8 @@ table() {
     spared=chaos/defects/spared
     loose='--loose --workload customers --keys 100 --schedule chaos/defects/handover.txt'
     fallback="1 3 400 80s --keys 10 --limits chaos/defects/fallback.yaml --schedule chaos/defects/fallback.txt"
+    hot='1 3 3000 50s --keys 30 --limits chaos/defects/hot.yaml --schedule chaos/defects/hot.txt'
+    burst='1 3 3000 70s --keys 30 --limits chaos/defects/burst.yaml --faults none'
     cat <<TABLE
 free-tokens     1 2 1 300 200s
 window-forgets  1 2 1 300 200s
@@ -43,6 +45,13 @@ advance-whole   1 $fallback
 charge-lost     1 $fallback
 charge-twice    1 $fallback
 copy-dropped    1 1 3 400 80s --keys 10 --limits $spared.yaml --schedule chaos/defects/several.txt
+block-free      1 $hot
+block-outlives  1 $hot
+block-moves     1 $hot
+return-lost     1 1 3 3000 30s --keys 30 --limits chaos/defects/hot.yaml --faults none
+recall-skipped  1 1 3 3000 30s --keys 30 --limits chaos/defects/hot.yaml --faults none
+block-refills   8 $burst
+denial-stays    8 $burst
 fact-older      6 1 3 150 90s
 never-refutes   1 1 3 150 90s
 tenant-merges   1 1 3 150 60s --keys 10 --limits chaos/defects/tenants.yaml

@@ -7,7 +7,7 @@ seeds=$2
 files=$(dirname -- "$0")/defects
 
 sim() {
-    if ! report=$("$chaos" sim --regions 1 --rps 3000 --lasts 50s --keys 30 --no-shrink "$@" 2>&1) ||
+    if ! report=$("$chaos" sim --rps 3000 --lasts 50s --keys 30 --no-shrink "$@" 2>&1) ||
         ! printf '%s\n' "$report" | grep -q '^hot counters'; then
         printf '%s\n%s\n' "$*" "$report"
         exit 1
@@ -15,8 +15,9 @@ sim() {
 }
 
 for seed in $(seq "$seeds"); do
-    sim --seed "$seed" --nodes 3 --limits "$files/hot.yaml" --schedule "$files/hot.txt"
-    sim --seed "$seed" --nodes $((3 + seed % 3)) --workers $((1 + seed % 2)) --limits "$files/hot.yaml"
-    sim --seed "$seed" --nodes 3 --limits "$files/exhausted.yaml"
+    sim --seed "$seed" --regions 1 --nodes 3 --limits "$files/hot.yaml" --schedule "$files/hot.txt"
+    sim --seed "$seed" --regions 1 --nodes $((3 + seed % 3)) --workers $((1 + seed % 2)) --limits "$files/hot.yaml"
+    sim --seed "$seed" --regions 1 --nodes 3 --limits "$files/exhausted.yaml"
+    sim --seed "$seed" --regions 2 --nodes 3 --limits "$files/hot-loose.yaml"
 done
 echo "hot counters held under $seeds seeds"

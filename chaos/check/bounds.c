@@ -25,10 +25,7 @@
 /* An answer takes less than this, where nothing strikes. */
 #define LEASE_SPARE_NS (2 * HR_NS_PER_S)
 
-/* The least capacity of a hot counter; the part of it that may be outstanding; and how long a unit may be, where
- * nothing strikes. */
-#define HOT_CAPACITY_MIN 128
-#define HOT_PARTS 4
+/* What is spent of a block is reported within this time, where nothing strikes. */
 #define HOT_REPORTED_NS (120 * HR_NS_PER_MS)
 
 #define NO_LEASE ((struct hr_id128){0, 0})
@@ -937,10 +934,10 @@ static uint64_t hot_excess(const struct hr_bounds *bounds, uint32_t index, const
 {
     const struct hr_bounds_hot hot = bounds->config.hot(bounds->config.user, index);
     const struct hr_rule *rule = &limit->rule;
-    if (hot.advanced == 0 || rule->capacity < HOT_CAPACITY_MIN || limit->durability == HR_RESERVED) {
+    if (hot.advanced == 0 || rule->capacity < HR_BOUNDS_HOT_CAPACITY_MIN || limit->durability == HR_RESERVED) {
         return 0;
     }
-    uint64_t most = is_bucket(rule) ? rule->capacity / HOT_PARTS : 0, late = drained(rule, HOT_REPORTED_NS);
+    uint64_t most = is_bucket(rule) ? rule->capacity / HR_BOUNDS_HOT_PARTS : 0, late = drained(rule, HOT_REPORTED_NS);
     return bounds->regions[index].has_had_fault ? most + hot.lost : late < most ? late : most;
 }
 

@@ -56,6 +56,10 @@ struct hr_bounds_marks {
     uint64_t lapses; /* changes when an ownership lease runs out */
 };
 
+/* The least capacity of a counter with blocks, and the part of it that may be outstanding. */
+#define HR_BOUNDS_HOT_CAPACITY_MIN 128
+#define HR_BOUNDS_HOT_PARTS 4
+
 /* Units of hot counters in a region: all that were advanced, and those whose holder or owner was lost. */
 struct hr_bounds_hot {
     uint64_t advanced, lost;

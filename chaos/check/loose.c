@@ -337,6 +337,14 @@ static void check_bounded(struct hr_loose_checker *loose, const struct hr_bounds
         hr_model_remaining(&counter->certain, &rule, now), limit->rule.capacity, rule.capacity - limit->rule.capacity);
 }
 
+/* Blocks of a hot counter count as usage until the other regions hear that they came back. */
+static uint64_t hot_excess(const struct hr_loose_checker *loose, const struct hr_limit *limit)
+{
+    const struct hr_bounds_hot hot = loose->condition.hot;
+    bool may_be_hot = limit->rule.capacity >= HR_BOUNDS_HOT_CAPACITY_MIN && limit->durability != HR_RESERVED;
+    return may_be_hot ? min(hot.advanced, limit->rule.capacity / HR_BOUNDS_HOT_PARTS) + hot.lost : 0;
+}
+
 /* The region had no room for `units`. */
 static void check_serves(struct hr_loose_checker *loose, const struct hr_bounds_query *query, struct counter *counter,
                          uint64_t units)
@@ -349,7 +357,7 @@ static void check_serves(struct hr_loose_checker *loose, const struct hr_bounds_
     uint64_t booked_late = is_bucket(counter) || has_periods(counter) ? 0 : counter->outage.possible;
     uint64_t unsure =
         (counter->pending + counter->recent[UNREPORTED].held + booked_late) * presumption(loose, counter) +
-        refill(counter, ANSWER_NS);
+        refill(counter, ANSWER_NS) + hot_excess(loose, limit) * presumption(loose, counter);
     advance_possible(loose, counter);
     uint64_t left = hr_model_remaining(&counter->possible, &counter->possible_rule, slow_clock(query->at));
     hr_checker_note(loose->checker, HR_CHECK_LOOSE_SERVES, left < units + unsure, query->at,
@@ -386,7 +394,7 @@ static void note_decision(struct hr_loose_checker *loose, const struct hr_bounds
     bool was_retried = decision->degraded || query->at - query->sent >= HR_CALL_DEADLINE_NS - HR_NS_PER_MS;
     struct usage usage = {.counter = index, .region = query->region, .possible = was_retried ? cost : 0};
     if (!decision->allowed && !decision->degraded && hr_span_equal(decision->decided_by, counter->limit->name)) {
-        check_serves(loose, query, counter, cost);
+        check_serves(loose, query, counter, cost > 0 ? cost : 1); /* cost 0 is denied in debt */
     } else if (decision->allowed || loose->condition.links == HR_LOOSE_UNRELIABLE) {
         usage.possible += cost; /* a hold whose abort is lost stays charged */
     } else {

@@ -249,16 +249,15 @@ void hr_holder_receive(struct hr_holder *holder, uint64_t from, const struct hr_
 /* --- time --- */
 
 /* The level of an exhausted counter is of use only while it denies. */
-static bool is_useful(const struct hr_holder *holder, const struct hr_held_block *held, hr_ns now)
+static bool is_useful(const struct hr_held_block *held, hr_ns now)
 {
     const struct hr_hot_block *block = &held->block;
-    bool is_used = block->is_exhausted ? block->has_denied : block->demanded > 0 || now - held->used_at < IDLE_NS;
-    return is_used && now - holder->concurrent_at < SEQUENTIAL_NS;
+    return block->is_exhausted ? block->has_denied : block->demanded > 0 || now - held->used_at < IDLE_NS;
 }
 
 static void tend(struct hr_holder *holder, struct hr_held_block *held, hr_ns now)
 {
-    if (held->state == BLOCK_OPEN && is_useful(holder, held, now)) {
+    if (held->state == BLOCK_OPEN && is_useful(held, now)) {
         report(holder, held, now);
     } else if (held->state == BLOCK_RETURNING && now - held->since >= RETURNING_NS_MAX) {
         drop(holder, held);
@@ -272,7 +271,9 @@ void hr_holder_tick(struct hr_holder *holder, hr_ns now)
     for (uint32_t i = 0; i < holder->fresh; i++) {
         struct hr_held_block *held = &holder->blocks[i];
         hr_ns ends_at = held->block.valid_until != 0 ? held->block.valid_until : held->since + HR_HOT_LIFE_NS;
-        if (held->state == BLOCK_OPEN && now >= ends_at) {
+        if (held->state == BLOCK_OPEN && now - holder->concurrent_at >= SEQUENTIAL_NS) {
+            give_back(holder, held, now);
+        } else if (held->state == BLOCK_OPEN && now >= ends_at) {
             interrupt(holder, held, now);
         } else if (held->state != BLOCK_FREE && now >= held->due_at) {
             tend(holder, held, now);

@@ -88,6 +88,11 @@ static struct hr_params costing(uint64_t cost)
     return (struct hr_params){.present = BIT(COST) | BIT(DETAIL), .cost = cost, .detail = true};
 }
 
+static struct hr_params reset_of_all(void)
+{
+    return (struct hr_params){.present = BIT(LIMITS), .limit_count = 1, .limits = {HR_SPAN("all")}};
+}
+
 /* Nine concurrent checks each millisecond. */
 static void load(uint32_t ms)
 {
@@ -206,7 +211,7 @@ static void answers_are_exact_again_after_the_load(void **state)
     open_hot(QUOTA("1000000"));
     for (uint32_t i = 0; i < 800; i++) {
         uint64_t remaining = ask(i % 3, costing(1))->rows[0].remaining;
-        assert_true(i < 650 || remaining == 1000000 - seen.admitted);
+        assert_true(i < 520 || remaining == 1000000 - seen.admitted);
         pass(MS);
     }
     assert_int_equal(totals().blocks, 0);
@@ -285,7 +290,7 @@ static void a_reset_or_a_refund_ends_local_denials(void **state)
     load(400);
     assert_int_equal(seen.admitted, 109);
     assert_int_equal(totals().blocks, 2);
-    send(find_holder(), HR_METHOD_RESET, (struct hr_params){0});
+    send(find_holder(), HR_METHOD_RESET, reset_of_all());
     pass(MS);
     load(1);
     assert_int_equal(seen.admitted, 118);
@@ -295,7 +300,7 @@ static void a_reset_takes_blocks_back_first(void **state)
 {
     (void)state;
     open_hot(QUOTA("1000000"));
-    send(find_holder(), HR_METHOD_RESET, (struct hr_params){0});
+    send(find_holder(), HR_METHOD_RESET, reset_of_all());
     pass(MS);
     load(5);
     assert_int_equal(peek_all(1), 1000000 - 45);
@@ -324,7 +329,8 @@ static void no_block_outlives_its_period(void **state)
     (void)state;
     open_region("limits:\n  - {name: all, quota: 1000000/day}\n");
     pass(9500 * MS);
-    load(500);
+    load(499);
+    pass(MS);
     assert_true(totals().advanced > 0);
     load(500);
     assert_int_equal(peek_all(0), 1000000 - 4500);
