@@ -1,6 +1,6 @@
 #!/bin/sh
-# chaos/hot.sh HEADROOM-CHAOS SEEDS: loads under which counters are hot, under scripted and random faults. A run in which
-# no units were advanced fails, because it has shown nothing.
+# chaos/hot.sh HEADROOM-CHAOS SEEDS: loads under which counters are hot, under scripted and random faults.
+# A run in which no units were advanced fails, because it has shown nothing.
 set -eu
 chaos=$1
 seeds=$2
