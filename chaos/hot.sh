@@ -1,6 +1,6 @@
 #!/bin/sh
 # chaos/hot.sh HEADROOM-CHAOS SEEDS: loads under which counters are hot, under scripted and random faults.
-# A run in which no units were advanced fails, because it has shown nothing.
+# A run in which no block was seen fails, because it has shown nothing.
 set -eu
 chaos=$1
 seeds=$2
@@ -8,7 +8,7 @@ files=$(dirname -- "$0")/defects
 
 sim() {
     if ! report=$("$chaos" sim --rps 3000 --lasts 50s --keys 30 --no-shrink "$@" 2>&1) ||
-        ! printf '%s\n' "$report" | grep -q '^hot counters'; then
+        ! printf '%s\n' "$report" | grep -q 'blocks-covered  *held'; then
         printf '%s\n%s\n' "$*" "$report"
         exit 1
     fi
