@@ -13,6 +13,7 @@ table() {
     loose='--loose --workload customers --keys 100 --schedule chaos/defects/handover.txt'
     fallback="1 3 400 80s --keys 10 --limits chaos/defects/fallback.yaml --schedule chaos/defects/fallback.txt"
     hot='1 3 3000 50s --keys 30 --limits chaos/defects/hot.yaml --schedule chaos/defects/hot.txt'
+    calm='1 3 3000 30s --keys 30 --limits chaos/defects/hot.yaml --faults none'
     burst='1 3 3000 70s --keys 30 --limits chaos/defects/burst.yaml --faults none'
     cat <<TABLE
 free-tokens     1 2 1 300 200s
@@ -45,11 +46,11 @@ advance-whole   1 $fallback
 charge-lost     1 $fallback
 charge-twice    1 $fallback
 copy-dropped    1 1 3 400 80s --keys 10 --limits $spared.yaml --schedule chaos/defects/several.txt
-block-free      1 $hot
+block-free      1 $calm
 block-outlives  1 $hot
 block-moves     1 $hot
-return-lost     1 1 3 3000 30s --keys 30 --limits chaos/defects/hot.yaml --faults none
-recall-skipped  1 1 3 3000 30s --keys 30 --limits chaos/defects/hot.yaml --faults none
+return-lost     1 $calm
+recall-skipped  1 $calm
 block-refills   8 $burst
 denial-stays    8 $burst
 fact-older      6 1 3 150 90s
