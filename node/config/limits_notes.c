@@ -290,6 +290,21 @@ static void note_placement(struct hr_notes *notes, const struct hr_limits_file *
     }
 }
 
+/* The owner of a check's first counter remembers its id, and so sees every check that has one. */
+static void note_order(struct hr_notes *notes, const struct hr_limits_file *file)
+{
+    const struct hr_limit *first = file->limits;
+    for (uint32_t i = 1; i < file->limit_count && first->key_count == 0 && first->when_count == 0; i++) {
+        if (file->limits[i].key_count > 0) {
+            hr_notes_add(notes,
+                         "%.*s has no key and comes first, so one node gets every check with an id, as the client "
+                         "libraries send; list it after the limits with a key",
+                         (int)first->name.bytes, first->name.at);
+            return;
+        }
+    }
+}
+
 void hr_notes_add_limits(struct hr_notes *notes, const struct hr_limits_file *file, uint32_t region_count)
 {
     if (file->policy != NULL) {
@@ -303,6 +318,7 @@ void hr_notes_add_limits(struct hr_notes *notes, const struct hr_limits_file *fi
         note_conditions(notes, file->policy, &file->limits[i]);
     }
     note_placement(notes, file);
+    note_order(notes, file);
     for (uint32_t i = 0; i < file->limit_count; i++) { /* suggestions come after warnings */
         const struct hr_limit *limit = &file->limits[i];
         if (hr_limit_is_strict(limit) && limit->key_count > 0) {

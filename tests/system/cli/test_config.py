@@ -54,6 +54,15 @@ class Config(cli.Case):
         self.assertEqual(self.prints("config", "check", path), f"l.yaml: ok, 3 limits\nnote: {note}\n")
         self.assertIn(f',"limits":3,"notes":["{note}"]}}', self.prints("config", "check", "--json", path))
 
+    def test_what_keeps_a_region_from_scaling_is_noted(self):
+        shared = "  - {name: all, rate: 9/s}\n"
+        keyed = "  - {name: org, key: org, rate: 9/s, shard_by: org}\n"
+        other = "  - {name: user, key: user, rate: 9/s, shard_by: {attribute: org, with: org}}\n"
+        for limits, note in ((shared + keyed, "note: all has no key and comes first"),
+                             (keyed + other, 'note: org and user differ in the "with" of shard_by')):
+            self.assertIn(note, self.prints("config", "check", self.write("l.yaml", "limits:\n" + limits)))
+        self.assertNotIn("note", self.prints("config", "check", self.write("l.yaml", "limits:\n" + keyed + shared)))
+
     def test_what_is_hardly_meant_is_noted(self):
         os.chmod(os.path.join(self.folder, self.write("s", "s" * 32)), 0o600)
         path = self.write("n.yaml", NODE + 'listen: {gossip: "tcp://0.0.0.0:7401"}\ncluster: {secret_file: s}\n')
