@@ -10,6 +10,7 @@ cd "$(dirname -- "$0")/.."
 # defect, seed, regions, nodes, requests a second, length, and what else
 table() {
     spared=chaos/defects/spared
+    copy=chaos/defects/copy
     loose='--loose --workload customers --keys 100 --schedule chaos/defects/handover.txt'
     fallback="1 3 400 80s --keys 10 --limits chaos/defects/fallback.yaml --schedule chaos/defects/fallback.txt"
     hot='1 3 3000 50s --keys 30 --limits chaos/defects/hot.yaml --schedule chaos/defects/hot.txt'
@@ -33,8 +34,8 @@ evicts-early    2 1 3 30 60s
 charter-older   8 1 3 30 60s
 handover-loses  4 1 3 150 90s
 copy-dropped    4 1 3 150 90s
-copy-stale      4 1 3 150 90s
-compact-admits  1 1 3 150 90s
+copy-stale      1 1 3 150 70s --keys 30 --flush 100ms --limits $copy.yaml --schedule $copy.txt
+compact-admits  1 1 3 150 60s --keys 10 --limits chaos/defects/tenants.yaml
 standby-spared  1 1 3 4000 80s --keys 1 --route 100 --limits $spared.yaml --schedule $spared.txt
 hold-twice      7 1 3 150 90s
 commit-gives    1 1 3 150 90s
@@ -46,7 +47,7 @@ advance-whole   1 $fallback
 charge-lost     1 $fallback
 charge-twice    1 $fallback
 copy-dropped    1 1 3 400 80s --keys 10 --limits $spared.yaml --schedule chaos/defects/several.txt
-block-free      1 $calm
+block-free      8 $burst
 block-outlives  1 $hot
 block-moves     1 $hot
 return-lost     1 $calm
