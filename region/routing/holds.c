@@ -51,6 +51,7 @@ struct hr_holds *hr_holds_init(const struct hr_holds_config *config, struct hr_b
         bucket_count *= 2;
     }
     hr_recent_init(&parts.settled, 2 * bucket_count, bump);
+    hr_recent_init(&parts.tallied, 2 * bucket_count, bump);
     hr_recent_init(&parts.returned, 4 * bucket_count, bump);
     parts.holds = hr_bump_take(bump, config->holds_max, sizeof(struct hr_hold), 64);
     parts.bucket_mask = bucket_count - 1;
@@ -298,12 +299,17 @@ static bool count_denial(struct hr_holds *holds, struct hr_hold *hold, struct hr
 {
     bool has_effect = false,
          may_switch = false; /* also a denied request moves a counter to its override and anchor day */
+    bool any_denies = false; /* in shadow too */
     for (uint32_t i = 0; i < holds->before.row_count; i++) {
+        any_denies |= !holds->before.rows[i].allowed;
         has_effect |= hr_limit_counts_denial(holds->before.rows[i].limit);
         may_switch |= holds->before.rows[i].limit->override_count > 0 || holds->wire.counters[i].terms.anchor_day != 0;
     }
     enum hr_held_result result = holds->before.allowed ? HR_HELD_YES : HR_HELD_NO;
-    if (holds->wire.verb != HR_HOLD_PEEK && !hold->is_counted && (has_effect || may_switch || result == HR_HELD_NO)) {
+    uint8_t unused;
+    bool is_tallied = any_denies && hr_recent_find(&holds->tallied, hold->key.lead, hold->key.serial, &unused);
+    if (holds->wire.verb != HR_HOLD_PEEK && !hold->is_counted &&
+        (has_effect || (!is_tallied && (may_switch || any_denies)))) {
         uint32_t none;
         request->peek = request->is_trial = false;
         request->is_denied = holds->wire.verb == HR_HOLD_DENIED;
@@ -313,6 +319,8 @@ static bool count_denial(struct hr_holds *holds, struct hr_hold *hold, struct hr
         }
         if (has_effect) {
             hr_recent_add(&holds->settled, hold->key.lead, hold->key.serial, HR_COUNTED);
+        } else if (any_denies) {
+            hr_recent_add(&holds->tallied, hold->key.lead, hold->key.serial, 0);
         }
     }
     return answer_rows(holds, hold, result, &holds->before, now);

@@ -144,6 +144,7 @@ struct hr_holds {
     hr_ns back_off_until; /* unavailable.c */
     struct hr_recent
         settled; /* by key, where the HOLD may yet come: HR_SETTLED, HR_COUNTED, or what an adjustment came to */
+    struct hr_recent tallied;  /* denials that were only counted: a HOLD that is sent again must not count again */
     struct hr_recent returned; /* by owner and serial: what it is not to keep */
     struct hr_hold *holds;
     struct hr_active active_holds;
