@@ -96,7 +96,7 @@ struct headroom;
 enum headroom_status headroom_open(const struct headroom_options *options, struct headroom **ret_client);
 void headroom_close(struct headroom *client);
 
-/* Optional: connects now, to find a wrong address, certificate or token at start. */
+/* Optional: connects now, to find an unreachable node, or a wrong certificate or token, at start. */
 enum headroom_status headroom_connect(struct headroom *client);
 
 /* Why the last call failed, or why its decision has a `failure`, as one line; else "". Valid until the next call. */

@@ -39,9 +39,10 @@ async def login() -> None:
 
 @app.post("/summaries")
 async def summarize(text: str, x_api_key: str = Header()) -> str:
-    """The cost is known only after the work."""
+    """The cost is known only after the work. The middleware's check has already charged 1."""
     words = text.split()
-    await limiter.charge({"api_key": x_api_key, "path": "/summaries"}, cost=len(words), limits=["words"])
+    if len(words) > 1:
+        await limiter.charge({"api_key": x_api_key, "path": "/summaries"}, cost=len(words) - 1, limits=["words"])
     return " ".join(words[:3])
 
 

@@ -39,6 +39,12 @@ class Methods(NodeCase):
         self.assertIsNone(client.check(key, cost=11).retry_after)
 
     @with_both_clients
+    def test_a_request_whose_attributes_are_all_absent_is_decided(self, connect):
+        client = connect(fail="raise")
+        self.assertTrue(client.check({"ten": None}))
+        self.assertTrue(client.report({"ten": None}, 200))
+
+    @with_both_clients
     def test_adjustments(self, connect):
         client, key = connect(), {"ten": new_key()}
         self.assertTrue(client.check(key, peek=True))

@@ -7,6 +7,7 @@ import msgpack
 from headroom._errors import parse_error
 from headroom._failover import Exchange, Failover
 from headroom._wire import Address, Decoder
+from headroom.asgi import RateLimitMiddleware
 
 REFUSED, CLOSED, SILENT, OK = "refused", "closed", "silent", {"ok": True}
 FULL = "RESOURCE_EXHAUSTED: too many request ids to remember"
@@ -125,6 +126,13 @@ class Inputs(unittest.TestCase):
         self.assertRaisesRegex(ValueError, "'closed'", headroom.Client, fail="deny")
         self.assertRaisesRegex(TypeError, "SSLContext", headroom.Client, tls="ca.pem")
         self.assertRaisesRegex(TypeError, "'tokn'", headroom.AsyncClient, tokn="x")
+
+    def test_a_wrong_type_is_named(self):
+        self.assertRaisesRegex(TypeError, "a node is text", headroom.Client, [("a", 1)])
+        self.assertRaisesRegex(ValueError, "seconds", headroom.Client, timeout="1")
+        self.assertRaisesRegex(TypeError, "AsyncClient", RateLimitMiddleware, None, headroom.Client("a"))
+        self.assertRaisesRegex(TypeError, "mapping", headroom.Client("a").check, "k1")
+        self.assertRaisesRegex(TypeError, "'attributes'", headroom.Client("a").check_many, [{"api_key": "k1"}])
 
     def test_the_decoder_takes_any_pieces_and_refuses_garbage_in_one_way(self):
         good = msgpack.packb([1, 7, None, {"allowed": True, "limits": [{"name": "a"}]}])

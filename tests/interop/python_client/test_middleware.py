@@ -294,7 +294,7 @@ class Example(NodeCase):
 
     def test_a_handler_charges_what_the_work_cost(self):
         self.assertEqual(self.ask("/summaries?text=a+b+c+d+e", method="POST").body, b'"a b c"')
-        self.assertEqual(self.remaining("words", api_key=self.key, path="/summaries"), 994)
+        self.assertEqual(self.remaining("words", api_key=self.key, path="/summaries"), 995)
 
     def test_a_stream_holds_its_slot_until_the_client_hangs_up(self):
         with contextlib.closing(http.client.HTTPConnection(self.app, timeout=cluster.ANSWER_S_MAX)) as connection:

@@ -1,6 +1,6 @@
 /* client_shell [OPTION=VALUE...]: makes one call of libheadroom for each line of its input, and prints the outcome as
  * NAME=VALUE fields with tabs between them. A line is a call's name, a text (the attribute `k`, a lease or a method), a
- * number, and optionally an id. */
+ * number, and optionally an id. The text NULL leaves the attribute absent. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -39,7 +39,8 @@ static void print_decision(const struct headroom_decision *decision)
 
 static void run(struct headroom *client, const struct command *command)
 {
-    const struct headroom_attribute attributes[] = {{"k", command->text}, {"absent", NULL}};
+    const char *value = strcmp(command->text, "NULL") == 0 ? NULL : command->text;
+    const struct headroom_attribute attributes[] = {{"k", value}, {"absent", NULL}};
     const struct headroom_request request = {
         .size = sizeof(request), .attributes = attributes, .attribute_count = 2, .id = command->id};
     const struct headroom_decision *decision = NULL;

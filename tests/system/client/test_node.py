@@ -54,6 +54,7 @@ class Node(app.Case):
         self.assert_has(call("report", "k1", -1), status=app.OK)
         self.assert_has(call("report", "k1", 1000), status=app.INVALID_ARGUMENT)
         self.assert_has(call("check", "x" * 1025), status=app.INVALID_ARGUMENT, allowed=0)
+        self.assert_has(call("check", "NULL"), status=app.OK, allowed=1, failure=app.OK)
         self.assert_has(call("call", "status", 0), status=app.OK)
         self.assert_has(call("call", "nothing", 0), status=app.UNIMPLEMENTED)
 

@@ -125,7 +125,7 @@ class Failover:
         self.fail = options.get("fail", "open")
         if not self.nodes:
             raise ValueError("nodes is empty")
-        if not 0 < self.timeout <= TIMEOUT_MAX:
+        if not isinstance(self.timeout, int | float) or not 0 < self.timeout <= TIMEOUT_MAX:
             raise ValueError(f"timeout is in seconds, above 0 and at most {TIMEOUT_MAX:g}, not {self.timeout!r}")
         if self.fail not in ("open", "closed", "raise"):
             raise ValueError(f"fail is 'open', 'closed' or 'raise', not {self.fail!r}")

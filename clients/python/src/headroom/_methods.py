@@ -35,7 +35,7 @@ def check(core: Failover, /, attributes: Attributes, *, cost: int = 1, limits: S
 
 def check_many(core: Failover, /, requests: Iterable[Check]) -> Steps[list[Decision]]:
     """Decides up to 1,000 requests in one round trip. If one is malformed, none is charged."""
-    checks = [_select(**dict[str, Any]({"limits": None, **request}), windows=True) for request in requests]
+    checks = [_select_one_of_many(request) for request in requests]
     return [_decision(core, outcome) for outcome in (yield from core.check_many(checks))]
 
 
@@ -96,8 +96,18 @@ def pipeline(core: Failover, /, calls: Iterable[tuple[str, Mapping[str, Any]]]) 
 
 
 def _select(attributes: Attributes, limits: Sequence[str] | None, **more: object) -> dict[str, Any]:
+    if not isinstance(attributes, Mapping):
+        raise TypeError(f"attributes is a mapping such as {{'api_key': 'k1'}}, not a {type(attributes).__name__}")
     present = {name: value for name, value in attributes.items() if value is not None}
+    if attributes and not present:  # Rules and limits without a key still apply, but nodes refuse an empty map.
+        present = {"no_attributes": True}
     return {"attributes": present, "limits": [limits] if isinstance(limits, str) else limits, **more}
+
+
+def _select_one_of_many(request: Check) -> dict[str, Any]:
+    if "attributes" not in request:
+        raise TypeError("each request of check_many has the form {'attributes': {...}}")
+    return _select(**dict[str, Any]({"limits": None, **request}), windows=True)
 
 
 def _is_outage(core: Failover, outcome: object) -> bool:

@@ -21,6 +21,8 @@ class Address(NamedTuple):
 
     @classmethod
     def parse(cls, text: str) -> Self:
+        if not isinstance(text, str):
+            raise TypeError(f"a node is text such as '10.0.0.1:7400', not {text!r}")
         try:
             url = urlsplit("//" + text.strip().removeprefix("tcp://"))
             if url.hostname and url.hostname.encode("idna") and url.port != 0 and not (url.path or url.username):

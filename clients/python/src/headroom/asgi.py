@@ -18,6 +18,7 @@ from ._errors import Error, InvalidArgument, Unavailable
 from ._failover import Options
 from ._headers import response_headers
 from ._methods import Attributes
+from ._sync import Client
 
 __all__ = ["RateLimitMiddleware"]
 
@@ -50,6 +51,8 @@ class RateLimitMiddleware:
                  attributes: Mapping[str, str | None] | None = None, identify: Identify | None = None,
                  trusted_proxies: Iterable[str] | None = None, max_delay: float = 5.0,
                  x_ratelimit_headers: bool = False, report: bool = False, **options: Unpack[Options]) -> None:
+        if isinstance(nodes, Client):
+            raise TypeError("the middleware takes an AsyncClient: a Client would block the event loop")
         if isinstance(nodes, AsyncClient) and options:
             raise TypeError(f"give {min(options)!r} to the client, not to the middleware that shares it")
         self.app = app
