@@ -28,12 +28,16 @@ class Placement(case.Case):
         return self.region(LIMITS.format(shard_by), size, deadline="5s").start()
 
     def assert_one_owner(self, region, org):
-        """The owner of the quota answers also for each key alone, whichever node is asked."""
-        owner = region.nodes[0].ask("check", attributes={"org": org}, peek=True)["node"]
+        """The owner of the quota answers also for each key alone, whichever node is asked. A new region still evens
+        out its shares, so the tenant may move between two requests."""
+        def owner():
+            return region.nodes[0].ask("check", attributes={"org": org}, peek=True)["node"]
+
         for key, node in enumerate(region.nodes * 2):
+            before = owner()
             answer = node.ask("check", attributes={"org": org, "api_key": key}, limits=["per-key"], peek=True)
-            self.assertEqual(answer["node"], owner)
-        return owner
+            self.assertIn(answer["node"], {before, owner()})
+        return owner()
 
     def test_a_tenant_has_one_owner_and_survives_a_restart(self):
         region = self.start(", shard_by: org")
