@@ -102,6 +102,7 @@ static int search_member(const struct hr_audit_request *request, struct hr_span 
     copy_field(member, "rpc", address, sizeof(address));
     bool is_neighbour = strcmp(identity.region, first->region) == 0;
     if (is_neighbour ? strcmp(identity.node, first->node) == 0 : request->reach != HR_AUDIT_CLUSTER) {
+        found->skips_regions |= !is_neighbour;
         return HR_EXIT_DONE;
     }
     if (strcmp(state, "left") == 0) {

@@ -87,11 +87,16 @@ static void print_decision(FILE *out, json_t *entry, const struct hr_params *ask
     const json_t *rows = json_object_get(entry, "limits");
     (void)fputs(is_true(entry, "allowed") ? "allowed" : "denied", out);
     print_field(out, strcmp(reason, "rule") == 0 ? " by rule " : " by limit ", entry, "decided_by");
+    (void)fputs(strcmp(reason, "shadow") == 0 ? ", but a shadow limit would deny" : "", out);
     if (strcmp(reason, "block") == 0 || strcmp(reason, "challenge") == 0) {
         print_field(out, ", penalty: ", entry, "reason");
     }
     const json_t *wait = json_object_get(entry, "retry_after_ms");
-    print_wait(out, json_is_null(wait) ? ", retry " : ", retry after ", wait);
+    if (json_is_null(wait)) {
+        (void)fputs(", waiting does not help", out);
+    } else {
+        print_wait(out, ", retry after ", wait);
+    }
     print_wait(out, ", delayed by ", json_object_get(entry, "delay_ms"));
     (void)fputs(is_true(entry, "degraded") ? ", degraded: an owner did not answer" : "", out);
     (void)fprintf(out, "  (cost %.0f", number_of(entry, "cost"));

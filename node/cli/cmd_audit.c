@@ -188,9 +188,12 @@ static int search(const struct hr_audit_request *request)
     }
     int status = reads_files ? hr_audit_search_files(request, &found) : hr_audit_search_nodes(request, &found);
     if (status == HR_EXIT_DONE && found.count == 0 && !request->ask.json) {
-        (void)puts("no entries; the log has what is sampled, and all of limits and rules with audit: true");
+        (void)puts("no entries. By default denials are logged, but admissions only for limits with audit: true.");
     }
     print_and_free(request, &found);
+    if (found.skips_regions && !request->ask.json) {
+        (void)puts("Only this region was searched; --all-regions searches the others too.");
+    }
     return status;
 }
 

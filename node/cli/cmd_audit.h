@@ -31,6 +31,7 @@ struct hr_audit_found {
         size_t number;
     } * lines;
     size_t count, room;
+    bool skips_regions; /* the cluster has regions that were not asked */
 };
 
 /* False: no memory, and that was said. */

@@ -1,9 +1,11 @@
 #include "node/cli/cmd_config.h"
 
 #include <inttypes.h>
+#include <libgen.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "node/admin/preflight.h"
@@ -166,6 +168,24 @@ static bool check_keys(const struct hr_node_config *config, struct hr_notes *not
     return true;
 }
 
+/* Likewise only a note. A node makes its data folder, but no other. */
+static const char *audit_file_doubt(const struct hr_node_config *config)
+{
+    struct stat file;
+    char path[sizeof(config->audit.file)];
+    if (!config->audit.is_on || config->audit.file[0] == '\0') {
+        return NULL;
+    }
+    if (stat(config->audit.file, &file) == 0) {
+        return S_ISDIR(file.st_mode) ? "audit.file is a folder, so the node would not start" : NULL;
+    }
+    memcpy(path, config->audit.file, sizeof(path));
+    const char *folder = dirname(path);
+    return strcmp(folder, config->data) != 0 && access(folder, F_OK) != 0
+               ? "the folder of audit.file does not exist here; a node does not start without it"
+               : NULL;
+}
+
 static int check_node(const char *path, bool is_json)
 {
     struct hr_problem problem;
@@ -177,6 +197,7 @@ static int check_node(const char *path, bool is_json)
         return hr_cmd_fail(&problem);
     }
     note_doubt(&notes, hr_node_config_doubt(&config));
+    note_doubt(&notes, audit_file_doubt(&config));
     if (config.limits[0] != '\0' && !read_limits(config.limits, config.region_count, &limit_count, &notes, &problem)) {
         return hr_cmd_fail(&problem);
     }

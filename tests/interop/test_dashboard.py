@@ -99,7 +99,7 @@ class Dashboard(doors.Case):
         tab.submit("#token", TOKENS["check"])
         tab.wait_for("#login-error", "does not have the role read")
         tab.submit("#token", TOKENS["read"])
-        self.assertRegex(tab.wait_for("#routes", " 3 0%"), r"#[0-9a-f]{12} .* safe_attributes: \[route\]")
+        self.assertRegex(tab.wait_for("#routes", " 3 0%"), r"#[0-9a-f]{12} .* add that attribute to safe_attributes")
         self.assertNotIn("private-route", tab.evaluate("document.documentElement.outerHTML"))
         self.assert_well_behaved(tab)
 

@@ -100,8 +100,8 @@ function renderRoutes(timeline) {
     }
     const rows = heatmapRows(routes, (name) => [element("code", "", HASHED.test(name) ? name.slice(0, 13) : name)]);
     const hint = [...routes.keys()].some((name) => HASHED.test(name))
-        ? "Routes appear as keyed hashes. To see their names, add `safe_attributes: [route]` to each node file and " +
-          "restart the nodes. If requests have a `path` instead, and paths hold nothing private, list `path`."
+        ? "Names that begin with # are keyed hashes of a `route`, or of `path` in requests without one. If its " +
+          "values hold nothing private, add that attribute to `safe_attributes` in each node file and restart."
         : "Stronger is busier, and red is the part that was denied. Under load these are estimates from a sample.";
     fill("routes", heatmap(timeline, rows), prose("hint", hint));
 }

@@ -154,7 +154,10 @@ class Decisions(AuditCase):
                 self.assertEqual([one["allowed"] for one in entries(*source, asked)], [False], asked)
         self.assertEqual(entries(*at(node), "email=ann@example.com")[0]["attributes"]["route"], route)
         self.assertIn("route=a\"b\\c?", run_audit(*at(node), "email=ann@example.com").stdout)
-        self.assertIn("trial: 0 of 1 left", run_audit(*at(node), "tester=t", "--denied").stdout)
+        self.assertRegex(run_audit(*at(node), "tester=t", "--denied").stdout,
+                         r"allowed, but a shadow limit would deny .*\n.*\n    trial: 0 of 1 left")
+        client.ask("check", attributes={"guest": "mallory"})
+        self.assertIn("denied by rule no-entry, waiting does not help", run_audit(*at(node), "guest=mallory").stdout)
         self.assertIn("no entries", run_audit(*at(node), "email=bob@example.com").stdout)
         self.assertIn("since must be a duration", run_audit(*at(node), "--since", "yesterday").stderr)
 
@@ -239,6 +242,16 @@ class Files(AuditCase):
         log.rename(log.with_name("moved"))
         self.send(node, 1, "bob")
         self.assertEqual(len(entries(*at(node), "user=bob")), 1)
+
+    def test_config_check_notes_a_file_that_cannot_be_opened(self):
+        for file, note in ("missing/log", "the folder of audit.file"), (".", "audit.file is a folder"), ("log", None):
+            node = self.nodes(more=f"audit: {{file: {file}}}")[0]
+            said = subprocess.run([os.path.join(case.OPTIONS.build, "headroom"), "config", "check", node.file],
+                                  capture_output=True, text=True, check=True).stdout
+            if note is None:
+                self.assertNotIn("audit.file", said)
+            else:
+                self.assertIn(note, said)
 
     def test_an_overflow_is_counted_in_the_log(self):
         node = self.nodes(limits=AUDITED, more="audit: {file: pipe, buffer: 64KiB}")[0]
