@@ -3,6 +3,7 @@ import os
 import signal
 import subprocess
 import sys
+import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "region"))
 import case  # noqa: E402  its folder is known only now
@@ -141,6 +142,31 @@ class Metrics(case.Case):
             ("decisions_total", {"limit": "trial", "result": "shadow_denied"}, KEYS),
             ("decisions_total", {"limit": "trial", "result": "denied"}, 2 * KEYS),
             ("denials_total", {"limit": "trial"}, denied + KEYS),
+        ])
+
+    def test_a_shadow_denial_counts_when_another_limit_denies_the_request(self):
+        for size, workers in (1, 1), (1, 2), (3, 1):
+            with self.subTest(size=size, workers=workers):
+                nodes = self.start(size=size, workers=workers).nodes
+                requests = [{"attributes": {"user": key, "tester": key}, "cost": cost, "detail": key % 2 == 0}
+                            for cost in (1, 10, 10, 10) for key in range(2 * KEYS)]
+                self.assertEqual(case.admitted(self.send(nodes, requests)), 2 * KEYS)
+                self.assert_sums(scrape.Samples(nodes), [
+                    ("shadow_denials_total", {"limit": "trial"}, 6 * KEYS),
+                    ("decisions_total", {"limit": "trial", "result": "denied"}, 0),
+                    ("decisions_total", {"limit": "rate", "result": "denied"}, 6 * KEYS),
+                ])
+
+    def test_a_denial_counts_once_though_a_slow_owner_is_asked_again(self):
+        nodes = self.start(size=3).nodes
+        requests = [{"attributes": {"user": key, "tester": key}, "cost": 11} for key in range(2 * KEYS)]
+        client = self.pool(nodes).clients[0]
+        nodes[1].process.send_signal(signal.SIGSTOP)
+        threading.Timer(0.1, nodes[1].process.send_signal, [signal.SIGCONT]).start()
+        self.assertEqual(case.admitted(client.ask_all([("check", params) for params in requests])), 0)
+        self.assert_sums(scrape.Samples(nodes), [
+            ("decisions_total", {"limit": "rate", "result": "denied"}, 2 * KEYS),
+            ("shadow_denials_total", {"limit": "trial"}, 2 * KEYS),
         ])
 
     def test_signals_show_their_state(self):
