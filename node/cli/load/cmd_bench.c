@@ -251,6 +251,7 @@ struct workload {
     struct hr_load_owners owners; /* only with --route */
     struct hr_load_file file;     /* only with --file */
     uint64_t elsewhere, degraded;
+    struct hr_problem first_error; /* empty: none */
 };
 
 /* With --route, a key that the node owns or whose owner is unknown. The draws are bounded: it may own none. */
@@ -266,6 +267,15 @@ static uint64_t next_key(void *user, uint32_t node, uint64_t due_ns)
     return key;
 }
 
+static void note_error(struct workload *workload, const struct hr_load_answer *answer)
+{
+    struct hr_unpacker error = {answer->error};
+    struct hr_span text;
+    if (answer->is_error && workload->first_error.what[0] == '\0' && hr_unpack_text(&error, &text) == HR_OK) {
+        hr_problem_what(&workload->first_error, "the first error was %.*s", (int)text.bytes, text.at);
+    }
+}
+
 static void note_answer(void *user, const struct hr_load_call *call, const struct hr_load_answer *answer,
                         uint64_t now_ns)
 {
@@ -273,6 +283,7 @@ static void note_answer(void *user, const struct hr_load_call *call, const struc
     struct hr_span name;
     bool is_degraded = false;
     (void)now_ns;
+    note_error(workload, answer);
     workload->degraded += hr_unpack_flag(answer->result, HR_SPAN("degraded"), &is_degraded) == HR_OK && is_degraded;
     if (workload->nodes.count < 2 || hr_unpack_word(answer->result, HR_SPAN("node"), &name) != HR_OK) {
         return;
@@ -327,6 +338,9 @@ static int run(const struct options *options, struct workload *workload, const s
         print_result_json(&result);
     } else {
         print_result(&result, plan.nodes->count);
+    }
+    if (workload->first_error.what[0] != '\0') {
+        (void)hr_cmd_fail(&workload->first_error); /* prints it; the exit status stays */
     }
     return HR_EXIT_DONE;
 }

@@ -42,6 +42,7 @@ static enum hr_load_read read_decision(void *session, struct hr_span arrived, st
     answer->is_answer = true;
     answer->slot = event.msgid;
     answer->result = event.result;
+    answer->error = event.error;
     answer->is_error =
         hr_unpack_nil(&error) != HR_OK || hr_unpack_flag(event.result, HR_SPAN("allowed"), &answer->allowed) != HR_OK;
     return HR_LOAD_READ_DONE;

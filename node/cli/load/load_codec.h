@@ -23,6 +23,7 @@ struct hr_load_answer {
     bool is_error, allowed;
     uint64_t slot;
     struct hr_span result; /* MessagePack-RPC only */
+    struct hr_span error;  /* likewise: nil, or the error's text, as MessagePack */
     struct hr_span reply;  /* an acknowledgement to send back, or empty */
 };
 

@@ -101,6 +101,8 @@ class Placement(case.Case):
             done = self.bench(node, text, *options)
             self.assertEqual(done.returncode, 2)
             self.assertIn(message, done.stderr)
+        done = self.bench(node, '{"attributes": {"org": "a"}, "limits": ["none"]}', "--requests", "2")
+        self.assertIn("the first error was NOT_FOUND", done.stderr)
 
     @staticmethod
     def bench(node, text, *options):
