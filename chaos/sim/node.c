@@ -105,6 +105,7 @@ static struct hr_core_config core_config(const struct hr_sim_node *node, address
         .is_alone = node->config.is_alone,
         .rng_seed = hr_plain_hash(node->config.name, strlen(node->config.name), node->config.seed + node->lives),
         .calls_max = HR_SIM_CALLS_MAX,
+        .healthy_deadline_ns = HR_HEALTHY_DEADLINE_NS,
         .facts_max = FACTS_MAX,
         .fact_bytes = FACT_BYTES,
     };

@@ -304,6 +304,7 @@ static bool read_cluster(struct reader *r, hr_doc_node section)
     }
     r->join = values[JOIN];
     r->tls = values[TLS];
+    r->config->has_call_deadline = values[CALL_DEADLINE] != 0;
     return (values[NAME] == 0 || read_name(r, values[NAME], "cluster.name", r->config->cluster)) &&
            (values[JOIN] == 0 || read_joins(r, values[JOIN])) &&
            (values[SECRET_FILE] == 0 ||

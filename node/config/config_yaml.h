@@ -75,6 +75,7 @@ struct hr_node_config {
     struct hr_address joins[HR_JOINS_MAX];
     struct hr_tls_config tls;
     uint64_t call_deadline_ns; /* how long a counter's owner, another node, may take to answer */
+    bool has_call_deadline;    /* else it is longer while the region is healthy */
     uint64_t bootstrap_expect; /* nodes that must have met before they form a new region; 0: not given */
 
     uint32_t region_count; /* 1 or more: this node's own is always among them */

@@ -363,6 +363,7 @@ static void join_crew(struct hr_core *core, const struct hr_core_config *config)
 {
     struct hr_slice slice = config->shard.slice;
     core->slice = slice;
+    core->healthy_deadline_ns = config->healthy_deadline_ns;
     core->first = config->first == NULL ? core : config->first;
     core->first->all[slice.number] = core;
     core->first->limiters[slice.number] = hr_shard_limiter(core->shard);

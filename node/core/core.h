@@ -54,6 +54,7 @@ struct hr_core_config {
     struct hr_span seeds[HR_SEEDS_MAX]; /* gossip addresses */
     uint64_t rng_seed;                  /* jitter and choice of peers */
     hr_ns call_deadline_ns;             /* for a request at another node; 0: 20 ms */
+    hr_ns healthy_deadline_ns;          /* the same while all nodes' heartbeats arrive, if it is longer */
     uint32_t calls_max;                 /* requests on their way to and from other nodes; 0: HR_CORE_CALLS_MAX */
     uint32_t facts_max;                 /* limits put or deleted at run time; 0: HR_CORE_FACTS_MAX */
     size_t fact_bytes;                  /* of all their names and texts; 0: HR_CORE_FACT_BYTES */

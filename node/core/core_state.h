@@ -59,7 +59,8 @@ struct hr_core {
     uint64_t view;                     /* of the members that the tenure knows */
     struct hr_ownership *tenure;
     struct hr_holds *holds;
-    struct hr_hot *hot;              /* NULL: the node is alone */
+    struct hr_hot *hot; /* NULL: the node is alone */
+    hr_ns healthy_deadline_ns;
     struct hr_router *router;        /* NULL, and no holds: every counter is this core's */
     struct hr_cross_shard errands;   /* to the other cores of the node; worker_count is 0 where there are none */
     struct hr_cap_keeper *caps;      /* NULL: there is no other region */

@@ -104,6 +104,8 @@ void hr_core_tick(struct hr_core *core, struct hr_now now)
     if (core->first != core || core->slice.count <= 1) { /* else tick_region does */
         hr_core_settle_batch(core, now);
     }
+    bool is_healthy = core->healthy_deadline_ns > 0 && hr_ownership_hears_all(core->tenure, now.steady);
+    hr_router_set_patience(core->router, is_healthy ? core->healthy_deadline_ns : 0);
     tick_ways(core, now);
 }
 

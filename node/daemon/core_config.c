@@ -81,6 +81,7 @@ bool hr_core_draft_fill(struct hr_core_draft *draft, const struct hr_node_config
     core->is_alone = config->listen.gossip.host[0] == '\0';
     core->rng_seed = draws.seed;
     core->call_deadline_ns = (hr_ns)config->call_deadline_ns;
+    core->healthy_deadline_ns = config->has_call_deadline ? 0 : HR_HEALTHY_DEADLINE_NS;
     core->hot_max = config->global_max;
     fill_regions(core, config);
     return core->is_alone || fill_cluster(draft, config, life, ret_problem);

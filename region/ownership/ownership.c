@@ -423,6 +423,18 @@ enum hr_standing hr_ownership_standing(const struct hr_ownership *tenure, uint32
     return HR_STANDING_AT;
 }
 
+bool hr_ownership_hears_all(const struct hr_ownership *tenure, hr_ns now)
+{
+    for (uint32_t i = 0; i < tenure->peer_count; i++) {
+        const struct hr_peer *peer = &tenure->peers[i];
+        if (peer->id != 0 && (peer->heard_at < 0 || now - peer->heard_at > 2 * HR_HEARTBEAT_NS) &&
+            hr_member_is_live(&tenure->config.members->all[peer->member])) {
+            return false;
+        }
+    }
+    return true;
+}
+
 struct hr_heard hr_ownership_heard(const struct hr_ownership *tenure, uint64_t member)
 {
     for (uint32_t i = 0; i < tenure->peer_count; i++) {

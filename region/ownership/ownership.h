@@ -144,6 +144,9 @@ bool hr_ownership_is_last(const struct hr_ownership *tenure);
 enum hr_standing hr_ownership_standing(const struct hr_ownership *tenure, uint32_t partition, hr_ns now,
                                        uint32_t *ret_member);
 
+/* Has every live node of the region sent a heartbeat within the last two intervals? O(nodes). */
+bool hr_ownership_hears_all(const struct hr_ownership *tenure, hr_ns now);
+
 /* What its pulses say of a member's clock (place.h). */
 struct hr_heard hr_ownership_heard(const struct hr_ownership *tenure, uint64_t member);
 

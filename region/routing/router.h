@@ -46,6 +46,9 @@
 
 #define HR_CALL_DEADLINE_NS (20 * HR_NS_PER_MS)
 
+/* By default, the deadline while all nodes' heartbeats arrive: an owner that is late then is busy rather than dead. */
+#define HR_HEALTHY_DEADLINE_NS (100 * HR_NS_PER_MS)
+
 /* The least deadline under a strict cap, where giving up on a busy owner could only deny an honest request. */
 #define HR_STRICT_DEADLINE_NS (250 * HR_NS_PER_MS)
 
@@ -180,6 +183,9 @@ bool hr_router_next_answer(struct hr_router *router, struct hr_packer *out, stru
 /* The next letter to another member: after each turn, until there is none. Its body is good until the next call on the
  * router. */
 bool hr_router_next_letter(struct hr_router *router, struct hr_now now, struct hr_peer_message *ret_letter);
+
+/* Requests from now on wait at least so long for an owner, while there is room for them. 0: just the deadline. */
+void hr_router_set_patience(struct hr_router *router, hr_ns patience_ns);
 
 void hr_router_tick(struct hr_router *router, struct hr_now now);
 hr_ns hr_router_deadline(const struct hr_router *router);

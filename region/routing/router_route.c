@@ -102,10 +102,18 @@ bool hr_router_is_here(struct hr_router *router, enum hr_method method, struct h
 /* Requests that wait for a dead owner must leave jobs for the others. */
 hr_ns hr_router_wait_ns(const struct hr_router *router, const struct hr_known *known)
 {
-    bool waits_longer = known != NULL && router->config.deadline_ns < HR_STRICT_DEADLINE_NS &&
-                        router->active_count < router->config.jobs_max / 2 &&
-                        hr_limiter_needs_owner(router->config.limiter, &known->counters);
-    return waits_longer ? HR_STRICT_DEADLINE_NS : router->config.deadline_ns;
+    if (router->active_count >= router->config.jobs_max / 2) {
+        return router->config.deadline_ns;
+    }
+    bool is_strict = known != NULL && router->config.deadline_ns < HR_STRICT_DEADLINE_NS &&
+                     hr_limiter_needs_owner(router->config.limiter, &known->counters);
+    hr_ns least = is_strict ? HR_STRICT_DEADLINE_NS : router->patience_ns;
+    return least > router->config.deadline_ns ? least : router->config.deadline_ns;
+}
+
+void hr_router_set_patience(struct hr_router *router, hr_ns patience_ns)
+{
+    router->patience_ns = patience_ns;
 }
 
 hr_ns hr_job_overdue(const struct hr_job *job, hr_ns now)

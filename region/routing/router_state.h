@@ -76,7 +76,8 @@ struct hr_router {
     struct hr_gather *gathers;
     struct hr_job_list ready, gathered;
     struct hr_job_lists answered, out;
-    hr_ns wake_at;       /* nothing is to be done with time before */
+    hr_ns wake_at; /* nothing is to be done with time before */
+    hr_ns patience_ns;
     hr_ns crowded_until; /* another node's call found no room a short while before */
     struct hr_router_counts counts;
     struct hr_params params, part; /* scratch */
