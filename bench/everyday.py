@@ -27,6 +27,9 @@ sys.path.insert(0, str(BENCH.parent / "tests" / "system" / "region"))
 cluster = importlib.import_module("cluster")  # the tests', which a type checker would take for bench/cluster.py
 
 KEYS, ORGS, CONNECTIONS, DEPTH = 100_000, 2_000, 12, 64
+WARM_UP_S = 3  # of each turn: counters become hot
+SETTLE_S = 5  # new nodes even out their partitions
+MARGIN_S = 0.2  # the last sample is taken before the load ends
 LIMITS = """\
 limits:
   - {{name: per-key, key: [api_key], algorithm: token_bucket, rate: 600/m{tenant}{scope}}}
@@ -66,12 +69,14 @@ VARIANTS = (
 
 @dataclasses.dataclass
 class Turn:
-    """What one subject did in one round."""
+    """What one subject did in one round: after its warm-up, but for the answers, which are all of the turn's."""
     checks: int
     per_second: float
     cpu_ns: list[int]  # of each server
+    answers: int
     denied: int = 0
     degraded: int = 0
+    errors: int = 0
 
     def cost_us(self) -> float:
         return sum(self.cpu_ns) / self.checks / 1000
@@ -110,17 +115,28 @@ class Region:
             node.start()
         servers.settle(self.nodes)
 
+    def sample(self) -> tuple[float, int, list[int]]:
+        """The time, the checks decided so far, and each node's CPU time."""
+        rows = [row for node in self.nodes for row in node.ask("status")["by_limit"] if row["name"] == "for-all"]
+        checks = sum(row["admitted"] + row["denied"] for row in rows)
+        return time.monotonic(), checks, [cpu_ns(node.process.pid) for node in self.nodes]
+
     def run(self, seconds: int, *options: str) -> Turn:
         first = self.nodes[0]
         argv = [self.build / "headroom", "bench", "--json", "--spread", "--node", f"{first.host}:{first.rpc_port}",
-                "--file", self.requests, "--connections", CONNECTIONS, "--pipeline", DEPTH, "--seconds", seconds]
-        before = [cpu_ns(node.process.pid) for node in self.nodes]
-        seen = json.loads(subprocess.run([*map(str, argv), *options], stdout=subprocess.PIPE, check=True).stdout)
-        used = [cpu_ns(node.process.pid) - ns for node, ns in zip(self.nodes, before, strict=True)]
-        if seen["errors"] > 0:
-            lab.note(f"{self.name}: {seen['errors']} requests were answered by an error, and are not counted")
-        return Turn(seen["allowed"] + seen["denied"], seen["requests_per_second"], used, seen["denied"],
-                    seen["degraded"])
+                "--file", self.requests, "--connections", CONNECTIONS, "--pipeline", DEPTH,
+                "--seconds", WARM_UP_S + seconds]
+        idle = self.sample()[1]
+        with subprocess.Popen([*map(str, argv), *options], stdout=subprocess.PIPE) as client:
+            cluster.until("the load begins", lambda: self.sample()[1] > idle)
+            time.sleep(WARM_UP_S)
+            began, checks_before, cpu_before = self.sample()
+            time.sleep(seconds - MARGIN_S)
+            ended, checks, cpu = self.sample()
+            seen = json.loads(client.communicate()[0])
+        checks -= checks_before
+        return Turn(checks, checks / (ended - began), [b - a for a, b in zip(cpu_before, cpu, strict=True)],
+                    seen["requests"], seen["denied"], seen["degraded"], seen["errors"])
 
 
 @contextlib.contextmanager
@@ -154,19 +170,20 @@ class Redis:
     def run(self, seconds: int) -> Turn:
         seen = self.load.run(seconds)
         checks = round(seen.per_second * seconds)
-        return Turn(checks, seen.per_second, [round(seen.cost_ns * checks)])
+        return Turn(checks, seen.per_second, [round(seen.cost_ns * checks)], checks, errors=seen.errors)
 
 
 def cost_table(results: dict[str, list[Turn]]) -> str:
     rows = []
     for name, turns in results.items():
-        checks = sum(turn.checks for turn in turns)
+        answers = sum(turn.answers for turn in turns)
         ratios = [redis.cost_us() / turn.cost_us() for redis, turn in zip(results[Redis.name], turns, strict=True)]
         rows.append((name, lab.spread([turn.cost_us() for turn in turns], ".2f"), lab.spread(ratios, ".1f"),
                      f"{statistics.median(turn.busiest() for turn in turns):.2f}",
                      f"{statistics.median(turn.per_second for turn in turns):,.0f}",
-                     f"{sum(turn.denied for turn in turns) / checks:.0%}", sum(turn.degraded for turn in turns)))
-    heads = ("", "server us/check", "against Redis", "busiest node / mean", "checks/s", "denied", "degraded")
+                     f"{sum(turn.denied for turn in turns) / answers:.0%}", sum(turn.degraded for turn in turns),
+                     sum(turn.errors for turn in turns)))
+    heads = ("", "server us/check", "against Redis", "busiest node / mean", "checks/s", "denied", "degraded", "errors")
     return str(lab.table(heads, rows))
 
 
@@ -175,8 +192,10 @@ def half_peak_table(regions: list[Region], results: dict[str, list[Turn]], secon
     for region in regions:
         rate = round(statistics.median(turn.per_second for turn in results[region.name]) / 2)
         turn = region.run(seconds, "--rate", str(rate))
-        rows.append((region.name, f"{rate:,}", f"{turn.checks:,}", turn.degraded, f"{turn.cost_us():.2f}"))
-    return str(lab.table(("at half of the peak", "checks/s", "checks", "degraded", "server us/check"), rows))
+        rows.append((region.name, f"{rate:,}", f"{turn.answers:,}", turn.degraded, turn.errors,
+                     f"{turn.cost_us():.2f}"))
+    heads = ("at half of the peak", "checks/s", "answers", "degraded", "errors", "server us/check")
+    return str(lab.table(heads, rows))
 
 
 def measure(options: argparse.Namespace, folder: pathlib.Path, stack: contextlib.ExitStack) -> None:
@@ -186,15 +205,15 @@ def measure(options: argparse.Namespace, folder: pathlib.Path, stack: contextlib
     regions = [stack.enter_context(region_of(variant, options.build, folder / "requests.jsonl"))
                for variant in VARIANTS if not options.only or variant.name in options.only]
     subjects: list[Redis | Region] = [redis, *regions]
-    for subject in subjects:
-        subject.run(1)  # creates the counters
+    redis.run(WARM_UP_S)
+    time.sleep(SETTLE_S)
     results: dict[str, list[Turn]] = {subject.name: [] for subject in subjects}
     for _ in range(options.rounds):
         for subject in subjects:
             results[subject.name].append(subject.run(options.seconds))
     print(lab.machine(), cost_table(results), sep="\n\n")
     if options.half_peak:
-        print(half_peak_table(regions, results, options.rounds * options.seconds))
+        print(half_peak_table(regions, results, 2 * options.seconds))
 
 
 def main() -> None:
