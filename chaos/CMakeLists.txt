@@ -21,6 +21,10 @@ if(BUILD_TESTING)
   set_tests_properties(chaos/fallback PROPERTIES LABELS sim TIMEOUT 900)
   add_test(NAME chaos/hot COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/hot.sh" "$<TARGET_FILE:headroom-chaos>" 2)
   set_tests_properties(chaos/hot PROPERTIES LABELS sim TIMEOUT 900)
+  find_package(Python3 REQUIRED COMPONENTS Interpreter)
+  add_test(NAME chaos/scaling
+    COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/scaling.py" "$<TARGET_FILE:headroom-chaos>")
+  set_tests_properties(chaos/scaling PROPERTIES LABELS sim TIMEOUT 1800)
   add_test(NAME chaos/smoke
     COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/smoke.sh" "$<TARGET_FILE:headroom-chaos>" 4)
   set_tests_properties(chaos/smoke PROPERTIES LABELS sim TIMEOUT 900)

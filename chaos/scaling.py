@@ -11,7 +11,7 @@ import sys
 import tempfile
 
 SIZES = (3, 10, 20)
-SECONDS = 20
+SECONDS = 60  # long against the seconds in which a new region hands partitions over
 LIMITS = """\
 limits:
   - {{name: per-key, key: [api_key], rate: 600/m{0}}}
@@ -33,7 +33,7 @@ def busiest(chaos: str, limits: pathlib.Path, nodes: int, rps: int) -> tuple[flo
 def main() -> int:
     parser = argparse.ArgumentParser()
     parser.add_argument("chaos")
-    parser.add_argument("--rps", type=int, default=10_000)
+    parser.add_argument("--rps", type=int, default=20_000)
     options = parser.parse_args()
     print("| busiest node, for each request |", " | ".join(f"{size} nodes" for size in SIZES), "|")
     print("|" + " --- |" * (1 + len(SIZES)))
