@@ -62,8 +62,6 @@ def measure(options: argparse.Namespace, requests: pathlib.Path, stack: contextl
     restart(plain, "audit: false\n")
     restart(watched, WATCHED)
     stack.enter_context(open_dashboard(watched.nodes[0]))
-    plain.run(1)  # creates the counters
-    watched.run(1)
     rounds = [(plain.run(options.seconds), watched.run(options.seconds)) for _ in range(options.rounds)]
     rows = [("checks/s", lab.spread([b.per_second / a.per_second for a, b in rounds], ".3f")),
             ("server CPU per check", lab.spread([b.cost_us() / a.cost_us() for a, b in rounds], ".3f"))]
