@@ -423,6 +423,7 @@ void hr_cap_keeper_tick(struct hr_cap_keeper *keeper, struct hr_now now)
 void hr_cap_keeper_status(const struct hr_cap_keeper *keeper, hr_ns now, struct hr_cap_status *ret_status)
 {
     const struct hr_cap_regions *regions = &keeper->config.regions;
+    hr_cap_lock(keeper);
     *ret_status = (struct hr_cap_status){
         .origin = keeper->origin,
         .epoch = keeper->current.number >> HR_CAP_EPOCH_HASH_BITS,
@@ -449,6 +450,7 @@ void hr_cap_keeper_status(const struct hr_cap_keeper *keeper, hr_ns now, struct 
             }
         }
     }
+    hr_cap_unlock(keeper);
 }
 
 /* Units of a bucket as tokens. */
