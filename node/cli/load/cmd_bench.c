@@ -339,7 +339,7 @@ static int run(const struct options *options, struct workload *workload, const s
     } else {
         print_result(&result, plan.nodes->count);
     }
-    if (workload->first_error.what[0] != '\0') {
+    if (!options->ask.json && workload->first_error.what[0] != '\0') {
         (void)hr_cmd_fail(&workload->first_error); /* prints it; the exit status stays */
     }
     return HR_EXIT_DONE;

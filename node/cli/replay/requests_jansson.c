@@ -67,7 +67,11 @@ static void give_back(void *at)
 struct hr_request_decoder *hr_request_decoder_new(void)
 {
     json_set_alloc_funcs(take, give_back);
-    return aligned_alloc(_Alignof(struct hr_request_decoder), sizeof(struct hr_request_decoder));
+    struct hr_request_decoder *decoder = aligned_alloc(_Alignof(struct hr_request_decoder), sizeof(*decoder));
+    if (decoder != NULL) {
+        decoder->is_time_optional = false;
+    }
+    return decoder;
 }
 
 void hr_request_decoder_free(struct hr_request_decoder *decoder)

@@ -91,7 +91,7 @@ class Placement(case.Case):
         lines = [{"attributes": {"api_key": "k", "org": "a"}, "id": "same"},
                  {"at_us": 1, "attributes": {"org": "a-longer-name"}, "cost": 3},
                  {"op": "charge", "attributes": {"org": "a"}, "cost": 1}]
-        done = self.bench(node, "\n".join(map(json.dumps, lines)), "--requests", "30", "--pipeline", "4")
+        done = self.bench(node, "\n".join(map(json.dumps, lines)), "--json", "--requests", "30", "--pipeline", "4")
         seen = json.loads(done.stdout)
         self.assertEqual([seen[key] for key in ("allowed", "denied", "errors", "degraded")], [25, 5, 0, 0])
         self.assertIn("not checks are left out: 1", done.stderr)
@@ -107,7 +107,7 @@ class Placement(case.Case):
     @staticmethod
     def bench(node, text, *options):
         argv = [os.path.join(case.OPTIONS.build, "headroom"), "bench", "--node", f"{node.host}:{node.rpc_port}",
-                "--json", "--connections", "2", "--file", "-", *options]
+                "--connections", "2", "--file", "-", *options]
         return subprocess.run(argv, input=text, capture_output=True, text=True, check=False)
 
 
