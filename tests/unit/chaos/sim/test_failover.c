@@ -230,7 +230,7 @@ static uint64_t ask(uint32_t node, uint32_t count, uint64_t cost)
     region.admitted = 0;
     send_requests(node, count, cost);
     for (uint32_t ms = 0; region.answered < region.asked; ms++) {
-        assert_true(ms < 120);
+        assert_true(ms < 100 + HR_HEALTHY_DEADLINE_NS / HR_NS_PER_MS); /* the owner, then its standby */
         run_ms(1);
     }
     return region.admitted * cost;
