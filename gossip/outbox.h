@@ -45,7 +45,7 @@ enum hr_peer_message_kind {
     HR_PEER_MESSAGE_LEDGER = 19,       /* region/routing/ledger.h: charges for what was admitted without the owner */
     HR_PEER_MESSAGE_SIGNALS = 20,      /* gossip/signal_exchange.h */
     HR_PEER_MESSAGE_LISTS = 21,        /* gossip/list_exchange.h */
-    HR_PEER_MESSAGE_ACTIVITY = 22,     /* node/admin/activity_exchange.h. This and later kinds need protocol level 2 */
+    HR_PEER_MESSAGE_ACTIVITY = 22,     /* node/admin/dashboard/exchange.h. From here on: protocol level 2 */
     HR_PEER_MESSAGE_HOT = 23,          /* region/hot/hot_wire.h */
     HR_PEER_MESSAGE_RELOAD = 24,       /* gossip/reload_barrier.h */
     HR_PEER_MESSAGE_KIND_MAX = 24,     /* no kind is greater */

@@ -61,17 +61,17 @@ static void lower_level(struct hr_hot_block *block, const struct hr_rule *rule, 
     }
 }
 
-void hr_hot_block_set_level(struct hr_hot_block *block, const struct hr_rule *rule, const struct hr_hot_news *news,
+void hr_hot_block_set_level(struct hr_hot_block *block, const struct hr_rule *rule, const struct hr_hot_update *update,
                             hr_ns now)
 {
     const struct hr_u128 most = hr_u128_mul(HR_COST_MAX, rule->period_ns);
-    const struct hr_u128 debt = hr_u128_le(news->level.debt, most) ? news->level.debt : most;
-    block->bucket.arrival = hr_u128_add(hr_u128_mul((uint64_t)news->asked_at, rule->rate), debt);
-    block->remaining = news->level.remaining < rule->capacity ? news->level.remaining : rule->capacity;
-    block->reset_ms = news->level.reset_ms;
-    block->told_at = news->asked_at;
-    block->lag_ms = hr_ms_ceil(now - news->asked_at);
-    lower_level(block, rule, block->spent - news->spent, now);
+    const struct hr_u128 debt = hr_u128_le(update->level.debt, most) ? update->level.debt : most;
+    block->bucket.arrival = hr_u128_add(hr_u128_mul((uint64_t)update->asked_at, rule->rate), debt);
+    block->remaining = update->level.remaining < rule->capacity ? update->level.remaining : rule->capacity;
+    block->reset_ms = update->level.reset_ms;
+    block->told_at = update->asked_at;
+    block->lag_ms = hr_ms_ceil(now - update->asked_at);
+    lower_level(block, rule, block->spent - update->spent, now);
 }
 
 enum hr_hot_verdict hr_hot_block_judge(const struct hr_hot_block *block, const struct hr_rule *rule, uint64_t cost,

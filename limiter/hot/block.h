@@ -47,12 +47,12 @@ const struct hr_limit *hr_limiter_limit(const struct hr_limiter *limiter, uint32
 uint32_t hr_limiter_limit_index(const struct hr_limiter *limiter, const struct hr_limit *limit);
 
 /* The owner has told the level, no earlier than `asked_at`, when it knew of `spent` units of this block. */
-struct hr_hot_news {
+struct hr_hot_update {
     struct hr_hot_level level;
     uint64_t spent;
     hr_ns asked_at;
 };
-void hr_hot_block_set_level(struct hr_hot_block *block, const struct hr_rule *rule, const struct hr_hot_news *news,
+void hr_hot_block_set_level(struct hr_hot_block *block, const struct hr_rule *rule, const struct hr_hot_update *update,
                             hr_ns now);
 
 /* `cost` is 1 or more, here and below. */

@@ -194,8 +194,8 @@ static void receive_grant(struct hr_holder *holder, struct hr_held_block *held, 
         grant->spent > block->spent) {
         return;
     }
-    const struct hr_hot_news news = {grant->level, grant->spent, grant->stamp};
-    hr_hot_block_set_level(block, &hr_limiter_limit(holder->config.limiter, held->limit)->rule, &news, now);
+    const struct hr_hot_update update = {grant->level, grant->spent, grant->stamp};
+    hr_hot_block_set_level(block, &hr_limiter_limit(holder->config.limiter, held->limit)->rule, &update, now);
     block->granted = greater(block->granted, grant->granted);
     block->is_exhausted = grant->is_exhausted || (hr_defect(DENIAL_STAYS) && block->is_exhausted);
     block->valid_until = grant->stamp + grant->life_ns - grant->life_ns / HR_CLOCKS_APART;

@@ -15,7 +15,7 @@
 
 struct hr_dashboard {
     const struct hr_control *control;
-    struct hr_recorder *recorder;
+    struct hr_sample_recorder *recorder;
     hr_ns record_at;
     struct hr_member lone_member; /* this node, if it is not in a cluster */
     struct hr_members lone_members;
@@ -63,7 +63,8 @@ struct hr_dashboard *hr_dashboard_new(const struct hr_control *control, const st
 {
     const struct hr_now now = hr_clock_now(control->clock);
     struct hr_dashboard *dashboard = calloc(1, sizeof(*dashboard));
-    struct hr_recorder *recorder = dashboard == NULL ? NULL : hr_recorder_new(control, secret, now.steady);
+    struct hr_sample_recorder *recorder =
+        dashboard == NULL ? NULL : hr_sample_recorder_new(control, secret, now.steady);
     if (recorder == NULL) {
         free(dashboard);
         return NULL;
@@ -86,7 +87,7 @@ void hr_dashboard_free(struct hr_dashboard *dashboard)
     if (dashboard != NULL) {
         hr_exchange_deinit(&dashboard->exchange);
         hr_history_deinit(&dashboard->history);
-        hr_recorder_free(dashboard->recorder);
+        hr_sample_recorder_free(dashboard->recorder);
         free(dashboard);
     }
 }
@@ -95,7 +96,7 @@ static void record(struct hr_dashboard *dashboard, hr_ns now)
 {
     const struct hr_members *members = dashboard->exchange.config.members;
     struct hr_sample sample = {.node = members->all[members->self].id, .ended_at = now};
-    if (hr_recorder_take(dashboard->recorder, now, &sample.body)) {
+    if (hr_sample_recorder_take(dashboard->recorder, now, &sample.body)) {
         (void)hr_history_add(&dashboard->history, &sample); /* a sample that is lost shows as a gap */
     }
     hr_history_expire(&dashboard->history, now);

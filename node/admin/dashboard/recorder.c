@@ -25,7 +25,7 @@ struct totals {
     struct hr_tallies limits;
 };
 
-struct hr_recorder {
+struct hr_sample_recorder {
     const struct hr_control *control;
     struct totals before; /* when the interval began */
     struct hr_counts routes, keys, others;
@@ -33,10 +33,12 @@ struct hr_recorder {
     struct hr_sampler samplers[]; /* by worker */
 };
 
-struct hr_recorder *hr_recorder_new(const struct hr_control *control, const struct hr_hash_key *secret, hr_ns now)
+struct hr_sample_recorder *hr_sample_recorder_new(const struct hr_control *control, const struct hr_hash_key *secret,
+                                                  hr_ns now)
 {
     const struct hr_hash_key key = hr_attribute_hash_key(secret);
-    struct hr_recorder *recorder = calloc(1, sizeof(*recorder) + control->worker_count * sizeof(struct hr_sampler));
+    struct hr_sample_recorder *recorder =
+        calloc(1, sizeof(*recorder) + control->worker_count * sizeof(struct hr_sampler));
     if (recorder == NULL) {
         return NULL;
     }
@@ -49,7 +51,7 @@ struct hr_recorder *hr_recorder_new(const struct hr_control *control, const stru
     return recorder;
 }
 
-void hr_recorder_free(struct hr_recorder *recorder)
+void hr_sample_recorder_free(struct hr_sample_recorder *recorder)
 {
     if (recorder != NULL) {
         free(recorder->before.limits.at);
@@ -75,7 +77,7 @@ static bool read_limits(const struct hr_control *control, struct hr_tallies *tal
     return tallies->at != NULL;
 }
 
-static bool read_workers(struct hr_recorder *recorder, struct totals *totals)
+static bool read_workers(struct hr_sample_recorder *recorder, struct totals *totals)
 {
     const struct hr_control *control = recorder->control;
     const struct hr_shard_counts counts = hr_total_counts(control);
@@ -134,7 +136,7 @@ static void pack_counts(struct hr_counts *counts, uint32_t count_max, bool with_
     }
 }
 
-static struct hr_span pack_body(struct hr_recorder *recorder, const struct totals *totals)
+static struct hr_span pack_body(struct hr_sample_recorder *recorder, const struct totals *totals)
 {
     struct hr_packer out = {recorder->body, sizeof(recorder->body), 0};
     hr_pack_array(&out, 8);
@@ -149,7 +151,7 @@ static struct hr_span pack_body(struct hr_recorder *recorder, const struct total
     return hr_packer_bytes(&out);
 }
 
-bool hr_recorder_take(struct hr_recorder *recorder, hr_ns now, struct hr_span *ret_body)
+bool hr_sample_recorder_take(struct hr_sample_recorder *recorder, hr_ns now, struct hr_span *ret_body)
 {
     struct totals totals = {.at = now};
     hr_control_pause_all(recorder->control, 0);

@@ -18,14 +18,15 @@
 #define HR_RECORDED_KEYS_MAX 16U
 #define HR_RECORDED_OTHERS_MAX 16U
 
-struct hr_recorder;
+struct hr_sample_recorder;
 
 /* Before the workers run. It observes them until they have stopped. NULL: no memory. */
-struct hr_recorder *hr_recorder_new(const struct hr_control *control, const struct hr_hash_key *secret, hr_ns now);
-void hr_recorder_free(struct hr_recorder *recorder);
+struct hr_sample_recorder *hr_sample_recorder_new(const struct hr_control *control, const struct hr_hash_key *secret,
+                                                  hr_ns now);
+void hr_sample_recorder_free(struct hr_sample_recorder *recorder);
 
 /* Ends the interval, for which it pauses the other workers. The body is good until the next call. False: no memory;
  * the interval goes on. */
-bool hr_recorder_take(struct hr_recorder *recorder, hr_ns now, struct hr_span *ret_body);
+bool hr_sample_recorder_take(struct hr_sample_recorder *recorder, hr_ns now, struct hr_span *ret_body);
 
 #endif
