@@ -12,7 +12,7 @@ static struct hr_version *version_of(const struct hr_limiter *limiter, uint32_t 
 
 static bool is_bucket(const struct hr_rule *rule)
 {
-    return rule->algorithm == HR_TOKEN_BUCKET || rule->algorithm == HR_GCRA;
+    return hr_algorithm_is_bucket(rule->algorithm);
 }
 
 bool hr_limiter_may_be_hot(const struct hr_limiter *limiter, uint32_t limit)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "gossip/protocol_level.h"
+#include "node/shard/observer.h"
 
 #define METHODS_LEVEL 1 /* has all methods that hr_upgrade_allows_method is asked about */
 
@@ -87,21 +88,13 @@ static bool allows_limit(const struct hr_member *old, const struct hr_limit *lim
     return allows(old, limit->name, features, sizeof(features) / sizeof(features[0]), problem);
 }
 
-static bool has_audited_rule(const struct hr_policy *policy)
+static bool allows_policy(const struct hr_member *old, const struct hr_limit_set *set, struct hr_problem *problem)
 {
-    bool has = false;
-    for (uint32_t i = 0; i < policy->rule_count; i++) {
-        has |= policy->rules[i].audit;
-    }
-    return has;
-}
-
-static bool allows_policy(const struct hr_member *old, const struct hr_policy *policy, struct hr_problem *problem)
-{
+    const struct hr_policy *policy = set->policy;
     const struct feature features[] = {
         {policy->attribute_count > 0, 1, "\"attributes\""},     {policy->list_count > 0, 1, "\"lists\""},
         {policy->signal_count > 0, 1, "\"signals\""},           {policy->rule_count > 0, 1, "\"rules\""},
-        {has_audited_rule(policy), 2, "a rule with \"audit\""},
+        {hr_has_audited_rule(set), 2, "a rule with \"audit\""},
     };
     return allows(old, HR_SPAN("the limits file"), features, sizeof(features) / sizeof(features[0]), problem);
 }
@@ -117,7 +110,7 @@ bool hr_upgrade_allows_set(const struct hr_members *members, const struct hr_lim
                            struct hr_problem *ret_problem)
 {
     const struct hr_member *old = hr_member_below_level(members, HR_PROTOCOL_LEVEL);
-    bool is_allowed = old == NULL || set->policy == NULL || allows_policy(old, set->policy, ret_problem);
+    bool is_allowed = old == NULL || set->policy == NULL || allows_policy(old, set, ret_problem);
     for (uint32_t i = 0; old != NULL && is_allowed && i < set->limit_count; i++) {
         is_allowed = allows_limit(old, &set->limits[i], ret_problem);
     }

@@ -50,7 +50,7 @@ struct options {
     bool spread, route, has_detail;
     const char *file;
     enum hr_input_format format;
-    const char *generator_option; /* the last one that describes generated requests */
+    bool shapes_requests; /* an option was given that only generated requests have */
     struct hr_load_check check;
 };
 
@@ -126,12 +126,8 @@ static int take_number(struct options *options, int option)
 
 static int take_option(struct options *options, int option)
 {
-    static const char *const of_generator[] = {
-        [KEYS - CONNECTIONS] = "--keys", [SKEW - CONNECTIONS] = "--skew",   [ATTRIBUTE - CONNECTIONS] = "--attribute",
-        [COST - CONNECTIONS] = "--cost", [ROUTE - CONNECTIONS] = "--route", [FORMAT - CONNECTIONS] = NULL};
-    if (of_generator[option - CONNECTIONS] != NULL) {
-        options->generator_option = of_generator[option - CONNECTIONS];
-    }
+    options->shapes_requests |=
+        option == KEYS || option == SKEW || option == ATTRIBUTE || option == COST || option == ROUTE;
     switch (option) {
     case FILE_PATH:
         options->file = optarg;
@@ -192,8 +188,8 @@ static bool parse(int argc, char **argv, struct options *options, int *ret_exit)
                                  argv[optind]);
     } else if (options->requests > 0 && options->seconds > 0) {
         *ret_exit = hr_cmd_usage(argv[0], "either --requests or --seconds");
-    } else if (options->file != NULL && options->generator_option != NULL) {
-        *ret_exit = hr_cmd_usage(argv[0], "either --file or %s", options->generator_option);
+    } else if (options->file != NULL && options->shapes_requests) {
+        *ret_exit = hr_cmd_usage(argv[0], "either --file or --keys, --skew, --attribute, --cost and --route");
     } else if (options->route && options->keys > HR_LOAD_ROUTED_KEYS_MAX) {
         *ret_exit = hr_cmd_usage(argv[0], "--route takes at most 16777216 --keys");
     } else {
