@@ -34,11 +34,30 @@ static void add_named(struct hr_file_watch *watch, const struct hr_config_source
     }
 }
 
-static uint64_t hash_field(const struct hr_doc *doc, hr_doc_node limit, const char *field, uint64_t seed)
+/* Of all its texts, in order. A document's depth is bounded. */
+static uint64_t hash_texts(const struct hr_doc *doc, hr_doc_node node, uint64_t seed)
 {
-    hr_doc_node value = find_value(doc, limit, field);
-    const struct hr_span text = value == 0 ? HR_SPAN("") : hr_doc_text(doc, value);
-    return hr_plain_hash(text.at, text.bytes, seed);
+    if (hr_doc_kind(doc, node) == HR_DOC_SCALAR) {
+        const struct hr_span text = hr_doc_text(doc, node);
+        return hr_plain_hash(text.at, text.bytes, seed);
+    }
+    bool is_map = hr_doc_kind(doc, node) == HR_DOC_MAP;
+    for (hr_doc_node item = hr_doc_first(doc, node); item != 0; item = hr_doc_next(doc, item)) {
+        seed = hash_texts(doc, is_map ? hr_doc_value(doc, item) : item, seed);
+    }
+    return seed;
+}
+
+/* Of the fields that say which counters a limit has, and where they are. */
+static uint64_t digest_limit(const struct hr_doc *doc, hr_doc_node limit)
+{
+    static const char *const fields[] = {"name", "algorithm", "key", "shard_by"};
+    uint64_t digest = 0;
+    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
+        hr_doc_node value = find_value(doc, limit, fields[i]);
+        digest = value == 0 ? digest : hash_texts(doc, value, digest + i);
+    }
+    return digest;
 }
 
 static uint64_t digest_limits(const struct hr_doc *doc)
@@ -46,7 +65,7 @@ static uint64_t digest_limits(const struct hr_doc *doc)
     uint64_t sum = 0;
     hr_doc_node list = find_value(doc, hr_doc_root(doc), "limits");
     for (hr_doc_node limit = list == 0 ? 0 : hr_doc_first(doc, list); limit != 0; limit = hr_doc_next(doc, limit)) {
-        sum += hash_field(doc, limit, "algorithm", hash_field(doc, limit, "name", 0));
+        sum += digest_limit(doc, limit);
     }
     return sum;
 }
