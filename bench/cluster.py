@@ -82,8 +82,9 @@ def writes(node):
 
 
 def section_forward(lab):
-    """One key, so that one of two nodes forwards all. One write of each batch is the answer to the client."""
-    cluster = Cluster(lab, ("eu",), peers.limits_text("memory"))
+    """One key, so that one of two nodes forwards all. One write of each batch is the answer to the client.
+    warn_at keeps the counter from becoming hot, which would end the forwarding."""
+    cluster = Cluster(lab, ("eu",), peers.limits_text("memory").replace("}", ", warn_at: 99%}"))
     nodes = [cluster.start("eu-1", SERVER_CPU), cluster.start("eu-2", CLIENT_CPU)]
     for node in nodes:
         cluster.wait_for_part(node, 2)
