@@ -4,11 +4,11 @@
 
 #include "base/bump.h"
 #include "base/defect.h"
-#include "base/hot.h"
-#include "limiter/accounts.h"
+#include "base/inline.h"
 #include "limiter/limiter_state.h"
+#include "limiter/loose/slots.h"
+#include "limiter/memory/accounts.h"
 #include "limiter/persist/merge.h"
-#include "limiter/usage/slots.h"
 
 static bool sizes_are_valid(const struct hr_limiter_sizes *sizes)
 {

@@ -13,9 +13,9 @@
 #include "base/hash.h"
 #include "base/units.h"
 #include "limiter/decision.h"
+#include "limiter/loose/pool.h"
 #include "limiter/policy/limit.h"
 #include "limiter/policy/limit_set.h"
-#include "limiter/usage/pool.h"
 
 struct hr_limiter;
 

@@ -9,17 +9,17 @@
 #include "limiter/algorithm/algorithm.h"
 #include "limiter/hot/outstanding.h"
 #include "limiter/limiter.h"
+#include "limiter/loose/usage.h"
+#include "limiter/memory/budget.h"
+#include "limiter/memory/key_text.h"
+#include "limiter/memory/table.h"
 #include "limiter/persist/journal.h"
 #include "limiter/persist/reserve.h"
 #include "limiter/policy/terms_of.h"
 #include "limiter/policy/version.h"
-#include "limiter/share/allocation.h"
 #include "limiter/signal/live.h"
 #include "limiter/stats.h"
-#include "limiter/table/budget.h"
-#include "limiter/table/key_text.h"
-#include "limiter/table/table.h"
-#include "limiter/usage/usage.h"
+#include "limiter/strict/allocation.h"
 
 /* What a key's penalty (penalty.h) means at this instant. */
 struct hr_penalty_effect {

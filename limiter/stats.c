@@ -1,6 +1,6 @@
 #include "limiter/stats.h"
 
-#include "limiter/usage/usage.h"
+#include "limiter/loose/usage.h"
 
 void hr_stats_open(struct hr_stats *stats, uint16_t account)
 {

@@ -1,7 +1,7 @@
 /* Slice: which of the shards of a node this is, and what is its own. A node has one for each of its workers.
  *
  * Partitions that lie side by side are one shard's: the ids of its counters are then one part of the range of all ids,
- * over which its table spreads them evenly (limiter/table/table.h). Of every so many partitions one, and its counters
+ * over which its table spreads them evenly (limiter/memory/table.h). Of every so many partitions one, and its counters
  * would stand in heaps with nothing between.
  *
  * Thread: any. Pure. */

@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-#include "base/hot.h"
+#include "base/inline.h"
 
 static_assert(sizeof(union hr_state) == 24, "the table counts on it (table.h)");
 

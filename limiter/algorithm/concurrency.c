@@ -2,7 +2,7 @@
 
 #include "base/defect.h"
 #include "limiter/algorithm/algorithm.h"
-#include "limiter/table/budget.h"
+#include "limiter/memory/budget.h"
 
 static void unlink_lease(struct hr_concurrency *slots, struct hr_lease_pool *pool, uint32_t index)
 {

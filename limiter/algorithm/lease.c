@@ -1,6 +1,6 @@
 #include "limiter/algorithm/lease.h"
 
-#include "limiter/table/budget.h"
+#include "limiter/memory/budget.h"
 
 uint32_t hr_lease_bucket_count(uint32_t lease_count)
 {

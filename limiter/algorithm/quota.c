@@ -1,7 +1,7 @@
 #include "limiter/algorithm/quota.h"
 
 #include "base/defect.h"
-#include "base/hot.h"
+#include "base/inline.h"
 #include "limiter/algorithm/algorithm.h"
 #include "limiter/calendar/civil.h"
 

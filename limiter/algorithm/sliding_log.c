@@ -4,7 +4,7 @@
 
 #include "base/defect.h"
 #include "limiter/algorithm/algorithm.h"
-#include "limiter/table/budget.h"
+#include "limiter/memory/budget.h"
 
 static_assert(sizeof(struct hr_log_block) == 256, "four cache lines");
 

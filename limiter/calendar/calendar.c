@@ -1,6 +1,6 @@
 #include "limiter/calendar/calendar.h"
 
-#include "base/hot.h"
+#include "base/inline.h"
 #include "base/units.h"
 #include "limiter/calendar/civil.h"
 

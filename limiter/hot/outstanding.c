@@ -1,8 +1,8 @@
 #include "limiter/hot/outstanding.h"
 
 #include "base/defect.h"
-#include "base/hot.h"
-#include "limiter/counter.h"
+#include "base/inline.h"
+#include "limiter/decide/counter.h"
 
 /* --- records --- */
 

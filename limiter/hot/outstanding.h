@@ -16,9 +16,9 @@
 
 #include "base/bump.h"
 #include "base/id_index.h"
-#include "limiter/adjust.h"
+#include "limiter/adjust/adjust.h"
+#include "limiter/decide/part.h"
 #include "limiter/hot/block.h"
-#include "limiter/part.h"
 
 /* A flag of the cell. Code that decides without hr_limiter_bring_up_to_date must call hr_outstanding_hold_refill
  * before it reads such a bucket, and must leave denials of such a counter to the general path. */

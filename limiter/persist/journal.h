@@ -16,7 +16,7 @@
 #include <stdint.h>
 
 #include "base/bump.h"
-#include "limiter/table/table.h"
+#include "limiter/memory/table.h"
 
 /* Places: one for so many counters, but no fewer than one number and no more than the other. */
 #define HR_JOURNAL_COUNTERS_PER_PLACE 16U

@@ -1,8 +1,8 @@
 #include "limiter/persist/merge.h"
 
 #include "limiter/limiter_state.h"
+#include "limiter/memory/room.h"
 #include "limiter/persist/range.h"
-#include "limiter/room.h"
 
 static bool is_quota(const struct hr_version *version)
 {

@@ -11,9 +11,9 @@
 #define HR_LIMITER_PERSIST_MERGE_H
 
 #include "limiter/limiter.h"
+#include "limiter/memory/table.h"
 #include "limiter/persist/snapshot.h"
 #include "limiter/policy/version.h"
-#include "limiter/table/table.h"
 
 /* A counter that resets sooner is not merged: the outage has refilled most of it anyway. */
 #define HR_MERGE_RESET_MS_MIN 10000

@@ -2,9 +2,9 @@
 
 #include "base/defect.h"
 #include "limiter/limiter_state.h"
+#include "limiter/memory/room.h"
 #include "limiter/persist/merge.h"
 #include "limiter/persist/save.h"
-#include "limiter/room.h"
 
 void hr_range_cursor_init(struct hr_range_cursor *cursor, struct hr_range range)
 {

@@ -1,7 +1,7 @@
 #include "limiter/persist/reserve.h"
 
 #include "base/defect.h"
-#include "limiter/table/budget.h"
+#include "limiter/memory/budget.h"
 
 /* A chunk is halved where its first half lasted longer than the greater of these beyond its commit. Else it is doubled
  * where that was less than the lesser, or where it ran dry, as when its raise had to wait behind other batches. */

@@ -5,8 +5,8 @@
 
 #include "base/defect.h"
 #include "limiter/limiter_state.h"
-#include "limiter/room.h"
-#include "limiter/usage/codec.h"
+#include "limiter/loose/codec.h"
+#include "limiter/memory/room.h"
 
 bool hr_limiter_is_urgent(const struct hr_limiter *limiter)
 {

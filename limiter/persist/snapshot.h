@@ -33,7 +33,7 @@ struct hr_counter_snapshot {
     uint32_t entry_count;
     struct hr_entry_snapshot entries[HR_SNAPSHOT_ENTRIES_MAX]; /* sliding log, oldest first */
     uint8_t usage_bytes;
-    uint8_t usage[HR_SNAPSHOT_USAGE_BYTES_MAX]; /* loose caps: limiter/usage/codec.h */
+    uint8_t usage[HR_SNAPSHOT_USAGE_BYTES_MAX]; /* loose caps: limiter/loose/codec.h */
 };
 
 struct hr_lease_snapshot {

@@ -1,9 +1,9 @@
 /* The versions of rules that are in no limit set: those of `throttle`, a node's shares of limits, and variants. */
 #include <string.h>
 
+#include "limiter/memory/budget.h"
 #include "limiter/persist/save.h"
 #include "limiter/policy/version.h"
-#include "limiter/table/budget.h"
 
 /* Version numbers that spot rules always leave to limits, and that `throttle` leaves to shares. */
 #define LEFT_TO_LIMITS 8192U

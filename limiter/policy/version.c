@@ -5,7 +5,7 @@
 
 #include "limiter/policy/placement.h"
 #include "limiter/policy/terms_of.h"
-#include "limiter/share/cap_alias.h"
+#include "limiter/strict/cap_alias.h"
 
 /* A version in force, one that just retired, one that retired just before and waits for the sweep. */
 #define VERSIONS_PER_LIMIT 3

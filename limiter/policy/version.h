@@ -18,7 +18,7 @@
 #include "base/units.h"
 #include "limiter/algorithm/algorithm.h"
 #include "limiter/policy/limit_set.h"
-#include "limiter/share/allocation.h"
+#include "limiter/strict/allocation.h"
 
 struct hr_version {
     struct hr_rule rule;

@@ -1,4 +1,4 @@
-/* Cap aliases: finds the node's aliases (limiter/share/cap_alias.h), stores them, and shares them with the cluster
+/* Cap aliases: finds the node's aliases (limiter/strict/cap_alias.h), stores them, and shares them with the cluster
  * through the replicated map. Threading: see control.h. */
 #ifndef HR_NODE_ADMIN_CAP_ALIASES_H
 #define HR_NODE_ADMIN_CAP_ALIASES_H

@@ -12,7 +12,7 @@
 #include <stdint.h>
 
 #include "base/units.h"
-#include "limiter/share/cap_alias.h"
+#include "limiter/strict/cap_alias.h"
 #include "node/admin/catalog.h"
 #include "node/admin/live_watch.h"
 #include "node/admin/log_fd.h"

@@ -2,7 +2,7 @@
 #ifndef HR_NODE_ADMIN_MEMORY_STATUS_H
 #define HR_NODE_ADMIN_MEMORY_STATUS_H
 
-#include "limiter/accounts.h"
+#include "limiter/memory/accounts.h"
 #include "node/admin/control.h"
 
 /* The limiter's pools (enum hr_pool) come first. */

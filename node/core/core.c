@@ -3,8 +3,8 @@
 #include <assert.h>
 
 #include "base/bump.h"
-#include "limiter/share/allocations.h"
 #include "limiter/stats.h"
+#include "limiter/strict/allocations.h"
 #include "node/core/core_state.h"
 #include "region/global/loose/peers.h"
 

@@ -1,4 +1,4 @@
-#include "limiter/adjust.h"
+#include "limiter/adjust/adjust.h"
 #include "node/core/core_state.h"
 
 void hr_core_prepare(struct hr_core *core, struct hr_call *calls, uint32_t count)

@@ -23,7 +23,7 @@
 #include "base/hash.h"
 #include "base/span.h"
 #include "gossip/outbox.h"
-#include "limiter/part.h"
+#include "limiter/decide/part.h"
 #include "node/shard/waiting.h"
 #include "region/slice.h"
 

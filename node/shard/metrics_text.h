@@ -12,7 +12,7 @@
 
 #include "base/histogram.h"
 #include "base/span.h"
-#include "limiter/accounts.h"
+#include "limiter/memory/accounts.h"
 #include "limiter/signal/signals.h"
 #include "limiter/stats.h"
 

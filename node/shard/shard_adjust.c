@@ -1,5 +1,5 @@
 /* The methods that change counters without a decision: refund, charge, reset and report. */
-#include "limiter/adjust.h"
+#include "limiter/adjust/adjust.h"
 #include "node/shard/shard_state.h"
 #include "region/place.h"
 

@@ -1,7 +1,7 @@
 #include <string.h>
 
+#include "limiter/loose/report.h"
 #include "limiter/policy/amount_text.h"
-#include "limiter/usage/report.h"
 #include "node/shard/shard_state.h"
 #include "region/place.h"
 #include "rpc/api/compact.h"

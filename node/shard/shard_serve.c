@@ -1,4 +1,4 @@
-#include "base/hot.h"
+#include "base/inline.h"
 #include "node/shard/shard_state.h"
 
 /* --- what is found out beforehand --- */

@@ -1,7 +1,7 @@
 /* A limit that changes between `cap: strict` and `cap: loose` keeps what its counters have spent
- * (limiter/usage/convert.h). To loose, every counter is converted soon after the load, or when its partition arrives.
+ * (limiter/loose/convert.h). To loose, every counter is converted soon after the load, or when its partition arrives.
  * To strict, each is converted when it is priced. */
-#include "limiter/usage/convert.h"
+#include "limiter/loose/convert.h"
 #include "region/global/cap_keeper_state.h"
 
 #define ENTRIES_PER_TICK 4096U

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "limiter/share/allocations.h"
+#include "limiter/strict/allocations.h"
 #include "region/global/cap_keeper_state.h"
 
 #define FACT_BEGUN ".begun."

@@ -10,7 +10,7 @@
 #ifndef HR_REGION_GLOBAL_CAP_KEEPER_STATE_H
 #define HR_REGION_GLOBAL_CAP_KEEPER_STATE_H
 
-#include "limiter/share/allocations.h"
+#include "limiter/strict/allocations.h"
 #include "region/global/cap_keeper.h"
 #include "region/global/cap_ledger.h"
 #include "region/global/cap_snapshots.h"

@@ -14,7 +14,7 @@
 
 #include "base/bump.h"
 #include "base/hash.h"
-#include "limiter/table/budget.h"
+#include "limiter/memory/budget.h"
 #include "region/global/cap_rules.h"
 #include "region/global/strict/cover.h"
 #include "region/partition.h"

@@ -4,7 +4,7 @@
 
 #include "base/defect.h"
 #include "base/le.h"
-#include "limiter/share/allocations.h"
+#include "limiter/strict/allocations.h"
 
 #define PPM_PER_PERMILLE (HR_PPM / 1000U)
 #define FLAG_DECAYS 1U

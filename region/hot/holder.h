@@ -12,7 +12,7 @@
 #define HR_REGION_HOT_HOLDER_H
 
 #include "base/id_index.h"
-#include "limiter/part.h"
+#include "limiter/decide/part.h"
 #include "region/hot/demand.h"
 #include "region/hot/hot_wire.h"
 #include "region/place.h"

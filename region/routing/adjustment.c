@@ -1,6 +1,6 @@
 #include "region/routing/adjustment.h"
 
-#include "limiter/adjust.h"
+#include "limiter/adjust/adjust.h"
 
 enum hr_err hr_adjustment_carry_out(struct hr_holds *holds, uint64_t coordinator, struct hr_now now)
 {

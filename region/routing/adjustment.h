@@ -1,4 +1,4 @@
-/* Adjustment: a refund, charge, reset or report over several owners (limiter/adjust.h).
+/* Adjustment: a refund, charge, reset or report over several owners (limiter/adjust/adjust.h).
  *
  * It travels as a HOLD (holds.h), but nothing is held: each owner carries out its part at once and for good. So an
  * owner that is done is not asked again, and what matters in the end is the counters that were not reached:

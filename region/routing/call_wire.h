@@ -30,7 +30,7 @@
 #include "base/le.h"
 #include "base/span.h"
 #include "base/units.h"
-#include "limiter/part.h"
+#include "limiter/decide/part.h"
 #include "region/place.h"
 #include "region/routing/delta_coding.h"
 #include "rpc/api/fault.h"

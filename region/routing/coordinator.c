@@ -1,8 +1,8 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "limiter/adjust.h"
-#include "limiter/fallback.h"
+#include "limiter/adjust/adjust.h"
+#include "limiter/fallback/fallback.h"
 #include "region/routing/adjustment.h"
 #include "region/routing/holds_state.h"
 

@@ -33,7 +33,7 @@
 #include "base/units.h"
 #include "gossip/outbox.h"
 #include "gossip/swim/member.h"
-#include "limiter/part.h"
+#include "limiter/decide/part.h"
 #include "region/hot/hot.h"
 #include "region/place.h"
 #include "region/routing/call_wire.h"

@@ -5,7 +5,7 @@
 
 #include "base/id_index.h"
 #include "gossip/protocol_level.h"
-#include "limiter/late_charge.h"
+#include "limiter/fallback/late_charge.h"
 #include "region/routing/ledger_wire.h"
 #include "region/routing/recent.h"
 

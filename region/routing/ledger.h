@@ -1,8 +1,8 @@
 /* Ledger: what this worker admitted without a counter's owner, until the owner has been charged for it exactly once.
  *
  * Units accumulate in one account per counter. While the counter has an owner they are sent as a CHARGE under a new
- * ticket, repeatedly, until it is acknowledged. The owner's receipt (limiter/late_charge.h) makes repeats harmless,
- * also at a later owner. CLOSE then drops the receipt:
+ * ticket, repeatedly, until it is acknowledged. The owner's receipt (limiter/fallback/late_charge.h) makes repeats
+ * harmless, also at a later owner. CLOSE then drops the receipt:
  *
  *   IDLE --> CHARGING --> CLOSING --> IDLE
  *
@@ -16,7 +16,7 @@
 #include "base/bump.h"
 #include "gossip/outbox.h"
 #include "gossip/swim/member.h"
-#include "limiter/part.h"
+#include "limiter/decide/part.h"
 #include "region/place.h"
 
 /* Members below this protocol level get no message of the fallback. */

@@ -1,4 +1,4 @@
-#include "limiter/adjust.h"
+#include "limiter/adjust/adjust.h"
 #include "region/routing/level_zero.h"
 #include "region/routing/router_state.h"
 

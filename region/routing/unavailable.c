@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "limiter/fallback.h"
+#include "limiter/fallback/fallback.h"
 #include "region/routing/holds_state.h"
 
 /* A standby is asked four times per call deadline: for one deadline, or for four if a limit has a long period, because

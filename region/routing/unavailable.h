@@ -1,10 +1,10 @@
 /* Unavailable: decides the counters of a request whose owners cannot be asked, by each limit's on_unavailable.
  *
- * For `local`, the worker that has a copy of the counter decides (limiter/fallback.h), so that the whole region draws
- * on one allowance. The coordinator sends it a STANDBY_HOLD and gets a STANDBY_HELD; their bodies are those of HOLD and
- * HELD (call_wire.h), for one counter. If the request is not admitted in the end, the verb REFUND cancels the grant.
- * Without a copy in reach the coordinator decides alone. What it admits goes into its ledger (ledger.h); a grant never
- * does, so a lost message can waste allowance but cannot charge a customer.
+ * For `local`, the worker that has a copy of the counter decides (limiter/fallback/fallback.h), so that the whole
+ * region draws on one allowance. The coordinator sends it a STANDBY_HOLD and gets a STANDBY_HELD; their bodies are
+ * those of HOLD and HELD (call_wire.h), for one counter. If the request is not admitted in the end, the verb REFUND
+ * cancels the grant. Without a copy in reach the coordinator decides alone. What it admits goes into its ledger
+ * (ledger.h); a grant never does, so a lost message can waste allowance but cannot charge a customer.
  *
  * Only the files of holds.h include this. Thread: the worker's. Pure. */
 #ifndef HR_REGION_ROUTING_UNAVAILABLE_H

@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 #include "base/bump.h"
-#include "limiter/part.h"
+#include "limiter/decide/part.h"
 
 struct hr_undo_entry {
     struct hr_taken taken;

@@ -1,6 +1,6 @@
 #include "rpc/api/params.h"
 
-#include "base/hot.h"
+#include "base/inline.h"
 #include "limiter/algorithm/algorithm.h"
 #include "limiter/policy/amount_text.h"
 #include "rpc/api/hex.h"

@@ -13,7 +13,7 @@
 
 #include "base/hash.h"
 #include "base/span.h"
-#include "limiter/adjust.h"
+#include "limiter/adjust/adjust.h"
 #include "limiter/policy/limit.h"
 #include "rpc/api/fault.h"
 #include "rpc/api/method.h"

@@ -67,7 +67,8 @@ void hr_pack_released(struct hr_packer *packer, uint64_t msgid, bool released);
 void hr_pack_renewed(struct hr_packer *packer, uint64_t msgid, bool renewed, int64_t ttl_ms);
 void hr_pack_refunded(struct hr_packer *packer, uint64_t msgid, bool refunded);
 
-/* The answer to an adjustment of counters (limiter/adjust.h), such as {"charged": true}: whether any was changed. */
+/* The answer to an adjustment of counters (limiter/adjust/adjust.h), such as {"charged": true}: whether any was
+ * changed. */
 void hr_pack_adjusted(struct hr_packer *packer, uint64_t msgid, enum hr_method method, bool is_changed);
 
 /* Its result alone. degraded: the owner of a counter was not reached. */

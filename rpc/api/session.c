@@ -1,6 +1,6 @@
 #include "rpc/api/session.h"
 
-#include "base/hot.h"
+#include "base/inline.h"
 
 void hr_session_init(struct hr_session *session, const struct hr_session_limits *limits)
 {

@@ -2,7 +2,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "limiter/share/cap_alias.h"
+#include "limiter/strict/cap_alias.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,8 +3,8 @@
  * The input is a sequence of steps, each a selector byte, a length byte and that many bytes. */
 #include <stdlib.h>
 
+#include "limiter/decide/part.h"
 #include "limiter/limiter_state.h"
-#include "limiter/part.h"
 #include "limiter/persist/save.h"
 #include "region/global/loose/in_flight.h"
 #include "region/global/loose/peers.h"

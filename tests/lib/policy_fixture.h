@@ -13,9 +13,9 @@
 
 #include "limiter/calendar/civil.h"
 #include "limiter/limiter.h"
+#include "limiter/loose/report.h"
 #include "limiter/persist/range.h"
 #include "limiter/persist/save.h"
-#include "limiter/usage/report.h"
 #include "node/config/limits_yaml.h"
 
 #define SECONDS(n) ((n)*HR_NS_PER_S)

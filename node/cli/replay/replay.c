@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#include "limiter/adjust.h"
+#include "limiter/adjust/adjust.h"
 #include "limiter/signal/live.h"
 #include "node/config/list_file.h"
 #include "node/shard/replies.h"

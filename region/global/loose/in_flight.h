@@ -6,7 +6,7 @@
 #define HR_REGION_GLOBAL_LOOSE_IN_FLIGHT_H
 
 #include "base/le.h"
-#include "limiter/usage/report.h"
+#include "limiter/loose/report.h"
 
 #define HR_IN_FLIGHT_MESSAGES_MAX 8192U
 #define HR_IN_FLIGHT_REPORTS_MAX (1U << 17)

@@ -1,8 +1,8 @@
 #include "region/global/loose/wire.h"
 
 #include "base/varint.h"
-#include "limiter/usage/codec.h"
-#include "limiter/usage/usage.h"
+#include "limiter/loose/codec.h"
+#include "limiter/loose/usage.h"
 #include "region/partition.h"
 
 enum { HEAD_MAP = 1, HEAD_CAUGHT_UP = 2 };

@@ -7,7 +7,7 @@
  *     else:               reports
  *
  *     report   flags u8, whose low four bits are a slot for rules; the rule for that slot, if flagged; id 16;
- *              epoch, if flagged, and totals (limiter/usage/codec.h); the receiver's totals, if flagged; then as
+ *              epoch, if flagged, and totals (limiter/loose/codec.h); the receiver's totals, if flagged; then as
  * varints concurrency: ttl_ns    windows, quotas: period    decaying usage: fresh, level, own rule     name u64,
  * algorithm u8, keeps whole u8, then as varints: period, capacity, rate
  *
@@ -16,7 +16,7 @@
 #define HR_REGION_GLOBAL_LOOSE_WIRE_H
 
 #include "base/le.h"
-#include "limiter/usage/report.h"
+#include "limiter/loose/report.h"
 
 #define HR_LOOSE_REPORTS_MAX 2048U /* in one message */
 #define HR_LOOSE_REPORT_BYTES_MAX 160U

@@ -1,6 +1,6 @@
 /* Caps: the global caps of this node. Keeps what is hot, and writes and reads the letters between regions.
  *
- * The hot path spends shares (limiter/share/share.h) and never waits for another region. A counter within its region's
+ * The hot path spends shares (limiter/strict/share.h) and never waits for another region. A counter within its region's
  * home needs no state here and costs no message: see caps_home.h. hr_caps_touch promotes one that runs low, and so does
  * a peer's message about it. It is demoted when nothing has gone on for a while.
  *

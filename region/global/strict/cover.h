@@ -21,7 +21,7 @@
 #include <stdint.h>
 
 #include "base/units.h"
-#include "limiter/share/share.h"
+#include "limiter/strict/share.h"
 #include "region/global/strict/cap_link.h"
 #include "region/global/strict/waterfill.h"
 

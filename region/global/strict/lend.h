@@ -17,7 +17,7 @@
  * be of use to nobody: the home mints alone, deals whole tokens out in turn, and gets each slot back when it is spent.
  * A pooled burst with a token for each region can be spread: every region is then home to some whole tokens.
  *
- * Thread: the owner's. Pure. Memory: in place. Units: limiter/share/share.h. */
+ * Thread: the owner's. Pure. Memory: in place. Units: limiter/strict/share.h. */
 #ifndef HR_REGION_GLOBAL_STRICT_LEND_H
 #define HR_REGION_GLOBAL_STRICT_LEND_H
 
@@ -25,7 +25,7 @@
 #include <stdint.h>
 
 #include "base/units.h"
-#include "limiter/share/share.h"
+#include "limiter/strict/share.h"
 #include "region/global/strict/cap_link.h"
 #include "region/global/strict/waterfill.h"
 

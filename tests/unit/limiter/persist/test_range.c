@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "limiter/fallback.h"
+#include "limiter/fallback/fallback.h"
 #include "limiter/limiter_state.h"
 #include "limiter/persist/range.h"
 #include "limiter/persist/save.h"

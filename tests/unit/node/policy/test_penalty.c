@@ -1,6 +1,6 @@
 /* Strikes and the steps of a penalty, from a limits file to decisions. */
-#include "limiter/adjust.h"
-#include "limiter/fallback.h"
+#include "limiter/adjust/adjust.h"
+#include "limiter/fallback/fallback.h"
 #include "limiter/persist/merge.h"
 #include "tests/lib/policy_fixture.h"
 

@@ -1,6 +1,6 @@
 /* Retry budgets, from the limits file to the decision. */
-#include "limiter/adjust.h"
-#include "limiter/part.h"
+#include "limiter/adjust/adjust.h"
+#include "limiter/decide/part.h"
 #include "tests/lib/policy_fixture.h"
 
 #define BUDGET(more)                                                                                               \

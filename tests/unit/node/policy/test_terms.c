@@ -1,5 +1,5 @@
 /* Rules, costs, overrides and the other terms of a limit, from a limits file to decisions. */
-#include "limiter/fallback.h"
+#include "limiter/fallback/fallback.h"
 #include "tests/lib/policy_fixture.h"
 
 static struct policy_node node, regions[2];

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "limiter/adjust.h"
+#include "limiter/adjust/adjust.h"
 #include "limiter/persist/save.h"
 #include "region/global/loose/wire.h"
 #include "storage/format/segment.h"

@@ -1,0 +1,57 @@
+/* Adjust: changes counters without deciding a request: refund, charge, reset and report.
+ *
+ * Each takes the attributes of a request through the same policy stage as a check, so it finds the same counters at
+ * the same costs. The request's `limits` narrows it to the named ones; its `purpose` is set here.
+ *
+ * Errors of all: HR_E_NOT_FOUND: there was nothing to change. HR_E_INVALID (hr_limiter_fault) also for a charge or
+ * reset of a strict cap over several regions. Others as for hr_limiter_check, and then nothing was changed. Thread: the
+ * limiter's. Pure. */
+#ifndef HR_LIMITER_ADJUST_ADJUST_H
+#define HR_LIMITER_ADJUST_ADJUST_H
+
+#include "limiter/decide/part.h"
+#include "limiter/decide/throttle_key.h"
+#include "limiter/policy/status_set.h"
+
+/* Books the cost of work that is done, into debt if need be. Slots and retry budgets are not charged. */
+HR_MUST enum hr_err hr_limiter_charge(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now);
+
+/* hr_limiter_refund is declared in limiter.h. It goes by the request's age_ms (refund.h). */
+
+/* Clears the counters and penalties of the request's `limits` for its key, and ends their leases. */
+HR_MUST enum hr_err hr_limiter_reset(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now);
+
+/* A report has two halves. The first counts a strike for each penalty whose on_status has this status: an HTTP status,
+ * or HR_STATUS_TIMEOUT. The second feeds this limiter's breakers. */
+HR_MUST enum hr_err hr_limiter_report(struct hr_limiter *limiter, const struct hr_request *request, uint16_t status,
+                                      struct hr_now now);
+void hr_limiter_report_signals(struct hr_limiter *limiter, const struct hr_request *request, uint16_t status,
+                               struct hr_now now);
+
+/* For a key of hr_limiter_throttle. A reset clears the key under every rate, in O(distinct rates in use). */
+HR_MUST enum hr_err hr_limiter_refund_key(struct hr_limiter *limiter, const struct hr_limit *limit,
+                                          struct hr_throttle_key key, const struct hr_request *request,
+                                          struct hr_now now);
+HR_MUST enum hr_err hr_limiter_reset_key(struct hr_limiter *limiter, struct hr_span key, struct hr_now now);
+
+/* --- the same for whoever routes requests --- */
+
+enum hr_adjust_kind { HR_ADJUST_NONE, HR_ADJUST_REFUND, HR_ADJUST_CHARGE, HR_ADJUST_RESET, HR_ADJUST_REPORT };
+
+struct hr_adjustment {
+    enum hr_adjust_kind kind; /* NONE: it is a check */
+    uint16_t status;          /* of a report */
+};
+
+HR_MUST enum hr_err hr_limiter_adjust(struct hr_limiter *limiter, const struct hr_request *request,
+                                      struct hr_adjustment adjustment, struct hr_now now);
+
+/* For these counters alone. HR_E_NOT_FOUND also as for hr_limiter_take_part. */
+HR_MUST enum hr_err hr_limiter_adjust_part(struct hr_limiter *limiter, const struct hr_request *request,
+                                           struct hr_adjustment adjustment, struct hr_counters part, struct hr_now now);
+
+/* As hr_limiter_touches, but only the counters that the adjustment may change: most reports have none. */
+HR_MUST enum hr_err hr_limiter_touches_for(struct hr_limiter *limiter, const struct hr_request *request,
+                                           struct hr_adjustment adjustment, struct hr_touches *ret_touches);
+
+#endif

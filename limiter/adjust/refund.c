@@ -1,0 +1,131 @@
+#include "limiter/adjust/refund.h"
+
+#include "limiter/decide/counter.h"
+#include "limiter/strict/strict.h"
+
+/* Each costs a walk over the log. One charge is one entry, so more are needed only if the caller sums up several. */
+#define LOG_ENTRIES_MAX 64
+
+static uint64_t least(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static int64_t window_at(const struct hr_rule *rule, hr_ns at)
+{
+    return at < 0 ? -1 : at / (hr_ns)rule->period_ns;
+}
+
+static uint64_t bucket_units(const struct hr_rule *rule, uint64_t cost, hr_ns age_ns)
+{
+    uint64_t most = cost > rule->capacity ? cost : rule->capacity;
+    uint64_t refill = hr_u128_saturate(hr_u128_div(hr_u128_mul((uint64_t)age_ns, rule->rate), rule->period_ns), most);
+    return least(cost, most - refill);
+}
+
+/* What of the cost can still be in the counter. The windows of a strict cap go by the wall clock. */
+static uint64_t units_left(const struct hr_touched *touched, hr_ns age_ns, const struct hr_context *context)
+{
+    const struct hr_rule *rule = &touched->version->rule;
+    if (age_ns == 0 || hr_algorithm_is_bucket(rule->algorithm)) {
+        return age_ns == 0 ? touched->cost : bucket_units(rule, touched->cost, age_ns);
+    }
+    bool counts;
+    hr_ns now = context->now.steady;
+    if (hr_limiter_has_no_cell(touched->version)) {
+        counts =
+            context->now.wall.ns - age_ns >= hr_allocation_window_of(rule, context->clock, context->now.wall).begin_ns;
+    } else if (rule->algorithm == HR_QUOTA) { /* with an anchor day each counter has a period of its own */
+        counts = (context->now.wall.ns - age_ns) / HR_NS_PER_S >=
+                 hr_period_numbered(rule->zone, rule->unit, touched->state->quota.period).begin_s;
+    } else if (rule->algorithm == HR_SLIDING_LOG) {
+        counts = age_ns < (hr_ns)rule->period_ns;
+    } else {
+        counts = window_at(rule, now) - window_at(rule, now - age_ns) <= (rule->algorithm == HR_SLIDING_WINDOW);
+    }
+    return counts ? touched->cost : 0;
+}
+
+/* The entry nearest to a time, of those that hold the whole cost if there are any. Requires: the log is not empty. */
+static struct hr_taken nearest_entry(const struct hr_sliding_log *log, const struct hr_log_pool *pool, hr_ns at,
+                                     uint64_t cost)
+{
+    struct hr_taken best = {0};
+    hr_ns best_distance = INT64_MAX;
+    for (uint32_t index = log->head; index != 0; index = pool->blocks[index].next) {
+        const struct hr_log_block *block = &pool->blocks[index];
+        for (int i = block->first; i < block->first + block->count; i++) {
+            hr_ns distance = block->at_ns[i] > at ? block->at_ns[i] - at : at - block->at_ns[i];
+            bool holds_all = block->cost[i] >= cost;
+            if (holds_all != (best.cost == cost) ? holds_all : distance < best_distance) {
+                best = (struct hr_taken){.cost = least(cost, block->cost[i]), .mark = block->at_ns[i]};
+                best_distance = distance;
+            }
+        }
+    }
+    return best;
+}
+
+static void refund_log(const struct hr_touched *touched, uint64_t units, hr_ns at, const struct hr_context *context)
+{
+    const struct hr_rule *rule = &touched->version->rule;
+    union hr_state *state = &touched->cell->state;
+    for (int i = 0; i < LOG_ENTRIES_MAX && units > 0 && state->sliding_log.used > 0; i++) {
+        const struct hr_taken entry = nearest_entry(&state->sliding_log, context->logs, at, units);
+        hr_usage_note_refund(touched->cell, touched->version, entry.cost, context);
+        (void)hr_algorithm(rule->algorithm)->undo(state, rule, &entry, context);
+        units -= entry.cost;
+    }
+}
+
+/* Other regions would credit their current window, so they are not told of a refund to the previous one. */
+static bool refund_sliding_window(const struct hr_touched *touched, uint64_t units, hr_ns at,
+                                  const struct hr_context *context)
+{
+    const struct hr_rule *rule = &touched->version->rule;
+    union hr_state *state = &touched->cell->state;
+    const struct hr_taken charge = {.cost = units, .mark = window_at(rule, at)};
+    if (charge.mark == state->sliding_window.index) {
+        hr_usage_note_refund(touched->cell, touched->version, least(units, state->sliding_window.current), context);
+    }
+    return hr_algorithm(rule->algorithm)->undo(state, rule, &charge, context);
+}
+
+static bool refund_cell(const struct hr_touched *touched, uint64_t units, hr_ns age_ns,
+                        const struct hr_context *context)
+{
+    const struct hr_rule *rule = &touched->version->rule;
+    if (age_ns > 0 && rule->algorithm == HR_SLIDING_WINDOW) {
+        return refund_sliding_window(touched, units, context->now.steady - age_ns, context);
+    }
+    if (age_ns > 0 && rule->algorithm == HR_SLIDING_LOG) {
+        refund_log(touched, units, context->now.steady - age_ns, context);
+        return true;
+    }
+    hr_usage_note_refund(touched->cell, touched->version, units, context);
+    hr_state_give_back(&touched->cell->state, rule, units, context);
+    return true;
+}
+
+bool hr_refund_counter(struct hr_limiter *limiter, struct hr_touched *touched, hr_ns age_ns,
+                       const struct hr_context *context)
+{
+    const struct hr_rule *rule = &touched->version->rule;
+    uint64_t units = units_left(touched, age_ns, context);
+    if (units == 0) {
+        return false;
+    }
+    if (touched->stake != NULL) {
+        hr_strict_judge(limiter, touched, units, false, context);
+    }
+    bool is_given = hr_strict_refund(touched, units, context);
+    if (touched->cell == NULL || hr_state_is_untouched(touched->state, rule, context)) {
+        return is_given;
+    }
+    hr_counter_write_back(touched);
+    if (!refund_cell(touched, units, age_ns, context)) {
+        return is_given;
+    }
+    hr_limiter_note_change(limiter, touched->cell, touched->version);
+    return true;
+}

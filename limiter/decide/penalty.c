@@ -1,0 +1,130 @@
+#include "limiter/decide/penalty.h"
+
+#include "limiter/memory/accounts.h"
+#include "limiter/memory/room.h"
+
+/* Counter ids are keyed hashes already, so flipping bits gives an id that no counter has. */
+#define ID_MASK UINT64_C(0x70656e616c747921)
+
+static struct hr_id128 id_of(const struct hr_touched *touched)
+{
+    struct hr_id128 key = touched->terms.is_retry ? hr_retry_budget_twin(touched->id) : touched->id;
+    return (struct hr_id128){key.hi, key.lo ^ ID_MASK};
+}
+
+/* The key's penalty, up to date and with the context turned to it. NULL: it has none. */
+static struct hr_cell *find(struct hr_limiter *limiter, const struct hr_touched *touched, struct hr_context *context)
+{
+    struct hr_cell *cell = hr_table_find(&limiter->table, id_of(touched));
+    const struct hr_version *version = cell == NULL ? NULL : hr_limiter_bring_up_to_date(limiter, cell, context);
+    return version != NULL && version->rule.algorithm == HR_STRIKES ? cell : NULL;
+}
+
+/* After a reload the step may be at another index. 0: the penalty does not reduce any more. */
+static uint32_t reduction_ppm(const struct hr_penalty *penalty, uint8_t step)
+{
+    uint32_t to_ppm = 0;
+    for (uint32_t i = 0; i < penalty->step_count && (i <= step || to_ppm == 0); i++) {
+        to_ppm = penalty->steps[i].action == HR_PENALTY_REDUCE ? penalty->steps[i].to_ppm : to_ppm;
+    }
+    return to_ppm;
+}
+
+struct hr_penalty_effect hr_penalty_standing(struct hr_limiter *limiter, const struct hr_touched *touched,
+                                             struct hr_context *context)
+{
+    const struct hr_cell *cell = find(limiter, touched, context);
+    if (cell == NULL) {
+        return (struct hr_penalty_effect){0};
+    }
+    struct hr_sanction denies = hr_strikes_sanction(&cell->state.strikes, HR_SANCTION_DENIES);
+    struct hr_sanction reduces = hr_strikes_sanction(&cell->state.strikes, HR_SANCTION_REDUCES);
+    return (struct hr_penalty_effect){
+        .reason = denies.ends_at == 0 ? HR_REASON_NONE
+                  : denies.is_block   ? HR_REASON_BLOCK
+                                      : HR_REASON_CHALLENGE,
+        .to_ppm = reduces.ends_at == 0 ? 0 : reduction_ppm(touched->limit->penalty, reduces.step),
+        .ends_at = denies.ends_at != 0 ? denies.ends_at : reduces.ends_at,
+    };
+}
+
+bool hr_penalty_has_room(const struct hr_limiter *limiter)
+{
+    if (!limiter->sizes.never_evicts) {
+        return true;
+    }
+    struct hr_pool_use cells = hr_limiter_pool_use(limiter, HR_POOL_COUNTERS);
+    return cells.used + limiter->touched_count <= cells.max &&
+           hr_log_pool_available(&limiter->logs) >= limiter->touched_count;
+}
+
+void hr_penalty_escalate(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)
+{
+    const struct hr_penalty *penalty = limiter->set->limits[limiter->versions.versions[cell->version].limit].penalty;
+    limiter->wants_flush |= hr_strikes_escalate(&cell->state.strikes, penalty, context->logs, context->now.steady);
+}
+
+/* The cell with room for one more strike, or NULL. */
+static struct hr_cell *open_for_strike(struct hr_limiter *limiter, const struct hr_touched *touched,
+                                       struct hr_context *context)
+{
+    struct hr_version *version =
+        hr_versions_strikes(&limiter->versions, hr_limiter_base(limiter, touched->version), limiter->sweep_pass);
+    if (version == NULL) {
+        return NULL;
+    }
+    struct hr_cell *cell = hr_table_find(&limiter->table, id_of(touched));
+    if (cell == NULL && hr_room_permits_new_log(limiter, version)) {
+        cell = hr_limiter_insert_cell(limiter, id_of(touched), version);
+    }
+    if (cell == NULL) {
+        return NULL;
+    }
+    if (hr_limiter_bring_up_to_date(limiter, cell, context) != version) { /* left by a penalty that was removed */
+        hr_state_clear(&cell->state, &limiter->versions.versions[cell->version].rule, context);
+        hr_usage_forget(&limiter->usage, cell);
+        hr_limiter_set_version(limiter, cell, version);
+        hr_limiter_face(context, version);
+    }
+    return hr_room_for_booking(limiter, cell, context);
+}
+
+bool hr_penalty_strike(struct hr_limiter *limiter, const struct hr_touched *touched, struct hr_context *context)
+{
+    struct hr_cell *cell = touched->limit->penalty == NULL ? NULL : open_for_strike(limiter, touched, context);
+    if (cell == NULL) {
+        return false;
+    }
+    const struct hr_version *version = &limiter->versions.versions[cell->version];
+    hr_usage_note_take(cell, version, 1, context);
+    (void)hr_state_book(&cell->state, &version->rule, 1, context);
+    hr_penalty_escalate(limiter, cell, context);
+    hr_limiter_note_change(limiter, cell, version);
+    return true;
+}
+
+bool hr_penalty_report(struct hr_limiter *limiter, const struct hr_touched *touched, uint32_t status,
+                       struct hr_context *context)
+{
+    const struct hr_penalty *penalty = touched->limit->penalty;
+    return penalty != NULL && hr_status_set_has(&penalty->on_status, status) &&
+           hr_penalty_strike(limiter, touched, context);
+}
+
+bool hr_penalty_clear(struct hr_limiter *limiter, const struct hr_touched *touched, struct hr_context *context)
+{
+    struct hr_cell *cell = touched->limit->penalty == NULL ? NULL : find(limiter, touched, context);
+    if (cell == NULL) {
+        return false;
+    }
+    const struct hr_version *version = &limiter->versions.versions[cell->version];
+    uint64_t strikes = hr_state_spent(&cell->state, &version->rule, context);
+    if (strikes == 0) {
+        return false;
+    }
+    hr_usage_note_refund(cell, version, strikes, context);
+    hr_state_clear(&cell->state, &version->rule, context);
+    hr_limiter_note_change(limiter, cell, version);
+    limiter->wants_flush = true;
+    return true;
+}

@@ -1,0 +1,404 @@
+#include "limiter/decide/resolve.h"
+
+#include <string.h>
+
+#include "base/inline.h"
+#include "limiter/policy/placement.h"
+
+/* Only a check can be refused by a rule. A reset is for the counters, whoever is exempt from them. */
+static const struct hr_access_rule *rule_for(const struct hr_staged *staged, enum hr_purpose purpose)
+{
+    bool is_exempt = staged->rule != NULL && staged->rule->action == HR_ACCESS_ALLOW;
+    return purpose == HR_FOR_CHECK || (is_exempt && purpose != HR_FOR_RESET) ? staged->rule : NULL;
+}
+
+static void stage(struct hr_limiter *limiter, const struct hr_request *request)
+{
+    const struct hr_now now = {limiter->steady, limiter->wall};
+    hr_stage_run(limiter->set != NULL ? limiter->set->policy : NULL, request, &limiter->live, now, &limiter->staged);
+}
+
+static enum hr_err match_limits(struct hr_limiter *limiter, const struct hr_request *request)
+{
+    struct hr_match *match = &limiter->match;
+    match->count = 0;
+    limiter->rule = NULL;
+    if (limiter->set != NULL && limiter->set->policy != NULL) { /* match_names stays 0 */
+        stage(limiter, request);
+        limiter->rule = rule_for(&limiter->staged, request->purpose);
+        bool is_decided = limiter->rule != NULL && limiter->rule->action != HR_ACCESS_REQUIRE_LIMIT;
+        return is_decided ? HR_OK : hr_limit_set_match_staged(limiter->set, &limiter->staged, match);
+    }
+    enum hr_err err = limiter->set == NULL ? HR_OK : hr_limit_set_match(limiter->set, request, match);
+    limiter->match_names = err == HR_OK && !match->needs_values ? request->names : 0;
+    return err;
+}
+
+static inline struct hr_version *version_of(const struct hr_limiter *limiter, uint32_t limit)
+{
+    return &limiter->versions.versions[limiter->versions.of_limit[limit]];
+}
+
+HR_APART static enum hr_err match_afresh(struct hr_limiter *limiter, const struct hr_request *request)
+{
+    enum hr_err err = match_limits(limiter, request);
+    bool is_plain = err == HR_OK && limiter->rule == NULL;
+    for (uint32_t i = 0; is_plain && i < limiter->match.count; i++) {
+        is_plain = !version_of(limiter, limiter->match.limits[i])->has_terms;
+    }
+    limiter->is_match_plain = is_plain;
+    return err;
+}
+
+/* Which limits the request touches. Where that follows from its names alone, it holds for the next ones with the same
+ * names as well. */
+static inline enum hr_err match(struct hr_limiter *limiter, const struct hr_request *request)
+{
+    struct hr_match *match = &limiter->match;
+    if (request->names != 0 && request->names == limiter->match_names) {
+        match->attributes = request->attributes;
+        return HR_OK;
+    }
+    return match_afresh(limiter, request);
+}
+
+/* The tenant that was hashed last for one request: its limits mostly have the same. Zero-filled: none. */
+struct hashed_tenant {
+    const struct hr_span *value;
+    const struct hr_hash_key *key;
+    struct hr_id128 hash;
+};
+
+/* Moves a counter of a limit with shard_by to its tenant's partition. tenant may be NULL: it stays where it is. */
+HR_APART static struct hr_id128 place(struct hr_limiter *limiter, const struct hr_version *version, struct hr_id128 id,
+                                      const struct hr_span *tenant, struct hashed_tenant *last)
+{
+    if (tenant == NULL) {
+        return id;
+    }
+    if (tenant != last->value || memcmp(&version->tenant_key, last->key, sizeof(*last->key)) != 0) {
+        struct hr_key_text text = {.words = limiter->key_words};
+        hr_key_text_add(&text, *tenant);
+        size_t bytes = hr_key_text_end(&text, limiter->key_words);
+        *last = (struct hashed_tenant){tenant, &version->tenant_key,
+                                       hr_keyed_hash(&version->tenant_key, limiter->key_words, bytes)};
+    }
+    return hr_placement_id(&limiter->set->limits[version->limit], id, last->hash);
+}
+
+/* A counter's identity: a keyed hash, under a key made of the limit's name, of its key's values, each behind its
+ * length. */
+static inline struct hr_id128 identity(struct hr_limiter *limiter, uint32_t limit, const struct hr_version *version,
+                                       struct hashed_tenant *tenant)
+{
+    struct hr_key_text text = {.words = limiter->key_words};
+    uint32_t key_count = limiter->set->limits[limit].key_count;
+    for (uint32_t i = 0; i < key_count; i++) {
+        hr_key_text_add(&text, *hr_match_key_value(limiter->set, &limiter->match, limit, i));
+    }
+    size_t bytes = hr_key_text_end(&text, limiter->key_words);
+    struct hr_id128 id =
+        key_count == 0 ? version->keyless_id : hr_keyed_hash(&version->name_key, limiter->key_words, bytes);
+    if (limiter->set->limits[limit].shard_by.bytes > 0) {
+        id = place(limiter, version, id, hr_match_tenant(limiter->set, &limiter->match, limit), tenant);
+    }
+    return id;
+}
+
+void hr_resolve_limit(struct hr_limiter *limiter, struct hr_touched *touched, uint32_t limit)
+{
+    touched->limit = &limiter->set->limits[limit];
+    touched->version = version_of(limiter, limit);
+}
+
+/* Asks for the memory that a counter stands in. */
+static inline void fetch(const struct hr_limiter *limiter, const struct hr_version *version, struct hr_id128 id)
+{
+    if (hr_limiter_has_no_cell(version)) {
+        hr_allocation_prefetch(&limiter->stakes, id);
+    } else {
+        hr_table_prefetch(&limiter->table, id);
+    }
+    if (version->is_loose) {
+        hr_usage_prefetch_head(&limiter->usage, id);
+    }
+}
+
+/* Which counters: their identities, with the memory they stand in on its way. */
+static inline void identify(struct hr_limiter *limiter)
+{
+    uint32_t count = limiter->touched_count = limiter->match.count;
+    struct hashed_tenant tenant = {0};
+    for (uint32_t i = 0; i < count; i++) {
+        struct hr_touched *touched = &limiter->touched[i];
+        hr_resolve_limit(limiter, touched, limiter->match.limits[i]);
+        touched->id = identity(limiter, limiter->match.limits[i], touched->version, &tenant);
+        fetch(limiter, touched->version, touched->id);
+        touched->terms = (struct hr_terms){0};
+    }
+}
+
+static bool is_selected(const struct hr_request *request, const struct hr_limit *limit)
+{
+    for (uint32_t i = 0; i < request->limit_count; i++) {
+        if (hr_span_equal(request->limits[i], limit->name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum hr_err hr_limiter_refuse(struct hr_limiter *limiter, const char *before, struct hr_span name, const char *after)
+{
+    const struct hr_span parts[] = {{before, strlen(before)}, name, {after, strlen(after)}};
+    hr_request_fault_set(&limiter->fault, parts, sizeof(parts) / sizeof(parts[0]));
+    return HR_E_INVALID;
+}
+
+static enum hr_err find_named(struct hr_limiter *limiter, struct hr_span name, uint32_t *ret_limit)
+{
+    uint16_t number = hr_versions_in_force(&limiter->versions, hr_versions_limit_id(&limiter->counter_secret, name));
+    if (number == 0) {
+        return hr_limit_name_is_valid(name)
+                   ? hr_limiter_refuse(limiter, "limits: no limit is named ", name, "")
+                   : hr_limiter_refuse(limiter, "limits: a name is malformed", HR_SPAN(""), "");
+    }
+    *ret_limit = limiter->versions.versions[number].limit;
+    return HR_OK;
+}
+
+static enum hr_err identify_by_key(struct hr_limiter *limiter, struct hr_touched *touched)
+{
+    struct hr_key_text text = {.words = limiter->key_words};
+    for (uint32_t i = 0; i < touched->limit->key_count; i++) {
+        const struct hr_span *value = hr_staged_key(&limiter->staged, touched->limit->key[i]);
+        if (value == NULL) {
+            return hr_limiter_refuse(limiter, "attribute ", touched->limit->key[i], " is in the key, but is missing");
+        }
+        hr_key_text_add(&text, *value);
+    }
+    touched->id =
+        hr_keyed_hash(&touched->version->name_key, limiter->key_words, hr_key_text_end(&text, limiter->key_words));
+    const struct hr_span shard_by = touched->limit->shard_by;
+    const struct hr_span *tenant = shard_by.bytes > 0 ? hr_staged_key(&limiter->staged, shard_by) : NULL;
+    if (shard_by.bytes > 0 && tenant == NULL) {
+        return hr_limiter_refuse(limiter, "attribute ", shard_by, " is the limit's shard_by, but is missing");
+    }
+    touched->id = place(limiter, touched->version, touched->id, tenant, &(struct hashed_tenant){0});
+    return HR_OK;
+}
+
+static bool is_touched(const struct hr_limiter *limiter, uint32_t limit)
+{
+    for (uint32_t i = 0; i < limiter->touched_count; i++) {
+        if (limiter->touched[i].version->limit == limit) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A reset is for a key of the limits that it names, whatever their conditions and the rules say. */
+HR_APART static enum hr_err touch_named(struct hr_limiter *limiter, const struct hr_request *request)
+{
+    limiter->rule = NULL;
+    limiter->touched_count = 0;
+    if (request->limit_count > HR_TOUCHED_MAX) {
+        return HR_E_TOO_MANY;
+    }
+    stage(limiter, request);
+    enum hr_err err = HR_OK;
+    for (uint32_t i = 0, limit = 0; err == HR_OK && i < request->limit_count; i++) {
+        err = find_named(limiter, request->limits[i], &limit);
+        if (err == HR_OK && !is_touched(limiter, limit)) {
+            struct hr_touched *touched = &limiter->touched[limiter->touched_count++];
+            hr_resolve_limit(limiter, touched, limit);
+            touched->terms = (struct hr_terms){0};
+            err = identify_by_key(limiter, touched);
+        }
+    }
+    return err;
+}
+
+/* Keeps the limits that the request names. One that exists but does not apply to it is no error. */
+static enum hr_err select_limits(struct hr_limiter *limiter, const struct hr_request *request)
+{
+    for (uint32_t i = 0, limit; i < request->limit_count; i++) {
+        if (find_named(limiter, request->limits[i], &limit) != HR_OK) {
+            return HR_E_INVALID;
+        }
+    }
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < limiter->touched_count; i++) {
+        if (is_selected(request, limiter->touched[i].limit)) {
+            limiter->touched[count++] = limiter->touched[i];
+        }
+    }
+    limiter->touched_count = count;
+    return HR_OK;
+}
+
+static enum hr_err read_terms_of(struct hr_limiter *limiter, struct hr_touched *touched, enum hr_purpose purpose)
+{
+    enum hr_err err = hr_terms_of(touched->limit, &limiter->staged, purpose, &touched->terms, &limiter->fault);
+    touched->id = err == HR_OK && touched->terms.is_retry ? hr_retry_budget_twin(touched->id) : touched->id;
+    return err;
+}
+
+/* A limit in shadow must not change the answer: where it cannot read its terms, it is left out. */
+static enum hr_err read_terms(struct hr_limiter *limiter, const struct hr_request *request)
+{
+    if (limiter->touched_count > 0 && limiter->set->policy == NULL) {
+        stage(limiter, request);
+    }
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < limiter->touched_count; i++) {
+        struct hr_touched *touched = &limiter->touched[i];
+        if (!touched->version->has_terms || read_terms_of(limiter, touched, request->purpose) == HR_OK) {
+            limiter->touched[count++] = *touched;
+        } else if (hr_limit_is_enforced_for(touched->limit, &limiter->staged)) {
+            return HR_E_INVALID;
+        }
+    }
+    limiter->touched_count = count;
+    return HR_OK;
+}
+
+static bool is_rule_satisfied(const struct hr_limiter *limiter)
+{
+    for (uint32_t i = 0; i < limiter->touched_count; i++) {
+        if (hr_limit_satisfies_rule(limiter->touched[i].limit, &limiter->staged)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A rule that is left with no counter decides: so does require_limit where no limit satisfies it. */
+HR_APART static enum hr_err refine(struct hr_limiter *limiter, const struct hr_request *request)
+{
+    enum hr_err err = request->limit_count > 0 ? select_limits(limiter, request) : HR_OK;
+    err = err != HR_OK ? err : read_terms(limiter, request);
+    if (err == HR_OK && limiter->rule != NULL && !is_rule_satisfied(limiter)) {
+        limiter->touched_count = 0;
+    }
+    return err;
+}
+
+enum hr_err hr_limiter_touch(struct hr_limiter *limiter, const struct hr_request *request)
+{
+    if (request->purpose == HR_FOR_RESET && request->limit_count > 0) {
+        return touch_named(limiter, request);
+    }
+    enum hr_err err = match(limiter, request);
+    if (err != HR_OK) {
+        return err;
+    }
+    identify(limiter);
+    return limiter->is_match_plain && request->limit_count == 0 ? HR_OK : refine(limiter, request);
+}
+
+static bool has_no_fallback(const struct hr_limiter *limiter, uint32_t number)
+{
+    const struct hr_limit *limit = &limiter->set->limits[number];
+    return version_of(limiter, number)->cap.number != 0 && limit->mode == HR_ENFORCE &&
+           limit->on_unavailable != HR_UNAVAILABLE_ALLOW;
+}
+
+HR_APART static bool match_needs_owner(const struct hr_limiter *limiter)
+{
+    bool needs = limiter->rule != NULL;
+    for (uint32_t i = 0; i < limiter->match.count; i++) {
+        needs |= has_no_fallback(limiter, limiter->match.limits[i]);
+    }
+    return needs;
+}
+
+void hr_limiter_prepare(struct hr_limiter *limiter, const struct hr_request *request, struct hr_prepared *ret_prepared)
+{
+    enum hr_err err = match(limiter, request); /* after an error the match is not plain */
+    uint32_t count = limiter->match.count;
+    ret_prepared->generation = limiter->versions.generation;
+    ret_prepared->is_known = limiter->is_match_plain && count <= HR_PREPARED_TOUCHED_MAX && request->limit_count == 0;
+    if (!ret_prepared->is_known) {
+        ret_prepared->count = 0;
+        ret_prepared->needs_owner = err == HR_OK && match_needs_owner(limiter);
+        return;
+    }
+    struct hashed_tenant tenant = {0};
+    ret_prepared->count = count;
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t limit = limiter->match.limits[i];
+        ret_prepared->limits[i] = (uint16_t)limit;
+        ret_prepared->ids[i] = identity(limiter, limit, version_of(limiter, limit), &tenant);
+    }
+}
+
+void hr_limiter_fetch(const struct hr_limiter *limiter, const struct hr_prepared *prepared)
+{
+    for (uint32_t i = 0; i < prepared->count; i++) {
+        fetch(limiter, version_of(limiter, prepared->limits[i]), prepared->ids[i]);
+    }
+}
+
+uint32_t hr_limiter_generation(const struct hr_limiter *limiter)
+{
+    return limiter->versions.generation;
+}
+
+void hr_limiter_prepare_reserves(const struct hr_limiter *limiter, const struct hr_prepared *prepared)
+{
+    for (uint32_t i = 0; limiter->usage.used > 0 && i < prepared->count; i++) {
+        hr_usage_prefetch(&limiter->usage, prepared->ids[i]);
+    }
+    if (hr_reserve_pool_is_unused(&limiter->reserves) || !prepared->is_known) {
+        return;
+    }
+    for (uint32_t i = 0; i < prepared->count; i++) {
+        const struct hr_cell *cell = hr_table_find(&limiter->table, prepared->ids[i]);
+        if (cell != NULL && cell->reserve != 0) {
+            __builtin_prefetch(&limiter->reserves.reserves[cell->reserve], 1);
+        }
+    }
+}
+
+bool hr_resolve_is_current(const struct hr_limiter *limiter, const struct hr_prepared *prepared)
+{
+    return prepared->is_known && prepared->generation == limiter->versions.generation;
+}
+
+bool hr_resolve_prepared(struct hr_limiter *limiter, const struct hr_prepared *prepared)
+{
+    if (!hr_resolve_is_current(limiter, prepared)) {
+        return false;
+    }
+    limiter->touched_count = prepared->count;
+    for (uint32_t i = 0; i < prepared->count; i++) {
+        hr_resolve_limit(limiter, &limiter->touched[i], prepared->limits[i]);
+        limiter->touched[i].id = prepared->ids[i];
+    }
+    return true;
+}
+
+bool hr_limiter_is_yes_or_no(const struct hr_limiter *limiter, const struct hr_prepared *prepared)
+{
+    bool is = hr_resolve_is_current(limiter, prepared) && prepared->count > 0;
+    for (uint32_t i = 0; is && i < prepared->count; i++) {
+        const struct hr_version *version = version_of(limiter, prepared->limits[i]);
+        is = version->path != HR_PATH_GENERAL && version->cap.number == 0;
+    }
+    return is;
+}
+
+bool hr_limiter_needs_owner(const struct hr_limiter *limiter, const struct hr_prepared *prepared)
+{
+    if (!prepared->is_known) {
+        return prepared->needs_owner;
+    }
+    for (uint32_t i = 0; i < prepared->count && hr_resolve_is_current(limiter, prepared); i++) {
+        if (has_no_fallback(limiter, prepared->limits[i])) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -1,0 +1,138 @@
+#include "limiter/decide/row.h"
+
+#include "base/inline.h"
+#include "limiter/decide/retry_row.h"
+#include "limiter/strict/strict.h"
+
+/* Cost 0 fits unless the counter is in debt: more was spent than the limit allowed. */
+static bool has_room(const struct hr_touched *touched, const struct hr_rule *rule, const struct hr_context *context)
+{
+    if (hr_touched_has_twin(touched)) {
+        return hr_retry_row_fits(touched, context);
+    }
+    if (touched->cost > 0) {
+        return hr_state_fits(touched->state, rule, touched->cost, context);
+    }
+    bool can_owe = hr_algorithm_has_rate(rule->algorithm) || rule->algorithm == HR_QUOTA;
+    bool is_lowered = touched->cell != NULL && (touched->cell->flags & HR_CELL_LOWERED) != 0;
+    return !can_owe || is_lowered || hr_state_spent(touched->state, rule, context) <= rule->capacity;
+}
+
+static int64_t sanction_ms(const struct hr_touched *touched, const struct hr_context *context)
+{
+    return hr_ms_ceil(touched->standing.ends_at - context->now.steady);
+}
+
+/* The whole capacity returns when a `reduce` step ends, which may be sooner than the reduced limit has room. */
+static int64_t reduced_retry_ms(const struct hr_touched *touched, int64_t reduced_ms, const struct hr_context *context)
+{
+    struct hr_rule whole = touched->version->rule;
+    whole.capacity = hr_terms_rule(&touched->terms, touched->limit)->capacity;
+    int64_t whole_ms =
+        has_room(touched, &whole, context) ? 0 : hr_state_retry_ms(touched->state, &whole, touched->cost, context);
+    if (whole_ms == HR_NEVER_MS) {
+        return HR_NEVER_MS;
+    }
+    int64_t end_ms = sanction_ms(touched, context), after_ms = whole_ms > end_ms ? whole_ms : end_ms;
+    return reduced_ms == HR_NEVER_MS || after_ms < reduced_ms ? after_ms : reduced_ms;
+}
+
+static int64_t level_retry_ms(const struct hr_touched *touched, const struct hr_context *context)
+{
+    const struct hr_rule *rule = &touched->version->rule;
+    if (hr_touched_has_twin(touched)) {
+        return hr_retry_row_retry_ms(touched, context);
+    }
+    if (touched->stake != NULL && has_room(touched, rule, context)) {
+        const struct hr_staked staked = hr_limiter_staked(touched, context);
+        return hr_staked_retry_ms(&staked, touched->cost);
+    }
+    int64_t wait_ms = hr_state_retry_ms(touched->state, rule, touched->cost, context);
+    return touched->standing.to_ppm != 0 ? reduced_retry_ms(touched, wait_ms, context) : wait_ms;
+}
+
+/* The tally spreads requests that one counter denies at the same instant. */
+static int64_t with_jitter(struct hr_limiter *limiter, const struct hr_touched *touched, int64_t wait_ms, hr_ns now)
+{
+    const uint64_t words[] = {(uint64_t)now, hr_limiter_base(limiter, touched->version)->tally.denied};
+    struct hr_u128 most = hr_u128_div(hr_u128_mul((uint64_t)wait_ms, touched->limit->jitter_ppm), HR_PPM);
+    uint64_t most_ms = hr_u128_saturate(most, (uint64_t)(HR_ANSWER_MAX - wait_ms));
+    return wait_ms + (int64_t)(hr_plain_hash(words, sizeof(words), touched->id.lo) % (most_ms + 1));
+}
+
+HR_APART int64_t hr_row_retry_ms(struct hr_limiter *limiter, const struct hr_touched *touched,
+                                 struct hr_context *context)
+{
+    if (hr_touched_is_barred(touched)) {
+        return touched->is_closed ? HR_NEVER_MS : sanction_ms(touched, context);
+    }
+    context->clock = &touched->version->clock;
+    int64_t wait_ms = level_retry_ms(touched, context);
+    bool has_jitter = touched->limit->jitter_ppm != 0 && wait_ms != HR_NEVER_MS;
+    return has_jitter ? with_jitter(limiter, touched, wait_ms, context->now.steady) : wait_ms;
+}
+
+void hr_row_report(const struct hr_touched *touched, struct hr_context *context, struct hr_row *row)
+{
+    context->clock = &touched->version->clock;
+    if (touched->stake != NULL) {
+        hr_strict_report(touched, context, row);
+    } else {
+        row->remaining = hr_state_remaining(touched->state, &touched->version->rule, context);
+        row->reset_after_ms = hr_state_reset_ms(touched->state, &touched->version->rule, context);
+    }
+    if (hr_touched_has_twin(touched)) {
+        hr_retry_row_report(touched, context, row);
+    }
+    if (hr_touched_is_barred(touched)) {
+        row->remaining = row->elsewhere = 0;
+        row->reset_after_ms = row->retry_after_ms > row->reset_after_ms ? row->retry_after_ms : row->reset_after_ms;
+    }
+}
+
+HR_APART static bool warns(const struct hr_touched *touched, struct hr_context *context)
+{
+    struct hr_row before = {0};
+    hr_row_report(touched, context, &before);
+    if (hr_touched_has_twin(touched) && !touched->terms.is_retry) {
+        return false;
+    }
+    uint64_t capacity = before.has_capacity ? before.capacity : touched->version->rule.capacity,
+             used = capacity + touched->cost;
+    (void)hr_subtract(&used, before.remaining);
+    return hr_u128_le(hr_u128_mul(capacity, touched->limit->warn_ppm), hr_u128_mul(used, HR_PPM));
+}
+
+static int64_t delay_ms(const struct hr_touched *touched, const struct hr_context *context)
+{
+    const struct hr_staked staked = hr_limiter_staked(touched, context);
+    return touched->stake == NULL ? hr_state_delay_ms(touched->state, staked.rule, context)
+                                  : hr_staked_delay_ms(&staked);
+}
+
+int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_request *request,
+                     struct hr_context *context, struct hr_row *ret_row)
+{
+    const struct hr_rule *rule = &touched->version->rule;
+    bool is_barred = hr_touched_is_barred(touched);
+    context->clock = &touched->version->clock;
+    if (hr_touched_has_twin(touched)) {
+        hr_retry_row_open(limiter, touched, context);
+    }
+    touched->fits = !is_barred && (hr_limiter_has_no_cell(touched->version) || has_room(touched, rule, context));
+    if (touched->stake != NULL) { /* what a request would spend counts as demand */
+        hr_strict_judge(limiter, touched, touched->cost, !request->peek && !request->is_ahead && !is_barred, context);
+    }
+    hr_row_init(ret_row, touched->limit, touched->id, touched->fits);
+    ret_row->is_shadow = touched->terms.is_shadow;
+    ret_row->reason = touched->is_closed ? HR_REASON_NONE : (uint8_t)touched->standing.reason;
+    ret_row->has_capacity = touched->is_closed || touched->version->base != 0;
+    ret_row->capacity = touched->is_closed ? 0 : rule->capacity;
+    if (!touched->fits) {
+        ret_row->wants_share = !is_barred && hr_strict_wants_share(touched, touched->cost, context);
+        ret_row->retry_after_ms = hr_row_retry_ms(limiter, touched, context);
+        return 0;
+    }
+    ret_row->warning = touched->limit->warn_ppm != 0 && warns(touched, context);
+    return touched->mode == HR_ENFORCE ? delay_ms(touched, context) : 0;
+}

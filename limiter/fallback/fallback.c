@@ -1,0 +1,230 @@
+#include "limiter/fallback/fallback.h"
+
+#include "base/defect.h"
+#include "limiter/decide/counter.h"
+#include "limiter/decide/row.h"
+
+#define HOUR_NS ((uint64_t)(3600 * HR_NS_PER_S))
+
+/* The allowance is one part in so many: of what a copy has left, and of a long limit without a copy. */
+#define COPY_PARTS 2
+#define ADVANCE_PARTS 100
+
+static uint64_t least(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t minus(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
+static uint64_t divided(uint64_t number, uint64_t parts)
+{
+    return number / parts > 0 ? number / parts : 1;
+}
+
+static uint64_t period_ns_of(const struct hr_rule *rule)
+{
+    static const uint32_t hours[] = {[HR_HOUR] = 1,        [HR_DAY] = 24,        [HR_WEEK] = 7 * 24,
+                                     [HR_MONTH] = 31 * 24, [HR_YEAR] = 366 * 24, [HR_ANCHORED_MONTH] = 31 * 24};
+    return hr_algorithm(rule->algorithm)->form == HR_FORM_QUOTA ? hours[rule->unit] * HOUR_NS : rule->period_ns;
+}
+
+bool hr_rule_is_long(const struct hr_rule *rule)
+{
+    return period_ns_of(rule) > HOUR_NS;
+}
+
+struct hr_version *hr_limiter_fallback_version(const struct hr_limiter *limiter, uint64_t name)
+{
+    uint16_t number = hr_versions_named(&limiter->versions, name);
+    struct hr_version *version = &limiter->versions.versions[number];
+    return number == 0 || version->cap.number != 0 ? NULL : version;
+}
+
+struct hr_id128 hr_limiter_sibling_id(const struct hr_limiter *limiter, struct hr_id128 counter, struct hr_id128 salt)
+{
+    const struct hr_hash_key key = hr_hash_subkey(&limiter->spot_key, "fallback", 8);
+    const struct hr_id128 text[] = {counter, salt};
+    return hr_lease_id_of(hr_keyed_hash(&key, text, sizeof(text)), counter);
+}
+
+bool hr_limiter_is_replicated(const struct hr_limiter *limiter, uint64_t name)
+{
+    const struct hr_version *version = hr_limiter_fallback_version(limiter, name);
+    return version != NULL && hr_limiter_durability(limiter, version) != HR_MEMORY;
+}
+
+/* --- the real counter, as far as it is known here --- */
+
+struct known {
+    struct hr_row row;   /* as the owner would answer a peek */
+    struct hr_rule rule; /* after overrides and penalties */
+    uint64_t cost;
+};
+
+/* Units that the owner has reserved count as spent: it spends them without telling its standby. */
+static enum hr_err look_up(struct hr_limiter *limiter, struct hr_counter counter, uint64_t request_cost,
+                           struct hr_now now, struct known *ret_known)
+{
+    const struct hr_request peek = {.peek = true, .cost = request_cost};
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    counter.id.lo ^= hr_defect(FALLBACK_BLIND);
+    enum hr_err err = hr_limiter_touch_part(limiter, (struct hr_counters){&counter, 1});
+    err = err != HR_OK ? err : hr_counter_open_all(limiter, &peek, &context);
+    if (err != HR_OK) {
+        return err;
+    }
+    struct hr_touched *touched = &limiter->touched[0];
+    struct hr_row *row = &ret_known->row;
+    (void)hr_row_judge(limiter, touched, &peek, &context, row);
+    hr_row_report(touched, &context, row);
+    if (touched->cell != NULL && touched->cell->reserve != 0) {
+        const struct hr_reserve *reserve = &limiter->reserves.reserves[touched->cell->reserve];
+        row->remaining = minus(row->remaining, reserve->is_copy ? reserve->left : 0);
+        if (row->allowed && touched->cost > row->remaining) {
+            row->allowed = row->warning = false;
+            row->retry_after_ms = HR_FALLBACK_RETRY_MS;
+        }
+    }
+    ret_known->rule = touched->version->rule;
+    ret_known->cost = touched->cost;
+    return HR_OK;
+}
+
+bool hr_limiter_is_known_spent(struct hr_limiter *limiter, struct hr_counter counter, uint64_t cost, struct hr_now now)
+{
+    struct known known;
+    return hr_limiter_fallback_version(limiter, counter.name) != NULL &&
+           look_up(limiter, counter, cost, now, &known) == HR_OK && !known.row.allowed;
+}
+
+/* --- the fallback counter --- */
+
+/* The rule keeps the limit's whole capacity, so that it can hold one request of any valid cost. */
+struct allowance {
+    struct hr_rule rule;
+    uint64_t units;
+    bool is_advance;
+};
+
+/* Stretching the period divides a rate exactly. The rule outlives the limit set and its zones, so quotas use UTC. */
+static struct hr_rule slowed(struct hr_rule rule, uint32_t parts)
+{
+    rule.zone = NULL;
+    rule.zone_name = HR_SPAN("");
+    if (rule.rate > 0 && rule.period_ns <= (uint64_t)HR_PERIOD_NS_MAX / parts) {
+        rule.period_ns *= parts;
+    } else if (rule.rate > 0) {
+        rule.rate = divided(rule.rate, parts);
+    }
+    return rule;
+}
+
+static struct hr_rule average_rate(const struct hr_rule *rule)
+{
+    const struct hr_rule bucket = {.algorithm = HR_TOKEN_BUCKET,
+                                   .capacity = rule->capacity,
+                                   .rate = rule->capacity,
+                                   .period_ns = period_ns_of(rule)};
+    return hr_algorithm_is_bucket(rule->algorithm) ? *rule : bucket;
+}
+
+static struct allowance allowance_of(const struct hr_rule *rule, struct hr_fallback_view view, uint64_t left)
+{
+    bool is_long = hr_rule_is_long(rule);
+    if (view.has_copy) {
+        /* The last live node would get all of a short rate without a copy, so it gets no less with one. */
+        uint32_t parts = !is_long && view.live_nodes == 1 ? 1 : COPY_PARTS;
+        return (struct allowance){slowed(*rule, parts), (left + parts - 1) / parts, false};
+    }
+    if (!is_long || hr_defect(ADVANCE_WHOLE)) {
+        uint32_t parts = view.live_nodes * view.workers;
+        return (struct allowance){slowed(*rule, parts), least(left, divided(rule->capacity, parts)), false};
+    }
+    uint32_t parts = view.nodes * view.workers;
+    uint64_t advance = divided(rule->capacity / ADVANCE_PARTS, parts);
+    return (struct allowance){slowed(average_rate(rule), parts), least(left, advance), true};
+}
+
+static enum hr_err touch(struct hr_limiter *limiter, const struct hr_version *version, struct hr_counter counter,
+                         const struct allowance *allowance)
+{
+    uint16_t number = hr_versions_share(&limiter->versions, &allowance->rule, version->account, limiter->spot_key,
+                                        limiter->sweep_pass);
+    if (number == 0) {
+        return HR_E_TOO_MANY;
+    }
+    struct hr_touched *touched = &limiter->touched[0];
+    touched->limit = &limiter->set->limits[version->limit];
+    touched->version = &limiter->versions.versions[number];
+    touched->id = hr_limiter_sibling_id(limiter, counter.id, (struct hr_id128){0, allowance->is_advance});
+    touched->terms = counter.terms;
+    touched->terms.has_cost = false; /* the request has it */
+    limiter->touched_count = 1;
+    return HR_OK;
+}
+
+/* Peeks with the cost plus all capacity beyond the allowance, then takes the cost alone. */
+static enum hr_err decide(struct hr_limiter *limiter, const struct hr_request *request,
+                          const struct allowance *allowance, struct hr_now now, struct hr_fallback_result *ret_result)
+{
+    struct hr_decision decision;
+    uint32_t taken_count = 0;
+    uint64_t capacity = allowance->rule.capacity, withheld = capacity - allowance->units;
+    const struct hr_request peek = {.peek = true,
+                                    .cost = request->cost == 0 ? 0 : least(capacity, request->cost + withheld)};
+    enum hr_err err = hr_limiter_decide_touched(limiter, &peek, now, &decision);
+    if (err == HR_OK && decision.rows[0].allowed && !request->peek && !hr_defect(SHARE_FREE)) {
+        err = hr_limiter_take_part_again(limiter, request, now, &decision, &ret_result->taken, &taken_count);
+    }
+    if (err != HR_OK) {
+        return err;
+    }
+    struct hr_row *row = &ret_result->row;
+    *row = decision.rows[0];
+    row->remaining = minus(row->remaining, withheld);
+    row->retry_after_ms = row->retry_after_ms < HR_FALLBACK_RETRY_MS ? row->retry_after_ms : HR_FALLBACK_RETRY_MS;
+    ret_result->delay_ms = decision.delay_ms;
+    ret_result->is_taken = taken_count > 0;
+    return HR_OK;
+}
+
+/* The row is about the real counter, as far as that is known. */
+static void show_known(const struct hr_row *known, struct hr_row *row)
+{
+    row->has_capacity = known->has_capacity;
+    row->capacity = known->capacity;
+    row->warning = row->allowed && known->warning;
+    row->reset_after_ms = row->reset_after_ms > known->reset_after_ms ? row->reset_after_ms : known->reset_after_ms;
+}
+
+enum hr_err hr_limiter_take_fallback(struct hr_limiter *limiter, const struct hr_request *request,
+                                     struct hr_counter counter, struct hr_fallback_view view, struct hr_now now,
+                                     struct hr_fallback_result *ret_result)
+{
+    const struct hr_version *version = hr_limiter_fallback_version(limiter, counter.name);
+    if (version == NULL) {
+        return HR_E_NOT_FOUND;
+    }
+    struct known known;
+    enum hr_err err = look_up(limiter, counter, request->cost, now, &known);
+    if (err != HR_OK) {
+        return err;
+    }
+    if (!known.row.allowed) {
+        *ret_result = (struct hr_fallback_result){.row = known.row};
+        return HR_OK;
+    }
+    struct hr_request priced = *request;
+    priced.cost = known.cost;
+    const struct allowance allowance = allowance_of(&known.rule, view, least(known.row.remaining, known.rule.capacity));
+    err = touch(limiter, version, counter, &allowance);
+    err = err != HR_OK ? err : decide(limiter, &priced, &allowance, now, ret_result);
+    if (err == HR_OK) {
+        show_known(&known.row, &ret_result->row);
+    }
+    return err;
+}

@@ -1,0 +1,61 @@
+/* Fallback: decides a counter whose owner cannot be asked (on_unavailable: local).
+ *
+ * What the fallback admits is counted on a separate fallback counter, which is neither saved nor moved with a range
+ * (range.h) and is never reset by an outage's end. It may fill up to an allowance:
+ *
+ *                                   allowance                   refill
+ *   with a copy of the counter      half of what is left there  half the limit's rate
+ *   no copy, period up to an hour   limit / live workers        rate / live workers
+ *   no copy, longer period          1 % of the limit / workers  average rate / workers
+ *
+ * An untouched fallback counter admits one request that is larger than its allowance. Nothing is admitted that the
+ * local table's state of the real counter or of its penalty would deny. The counter's terms apply to all of it.
+ *
+ * Thread: the limiter's. Pure. Memory: the caller's. */
+#ifndef HR_LIMITER_FALLBACK_FALLBACK_H
+#define HR_LIMITER_FALLBACK_FALLBACK_H
+
+#include "limiter/decide/part.h"
+
+/* The longest wait reported when only the allowance is exhausted: by then the counter may have an owner again. */
+#define HR_FALLBACK_RETRY_MS 1000
+
+/* What the deciding worker knows. All counts are 1 or more. */
+struct hr_fallback_view {
+    bool has_copy;       /* its table holds a complete copy of the counter's partition */
+    uint32_t live_nodes; /* of the region */
+    uint32_t nodes;      /* including those that seem dead, because they may only be cut off */
+    uint32_t workers;    /* of this node */
+};
+
+struct hr_fallback_result {
+    struct hr_row row; /* remaining: of the allowance */
+    int64_t delay_ms;
+    bool is_taken;
+    struct hr_taken taken; /* for hr_limiter_give_back, if is_taken */
+};
+
+/* Is the period longer than an hour? */
+bool hr_rule_is_long(const struct hr_rule *rule);
+
+/* Do standbys keep a current copy of this limit's counters that the fallback can use? */
+bool hr_limiter_is_replicated(const struct hr_limiter *limiter, uint64_t name);
+
+/* Would the local table's state of the real counter deny this cost? That state may be outdated or missing. */
+bool hr_limiter_is_known_spent(struct hr_limiter *limiter, struct hr_counter counter, uint64_t cost, struct hr_now now);
+
+/* HR_E_NOT_FOUND: the limit is not in force, or is a strict global cap, which only the owner may spend. HR_E_TOO_MANY:
+ * too many different rules at a time. Otherwise as hr_limiter_take_part. */
+HR_MUST enum hr_err hr_limiter_take_fallback(struct hr_limiter *limiter, const struct hr_request *request,
+                                             struct hr_counter counter, struct hr_fallback_view view, struct hr_now now,
+                                             struct hr_fallback_result *ret_result);
+
+/* --- for late_charge.c --- */
+
+/* The version in force of a limit that the fallback may decide, or NULL. */
+struct hr_version *hr_limiter_fallback_version(const struct hr_limiter *limiter, uint64_t name);
+
+/* An id derived from a counter's and a salt, in the same partition. All nodes derive the same one. */
+struct hr_id128 hr_limiter_sibling_id(const struct hr_limiter *limiter, struct hr_id128 counter, struct hr_id128 salt);
+
+#endif

@@ -1,0 +1,155 @@
+#include "limiter/fallback/late_charge.h"
+
+#include "base/defect.h"
+#include "limiter/decide/counter.h"
+#include "limiter/fallback/fallback.h"
+#include "limiter/limiter_state.h"
+#include "limiter/memory/room.h"
+#include "limiter/persist/range.h"
+
+/* --- ageing --- */
+
+static void drain(struct hr_late_charge *charge, const struct hr_rule *rule, uint64_t age_ns)
+{
+    uint64_t units = hr_u128_saturate(hr_u128_div(hr_u128_mul(age_ns, rule->rate), rule->period_ns), charge->units);
+    charge->units -= units;
+    charge->since += (hr_ns)hr_u128_saturate(hr_u128_div_ceil(hr_u128_mul(units, rule->period_ns), rule->rate), age_ns);
+}
+
+static bool is_over(const struct hr_late_charge *charge, const struct hr_version *version, hr_ns now)
+{
+    const struct hr_rule *rule = &version->rule;
+    hr_ns period_ns = (hr_ns)rule->period_ns;
+    switch (hr_algorithm(rule->algorithm)->form) {
+    case HR_FORM_BUCKET:
+        return false;
+    case HR_FORM_WINDOW:
+        return rule->algorithm == HR_FIXED_WINDOW ? charge->since / period_ns < now / period_ns
+                                                  : now - charge->since >= period_ns;
+    case HR_FORM_QUOTA:
+        return charge->period != version->clock.current.number;
+    case HR_FORM_SLOTS:
+        break;
+    }
+    return true;
+}
+
+/* The numbers that the units were admitted under. The limit may have lost that override since. */
+static const struct hr_rule *rule_of(const struct hr_limiter *limiter, const struct hr_version *version,
+                                     struct hr_terms terms)
+{
+    const struct hr_limit *limit = &limiter->set->limits[version->limit];
+    return terms.override <= limit->override_count ? hr_terms_rule(&terms, limit) : &limit->rule;
+}
+
+void hr_limiter_age_charge(struct hr_limiter *limiter, struct hr_counter counter, struct hr_late_charge *charge,
+                           struct hr_now now)
+{
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_version *version = hr_limiter_fallback_version(limiter, counter.name);
+    hr_ns steady = context.now.steady;
+    if (version == NULL) {
+        charge->units = 0;
+        return;
+    }
+    hr_limiter_face(&context, version);
+    if (hr_algorithm_is_bucket(version->rule.algorithm) && steady > charge->since) {
+        drain(charge, rule_of(limiter, version, counter.terms), (uint64_t)(steady - charge->since));
+    }
+    if (charge->units == 0 || is_over(charge, version, steady)) {
+        *charge = (struct hr_late_charge){.since = steady, .period = version->clock.current.number};
+    }
+}
+
+/* --- booking --- */
+
+/* The counter's cell, created if need be and advanced to now. NULL: no room, or a cell of a deleted limit is in the
+ * way until the next sweep. Other cells may move. */
+static struct hr_cell *open_cell(struct hr_limiter *limiter, const struct hr_version *version, struct hr_id128 id,
+                                 struct hr_context *context)
+{
+    struct hr_cell *cell = hr_table_find(&limiter->table, id);
+    if (cell == NULL) {
+        cell = hr_limiter_insert_cell(limiter, id, version);
+    }
+    if (cell == NULL ||
+        !hr_limiter_is_of_limit(limiter, hr_limiter_bring_up_to_date(limiter, cell, context), version)) {
+        return NULL;
+    }
+    hr_state_advance(&cell->state, &limiter->versions.versions[cell->version].rule, context);
+    return cell;
+}
+
+/* A counter that has spent nothing does not know its override and anchor day yet. */
+static void start_under_terms(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_terms terms,
+                              struct hr_context *context)
+{
+    struct hr_version *version = &limiter->versions.versions[cell->version], *base = hr_limiter_base(limiter, version);
+    hr_limiter_face(context, version);
+    if (hr_terms_are_plain(&terms) || !hr_state_is_untouched(&cell->state, &version->rule, context)) {
+        return;
+    }
+    struct hr_version *variant =
+        hr_versions_variant(&limiter->versions, base, rule_of(limiter, base, terms), limiter->sweep_pass);
+    if (variant != NULL && variant != version) {
+        hr_counter_switch(limiter, cell, variant, context);
+    }
+    if (version->rule.unit == HR_ANCHORED_MONTH) {
+        hr_quota_set_anchor(&cell->state.quota, context->clock, terms.anchor_day);
+        hr_state_advance(&cell->state, &limiter->versions.versions[cell->version].rule, context);
+    }
+}
+
+/* A charge larger than the reserve voids it, so nothing more is spent until the store has a new record. */
+static void book(struct hr_limiter *limiter, const struct hr_version *version, struct hr_cell *cell, uint64_t units,
+                 const struct hr_context *context)
+{
+    hr_usage_note_take(cell, version, units, context);
+    (void)hr_state_book(&cell->state, &version->rule, units, context);
+    if (cell->reserve == 0 && hr_limiter_durability(limiter, version) == HR_RESERVED) {
+        hr_room_add_reserve(limiter, cell);
+    }
+    if (cell->reserve != 0) {
+        hr_reserve_take(&limiter->reserves, cell->reserve, units);
+    }
+    hr_limiter_note_change(limiter, cell, version);
+}
+
+enum hr_err hr_limiter_book_charge(struct hr_limiter *limiter, struct hr_counter counter, struct hr_id128 ticket,
+                                   struct hr_late_charge charge, struct hr_now now)
+{
+    const struct hr_version *version = hr_limiter_fallback_version(limiter, counter.name);
+    if (version == NULL) {
+        return HR_E_NOT_FOUND;
+    }
+    hr_limiter_age_charge(limiter, counter, &charge, now);
+    if (charge.units == 0 || hr_defect(CHARGE_LOST)) {
+        return HR_OK;
+    }
+    const struct hr_rule *rule = &version->rule;
+    const struct hr_id128 receipt_id = hr_limiter_sibling_id(limiter, counter.id, ticket);
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    bool has_room = (!hr_algorithm(rule->algorithm)->has_log ||
+                     hr_room_claim(limiter, counter.id, version, HR_POOL_LOG_BLOCKS, 2)) &&
+                    open_cell(limiter, version, counter.id, &context) != NULL;
+    struct hr_cell *receipt = has_room ? open_cell(limiter, version, receipt_id, &context) : NULL;
+    struct hr_cell *cell = hr_table_find(&limiter->table, counter.id);
+    if (receipt == NULL || cell == NULL) {
+        return HR_E_FULL;
+    }
+    if (hr_state_is_untouched(&receipt->state, rule, &context) || hr_defect(CHARGE_TWICE)) {
+        start_under_terms(limiter, cell, counter.terms, &context);
+        book(limiter, &limiter->versions.versions[cell->version], cell, charge.units, &context);
+        hr_usage_note_take(receipt, version, 0, &context); /* so that a loose cap reports none of its units */
+        (void)hr_state_book(&receipt->state, rule, charge.units > rule->capacity ? charge.units : rule->capacity,
+                            &context);
+        hr_limiter_note_change(limiter, receipt, version);
+    }
+    return cell->reserve == 0 || hr_reserve_has(&limiter->reserves, cell->reserve, 1) ? HR_OK : HR_E_PENDING;
+}
+
+void hr_limiter_drop_receipt(struct hr_limiter *limiter, struct hr_id128 counter, struct hr_id128 ticket,
+                             struct hr_now now)
+{
+    hr_limiter_apply_forgotten(limiter, hr_limiter_sibling_id(limiter, counter, ticket), now);
+}

@@ -1,0 +1,139 @@
+#include "limiter/loose/codec.h"
+
+#include <assert.h>
+
+#include "base/defect.h"
+#include "base/varint.h"
+#include "limiter/loose/usage.h"
+
+enum { FLAG_WHOLE = 1, FLAG_CONFIRMED = 2, FLAG_FROM_STRICT = 4, FLAG_TO_STRICT = 8, FLAG_EPOCH = 16 };
+
+static_assert(HR_SNAPSHOT_USAGE_BYTES_MAX >= 1 + 3 * HR_VARINT_BYTES_MAX + HR_USAGE_REGIONS_MAX * (4 + 4 + 8 + 8),
+              "the head and all regions' totals");
+
+void hr_usage_write_totals(struct hr_le_writer *out, struct hr_usage_totals totals)
+{
+    hr_varint_write(out, totals.generation);
+    hr_varint_write(out, totals.spent);
+    hr_varint_write(out, totals.refunded);
+}
+
+struct hr_usage_totals hr_usage_read_totals(struct hr_le_reader *in)
+{
+    struct hr_usage_totals totals;
+    totals.generation = (uint32_t)hr_varint_read_up_to(in, HR_USAGE_GENERATION_MAX);
+    totals.spent = hr_varint_read_up_to(in, HR_COST_MAX);
+    totals.refunded = hr_varint_read_up_to(in, HR_COST_MAX);
+    return totals;
+}
+
+void hr_usage_write_epoch(struct hr_le_writer *out, struct hr_usage_epoch epoch)
+{
+    hr_varint_write(out, (uint64_t)epoch.since << 1 | (epoch.is_reset ? 1U : 0U));
+}
+
+struct hr_usage_epoch hr_usage_read_epoch(struct hr_le_reader *in)
+{
+    uint64_t word = hr_varint_read_up_to(in, (uint64_t)UINT32_MAX << 1 | 1);
+    return (struct hr_usage_epoch){(uint32_t)(word >> 1), (word & 1) != 0};
+}
+
+void hr_usage_prepare_save(struct hr_usage_pool *pool, const struct hr_table *table, const struct hr_cell *cell)
+{
+    const struct hr_cell *dirty[64 * HR_TABLE_BLOCK_CELLS];
+    uint64_t word = (uint64_t)(cell - table->cells) / HR_TABLE_BLOCK_CELLS / 64, end = hr_table_cell_count(table);
+    uint32_t count = 0;
+    if (word == pool->prefetched) {
+        return;
+    }
+    pool->prefetched = word;
+    for (uint64_t bits = table->dirty[word]; bits != 0; bits &= bits - 1) {
+        uint64_t first = (word * 64 + (uint64_t)__builtin_ctzll(bits)) * HR_TABLE_BLOCK_CELLS;
+        for (uint64_t i = first; i < first + HR_TABLE_BLOCK_CELLS && i < end; i++) {
+            dirty[count] = &table->cells[i];
+            count += (table->cells[i].flags & HR_CELL_DIRTY) != 0;
+        }
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        hr_usage_prefetch(pool, dirty[i]->id);
+    }
+}
+
+void hr_usage_save(const struct hr_usage_pool *pool, const struct hr_cell *cell, struct hr_counter_snapshot *snapshot)
+{
+    if (!hr_usage_is_on(pool)) {
+        return;
+    }
+    const struct hr_usage *record = hr_usage_at(pool, hr_usage_find(pool, cell->id));
+    struct hr_le_writer out = hr_le_writer_of(snapshot->usage, sizeof(snapshot->usage));
+    hr_le_write_u8(&out,
+                   (uint8_t)((record->keeps_whole ? FLAG_WHOLE : 0) | (record->confirmed != 0 ? FLAG_CONFIRMED : 0) |
+                             (record->has_strict_usage ? FLAG_FROM_STRICT : 0) |
+                             (record->is_in_strict_share ? FLAG_TO_STRICT : 0) |
+                             (record->epoch.since != 0 ? FLAG_EPOCH : 0)));
+    hr_varint_write(&out,
+                    hr_algorithm_is_bucket((enum hr_algorithm)snapshot->algorithm) ? 0 : (uint64_t)record->period);
+    hr_varint_write(&out, hr_usage_min(record->presumed, HR_COST_MAX));
+    if (record->epoch.since != 0) {
+        hr_usage_write_epoch(&out, record->epoch);
+    }
+    for (uint32_t region = 0; region < pool->regions.count; region++) {
+        struct hr_usage_totals totals = hr_usage_totals(record, region);
+        if (hr_defect(USAGE_LOST) && region == pool->regions.self) {
+            totals.spent -= record->unreported;
+        }
+        if (totals.spent + totals.refunded > 0) {
+            hr_le_write_u32(&out, pool->regions.tags[region]);
+            hr_usage_write_totals(&out, totals);
+        }
+    }
+    snapshot->usage_bytes = (uint8_t)out.used;
+}
+
+/* Totals of a region that is not configured any more are skipped; the counter keeps their units. */
+static bool read_record(const struct hr_counter_snapshot *snapshot, const struct hr_usage_regions *regions,
+                        struct hr_usage *record)
+{
+    struct hr_le_reader in = hr_le_reader_of((struct hr_span){(const char *)snapshot->usage, snapshot->usage_bytes});
+    uint8_t flags = hr_le_read_u8(&in);
+    record->keeps_whole = (flags & FLAG_WHOLE) != 0;
+    record->confirmed = (flags & FLAG_CONFIRMED) != 0 ? UINT8_MAX : 0;
+    record->has_strict_usage = (flags & FLAG_FROM_STRICT) != 0;
+    record->is_in_strict_share = (flags & FLAG_TO_STRICT) != 0;
+    record->period = (int64_t)hr_varint_read(&in);
+    record->presumed = hr_varint_read_up_to(&in, HR_COST_MAX);
+    if ((flags & FLAG_EPOCH) != 0) {
+        record->epoch = hr_usage_read_epoch(&in);
+    }
+    while (!in.failed && in.used < in.bytes) {
+        uint32_t tag = hr_le_read_u32(&in);
+        struct hr_usage_totals totals = hr_usage_read_totals(&in);
+        in.failed |=
+            totals.generation != 0 && hr_usage_kind_of((enum hr_algorithm)snapshot->algorithm) != HR_USAGE_DECAYING;
+        for (uint32_t region = 0; region < regions->count; region++) {
+            if (regions->tags[region] == tag) {
+                hr_usage_set_totals(record, region, totals);
+            }
+        }
+    }
+    return !in.failed;
+}
+
+bool hr_usage_is_valid(const struct hr_counter_snapshot *snapshot)
+{
+    static const struct hr_usage_regions none = {.count = 0};
+    struct hr_usage head = {.in_use = false};
+    return snapshot->usage_bytes == 0 || read_record(snapshot, &none, &head);
+}
+
+void hr_usage_restore(struct hr_usage_pool *pool, struct hr_cell *cell, const struct hr_counter_snapshot *snapshot)
+{
+    hr_usage_forget(pool, cell);
+    if (snapshot->usage_bytes == 0 || pool->regions.count == 0) {
+        return;
+    }
+    struct hr_usage *record = hr_usage_at(pool, hr_usage_insert(pool, cell->id));
+    (void)read_record(snapshot, &pool->regions, record);
+    record->own = UINT32_MAX;
+    cell->flags |= HR_CELL_USAGE;
+}

@@ -1,0 +1,38 @@
+/* Convert: keeps what a counter has spent when its limit changes between `cap: strict` and `cap: loose`. The strict
+ * side of it is region/global/cap_convert.c. Both directions may be repeated without counting twice.
+ *
+ * Thread: the limiter's. Pure. */
+#ifndef HR_LIMITER_LOOSE_CONVERT_H
+#define HR_LIMITER_LOOSE_CONVERT_H
+
+#include "limiter/limiter.h"
+
+/* The base share of each region in one strict counter, in units. */
+struct hr_base_shares {
+    uint64_t of[HR_USAGE_REGIONS_MAX];
+};
+
+/* The cap number that a loose limit of the set in force would have if it were strict. 0: it is not loose. */
+uint32_t hr_usage_strict_number(const struct hr_limiter *limiter, uint32_t limit);
+
+struct hr_strict_usage {
+    struct hr_id128 id;
+    uint32_t limit; /* of the set in force; loose now */
+    int64_t period; /* of a fixed window or quota */
+    uint64_t units;
+};
+
+/* To loose: books what this region spent under the strict cap. False: there is no room. */
+bool hr_usage_from_strict(struct hr_limiter *limiter, const struct hr_strict_usage *usage,
+                          const struct hr_base_shares *shares, struct hr_now now);
+
+/* Was this counter of a strict cap loose before? Its cell stays in the table until it has drained. */
+bool hr_usage_was_loose(struct hr_limiter *limiter, struct hr_id128 id);
+
+/* To strict: this region's part of what all had spent, which its share must cover. A sliding window or concurrency
+ * counter, whose cell goes on counting, is reduced to the region's part instead, and 0 is returned. Moves no cell.
+ * Requires: hr_usage_was_loose. */
+uint64_t hr_usage_to_strict(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_base_shares *shares,
+                            struct hr_now now);
+
+#endif

@@ -1,0 +1,176 @@
+/* Makes reports of the counters that are marked, and marks them again when a report does not arrive. */
+#include "base/defect.h"
+#include "limiter/limiter_state.h"
+#include "limiter/loose/report.h"
+#include "limiter/loose/slots.h"
+
+/* After so many failures a report is repeated every few seconds instead of every tick. */
+#define QUICK_RETRIES 12
+
+struct hr_usage_pool *hr_usage_pool_of(struct hr_limiter *limiter)
+{
+    return &limiter->usage;
+}
+
+static bool is_throttle(const struct hr_limiter *limiter, const struct hr_cell *cell)
+{
+    return cell->version >= limiter->versions.version_count && limiter->versions.versions[cell->version].base == 0;
+}
+
+/* Brings a cell up to date. NULL: it is no loose counter. Loose and regional calls of `throttle` share versions. */
+static const struct hr_version *loose_version(struct hr_limiter *limiter, struct hr_cell *cell,
+                                              struct hr_context *context)
+{
+    const struct hr_version *version = hr_limiter_bring_up_to_date(limiter, cell, context);
+    if (version == NULL) {
+        return NULL;
+    }
+    bool is_loose = is_throttle(limiter, cell) ? (cell->flags & HR_CELL_USAGE) != 0 : version->is_loose;
+    return is_loose ? version : NULL;
+}
+
+static struct hr_usage_rule rule_of(const struct hr_limiter *limiter, const struct hr_usage_counter *counter)
+{
+    const struct hr_rule *rule = &counter->version->rule;
+    struct hr_usage_rule named = {.algorithm = rule->algorithm, .period = hr_usage_rule_period(rule)};
+    if (is_throttle(limiter, counter->cell) || counter->version->base != 0) {
+        named.capacity = rule->capacity;
+        named.rate = rule->rate;
+    }
+    if (is_throttle(limiter, counter->cell)) {
+        named.keeps_whole = counter->record->keeps_whole;
+    } else {
+        named.name = counter->version->limit_id.lo;
+    }
+    return named;
+}
+
+static void export_totals(const struct hr_usage_counter *counter, struct hr_usage_report *report)
+{
+    struct hr_usage *record = counter->record;
+    uint32_t self = counter->pool->regions.self;
+    report->epoch = record->epoch;
+    report->totals = hr_usage_totals(record, self);
+    if (counter->kind == HR_USAGE_DECAYING && counter->level == 0 && !hr_usage_is_significant(counter)) {
+        report->totals.spent -= record->unreported; /* a few units that have drained matter to nobody */
+        record->unreported = 0;
+        hr_usage_set_totals(record, self, report->totals);
+    }
+    if (hr_defect(USAGE_ECHOED)) {
+        report->totals.spent = hr_usage_min(hr_usage_net(counter), HR_COST_MAX);
+    }
+    report->period =
+        counter->kind == HR_USAGE_PERIODIC || report->rule.algorithm == HR_SLIDING_WINDOW ? record->period : 0;
+    report->fresh = record->unreported;
+    report->level = hr_usage_min(hr_usage_excess(counter->level, record->presumed), HR_COST_MAX);
+    report->own = record->own == UINT32_MAX ? report->level : record->own;
+    record->unsent |= record->unreported > 0 ? hr_usage_other_regions(counter->pool) : 0;
+    record->unreported = 0;
+}
+
+bool hr_usage_export(struct hr_limiter *limiter, struct hr_now now, struct hr_usage_export *ret_export)
+{
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    uint32_t index;
+    while ((index = hr_usage_next_urgent(&limiter->usage)) != 0) {
+        struct hr_cell *cell = hr_table_find(&limiter->table, hr_usage_at(&limiter->usage, index)->id);
+        const struct hr_version *version = loose_version(limiter, cell, &context);
+        if (version == NULL) {
+            continue;
+        }
+        struct hr_usage_counter counter = hr_usage_open(cell, version, &context);
+        struct hr_usage *record = counter.record;
+        struct hr_usage_report report = {
+            .id = cell->id, .rule = rule_of(limiter, &counter), .is_resync = record->wants_resync};
+        if (counter.kind == HR_USAGE_SLOTS) {
+            hr_slots_export(limiter, &counter, &report);
+        } else {
+            export_totals(&counter, &report);
+        }
+        if (record->unsent != 0) {
+            *ret_export = (struct hr_usage_export){report, record, counter.index, record->unsent};
+            record->unsent = 0;
+            record->wants_resync = false;
+            return true;
+        }
+    }
+    return false;
+}
+
+const struct hr_usage_report *hr_usage_address(struct hr_usage_export *export, uint32_t region)
+{
+    export->report.yours = hr_usage_totals(export->record, region);
+    export->report.is_repeat = (export->record->confirmed >> region & 1) != 0;
+    return &export->report;
+}
+
+void hr_usage_settle(struct hr_usage_pool *pool, struct hr_usage_receipt receipt, enum hr_usage_outcome outcome)
+{
+    struct hr_usage *record = hr_usage_at(pool, receipt.index);
+    uint8_t region = (uint8_t)(1U << receipt.region);
+    if (!record->in_use) {
+        return;
+    }
+    if (outcome == HR_USAGE_ACCEPTED) {
+        record->confirmed |= region;
+        return;
+    }
+    record->unsent |= region;
+    if (outcome == HR_USAGE_FAILED) {
+        record->wants_resync |= receipt.is_resync;
+        record->failures = (uint8_t)hr_usage_min(record->failures + 1U, QUICK_RETRIES);
+        hr_usage_mark(pool, receipt.index, record->failures < QUICK_RETRIES);
+    }
+}
+
+/* Of the regions that want a resync, those to which this counter's would tell something. */
+static uint8_t regions_to_resync(const struct hr_usage_counter *counter, uint8_t wanted)
+{
+    uint32_t active = 0;
+    for (uint32_t region = 0; region < counter->pool->regions.count; region++) {
+        struct hr_usage_totals totals = hr_usage_totals(counter->record, region);
+        active |= totals.spent + totals.refunded > 0 ? 1U << region : 0;
+    }
+    bool concerns_all = counter->kind == HR_USAGE_SLOTS || counter->record->epoch.is_reset ||
+                        (active >> counter->pool->regions.self & 1) != 0;
+    return (uint8_t)(concerns_all ? wanted : wanted & active);
+}
+
+static void scan_counter(struct hr_limiter *limiter, struct hr_usage_counter *counter, struct hr_usage_scan scan)
+{
+    struct hr_usage *record = counter->record;
+    if (scan.is_healed && record->presumed > 0) {
+        hr_usage_end_presumption(counter);
+        hr_limiter_note_imported(limiter, counter->cell, counter->version);
+    }
+    counter->pool->has_presumed |= record->presumed > 0;
+    uint8_t resync = regions_to_resync(counter, scan.resync);
+    record->unsent |= resync;
+    record->wants_resync |= resync != 0;
+    if (record->unsent != 0 || counter->kind == HR_USAGE_SLOTS) {
+        record->failures = 0;
+        hr_usage_mark(counter->pool, counter->index, true);
+    }
+}
+
+uint32_t hr_usage_scan(struct hr_limiter *limiter, struct hr_range range, struct hr_usage_scan scan, struct hr_now now)
+{
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    const struct hr_table *table = &limiter->table;
+    const struct hr_table_range ids = {range.first, range.last};
+    struct hr_table_walk walk;
+    uint32_t count = 0;
+    struct hr_cell *cell = table->count == 0 ? NULL : hr_table_walk(table, ids, &walk);
+    for (; cell != NULL; cell = hr_table_walk_on(table, &walk, cell + 1), count++) {
+        const struct hr_version *version = loose_version(limiter, cell, &context);
+        if (version == NULL) {
+            continue;
+        }
+        if ((cell->flags & HR_CELL_USAGE) == 0) { /* its new record must be saved with it */
+            hr_limiter_note_imported(limiter, cell, version);
+        }
+        struct hr_usage_counter counter = hr_usage_open(cell, version, &context);
+        scan_counter(limiter, &counter, scan);
+    }
+    return count;
+}

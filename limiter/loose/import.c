@@ -1,0 +1,353 @@
+/* Books the reports of other regions. */
+#include "base/defect.h"
+#include "limiter/adjust/clear.h"
+#include "limiter/decide/counter.h"
+#include "limiter/decide/penalty.h"
+#include "limiter/loose/report.h"
+#include "limiter/loose/slots.h"
+#include "limiter/memory/room.h"
+
+/* --- finding the counter --- */
+
+static uint16_t throttle_version(struct hr_limiter *limiter, const struct hr_usage_rule *named)
+{
+    const struct hr_rule rule = {
+        .algorithm = named->algorithm, .capacity = named->capacity, .rate = named->rate, .period_ns = named->period};
+    bool is_valid = hr_algorithm_has_rate(rule.algorithm) && hr_rule_fault(&rule) == NULL;
+    return is_valid ? hr_versions_spot(&limiter->versions, &rule, limiter->spot_key, limiter->sweep_pass) : 0;
+}
+
+/* The variant that the sender's counter is under: a bucket must drain here as fast as there. */
+static uint16_t limit_version(struct hr_limiter *limiter, const struct hr_usage_rule *named)
+{
+    struct hr_versions *versions = &limiter->versions;
+    struct hr_version *version = &versions->versions[hr_versions_named(versions, named->name)];
+    const struct hr_rule numbers = {.capacity = named->capacity, .rate = named->rate, .period_ns = named->period};
+    if (!version->is_loose) {
+        return 0;
+    }
+    if (named->algorithm == HR_STRIKES) {
+        version = hr_versions_strikes(versions, version, limiter->sweep_pass);
+    } else if (named->capacity != 0) {
+        version = hr_versions_variant_or_base(versions, version, &numbers, limiter->sweep_pass);
+    }
+    return version == NULL ? 0 : hr_limiter_version_number(limiter, version);
+}
+
+/* Regions load a changed limit at different moments. Numbers of periods are comparable only if their length is. */
+static bool is_compatible(const struct hr_rule *rule, const struct hr_usage_rule *named)
+{
+    return hr_algorithm_is_same(rule->algorithm, named->algorithm) &&
+           (hr_algorithm_is_bucket(rule->algorithm) || hr_usage_rule_period(rule) == named->period);
+}
+
+/* The counter's cell, made if need be, and up to date. NULL: it cannot take the report. */
+static struct hr_cell *cell_for(struct hr_limiter *limiter, const struct hr_usage_report *report,
+                                struct hr_context *context)
+{
+    hr_room_sweep_due(limiter, context->now);
+    uint16_t number =
+        report->rule.name == 0 ? throttle_version(limiter, &report->rule) : limit_version(limiter, &report->rule);
+    if (number == 0) {
+        return NULL;
+    }
+    struct hr_cell *cell = hr_table_find(&limiter->table, report->id);
+    cell = cell != NULL ? cell : hr_limiter_insert_cell(limiter, report->id, &limiter->versions.versions[number]);
+    const struct hr_version *version = cell == NULL ? NULL : hr_limiter_bring_up_to_date(limiter, cell, context);
+    if (version == NULL || !is_compatible(&version->rule, &report->rule)) {
+        return NULL;
+    }
+    struct hr_version *reported = &limiter->versions.versions[number];
+    if (!report->is_resync && version != reported && hr_limiter_is_of_limit(limiter, version, reported)) {
+        hr_counter_switch(limiter, cell, reported, context); /* as a request here would */
+    }
+    return hr_room_for_booking(limiter, cell, context);
+}
+
+/* The report's period in this node's numbering: clocks that differ by whole windows still share the nearest one. */
+static int64_t local_period(const struct hr_usage_report *report, const struct hr_usage_origin *origin)
+{
+    if (report->rule.algorithm == HR_QUOTA) {
+        return report->period;
+    }
+    hr_ns length = (hr_ns)report->rule.period, half = origin->skew_ns < 0 ? -length / 2 : length / 2;
+    return (int64_t)((uint64_t)report->period + (uint64_t)((origin->skew_ns + half) / length));
+}
+
+/* --- totals --- */
+
+/* Merges totals by maximum, or replaces those of another generation. Returns by how much they have grown. */
+static struct hr_usage_totals merge(struct hr_usage *record, uint32_t region, struct hr_usage_totals reported)
+{
+    struct hr_usage_totals known = hr_usage_totals(record, region);
+    if (known.generation != reported.generation) {
+        known = (struct hr_usage_totals){.generation = reported.generation};
+    }
+    const struct hr_usage_totals growth = {.spent = hr_usage_excess(reported.spent, known.spent),
+                                           .refunded = hr_usage_excess(reported.refunded, known.refunded)};
+    known.spent += growth.spent;
+    known.refunded += growth.refunded;
+    hr_usage_set_totals(record, region, known);
+    return growth;
+}
+
+/* Takes back totals that this region had reported and then lost in a crash. A third region may lack them too. */
+static uint64_t recover_own(struct hr_usage_counter *counter, struct hr_usage_totals yours)
+{
+    struct hr_usage_totals growth = merge(counter->record, counter->pool->regions.self, yours);
+    if (growth.spent + growth.refunded > 0) {
+        counter->record->unreported = 0;
+        counter->record->unsent = hr_usage_other_regions(counter->pool);
+        hr_usage_mark(counter->pool, counter->index, true);
+    }
+    return hr_usage_excess(growth.spent, growth.refunded);
+}
+
+static bool is_same_side(const struct hr_usage_counter *counter, const struct hr_usage_origin *origin)
+{
+    const struct hr_usage_side *side = &counter->pool->side;
+    return side->silent_weight > 0 && (side->regions >> origin->region & 1) != 0;
+}
+
+/* Usage from beyond this side of a partition takes the place of presumed usage. Returns what is left to book. */
+static uint64_t replace_presumed(const struct hr_usage_counter *counter, uint64_t units,
+                                 const struct hr_usage_origin *origin)
+{
+    uint64_t replaced = is_same_side(counter, origin) ? 0 : hr_usage_min(units, counter->record->presumed);
+    counter->record->presumed -= replaced;
+    return hr_defect(USAGE_TWICE) ? 2 * units : units - replaced;
+}
+
+static void book_refund(struct hr_usage_counter *counter, uint64_t units, const struct hr_usage_origin *origin)
+{
+    hr_usage_unbook(counter, units);
+    if (is_same_side(counter, origin)) {
+        hr_usage_unpresume(counter, hr_usage_presumption(counter, hr_usage_net(counter), units));
+    }
+}
+
+static void import_periodic(struct hr_usage_counter *counter, const struct hr_usage_report *report,
+                            const struct hr_usage_origin *origin)
+{
+    uint64_t before = hr_usage_net(counter);
+    (void)merge(counter->record, origin->region, report->totals);
+    if (report->is_resync) {
+        (void)recover_own(counter, report->yours);
+    }
+    uint64_t after = hr_usage_net(counter);
+    if (after < before) {
+        book_refund(counter, before - after, origin);
+        return;
+    }
+    (void)hr_usage_book(counter, replace_presumed(counter, after - before, origin));
+    if (is_same_side(counter, origin)) {
+        hr_usage_presume(counter, after - before);
+    }
+}
+
+/* --- usage that decays --- */
+
+/* Units that were spent a moment ago would have been paid by the refill that this bucket has lost since, being full.
+ * Without this, a steady stream below the rate would arrive as bursts and empty a small bucket. */
+static void book_in_bucket(struct hr_usage_counter *counter, uint64_t units, hr_ns age_ns)
+{
+    const struct hr_rule *rule = &counter->version->rule;
+    union hr_state *state = &counter->cell->state;
+    uint64_t overflow = hr_u128_saturate(hr_u128_mul((uint64_t)age_ns, rule->rate), counter->record->overflow);
+    uint64_t paid = hr_u128_saturate(hr_u128_mul(hr_usage_book(counter, units), rule->period_ns), overflow);
+    state->gcra.arrival = hr_u128_sub_floor(state->gcra.arrival, (struct hr_u128){0, paid});
+    counter->record->overflow = overflow - paid;
+}
+
+static void book_in_window(struct hr_usage_counter *counter, uint64_t units, int64_t period)
+{
+    struct hr_sliding_window *window = &counter->cell->state.sliding_window;
+    if (period >= window->index) {
+        (void)hr_usage_book(counter, units);
+    } else if (period == window->index - 1) {
+        window->previous = hr_usage_min(window->previous + units, HR_COST_MAX);
+    }
+}
+
+static void book_decaying(struct hr_usage_counter *counter, uint64_t units, const struct hr_usage_report *report,
+                          const struct hr_usage_origin *origin)
+{
+    const struct hr_rule *rule = &counter->version->rule;
+    if (units == 0) {
+        return;
+    }
+    if (hr_algorithm_is_bucket(rule->algorithm)) {
+        book_in_bucket(counter, units, origin->age_ns);
+    } else if (rule->algorithm == HR_SLIDING_WINDOW) {
+        book_in_window(counter, units, local_period(report, origin));
+    } else {
+        (void)hr_usage_book(counter, hr_usage_min(units, report->own));
+    }
+    counter->level = hr_state_spent(&counter->cell->state, rule, counter->context);
+}
+
+/* Units that may be in the counter already are booked only as far as the sender's counter holds more. */
+static uint64_t missing(const struct hr_usage_counter *counter, uint64_t units, const struct hr_usage_report *report)
+{
+    return hr_usage_min(units,
+                        hr_usage_excess(report->level, hr_usage_excess(counter->level, counter->record->presumed)));
+}
+
+/* Growth beyond the report's fresh units belongs to reports that did not arrive. It counts as far as it has not
+ * drained at the sender; after a partition it causes no debt. */
+static void import_growth(struct hr_usage_counter *counter, const struct hr_usage_report *report,
+                          const struct hr_usage_origin *origin)
+{
+    bool was_forgotten =
+        report->is_repeat && hr_usage_totals(counter->record, origin->region).generation != report->totals.generation;
+    struct hr_usage_totals growth = merge(counter->record, origin->region, report->totals);
+    if (growth.refunded > growth.spent) {
+        book_refund(counter, was_forgotten ? 0 : growth.refunded - growth.spent, origin);
+        return;
+    }
+    uint64_t units = growth.spent - growth.refunded, fresh = hr_usage_min(units, report->fresh);
+    book_decaying(counter, replace_presumed(counter, fresh, origin), report, origin);
+
+    uint64_t late = was_forgotten ? missing(counter, units - fresh, report) : units - fresh;
+    bool may_have_expired = report->rule.algorithm == HR_SLIDING_LOG && origin->silence_ns > (hr_ns)report->rule.period;
+    uint64_t undrained = may_have_expired ? 0 : hr_usage_excess(report->own, fresh);
+    if (!hr_algorithm_is_bucket(counter->version->rule.algorithm)) {
+        late = hr_usage_min(late, undrained); /* in a bucket, even drained units have used up refill */
+    }
+    late = hr_usage_min(replace_presumed(counter, late, origin), undrained);
+    if (origin->silence_ns > 0) {
+        late = hr_usage_min(late, hr_usage_excess(counter->version->rule.capacity, counter->level));
+    }
+    book_decaying(counter, late, report, origin);
+    if (is_same_side(counter, origin)) {
+        hr_usage_presume(counter, fresh + late);
+    }
+}
+
+static void import_decaying(struct hr_usage_counter *counter, const struct hr_usage_report *report,
+                            const struct hr_usage_origin *origin)
+{
+    if (report->totals.generation != 0) {
+        import_growth(counter, report, origin);
+    }
+    if (report->is_resync && report->yours.generation != 0) {
+        const struct hr_usage_totals yours = report->yours;
+        bool is_current = hr_usage_totals(counter->record, counter->pool->regions.self).generation == yours.generation;
+        uint64_t lost = is_current ? recover_own(counter, yours) : hr_usage_excess(yours.spent, yours.refunded);
+        (void)hr_usage_book(counter, missing(counter, lost, report));
+    }
+}
+
+static void import_strikes(struct hr_limiter *limiter, struct hr_usage_counter *counter,
+                           const struct hr_usage_report *report, const struct hr_usage_origin *origin)
+{
+    const struct hr_sliding_log *log = &counter->cell->state.strikes.log;
+    uint32_t before = log->used;
+    import_decaying(counter, report, origin);
+    if (log->used > before) {
+        hr_penalty_escalate(limiter, counter->cell, counter->context);
+    }
+    limiter->wants_flush |= log->used < before;
+}
+
+/* --- one report --- */
+
+/* The counter's state in the period that is current for it. An anchored month follows the sender's anchor day. */
+static union hr_state current_state(struct hr_limiter *limiter, struct hr_cell *cell,
+                                    const struct hr_usage_report *report, const struct hr_context *context)
+{
+    const struct hr_rule *rule = &limiter->versions.versions[cell->version].rule;
+    bool follows = rule->unit == HR_ANCHORED_MONTH && report->period >= context->clock->current.number &&
+                   (!report->is_resync || hr_state_is_untouched(&cell->state, rule, context));
+    if (follows) {
+        hr_counter_move_anchor(limiter, cell, hr_quota_anchor_of(report->period), context);
+    }
+    union hr_state state = cell->state;
+    if (follows) {
+        hr_quota_set_anchor(&state.quota, context->clock, hr_quota_anchor_of(report->period));
+    }
+    hr_state_advance(&state, rule, context);
+    return state;
+}
+
+/* Changes whenever an import does something. Most reports of a resync do not, and then nothing is saved. */
+static uint64_t fingerprint(const struct hr_usage_counter *counter)
+{
+    return hr_plain_hash(counter->record->totals, counter->pool->regions.count * sizeof(counter->record->totals[0]),
+                         counter->level);
+}
+
+static void import_totals(struct hr_limiter *limiter, struct hr_usage_counter *counter,
+                          const struct hr_usage_report *report, const struct hr_usage_origin *origin)
+{
+    uint64_t before = fingerprint(counter);
+    if (counter->kind == HR_USAGE_PERIODIC) {
+        import_periodic(counter, report, origin);
+    } else if (counter->version->rule.algorithm == HR_STRIKES) {
+        import_strikes(limiter, counter, report, origin);
+    } else {
+        import_decaying(counter, report, origin);
+    }
+    if (fingerprint(counter) != before) {
+        hr_limiter_note_imported(limiter, counter->cell, counter->version);
+    }
+    if (hr_usage_is_significant(counter)) { /* less remains now */
+        hr_usage_mark(counter->pool, counter->index, true);
+    }
+}
+
+/* For monitoring: by how much the counter is above its limit, without what silent regions are presumed to spend. */
+static uint64_t overshoot(const struct hr_usage_counter *counter)
+{
+    const struct hr_rule *rule = &counter->version->rule;
+    bool has_presumed_slots = counter->kind == HR_USAGE_SLOTS && counter->pool->side.silent_weight > 0;
+    if (rule->algorithm == HR_STRIKES || has_presumed_slots) {
+        return 0;
+    }
+    uint64_t spent = hr_state_spent(&counter->cell->state, rule, counter->context);
+    return hr_usage_excess(spent, rule->capacity + counter->record->presumed);
+}
+
+static void note_overshoot(struct hr_limiter *limiter, const struct hr_usage_counter *counter, uint64_t before)
+{
+    limiter->stats.by_account[counter->version->account].overshoot += hr_usage_excess(overshoot(counter), before);
+}
+
+bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *report,
+                     const struct hr_usage_origin *origin, struct hr_now now)
+{
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_cell *cell = cell_for(limiter, report, &context);
+    if (cell == NULL) {
+        return false;
+    }
+    const struct hr_version *version = &limiter->versions.versions[cell->version];
+    if (hr_usage_kind_of(version->rule.algorithm) == HR_USAGE_PERIODIC) {
+        const union hr_state state = current_state(limiter, cell, report, &context);
+        int64_t current = hr_usage_period_of(&state, &version->rule), reported = local_period(report, origin);
+        if (reported != current) {
+            return reported < current; /* a period that is over needs nothing */
+        }
+        cell->state = state;
+    }
+    struct hr_usage_counter counter = hr_usage_open(cell, version, &context);
+    counter.record->keeps_whole = report->rule.name == 0 ? report->rule.keeps_whole : version->keeps_whole;
+    uint64_t before = overshoot(&counter);
+    if (counter.kind == HR_USAGE_SLOTS) {
+        bool is_booked = !origin->is_reordered && hr_slots_import(limiter, &counter, report, origin->region);
+        note_overshoot(limiter, &counter, before);
+        return is_booked;
+    }
+    if (hr_usage_epoch_replaces(counter.record->epoch, report->epoch)) { /* the sender has not heard of a reset */
+        counter.record->unsent |= (uint8_t)(1U << origin->region);
+        hr_usage_mark(counter.pool, counter.index, true);
+        return true;
+    }
+    if (hr_usage_epoch_replaces(report->epoch, counter.record->epoch)) {
+        hr_usage_enter_epoch(&counter, report->epoch);
+        hr_counter_clear(limiter, cell, version, &context);
+    }
+    import_totals(limiter, &counter, report, origin);
+    note_overshoot(limiter, &counter, before);
+    return true;
+}

@@ -1,0 +1,151 @@
+#include "limiter/loose/pool.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "base/units.h"
+
+static_assert(sizeof(struct hr_usage) == 56, "104 bytes a record at three regions");
+
+/* A total has 53 bits; each of the two words holds half of the generation above them. */
+#define TOTAL_BITS 53
+#define SPARE_BITS (64 - TOTAL_BITS)
+
+void hr_usage_pool_init(struct hr_usage_pool *pool, uint32_t records_max, const struct hr_usage_regions *regions,
+                        struct hr_bump *bump)
+{
+    uint32_t count = regions->count == 0 ? 0 : records_max + 1;
+    *pool = (struct hr_usage_pool){
+        .regions = *regions,
+        .record_bytes = (uint32_t)(sizeof(struct hr_usage) + regions->count * sizeof(uint64_t[2])),
+        .end = 1,
+        .head_count = count / 2 + 1,
+    };
+    pool->heads = hr_bump_take(bump, pool->head_count, sizeof(uint32_t), 64);
+    pool->urgent = hr_bump_take(bump, count / 64 + 1, sizeof(uint64_t), 64);
+    pool->lazy = hr_bump_take(bump, count / 64 + 1, sizeof(uint64_t), 64);
+    pool->records = hr_bump_take(bump, count, pool->record_bytes, 64);
+}
+
+static uint32_t *head_of(const struct hr_usage_pool *pool, struct hr_id128 id)
+{
+    return &pool->heads[(id.lo & UINT32_MAX) * pool->head_count >> 32];
+}
+
+/* The link that points at the record, or the end of its chain. */
+static uint32_t *link_to(const struct hr_usage_pool *pool, struct hr_id128 id)
+{
+    uint32_t *link = head_of(pool, id);
+    while (*link != 0 && !hr_id128_equal(hr_usage_at(pool, *link)->id, id)) {
+        link = &hr_usage_at(pool, *link)->next;
+    }
+    return link;
+}
+
+uint32_t hr_usage_find(const struct hr_usage_pool *pool, struct hr_id128 id)
+{
+    return *link_to(pool, id);
+}
+
+void hr_usage_prefetch_head(const struct hr_usage_pool *pool, struct hr_id128 id)
+{
+    __builtin_prefetch(head_of(pool, id));
+}
+
+void hr_usage_prefetch(const struct hr_usage_pool *pool, struct hr_id128 id)
+{
+    const char *record = (const char *)hr_usage_at(pool, *head_of(pool, id));
+    __builtin_prefetch(record, 1);
+    __builtin_prefetch(record + pool->record_bytes - 1, 1);
+}
+
+uint32_t hr_usage_insert(struct hr_usage_pool *pool, struct hr_id128 id)
+{
+    uint32_t index = pool->free_head != 0 ? pool->free_head : pool->end++;
+    struct hr_usage *record = hr_usage_at(pool, index);
+    uint32_t *head = head_of(pool, id);
+    pool->free_head = record->next;
+    memset(record, 0, pool->record_bytes);
+    record->id = id;
+    record->in_use = true;
+    record->next = *head;
+    *head = index;
+    pool->used++;
+    return index;
+}
+
+static uint64_t bit_of(uint32_t index)
+{
+    return UINT64_C(1) << (index % 64);
+}
+
+static void unmark(struct hr_usage_pool *pool, uint32_t index)
+{
+    pool->urgent_count -= hr_usage_is_urgent(pool, index);
+    pool->urgent[index / 64] &= ~bit_of(index);
+    pool->lazy[index / 64] &= ~bit_of(index);
+}
+
+void hr_usage_erase(struct hr_usage_pool *pool, struct hr_id128 id)
+{
+    uint32_t *link = link_to(pool, id), index = *link;
+    if (index == 0) {
+        return;
+    }
+    struct hr_usage *record = hr_usage_at(pool, index);
+    unmark(pool, index);
+    *link = record->next;
+    record->in_use = false;
+    record->next = pool->free_head;
+    pool->free_head = index;
+    pool->used--;
+}
+
+struct hr_usage_totals hr_usage_totals(const struct hr_usage *record, uint32_t region)
+{
+    const uint64_t *words = record->totals[region];
+    uint64_t generation = words[0] >> TOTAL_BITS | words[1] >> TOTAL_BITS << SPARE_BITS;
+    return (struct hr_usage_totals){words[0] & HR_COST_MAX, words[1] & HR_COST_MAX, (uint32_t)generation};
+}
+
+void hr_usage_set_totals(struct hr_usage *record, uint32_t region, struct hr_usage_totals totals)
+{
+    record->totals[region][0] = totals.spent | (uint64_t)totals.generation << TOTAL_BITS;
+    record->totals[region][1] = totals.refunded | (uint64_t)totals.generation >> SPARE_BITS << TOTAL_BITS;
+}
+
+bool hr_usage_is_urgent(const struct hr_usage_pool *pool, uint32_t index)
+{
+    return (pool->urgent[index / 64] & bit_of(index)) != 0;
+}
+
+void hr_usage_mark(struct hr_usage_pool *pool, uint32_t index, bool is_urgent)
+{
+    pool->urgent_count += is_urgent && !hr_usage_is_urgent(pool, index);
+    (is_urgent ? pool->urgent : pool->lazy)[index / 64] |= bit_of(index);
+}
+
+void hr_usage_promote(struct hr_usage_pool *pool, uint32_t round)
+{
+    for (uint32_t word = round % HR_USAGE_LAZY_ROUNDS; word <= pool->end / 64; word += HR_USAGE_LAZY_ROUNDS) {
+        for (uint64_t bits = pool->lazy[word]; bits != 0; bits &= bits - 1) {
+            hr_usage_mark(pool, word * 64 + (uint32_t)__builtin_ctzll(bits), true);
+        }
+    }
+}
+
+uint32_t hr_usage_next_urgent(struct hr_usage_pool *pool)
+{
+    while (pool->urgent_count > 0 && pool->cursor < pool->end) {
+        uint64_t bits = pool->urgent[pool->cursor / 64] >> (pool->cursor % 64);
+        if (bits != 0) {
+            uint32_t index = pool->cursor + (uint32_t)__builtin_ctzll(bits);
+            pool->cursor = index + 1;
+            unmark(pool, index);
+            return index;
+        }
+        pool->cursor = (pool->cursor / 64 + 1) * 64;
+    }
+    pool->cursor = 0;
+    return 0;
+}

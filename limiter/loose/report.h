@@ -1,0 +1,96 @@
+/* Report: what one region tells another about one counter of a loose cap, and how a limiter makes and books reports.
+ * region/global/loose/exchange.h carries them.
+ *
+ * Thread: the limiter's. Pure. */
+#ifndef HR_LIMITER_LOOSE_REPORT_H
+#define HR_LIMITER_LOOSE_REPORT_H
+
+#include "limiter/limiter.h"
+#include "limiter/loose/pool.h"
+#include "limiter/persist/range.h"
+
+/* A report is acknowledged or taken for lost within this time. */
+#define HR_USAGE_ACK_NS_MAX (2 * HR_NS_PER_S)
+
+/* Names a limit between regions. */
+struct hr_usage_rule {
+    uint64_t name;           /* as for hr_versions_named; 0: a rule of `throttle` */
+    uint64_t period;         /* in ns; of a quota, its calendar unit */
+    uint64_t capacity, rate; /* of a throttle rule or a variant (version.h); else 0 */
+    enum hr_algorithm algorithm;
+    bool keeps_whole; /* throttle only */
+};
+
+struct hr_usage_report {
+    struct hr_id128 id;
+    struct hr_usage_rule rule;
+    struct hr_usage_epoch epoch;   /* of all totals below */
+    struct hr_usage_totals totals; /* the sender's; concurrency: `spent` is the slots that it holds */
+    struct hr_usage_totals yours;  /* is_resync: the receiver's own, which it may have lost */
+    int64_t period;                /* windows and quotas */
+    uint64_t ttl_ns;               /* concurrency: until the last of those slots expires */
+    uint64_t fresh;                /* decaying usage: units since the sender's previous report, */
+    uint64_t level, own;           /* ... known units in the sender's counter, and how many may be its own */
+    bool is_resync;
+    bool is_repeat; /* the receiver may have booked a part of these totals, and forgotten it */
+};
+
+/* A report before it is addressed. */
+struct hr_usage_export {
+    struct hr_usage_report report;
+    const struct hr_usage *record; /* valid until the limiter decides, imports or sweeps */
+    uint32_t index;                /* of the record */
+    uint8_t regions;               /* bit per region that needs it */
+};
+
+struct hr_usage_pool *hr_usage_pool_of(struct hr_limiter *limiter);
+
+/* The next report that is due. False: this pass over the marked counters is over. */
+bool hr_usage_export(struct hr_limiter *limiter, struct hr_now now, struct hr_usage_export *ret_export);
+
+/* The report for one of its regions. */
+const struct hr_usage_report *hr_usage_address(struct hr_usage_export *export, uint32_t region);
+
+enum hr_usage_outcome {
+    HR_USAGE_ACCEPTED,
+    HR_USAGE_FAILED,      /* lost or rejected: it is due again */
+    HR_USAGE_UNREACHABLE, /* it is due again after the next hr_usage_scan */
+};
+
+struct hr_usage_receipt {
+    uint32_t index; /* of the record, which may be another counter's by now: that costs one needless report */
+    uint8_t region, worker;
+    bool is_resync;
+};
+
+void hr_usage_settle(struct hr_usage_pool *pool, struct hr_usage_receipt receipt, enum hr_usage_outcome outcome);
+
+struct hr_usage_scan {
+    uint8_t resync; /* bit per region that gets a report of every counter */
+    bool is_healed; /* presumed usage is given back */
+};
+
+/* Visits the loose counters of a range, and marks those that have unsent reports. Returns the counters seen. */
+uint32_t hr_usage_scan(struct hr_limiter *limiter, struct hr_range range, struct hr_usage_scan scan, struct hr_now now);
+
+/* Where a report came from. */
+struct hr_usage_origin {
+    uint32_t region;
+    hr_ns age_ns;      /* its fresh units may be so old */
+    hr_ns skew_ns;     /* this node's steady clock is ahead of the sender's by so much */
+    hr_ns silence_ns;  /* of a partition that has just healed; else 0 */
+    bool is_reordered; /* a later message has arrived before it */
+};
+
+/* Books a report whose numbers are at most HR_COST_MAX. False: not now, because there is no room, the limit is not a
+ * loose one here, or its period has not begun here. */
+bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *report,
+                     const struct hr_usage_origin *origin, struct hr_now now);
+
+/* What hr_usage_rule.period is for a rule. */
+static inline uint64_t hr_usage_rule_period(const struct hr_rule *rule)
+{
+    return rule->algorithm == HR_QUOTA ? (uint64_t)rule->unit : rule->period_ns;
+}
+
+#endif

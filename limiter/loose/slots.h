@@ -1,0 +1,23 @@
+/* Slots: loose concurrency limits. The slots that another region holds are one ordinary lease of the counter, replaced
+ * by each report; the slots presumed for silent regions are one more. So they expire, are saved and move like any
+ * other. For the limiter's own files. */
+#ifndef HR_LIMITER_LOOSE_SLOTS_H
+#define HR_LIMITER_LOOSE_SLOTS_H
+
+#include "limiter/loose/report.h"
+#include "limiter/loose/usage.h"
+
+/* After a lease was granted, renewed or ended. Does nothing unless the cell is a loose concurrency counter. */
+void hr_slots_note_change(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context);
+
+void hr_slots_export(struct hr_limiter *limiter, const struct hr_usage_counter *counter,
+                     struct hr_usage_report *report);
+
+/* False: there is no room for the lease. */
+bool hr_slots_import(struct hr_limiter *limiter, const struct hr_usage_counter *counter,
+                     const struct hr_usage_report *report, uint32_t region);
+
+/* Leaves only the leases that this region has granted. */
+void hr_slots_drop_proxies(struct hr_limiter *limiter, const struct hr_usage_counter *counter);
+
+#endif

@@ -1,0 +1,378 @@
+#include "limiter/loose/usage.h"
+
+#include <string.h>
+
+#include "base/inline.h"
+#include "limiter/loose/report.h"
+
+/* All regions together leave less than this part of what remains unreported. */
+#define UNREPORTED_PART 8
+
+/* A record of decaying usage can be dropped and made again, and an old reset must not clear the new one. So its epoch
+ * begins when it is made, less this allowance for the clocks of other regions; and a reset is kept for as long. */
+#define CLOCK_SKEW_S 10
+
+enum hr_usage_kind hr_usage_kind_of(enum hr_algorithm algorithm)
+{
+    const struct hr_algorithm_ops *ops = hr_algorithm(algorithm);
+    if (ops->has_leases) {
+        return HR_USAGE_SLOTS;
+    }
+    return ops->allocation == HR_ALLOCATION_ESCROW ? HR_USAGE_PERIODIC : HR_USAGE_DECAYING;
+}
+
+int64_t hr_usage_period_of(const union hr_state *state, const struct hr_rule *rule)
+{
+    struct hr_taken taken = {.mark = 0};
+    hr_algorithm(rule->algorithm)->mark(state, rule, &taken);
+    return taken.mark;
+}
+
+/* This region's totals, with room for so many more units if they decay: those may start again at any time. */
+static struct hr_usage_totals own_totals(const struct hr_usage_counter *counter, uint64_t units)
+{
+    struct hr_usage *record = counter->record;
+    struct hr_usage_totals totals = hr_usage_totals(record, counter->pool->regions.self);
+    bool has_room = totals.spent + units <= HR_COST_MAX && totals.refunded + units <= HR_COST_MAX;
+    if (counter->kind == HR_USAGE_PERIODIC || (totals.generation != 0 && has_room)) {
+        return totals;
+    }
+    uint64_t random = hr_plain_hash(&counter->context->now.steady, sizeof(hr_ns), record->id.lo + totals.generation);
+    record->confirmed = 0;
+    record->unreported = 0;
+    return (struct hr_usage_totals){.generation = (uint32_t)(random % HR_USAGE_GENERATION_MAX) + 1};
+}
+
+/* In a sliding window, `own` and `presumed` are of one window. */
+static void enter_window(const struct hr_usage_counter *counter)
+{
+    const struct hr_sliding_window *window = &counter->cell->state.sliding_window;
+    if (counter->version->rule.algorithm == HR_SLIDING_WINDOW && counter->record->period != window->index) {
+        counter->record->period = window->index;
+        counter->record->own = counter->record->unreported;
+    }
+}
+
+static void add_spent(struct hr_usage_counter *counter, uint64_t units)
+{
+    struct hr_usage *record = counter->record;
+    struct hr_usage_totals totals = own_totals(counter, units);
+    enter_window(counter);
+    totals.spent = hr_usage_min(totals.spent + units, HR_COST_MAX);
+    hr_usage_set_totals(record, counter->pool->regions.self, totals);
+    record->unreported = (uint32_t)hr_usage_min(record->unreported + units, UINT32_MAX);
+    record->own = (uint32_t)hr_usage_min(record->own + units, UINT32_MAX);
+    record->failures = 0;
+}
+
+static uint32_t wall_seconds(const struct hr_context *context)
+{
+    int64_t seconds = context->now.wall.ns / HR_NS_PER_S;
+    return seconds < 0 ? 0 : (uint32_t)hr_usage_min((uint64_t)seconds, UINT32_MAX);
+}
+
+static bool has_recent_reset(const struct hr_usage *record, const struct hr_context *context)
+{
+    return record->epoch.is_reset && wall_seconds(context) < (uint64_t)record->epoch.since + CLOCK_SKEW_S;
+}
+
+static void enter_period(const struct hr_usage_counter *counter)
+{
+    struct hr_usage *record = counter->record;
+    int64_t period = hr_usage_period_of(&counter->cell->state, &counter->version->rule);
+    if (record->period != period) {
+        record->period = period;
+        record->presumed = record->unreported = 0;
+        /* A reset ends with its period. But an empty anchored month also changes its number to take an anchor day. */
+        if (counter->version->rule.unit != HR_ANCHORED_MONTH || !has_recent_reset(record, counter->context)) {
+            record->epoch = (struct hr_usage_epoch){0};
+            record->unsent = 0;
+        }
+        memset(record->totals, 0, counter->pool->regions.count * sizeof(record->totals[0]));
+    }
+}
+
+/* Moves the time for which a bucket has stood full from its state to its record. */
+static void collect_overflow(const struct hr_usage_counter *counter)
+{
+    struct hr_u128 *arrival = &counter->cell->state.gcra.arrival;
+    struct hr_u128 now = hr_u128_mul((uint64_t)counter->context->now.steady, counter->version->rule.rate);
+    uint64_t *overflow = &counter->record->overflow;
+    *overflow += hr_u128_saturate(hr_u128_sub_floor(now, *arrival), UINT64_MAX - *overflow);
+    *arrival = now;
+}
+
+/* Once presumed units of a window or log begin to expire, they cannot be told from real ones, and are left to expire.
+ */
+static bool is_presumed_expiring(const struct hr_usage_counter *counter)
+{
+    const struct hr_rule *rule = &counter->version->rule;
+    if (rule->algorithm == HR_SLIDING_WINDOW) {
+        return counter->record->period != counter->cell->state.sliding_window.index;
+    }
+    return rule->algorithm == HR_SLIDING_LOG &&
+           counter->record->presumed_at <= counter->context->now.steady - (hr_ns)rule->period_ns;
+}
+
+/* A bucket drains known usage first, presumed usage last. */
+static void decay(const struct hr_usage_counter *counter)
+{
+    struct hr_usage *record = counter->record;
+    if (record->presumed > 0) {
+        record->presumed = is_presumed_expiring(counter) ? 0 : hr_usage_min(record->presumed, counter->level);
+    }
+    record->own = (uint32_t)hr_usage_min(record->own, counter->level - record->presumed);
+    if (counter->level == 0 && hr_algorithm_is_bucket(counter->version->rule.algorithm)) {
+        collect_overflow(counter);
+    }
+}
+
+struct hr_usage_counter hr_usage_open(struct hr_cell *cell, const struct hr_version *version,
+                                      const struct hr_context *context)
+{
+    struct hr_usage_pool *pool = context->usage;
+    uint32_t found = hr_usage_find(pool, cell->id);
+    uint32_t index = found != 0 ? found : hr_usage_insert(pool, cell->id);
+    struct hr_usage_counter counter = {
+        .pool = pool,
+        .record = hr_usage_at(pool, index),
+        .index = index,
+        .kind = hr_usage_kind_of(version->rule.algorithm),
+        .cell = cell,
+        .version = version,
+        .context = context,
+        .level = hr_state_spent(&cell->state, &version->rule, context),
+    };
+    cell->flags |= HR_CELL_USAGE;
+    if (counter.kind == HR_USAGE_PERIODIC) {
+        enter_period(&counter);
+    } else if (counter.kind == HR_USAGE_DECAYING) {
+        decay(&counter);
+    }
+    if (found == 0 && counter.kind == HR_USAGE_DECAYING) {
+        counter.record->epoch.since = (uint32_t)hr_usage_excess(wall_seconds(context), CLOCK_SKEW_S);
+    }
+    if (found == 0 && counter.level > 0) {
+        if (counter.kind != HR_USAGE_SLOTS) {
+            add_spent(&counter, counter.level);
+        }
+        hr_usage_mark(pool, index, true);
+    }
+    return counter;
+}
+
+uint64_t hr_usage_net(const struct hr_usage_counter *counter)
+{
+    uint64_t spent = 0, refunded = 0;
+    for (uint32_t region = 0; region < counter->pool->regions.count; region++) {
+        struct hr_usage_totals totals = hr_usage_totals(counter->record, region);
+        spent += totals.spent;
+        refunded += totals.refunded;
+    }
+    return hr_usage_excess(spent, refunded);
+}
+
+uint64_t hr_usage_book(struct hr_usage_counter *counter, uint64_t units)
+{
+    uint64_t booked = hr_state_book(&counter->cell->state, &counter->version->rule, units, counter->context);
+    counter->level += booked;
+    return booked;
+}
+
+void hr_usage_unbook(struct hr_usage_counter *counter, uint64_t units)
+{
+    if (units > 0) {
+        hr_state_give_back(&counter->cell->state, &counter->version->rule, hr_usage_min(units, HR_COST_MAX),
+                           counter->context);
+        counter->level = hr_usage_excess(counter->level, units);
+    }
+}
+
+/* The difference of two rounded products, so that fractions add up over many requests. */
+uint64_t hr_usage_presumption(const struct hr_usage_counter *counter, uint64_t from, uint64_t units)
+{
+    const struct hr_usage_side *side = &counter->pool->side;
+    if (side->silent_weight == 0 || counter->record->keeps_whole || units == 0) {
+        return 0;
+    }
+    if (side->weight == 0) {
+        return counter->version->rule.capacity;
+    }
+    struct hr_u128 before = hr_u128_div(hr_u128_mul(from, side->silent_weight), side->weight);
+    struct hr_u128 after = hr_u128_div(hr_u128_mul(from + units, side->silent_weight), side->weight);
+    return hr_u128_saturate(hr_u128_sub_floor(after, before), HR_COST_MAX);
+}
+
+void hr_usage_presume(struct hr_usage_counter *counter, uint64_t units)
+{
+    if (counter->pool->side.silent_weight == 0) {
+        return;
+    }
+    bool is_log = counter->version->rule.algorithm == HR_SLIDING_LOG;
+    if (is_log && counter->record->presumed == 0) {
+        counter->record->presumed_at = counter->context->now.steady;
+    }
+    enter_window(counter);
+    uint64_t level_max = is_log ? HR_LOG_LIMIT_MAX : HR_COST_MAX;
+    uint64_t presumed = hr_usage_presumption(counter, hr_usage_excess(hr_usage_net(counter), units), units);
+    counter->record->presumed +=
+        hr_usage_book(counter, hr_usage_min(presumed, hr_usage_excess(level_max, counter->level)));
+    counter->pool->has_presumed |= presumed > 0;
+}
+
+void hr_usage_unpresume(struct hr_usage_counter *counter, uint64_t units)
+{
+    units = hr_usage_min(units, counter->record->presumed);
+    counter->record->presumed -= units;
+    hr_usage_unbook(counter, units);
+}
+
+static uint64_t logged_since(const struct hr_usage_counter *counter, hr_ns since)
+{
+    const struct hr_log_block *blocks = counter->context->logs->blocks;
+    uint64_t units = 0;
+    for (uint32_t at = counter->cell->state.sliding_log.head; at != 0; at = blocks[at].next) {
+        for (int i = blocks[at].first; i < blocks[at].first + blocks[at].count; i++) {
+            units += blocks[at].at_ns[i] >= since ? blocks[at].cost[i] : 0;
+        }
+    }
+    return units;
+}
+
+/* A log gives back its newest entries, real ones too. Those are logged again, so that none expires early. */
+void hr_usage_end_presumption(struct hr_usage_counter *counter)
+{
+    const struct hr_usage *record = counter->record;
+    bool is_log = counter->version->rule.algorithm == HR_SLIDING_LOG;
+    uint64_t real = is_log ? hr_usage_excess(logged_since(counter, record->presumed_at), record->presumed) : 0;
+    hr_usage_unpresume(counter, record->presumed);
+    hr_usage_unbook(counter, real);
+    (void)hr_usage_book(counter, real);
+}
+
+bool hr_usage_is_significant(const struct hr_usage_counter *counter)
+{
+    uint64_t unreported = counter->record->unreported;
+    uint64_t remaining = hr_usage_excess(counter->version->rule.capacity, counter->level);
+    return unreported > 0 &&
+           (unreported * UNREPORTED_PART * counter->pool->regions.count >= remaining || unreported == UINT32_MAX);
+}
+
+static bool has_totals(const struct hr_version *version, const struct hr_context *context)
+{
+    return version->is_loose && hr_usage_is_on(context->usage) && !hr_algorithm(version->rule.algorithm)->has_leases;
+}
+
+HR_APART HR_FLAT void hr_usage_note_take(struct hr_cell *cell, const struct hr_version *version, uint64_t cost,
+                                         const struct hr_context *context)
+{
+    if (!has_totals(version, context)) {
+        return;
+    }
+    struct hr_usage_counter counter = hr_usage_open(cell, version, context);
+    counter.record->keeps_whole = version->keeps_whole;
+    counter.level += cost;
+    add_spent(&counter, cost);
+    hr_usage_presume(&counter, cost);
+    hr_usage_mark(counter.pool, counter.index, hr_usage_is_significant(&counter));
+}
+
+/* Units that no other region has heard of are simply taken off the total. */
+static void add_refunded(struct hr_usage_counter *counter, uint64_t units)
+{
+    struct hr_usage *record = counter->record;
+    struct hr_usage_totals totals = own_totals(counter, units);
+    uint32_t cancelled = (uint32_t)hr_usage_min(units, record->unreported);
+    record->unreported -= cancelled;
+    totals.spent -= cancelled;
+    totals.refunded = hr_usage_min(totals.refunded + units - cancelled, HR_COST_MAX);
+    hr_usage_set_totals(record, counter->pool->regions.self, totals);
+    hr_usage_unpresume(counter, hr_usage_presumption(counter, hr_usage_net(counter), units));
+    if (units > cancelled) {
+        record->unsent = hr_usage_other_regions(counter->pool);
+        record->failures = 0;
+        hr_usage_mark(counter->pool, counter->index, true);
+    }
+}
+
+void hr_usage_note_refund(struct hr_cell *cell, const struct hr_version *version, uint64_t cost,
+                          const struct hr_context *context)
+{
+    if (has_totals(version, context)) {
+        struct hr_usage_counter counter = hr_usage_open(cell, version, context);
+        add_refunded(&counter, hr_usage_min(cost, hr_usage_excess(counter.level, counter.record->presumed)));
+        counter.record->presumed = hr_usage_min(counter.record->presumed, hr_usage_excess(counter.level, cost));
+    }
+}
+
+void hr_usage_note_undo(struct hr_cell *cell, const struct hr_version *version, uint64_t cost,
+                        const struct hr_context *context)
+{
+    if (has_totals(version, context) && (cell->flags & HR_CELL_USAGE) != 0) {
+        struct hr_usage_counter counter = hr_usage_open(cell, version, context);
+        add_refunded(&counter, cost);
+    }
+}
+
+void hr_usage_enter_epoch(struct hr_usage_counter *counter, struct hr_usage_epoch epoch)
+{
+    struct hr_usage *record = counter->record;
+    record->epoch = epoch;
+    record->presumed = record->unreported = record->own = 0;
+    memset(record->totals, 0, counter->pool->regions.count * sizeof(record->totals[0]));
+    counter->level = 0;
+}
+
+void hr_usage_note_reset(struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context)
+{
+    hr_state_advance(&cell->state, &version->rule, context);
+    struct hr_usage_counter counter = hr_usage_open(cell, version, context);
+    uint32_t now = wall_seconds(context), last = counter.record->epoch.since;
+    uint32_t since = now > last ? now : (uint32_t)hr_usage_min((uint64_t)last + 1, UINT32_MAX);
+    hr_usage_enter_epoch(&counter, (struct hr_usage_epoch){since, true});
+    counter.record->unsent = hr_usage_other_regions(counter.pool);
+    counter.record->failures = 0;
+    hr_usage_mark(counter.pool, counter.index, true);
+}
+
+static bool has_refunds(const struct hr_usage_pool *pool, const struct hr_usage *record)
+{
+    uint64_t refunded = 0;
+    for (uint32_t region = 0; region < pool->regions.count; region++) {
+        refunded |= hr_usage_totals(record, region).refunded;
+    }
+    return refunded != 0;
+}
+
+bool hr_usage_is_needed(const struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context)
+{
+    const struct hr_usage_pool *pool = context->usage;
+    if ((cell->flags & HR_CELL_USAGE) == 0 || !hr_usage_is_on(pool)) {
+        return false;
+    }
+    uint32_t index = hr_usage_find(pool, cell->id);
+    const struct hr_usage *record = hr_usage_at(pool, index);
+    const struct hr_rule *rule = &version->rule;
+    enum hr_usage_kind kind = hr_usage_kind_of(rule->algorithm);
+    if (kind == HR_USAGE_PERIODIC) { /* other regions would ignore totals that started again within the period */
+        union hr_state state = cell->state;
+        hr_state_advance(&state, rule, context);
+        return record->period == hr_usage_period_of(&state, rule) &&
+               (record->epoch.is_reset || has_refunds(pool, record));
+    }
+    if (has_recent_reset(record, context) || (record->epoch.is_reset && record->unsent != 0)) {
+        return true;
+    }
+    /* The report of a release may have to be sent again, until the slots have expired in the other region. */
+    hr_ns kept_ns = 2 * HR_USAGE_ACK_NS_MAX + (record->unsent != 0 ? (hr_ns)rule->ttl_ns : 0);
+    return hr_usage_is_urgent(pool, index) ||
+           (kind == HR_USAGE_SLOTS && record->reported_at > context->now.steady - kept_ns);
+}
+
+void hr_usage_forget(struct hr_usage_pool *pool, struct hr_cell *cell)
+{
+    if (pool->used > 0) {
+        hr_usage_erase(pool, cell->id);
+        cell->flags &= (uint16_t)~HR_CELL_USAGE;
+    }
+}

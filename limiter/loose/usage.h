@@ -1,0 +1,94 @@
+/* Usage: keeps a loose counter's record (pool.h) in step with what happens to the counter in this region. For the
+ * limiter's own files. Cells are up to date, and the context is turned to their version. */
+#ifndef HR_LIMITER_LOOSE_USAGE_H
+#define HR_LIMITER_LOOSE_USAGE_H
+
+#include "limiter/loose/pool.h"
+#include "limiter/memory/table.h"
+#include "limiter/policy/version.h"
+
+/* How an algorithm's usage is shared. */
+enum hr_usage_kind {
+    HR_USAGE_PERIODIC, /* fixed window, quota: the counter is the sum of all regions' totals for the period */
+    HR_USAGE_DECAYING, /* buckets, sliding window and log: each increase of a total is booked once, and decays */
+    HR_USAGE_SLOTS,    /* concurrency: slots.h */
+};
+
+enum hr_usage_kind hr_usage_kind_of(enum hr_algorithm algorithm);
+
+/* A counter with its record, at one instant. */
+struct hr_usage_counter {
+    struct hr_usage_pool *pool;
+    struct hr_usage *record;
+    uint32_t index;
+    enum hr_usage_kind kind;
+    struct hr_cell *cell;
+    const struct hr_version *version;
+    const struct hr_context *context;
+    uint64_t level; /* hr_state_spent */
+};
+
+static inline uint64_t hr_usage_min(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* By how much a exceeds b. */
+static inline uint64_t hr_usage_excess(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
+static inline bool hr_usage_is_on(const struct hr_usage_pool *pool)
+{
+    return pool->regions.count > 0 && !pool->is_suspended;
+}
+
+/* Finds or makes the record and brings it to now. What a counter without a record holds was spent in this region.
+ * Requires: hr_usage_is_on. */
+struct hr_usage_counter hr_usage_open(struct hr_cell *cell, const struct hr_version *version,
+                                      const struct hr_context *context);
+
+/* The number of the window or calendar period that a state is in. */
+int64_t hr_usage_period_of(const union hr_state *state, const struct hr_rule *rule);
+
+/* What all regions have spent and not refunded, by their totals. */
+uint64_t hr_usage_net(const struct hr_usage_counter *counter);
+
+/* Change the counter's state and level, not the totals. book returns what the state could take. */
+uint64_t hr_usage_book(struct hr_usage_counter *counter, uint64_t units);
+void hr_usage_unbook(struct hr_usage_counter *counter, uint64_t units);
+
+/* What the silent regions are presumed to spend while this side's net usage grows from `from` by `units`. */
+uint64_t hr_usage_presumption(const struct hr_usage_counter *counter, uint64_t from, uint64_t units);
+
+/* Books that, for units that were just added to the totals; or gives presumed units back. */
+void hr_usage_presume(struct hr_usage_counter *counter, uint64_t units);
+void hr_usage_unpresume(struct hr_usage_counter *counter, uint64_t units);
+void hr_usage_end_presumption(struct hr_usage_counter *counter); /* all of them, after a partition */
+
+/* Has unreported usage reached remaining / (8 x regions)? */
+bool hr_usage_is_significant(const struct hr_usage_counter *counter);
+
+/* Before a take of a loose limit, and before a refund; after a take was reverted. Slots: slots.h instead. */
+void hr_usage_note_take(struct hr_cell *cell, const struct hr_version *version, uint64_t cost,
+                        const struct hr_context *context);
+void hr_usage_note_refund(struct hr_cell *cell, const struct hr_version *version, uint64_t cost,
+                          const struct hr_context *context);
+void hr_usage_note_undo(struct hr_cell *cell, const struct hr_version *version, uint64_t cost,
+                        const struct hr_context *context);
+
+/* Before a counter is cleared: begins a new epoch, which the other regions hear of on the next tick. Not for slots.
+ * Requires: hr_usage_is_on. */
+void hr_usage_note_reset(struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context);
+
+/* Drops the totals of all regions. The caller clears the counter's state. */
+void hr_usage_enter_epoch(struct hr_usage_counter *counter, struct hr_usage_epoch epoch);
+
+/* Must an untouched counter stay for the sake of its record? */
+bool hr_usage_is_needed(const struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context);
+
+/* Drops the cell's record, if it has one. */
+void hr_usage_forget(struct hr_usage_pool *pool, struct hr_cell *cell);
+
+#endif

@@ -1,0 +1,127 @@
+#include "limiter/memory/accounts.h"
+
+#include "limiter/limiter_state.h"
+
+#define REPORT_EVERY_NS (60 * HR_NS_PER_S)
+
+static struct hr_version *version_of(const struct hr_limiter *limiter, uint32_t limit)
+{
+    return &limiter->versions.versions[limiter->versions.of_limit[limit]];
+}
+
+static enum hr_retention retention_of(const struct hr_limit *limit, const struct hr_version *version)
+{
+    if (version->cap.number != 0) { /* other regions rely on what a strict global counter has spent */
+        return HR_RETAIN_ALWAYS;
+    }
+    if (limit->mode == HR_SHADOW) {
+        return HR_RETAIN_SPARE;
+    }
+    return hr_limit_can_evict(limit) && limit->on_full == HR_FULL_EVICT ? HR_RETAIN_HEAVY : HR_RETAIN_ALWAYS;
+}
+
+static void count_user(struct hr_budget *budget, const struct hr_limit *limit)
+{
+    const struct hr_algorithm_ops *ops = hr_algorithm(limit->rule.algorithm);
+    budget->users[HR_POOL_COUNTERS]++;
+    budget->users[HR_POOL_LOG_BLOCKS] += ops->has_log || limit->penalty != NULL;
+    budget->users[HR_POOL_LEASES] += ops->has_leases;
+    budget->users[HR_POOL_RESERVES] += limit->durability == HR_RESERVED && !ops->has_leases;
+}
+
+void hr_limiter_open_accounts(struct hr_limiter *limiter)
+{
+    struct hr_budget *budget = &limiter->budget;
+    hr_budget_close_all(budget);
+    for (uint32_t i = 0; i < limiter->set->limit_count; i++) {
+        budget->accounts[version_of(limiter, i)->account].is_open = true;
+    }
+    for (uint32_t i = 0, from = 0; i < limiter->set->limit_count; i++) {
+        const struct hr_limit *limit = &limiter->set->limits[i];
+        struct hr_version *version = version_of(limiter, i);
+        if (version->account == 0) {
+            version->account = hr_budget_open(budget, &from);
+            hr_stats_open(&limiter->stats, version->account);
+        }
+        if (version->account != 0) {
+            budget->accounts[version->account].retention = retention_of(limit, version);
+        }
+        if (limit->mode == HR_ENFORCE) {
+            count_user(budget, limit);
+        }
+    }
+}
+
+struct hr_pool_use hr_limiter_pool_use(const struct hr_limiter *limiter, enum hr_pool pool)
+{
+    const struct hr_limiter_sizes *sizes = &limiter->sizes;
+    switch (pool) {
+    case HR_POOL_LOG_BLOCKS:
+        return (struct hr_pool_use){sizes->log_blocks_max - hr_log_pool_available(&limiter->logs),
+                                    sizes->log_blocks_max};
+    case HR_POOL_LEASES:
+        return (struct hr_pool_use){sizes->leases_max - hr_lease_pool_available(&limiter->leases), sizes->leases_max};
+    case HR_POOL_RESERVES:
+        return (struct hr_pool_use){limiter->reserves.used, sizes->reserves_max};
+    case HR_POOL_COUNTERS:
+    case HR_POOLS:
+        break;
+    }
+    return (struct hr_pool_use){limiter->table.count, limiter->table.count_max};
+}
+
+struct hr_pool_use hr_limiter_throttle_rates(const struct hr_limiter *limiter)
+{
+    return (struct hr_pool_use){hr_versions_spot_count(&limiter->versions),
+                                hr_versions_spot_count_max(&limiter->versions)};
+}
+
+static uint16_t account_of(const struct hr_limiter *limiter, uint32_t limit)
+{
+    return limit < limiter->versions.limit_count ? version_of(limiter, limit)->account : HR_ACCOUNT_THROTTLE;
+}
+
+struct hr_account_report hr_limiter_account(const struct hr_limiter *limiter, uint32_t limit)
+{
+    uint16_t number = account_of(limiter, limit);
+    const struct hr_account *account = &limiter->budget.accounts[number];
+    return (struct hr_account_report){
+        .name = number == HR_ACCOUNT_THROTTLE ? HR_SPAN("(throttle)") : limiter->set->limits[limit].name,
+        .counters = limiter->budget.held[HR_POOL_COUNTERS][number],
+        .evicted = account->evicted,
+        .refused = account->refused,
+        .short_of = account->short_of,
+    };
+}
+
+void hr_limiter_set_is_own(struct hr_limiter *limiter, hr_stats_is_own *is_own, const void *user)
+{
+    limiter->stats.is_own = is_own;
+    limiter->stats.user = user;
+}
+
+struct hr_limit_stats *hr_limiter_stats(struct hr_limiter *limiter, uint32_t limit)
+{
+    return &limiter->stats.by_account[account_of(limiter, limit)];
+}
+
+void hr_limiter_count_slots(struct hr_limiter *limiter, struct hr_now now)
+{
+    const struct hr_context context = hr_limiter_context(limiter, now);
+    hr_stats_count_slots(&limiter->stats, &context);
+}
+
+bool hr_limiter_next_overflow(struct hr_limiter *limiter, hr_ns now, uint32_t *cursor,
+                              struct hr_account_report *ret_report)
+{
+    for (; *cursor <= limiter->versions.limit_count; ++*cursor) {
+        struct hr_account *account = &limiter->budget.accounts[account_of(limiter, *cursor)];
+        if (account->reported != account->evicted + account->refused && now >= account->quiet_until) {
+            account->reported = account->evicted + account->refused;
+            account->quiet_until = now + REPORT_EVERY_NS;
+            *ret_report = hr_limiter_account(limiter, *cursor);
+            return true;
+        }
+    }
+    return false;
+}

@@ -1,0 +1,31 @@
+/* Accounts: ties limits to the budget (table/budget.h), and reports what they hold and have lost.
+ * Thread: the limiter's. Pure. */
+#ifndef HR_LIMITER_MEMORY_ACCOUNTS_H
+#define HR_LIMITER_MEMORY_ACCOUNTS_H
+
+#include "limiter/limiter.h"
+#include "limiter/memory/budget.h"
+
+/* Gives each limit of a set that was just loaded its account. */
+void hr_limiter_open_accounts(struct hr_limiter *limiter);
+
+struct hr_pool_use hr_limiter_pool_use(const struct hr_limiter *limiter, enum hr_pool pool);
+struct hr_pool_use hr_limiter_throttle_rates(const struct hr_limiter *limiter);
+
+struct hr_account_report {
+    struct hr_span name;
+    uint64_t counters;
+    uint64_t evicted; /* counters that had spent something */
+    uint64_t refused; /* requests; those of a shadow limit went uncounted instead */
+    enum hr_pool short_of;
+};
+
+/* `limit` is an index into the set in force. The index after the last is `throttle`, named "(throttle)". */
+struct hr_account_report hr_limiter_account(const struct hr_limiter *limiter, uint32_t limit);
+
+/* Finds the next limit from *cursor (0 at first) that has evicted or refused since it was last found. Each is found
+ * once a minute at most. */
+bool hr_limiter_next_overflow(struct hr_limiter *limiter, hr_ns now, uint32_t *cursor,
+                              struct hr_account_report *ret_report);
+
+#endif

@@ -1,0 +1,131 @@
+#include "limiter/memory/budget.h"
+
+#include <stdalign.h>
+
+/* Fractions of a pool, as divisors. */
+#define TIGHT_FREE 5    /* it is tight with less than this left */
+#define FLOOD_GROWTH 20 /* a limit is flooded when it has grown by this since, or makes it tight alone, */
+#define FLOOD_ENDED 64  /* until it has shrunk to this */
+#define ALWAYS_LEFT 100 /* no limit that cannot be evicted takes the last of it */
+
+/* Known keys go on for longer than new ones. */
+#define KNOWN_KEY_FACTOR 4
+
+#define ACCOUNTS_PER_CLAIM 16
+
+void hr_budget_init(struct hr_budget *budget, uint32_t limits_max, struct hr_bump *bump)
+{
+    /* A deleted limit keeps its account until its counters are swept, as it does its version. */
+    uint32_t count = 3 * limits_max + HR_ACCOUNT_THROTTLE + 1;
+    *budget = (struct hr_budget){.account_count = HR_ACCOUNT_THROTTLE + 1, .account_count_max = count};
+    budget->accounts = hr_bump_take(bump, count, sizeof(struct hr_account), alignof(struct hr_account));
+    for (enum hr_pool pool = 0; pool < HR_POOLS; pool++) {
+        budget->held[pool] = hr_bump_take(bump, count, sizeof(uint32_t), alignof(uint32_t));
+    }
+    if (budget->accounts != NULL) {
+        budget->accounts[HR_ACCOUNT_THROTTLE] = (struct hr_account){.retention = HR_RETAIN_HEAVY, .is_open = true};
+    }
+}
+
+void hr_budget_close_all(struct hr_budget *budget)
+{
+    for (uint32_t i = HR_ACCOUNT_THROTTLE + 1; i < budget->account_count; i++) {
+        budget->accounts[i].is_open = false;
+        budget->accounts[i].retention = HR_RETAIN_SPARE;
+    }
+    for (enum hr_pool pool = 0; pool < HR_POOLS; pool++) {
+        budget->users[pool] = budget->pressure[pool].claims_to_survey = 0;
+    }
+}
+
+static bool is_free(const struct hr_budget *budget, uint32_t account)
+{
+    bool is = !budget->accounts[account].is_open;
+    for (enum hr_pool pool = 0; pool < HR_POOLS; pool++) {
+        is &= budget->held[pool][account] == 0;
+    }
+    return is;
+}
+
+uint16_t hr_budget_open(struct hr_budget *budget, uint32_t *from)
+{
+    while (++*from < budget->account_count_max) {
+        if (is_free(budget, *from)) {
+            budget->accounts[*from] = (struct hr_account){.is_open = true};
+            budget->account_count = *from < budget->account_count ? budget->account_count : *from + 1;
+            return (uint16_t)*from;
+        }
+    }
+    return 0;
+}
+
+static uint32_t growth(const struct hr_budget *budget, uint32_t account, enum hr_pool pool)
+{
+    uint32_t held = budget->held[pool][account], baseline = budget->accounts[account].baseline[pool];
+    return held > baseline ? held - baseline : 0;
+}
+
+static void review(struct hr_budget *budget, uint32_t number, enum hr_pool pool, uint32_t max)
+{
+    struct hr_account *account = &budget->accounts[number];
+    uint32_t held = budget->held[pool][number];
+    if (!budget->pressure[pool].is_tight) {
+        account->baseline[pool] = held;
+        account->is_flooded[pool] = false;
+    }
+    account->is_flooded[pool] |= growth(budget, number, pool) > max / FLOOD_GROWTH || held > max - max / TIGHT_FREE;
+    account->is_flooded[pool] &= held > max / FLOOD_ENDED;
+}
+
+static void survey(struct hr_budget *budget, enum hr_pool pool, struct hr_pool_use use)
+{
+    const uint32_t *held = budget->held[pool];
+    struct hr_pressure sums = {0};
+    for (uint32_t i = 1; i < budget->account_count; i++) {
+        const struct hr_account *account = &budget->accounts[i];
+        review(budget, i, pool, use.max);
+        sums.spare += account->retention == HR_RETAIN_SPARE ? held[i] : 0;
+        sums.evictable += account->retention == HR_RETAIN_HEAVY ? held[i] : 0;
+        if (account->retention == HR_RETAIN_HEAVY && account->is_flooded[pool]) {
+            sums.flooded += held[i];
+            sums.victim = held[i] > held[sums.victim] ? (uint16_t)i : sums.victim;
+        }
+    }
+    sums.is_tight = use.max - use.used + sums.spare <= use.max / TIGHT_FREE;
+    /* With many limits the sums may be stale, but by well under the part of the pool that is always left. */
+    uint32_t claims = budget->account_count / ACCOUNTS_PER_CLAIM, claims_max = use.max / ALWAYS_LEFT / 4;
+    sums.claims_to_survey = claims < claims_max ? claims : claims_max;
+    budget->pressure[pool] = sums;
+}
+
+void hr_budget_observe(struct hr_budget *budget, enum hr_pool pool, struct hr_pool_use use)
+{
+    struct hr_pressure *pressure = &budget->pressure[pool];
+    if (use.max - use.used > use.max / TIGHT_FREE) {
+        *pressure = (struct hr_pressure){0};
+    } else if (pressure->claims_to_survey == 0) {
+        survey(budget, pool, use);
+    } else {
+        pressure->claims_to_survey--;
+    }
+}
+
+/* A limit may grow until it has grown by as much as is still available. So a flood gets half of what was left when the
+ * pool became tight, a second flood half of the rest, and a limit that grows slowly is not affected. */
+bool hr_budget_permits(const struct hr_budget *budget, uint16_t account, enum hr_pool pool, struct hr_pool_use use,
+                       enum hr_claim claim)
+{
+    const struct hr_pressure *pressure = &budget->pressure[pool];
+    if (!pressure->is_tight || budget->accounts[account].retention != HR_RETAIN_ALWAYS) {
+        return true;
+    }
+    bool is_flooded = budget->accounts[account].is_flooded[pool];
+    bool is_alone = budget->users[pool] <= 1 && budget->held[pool][HR_ACCOUNT_THROTTLE] == 0;
+    uint64_t available = (uint64_t)(use.max - use.used) + pressure->spare;
+    available += is_flooded ? pressure->flooded : pressure->evictable;
+    if (is_flooded && available <= use.max / ALWAYS_LEFT) {
+        return false;
+    }
+    return is_alone || claim == HR_CLAIM_COPY ||
+           growth(budget, account, pool) < available * (claim == HR_CLAIM_KNOWN_KEY ? KNOWN_KEY_FACTOR : 1);
+}

@@ -1,0 +1,93 @@
+/* Budget: how much of each memory pool each limit holds, and who gives way when a pool runs short (adr/0015).
+ *
+ * A pool is tight once enforced limits hold 80 % of it. From then on the budget measures how much each limit grows,
+ * which tells a flooded limit from one that is merely large.
+ *
+ * Thread: the limiter's. Pure. Memory: handed in, zero-filled. */
+#ifndef HR_LIMITER_MEMORY_BUDGET_H
+#define HR_LIMITER_MEMORY_BUDGET_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/bump.h"
+#include "base/units.h"
+
+enum hr_pool { HR_POOL_COUNTERS, HR_POOL_LOG_BLOCKS, HR_POOL_LEASES, HR_POOL_RESERVES, HR_POOLS };
+
+enum hr_retention {
+    HR_RETAIN_ALWAYS, /* never evicted: new keys are refused instead */
+    HR_RETAIN_HEAVY,  /* the least-spent counters may be evicted */
+    HR_RETAIN_SPARE,  /* only while memory is plentiful: shadow limits and deleted ones */
+};
+
+/* A limit keeps its account through all of its versions. Account 0 is not tracked. */
+#define HR_ACCOUNT_THROTTLE 1
+
+struct hr_account {
+    enum hr_retention retention;
+    uint32_t baseline[HR_POOLS]; /* held when the pool became tight */
+    bool is_flooded[HR_POOLS];
+    bool is_open; /* its limit is in force */
+    uint64_t evicted, refused;
+    enum hr_pool short_of; /* at the last eviction or refusal */
+    uint64_t reported;     /* evicted + refused at the last report */
+    hr_ns quiet_until;
+};
+
+/* Sums over the accounts, as of the last survey. */
+struct hr_pressure {
+    bool is_tight;
+    uint32_t spare, evictable, flooded; /* held under RETAIN_SPARE; RETAIN_HEAVY; of the latter, by flooded limits */
+    uint16_t victim;                    /* the largest flooded account that may be evicted; 0: none */
+    uint32_t claims_to_survey;
+};
+
+struct hr_budget {
+    struct hr_account *accounts;
+    uint32_t *held[HR_POOLS]; /* by account */
+    uint32_t account_count, account_count_max;
+    uint32_t users[HR_POOLS]; /* enforced limits that draw on the pool */
+    struct hr_pressure pressure[HR_POOLS];
+};
+
+struct hr_pool_use {
+    uint32_t used, max;
+};
+
+static inline void hr_held_add(uint32_t *held, uint16_t account)
+{
+    if (account != 0) {
+        held[account]++;
+    }
+}
+
+static inline void hr_held_remove(uint32_t *held, uint16_t account)
+{
+    if (account != 0 && held[account] > 0) {
+        held[account]--;
+    }
+}
+
+void hr_budget_init(struct hr_budget *budget, uint32_t limits_max, struct hr_bump *bump);
+
+/* Before a limit set is loaded: closes the accounts of all limits. The caller reopens those that stay. */
+void hr_budget_close_all(struct hr_budget *budget);
+
+/* Opens an empty account, searching from *from, which starts at 0. Returns 0 if there is none. */
+uint16_t hr_budget_open(struct hr_budget *budget, uint32_t *from);
+
+/* Call before each claim on a pool. O(1) while the pool is not tight, and on average. */
+void hr_budget_observe(struct hr_budget *budget, enum hr_pool pool, struct hr_pool_use use);
+
+enum hr_claim {
+    HR_CLAIM_NEW_KEY,
+    HR_CLAIM_KNOWN_KEY, /* another lease, log block or reserve for a counter that exists */
+    HR_CLAIM_COPY,      /* state that another node has already admitted requests by */
+};
+
+/* May an enforced limit take more of a pool? One that cannot be evicted must leave room for the others. */
+bool hr_budget_permits(const struct hr_budget *budget, uint16_t account, enum hr_pool pool, struct hr_pool_use use,
+                       enum hr_claim claim);
+
+#endif

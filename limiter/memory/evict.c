@@ -1,0 +1,150 @@
+#include "limiter/memory/evict.h"
+
+#include "base/u128.h"
+#include "limiter/persist/save.h"
+
+/* The sample grows to the larger size while even its least-spent counter has used half of its limit. */
+#define SAMPLE_MIN 16
+#define SAMPLE_MAX 128
+
+#define START_TRIES_MAX 32
+
+struct sample {
+    const struct hr_eviction *eviction;
+    struct hr_context context;
+    uint32_t count;
+    struct hr_cell *least;
+    uint64_t spent, capacity; /* of that one */
+};
+
+static bool is_complete(const struct sample *sample)
+{
+    uint32_t size = sample->spent == 0 ? 1 : 2 * sample->spent < sample->capacity ? SAMPLE_MIN : SAMPLE_MAX;
+    return sample->count >= size;
+}
+
+static bool is_target(const struct hr_limiter *limiter, const struct hr_eviction *eviction, uint16_t account)
+{
+    return limiter->budget.accounts[account].retention == eviction->retention &&
+           (eviction->account == 0 || eviction->account == account);
+}
+
+static bool is_in_use(const struct hr_limiter *limiter, const struct hr_eviction *eviction, struct hr_id128 id)
+{
+    if (eviction->keep != NULL) {
+        return hr_id128_equal(*eviction->keep, id);
+    }
+    for (uint32_t i = 0; i < limiter->touched_count; i++) {
+        if (hr_id128_equal(limiter->touched[i].id, id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_candidate(const struct hr_limiter *limiter, const struct hr_eviction *eviction,
+                         const struct hr_cell *cell)
+{
+    const struct hr_version *version = &limiter->versions.versions[cell->version];
+    return is_target(limiter, eviction, version->account) && version->cap.number == 0 && cell->reserve == 0 &&
+           (eviction->pool != HR_POOL_LOG_BLOCKS || hr_algorithm(version->rule.algorithm)->has_log) &&
+           !is_in_use(limiter, eviction, cell->id);
+}
+
+/* Counters are compared by the fraction of their limit that they have spent. */
+static void consider(struct hr_limiter *limiter, struct sample *sample, struct hr_cell *cell)
+{
+    if (cell == NULL || !is_candidate(limiter, sample->eviction, cell)) {
+        return;
+    }
+    const struct hr_version *version = hr_limiter_bring_up_to_date(limiter, cell, &sample->context);
+    uint64_t spent = version == NULL ? 0 : hr_state_spent(&cell->state, &version->rule, &sample->context);
+    uint64_t capacity = version == NULL ? 1 : version->rule.capacity;
+    if (version != NULL && version->rule.algorithm == HR_STRIKES) { /* full while a step holds */
+        capacity = limiter->set->limits[version->limit].penalty->steps[0].after;
+        spent += hr_strikes_is_sanctioned(&cell->state.strikes) ? capacity : 0;
+    }
+    if (sample->count++ == 0 ||
+        !hr_u128_le(hr_u128_mul(sample->spent, capacity), hr_u128_mul(spent, sample->capacity))) {
+        sample->least = cell;
+        sample->spent = spent;
+        sample->capacity = capacity;
+    }
+}
+
+/* Every counter must be as likely a start as any other. A hand that went round, or a start in a gap, would evict as
+ * much from sparse stretches of the table as from dense ones, whose runs would then grow without bound. */
+static uint64_t random_start(struct hr_limiter *limiter, const struct hr_eviction *eviction)
+{
+    uint64_t at, tries = 0;
+    do {
+        at = hr_rng_below(&limiter->rng, hr_table_cell_count(&limiter->table));
+    } while (++tries < START_TRIES_MAX && !is_candidate(limiter, eviction, &limiter->table.cells[at]));
+    return at;
+}
+
+/* Neighbours in the table are unrelated, since ids are hashes. */
+static void sample_table(struct hr_limiter *limiter, struct sample *sample)
+{
+    uint64_t count = hr_table_cell_count(&limiter->table);
+    uint64_t at = random_start(limiter, sample->eviction);
+    for (uint64_t i = 0, seen = 0; i < count && seen < HR_EVICT_SCAN_MAX && !is_complete(sample); i++) {
+        struct hr_cell *cell = &limiter->table.cells[at];
+        /* Empty cells do not count where the table is the full pool: its tail and absent partitions are long gaps. */
+        seen += cell->version != 0 || sample->eviction->pool != HR_POOL_COUNTERS;
+        consider(limiter, sample, cell);
+        at = at + 1 < count ? at + 1 : 0;
+    }
+}
+
+static struct hr_cell *random_holder(struct hr_limiter *limiter, const struct hr_eviction *eviction)
+{
+    if (eviction->pool == HR_POOL_LEASES) {
+        const struct hr_lease *lease = &limiter->leases.leases[hr_rng_below(&limiter->rng, limiter->leases.fresh)];
+        return is_target(limiter, eviction, lease->account) ? hr_table_find(&limiter->table, lease->counter) : NULL;
+    }
+    const struct hr_log_block *block = &limiter->logs.blocks[hr_rng_below(&limiter->rng, limiter->logs.fresh)];
+    return is_target(limiter, eviction, block->account) ? hr_table_find_prefix(&limiter->table, block->counter_prefix)
+                                                        : NULL;
+}
+
+/* The counters that hold blocks or leases may be rare in the table, so they are found from the pool. */
+static void sample_pool(struct hr_limiter *limiter, struct sample *sample)
+{
+    for (uint32_t i = 0; i < HR_EVICT_SCAN_MAX && !is_complete(sample); i++) {
+        consider(limiter, sample, random_holder(limiter, sample->eviction));
+    }
+}
+
+/* Eviction never waits for the store. A record that is not deleted stays true, and goes when the log is folded. While
+ * the store is being loaded none is deleted: a later record may bring the counter back. */
+static void drop(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)
+{
+    struct hr_id128 id = cell->id;
+    bool is_stored = (cell->flags & HR_CELL_STORED) != 0;
+    (void)hr_limiter_drop_note(limiter, cell);
+    hr_state_clear(&cell->state, &limiter->versions.versions[cell->version].rule, context);
+    hr_limiter_erase_cell(limiter, cell);
+    if (is_stored && limiter->sizes.saves && !limiter->is_loading) {
+        hr_limiter_forget_again(limiter, id);
+    }
+}
+
+bool hr_evict_one(struct hr_limiter *limiter, const struct hr_eviction *eviction, struct hr_now now)
+{
+    struct sample sample = {.eviction = eviction, .context = hr_limiter_context(limiter, now)};
+    if (eviction->pool == HR_POOL_LOG_BLOCKS || eviction->pool == HR_POOL_LEASES) {
+        sample_pool(limiter, &sample);
+    }
+    if (eviction->pool == HR_POOL_COUNTERS || (eviction->pool == HR_POOL_LOG_BLOCKS && !is_complete(&sample))) {
+        sample_table(limiter, &sample);
+    }
+    if (sample.least == NULL) {
+        return false;
+    }
+    struct hr_account *account = &limiter->budget.accounts[limiter->versions.versions[sample.least->version].account];
+    account->evicted += sample.spent > 0;
+    account->short_of = eviction->pool;
+    drop(limiter, sample.least, &sample.context);
+    return true;
+}

@@ -1,0 +1,20 @@
+/* Evict: drops the least-spent counter of a random sample, to free a unit of a pool. For the limiter's own files. */
+#ifndef HR_LIMITER_MEMORY_EVICT_H
+#define HR_LIMITER_MEMORY_EVICT_H
+
+#include "limiter/limiter_state.h"
+
+/* A search looks at so many cells, blocks or leases at most. */
+#define HR_EVICT_SCAN_MAX 2048U
+
+struct hr_eviction {
+    enum hr_pool pool;
+    enum hr_retention retention; /* of the accounts to take from: SPARE or HEAVY */
+    uint16_t account;            /* only from this one; 0: from any */
+    const struct hr_id128 *keep; /* the counter that needs the room; NULL: the touched ones */
+};
+
+/* False: none was found. Otherwise pointers to cells end. */
+bool hr_evict_one(struct hr_limiter *limiter, const struct hr_eviction *eviction, struct hr_now now);
+
+#endif

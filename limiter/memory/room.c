@@ -1,0 +1,324 @@
+#include "limiter/memory/room.h"
+
+#include "base/inline.h"
+#include "limiter/memory/accounts.h"
+#include "limiter/memory/evict.h"
+
+/* Above half full, each new counter moves the sweep on by so many cells. A sweep that fell behind a flood would leave
+ * the cells ahead of it overfull, and every insertion there slow. */
+#define SWEEP_CELLS_PER_INSERT 16
+
+/* Shadow limits leave this fraction of a pool free. An evicted lease is free only once its end is saved, so enforced
+ * limits cannot wait until the last unit is gone. */
+#define SHADOWS_LEAVE 10
+
+/* Units of each pool. */
+struct need {
+    uint32_t of[HR_POOLS];
+};
+
+static bool is_plentiful(const struct hr_limiter *limiter, enum hr_pool pool, uint32_t units)
+{
+    struct hr_pool_use use = hr_limiter_pool_use(limiter, pool);
+    return use.used + units <= use.max - (limiter->sizes.never_evicts ? 0 : use.max / SHADOWS_LEAVE);
+}
+
+static bool is_free(const struct hr_limiter *limiter, enum hr_pool pool, uint32_t units)
+{
+    struct hr_pool_use use = hr_limiter_pool_use(limiter, pool);
+    return use.used + units <= use.max;
+}
+
+static struct hr_account *account_of(const struct hr_limiter *limiter, const struct hr_version *version)
+{
+    return &limiter->budget.accounts[version->account];
+}
+
+/* --- making room in one pool --- */
+
+static bool is_permitted(struct hr_limiter *limiter, const struct hr_version *version, enum hr_pool pool,
+                         enum hr_claim claim)
+{
+    struct hr_pool_use use = hr_limiter_pool_use(limiter, pool);
+    hr_budget_observe(&limiter->budget, pool, use);
+    return limiter->sizes.never_evicts || limiter->is_loading ||
+           hr_budget_permits(&limiter->budget, version->account, pool, use, claim);
+}
+
+static bool evict_shadow(struct hr_limiter *limiter, enum hr_pool pool, const struct hr_id128 *keep, struct hr_now now)
+{
+    uint64_t spare = limiter->budget.pressure[pool].spare;
+    bool can_be_found = spare > 0 && spare * HR_EVICT_SCAN_MAX >= hr_limiter_pool_use(limiter, pool).used;
+    return can_be_found && hr_evict_one(limiter, &(struct hr_eviction){pool, HR_RETAIN_SPARE, 0, keep}, now);
+}
+
+static bool evict_enforced(struct hr_limiter *limiter, enum hr_pool pool, const struct hr_id128 *keep,
+                           struct hr_now now)
+{
+    const struct hr_pressure *pressure = &limiter->budget.pressure[pool];
+    return pressure->evictable > 0 &&
+           hr_evict_one(limiter, &(struct hr_eviction){pool, HR_RETAIN_HEAVY, pressure->victim, keep}, now);
+}
+
+/* Frees units for enforced limits. `keep` as in struct hr_eviction. */
+static bool free_up(struct hr_limiter *limiter, enum hr_pool pool, uint32_t units, const struct hr_id128 *keep,
+                    struct hr_now now)
+{
+    for (uint32_t i = 0; i < units && !limiter->sizes.never_evicts && !is_plentiful(limiter, pool, units); i++) {
+        if (!evict_shadow(limiter, pool, keep, now) && !is_free(limiter, pool, units)) {
+            (void)evict_enforced(limiter, pool, keep, now);
+        }
+    }
+    return is_free(limiter, pool, units);
+}
+
+enum hr_err hr_room_error(const struct hr_limiter *limiter, const struct hr_version *version)
+{
+    return account_of(limiter, version)->retention == HR_RETAIN_SPARE ? HR_E_NOT_FOUND : HR_E_FULL;
+}
+
+bool hr_room_claim(struct hr_limiter *limiter, struct hr_id128 counter, const struct hr_version *version,
+                   enum hr_pool pool, uint32_t units)
+{
+    if (account_of(limiter, version)->retention == HR_RETAIN_SPARE) {
+        return is_plentiful(limiter, pool, units);
+    }
+    const struct hr_now now = {limiter->steady, limiter->wall};
+    return is_permitted(limiter, version, pool, HR_CLAIM_COPY) && free_up(limiter, pool, units, &counter, now);
+}
+
+bool hr_room_permits_new_log(struct hr_limiter *limiter, const struct hr_version *version)
+{
+    return is_permitted(limiter, version, HR_POOL_COUNTERS, HR_CLAIM_NEW_KEY) &&
+           is_permitted(limiter, version, HR_POOL_LOG_BLOCKS, HR_CLAIM_NEW_KEY);
+}
+
+/* --- cells and reserves --- */
+
+static struct hr_cell *insert(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_version *version)
+{
+    struct hr_cell *cell = hr_table_insert(&limiter->table, id, hr_limiter_version_number(limiter, version));
+    if (cell != NULL) {
+        hr_held_add(limiter->budget.held[HR_POOL_COUNTERS], version->account);
+    }
+    if (limiter->table.count > limiter->table.count_max / 2 && limiter->sweep_due < HR_SWEEP_CELLS_WHEN_SHORT) {
+        limiter->sweep_due += SWEEP_CELLS_PER_INSERT;
+    }
+    return cell;
+}
+
+struct hr_cell *hr_limiter_insert_cell(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_version *version)
+{
+    return hr_room_claim(limiter, id, version, HR_POOL_COUNTERS, 1) ? insert(limiter, id, version) : NULL;
+}
+
+struct hr_cell *hr_room_for_booking(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context)
+{
+    const struct hr_version *version = &limiter->versions.versions[cell->version];
+    const struct hr_id128 id = cell->id;
+    context->booked_prefix = (uint32_t)(id.hi >> 32);
+    struct hr_room needed = hr_state_needs_room(&cell->state, &version->rule, context);
+    bool is_first_lease = needed.leases > 0 && hr_state_is_untouched(&cell->state, &version->rule, context);
+    enum hr_pool pool = is_first_lease ? HR_POOL_LEASES : HR_POOL_LOG_BLOCKS;
+    if (needed.log_blocks == 0 && !is_first_lease) {
+        return cell;
+    }
+    return hr_room_claim(limiter, id, version, pool, 1) ? hr_table_find(&limiter->table, id) : NULL;
+}
+
+void hr_room_add_reserve(struct hr_limiter *limiter, struct hr_cell *cell)
+{
+    cell->reserve = hr_reserve_new(&limiter->reserves, cell->id);
+    if (cell->reserve != 0) {
+        uint16_t account = limiter->versions.versions[cell->version].account;
+        limiter->reserves.reserves[cell->reserve].account = account;
+        hr_held_add(limiter->reserves.held, account);
+    }
+}
+
+void hr_room_sweep_due(struct hr_limiter *limiter, struct hr_now now)
+{
+    if (limiter->sweep_due > 0) {
+        hr_limiter_sweep_cells(limiter, limiter->sweep_due, now);
+        limiter->sweep_due = 0;
+    }
+}
+
+/* --- the request at hand --- */
+
+static bool lacks_reserve(const struct hr_limiter *limiter, const struct hr_touched *touched)
+{
+    return hr_limiter_is_reserved(limiter, touched) && limiter->sizes.reserves_max > 0 &&
+           (touched->cell == NULL || touched->cell->reserve == 0);
+}
+
+/* The most that charging a counter can take. */
+static struct need most_needed(const struct hr_limiter *limiter, const struct hr_touched *touched)
+{
+    const struct hr_algorithm_ops *ops = hr_algorithm(touched->version->rule.algorithm);
+    if (hr_limiter_has_no_cell(touched->version)) {
+        return (struct need){{0}};
+    }
+    return (struct need){{
+        [HR_POOL_COUNTERS] = touched->cell == NULL,
+        [HR_POOL_LOG_BLOCKS] = ops->has_log,
+        [HR_POOL_LEASES] = ops->has_leases,
+        [HR_POOL_RESERVES] = lacks_reserve(limiter, touched),
+    }};
+}
+
+void hr_room_find(struct hr_limiter *limiter)
+{
+    bool draws = false;
+    for (uint32_t i = 0; i < limiter->touched_count; i++) {
+        struct hr_touched *touched = &limiter->touched[i];
+        const struct hr_algorithm_ops *ops = hr_algorithm(touched->version->rule.algorithm);
+        bool has_cell = !hr_limiter_has_no_cell(touched->version);
+        touched->cell = has_cell ? hr_table_find(&limiter->table, touched->id) : NULL;
+        draws |=
+            has_cell && (touched->cell == NULL || ops->has_log || ops->has_leases || lacks_reserve(limiter, touched));
+    }
+    limiter->draws_room = draws;
+}
+
+static bool may_be_refused(const struct hr_limiter *limiter, const struct hr_touched *touched)
+{
+    if (account_of(limiter, touched->version)->retention != HR_RETAIN_ALWAYS && !limiter->sizes.never_evicts) {
+        return false;
+    }
+    const struct need need = most_needed(limiter, touched);
+    for (enum hr_pool pool = 0; pool < HR_POOLS; pool++) {
+        if (need.of[pool] > 0 && !is_plentiful(limiter, pool, limiter->touched_count)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void hr_room_locate(struct hr_limiter *limiter, struct hr_now now)
+{
+    hr_room_find(limiter);
+    for (uint32_t i = 0; limiter->draws_room && i < limiter->touched_count; i++) {
+        if (may_be_refused(limiter, &limiter->touched[i])) {
+            hr_limiter_sweep_cells(limiter, HR_SWEEP_CELLS_WHEN_SHORT, now);
+            hr_room_find(limiter);
+            return;
+        }
+    }
+}
+
+static void count_refusal(struct hr_limiter *limiter, const struct hr_touched *touched, enum hr_pool pool)
+{
+    struct hr_account *account = account_of(limiter, touched->version);
+    account->refused++;
+    account->short_of = pool;
+}
+
+/* What the request takes of each pool, and a limit that does. */
+struct claims {
+    struct need total;
+    const struct hr_touched *by[HR_POOLS];
+};
+
+/* Adds a counter's needs. False: its limit may not have them. */
+static bool add_claim(struct hr_limiter *limiter, const struct hr_touched *touched, const struct hr_context *context,
+                      struct claims *claims)
+{
+    enum hr_claim claim = touched->cell == NULL ? HR_CLAIM_NEW_KEY : HR_CLAIM_KNOWN_KEY;
+    struct need need = most_needed(limiter, touched);
+    if (need.of[HR_POOL_LOG_BLOCKS] > 0) {
+        need.of[HR_POOL_LOG_BLOCKS] = hr_state_needs_room(touched->state, &touched->version->rule, context).log_blocks;
+    }
+    for (enum hr_pool pool = 0; pool < HR_POOLS; pool++) {
+        if (need.of[pool] == 0) {
+            continue;
+        }
+        if (touched->mode == HR_SHADOW ? !is_plentiful(limiter, pool, claims->total.of[pool] + 1)
+                                       : !is_permitted(limiter, touched->version, pool, claim)) {
+            count_refusal(limiter, touched, pool);
+            return false;
+        }
+        claims->total.of[pool]++;
+        claims->by[pool] = touched;
+    }
+    return true;
+}
+
+/* Cells move when others come or go. */
+static void find_again(struct hr_limiter *limiter)
+{
+    for (uint32_t i = 0; i < limiter->touched_count; i++) {
+        struct hr_touched *touched = &limiter->touched[i];
+        if (!hr_limiter_has_no_cell(touched->version)) {
+            bool is_copy = touched->state == &touched->fresh;
+            touched->cell = hr_table_find(&limiter->table, touched->id);
+            touched->state = touched->cell == NULL || is_copy ? &touched->fresh : &touched->cell->state;
+        }
+    }
+}
+
+/* Nothing is evicted before every limit's claim is permitted. */
+static bool claim_enforced(struct hr_limiter *limiter, const struct hr_context *context, struct claims *claims)
+{
+    for (uint32_t i = 0; i < limiter->touched_count; i++) {
+        const struct hr_touched *touched = &limiter->touched[i];
+        if (touched->is_charged && touched->mode == HR_ENFORCE && !add_claim(limiter, touched, context, claims)) {
+            return false;
+        }
+    }
+    uint32_t count = limiter->table.count;
+    for (enum hr_pool pool = 0; pool < HR_POOLS; pool++) {
+        if (claims->by[pool] != NULL && !free_up(limiter, pool, claims->total.of[pool], NULL, context->now)) {
+            count_refusal(limiter, claims->by[pool], pool);
+            limiter->sweep_due = HR_SWEEP_CELLS_WHEN_SHORT;
+            return false;
+        }
+    }
+    if (limiter->table.count != count) {
+        find_again(limiter);
+    }
+    return true;
+}
+
+static enum hr_err insert_new(struct hr_limiter *limiter)
+{
+    for (uint32_t i = 0; i < limiter->touched_count; i++) {
+        const struct hr_touched *touched = &limiter->touched[i];
+        bool is_new = touched->is_charged && touched->cell == NULL && !hr_limiter_has_no_cell(touched->version);
+        if (is_new && insert(limiter, touched->id, touched->version) == NULL) {
+            return HR_E_FULL; /* cells inserted so far are untouched: the sweep takes them */
+        }
+    }
+    find_again(limiter);
+    return HR_OK;
+}
+
+HR_APART enum hr_err hr_room_make(struct hr_limiter *limiter, const struct hr_context *context)
+{
+    struct claims claims = {0};
+    if (!claim_enforced(limiter, context, &claims)) {
+        return HR_E_FULL;
+    }
+    for (uint32_t i = 0; i < limiter->touched_count; i++) {
+        struct hr_touched *touched = &limiter->touched[i];
+        if (touched->is_charged && touched->mode == HR_SHADOW) { /* it never changes an answer */
+            touched->is_charged = add_claim(limiter, touched, context, &claims);
+        }
+    }
+    return claims.total.of[HR_POOL_COUNTERS] > 0 ? insert_new(limiter) : HR_OK;
+}
+
+bool hr_room_make_one(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_context *context)
+{
+    bool were_charged[HR_TOUCHED_MAX];
+    uint32_t count = limiter->touched_count;
+    for (uint32_t i = 0; i < count; i++) {
+        were_charged[i] = limiter->touched[i].is_charged;
+        limiter->touched[i].is_charged = &limiter->touched[i] == touched;
+    }
+    bool has_room = hr_room_make(limiter, context) == HR_OK && touched->is_charged;
+    for (uint32_t i = 0; i < count; i++) {
+        limiter->touched[i].is_charged = were_charged[i];
+    }
+    return has_room;
+}

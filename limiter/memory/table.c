@@ -1,0 +1,353 @@
+#include "limiter/memory/table.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "base/u128.h"
+
+static_assert(sizeof(struct hr_cell) == 48, "61 bytes a counter with one cell in five free");
+
+static uint64_t block_count(const struct hr_table *table)
+{
+    return (hr_table_cell_count(table) + HR_TABLE_BLOCK_CELLS - 1) / HR_TABLE_BLOCK_CELLS;
+}
+
+/* Ranges are taken for whole multiples of one part of so many, to reckon with small numbers. */
+#define RANGE_PARTS 4096U
+#define RANGE_PART_SHIFT 52
+
+/* A partition has so many homes in a stripe, or up to twice as many. A run's length goes with them, and so does what it
+ * takes to insert; but with fewer, whoever walks over a partition finds less in each place. */
+#define HOMES_PER_PIECE 8
+#define STRIPE_BITS_MAX 10
+
+static void lay_out_stripes(struct hr_table *table, uint64_t parts)
+{
+    table->stripe_bits = 0;
+    while (table->stripe_bits < STRIPE_BITS_MAX &&
+           table->home_count / parts >> table->stripe_bits >= 2 * HOMES_PER_PIECE) {
+        table->stripe_bits++;
+    }
+    uint64_t piece = UINT64_C(1) << (RANGE_PART_SHIFT - table->stripe_bits);
+    table->stripes = (UINT64_C(1) << RANGE_PART_SHIFT) - piece;
+    table->stripe_span = parts * piece;
+}
+
+void hr_table_init(struct hr_table *table, uint32_t count_max, struct hr_table_range ids, struct hr_bump *bump)
+{
+    uint64_t parts = ((ids.last - ids.first) >> RANGE_PART_SHIFT) + 1;
+    table->home_count = (uint64_t)count_max + count_max / 4 + 1;
+    table->homes_in_all = table->home_count * RANGE_PARTS / parts;
+    table->first_id = ids.first;
+    lay_out_stripes(table, parts);
+    table->count = 0;
+    table->count_max = count_max;
+    table->cells = hr_bump_take(bump, hr_table_cell_count(table), sizeof(struct hr_cell), 64);
+    table->dirty = hr_bump_take(bump, (block_count(table) + 63) / 64, sizeof(uint64_t), 64);
+    table->dirty_at = table->dirty_fetched = 0;
+}
+
+/* Where an id would stand among all, were the stripes one behind the other. */
+static inline uint64_t place_of(const struct hr_table *table, uint64_t hi)
+{
+    uint64_t from = hi > table->first_id ? hi - table->first_id : 0;
+    if (table->stripe_bits == 0) {
+        return from;
+    }
+    uint64_t last = (table->stripe_span << table->stripe_bits) - 1; /* of the range; 0 - 1 where that is whole */
+    uint64_t piece = UINT64_C(1) << (RANGE_PART_SHIFT - table->stripe_bits);
+    uint64_t stripe = (hi & table->stripes) >> (RANGE_PART_SHIFT - table->stripe_bits);
+    from = from < last ? from : last;
+    return stripe * table->stripe_span + ((from >> table->stripe_bits & ~(piece - 1)) | (from & (piece - 1)));
+}
+
+/* Grows with the identity in each stripe, so that order by home and order by identity are one there; what lies outside
+ * the range has the first home or the last. */
+static uint64_t home_of(const struct hr_table *table, struct hr_id128 id)
+{
+    uint64_t home = hr_u128_mul(place_of(table, id.hi), table->homes_in_all).hi;
+    return home < table->home_count ? home : table->home_count - 1;
+}
+
+/* By stripe, then by identity. */
+static inline bool is_less(const struct hr_table *table, uint64_t hi, uint64_t than)
+{
+    const struct hr_u128 one = {hi & table->stripes, hi}, other = {than & table->stripes, than};
+    return !hr_u128_le(other, one);
+}
+
+static bool is_before(const struct hr_table *table, const struct hr_cell *cell, struct hr_id128 id)
+{
+    return cell->version != 0 && is_less(table, cell->id.hi, id.hi);
+}
+
+/* Cells that lower_bound looks at whatever stands in them. */
+#define GLANCE_CELLS 2
+
+/* Cells whose memory is asked for where the table is over three quarters full, and searches take longer. */
+#define CELLS_WHEN_FULL 4
+
+/* The first cell from this one on that is not before id. From id's home on none is before it behind one that is not: so
+ * what is looked at is further away each time, and then by halves between the last two. */
+static struct hr_cell *leap(const struct hr_table *table, struct hr_cell *cell, struct hr_id128 id)
+{
+    const struct hr_cell *last = &table->cells[hr_table_cell_count(table) - 1]; /* stays empty */
+    uint64_t stride = 1, left = (uint64_t)(last - cell);
+    while (stride <= left && is_before(table, cell + stride - 1, id)) {
+        cell += stride;
+        left -= stride;
+        stride *= 2;
+    }
+    left = stride <= left ? stride - 1 : left;
+    while (left > 0) {
+        uint64_t half = left / 2;
+        bool is_behind = is_before(table, cell + half, id);
+        cell += is_behind ? half + 1 : 0;
+        left = is_behind ? left - half - 1 : half;
+    }
+    return cell;
+}
+
+/* The first cell from id's home on that is empty or holds an identity not before id. Two identities that share their
+ * first word stand in no order: both are looked at.
+ *
+ * Those before id are first counted without a branch: where a search ends is chance, and a processor that guessed
+ * wrong takes longer than a few cells more. Behind an empty cell none is before id. */
+static inline struct hr_cell *lower_bound(const struct hr_table *table, struct hr_id128 id)
+{
+    struct hr_cell *cell = &table->cells[home_of(table, id)];
+    unsigned before = 0;
+    for (unsigned i = 0; i < GLANCE_CELLS; i++) {
+        before += (unsigned)(cell[i].version != 0) & (unsigned)is_less(table, cell[i].id.hi, id.hi);
+    }
+    cell += before;
+    return before < GLANCE_CELLS ? cell : leap(table, cell, id);
+}
+
+struct hr_cell *hr_table_find(const struct hr_table *table, struct hr_id128 id)
+{
+    struct hr_cell *cell = lower_bound(table, id);
+    while (cell->version != 0 && cell->id.hi == id.hi) {
+        if (cell->id.lo == id.lo) {
+            return cell;
+        }
+        cell++;
+    }
+    return NULL;
+}
+
+struct hr_cell *hr_table_find_prefix(const struct hr_table *table, uint32_t prefix)
+{
+    struct hr_cell *cell = lower_bound(table, (struct hr_id128){(uint64_t)prefix << 32, 0});
+    /* The ids with one prefix may have two homes. */
+    cell += cell->version == 0 && cell < &table->cells[table->home_count];
+    return cell->version != 0 && cell->id.hi >> 32 == prefix ? cell : NULL;
+}
+
+/* The next cell of the walk in its stripe, from this one on. */
+static struct hr_cell *next_of_stripe(const struct hr_table *table, const struct hr_table_walk *walk,
+                                      struct hr_cell *cell)
+{
+    const struct hr_cell *end = table->cells + hr_table_cell_count(table);
+    uint64_t rest = (UINT64_C(1) << (RANGE_PART_SHIFT - table->stripe_bits)) - 1;
+    const struct hr_id128 last = {(walk->ids.last & ~table->stripes) | walk->stripe | rest, 0};
+    const struct hr_cell *last_home = &table->cells[home_of(table, last)];
+    while (cell < end && cell->version == 0) {
+        if (cell >= last_home) {
+            return NULL; /* no cell stands behind an empty one that is at or behind its home */
+        }
+        cell++;
+    }
+    bool is_of_walk = cell < end && (cell->id.hi & table->stripes) == walk->stripe && cell->id.hi >= walk->ids.first &&
+                      cell->id.hi <= walk->ids.last;
+    return is_of_walk ? cell : NULL;
+}
+
+/* The first one of the stripe whose id.hi is not below `from`. */
+static struct hr_cell *first_of_stripe(const struct hr_table *table, const struct hr_table_walk *walk, uint64_t from)
+{
+    uint64_t own = from & table->stripes, part = from >> RANGE_PART_SHIFT;
+    if (own != walk->stripe) {
+        part += own > walk->stripe;
+        from = part << RANGE_PART_SHIFT | walk->stripe;
+    }
+    struct hr_cell *cell = part < RANGE_PARTS ? lower_bound(table, (struct hr_id128){from, 0}) : NULL;
+    return cell == NULL ? NULL : next_of_stripe(table, walk, cell);
+}
+
+static struct hr_cell *next_stripe(const struct hr_table *table, struct hr_table_walk *walk)
+{
+    struct hr_cell *cell = NULL;
+    while (cell == NULL && walk->stripe != table->stripes) {
+        walk->stripe += UINT64_C(1) << (RANGE_PART_SHIFT - table->stripe_bits);
+        cell = first_of_stripe(table, walk, walk->ids.first);
+    }
+    return cell;
+}
+
+struct hr_cell *hr_table_walk_from(const struct hr_table *table, struct hr_table_range ids, uint64_t from,
+                                   struct hr_table_walk *ret_walk)
+{
+    *ret_walk = (struct hr_table_walk){ids, from & table->stripes};
+    struct hr_cell *cell = first_of_stripe(table, ret_walk, from);
+    return cell != NULL ? cell : next_stripe(table, ret_walk);
+}
+
+struct hr_cell *hr_table_walk(const struct hr_table *table, struct hr_table_range ids, struct hr_table_walk *ret_walk)
+{
+    *ret_walk = (struct hr_table_walk){ids, 0};
+    struct hr_cell *cell = first_of_stripe(table, ret_walk, ids.first);
+    return cell != NULL ? cell : next_stripe(table, ret_walk);
+}
+
+struct hr_cell *hr_table_walk_on(const struct hr_table *table, struct hr_table_walk *walk, struct hr_cell *cell)
+{
+    cell = next_of_stripe(table, walk, cell);
+    return cell != NULL ? cell : next_stripe(table, walk);
+}
+
+/* gcc takes a function that only prefetches for one without effect, and drops the calls to it. */
+static inline void prefetch(const char *at)
+{
+    __builtin_prefetch(at, 1);
+    __asm__ volatile("");
+}
+
+void hr_table_prefetch(const struct hr_table *table, struct hr_id128 id)
+{
+    const char *home = (const char *)&table->cells[home_of(table, id)];
+    bool is_full = table->count > table->count_max / 4 * 3;
+    size_t bytes = (is_full ? CELLS_WHEN_FULL : GLANCE_CELLS) * sizeof(struct hr_cell);
+    for (size_t at = 0; at < bytes; at += 64) {
+        prefetch(home + at);
+    }
+    prefetch(home + bytes - 1); /* cells and lines begin apart */
+}
+
+static void mark_block_of(struct hr_table *table, const struct hr_cell *cell)
+{
+    uint64_t block = (uint64_t)(cell - table->cells) / HR_TABLE_BLOCK_CELLS;
+    table->dirty[block / 64] |= UINT64_C(1) << (block % 64);
+}
+
+void hr_table_mark_dirty(struct hr_table *table, struct hr_cell *cell)
+{
+    cell->flags |= HR_CELL_DIRTY;
+    mark_block_of(table, cell);
+}
+
+/* Cells [from, end) have moved, perhaps into another block. */
+static void mark_moved(struct hr_table *table, const struct hr_cell *from, const struct hr_cell *end)
+{
+    for (const struct hr_cell *cell = from; cell < end; cell++) {
+        if (cell->flags & HR_CELL_DIRTY) {
+            mark_block_of(table, cell);
+        }
+    }
+}
+
+/* The first block from `block` on that may hold a dirty cell; block_count() where there is none. */
+static uint64_t next_dirty_block(const struct hr_table *table, uint64_t block)
+{
+    uint64_t count = block_count(table);
+    while (block < count) {
+        uint64_t word = table->dirty[block / 64] >> (block % 64);
+        if (word != 0) {
+            return block + (uint64_t)__builtin_ctzll(word);
+        }
+        block = (block / 64 + 1) * 64;
+    }
+    return count;
+}
+
+static struct hr_cell *dirty_cell_of(const struct hr_table *table, uint64_t block)
+{
+    uint64_t cell_count = hr_table_cell_count(table), end = (block + 1) * HR_TABLE_BLOCK_CELLS;
+    end = end < cell_count ? end : cell_count;
+    for (uint64_t i = block * HR_TABLE_BLOCK_CELLS; i < end; i++) {
+        if (table->cells[i].flags & HR_CELL_DIRTY) {
+            return &table->cells[i];
+        }
+    }
+    return NULL;
+}
+
+/* Blocks whose memory is on its way while one is looked at: each is a miss of the cache. */
+#define FETCHED_BLOCKS 8
+
+static void fetch_block(const struct hr_table *table, uint64_t block)
+{
+    const char *cells = (const char *)&table->cells[block * HR_TABLE_BLOCK_CELLS];
+    for (size_t i = 0; i < HR_TABLE_BLOCK_CELLS * sizeof(struct hr_cell); i += 64) {
+        prefetch(cells + i);
+    }
+}
+
+/* Keeps FETCHED_BLOCKS on their way: one more for each that is begun, all for the first. Where no more are dirty, that
+ * is remembered: to find it out again for each cell would take longer than all else. */
+static void fetch_ahead(struct hr_table *table, uint64_t block)
+{
+    bool is_first = table->dirty_fetched <= block;
+    uint64_t count = block_count(table), next = is_first ? block : table->dirty_fetched;
+    if (block == table->dirty_at && !is_first) {
+        return;
+    }
+    for (int steps = is_first ? FETCHED_BLOCKS : 1; steps > 0 && next < count; steps--) {
+        next = next_dirty_block(table, next + 1);
+        if (next < count) {
+            fetch_block(table, next);
+        }
+    }
+    table->dirty_fetched = next;
+}
+
+struct hr_cell *hr_table_next_dirty(struct hr_table *table)
+{
+    uint64_t count = block_count(table);
+    for (int round = 0; round < 2; round++) {
+        uint64_t block = next_dirty_block(table, table->dirty_at);
+        while (block < count) {
+            struct hr_cell *cell = dirty_cell_of(table, block);
+            if (cell != NULL) {
+                fetch_ahead(table, block);
+                table->dirty_at = block;
+                return cell;
+            }
+            table->dirty[block / 64] &= ~(UINT64_C(1) << (block % 64));
+            block = next_dirty_block(table, block + 1);
+        }
+        table->dirty_at = table->dirty_fetched = 0; /* from the front, once */
+    }
+    return NULL;
+}
+
+struct hr_cell *hr_table_insert(struct hr_table *table, struct hr_id128 id, uint16_t version)
+{
+    struct hr_cell *last = &table->cells[hr_table_cell_count(table) - 1]; /* stays empty: every search ends there */
+    struct hr_cell *place = lower_bound(table, id);
+    struct hr_cell *end = place;
+    while (end->version != 0) {
+        end++;
+    }
+    if (end == last || table->count == table->count_max) {
+        return NULL;
+    }
+    memmove(place + 1, place, (size_t)(end - place) * sizeof(*place));
+    *place = (struct hr_cell){.id = id, .version = version};
+    mark_moved(table, place + 1, end + 1);
+    table->count++;
+    return place;
+}
+
+const struct hr_cell *hr_table_erase(struct hr_table *table, struct hr_cell *cell)
+{
+    struct hr_cell *end = cell + 1;
+    while (end->version != 0 && &table->cells[home_of(table, end->id)] < end) {
+        end++;
+    }
+    memmove(cell, cell + 1, (size_t)(end - cell - 1) * sizeof(*cell));
+    end[-1] = (struct hr_cell){.version = 0};
+    mark_moved(table, cell, end - 1);
+    table->count--;
+    return end;
+}
