@@ -13,8 +13,8 @@
 #include "base/rng.h"
 #include "base/units.h"
 #include "chaos/world/net.h"
-#include "gossip/envelope.h"
-#include "gossip/outbox.h"
+#include "gossip/message/envelope.h"
+#include "gossip/message/outbox.h"
 #include "gossip/swim/swim.h"
 
 #define GOSSIP_NET_NODES_MAX 256

@@ -2,7 +2,7 @@ find_package(Threads REQUIRED)
 
 # Members of a cluster and how they hear of each other, pure: letters and time in, letters and the table of members out.
 headroom_layer(gossip PURE
-  FOLDERS . swim
+  FOLDERS message swim sync
   USES hr_storage)
 
 # What carries the letters to other nodes.

@@ -6,7 +6,7 @@
 #include <sys/mman.h>
 
 #include "base/hash.h"
-#include "gossip/generation.h"
+#include "gossip/message/generation.h"
 #include "node/daemon/core_config.h"
 #include "storage/format/reply_segment.h"
 #include "storage/format/segment.h"

@@ -54,7 +54,8 @@ struct hr_sim_node {
     uint64_t fast_path_count;                            /* checks answered by the fast path, over all restarts */
     struct hr_grantor_counts hot;                        /* of the lives that are over */
     uint64_t lives;                                      /* so far */
-    uint64_t life; /* the number of this one (gossip/generation.h); its disk has it before anybody hears of it */
+    uint64_t
+        life; /* the number of this one (gossip/message/generation.h); its disk has it before anybody hears of it */
 };
 
 /* Starts it from what the disk holds. */

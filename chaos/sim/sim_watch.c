@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "chaos/sim/sim_state.h"
-#include "gossip/generation.h"
+#include "gossip/message/generation.h"
 
 /* By then after the last fault the nodes of a region agree; those of all regions need longer, as they probe each other
  * more seldom. */

@@ -1,9 +1,9 @@
 /* Net: the links between simulated nodes, one for each direction. A packet that is sent is lost, or delivered once or
  * twice, later, perhaps behind packets that were sent after it.
  *
- * Two lanes, as the product has (gossip/outbox.h): on the gossip lane a packet may be lost, doubled and overtaken; the
- * peer lane is a TCP connection: in order, nothing twice, a loss costs a retransmission's time, and only a cut loses
- * what is under way.
+ * Two lanes, as the product has (gossip/message/outbox.h): on the gossip lane a packet may be lost, doubled and
+ * overtaken; the peer lane is a TCP connection: in order, nothing twice, a loss costs a retransmission's time, and only
+ * a cut loses what is under way.
  *
  * Thread: one at a time. Memory: heap. */
 #ifndef HR_CHAOS_WORLD_NET_H
@@ -17,7 +17,7 @@
 #include "base/span.h"
 #include "base/units.h"
 #include "chaos/world/random.h"
-#include "gossip/outbox.h"
+#include "gossip/message/outbox.h"
 
 #define HR_SIM_PPM_PER_PERCENT 10000U
 #define HR_SIM_PPM_PER_MILLE 1000U

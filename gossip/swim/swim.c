@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/bump.h"
-#include "gossip/generation.h"
-#include "gossip/protocol_level.h"
+#include "gossip/message/generation.h"
+#include "gossip/message/protocol_level.h"
 #include "gossip/swim/swim_state.h"
 
 #define FAREWELLS_MAX 16 /* members that are told at once that this node leaves */

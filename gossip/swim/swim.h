@@ -27,7 +27,7 @@
 #include "base/rng.h"
 #include "base/span.h"
 #include "base/units.h"
-#include "gossip/outbox.h"
+#include "gossip/message/outbox.h"
 #include "gossip/swim/member.h"
 
 #define HR_SWIM_SEEDS_MAX 64

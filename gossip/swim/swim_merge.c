@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "base/defect.h"
-#include "gossip/generation.h"
-#include "gossip/protocol_level.h"
+#include "gossip/message/generation.h"
+#include "gossip/message/protocol_level.h"
 #include "gossip/swim/swim_state.h"
 
 /* Of log(1 + confirmations) / log(1 + confirmations wanted), in thousandths: how far suspicion has shrunk towards its

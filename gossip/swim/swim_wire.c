@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-#include "gossip/generation.h"
+#include "gossip/message/generation.h"
 
 #define STATE_MASK 0x03U
 #define HAS_META 0x80U

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "gossip/envelope.h"
+#include "gossip/message/envelope.h"
 
 static size_t wanted_bytes(const struct hr_frame_reader *reader)
 {

@@ -1,5 +1,5 @@
 /* Convert: keeps what a counter has spent when its limit changes between `cap: strict` and `cap: loose`. The strict
- * side of it is region/global/cap_convert.c. Both directions may be repeated without counting twice.
+ * side of it is region/global/strict/keeper/cap_convert.c. Both directions may be repeated without counting twice.
  *
  * Thread: the limiter's. Pure. */
 #ifndef HR_LIMITER_LOOSE_CONVERT_H

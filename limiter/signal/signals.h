@@ -6,7 +6,7 @@
  * set, until its ttl is over.
  *
  * Each change has a version, and the greater version wins, so workers and nodes can merge their states in any order
- * (gossip/signal_exchange.h). Signals are numbered as in the policy.
+ * (gossip/sync/signal_exchange.h). Signals are numbered as in the policy.
  *
  * Thread: the caller's. Pure. Memory: the struct; zero-filled is empty. */
 #ifndef HR_LIMITER_SIGNAL_SIGNALS_H

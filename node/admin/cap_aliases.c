@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-#include "gossip/generation.h"
-#include "gossip/protocol_level.h"
-#include "region/global/cap_rules.h"
+#include "gossip/message/generation.h"
+#include "gossip/message/protocol_level.h"
+#include "region/global/strict/keeper/cap_rules.h"
 
 #define ENTRY_NAME HR_SPAN(".cap-aliases")
 #define EPOCH_NUMBER_BYTES 4

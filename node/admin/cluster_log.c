@@ -1,6 +1,6 @@
 #include "node/admin/cluster_log.h"
 
-#include "gossip/protocol_level.h"
+#include "gossip/message/protocol_level.h"
 #include "region/global/loose/exchange.h"
 
 static enum hr_log_level level_of(enum hr_swim_event_kind kind)

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/le.h"
-#include "gossip/protocol_level.h"
+#include "gossip/message/protocol_level.h"
 #include "node/admin/cap_aliases.h"
 #include "node/admin/fields.h"
 #include "node/admin/placement_guard.h"

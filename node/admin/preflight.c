@@ -6,7 +6,7 @@
 
 #include "gossip/transport/credentials_mbedtls.h"
 #include "node/admin/self.h"
-#include "region/global/cap_rules.h"
+#include "region/global/strict/keeper/cap_rules.h"
 
 bool hr_preflight_limits(const struct hr_limit *limits, uint32_t count, uint32_t region_count,
                          struct hr_problem *ret_problem)

@@ -1,7 +1,7 @@
 /* Reload: reads the limits file anew on a thread of libuv's pool, so that no request waits for its disk, or for the
  * YAML in it. However often that is asked for while it goes on, it is done once more. With a watch, a change of the
  * files asks for it too; if that changes which limits exist, the file then waits for the region
- * (gossip/reload_barrier.h).
+ * (gossip/sync/reload_barrier.h).
  *
  * Thread: the loop's, which does not end while a file is read. Memory: the struct; the heap for what is read. */
 #ifndef HR_NODE_ADMIN_RELOAD_UV_H

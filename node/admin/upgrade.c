@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "gossip/protocol_level.h"
+#include "gossip/message/protocol_level.h"
 #include "node/shard/observer.h"
 
 #define METHODS_LEVEL 1 /* has all methods that hr_upgrade_allows_method is asked about */

@@ -1,4 +1,4 @@
-/* Upgrade: refuses what some member of the cluster is too old for (gossip/protocol_level.h). Pure.
+/* Upgrade: refuses what some member of the cluster is too old for (gossip/message/protocol_level.h). Pure.
  *
  * Each function is true where all members support the thing, or members is NULL. Else the problem names the thing and
  * one such member. */

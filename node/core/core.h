@@ -22,16 +22,16 @@
 #include "base/hash.h"
 #include "base/span.h"
 #include "base/units.h"
-#include "gossip/envelope.h"
-#include "gossip/outbox.h"
-#include "gossip/replicated_map.h"
+#include "gossip/message/envelope.h"
+#include "gossip/message/outbox.h"
 #include "gossip/swim/member.h"
 #include "gossip/swim/swim.h"
+#include "gossip/sync/replicated_map.h"
 #include "limiter/signal/live.h"
 #include "node/shard/shard.h"
-#include "region/global/cap_keeper.h"
+#include "region/commit/holds.h"
+#include "region/global/strict/keeper/cap_keeper.h"
 #include "region/ownership/ownership.h"
-#include "region/routing/holds.h"
 #include "region/routing/router.h"
 
 #define HR_SEEDS_MAX 64
@@ -45,7 +45,7 @@ struct hr_core_config {
     struct hr_shard_config shard;
     struct hr_hash_key secret; /* the cluster's */
     struct hr_span cluster;    /* its name; this and all spans below are borrowed for init only */
-    struct hr_member self;     /* incarnation: the number of this life (gossip/generation.h) */
+    struct hr_member self;     /* incarnation: the number of this life (gossip/message/generation.h) */
     bool is_alone;             /* no gossip: one node for ever */
     struct hr_core *first; /* shard.slice says with which other cores it is one node: the first of them, which is made
                               first; NULL for that one itself */
@@ -162,7 +162,7 @@ HR_MUST enum hr_err hr_core_restore_ownership(struct hr_core *core, const struct
 HR_MUST enum hr_err hr_core_restore_cap(struct hr_core *core, const struct hr_record *record);
 
 /* Limits that were put or deleted at run time, as every node of the cluster comes to hold them
- * (gossip/replicated_map.h): what is put here is told to the others, what others put comes out of next_fact. */
+ * (gossip/sync/replicated_map.h): what is put here is told to the others, what others put comes out of next_fact. */
 struct hr_replicated_entry_version hr_core_next_version(const struct hr_core *core, struct hr_now now);
 bool hr_core_has_fact_room(const struct hr_core *core, struct hr_span name, size_t value_bytes);
 HR_MUST enum hr_err hr_core_write_fact(struct hr_core *core, struct hr_span name, struct hr_span value,
@@ -189,7 +189,7 @@ typedef void hr_core_activity_handler(void *user, uint64_t from, struct hr_span 
 void hr_core_set_activity_handler(struct hr_core *first, hr_core_activity_handler *handler, void *user);
 void hr_core_send_activity(struct hr_core *first, uint64_t to, struct hr_span body);
 
-/* hr_reload_barrier_set and hr_reload_barrier_poll (gossip/reload_barrier.h) of the node's barrier. */
+/* hr_reload_barrier_set and hr_reload_barrier_poll (gossip/sync/reload_barrier.h) of the node's barrier. */
 void hr_core_set_newest_limits(struct hr_core *first, uint64_t digest, hr_ns now);
 const struct hr_member *hr_core_await_limits(struct hr_core *first, hr_ns now);
 

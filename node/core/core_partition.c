@@ -1,4 +1,4 @@
-#include "gossip/protocol_level.h"
+#include "gossip/message/protocol_level.h"
 #include "node/core/core_state.h"
 
 /* What goes with a partition: the keeper's messages first, then kept replies. The first byte tells them apart. */

@@ -6,9 +6,9 @@
 #ifndef HR_NODE_CORE_CORE_STATE_H
 #define HR_NODE_CORE_CORE_STATE_H
 
-#include "gossip/list_exchange.h"
-#include "gossip/reload_barrier.h"
-#include "gossip/signal_exchange.h"
+#include "gossip/sync/list_exchange.h"
+#include "gossip/sync/reload_barrier.h"
+#include "gossip/sync/signal_exchange.h"
 #include "node/core/core.h"
 #include "node/core/cross_shard.h"
 #include "region/global/loose/exchange.h"

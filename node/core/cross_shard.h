@@ -2,7 +2,7 @@
  * are.
  *
  * They need not go the way of a call (region/routing/router.h) and of a hold over several owners
- * (region/routing/holds.h), which are ready for whatever a request may be and may meet. Instead it goes from worker to
+ * (region/commit/holds.h), which are ready for whatever a request may be and may meet. Instead it goes from worker to
  * worker: each takes the cost from its own counters, to be given back if need be, and asks the owner of the next for
  * the rest; the last one's word is final. So a counter is 32 bytes there, and 32 back. What could not be decided at
  * once, for whatever reason, has been charged nothing in the end, and goes the way of a call then.
@@ -22,7 +22,7 @@
 #include "base/bump.h"
 #include "base/hash.h"
 #include "base/span.h"
-#include "gossip/outbox.h"
+#include "gossip/message/outbox.h"
 #include "limiter/decide/part.h"
 #include "node/shard/waiting.h"
 #include "region/slice.h"

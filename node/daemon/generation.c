@@ -1,7 +1,7 @@
 #include "node/daemon/generation.h"
 
 #include "base/le.h"
-#include "gossip/generation.h"
+#include "gossip/message/generation.h"
 #include "storage/format/record.h"
 
 static struct hr_store_key own_key(void)

@@ -1,4 +1,5 @@
-/* Generation: the number of this start of the node, as the store keeps it (gossip/generation.h says what it is for).
+/* Generation: the number of this start of the node, as the store keeps it (gossip/message/generation.h says what it is
+ * for).
  *
  * Thread: one at a time, before the node serves. Reads the store. */
 #ifndef HR_NODE_DAEMON_GENERATION_H

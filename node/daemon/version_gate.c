@@ -1,6 +1,6 @@
 #include "node/daemon/version_gate.h"
 
-#include "gossip/protocol_level.h"
+#include "gossip/message/protocol_level.h"
 #include "node/admin/upgrade.h"
 
 /* Limits that were put are left out: they were checked then, and editing the file would not remove them. */

@@ -20,7 +20,7 @@
 
 #include "base/err.h"
 #include "base/span.h"
-#include "gossip/outbox.h"
+#include "gossip/message/outbox.h"
 #include "gossip/swim/member.h" /* HR_WORKERS_MAX */
 
 /* Of one ring; a node has one for each ordered pair of workers, and touches little of it while there is little to say.

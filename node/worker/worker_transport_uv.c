@@ -1,7 +1,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "gossip/protocol_level.h"
+#include "gossip/message/protocol_level.h"
 #include "node/core/peer_wire.h"
 #include "node/worker/worker_state.h"
 

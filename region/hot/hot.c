@@ -1,7 +1,7 @@
 #include "region/hot/hot.h"
 
 #include "base/defect.h"
-#include "gossip/protocol_level.h"
+#include "gossip/message/protocol_level.h"
 
 #define TICK_NS (10 * HR_NS_PER_MS)
 #define HANDOVER_PAUSE_NS HR_NS_PER_S

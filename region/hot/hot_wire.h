@@ -16,7 +16,7 @@
 #define HR_REGION_HOT_HOT_WIRE_H
 
 #include "base/le.h"
-#include "gossip/outbox.h"
+#include "gossip/message/outbox.h"
 #include "limiter/hot/block.h"
 
 /* The longest time for which a grant is valid, from when the holder sent its report. */

@@ -6,7 +6,7 @@
 #include "base/bump.h"
 #include "base/defect.h"
 #include "region/ownership/ownership_state.h"
-#include "region/ownership/replication.h"
+#include "region/transfer/replication.h"
 
 /* It is ticked at least so often, on the beat. */
 #define TICK_NS (25 * HR_NS_PER_MS)

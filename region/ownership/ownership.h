@@ -32,7 +32,7 @@
 #include "base/err.h"
 #include "base/span.h"
 #include "base/units.h"
-#include "gossip/outbox.h"
+#include "gossip/message/outbox.h"
 #include "gossip/swim/member.h"
 #include "limiter/limiter.h"
 #include "region/partition.h"

@@ -1,7 +1,7 @@
 #include <string.h>
 
-#include "region/ownership/migration.h"
 #include "region/ownership/ownership_state.h"
+#include "region/transfer/migration.h"
 
 #define WINDOW_PULSES 10
 

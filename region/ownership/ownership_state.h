@@ -6,17 +6,17 @@
 #ifndef HR_REGION_OWNERSHIP_OWNERSHIP_STATE_H
 #define HR_REGION_OWNERSHIP_OWNERSHIP_STATE_H
 
-#include "gossip/protocol_level.h"
+#include "gossip/message/protocol_level.h"
 #include "limiter/persist/range.h"
 #include "region/ownership/ballot.h"
 #include "region/ownership/clocks.h"
 #include "region/ownership/discovery.h"
-#include "region/ownership/handover.h"
 #include "region/ownership/ownership.h"
 #include "region/ownership/plan.h"
 #include "region/ownership/quorum.h"
-#include "region/ownership/recovery.h"
-#include "region/ownership/stream.h"
+#include "region/transfer/handover.h"
+#include "region/transfer/recovery.h"
+#include "region/transfer/stream.h"
 
 /* What this node knows of its own part in a partition. */
 #define HR_PART_HOLDS 1U       /* it holds it: nobody else does */

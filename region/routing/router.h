@@ -8,7 +8,7 @@
  *
  *  - Hot counters (region/hot/hot.h) do not count for the way: the node that decides spends them from its blocks.
  *  - A call is sent on at most HR_CALL_HOPS_MAX times; a call that came before is not carried out again. A letter comes
- * at most once (gossip/envelope.h).
+ * at most once (gossip/message/envelope.h).
  *  - A partition that is just moving keeps its requests for a moment.
  *  - An owner that still waits for its store says so when half of the deadline is gone, and is asked again. So the
  *    deadline is for silence alone, and may be far shorter than what a store takes.
@@ -36,10 +36,10 @@
 
 #include "base/bump.h"
 #include "base/units.h"
-#include "gossip/outbox.h"
+#include "gossip/message/outbox.h"
 #include "limiter/limiter.h"
+#include "region/commit/holds.h"
 #include "region/place.h"
-#include "region/routing/holds.h"
 #include "rpc/api/fault.h"
 #include "rpc/api/method.h"
 #include "rpc/msgpack/pack_msgpack.h"

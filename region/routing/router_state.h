@@ -6,9 +6,9 @@
 #ifndef HR_REGION_ROUTING_ROUTER_STATE_H
 #define HR_REGION_ROUTING_ROUTER_STATE_H
 
-#include "region/routing/blocks.h"
+#include "region/commit/recent.h"
+#include "region/routing/buffer_pool.h"
 #include "region/routing/call_wire.h"
-#include "region/routing/recent.h"
 #include "region/routing/router.h"
 #include "rpc/api/params.h"
 

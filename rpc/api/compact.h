@@ -17,7 +17,7 @@
 
 #include "rpc/api/reply.h"
 
-#define HR_COMPACT_LEVEL 2U /* gossip/protocol_level.h */
+#define HR_COMPACT_LEVEL 2U /* gossip/message/protocol_level.h */
 #define HR_COMPACT_MARK 0xc1U
 #define HR_COMPACT_ROWS_MAX 8U
 

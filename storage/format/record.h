@@ -37,7 +37,7 @@ enum hr_record_kind {
     HR_RECORD_LEASE = 4,     /* by the lease's id */
     HR_RECORD_REPLY = 5,     /* a segment of the log of answers to requests with an id, by its number */
     HR_RECORD_OWNERSHIP = 6, /* what a node of a region has agreed to (region/ownership/ownership.h) */
-    HR_RECORD_CAP = 7,       /* what a node knows of global caps (region/global/cap_keeper.h) */
+    HR_RECORD_CAP = 7,       /* what a node knows of global caps (region/global/strict/keeper/cap_keeper.h) */
     HR_RECORD_LIST = 8,      /* a segment of the run-time list edits, by its number (limiter/signal/live_codec.h) */
     HR_RECORD_SIGNAL = 9,    /* the last change of each signal (likewise) */
 };

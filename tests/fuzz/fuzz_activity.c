@@ -2,7 +2,7 @@
  * sends must be one whole MessagePack value. */
 #include <stdlib.h>
 
-#include "gossip/protocol_level.h"
+#include "gossip/message/protocol_level.h"
 #include "node/admin/dashboard/exchange.h"
 #include "rpc/msgpack/unpack.h"
 

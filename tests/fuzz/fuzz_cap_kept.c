@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "region/global/cap_rules.h"
-#include "region/global/cap_snapshots.h"
+#include "region/global/strict/keeper/cap_rules.h"
+#include "region/global/strict/keeper/cap_snapshots.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/le.h"
-#include "gossip/envelope.h"
+#include "gossip/message/envelope.h"
 
 #define SELF 0xb2
 #define LIFE 5

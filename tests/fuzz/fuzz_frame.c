@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "gossip/envelope.h"
+#include "gossip/message/envelope.h"
 #include "gossip/transport/frame.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "region/routing/ledger_wire.h"
+#include "region/fallback/late_charges_wire.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

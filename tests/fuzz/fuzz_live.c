@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "base/le.h"
-#include "gossip/list_exchange.h"
-#include "gossip/protocol_level.h"
-#include "gossip/signal_exchange.h"
+#include "gossip/message/protocol_level.h"
+#include "gossip/sync/list_exchange.h"
+#include "gossip/sync/signal_exchange.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

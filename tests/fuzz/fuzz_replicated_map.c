@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "gossip/replicated_map.h"
+#include "gossip/sync/replicated_map.h"
 
 #define FACTS_MAX 16
 #define ARENA_BYTES 4096

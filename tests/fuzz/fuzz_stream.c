@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "region/ownership/stream.h"
+#include "region/transfer/stream.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

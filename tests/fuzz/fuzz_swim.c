@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/le.h"
-#include "gossip/generation.h"
+#include "gossip/message/generation.h"
 #include "gossip/swim/swim.h"
 #include "gossip/swim/swim_wire.h"
 

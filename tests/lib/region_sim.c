@@ -10,7 +10,7 @@
 
 #include "chaos/world/clock.h"
 #include "chaos/world/message.h"
-#include "gossip/protocol_level.h"
+#include "gossip/message/protocol_level.h"
 #include "limiter/limiter_state.h"
 #include "limiter/persist/save.h"
 #include "storage/format/segment.h"

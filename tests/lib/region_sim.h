@@ -13,7 +13,7 @@
 
 #include "base/rng.h"
 #include "chaos/world/net.h"
-#include "gossip/outbox.h"
+#include "gossip/message/outbox.h"
 #include "limiter/persist/snapshot.h"
 #include "region/ownership/ownership.h"
 #include "storage/batch.h"

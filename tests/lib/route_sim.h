@@ -10,7 +10,7 @@
 
 #include "base/rng.h"
 #include "limiter/limiter.h"
-#include "region/routing/holds.h"
+#include "region/commit/holds.h"
 #include "region/routing/router.h"
 #include "rpc/api/response.h"
 

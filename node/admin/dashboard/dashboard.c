@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "gossip/protocol_level.h"
+#include "gossip/message/protocol_level.h"
 #include "node/admin/dashboard/exchange.h"
 #include "node/admin/dashboard/overview.h"
 #include "node/admin/dashboard/recorder.h"

@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "gossip/protocol_level.h"
+#include "gossip/message/protocol_level.h"
 #include "rpc/msgpack/unpack.h"
 
 enum { REQUEST, RESPONSE };

@@ -1,7 +1,7 @@
 #include "region/global/loose/exchange.h"
 
 #include "base/varint.h"
-#include "gossip/protocol_level.h"
+#include "gossip/message/protocol_level.h"
 #include "region/global/loose/in_flight.h"
 #include "region/global/loose/peers.h"
 

@@ -9,8 +9,8 @@
 #ifndef HR_REGION_GLOBAL_LOOSE_EXCHANGE_H
 #define HR_REGION_GLOBAL_LOOSE_EXCHANGE_H
 
-#include "gossip/envelope.h"
-#include "region/global/cap_rules.h"
+#include "gossip/message/envelope.h"
+#include "region/global/strict/keeper/cap_rules.h"
 #include "region/ownership/ownership.h"
 
 #define HR_LOOSE_TICK_NS (100 * HR_NS_PER_MS)

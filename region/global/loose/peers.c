@@ -2,8 +2,8 @@
 
 #include <assert.h>
 
-#include "gossip/generation.h"
-#include "gossip/protocol_level.h"
+#include "gossip/message/generation.h"
+#include "gossip/message/protocol_level.h"
 
 static_assert(HR_REGIONS_MAX <= HR_USAGE_REGIONS_MAX, "a record has totals for every region");
 

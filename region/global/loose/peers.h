@@ -9,8 +9,8 @@
 #define HR_REGION_GLOBAL_LOOSE_PEERS_H
 
 #include "gossip/swim/member.h"
-#include "region/global/cap_rules.h"
 #include "region/global/loose/wire.h"
+#include "region/global/strict/keeper/cap_rules.h"
 #include "region/partition.h"
 
 /* A region is silent after so long without contact to any node; or to the owner of some partition, which leaves time

@@ -26,7 +26,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/units.h"
-#include "gossip/outbox.h"
+#include "gossip/message/outbox.h"
 #include "region/global/strict/cap_link.h"
 #include "region/global/strict/cap_wire.h"
 #include "region/global/strict/cover.h"

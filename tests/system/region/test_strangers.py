@@ -16,7 +16,7 @@ USERS = [f"u{i}" for i in range(30)]
 PATIENT = {"deadline": "5s"}
 WATCHED_S = 4.0  # longer than a node looks for others before it begins alone
 
-# The head of an envelope (gossip/envelope.h), and of a connection of nng's push sockets.
+# The head of an envelope (gossip/message/envelope.h), and of a connection of nng's push sockets.
 MAGIC, HEAD_BYTES, MAC_BYTES = b"HRE", 54, 16
 SP_HEAD = b"\x00SP\x00\x00\x50\x00\x00"
 

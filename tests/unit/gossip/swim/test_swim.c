@@ -11,7 +11,7 @@
 #include "base/hash.h"
 #include "base/le.h"
 #include "bench/gossip_net.h"
-#include "gossip/generation.h"
+#include "gossip/message/generation.h"
 #include "gossip/swim/swim_wire.h"
 
 #define MS HR_NS_PER_MS

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "gossip/generation.h"
+#include "gossip/message/generation.h"
 #include "gossip/swim/swim.h"
 #include "gossip/swim/swim_wire.h"
 #include "tests/unit/gossip/golden.h"

@@ -17,7 +17,7 @@
 
 #include <cmocka.h>
 
-#include "gossip/envelope.h"
+#include "gossip/message/envelope.h"
 #include "gossip/transport/gossip_nng.h"
 #include "gossip/transport/inbound.h"
 #include "tests/lib/temp_dir.h"

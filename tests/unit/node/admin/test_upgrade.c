@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "gossip/protocol_level.h"
+#include "gossip/message/protocol_level.h"
 #include "node/admin/upgrade.h"
 #include "node/config/limits_yaml.h"
 

@@ -13,7 +13,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "gossip/generation.h"
+#include "gossip/message/generation.h"
 #include "node/core/core.h"
 #include "rpc/api/response.h"
 #include "tests/lib/storage_memory.h"

@@ -13,7 +13,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "gossip/protocol_level.h"
+#include "gossip/message/protocol_level.h"
 #include "limiter/limiter_state.h"
 #include "node/config/limits_yaml.h"
 #include "node/core/core.h"

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "region/global/cap_keeper_state.h"
+#include "region/global/strict/keeper/cap_keeper_state.h"
 
 #define PARTITION 5U
 #define LOG 77U

@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "region/global/cap_rules.h"
-#include "region/global/cap_snapshots.h"
+#include "region/global/strict/keeper/cap_rules.h"
+#include "region/global/strict/keeper/cap_snapshots.h"
 
 static const struct hr_cap_rules some_rules = {
     .names = UINT64_C(0x0123456789abcdef),

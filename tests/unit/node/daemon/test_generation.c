@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "gossip/generation.h"
+#include "gossip/message/generation.h"
 #include "node/daemon/generation.h"
 #include "tests/lib/storage_memory.h"
 

@@ -9,11 +9,11 @@
 
 #include "base/le.h"
 #include "region/ownership/ballot.h"
-#include "region/ownership/handover.h"
 #include "region/ownership/ownership_state.h"
 #include "region/ownership/plan.h"
 #include "region/ownership/quorum.h"
-#include "region/ownership/stream.h"
+#include "region/transfer/handover.h"
+#include "region/transfer/stream.h"
 #include "tests/lib/region_sim.h"
 
 static struct hr_partition_map charter, other;

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "gossip/protocol_level.h"
+#include "gossip/message/protocol_level.h"
 #include "node/admin/dashboard/exchange.h"
 
 #define MESSAGES_MAX 64

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "gossip/protocol_level.h"
+#include "gossip/message/protocol_level.h"
 #include "region/global/loose/in_flight.h"
 #include "region/global/loose/peers.h"
 #include "tests/lib/limiter_fixture.h"

@@ -1,0 +1,295 @@
+#include "gossip/message/envelope.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "base/le.h"
+#include "gossip/message/generation.h"
+
+#define SLOTS (2 * HR_ENVELOPE_PEERS_MAX)
+#define WINDOW_BITS 64
+
+/* Where the head has what (envelope.h). */
+enum {
+    CLUSTER_AT = 4,
+    FROM_AT = 12,
+    FROM_LIFE_AT = 20,
+    TO_AT = 28,
+    TO_LIFE_AT = 36,
+    SEQUENCE_AT = HR_ENVELOPE_WAY_BYTES,
+    KIND_AT = 52,
+    LANE_AT = 53,
+};
+
+static_assert((SLOTS & (SLOTS - 1)) == 0, "a slot is found by a mask");
+
+static const char magic[3] = {'H', 'R', 'E'};
+
+const char *hr_refusal_text(enum hr_refusal refusal)
+{
+    static const char *const texts[] = {
+#define X(name, text) text,
+        HR_REFUSAL_LIST(X)
+#undef X
+    };
+    return (unsigned)refusal < HR_REFUSALS ? texts[refusal] : "unknown refusal";
+}
+
+static struct hr_envelope_way make_way(const struct hr_envelope *envelope, uint64_t to, uint64_t to_life)
+{
+    struct hr_envelope_way way;
+    struct hr_le_writer writer = hr_le_writer_of(way.head, sizeof(way.head));
+    hr_le_write_bytes(&writer, magic, sizeof(magic));
+    hr_le_write_u8(&writer, HR_ENVELOPE_VERSION);
+    hr_le_write_u64(&writer, envelope->cluster);
+    hr_le_write_u64(&writer, envelope->self);
+    hr_le_write_u64(&writer, envelope->life);
+    hr_le_write_u64(&writer, to);
+    hr_le_write_u64(&writer, to_life);
+    assert(!writer.failed && writer.used == sizeof(way.head));
+    way.key = hr_hash_subkey(&envelope->key, way.head, sizeof(way.head));
+    return way;
+}
+
+void hr_envelope_init(struct hr_envelope *envelope, const struct hr_envelope_config *config, struct hr_bump *bump)
+{
+    static const char purpose[] = "headroom envelope";
+    struct hr_envelope_peer *slots = hr_bump_take(bump, SLOTS, sizeof(*slots), _Alignof(struct hr_envelope_peer));
+    *envelope = (struct hr_envelope){
+        .key = hr_hash_subkey(config->secret, purpose, sizeof(purpose) - 1),
+        .cluster = hr_plain_hash(config->cluster.at, config->cluster.bytes, 0),
+        .self = config->self,
+        .life = config->life,
+        .slots = slots,
+    };
+    envelope->to_anyone = make_way(envelope, 0, 0);
+}
+
+/* The peer's slot, or a free one where it has none. */
+static struct hr_envelope_peer *slot_of(const struct hr_envelope *envelope, uint64_t id)
+{
+    uint32_t slot = (uint32_t)(id ^ id >> 32) & (SLOTS - 1);
+    while (envelope->slots[slot].id != 0 && envelope->slots[slot].id != id) {
+        slot = (slot + 1) & (SLOTS - 1);
+    }
+    return &envelope->slots[slot];
+}
+
+/* Takes the slot for the peer, where it is free. NULL: there are too many. */
+static struct hr_envelope_peer *claim(struct hr_envelope *envelope, struct hr_envelope_peer *peer, uint64_t id)
+{
+    if (peer->id == 0) {
+        if (envelope->peers == HR_ENVELOPE_PEERS_MAX) {
+            return NULL;
+        }
+        envelope->peers++;
+        peer->id = id;
+    }
+    return peer;
+}
+
+/* The way to a peer in that life; 0: in any. */
+static const struct hr_envelope_way *way_to(const struct hr_envelope *envelope, struct hr_envelope_peer *peer,
+                                            uint64_t life)
+{
+    struct hr_envelope_way *way = &peer->to[life == 0];
+    if (way->head[0] == 0 || hr_load64(way->head + TO_LIFE_AT) != life) {
+        *way = make_way(envelope, peer->id, life);
+    }
+    return way;
+}
+
+/* By which way a letter goes, and its number there. NULL: it can go to nobody. */
+static const struct hr_envelope_way *address(struct hr_envelope *envelope, const struct hr_peer_message *letter,
+                                             const struct hr_members *members, uint64_t *ret_sequence)
+{
+    if (letter->to == 0) {
+        *ret_sequence = ++envelope->sent_to_anyone;
+        return letter->kind == HR_PEER_MESSAGE_SWIM ? &envelope->to_anyone : NULL;
+    }
+    struct hr_envelope_peer *peer = slot_of(envelope, letter->to);
+    uint32_t index = hr_members_find_node_again(members, letter->to, peer->member);
+    if (index == HR_MEMBER_NONE || claim(envelope, peer, letter->to) == NULL) {
+        return NULL;
+    }
+    peer->member = index;
+    uint64_t life = hr_generation_of(members->all[index].incarnation);
+    *ret_sequence = ++peer->sent[letter->lane];
+    return way_to(envelope, peer, letter->kind == HR_PEER_MESSAGE_SWIM ? 0 : life > peer->life ? life : peer->life);
+}
+
+bool hr_envelope_peek(struct hr_span packet, uint64_t *ret_to, enum hr_peer_message_kind *ret_kind)
+{
+    if (packet.bytes < HR_ENVELOPE_HEAD_BYTES) {
+        return false;
+    }
+    *ret_to = hr_load64(packet.at + TO_AT);
+    *ret_kind = (enum hr_peer_message_kind)(uint8_t)packet.at[KIND_AT];
+    return true;
+}
+
+/* Of the packet up to its MAC. */
+static struct hr_id128 mac_of(const struct hr_hash_key *key, const void *packet, size_t bytes)
+{
+    return hr_keyed_hash(key, (const char *)packet + SEQUENCE_AT, bytes - SEQUENCE_AT);
+}
+
+size_t hr_envelope_seal(struct hr_envelope *envelope, const struct hr_peer_message *letter,
+                        const struct hr_members *members, uint8_t *out)
+{
+    uint64_t sequence;
+    const struct hr_envelope_way *way =
+        letter->body.bytes > HR_PEER_MESSAGE_BYTES_MAX ? NULL : address(envelope, letter, members, &sequence);
+    if (way == NULL) {
+        return 0;
+    }
+    struct hr_le_writer writer = hr_le_writer_of(out, HR_ENVELOPE_BYTES + letter->body.bytes);
+    hr_le_write_bytes(&writer, way->head, sizeof(way->head));
+    hr_le_write_u64(&writer, sequence);
+    hr_le_write_u8(&writer, (uint8_t)letter->kind);
+    hr_le_write_u8(&writer, (uint8_t)letter->lane);
+    hr_le_write_bytes(&writer, letter->body.at, letter->body.bytes);
+    hr_le_write_id(&writer, mac_of(&way->key, out, writer.used));
+    return writer.used;
+}
+
+struct head {
+    uint64_t cluster, from, from_life, to, to_life, sequence;
+    uint8_t kind, lane;
+};
+
+/* Requires: the packet is as long as a head. */
+static struct head read_head(const char *packet)
+{
+    return (struct head){
+        .cluster = hr_load64(packet + CLUSTER_AT),
+        .from = hr_load64(packet + FROM_AT),
+        .from_life = hr_load64(packet + FROM_LIFE_AT),
+        .to = hr_load64(packet + TO_AT),
+        .to_life = hr_load64(packet + TO_LIFE_AT),
+        .sequence = hr_load64(packet + SEQUENCE_AT),
+        .kind = (uint8_t)packet[KIND_AT],
+        .lane = (uint8_t)packet[LANE_AT],
+    };
+}
+
+/* Does it hold against this secret? Then the key of its way is kept, where its sender is known. */
+static bool holds(const struct hr_envelope *envelope, const struct head *head, struct hr_span packet)
+{
+    struct hr_envelope_peer *peer = slot_of(envelope, head->from);
+    struct hr_envelope_way *way = &peer->from[head->to_life == 0];
+    bool is_known = memcmp(way->head, packet.at, sizeof(way->head)) == 0;
+    const struct hr_hash_key key =
+        is_known ? way->key : hr_hash_subkey(&envelope->key, packet.at, HR_ENVELOPE_WAY_BYTES);
+    const size_t sealed = packet.bytes - HR_ENVELOPE_MAC_BYTES;
+    const struct hr_id128 mac = {hr_load64(packet.at + sealed), hr_load64(packet.at + sealed + 8)};
+    const struct hr_id128 wanted = mac_of(&key, packet.at, sealed);
+    if (((mac.hi ^ wanted.hi) | (mac.lo ^ wanted.lo)) != 0) { /* one branch: no byte of it shows in the time */
+        return false;
+    }
+    if (!is_known && peer->id != 0) {
+        memcpy(way->head, packet.at, sizeof(way->head));
+        way->key = key;
+    }
+    return true;
+}
+
+/* Is it of this protocol, this cluster and this secret? Then *ret_head is what was sealed. */
+static enum hr_refusal unseal(const struct hr_envelope *envelope, struct hr_span packet, struct head *ret_head)
+{
+    if (packet.bytes < HR_ENVELOPE_BYTES) {
+        return HR_REFUSED_TRUNCATED;
+    }
+    if (packet.bytes > HR_PACKET_BYTES_MAX) {
+        return HR_REFUSED_TOO_LONG;
+    }
+    if (memcmp(packet.at, magic, sizeof(magic)) != 0) {
+        return HR_REFUSED_NO_PACKET;
+    }
+    if ((uint8_t)packet.at[sizeof(magic)] != HR_ENVELOPE_VERSION) {
+        return HR_REFUSED_VERSION;
+    }
+    const struct head head = read_head(packet.at);
+    if (head.cluster != envelope->cluster) {
+        return HR_REFUSED_CLUSTER;
+    }
+    if (!holds(envelope, &head, packet)) {
+        return HR_REFUSED_SECRET;
+    }
+    if (head.kind == 0 || head.kind > HR_PEER_MESSAGE_KIND_MAX || head.lane > HR_LANE_PEER || head.from == 0 ||
+        head.from_life == 0) {
+        return HR_REFUSED_MALFORMED;
+    }
+    *ret_head = head;
+    return HR_REFUSED_NOT;
+}
+
+static enum hr_refusal check_receiver(const struct hr_envelope *envelope, const struct head *head)
+{
+    if (head->from == envelope->self) {
+        return head->from_life == envelope->life ? HR_REFUSED_OWN : HR_REFUSED_NAMESAKE;
+    }
+    bool is_swim = head->kind == HR_PEER_MESSAGE_SWIM;
+    if (head->to != envelope->self && !(head->to == 0 && is_swim)) {
+        return HR_REFUSED_NOT_FOR_ME;
+    }
+    if (head->to_life != envelope->life && !(head->to_life == 0 && is_swim)) {
+        return HR_REFUSED_FOR_OTHER_LIFE;
+    }
+    return HR_REFUSED_NOT;
+}
+
+/* False: seen before, or too old to tell. */
+static bool admit(struct hr_replay_window *window, uint64_t sequence)
+{
+    if (sequence > window->newest) {
+        uint64_t ahead = sequence - window->newest;
+        window->seen = ahead < WINDOW_BITS ? window->seen << ahead | 1 : 1;
+        window->newest = sequence;
+        return true;
+    }
+    uint64_t behind = window->newest - sequence;
+    if (behind >= WINDOW_BITS || (window->seen >> behind & 1) != 0) {
+        return false;
+    }
+    window->seen |= UINT64_C(1) << behind;
+    return true;
+}
+
+static enum hr_refusal check_sender(struct hr_envelope *envelope, const struct head *head)
+{
+    struct hr_envelope_peer *peer = claim(envelope, slot_of(envelope, head->from), head->from);
+    if (peer == NULL) {
+        return HR_REFUSED_TOO_MANY;
+    }
+    if (head->from_life < peer->life) {
+        /* To whoever is there a node of an older life may write, so that it can be told; hr_swim_receive bounds that.
+         */
+        return head->to == 0 ? HR_REFUSED_NOT : HR_REFUSED_OLD_LIFE;
+    }
+    if (head->from_life > peer->life) {
+        peer->life = head->from_life;
+        memset(peer->windows, 0, sizeof(peer->windows));
+    }
+    unsigned lane = head->to == 0 ? HR_WINDOW_ANYONE : head->lane;
+    return admit(&peer->windows[lane], head->sequence) ? HR_REFUSED_NOT : HR_REFUSED_REPLAYED;
+}
+
+enum hr_refusal hr_envelope_open(struct hr_envelope *envelope, struct hr_span packet, struct hr_opened *ret_opened)
+{
+    struct head head;
+    enum hr_refusal refusal = unseal(envelope, packet, &head);
+    if (refusal == HR_REFUSED_NOT) {
+        refusal = check_receiver(envelope, &head);
+    }
+    if (refusal == HR_REFUSED_NOT) {
+        refusal = check_sender(envelope, &head);
+    }
+    envelope->refused[refusal]++;
+    if (refusal == HR_REFUSED_NOT) {
+        const struct hr_span body = {packet.at + HR_ENVELOPE_HEAD_BYTES, packet.bytes - HR_ENVELOPE_BYTES};
+        *ret_opened = (struct hr_opened){head.from, head.from_life, (enum hr_lane)head.lane,
+                                         (enum hr_peer_message_kind)head.kind, body};
+    }
+    return refusal;
+}

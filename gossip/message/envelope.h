@@ -1,0 +1,145 @@
+/* Envelope: every byte between two nodes lies in one, sealed by the cluster's secret.
+ *
+ *      0  magic           "HRE" and HR_ENVELOPE_VERSION
+ *      4  cluster         u64  plain hash of the cluster's name
+ *     12  sender          u64  its member id, or that of one of its workers (member.h)
+ *     20  sender's life   u64  generation.h
+ *     28  receiver        u64  likewise; 0: whoever is there, for HR_PEER_MESSAGE_SWIM only
+ *     36  receiver's life u64  as the sender knows it; 0: any, for HR_PEER_MESSAGE_SWIM only
+ *     44  sequence        u64  rises by one for each letter to this receiver on this lane
+ *     52  kind            u8   enum hr_peer_message_kind
+ *     53  lane            u8   enum hr_lane
+ *     54  body
+ *   last  MAC             16 bytes, hr_keyed_hash of all from the sequence on, under the key of the letter's way
+ *
+ * in little-endian. What opens was written by a holder of the secret, for this node in this life, and is seen for the
+ * first time: each sender's life has a window of 64 sequence numbers for each lane, and one for letters to whoever is
+ * there (the window of RFC 4303, section 3.4.3). SWIM's letters are good for any life of the receiver, since a node
+ * that restarted has to hear from those who knew it before; and those to whoever is there for any life of the sender,
+ * since a node that is out of date has to be told. An old letter of these kinds is harmless by SWIM's own rules.
+ *
+ * The first 44 bytes are the same for all letters from one life of a node to one of another: their way. Its key is
+ * hr_hash_subkey of them, under a subkey of the secret, and so a MAC binds them without hashing them again. A key is
+ * made once and kept with the peer; of a packet that does not hold nothing is kept.
+ *
+ * The body is not hidden: where the path is not trusted, gossip goes over TLS. The cluster's name is hashed without the
+ * key, so that a wrong secret and a wrong cluster can be told apart; it proves nothing.
+ *
+ * Thread: the owner's. Pure. Memory: handed in. */
+#ifndef HR_GOSSIP_MESSAGE_ENVELOPE_H
+#define HR_GOSSIP_MESSAGE_ENVELOPE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/bump.h"
+#include "base/hash.h"
+#include "base/span.h"
+#include "gossip/message/outbox.h"
+#include "gossip/swim/member.h"
+
+#define HR_ENVELOPE_VERSION 2
+#define HR_ENVELOPE_WAY_BYTES 44
+#define HR_ENVELOPE_HEAD_BYTES 54
+#define HR_ENVELOPE_MAC_BYTES 16
+#define HR_ENVELOPE_BYTES (HR_ENVELOPE_HEAD_BYTES + HR_ENVELOPE_MAC_BYTES) /* what it adds to a body */
+#define HR_PACKET_BYTES_MAX (HR_ENVELOPE_BYTES + HR_PEER_MESSAGE_BYTES_MAX)
+
+/* Ids that may ever write to this one, or be written to, in its life: those of nodes, and of the workers of those of
+ * its own region. */
+#define HR_ENVELOPE_PEERS_MAX (8 * HR_MEMBERS_MAX)
+
+/* name, text for the operator */
+#define HR_REFUSAL_LIST(X)                                                                                      \
+    X(HR_REFUSED_NOT, "opened")                                                                                 \
+    X(HR_REFUSED_TRUNCATED, "a packet is shorter than its envelope")                                            \
+    X(HR_REFUSED_TOO_LONG, "a packet exceeds the maximum message size")                                         \
+    X(HR_REFUSED_NO_PACKET, "received data that is not a Headroom packet")                                      \
+    X(HR_REFUSED_VERSION, "a node speaks another version of the protocol")                                      \
+    X(HR_REFUSED_CLUSTER, "a packet came from another cluster (cluster: name)")                                 \
+    X(HR_REFUSED_SECRET, "a packet failed authentication (cluster: secret_file)")                               \
+    X(HR_REFUSED_MALFORMED, "an authenticated packet is malformed")                                             \
+    X(HR_REFUSED_OWN, "this node received its own packet")                                                      \
+    X(HR_REFUSED_NAMESAKE, "another node has this node's name and region")                                      \
+    X(HR_REFUSED_NOT_FOR_ME, "a packet is for another node")                                                    \
+    X(HR_REFUSED_FOR_OTHER_LIFE, "a packet is addressed to an earlier run of this node")                        \
+    X(HR_REFUSED_OLD_LIFE, "a packet predates its sender's restart, or the sender lost its data and its clock") \
+    X(HR_REFUSED_REPLAYED, "a packet is a duplicate or far too late")                                           \
+    X(HR_REFUSED_TOO_MANY, "too many distinct senders")
+
+enum hr_refusal {
+#define X(name, text) name,
+    HR_REFUSAL_LIST(X)
+#undef X
+        HR_REFUSALS
+};
+
+const char *hr_refusal_text(enum hr_refusal refusal);
+
+/* By the letters' lane, and for letters to whoever is there. */
+enum { HR_WINDOW_ANYONE = HR_LANE_PEER + 1, HR_WINDOWS };
+
+/* Which sequence numbers were seen: the newest, and those up to 63 before it. */
+struct hr_replay_window {
+    uint64_t newest;
+    uint64_t seen; /* bit i: newest - i */
+};
+
+/* What all letters from one life to another have in common. */
+struct hr_envelope_way {
+    uint8_t head[HR_ENVELOPE_WAY_BYTES]; /* of their packets; all 0: there is no key yet */
+    struct hr_hash_key key;
+};
+
+struct hr_envelope_peer {
+    uint64_t id; /* 0: the slot is free */
+    uint64_t life;
+    uint32_t member;           /* where it was found among the members */
+    uint64_t sent[HR_WINDOWS]; /* the last sequence number to this peer */
+    struct hr_replay_window windows[HR_WINDOWS];
+    struct hr_envelope_way to[2], from[2]; /* [1]: for any life of the receiver */
+};
+
+struct hr_envelope {
+    struct hr_hash_key key;
+    uint64_t cluster, self, life;
+    uint64_t sent_to_anyone;
+    struct hr_envelope_way to_anyone;
+    struct hr_envelope_peer *slots; /* open addressing by id; never more than half full */
+    uint32_t peers;
+    uint64_t refused[HR_REFUSALS]; /* how often, by reason */
+};
+
+struct hr_envelope_config {
+    const struct hr_hash_key *secret; /* the cluster's */
+    struct hr_span cluster;           /* its name */
+    uint64_t self;                    /* this node's member id */
+    uint64_t life;                    /* of this node, 1 or more */
+};
+
+/* Takes its memory, zero-filled, from the bump. */
+void hr_envelope_init(struct hr_envelope *envelope, const struct hr_envelope_config *config, struct hr_bump *bump);
+
+/* Writes the packet of a letter at `out`, which has room for HR_ENVELOPE_BYTES and the body, and does not overlap it.
+ * `members` knows the receiver's life. Returns its bytes; 0: the body is too long, or the receiver is no member (only a
+ * letter of SWIM goes to id 0), or there were too many receivers. */
+size_t hr_envelope_seal(struct hr_envelope *envelope, const struct hr_peer_message *letter,
+                        const struct hr_members *members, uint8_t *out);
+
+/* For whom a packet says that it is, and its kind, for nobody has vouched for it yet. False: it is none. */
+bool hr_envelope_peek(struct hr_span packet, uint64_t *ret_to, enum hr_peer_message_kind *ret_kind);
+
+struct hr_opened {
+    uint64_t from; /* a member id; not necessarily a known member */
+    uint64_t from_life;
+    enum hr_lane lane;
+    enum hr_peer_message_kind kind;
+    struct hr_span body; /* lies in the packet */
+};
+
+/* Where it is refused *ret_opened is not written. Each reason is counted; refused[HR_REFUSED_NOT] are those that
+ * opened. O(packet). */
+enum hr_refusal hr_envelope_open(struct hr_envelope *envelope, struct hr_span packet, struct hr_opened *ret_opened);
+
+#endif

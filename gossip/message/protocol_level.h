@@ -1,0 +1,36 @@
+/* Protocol level: which messages and records a member understands, so that a cluster can be upgraded node by node.
+ *
+ * The level is part of the member's incarnation (generation.h): it is the number of leading one bits of the refutation
+ * count. Nodes of every level relay it with each rumor, and it changes together with the generation. A level 0 node
+ * counts from 0 and would need 2^19 refutations in one run to be misread; a level 1 node has 2^18, and so on.
+ *
+ * Pure. */
+#ifndef HR_GOSSIP_MESSAGE_PROTOCOL_LEVEL_H
+#define HR_GOSSIP_MESSAGE_PROTOCOL_LEVEL_H
+
+#include <stdint.h>
+
+#include "gossip/swim/member.h"
+
+#define HR_PROTOCOL_LEVEL 2 /* of this build */
+
+/* The first incarnation of a generation at that level. */
+uint64_t hr_first_incarnation(uint64_t generation, uint32_t level);
+
+uint32_t hr_incarnation_level(uint64_t incarnation);
+
+static inline uint32_t hr_member_level(const struct hr_member *member)
+{
+    return hr_incarnation_level(member->incarnation);
+}
+
+/* The lowest level among the known members of this node's region, or of all regions. Dead members count, because they
+ * may only be cut off; members that left or were forgotten do not. members may be NULL: the node is alone. O(members);
+ * the result only changes together with members->view. */
+uint32_t hr_region_level(const struct hr_members *members);
+uint32_t hr_cluster_level(const struct hr_members *members);
+
+/* One of those members whose level is below `level`, for error messages. NULL: there is none. */
+const struct hr_member *hr_member_below_level(const struct hr_members *members, uint32_t level);
+
+#endif

@@ -1,0 +1,72 @@
+#include "gossip/sync/reload_barrier.h"
+
+#include "base/le.h"
+#include "gossip/message/protocol_level.h"
+
+#define LEVEL 2
+#define ASK_NS (100 * HR_NS_PER_MS)
+#define MESSAGE_BYTES 9
+
+static void tell(struct hr_outbox *outbox, const struct hr_member *member, bool is_question, uint64_t digest)
+{
+    uint8_t body[MESSAGE_BYTES];
+    struct hr_le_writer writer = hr_le_writer_of(body, sizeof(body));
+    hr_le_write_u8(&writer, is_question);
+    hr_le_write_u64(&writer, digest);
+    const struct hr_peer_message message = {.to = member->id,
+                                            .lane = HR_LANE_PEER,
+                                            .kind = HR_PEER_MESSAGE_RELOAD,
+                                            .body = {(const char *)body, sizeof(body)}};
+    (void)hr_outbox_put(outbox, &message); /* the question is repeated */
+}
+
+void hr_reload_barrier_set(struct hr_reload_barrier *barrier, uint64_t digest, hr_ns now)
+{
+    if (!barrier->is_watching || digest != barrier->digest) {
+        *barrier = (struct hr_reload_barrier){
+            .is_watching = true, .digest = digest, .wait_until = now + HR_RELOAD_WAIT_NS_MAX, .ask_at = now};
+    }
+}
+
+static bool takes_part(const struct hr_members *members, uint32_t index)
+{
+    const struct hr_member *member = &members->all[index];
+    return index != members->self && hr_member_is_live(member) && hr_member_level(member) >= LEVEL &&
+           hr_span_equal(hr_span_of(member->region), hr_span_of(members->all[members->self].region));
+}
+
+const struct hr_member *hr_reload_barrier_poll(struct hr_reload_barrier *barrier, const struct hr_members *members,
+                                               struct hr_outbox *outbox, hr_ns now)
+{
+    const struct hr_member *awaited = NULL;
+    bool is_due = now >= barrier->ask_at;
+    if (members == NULL || now >= barrier->wait_until) {
+        return NULL;
+    }
+    barrier->ask_at = is_due ? now + ASK_NS : barrier->ask_at;
+    for (uint32_t i = 0; i < members->count; i++) {
+        if (barrier->has_it[i] || !takes_part(members, i)) {
+            continue;
+        }
+        awaited = &members->all[i];
+        if (is_due) {
+            tell(outbox, awaited, true, barrier->digest);
+        }
+    }
+    return awaited;
+}
+
+void hr_reload_barrier_receive(struct hr_reload_barrier *barrier, const struct hr_members *members,
+                               struct hr_outbox *outbox, uint32_t from, struct hr_span body)
+{
+    struct hr_le_reader reader = hr_le_reader_of(body);
+    bool is_question = hr_le_read_u8(&reader) != 0;
+    uint64_t digest = hr_le_read_u64(&reader);
+    if (body.bytes != MESSAGE_BYTES) {
+        return;
+    }
+    barrier->has_it[from] = digest == barrier->digest;
+    if (is_question) {
+        tell(outbox, &members->all[from], false, barrier->is_watching ? barrier->digest : digest);
+    }
+}

@@ -1,0 +1,106 @@
+/* How a two-phase commit uses hot counters (region/hot/hot.h): a counter that a block decides needs no hold. Its units
+ * are promised when the commit begins, and spent when it ends, so nothing has to be given back to a block. */
+#include "region/commit/holds_state.h"
+
+/* NULL also where the limits have changed since the lead began. */
+static struct hr_hot_block *block_of(struct hr_holds *holds, const struct hr_coordinator *lead,
+                                     const struct hr_coordinator_counter *counter, hr_ns now)
+{
+    bool is_up_to_date = lead->limits == hr_limiter_generation(holds->config.limiter);
+    return is_up_to_date ? hr_holder_find(&holds->config.hot->holder, counter->touch.counter, now) : NULL;
+}
+
+static uint32_t limit_of(const struct hr_holds *holds, const struct hr_coordinator_counter *counter)
+{
+    return hr_limiter_limit_index(holds->config.limiter, counter->touch.limit);
+}
+
+/* The numbers after a take; until there is one, also those before it. */
+static void note_level(struct hr_coordinator_counter *counter, const struct hr_hot_block *block, hr_ns now)
+{
+    struct hr_row row = {.retry_after_ms = counter->row.retry_after_ms};
+    hr_hot_block_report(block, &counter->touch.limit->rule, now, &row);
+    counter->row.remaining_before = counter->row.remaining_after = row.remaining;
+    counter->row.reset_before_ms = counter->row.reset_after_ms = row.reset_after_ms;
+}
+
+static void use_block(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_coordinator_counter *counter,
+                      struct hr_hot_block *block, hr_ns now)
+{
+    const struct hr_rule *rule = &counter->touch.limit->rule;
+    uint64_t cost = lead->request.cost;
+    enum hr_hot_verdict verdict = hr_hot_block_judge(block, rule, cost, now);
+    hr_hot_block_note_demand(block, cost);
+    if (verdict == HR_HOT_ASK_OWNER) {
+        if (block->is_exhausted && cost <= rule->capacity) {
+            hr_hot_block_presume(block, rule, cost, now);
+            counter->block_use = HR_BLOCK_PRESUMED;
+        }
+        return;
+    }
+    counter->row = (struct hr_held_row){.allowed = verdict == HR_HOT_ADMIT};
+    counter->is_done = counter->has_row = true;
+    if (verdict == HR_HOT_ADMIT) {
+        block->promised += cost;
+        counter->block_use = HR_BLOCK_PROMISED;
+    } else {
+        counter->row.retry_after_ms =
+            hr_limiter_deny_by_block(holds->config.limiter, block, limit_of(holds, counter), cost, now);
+        lead->is_denied = true;
+    }
+    note_level(counter, block, now);
+}
+
+/* After a silent owner the request cannot be routed again, which a block that ends too soon would need. */
+void hr_coordinator_use_blocks(struct hr_holds *holds, struct hr_coordinator *lead, hr_ns now)
+{
+    if (holds->config.hot == NULL || lead->request.verb != HR_HOLD_TAKE || lead->request.cost == 0 ||
+        lead->request.unanswered.member != 0) {
+        return;
+    }
+    for (uint32_t i = 0; i < lead->counter_count; i++) {
+        struct hr_coordinator_counter *counter = &lead->counters[i];
+        bool is_open = !counter->is_done && counter->block_use == HR_BLOCK_UNUSED;
+        struct hr_hot_block *block = is_open ? block_of(holds, lead, counter, now) : NULL;
+        if (block != NULL) {
+            use_block(holds, lead, counter, block, now);
+        }
+    }
+}
+
+bool hr_coordinator_has_blocks(struct hr_holds *holds, const struct hr_coordinator *lead, hr_ns now)
+{
+    for (uint32_t i = 0; i < lead->counter_count; i++) {
+        if (lead->counters[i].block_use != HR_BLOCK_PROMISED) {
+            continue;
+        }
+        const struct hr_hot_block *block = block_of(holds, lead, &lead->counters[i], now);
+        if (block == NULL || block->spent + lead->request.cost > block->granted) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void hr_coordinator_settle_blocks(struct hr_holds *holds, struct hr_coordinator *lead, bool commits, hr_ns now)
+{
+    uint64_t cost = lead->request.cost;
+    for (uint32_t i = 0; i < lead->counter_count; i++) {
+        struct hr_coordinator_counter *counter = &lead->counters[i];
+        struct hr_hot_block *block = counter->block_use == HR_BLOCK_UNUSED ? NULL : block_of(holds, lead, counter, now);
+        if (block == NULL) {
+            continue;
+        }
+        if (counter->block_use == HR_BLOCK_PRESUMED) {
+            if (!commits && (!counter->has_row || counter->row.allowed)) { /* the units are still there */
+                hr_hot_block_unpresume(block, &counter->touch.limit->rule, cost, now);
+            }
+            continue;
+        }
+        (void)hr_subtract(&block->promised, cost);
+        if (commits) {
+            hr_limiter_spend_block(holds->config.limiter, block, limit_of(holds, counter), cost, now);
+            note_level(counter, block, now);
+        }
+    }
+}

@@ -1,0 +1,759 @@
+#include "region/commit/holds.h"
+
+#include "base/defect.h"
+#include "gossip/message/protocol_level.h"
+#include "region/commit/adjustment.h"
+#include "region/commit/holds_state.h"
+
+/* A hold that waits gives up in time for its lead to hear of it. */
+#define WAIT_PARTS 2
+
+/* What waits for a partition, or for the store, is looked at again so soon. */
+#define AGAIN_NS HR_NS_PER_MS
+
+/* So long a request waits for older ones, too. Mostly they are settled by then; where two wait for each other the
+ * younger gives way only then. */
+#define YIELD_NS HR_NS_PER_MS
+
+/* One whose partition moves does not wait longer: the move waits for the holds of the same request at other owners. */
+#define MOVING_NS_MAX (2 * HR_NS_PER_MS)
+
+/* Of what is held for hr_holds_take. */
+#define NO_LEAD 0
+
+#define ASK_AGAIN_NS (50 * HR_NS_PER_MS)
+
+/* --- memory --- */
+
+static struct hr_ledger *init_ledger(const struct hr_holds_config *config, struct hr_bump *bump)
+{
+    const struct hr_ledger_config ledger = {
+        .entries_max = config->ledger_max > config->holds_max ? config->ledger_max : config->holds_max,
+        .calls_max = config->is_one_process ? 1 : 32 * config->holds_max,
+        .self = config->self,
+        .first_serial = config->first_serial,
+        .limiter = config->limiter,
+        .members = config->members,
+        .places = config->places,
+        .outbox = config->outbox,
+    };
+    return hr_ledger_init(&ledger, bump);
+}
+
+struct hr_holds *hr_holds_init(const struct hr_holds_config *config, struct hr_bump *bump)
+{
+    struct hr_holds parts = {.config = *config, .clock = 1, .wake_at = INT64_MAX};
+    struct hr_holds *holds = hr_bump_take(bump, 1, sizeof(*holds), 64);
+    hr_blocks_init(&parts.blocks, 2 * config->holds_max, bump);
+    hr_undo_log_init(&parts.takings, 4 * config->holds_max + 2 * HR_TOUCHED_MAX, bump);
+    uint32_t bucket_count = 64;
+    while (bucket_count < config->holds_max) {
+        bucket_count *= 2;
+    }
+    hr_recent_init(&parts.settled, 2 * bucket_count, bump);
+    hr_recent_init(&parts.tallied, 2 * bucket_count, bump);
+    hr_recent_init(&parts.returned, 4 * bucket_count, bump);
+    parts.holds = hr_bump_take(bump, config->holds_max, sizeof(struct hr_hold), 64);
+    parts.bucket_mask = bucket_count - 1;
+    parts.buckets = hr_bump_take(bump, bucket_count, sizeof(uint32_t), 64);
+    parts.active_holds.indices = hr_bump_take(bump, config->holds_max, sizeof(uint32_t), 64);
+    parts.due = hr_bump_take(bump, config->holds_max, sizeof(uint32_t), 64);
+    parts.leads = hr_bump_take(bump, config->leads_max, sizeof(struct hr_coordinator), 64);
+    parts.active_leads.indices = hr_bump_take(bump, config->leads_max, sizeof(uint32_t), 64);
+    parts.ledger = init_ledger(config, bump);
+    hr_standby_grants_init(&parts.grants, config->is_one_process ? 1 : 4 * config->holds_max, bump);
+    parts.hold_free = parts.lead_free = HR_NO_ENTRY;
+    if (holds != NULL) {
+        *holds = parts;
+    }
+    return holds;
+}
+
+/* Chains hold numbers: an index and 1. */
+static uint32_t *bucket_of(const struct hr_holds *holds, struct hr_hold_key key)
+{
+    return &holds->buckets[hr_plain_hash(&key, sizeof(key), 0) & holds->bucket_mask];
+}
+
+static struct hr_hold *new_hold(struct hr_holds *holds, struct hr_hold_key key)
+{
+    uint32_t index = holds->hold_free;
+    if (index != HR_NO_ENTRY) {
+        holds->hold_free = holds->holds[index].next;
+    } else if (holds->hold_fresh < holds->config.holds_max) {
+        index = holds->hold_fresh++;
+    } else {
+        return NULL;
+    }
+    struct hr_hold *hold = &holds->holds[index];
+    uint32_t *bucket = bucket_of(holds, key);
+    *hold = (struct hr_hold){.state = HR_HOLD_WAITING, .key = key, .chain = *bucket};
+    *bucket = index + 1;
+    hr_active_add(&holds->active_holds, index, &hold->place);
+    holds->waiting_count++;
+    return hold;
+}
+
+static void free_hold(struct hr_holds *holds, struct hr_hold *hold)
+{
+    hr_hold_stop_waiting(holds, hold);
+    struct hr_active *active = &holds->active_holds;
+    uint32_t last = active->indices[--active->count];
+    active->indices[hold->place] = last;
+    holds->holds[last].place = hold->place;
+    uint32_t *link = bucket_of(holds, hold->key);
+    while (*link != (uint32_t)(hold - holds->holds) + 1) {
+        link = &holds->holds[*link - 1].chain;
+    }
+    *link = hold->chain;
+    hr_blocks_free(&holds->blocks, &hold->body);
+    hr_blocks_free(&holds->blocks, &hold->held);
+    holds->waiting_count -= hold->state == HR_HOLD_WAITING;
+    hold->state = HR_HOLD_FREE;
+    hold->next = holds->hold_free;
+    holds->hold_free = (uint32_t)(hold - holds->holds);
+}
+
+static struct hr_hold *find_hold(struct hr_holds *holds, struct hr_hold_key key)
+{
+    uint32_t number = *bucket_of(holds, key);
+    while (number != 0) {
+        struct hr_hold *hold = &holds->holds[number - 1];
+        if (hold->key.serial == key.serial && hold->key.lead == key.lead) {
+            return hold;
+        }
+        number = hold->chain;
+    }
+    return NULL;
+}
+
+/* --- letters --- */
+
+uint32_t hr_holds_region_level(struct hr_holds *holds)
+{
+    const struct hr_members *members = holds->config.members;
+    if (holds->config.is_one_process) {
+        return HR_PROTOCOL_LEVEL;
+    }
+    if (holds->view != members->view + 1) {
+        holds->view = members->view + 1;
+        holds->region_level = hr_region_level(members);
+    }
+    return holds->region_level;
+}
+
+bool hr_holds_has_old_member(struct hr_holds *holds)
+{
+    return hr_holds_region_level(holds) == 0;
+}
+
+void hr_holds_post(struct hr_holds *holds, uint64_t to, enum hr_peer_message_kind kind, const struct hr_le_writer *body)
+{
+    const struct hr_peer_message letter = {
+        .to = to, .lane = HR_LANE_PEER, .kind = kind, .body = {(const char *)body->at, body->used}};
+    (void)hr_outbox_put(holds->config.outbox, &letter); /* one that finds no room is lost, as on the way */
+}
+
+void hr_holds_post_settle(struct hr_holds *holds, uint64_t to, const struct hr_wire_settle *settle)
+{
+    uint8_t bytes[HR_SETTLE_BYTES];
+    struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
+    hr_wire_put_settle(&out, settle);
+    hr_holds_post(holds, to, HR_PEER_MESSAGE_SETTLE, &out);
+}
+
+bool hr_holds_of_partition(const struct hr_holds *holds, uint32_t partition)
+{
+    for (uint32_t i = 0; i < holds->active_holds.count; i++) {
+        const struct hr_hold *hold = &holds->holds[holds->active_holds.indices[i]];
+        for (uint32_t number = hold->taken; number != 0; number = holds->takings.all[number].next) {
+            if (hr_place_partition(holds->takings.all[number].taken.counter) == partition) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* --- the owner's part of a request --- */
+
+/* Tells the lead what stands in holds->held: here, or by a letter, whose body is returned. */
+static struct hr_span tell_lead(struct hr_holds *holds, struct hr_hold_key key, struct hr_now now)
+{
+    struct hr_le_writer out = hr_le_writer_of(holds->letter, sizeof(holds->letter));
+    holds->held.serial = key.serial;
+    if (key.lead == hr_holds_self(holds)) {
+        hr_coordinator_held(holds, key.lead, &holds->held, now);
+        return HR_SPAN("");
+    }
+    for (uint32_t i = 0; hr_holds_has_old_member(holds) && i < holds->held.row_count; i++) {
+        struct hr_held_row *row = &holds->held.rows[i];
+        row->is_shared = row->warning = row->has_capacity = false;
+        row->reason = HR_REASON_NONE;
+        row->earned = 0;
+    }
+    hr_wire_put_held(&out, &holds->held);
+    hr_holds_post(holds, key.lead, HR_PEER_MESSAGE_HELD, &out);
+    return (struct hr_span){(const char *)out.at, out.used};
+}
+
+/* Answers the lead, and is done with the hold unless it is open; then the answer is kept, for it may be asked for
+ * again. The lead may settle the hold at once: it is not looked at afterwards. */
+static void answer(struct hr_holds *holds, struct hr_hold *hold, struct hr_now now)
+{
+    struct hr_hold_key key = hold->key;
+    if (hold->state != HR_HOLD_OPEN) {
+        free_hold(holds, hold);
+        (void)tell_lead(holds, key, now);
+    } else if (key.lead == hr_holds_self(holds)) {
+        (void)tell_lead(holds, key, now);
+    } else {
+        (void)hr_blocks_keep(&holds->blocks, tell_lead(holds, key, now), &hold->held); /* without room: not again */
+    }
+}
+
+/* An answer without rows. Where they would be is left as it is, for there is room for many. */
+static void begin_held(struct hr_holds *holds, enum hr_held_result result, enum hr_code code)
+{
+    holds->held.result = result;
+    holds->held.code = code;
+    holds->held.delay_ms = 0;
+    holds->held.row_count = 0;
+}
+
+/* As all that follows and tries to answer: true, for it has; false, for the hold has to wait. */
+static bool answer_plainly(struct hr_holds *holds, struct hr_hold *hold, enum hr_held_result result, enum hr_code code,
+                           struct hr_now now)
+{
+    begin_held(holds, result, code);
+    answer(holds, hold, now);
+    return true;
+}
+
+static void fill_row(const struct hr_row *before, const struct hr_row *after, bool has_numbers, struct hr_held_row *row)
+{
+    *row = (struct hr_held_row){
+        .allowed = before->allowed,
+        .retry_after_ms = after->retry_after_ms, /* count_denied lengthens it */
+        .has_lease = after->has_lease,
+        .wants_share = before->wants_share,
+        .warning = before->warning,
+        .reason = before->reason,
+        .has_capacity = before->has_capacity,
+        .capacity = before->has_capacity ? before->capacity : 0,
+    };
+    if (after->has_lease) {
+        row->lease = after->lease;
+    }
+    if (has_numbers) {
+        row->remaining_before = before->remaining;
+        row->reset_before_ms = before->reset_after_ms;
+        row->remaining_after = after->remaining;
+        row->reset_after_ms = after->reset_after_ms;
+        row->is_shared = after->is_shared;
+        row->elsewhere = after->elsewhere;
+        row->earned = after->capacity > before->capacity ? after->capacity - before->capacity : 0;
+    }
+}
+
+/* The answer with the numbers before and after; of what was not taken they are the same. */
+static bool answer_rows(struct hr_holds *holds, struct hr_hold *hold, enum hr_held_result result,
+                        const struct hr_decision *after, struct hr_now now)
+{
+    const struct hr_decision *before = &holds->before;
+    begin_held(holds, result, 0);
+    holds->held.delay_ms = before->delay_ms;
+    holds->held.row_count = before->row_count;
+    for (uint32_t i = 0; i < before->row_count; i++) {
+        fill_row(&before->rows[i], &after->rows[i], holds->wire.detail, &holds->held.rows[i]);
+    }
+    answer(holds, hold, now);
+    return true;
+}
+
+static bool fail(struct hr_holds *holds, struct hr_hold *hold, enum hr_err err, struct hr_now now)
+{
+    switch ((int)err) {
+    case HR_E_NOT_FOUND: /* the limits here and there differ for a moment */
+        return answer_plainly(holds, hold, HR_HELD_MOVED, 0, now);
+    case HR_E_PENDING: /* for the store or a recall: stir will come */
+        return now.steady >= hold->wait_until && answer_plainly(holds, hold, HR_HELD_BUSY, HR_CODE_UNAVAILABLE, now);
+    case HR_E_FULL:
+    case HR_E_TOO_MANY:
+        return answer_plainly(holds, hold, HR_HELD_FAULT, HR_CODE_RESOURCE_EXHAUSTED, now);
+    default:
+        return answer_plainly(holds, hold, HR_HELD_FAULT, HR_CODE_INTERNAL, now);
+    }
+}
+
+/* Decides the part of the request that stands in holds->wire. */
+static enum hr_err decide(struct hr_holds *holds, struct hr_request *request, struct hr_now now, uint32_t *ret_taken)
+{
+    const struct hr_counters part = {holds->wire.counters, holds->wire.counter_count};
+    return hr_limiter_take_part(holds->config.limiter, request, part, now, &holds->before, holds->took, ret_taken);
+}
+
+/* Answers a request that is denied, here or by another owner, and decides it once more to count that: in the tally,
+ * as a strike, or by count_denied. */
+static bool count_denial(struct hr_holds *holds, struct hr_hold *hold, struct hr_request *request, struct hr_now now)
+{
+    bool has_effect = false,
+         may_switch = false; /* also a denied request moves a counter to its override and anchor day */
+    bool any_denies = false; /* in shadow too */
+    for (uint32_t i = 0; i < holds->before.row_count; i++) {
+        any_denies |= !holds->before.rows[i].allowed;
+        has_effect |= hr_limit_counts_denial(holds->before.rows[i].limit);
+        may_switch |= holds->before.rows[i].limit->override_count > 0 || holds->wire.counters[i].terms.anchor_day != 0;
+    }
+    enum hr_held_result result = holds->before.allowed ? HR_HELD_YES : HR_HELD_NO;
+    uint8_t unused;
+    bool is_tallied = any_denies && hr_recent_find(&holds->tallied, hold->key.lead, hold->key.serial, &unused);
+    if (holds->wire.verb != HR_HOLD_PEEK && !hold->is_counted &&
+        (has_effect || (!is_tallied && (may_switch || any_denies)))) {
+        uint32_t none;
+        request->peek = request->is_trial = false;
+        request->is_denied = holds->wire.verb == HR_HOLD_DENIED;
+        enum hr_err err = decide(holds, request, now, &none);
+        if (err != HR_OK) {
+            return fail(holds, hold, err, now);
+        }
+        if (has_effect) {
+            hr_recent_add(&holds->settled, hold->key.lead, hold->key.serial, HR_COUNTED);
+        } else if (any_denies) {
+            hr_recent_add(&holds->tallied, hold->key.lead, hold->key.serial, 0);
+        }
+    }
+    return answer_rows(holds, hold, result, &holds->before, now);
+}
+
+/* Denied: by another's hold, perhaps. The oldest waits; who must not, does so for a moment, and tries again later. */
+static bool deny_or_wait(struct hr_holds *holds, struct hr_hold *hold, struct hr_request *request, struct hr_now now)
+{
+    uint32_t whom = 0, none;
+    if (request->brief) { /* what remains says whether others' holds matter */
+        request->brief = false;
+        enum hr_err err = decide(holds, request, now, &none);
+        if (err != HR_OK) {
+            return fail(holds, hold, err, now);
+        }
+    }
+    enum hr_outbound way = hr_hold_way(holds, hold, &whom);
+    way = way == HR_OUTBOUND_DIE && holds->wire.verb != HR_HOLD_TAKE ? HR_OUTBOUND_WAIT
+                                                                     : way; /* nobody waits for who holds nothing */
+    hr_ns until = way == HR_OUTBOUND_DIE && hold->die_at < hold->wait_until ? hold->die_at : hold->wait_until;
+    if (way != HR_OUTBOUND_FREE && now.steady < until) {
+        hr_hold_wait_for(holds, hold, whom, until);
+        return false;
+    }
+    if (way != HR_OUTBOUND_FREE) {
+        holds->counts.died++;
+        return answer_plainly(holds, hold, way == HR_OUTBOUND_DIE ? HR_HELD_RETRY : HR_HELD_BUSY, 0, now);
+    }
+    return count_denial(holds, hold, request, now);
+}
+
+static void open_hold(struct hr_holds *holds, struct hr_hold *hold, uint32_t taken_count, hr_ns now)
+{
+    for (uint32_t i = 0; i < taken_count; i++) {
+        (void)hr_undo_log_add(&holds->takings, &holds->took[i], &hold->taken); /* there is room: take has looked */
+    }
+    hr_undo_log_file(&holds->takings, hold->taken, (uint32_t)(hold - holds->holds));
+    hold->state = HR_HOLD_OPEN;
+    holds->waiting_count--;
+    /* The lead is here, and will settle it; or it is as good as here. */
+    bool is_sure = hold->key.lead == hr_holds_self(holds) || hold->key.lead == NO_LEAD || holds->config.is_one_process;
+    hold->ask_at = is_sure ? INT64_MAX : now + HR_HOLD_SILENCE_NS;
+    hold->keep_at = is_sure ? INT64_MAX : now + HR_HOLD_KEPT_NS;
+    hr_holds_wake_by(holds, hold->ask_at);
+    hold->opened = ++holds->events;
+    holds->open_count++;
+    holds->counts.held++;
+}
+
+static bool take(struct hr_holds *holds, struct hr_hold *hold, struct hr_request *request, struct hr_now now)
+{
+    uint32_t taken_count;
+    if (!hr_undo_log_has_room(&holds->takings, holds->wire.counter_count)) {
+        return fail(holds, hold, HR_E_FULL, now);
+    }
+    request->peek = request->is_trial = false;
+    request->serial = (*holds->config.request_serial)++;
+    enum hr_err err =
+        hr_limiter_take_part_again(holds->config.limiter, request, now, &holds->after, holds->took, &taken_count);
+    if (err != HR_OK) {
+        return fail(holds, hold, err, now);
+    }
+    open_hold(holds, hold, taken_count, now.steady);
+    return answer_rows(holds, hold, HR_HELD_YES, &holds->after, now);
+}
+
+static bool adjust(struct hr_holds *holds, struct hr_hold *hold, struct hr_now now)
+{
+    enum hr_err err = hr_adjustment_carry_out(holds, hold->key.lead, now);
+    if (err != HR_OK && err != HR_E_NOT_FOUND) {
+        return fail(holds, hold, err, now);
+    }
+    enum hr_held_result result = err == HR_OK ? HR_HELD_CHANGED : HR_HELD_NOTHING;
+    hr_recent_add(&holds->settled, hold->key.lead, hold->key.serial, (uint8_t)result);
+    return answer_plainly(holds, hold, result, 0, now);
+}
+
+static enum hr_place_kind place_of_all(const struct hr_holds *holds, uint64_t lead, hr_ns now)
+{
+    enum hr_place_kind kind = HR_PLACE_HERE;
+    for (uint32_t i = 0; i < holds->wire.counter_count; i++) {
+        struct hr_place place = hr_place_of(&holds->config.places, holds->wire.counters[i].id, now);
+        /* The lead has just passed the counter on: the word of it is on its way. */
+        bool is_passed_on = hr_place_is_at_node_of(&place, lead);
+        place.kind = is_passed_on ? HR_PLACE_MOVING : place.kind;
+        kind = place.kind > kind ? place.kind : kind;
+    }
+    return kind;
+}
+
+/* Tries to hold what stands in holds->wire. False: it has to wait, and was not answered. */
+static bool try_hold(struct hr_holds *holds, struct hr_hold *hold, struct hr_now now)
+{
+    enum hr_place_kind kind = place_of_all(holds, hold->key.lead, now.steady);
+    if (kind == HR_PLACE_MOVING && now.steady < hold->move_until) {
+        return false;
+    }
+    if (kind != HR_PLACE_HERE) {
+        return answer_plainly(holds, hold, HR_HELD_MOVED, 0, now);
+    }
+    uint32_t none;
+    struct hr_request request = {.cost = holds->wire.cost,
+                                 .peek = true,
+                                 .is_trial = holds->wire.verb != HR_HOLD_PEEK,
+                                 .brief = !holds->wire.detail};
+    if (hr_hold_verb_adjusts(holds->wire.verb)) {
+        return adjust(holds, hold, now);
+    }
+    enum hr_err err = decide(holds, &request, now, &none);
+    if (err != HR_OK) {
+        return fail(holds, hold, err, now);
+    }
+    if (!holds->before.allowed) {
+        return deny_or_wait(holds, hold, &request, now);
+    }
+    if (hold->is_counted && holds->wire.verb == HR_HOLD_TAKE) { /* it fits by now, but this attempt may be over */
+        return answer_plainly(holds, hold, HR_HELD_RETRY, 0, now);
+    }
+    return holds->wire.verb == HR_HOLD_TAKE ? take(holds, hold, &request, now)
+                                            : count_denial(holds, hold, &request, now);
+}
+
+/* Tries what stands in holds->wire, and sees to it that it is looked at again where it has to wait. */
+static bool try_or_wait(struct hr_holds *holds, struct hr_hold *hold, struct hr_now now)
+{
+    if (try_hold(holds, hold, now)) {
+        return true;
+    }
+    if (hold->waits_for == 0) {
+        hr_hold_wait(holds, hold, now.steady + AGAIN_NS);
+    }
+    return false;
+}
+
+static void try_again(struct hr_holds *holds, struct hr_hold *hold, struct hr_now now)
+{
+    if (hr_wire_get_hold(hr_blocks_bytes(&holds->blocks, hold->body), &holds->wire) == HR_OK) { /* it was kept so */
+        (void)try_or_wait(holds, hold, now);
+    }
+}
+
+static void post_again(struct hr_holds *holds, const struct hr_hold *hold)
+{
+    struct hr_span held = hr_blocks_bytes(&holds->blocks, hold->held);
+    const struct hr_peer_message letter = {
+        .to = hold->key.lead, .lane = HR_LANE_PEER, .kind = HR_PEER_MESSAGE_HELD, .body = held};
+    if (held.bytes > 0) {
+        (void)hr_outbox_put(holds->config.outbox, &letter);
+    }
+}
+
+/* A HOLD that came before: answered again where there is an answer. A denial is decided again, but not booked again. */
+static bool is_repeated(struct hr_holds *holds, struct hr_hold_key key, struct hr_now now, bool *ret_is_counted)
+{
+    uint8_t settled;
+    const struct hr_hold *hold = find_hold(holds, key);
+    if (hr_defect(HOLD_TWICE)) {
+        return false;
+    }
+    if (hold != NULL) {
+        post_again(holds, hold);
+        return true;
+    }
+    if (!hr_recent_find(&holds->settled, key.lead, key.serial, &settled)) {
+        return false;
+    }
+    if (settled == HR_COUNTED) {
+        *ret_is_counted = true;
+        return false;
+    }
+    if (settled != HR_SETTLED) {
+        begin_held(holds, (enum hr_held_result)settled, 0);
+        (void)tell_lead(holds, key, now);
+    }
+    return true;
+}
+
+static bool keep_body(struct hr_holds *holds, struct hr_hold *hold)
+{
+    struct hr_le_writer out = hr_le_writer_of(holds->letter, sizeof(holds->letter));
+    hr_wire_put_hold(&out, &holds->wire);
+    return hr_blocks_keep(&holds->blocks, (struct hr_span){(const char *)out.at, out.used}, &hold->body);
+}
+
+void hr_owner_hold(struct hr_holds *holds, uint64_t lead, struct hr_now now)
+{
+    const struct hr_hold_key key = {lead, holds->wire.serial};
+    bool is_counted = false;
+    if (is_repeated(holds, key, now, &is_counted)) {
+        return;
+    }
+    struct hr_hold *hold = new_hold(holds, key);
+    if (hold == NULL) {
+        begin_held(holds, HR_HELD_FAULT, HR_CODE_RESOURCE_EXHAUSTED);
+        (void)tell_lead(holds, key, now);
+        return;
+    }
+    hold->is_counted = is_counted;
+    hold->priority = holds->wire.priority;
+    hold->wait_until = now.steady + (hr_ns)holds->wire.left_us * HR_NS_PER_US / WAIT_PARTS;
+    hold->move_until = now.steady + MOVING_NS_MAX;
+    hold->die_at = now.steady + YIELD_NS;
+    holds->clock = holds->clock > hold->priority ? holds->clock : hold->priority;
+    if (!try_or_wait(holds, hold, now) && !keep_body(holds, hold)) {
+        (void)answer_plainly(holds, hold, HR_HELD_FAULT, HR_CODE_RESOURCE_EXHAUSTED, now);
+    }
+}
+
+/* --- settling --- */
+
+/* The hold is over: what waited for it is tried again. */
+static void close_hold(struct hr_holds *holds, struct hr_hold *hold, bool is_asked_again)
+{
+    if (is_asked_again) { /* mostly not, and to remember each costs more than to hold it */
+        hr_recent_add(&holds->settled, hold->key.lead, hold->key.serial, HR_SETTLED);
+    }
+    if (hold->state == HR_HOLD_OPEN) {
+        hr_undo_log_unfile(&holds->takings, hold->taken);
+        hr_undo_log_drop(&holds->takings, &hold->taken);
+        holds->open_count--;
+    }
+    while (hold->waiters != 0) {
+        hr_hold_make_due(holds, &holds->holds[hold->waiters - 1]);
+    }
+    free_hold(holds, hold);
+}
+
+static void give_back(struct hr_holds *holds, uint32_t chain, bool is_denied, struct hr_now now)
+{
+    for (uint32_t number = chain; number != 0; number = holds->takings.all[number].next) {
+        const struct hr_taken *taken = &holds->takings.all[number].taken;
+        if (is_denied && taken->counts_denied) {
+            hr_limiter_keep_denied(holds->config.limiter, taken, now);
+            continue;
+        }
+        hr_undo_log_give_back(&holds->takings, number, holds->config.limiter, now);
+        holds->returns[taken->counter.lo % HR_RETURNS_COUNT] = ++holds->events;
+    }
+}
+
+void hr_owner_settle(struct hr_holds *holds, uint64_t lead, const struct hr_wire_settle *settle, struct hr_now now)
+{
+    uint8_t settled;
+    const struct hr_hold_key key = {lead, settle->serial};
+    struct hr_hold *hold = find_hold(holds, key);
+    if (hr_defect(SETTLE_LOST)) {
+        return;
+    }
+    if (hold != NULL) {
+        if (settle->verb != HR_SETTLE_COMMIT || hr_defect(COMMIT_GIVES)) {
+            give_back(holds, hold->taken, settle->verb == HR_SETTLE_DENIED, now);
+        }
+        close_hold(holds, hold, settle->is_asked_again);
+    } else if (settle->verb != HR_SETTLE_COMMIT && !hr_recent_find(&holds->settled, key.lead, key.serial, &settled)) {
+        /* Its HOLD is late, or was answered without taking anything: one that is late must not take now. */
+        hr_recent_add(&holds->settled, key.lead, key.serial, HR_SETTLED);
+    }
+}
+
+static void receive_settle(struct hr_holds *holds, uint64_t from, struct hr_span body, struct hr_now now)
+{
+    struct hr_wire_settle settle;
+    if (hr_wire_get_settle(body, &settle) != HR_OK) {
+        return;
+    }
+    if (settle.verb == HR_SETTLE_ASK) {
+        hr_coordinator_asked(holds, from, settle.serial);
+    } else {
+        hr_owner_settle(holds, from, &settle, now);
+    }
+}
+
+/* A lead that is silent is asked what became of it. When it has been for too long the charge is kept. */
+static void tend_open(struct hr_holds *holds, struct hr_hold *hold, hr_ns now)
+{
+    if (now < hold->ask_at) {
+        return;
+    }
+    if (now >= hold->keep_at) {
+        holds->counts.kept++;
+        close_hold(holds, hold, true);
+        return;
+    }
+    holds->counts.asked += !hold->has_asked;
+    hold->has_asked = true;
+    hold->ask_at = now + ASK_AGAIN_NS;
+    const struct hr_wire_settle ask = {.serial = hold->key.serial, .verb = HR_SETTLE_ASK};
+    hr_holds_post_settle(holds, hold->key.lead, &ask);
+}
+
+/* --- without a lead --- */
+
+/* Its request waits for nobody: so all others may wait for it, as if they were older. */
+static uint32_t hold_without_lead(struct hr_holds *holds, uint32_t taken_count, hr_ns now)
+{
+    struct hr_hold *hold = new_hold(holds, (struct hr_hold_key){NO_LEAD, holds->events + 1});
+    hold->priority = UINT64_MAX;
+    open_hold(holds, hold, taken_count, now);
+    return (uint32_t)(hold - holds->holds) + 1;
+}
+
+uint32_t hr_holds_take(struct hr_holds *holds, struct hr_counters part, uint64_t cost, bool detail, struct hr_now now,
+                       const struct hr_decision **ret_decision)
+{
+    uint32_t count;
+    const struct hr_request request = {
+        .cost = cost, .serial = (*holds->config.request_serial)++, .is_trial = true, .brief = !detail};
+    if (holds->active_holds.count == holds->config.holds_max || !hr_undo_log_has_room(&holds->takings, part.count)) {
+        return 0;
+    }
+    enum hr_err err =
+        hr_limiter_take_part(holds->config.limiter, &request, part, now, &holds->after, holds->took, &count);
+    *ret_decision = &holds->after;
+    return err == HR_OK && holds->after.allowed ? hold_without_lead(holds, count, now.steady) : 0;
+}
+
+static void keep(struct hr_holds *holds, uint32_t chain)
+{
+    for (uint32_t number = chain; number != 0; number = holds->takings.all[number].next) {
+        hr_limiter_keep(holds->config.limiter, &holds->takings.all[number].taken);
+    }
+}
+
+void hr_holds_settle(struct hr_holds *holds, uint32_t number, bool keeps, struct hr_now now)
+{
+    struct hr_hold *hold = &holds->holds[number - 1];
+    if (keeps) {
+        keep(holds, hold->taken);
+    } else {
+        give_back(holds, hold->taken, false, now);
+    }
+    close_hold(holds, hold, false);
+    hr_owner_try_due(holds, now);
+}
+
+/* --- events --- */
+
+void hr_owner_try_due(struct hr_holds *holds, struct hr_now now)
+{
+    while (holds->due_count > 0) {
+        struct hr_hold *hold = &holds->holds[holds->due[0]];
+        hr_hold_stop_waiting(holds, hold);
+        try_again(holds, hold, now);
+    }
+}
+
+void hr_holds_receive(struct hr_holds *holds, uint64_t from, enum hr_peer_message_kind kind, struct hr_span body,
+                      struct hr_now now)
+{
+    switch ((int)kind) {
+    case HR_PEER_MESSAGE_HOLD:
+        if (hr_wire_get_hold(body, &holds->wire) == HR_OK) {
+            hr_owner_hold(holds, from, now);
+        }
+        break;
+    case HR_PEER_MESSAGE_HELD:
+        if (hr_wire_get_held(body, &holds->held) == HR_OK) {
+            hr_coordinator_held(holds, from, &holds->held, now);
+        }
+        break;
+    case HR_PEER_MESSAGE_SETTLE:
+        receive_settle(holds, from, body, now);
+        break;
+    case HR_PEER_MESSAGE_STANDBY_HOLD:
+        if (hr_wire_get_hold(body, &holds->wire) == HR_OK) {
+            hr_standby_hold(holds, from, now);
+        }
+        break;
+    case HR_PEER_MESSAGE_STANDBY_HELD:
+        if (hr_wire_get_held(body, &holds->held) == HR_OK) {
+            hr_coordinator_standby_held(holds, from, &holds->held, now);
+        }
+        break;
+    case HR_PEER_MESSAGE_LEDGER:
+        hr_ledger_receive(holds->ledger, from, body, now);
+        break;
+    default:
+        return;
+    }
+    hr_owner_try_due(holds, now);
+}
+
+void hr_holds_stir(struct hr_holds *holds, struct hr_now now)
+{
+    for (uint32_t i = 0; holds->waiting_count > 0 && i < holds->active_holds.count; i++) {
+        struct hr_hold *hold = &holds->holds[holds->active_holds.indices[i]];
+        if (hold->state != HR_HOLD_WAITING) {
+            continue;
+        }
+        if (hold->waits_for == 0 || now.steady >= hold->again_at) {
+            hr_hold_make_due(holds, hold);
+        } else {
+            hr_holds_wake_by(holds, hold->again_at);
+        }
+    }
+    hr_owner_try_due(holds, now);
+}
+
+void hr_holds_tick(struct hr_holds *holds, struct hr_now now)
+{
+    if (now.steady < holds->wake_at) {
+        return;
+    }
+    holds->wake_at = INT64_MAX;
+    for (uint32_t i = holds->active_holds.count; i-- > 0;) { /* backwards: one that goes is replaced by one seen */
+        struct hr_hold *hold = &holds->holds[holds->active_holds.indices[i]];
+        if (hold->state == HR_HOLD_OPEN) {
+            tend_open(holds, hold, now.steady);
+        }
+        if (hold->state == HR_HOLD_OPEN) {
+            hr_holds_wake_by(holds, hold->ask_at);
+        }
+    }
+    hr_coordinator_tick(holds, now);
+    hr_holds_stir(holds, now);
+}
+
+hr_ns hr_holds_deadline(const struct hr_holds *holds)
+{
+    return holds->active_holds.count + holds->active_leads.count == 0 ? INT64_MAX : holds->wake_at;
+}
+
+struct hr_ledger *hr_holds_ledger(const struct hr_holds *holds)
+{
+    return holds->ledger;
+}
+
+struct hr_holds_counts hr_holds_counts(const struct hr_holds *holds)
+{
+    return holds->counts;
+}
+
+uint32_t hr_holds_open_count(const struct hr_holds *holds)
+{
+    return holds->open_count;
+}

@@ -1,0 +1,258 @@
+#include "region/commit/holds_state.h"
+
+/* --- who waits: for another hold, and to be tried again --- */
+
+static bool is_older(uint64_t priority, uint64_t lead, const struct hr_hold *than)
+{
+    return priority != than->priority ? priority < than->priority : lead < than->key.lead;
+}
+
+static void put_due(struct hr_holds *holds, uint32_t at, uint32_t index)
+{
+    holds->due[at] = index;
+    holds->holds[index].due_at = at + 1;
+}
+
+/* Is the request of the one hold older than that of the other? Both by index. */
+static bool goes_first(const struct hr_holds *holds, uint32_t one, uint32_t other)
+{
+    const struct hr_hold *hold = &holds->holds[one];
+    return is_older(hold->priority, hold->key.lead, &holds->holds[other]);
+}
+
+/* Puts a hold into the free place `at` of the heap, or where it belongs from there. */
+static void sift_due(struct hr_holds *holds, uint32_t at, uint32_t index)
+{
+    for (; at > 0 && goes_first(holds, index, holds->due[(at - 1) / 2]); at = (at - 1) / 2) {
+        put_due(holds, at, holds->due[(at - 1) / 2]);
+    }
+    for (uint32_t next = 2 * at + 1; next < holds->due_count; next = 2 * at + 1) {
+        next += next + 1 < holds->due_count && goes_first(holds, holds->due[next + 1], holds->due[next]);
+        if (!goes_first(holds, holds->due[next], index)) {
+            break;
+        }
+        put_due(holds, at, holds->due[next]);
+        at = next;
+    }
+    put_due(holds, at, index);
+}
+
+void hr_hold_stop_waiting(struct hr_holds *holds, struct hr_hold *hold)
+{
+    if (hold->due_at != 0) {
+        uint32_t at = hold->due_at - 1, last = holds->due[--holds->due_count];
+        if (at < holds->due_count) {
+            sift_due(holds, at, last);
+        }
+    } else if (hold->waits_for != 0) {
+        struct hr_hold *whom = &holds->holds[hold->waits_for - 1];
+        *(hold->before == 0 ? &whom->waiters : &holds->holds[hold->before - 1].behind) = hold->behind;
+        if (hold->behind != 0) {
+            holds->holds[hold->behind - 1].before = hold->before;
+        }
+    }
+    hold->due_at = hold->waits_for = 0;
+}
+
+void hr_hold_make_due(struct hr_holds *holds, struct hr_hold *hold)
+{
+    if (hold->due_at == 0) {
+        hr_hold_stop_waiting(holds, hold);
+        sift_due(holds, holds->due_count++, (uint32_t)(hold - holds->holds));
+    }
+}
+
+void hr_hold_wait(struct hr_holds *holds, struct hr_hold *hold, hr_ns again_at)
+{
+    hold->again_at = again_at;
+    hr_holds_wake_by(holds, again_at);
+}
+
+void hr_hold_wait_for(struct hr_holds *holds, struct hr_hold *hold, uint32_t whom, hr_ns until)
+{
+    uint32_t *first = &holds->holds[whom - 1].waiters, number = (uint32_t)(hold - holds->holds) + 1;
+    hold->waits_for = whom;
+    hold->before = 0;
+    hold->behind = *first;
+    if (*first != 0) {
+        holds->holds[*first - 1].before = number;
+    }
+    *first = number;
+    hr_hold_wait(holds, hold, until);
+    holds->counts.waited++;
+}
+
+/* --- whose hold is in whose way --- */
+
+/* May a request that this counter denies wait for those who held it when it was first denied? Only if it is older than
+ * all of them: so waiting goes one way, and never round. *ret_whom: the last of them, by number. */
+static enum hr_outbound way_of(const struct hr_holds *holds, struct hr_id128 counter, const struct hr_hold *hold,
+                               uint32_t *ret_whom)
+{
+    enum hr_outbound way = HR_OUTBOUND_FREE;
+    uint32_t number = hr_undo_log_of(&holds->takings, counter);
+    for (; number != 0; number = holds->takings.all[number].older) {
+        uint32_t owner = holds->takings.all[number].owner;
+        const struct hr_hold *other = &holds->holds[owner];
+        if (other->opened > hold->denial.at) {
+            continue;
+        }
+        *ret_whom = way == HR_OUTBOUND_FREE ? owner + 1 : *ret_whom;
+        if (!is_older(hold->priority, hold->key.lead, other)) {
+            return HR_OUTBOUND_DIE;
+        }
+        way = HR_OUTBOUND_WAIT;
+    }
+    return way;
+}
+
+/* Other nodes deny such a bucket's requests without waiting for its holds, and some hold is always open on it. */
+static bool is_exhausted_bucket(const struct hr_holds *holds, struct hr_id128 counter)
+{
+    return holds->config.hot != NULL && hr_outstanding_is_exhausted_bucket(holds->config.limiter, counter);
+}
+
+bool hr_holds_has(const struct hr_holds *holds, struct hr_id128 counter)
+{
+    return holds->open_count > 0 && hr_undo_log_of(&holds->takings, counter) != 0 &&
+           !is_exhausted_bucket(holds, counter);
+}
+
+uint64_t hr_holds_units(const struct hr_holds *holds, struct hr_id128 counter)
+{
+    uint64_t units = 0;
+    uint32_t number = hr_undo_log_of(&holds->takings, counter);
+    for (; number != 0 && units < HR_COST_MAX; number = holds->takings.all[number].older) {
+        units += holds->takings.all[number].taken.cost;
+    }
+    return units < HR_COST_MAX ? units : HR_COST_MAX;
+}
+
+static uint64_t returned_at(const struct hr_holds *holds, struct hr_id128 counter)
+{
+    return holds->returns[counter.lo % HR_RETURNS_COUNT];
+}
+
+bool hr_holds_are_in_the_way(const struct hr_holds *holds, const struct hr_touches *touches)
+{
+    for (uint32_t i = 0; holds->open_count > 0 && i < touches->count; i++) {
+        if (hr_terms_mode(&touches->at[i].terms, touches->at[i].limit) == HR_ENFORCE &&
+            hr_holds_has(holds, touches->at[i].counter)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool denies(const struct hr_row *row)
+{
+    return !row->allowed && hr_row_mode(row) == HR_ENFORCE;
+}
+
+/* Does it deny whatever is given back? A global cap also says never where its share has no income now: that may change.
+ */
+static bool is_above(const struct hr_row *row)
+{
+    return row->reason != HR_REASON_NONE || (row->retry_after_ms == HR_NEVER_MS && !hr_limit_is_strict(row->limit));
+}
+
+bool hr_holds_never_fits(const struct hr_decision *denied)
+{
+    bool never = true;
+    for (uint32_t i = 0; i < denied->row_count; i++) {
+        never &= !denies(&denied->rows[i]) || is_above(&denied->rows[i]);
+    }
+    return never;
+}
+
+/* Would it fit if all that others hold of this counter were given back? Of a global cap that cannot be told: its row
+ * does not say what remains to this share. */
+static bool is_held(const struct hr_holds *holds, const struct hr_row *row, uint64_t cost)
+{
+    if (is_exhausted_bucket(holds, row->counter)) {
+        return false;
+    }
+    cost = cost > 0 ? cost : 1; /* cost 0 is denied in debt */
+    uint64_t free = hr_limit_is_strict(row->limit) ? cost : row->remaining;
+    uint32_t number = hr_undo_log_of(&holds->takings, row->counter);
+    for (; number != 0 && free < cost; number = holds->takings.all[number].older) {
+        free += holds->takings.all[number].taken.cost;
+    }
+    return free >= cost;
+}
+
+/* Does each counter that denies it do so even if all is given back? Then each says so truly. */
+static bool is_final(const struct hr_holds *holds, const struct hr_decision *denied, const uint64_t *costs)
+{
+    bool is = true;
+    for (uint32_t i = 0; is && i < denied->row_count; i++) {
+        const struct hr_row *row = &denied->rows[i];
+        is = !denies(row) || is_above(row) || !is_held(holds, row, costs[i]);
+    }
+    return is;
+}
+
+/* It was truly denied at that time, if what was held then is spent in the end. But where a counter has been given back
+ * to since, it may have fitted for a moment; and one that denies it only now may do so for a hold that is given back:
+ * then it begins anew. */
+static void note_denial(const struct hr_holds *holds, const struct hr_decision *denied, struct hr_denial *denial)
+{
+    struct hr_denial now = {.at = holds->events};
+    bool is_new = denial->at == 0;
+    for (uint32_t i = 0; i < denied->row_count; i++) {
+        uint64_t bit = (uint64_t)denies(&denied->rows[i]) << (i % 64);
+        now.rows[i / 64] |= bit;
+        is_new |= (bit & ~denial->rows[i / 64]) != 0 || returned_at(holds, denied->rows[i].counter) > denial->at;
+    }
+    *denial = is_new ? now : *denial;
+}
+
+/* Does anybody hold it who did so at that time? */
+static bool was_held(const struct hr_holds *holds, struct hr_id128 counter, uint64_t at)
+{
+    uint32_t number = hr_undo_log_of(&holds->takings, counter);
+    while (number != 0 && holds->holds[holds->takings.all[number].owner].opened > at) {
+        number = holds->takings.all[number].older;
+    }
+    return number != 0;
+}
+
+bool hr_holds_may_yet_fit(const struct hr_holds *holds, const struct hr_decision *denied,
+                          const struct hr_touches *touches, uint64_t cost, struct hr_denial *denial)
+{
+    uint64_t costs[HR_TOUCHED_MAX];
+    for (uint32_t i = 0; i < denied->row_count; i++) {
+        costs[i] = i < touches->count ? hr_terms_cost(&touches->at[i].terms, cost) : cost;
+    }
+    if (is_final(holds, denied, costs)) {
+        return false;
+    }
+    note_denial(holds, denied, denial);
+    for (uint32_t i = 0; i < denied->row_count; i++) {
+        if (denies(&denied->rows[i]) && was_held(holds, denied->rows[i].counter, denial->at)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum hr_outbound hr_hold_way(const struct hr_holds *holds, struct hr_hold *hold, uint32_t *ret_whom)
+{
+    enum hr_outbound way = HR_OUTBOUND_FREE;
+    uint64_t costs[HR_TOUCHED_MAX];
+    for (uint32_t i = 0; i < holds->before.row_count; i++) {
+        costs[i] = hr_terms_cost(&holds->wire.counters[i].terms, holds->wire.cost);
+    }
+    if (is_final(holds, &holds->before, costs)) {
+        return way;
+    }
+    note_denial(holds, &holds->before, &hold->denial);
+    for (uint32_t i = 0; i < holds->before.row_count && way != HR_OUTBOUND_DIE; i++) {
+        const struct hr_row *row = &holds->before.rows[i];
+        if (denies(row)) {
+            enum hr_outbound one = way_of(holds, row->counter, hold, ret_whom);
+            way = one > way ? one : way;
+        }
+    }
+    return way;
+}

@@ -1,0 +1,196 @@
+/* A bucket between the limiter's cache and the ledger. */
+#include "region/global/strict/keeper/cap_keeper_state.h"
+
+/* A floor lies this part of the bucket below the level, and holds for half the time that the bucket takes to fill.
+ * That is what a crash can cost a customer who was spending. */
+#define AHEAD_PART 8
+#define FLOOR_NS_MAX (3600 * HR_NS_PER_S)
+
+bool hr_cap_bucket_is_logged(const struct hr_cap_keeper *keeper, uint32_t limit)
+{
+    const struct hr_cap_rule *rule = hr_cap_rules_find(&keeper->local, limit);
+    return rule != NULL && rule->logs_level;
+}
+
+static struct hr_cap_entry *entry_of(const struct hr_cap_keeper *keeper, const struct hr_allocation *stake)
+{
+    return hr_cap_ledger_find(&keeper->ledger, stake->id, stake->number, HR_CAP_SLOT_BUCKET);
+}
+
+static int64_t whole_tokens(const struct hr_lend_rule *rule, int64_t units)
+{
+    return units - units % rule->token;
+}
+
+void hr_cap_bucket_saved(const struct hr_cap_entry *entry, const struct hr_lend_rule *rule, struct hr_share *share)
+{
+    share->floor = entry->bucket.floor.level;
+    share->floor_until = entry->bucket.floor.at;
+    /* Renewed halfway down, unless it covers little more than the request that waits. */
+    int64_t ahead = share->level - share->floor;
+    bool renews = share->floor > 0 && ahead > share->price.cap / AHEAD_PART / 2;
+    share->renew_level = share->floor + (renews ? whole_tokens(rule, ahead / 2) : 0);
+}
+
+/* Until the burst was spread one region was home to all of it, and may have spent what is this region's now. */
+static hr_ns home_since(const struct hr_cap_keeper *keeper, struct hr_id128 id, const struct hr_lend_rule *rule)
+{
+    if (!rule->is_spread || keeper->spread_at == HR_CAP_LONG_AGO) {
+        return HR_CAP_LONG_AGO;
+    }
+    struct hr_lend_rule pooled = *rule;
+    struct hr_lend_homes homes;
+    pooled.is_spread = false;
+    hr_lend_homes_of(&pooled, id.lo, &homes);
+    return homes.depth[keeper->config.regions.self] > 0 ? HR_CAP_LONG_AGO : keeper->spread_at;
+}
+
+/* A bucket without an entry has not been spent since its partition last lost track. */
+static void load(const struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule,
+                 bool is_logged)
+{
+    struct hr_share *share = &stake->share;
+    const struct hr_cap_entry *entry = entry_of(keeper, stake);
+    uint32_t partition = hr_partition_of(stake->id);
+    hr_ns since = is_logged ? keeper->marks[partition].logged_since : hr_caps_known_since(keeper->caps, partition);
+    struct hr_cap_level known = entry != NULL ? entry->bucket.exact : (struct hr_cap_level){0, since};
+    known.at = hr_max(known.at, home_since(keeper, stake->id, rule));
+    share->is_fresh = share->wants_notice = false;
+    if (known.at == HR_CAP_LONG_AGO) {
+        share->level = rule->depth; /* its price cuts that down to the home */
+        return;
+    }
+    share->level = known.level;
+    share->at = known.at;
+    share->lent_until = entry == NULL || entry->is_exact_lent ? known.at + keeper->lease_void : known.at;
+    if (entry != NULL) {
+        share->elsewhere.spent = hr_mul_div(rule->depth, entry->spent_elsewhere, UINT16_MAX);
+        share->elsewhere.at = known.at;
+    }
+    if (entry != NULL && !entry->is_unsaved && !entry->is_writing) {
+        hr_cap_bucket_saved(entry, rule, share);
+    }
+}
+
+void hr_cap_bucket_price(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cap_limit *limit)
+{
+    struct hr_share *share = &stake->share;
+    bool is_logged = hr_cap_bucket_is_logged(keeper, stake->number);
+    if (share->is_fresh) {
+        load(keeper, stake, &limit->lend, is_logged);
+    }
+    if (!is_logged || share->floor_until == INT64_MAX) {
+        share->floor = share->renew_level = 0;
+        share->floor_until = is_logged ? 0 : INT64_MAX;
+    }
+    hr_caps_price_bucket(keeper->caps, stake->id, limit, share, keeper->now.steady);
+}
+
+static void note_exact(struct hr_cap_entry *entry, const struct hr_lend_rule *rule, const struct hr_share *share)
+{
+    int64_t spent = hr_share_spent_elsewhere(share, &rule->scale, rule->rate);
+    entry->bucket.exact = (struct hr_cap_level){share->level, share->at};
+    entry->is_exact_lent = share->lent_until > share->at;
+    entry->spent_elsewhere = (uint16_t)hr_min(UINT16_MAX, hr_mul_div(spent, UINT16_MAX, hr_max(1, rule->depth)));
+}
+
+bool hr_cap_bucket_trim(struct hr_cap_entry *entry)
+{
+    const struct hr_cap_level *exact = &entry->bucket.exact, *floor = &entry->bucket.floor;
+    bool changes = floor->level != exact->level || floor->at != exact->at;
+    entry->bucket.floor = *exact;
+    entry->is_floor_lent = entry->is_exact_lent;
+    return changes;
+}
+
+bool hr_cap_bucket_open(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule)
+{
+    const struct hr_share *share = &stake->share;
+    bool is_new = entry_of(keeper, stake) == NULL;
+    struct hr_cap_entry *entry = hr_cap_ledger_get(&keeper->ledger, stake->id, stake->number, HR_CAP_SLOT_BUCKET);
+    if (entry == NULL) {
+        return false;
+    }
+    note_exact(entry, rule, share);
+    entry->is_local = !hr_cap_bucket_is_logged(keeper, stake->number);
+    if (is_new || entry->is_local) {
+        (void)hr_cap_bucket_trim(entry);
+    }
+    return true;
+}
+
+bool hr_cap_bucket_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule)
+{
+    const struct hr_share *share = &stake->share;
+    bool is_full = share->level == share->price.cap && share->lent_until <= share->at;
+    bool is_unspent = !stake->is_admitted && share->floor_until != INT64_MAX; /* it would have waited for the log */
+    if (share->is_fresh || ((is_full || is_unspent) && entry_of(keeper, stake) == NULL)) {
+        return true;
+    }
+    return hr_cap_bucket_open(keeper, stake, rule);
+}
+
+/* Until the write has ended the log may hold either floor, so the higher one binds. */
+static bool write_floor(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule,
+                        struct hr_cap_level floor)
+{
+    struct hr_share *share = &stake->share;
+    struct hr_cap_entry *entry = hr_cap_ledger_get(&keeper->ledger, stake->id, stake->number, HR_CAP_SLOT_BUCKET);
+    if (entry == NULL) {
+        return false;
+    }
+    note_exact(entry, rule, share);
+    entry->bucket.floor = floor;
+    entry->is_floor_lent = entry->is_exact_lent || floor.at == INT64_MAX;
+    entry->is_local = false;
+    hr_cap_ledger_save(&keeper->ledger, entry);
+    share->floor = share->renew_level = hr_max(share->floor, floor.level);
+    share->floor_until = hr_min(share->floor_until, floor.at);
+    return true;
+}
+
+/* A first request reserves only its own cost. */
+bool hr_cap_bucket_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule,
+                           uint64_t cost)
+{
+    const struct hr_share *share = &stake->share;
+    const struct hr_cap_entry *entry = entry_of(keeper, stake);
+    int64_t level_after = share->level - (int64_t)cost * rule->token;
+    bool is_covered =
+        entry != NULL && entry->is_queued && entry->is_unsaved && entry->bucket.floor.level <= level_after;
+    if (is_covered || (entry != NULL && entry->is_writing)) {
+        return true; /* whoever still waits after that write asks again */
+    }
+    int64_t ahead = entry == NULL ? 0 : whole_tokens(rule, share->price.cap / AHEAD_PART);
+    struct hr_cap_level floor = {hr_max(0, level_after - ahead),
+                                 keeper->now.steady +
+                                     hr_min(FLOOR_NS_MAX, hr_max(HR_LEND_SLOW_NS, hr_lend_fill_ns(rule) / 2))};
+    return write_floor(keeper, stake, rule, floor);
+}
+
+/* For as long as it may lend, the log says that it is empty and lent. */
+bool hr_cap_bucket_promote(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule)
+{
+    struct hr_share *share = &stake->share;
+    bool is_short = share->was_denied || share->level < share->low;
+    share->asked =
+        is_short ? hr_min(share->asked, hr_max(share->price.cap, rule->token)) : 0; /* the rest is long past */
+    return !hr_cap_bucket_is_logged(keeper, stake->number) ||
+           write_floor(keeper, stake, rule, (struct hr_cap_level){0, INT64_MAX});
+}
+
+bool hr_cap_bucket_demote(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule,
+                          bool may_be_lent)
+{
+    struct hr_share *share = &stake->share;
+    hr_share_advance(share, &rule->scale, keeper->now.steady);
+    hr_share_set_price(share, share->lapsed, share->lapsed, INT64_MAX); /* without what it has borrowed */
+    share->lent_until = may_be_lent ? share->at + keeper->lease_void : share->at;
+    share->floor_until = 0;
+    bool is_kept = hr_cap_bucket_keep(keeper, stake, rule);
+    struct hr_cap_entry *entry = entry_of(keeper, stake);
+    if (entry != NULL && hr_cap_bucket_trim(entry)) {
+        hr_cap_ledger_save(&keeper->ledger, entry);
+    }
+    return is_kept;
+}

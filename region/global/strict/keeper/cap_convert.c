@@ -1,0 +1,188 @@
+/* A limit that changes between `cap: strict` and `cap: loose` keeps what its counters have spent
+ * (limiter/loose/convert.h). To loose, every counter is converted soon after the load, or when its partition arrives.
+ * To strict, each is converted when it is priced. */
+#include "limiter/loose/convert.h"
+#include "region/global/strict/keeper/cap_keeper_state.h"
+
+#define ENTRIES_PER_TICK 4096U
+
+/* A standby keeps its entries so long, in case their owner fails before it has converted them. */
+#define COPY_KEPT_NS (60 * HR_NS_PER_S)
+
+static struct hr_base_shares base_shares(const struct hr_cap_keeper *keeper, struct hr_id128 id,
+                                         const struct hr_cap_limit *limit)
+{
+    const struct hr_cap_regions *regions = &keeper->config.regions;
+    struct hr_base_shares shares = {{0}};
+    struct hr_lend_homes homes = {{0}, {0}};
+    if (limit->is_cover) {
+        hr_cover_homes_of(&limit->cover, id.lo, homes.depth);
+    } else {
+        hr_lend_homes_of(&limit->lend, id.lo, &homes);
+    }
+    for (uint32_t k = 0; k < regions->count; k++) {
+        shares.of[k] = (uint64_t)(homes.depth[k] / (limit->is_cover ? 1 : limit->lend.token));
+    }
+    return shares;
+}
+
+/* --- to strict --- */
+
+void hr_cap_convert_from_loose(struct hr_cap_keeper *keeper, struct hr_allocation *stake,
+                               const struct hr_cap_limit *limit)
+{
+    struct hr_limiter *limiter = hr_cap_limiter_of(keeper, hr_partition_of(stake->id));
+    if (!hr_usage_was_loose(limiter, stake->id)) {
+        return;
+    }
+    const struct hr_base_shares shares = base_shares(keeper, stake->id, limit);
+    int64_t units = (int64_t)hr_usage_to_strict(limiter, stake->id, &shares, keeper->now);
+    if (stake->kind == HR_ALLOCATION_SHARE) {
+        int64_t depth = stake->share.price.cap, token = limit->lend.token;
+        stake->share.level = hr_min(stake->share.level, units > depth / token ? 0 : depth - units * token);
+    } else if (stake->kind == HR_ALLOCATION_ESCROW) {
+        units = hr_min(units, (int64_t)shares.of[keeper->config.regions.self]);
+        stake->escrow.used = (uint64_t)hr_max((int64_t)stake->escrow.used, units);
+    } else {
+        hr_limiter_update_guard(limiter, stake->id, stake->number, keeper->now);
+    }
+}
+
+/* --- to loose --- */
+
+/* What is missing of the region's base share, to the nearest token. Tokens that were lent count at the lender. */
+static uint64_t spent_of_bucket(const struct hr_cap_keeper *keeper, struct hr_id128 id, const struct hr_lend_rule *rule,
+                                struct hr_cap_level known)
+{
+    struct hr_lend_homes homes;
+    struct hr_share share;
+    hr_lend_homes_of(rule, id.lo, &homes);
+    const struct hr_price price = {homes.rate[keeper->config.regions.self], homes.depth[keeper->config.regions.self]};
+    hr_share_init(&share, hr_clamp_time(hr_min(known.at, keeper->now.steady)));
+    hr_share_set_price(&share, price, price, INT64_MAX);
+    hr_share_add(&share, known.level);
+    hr_share_advance(&share, &rule->scale, keeper->now.steady);
+    return (uint64_t)((price.cap - share.level + rule->token / 2) / rule->token);
+}
+
+/* False: there is no room for it yet. Counters of what is held at once are in the table already. */
+static bool convert_entry(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry)
+{
+    const struct hr_cap_conversion *conversion = &keeper->conversion;
+    const struct hr_cap_rule *rule = hr_cap_rules_find(&conversion->rules, entry->limit);
+    struct hr_cap_limit limit;
+    if (rule == NULL || entry->is_over ||
+        rule->kind != (entry->slot == HR_CAP_SLOT_BUCKET ? HR_CAP_LEND : HR_CAP_COVER_WINDOWS)) {
+        return true;
+    }
+    hr_cap_rule_fill(&conversion->rules, rule, &limit);
+    const struct hr_base_shares shares = base_shares(keeper, entry->id, &limit);
+    const struct hr_strict_usage usage = {
+        .id = entry->id,
+        .limit = conversion->limits[rule - conversion->rules.at],
+        .period = limit.is_cover ? entry->window.label : 0,
+        .units = limit.is_cover ? (uint64_t)entry->window.used
+                                : spent_of_bucket(keeper, entry->id, &limit.lend, entry->bucket.exact),
+    };
+    return hr_usage_from_strict(hr_cap_limiter_of(keeper, hr_partition_of(entry->id)), &usage, &shares, keeper->now);
+}
+
+/* The cache is newer than the ledger, and does not outlast the next epoch. */
+static void convert_cached(struct hr_cap_keeper *keeper, uint32_t partition)
+{
+    const struct hr_allocation *stake = NULL;
+    while ((stake = hr_limiter_next_in_group(hr_cap_limiter_of(keeper, partition), partition, stake)) != NULL) {
+        struct hr_cap_entry entry = {.id = stake->id, .limit = stake->number};
+        if (stake->kind == HR_ALLOCATION_SHARE && !stake->share.is_fresh) {
+            entry.slot = HR_CAP_SLOT_BUCKET;
+            entry.bucket.exact = (struct hr_cap_level){stake->share.level, stake->share.at};
+        } else if (stake->kind == HR_ALLOCATION_ESCROW && (stake->escrow.is_loaded || stake->escrow.is_held)) {
+            entry.window.label = stake->escrow.label;
+            entry.window.used = (int64_t)stake->escrow.used;
+        } else {
+            continue;
+        }
+        (void)convert_entry(keeper, &entry); /* without room, its entry in the ledger is tried later */
+    }
+}
+
+static void add_rule(struct hr_cap_conversion *conversion, const struct hr_cap_rule *rule, uint32_t limit)
+{
+    uint32_t at = conversion->rules.count++;
+    for (; at > 0 && conversion->rules.at[at - 1].number > rule->number; at--) {
+        conversion->rules.at[at] = conversion->rules.at[at - 1];
+        conversion->limits[at] = conversion->limits[at - 1];
+    }
+    conversion->rules.at[at] = *rule;
+    conversion->limits[at] = limit;
+}
+
+/* Finds the last strict rules of the limits that are loose now. True: some have just become so. */
+static bool find_rules(struct hr_cap_keeper *keeper)
+{
+    struct hr_cap_conversion *conversion = &keeper->conversion;
+    const struct hr_cap_rules before = conversion->rules;
+    bool has_new = false;
+    conversion->rules = keeper->current.rules; /* for its regions */
+    conversion->rules.count = 0;
+    for (uint32_t i = 0; i < conversion->limit_count && conversion->rules.count < HR_CAP_RULES_MAX; i++) {
+        uint32_t number = hr_usage_strict_number(keeper->config.limiters[0], i);
+        const struct hr_cap_rule *known = hr_cap_rules_find(&before, number);
+        const struct hr_cap_rule *rule = known != NULL ? known : hr_cap_rules_find(&keeper->current.rules, number);
+        if (rule != NULL) {
+            add_rule(conversion, rule, i);
+            has_new |= known == NULL;
+        }
+    }
+    return has_new;
+}
+
+static void begin(struct hr_cap_keeper *keeper)
+{
+    keeper->conversion.began_at = keeper->now.steady;
+    for (uint32_t partition = 0; partition < HR_PARTITIONS; partition++) {
+        keeper->conversion.is_done[partition] = false;
+        if (keeper->holding[partition] == HR_HOLDING) {
+            convert_cached(keeper, partition);
+        }
+    }
+}
+
+/* Returns the number of entries. */
+static uint32_t convert_partition(struct hr_cap_keeper *keeper, uint32_t partition)
+{
+    const struct hr_cap_entry *entry = NULL;
+    uint32_t count = 0;
+    bool is_done = true;
+    for (; is_done && (entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL; count++) {
+        is_done = convert_entry(keeper, entry);
+    }
+    keeper->conversion.is_done[partition] = is_done;
+    return count;
+}
+
+void hr_cap_convert_tick(struct hr_cap_keeper *keeper)
+{
+    struct hr_cap_conversion *conversion = &keeper->conversion;
+    if (conversion->has_new_limits && find_rules(keeper)) {
+        begin(keeper);
+    }
+    conversion->has_new_limits = false;
+    for (uint32_t i = 0, entries = 0; conversion->rules.count > 0 && i < HR_PARTITIONS && entries < ENTRIES_PER_TICK;
+         i++) {
+        uint32_t partition = conversion->next++ % HR_PARTITIONS;
+        if (keeper->holding[partition] != HR_HOLDING) {
+            conversion->is_done[partition] = false;
+        } else if (!conversion->is_done[partition]) {
+            entries += convert_partition(keeper, partition);
+        }
+    }
+}
+
+bool hr_cap_convert_needs(const struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry)
+{
+    const struct hr_cap_conversion *conversion = &keeper->conversion;
+    uint32_t partition = hr_partition_of(entry->id);
+    return hr_cap_rules_find(&conversion->rules, entry->limit) != NULL && !conversion->is_done[partition] &&
+           (keeper->holding[partition] == HR_HOLDING || keeper->now.steady - conversion->began_at < COPY_KEPT_NS);
+}

@@ -1,0 +1,133 @@
+/* A count (a quota, a fixed window, or what is held at once) between the limiter's cache and the ledger. */
+#include "region/global/strict/keeper/cap_keeper_state.h"
+
+/* A write covers what was asked for lately, up to this part of the whole; and after the first request that part more.
+ * That is what a crash can cost a customer who was spending. */
+#define ASKED_PART 25
+#define AHEAD_PART 500
+
+static struct hr_cap_entry *entry_of(const struct hr_cap_keeper *keeper, const struct hr_allocation *stake,
+                                     int64_t label)
+{
+    struct hr_cap_entry *entry = hr_cap_ledger_find(&keeper->ledger, stake->id, stake->number, hr_cover_place(label));
+    return entry != NULL && entry->window.label == label ? entry : NULL;
+}
+
+/* The entry of the escrow's window, made if need be. NULL: no room. */
+static struct hr_cap_entry *open_entry(struct hr_cap_keeper *keeper, const struct hr_allocation *stake,
+                                       const struct hr_cover_rule *rule)
+{
+    struct hr_cap_entry *entry = entry_of(keeper, stake, stake->escrow.label);
+    if (entry == NULL) {
+        const struct hr_cover_snapshot blank = {.label = stake->escrow.label};
+        entry = hr_cap_ledger_put_window(&keeper->ledger, stake->id, stake->number, &blank);
+    }
+    if (entry != NULL) {
+        entry->is_local = !rule->has_log;
+    }
+    return entry;
+}
+
+bool hr_cap_count_open(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cover_rule *rule)
+{
+    return open_entry(keeper, stake, rule) != NULL;
+}
+
+void hr_cap_count_saved(const struct hr_cap_entry *entry, struct hr_escrow *escrow)
+{
+    if (escrow->is_loaded && !escrow->is_held && escrow->label == entry->window.label && escrow->charged != INT64_MAX) {
+        int64_t ahead = hr_max(0, entry->window.charged - (int64_t)(escrow->used + escrow->waiting));
+        escrow->charged = (uint64_t)entry->window.charged;
+        escrow->renew_used = ahead == 0 ? 0 : (uint64_t)(entry->window.charged - (ahead + 1) / 2);
+    }
+}
+
+static void load(struct hr_cap_keeper *keeper, struct hr_allocation *stake)
+{
+    struct hr_escrow *escrow = &stake->escrow;
+    const struct hr_cap_entry *next = entry_of(keeper, stake, escrow->label + 1);
+    if (next != NULL && next->window.charged > 0) { /* a clock that was ahead has entered it: there is no way back */
+        hr_escrow_enter(escrow, next->window.label);
+    }
+    struct hr_cap_entry *entry = entry_of(keeper, stake, escrow->label);
+    escrow->is_loaded = true;
+    escrow->used = escrow->charged = escrow->renew_used = 0;
+    if (entry != NULL) {
+        escrow->used = (uint64_t)entry->window.used;
+        entry->window.used = entry->window.charged;
+    }
+    if (entry != NULL && !entry->is_unsaved && !entry->is_writing) {
+        hr_cap_count_saved(entry, escrow);
+    }
+}
+
+void hr_cap_count_price(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cap_limit *limit)
+{
+    struct hr_escrow *escrow = &stake->escrow;
+    struct hr_cover_snapshot image = {0};
+    struct hr_limiter *limiter = hr_cap_limiter_of(keeper, hr_partition_of(stake->id));
+    hr_escrow_enter(escrow, hr_limiter_window(limiter, stake->number, keeper->now).label);
+    if (limit->cover.has_windows && !escrow->is_loaded) {
+        load(keeper, stake);
+    }
+    bool waits = limit->cover.has_windows && limit->cover.has_log;
+    if (!waits || escrow->charged == INT64_MAX) {
+        escrow->charged = waits ? 0 : INT64_MAX;
+        escrow->renew_used = 0;
+    }
+    const struct hr_cap_entry *entry = entry_of(keeper, stake, escrow->label);
+    if (entry != NULL) {
+        hr_cap_ledger_read_window(&keeper->ledger, entry, &image);
+    }
+    hr_caps_price_count(keeper->caps, stake->id, limit, &image, escrow, keeper->now.steady);
+}
+
+bool hr_cap_count_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cover_rule *rule)
+{
+    const struct hr_escrow *escrow = &stake->escrow;
+    if (!escrow->is_loaded || (escrow->used == 0 && entry_of(keeper, stake, escrow->label) == NULL)) {
+        return true;
+    }
+    struct hr_cap_entry *entry = open_entry(keeper, stake, rule);
+    if (entry == NULL) {
+        return false;
+    }
+    entry->window.used = (int64_t)escrow->used;
+    if (entry->window.charged < entry->window.used) { /* spent without a log */
+        entry->window.charged = entry->window.used;
+        hr_cap_ledger_save(&keeper->ledger, entry);
+    }
+    return true;
+}
+
+bool hr_cap_count_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cover_rule *rule,
+                          uint64_t cost)
+{
+    struct hr_escrow *escrow = &stake->escrow;
+    struct hr_cap_entry *entry = open_entry(keeper, stake, rule);
+    bool is_covered = entry != NULL && entry->is_queued && entry->is_unsaved &&
+                      (uint64_t)entry->window.charged >= escrow->used + cost;
+    if (entry == NULL || entry->is_writing || is_covered) {
+        return entry != NULL; /* whoever still waits after that write asks again */
+    }
+    uint64_t most = (uint64_t)rule->total / ASKED_PART, asked = escrow->asked < most ? escrow->asked : most;
+    int64_t ahead = (int64_t)asked + (escrow->used > 0 ? rule->total / AHEAD_PART : 0);
+    int64_t charged = hr_min((int64_t)escrow->permission, (int64_t)escrow->used + hr_max((int64_t)cost, ahead));
+    entry->window.charged = entry->window.used = hr_max(entry->window.charged, charged);
+    escrow->renew_used = 0;
+    hr_cap_ledger_save(&keeper->ledger, entry);
+    return true;
+}
+
+bool hr_cap_count_promote(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cover_rule *rule)
+{
+    struct hr_escrow *escrow = &stake->escrow;
+    const struct hr_cap_entry *entry = entry_of(keeper, stake, escrow->label);
+    bool has_rows = entry != NULL && entry->window.rows != 0;
+    if (!(has_rows || hr_cap_ledger_admits_rows(&keeper->ledger)) || !hr_cap_count_keep(keeper, stake, rule)) {
+        return false;
+    }
+    escrow->is_loaded = false; /* the lending state has the count now, and gives it back through the ledger */
+    escrow->renew_used = 0;
+    return true;
+}

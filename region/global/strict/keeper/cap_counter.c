@@ -1,0 +1,320 @@
+/* What the limiter and the lending protocol ask about one counter: its price, a reservation, eviction, promotion and
+ * demotion. cap_bucket.c and cap_count.c do the work for the two kinds. */
+#include "region/global/strict/keeper/cap_keeper_state.h"
+
+/* The lowest bit of a number says something to the regions alone (cap_rules.h). */
+static uint32_t limit_of(uint32_t number)
+{
+    return number & ~UINT32_C(1);
+}
+
+static struct hr_limiter *limiter_of(const struct hr_cap_keeper *keeper, struct hr_id128 id)
+{
+    return hr_cap_limiter_of(keeper, hr_partition_of(id));
+}
+
+static bool is_own(const struct hr_cap_keeper *keeper, struct hr_id128 id)
+{
+    return keeper->holding[hr_partition_of(id)] == HR_HOLDING;
+}
+
+bool hr_cap_limit_in_force(const struct hr_cap_keeper *keeper, uint32_t number, struct hr_cap_limit *ret_limit)
+{
+    const struct hr_cap_rules *rules = &keeper->current.rules;
+    const struct hr_cap_rule *rule =
+        keeper->current.number == 0 || !keeper->is_begun ? NULL : hr_cap_rules_find(rules, number);
+    if (rule == NULL) {
+        rules = &keeper->local;
+        rule = hr_cap_rules_find(rules, number);
+        if (rule == NULL || rule->kind != HR_CAP_LEND || (rule->spreads && !keeper->is_begun)) {
+            return false;
+        }
+    }
+    hr_cap_rule_fill(rules, rule, ret_limit);
+    return true;
+}
+
+static void price_at_home(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cap_limit *limit)
+{
+    if (limit->is_cover) {
+        hr_cap_count_price(keeper, stake, limit);
+    } else {
+        hr_cap_bucket_price(keeper, stake, limit);
+    }
+    hr_cap_convert_from_loose(keeper, stake, limit);
+}
+
+bool hr_cap_counter_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake)
+{
+    struct hr_cap_limit limit;
+    if (!hr_cap_limit_in_force(keeper, stake->number, &limit)) {
+        return true;
+    }
+    return limit.is_cover ? hr_cap_count_keep(keeper, stake, &limit.cover)
+                          : hr_cap_bucket_keep(keeper, stake, &limit.lend);
+}
+
+void hr_cap_counter_saved(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry)
+{
+    struct hr_allocation *stake = hr_limiter_find_allocation(limiter_of(keeper, entry->id), entry->id, entry->limit);
+    struct hr_cap_limit limit;
+    if (stake == NULL || (stake->kind == HR_ALLOCATION_SHARE) != (entry->slot == HR_CAP_SLOT_BUCKET)) {
+        return;
+    }
+    if (stake->kind != HR_ALLOCATION_SHARE) {
+        hr_cap_count_saved(entry, &stake->escrow);
+    } else if (stake->share.floor_until != INT64_MAX && hr_cap_limit_in_force(keeper, entry->limit, &limit)) {
+        hr_cap_bucket_saved(entry, &limit.lend, &stake->share);
+    }
+}
+
+/* --- for the lending protocol --- */
+
+/* NULL: there is no room. */
+static struct hr_allocation *promote(struct hr_cap_keeper *keeper, struct hr_id128 id, uint32_t number)
+{
+    struct hr_cap_limit limit;
+    if (!hr_cap_limit_in_force(keeper, limit_of(number), &limit) ||
+        !hr_cap_ledger_admits(&keeper->ledger, &keeper->local, id, limit_of(number))) {
+        return NULL;
+    }
+    struct hr_allocation *stake = hr_limiter_allocation(limiter_of(keeper, id), id, limit_of(number), keeper->now);
+    if (stake == NULL) {
+        return NULL;
+    }
+    price_at_home(keeper, stake, &limit);
+    stake->is_admitted = true;
+    bool is_ready = limit.is_cover ? hr_cap_count_promote(keeper, stake, &limit.cover)
+                                   : hr_cap_bucket_promote(keeper, stake, &limit.lend);
+    return is_ready ? stake : NULL;
+}
+
+static struct hr_share *host_share(void *context, struct hr_id128 id, uint32_t number, hr_ns now)
+{
+    struct hr_allocation *stake = promote(context, id, number);
+    (void)now;
+    return stake == NULL ? NULL : &stake->share;
+}
+
+static struct hr_escrow *host_escrow(void *context, struct hr_id128 id, uint32_t number, hr_ns now)
+{
+    struct hr_allocation *stake = promote(context, id, number);
+    (void)now;
+    return stake == NULL ? NULL : &stake->escrow;
+}
+
+static struct hr_cover_when host_when(void *context, struct hr_id128 id, uint32_t number, hr_ns now)
+{
+    struct hr_cap_keeper *keeper = context;
+    (void)now;
+    struct hr_limiter *limiter = limiter_of(keeper, id);
+    hr_limiter_update_guard(limiter, id, limit_of(number), keeper->now);
+    struct hr_allocation_window window = hr_limiter_window(limiter, limit_of(number), keeper->now);
+    return (struct hr_cover_when){window.label, hr_max(0, hr_limiter_wall(limiter, keeper->now).ns - window.begin_ns),
+                                  window.end_ns - window.begin_ns};
+}
+
+static bool load_window(void *context, struct hr_id128 id, uint32_t number, uint32_t place,
+                        struct hr_cover_snapshot *ret_image)
+{
+    const struct hr_cap_keeper *keeper = context;
+    const struct hr_cap_entry *entry = hr_cap_ledger_find(&keeper->ledger, id, number, place);
+    if (entry == NULL) {
+        return false;
+    }
+    hr_cap_ledger_read_window(&keeper->ledger, entry, ret_image);
+    ret_image->charged = entry->window.used;
+    return true;
+}
+
+/* A promoted counter is always cached. It is priced again before it spends. */
+static struct hr_allocation *demote(struct hr_cap_keeper *keeper, struct hr_id128 id, uint32_t number)
+{
+    struct hr_allocation *stake = hr_limiter_find_allocation(limiter_of(keeper, id), id, limit_of(number));
+    stake->is_priced = false;
+    return stake;
+}
+
+static void keep_window(void *context, struct hr_id128 id, uint32_t number, const struct hr_cover_snapshot *image)
+{
+    struct hr_cap_keeper *keeper = context;
+    const struct hr_cap_rule *rule = hr_cap_rules_find(&keeper->current.rules, number);
+    bool is_blank = image->charged == 0 && !hr_cap_needs_rows(image);
+    (void)demote(keeper, id, number);
+    if (is_blank && hr_cap_ledger_find(&keeper->ledger, id, number, hr_cover_place(image->label)) == NULL) {
+        return;
+    }
+    struct hr_cap_entry *entry = hr_cap_ledger_put_window(&keeper->ledger, id, number, image);
+    if (entry == NULL) {
+        hr_cap_log_distrust(keeper, hr_partition_of(id));
+        return;
+    }
+    entry->is_local = rule == NULL || !rule->has_log;
+    hr_cap_ledger_save(&keeper->ledger, entry);
+}
+
+static void keep_bucket(void *context, struct hr_id128 id, uint32_t number, bool may_be_lent)
+{
+    struct hr_cap_keeper *keeper = context;
+    struct hr_allocation *stake = demote(keeper, id, number);
+    struct hr_cap_limit limit;
+    if (hr_cap_limit_in_force(keeper, stake->number, &limit) &&
+        !hr_cap_bucket_demote(keeper, stake, &limit.lend, may_be_lent)) {
+        hr_cap_log_distrust(keeper, hr_partition_of(id));
+    }
+}
+
+struct hr_caps_host hr_cap_counter_host(struct hr_cap_keeper *keeper)
+{
+    return (struct hr_caps_host){keeper, host_share, host_escrow, host_when, load_window, keep_window, keep_bucket};
+}
+
+/* --- for the limiter: these never wait --- */
+
+/* Promotes the counter if there is room, and has the protocol look at it. True: it is promoted. */
+static bool touch(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cap_limit *limit)
+{
+    keeper->may_write = true;
+    return hr_caps_touch(keeper->caps, stake->id, limit->number, keeper->now.steady) == HR_OK &&
+           hr_allocation_is_held(stake);
+}
+
+static void price(void *context, struct hr_id128 id, uint32_t number, struct hr_now now)
+{
+    struct hr_cap_keeper *keeper = context;
+    struct hr_cap_limit limit;
+    hr_cap_lock(keeper);
+    keeper->now = now;
+    if (!is_own(keeper, id)) {
+        hr_cap_keeper_sync_partition(keeper, hr_partition_of(id));
+    }
+    if (is_own(keeper, id) && hr_cap_limit_in_force(keeper, number, &limit)) {
+        struct hr_allocation *stake = hr_limiter_allocation(limiter_of(keeper, id), id, number, now);
+        if (hr_allocation_is_held(stake)) {
+            (void)touch(keeper, stake, &limit);
+        } else {
+            price_at_home(keeper, stake, &limit);
+        }
+    }
+    hr_cap_unlock(keeper);
+}
+
+/* Counts the counter from its first charge on. What is held at once is counted in the limiter's table, and a logged
+ * bucket gets its entry with its first floor. */
+static bool admit(void *context, struct hr_allocation *stake, struct hr_now now)
+{
+    struct hr_cap_keeper *keeper = context;
+    struct hr_cap_limit limit;
+    bool has_room = true;
+    hr_cap_lock(keeper);
+    keeper->now = now;
+    if (stake->kind != HR_ALLOCATION_GUARD && stake->is_priced &&
+        hr_cap_limit_in_force(keeper, stake->number, &limit)) {
+        has_room = hr_cap_ledger_admits(&keeper->ledger, &keeper->local, stake->id, stake->number) &&
+                   (limit.is_cover ? hr_cap_count_open(keeper, stake, &limit.cover)
+                                   : hr_cap_bucket_is_logged(keeper, stake->number) ||
+                                         hr_cap_bucket_open(keeper, stake, &limit.lend));
+    }
+    hr_cap_unlock(keeper);
+    return has_room;
+}
+
+static bool reserve_locked(struct hr_cap_keeper *keeper, struct hr_allocation *stake, uint64_t cost)
+{
+    struct hr_cap_limit limit;
+    if (!is_own(keeper, stake->id) || !hr_cap_limit_in_force(keeper, stake->number, &limit)) {
+        return true;
+    }
+    if (limit.is_cover && stake->escrow.waiting < cost) {
+        stake->escrow.waiting = cost;
+    }
+    if (hr_allocation_is_held(stake)) {
+        (void)touch(keeper, stake, &limit);
+        return true;
+    }
+    return limit.is_cover ? hr_cap_count_reserve(keeper, stake, &limit.cover, cost)
+                          : hr_cap_bucket_reserve(keeper, stake, &limit.lend, cost);
+}
+
+static bool reserve(void *context, struct hr_allocation *stake, uint64_t cost, struct hr_now now)
+{
+    struct hr_cap_keeper *keeper = context;
+    hr_cap_lock(keeper);
+    keeper->now = now;
+    bool has_room = reserve_locked(keeper, stake, cost);
+    hr_cap_unlock(keeper);
+    return has_room;
+}
+
+static bool evict(void *context, struct hr_allocation *stake, struct hr_now now)
+{
+    struct hr_cap_keeper *keeper = context;
+    hr_cap_lock(keeper);
+    keeper->now = now;
+    bool is_kept = !is_own(keeper, stake->id) || hr_cap_counter_keep(keeper, stake);
+    hr_cap_unlock(keeper);
+    return is_kept;
+}
+
+void hr_cap_keeper_join(struct hr_cap_keeper *keeper, struct hr_limiter *limiter)
+{
+    hr_limiter_set_pricer(limiter, (struct hr_pricer){price, admit, reserve, evict, keeper});
+}
+
+/* --- counters that want notice --- */
+
+static void notice_bucket(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cap_limit *limit)
+{
+    struct hr_share *share = &stake->share;
+    bool is_low = share->level < share->low && !hr_caps_is_crowded(keeper->caps);
+    if ((share->is_held || share->was_denied || is_low) && touch(keeper, stake, limit)) {
+        return;
+    }
+    share->wants_notice = share->was_denied = share->was_exceeded = false;
+    bool is_due = share->level < share->renew_level || share->at >= share->floor_until - HR_SHARE_RENEW_NS;
+    if (is_due && share->at < share->floor_until) {
+        (void)reserve_locked(keeper, stake, 0);
+    }
+}
+
+static void notice_count(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cap_limit *limit)
+{
+    struct hr_escrow *escrow = &stake->escrow;
+    int64_t lendable =
+        limit->cover.total - (int64_t)escrow->permission - escrow->elsewhere.spent - escrow->elsewhere.kept;
+    bool is_short = escrow->denied > 0 || hr_escrow_remaining(escrow) < escrow->low;
+    bool wants_loan = hr_caps_is_crowded(keeper->caps) ? escrow->denied > 0 && lendable > 0 : is_short;
+    if ((escrow->is_held || wants_loan) && touch(keeper, stake, limit)) {
+        return;
+    }
+    escrow->wants_notice = false;
+    escrow->denied = 0;
+    if (escrow->renew_used > 0 && escrow->used > escrow->renew_used) {
+        (void)reserve_locked(keeper, stake, 0);
+    }
+}
+
+static void notice(struct hr_cap_keeper *keeper, struct hr_allocation *stake)
+{
+    struct hr_cap_limit limit;
+    if (!stake->is_priced || !is_own(keeper, stake->id) || !hr_cap_limit_in_force(keeper, stake->number, &limit)) {
+        return;
+    }
+    if (limit.is_cover) {
+        notice_count(keeper, stake, &limit);
+    } else {
+        notice_bucket(keeper, stake, &limit);
+    }
+}
+
+void hr_cap_keeper_serve(struct hr_cap_keeper *keeper, struct hr_limiter *limiter, struct hr_now now)
+{
+    struct hr_id128 id;
+    uint32_t number;
+    while (hr_limiter_next_notice(limiter, &id, &number)) {
+        hr_cap_lock(keeper);
+        keeper->now = now;
+        notice(keeper, hr_limiter_find_allocation(limiter, id, number));
+        hr_cap_unlock(keeper);
+    }
+}

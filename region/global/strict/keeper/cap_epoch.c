@@ -1,0 +1,235 @@
+#include <string.h>
+
+#include "base/le.h"
+#include "gossip/message/protocol_level.h"
+#include "region/global/strict/keeper/cap_keeper_state.h"
+
+#define FACT_EPOCH HR_SPAN(".caps")
+
+/* The protocol level from which nodes can spread a small limit; and how long a new node looks for older ones. */
+#define SPREAD_LEVEL 1
+#define LOOK_NS (3 * HR_NS_PER_S)
+
+static uint32_t number_after(uint32_t epoch, uint64_t hash)
+{
+    uint32_t mask = (UINT32_C(1) << HR_CAP_EPOCH_HASH_BITS) - 1;
+    return ((epoch >> HR_CAP_EPOCH_HASH_BITS) + 1) << HR_CAP_EPOCH_HASH_BITS | ((uint32_t)hash & mask);
+}
+
+/* The epoch as the cluster has it; number 0: nobody has said anything yet, or what makes no sense. */
+static uint32_t read_fact(const struct hr_cap_keeper *keeper, uint64_t *ret_hash)
+{
+    struct hr_span value;
+    *ret_hash = 0;
+    if (!hr_replicated_map_find(keeper->config.facts, FACT_EPOCH, &value)) {
+        return 0;
+    }
+    struct hr_le_reader reader = hr_le_reader_of(value);
+    uint32_t number = hr_le_read_u32(&reader);
+    *ret_hash = hr_le_read_u64(&reader);
+    return hr_le_is_at_end(&reader) ? number : 0;
+}
+
+static bool knows_all_regions(const struct hr_cap_keeper *keeper)
+{
+    const struct hr_cap_regions *regions = &keeper->config.regions;
+    bool knows = keeper->now.steady - keeper->started_at > keeper->lease_void;
+    for (uint32_t k = 0; k < regions->count; k++) {
+        knows &= k == regions->self || regions->weights[k] == 0 || (keeper->stopped >> k & 1) != 0 ||
+                 keeper->candidates_hash[k] != 0;
+    }
+    return knows;
+}
+
+/* Spreading moves homes, so all regions must agree on it as on any other rule. A cluster that runs without it changes
+ * over in an epoch, once it is sure that no older node is left. */
+static bool should_spread(const struct hr_cap_keeper *keeper)
+{
+    const struct hr_cap_rules *rules = &keeper->current.rules;
+    uint64_t agreed;
+    if (keeper->plain_hash == keeper->spread_hash || hr_cluster_level(keeper->config.members) < SPREAD_LEVEL) {
+        return false;
+    }
+    (void)read_fact(keeper, &agreed);
+    if (agreed == keeper->spread_hash || keeper->current.hash == keeper->spread_hash) {
+        return true;
+    }
+    bool runs_without = agreed == keeper->plain_hash;
+    for (uint32_t i = 0; keeper->current.number != 0 && i < rules->count; i++) {
+        runs_without |= !rules->at[i].spreads && hr_cap_rule_can_spread(rules, &rules->at[i]);
+    }
+    return !runs_without || (keeper->is_begun && knows_all_regions(keeper));
+}
+
+static void set_spreading(struct hr_cap_keeper *keeper, bool spreads)
+{
+    hr_cap_rules_spread(&keeper->local, spreads);
+    keeper->local_hash = spreads ? keeper->spread_hash : keeper->plain_hash;
+}
+
+static void review_spreading(struct hr_cap_keeper *keeper)
+{
+    uint64_t agreed;
+    bool spreads = should_spread(keeper);
+    if (keeper->local_hash != (spreads ? keeper->spread_hash : keeper->plain_hash)) {
+        uint32_t number = read_fact(keeper, &agreed); /* a node with outdated limits must not propose them */
+        keeper->has_changed |= number == 0 || agreed == keeper->plain_hash || agreed == keeper->spread_hash;
+        set_spreading(keeper, spreads);
+    }
+}
+
+void hr_cap_epoch_load(struct hr_cap_keeper *keeper, const struct hr_limit_set *set)
+{
+    /* Limits beyond the most there may be have no share anywhere, which is safe; config check says so. */
+    (void)hr_cap_rules_of(keeper->config.limiters[0], set, &keeper->config.regions, keeper->config.saves,
+                          &keeper->local);
+    uint64_t hash = hr_cap_rules_hash(&keeper->local);
+    keeper->has_changed |= keeper->is_loaded && hash != keeper->plain_hash;
+    keeper->plain_hash = hash;
+    hr_cap_rules_spread(&keeper->local, true);
+    keeper->spread_hash = hr_cap_rules_hash(&keeper->local);
+    set_spreading(keeper, should_spread(keeper));
+    keeper->is_loaded = true;
+}
+
+/* Does the epoch being adopted turn spreading on or off for a limit that is otherwise the same? */
+static bool changes_spreading(const struct hr_cap_keeper *keeper)
+{
+    for (uint32_t i = 0; i < keeper->current.rules.count; i++) {
+        const struct hr_cap_rule *rule = &keeper->current.rules.at[i];
+        const struct hr_cap_rule *before = hr_cap_rules_find(&keeper->adopted.rules, rule->number);
+        if (before != NULL && before->total == rule->total && before->spreads != rule->spreads) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void hr_cap_epoch_check_counts(struct hr_cap_keeper *keeper)
+{
+    const uint32_t *weights = keeper->current.rules.weights, *before = keeper->adopted.rules.weights;
+    if (!hr_caps_is_adopted(keeper->caps, keeper->now.steady) &&
+        (memcmp(weights, before, keeper->config.regions.count * sizeof(weights[0])) != 0 ||
+         changes_spreading(keeper))) {
+        keeper->unchecked = HR_PARTITIONS;
+        hr_caps_set_checking(keeper->caps, true);
+    }
+}
+
+static void write_fact(struct hr_cap_keeper *keeper)
+{
+    uint8_t bytes[12];
+    struct hr_le_writer writer = hr_le_writer_of(bytes, sizeof(bytes));
+    struct hr_replicated_map *facts = keeper->config.facts;
+    hr_le_write_u32(&writer, keeper->current.number);
+    hr_le_write_u64(&writer, keeper->current.hash);
+    enum hr_err err = hr_replicated_map_write(facts, FACT_EPOCH, (struct hr_span){(const char *)bytes, writer.used},
+                                              hr_replicated_map_next_version(facts, keeper->now),
+                                              keeper->config.members, keeper->config.outbox);
+    (void)err; /* without room it is tried again at the next tick */
+}
+
+static bool configure(struct hr_cap_keeper *keeper, const struct hr_cap_epoch *epoch)
+{
+    for (uint32_t i = 0; i < epoch->rules.count; i++) {
+        hr_cap_rule_fill(&epoch->rules, &epoch->rules.at[i], &keeper->limits[i]);
+    }
+    return hr_caps_configure(keeper->caps, epoch->number, keeper->limits, epoch->rules.count, keeper->now.steady) ==
+           HR_OK;
+}
+
+void hr_cap_epoch_written(struct hr_cap_keeper *keeper)
+{
+    keeper->next_is_unsaved = keeper->next_is_writing = false;
+    if (configure(keeper, &keeper->next)) {
+        keeper->current = keeper->next;
+        hr_cap_epoch_check_counts(keeper);
+    }
+    keeper->next.number = 0;
+}
+
+/* Nobody is told of an epoch before the store knows of it: after a crash this node must come back no higher than it has
+ * said that it came down to. */
+static void begin(struct hr_cap_keeper *keeper, uint32_t number)
+{
+    keeper->next.number = number;
+    keeper->next.hash = keeper->local_hash;
+    keeper->next.rules = keeper->local;
+    keeper->has_changed = false;
+    keeper->next_is_unsaved = true;
+    if (!keeper->config.saves) {
+        hr_cap_epoch_written(keeper);
+    }
+}
+
+/* At start: what the store tells of, in both steps; or an epoch of its own, the first of all, if there is nothing. Its
+ * number is the same at all nodes with the same limits. */
+static void begin_all(struct hr_cap_keeper *keeper)
+{
+    keeper->is_begun = true;
+    if (keeper->adopted.number == 0) { /* the first of all is adopted as it begins */
+        keeper->adopted = keeper->current;
+    }
+    if (keeper->adopted.number != 0) {
+        bool is_in_force = configure(keeper, &keeper->adopted);
+        bool is_amid = keeper->current.number > keeper->adopted.number;
+        if (!is_in_force || (is_amid && !configure(keeper, &keeper->current)) || !is_amid) {
+            keeper->current = keeper->adopted;
+        }
+        keeper->has_changed = keeper->current.hash != keeper->local_hash;
+        hr_cap_epoch_check_counts(keeper);
+        return;
+    }
+    begin(keeper, number_after(0, keeper->local_hash));
+}
+
+/* Says what is agreed on, or follows it, or proposes what this node's limits have become. One step at a time: the next
+ * epoch waits until all regions have adopted the one before. */
+static void follow(struct hr_cap_keeper *keeper)
+{
+    uint64_t hash;
+    uint32_t number = read_fact(keeper, &hash);
+    bool is_mine = hash == keeper->local_hash;
+    if (number < keeper->current.number) {
+        write_fact(keeper);
+        return;
+    }
+    if (!hr_caps_is_adopted(keeper->caps, keeper->now.steady)) {
+        return;
+    }
+    if (number > keeper->current.number && is_mine) {
+        begin(keeper, number);
+    } else if (keeper->has_changed && keeper->local_hash != keeper->current.hash) {
+        begin(keeper, number_after(number, keeper->local_hash));
+    }
+}
+
+/* A first epoch is in force at once, so a node without one must first learn whether the cluster spreads. */
+static bool may_begin(const struct hr_cap_keeper *keeper)
+{
+    return keeper->plain_hash == keeper->spread_hash || keeper->current.number != 0 || keeper->contact_at >= 0 ||
+           keeper->now.steady - keeper->started_at > LOOK_NS;
+}
+
+void hr_cap_epoch_tick(struct hr_cap_keeper *keeper)
+{
+    if (!keeper->is_loaded) {
+        return;
+    }
+    review_spreading(keeper);
+    if (!keeper->is_begun && may_begin(keeper)) {
+        begin_all(keeper);
+    }
+    if (!keeper->is_begun || keeper->next.number != 0 || keeper->current.number == 0) {
+        return; /* the store is being told */
+    }
+    if (keeper->adopted.number != 0 && keeper->adopted.number != keeper->current.number && changes_spreading(keeper)) {
+        keeper->spread_at = keeper->now.steady;
+    }
+    follow(keeper);
+    bool is_adopted = hr_caps_is_adopted(keeper->caps, keeper->now.steady);
+    if (is_adopted && keeper->adopted.number != keeper->current.number && !keeper->adopted_is_writing) {
+        keeper->adopted = keeper->current;
+        keeper->adopted_is_unsaved = keeper->config.saves;
+    }
+}

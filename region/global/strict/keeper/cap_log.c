@@ -1,0 +1,290 @@
+/* What is known of a partition as it comes to this node and leaves it, and which entries expire. */
+#include <assert.h>
+
+#include "region/global/strict/keeper/cap_keeper_state.h"
+
+static_assert(HR_ALLOCATION_GROUP_BITS == HR_PARTITION_BITS, "a group of allocations is a partition");
+
+/* One sweep looks at so many partitions, or stops after so many entries; at more when it is in a hurry. */
+#define SWEEP_PARTITIONS 32U
+#define SWEEP_ENTRIES 128U
+#define SWEEP_ENTRIES_HURRIED 1024U
+
+/* Lives go up with the clock, as incarnations do, whichever node of the region begins them. */
+static uint64_t next_log(const struct hr_cap_keeper *keeper)
+{
+    uint64_t since = (uint64_t)hr_max(0, keeper->now.steady - keeper->started_at);
+    return keeper->config.incarnation + 1 + (since >> 10);
+}
+
+static bool is_trusted(const struct hr_cap_mark *mark, uint32_t epoch)
+{
+    return mark->trust == HR_CAP_TRUST_COPY || (mark->trust == HR_CAP_TRUST_OWN && mark->epoch == epoch);
+}
+
+/* Whoever founds a region's first charter has all of it, and knows of nothing before. A region of one node keeps
+ * that charter, so a mark from an earlier start shows that there was something. */
+static struct hr_cap_mark fresh_mark(const struct hr_cap_keeper *keeper, const struct hr_cap_mark *old)
+{
+    bool has_past = old->log != 0 && keeper->origin != HR_CAP_ORIGIN_UNKNOWN;
+    bool is_founded = !has_past && hr_ownership_counts(keeper->config.tenure, keeper->now.steady).version == 1;
+    return (struct hr_cap_mark){
+        .log = next_log(keeper),
+        .is_virgin = is_founded && keeper->origin != HR_CAP_ORIGIN_OLD,
+        .is_founded = is_founded,
+        .forgot_at_ns = hr_max(1, keeper->now.wall.ns),
+        .logged_since = keeper->now.steady,
+    };
+}
+
+/* No earlier owner spends any more, so its floors end now. Buckets without a log are outdated unless it handed them
+ * over. */
+static void take_over_bucket(struct hr_cap_keeper *keeper, struct hr_cap_entry *entry, bool is_handed_over)
+{
+    entry->is_local = !hr_cap_bucket_is_logged(keeper, entry->limit);
+    if (entry->is_local && !is_handed_over) {
+        hr_cap_ledger_end(&keeper->ledger, entry);
+    } else if (entry->bucket.floor.at > keeper->now.steady) {
+        entry->is_unsaved |= entry->bucket.floor.at == INT64_MAX; /* or each start would find it empty again */
+        entry->bucket.exact.at = entry->bucket.floor.at = keeper->now.steady;
+    }
+}
+
+static void take_over_entries(struct hr_cap_keeper *keeper, uint32_t partition, bool is_copy, bool has_buckets)
+{
+    struct hr_cap_entry *entry = NULL;
+    while ((entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL) {
+        if (entry->slot == HR_CAP_SLOT_BUCKET && !entry->is_over) {
+            take_over_bucket(keeper, entry, has_buckets);
+        }
+        entry->is_unsaved = (entry->is_unsaved || is_copy) && !entry->is_local && !entry->is_over;
+        if (entry->is_unsaved) {
+            hr_cap_ledger_set_backlog(&keeper->ledger, partition, true);
+        }
+    }
+}
+
+/* The region turns out to be new. A counter that was asked for before that was known has lost nothing: a bucket can
+ * only have spent or lent what came in since. */
+static void refund_entry(struct hr_cap_keeper *keeper, struct hr_cap_entry *entry, hr_ns doubt_ns)
+{
+    struct hr_cap_limit limit;
+    struct hr_cover_snapshot image;
+    if (entry->slot != HR_CAP_SLOT_BUCKET) {
+        hr_cap_ledger_read_window(&keeper->ledger, entry, &image);
+        image.spent_elsewhere = hr_max(0, image.spent_elsewhere - image.lost);
+        image.lost = 0;
+        (void)hr_cap_ledger_put_window(&keeper->ledger, entry->id, entry->limit, &image); /* it needs no more room */
+    } else if (hr_cap_limit_in_force(keeper, entry->limit, &limit) && !limit.is_cover) {
+        hr_ns filled_ns = hr_lend_fill_ns(&limit.lend) - doubt_ns - 2 * keeper->lease_void;
+        if (filled_ns > keeper->lease_void) {
+            entry->bucket.exact = (struct hr_cap_level){0, hr_cap_instant_of(-filled_ns, keeper->now.steady)};
+            (void)hr_cap_bucket_trim(entry);
+        }
+    }
+    entry->is_unsaved = true;
+}
+
+static void settle_virgin(struct hr_cap_keeper *keeper, uint32_t partition)
+{
+    struct hr_cap_mark *mark = &keeper->marks[partition];
+    struct hr_cap_entry *entry = NULL;
+    mark->is_virgin = false;
+    if (keeper->origin != HR_CAP_ORIGIN_NEW) {
+        return;
+    }
+    /* A standby's entries are its owner's to change. */
+    while (mark->trust == HR_CAP_TRUST_OWN && (entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL) {
+        if (!entry->is_over) {
+            refund_entry(keeper, entry, hr_max(0, keeper->now.wall.ns - mark->forgot_at_ns));
+        }
+    }
+    mark->forgot_at_ns = 0;
+    mark->logged_since = mark->logged_since == INT64_MAX ? INT64_MAX : HR_CAP_LONG_AGO;
+}
+
+/* True: all buckets without a log are here. */
+static bool tell_caps(struct hr_cap_keeper *keeper, uint32_t partition)
+{
+    struct hr_cap_mark *mark = &keeper->marks[partition];
+    hr_ns now = keeper->now.steady;
+    bool is_new = mark->is_founded && keeper->origin == HR_CAP_ORIGIN_NEW;
+    bool inherits = !is_new && mark->buckets_epoch == mark->epoch;
+    hr_caps_own(keeper->caps, partition, now, is_new, mark->log);
+    if (inherits) {
+        hr_caps_inherit(keeper->caps, partition, mark->buckets_since);
+    }
+    mark->buckets_epoch = 0;
+    mark->is_founded &= !is_new; /* it is new but once */
+    if (!is_new && mark->forgot_at_ns != 0) {
+        hr_caps_forfeit(keeper->caps, partition, now - hr_max(0, keeper->now.wall.ns - mark->forgot_at_ns));
+    }
+    return is_new || inherits;
+}
+
+void hr_cap_log_own(struct hr_cap_keeper *keeper, uint32_t partition)
+{
+    struct hr_cap_mark *mark = &keeper->marks[partition];
+    uint32_t epoch = hr_ownership_epoch(keeper->config.tenure, partition);
+    if (!is_trusted(mark, epoch)) {
+        hr_cap_ledger_end_partition(&keeper->ledger, partition);
+        *mark = fresh_mark(keeper, mark);
+    }
+    bool was_own = mark->trust == HR_CAP_TRUST_OWN;
+    mark->trust = HR_CAP_TRUST_OWN;
+    mark->epoch = epoch;
+    if (mark->is_virgin && keeper->origin != HR_CAP_ORIGIN_UNKNOWN) {
+        settle_virgin(keeper, partition);
+    }
+    mark->logged_since = hr_min(mark->logged_since, keeper->now.steady);
+    take_over_entries(keeper, partition, !was_own, tell_caps(keeper, partition));
+    mark->is_storing |= !was_own && keeper->ledger.partitions[partition].has_backlog;
+    keeper->marks_are_unsaved = true;
+    hr_cap_epoch_check_counts(keeper);
+}
+
+void hr_cap_log_distrust(struct hr_cap_keeper *keeper, uint32_t partition)
+{
+    keeper->marks[partition].trust = HR_CAP_TRUST_NONE;
+    keeper->marks[partition].is_coming = false;
+    keeper->marks_are_unsaved = true;
+}
+
+/* Moves the partition's cached counters to the ledger, except those that are promoted. */
+static void flush_cache(struct hr_cap_keeper *keeper, uint32_t partition)
+{
+    struct hr_allocation *stake = NULL;
+    while ((stake = hr_limiter_next_in_group(hr_cap_limiter_of(keeper, partition), partition, stake)) != NULL) {
+        if (hr_allocation_is_held(stake)) {
+            continue;
+        }
+        if (!hr_cap_counter_keep(keeper, stake)) {
+            hr_cap_log_distrust(keeper, partition);
+        }
+        hr_allocation_reset(stake, keeper->now.steady);
+    }
+}
+
+/* Gives up what is reserved ahead. True: the entry has changed. */
+static bool trim(struct hr_cap_entry *entry)
+{
+    if (entry->slot == HR_CAP_SLOT_BUCKET) {
+        return hr_cap_bucket_trim(entry);
+    }
+    bool changes = entry->window.charged != entry->window.used;
+    entry->window.charged = entry->window.used;
+    return changes;
+}
+
+void hr_cap_log_disown(struct hr_cap_keeper *keeper, uint32_t partition)
+{
+    struct hr_cap_mark *mark = &keeper->marks[partition];
+    struct hr_cap_entry *entry = NULL;
+    mark->epoch = mark->buckets_epoch = hr_ownership_epoch(keeper->config.tenure, partition);
+    mark->buckets_since = hr_caps_known_since(keeper->caps, partition);
+    hr_caps_disown(keeper->caps, partition);
+    flush_cache(keeper, partition);
+    while ((entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL) {
+        if (trim(entry) && !entry->is_local) { /* saved only if the partition stays here after all */
+            entry->is_unsaved = true;
+            entry->is_writing = false;
+        }
+    }
+}
+
+void hr_cap_log_settle_origin(struct hr_cap_keeper *keeper)
+{
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        if (keeper->marks[p].is_virgin && keeper->holding[p] == HR_HOLDING) {
+            hr_cap_log_disown(keeper, p);
+            hr_cap_log_own(keeper, p);
+        } else if (keeper->marks[p].is_virgin) {
+            settle_virgin(keeper, p);
+        }
+    }
+    keeper->marks_are_unsaved = true;
+}
+
+/* --- the sweep --- */
+
+/* What the sweep needs to know of the limit that it saw last. */
+struct swept_limit {
+    uint32_t number;
+    bool is_gone, is_in_force;
+    int64_t label;
+    struct hr_cap_limit rules;
+};
+
+static void look_up_limit(struct hr_cap_keeper *keeper, uint32_t number, struct swept_limit *limit)
+{
+    if (limit->number != number) {
+        bool is_loaded = hr_cap_rules_find(&keeper->local, number) != NULL;
+        limit->number = number;
+        limit->is_gone = !is_loaded && keeper->is_begun && hr_cap_rules_find(&keeper->current.rules, number) == NULL;
+        limit->is_in_force = is_loaded && hr_cap_limit_in_force(keeper, number, &limit->rules);
+        limit->label = hr_limiter_window(keeper->config.limiters[0], number, keeper->now).label;
+    }
+}
+
+/* The last window stays, for clocks that are behind. Slots that have moved between regions are never forgotten. */
+static bool has_expired(const struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry,
+                        const struct swept_limit *limit)
+{
+    if (!limit->is_in_force) {
+        return limit->is_gone && !hr_cap_convert_needs(keeper, entry);
+    }
+    if (entry->slot == HR_CAP_SLOT_BUCKET) {
+        hr_ns idle_ns = keeper->now.steady - hr_max(entry->bucket.exact.at, entry->bucket.floor.at);
+        return idle_ns > hr_lend_fill_ns(&limit->rules.lend) + keeper->lease_void;
+    }
+    return limit->rules.cover.has_windows ? entry->window.label < limit->label - 1 : entry->window.rows == 0;
+}
+
+/* False: it is overdrawn, and there is no room to promote it yet. */
+static bool check_count(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry, const struct swept_limit *limit)
+{
+    struct hr_cover_snapshot image;
+    if (!limit->is_in_force || entry->slot == HR_CAP_SLOT_BUCKET || entry->window.label < limit->label) {
+        return true;
+    }
+    hr_cap_ledger_read_window(&keeper->ledger, entry, &image);
+    image.charged = entry->window.used;
+    return !hr_caps_is_overdrawn(keeper->caps, entry->id, &limit->rules, &image) ||
+           hr_caps_touch(keeper->caps, entry->id, entry->limit, keeper->now.steady) == HR_OK;
+}
+
+/* Returns the number of entries. */
+static uint32_t sweep_partition(struct hr_cap_keeper *keeper, uint32_t partition, struct swept_limit *limit)
+{
+    struct hr_cap_entry *entry = NULL;
+    uint32_t count = 0;
+    bool checks = keeper->unchecked > 0 && keeper->holding[partition] == HR_HOLDING;
+    if (checks) {
+        flush_cache(keeper, partition);
+    }
+    keeper->unchecked -= keeper->unchecked > 0;
+    for (; (entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL; count++) {
+        look_up_limit(keeper, entry->limit, limit);
+        if (entry->is_over || has_expired(keeper, entry, limit)) {
+            hr_cap_ledger_end(&keeper->ledger, entry);
+        } else if (checks && !check_count(keeper, entry, limit)) {
+            keeper->unchecked = HR_PARTITIONS;
+        }
+    }
+    hr_cap_ledger_reap(&keeper->ledger, partition);
+    return count;
+}
+
+void hr_cap_log_sweep(struct hr_cap_keeper *keeper)
+{
+    struct swept_limit limit = {0};
+    bool hurries = keeper->unchecked > 0 || keeper->ledger.counter_count > keeper->config.counters_max / 4 * 3;
+    uint32_t most = hurries ? SWEEP_ENTRIES_HURRIED : SWEEP_ENTRIES, entries = 0;
+    for (uint32_t i = 0; i < SWEEP_PARTITIONS && entries < most; i++) {
+        entries += sweep_partition(keeper, keeper->sweep_at++ % HR_PARTITIONS, &limit);
+    }
+    /* A node that has just started may not have its partitions back yet. */
+    if (keeper->unchecked == 0 && keeper->now.steady - keeper->started_at > keeper->lease_void) {
+        hr_caps_set_checking(keeper->caps, false);
+    }
+}

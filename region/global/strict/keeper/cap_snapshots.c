@@ -1,0 +1,199 @@
+#include "region/global/strict/keeper/cap_snapshots.h"
+
+#include <stddef.h>
+
+#include "base/le.h"
+
+#define UNITS_MAX (INT64_C(1) << 56)
+#define OFFSET_NS_MAX (INT64_C(1) << 56)
+
+size_t hr_cap_snapshot_encode(const struct hr_caps_write *write, uint8_t out[HR_CAP_SNAPSHOT_BYTES_MAX])
+{
+    const struct hr_cover_snapshot *image = &write->image;
+    struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_SNAPSHOT_BYTES_MAX);
+    hr_le_write_u8(&writer, HR_CAP_SNAPSHOT_TAG);
+    hr_le_write_id(&writer, write->id);
+    hr_le_write_u32(&writer, write->limit);
+    hr_le_write_u8(&writer, (uint8_t)write->window);
+    hr_le_write_i64(&writer, image->label);
+    hr_le_write_u64(&writer, image->life);
+    hr_le_write_i64(&writer, image->lost);
+    hr_le_write_i64(&writer, image->charged);
+    hr_le_write_u8(&writer, (uint8_t)image->count);
+    for (uint32_t k = 0; k < image->count; k++) {
+        hr_le_write_u64(&writer, image->rows[k].life);
+        hr_le_write_i64(&writer, image->rows[k].out);
+        hr_le_write_i64(&writer, image->rows[k].out_base);
+        hr_le_write_i64(&writer, image->rows[k].in_base);
+    }
+    return writer.used;
+}
+
+static bool is_units(int64_t units)
+{
+    return units >= 0 && units <= UNITS_MAX;
+}
+
+/* Windows without a charge say so by the greatest number there is. */
+static bool is_sound(const struct hr_caps_write *write)
+{
+    const struct hr_cover_snapshot *image = &write->image;
+    return write->limit != 0 && write->window < HR_COVER_WINDOWS && image->label != HR_COVER_NO_LABEL &&
+           image->life != 0 && is_units(image->lost) && is_units(image->charged);
+}
+
+enum hr_err hr_cap_snapshot_decode(struct hr_span bytes, struct hr_caps_write *ret_write)
+{
+    struct hr_le_reader reader = hr_le_reader_of(bytes);
+    struct hr_cover_snapshot *image = &ret_write->image;
+    bool is_image = hr_le_read_u8(&reader) == HR_CAP_SNAPSHOT_TAG;
+    *ret_write = (struct hr_caps_write){.id = hr_le_read_id(&reader)};
+    ret_write->limit = hr_le_read_u32(&reader);
+    ret_write->window = hr_le_read_u8(&reader);
+    image->label = hr_le_read_i64(&reader);
+    image->life = hr_le_read_u64(&reader);
+    image->lost = hr_le_read_i64(&reader);
+    image->charged = hr_le_read_i64(&reader);
+    image->count = hr_le_read_u8(&reader);
+    bool is_valid = is_image && image->count <= HR_REGIONS_MAX && is_sound(ret_write);
+    for (uint32_t k = 0; is_valid && k < image->count; k++) {
+        struct hr_cover_snapshot_row *row = &image->rows[k];
+        row->life = hr_le_read_u64(&reader);
+        row->out = hr_le_read_i64(&reader);
+        row->out_base = hr_le_read_i64(&reader);
+        row->in_base = hr_le_read_i64(&reader);
+        is_valid = is_units(row->out) && is_units(row->out_base) && is_units(row->in_base);
+    }
+    return is_valid && hr_le_is_at_end(&reader) ? HR_OK : HR_E_CORRUPT;
+}
+
+size_t hr_cap_receipts_encode(const struct hr_caps_write *write, uint8_t out[HR_CAP_SNAPSHOT_BYTES_MAX])
+{
+    const struct hr_cover_snapshot *image = &write->image;
+    struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_SNAPSHOT_BYTES_MAX);
+    hr_le_write_u8(&writer, HR_CAP_RECEIPTS_TAG);
+    hr_le_write_id(&writer, write->id);
+    hr_le_write_u32(&writer, write->limit);
+    hr_le_write_i64(&writer, image->label);
+    hr_le_write_u64(&writer, image->life);
+    hr_le_write_i64(&writer, image->spent_elsewhere);
+    hr_le_write_i64(&writer, image->kept_elsewhere);
+    hr_le_write_u8(&writer, (uint8_t)image->count);
+    for (uint32_t k = 0; k < image->count; k++) {
+        hr_le_write_u64(&writer, image->rows[k].life);
+        hr_le_write_i64(&writer, image->rows[k].in);
+    }
+    return writer.used;
+}
+
+enum hr_err hr_cap_receipts_decode(struct hr_span bytes, struct hr_caps_write *ret_write)
+{
+    struct hr_le_reader reader = hr_le_reader_of(bytes);
+    struct hr_cover_snapshot *image = &ret_write->image;
+    bool is_valid = hr_le_read_u8(&reader) == HR_CAP_RECEIPTS_TAG;
+    *ret_write = (struct hr_caps_write){.id = hr_le_read_id(&reader)};
+    ret_write->limit = hr_le_read_u32(&reader);
+    image->label = hr_le_read_i64(&reader);
+    image->life = hr_le_read_u64(&reader);
+    image->spent_elsewhere = hr_le_read_i64(&reader);
+    image->kept_elsewhere = hr_le_read_i64(&reader);
+    image->count = hr_le_read_u8(&reader);
+    ret_write->window = hr_cover_place(image->label);
+    is_valid = is_valid && image->count <= HR_REGIONS_MAX && is_sound(ret_write) && is_units(image->spent_elsewhere) &&
+               is_units(image->kept_elsewhere);
+    for (uint32_t k = 0; is_valid && k < image->count; k++) {
+        image->rows[k].life = hr_le_read_u64(&reader);
+        image->rows[k].in = hr_le_read_i64(&reader);
+        is_valid = is_units(image->rows[k].in);
+    }
+    return is_valid && hr_le_is_at_end(&reader) ? HR_OK : HR_E_CORRUPT;
+}
+
+static bool is_timeless(int64_t instant)
+{
+    return instant == INT64_MAX || instant == HR_CAP_LONG_AGO;
+}
+
+static int64_t cut_offset(int64_t offset)
+{
+    return hr_max(-OFFSET_NS_MAX, hr_min(offset, OFFSET_NS_MAX));
+}
+
+int64_t hr_cap_offset_of(hr_ns instant, hr_ns now)
+{
+    return is_timeless(instant) ? instant : cut_offset(instant - now);
+}
+
+hr_ns hr_cap_instant_of(int64_t offset, hr_ns now)
+{
+    return is_timeless(offset) ? offset : hr_max(HR_CAP_LONG_AGO, now + cut_offset(offset));
+}
+
+size_t hr_cap_floor_encode(const struct hr_cap_floor_snapshot *floor, uint8_t out[HR_CAP_FLOOR_BYTES])
+{
+    struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_FLOOR_BYTES);
+    hr_le_write_u8(&writer, HR_CAP_FLOOR_TAG);
+    hr_le_write_id(&writer, floor->id);
+    hr_le_write_u32(&writer, floor->limit);
+    hr_le_write_i64(&writer, floor->level);
+    hr_le_write_i64(&writer, floor->offset);
+    hr_le_write_i64(&writer, floor->uptime_ns);
+    hr_le_write_u16(&writer, floor->spent_elsewhere);
+    hr_le_write_u8(&writer, floor->is_lent);
+    return writer.used;
+}
+
+enum hr_err hr_cap_floor_decode(struct hr_span bytes, struct hr_cap_floor_snapshot *ret_floor)
+{
+    struct hr_le_reader reader = hr_le_reader_of(bytes);
+    bool is_floor = hr_le_read_u8(&reader) == HR_CAP_FLOOR_TAG;
+    struct hr_cap_floor_snapshot floor = {.id = hr_le_read_id(&reader)};
+    floor.limit = hr_le_read_u32(&reader);
+    floor.level = hr_le_read_i64(&reader);
+    floor.offset = hr_le_read_i64(&reader);
+    floor.uptime_ns = hr_le_read_i64(&reader);
+    floor.spent_elsewhere = hr_le_read_u16(&reader);
+    uint8_t lent = hr_le_read_u8(&reader);
+    floor.is_lent = lent == 1;
+    if (!is_floor || !hr_le_is_at_end(&reader) || floor.limit == 0 || lent > 1 || floor.level < 0 ||
+        floor.level > 2 * HR_SHARE_UNITS_MAX || floor.uptime_ns != hr_clamp_time(floor.uptime_ns)) {
+        return HR_E_CORRUPT;
+    }
+    *ret_floor = floor;
+    return HR_OK;
+}
+
+size_t hr_cap_share_encode(const struct hr_share_snapshot *share, uint8_t out[HR_CAP_SHARE_BYTES])
+{
+    struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_SHARE_BYTES);
+    hr_le_write_u8(&writer, HR_CAP_SHARE_TAG);
+    hr_le_write_id(&writer, share->id);
+    hr_le_write_u32(&writer, share->number);
+    hr_le_write_i64(&writer, share->level);
+    hr_le_write_i64(&writer, share->price.mint);
+    hr_le_write_i64(&writer, share->price.cap);
+    return writer.used;
+}
+
+/* With the greatest slack a bucket holds twice its burst. */
+static bool is_bucket(const struct hr_share_snapshot *share)
+{
+    return share->price.mint >= 0 && share->price.mint <= HR_SHARE_UNITS_MAX && share->level >= 0 &&
+           share->level <= share->price.cap && share->price.cap <= 2 * HR_SHARE_UNITS_MAX;
+}
+
+enum hr_err hr_cap_share_decode(struct hr_span bytes, struct hr_share_snapshot *ret_share)
+{
+    struct hr_le_reader reader = hr_le_reader_of(bytes);
+    bool is_share = hr_le_read_u8(&reader) == HR_CAP_SHARE_TAG;
+    struct hr_share_snapshot share = {.id = hr_le_read_id(&reader)};
+    share.number = hr_le_read_u32(&reader);
+    share.level = hr_le_read_i64(&reader);
+    share.price.mint = hr_le_read_i64(&reader);
+    share.price.cap = hr_le_read_i64(&reader);
+    if (!is_share || !hr_le_is_at_end(&reader) || share.number == 0 || !is_bucket(&share)) {
+        return HR_E_CORRUPT;
+    }
+    *ret_share = share;
+    return HR_OK;
+}

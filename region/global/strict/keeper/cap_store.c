@@ -1,0 +1,376 @@
+/* The keeper's records in the store, of the kind HR_RECORD_CAP. */
+#include <string.h>
+
+#include "base/le.h"
+#include "region/global/strict/keeper/cap_keeper_state.h"
+
+/* Keys, behind the kind. Records are read in this order, and each may depend on those before it. */
+#define KEY_MARKS 'a'
+#define KEY_UPTIME 'c' /* hr_cap_uptime_ns of the last batch */
+#define KEY_SINCE 'd'  /* uptime 8, then each partition's logged_since as an offset 8 */
+#define KEY_ENTRY 'i'  /* id 16, limit 4, slot 1; receipts have one more byte */
+#define KEY_RULES 'r'
+#define ENTRY_KEY_BYTES 23
+
+#define MARK_HALVES 2U
+#define MARKS_PER_RECORD (HR_PARTITIONS / MARK_HALVES)
+#define MARK_OWN 1U
+#define MARK_VIRGIN 2U
+#define MARK_FLOORS 4U /* slow buckets are logged */
+
+/* Room for an entry's two records, and for the uptime at the end of the batch. */
+#define ENTRY_ROOM_BYTES (2 * HR_CAP_SNAPSHOT_BYTES_MAX + 512)
+
+/* A node that stops spends at most this long on saving exact counts in place of upper bounds. */
+#define DRAIN_NS HR_NS_PER_S
+
+/* Between attempts while the store fails. */
+#define RETRY_NS (50 * HR_NS_PER_MS)
+
+static struct hr_store_key key_of_part(char what, uint8_t part)
+{
+    return (struct hr_store_key){.bytes = 3, .at = {HR_RECORD_CAP, (uint8_t)what, part}};
+}
+
+/* The id is big-endian here, so that a partition's records stand together, and its number at a known place. */
+static struct hr_store_key key_of_entry(const struct hr_cap_entry *entry, bool is_receipts)
+{
+    struct hr_store_key key = {.bytes = is_receipts ? ENTRY_KEY_BYTES + 1 : ENTRY_KEY_BYTES,
+                               .at = {HR_RECORD_CAP, KEY_ENTRY}};
+    for (unsigned i = 0; i < 8; i++) {
+        key.at[2 + i] = (uint8_t)(entry->id.hi >> (56 - 8 * i));
+        key.at[10 + i] = (uint8_t)(entry->id.lo >> (56 - 8 * i));
+    }
+    for (unsigned i = 0; i < 4; i++) {
+        key.at[18 + i] = (uint8_t)(entry->limit >> (24 - 8 * i));
+    }
+    key.at[22] = entry->slot;
+    return key;
+}
+
+/* --- into the store --- */
+
+static bool put(struct hr_store_batch *batch, const struct hr_store_key *key, const uint8_t *bytes, size_t count)
+{
+    return hr_batch_put(batch, key, (struct hr_span){(const char *)bytes, count}) == HR_OK;
+}
+
+static bool has_room(const struct hr_store_batch *batch)
+{
+    return batch->count < HR_CAP_BATCH_ENTRIES_MAX && batch->bytes_max - batch->bytes > ENTRY_ROOM_BYTES;
+}
+
+/* Requires: has_room. */
+static void put_entry(struct hr_cap_keeper *keeper, struct hr_store_batch *batch, struct hr_cap_entry *entry)
+{
+    struct hr_store_key key = key_of_entry(entry, false);
+    (void)put(batch, &key, keeper->bytes, hr_cap_entry_encode(keeper, entry, keeper->bytes));
+    size_t bytes = hr_cap_entry_encode_receipts(keeper, entry, keeper->bytes);
+    if (bytes > 0) {
+        key = key_of_entry(entry, true);
+        entry->has_stored_receipts = put(batch, &key, keeper->bytes, bytes);
+    }
+    entry->is_local = entry->is_unsaved = false;
+    entry->is_stored = entry->is_writing = true;
+    keeper->writing[keeper->writing_count++] = entry;
+}
+
+/* If the batch fails the records stay until the next start, and say too much at worst. */
+static void delete_entry(struct hr_store_batch *batch, struct hr_cap_entry *entry)
+{
+    const struct hr_store_key key = key_of_entry(entry, false), receipts = key_of_entry(entry, true);
+    entry->has_stored_receipts = entry->has_stored_receipts && hr_batch_delete(batch, &receipts) != HR_OK;
+    entry->is_stored = hr_batch_delete(batch, &key) != HR_OK;
+}
+
+static void put_promoted(struct hr_cap_keeper *keeper, struct hr_store_batch *batch)
+{
+    while (keeper->may_write && keeper->write_count < HR_CAP_WRITES_MAX && has_room(batch)) {
+        struct hr_caps_write *write = &keeper->writes[keeper->write_count];
+        keeper->may_write = hr_caps_next_write(keeper->caps, write);
+        if (!keeper->may_write) {
+            return;
+        }
+        struct hr_cap_entry *entry = hr_cap_ledger_put_window(&keeper->ledger, write->id, write->limit, &write->image);
+        if (entry == NULL) { /* what cannot be kept is neither spent nor given */
+            hr_caps_written(keeper->caps, write, false, keeper->now.steady);
+            return;
+        }
+        put_entry(keeper, batch, entry);
+        keeper->write_count++;
+    }
+}
+
+static void put_queued(struct hr_cap_keeper *keeper, struct hr_store_batch *batch)
+{
+    struct hr_cap_entry *entry;
+    while (has_room(batch) && (entry = hr_cap_ledger_next_queued(&keeper->ledger)) != NULL) {
+        put_entry(keeper, batch, entry);
+    }
+}
+
+/* False: the batch is full. */
+static bool put_partition(struct hr_cap_keeper *keeper, struct hr_store_batch *batch, uint32_t partition)
+{
+    struct hr_cap_entry *entry = NULL;
+    while ((entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL) {
+        if (!has_room(batch)) {
+            return false;
+        }
+        if (entry->is_over && entry->is_stored) {
+            delete_entry(batch, entry);
+        } else if (entry->is_unsaved) {
+            put_entry(keeper, batch, entry);
+        }
+    }
+    hr_cap_ledger_reap(&keeper->ledger, partition);
+    hr_cap_ledger_set_backlog(&keeper->ledger, partition, false);
+    keeper->may_be_stored |= keeper->marks[partition].is_storing;
+    return true;
+}
+
+static void put_backlog(struct hr_cap_keeper *keeper, struct hr_store_batch *batch)
+{
+    bool is_late = keeper->now.steady - keeper->drained_at > DRAIN_NS;
+    for (uint32_t i = 0; i < HR_PARTITIONS && keeper->ledger.backlog_count > 0; i++, keeper->backlog_at++) {
+        uint32_t p = keeper->backlog_at % HR_PARTITIONS;
+        bool is_wanted = keeper->ledger.partitions[p].has_backlog && (!is_late || keeper->marks[p].is_storing);
+        if (is_wanted && !put_partition(keeper, batch, p)) {
+            return;
+        }
+    }
+}
+
+static size_t encode_marks(const struct hr_cap_keeper *keeper, uint32_t half, uint8_t *out)
+{
+    struct hr_le_writer writer = hr_le_writer_of(out, HR_RECORD_PAYLOAD_BYTES_MAX);
+    hr_le_write_u8(&writer, (uint8_t)keeper->origin);
+    hr_le_write_u32(&writer, keeper->stopped);
+    for (uint32_t p = half * MARKS_PER_RECORD; p < (half + 1) * MARKS_PER_RECORD; p++) {
+        const struct hr_cap_mark *mark = &keeper->marks[p];
+        bool is_own = mark->trust == HR_CAP_TRUST_OWN && !mark->is_storing;
+        hr_le_write_u8(&writer, (uint8_t)((is_own ? MARK_OWN | MARK_FLOORS : 0) | (mark->is_virgin ? MARK_VIRGIN : 0)));
+        hr_le_write_u32(&writer, mark->epoch);
+        hr_le_write_u64(&writer, mark->log);
+        hr_le_write_i64(&writer, mark->forgot_at_ns);
+    }
+    return writer.used;
+}
+
+static size_t encode_since(const struct hr_cap_keeper *keeper, uint8_t *out)
+{
+    struct hr_le_writer writer = hr_le_writer_of(out, HR_RECORD_PAYLOAD_BYTES_MAX);
+    hr_le_write_i64(&writer, hr_cap_uptime_ns(keeper));
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        hr_le_write_i64(&writer, hr_cap_offset_of(keeper->marks[p].logged_since, keeper->now.steady));
+    }
+    return writer.used;
+}
+
+static void put_marks(struct hr_cap_keeper *keeper, struct hr_store_batch *batch)
+{
+    struct hr_store_key key = key_of_part(KEY_SINCE, 0);
+    bool is_put = put(batch, &key, keeper->bytes, encode_since(keeper, keeper->bytes));
+    for (uint32_t half = 0; half < MARK_HALVES && is_put; half++) {
+        key = key_of_part(KEY_MARKS, (uint8_t)half);
+        is_put = put(batch, &key, keeper->bytes, encode_marks(keeper, half, keeper->bytes));
+    }
+    keeper->marks_are_unsaved = !is_put;
+    keeper->marks_are_writing = is_put;
+}
+
+static void put_uptime(struct hr_cap_keeper *keeper, struct hr_store_batch *batch)
+{
+    const struct hr_store_key key = key_of_part(KEY_UPTIME, 0);
+    struct hr_le_writer writer = hr_le_writer_of(keeper->bytes, 8);
+    hr_le_write_i64(&writer, hr_cap_uptime_ns(keeper));
+    (void)put(batch, &key, keeper->bytes, writer.used); /* with an older one, buckets refill a little less */
+}
+
+static bool put_epoch(struct hr_cap_keeper *keeper, uint8_t slot, const struct hr_cap_epoch *epoch,
+                      struct hr_store_batch *batch)
+{
+    struct hr_store_key key = key_of_part(KEY_RULES, slot);
+    struct hr_le_writer writer = hr_le_writer_of(keeper->bytes, 4);
+    hr_le_write_u32(&writer, epoch->number);
+    size_t bytes = 4 + hr_cap_rules_encode(&epoch->rules, keeper->bytes + 4);
+    return put(batch, &key, keeper->bytes, bytes);
+}
+
+bool hr_cap_keeper_next_batch(struct hr_cap_keeper *keeper, struct hr_store_batch *batch, struct hr_now now)
+{
+    keeper->now = now;
+    if (now.steady < keeper->retry_at && keeper->drained_at == INT64_MAX) {
+        return false;
+    }
+    if (keeper->next_is_unsaved && put_epoch(keeper, 1, &keeper->next, batch)) {
+        keeper->next_is_unsaved = false;
+        keeper->next_is_writing = true;
+    }
+    if (keeper->adopted_is_unsaved && put_epoch(keeper, 0, &keeper->adopted, batch)) {
+        keeper->adopted_is_unsaved = false;
+        keeper->adopted_is_writing = true;
+    }
+    if (keeper->marks_are_unsaved) { /* no record is deleted while a stored mark still calls its partition complete */
+        put_marks(keeper, batch);
+    }
+    put_promoted(keeper, batch);
+    put_queued(keeper, batch);
+    put_backlog(keeper, batch);
+    if (batch->count > 0) {
+        put_uptime(keeper, batch);
+    }
+    return batch->count > 0;
+}
+
+static void settle_entries(struct hr_cap_keeper *keeper, bool is_durable)
+{
+    for (uint32_t i = 0; i < keeper->writing_count; i++) {
+        struct hr_cap_entry *entry = keeper->writing[i];
+        if (!is_durable && entry->limit != 0 && !entry->is_over) {
+            hr_cap_ledger_save(&keeper->ledger, entry);
+            hr_cap_ledger_set_backlog(&keeper->ledger, hr_partition_of(entry->id), true);
+        } else if (entry->is_writing) {
+            entry->is_writing = false;
+            hr_cap_counter_saved(keeper, entry);
+        }
+    }
+    keeper->writing_count = 0;
+    for (uint32_t p = 0; keeper->may_be_stored && p < HR_PARTITIONS; p++) {
+        if (keeper->marks[p].is_storing && !keeper->ledger.partitions[p].has_backlog) {
+            keeper->marks[p].is_storing = false;
+            keeper->marks_are_unsaved = true;
+        }
+    }
+    keeper->may_be_stored = false;
+}
+
+void hr_cap_keeper_persisted(struct hr_cap_keeper *keeper, bool is_durable, struct hr_now now)
+{
+    keeper->now = now;
+    for (uint32_t i = 0; i < keeper->write_count; i++) {
+        hr_caps_written(keeper->caps, &keeper->writes[i], is_durable, now.steady);
+    }
+    keeper->may_write |= keeper->write_count > 0;
+    keeper->write_count = 0;
+    settle_entries(keeper, is_durable);
+    if (!is_durable) {
+        keeper->retry_at = now.steady + RETRY_NS;
+        keeper->next_is_unsaved |= keeper->next_is_writing;
+        keeper->adopted_is_unsaved |= keeper->adopted_is_writing;
+        keeper->marks_are_unsaved |= keeper->marks_are_writing;
+    } else if (keeper->next_is_writing) {
+        hr_cap_epoch_written(keeper);
+    }
+    keeper->next_is_writing = keeper->adopted_is_writing = keeper->marks_are_writing = false;
+}
+
+/* --- out of the store --- */
+
+static enum hr_err restore_marks(struct hr_cap_keeper *keeper, uint32_t half, struct hr_le_reader *reader)
+{
+    uint8_t origin = hr_le_read_u8(reader);
+    uint32_t stopped = hr_le_read_u32(reader);
+    if (half >= MARK_HALVES || origin > HR_CAP_ORIGIN_OLD) {
+        return HR_E_CORRUPT;
+    }
+    for (uint32_t p = half * MARKS_PER_RECORD; p < (half + 1) * MARKS_PER_RECORD; p++) {
+        struct hr_cap_mark *mark = &keeper->marks[p];
+        uint8_t flags = hr_le_read_u8(reader);
+        mark->trust = flags & MARK_OWN ? HR_CAP_TRUST_OWN : HR_CAP_TRUST_NONE;
+        mark->is_virgin = (flags & MARK_VIRGIN) != 0;
+        mark->has_floors = (flags & MARK_FLOORS) != 0;
+        mark->logged_since = INT64_MAX;
+        mark->epoch = hr_le_read_u32(reader);
+        mark->log = hr_le_read_u64(reader);
+        mark->forgot_at_ns = hr_le_read_i64(reader);
+    }
+    if (!hr_le_is_at_end(reader)) {
+        memset(keeper->marks, 0, sizeof(keeper->marks));
+        return HR_E_CORRUPT;
+    }
+    keeper->origin = (enum hr_cap_origin)origin;
+    keeper->stopped = stopped;
+    return HR_OK;
+}
+
+static enum hr_err restore_epoch(struct hr_cap_keeper *keeper, uint32_t slot, struct hr_span payload)
+{
+    struct hr_cap_epoch *epoch = slot == 0 ? &keeper->adopted : &keeper->current;
+    struct hr_le_reader reader = hr_le_reader_of(payload);
+    uint32_t number = hr_le_read_u32(&reader);
+    struct hr_span rules = hr_le_read_bytes(&reader, reader.bytes - reader.used);
+    if (reader.failed || slot > 1 || number == 0 || hr_cap_rules_decode(rules, &epoch->rules) != HR_OK ||
+        epoch->rules.names != hr_cap_names_hash(&keeper->config.regions)) {
+        epoch->number = 0;
+        keeper->has_changed = true;
+        return reader.failed || slot > 1 ? HR_E_CORRUPT : HR_OK; /* of other regions: it holds no longer */
+    }
+    epoch->number = number;
+    epoch->hash = hr_cap_rules_hash(&epoch->rules);
+    return HR_OK;
+}
+
+static enum hr_err restore_uptime(struct hr_cap_keeper *keeper, struct hr_le_reader *reader)
+{
+    int64_t uptime_ns = hr_le_read_i64(reader);
+    if (!hr_le_is_at_end(reader) || uptime_ns < 0 || uptime_ns > HR_TIME_NS_MAX / 2) {
+        return HR_E_CORRUPT;
+    }
+    keeper->uptime_before_ns = uptime_ns;
+    return HR_OK;
+}
+
+static enum hr_err restore_since(struct hr_cap_keeper *keeper, struct hr_le_reader *reader)
+{
+    if (reader->bytes != sizeof(int64_t) * (1 + HR_PARTITIONS)) {
+        return HR_E_CORRUPT;
+    }
+    hr_ns age = hr_max(0, keeper->uptime_before_ns - hr_clamp_time(hr_le_read_i64(reader)));
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        hr_ns since = hr_cap_instant_of(hr_le_read_i64(reader), keeper->now.steady - age);
+        keeper->marks[p].logged_since = keeper->marks[p].has_floors ? since : INT64_MAX;
+    }
+    return HR_OK;
+}
+
+static enum hr_err restore_entry(struct hr_cap_keeper *keeper, const struct hr_record *record)
+{
+    if (record->key.bytes < ENTRY_KEY_BYTES) {
+        return HR_E_CORRUPT;
+    }
+    uint32_t partition = (uint32_t)((uint8_t)record->key.at[2] << 4 | (uint8_t)record->key.at[3] >> 4);
+    const struct hr_cap_mark *mark = &keeper->marks[partition];
+    struct hr_cap_entry *entry = NULL;
+    enum hr_err err = hr_cap_entry_apply(keeper, partition, record->payload, true, &entry);
+    if (err == HR_E_FULL || err == HR_E_CORRUPT) {
+        hr_cap_log_distrust(keeper, partition);
+    }
+    if (err == HR_OK && (mark->trust != HR_CAP_TRUST_OWN || (entry->slot == HR_CAP_SLOT_BUCKET && !mark->has_floors))) {
+        entry->has_stored_receipts = entry->slot != HR_CAP_SLOT_BUCKET; /* they would follow, and not find it */
+        hr_cap_ledger_end(&keeper->ledger, entry);
+    }
+    return err == HR_E_CORRUPT ? err : HR_OK;
+}
+
+enum hr_err hr_cap_keeper_restore(struct hr_cap_keeper *keeper, const struct hr_record *record)
+{
+    if (record->key.bytes < 3) {
+        return HR_E_CORRUPT;
+    }
+    struct hr_le_reader reader = hr_le_reader_of(record->payload);
+    switch (record->key.at[1]) {
+    case KEY_MARKS:
+        return restore_marks(keeper, (uint8_t)record->key.at[2], &reader);
+    case KEY_UPTIME:
+        return restore_uptime(keeper, &reader);
+    case KEY_SINCE:
+        return restore_since(keeper, &reader);
+    case KEY_ENTRY:
+        return restore_entry(keeper, record);
+    case KEY_RULES:
+        return restore_epoch(keeper, (uint8_t)record->key.at[2], record->payload);
+    default:
+        return HR_E_CORRUPT;
+    }
+}

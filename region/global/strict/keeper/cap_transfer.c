@@ -1,0 +1,342 @@
+/* What goes with a partition to its next owner, or to its standby:
+ *
+ *   begin    TAG_BEGIN 1, flags 1, log 8, how long ago counts were lost 8, and buckets 8 (-1: never)
+ *   floors   TAG_FLOORS 1, logged_since 8 and buckets_since 8 as offsets: buckets follow as floors
+ *   entries  cap_snapshots.h; later also each that is saved
+ *   end      TAG_END 1: those were all
+ *
+ * Nodes of protocol level 0 neither send nor read floors; buckets go to and from them as shares. */
+#include <string.h>
+
+#include "base/le.h"
+#include "gossip/message/protocol_level.h"
+#include "region/global/strict/keeper/cap_keeper_state.h"
+
+#define TAG_BEGIN 'B'
+#define TAG_FLOORS 'L'
+#define TAG_END 'E'
+
+#define BEGIN_VIRGIN 1U
+#define BEGIN_BUCKETS 2U /* all buckets come, not only the logged ones */
+
+/* --- one entry --- */
+
+static void write_of(const struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry,
+                     struct hr_caps_write *ret_write)
+{
+    ret_write->id = entry->id;
+    ret_write->limit = entry->limit;
+    ret_write->window = entry->slot;
+    hr_cap_ledger_read_window(&keeper->ledger, entry, &ret_write->image);
+    if (ret_write->image.life == 0) {
+        ret_write->image.life = keeper->marks[hr_partition_of(entry->id)].log;
+    }
+}
+
+size_t hr_cap_entry_encode(const struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry,
+                           uint8_t out[HR_CAP_SNAPSHOT_BYTES_MAX])
+{
+    if (entry->slot != HR_CAP_SLOT_BUCKET) {
+        struct hr_caps_write write;
+        write_of(keeper, entry, &write);
+        return hr_cap_snapshot_encode(&write, out);
+    }
+    const struct hr_cap_floor_snapshot floor = {
+        .id = entry->id,
+        .limit = entry->limit,
+        .level = entry->bucket.floor.level,
+        .offset = hr_cap_offset_of(entry->bucket.floor.at, keeper->now.steady),
+        .uptime_ns = hr_cap_uptime_ns(keeper),
+        .spent_elsewhere = entry->spent_elsewhere,
+        .is_lent = entry->is_floor_lent,
+    };
+    return hr_cap_floor_encode(&floor, out);
+}
+
+size_t hr_cap_entry_encode_receipts(const struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry,
+                                    uint8_t out[HR_CAP_SNAPSHOT_BYTES_MAX])
+{
+    struct hr_caps_write write;
+    if (entry->slot == HR_CAP_SLOT_BUCKET || entry->window.rows == 0) {
+        return 0;
+    }
+    write_of(keeper, entry, &write);
+    return hr_cap_receipts_encode(&write, out);
+}
+
+static struct hr_cap_entry *put_floor(struct hr_cap_keeper *keeper, const struct hr_cap_floor_snapshot *floor,
+                                      hr_ns written_at)
+{
+    struct hr_cap_entry *entry = hr_cap_ledger_get(&keeper->ledger, floor->id, floor->limit, HR_CAP_SLOT_BUCKET);
+    if (entry != NULL) {
+        entry->bucket.exact = (struct hr_cap_level){floor->level, hr_cap_instant_of(floor->offset, written_at)};
+        entry->is_exact_lent = floor->is_lent;
+        entry->spent_elsewhere = floor->spent_elsewhere;
+        (void)hr_cap_bucket_trim(entry);
+    }
+    return entry;
+}
+
+/* Receipts may be older than the image. They count only between the same two lives. */
+static void add_receipts(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry,
+                         const struct hr_cover_snapshot *receipts)
+{
+    struct hr_caps_write write;
+    struct hr_cover_snapshot *image = &write.image;
+    write_of(keeper, entry, &write);
+    if (image->label != receipts->label || image->life != receipts->life) {
+        return;
+    }
+    for (uint32_t k = 0; k < receipts->count; k++) {
+        if (image->count == 0 || image->rows[k].life == receipts->rows[k].life) {
+            image->rows[k].life = receipts->rows[k].life;
+            image->rows[k].in = receipts->rows[k].in;
+        }
+    }
+    image->count = keeper->config.regions.count;
+    image->spent_elsewhere = receipts->spent_elsewhere;
+    image->kept_elsewhere = receipts->kept_elsewhere;
+    (void)hr_cap_ledger_put_window(&keeper->ledger, write.id, write.limit, image); /* else the givers tell it again */
+}
+
+enum hr_err hr_cap_entry_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span bytes, bool is_stored,
+                               struct hr_cap_entry **ret_entry)
+{
+    struct hr_caps_write write;
+    struct hr_cap_floor_snapshot floor;
+    struct hr_cap_entry *entry;
+    if (hr_cap_snapshot_decode(bytes, &write) == HR_OK && hr_partition_of(write.id) == partition) {
+        entry = hr_cap_ledger_put_window(&keeper->ledger, write.id, write.limit, &write.image);
+    } else if (hr_cap_floor_decode(bytes, &floor) == HR_OK && hr_partition_of(floor.id) == partition) {
+        hr_ns age = is_stored ? hr_max(0, keeper->uptime_before_ns - floor.uptime_ns) : 0;
+        entry = put_floor(keeper, &floor, keeper->now.steady - age);
+    } else if (hr_cap_receipts_decode(bytes, &write) == HR_OK && hr_partition_of(write.id) == partition) {
+        entry = hr_cap_ledger_find(&keeper->ledger, write.id, write.limit, write.window);
+        if (entry == NULL) {
+            return HR_E_NOT_FOUND;
+        }
+        add_receipts(keeper, entry, &write.image);
+        entry->has_stored_receipts |= is_stored;
+    } else {
+        return HR_E_CORRUPT;
+    }
+    if (entry == NULL) {
+        return HR_E_FULL;
+    }
+    entry->is_stored |= is_stored;
+    *ret_entry = entry;
+    return HR_OK;
+}
+
+/* --- out --- */
+
+/* Buckets without a log go with the partition itself, and not with a copy: its owner may spend them at any time. */
+static bool gives_buckets(const struct hr_cap_keeper *keeper, uint32_t partition)
+{
+    return keeper->holding[partition] == HR_HOLDING_GIVING && keeper->marks[partition].buckets_epoch != 0;
+}
+
+/* A share cannot say that it has lent something, so that is said of the whole partition. */
+static hr_ns shares_since(const struct hr_cap_keeper *keeper, uint32_t partition)
+{
+    const struct hr_cap_entry *entry = NULL;
+    hr_ns since = keeper->marks[partition].buckets_since;
+    while ((entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL) {
+        if (entry->slot == HR_CAP_SLOT_BUCKET && entry->is_floor_lent && !entry->is_over) {
+            since = hr_max(since, entry->bucket.floor.at);
+        }
+    }
+    return since;
+}
+
+static size_t write_begin(const struct hr_cap_keeper *keeper, uint32_t partition, uint8_t *out)
+{
+    const struct hr_cap_mark *mark = &keeper->marks[partition];
+    bool has_buckets = gives_buckets(keeper, partition);
+    hr_ns since = has_buckets ? shares_since(keeper, partition) : keeper->now.steady;
+    struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_MESSAGE_BYTES_MAX);
+    hr_le_write_u8(&writer, TAG_BEGIN);
+    hr_le_write_u8(&writer, (uint8_t)((mark->is_virgin ? BEGIN_VIRGIN : 0) | (has_buckets ? BEGIN_BUCKETS : 0)));
+    hr_le_write_u64(&writer, mark->log);
+    hr_le_write_i64(&writer, mark->forgot_at_ns == 0 ? -1 : hr_max(0, keeper->now.wall.ns - mark->forgot_at_ns));
+    hr_le_write_i64(&writer, since == HR_CAP_LONG_AGO ? -1 : hr_max(0, keeper->now.steady - since));
+    return writer.used;
+}
+
+static size_t write_floors(const struct hr_cap_keeper *keeper, uint32_t partition, uint8_t *out)
+{
+    struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_MESSAGE_BYTES_MAX);
+    hr_le_write_u8(&writer, TAG_FLOORS);
+    hr_le_write_i64(&writer, hr_cap_offset_of(keeper->marks[partition].logged_since, keeper->now.steady));
+    hr_le_write_i64(&writer, hr_cap_offset_of(keeper->marks[partition].buckets_since, keeper->now.steady));
+    return writer.used;
+}
+
+static size_t write_share(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry, uint8_t *out)
+{
+    struct hr_allocation stake = {.id = entry->id, .number = entry->limit, .kind = HR_ALLOCATION_SHARE};
+    struct hr_cap_limit limit;
+    hr_allocation_reset(&stake, keeper->now.steady);
+    if (!hr_cap_limit_in_force(keeper, entry->limit, &limit) || limit.is_cover) {
+        return 0;
+    }
+    hr_cap_bucket_price(keeper, &stake, &limit);
+    return hr_cap_share_encode(
+        &(struct hr_share_snapshot){entry->id, entry->limit, stake.share.level, stake.share.price}, out);
+}
+
+enum step { STEP_BEGIN, STEP_FLOORS, STEP_ENTRY, STEP_COMPANION, STEP_DONE };
+
+struct cursor {
+    uint32_t entry;
+    uint16_t removals; /* of the partition when `entry` was read */
+    uint8_t step;
+    bool writes_shares;
+};
+
+/* An entry and then its receipts or its share. 0: nothing is to be said in this step. */
+static size_t write_entry(struct hr_cap_keeper *keeper, uint32_t partition, struct cursor *at, uint8_t *out)
+{
+    const struct hr_cap_entry *entry = &keeper->ledger.entries[at->entry];
+    bool is_bucket = entry->slot == HR_CAP_SLOT_BUCKET;
+    bool goes = !entry->is_over && (!entry->is_local || (is_bucket && gives_buckets(keeper, partition)));
+    if (at->step == STEP_ENTRY) {
+        at->step = STEP_COMPANION;
+        return goes ? hr_cap_entry_encode(keeper, entry, out) : 0;
+    }
+    at->step = STEP_ENTRY;
+    at->entry = entry->sibling;
+    if (!goes) {
+        return 0;
+    }
+    return is_bucket && at->writes_shares ? write_share(keeper, entry, out)
+                                          : hr_cap_entry_encode_receipts(keeper, entry, out);
+}
+
+static size_t write_step(struct hr_cap_keeper *keeper, uint32_t partition, struct cursor *at, uint8_t *out)
+{
+    const struct hr_cap_ledger_partition *list = &keeper->ledger.partitions[partition];
+    if (at->step == STEP_BEGIN) {
+        hr_cap_keeper_sync_partition(keeper, partition); /* one that is about to go stops spending here */
+        at->step = STEP_FLOORS;
+        at->writes_shares = gives_buckets(keeper, partition) && hr_region_level(keeper->config.members) == 0;
+        return write_begin(keeper, partition, out);
+    }
+    if (keeper->marks[partition].trust == HR_CAP_TRUST_NONE) {
+        at->step = STEP_DONE; /* without an end nothing is believed */
+        return 0;
+    }
+    if (at->step == STEP_FLOORS || at->removals != list->removals) { /* its entry may be gone: start over */
+        *at = (struct cursor){list->first, list->removals, STEP_ENTRY, at->writes_shares};
+        return write_floors(keeper, partition, out);
+    }
+    if (at->entry != 0) {
+        return write_entry(keeper, partition, at, out);
+    }
+    at->step = STEP_DONE;
+    out[0] = TAG_END;
+    return 1;
+}
+
+size_t hr_cap_keeper_next_message(struct hr_cap_keeper *keeper, uint32_t partition, uint64_t *cursor,
+                                  uint8_t out[HR_CAP_MESSAGE_BYTES_MAX], struct hr_now now)
+{
+    struct cursor at = {(uint32_t)*cursor, (uint16_t)(*cursor >> 32), (uint8_t)(*cursor >> 48), *cursor >> 56 != 0};
+    size_t bytes = 0;
+    keeper->now = now;
+    while (bytes == 0 && at.step != STEP_DONE) {
+        bytes = write_step(keeper, partition, &at, out);
+    }
+    *cursor = at.entry | (uint64_t)at.removals << 32 | (uint64_t)at.step << 48 | (uint64_t)at.writes_shares << 56;
+    return bytes;
+}
+
+/* --- in --- */
+
+bool hr_cap_keeper_is_message(struct hr_span bytes)
+{
+    static const char tags[] = {TAG_BEGIN,           TAG_FLOORS,       TAG_END,         HR_CAP_SNAPSHOT_TAG,
+                                HR_CAP_RECEIPTS_TAG, HR_CAP_FLOOR_TAG, HR_CAP_SHARE_TAG};
+    return bytes.bytes > 0 && memchr(tags, bytes.at[0], sizeof(tags)) != NULL;
+}
+
+static void take_begin(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_le_reader *reader)
+{
+    struct hr_cap_mark *mark = &keeper->marks[partition];
+    uint8_t flags = hr_le_read_u8(reader);
+    uint64_t log = hr_le_read_u64(reader);
+    int64_t ago_ns = hr_le_read_i64(reader), buckets_ago_ns = hr_le_read_i64(reader);
+    bool is_virgin = (flags & BEGIN_VIRGIN) != 0, has_buckets = (flags & BEGIN_BUCKETS) != 0;
+    hr_ns since = buckets_ago_ns < 0 ? HR_CAP_LONG_AGO : hr_cap_instant_of(-buckets_ago_ns, keeper->now.steady);
+    hr_cap_ledger_end_partition(&keeper->ledger, partition);
+    keeper->marks_are_unsaved |= mark->trust == HR_CAP_TRUST_OWN;
+    *mark = (struct hr_cap_mark){
+        .is_coming = hr_le_is_at_end(reader) && log != 0,
+        .is_virgin = is_virgin,
+        .is_founded = is_virgin && has_buckets, /* as it was to the node that gives it */
+        .log = log,
+        .forgot_at_ns = ago_ns < 0 ? 0 : hr_max(1, keeper->now.wall.ns - hr_clamp_time(ago_ns)),
+        .logged_since = has_buckets ? since : INT64_MAX,
+        .buckets_since = since,
+        .buckets_epoch = has_buckets ? hr_ownership_epoch(keeper->config.tenure, partition) : 0,
+    };
+}
+
+static bool take_floors(struct hr_cap_keeper *keeper, struct hr_cap_mark *mark, struct hr_le_reader *reader)
+{
+    hr_ns now = keeper->now.steady;
+    mark->has_floors = true;
+    mark->logged_since = hr_cap_instant_of(hr_le_read_i64(reader), now);
+    mark->buckets_since = hr_min(now, hr_cap_instant_of(hr_le_read_i64(reader), now));
+    return hr_le_is_at_end(reader);
+}
+
+static bool take_share(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message)
+{
+    struct hr_share_snapshot share;
+    if (hr_cap_share_decode(message, &share) != HR_OK || hr_partition_of(share.id) != partition) {
+        return false;
+    }
+    const struct hr_cap_floor_snapshot floor = {
+        .id = share.id,
+        .limit = share.number,
+        .level = share.level,
+        .is_lent = keeper->now.steady - keeper->marks[partition].buckets_since < keeper->lease_void,
+    };
+    return put_floor(keeper, &floor, keeper->now.steady) != NULL;
+}
+
+/* False: something is missing now. */
+static bool take(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message)
+{
+    struct hr_cap_mark *mark = &keeper->marks[partition];
+    struct hr_le_reader reader = hr_le_reader_of(message);
+    struct hr_cap_entry *entry;
+    switch (hr_le_read_u8(&reader)) {
+    case TAG_BEGIN:
+        take_begin(keeper, partition, &reader);
+        return true;
+    case TAG_FLOORS:
+        return take_floors(keeper, mark, &reader);
+    case HR_CAP_SHARE_TAG:
+        return mark->has_floors || take_share(keeper, partition, message);
+    case TAG_END:
+        mark->trust = mark->is_coming ? HR_CAP_TRUST_COPY : HR_CAP_TRUST_NONE;
+        mark->is_coming = false;
+        return true;
+    default: {
+        enum hr_err err = hr_cap_entry_apply(keeper, partition, message, false, &entry);
+        return err == HR_OK || err == HR_E_NOT_FOUND;
+    }
+    }
+}
+
+void hr_cap_keeper_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message, struct hr_now now)
+{
+    keeper->now = now;
+    hr_cap_keeper_sync_partition(keeper, partition);
+    /* What others say of a partition that is this node's own is of the past. */
+    if (keeper->holding[partition] == HR_HOLDING_NOT && !take(keeper, partition, message)) {
+        hr_cap_log_distrust(keeper, partition);
+    }
+}

@@ -1,0 +1,65 @@
+/* Recovery: a node that lost partitions without handing them over may know of spending that no standby received. When
+ * it learns that it was replaced, it sends those counters to the current holders, which merge them
+ * (limiter/persist/merge.h; docs/adr/0014).
+ *
+ * It keeps each partition until the holder has had time to store and replicate the result, and sends it again if the
+ * holder changes or restarts first. Meanwhile its heartbeats ask that it be sent no partitions or copies, which would
+ * overwrite those counters.
+ *
+ * A new owner that restarts may be handed a partition for the second time. It merges that into what it has stored.
+ *
+ * Thread: the owner's. Pure. */
+#ifndef HR_REGION_TRANSFER_RECOVERY_H
+#define HR_REGION_TRANSFER_RECOVERY_H
+
+#include "base/le.h"
+#include "limiter/persist/range.h"
+#include "region/ownership/partition_map.h"
+
+struct hr_hand_head;
+struct hr_ownership;
+struct hr_peer;
+
+enum hr_recovery_state { HR_RECOVERY_NONE, HR_RECOVERY_UNSENT, HR_RECOVERY_SENT };
+
+struct hr_recovery {
+    uint8_t states[HR_PARTITIONS];         /* enum hr_recovery_state */
+    uint32_t held_epochs[HR_PARTITIONS];   /* as sender: the epoch in which it lost the partition; 0: unknown */
+    uint32_t failed_epochs[HR_PARTITIONS]; /* as receiver: the last epoch known to have ended in a failover; 0: none */
+    bool may_have_held[HR_PARTITIONS];     /* on its way here at start: it may have arrived, and been used, before */
+    uint32_t count;                        /* states other than NONE */
+    uint32_t partition;                    /* being sent, or to be looked at next */
+    bool is_begun;                         /* some of it is queued, and the cursor is in it */
+    struct hr_range_cursor cursor;
+    uint64_t budget; /* partitions that may be sent before the next tick */
+    hr_ns progress_at;
+};
+
+/* Must the partition's counters stay as they are? */
+static inline bool hr_recovery_keeps(const struct hr_recovery *recovery, uint32_t partition)
+{
+    return recovery->states[partition] != HR_RECOVERY_NONE;
+}
+
+/* Should the node be sent nothing yet? False after 5 s without progress, so that it cannot stay out for ever. */
+bool hr_recovery_is_active(const struct hr_ownership *tenure, hr_ns now);
+
+/* For each partition, just before `next` replaces the map in force. will_hold: this node holds it under `next`. */
+void hr_recovery_review(struct hr_ownership *tenure, const struct hr_partition_map *next, uint32_t partition,
+                        bool will_hold);
+
+/* The partition is merged, or is about to be overwritten. */
+void hr_recovery_end(struct hr_ownership *tenure, uint32_t partition);
+
+/* The peer has restarted, and may have lost what it was sent. */
+void hr_recovery_resend(struct hr_ownership *tenure, struct hr_peer *peer);
+
+/* Ends what is confirmed, and lets the pump send `budget` partitions. */
+void hr_recovery_tick(struct hr_ownership *tenure, uint64_t budget, hr_ns now);
+void hr_recovery_pump(struct hr_ownership *tenure, struct hr_now now);
+
+/* A MERGE message. */
+void hr_recovery_receive(struct hr_ownership *tenure, const struct hr_hand_head *head, struct hr_le_reader *reader,
+                         struct hr_now now);
+
+#endif

@@ -1,0 +1,244 @@
+/* What a replaced owner still has is merged into the new owner's counters when it returns. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "gossip/message/protocol_level.h"
+#include "region/ownership/ownership_state.h"
+#include "tests/lib/region_sim.h"
+
+#define USER SIM_SLOT_USERS /* has a quota */
+
+struct scene {
+    struct sim *sim;
+    uint32_t owner, standby;
+};
+
+static void spend(struct sim *sim, uint32_t units)
+{
+    for (uint32_t i = 0; i < units; i++) {
+        assert_true(region_spend(sim, USER));
+    }
+    region_run(sim, MS(150)); /* until it is stored */
+}
+
+static uint64_t settled_count(struct sim *sim)
+{
+    assert_true(region_settle(sim, SECONDS(20)));
+    assert_null(sim->violation);
+    return region_spent_at(sim, region_owner(sim, hr_partition_of(sim->counters[USER])), USER);
+}
+
+/* A region in which 100 units are spent and replicated. */
+static struct scene open_scene(uint32_t nodes)
+{
+    struct sim *sim = region_new(nodes, nodes);
+    uint32_t partition = hr_partition_of(sim->counters[USER]);
+    region_heal(sim);
+    assert_int_equal(settled_count(sim), 0);
+    spend(sim, 100);
+    return (struct scene){sim, region_owner(sim, partition), hr_ownership_standby(sim->nodes[0].tenure, partition)};
+}
+
+/* The owner spends 30 more without its standby, and is paused. The standby takes over and spends 7. */
+static struct scene lose_standby_then_owner(void)
+{
+    struct scene scene = open_scene(3);
+    region_crash(scene.sim, scene.standby);
+    region_run(scene.sim, MS(600));
+    spend(scene.sim, 30);
+    region_set_pause(scene.sim, scene.owner, true);
+    region_start(scene.sim, scene.standby);
+    region_run(scene.sim, SECONDS(4));
+    spend(scene.sim, 7);
+    return scene;
+}
+
+static void restart_until_recovering(struct sim *sim, uint32_t node)
+{
+    region_crash(sim, node);
+    assert_int_equal(settled_count(sim), 107);
+    region_start(sim, node);
+    region_run(sim, MS(100));
+}
+
+static void spending_on_the_old_owners_disk_is_merged(void **state)
+{
+    (void)state;
+    struct scene scene = lose_standby_then_owner();
+    restart_until_recovering(scene.sim, scene.owner);
+    assert_int_equal(settled_count(scene.sim), 137);
+    region_free(scene.sim);
+}
+
+static void a_paused_owner_is_merged_over_a_lossy_network(void **state)
+{
+    (void)state;
+    struct scene scene = lose_standby_then_owner();
+    region_heal(scene.sim);
+    scene.sim->faults =
+        (struct sim_faults){.loss_percent = 10, .double_percent = 10, .delay_max = MS(20), .reorders = true};
+    assert_int_equal(settled_count(scene.sim), 137);
+    region_free(scene.sim);
+}
+
+static void a_repeated_merge_charges_once(void **state)
+{
+    (void)state;
+    struct scene scene = lose_standby_then_owner();
+    restart_until_recovering(scene.sim, scene.owner);
+    region_run(scene.sim, MS(300));
+    region_crash(scene.sim, scene.owner);
+    region_start(scene.sim, scene.owner);
+    assert_int_equal(settled_count(scene.sim), 137);
+    region_free(scene.sim);
+}
+
+/* The second start no longer knows under which epoch it held the partition, so the greater count holds. */
+static void a_crash_before_the_merge_does_not_cancel_it(void **state)
+{
+    (void)state;
+    struct scene scene = lose_standby_then_owner();
+    uint32_t heir = region_owner(scene.sim, hr_partition_of(scene.sim->counters[USER]));
+    region_cut(scene.sim, scene.owner, heir, true);
+    restart_until_recovering(scene.sim, scene.owner);
+    region_run(scene.sim, SECONDS(2));
+    region_crash(scene.sim, scene.owner);
+    region_heal(scene.sim);
+    assert_int_equal(settled_count(scene.sim), 130);
+    region_free(scene.sim);
+}
+
+static void owner_and_standby_that_die_together_are_merged(void **state)
+{
+    (void)state;
+    struct scene scene = open_scene(5);
+    region_crash(scene.sim, scene.owner);
+    region_crash(scene.sim, scene.standby);
+    assert_int_equal(settled_count(scene.sim), 0);
+    spend(scene.sim, 7);
+    region_start(scene.sim, scene.standby); /* the partition may move again */
+    assert_int_equal(settled_count(scene.sim), 7);
+    region_start(scene.sim, scene.owner);
+    assert_int_equal(settled_count(scene.sim), 107);
+    region_free(scene.sim);
+}
+
+/* Runs until the node has just taken the quota of some user, and returns that user. */
+static uint32_t run_until_taken(struct sim *sim, uint32_t node)
+{
+    for (uint32_t step = 0; step < 1000; step++) {
+        region_run(sim, SIM_STEP_NS);
+        for (uint32_t user = SIM_SLOT_USERS; user < SIM_USERS; user++) {
+            if (region_owner(sim, hr_partition_of(sim->counters[user])) == node) {
+                return user;
+            }
+        }
+    }
+    fail_msg("no quota has moved");
+    return 0;
+}
+
+/* A new owner stores counters before it stores that their partition has arrived, so after a crash it is sent again. */
+static void a_repeated_hand_over_keeps_what_the_new_owner_stored(void **state)
+{
+    (void)state;
+    struct sim *sim = region_new(1, 3);
+    sim->is_first_joined = true;
+    region_start(sim, 0);
+    region_run(sim, SECONDS(1));
+    for (uint32_t user = SIM_SLOT_USERS; user < SIM_USERS; user++) {
+        assert_true(region_spend(sim, user));
+    }
+    region_heal(sim);
+    uint32_t user = run_until_taken(sim, 1);
+    region_crash(sim, 0);
+    region_crash(sim, 2);
+    assert_true(region_spend(sim, user));
+    region_run(sim, MS(700)); /* until the store goes on without the standby */
+    region_crash(sim, 1);
+    region_heal(sim);
+    assert_true(region_settle(sim, SECONDS(20)));
+    assert_null(sim->violation);
+    assert_int_equal(region_spent_at(sim, 1, user), 2);
+    region_free(sim);
+}
+
+static void an_ordinary_failover_charges_nothing_more(void **state)
+{
+    (void)state;
+    struct scene scene = open_scene(3);
+    region_crash(scene.sim, scene.owner);
+    assert_int_equal(settled_count(scene.sim), 100);
+    spend(scene.sim, 7);
+    region_start(scene.sim, scene.owner);
+    assert_int_equal(settled_count(scene.sim), 107);
+    region_free(scene.sim);
+}
+
+/* The backup says that the node holds the partition, but the node handed it over in good order later. */
+static void a_restored_backup_is_not_counted_twice(void **state)
+{
+    (void)state;
+    static struct sim_disk backup;
+    struct scene scene = open_scene(3);
+    backup = scene.sim->nodes[scene.owner].disk;
+    spend(scene.sim, 7);
+    region_leave(scene.sim, scene.owner);
+    assert_int_equal(settled_count(scene.sim), 107);
+    scene.sim->nodes[scene.owner].disk = backup;
+    region_start(scene.sim, scene.owner);
+    assert_int_equal(settled_count(scene.sim), 107);
+    region_free(scene.sim);
+}
+
+static void a_node_that_founded_its_own_region_brings_its_spending(void **state)
+{
+    (void)state;
+    struct sim *sim = region_new(1, 3);
+    region_start(sim, 2);
+    assert_int_equal(settled_count(sim), 0);
+    spend(sim, 100);
+    region_crash(sim, 2);
+    region_start(sim, 0);
+    region_start(sim, 1);
+    assert_int_equal(settled_count(sim), 0);
+    region_start(sim, 2);
+    region_run(sim, MS(100));
+    sim->violation = NULL; /* two regions that do not know each other both answer */
+    assert_int_equal(settled_count(sim), 100);
+    region_free(sim);
+}
+
+static void an_older_version_is_sent_no_merge(void **state)
+{
+    (void)state;
+    struct scene scene = lose_standby_then_owner();
+    struct sim_node *returning = &scene.sim->nodes[scene.owner];
+    for (uint32_t i = 0; i < 3; i++) {
+        returning->all[i].incarnation = hr_first_incarnation(1, 0);
+    }
+    region_heal(scene.sim);
+    assert_int_equal(settled_count(scene.sim), 107);
+    assert_true(hr_ownership_counts(returning->tenure, 0).held > 0);
+    region_free(scene.sim);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(spending_on_the_old_owners_disk_is_merged),
+        cmocka_unit_test(a_paused_owner_is_merged_over_a_lossy_network),
+        cmocka_unit_test(a_repeated_merge_charges_once),
+        cmocka_unit_test(a_crash_before_the_merge_does_not_cancel_it),
+        cmocka_unit_test(owner_and_standby_that_die_together_are_merged),
+        cmocka_unit_test(a_repeated_hand_over_keeps_what_the_new_owner_stored),
+        cmocka_unit_test(an_ordinary_failover_charges_nothing_more),
+        cmocka_unit_test(a_restored_backup_is_not_counted_twice),
+        cmocka_unit_test(a_node_that_founded_its_own_region_brings_its_spending),
+        cmocka_unit_test(an_older_version_is_sent_no_merge),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
