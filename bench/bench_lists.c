@@ -12,8 +12,8 @@
 
 #include "base/rng.h"
 #include "limiter/limiter.h"
-#include "node/config/limits_yaml.h"
-#include "node/daemon/temp_folder.h"
+#include "node/config/limits/limits_yaml.h"
+#include "node/daemon/start/temp_folder.h"
 
 #define ROUNDS 9
 #define VALUE_BYTES 32

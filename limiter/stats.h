@@ -33,7 +33,7 @@ struct hr_quota_census {
 };
 
 struct hr_limit_stats {
-    /* Of final decisions (node/shard/meter.h). */
+    /* Of final decisions (node/metrics/meter.h). */
     uint64_t denials;                   /* that this limit decided */
     uint64_t exhausted;                 /* quota: requests for which it had too little left */
     uint64_t near_misses;               /* admissions that left little */

@@ -1,4 +1,5 @@
 # Lowest first, as at the root: each may use those above it in this list.
+add_subdirectory(metrics)
 add_subdirectory(shard)
 add_subdirectory(core)
 add_subdirectory(text)

@@ -18,7 +18,7 @@
 #include "base/rng.h"
 #include "chaos/check/variants.h"
 #include "limiter/policy/limit_set.h"
-#include "node/config/limits_yaml.h"
+#include "node/config/limits/limits_yaml.h"
 #include "node/text/problem.h"
 #include "rpc/api/params.h"
 

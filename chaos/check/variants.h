@@ -9,7 +9,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "node/config/limits_yaml.h"
+#include "node/config/limits/limits_yaml.h"
 
 struct hr_variants {
     struct hr_limits_file file;

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "chaos/check/customers.h"
-#include "node/config/doc_yaml.h"
+#include "node/config/doc/doc_yaml.h"
 
 #define MILLION 1000000
 

@@ -7,7 +7,7 @@
 
 #include "base/hash.h"
 #include "gossip/message/generation.h"
-#include "node/daemon/core_config.h"
+#include "node/daemon/start/core_config.h"
 #include "storage/format/reply_segment.h"
 #include "storage/format/segment.h"
 #include "storage/format/snapshots.h"
@@ -202,7 +202,7 @@ static enum hr_err restore(struct hr_sim_node *node, const struct hr_sim_disk *d
                : hr_disk_contents_load(&disk->platter, HR_RECORD_CAP, visit_cap, &restoring, &loaded);
 }
 
-/* As node/daemon/generation.h has it. */
+/* As node/daemon/store/generation.h has it. */
 static uint64_t next_life(uint64_t last, struct hr_wall now)
 {
     uint64_t seconds = (uint64_t)(now.ns / HR_NS_PER_S);

@@ -19,7 +19,7 @@
 #include "chaos/sim/schedule.h"
 #include "chaos/world/net.h"
 #include "chaos/world/place.h"
-#include "node/config/limits_yaml.h"
+#include "node/config/limits/limits_yaml.h"
 #include "node/text/problem.h"
 #include "region/hot/grantor.h"
 

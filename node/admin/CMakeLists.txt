@@ -1,6 +1,6 @@
 # What operators ask for: limits, status, members, metrics and the dashboard.
 headroom_layer(node_admin
-  FOLDERS . dashboard
+  FOLDERS . dashboard explain limits lists metrics status
   USES hr_node_worker)
-set_source_files_properties(metrics_page.c status.c dashboard/overview.c
+set_source_files_properties(metrics/metrics_page.c status/status.c dashboard/overview.c
   PROPERTIES COMPILE_DEFINITIONS HEADROOM_VERSION="${HEADROOM_BUILD}")

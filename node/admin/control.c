@@ -1,11 +1,11 @@
 #include "node/admin/control.h"
 
-#include "node/admin/explain_api.h"
+#include "node/admin/explain/explain_api.h"
 #include "node/admin/fields.h"
-#include "node/admin/limits_api.h"
-#include "node/admin/live_api.h"
+#include "node/admin/limits/limits_api.h"
+#include "node/admin/lists/live_api.h"
 #include "node/admin/members_api.h"
-#include "node/admin/status.h"
+#include "node/admin/status/status.h"
 
 /* The clocks of this node go wrong by so much from now on: only where its file allows that. */
 static void set_clock(struct hr_control *control, const struct hr_params *params, uint64_t msgid, struct hr_packer *out)

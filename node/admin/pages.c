@@ -1,7 +1,7 @@
 #include "node/admin/pages.h"
 
 #include "node/admin/dashboard/dashboard.h"
-#include "node/admin/readiness.h"
+#include "node/admin/status/readiness.h"
 #include "node/door/http/dashboard.h"
 
 #define ACTIVITY HR_HTTP_DASHBOARD_ROOT "activity/"

@@ -3,7 +3,7 @@
 #ifndef HR_NODE_ADMIN_PAGES_H
 #define HR_NODE_ADMIN_PAGES_H
 
-#include "node/admin/metrics_page.h"
+#include "node/admin/metrics/metrics_page.h"
 #include "node/net/codec.h"
 
 /* On the thread of that worker, whose buffer it is. False: there is no such page. */

@@ -9,7 +9,7 @@
 
 #include "base/err.h"
 #include "gossip/swim/member.h"
-#include "node/config/config_yaml.h"
+#include "node/config/node/config_yaml.h"
 #include "node/text/address_text.h"
 
 /* Where it really listens, for addresses whose port the file leaves open. */

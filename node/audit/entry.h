@@ -8,8 +8,8 @@
 #include <stdint.h>
 
 #include "node/audit/policy_version.h"
-#include "node/shard/observer.h"
-#include "node/shard/safe_attributes.h"
+#include "node/metrics/observer.h"
+#include "node/metrics/safe_attributes.h"
 #include "node/text/time_text.h"
 #include "rpc/api/reply.h"
 

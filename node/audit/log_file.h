@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 #include "base/span.h"
-#include "node/config/config_values.h"
+#include "node/config/node/config_values.h"
 
 #define HR_LOG_PATH_BYTES (HR_CONFIG_PATH_BYTES_MAX + 32)
 

@@ -9,7 +9,7 @@
 #define HR_NODE_AUDIT_QUERY_H
 
 #include "limiter/policy/policy.h"
-#include "node/shard/safe_attributes.h"
+#include "node/metrics/safe_attributes.h"
 #include "node/text/time_text.h"
 #include "rpc/api/fault.h"
 

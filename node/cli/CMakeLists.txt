@@ -1,6 +1,6 @@
 # The commands. headroom-chaos and the tests use their parts too.
 headroom_layer(command
-  FOLDERS . client load local replay
+  FOLDERS . audit client config load local replay
   USES hr_node hr_libheadroom jansson m)
 set_source_files_properties(cmd.c PROPERTIES COMPILE_DEFINITIONS HEADROOM_VERSION="${HEADROOM_BUILD}")
 

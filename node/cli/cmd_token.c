@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "node/cli/cmd.h"
-#include "node/config/tokens_sodium.h"
+#include "node/config/node/tokens_sodium.h"
 
 static const char help[] =
     "usage: headroom token new ROLE NAME [OPTION...]\n"

@@ -1,6 +1,6 @@
+#include "node/cli/audit/cmd_audit.h"
 #include "node/cli/cmd.h"
-#include "node/cli/cmd_audit.h"
-#include "node/cli/cmd_config.h"
+#include "node/cli/config/cmd_config.h"
 
 static const struct hr_command commands[] = {
     {"audit", "search the decision log", hr_cmd_audit},

@@ -1,4 +1,4 @@
 # The limits file and the node file.
 headroom_layer(node_config
-  FOLDERS .
+  FOLDERS doc limits node watch
   USES hr_node_text maxminddb yaml)

@@ -77,7 +77,7 @@ struct hr_cross_request_asker {
     bool detail, is_denied;
     bool windows;        /* this and the next two are of a client's */
     bool answers_detail; /* as the client asked: `detail` may be for an observer alone */
-    uint32_t draw;       /* node/shard/observer.h */
+    uint32_t draw;       /* node/metrics/observer.h */
     struct hr_counter counters[HR_CROSS_REQUEST_COUNTERS_MAX];
     struct hr_cross_request_row rows[HR_CROSS_REQUEST_COUNTERS_MAX];
 };

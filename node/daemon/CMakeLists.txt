@@ -1,4 +1,4 @@
 # Start-up and shutdown of headroomd.
 headroom_layer(node
-  FOLDERS .
+  FOLDERS . listeners start store
   USES hr_node_admin)

@@ -6,7 +6,7 @@
 #define HR_NODE_DAEMON_AUDIT_UV_H
 
 #include "node/admin/control.h"
-#include "node/daemon/data_folder.h"
+#include "node/daemon/store/data_folder.h"
 
 /* When the cores have their limits, and before the workers run. Sets control->audit, unless the log is off. */
 HR_MUST bool hr_audit_open(struct hr_control *control, const struct hr_data_folder *data,

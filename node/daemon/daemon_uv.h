@@ -8,7 +8,7 @@
 
 #include <stdbool.h>
 
-#include "node/config/config_yaml.h"
+#include "node/config/node/config_yaml.h"
 #include "node/text/problem.h"
 
 struct hr_daemon_options {

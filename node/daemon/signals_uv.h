@@ -6,8 +6,8 @@
 #include <uv.h>
 
 #include "node/admin/control.h"
-#include "node/admin/reload_uv.h"
-#include "node/daemon/door_reload_uv.h"
+#include "node/admin/limits/reload_uv.h"
+#include "node/daemon/listeners/door_reload_uv.h"
 #include "node/daemon/shutdown_uv.h"
 
 struct hr_signals {

@@ -1,6 +1,6 @@
 #include "node/daemon/watches.h"
 
-#include "node/config/watched_limits.h"
+#include "node/config/watch/watched_limits.h"
 
 static void add_tls(struct hr_file_watch *watch, const struct hr_tls_config *files)
 {

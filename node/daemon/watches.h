@@ -3,9 +3,9 @@
 #ifndef HR_NODE_DAEMON_WATCHES_H
 #define HR_NODE_DAEMON_WATCHES_H
 
-#include "node/config/config_yaml.h"
-#include "node/config/file_watch.h"
-#include "node/daemon/door_files.h"
+#include "node/config/node/config_yaml.h"
+#include "node/config/watch/file_watch.h"
+#include "node/daemon/listeners/door_files.h"
 
 /* Zero-filled before it is opened. Each is NULL without node.watch. */
 struct hr_watches {

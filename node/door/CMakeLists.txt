@@ -3,5 +3,5 @@ add_subdirectory(envoy)
 add_subdirectory(http)
 add_subdirectory(web)
 headroom_layer(node_door
-  FOLDERS . envoy http resp
+  FOLDERS common envoy envoy/config envoy/grpc http resp
   USES hr_node_net jansson llhttp nghttp2 envoy_proto openapi web_files)

@@ -19,7 +19,7 @@
 
 #include "base/span.h"
 #include "base/units.h"
-#include "node/config/config_yaml.h"
+#include "node/config/node/config_yaml.h"
 #include "node/text/problem.h"
 #include "rpc/api/fault.h"
 #include "rpc/api/message.h"

@@ -4,8 +4,8 @@
 #ifndef HR_NODE_NET_DOORS_H
 #define HR_NODE_NET_DOORS_H
 
-#include "node/config/config_yaml.h"
-#include "node/config/tokens_sodium.h"
+#include "node/config/node/config_yaml.h"
+#include "node/config/node/tokens_sodium.h"
 #include "node/net/codec.h"
 #include "node/net/tls_openssl.h"
 

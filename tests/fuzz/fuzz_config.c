@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "limiter/policy/limit.h"
-#include "node/config/config_yaml.h"
+#include "node/config/node/config_yaml.h"
 
 #define INPUT_BYTES_MAX 8192 /* room for a path that is too long */
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/config/env_doc.h"
+#include "node/config/doc/env_doc.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

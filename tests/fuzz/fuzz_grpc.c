@@ -1,7 +1,7 @@
 /* Feeds arbitrary bytes to the gRPC codec. The first byte chooses how: an even one sends the rest as HTTP/2 frames
  * behind the preface, an odd one as the body of a call of some method, which reaches the protobuf readers at once. */
-#include "node/door/envoy/grpc_call.h"
-#include "node/door/envoy/grpc_nghttp2.h"
+#include "node/door/envoy/grpc/grpc_call.h"
+#include "node/door/envoy/grpc/grpc_nghttp2.h"
 #include "tests/fuzz/envoy_channel.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);

@@ -2,8 +2,8 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "node/door/http/path.h"
-#include "node/door/http/value.h"
+#include "node/door/common/path.h"
+#include "node/door/common/value.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

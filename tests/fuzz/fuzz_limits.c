@@ -8,8 +8,8 @@
 
 #include "limiter/policy/decimal.h"
 #include "limiter/policy/stage.h"
-#include "node/config/limits_notes.h"
-#include "node/config/limits_yaml.h"
+#include "node/config/limits/limits_notes.h"
+#include "node/config/limits/limits_yaml.h"
 #include "node/core/limit_map.h"
 
 #define MAP_BYTES_MAX 65536

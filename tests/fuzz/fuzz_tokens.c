@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/config/tokens_sodium.h"
+#include "node/config/node/tokens_sodium.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

@@ -25,7 +25,7 @@
 #include <cmocka.h>
 
 #include "node/core/peer_wire.h"
-#include "node/daemon/temp_folder.h"
+#include "node/daemon/start/temp_folder.h"
 #include "node/worker/worker_uv.h"
 #include "rpc/api/message.h"
 #include "rpc/api/response.h"

@@ -16,7 +16,7 @@
 #include "limiter/loose/report.h"
 #include "limiter/persist/range.h"
 #include "limiter/persist/save.h"
-#include "node/config/limits_yaml.h"
+#include "node/config/limits/limits_yaml.h"
 
 #define SECONDS(n) ((n)*HR_NS_PER_S)
 #define MINUTES(n) SECONDS((n)*INT64_C(60))

@@ -18,7 +18,7 @@
 
 #include "limiter/limiter.h"
 #include "limiter/policy/limit_set.h"
-#include "node/config/limits_yaml.h"
+#include "node/config/limits/limits_yaml.h"
 
 #define LEASES_REMEMBERED 65536
 #define MEMORY_ALIGNMENT 64

@@ -7,7 +7,7 @@
 #define HR_NODE_ADMIN_DASHBOARD_DASHBOARD_H
 
 #include "node/admin/control.h"
-#include "node/admin/metrics_page.h"
+#include "node/admin/metrics/metrics_page.h"
 
 /* When the cores are made, and before the workers run. NULL: no memory. */
 struct hr_dashboard *hr_dashboard_new(const struct hr_control *control, const struct hr_hash_key *secret);

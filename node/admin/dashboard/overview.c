@@ -1,9 +1,9 @@
 #include "node/admin/dashboard/overview.h"
 
 #include "node/admin/fields.h"
-#include "node/admin/memory_status.h"
-#include "node/admin/readiness.h"
-#include "node/admin/totals.h"
+#include "node/admin/status/memory_status.h"
+#include "node/admin/status/readiness.h"
+#include "node/admin/status/totals.h"
 
 static void pack_flag(struct hr_packer *out, const char *key, bool flag)
 {

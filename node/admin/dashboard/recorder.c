@@ -7,7 +7,7 @@
 #include "node/admin/dashboard/sampler.h"
 #include "node/admin/dashboard/tallies.h"
 #include "node/admin/fields.h"
-#include "node/admin/totals.h"
+#include "node/admin/status/totals.h"
 #include "rpc/api/hex.h"
 
 /* Besides its label: heads, a counter's id and three numbers. */

@@ -6,8 +6,8 @@
 #define HR_NODE_ADMIN_DASHBOARD_SAMPLER_H
 
 #include "node/admin/dashboard/counts.h"
-#include "node/shard/observer.h"
-#include "node/shard/safe_attributes.h"
+#include "node/metrics/observer.h"
+#include "node/metrics/safe_attributes.h"
 
 #define HR_SAMPLER_TARGET 1024U
 

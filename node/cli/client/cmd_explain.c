@@ -2,9 +2,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/admin/explain.h"
+#include "node/admin/explain/explain.h"
 #include "node/cli/client/ask.h"
-#include "node/config/limits_yaml.h"
+#include "node/config/limits/limits_yaml.h"
 #include "node/text/value_text.h"
 #include "rpc/msgpack/pairs.h"
 

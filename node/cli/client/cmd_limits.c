@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "node/cli/client/ask.h"
-#include "node/config/doc_yaml.h"
-#include "node/config/limits_yaml.h"
+#include "node/config/doc/doc_yaml.h"
+#include "node/config/limits/limits_yaml.h"
 #include "node/text/value_text.h"
 
 static const char help[] =

@@ -11,9 +11,9 @@
 
 #include "node/cli/cmd.h"
 #include "node/cli/local/local_links.h"
-#include "node/config/limits_yaml.h"
-#include "node/daemon/secret.h"
-#include "node/daemon/temp_folder.h"
+#include "node/config/limits/limits_yaml.h"
+#include "node/daemon/start/secret.h"
+#include "node/daemon/start/temp_folder.h"
 
 #define FILE_PATH_BYTES (HR_CONFIG_PATH_BYTES_MAX + HR_CONFIG_NAME_BYTES_MAX + 8)
 

@@ -13,7 +13,7 @@
 #include <stdio.h>
 
 #include "base/err.h"
-#include "node/config/config_yaml.h"
+#include "node/config/node/config_yaml.h"
 #include "node/text/problem.h"
 
 #define HR_LOCAL_REGIONS_MAX HR_REGIONS_MAX

@@ -16,7 +16,7 @@
 
 #include "base/units.h"
 #include "node/cli/local/local_plan.h"
-#include "node/config/config_yaml.h"
+#include "node/config/node/config_yaml.h"
 
 struct hr_local_child {
     pid_t pid; /* 0: it has ended, or was not started */

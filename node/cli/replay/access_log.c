@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/door/http/path.h"
-#include "node/door/http/value.h"
+#include "node/door/common/path.h"
+#include "node/door/common/value.h"
 #include "node/text/time_text.h"
 
 #define TIME_BYTES_MAX 48

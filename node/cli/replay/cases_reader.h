@@ -4,7 +4,7 @@
 #define HR_NODE_CLI_REPLAY_CASES_READER_H
 
 #include "node/cli/replay/cases_yaml.h"
-#include "node/config/doc_yaml.h"
+#include "node/config/doc/doc_yaml.h"
 
 #define COUNT_OF(array) (uint32_t)(sizeof(array) / sizeof((array)[0]))
 

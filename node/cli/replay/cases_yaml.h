@@ -13,7 +13,7 @@
 #include "base/span.h"
 #include "limiter/policy/limit.h"
 #include "node/cli/replay/op.h"
-#include "node/config/limits_yaml.h"
+#include "node/config/limits/limits_yaml.h"
 #include "node/text/problem.h"
 
 #define HR_CASE_TIMES_MAX 1000000 /* requests of one step */

@@ -11,7 +11,7 @@
 #include "node/cli/replay/replay.h"
 #include "node/cli/replay/stream.h"
 #include "node/cli/replay/summary.h"
-#include "node/config/limits_yaml.h"
+#include "node/config/limits/limits_yaml.h"
 
 static const char help[] =
     "usage: headroom replay --limits FILE [OPTION...] [REQUESTS | -]\n"

@@ -6,7 +6,7 @@
 
 #include "limiter/adjust/adjust.h"
 #include "limiter/signal/live.h"
-#include "node/config/list_file.h"
+#include "node/config/limits/list_file.h"
 #include "node/shard/replies.h"
 
 /* A little sweeping as requests go by: untouched counters leave long before the table is full. The more so the less

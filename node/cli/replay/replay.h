@@ -14,7 +14,7 @@
 #include "limiter/limiter.h"
 #include "limiter/policy/stage.h"
 #include "node/cli/replay/op.h"
-#include "node/config/limits_yaml.h"
+#include "node/config/limits/limits_yaml.h"
 #include "node/text/problem.h"
 
 #define HR_REPLAY_COUNTERS_DEFAULT 4000000

@@ -14,7 +14,7 @@
 
 #include "limiter/limiter.h"
 #include "node/cli/replay/op.h"
-#include "node/config/limits_yaml.h"
+#include "node/config/limits/limits_yaml.h"
 
 struct hr_summary;
 

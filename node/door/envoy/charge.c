@@ -1,7 +1,7 @@
 #include "node/door/envoy/charge.h"
 
-#include "node/door/answer.h"
-#include "node/door/envoy/strict_caps.h"
+#include "node/door/common/answer.h"
+#include "node/door/envoy/config/strict_caps.h"
 
 #define RATE_BYTES_MAX 48
 

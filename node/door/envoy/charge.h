@@ -5,7 +5,7 @@
 #define HR_NODE_DOOR_ENVOY_CHARGE_H
 
 #include "base/units.h"
-#include "node/door/envoy/tree.h"
+#include "node/door/envoy/config/tree.h"
 #include "rpc/api/method.h"
 #include "rpc/api/response.h"
 #include "rpc/msgpack/pack_msgpack.h"

@@ -4,7 +4,7 @@
 #define HR_NODE_DOOR_ENVOY_COUNTER_KEY_H
 
 #include "base/hash.h"
-#include "node/door/envoy/tree.h"
+#include "node/door/envoy/config/tree.h"
 
 /* A valid throttle key in `room`, and another for each domain and list of entries: %, |, = and all but printable ASCII
  * are written as %XX, and what is too long ends in a hash of the whole. `node` is what the descriptor reached, whose

@@ -4,9 +4,9 @@
 
 #include "base/bump.h"
 #include "node/door/envoy/charge.h"
+#include "node/door/envoy/config/strict_caps.h"
 #include "node/door/envoy/counter_key.h"
 #include "node/door/envoy/native.h"
-#include "node/door/envoy/strict_caps.h"
 
 /* A descriptor's call. Zero-filled if it has none. */
 struct item {

@@ -3,7 +3,7 @@
 #ifndef HR_NODE_DOOR_ENVOY_METRICS_H
 #define HR_NODE_DOOR_ENVOY_METRICS_H
 
-#include "node/door/envoy/tree.h"
+#include "node/door/envoy/config/tree.h"
 
 /* The series of each limit that has had hits since the tree was loaded, for the caller to free. NULL: no memory. */
 char *hr_envoy_metrics(const struct hr_envoy_tree *tree);

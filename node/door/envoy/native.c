@@ -1,9 +1,9 @@
 #include "node/door/envoy/native.h"
 
-#include "node/door/answer.h"
-#include "node/door/http/attributes.h"
-#include "node/door/http/path.h"
-#include "node/door/http/value.h"
+#include "node/door/common/answer.h"
+#include "node/door/common/attributes.h"
+#include "node/door/common/path.h"
+#include "node/door/common/value.h"
 #include "rpc/api/response.h"
 
 struct attributes {

@@ -3,7 +3,7 @@
 #include <arpa/inet.h>
 
 #include "limiter/policy/match.h"
-#include "node/door/http/value.h"
+#include "node/door/common/value.h"
 
 static struct hr_ip_text text_of(const uint8_t address[16])
 {

@@ -7,7 +7,7 @@
 #ifndef HR_NODE_DOOR_HTTP_CLIENT_ADDRESS_H
 #define HR_NODE_DOOR_HTTP_CLIENT_ADDRESS_H
 
-#include "node/config/api_config.h"
+#include "node/config/node/api_config.h"
 #include "node/door/http/request.h"
 
 /* In its one spelling: IPv4 if it is that, else RFC 5952. */

@@ -1,7 +1,7 @@
 #include "node/door/http/codec.h"
 
+#include "node/door/common/path.h"
 #include "node/door/http/forward_auth.h"
-#include "node/door/http/path.h"
 #include "node/door/http/routes.h"
 #include "rpc/msgpack/frame.h"
 

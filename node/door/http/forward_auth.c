@@ -1,6 +1,6 @@
 #include "node/door/http/forward_auth.h"
 
-#include "node/door/http/attributes.h"
+#include "node/door/common/attributes.h"
 #include "node/door/http/verdict.h"
 #include "rpc/api/hex.h"
 

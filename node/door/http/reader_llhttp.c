@@ -2,7 +2,7 @@
 
 #include <strings.h>
 
-#include "node/door/http/value.h"
+#include "node/door/common/value.h"
 
 #define METHOD_BYTES_MAX 8192
 

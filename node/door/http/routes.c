@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "node/door/common/value.h"
 #include "node/door/envoy/json_jansson.h"
 #include "node/door/http/dashboard.h"
 #include "node/door/http/forward_auth.h"
 #include "node/door/http/params_jansson.h"
-#include "node/door/http/value.h"
 #include "node/text/value_text.h"
 
 #define API "/v1/"

@@ -1,6 +1,6 @@
 #include "node/door/http/verdict.h"
 
-#include "node/door/answer.h"
+#include "node/door/common/answer.h"
 #include "rpc/api/hex.h"
 
 /* The largest integer of a structured field (RFC 9651, 3.3.1). */

@@ -4,7 +4,7 @@
 #ifndef HR_NODE_DOOR_HTTP_VERDICT_H
 #define HR_NODE_DOOR_HTTP_VERDICT_H
 
-#include "node/config/api_config.h"
+#include "node/config/node/api_config.h"
 #include "node/door/http/response.h"
 #include "rpc/api/response.h"
 

@@ -15,7 +15,7 @@
 #include "base/rng.h"
 #include "gossip/message/protocol_level.h"
 #include "limiter/limiter_state.h"
-#include "node/config/limits_yaml.h"
+#include "node/config/limits/limits_yaml.h"
 #include "node/core/core.h"
 #include "node/shard/shard_state.h"
 #include "rpc/api/response.h"

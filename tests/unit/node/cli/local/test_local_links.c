@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "node/cli/local/local_links.h"
-#include "node/daemon/temp_folder.h"
+#include "node/daemon/start/temp_folder.h"
 
 #define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
 

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "node/cli/replay/cases_yaml.h"
-#include "node/daemon/temp_folder.h"
+#include "node/daemon/start/temp_folder.h"
 
 #define LIMITS                                                                  \
     "limits:\n"                                                                 \

@@ -1,0 +1,46 @@
+#include "node/admin/explain/explain.h"
+
+bool hr_explain_skips_limits(const struct hr_explain *explain)
+{
+    return explain->staged->rule != NULL && explain->staged->rule->action != HR_ACCESS_REQUIRE_LIMIT;
+}
+
+const struct hr_span *hr_explain_key(const struct hr_explain *explain, struct hr_span name)
+{
+    for (uint32_t i = 0; i < explain->staged->attribute_count; i++) {
+        if (hr_span_equal(explain->staged->keys[i].name, name)) {
+            return &explain->staged->keys[i].value;
+        }
+    }
+    return NULL;
+}
+
+static bool is_touched(const struct hr_explain *explain, const struct hr_limit *limit)
+{
+    for (uint32_t i = 0; i < limit->key_count; i++) {
+        if (hr_explain_key(explain, limit->key[i]) == NULL) {
+            return false;
+        }
+    }
+    return !hr_explain_skips_limits(explain) &&
+           hr_staged_holds(explain->staged, (struct hr_when){limit->when, limit->when_count});
+}
+
+void hr_explain_limit(const struct hr_explain *explain, const struct hr_limit *limit,
+                      struct hr_explained_limit *ret_limit)
+{
+    ret_limit->terms = (struct hr_terms){0};
+    ret_limit->is_touched = is_touched(explain, limit);
+    ret_limit->is_invalid = ret_limit->is_touched && hr_terms_of(limit, explain->staged, HR_FOR_CHECK,
+                                                                 &ret_limit->terms, &ret_limit->fault) != HR_OK;
+}
+
+const char *hr_access_name(enum hr_access action)
+{
+    return action == HR_ACCESS_ALLOW ? "allow" : action == HR_ACCESS_DENY ? "deny" : "require_limit";
+}
+
+const char *hr_penalty_action_name(enum hr_penalty_action action)
+{
+    return action == HR_PENALTY_REDUCE ? "reduce" : action == HR_PENALTY_CHALLENGE ? "challenge" : "block";
+}

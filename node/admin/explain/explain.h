@@ -1,0 +1,48 @@
+/* Explain: what a policy makes of one request, and why. It touches no counter. A node answers the method `explain` with
+ * it, and `headroom explain --limits` does the same from a file.
+ *
+ * Thread: any. Memory: the caller's. */
+#ifndef HR_NODE_ADMIN_EXPLAIN_EXPLAIN_H
+#define HR_NODE_ADMIN_EXPLAIN_EXPLAIN_H
+
+#include <stdio.h>
+
+#include "limiter/policy/stage.h"
+#include "limiter/policy/terms_of.h"
+#include "rpc/msgpack/pack_msgpack.h"
+
+struct hr_explain {
+    const struct hr_policy *policy; /* NULL: none */
+    const struct hr_limit *limits;
+    uint32_t limit_count;
+    const struct hr_request *request;
+    const struct hr_staged *staged; /* the request after hr_stage_run */
+};
+
+/* What one limit makes of the request. */
+struct hr_explained_limit {
+    bool is_touched;
+    bool is_invalid; /* it is touched, and refuses the request: see `fault` */
+    struct hr_terms terms;
+    struct hr_request_fault fault;
+};
+
+void hr_explain_limit(const struct hr_explain *explain, const struct hr_limit *limit,
+                      struct hr_explained_limit *ret_limit);
+
+/* Does a rule keep the request from all limits? */
+bool hr_explain_skips_limits(const struct hr_explain *explain);
+
+/* An attribute's value as a key has it; NULL: it is absent. */
+const struct hr_span *hr_explain_key(const struct hr_explain *explain, struct hr_span name);
+
+const char *hr_access_name(enum hr_access action);
+const char *hr_penalty_action_name(enum hr_penalty_action action);
+
+/* For people (explain_text.c). */
+void hr_explain_print(const struct hr_explain *explain, FILE *out);
+
+/* For scripts, as one map (explain_map.c). `text` goes in as one more key, unless it is empty. */
+void hr_explain_pack(const struct hr_explain *explain, struct hr_span text, struct hr_packer *out);
+
+#endif

@@ -1,0 +1,239 @@
+#include <inttypes.h>
+
+#include "node/admin/explain/explain.h"
+#include "node/text/time_text.h"
+#include "node/text/value_text.h"
+
+#define PATTERNS_SHOWN_MAX 8
+
+static void print_percent(FILE *out, uint32_t ppm)
+{
+    (void)fprintf(out, "%.7g%%", ppm / 1e4);
+}
+
+static void print_period(FILE *out, uint64_t ns)
+{
+    char text[HR_WAIT_TEXT_BYTES];
+    hr_wait_text(hr_ms_ceil((int64_t)ns), text);
+    (void)fputs(text, out);
+}
+
+static void print_value(FILE *out, const struct hr_span *value)
+{
+    (void)fputs("it is ", out);
+    if (value != NULL) {
+        hr_text_print_json(out, *value);
+    }
+    (void)fputs(value == NULL ? "missing\n" : "\n", out);
+}
+
+/* Conditions */
+
+static void print_range(FILE *out, const struct hr_number_range *range)
+{
+    if (range->low.bytes > 0) {
+        (void)fprintf(out, "%s %.*s%s", range->includes_low ? "at least" : "above", (int)range->low.bytes,
+                      range->low.at, range->high.bytes > 0 ? " and " : "");
+    }
+    if (range->high.bytes > 0) {
+        (void)fprintf(out, "%s %.*s", range->includes_high ? "at most" : "below", (int)range->high.bytes,
+                      range->high.at);
+    }
+}
+
+static void print_pattern(FILE *out, const struct hr_pattern *pattern)
+{
+    (void)fputs(pattern->negated ? "not " : "", out);
+    if (pattern->kind == HR_MATCH_RANGE) {
+        print_range(out, pattern->range);
+        return;
+    }
+    (void)fputs(pattern->kind == HR_MATCH_CIDR ? "in " : pattern->kind == HR_MATCH_LIST ? "in the list " : "", out);
+    hr_text_print_json(out, pattern->text);
+}
+
+static void print_patterns(FILE *out, const struct hr_condition *condition)
+{
+    uint32_t shown = condition->pattern_count < PATTERNS_SHOWN_MAX ? condition->pattern_count : PATTERNS_SHOWN_MAX;
+    (void)fputs(condition->negated ? " is not " : " is ", out);
+    (void)fputs(condition->pattern_count > 1 ? "any of " : "", out);
+    for (uint32_t i = 0; i < shown; i++) {
+        (void)fputs(i > 0 ? ", " : "", out);
+        print_pattern(out, &condition->patterns[i]);
+    }
+    if (shown < condition->pattern_count) {
+        (void)fprintf(out, " and %u more", (unsigned)(condition->pattern_count - shown));
+    }
+}
+
+static void print_when(FILE *out, const struct hr_staged *staged, struct hr_when when, const char *indent)
+{
+    for (uint32_t i = 0; i < when.count; i++) {
+        const struct hr_condition *condition = &when.conditions[i];
+        const struct hr_span *value = hr_staged_value(staged, condition->attribute);
+        (void)fprintf(out, "%swhen ", indent);
+        hr_text_print(out, condition->attribute);
+        print_patterns(out, condition);
+        (void)fputs(hr_staged_condition_holds(staged, condition, value) ? ": holds, " : ": fails, ", out);
+        print_value(out, value);
+    }
+}
+
+/* Attributes and rules */
+
+static const struct hr_span *sent_value(const struct hr_request *request, struct hr_span name)
+{
+    for (uint32_t i = 0; i < request->attribute_count; i++) {
+        if (hr_span_equal(request->attributes[i].name, name)) {
+            return &request->attributes[i].value;
+        }
+    }
+    return NULL;
+}
+
+static void print_attributes(FILE *out, const struct hr_explain *explain)
+{
+    (void)fputs("attributes:\n", out);
+    for (uint32_t i = 0; i < explain->staged->attribute_count; i++) {
+        const struct hr_attribute *attribute = &explain->staged->attributes[i];
+        const struct hr_span *sent = sent_value(explain->request, attribute->name);
+        (void)fprintf(out, "  %.*s is ", (int)attribute->name.bytes, attribute->name.at);
+        hr_text_print_json(out, attribute->value);
+        if (sent != NULL && !hr_span_equal(*sent, attribute->value)) {
+            (void)fputs(", sent as ", out);
+            hr_text_print_json(out, *sent);
+        }
+        if (!hr_span_equal(explain->staged->keys[i].value, attribute->value)) {
+            (void)fputs(", keyed as ", out);
+            hr_text_print_json(out, explain->staged->keys[i].value);
+        }
+        (void)fputc('\n', out);
+    }
+}
+
+/* Up to the first that matches. */
+static void print_rules(FILE *out, const struct hr_explain *explain)
+{
+    for (uint32_t i = 0; i < explain->policy->rule_count; i++) {
+        const struct hr_access_rule *rule = &explain->policy->rules[i];
+        bool matches = rule == explain->staged->rule;
+        (void)fprintf(out, "rule %.*s: %s%s\n", (int)rule->name.bytes, rule->name.at,
+                      matches ? "matches, " : "does not match", matches ? hr_access_name(rule->action) : "");
+        print_when(out, explain->staged, rule->when, "  ");
+        if (matches) {
+            return;
+        }
+    }
+}
+
+/* Limits */
+
+static void print_override(FILE *out, const struct hr_explain *explain, const struct hr_limit *limit, uint32_t number)
+{
+    if (number == 0) {
+        (void)fputs("  no override matches\n", out);
+        return;
+    }
+    const struct hr_override *override = &limit->overrides[number - 1];
+    (void)fprintf(out, "  override %" PRIu32 ": limit %" PRIu64, number,
+                  override->denies_all ? 0 : override->rule.capacity);
+    if (override->rule.rate > 0 && !override->denies_all) {
+        (void)fprintf(out, ", %" PRIu64 " per ", override->rule.rate);
+        print_period(out, override->rule.period_ns);
+    }
+    (void)fputc('\n', out);
+    print_when(out, explain->staged, override->when, "    ");
+}
+
+static void print_penalty(FILE *out, const struct hr_penalty *penalty)
+{
+    for (uint32_t i = 0; i < penalty->step_count; i++) {
+        const struct hr_penalty_step *step = &penalty->steps[i];
+        (void)fprintf(out, "  penalty after %" PRIu32 " strikes within ", step->after);
+        print_period(out, penalty->within_ns);
+        (void)fprintf(out, ": %s", hr_penalty_action_name(step->action));
+        if (step->action == HR_PENALTY_REDUCE) {
+            (void)fputs(" to ", out);
+            print_percent(out, step->to_ppm);
+        }
+        (void)fputs(" for ", out);
+        print_period(out, step->for_ns);
+        (void)fputc('\n', out);
+    }
+}
+
+static void print_terms(FILE *out, const struct hr_explain *explain, const struct hr_limit *limit,
+                        const struct hr_terms *terms)
+{
+    if (limit->cost_count > 0) {
+        (void)fprintf(out, "  cost %" PRIu64 "%s\n", hr_terms_cost(terms, explain->request->cost),
+                      terms->has_cost ? "" : ", the request's own");
+    }
+    if (limit->override_count > 0) {
+        print_override(out, explain, limit, terms->override);
+    }
+    if (terms->anchor_day != 0 || limit->anchor_day != 0) {
+        (void)fprintf(out, "  the month begins on day %d\n",
+                      terms->anchor_day != 0 ? terms->anchor_day : limit->anchor_day);
+    }
+    if (limit->retry_when.count > 0) {
+        (void)fputs(terms->is_retry ? "  a retry\n" : "  a first try\n", out);
+        print_when(out, explain->staged, limit->retry_when, "    ");
+    }
+    if (limit->has_canary) {
+        (void)fputs("  canary of ", out);
+        print_percent(out, limit->canary_ppm);
+        (void)fputs(hr_terms_mode(terms, limit) == HR_SHADOW ? ": shadow for this key\n" : ": enforced for this key\n",
+                    out);
+    }
+    if (limit->penalty != NULL) {
+        print_penalty(out, limit->penalty);
+    }
+}
+
+static void print_limit(FILE *out, const struct hr_explain *explain, const struct hr_limit *limit,
+                        const struct hr_explained_limit *explained)
+{
+    hr_text_print(out, limit->name);
+    (void)fputs(explained->is_touched ? ": touched\n" : ": not touched\n", out);
+    if (limit->key_count == 0) {
+        (void)fputs("  one counter for all requests\n", out);
+    }
+    for (uint32_t i = 0; i < limit->key_count; i++) {
+        (void)fputs("  key ", out);
+        hr_text_print(out, limit->key[i]);
+        (void)fputs(": ", out);
+        print_value(out, hr_explain_key(explain, limit->key[i]));
+    }
+    print_when(out, explain->staged, (struct hr_when){limit->when, limit->when_count}, "  ");
+    if (explained->is_invalid) {
+        (void)fprintf(out, "  the request is invalid: %s\n", explained->fault.text);
+    } else if (explained->is_touched) {
+        print_terms(out, explain, limit, &explained->terms);
+    }
+}
+
+void hr_explain_print(const struct hr_explain *explain, FILE *out)
+{
+    const struct hr_access_rule *rule = explain->staged->rule;
+    uint32_t touched = 0, enforced = 0, satisfying = 0;
+    if (explain->policy != NULL) {
+        print_attributes(out, explain);
+        print_rules(out, explain);
+    }
+    for (uint32_t i = 0; i < explain->limit_count && !hr_explain_skips_limits(explain); i++) {
+        struct hr_explained_limit explained;
+        hr_explain_limit(explain, &explain->limits[i], &explained);
+        print_limit(out, explain, &explain->limits[i], &explained);
+        touched += explained.is_touched;
+        enforced += explained.is_touched && hr_terms_mode(&explained.terms, &explain->limits[i]) == HR_ENFORCE;
+        satisfying += explained.is_touched && hr_limit_satisfies_rule(&explain->limits[i], explain->staged);
+    }
+    (void)fprintf(out, "touched: %" PRIu32 " of %" PRIu32 " limits\n", touched, explain->limit_count);
+    if (rule != NULL && satisfying == 0) {
+        const char *why =
+            enforced == 0 ? ": no enforced limit applies" : ": each enforced limit has an empty value in its key";
+        (void)fprintf(out, "%s by rule %.*s%s\n", rule->action == HR_ACCESS_ALLOW ? "allowed" : "denied",
+                      (int)rule->name.bytes, rule->name.at, rule->action == HR_ACCESS_REQUIRE_LIMIT ? why : "");
+    }
+}

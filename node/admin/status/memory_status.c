@@ -1,0 +1,170 @@
+#include "node/admin/status/memory_status.h"
+
+#include <stdio.h>
+
+#include "node/admin/fields.h"
+
+#define HIGH_PERCENT 80
+#define RECOVERED_PERCENT 70
+#define LOOK_EVERY_NS (250 * HR_NS_PER_MS)
+#define QUIET_NS (60 * HR_NS_PER_S)
+
+static const struct {
+    const char *name, *advice;
+} pools[HR_NODE_POOLS] = {
+    [HR_POOL_COUNTERS] = {"counters", "raise memory.counters"},
+    [HR_POOL_LOG_BLOCKS] = {"log_blocks", "raise memory.log_blocks"},
+    [HR_POOL_LEASES] = {"leases", "raise memory.leases"},
+    [HR_POOL_RESERVES] = {"reserved", "raise memory.reserved"},
+    [HR_POOL_REPLIES] = {"replies", "send a shorter id_ttl_ms, or raise memory.replies"},
+    [HR_POOL_REPLY_BYTES] = {"reply_bytes", "send a shorter id_ttl_ms, or raise memory.replies"},
+    [HR_POOL_THROTTLE_RATES] = {"throttle_rates", "use fewer distinct rates"},
+    [HR_POOL_GLOBAL] = {"global", "raise memory.global"},
+    [HR_POOL_STRICT_COUNTERS] = {"strict_counters", "raise memory.counters"},
+};
+
+static struct hr_limiter *limiter_of(const struct hr_control *control, uint32_t worker)
+{
+    return hr_shard_limiter(hr_core_shard(control->cores[worker]));
+}
+
+static struct hr_metrics_use widen(struct hr_pool_use use)
+{
+    return (struct hr_metrics_use){use.used, use.max};
+}
+
+static void read_pools(const struct hr_control *control, uint32_t worker, hr_ns now,
+                       struct hr_metrics_use ret_uses[HR_NODE_POOLS])
+{
+    struct hr_shard *shard = hr_core_shard(control->cores[worker]);
+    const struct hr_replies *replies = hr_shard_parts(shard).replies;
+    struct hr_cap_status caps = {0};
+    if (worker == 0 && hr_core_caps(control->cores[0]) != NULL) {
+        hr_cap_keeper_status(hr_core_caps(control->cores[0]), now, &caps);
+    }
+    for (enum hr_pool pool = 0; pool < HR_POOLS; pool++) {
+        ret_uses[pool] = widen(hr_limiter_pool_use(hr_shard_limiter(shard), pool));
+    }
+    ret_uses[HR_POOL_REPLIES] =
+        (struct hr_metrics_use){replies->known_count + replies->pending_count, replies->sizes.count_max};
+    ret_uses[HR_POOL_REPLY_BYTES] = hr_shard_replies(shard);
+    ret_uses[HR_POOL_THROTTLE_RATES] = widen(hr_limiter_throttle_rates(hr_shard_limiter(shard)));
+    ret_uses[HR_POOL_GLOBAL] = (struct hr_metrics_use){caps.hot, caps.hot_max};
+    ret_uses[HR_POOL_STRICT_COUNTERS] = (struct hr_metrics_use){caps.counters, caps.counters_max};
+}
+
+static uint32_t percent_of(struct hr_metrics_use use)
+{
+    return use.max == 0 ? 0 : (uint32_t)(use.used * 100 / use.max);
+}
+
+/* --- the log --- */
+
+static void log_pools(struct hr_memory_log *state, const struct hr_control *control, uint32_t worker, hr_ns now)
+{
+    struct hr_metrics_use uses[HR_NODE_POOLS];
+    read_pools(control, worker, now, uses);
+    for (uint32_t i = 0; i < HR_NODE_POOLS; i++) {
+        const struct hr_log_field pool = hr_log_text("pool", hr_span_of(pools[i].name));
+        if (percent_of(uses[i]) >= HIGH_PERCENT && now >= state->quiet_until[i]) {
+            state->is_high[i] = true;
+            state->quiet_until[i] = now + QUIET_NS;
+            hr_control_log(control, HR_LOG_WARN, "memory_high",
+                           HR_LOG_FIELDS(pool, hr_log_uint("used", uses[i].used), hr_log_uint("max", uses[i].max),
+                                         hr_log_uint("worker", worker),
+                                         hr_log_text("advice", hr_span_of(pools[i].advice))));
+        } else if (percent_of(uses[i]) < RECOVERED_PERCENT && state->is_high[i]) {
+            state->is_high[i] = false;
+            hr_control_log(control, HR_LOG_INFO, "memory_ok", HR_LOG_FIELDS(pool, hr_log_uint("worker", worker)));
+        }
+    }
+}
+
+void hr_memory_log_turn(struct hr_memory_log *state, const struct hr_control *control, uint32_t worker, hr_ns now)
+{
+    if (now < state->look_at) {
+        return;
+    }
+    state->look_at = now + LOOK_EVERY_NS;
+    log_pools(state, control, worker, now);
+    struct hr_account_report report;
+    for (uint32_t cursor = 0; hr_limiter_next_overflow(limiter_of(control, worker), now, &cursor, &report);) {
+        hr_control_log(control, HR_LOG_WARN, "limit_overflow",
+                       HR_LOG_FIELDS(hr_log_text("limit", report.name),
+                                     hr_log_text("pool", hr_span_of(pools[report.short_of].name)),
+                                     hr_log_uint("evicted", report.evicted), hr_log_uint("refused", report.refused),
+                                     hr_log_uint("worker", worker)));
+    }
+}
+
+/* --- status and metrics --- */
+
+struct hr_account_report hr_total_account(const struct hr_control *control, uint32_t limit)
+{
+    struct hr_account_report sum = hr_limiter_account(limiter_of(control, 0), limit);
+    for (uint32_t worker = 1; worker < control->worker_count; worker++) {
+        struct hr_account_report one = hr_limiter_account(limiter_of(control, worker), limit);
+        sum.counters += one.counters;
+        sum.evicted += one.evicted;
+        sum.refused += one.refused;
+    }
+    return sum;
+}
+
+void hr_add_pools(const struct hr_control *control, uint32_t worker, hr_ns now,
+                  struct hr_metrics_pool sums[HR_NODE_POOLS])
+{
+    struct hr_metrics_use uses[HR_NODE_POOLS];
+    read_pools(control, worker, now, uses);
+    for (uint32_t i = 0; i < HR_NODE_POOLS; i++) {
+        struct hr_metrics_pool *pool = &sums[i];
+        pool->name = hr_span_of(pools[i].name);
+        pool->use.used += uses[i].used;
+        pool->use.max += uses[i].max;
+        pool->percent = percent_of(uses[i]) > pool->percent ? percent_of(uses[i]) : pool->percent;
+    }
+}
+
+static void pack_warning(const struct hr_metrics_pool *totals, struct hr_packer *out)
+{
+    char text[HR_NODE_POOLS * 128] = "";
+    for (int i = 0, used = 0; i < HR_NODE_POOLS; i++) {
+        if (totals[i].percent >= HIGH_PERCENT) {
+            used += snprintf(text + used, sizeof(text) - (size_t)used, "%s%s %u%% full: %s", used > 0 ? "; " : "",
+                             pools[i].name, totals[i].percent, pools[i].advice);
+        }
+    }
+    hr_pack_key(out, "warning");
+    if (text[0] == '\0') {
+        hr_pack_nil(out);
+    } else {
+        hr_pack_text(out, hr_span_of(text));
+    }
+}
+
+void hr_pack_memory_status(const struct hr_control *control, hr_ns now, struct hr_packer *out)
+{
+    struct hr_metrics_pool totals[HR_NODE_POOLS] = {0};
+    uint64_t evicted = 0, refused = 0;
+    for (uint32_t worker = 0; worker < control->worker_count; worker++) {
+        hr_add_pools(control, worker, now, totals);
+    }
+    for (uint32_t i = 0; i <= hr_catalog_set(control->catalog)->limit_count; i++) {
+        struct hr_account_report report = hr_total_account(control, i);
+        evicted += report.evicted;
+        refused += report.refused;
+    }
+    hr_pack_map(out, 4);
+    pack_warning(totals, out);
+    hr_pack_number_field(out, "evicted", evicted);
+    hr_pack_number_field(out, "refused", refused);
+    hr_pack_key(out, "pools");
+    hr_pack_array(out, HR_NODE_POOLS);
+    for (uint32_t i = 0; i < HR_NODE_POOLS; i++) {
+        hr_pack_map(out, 4);
+        hr_pack_text_field(out, "name", pools[i].name);
+        hr_pack_number_field(out, "used", totals[i].use.used);
+        hr_pack_number_field(out, "max", totals[i].use.max);
+        hr_pack_number_field(out, "percent", totals[i].percent);
+    }
+}

@@ -1,0 +1,136 @@
+/* `headroom audit` on files: the search that a node would make, with the secret and the policy read from files too. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "node/audit/log_file.h"
+#include "node/audit/search.h"
+#include "node/audit/writer_uv.h"
+#include "node/cli/audit/cmd_audit.h"
+#include "node/config/limits/limits_yaml.h"
+#include "node/config/node/config_yaml.h"
+#include "node/daemon/start/secret.h"
+
+struct files {
+    struct hr_node_config config; /* zero-filled without --config */
+    char log[HR_LOG_PATH_BYTES], secret[HR_LOG_PATH_BYTES];
+    struct hr_query query;
+};
+
+static bool find_secret(const struct hr_audit_request *request, struct files *files, struct hr_problem *problem)
+{
+    const char *given = request->secret_file != NULL ? request->secret_file : files->config.secret_file;
+    if (given[0] != '\0') {
+        (void)snprintf(files->secret, sizeof(files->secret), "%s", given);
+    } else if (request->config != NULL) {
+        (void)snprintf(files->secret, sizeof(files->secret), "%s/secret", files->config.data);
+    } else {
+        const char *path = request->paths[0], *slash = strrchr(path, '/');
+        (void)snprintf(files->secret, sizeof(files->secret), "%.*ssecret", slash == NULL ? 0 : (int)(slash - path + 1),
+                       path);
+        return access(files->secret, F_OK) == 0 ||
+               hr_problem_set(problem, path, "values are logged as keyed hashes: give --secret-file or --config");
+    }
+    return true;
+}
+
+/* A search without attributes needs neither the secret nor the policy. */
+static bool read_query(const struct hr_audit_request *request, struct files *files, struct hr_problem *problem)
+{
+    struct timespec now = {0};
+    (void)clock_gettime(CLOCK_REALTIME, &now); /* this clock exists */
+    struct hr_query_context context = {.now = {now.tv_sec * HR_NS_PER_S + now.tv_nsec}};
+    const char *limits_path = request->limits != NULL ? request->limits : files->config.limits;
+    struct hr_limits_file *limits = NULL;
+    if (request->params.attribute_count > 0) {
+        struct hr_hash_key secret;
+        if (!find_secret(request, files, problem) || !hr_secret_read(files->secret, &secret, problem) ||
+            (limits_path[0] != '\0' && (limits = hr_limits_file_load(limits_path, problem)) == NULL)) {
+            return false;
+        }
+        context.key = hr_attribute_hash_key(&secret);
+        context.policy = limits != NULL ? limits->policy : NULL;
+    }
+    struct hr_fault fault;
+    bool is_read = hr_query_read(hr_audit_request_pack(request, 0, HR_SPAN("")), &context, &files->query, &fault);
+    hr_limits_file_free(limits);
+    if (!is_read) {
+        hr_problem_what(problem, "%.*s", (int)fault.bytes, fault.text);
+        hr_problem_where(problem, "%s", "");
+    }
+    return is_read;
+}
+
+/* 0 or an errno. It stops when `found` has count_max. */
+static int search_file(int fd, const struct hr_query *query, size_t count_max, struct hr_audit_found *found)
+{
+    uint64_t offset = 0;
+    int error = 0;
+    do {
+        struct hr_search_step step;
+        error = hr_search_step(fd, query, offset, &step);
+        for (uint32_t i = 0; error == 0 && i < step.count; i++) {
+            error = hr_audit_found_add(found, step.lines[i]) ? 0 : ENOMEM;
+        }
+        offset = step.offset;
+        hr_search_step_free(&step);
+    } while (error == 0 && offset > 0 && found->count < count_max);
+    return error;
+}
+
+/* Was it given by itself too, as a shell's audit.jsonl* would? */
+static bool is_given(const struct hr_audit_request *request, const char *path)
+{
+    for (uint32_t i = 0; i < request->path_count; i++) {
+        if (strcmp(request->paths[i], path) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int search_log(const struct hr_audit_request *request, const struct hr_query *query, const char *log,
+                      struct hr_audit_found *found)
+{
+    char path[HR_LOG_PATH_BYTES + 16];
+    size_t count_max = request->last == 0 ? SIZE_MAX : found->count + (size_t)request->last;
+    for (uint32_t age = 0; found->count < count_max; age++) {
+        hr_log_file_path(log, age, path);
+        if (age > 0 && is_given(request, path)) {
+            continue;
+        }
+        int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+        if (fd < 0) {
+            return age > 0 && errno == ENOENT ? HR_EXIT_DONE : hr_cmd_fail_errno("cannot read the log", path);
+        }
+        int error = search_file(fd, query, count_max, found);
+        (void)close(fd); /* it was only read */
+        if (error != 0) {
+            errno = error;
+            return hr_cmd_fail_errno("cannot read the log", path);
+        }
+    }
+    return HR_EXIT_DONE;
+}
+
+int hr_audit_search_files(const struct hr_audit_request *request, struct hr_audit_found *found)
+{
+    static struct files files;
+    struct hr_problem problem;
+    if ((request->config != NULL && !hr_node_config_load(request->config, &files.config, &problem)) ||
+        !read_query(request, &files, &problem)) {
+        return hr_cmd_fail(&problem);
+    }
+    if (request->path_count == 0) {
+        hr_audit_path(&files.config.audit, files.config.data, files.log, sizeof(files.log));
+        return search_log(request, &files.query, files.log, found);
+    }
+    int status = HR_EXIT_DONE;
+    for (uint32_t i = 0; i < request->path_count && status == HR_EXIT_DONE; i++) {
+        status = search_log(request, &files.query, request->paths[i], found);
+    }
+    return status;
+}

@@ -1,0 +1,254 @@
+#include "node/cli/config/cmd_config.h"
+
+#include <inttypes.h>
+#include <libgen.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "node/admin/preflight.h"
+#include "node/cli/cmd.h"
+#include "node/cli/config/envoy_check.h"
+#include "node/config/doc/env_doc.h"
+#include "node/config/limits/limits_notes.h"
+#include "node/config/limits/limits_yaml.h"
+#include "node/config/node/config_yaml.h"
+#include "node/daemon/listeners/door_files.h"
+#include "node/daemon/start/secret.h"
+
+static const char help[] =
+    "usage: headroom config check [--json] FILE\n"
+    "\n"
+    "Reads a node file, and the limits file that it names, or a limits file, as a node does,\n"
+    "and says what is wrong with it and where. The file's own keys tell which of the two it is.\n"
+    "Lists and GeoIP databases are read too, and so are the secret and the TLS files: if those\n"
+    "cannot be read here, a note says so. Notes also warn of what is valid but probably unintended.\n"
+    "FILE may also be a folder or file of envoyproxy/ratelimit, as envoy.config names it.\n"
+    "\n"
+    "  --json     print the answer as JSON: {\"ok\":true,\"kind\":\"limits\",\"limits\":N}, or\n"
+    "             {\"ok\":true,\"kind\":\"node\",\"node\":NAME,\"region\":NAME,\"limits\":N}, with\n"
+    "             \"notes\":[TEXT...] for settings that are valid but probably unintended\n"
+    "  --help     print this help\n"
+    "  --version  print the version\n"
+    "\n"
+    "Exit status: 0 valid, 2 invalid or unreadable.\n";
+
+static void note_doubt(struct hr_notes *notes, const char *doubt)
+{
+    if (doubt != NULL) {
+        hr_notes_add(notes, "%s", doubt);
+    }
+}
+
+/* False: it cannot be read, or a node would refuse it. */
+static bool read_limits(const char *path, uint32_t region_count, uint32_t *ret_count, struct hr_notes *notes,
+                        struct hr_problem *ret_problem)
+{
+    struct hr_limits_file *file = hr_limits_file_load(path, ret_problem);
+    if (file == NULL) {
+        return false;
+    }
+    *ret_count = file->limit_count;
+    hr_notes_add_limits(notes, file, region_count);
+    bool fits = hr_preflight_limits(file->limits, file->limit_count, region_count, ret_problem);
+    if (region_count == 0 && !hr_preflight_limits(file->limits, file->limit_count, HR_REGIONS_MAX, ret_problem)) {
+        note_doubt(notes, ret_problem->what); /* without a node file the regions are not known */
+    }
+    hr_problem_where(ret_problem, "%s", path);
+    hr_limits_file_free(file);
+    return fits;
+}
+
+static void print_limits(const char *path, uint32_t count)
+{
+    (void)printf("%s: ok, %" PRIu32 " limit%s\n", path, count, count == 1 ? "" : "s");
+}
+
+static void print_notes(const struct hr_notes *notes)
+{
+    for (uint32_t i = 0; i < notes->count; i++) {
+        (void)printf("note: %s\n", notes->texts[i]);
+    }
+}
+
+/* Names in a node file, and all that is in a note, need no escaping. */
+static void end_json(const struct hr_notes *notes)
+{
+    for (uint32_t i = 0; i < notes->count; i++) {
+        (void)printf("%s\"%s\"", i == 0 ? ",\"notes\":[" : ",", notes->texts[i]);
+    }
+    (void)puts(notes->count > 0 ? "]}" : "}");
+}
+
+static int check_limits(const char *path, bool is_json)
+{
+    struct hr_problem problem;
+    struct hr_notes notes = {.count = 0};
+    uint32_t count = 0;
+    if (!read_limits(path, 0, &count, &notes, &problem)) {
+        return hr_cmd_fail(&problem);
+    }
+    if (is_json) {
+        (void)printf("{\"ok\":true,\"kind\":\"limits\",\"limits\":%" PRIu32, count);
+        end_json(&notes);
+    } else {
+        print_limits(path, count);
+        print_notes(&notes);
+    }
+    return HR_EXIT_DONE;
+}
+
+static int check_envoy(const char *path, bool is_json)
+{
+    struct hr_problem problem;
+    static struct hr_envoy_config config;
+    struct hr_notes notes = {.count = 0};
+    struct hr_envoy_counts counts;
+    hr_envoy_config_init(&config);
+    (void)snprintf(config.folder, sizeof(config.folder), "%s", path);
+    if (!hr_envoy_check(&config, 0, &notes, &counts, &problem)) {
+        return hr_cmd_fail(&problem);
+    }
+    if (is_json) {
+        (void)printf("{\"ok\":true,\"kind\":\"envoy\",\"domains\":%" PRIu32 ",\"limits\":%" PRIu32, counts.domains,
+                     counts.limits);
+        end_json(&notes);
+    } else {
+        hr_envoy_check_print(&config, counts);
+        print_notes(&notes);
+    }
+    return HR_EXIT_DONE;
+}
+
+static void print_node_json(const struct hr_node_config *config, uint32_t limit_count, const struct hr_notes *notes)
+{
+    (void)printf("{\"ok\":true,\"kind\":\"node\",\"node\":\"%s\",\"region\":\"%s\",\"limits\":%" PRIu32, config->name,
+                 config->region, limit_count);
+    end_json(notes);
+}
+
+static void print_node(const struct hr_node_config *config, const char *path, uint32_t limit_count,
+                       struct hr_envoy_counts envoy, const struct hr_notes *notes)
+{
+    (void)printf("%s: ok, node %s in region %s\n", path, config->name, config->region);
+    if (config->limits[0] != '\0') {
+        print_limits(config->limits, limit_count);
+    }
+    hr_envoy_check_print(&config->envoy, envoy);
+    print_notes(notes);
+}
+
+/* The node file may be meant for another machine or user, so files that cannot be read are only noted. */
+static bool check_keys(const struct hr_node_config *config, struct hr_notes *notes, struct hr_problem *problem)
+{
+    const struct hr_tls_config *tls = &config->tls;
+    const char *warning = NULL;
+    struct hr_hash_key key;
+    if (config->secret_file[0] != '\0') {
+        if (access(config->secret_file, R_OK) != 0) {
+            note_doubt(notes, "cluster.secret_file cannot be read here and was not checked");
+        } else if (!hr_secret_read(config->secret_file, &key, problem)) {
+            return false;
+        }
+    }
+    if (tls->ca[0] != '\0' &&
+        (access(tls->ca, R_OK) != 0 || access(tls->certificate, R_OK) != 0 || access(tls->key, R_OK) != 0)) {
+        warning = "the files of cluster.tls cannot all be read here and were not checked";
+    } else if (!hr_preflight_tls(config, &warning, problem)) {
+        return false;
+    }
+    note_doubt(notes, warning);
+    if (!hr_doors_check(config, &warning, problem)) {
+        return false;
+    }
+    note_doubt(notes, warning);
+    note_doubt(notes, hr_node_config_exposure(config));
+    return true;
+}
+
+/* Likewise only a note. A node makes its data folder, but no other. */
+static const char *audit_file_doubt(const struct hr_node_config *config)
+{
+    struct stat file;
+    char path[sizeof(config->audit.file)];
+    if (!config->audit.is_on || config->audit.file[0] == '\0') {
+        return NULL;
+    }
+    if (stat(config->audit.file, &file) == 0) {
+        return S_ISDIR(file.st_mode) ? "audit.file is a folder, so the node would not start" : NULL;
+    }
+    memcpy(path, config->audit.file, sizeof(path));
+    const char *folder = dirname(path);
+    return strcmp(folder, config->data) != 0 && access(folder, F_OK) != 0
+               ? "the folder of audit.file does not exist here; a node does not start without it"
+               : NULL;
+}
+
+static int check_node(const char *path, bool is_json)
+{
+    struct hr_problem problem;
+    static struct hr_node_config config;
+    struct hr_notes notes = {.count = 0};
+    uint32_t limit_count = 0;
+    if (!hr_node_config_load(path, &config, &problem) || !hr_preflight_addresses(&config, &problem) ||
+        !check_keys(&config, &notes, &problem)) {
+        return hr_cmd_fail(&problem);
+    }
+    note_doubt(&notes, hr_node_config_doubt(&config));
+    note_doubt(&notes, audit_file_doubt(&config));
+    if (config.limits[0] != '\0' && !read_limits(config.limits, config.region_count, &limit_count, &notes, &problem)) {
+        return hr_cmd_fail(&problem);
+    }
+    struct hr_envoy_counts envoy;
+    if (!hr_envoy_check(&config.envoy, config.region_count, &notes, &envoy, &problem)) {
+        return hr_cmd_fail(&problem);
+    }
+    if (is_json) {
+        print_node_json(&config, limit_count, &notes);
+    } else {
+        print_node(&config, path, limit_count, envoy, &notes);
+    }
+    return HR_EXIT_DONE;
+}
+
+/* The file is read once more by the reader of its kind, which is short work beside a person's reading of the answer. */
+static int check(const char *path, bool is_json)
+{
+    if (hr_envoy_check_applies(path)) {
+        return check_envoy(path, is_json);
+    }
+    struct hr_problem problem;
+    struct hr_doc *doc = hr_env_doc_load_unexpanded(path, &problem);
+    if (doc == NULL) {
+        return hr_cmd_fail(&problem);
+    }
+    bool is_node = hr_doc_is_node_config(doc);
+    hr_doc_free(doc);
+    return is_node ? check_node(path, is_json) : check_limits(path, is_json);
+}
+
+int hr_cmd_config(int argc, char **argv)
+{
+    enum { JSON = HR_OPTION_OWN };
+    static const struct option table[] = {{"json", no_argument, NULL, JSON}, HR_OPTIONS_COMMON};
+    bool is_json = false;
+    int option = 0, status = HR_EXIT_DONE;
+    while ((option = hr_cmd_option(argc, argv, table, help, &status)) != HR_OPTION_END) {
+        if (option != JSON) {
+            return status;
+        }
+        is_json = true;
+    }
+    if (optind == argc || strcmp(argv[optind], "check") != 0) {
+        return hr_cmd_usage(argv[0], "expected config check FILE");
+    }
+    if (argc - optind != 2) {
+        return hr_cmd_usage(argv[0], argc - optind < 2 ? "no file was given" : "one file at a time");
+    }
+    if (argv[optind + 1][0] == '\0') {
+        return hr_cmd_usage(argv[0], "the name of the file is empty");
+    }
+    return check(argv[optind + 1], is_json);
+}

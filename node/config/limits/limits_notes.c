@@ -1,0 +1,331 @@
+#include "node/config/limits/limits_notes.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "limiter/algorithm/algorithm.h"
+#include "limiter/policy/overlap.h"
+#include "node/text/time_text.h"
+
+#define SLIDING_WINDOW_RATE_MIN 10
+#define SUBJECT_BYTES 96
+
+void hr_notes_add(struct hr_notes *notes, const char *format, ...)
+{
+    if (notes->count == HR_NOTES_MAX) {
+        return;
+    }
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(notes->texts[notes->count++], HR_NOTE_BYTES, format, args);
+    va_end(args);
+}
+
+/* What a note is about: "per-user", or "override 2 of per-user". */
+struct subject {
+    char text[SUBJECT_BYTES];
+};
+
+static struct subject named(const char *kind, struct hr_span name)
+{
+    struct subject subject;
+    (void)snprintf(subject.text, sizeof(subject.text), "%s%.*s", kind, (int)name.bytes, name.at);
+    return subject;
+}
+
+static struct subject part_of(const char *kind, uint32_t index, const struct hr_limit *limit)
+{
+    struct subject subject;
+    (void)snprintf(subject.text, sizeof(subject.text), "%s %" PRIu32 " of %.*s", kind, index + 1,
+                   (int)limit->name.bytes, limit->name.at);
+    return subject;
+}
+
+static void note_patterns(struct hr_notes *notes, const struct subject *subject, const struct hr_condition *condition)
+{
+    struct hr_cidr network;
+    for (uint32_t i = 0; i < condition->pattern_count; i++) {
+        struct hr_span text = condition->patterns[i].text;
+        if (condition->patterns[i].kind == HR_MATCH_EXACT && hr_cidr_parse(text, &network) != HR_E_INVALID) {
+            hr_notes_add(notes, "%s compares with the text %.*s itself; for the addresses in it write {cidr: %.*s}",
+                         subject->text, (int)text.bytes, text.at, (int)text.bytes, text.at);
+        }
+    }
+}
+
+static void note_when(struct hr_notes *notes, const struct hr_policy *policy, const struct subject *subject,
+                      struct hr_when when)
+{
+    for (uint32_t i = 0; i < when.count; i++) {
+        const struct hr_condition *condition = &when.conditions[i];
+        struct hr_span name = condition->attribute, signal = hr_signal_name_in(name);
+        note_patterns(notes, subject, condition);
+        if (signal.bytes > 0 && hr_policy_signal(policy, signal) == NULL) {
+            hr_notes_add(notes, "%s reads %.*s, which is not declared under signals, so any client can send it",
+                         subject->text, (int)name.bytes, name.at);
+        }
+        if (hr_condition_is_empty(condition)) {
+            hr_notes_add(notes, "%s can never match: no value of %.*s meets its condition", subject->text,
+                         (int)name.bytes, name.at);
+        }
+    }
+}
+
+/* The first of `count` rules that matches wherever both conditions hold; NULL: none does. */
+static const struct hr_access_rule *covering_rule(const struct hr_policy *policy, uint32_t count, struct hr_when when,
+                                                  struct hr_when also)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (hr_when_implies(when, also, policy->rules[i].when)) {
+            return &policy->rules[i];
+        }
+    }
+    return NULL;
+}
+
+static void note_policy(struct hr_notes *notes, const struct hr_policy *policy)
+{
+    for (uint32_t i = 0; i < policy->signal_count; i++) {
+        const struct subject subject = named("the signal ", policy->signals[i].name);
+        note_when(notes, policy, &subject, policy->signals[i].when);
+    }
+    for (uint32_t i = 0; i < policy->rule_count; i++) {
+        const struct subject subject = named("the rule ", policy->rules[i].name);
+        const struct hr_access_rule *earlier = covering_rule(policy, i, policy->rules[i].when, (struct hr_when){0});
+        note_when(notes, policy, &subject, policy->rules[i].when);
+        if (earlier != NULL) {
+            hr_notes_add(notes, "%s can never match: the rule %.*s comes first and matches all its requests",
+                         subject.text, (int)earlier->name.bytes, earlier->name.at);
+        }
+    }
+}
+
+/* Do rules decide all requests with both conditions, so that none gets to the limits? */
+static bool note_decided_by_rule(struct hr_notes *notes, const struct hr_policy *policy, const struct subject *subject,
+                                 struct hr_when when, struct hr_when also)
+{
+    const struct hr_access_rule *rule = policy == NULL ? NULL : covering_rule(policy, policy->rule_count, when, also);
+    if (rule == NULL) {
+        return false;
+    }
+    for (const struct hr_access_rule *at = policy->rules; at <= rule; at++) {
+        if (at->action == HR_ACCESS_REQUIRE_LIMIT && !hr_when_excludes(when, at->when) &&
+            !hr_when_excludes(also, at->when)) {
+            return false;
+        }
+    }
+    hr_notes_add(notes, "%s can never match: the rule %.*s decides all its requests", subject->text,
+                 (int)rule->name.bytes, rule->name.at);
+    return true;
+}
+
+static struct hr_when when_of_override(const struct hr_limit *limit, uint32_t index)
+{
+    return limit->overrides[index].when;
+}
+
+static struct hr_when when_of_cost(const struct hr_limit *limit, uint32_t index)
+{
+    return limit->costs[index].when;
+}
+
+/* Overrides and costs: of each, the first that matches holds. */
+struct choices {
+    const char *kind;
+    uint32_t count;
+    struct hr_when (*when_of)(const struct hr_limit *limit, uint32_t index);
+};
+
+static void note_choice(struct hr_notes *notes, const struct hr_policy *policy, const struct hr_limit *limit,
+                        const struct choices *choices, uint32_t index)
+{
+    const struct hr_when own = {limit->when, limit->when_count}, when = choices->when_of(limit, index);
+    const struct subject subject = part_of(choices->kind, index, limit);
+    note_when(notes, policy, &subject, when);
+    if (hr_when_excludes(own, when)) {
+        hr_notes_add(notes, "%s can never match: it contradicts the limit's own when", subject.text);
+        return;
+    }
+    for (uint32_t i = 0; i < index; i++) {
+        if (hr_when_implies(when, own, choices->when_of(limit, i))) {
+            hr_notes_add(notes, "%s can never match: %s %" PRIu32 " comes first and matches all its requests",
+                         subject.text, choices->kind, i + 1);
+            return;
+        }
+    }
+    (void)note_decided_by_rule(notes, policy, &subject, when, own);
+}
+
+/* It takes the previous window's requests to be evenly spread, which a few never are. */
+static void note_small_window(struct hr_notes *notes, const struct subject *subject, const struct hr_rule *rule)
+{
+    if (rule->algorithm == HR_SLIDING_WINDOW && rule->capacity < SLIDING_WINDOW_RATE_MIN) {
+        hr_notes_add(notes,
+                     "%s is a sliding_window of %" PRIu64 " per period: below %d its estimate can deny a client that "
+                     "keeps to the rate; sliding_log is exact",
+                     subject->text, rule->capacity, SLIDING_WINDOW_RATE_MIN);
+    }
+}
+
+/* A window counts whole units, so a fraction makes it longer, and all of it can be spent at once. */
+static void note_stretched_window(struct hr_notes *notes, const struct subject *subject, const struct hr_rule *rule)
+{
+    char period[HR_WAIT_TEXT_BYTES];
+    if (!hr_algorithm_is_bucket(rule->algorithm) && rule->capacity > 1) {
+        hr_wait_text((int64_t)(rule->period_ns / HR_NS_PER_MS), period);
+        hr_notes_add(
+            notes, "%s has a fractional rate, which makes a window of %" PRIu64 " per %s; all of that can pass at once",
+            subject->text, rule->capacity, period);
+    }
+}
+
+static void note_numbers(struct hr_notes *notes, const struct hr_limit *limit, uint32_t region_count)
+{
+    const struct subject subject = named("", limit->name);
+    if (!limit->denies_all) {
+        note_small_window(notes, &subject, &limit->rule);
+    }
+    if (limit->is_stretched) {
+        note_stretched_window(notes, &subject, &limit->rule);
+    }
+    for (uint32_t i = 0; i < limit->override_count; i++) {
+        const struct subject override = part_of("override", i, limit);
+        if (limit->overrides[i].is_stretched) {
+            note_stretched_window(notes, &override, &limit->overrides[i].rule);
+        }
+        if (!limit->overrides[i].denies_all) {
+            note_small_window(notes, &override, &limit->overrides[i].rule);
+        }
+    }
+    if (hr_limit_is_strict(limit) && !limit->denies_all && limit->rule.capacity < region_count) {
+        hr_notes_add(notes,
+                     "the global limit %s holds %" PRIu64 " for %" PRIu32
+                     " regions: less than one each, so no region is guaranteed a reserve",
+                     subject.text, limit->rule.capacity, region_count);
+    }
+}
+
+static void note_conditions(struct hr_notes *notes, const struct hr_policy *policy, const struct hr_limit *limit)
+{
+    const struct choices all[] = {{"cost", limit->cost_count, when_of_cost},
+                                  {"override", limit->override_count, when_of_override}};
+    const struct subject subject = named("", limit->name);
+    const struct hr_when when = {limit->when, limit->when_count};
+    note_when(notes, policy, &subject, when);
+    note_when(notes, policy, &subject, limit->retry_when);
+    if (note_decided_by_rule(notes, policy, &subject, when, (struct hr_when){0})) {
+        return;
+    }
+    for (size_t k = 0; k < sizeof(all) / sizeof(all[0]); k++) {
+        for (uint32_t i = 0; i < all[k].count; i++) {
+            note_choice(notes, policy, limit, &all[k], i);
+        }
+    }
+}
+
+static bool is_always_enforced(const struct hr_limit *limit)
+{
+    return limit->mode == HR_ENFORCE && (!limit->has_canary || limit->canary_ppm == HR_PPM);
+}
+
+static bool has_in_key(const struct hr_limit *limit, struct hr_span name)
+{
+    for (uint32_t i = 0; i < limit->key_count; i++) {
+        if (hr_span_equal(limit->key[i], name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Is some limit enforced for every request that matches `when` and touches `limit`? */
+static bool is_covered(const struct hr_limits_file *file, struct hr_when when, const struct hr_limit *limit)
+{
+    const struct hr_when own = {limit->when, limit->when_count};
+    bool covers = false;
+    for (uint32_t i = 0; !covers && i < file->limit_count; i++) {
+        const struct hr_limit *other = &file->limits[i];
+        covers =
+            is_always_enforced(other) && hr_when_implies(when, own, (struct hr_when){other->when, other->when_count});
+        for (uint32_t k = 0; covers && k < other->key_count; k++) {
+            covers = has_in_key(limit, other->key[k]);
+        }
+    }
+    return covers;
+}
+
+/* A limit that is only being tried out does not satisfy the rule. One note for a rule is enough. */
+static void note_required_limit(struct hr_notes *notes, const struct hr_limits_file *file,
+                                const struct hr_access_rule *rule)
+{
+    for (uint32_t i = 0; rule->action == HR_ACCESS_REQUIRE_LIMIT && i < file->limit_count; i++) {
+        const struct hr_limit *limit = &file->limits[i];
+        if (!is_always_enforced(limit) &&
+            !hr_when_excludes(rule->when, (struct hr_when){limit->when, limit->when_count}) &&
+            !is_covered(file, rule->when, limit)) {
+            hr_notes_add(notes,
+                         "the rule %.*s denies requests %s %.*s unless another limit is enforced for them, and none is "
+                         "sure to be",
+                         (int)rule->name.bytes, rule->name.at,
+                         limit->mode == HR_ENFORCE ? "outside the canary of" : "under the shadow limit",
+                         (int)limit->name.bytes, limit->name.at);
+            return;
+        }
+    }
+}
+
+/* Limits of one tenant share an owner only if their shard_by is the same. One note is enough. */
+static void note_placement(struct hr_notes *notes, const struct hr_limits_file *file)
+{
+    const struct hr_limit *first = NULL;
+    for (const struct hr_limit *limit = file->limits; limit < file->limits + file->limit_count; limit++) {
+        first = first == NULL && limit->shard_by.bytes > 0 ? limit : first;
+        if (first != NULL && hr_span_equal(first->shard_by, limit->shard_by) &&
+            !hr_span_equal(first->shard_with, limit->shard_with)) {
+            hr_notes_add(notes,
+                         "%.*s and %.*s differ in the \"with\" of shard_by, so their counters do not share an owner",
+                         (int)first->name.bytes, first->name.at, (int)limit->name.bytes, limit->name.at);
+            return;
+        }
+    }
+}
+
+/* The owner of a check's first counter remembers its id, and so sees every check that has one. */
+static void note_order(struct hr_notes *notes, const struct hr_limits_file *file)
+{
+    const struct hr_limit *first = file->limits;
+    for (uint32_t i = 1; i < file->limit_count && first->key_count == 0 && first->when_count == 0; i++) {
+        if (file->limits[i].key_count > 0) {
+            hr_notes_add(notes,
+                         "%.*s has no key and comes first, so one node gets every check with an id, as the client "
+                         "libraries send; list it after the limits with a key",
+                         (int)first->name.bytes, first->name.at);
+            return;
+        }
+    }
+}
+
+void hr_notes_add_limits(struct hr_notes *notes, const struct hr_limits_file *file, uint32_t region_count)
+{
+    if (file->policy != NULL) {
+        note_policy(notes, file->policy);
+        for (uint32_t i = 0; i < file->policy->rule_count && notes->count < HR_NOTES_MAX; i++) {
+            note_required_limit(notes, file, &file->policy->rules[i]);
+        }
+    }
+    for (uint32_t i = 0; i < file->limit_count && notes->count < HR_NOTES_MAX; i++) {
+        note_numbers(notes, &file->limits[i], region_count);
+        note_conditions(notes, file->policy, &file->limits[i]);
+    }
+    note_placement(notes, file);
+    note_order(notes, file);
+    for (uint32_t i = 0; i < file->limit_count; i++) { /* suggestions come after warnings */
+        const struct hr_limit *limit = &file->limits[i];
+        if (hr_limit_is_strict(limit) && limit->key_count > 0) {
+            hr_notes_add(notes,
+                         "%.*s is a strict cap, which splits each key's limit among the regions; "
+                         "for a limit per customer, consider cap: loose",
+                         (int)limit->name.bytes, limit->name.at);
+        }
+    }
+}

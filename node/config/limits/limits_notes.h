@@ -1,0 +1,25 @@
+/* Notes on a limits file: what is valid, but probably not what its author meant.
+ *
+ * Thread: any. Memory: the caller's. */
+#ifndef HR_NODE_CONFIG_LIMITS_LIMITS_NOTES_H
+#define HR_NODE_CONFIG_LIMITS_LIMITS_NOTES_H
+
+#include <stdint.h>
+
+#include "node/config/limits/limits_yaml.h"
+
+#define HR_NOTES_MAX 16 /* a person reads no more */
+#define HR_NOTE_BYTES 384
+
+/* The first HR_NOTES_MAX sentences. They quote only names and networks, so none needs escaping in JSON. */
+struct hr_notes {
+    uint32_t count;
+    char texts[HR_NOTES_MAX][HR_NOTE_BYTES];
+};
+
+__attribute__((format(printf, 2, 3))) void hr_notes_add(struct hr_notes *notes, const char *format, ...);
+
+/* region_count 0: it is not known. */
+void hr_notes_add_limits(struct hr_notes *notes, const struct hr_limits_file *file, uint32_t region_count);
+
+#endif

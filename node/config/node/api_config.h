@@ -1,0 +1,46 @@
+/* The `api` section of a node file: how forward auth reads a gateway's requests and answers them (docs/HTTP.md).
+ * Thread: any. Memory: plain data, the caller's. */
+#ifndef HR_NODE_CONFIG_NODE_API_CONFIG_H
+#define HR_NODE_CONFIG_NODE_API_CONFIG_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "limiter/policy/limit.h"
+#include "node/config/node/config_values.h"
+
+#define HR_HEADER_NAME_BYTES_MAX 64
+#define HR_TRUSTED_PROXIES_MAX 256
+
+/* The attributes that every node has, by their places in `mappings`. */
+enum { HR_MAPPING_IP, HR_MAPPING_METHOD, HR_MAPPING_PATH, HR_MAPPING_HOST, HR_MAPPING_API_KEY, HR_MAPPING_DEFAULTS };
+
+/* An attribute, and the header that it is read from. */
+struct hr_header_mapping {
+    char attribute[HR_ATTRIBUTE_NAME_BYTES_MAX];
+    char header[HR_HEADER_NAME_BYTES_MAX]; /* in lower case */
+    uint8_t attribute_bytes, header_bytes; /* header_bytes 0: no header is read */
+};
+
+struct hr_api_config {
+    uint32_t mapping_count;
+    struct hr_header_mapping mappings[HR_ATTRIBUTES_MAX];
+
+    /* Unless the file names them, these are the loopback and private networks, and hold only for the connection's peer:
+     * a private address within X-Forwarded-For may be a client's. */
+    bool names_proxies;
+    uint32_t proxy_count;
+    struct hr_cidr proxies[HR_TRUSTED_PROXIES_MAX];
+
+    uint64_t max_delay_ns;
+    bool x_ratelimit_headers;
+    bool hold_slots;
+};
+
+void hr_api_config_init(struct hr_api_config *config);
+
+/* Changes what the section names. False: the source's problem says why. */
+HR_MUST bool hr_api_config_read(const struct hr_config_source *source, hr_doc_node section,
+                                struct hr_api_config *config);
+
+#endif

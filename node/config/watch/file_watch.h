@@ -1,0 +1,43 @@
+/* File watch: tells when a set of files has changed and is safe to read again.
+ *
+ * Changes are found by polling stat() through symbolic links. That sees a write in place, an editor's rename and the
+ * swap of a Kubernetes volume's ..data link alike, on any file system. A change counts once all files have been still
+ * for HR_FILE_SETTLE_NS. Half a file may well be valid, so inotify, where it works, also holds a change back while the
+ * writer has the file open, for up to HR_FILE_WRITER_NS_MAX after its last write.
+ *
+ * Thread: any, one call at a time. Calls may block on the file system. Memory: heap. */
+#ifndef HR_NODE_CONFIG_WATCH_FILE_WATCH_H
+#define HR_NODE_CONFIG_WATCH_FILE_WATCH_H
+
+#include <stdbool.h>
+
+#include "base/units.h"
+
+#define HR_FILE_POLL_NS (250 * HR_NS_PER_MS) /* how often to call hr_file_watch_poll */
+#define HR_FILE_SETTLE_NS HR_NS_PER_S
+#define HR_FILE_WRITER_NS_MAX (60 * HR_NS_PER_S)
+#define HR_FILE_WATCH_FILES_MAX 1024
+
+struct hr_file_watch;
+
+/* NULL: not enough memory. hr_file_watch_free allows NULL. */
+struct hr_file_watch *hr_file_watch_new(void);
+void hr_file_watch_free(struct hr_file_watch *watch);
+
+/* Watches a file, which need not exist. Call it before reading the file. Ignores an empty path, and files beyond
+ * HR_FILE_WATCH_FILES_MAX or the available memory. */
+void hr_file_watch_add(struct hr_file_watch *watch, const char *path);
+
+/* Drops the files that have not been added again since the last call. */
+void hr_file_watch_prune(struct hr_file_watch *watch);
+
+/* True, once for each change: the files are to be read now. */
+bool hr_file_watch_poll(struct hr_file_watch *watch, hr_ns now);
+
+/* The files are about to be read for another reason: their present state is no change. */
+void hr_file_watch_accept(struct hr_file_watch *watch);
+
+/* After reading: has a file changed meanwhile? Then what was read may be torn, and a later poll reports the change. */
+bool hr_file_watch_has_changed(const struct hr_file_watch *watch);
+
+#endif

@@ -1,0 +1,88 @@
+#include "node/config/watch/watched_limits.h"
+
+#include "base/hash.h"
+#include "node/config/node/config_values.h"
+
+/* 0: the node is none, is no map, or lacks the key. */
+static hr_doc_node find_value(const struct hr_doc *doc, hr_doc_node map, const char *name)
+{
+    if (map == 0 || hr_doc_kind(doc, map) != HR_DOC_MAP) {
+        return 0;
+    }
+    hr_doc_node key = hr_doc_first(doc, map);
+    while (key != 0 && !hr_span_equal(hr_doc_text(doc, key), hr_span_of(name))) {
+        key = hr_doc_next(doc, key);
+    }
+    return key == 0 ? 0 : hr_doc_value(doc, key);
+}
+
+/* The files at SECTION.*.FIELD. */
+static void add_named(struct hr_file_watch *watch, const struct hr_config_source *source, const char *section,
+                      const char *field)
+{
+    const struct hr_doc *doc = source->doc;
+    hr_doc_node map = find_value(doc, hr_doc_root(doc), section);
+    if (map == 0 || hr_doc_kind(doc, map) != HR_DOC_MAP) {
+        return;
+    }
+    for (hr_doc_node key = hr_doc_first(doc, map); key != 0; key = hr_doc_next(doc, key)) {
+        char path[HR_CONFIG_PATH_BYTES_MAX + 1];
+        hr_doc_node name = find_value(doc, hr_doc_value(doc, key), field);
+        if (name != 0 && hr_config_read_path(source, name, field, path)) {
+            hr_file_watch_add(watch, path);
+        }
+    }
+}
+
+/* Of all its texts, in order. A document's depth is bounded. */
+static uint64_t hash_texts(const struct hr_doc *doc, hr_doc_node node, uint64_t seed)
+{
+    if (hr_doc_kind(doc, node) == HR_DOC_SCALAR) {
+        const struct hr_span text = hr_doc_text(doc, node);
+        return hr_plain_hash(text.at, text.bytes, seed);
+    }
+    bool is_map = hr_doc_kind(doc, node) == HR_DOC_MAP;
+    for (hr_doc_node item = hr_doc_first(doc, node); item != 0; item = hr_doc_next(doc, item)) {
+        seed = hash_texts(doc, is_map ? hr_doc_value(doc, item) : item, seed);
+    }
+    return seed;
+}
+
+/* Of the fields that say which counters a limit has, and where they are. */
+static uint64_t digest_limit(const struct hr_doc *doc, hr_doc_node limit)
+{
+    static const char *const fields[] = {"name", "algorithm", "key", "shard_by"};
+    uint64_t digest = 0;
+    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
+        hr_doc_node value = find_value(doc, limit, fields[i]);
+        digest = value == 0 ? digest : hash_texts(doc, value, digest + i);
+    }
+    return digest;
+}
+
+static uint64_t digest_limits(const struct hr_doc *doc)
+{
+    uint64_t sum = 0;
+    hr_doc_node list = find_value(doc, hr_doc_root(doc), "limits");
+    for (hr_doc_node limit = list == 0 ? 0 : hr_doc_first(doc, list); limit != 0; limit = hr_doc_next(doc, limit)) {
+        sum += digest_limit(doc, limit);
+    }
+    return sum;
+}
+
+uint64_t hr_watch_limits(struct hr_file_watch *watch, const char *path)
+{
+    struct hr_problem ignored; /* loading the limits reports it */
+    uint64_t digest = 0;
+    hr_file_watch_add(watch, path);
+    struct hr_doc *doc = hr_doc_load(path, &ignored);
+    if (doc != NULL) {
+        const struct hr_config_source source = {doc, path, &ignored};
+        add_named(watch, &source, "lists", "file");
+        add_named(watch, &source, "attributes", "geoip");
+        digest = digest_limits(doc);
+        hr_doc_free(doc);
+    }
+    hr_file_watch_prune(watch);
+    return digest;
+}

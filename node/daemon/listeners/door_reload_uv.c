@@ -1,0 +1,129 @@
+#include "node/daemon/listeners/door_reload_uv.h"
+
+#include "node/admin/limits/envoy_caps.h"
+#include "node/daemon/audit_uv.h"
+
+#define PART_BIT(part) (1U << (part))
+#define ALL_PARTS (PART_BIT(HR_DOOR_PARTS) - 1)
+
+/* On a thread of the pool. */
+static void read_part(struct hr_door_reload *reload, enum hr_door_part part)
+{
+    struct hr_file_watch *watch = reload->watches == NULL ? NULL : reload->watches[part];
+    bool is_asked = (reload->wanted & PART_BIT(part)) != 0;
+    reload->wanted &= ~PART_BIT(part);
+    if (hr_doors_section(&reload->fresh, part) == NULL ||
+        !(is_asked || (watch != NULL && hr_file_watch_poll(watch, reload->polled_at)))) {
+        return;
+    }
+    if (is_asked && watch != NULL) {
+        hr_file_watch_accept(watch);
+    }
+    bool is_loaded = hr_doors_load_part(&reload->fresh, part, &reload->problems[part]);
+    if (is_asked || !hr_file_watch_has_changed(watch)) {
+        reload->wanted |= PART_BIT(part);
+        reload->loaded |= is_loaded ? PART_BIT(part) : 0;
+    }
+}
+
+/* On a thread of the pool. */
+static void read_files(uv_work_t *work)
+{
+    struct hr_door_reload *reload = work->data;
+    uint64_t fingerprint = hr_doors_fingerprint(&reload->fresh);
+    if (fingerprint != reload->fingerprint) {
+        reload->fingerprint = fingerprint;
+        reload->wanted |= PART_BIT(HR_DOOR_PART_CODECS);
+    }
+    for (enum hr_door_part part = 0; part < HR_DOOR_PARTS; part++) {
+        read_part(reload, part);
+    }
+}
+
+/* While all workers are paused. */
+static void install(struct hr_door_reload *reload)
+{
+    struct hr_control *control = reload->control;
+    if ((reload->loaded & PART_BIT(HR_DOOR_PART_CODECS)) != 0 &&
+        !hr_envoy_caps_reload(control, &reload->fresh, &reload->problems[HR_DOOR_PART_CODECS])) {
+        reload->loaded &= ~PART_BIT(HR_DOOR_PART_CODECS);
+    }
+    for (enum hr_door_part part = 0; part < HR_DOOR_PARTS; part++) {
+        if ((reload->loaded & PART_BIT(part)) != 0) {
+            hr_doors_swap_part(&control->doors, &reload->fresh, part);
+        }
+    }
+    for (uint32_t i = 0; i < control->worker_count && (reload->loaded & PART_BIT(HR_DOOR_PART_TOKENS)) != 0; i++) {
+        hr_worker_review_roles(control->workers[i]);
+    }
+    reload->failing = (reload->failing | reload->wanted) & ~reload->loaded;
+    control->has_door_fault = reload->failing != 0;
+}
+
+static void log_part(const struct hr_door_reload *reload, enum hr_door_part part)
+{
+    const struct hr_log_field section = hr_log_text("section", hr_span_of(hr_doors_section(&reload->fresh, part)));
+    const struct hr_problem *problem = &reload->problems[part];
+    hr_audit_note_reload(reload->control->audit, hr_doors_section(&reload->fresh, part),
+                         (reload->loaded & PART_BIT(part)) != 0);
+    if ((reload->loaded & PART_BIT(part)) != 0) {
+        hr_control_log(reload->control, HR_LOG_INFO, "files_reloaded", HR_LOG_FIELDS(section));
+        return;
+    }
+    hr_control_log(reload->control, HR_LOG_ERROR, "files_refused",
+                   HR_LOG_FIELDS(section, hr_log_text("what", hr_span_of(problem->what)),
+                                 hr_log_text("where", hr_span_of(problem->where))));
+}
+
+static void on_read(uv_work_t *work, int status)
+{
+    struct hr_door_reload *reload = work->data;
+    struct hr_control *control = reload->control;
+    (void)status; /* nobody cancels it */
+    if (reload->wanted != 0 && !control->is_draining) {
+        hr_control_pause_all(control, 0);
+        install(reload);
+        hr_control_resume_all(control, 0);
+        for (enum hr_door_part part = 0; part < HR_DOOR_PARTS; part++) {
+            if ((reload->wanted & PART_BIT(part)) != 0) {
+                log_part(reload, part);
+            }
+        }
+    }
+    hr_doors_free(&reload->fresh);
+    reload->is_reading = false;
+    if (reload->is_asked) {
+        hr_door_reload_ask(reload);
+    }
+}
+
+static void start(struct hr_door_reload *reload, unsigned wanted)
+{
+    reload->is_reading = true;
+    reload->wanted = wanted;
+    reload->loaded = 0;
+    reload->work.data = reload;
+    hr_doors_init(&reload->fresh, reload->control->config);
+    (void)uv_queue_work(reload->loop, &reload->work, read_files, on_read); /* fails only without a callback */
+}
+
+void hr_door_reload_ask(struct hr_door_reload *reload)
+{
+    reload->is_asked = reload->is_reading;
+    if (!reload->is_reading) {
+        start(reload, ALL_PARTS);
+    }
+}
+
+void hr_door_reload_turn(struct hr_door_reload *reload, hr_ns now)
+{
+    if (now - reload->polled_at < HR_NS_PER_S || reload->is_reading) {
+        return;
+    }
+    const struct hr_control *control = reload->control;
+    reload->polled_at = now;
+    if (!control->is_draining &&
+        (control->config->watch || hr_doors_section(&control->doors, HR_DOOR_PART_CODECS) != NULL)) {
+        start(reload, 0);
+    }
+}

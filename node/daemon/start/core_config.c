@@ -1,0 +1,126 @@
+#include "node/daemon/start/core_config.h"
+
+#include <string.h>
+
+#include "node/admin/preflight.h"
+#include "node/admin/self.h"
+#include "node/daemon/start/processors.h"
+
+/* What a shard holds besides what the node file says. */
+#define WAITING_MAX 16384
+#define REPLY_BYTES 256 /* on average, of those kept */
+#define REPLIES_BYTES_MIN (UINT64_C(64) << 20)
+#define WORKER_REPLIES_MIN 128000
+#define HOT_KEYS_MAX 256
+#define SHARES_MAX 65536 /* cached counters of strict caps, besides those with lending state */
+
+static struct hr_shard_config shard_of(const struct hr_node_config *config, const struct hr_hash_key *secret,
+                                       uint64_t first_serial)
+{
+    uint64_t replies_bytes = (uint64_t)config->replies_max * REPLY_BYTES;
+    replies_bytes = replies_bytes > REPLIES_BYTES_MIN ? replies_bytes : REPLIES_BYTES_MIN;
+    uint32_t times = config->listen.gossip.host[0] == '\0' ? 1 : 2; /* as many for others, in a region */
+    return (struct hr_shard_config){
+        .sizes = {.counters_max = config->counters_max,
+                  .leases_max = config->leases_max,
+                  .log_blocks_max = config->log_blocks_max,
+                  .reserves_max = config->reserves_max,
+                  .limits_max = HR_LIMITS_MAX,
+                  .shares_max = config->region_count > 1 ? SHARES_MAX + config->global_max : 0,
+                  .saves = true},
+        .secret = *secret,
+        .node = hr_span_of(config->name),
+        .region = hr_span_of(config->region),
+        .first_serial = first_serial,
+        .flush_interval_ns = (hr_ns)config->flush_interval_ns,
+        .waiting_max = WAITING_MAX,
+        .replies_bytes = times * replies_bytes,
+        .replies_max = times * config->replies_max,
+        .hot_keys_max = HOT_KEYS_MAX,
+        .meter = {.is_on = true, .labels = config->metric_labels},
+    };
+}
+
+/* In the order of their names, so that every node numbers them alike. */
+static void fill_regions(struct hr_core_config *core, const struct hr_node_config *config)
+{
+    core->region_count = config->region_count;
+    for (uint32_t i = 0; i < config->region_count; i++) {
+        uint32_t at = i;
+        for (; at > 0 && strcmp(core->regions[at - 1].name.at, config->regions[i].name) > 0; at--) {
+            core->regions[at] = core->regions[at - 1];
+        }
+        core->regions[at].name = hr_span_of(config->regions[i].name);
+        core->regions[at].weight = config->regions[i].weight;
+    }
+}
+
+static bool fill_cluster(struct hr_core_draft *draft, const struct hr_node_config *config, uint64_t life,
+                         struct hr_problem *problem)
+{
+    const struct hr_self_ports ports = {config->listen.rpc.port, config->listen.gossip.port};
+    if (!hr_preflight_addresses(config, problem) || !hr_self_describe(config, ports, &draft->core.self) ||
+        !hr_self_gossip_url(config, &config->listen.gossip, draft->listen) ||
+        !hr_seeds_init(&draft->seeds, config, draft->core.seeds)) {
+        return false;
+    }
+    draft->core.self.incarnation = life;
+    draft->core.seed_count = draft->seeds.count;
+    return true;
+}
+
+bool hr_core_draft_fill(struct hr_core_draft *draft, const struct hr_node_config *config,
+                        const struct hr_hash_key *secret, uint64_t life, struct hr_core_draws draws,
+                        struct hr_problem *ret_problem)
+{
+    *draft = (struct hr_core_draft){0};
+    struct hr_core_config *core = &draft->core;
+    core->shard = shard_of(config, secret, draws.serial);
+    core->secret = *secret;
+    core->cluster = hr_span_of(config->cluster);
+    core->is_alone = config->listen.gossip.host[0] == '\0';
+    core->rng_seed = draws.seed;
+    core->call_deadline_ns = (hr_ns)config->call_deadline_ns;
+    core->healthy_deadline_ns = config->has_call_deadline ? 0 : HR_HEALTHY_DEADLINE_NS;
+    core->hot_max = config->global_max;
+    fill_regions(core, config);
+    return core->is_alone || fill_cluster(draft, config, life, ret_problem);
+}
+
+/* Each core has as much of it as any other. */
+static uint32_t part_of(uint32_t whole, uint32_t count)
+{
+    return whole / count + (whole % count != 0);
+}
+
+struct hr_core_config hr_core_slice(const struct hr_core_config *whole, struct hr_slice slice)
+{
+    struct hr_core_config core = *whole;
+    struct hr_limiter_sizes *sizes = &core.shard.sizes;
+    if (slice.count <= 1) {
+        return core;
+    }
+    sizes->counters_max = part_of(sizes->counters_max, slice.count);
+    sizes->leases_max = part_of(sizes->leases_max, slice.count);
+    sizes->log_blocks_max = part_of(sizes->log_blocks_max, slice.count);
+    sizes->reserves_max = part_of(sizes->reserves_max, slice.count);
+    sizes->shares_max = part_of(sizes->shares_max, slice.count);
+    /* All ids of one busy counter go to one worker, so a worker's part has a minimum. */
+    uint32_t reply_parts = core.shard.replies_max / WORKER_REPLIES_MIN;
+    reply_parts = reply_parts < 2 ? 2 : reply_parts < slice.count ? reply_parts : slice.count;
+    core.shard.replies_max = part_of(core.shard.replies_max, reply_parts);
+    core.shard.replies_bytes /= reply_parts;
+    core.shard.slice = slice;
+    sizes->first_id = hr_partition_first(hr_slice_first(slice));
+    sizes->last_id = hr_partition_last(hr_slice_beyond(slice) - 1);
+    /* No two cores ever name a lease, or a request between them, alike. */
+    core.shard.first_serial ^= (uint64_t)slice.number << 56;
+    core.rng_seed ^= (uint64_t)slice.number << 56;
+    return core;
+}
+
+uint32_t hr_core_worker_count(const struct hr_node_config *config)
+{
+    uint32_t workers = config->workers > 0 ? config->workers : hr_processor_count();
+    return workers < HR_WORKERS_MAX ? workers : HR_WORKERS_MAX;
+}

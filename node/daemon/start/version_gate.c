@@ -1,0 +1,44 @@
+#include "node/daemon/start/version_gate.h"
+
+#include "gossip/message/protocol_level.h"
+#include "node/admin/limits/upgrade.h"
+
+/* Limits that were put are left out: they were checked then, and editing the file would not remove them. */
+static bool allows_file(const struct hr_members *members, const struct hr_catalog *catalog, struct hr_problem *problem)
+{
+    const struct hr_limit_set *set = hr_catalog_set(catalog);
+    bool is_allowed = hr_upgrade_allows_set(members, &(struct hr_limit_set){.policy = set->policy}, problem);
+    for (uint32_t i = 0; i < set->limit_count && is_allowed; i++) {
+        is_allowed = hr_upgrade_allows_limit(members, &set->limits[i], problem) ||
+                     !hr_catalog_is_in_file(catalog, set->limits[i].name);
+    }
+    return is_allowed;
+}
+
+bool hr_version_gate_turn(struct hr_version_gate *gate, const struct hr_control *control, struct hr_reload *reload)
+{
+    const struct hr_members *members = hr_core_members(control->cores[0]);
+    if (members->view == gate->view || control->is_draining) {
+        return true;
+    }
+    uint32_t level = hr_cluster_level(members), before = gate->view == 0 ? HR_PROTOCOL_LEVEL : gate->level;
+    gate->view = members->view;
+    gate->level = level;
+    if (level == before) {
+        return true;
+    }
+    hr_control_pause_all(control, 0); /* another worker may be changing the catalog */
+    bool is_allowed = level > before || allows_file(members, control->catalog, &gate->problem);
+    hr_control_resume_all(control, 0);
+    if (level > before && control->has_reload_fault && control->config->watch) {
+        hr_reload_ask(reload);
+    }
+    if (is_allowed) {
+        return true;
+    }
+    hr_problem_where(&gate->problem, "%s", control->config->limits);
+    hr_control_log(control, HR_LOG_ERROR, "member_too_old",
+                   HR_LOG_FIELDS(hr_log_text("what", hr_span_of(gate->problem.what))));
+    gate->is_closed = !control->has_taken_part;
+    return !gate->is_closed;
+}

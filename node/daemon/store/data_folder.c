@@ -1,0 +1,108 @@
+#include "node/daemon/store/data_folder.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "node/audit/log_file.h"
+#include "node/audit/writer_uv.h"
+#include "node/daemon/start/secret.h"
+#include "node/daemon/start/temp_folder.h"
+#include "node/daemon/store/secret_mark.h"
+#include "storage/lmdb/storage_lmdb.h"
+
+bool hr_data_folder_make(struct hr_data_folder *folder, const struct hr_control *control, struct hr_problem *problem)
+{
+    if (control->config->data[0] == '\0') {
+        folder->is_temporary = hr_temp_folder("dev", folder->path, sizeof(folder->path));
+    } else {
+        (void)snprintf(folder->path, sizeof(folder->path), "%s", control->config->data);
+    }
+    if (folder->is_temporary || mkdir(folder->path, 0700) == 0 || errno == EEXIST) {
+        return true;
+    }
+    return hr_problem_errno(problem, folder->path, "cannot make the data folder");
+}
+
+bool hr_data_folder_open_store(const struct hr_data_folder *folder, struct hr_control *control,
+                               void (*done)(void *, const struct hr_store_result *, size_t), void *user,
+                               struct hr_problem *problem)
+{
+    char path[HR_CONFIG_PATH_BYTES_MAX + 16];
+    (void)snprintf(path, sizeof(path), "%s/store", folder->path);
+    struct hr_store_problem store_problem;
+    const struct hr_store_lmdb_options options = {
+        .dir = path,
+        .cluster = hr_span_of(control->config->cluster),
+        .node = hr_span_of(control->config->name),
+        .map_bytes_max = control->config->map_bytes_max,
+        .done = done,
+        .user = user,
+    };
+    if (hr_store_lmdb_open(&options, &control->store, &store_problem) == HR_OK) {
+        return true;
+    }
+    size_t prefix = strlen(path) + strlen(": "); /* it begins with the folder, which we say behind it */
+    bool is_cut = strlen(store_problem.text) > prefix && strncmp(store_problem.text, path, strlen(path)) == 0;
+    hr_problem_what(problem, "%s", store_problem.text + (is_cut ? prefix : 0));
+    hr_problem_where(problem, "%s", path);
+    return false;
+}
+
+bool hr_data_folder_load_secret(struct hr_data_folder *folder, const struct hr_control *control,
+                                struct hr_problem *problem)
+{
+    char store[HR_CONFIG_PATH_BYTES_MAX + 16], secret[HR_CONFIG_PATH_BYTES_MAX + 16];
+    if (control->config->secret_file[0] != '\0') {
+        return hr_secret_read(control->config->secret_file, &folder->secret, problem);
+    }
+    (void)snprintf(store, sizeof(store), "%s/store/data.mdb", folder->path);
+    (void)snprintf(secret, sizeof(secret), "%s/secret", folder->path);
+    if (access(store, F_OK) == 0 && access(secret, F_OK) != 0 && errno == ENOENT) {
+        hr_problem_what(problem, "the store exists, but the secret that it was written with is missing");
+        hr_problem_where(problem, "%s", secret);
+        return false;
+    }
+    return hr_secret_keep(folder->path, &folder->secret, problem);
+}
+
+bool hr_data_folder_check_secret(const struct hr_data_folder *folder, const struct hr_control *control,
+                                 struct hr_problem *problem)
+{
+    enum hr_secret_mark mark = HR_SECRET_UNMARKED;
+    enum hr_err err = hr_secret_mark_read(control->store, &folder->secret, &mark);
+    bool is_own = control->config->secret_file[0] == '\0';
+    if (err != HR_OK) {
+        hr_problem_what(problem, "cannot read the store: %s", hr_err_text(err));
+        hr_problem_where(problem, "the secret's fingerprint");
+        return false;
+    }
+    if (mark == HR_SECRET_OTHER && is_own) {
+        hr_problem_what(problem, "the store was written with another secret: restore that secret, "
+                                 "or move the store away");
+        hr_problem_where(problem, "%s/secret", folder->path);
+        return false;
+    }
+    if (mark == HR_SECRET_OTHER) {
+        hr_control_log(control, HR_LOG_WARN, "secret_changed",
+                       HR_LOG_FIELDS(hr_log_text("what", hr_span_of("all counters start from zero")),
+                                     hr_log_text("where", hr_span_of(control->config->secret_file))));
+    }
+    return true;
+}
+
+void hr_data_folder_remove(const struct hr_data_folder *folder)
+{
+    static const char *const files[] = {"store/data.mdb", "store/lock.mdb", "store/headroom.lock",
+                                        "store",          "secret",         HR_AUDIT_LOST_NAME};
+    char path[sizeof(folder->path) + 32];
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+        (void)snprintf(path, sizeof(path), "%s/%s", folder->path, files[i]);
+        (void)remove(path); /* what is not there need not be removed */
+    }
+    (void)snprintf(path, sizeof(path), "%s/" HR_AUDIT_FILE_NAME, folder->path);
+    hr_log_file_remove(path);
+    (void)rmdir(folder->path);
+}

@@ -1,0 +1,257 @@
+#include "node/daemon/store/restore.h"
+
+#include "node/admin/limits/limits_api.h"
+#include "node/admin/lists/live_store.h"
+#include "node/daemon/store/generation.h"
+#include "node/daemon/store/secret_mark.h"
+#include "storage/format/reply_segment.h"
+#include "storage/format/segment.h"
+#include "storage/format/snapshots.h"
+
+/* Of the memory of what is put right: for the records of the clock, life and secret, which are put in last. */
+#define OWN_BYTES 256
+
+void hr_restore_init(struct hr_restore *restore, struct hr_control *control, const char *data)
+{
+    *restore = (struct hr_restore){.control = control, .data = data};
+    hr_batch_init(&restore->tidy, restore->memory, sizeof(restore->memory) - OWN_BYTES);
+}
+
+/* A limit that was deleted, and that the file has no longer either: there is nothing left that it could hide. Where
+ * there are other nodes, one of them may have slept through the deletion. */
+static void forget_deleted(struct hr_restore *restore, struct hr_span name)
+{
+    struct hr_store_key key = hr_limit_record_key(name);
+    enum hr_err err = hr_batch_delete(&restore->tidy, &key);
+    (void)err; /* where there is no room, the next start goes on */
+}
+
+static enum hr_err visit_limit(void *user, const struct hr_record *record)
+{
+    struct hr_restore *restore = user;
+    struct hr_catalog *catalog = restore->control->catalog;
+    struct hr_problem problem;
+    struct hr_limit_record change;
+    if (!hr_limit_record_decode(record->payload, &change)) {
+        return HR_E_CORRUPT;
+    }
+    bool is_alone = restore->control->config->listen.gossip.host[0] == '\0';
+    if (change.json.bytes == 0 && is_alone && !hr_catalog_is_in_file(catalog, change.name)) {
+        forget_deleted(restore, change.name);
+        return HR_OK;
+    }
+    if (!hr_catalog_restore(catalog, change.version.time, change.name, change.json, &problem)) {
+        hr_refused_add(&restore->control->refused, change.name, change.version.time, &problem);
+        hr_control_log(restore->control, HR_LOG_ERROR, "limit_left_out",
+                       HR_LOG_FIELDS(hr_log_text("what", hr_span_of(problem.what)),
+                                     hr_log_text("where", hr_span_of(problem.where))));
+    }
+    return HR_OK;
+}
+
+static enum hr_err visit_fact(void *user, const struct hr_record *record)
+{
+    struct hr_restore *restore = user;
+    struct hr_limit_record change;
+    if (!hr_limit_record_decode(record->payload, &change)) {
+        return HR_E_CORRUPT;
+    }
+    enum hr_err err = hr_core_restore_fact(restore->control->cores[0], change.name, change.json, change.version);
+    return err == HR_E_RANGE ? HR_E_CORRUPT : HR_OK; /* where there is no room, others will tell */
+}
+
+static enum hr_err visit_counters(void *user, const struct hr_record *record)
+{
+    struct hr_restore *restore = user;
+    struct hr_segment_reader reader;
+    enum hr_err err = hr_segment_open(record, &reader);
+    if (err != HR_OK) {
+        return err;
+    }
+    int64_t elapsed_ns = hr_down_time_since(&restore->down, reader.saved_at);
+    for (uint32_t i = 0; i < restore->control->worker_count && err == HR_OK; i++) {
+        struct hr_shard *shard = hr_core_shard(restore->control->cores[i]);
+        err = restore->is_moved ? hr_shard_restore_moved(shard, record, elapsed_ns, restore->now)
+                                : hr_shard_restore_counters(shard, record, elapsed_ns, restore->now);
+    }
+    hr_relayout_note(&restore->relayout, record);
+    return err;
+}
+
+static enum hr_err visit_lease(void *user, const struct hr_record *record)
+{
+    struct hr_restore *restore = user;
+    struct hr_lease_snapshot image;
+    enum hr_err err = hr_lease_decode(record, &image);
+    if (err != HR_OK) {
+        return err;
+    }
+    int64_t elapsed_ns = hr_down_time_since(&restore->down, image.saved_at);
+    image.age_ns += hr_clamp_time(elapsed_ns);
+    return hr_lease_order_add(&restore->leases, &image, elapsed_ns);
+}
+
+static void restore_leases(struct hr_restore *restore)
+{
+    hr_lease_order_sort(&restore->leases);
+    for (size_t i = 0; i < restore->leases.count; i++) {
+        for (uint32_t worker = 0; worker < restore->control->worker_count; worker++) {
+            struct hr_shard *shard = hr_core_shard(restore->control->cores[worker]);
+            hr_shard_restore_lease(shard, &restore->leases.images[i], 0, restore->now);
+        }
+    }
+}
+
+static enum hr_err visit_replies(void *user, const struct hr_record *record)
+{
+    struct hr_restore *restore = user;
+    struct hr_reply_segment segment;
+    enum hr_err err = hr_reply_segment_open(record, &segment);
+    for (uint32_t i = 0; i < restore->control->worker_count && err == HR_OK; i++) {
+        err = hr_shard_restore_replies(hr_core_shard(restore->control->cores[i]), record,
+                                       hr_down_time_since(&restore->down, segment.saved_at), restore->now);
+    }
+    return err;
+}
+
+static enum hr_err visit_tenure(void *user, const struct hr_record *record)
+{
+    struct hr_restore *restore = user;
+    return hr_core_restore_ownership(restore->control->cores[0], record, restore->now);
+}
+
+static enum hr_err visit_cap(void *user, const struct hr_record *record)
+{
+    struct hr_restore *restore = user;
+    return hr_core_restore_cap(restore->control->cores[0], record);
+}
+
+static enum hr_err visit_live(void *user, const struct hr_record *record)
+{
+    struct hr_restore *restore = user;
+    return hr_live_store_restore(restore->control, record, restore->now);
+}
+
+/* How many counters were in a damaged segment nobody can tell any more, but how many there was room for. */
+static void tell_of_damage(struct hr_control *control, enum hr_record_kind kind, const char *what,
+                           const struct hr_store_loaded *loaded)
+{
+    uint64_t counters = loaded->bad_bytes / HR_SEGMENT_COUNTER_BYTES_MIN;
+    control->damaged_records += loaded->bad;
+    control->damaged_bytes += loaded->bad_bytes;
+    if (loaded->bad > 0) {
+        hr_control_log(control, HR_LOG_ERROR, "records_damaged",
+                       HR_LOG_FIELDS(hr_log_text("kind", hr_span_of(what)), hr_log_uint("count", loaded->bad),
+                                     hr_log_uint("bytes", loaded->bad_bytes),
+                                     hr_log_uint("lost_at_most", kind == HR_RECORD_COUNTER ? counters : loaded->bad)));
+    }
+}
+
+static bool load_kind(struct hr_restore *restore, enum hr_record_kind kind, hr_store_visit *visit, const char *what,
+                      struct hr_problem *problem)
+{
+    struct hr_store_loaded loaded;
+    enum hr_err err = hr_store_load(restore->control->store, kind, visit, restore, &loaded);
+    tell_of_damage(restore->control, kind, what, &loaded);
+    if (err == HR_OK) {
+        return true;
+    }
+    hr_problem_what(problem,
+                    err == HR_E_INVALID ? "the store was written by a newer version" : "cannot read the store: %s",
+                    hr_err_text(err));
+    hr_problem_where(problem, "%s", restore->data);
+    return false;
+}
+
+static bool load_leases(struct hr_restore *restore, struct hr_problem *problem)
+{
+    bool is_loaded = load_kind(restore, HR_RECORD_LEASE, visit_lease, "lease", problem);
+    if (is_loaded) {
+        restore_leases(restore);
+    }
+    hr_lease_order_free(&restore->leases);
+    return is_loaded;
+}
+
+bool hr_restore_limits(struct hr_restore *restore, struct hr_problem *ret_problem)
+{
+    struct hr_catalog *catalog = restore->control->catalog;
+    if (!hr_down_time_read(restore->control->store, restore->control->clock, &restore->down, ret_problem) ||
+        !load_kind(restore, HR_RECORD_LIMIT, visit_limit, "limit", ret_problem) ||
+        hr_catalog_prepare_restored(catalog, ret_problem) == NULL) {
+        return false;
+    }
+    hr_catalog_commit(catalog);
+    return true;
+}
+
+static bool lay_out_anew(struct hr_restore *restore, struct hr_problem *problem)
+{
+    struct hr_control *control = restore->control;
+    struct hr_relayout *relayout = &restore->relayout;
+    relayout->store = control->store;
+    relayout->watch = control->watch;
+    relayout->cores = control->cores;
+    relayout->count = control->worker_count;
+    relayout->ticket = &control->ticket;
+    enum hr_err err = hr_relayout_run(relayout, restore->now);
+    if (err == HR_OK) {
+        return true;
+    }
+    hr_problem_what(problem, "cannot lay the store out for %u workers: %s", control->worker_count, hr_err_text(err));
+    hr_problem_where(problem, "%s", restore->data);
+    return false;
+}
+
+/* A store that takes nothing now does not keep the node from serving: it says so in its status. */
+static void put_right(struct hr_restore *restore, uint64_t life, const struct hr_hash_key *secret)
+{
+    const struct hr_control *control = restore->control;
+    restore->tidy.bytes_max = sizeof(restore->memory);
+    enum hr_err err = hr_down_time_put(control->clock, &restore->tidy);
+    if (err == HR_OK) {
+        err = hr_generation_put(life, &restore->tidy);
+    }
+    if (err == HR_OK) {
+        err = hr_secret_mark_put(secret, &restore->tidy);
+    }
+    if (err == HR_OK) {
+        err = hr_store_watch_commit(control->watch, control->store, HR_CONTROL_TICKETS, &restore->tidy);
+    }
+    if (err != HR_OK) {
+        hr_control_log(
+            control, HR_LOG_ERROR, "store_failing",
+            HR_LOG_FIELDS(
+                hr_log_text("what", hr_span_of("cannot save the clock, boot generation and secret fingerprint")),
+                hr_log_text("why", hr_span_of(hr_err_text(err)))));
+    }
+}
+
+bool hr_restore_counters(struct hr_restore *restore, uint64_t life, const struct hr_hash_key *secret,
+                         struct hr_problem *ret_problem)
+{
+    struct hr_control *control = restore->control;
+    uint32_t laid_out_for;
+    restore->now = hr_clock_now(control->clock);
+    if (hr_layout_read(control->store, &laid_out_for) != HR_OK) {
+        hr_problem_what(ret_problem, "cannot read the store");
+        hr_problem_where(ret_problem, "%s", restore->data);
+        return false;
+    }
+    restore->is_moved = laid_out_for != control->worker_count;
+    if (!load_kind(restore, HR_RECORD_LIMIT, visit_fact, "limit", ret_problem) ||
+        !load_kind(restore, HR_RECORD_LIST, visit_live, "list", ret_problem) ||
+        !load_kind(restore, HR_RECORD_SIGNAL, visit_live, "signal", ret_problem) ||
+        !load_kind(restore, HR_RECORD_COUNTER, visit_counters, "counter", ret_problem) ||
+        !load_leases(restore, ret_problem) ||
+        !load_kind(restore, HR_RECORD_REPLY, visit_replies, "reply", ret_problem) ||
+        !load_kind(restore, HR_RECORD_OWNERSHIP, visit_tenure, "partition", ret_problem) ||
+        !load_kind(restore, HR_RECORD_CAP, visit_cap, "cap", ret_problem)) {
+        return false;
+    }
+    if (restore->is_moved && !lay_out_anew(restore, ret_problem)) {
+        return false;
+    }
+    put_right(restore, life, secret);
+    return true;
+}

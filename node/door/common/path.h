@@ -1,0 +1,20 @@
+/* Path: the one spelling of a request's path, so that a limit on /login also holds for //login, /x/../login,
+ * /%6Cogin, /login;a=b and /login?a=b.
+ * Thread: any. Pure. */
+#ifndef HR_NODE_DOOR_COMMON_PATH_H
+#define HR_NODE_DOOR_COMMON_PATH_H
+
+#include "base/span.h"
+#include "limiter/policy/limit.h"
+
+/* A request target's path as it was written: without scheme and authority, query and fragment. Borrowed. */
+struct hr_span hr_http_target_path(struct hr_span target);
+
+/* The `path` attribute of a request target, which may be any bytes. The result lies in `room`, starts with '/' and is a
+ * valid attribute value (value.h).
+ *
+ * Escapes are decoded once, %2F too; a backslash is a slash; repeated slashes, dot segments and ;parameters go. Letter
+ * case and a trailing slash stay. What is still too long then is cut. O(bytes of target). */
+struct hr_span hr_http_path(struct hr_span target, char room[HR_ATTRIBUTE_VALUE_BYTES_MAX]);
+
+#endif

@@ -1,0 +1,161 @@
+/* Metrics text: what a node counts, in Prometheus' text format, version 0.0.4. Names and units follow Prometheus'
+ * conventions (`promtool check metrics` has no remark). No key of a counter is ever a label: the only labels are names
+ * out of the operator's files and out of this program. metrics_labels.h has the one metric with attribute values.
+ *
+ * Thread: any, over numbers that do not change meanwhile. Pure. Memory: the caller's. */
+#ifndef HR_NODE_METRICS_METRICS_TEXT_H
+#define HR_NODE_METRICS_METRICS_TEXT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/histogram.h"
+#include "base/span.h"
+#include "limiter/memory/accounts.h"
+#include "limiter/signal/signals.h"
+#include "limiter/stats.h"
+
+#define HR_METRICS_CONTENT_TYPE "text/plain; version=0.0.4; charset=utf-8"
+
+/* A global cap, by its hot counters here: tokens for each period, or units. */
+struct hr_metrics_cap {
+    bool is_global;
+    uint64_t share, reserve, lent, borrowed;
+};
+
+/* Another region. An age below 0 is unknown, or does not apply. */
+struct hr_metrics_region {
+    struct hr_span name;
+    bool is_expected; /* it has a weight, and was not declared lost */
+    uint32_t live_nodes;
+    hr_ns word_age_ns;                 /* since it was heard about strict caps */
+    hr_ns strict_age_ns, loose_age_ns; /* of its newest report, while such caps are in use */
+};
+
+/* One worker. */
+struct hr_metrics_shard {
+    uint64_t decisions, partitions;
+};
+
+enum hr_metrics_signal_state {
+    HR_METRICS_CLOSED = HR_BREAKER_CLOSED,
+    HR_METRICS_OPEN = HR_BREAKER_OPEN,
+    HR_METRICS_HALF_OPEN = HR_BREAKER_HALF_OPEN,
+    HR_METRICS_FRESH, /* this and the next are a gauge's */
+    HR_METRICS_STALE,
+};
+
+struct hr_metrics_signal {
+    char name[HR_ATTRIBUTE_NAME_BYTES_MAX + 1], value[HR_GAUGE_TEXT_BYTES + 1];
+    enum hr_metrics_signal_state state;
+};
+
+struct hr_metrics_limit {
+    struct hr_span name;
+    struct hr_metrics_cap cap;
+    struct hr_account_report memory;
+    uint64_t allowed, denied; /* as the limit alone would have it */
+    uint64_t shadow_denied;   /* denied while in mode shadow: the answer was not changed */
+    uint64_t canary_denied;   /* of `denied`, those of keys that a canary does not enforce */
+    enum hr_algorithm algorithm;
+    bool is_loose, is_on_trial; /* on trial: in shadow, or a canary */
+    struct hr_limit_stats stats;
+};
+
+/* A count under a name: requests by method, errors by code. */
+struct hr_metrics_tally {
+    struct hr_span name;
+    uint64_t count;
+};
+
+struct hr_metrics_tallies {
+    const struct hr_metrics_tally *at;
+    uint32_t count;
+};
+
+struct hr_metrics_use {
+    uint64_t used, max;
+};
+
+struct hr_metrics_pool {
+    struct hr_span name;
+    struct hr_metrics_use use;
+    uint32_t percent; /* of the worker whose part is fullest */
+};
+
+struct hr_metrics_memory {
+    const struct hr_metrics_pool *pools;
+    uint32_t pool_count;
+};
+
+struct hr_metrics_listener {
+    struct hr_span name; /* its key in `listen` */
+    uint64_t open, accepted, refused, requests;
+};
+
+struct hr_metrics_store {
+    uint64_t lag_ns; /* age of the oldest change that is not committed */
+    const struct hr_histogram *commits;
+    uint64_t failures, damaged_records, damaged_bytes, map_bytes, map_bytes_max;
+};
+
+struct hr_metrics_reload {
+    bool is_ok;             /* the last one */
+    uint64_t ok_at_unix_ns; /* the last that succeeded */
+    uint64_t limits_loaded;
+};
+
+struct hr_metrics_loose {
+    bool is_active, is_partitioned;
+    uint64_t counters, backlog, sent, received, failed, sent_bytes;
+};
+
+/* Hot counters (region/hot/hot.h). */
+struct hr_metrics_hot {
+    uint64_t counters, blocks;
+    uint64_t advanced, returned, lost, spent; /* units */
+};
+
+/* All is borrowed for the call. */
+struct hr_metrics_source {
+    struct hr_span version, region, node;
+    uint64_t started_at_unix_ns;
+    const struct hr_metrics_limit *limits;
+    uint32_t limit_count;
+    struct hr_metrics_limit throttle; /* of it, only the name, memory and stats are known */
+    uint64_t allowed, denied;         /* requests */
+    uint64_t rule_denials;
+    const struct hr_metrics_shard *shards;
+    uint32_t shard_count;
+    uint64_t imbalance_permille;
+    const struct hr_metrics_signal *signals;
+    uint32_t signal_count;
+    const struct hr_histogram *decisions; /* from a request's last byte to its answer's first */
+    struct hr_metrics_tallies methods, errors;
+    uint64_t degraded;                  /* decisions made without asking a counter's owner */
+    uint64_t left_out;                  /* counters and leases of other nodes for which there was no room */
+    uint64_t log_losses;                /* lines */
+    uint64_t audit_written, audit_lost; /* entries */
+    struct hr_metrics_use counters, leases, log_blocks, replies;
+    struct hr_metrics_memory memory;
+    struct hr_metrics_store store;
+    struct hr_metrics_reload reload;
+    struct hr_metrics_loose loose;
+    struct hr_metrics_hot hot;
+    const struct hr_metrics_listener *listeners;
+    uint32_t listener_count;
+    struct hr_metrics_tallies closed;        /* connections that the node closed, by reason */
+    bool has_door_fault;                     /* a reload of tokens, certificates or Envoy's config was refused */
+    const struct hr_metrics_region *regions; /* all others */
+    uint32_t region_count;
+    struct hr_metrics_tallies members; /* of the cluster, by state */
+    uint64_t view;                     /* of the members; greater after each change */
+    uint64_t clock_off_s;              /* by which the wall clock is another than the region's */
+};
+
+/* Writes the whole text at ret_text, up to `room` bytes of it. How many bytes the text has: where that is more than
+ * room, the text is not usable. room may be 0. No NUL follows. */
+size_t hr_metrics_write(const struct hr_metrics_source *source, size_t room, char *ret_text);
+
+#endif

@@ -1,0 +1,128 @@
+#include "node/metrics/observer.h"
+
+static uint32_t higher(uint32_t a, uint32_t b)
+{
+    return a > b ? a : b;
+}
+
+bool hr_has_audited_limit(const struct hr_limit_set *set)
+{
+    bool has = false;
+    for (uint32_t i = 0; i < set->limit_count; i++) {
+        has |= set->limits[i].audit;
+    }
+    return has;
+}
+
+bool hr_has_audited_rule(const struct hr_limit_set *set)
+{
+    bool has = false;
+    for (uint32_t i = 0; set->policy != NULL && i < set->policy->rule_count; i++) {
+        has |= set->policy->rules[i].audit;
+    }
+    return has;
+}
+
+static void find_audited(struct hr_observers *observers)
+{
+    bool is_wanted = false;
+    for (uint32_t i = 0; observers->set != NULL && i < observers->count; i++) {
+        is_wanted |= observers->at[i].wants_audited;
+    }
+    observers->audits_limits = is_wanted && hr_has_audited_limit(observers->set);
+    observers->audits_rules = is_wanted && hr_has_audited_rule(observers->set);
+}
+
+void hr_observers_set_rates(struct hr_observers *observers, uint32_t number, struct hr_sample_rates rates)
+{
+    uint32_t full_denied_ppm = 0;
+    observers->at[number].rates = rates;
+    for (uint32_t i = 0; i < observers->count; i++) {
+        const struct hr_observer *observer = &observers->at[i];
+        rates.admitted_ppm = higher(rates.admitted_ppm, observer->rates.admitted_ppm);
+        rates.denied_ppm = higher(rates.denied_ppm, observer->rates.denied_ppm);
+        full_denied_ppm = higher(full_denied_ppm, observer->takes_brief_denials ? 0 : observer->rates.denied_ppm);
+    }
+    observers->highest = rates;
+    observers->values_ppm = higher(rates.admitted_ppm, full_denied_ppm);
+}
+
+uint32_t hr_observers_add(struct hr_observers *observers, const struct hr_observer *observer)
+{
+    uint32_t number = observers->count++;
+    observers->at[number] = *observer;
+    hr_observers_set_rates(observers, number, observer->rates);
+    find_audited(observers);
+    return number;
+}
+
+void hr_observers_load(struct hr_observers *observers, const struct hr_limit_set *set)
+{
+    observers->set = set;
+    find_audited(observers);
+}
+
+static bool is_denial(const struct hr_decision *decision)
+{
+    bool is = !decision->allowed;
+    for (uint32_t i = 0; i < decision->row_count; i++) {
+        is |= !decision->rows[i].allowed;
+    }
+    return is;
+}
+
+static bool has_audited_row(const struct hr_decision *decision)
+{
+    bool has = false;
+    for (uint32_t i = 0; i < decision->row_count; i++) {
+        has |= decision->rows[i].limit->audit;
+    }
+    return has;
+}
+
+/* No route keeps the staged attributes, so the few requests that are observed go through the stage once more. */
+static void stage(struct hr_observers *observers, const struct hr_params *params, struct hr_observation *observation)
+{
+    struct hr_staged *staged = &observers->staged;
+    if (observation->is_throttle) {
+        staged->own_attributes[0] = (struct hr_attribute){HR_SPAN("key"), params->key};
+        observation->attributes = staged->own_attributes;
+        observation->attribute_count = 1;
+        return;
+    }
+    const struct hr_request request = hr_params_request(params, 0);
+    const struct hr_policy *policy = observers->set != NULL ? observers->set->policy : NULL;
+    hr_stage_run(policy, &request, observers->live, observation->now, staged);
+    observation->attributes = staged->attributes;
+    observation->attribute_count = staged->attribute_count;
+    observation->rule = staged->rule;
+    observation->is_audited |= staged->rule != NULL && staged->rule->audit;
+}
+
+void hr_observers_report(struct hr_observers *observers, const struct hr_final_decision *decided, struct hr_now now)
+{
+    bool is_denied = is_denial(decided->decision);
+    bool is_audited = observers->audits_limits && has_audited_row(decided->decision);
+    uint32_t highest_ppm = is_denied ? observers->highest.denied_ppm : observers->highest.admitted_ppm;
+    if (decided->draw >= highest_ppm && !is_audited && !observers->audits_rules) {
+        return;
+    }
+    struct hr_observation observation = {
+        .decision = decided->decision,
+        .cost = decided->params->cost,
+        .is_denial = is_denied,
+        .is_throttle = (decided->params->present & HR_PARAM_BIT(HR_PARAM_KEY)) != 0,
+        .is_degraded = decided->is_degraded,
+        .is_audited = is_audited,
+        .now = now,
+    };
+    stage(observers, decided->params, &observation);
+    for (uint32_t i = 0; i < observers->count; i++) {
+        const struct hr_observer *observer = &observers->at[i];
+        uint32_t rate_ppm = is_denied ? observer->rates.denied_ppm : observer->rates.admitted_ppm;
+        observation.rate_ppm = observation.is_audited && observer->wants_audited ? HR_PPM : rate_ppm;
+        if (decided->draw < observation.rate_ppm) {
+            observer->observe(observer->user, &observation);
+        }
+    }
+}

@@ -1,0 +1,113 @@
+/* Paths and values: every spelling gives one attribute, and any bytes give a valid one. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "node/door/common/path.h"
+#include "node/door/common/value.h"
+
+static void expect_path(struct hr_span target, const char *expected)
+{
+    char room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
+    struct hr_span path = hr_http_path(target, room);
+    if (!hr_span_equal(path, hr_span_of(expected))) {
+        fail_msg("%.60s gives %.*s, not %s", target.at, (int)path.bytes, path.at, expected);
+    }
+}
+
+static void spellings_give_one_path(void **state)
+{
+    (void)state;
+    static const char *const rows[][2] = {
+        {"/login", "/login"},
+        {"login", "/login"},
+        {"//login", "/login"},
+        {"/./login", "/login"},
+        {"/a/b/../../login", "/login"},
+        {"/../../login", "/login"},
+        {"/%6cogi%6E", "/login"},
+        {"/a/%2e%2E/login", "/login"},
+        {"/a%2f..%2flogin", "/login"},
+        {"/a\\..\\login", "/login"},
+        {"/login?a=/../b", "/login"},
+        {"/login#x", "/login"},
+        {"/login;a=b", "/login"},
+        {"/a/..;x/login", "/login"},
+        {"HTTP://example.com:80//login?x", "/login"},
+        {"http://example.com", "/"},
+        {"http://example.com?/a", "/"},
+        {"", "/"},
+        {"/..", "/"},
+        {"/a/", "/a/"},
+        {"/a/.", "/a/"},
+        {"/a/b/..", "/a/"},
+        {"/.../.a/a.", "/.../.a/a."},
+        {"/%252e", "/%2e"},
+        {"/%3F%3b%23", "/?;#"},
+        {"/100%/%g0/%4", "/100%/%g0/%4"},
+        {"/A+b%20c", "/A+b c"},
+        {"/caf%C3%A9", "/caf\xc3\xa9"},
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        expect_path(hr_span_of(rows[i][0]), rows[i][1]);
+    }
+}
+
+static size_t repeat(char *text, size_t used, const char *piece, size_t times)
+{
+    for (size_t i = 0; i < times * strlen(piece); i++) {
+        text[used++] = piece[i % strlen(piece)];
+    }
+    return used;
+}
+
+static void padding_hides_nothing(void **state)
+{
+    (void)state;
+    static char target[16384];
+    for (size_t depth = 330; depth < 350; depth++) {
+        for (size_t shift = 1; shift <= 3; shift++) {
+            size_t used = repeat(target, repeat(target, 0, "/", 1), "x", shift);
+            used = repeat(target, repeat(target, used, "/ab", depth), "/./..", depth + 1);
+            expect_path((struct hr_span){target, repeat(target, used, "/login", 1)}, "/login");
+        }
+    }
+    size_t used = repeat(target, repeat(target, 0, "/api/", 1), "x", 5000);
+    expect_path((struct hr_span){target, repeat(target, used, "/../login", 1)}, "/api/login");
+}
+
+static void bytes_that_are_no_text_are_escaped(void **state)
+{
+    (void)state;
+    char room[HR_ATTRIBUTE_VALUE_BYTES_MAX];
+    struct hr_span path = hr_http_path(HR_SPAN("/api/%00\xff"), room);
+    assert_true(hr_attribute_value_is_valid(path));
+    assert_memory_equal(path.at, "/api/%00%FF#", 12);
+}
+
+static void long_values_keep_their_start_and_stay_apart(void **state)
+{
+    (void)state;
+    char text[4001], one[HR_ATTRIBUTE_VALUE_BYTES_MAX], other[HR_ATTRIBUTE_VALUE_BYTES_MAX];
+    size_t bytes = repeat(text, repeat(text, 0, "\xc3\xa9", 2000), "a", 1);
+    struct hr_span first = hr_http_value((struct hr_span){text, bytes}, one);
+    text[bytes - 1] = 'b';
+    struct hr_span second = hr_http_value((struct hr_span){text, bytes}, other);
+    assert_true(hr_attribute_value_is_valid(first) && hr_attribute_value_is_valid(second));
+    assert_memory_equal(first.at, text, 990);
+    assert_false(hr_span_equal(first, second));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(spellings_give_one_path),
+        cmocka_unit_test(padding_hides_nothing),
+        cmocka_unit_test(bytes_that_are_no_text_are_escaped),
+        cmocka_unit_test(long_values_keep_their_start_and_stay_apart),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
