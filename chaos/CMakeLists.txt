@@ -3,7 +3,7 @@ headroom_layer(world FOLDERS world USES hr_storage)
 
 # The simulator, its checkers and reports; and what breaks real processes (docs/CHAOS.md).
 headroom_layer(chaos
-  FOLDERS . check live report sim
+  FOLDERS check cmd live report sim
   USES hr_world hr_command jansson)
 
 headroom_program(headroom-chaos SOURCES chaos_main.c USES hr_chaos)
@@ -13,19 +13,19 @@ install(FILES "${PROJECT_SOURCE_DIR}/deploy/completions/_headroom-chaos"
         DESTINATION "${CMAKE_INSTALL_DATADIR}/zsh/site-functions")
 install(FILES "${PROJECT_SOURCE_DIR}/docs/man/headroom-chaos.1" DESTINATION "${CMAKE_INSTALL_MANDIR}/man1")
 
-add_subdirectory(cap_sim)
+add_subdirectory(strict_sim)
 
 if(BUILD_TESTING)
   add_test(NAME chaos/fallback
-    COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/fallback.sh" "$<TARGET_FILE:headroom-chaos>" 3)
+    COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/scripts/fallback.sh" "$<TARGET_FILE:headroom-chaos>" 3)
   set_tests_properties(chaos/fallback PROPERTIES LABELS sim TIMEOUT 900)
-  add_test(NAME chaos/hot COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/hot.sh" "$<TARGET_FILE:headroom-chaos>" 2)
+  add_test(NAME chaos/hot COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/scripts/hot.sh" "$<TARGET_FILE:headroom-chaos>" 2)
   set_tests_properties(chaos/hot PROPERTIES LABELS sim TIMEOUT 900)
   find_package(Python3 REQUIRED COMPONENTS Interpreter)
   add_test(NAME chaos/scaling
-    COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/scaling.py" "$<TARGET_FILE:headroom-chaos>")
+    COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/scripts/scaling.py" "$<TARGET_FILE:headroom-chaos>")
   set_tests_properties(chaos/scaling PROPERTIES LABELS sim TIMEOUT 1800)
   add_test(NAME chaos/smoke
-    COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/smoke.sh" "$<TARGET_FILE:headroom-chaos>" 4)
+    COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/scripts/smoke.sh" "$<TARGET_FILE:headroom-chaos>" 4)
   set_tests_properties(chaos/smoke PROPERTIES LABELS sim TIMEOUT 900)
 endif()

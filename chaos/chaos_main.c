@@ -1,4 +1,4 @@
-#include "chaos/cmd_chaos.h"
+#include "chaos/cmd/cmd_chaos.h"
 
 static const struct hr_command commands[] = {
     {"links", "delay and cut the links of a local cluster", hr_chaos_links},

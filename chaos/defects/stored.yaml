@@ -1,4 +1,4 @@
-# For defects that take for stored what is not (chaos/defects.sh). Each counter is spent in one go, and refilled in ten
+# For defects that take for stored what is not (chaos/scripts/defects.sh). Each counter is spent in one go, and refilled in ten
 # seconds: what a crash makes a node forget is asked for again before it would have been there again.
 limits:
   - name: key-rps

@@ -168,7 +168,7 @@ static void a_calm_region_loses_nothing_and_every_invariant_is_asked(void **stat
     for (enum hr_check check = 0; check < HR_CHECK_COUNT; check++) {
         bool is_of_caps = check == HR_CHECK_CAP || check == HR_CHECK_RESERVE || check >= HR_CHECK_LOOSE_BOUND;
         bool needs_faults = check == HR_CHECK_CLOCKS || check == HR_CHECK_DEGRADED;
-        bool needs_load = check == HR_CHECK_BLOCKS; /* chaos/hot.sh has it */
+        bool needs_load = check == HR_CHECK_BLOCKS; /* chaos/scripts/hot.sh has it */
         if (outcome.verdicts[check].checked == 0 && !needs_faults && !is_of_caps && !needs_load) {
             fail_msg("%s was never checked", hr_check_forms[check].name);
         }

@@ -1,4 +1,4 @@
-/* Two regions that hear each other at once, or not at all. The many-region runs are chaos/cap_sim. */
+/* Two regions that hear each other at once, or not at all. The many-region runs are chaos/strict_sim. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "chaos/cmd_chaos.h"
+#include "chaos/cmd/cmd_chaos.h"
 #include "chaos/report/results_jansson.h"
 #include "node/text/value_text.h"
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# chaos/same.sh HEADROOM-CHAOS OTHER: two builds, as of two compilers, print the same for the same options.
+# chaos/scripts/same.sh HEADROOM-CHAOS OTHER: two builds, as of two compilers, print the same for the same options.
 set -eu
 
 trace() { # PROGRAM

@@ -1,10 +1,10 @@
 #!/bin/sh
-# chaos/hot.sh HEADROOM-CHAOS SEEDS: loads under which counters are hot, under scripted and random faults.
+# chaos/scripts/hot.sh HEADROOM-CHAOS SEEDS: loads under which counters are hot, under scripted and random faults.
 # A run in which no block was seen fails, because it has shown nothing.
 set -eu
 chaos=$1
 seeds=$2
-files=$(dirname -- "$0")/defects
+files=$(dirname -- "$0")/../defects
 
 sim() {
     if ! report=$("$chaos" sim --rps 3000 --lasts 50s --keys 30 --no-shrink "$@" 2>&1) ||

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <uv.h>
 
-#include "chaos/cmd_chaos.h"
+#include "chaos/cmd/cmd_chaos.h"
 #include "chaos/live/proxy_uv.h"
 #include "node/cli/local/local_links.h"
 

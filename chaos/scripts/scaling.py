@@ -1,7 +1,7 @@
 """Whether a region scales: under the same load, the busiest node must handle fewer messages, and fewer bytes, at 10
 nodes than at 3, and at 20 than at 10. Counts are the simulator's, of all that a node sends to other nodes and receives.
 
-    python3 chaos/scaling.py HEADROOM-CHAOS [--rps N]"""
+    python3 chaos/scripts/scaling.py HEADROOM-CHAOS [--rps N]"""
 import argparse
 import itertools
 import json

@@ -1,8 +1,8 @@
 /* Commands of headroom-chaos. Each is run with its own name as argv[0] and returns the exit status (enum hr_exit).
  *
  * Thread: the main one. Answers go to standard output, one line about what went wrong to standard error. */
-#ifndef HR_CHAOS_CMD_CHAOS_H
-#define HR_CHAOS_CMD_CHAOS_H
+#ifndef HR_CHAOS_CMD_CMD_CHAOS_H
+#define HR_CHAOS_CMD_CMD_CHAOS_H
 
 #include "node/cli/cmd.h"
 

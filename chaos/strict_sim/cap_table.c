@@ -1,4 +1,4 @@
-#include "chaos/cap_sim/cap_table.h"
+#include "chaos/strict_sim/cap_table.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "chaos/cap_sim/cap_world.h"
+#include "chaos/strict_sim/cap_world.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* After the last fault. First there is nothing to do, for as long as leases and quarantines may last; then all regions
  * ask for more than the cap, and are to get it; then nobody asks any more, and nothing may be left: no hot counter, and
  * no letter. */
-#include "chaos/cap_sim/cap_world.h"
+#include "chaos/strict_sim/cap_world.h"
 
 #define BIN_NS (50 * HR_NS_PER_MS) /* of cap_load.c */
 #define IDLE_NS (100 * HR_NS_PER_MS)

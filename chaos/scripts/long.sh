@@ -1,5 +1,5 @@
 #!/bin/sh
-# chaos/long.sh HEADROOM-CHAOS HOURS [FIRST]: so many simulated hours at least, seed after seed from FIRST (1000) on.
+# chaos/scripts/long.sh HEADROOM-CHAOS HOURS [FIRST]: so many simulated hours at least, seed after seed from FIRST (1000) on.
 # Each seed draws what it is about: nodes alone, one region, several, or several with caps; how many nodes and
 # workers, how many requests a second, under which limits, and which kinds of faults may strike. A busy or large cluster
 # is run for a shorter time, so that each run costs some seconds. Prints each seed that fails, with the command that
@@ -11,7 +11,7 @@ first=${3:-1000}
 seed=$first
 done_s=0
 folder=$(mktemp -d)
-examples=$(CDPATH='' cd -- "$(dirname -- "$0")/../docs/examples" && pwd)
+examples=$(CDPATH='' cd -- "$(dirname -- "$0")/../../docs/examples" && pwd)
 kinds=$("$chaos" list | awk '/^faults/ { are_faults = 1; next } NF == 0 { are_faults = 0 } are_faults { print $1 }')
 
 tell() { # what was run, by kind of cluster; then the faults that struck

@@ -1,7 +1,7 @@
 #include <assert.h>
 #include <math.h>
 
-#include "chaos/cap_sim/cap_world.h"
+#include "chaos/strict_sim/cap_world.h"
 
 #define BIN_NS (50 * HR_NS_PER_MS)
 #define MICRO UINT64_C(1000000)

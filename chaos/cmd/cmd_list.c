@@ -2,7 +2,7 @@
 
 #include "base/defect.h"
 #include "chaos/check/check.h"
-#include "chaos/cmd_chaos.h"
+#include "chaos/cmd/cmd_chaos.h"
 #include "chaos/live/scenario.h"
 #include "chaos/sim/schedule.h"
 #include "node/text/value_text.h"

@@ -6,7 +6,7 @@
 
 #include "base/defect.h"
 #include "chaos/check/customers.h"
-#include "chaos/cmd_chaos.h"
+#include "chaos/cmd/cmd_chaos.h"
 #include "chaos/report/page.h"
 #include "chaos/report/sim_text.h"
 #include "chaos/sim/limits_builtin.h"

@@ -1,11 +1,11 @@
 #!/bin/sh
-# chaos/defects.sh HEADROOM-CHAOS: a build with HEADROOM_DEFECTS has deliberate defects in it (base/defect.h). Each must
+# chaos/scripts/defects.sh HEADROOM-CHAOS: a build with HEADROOM_DEFECTS has deliberate defects in it (base/defect.h). Each must
 # be caught under the seed that is named here, or else, where a change of the protocols has shifted what happens when,
 # under one of the first so many; and under the seeds named, without any, every invariant must hold.
 set -eu
 chaos=$1
 seeds_max=40
-cd "$(dirname -- "$0")/.."
+cd "$(dirname -- "$0")/../.."
 
 # defect, seed, regions, nodes, requests a second, length, and what else
 table() {

@@ -2,7 +2,7 @@
 #ifndef HR_CHAOS_CAP_TABLE_H
 #define HR_CHAOS_CAP_TABLE_H
 
-#include "chaos/cap_sim/cap_world.h"
+#include "chaos/strict_sim/cap_world.h"
 
 /* What a scenario is held to; 0: nothing. */
 struct cap_goal {

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "chaos/cmd_chaos.h"
+#include "chaos/cmd/cmd_chaos.h"
 #include "chaos/live/run.h"
 #include "chaos/report/page.h"
 

@@ -1,10 +1,10 @@
 #!/bin/sh
-# chaos/fallback.sh HEADROOM-CHAOS SEEDS: holds limits with long periods to the fallback's bound, under scripted and
+# chaos/scripts/fallback.sh HEADROOM-CHAOS SEEDS: holds limits with long periods to the fallback's bound, under scripted and
 # random faults.
 set -eu
 chaos=$1
 seeds=$2
-files=$(dirname -- "$0")/defects
+files=$(dirname -- "$0")/../defects
 
 sim() {
     report=$("$chaos" sim --regions 1 --rps 400 --lasts 80s --route 0 --keys 10 --no-shrink \

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "chaos/cap_sim/cap_table.h"
+#include "chaos/strict_sim/cap_table.h"
 #include "region/global/strict/cap_mutant.h"
 
 #ifdef HEADROOM_MUTANTS
