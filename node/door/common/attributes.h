@@ -3,7 +3,7 @@
 #ifndef HR_NODE_DOOR_COMMON_ATTRIBUTES_H
 #define HR_NODE_DOOR_COMMON_ATTRIBUTES_H
 
-#include "node/door/http/client_address.h"
+#include "node/door/common/client_address.h"
 #include "rpc/api/fault.h"
 #include "rpc/msgpack/pack_msgpack.h"
 

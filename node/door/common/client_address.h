@@ -4,8 +4,8 @@
  * from the right, and the first address that is not a trusted proxy is the client.
  *
  * Thread: any. Pure. */
-#ifndef HR_NODE_DOOR_HTTP_CLIENT_ADDRESS_H
-#define HR_NODE_DOOR_HTTP_CLIENT_ADDRESS_H
+#ifndef HR_NODE_DOOR_COMMON_CLIENT_ADDRESS_H
+#define HR_NODE_DOOR_COMMON_CLIENT_ADDRESS_H
 
 #include "node/config/node/api_config.h"
 #include "node/door/http/request.h"

@@ -1,4 +1,4 @@
-#include "node/door/http/client_address.h"
+#include "node/door/common/client_address.h"
 
 #include <arpa/inet.h>
 
