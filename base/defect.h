@@ -25,7 +25,7 @@
     X(DENIED_CHARGES, "denied-charges", "a request that is denied is charged all the same")            \
     X(LEASE_ALONE, "lease-alone", "a node needs no majority for its lease")                            \
     X(EVICTS_EARLY, "evicts-early", "a node is replaced before its lease is over")                     \
-    X(CHARTER_OLDER, "charter-older", "of two charters the older holds, if it is heard of later")      \
+    X(MAP_OLDER, "charter-older", "of two charters the older holds, if it is heard of later")          \
     X(HANDOVER_LOSES, "handover-loses", "a hand-over takes no counters with it")                       \
     X(COPY_DROPPED, "copy-dropped", "a standby gets no copies")                                        \
     X(STANDBY_SPARED, "standby-spared", "an owner that is cut off goes on without its standby")        \
@@ -45,7 +45,7 @@
     X(RECALL_SKIPPED, "recall-skipped", "an owner answers without recalling outstanding units")        \
     X(BLOCK_MOVES, "block-moves", "a hand-over does not wait for outstanding blocks")                  \
     X(DENIAL_STAYS, "denial-stays", "a node goes on denying for a bucket that has refilled")           \
-    X(FACT_OLDER, "fact-older", "of two versions of a fact the older holds")                           \
+    X(MAP_ENTRY_OLDER, "fact-older", "of two versions of a fact the older holds")                      \
     X(NEVER_REFUTES, "never-refutes", "a node does not deny that it is dead")                          \
     X(USAGE_TWICE, "usage-twice", "a loose cap books another region's usage twice")                    \
     X(USAGE_ECHOED, "usage-echoed", "a region reports imported usage as its own")                      \

@@ -3,11 +3,11 @@
 #include <assert.h>
 #include <string.h>
 
-/* A letter lies behind this, padded to a multiple of 8. */
+/* A message lies behind this, padded to a multiple of 8. */
 struct head {
     uint32_t bytes;
     uint8_t kind;
-    uint8_t skips; /* there is no letter here: the next one is at the memory's start */
+    uint8_t skips; /* there is no message here: the next one is at the memory's start */
     uint8_t unused[2];
 };
 
@@ -36,7 +36,7 @@ static uint64_t place_of(const struct hr_ring *ring, uint64_t position)
     return position & (ring->bytes_max - 1);
 }
 
-/* How much of the memory's end must be skipped before a letter that takes `need`. */
+/* How much of the memory's end must be skipped before a message that takes `need`. */
 static uint64_t skip_of(const struct hr_ring *ring, uint64_t need)
 {
     uint64_t place = place_of(ring, ring->put);
@@ -51,7 +51,7 @@ static bool has_room(const struct hr_ring *ring, uint64_t need)
 
 bool hr_ring_has_room(struct hr_ring *ring, size_t bytes)
 {
-    if (bytes > hr_ring_letter_bytes_max((uint32_t)ring->bytes_max)) {
+    if (bytes > hr_ring_message_bytes_max((uint32_t)ring->bytes_max)) {
         return false;
     }
     if (!has_room(ring, padded(bytes))) {
@@ -110,7 +110,7 @@ bool hr_ring_next(struct hr_ring *ring, uint8_t *ret_kind, struct hr_span *ret_b
         return false;
     }
     memcpy(&head, ring->memory + place_of(ring, ring->taken), sizeof(head));
-    if (head.skips != 0) { /* a letter follows it: both were published together */
+    if (head.skips != 0) { /* a message follows it: both were published together */
         ring->taken += ring->bytes_max - place_of(ring, ring->taken);
         memcpy(&head, ring->memory, sizeof(head));
     }

@@ -1,15 +1,15 @@
-/* Ring: letters from one thread to one other, through bounded memory, without a lock.
+/* Ring: messages from one thread to one other, through bounded memory, without a lock.
  *
  * One thread puts, one takes. What is put is seen by the other side when it is published, all of it together; what was
  * taken is given back when the taker finds nothing more. Each side writes one cache line that the other reads, and no
  * more than once for a batch (Lamport 1983; the cached positions are those of Giacomoni, Moseley and Vachharajani
  * 2008).
  *
- * Letters lie in one piece: where the rest of the memory is too short, it is skipped. A ring that has run empty begins
+ * Messages lie in one piece: where the rest of the memory is too short, it is skipped. A ring that has run empty begins
  * at its start again once it has come some way, so that a little traffic stays in a little memory.
  *
  * Thread: put, has_room and publish are one thread's, has_next and next are one other's. Pure. Memory: handed in.
- * O(letter). */
+ * O(message). */
 #ifndef HR_BASE_RING_H
 #define HR_BASE_RING_H
 
@@ -40,25 +40,25 @@ struct hr_ring {
 #define HR_RING_BYTES_MIN 1024U
 void hr_ring_init(struct hr_ring *ring, void *memory, uint32_t bytes_max);
 
-/* The longest letter that a ring of so many bytes holds: one of this length finds room in every ring that is empty. */
-static inline size_t hr_ring_letter_bytes_max(uint32_t bytes_max)
+/* The longest message that a ring of so many bytes holds: one of this length finds room in every ring that is empty. */
+static inline size_t hr_ring_message_bytes_max(uint32_t bytes_max)
 {
     return bytes_max / 2 - 16;
 }
 
-/* Is there room for a letter of so many bytes? */
+/* Is there room for a message of so many bytes? */
 bool hr_ring_has_room(struct hr_ring *ring, size_t bytes);
 
-/* Copies a letter. False: there is no room, and nothing was put. */
+/* Copies a message. False: there is no room, and nothing was put. */
 bool hr_ring_put(struct hr_ring *ring, uint8_t kind, struct hr_span body);
 
 /* Lets the other side see what was put. True: something was. */
 bool hr_ring_publish(struct hr_ring *ring);
 
-/* Is there a letter? The last one's memory is given back. */
+/* Is there a message? The last one's memory is given back. */
 bool hr_ring_has_next(struct hr_ring *ring);
 
-/* The next letter; good until the next call, or has_next. False: there is none. */
+/* The next message; good until the next call, or has_next. False: there is none. */
 bool hr_ring_next(struct hr_ring *ring, uint8_t *ret_kind, struct hr_span *ret_body);
 
 #endif

@@ -96,7 +96,7 @@ static void open_subject(struct subject *subject, enum hr_durability durability)
         (void)fprintf(stderr, "bench_shard: the shard does not start\n");
         exit(1);
     }
-    subject->session.stencil = hr_shard_template(subject->shard);
+    subject->session.template = hr_shard_template(subject->shard);
 }
 
 /* As `headroom bench` sends them. */

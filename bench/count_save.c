@@ -60,9 +60,9 @@ static void charge(struct hr_limiter *limiter, uint32_t key, struct hr_now now)
 
 static uint32_t drain(struct hr_limiter *limiter, struct hr_now now)
 {
-    static struct hr_counter_snapshot image;
+    static struct hr_counter_snapshot snapshot;
     uint32_t count = 0;
-    while (hr_limiter_next_changed(limiter, now, &image)) {
+    while (hr_limiter_next_changed(limiter, now, &snapshot)) {
         count++;
     }
     return count;

@@ -38,7 +38,7 @@ static void transmit(struct gossip_net *net, uint32_t from, uint32_t to, struct 
     link->spread_ns = (is_near ? net->near_max : net->far_max) - link->delay_ns;
     link->loss_ppm = net->loss_milli * HR_SIM_PPM_PER_MILLE;
     link->twice_ppm = net->twice_milli * HR_SIM_PPM_PER_MILLE;
-    hr_net_send(net->links, &(struct hr_sim_packet){from, to, HR_LANE_GOSSIP, packet}, net->now);
+    hr_net_send(net->links, &(struct hr_sim_packet){from, to, HR_CHANNEL_GOSSIP, packet}, net->now);
 }
 
 /* GOSSIP_NET_NODES_MAX: nobody is there. */
@@ -65,13 +65,13 @@ void gossip_net_flush(struct gossip_net *net, uint32_t index)
     static uint8_t packet[HR_PACKET_BYTES_MAX];
     struct gossip_net_node *node = &net->nodes[index];
     const struct hr_members *members = hr_swim_members(node->swim);
-    struct hr_peer_message letter;
-    while (hr_outbox_next(&node->outbox, &letter)) {
-        struct hr_span address = letter.address;
-        if (letter.to != 0) {
-            address = hr_span_of(members->all[hr_members_find(members, letter.to)].gossip);
+    struct hr_peer_message message;
+    while (hr_outbox_next(&node->outbox, &message)) {
+        struct hr_span address = message.address;
+        if (message.to != 0) {
+            address = hr_span_of(members->all[hr_members_find(members, message.to)].gossip);
         }
-        size_t bytes = hr_envelope_seal(&node->envelope, &letter, members, packet);
+        size_t bytes = hr_envelope_seal(&node->envelope, &message, members, packet);
         uint32_t to = node_at(net, address);
         if (bytes > 0 && to != GOSSIP_NET_NODES_MAX) {
             transmit(net, index, to, (struct hr_span){(const char *)packet, bytes});
@@ -118,7 +118,7 @@ uint32_t gossip_net_add(struct gossip_net *net, const char *region, const char *
     (void)snprintf(node->cluster, sizeof(node->cluster), "test");
     (void)snprintf(node->secret, sizeof(node->secret), "0123456789abcdef");
     (void)snprintf(node->address, sizeof(node->address), "tcp://node-%u:7401", index);
-    node->life = 1;
+    node->boot = 1;
     node->clock_offset = (hr_ns)hr_rng_below(&net->rng, 1000000) * HR_NS_PER_S;
     return index;
 }
@@ -144,7 +144,7 @@ static void make_swim(struct gossip_net *net, struct gossip_net_node *node, stru
 {
     struct hr_span seeds[4];
     struct hr_swim_config config = {.seeds = seeds, .rng_seed = hr_rng_next(&net->rng), .timings = net->timings};
-    config.self.incarnation = node->life;
+    config.self.incarnation = node->boot;
     config.self.weight = 1;
     (void)snprintf(config.self.name, sizeof(config.self.name), "%s", node->name);
     (void)snprintf(config.self.region, sizeof(config.self.region), "%s", node->region);
@@ -171,7 +171,7 @@ static void lay_out(struct gossip_net *net, struct gossip_net_node *node, struct
         .secret = &secret,
         .cluster = hr_span_of(node->cluster),
         .self = hr_member_id(hr_span_of(node->region), hr_span_of(node->name)),
-        .life = node->life,
+        .boot = node->boot,
     };
     hr_outbox_init(&node->outbox, OUTBOX_BYTES, bump);
     hr_envelope_init(&node->envelope, &config, bump);
@@ -203,7 +203,7 @@ void gossip_net_crash(struct gossip_net *net, uint32_t index)
 
 void gossip_net_restart(struct gossip_net *net, uint32_t index)
 {
-    net->nodes[index].life++;
+    net->nodes[index].boot++;
     gossip_net_start(net, index);
 }
 

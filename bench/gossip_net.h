@@ -24,7 +24,7 @@ struct gossip_net_node {
     char address[48];       /* tcp://node-INDEX:7401 */
     char seeds[4][48];      /* addresses; the first empty one ends them */
     const char *regions[2]; /* that it knows; none: any */
-    uint64_t life;
+    uint64_t boot;
     hr_ns clock_offset;    /* its steady clock shows the network's time and this */
     bool is_up, is_paused; /* paused: packets wait for it, its time stands still for it */
     void *memory;

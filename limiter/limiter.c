@@ -30,8 +30,8 @@ static struct hr_limiter *lay_out(const struct hr_limiter_sizes *sizes, struct h
     uint32_t reserve_count = sizes->reserves_max + 1;
     struct hr_reserve *reserves = hr_bump_take(bump, reserve_count, sizeof(*reserves), 64);
     hr_reserve_pool_init(&parts->reserves, reserves, reserve_count);
-    hr_allocation_pool_init(&parts->stakes, sizes->shares_max, bump);
-    parts->versions.has_stakes = sizes->shares_max > 0;
+    hr_allocation_pool_init(&parts->allocations, sizes->shares_max, bump);
+    parts->versions.has_allocations = sizes->shares_max > 0;
     parts->forgotten.ids = hr_bump_take(bump, sizes->saves ? HR_FORGOTTEN_MAX : 0, sizeof(struct hr_id128), 64);
     hr_budget_init(&parts->budget, sizes->limits_max, bump);
     parts->stats.by_account = hr_bump_take(bump, parts->budget.account_count_max, sizeof(struct hr_limit_stats), 64);
@@ -70,7 +70,7 @@ struct hr_limiter *hr_limiter_init(const struct hr_limiter_sizes *sizes, const s
     *limiter = parts;
     limiter->counter_secret = hr_hash_subkey(secret, "counter", 7);
     limiter->lease_secret = hr_hash_subkey(secret, "lease", 5);
-    limiter->spot_key = hr_hash_subkey(secret, "on the spot", 11);
+    limiter->inline_key = hr_hash_subkey(secret, "on the spot", 11);
     return limiter;
 }
 
@@ -220,7 +220,7 @@ static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
         return false;
     }
     struct hr_version *version = hr_limiter_bring_up_to_date(limiter, cell, context);
-    hr_versions_keep_spot(&limiter->versions, cell->version, limiter->sweep_pass);
+    hr_versions_keep_inline(&limiter->versions, cell->version, limiter->sweep_pass);
     if (version == NULL) {
         return forget(limiter, cell, &limiter->versions.versions[cell->version], context);
     }
@@ -251,7 +251,7 @@ HR_APART void hr_limiter_sweep_cells(struct hr_limiter *limiter, uint64_t cells,
             limiter->sweep_pass++;
             hr_stats_end_pass(&limiter->stats);
             hr_versions_free_passed(&limiter->versions, limiter->sweep_pass);
-            hr_versions_free_idle_spots(&limiter->versions, limiter->sweep_pass);
+            hr_versions_free_idle_inline_rules(&limiter->versions, limiter->sweep_pass);
         }
     }
 }
@@ -399,7 +399,7 @@ struct hr_limiter_usage hr_limiter_usage(const struct hr_limiter *limiter)
         .leases_max = limiter->sizes.leases_max,
         .log_blocks = limiter->sizes.log_blocks_max - hr_log_pool_available(&limiter->logs),
         .log_blocks_max = limiter->sizes.log_blocks_max,
-        .shares = limiter->stakes.used,
+        .shares = limiter->allocations.used,
         .shares_max = limiter->sizes.shares_max,
     };
 }

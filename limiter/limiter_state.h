@@ -34,12 +34,12 @@ struct hr_touched {
     struct hr_version *version; /* once open, the variant that applies */
     struct hr_id128 id;
     struct hr_terms terms;
-    struct hr_cell *cell;        /* NULL: the counter is not in the table */
-    union hr_state fresh;        /* its state then; or the copy that is looked at until it is charged */
-    union hr_state *state;       /* in the cell, or fresh */
-    uint64_t cost;               /* what the request costs this counter */
-    struct hr_allocation *stake; /* of a global cap; else NULL */
-    uint64_t twin_spent;         /* of a retry budget's other counter (retry_row.h) */
+    struct hr_cell *cell;             /* NULL: the counter is not in the table */
+    union hr_state fresh;             /* its state then; or the copy that is looked at until it is charged */
+    union hr_state *state;            /* in the cell, or fresh */
+    uint64_t cost;                    /* what the request costs this counter */
+    struct hr_allocation *allocation; /* of a global cap; else NULL */
+    uint64_t twin_spent;              /* of a retry budget's other counter (retry_row.h) */
     struct hr_penalty_effect standing;
     enum hr_mode mode;
     uint16_t slowed_from; /* once charged: as in hr_taken */
@@ -74,7 +74,7 @@ struct hr_refresh {
 
 struct hr_limiter {
     struct hr_limiter_sizes sizes;
-    struct hr_hash_key counter_secret, lease_secret, spot_key;
+    struct hr_hash_key counter_secret, lease_secret, inline_key;
     const struct hr_limit_set *set; /* NULL: none yet */
     hr_ns steady;                   /* the latest yet: time for rates never runs backwards */
     struct hr_wall wall;            /* the last that was told, or what was believed instead */
@@ -83,7 +83,7 @@ struct hr_limiter {
     struct hr_log_pool logs;
     struct hr_lease_pool leases;
     struct hr_reserve_pool reserves;
-    struct hr_allocation_pool stakes;
+    struct hr_allocation_pool allocations;
     struct hr_usage_pool usage;
     struct hr_forgotten forgotten;
     struct hr_journal journal;
@@ -264,29 +264,29 @@ static inline void hr_limiter_refresh_cell(struct hr_limiter *limiter, struct hr
     }
 }
 
-/* The cell's image, with no units ahead. False: the counter's limit is gone, or it is one that keeps nothing of its
+/* The cell's snapshot, with no units ahead. False: the counter's limit is gone, or it is one that keeps nothing of its
  * own. */
 bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context,
-                            struct hr_counter_snapshot *image);
+                            struct hr_counter_snapshot *snapshot);
 
-/* Puts a counter back as its image says, without its units ahead: hr_limiter_restore in two steps. */
-HR_MUST enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr_counter_snapshot *image,
+/* Puts a counter back as its snapshot says, without its units ahead: hr_limiter_restore in two steps. */
+HR_MUST enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                                              int64_t elapsed_ns, struct hr_context *context, struct hr_cell **ret_cell);
 
 /* Two steps of that. check finds the limit in force and validates the snapshot. decode fills an untouched state, and
  * requires free blocks for a log. */
-HR_MUST enum hr_err hr_limiter_check_snapshot(struct hr_limiter *limiter, const struct hr_counter_snapshot *image,
+HR_MUST enum hr_err hr_limiter_check_snapshot(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                                               struct hr_version **ret_version);
-void hr_limiter_decode_snapshot(const struct hr_counter_snapshot *image, struct hr_version *version, int64_t elapsed_ns,
-                                struct hr_context *context, union hr_state *state);
+void hr_limiter_decode_snapshot(const struct hr_counter_snapshot *snapshot, struct hr_version *version,
+                                int64_t elapsed_ns, struct hr_context *context, union hr_state *state);
 
 /* Charges units that may have been spent, at most all that there is, to a cell of the version in force. A log for which
  * there is no block stays as it is. */
 void hr_limiter_charge_ahead(struct hr_cell *cell, struct hr_version *version, uint64_t units,
                              struct hr_context *context);
 
-/* Frees idle ones among the next stakes. */
-void hr_limiter_sweep_allocations(struct hr_limiter *limiter, uint32_t stakes, struct hr_now now);
+/* Frees idle ones among the next allocations. */
+void hr_limiter_sweep_allocations(struct hr_limiter *limiter, uint32_t allocations, struct hr_now now);
 
 /* Moves a cell to a version that may belong to another account. */
 static inline void hr_limiter_set_version(struct hr_limiter *limiter, struct hr_cell *cell,
@@ -309,13 +309,14 @@ static inline void hr_limiter_erase_cell(struct hr_limiter *limiter, struct hr_c
 /* Sweeps the next cells at a settled now. Pointers to cells end. */
 void hr_limiter_sweep_cells(struct hr_limiter *limiter, uint64_t cells, struct hr_now now);
 
-/* A touched counter with its stake. */
+/* A touched counter with its allocation. */
 static inline struct hr_staked hr_limiter_staked(const struct hr_touched *touched, const struct hr_context *context)
 {
-    return (struct hr_staked){touched->stake, &touched->version->cap, &touched->version->rule, touched->state, context};
+    return (struct hr_staked){touched->allocation, &touched->version->cap, &touched->version->rule, touched->state,
+                              context};
 }
 
-/* Is its stake all that there is of a counter of this version? Else it has a cell in the table. */
+/* Is its allocation all that there is of a counter of this version? Else it has a cell in the table. */
 static inline bool hr_limiter_has_no_cell(const struct hr_version *version)
 {
     return version->cap.kind == HR_ALLOCATION_SHARE || version->cap.kind == HR_ALLOCATION_ESCROW;

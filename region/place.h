@@ -44,8 +44,8 @@ struct hr_heard {
 /* Two clocks' rates differ by less than one part of so many: each may be 1000 ppm off, either way. */
 #define HR_CLOCKS_APART 500
 
-/* How old a letter is at most. Its sender had had this node's `stamp` for `ago_ns` when it wrote it; in the rest of the
- * time since the stamp, on this node's clock, the letter may have been on its way. Below 0: that cannot be. */
+/* How old a message is at most. Its sender had had this node's `stamp` for `ago_ns` when it wrote it; in the rest of
+ * the time since the stamp, on this node's clock, the message may have been on its way. Below 0: that cannot be. */
 static inline hr_ns hr_heard_age(hr_ns stamp, hr_ns ago_ns, hr_ns now)
 {
     hr_ns since = now - stamp;
@@ -53,7 +53,7 @@ static inline hr_ns hr_heard_age(hr_ns stamp, hr_ns ago_ns, hr_ns now)
 }
 
 /* Who tells. `of` is a function of the partition and the time, cheap enough for every request; `heard` is asked for
- * each letter. */
+ * each message. */
 struct hr_places {
     struct hr_place (*of)(const void *teller, uint32_t partition, hr_ns now);
     struct hr_heard (*heard)(const void *teller, uint64_t member, hr_ns now);

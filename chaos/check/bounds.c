@@ -19,7 +19,7 @@
 /* A hold of a request that was denied is given back by then, where nothing strikes. */
 #define GIVEN_BACK_NS (200 * HR_NS_PER_MS)
 
-/* So long after the last fault every letter that it held back has come. */
+/* So long after the last fault every message that it held back has come. */
 #define LATE_NS (5 * HR_NS_PER_S)
 
 /* An answer takes less than this, where nothing strikes. */
@@ -189,8 +189,8 @@ static struct hr_rule reserve_rule(const struct hr_limit *limit, uint32_t region
 {
     struct hr_rule reserve = limit->rule;
     bool is_shared = limit->scope == HR_SCOPE_GLOBAL && regions > 1 && is_bucket(&limit->rule);
-    uint64_t home = limit->rule.capacity / regions, kept = home * limit->reserve_ppm / HR_PPM;
-    if (!is_shared || limit->rule.rate > UINT32_MAX || home < 2 || kept < 2) {
+    uint64_t base_share = limit->rule.capacity / regions, kept = base_share * limit->reserve_ppm / HR_PPM;
+    if (!is_shared || limit->rule.rate > UINT32_MAX || base_share < 2 || kept < 2) {
         return (struct hr_rule){.algorithm = HR_TOKEN_BUCKET};
     }
     reserve.rate = limit->rule.rate * limit->reserve_ppm / HR_PPM;
@@ -645,7 +645,7 @@ void hr_bounds_condition(struct hr_bounds *bounds, uint32_t index, const struct 
     }
 }
 
-void hr_bounds_end_life(struct hr_bounds *bounds, uint32_t node)
+void hr_bounds_end_boot(struct hr_bounds *bounds, uint32_t node)
 {
     const struct hr_key_space *universe = bounds->config.universe;
     bounds->regions[node / bounds->config.nodes].outage.restarts++;

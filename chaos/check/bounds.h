@@ -127,7 +127,7 @@ void hr_bounds_condition(struct hr_bounds *bounds, uint32_t index, const struct 
                          hr_ns at);
 
 /* The node's process has ended: what it decided alone is forgotten. */
-void hr_bounds_end_life(struct hr_bounds *bounds, uint32_t node);
+void hr_bounds_end_boot(struct hr_bounds *bounds, uint32_t node);
 
 /* Has nothing struck, started or moved in the region since then, nor lately before? */
 bool hr_bounds_was_calm(const struct hr_bounds *bounds, uint32_t region, hr_ns since);

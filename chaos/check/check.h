@@ -36,7 +36,7 @@
     X(VIEWS, "views-agree", "after the faults, nodes agree on members and owners in time")                          \
     X(HOLDS, "holds-end", "after the faults, every hold is committed or aborted")                                   \
     X(BLOCKS, "blocks-covered", "the owner of a hot counter accounts for every block that may still be spent")      \
-    X(FACTS, "facts-agree", "replicated entries never revert, and reach every node after the faults")               \
+    X(MAP_ENTRIES, "facts-agree", "replicated entries never revert, and reach every node after the faults")         \
     X(CAP, "cap-holds", "all regions together never exceed a strict cap, in any interval")                          \
     X(RESERVE, "reserve-serves", "a healthy region can always use its reserve of a strict cap")                     \
     X(HEALS, "heals", "after the faults, every node answers and every counter matches its model")                   \

@@ -59,7 +59,7 @@ static struct attribute *attribute_of(struct maker *maker, struct hr_span name)
     return attribute;
 }
 
-/* A value that the pattern matches: a star stands for one letter, a network for its first address. */
+/* A value that the pattern matches: a star stands for one message, a network for its first address. */
 static void write_value(const struct hr_pattern *pattern, char ret_value[VALUE_BYTES_MAX])
 {
     if (pattern->kind == HR_MATCH_CIDR) {

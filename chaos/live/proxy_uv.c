@@ -15,7 +15,7 @@ struct piece {
     struct piece *next;
     uv_write_t write;
     struct pair *pair;
-    enum hr_proxy_way way;
+    enum hr_proxy_direction direction;
     uint64_t due_ms; /* on the loop's clock */
     size_t bytes;
     char at[];
@@ -65,7 +65,7 @@ struct hr_proxy {
     void *user;
 };
 
-static void pump(struct pair *pair, enum hr_proxy_way way);
+static void pump(struct pair *pair, enum hr_proxy_direction direction);
 
 /* --- faults --- */
 
@@ -80,10 +80,10 @@ static struct source *find_source(struct hr_proxy *proxy, struct in_addr from)
     return NULL;
 }
 
-static const struct hr_proxy_fault *fault_of(const struct pair *pair, enum hr_proxy_way way)
+static const struct hr_proxy_fault *fault_of(const struct pair *pair, enum hr_proxy_direction direction)
 {
     const struct source *source = find_source(pair->proxy, pair->from);
-    return source != NULL ? &source->faults[way] : &pair->proxy->faults[way];
+    return source != NULL ? &source->faults[direction] : &pair->proxy->faults[direction];
 }
 
 /* --- the end --- */
@@ -166,34 +166,34 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buffer)
     *buffer = uv_buf_init(pair->proxy->buffer, READ_BYTES);
 }
 
-static enum hr_proxy_way way_of(const struct pair *pair, const uv_stream_t *end)
+static enum hr_proxy_direction way_of(const struct pair *pair, const uv_stream_t *end)
 {
     return end == (const uv_stream_t *)&pair->ends[HR_PROXY_OUT] ? HR_PROXY_OUT : HR_PROXY_BACK;
 }
 
 /* When what is read now is to be written: never before what was read earlier. */
-static uint64_t due_ms(const struct pair *pair, enum hr_proxy_way way)
+static uint64_t due_ms(const struct pair *pair, enum hr_proxy_direction direction)
 {
-    const struct hr_proxy_fault *fault = fault_of(pair, way);
+    const struct hr_proxy_fault *fault = fault_of(pair, direction);
     struct hr_proxy *proxy = pair->proxy;
     hr_ns delay_ns = fault->delay_ns;
     delay_ns += fault->jitter_ns > 0 ? hr_random_between(&proxy->rng, 0, fault->jitter_ns) : 0;
     if (fault->loss_ppm > 0 && hr_rng_chance(&proxy->rng, fault->loss_ppm, MILLION)) {
         delay_ns += HR_PROXY_RETRANSMIT_NS;
-        proxy->counts.lost[way]++;
+        proxy->counts.lost[direction]++;
     }
     return uv_now(proxy->config.loop) + (uint64_t)hr_ms_ceil(delay_ns);
 }
 
 /* False: no memory. */
-static bool hold(struct pair *pair, enum hr_proxy_way way, const char *at, size_t bytes)
+static bool hold(struct pair *pair, enum hr_proxy_direction direction, const char *at, size_t bytes)
 {
-    struct flow *flow = &pair->flows[way];
+    struct flow *flow = &pair->flows[direction];
     struct piece *piece = malloc(sizeof(*piece) + bytes);
     if (piece == NULL) {
         return false;
     }
-    *piece = (struct piece){.pair = pair, .way = way, .due_ms = due_ms(pair, way), .bytes = bytes};
+    *piece = (struct piece){.pair = pair, .direction = direction, .due_ms = due_ms(pair, direction), .bytes = bytes};
     if (bytes > 0) {
         memcpy(piece->at, at, bytes);
     }
@@ -206,25 +206,25 @@ static bool hold(struct pair *pair, enum hr_proxy_way way, const char *at, size_
 static void on_read(uv_stream_t *end, ssize_t count, const uv_buf_t *buffer)
 {
     struct pair *pair = end->data;
-    enum hr_proxy_way way = way_of(pair, end);
+    enum hr_proxy_direction direction = way_of(pair, end);
     if (count == 0) {
         return; /* nothing yet */
     }
     bool is_end = count == UV_EOF;
-    if ((count < 0 && !is_end) || !hold(pair, way, buffer->base, is_end ? 0 : (size_t)count)) {
+    if ((count < 0 && !is_end) || !hold(pair, direction, buffer->base, is_end ? 0 : (size_t)count)) {
         close_pair(pair); /* a reset on one side is one on the other */
         return;
     }
-    if (is_end || pair->flows[way].held >= HR_PROXY_HELD_BYTES_MAX) {
+    if (is_end || pair->flows[direction].held >= HR_PROXY_HELD_BYTES_MAX) {
         (void)uv_read_stop(end); /* it always works */
-        pair->flows[way].is_stopped = !is_end;
+        pair->flows[direction].is_stopped = !is_end;
     }
-    pump(pair, way);
+    pump(pair, direction);
 }
 
-static void start_reading(struct pair *pair, enum hr_proxy_way way)
+static void start_reading(struct pair *pair, enum hr_proxy_direction direction)
 {
-    if (!pair->is_closing && uv_read_start((uv_stream_t *)&pair->ends[way], on_alloc, on_read) != 0) {
+    if (!pair->is_closing && uv_read_start((uv_stream_t *)&pair->ends[direction], on_alloc, on_read) != 0) {
         close_pair(pair);
     }
 }
@@ -235,10 +235,10 @@ static void on_written(uv_write_t *write, int status)
 {
     struct piece *piece = write->data;
     struct pair *pair = piece->pair;
-    struct flow *flow = &pair->flows[piece->way];
-    enum hr_proxy_way way = piece->way;
+    struct flow *flow = &pair->flows[piece->direction];
+    enum hr_proxy_direction direction = piece->direction;
     flow->held -= piece->bytes;
-    pair->proxy->counts.bytes[way] += status == 0 ? piece->bytes : 0;
+    pair->proxy->counts.bytes[direction] += status == 0 ? piece->bytes : 0;
     free(piece);
     if (pair->is_closing) {
         return;
@@ -249,7 +249,7 @@ static void on_written(uv_write_t *write, int status)
     }
     if (flow->is_stopped && flow->held < HR_PROXY_HELD_BYTES_MAX / 2) {
         flow->is_stopped = false;
-        start_reading(pair, way);
+        start_reading(pair, direction);
     }
 }
 
@@ -257,7 +257,7 @@ static void on_shut_down(uv_shutdown_t *request, int status)
 {
     (void)status;
     struct pair *pair = request->handle->data;
-    enum hr_proxy_way other = way_of(pair, request->handle);
+    enum hr_proxy_direction other = way_of(pair, request->handle);
     pair->flows[other == HR_PROXY_OUT ? HR_PROXY_BACK : HR_PROXY_OUT].is_ended = true;
     free(request);
     close_if_done(pair);
@@ -275,7 +275,7 @@ static void shut_down(struct pair *pair, uv_stream_t *to)
 
 static void send_piece(struct pair *pair, struct piece *piece)
 {
-    uv_stream_t *to = (uv_stream_t *)&pair->ends[piece->way == HR_PROXY_OUT ? HR_PROXY_BACK : HR_PROXY_OUT];
+    uv_stream_t *to = (uv_stream_t *)&pair->ends[piece->direction == HR_PROXY_OUT ? HR_PROXY_BACK : HR_PROXY_OUT];
     if (piece->bytes == 0) {
         free(piece);
         shut_down(pair, to);
@@ -284,7 +284,7 @@ static void send_piece(struct pair *pair, struct piece *piece)
     const uv_buf_t buffer = uv_buf_init(piece->at, (unsigned)piece->bytes);
     piece->write.data = piece;
     if (uv_write(&piece->write, to, &buffer, 1, on_written) != 0) {
-        pair->flows[piece->way].held -= piece->bytes;
+        pair->flows[piece->direction].held -= piece->bytes;
         free(piece);
         close_pair(pair);
     }
@@ -302,9 +302,9 @@ static void on_timer(uv_timer_t *timer)
 static void set_timer(struct pair *pair)
 {
     uint64_t now = uv_now(pair->proxy->config.loop), first = UINT64_MAX;
-    for (enum hr_proxy_way way = HR_PROXY_OUT; way <= HR_PROXY_BACK; way++) {
-        const struct piece *piece = pair->flows[way].first;
-        if (piece != NULL && !fault_of(pair, way)->is_cut && piece->due_ms < first) {
+    for (enum hr_proxy_direction direction = HR_PROXY_OUT; direction <= HR_PROXY_BACK; direction++) {
+        const struct piece *piece = pair->flows[direction].first;
+        if (piece != NULL && !fault_of(pair, direction)->is_cut && piece->due_ms < first) {
             first = piece->due_ms;
         }
     }
@@ -314,11 +314,11 @@ static void set_timer(struct pair *pair)
 }
 
 /* Writes all that is due. */
-static void pump(struct pair *pair, enum hr_proxy_way way)
+static void pump(struct pair *pair, enum hr_proxy_direction direction)
 {
-    struct flow *flow = &pair->flows[way];
+    struct flow *flow = &pair->flows[direction];
     uint64_t now = uv_now(pair->proxy->config.loop);
-    while (!pair->is_closing && pair->is_connected && !fault_of(pair, way)->is_cut && flow->first != NULL &&
+    while (!pair->is_closing && pair->is_connected && !fault_of(pair, direction)->is_cut && flow->first != NULL &&
            flow->first->due_ms <= now) {
         struct piece *piece = flow->first;
         flow->first = piece->next;
@@ -355,10 +355,10 @@ static struct pair *new_pair(struct hr_proxy *proxy)
     }
     pair->proxy = proxy;
     pair->handles = 3;
-    for (int way = 0; way < 2; way++) {
-        (void)uv_tcp_init(proxy->config.loop, &pair->ends[way]); /* takes nothing from the system yet */
-        pair->ends[way].data = pair;
-        pair->flows[way].end = &pair->flows[way].first;
+    for (int direction = 0; direction < 2; direction++) {
+        (void)uv_tcp_init(proxy->config.loop, &pair->ends[direction]); /* takes nothing from the system yet */
+        pair->ends[direction].data = pair;
+        pair->flows[direction].end = &pair->flows[direction].first;
     }
     (void)uv_timer_init(proxy->config.loop, &pair->timer);
     pair->timer.data = pair;
@@ -455,21 +455,21 @@ uint16_t hr_proxy_port(const struct hr_proxy *proxy)
     return proxy->port;
 }
 
-static void pump_all(struct hr_proxy *proxy, enum hr_proxy_way way)
+static void pump_all(struct hr_proxy *proxy, enum hr_proxy_direction direction)
 {
     for (struct pair *pair = proxy->pairs, *next; pair != NULL; pair = next) {
         next = pair->next;
-        pump(pair, way);
+        pump(pair, direction);
     }
 }
 
-void hr_proxy_set(struct hr_proxy *proxy, enum hr_proxy_way way, struct hr_proxy_fault fault)
+void hr_proxy_set(struct hr_proxy *proxy, enum hr_proxy_direction direction, struct hr_proxy_fault fault)
 {
-    proxy->faults[way] = fault;
-    pump_all(proxy, way);
+    proxy->faults[direction] = fault;
+    pump_all(proxy, direction);
 }
 
-enum hr_err hr_proxy_set_from(struct hr_proxy *proxy, struct in_addr from, enum hr_proxy_way way,
+enum hr_err hr_proxy_set_from(struct hr_proxy *proxy, struct in_addr from, enum hr_proxy_direction direction,
                               struct hr_proxy_fault fault)
 {
     struct source *source = find_source(proxy, from);
@@ -480,8 +480,8 @@ enum hr_err hr_proxy_set_from(struct hr_proxy *proxy, struct in_addr from, enum 
         source = &proxy->sources[proxy->source_count++];
         *source = (struct source){.from = from, .faults = {proxy->faults[0], proxy->faults[1]}};
     }
-    source->faults[way] = fault;
-    pump_all(proxy, way);
+    source->faults[direction] = fault;
+    pump_all(proxy, direction);
     return HR_OK;
 }
 

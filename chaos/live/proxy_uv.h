@@ -29,7 +29,7 @@
 /* What a lost segment costs: Linux's least retransmission timeout. */
 #define HR_PROXY_RETRANSMIT_NS (200 * HR_NS_PER_MS)
 
-enum hr_proxy_way { HR_PROXY_OUT, HR_PROXY_BACK };
+enum hr_proxy_direction { HR_PROXY_OUT, HR_PROXY_BACK };
 
 /* All zero: bytes pass as they come. */
 struct hr_proxy_fault {
@@ -48,7 +48,7 @@ struct hr_proxy_config {
 
 struct hr_proxy_counts {
     uint64_t accepted, refused; /* connections; refused: too many, or nobody listens behind */
-    uint64_t bytes[2];          /* delivered, by enum hr_proxy_way */
+    uint64_t bytes[2];          /* delivered, by enum hr_proxy_direction */
     uint64_t lost[2];           /* retransmissions that were played */
 };
 
@@ -60,11 +60,11 @@ HR_MUST enum hr_err hr_proxy_open(const struct hr_proxy_config *config, struct h
 uint16_t hr_proxy_port(const struct hr_proxy *proxy);
 
 /* From now on; what is under way already keeps its time, but a cut holds that back too. */
-void hr_proxy_set(struct hr_proxy *proxy, enum hr_proxy_way way, struct hr_proxy_fault fault);
+void hr_proxy_set(struct hr_proxy *proxy, enum hr_proxy_direction direction, struct hr_proxy_fault fault);
 
 /* The same for the connections that come from one address, which hr_proxy_set means no longer. HR_E_FULL: of too many
  * addresses. */
-HR_MUST enum hr_err hr_proxy_set_from(struct hr_proxy *proxy, struct in_addr from, enum hr_proxy_way way,
+HR_MUST enum hr_err hr_proxy_set_from(struct hr_proxy *proxy, struct in_addr from, enum hr_proxy_direction direction,
                                       struct hr_proxy_fault fault);
 
 /* Every connection ends at once, with a reset, as when a machine dies. New ones are taken all the same. */

@@ -296,11 +296,11 @@ static int write_limits(struct hr_run *run)
         return hr_cmd_fail_errno("cannot write the file", path);
     }
     (scenario->customers.count > 0 ? write_customer_limit : write_cap)(scenario, out);
-    if (scenario->ledger != HR_LEDGER_NONE) { /* no run is long enough to use it up, or to see a unit come back */
+    if (scenario->ledger != HR_LATE_CHARGES_NONE) { /* no run is long enough to use it up, or to see a unit come back */
         (void)fprintf(out,
                       "  - {name: ledger, when: {tenant: \"*\"}, algorithm: token_bucket, rate: 1/d, burst: 1000M,\n"
                       "     durability: %s, on_unavailable: deny}\n",
-                      hr_ledger_name(scenario->ledger));
+                      hr_late_charges_name(scenario->ledger));
     }
     bool is_written = ferror(out) == 0;
     is_written = fclose(out) == 0 && is_written;
@@ -385,7 +385,7 @@ static int wait_until_healed(struct hr_run *run)
 /* A fault may have lasted to the very end. */
 static int wait_for_ledgers(struct hr_run *run)
 {
-    bool has_ledger = run->scenario.ledger != HR_LEDGER_NONE;
+    bool has_ledger = run->scenario.ledger != HR_LATE_CHARGES_NONE;
     for (hr_ns waited = 0; has_ledger && !read_ledgers(run) && waited < WELL_NS_MAX; waited += LOOK_NS) {
         if (hr_local_wait(&run->local, LOOK_NS)) {
             return stop_early(run);

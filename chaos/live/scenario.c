@@ -30,7 +30,7 @@ const char *hr_deed_name(enum hr_deed deed)
     return fault_keys[deed];
 }
 
-const char *hr_ledger_name(enum hr_ledger ledger)
+const char *hr_late_charges_name(enum hr_late_charges ledger)
 {
     return ledgers[ledger];
 }
@@ -253,9 +253,9 @@ static bool read_customers(const struct reader *r, hr_doc_node map)
 static bool read_ledger(const struct reader *r, hr_doc_node node)
 {
     static const struct hr_doc_keys words = {"ledger", COUNT_OF(ledgers), ledgers};
-    uint32_t ledger = HR_LEDGER_NONE;
+    uint32_t ledger = HR_LATE_CHARGES_NONE;
     bool is_read = node == 0 || hr_doc_choice(r->doc, node, &words, &ledger, r->problem);
-    r->scenario->ledger = (enum hr_ledger)ledger;
+    r->scenario->ledger = (enum hr_late_charges)ledger;
     return is_read;
 }
 
@@ -332,7 +332,7 @@ static bool check_subject(const struct reader *r, hr_doc_node node, struct hr_fa
     if (r->scenario->customers.count > 0 && strcmp(strrchr(fault->subject, '-'), "-owner") == 0) {
         return hr_doc_fault(r->doc, node, r->problem, "with customers every node is an owner: name a node or a region");
     }
-    return r->scenario->ledger == HR_LEDGER_NONE || strcmp(strrchr(fault->subject, '-'), "-owner") != 0 ||
+    return r->scenario->ledger == HR_LATE_CHARGES_NONE || strcmp(strrchr(fault->subject, '-'), "-owner") != 0 ||
            hr_doc_fault(r->doc, node, r->problem, "with a ledger there are two owners: name a node or a region");
 }
 

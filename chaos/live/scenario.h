@@ -67,10 +67,10 @@ struct hr_fault_plan {
 
 /* A cap's bucket is never stored. So for faults of disks and processes all requests may be counted by a second limit,
  * of each region alone, that is stored and never runs out: in the end it must have all that was admitted. */
-enum hr_ledger { HR_LEDGER_NONE, HR_LEDGER_PERIODIC, HR_LEDGER_RESERVED };
+enum hr_late_charges { HR_LATE_CHARGES_NONE, HR_LATE_CHARGES_PERIODIC, HR_LATE_CHARGES_RESERVED };
 
 /* As a file says it, which for a ledger is its durability. */
-const char *hr_ledger_name(enum hr_ledger ledger);
+const char *hr_late_charges_name(enum hr_late_charges ledger);
 
 /* A global token bucket per customer instead of the one cap, loaded by chaos/check/customers.h. */
 struct hr_scenario_customers {
@@ -96,7 +96,7 @@ struct hr_scenario {
     uint64_t cap_per_second, burst;
     uint32_t reserve_ppm;
     struct hr_scenario_customers customers;
-    enum hr_ledger ledger;
+    enum hr_late_charges ledger;
     uint64_t load_per_second; /* in each region */
     hr_ns lasts;
     uint32_t fault_count;

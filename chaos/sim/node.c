@@ -20,14 +20,14 @@
 #define RESERVES_MAX (1U << 14)
 #define HOT_KEYS_MAX 16
 #define SHARES_MAX 4096
-#define FACTS_MAX 64
-#define FACT_BYTES (64U << 10)
+#define MAP_ENTRIES_MAX 64
+#define MAP_ENTRY_BYTES (64U << 10)
 #define SEEDS_MAX 8
 #define DRAIN_BATCHES_MAX 64 /* far more than a run fills */
 #define RING_BYTES (1U << 18)
-#define LETTER_TAKES_NS (100 * HR_NS_PER_US)
+#define MESSAGE_TAKES_NS (100 * HR_NS_PER_US)
 
-static_assert(HR_CORE_LETTER_BYTES_MAX <= RING_BYTES / 2 - 16, "a letter fits a ring");
+static_assert(HR_CORE_MESSAGE_BYTES_MAX <= RING_BYTES / 2 - 16, "a letter fits a ring");
 
 /* The cluster's secret. Not secret here: counters must have the same names in each run. */
 static const struct hr_hash_key secret = {{'c', 'h', 'a', 'o', 's'}};
@@ -45,7 +45,7 @@ static struct hr_shard_config shard_config(const struct hr_sim_node *node)
         .secret = secret,
         .node = hr_span_of(node->config.name),
         .region = hr_span_of(node->config.region),
-        .first_serial = hr_plain_hash(node->config.name, strlen(node->config.name), node->lives) >> 24 << 24,
+        .first_serial = hr_plain_hash(node->config.name, strlen(node->config.name), node->boots) >> 24 << 24,
         .flush_interval_ns = node->config.flush_interval_ns,
         .waiting_max = WAITING_MAX,
         .replies_bytes = REPLIES_BYTES,
@@ -60,7 +60,7 @@ static void write_self(const struct hr_sim_node *node, struct hr_member *self)
 {
     const char *name = node->config.name;
     self->weight = 1;
-    self->incarnation = node->life;
+    self->incarnation = node->boot;
     (void)snprintf(self->name, sizeof(self->name), "%s", name); /* names are short: nothing is cut off */
     (void)snprintf(self->region, sizeof(self->region), "%s", node->config.region);
     (void)snprintf(self->rpc, sizeof(self->rpc), "%s", name);
@@ -103,11 +103,11 @@ static struct hr_core_config core_config(const struct hr_sim_node *node, address
         .secret = secret,
         .cluster = HR_SPAN("chaos"),
         .is_alone = node->config.is_alone,
-        .rng_seed = hr_plain_hash(node->config.name, strlen(node->config.name), node->config.seed + node->lives),
+        .rng_seed = hr_plain_hash(node->config.name, strlen(node->config.name), node->config.seed + node->boots),
         .calls_max = HR_SIM_CALLS_MAX,
         .healthy_deadline_ns = HR_HEALTHY_DEADLINE_NS,
-        .facts_max = FACTS_MAX,
-        .fact_bytes = FACT_BYTES,
+        .map_entries_max = MAP_ENTRIES_MAX,
+        .map_entry_bytes = MAP_ENTRY_BYTES,
     };
     write_self(node, &config.self);
     write_regions(node, &config);
@@ -153,11 +153,11 @@ static enum hr_err visit_counters(void *user, const struct hr_record *record)
 static enum hr_err visit_lease(void *user, const struct hr_record *record)
 {
     const struct restoring *restoring = user;
-    struct hr_lease_snapshot image;
-    enum hr_err err = hr_lease_decode(record, &image);
+    struct hr_lease_snapshot snapshot;
+    enum hr_err err = hr_lease_decode(record, &snapshot);
     for (uint32_t i = 0; i < restoring->node->config.workers && err == HR_OK; i++) {
-        hr_shard_restore_lease(hr_core_shard(restoring->node->cores[i]), &image, elapsed_ns(restoring, image.saved_at),
-                               restoring->now);
+        hr_shard_restore_lease(hr_core_shard(restoring->node->cores[i]), &snapshot,
+                               elapsed_ns(restoring, snapshot.saved_at), restoring->now);
     }
     return err;
 }
@@ -174,7 +174,7 @@ static enum hr_err visit_replies(void *user, const struct hr_record *record)
     return err;
 }
 
-static enum hr_err visit_tenure(void *user, const struct hr_record *record)
+static enum hr_err visit_ownership(void *user, const struct hr_record *record)
 {
     const struct restoring *restoring = user;
     return hr_core_restore_ownership(restoring->node->core, record, restoring->now);
@@ -194,8 +194,9 @@ static enum hr_err restore(struct hr_sim_node *node, const struct hr_sim_disk *d
     err = err != HR_OK ? err : hr_disk_contents_load(&disk->platter, HR_RECORD_LEASE, visit_lease, &restoring, &loaded);
     err =
         err != HR_OK ? err : hr_disk_contents_load(&disk->platter, HR_RECORD_REPLY, visit_replies, &restoring, &loaded);
-    err = err != HR_OK ? err
-                       : hr_disk_contents_load(&disk->platter, HR_RECORD_OWNERSHIP, visit_tenure, &restoring, &loaded);
+    err = err != HR_OK
+              ? err
+              : hr_disk_contents_load(&disk->platter, HR_RECORD_OWNERSHIP, visit_ownership, &restoring, &loaded);
     bool has_caps = node->config.cap_regions > 1;
     return err != HR_OK || !has_caps
                ? err
@@ -203,7 +204,7 @@ static enum hr_err restore(struct hr_sim_node *node, const struct hr_sim_disk *d
 }
 
 /* As node/daemon/store/generation.h has it. */
-static uint64_t next_life(uint64_t last, struct hr_wall now)
+static uint64_t next_boot(uint64_t last, struct hr_wall now)
 {
     uint64_t seconds = (uint64_t)(now.ns / HR_NS_PER_S);
     return seconds > last ? seconds : last + 1;
@@ -214,7 +215,7 @@ static bool make_rings(struct hr_sim_node *node)
     uint32_t count = node->config.workers * node->config.workers;
     uint8_t *memory = map_memory(&node->memory[node->config.workers], count * (sizeof(*node->rings) + RING_BYTES));
     node->rings = (struct hr_ring *)(void *)memory;
-    node->letters_at = INT64_MAX;
+    node->messages_at = INT64_MAX;
     for (uint32_t i = 0; i < count && memory != NULL; i++) {
         hr_ring_init(&node->rings[i], memory + count * sizeof(*node->rings) + (size_t)i * RING_BYTES, RING_BYTES);
     }
@@ -236,8 +237,8 @@ static enum hr_err make_core(struct hr_sim_node *node, uint32_t number, const st
 enum hr_err hr_sim_node_start(struct hr_sim_node *node, const struct hr_sim_disk *disk, struct hr_now now)
 {
     address seeds[SEEDS_MAX];
-    node->lives++;
-    node->life = next_life(node->life, now.wall);
+    node->boots++;
+    node->boot = next_boot(node->boot, now.wall);
     const struct hr_core_config config = core_config(node, seeds);
     enum hr_err err = make_rings(node) ? HR_OK : HR_E_MEMORY;
     for (uint32_t i = 0; i < node->config.workers && err == HR_OK; i++) {
@@ -314,7 +315,7 @@ enum hr_served hr_sim_node_serve(struct hr_sim_node *node, const struct hr_call 
 
 bool hr_sim_node_is_quiet(const struct hr_sim_node *node, struct hr_now now, hr_ns *ret_deadline)
 {
-    hr_ns first = node->letters_at;
+    hr_ns first = node->messages_at;
     for (uint32_t i = 0; i < node->config.workers; i++) {
         const struct hr_core *core = node->cores[i];
         if (!hr_core_is_quiet(core, now)) {
@@ -373,31 +374,31 @@ void hr_sim_node_persisted(struct hr_sim_node *node, uint64_t ticket, enum hr_er
 
 hr_ns hr_sim_node_deadline(const struct hr_sim_node *node)
 {
-    hr_ns first = node->letters_at;
+    hr_ns first = node->messages_at;
     for (uint32_t i = 0; i < node->config.workers; i++) {
         first = hr_min(first, hr_core_deadline(node->cores[i]));
     }
     return first;
 }
 
-static void take_letters(struct hr_sim_node *node, struct hr_now now)
+static void take_messages(struct hr_sim_node *node, struct hr_now now)
 {
     uint32_t count = node->config.workers;
     uint8_t kind;
     struct hr_span body;
-    node->letters_at = INT64_MAX;
+    node->messages_at = INT64_MAX;
     for (uint32_t i = 0; i < count * count; i++) {
         (void)hr_ring_publish(&node->rings[i]);
         while (hr_ring_next(&node->rings[i], &kind, &body)) {
-            hr_core_receive_letter(node->cores[i % count], i / count, (enum hr_peer_message_kind)kind, body, now);
+            hr_core_receive_message(node->cores[i % count], i / count, (enum hr_peer_message_kind)kind, body, now);
         }
     }
 }
 
 void hr_sim_node_tick(struct hr_sim_node *node, struct hr_now now)
 {
-    if (now.steady >= node->letters_at) {
-        take_letters(node, now);
+    if (now.steady >= node->messages_at) {
+        take_messages(node, now);
     }
     if (node->config.workers == 1 || hr_core_is_region_due(node->core, now)) {
         hr_core_tick_region(node->core, now);
@@ -470,12 +471,12 @@ static bool has_room(struct hr_sim_node *node, uint32_t from)
 {
     bool has = true;
     for (uint32_t to = 0; to < node->config.workers && node->config.workers > 1; to++) {
-        has &= hr_ring_has_room(&node->rings[from * node->config.workers + to], HR_CORE_LETTER_BYTES_MAX);
+        has &= hr_ring_has_room(&node->rings[from * node->config.workers + to], HR_CORE_MESSAGE_BYTES_MAX);
     }
     return has;
 }
 
-/* The next packet to another node; letters before it are put where their readers find them. */
+/* The next packet to another node; messages before it are put where their readers find them. */
 static bool next_packet(struct hr_sim_node *node, uint32_t from, struct hr_now now, struct hr_packet *ret_packet)
 {
     while (has_room(node, from) && hr_core_next_packet(node->cores[from], now, ret_packet)) {
@@ -484,7 +485,7 @@ static bool next_packet(struct hr_sim_node *node, uint32_t from, struct hr_now n
         }
         (void)hr_ring_put(&node->rings[from * node->config.workers + ret_packet->member], (uint8_t)ret_packet->kind,
                           ret_packet->bytes); /* there is room */
-        node->letters_at = hr_min(node->letters_at, now.steady + LETTER_TAKES_NS);
+        node->messages_at = hr_min(node->messages_at, now.steady + MESSAGE_TAKES_NS);
     }
     return false;
 }

@@ -1,6 +1,6 @@
 /* Node: one simulated node, from its start to its crash: the production library in memory of its own, on a disk and a
  * clock that the simulation owns. This is the one file of the simulator that knows what a node is made of. Of several
- * workers each has its core, and the letters between them take a while.
+ * workers each has its core, and the messages between them take a while.
  *
  * Thread: one at a time. Memory: mapped anew at each start, so that nothing of a former life is left. */
 #ifndef HR_CHAOS_SIM_NODE_H
@@ -48,14 +48,14 @@ struct hr_sim_node {
     struct hr_core *cores[HR_SIM_WORKERS_MAX];
     struct hr_sim_memory memory[HR_SIM_WORKERS_MAX + 1]; /* of each, and of the rings */
     struct hr_ring *rings;                               /* [from * workers + to] */
-    hr_ns letters_at;                                    /* when those that were written are there; INT64_MAX: none */
+    hr_ns messages_at;                                   /* when those that were written are there; INT64_MAX: none */
     uint32_t saving;                                     /* whose batch the disk had last */
     uint32_t found[HR_SIM_FOUND];                        /* which peers members are, by their number */
     uint64_t fast_path_count;                            /* checks answered by the fast path, over all restarts */
     struct hr_grantor_counts hot;                        /* of the lives that are over */
-    uint64_t lives;                                      /* so far */
+    uint64_t boots;                                      /* so far */
     uint64_t
-        life; /* the number of this one (gossip/message/generation.h); its disk has it before anybody hears of it */
+        boot; /* the number of this one (gossip/message/generation.h); its disk has it before anybody hears of it */
 };
 
 /* Starts it from what the disk holds. */

@@ -13,7 +13,7 @@
 #define WATCH_NS HR_NS_PER_S
 #define OWNERS_NS (100 * HR_NS_PER_MS)
 #define AUDIT_CLUSTER_NS (5 * HR_NS_PER_S)
-#define FACT_NS (2 * HR_NS_PER_S) /* an operator puts a limit as often as that */
+#define MAP_ENTRY_NS (2 * HR_NS_PER_S) /* an operator puts a limit as often as that */
 
 /* At the end nothing has struck for this long at least: what must be well again by then. */
 #define HEALS_NS (10 * HR_NS_PER_S)
@@ -53,7 +53,7 @@ static void commit(struct hr_sim *sim, uint32_t node, const struct hr_store_batc
     if (batch->put_count == 0) { /* deletes alone show nothing of what has changed */
         member->whole_from = now.steady + 1;
     }
-    hr_sim_put(sim, sim->at + took_ns, HR_SIM_SYNC, node, member->node.lives);
+    hr_sim_put(sim, sim->at + took_ns, HR_SIM_SYNC, node, member->node.boots);
 }
 
 static void plan_turn(struct hr_sim *sim, struct hr_sim_member *member, hr_ns deadline)
@@ -85,7 +85,7 @@ static void send_packets(struct hr_sim *sim, uint32_t node, struct hr_now now)
     struct hr_packet packet;
     uint32_t to;
     while (hr_sim_node_next_packet(&member->node, now, &packet, &to)) {
-        const struct hr_sim_packet sent = {node, to, packet.lane, packet.bytes};
+        const struct hr_sim_packet sent = {node, to, packet.channel, packet.bytes};
         count_traffic(sim, member, packet.bytes);
         hr_net_send(sim->net, &sent, sim->at);
     }
@@ -103,7 +103,7 @@ __attribute__((noinline)) static void take_effects(struct hr_sim *sim, uint32_t 
         if (hr_sim_node_has_packet(&member->node)) {
             send_packets(sim, node, now);
         }
-        hr_sim_take_facts(sim, node);
+        hr_sim_take_map_entries(sim, node);
     }
     if (!member->is_committing) {
         const struct hr_store_batch *batch = hr_sim_node_next_batch(&member->node, now, &ticket);
@@ -134,7 +134,7 @@ static void free_packets(struct hr_sim_member *member)
     member->packet_count = 0;
 }
 
-static void end_life(struct hr_sim *sim, uint32_t node)
+static void end_boot(struct hr_sim *sim, uint32_t node)
 {
     struct hr_sim_member *member = &sim->members[node];
     if (sim->bounds != NULL) {
@@ -145,7 +145,7 @@ static void end_life(struct hr_sim *sim, uint32_t node)
     member->is_committing = member->is_leaving = false;
     free_packets(member);
     if (sim->bounds != NULL) {
-        hr_bounds_end_life(sim->bounds, node);
+        hr_bounds_end_boot(sim->bounds, node);
     }
 }
 
@@ -168,7 +168,7 @@ static void end_cleanly(struct hr_sim *sim, uint32_t node)
     if (sim->bounds != NULL && hr_ownership_is_last(hr_core_ownership(member->node.core))) {
         hr_bounds_forget_memory(sim->bounds, hr_sim_region_of(sim->options->shape, node));
     }
-    end_life(sim, node);
+    end_boot(sim, node);
     if (sim->bounds == NULL) {
         hr_checker_crash(sim->checker, hr_sim_domain(sim, node), now); /* what is in memory alone is gone */
     }
@@ -239,15 +239,15 @@ static void note_durable(struct hr_sim *sim, uint32_t node, enum hr_err err)
     }
 }
 
-static void on_sync(struct hr_sim *sim, uint32_t node, uint64_t life)
+static void on_sync(struct hr_sim *sim, uint32_t node, uint64_t boot)
 {
     struct hr_sim_member *member = &sim->members[node];
     struct hr_store_result result;
-    if (!hr_sim_node_is_up(&member->node) || member->node.lives != life) {
+    if (!hr_sim_node_is_up(&member->node) || member->node.boots != boot) {
         return;
     }
     if (member->is_paused) { /* the disk is done, but nobody looks */
-        hr_sim_put(sim, sim->at + HR_NS_PER_MS, HR_SIM_SYNC, node, life);
+        hr_sim_put(sim, sim->at + HR_NS_PER_MS, HR_SIM_SYNC, node, boot);
         return;
     }
     if (!hr_sim_disk_sync(&member->disk, &result)) {
@@ -268,7 +268,7 @@ void hr_sim_start(struct hr_sim *sim, uint32_t node)
 {
     struct hr_sim_member *member = &sim->members[node];
     enum hr_err err = hr_sim_node_start(&member->node, &member->disk, hr_sim_now(sim, member));
-    err = err != HR_OK ? err : hr_sim_restore_facts(sim, node);
+    err = err != HR_OK ? err : hr_sim_restore_map_entries(sim, node);
     if (err != HR_OK) {
         sim->err = err;
         return;
@@ -278,7 +278,7 @@ void hr_sim_start(struct hr_sim *sim, uint32_t node)
     member->whole_from = 0;
     member->turn_at = INT64_MAX;
     hr_sim_turn(sim, node, hr_sim_now(sim, member));
-    if (member->node.lives > 1 && sim->bounds == NULL) {
+    if (member->node.boots > 1 && sim->bounds == NULL) {
         hr_checker_restart(sim->checker, hr_sim_domain(sim, node), hr_sim_now(sim, member));
         hr_sim_put(sim, sim->at, HR_SIM_AUDIT, node, HR_CHECK_DURABLE);
     }
@@ -287,7 +287,7 @@ void hr_sim_start(struct hr_sim *sim, uint32_t node)
 void hr_sim_crash(struct hr_sim *sim, uint32_t node)
 {
     struct hr_sim_member *member = &sim->members[node];
-    end_life(sim, node);
+    end_boot(sim, node);
     hr_sim_disk_crash(&member->disk);
     sim->outcome->counts.crashes++;
     member->crashes++;
@@ -517,10 +517,10 @@ static void on_watch(struct hr_sim *sim)
     hr_sim_put(sim, sim->at + WATCH_NS, HR_SIM_WATCH, 0, 0);
 }
 
-static void on_fact(struct hr_sim *sim)
+static void on_map_entry(struct hr_sim *sim)
 {
-    hr_sim_put_fact(sim, (uint32_t)hr_rng_below(&sim->rng, sim->node_count));
-    hr_sim_put(sim, sim->at + FACT_NS, HR_SIM_FACT, 0, 0);
+    hr_sim_put_map_entry(sim, (uint32_t)hr_rng_below(&sim->rng, sim->node_count));
+    hr_sim_put(sim, sim->at + MAP_ENTRY_NS, HR_SIM_MAP_ENTRY, 0, 0);
 }
 
 static void carry_out(struct hr_sim *sim, const struct hr_sim_event *event)
@@ -553,8 +553,8 @@ static void carry_out(struct hr_sim *sim, const struct hr_sim_event *event)
         hr_sim_watch_blocks(sim);
         hr_sim_put(sim, sim->at + OWNERS_NS, HR_SIM_OWNERS, 0, 0);
         break;
-    case HR_SIM_FACT:
-        on_fact(sim);
+    case HR_SIM_MAP_ENTRY:
+        on_map_entry(sim);
         break;
     }
 }
@@ -570,7 +570,7 @@ static void start(struct hr_sim *sim)
     }
     hr_sim_put(sim, WATCH_NS, HR_SIM_WATCH, 0, 0);
     if (sim->bounds != NULL) {
-        hr_sim_put(sim, FACT_NS, HR_SIM_FACT, 0, 0);
+        hr_sim_put(sim, MAP_ENTRY_NS, HR_SIM_MAP_ENTRY, 0, 0);
         hr_sim_put(sim, OWNERS_NS, HR_SIM_OWNERS, 0, 0);
     }
 }

@@ -115,7 +115,7 @@ static void set_clock(struct hr_sim *sim, uint32_t node, const struct condition 
 }
 
 /* Who is not done with leaving when it is to be there again has been too slow, and is killed. */
-static void set_life(struct hr_sim *sim, uint32_t node, const struct condition *condition)
+static void set_boot(struct hr_sim *sim, uint32_t node, const struct condition *condition)
 {
     struct hr_sim_member *member = &sim->members[node];
     bool is_up = hr_sim_node_is_up(&member->node);
@@ -140,7 +140,7 @@ static void set_node(struct hr_sim *sim, uint32_t node)
     set_clock(sim, node, &condition);
     bool was_paused = member->is_paused;
     member->is_paused = condition.is_paused;
-    set_life(sim, node, &condition);
+    set_boot(sim, node, &condition);
     if (was_paused && !member->is_paused) {
         hr_sim_resume(sim, node);
     }

@@ -20,7 +20,7 @@ static bool accounts_for(const struct hr_sim *sim, uint32_t node, const struct h
     uint32_t worker = hr_slice_of(hr_place_partition(block->counter), member->node.config.workers);
     const struct hr_outstanding *record =
         hr_outstanding_find(&hr_core_hot(member->node.cores[worker])->grantor.outstanding, block->counter);
-    return sim->at - member->started_at < HR_HOT_LIFE_NS ||
+    return sim->at - member->started_at < HR_HOT_LIFETIME_NS ||
            (record != NULL && record->holders > 0 && record->units >= block->granted - block->spent);
 }
 
@@ -28,7 +28,7 @@ static void check_block(struct hr_sim *sim, uint32_t holder, const struct hr_hot
 {
     uint32_t nodes = sim->options->shape.nodes, first = holder / nodes * nodes;
     for (uint32_t i = first; i < first + nodes; i++) {
-        if (owns(sim, i, block->counter) && sim->members[i].lineage == sim->members[holder].lineage) {
+        if (owns(sim, i, block->counter) && sim->members[i].cluster_id == sim->members[holder].cluster_id) {
             hr_checker_note(sim->checker, HR_CHECK_BLOCKS, accounts_for(sim, i, block), sim->at,
                             "%s may spend %" PRIu64 " units that their owner %s does not count as outstanding",
                             sim->members[holder].name, block->granted - block->spent, sim->members[i].name);

@@ -18,16 +18,16 @@
 #define HR_SIM_EPOCH_NS (INT64_C(1767225600) * HR_NS_PER_S)
 
 enum hr_sim_kind {
-    HR_SIM_ARRIVAL, /* who: the region; what: the shape */
-    HR_SIM_ASK,     /* what: the asker's slot */
-    HR_SIM_TURN,    /* who: the node */
-    HR_SIM_SYNC,    /* who: the node; what: its life */
-    HR_SIM_BEGIN,   /* what: the striking */
-    HR_SIM_END,     /* what: the striking */
-    HR_SIM_AUDIT,   /* who: the node; what: why, enum hr_check */
-    HR_SIM_WATCH,   /* all nodes are looked at */
-    HR_SIM_OWNERS,  /* who answers for what, while regions are struck */
-    HR_SIM_FACT,    /* an operator puts a limit */
+    HR_SIM_ARRIVAL,   /* who: the region; what: the shape */
+    HR_SIM_ASK,       /* what: the asker's slot */
+    HR_SIM_TURN,      /* who: the node */
+    HR_SIM_SYNC,      /* who: the node; what: its life */
+    HR_SIM_BEGIN,     /* what: the striking */
+    HR_SIM_END,       /* what: the striking */
+    HR_SIM_AUDIT,     /* who: the node; what: why, enum hr_check */
+    HR_SIM_WATCH,     /* all nodes are looked at */
+    HR_SIM_OWNERS,    /* who answers for what, while regions are struck */
+    HR_SIM_MAP_ENTRY, /* an operator puts a limit */
 };
 
 /* A request of a client, from when it is made until its answer has been judged. */
@@ -68,9 +68,9 @@ struct hr_sim_held_packet {
 };
 
 /* What operators put while it runs: a name for each node that puts, and the latest that each node knows of them. */
-#define HR_SIM_FACTS 4
+#define HR_SIM_MAP_ENTRIES 4
 
-struct hr_sim_fact {
+struct hr_sim_map_entry {
     struct hr_replicated_entry_version version;
     uint64_t value;
 };
@@ -87,10 +87,10 @@ struct hr_sim_member {
     struct hr_sim_traffic traffic;
     uint64_t inherited;                 /* partitions that came unasked, in former lives */
     uint64_t uncopied;                  /* ... and without a complete copy */
-    uint64_t lineage;                   /* of its charter, when it was last seen */
+    uint64_t cluster_id;                /* of its partition map, when it was last seen */
     struct hr_sim_held_packet *packets; /* that it will read when it goes on */
     uint32_t packet_count;
-    struct hr_sim_fact facts[HR_SIM_FACTS]; /* as its disk has them */
+    struct hr_sim_map_entry map_entries[HR_SIM_MAP_ENTRIES]; /* as its disk has them */
     hr_ns slow_ns;
     int64_t stepped_ns; /* the wall clock, by faults */
     hr_ns turn_at;      /* the earliest turn that is queued; INT64_MAX: none is */
@@ -138,8 +138,8 @@ struct hr_sim {
     struct hr_checker *checker;
     struct hr_bounds *bounds; /* NULL: each node is alone, and the checker knows exactly */
     char (*names)[HR_SIM_PLACE_BYTES_MAX];
-    struct hr_sim_fact facts[HR_SIM_FACTS]; /* the latest that anybody put */
-    hr_ns struck_at;                        /* when last a fault began or ended */
+    struct hr_sim_map_entry map_entries[HR_SIM_MAP_ENTRIES]; /* the latest that anybody put */
+    hr_ns struck_at;                                         /* when last a fault began or ended */
     struct hr_net *net;
     struct hr_sim_link *links;  /* as they are when nothing strikes */
     struct hr_queue queue;      /* a few for each node */
@@ -238,8 +238,8 @@ void hr_sim_watch_region(struct hr_sim *sim, uint32_t region); /* its condition,
 void hr_sim_check_healed(struct hr_sim *sim);
 struct hr_bounds_marks hr_sim_marks(void *user, uint32_t region);
 struct hr_bounds_hot hr_sim_hot(void *user, uint32_t region);
-void hr_sim_put_fact(struct hr_sim *sim, uint32_t node);
-void hr_sim_take_facts(struct hr_sim *sim, uint32_t node);
-HR_MUST enum hr_err hr_sim_restore_facts(struct hr_sim *sim, uint32_t node);
+void hr_sim_put_map_entry(struct hr_sim *sim, uint32_t node);
+void hr_sim_take_map_entries(struct hr_sim *sim, uint32_t node);
+HR_MUST enum hr_err hr_sim_restore_map_entries(struct hr_sim *sim, uint32_t node);
 
 #endif

@@ -39,12 +39,12 @@ struct hr_bounds_marks hr_sim_marks(void *user, uint32_t region)
         struct hr_ownership_counts counts = {0};
         if (hr_sim_node_is_up(&member->node)) {
             counts = hr_ownership_counts(hr_core_ownership(core_of(sim, i)), 0);
-            member->lineage = hr_ownership_lineage(hr_core_ownership(core_of(sim, i)));
+            member->cluster_id = hr_ownership_cluster_id(hr_core_ownership(core_of(sim, i)));
         }
         marks.moves = mix(marks.moves, member->crashes);
-        marks.moves = mix(mix(marks.moves, member->inherited + counts.inherited), member->lineage);
+        marks.moves = mix(mix(marks.moves, member->inherited + counts.inherited), member->cluster_id);
         marks.shifts = mix(mix(marks.shifts, counts.version), counts.taken);
-        marks.losses = mix(mix(marks.losses, member->uncopied + counts.uncopied), member->lineage);
+        marks.losses = mix(mix(marks.losses, member->uncopied + counts.uncopied), member->cluster_id);
         marks.lapses = mix(marks.lapses, counts.lapses);
     }
     return marks;
@@ -125,17 +125,17 @@ static uint32_t find_owners(const struct hr_sim *sim, uint32_t region, bool want
     return HR_PARTITIONS;
 }
 
-static bool is_one_lineage(const struct hr_sim *sim, uint32_t region)
+static bool is_one_cluster_id(const struct hr_sim *sim, uint32_t region)
 {
     uint32_t nodes = sim->options->shape.nodes;
-    uint64_t lineage = 0;
+    uint64_t cluster_id = 0;
     for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
         uint64_t own =
-            hr_sim_node_is_up(&sim->members[i].node) ? hr_ownership_lineage(hr_core_ownership(core_of(sim, i))) : 0;
-        if (own != 0 && lineage != 0 && own != lineage) {
+            hr_sim_node_is_up(&sim->members[i].node) ? hr_ownership_cluster_id(hr_core_ownership(core_of(sim, i))) : 0;
+        if (own != 0 && cluster_id != 0 && own != cluster_id) {
             return false;
         }
-        lineage = own != 0 ? own : lineage;
+        cluster_id = own != 0 ? own : cluster_id;
     }
     return true;
 }
@@ -145,8 +145,8 @@ static void check_owners(struct hr_sim *sim, uint32_t region)
 {
     uint32_t owners = 0;
     uint32_t partition = find_owners(sim, region, false, &owners);
-    hr_checker_note(sim->checker, HR_CHECK_OWNER, partition == HR_PARTITIONS || !is_one_lineage(sim, region), sim->at,
-                    "region %u: %u nodes answer for partition %u", region, owners, partition);
+    hr_checker_note(sim->checker, HR_CHECK_OWNER, partition == HR_PARTITIONS || !is_one_cluster_id(sim, region),
+                    sim->at, "region %u: %u nodes answer for partition %u", region, owners, partition);
 }
 
 /* Where all is well rights do not move. */
@@ -180,7 +180,7 @@ static void check_members(struct hr_sim *sim, uint32_t node, bool far)
         uint64_t id = hr_member_id(hr_span_of(other->config.region), hr_span_of(other->config.name));
         const struct hr_member *member = find_member(members, id);
         bool agrees =
-            member != NULL && member->state == HR_MEMBER_ALIVE && hr_generation_of(member->incarnation) == other->life;
+            member != NULL && member->state == HR_MEMBER_ALIVE && hr_generation_of(member->incarnation) == other->boot;
         hr_checker_note(sim->checker, HR_CHECK_VIEWS, agrees, sim->at,
                         "%s sees %s as %s, %" PRId64 " ms after the last fault", sim->members[node].name,
                         sim->members[i].name, member == NULL ? "unknown" : hr_member_state_name(member->state),
@@ -234,80 +234,81 @@ static bool is_newer(struct hr_replicated_entry_version a, struct hr_replicated_
     return a.time != b.time ? a.time > b.time : a.writer > b.writer;
 }
 
-static struct hr_span name_fact(uint32_t index, char name[HR_SIM_PLACE_BYTES_MAX])
+static struct hr_span name_map_entry(uint32_t index, char name[HR_SIM_PLACE_BYTES_MAX])
 {
     int used = snprintf(name, HR_SIM_PLACE_BYTES_MAX, "fact-%u", index);
     return (struct hr_span){name, (size_t)used};
 }
 
 /* A new value, of some name, by this node. Its disk has it at once, as the node's driver waits for that. */
-void hr_sim_put_fact(struct hr_sim *sim, uint32_t node)
+void hr_sim_put_map_entry(struct hr_sim *sim, uint32_t node)
 {
     struct hr_sim_member *member = &sim->members[node];
     char name[HR_SIM_PLACE_BYTES_MAX];
-    uint32_t index = (uint32_t)hr_rng_below(&sim->rng, HR_SIM_FACTS);
+    uint32_t index = (uint32_t)hr_rng_below(&sim->rng, HR_SIM_MAP_ENTRIES);
     uint64_t value = hr_rng_next(&sim->rng);
     if (!is_awake(sim, node) || hr_sim_phase(sim) == HR_PHASE_HEALED) {
         return;
     }
     const struct hr_span bytes = {(const char *)&value, sizeof(value)};
     struct hr_replicated_entry_version version = hr_core_next_version(member->node.core, hr_sim_now(sim, member));
-    if (hr_core_write_fact(member->node.core, name_fact(index, name), bytes, version) != HR_OK) {
+    if (hr_core_write_map_entry(member->node.core, name_map_entry(index, name), bytes, version) != HR_OK) {
         return; /* it knows a newer one, by another's clock */
     }
-    member->facts[index] = (struct hr_sim_fact){version, value};
-    if (is_newer(version, sim->facts[index].version)) {
-        sim->facts[index] = member->facts[index];
+    member->map_entries[index] = (struct hr_sim_map_entry){version, value};
+    if (is_newer(version, sim->map_entries[index].version)) {
+        sim->map_entries[index] = member->map_entries[index];
     }
     hr_sim_turn(sim, node, hr_sim_now(sim, member));
 }
 
-static void take_fact(struct hr_sim *sim, struct hr_sim_member *member, uint32_t index, const struct hr_sim_fact *fact)
+static void take_map_entry(struct hr_sim *sim, struct hr_sim_member *member, uint32_t index,
+                           const struct hr_sim_map_entry *entry)
 {
-    hr_checker_note(sim->checker, HR_CHECK_FACTS, !is_newer(member->facts[index].version, fact->version), sim->at,
-                    "%s replaced a replicated entry with an older version", member->name);
-    member->facts[index] = *fact;
+    hr_checker_note(sim->checker, HR_CHECK_MAP_ENTRIES, !is_newer(member->map_entries[index].version, entry->version),
+                    sim->at, "%s replaced a replicated entry with an older version", member->name);
+    member->map_entries[index] = *entry;
 }
 
-void hr_sim_take_facts(struct hr_sim *sim, uint32_t node)
+void hr_sim_take_map_entries(struct hr_sim *sim, uint32_t node)
 {
     struct hr_sim_member *member = &sim->members[node];
     struct hr_span name, value;
-    struct hr_sim_fact fact = {{0, 0}, 0};
-    while (hr_core_next_fact(member->node.core, &name, &value, &fact.version)) {
-        for (uint32_t i = 0; i < HR_SIM_FACTS; i++) {
+    struct hr_sim_map_entry entry = {{0, 0}, 0};
+    while (hr_core_next_map_entry(member->node.core, &name, &value, &entry.version)) {
+        for (uint32_t i = 0; i < HR_SIM_MAP_ENTRIES; i++) {
             char own[HR_SIM_PLACE_BYTES_MAX];
-            if (value.bytes == sizeof(fact.value) && hr_span_equal(name, name_fact(i, own))) {
-                memcpy(&fact.value, value.at, sizeof(fact.value));
-                take_fact(sim, member, i, &fact);
+            if (value.bytes == sizeof(entry.value) && hr_span_equal(name, name_map_entry(i, own))) {
+                memcpy(&entry.value, value.at, sizeof(entry.value));
+                take_map_entry(sim, member, i, &entry);
             }
         }
     }
 }
 
-enum hr_err hr_sim_restore_facts(struct hr_sim *sim, uint32_t node)
+enum hr_err hr_sim_restore_map_entries(struct hr_sim *sim, uint32_t node)
 {
     struct hr_sim_member *member = &sim->members[node];
     enum hr_err err = HR_OK;
-    for (uint32_t i = 0; sim->bounds != NULL && i < HR_SIM_FACTS && err == HR_OK; i++) {
+    for (uint32_t i = 0; sim->bounds != NULL && i < HR_SIM_MAP_ENTRIES && err == HR_OK; i++) {
         char name[HR_SIM_PLACE_BYTES_MAX];
-        const struct hr_sim_fact *fact = &member->facts[i];
-        if (fact->version.time != 0) {
-            err =
-                hr_core_restore_fact(member->node.core, name_fact(i, name),
-                                     (struct hr_span){(const char *)&fact->value, sizeof(fact->value)}, fact->version);
+        const struct hr_sim_map_entry *entry = &member->map_entries[i];
+        if (entry->version.time != 0) {
+            err = hr_core_restore_map_entry(member->node.core, name_map_entry(i, name),
+                                            (struct hr_span){(const char *)&entry->value, sizeof(entry->value)},
+                                            entry->version);
         }
     }
     return err;
 }
 
-static void check_facts(struct hr_sim *sim, uint32_t node)
+static void check_map_entries(struct hr_sim *sim, uint32_t node)
 {
-    for (uint32_t i = 0; i < HR_SIM_FACTS; i++) {
-        const struct hr_sim_fact *own = &sim->members[node].facts[i], *latest = &sim->facts[i];
+    for (uint32_t i = 0; i < HR_SIM_MAP_ENTRIES; i++) {
+        const struct hr_sim_map_entry *own = &sim->members[node].map_entries[i], *latest = &sim->map_entries[i];
         bool agrees = own->version.time == latest->version.time && own->version.writer == latest->version.writer &&
                       own->value == latest->value;
-        hr_checker_note(sim->checker, HR_CHECK_FACTS, agrees, sim->at,
+        hr_checker_note(sim->checker, HR_CHECK_MAP_ENTRIES, agrees, sim->at,
                         "%s lacks the latest version of replicated entry %u", sim->members[node].name, i);
     }
 }
@@ -331,7 +332,7 @@ void hr_sim_check_healed(struct hr_sim *sim)
         check_members(sim, i, false);
         if (is_far) {
             check_members(sim, i, true);
-            check_facts(sim, i);
+            check_map_entries(sim, i);
         }
         uint32_t jobs = hr_sim_node_job_count(&sim->members[i].node);
         hr_checker_note(sim->checker, HR_CHECK_QUEUES, jobs == 0, sim->at, "%s still has %u requests under way",

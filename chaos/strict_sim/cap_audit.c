@@ -51,33 +51,35 @@ static void check_alone(struct cap_world *world, uint32_t k, const struct view *
 }
 
 /* What others can truly use of a home, now, by their own clocks; dead lives included. */
-static struct hr_price used_of(struct cap_world *world, uint32_t home, const struct view *views)
+static struct hr_price used_of(struct cap_world *world, uint32_t base_share, const struct view *views)
 {
     struct hr_price used = {0, 0};
     for (uint32_t j = 0; j < world->scenario->regions; j++) {
         const struct cap_region *region = &world->regions[j];
-        if (region->is_up && views[j].lend != NULL && j != home) {
-            used.mint += views[j].lend->debts[home].rate;
-            used.cap += views[j].lend->debts[home].depth;
+        if (region->is_up && views[j].lend != NULL && j != base_share) {
+            used.mint += views[j].lend->debts[base_share].rate;
+            used.cap += views[j].lend->debts[base_share].depth;
         }
-        if (region->zombies[home].until > world->now) {
-            used.mint += region->zombies[home].rate;
-            used.cap += region->zombies[home].depth;
+        if (region->stale_loans[base_share].until > world->now) {
+            used.mint += region->stale_loans[base_share].rate;
+            used.cap += region->stale_loans[base_share].depth;
         }
     }
     return used;
 }
 
-static void check_home(struct cap_world *world, uint32_t k, const struct view *views)
+static void check_base_share(struct cap_world *world, uint32_t k, const struct view *views)
 {
-    const struct hr_lend_homes *homes = world->homes;
+    const struct hr_lend_base_shares *base_shares = world->base_shares;
     struct hr_price used = used_of(world, k, views);
     if (world->regions[k].is_up) {
         used.mint += views[k].own.mint;
         used.cap += views[k].own.cap;
     }
-    cap_world_fail(world, "I1 home rate lent twice", used.mint - hr_max(homes[0].rate[k], homes[1].rate[k]));
-    cap_world_fail(world, "I2 home depth lent twice", used.cap - hr_max(homes[0].depth[k], homes[1].depth[k]));
+    cap_world_fail(world, "I1 home rate lent twice",
+                   used.mint - hr_max(base_shares[0].rate[k], base_shares[1].rate[k]));
+    cap_world_fail(world, "I2 home depth lent twice",
+                   used.cap - hr_max(base_shares[0].depth[k], base_shares[1].depth[k]));
 }
 
 /* Tokens from one region to another that may still be credited. */
@@ -89,10 +91,10 @@ static int64_t on_the_way(struct cap_world *world, uint32_t i, uint32_t j, const
     static const struct hr_lend_debt none = {0};
     const struct hr_lend_debt *debt = views[j].lend == NULL ? &none : &views[j].lend->debts[i];
     int64_t units = 0;
-    if (here->peer != world->regions[j].life) {
+    if (here->peer != world->regions[j].boot) {
         return 0;
     }
-    bool is_same = there->peer == world->regions[i].life && debt->session == loan->session;
+    bool is_same = there->peer == world->regions[i].boot && debt->session == loan->session;
     bool is_over = is_same && (debt->number >= loan->grant.number || there->is_lapsed);
     if (loan->grant.tokens > 0 && !is_over &&
         views[i].now <= here->echoed_at + world->regions[i].caps->times.lease_void) {
@@ -101,8 +103,8 @@ static int64_t on_the_way(struct cap_world *world, uint32_t i, uint32_t j, const
     if (is_same && !there->is_lapsed && debt->number == loan->grant.number && debt->returned > loan->returned) {
         units += debt->returned - loan->returned;
     }
-    bool has_count = is_same && debt->has_parcels && (int64_t)(debt->parcels - loan->grant.parcels_known) > 0;
-    return units + (int64_t)(loan->grant.parcels - (has_count ? debt->parcels : loan->grant.parcels_known));
+    bool has_count = is_same && debt->has_transfers && (int64_t)(debt->transfers - loan->grant.transfers_known) > 0;
+    return units + (int64_t)(loan->grant.transfers - (has_count ? debt->transfers : loan->grant.transfers_known));
 }
 
 static void check_sums(struct cap_world *world, const struct view *views)
@@ -144,14 +146,14 @@ void cap_audit_private(struct cap_world *world, uint32_t k)
         state = hr_lend_state(lend);
     }
     is_void |= epoch != region->private_epoch || state.reserve_rate == 0;
-    if (is_void || region->private_is_void || region->private_life != region->life) {
+    if (is_void || region->private_is_void || region->private_boot != region->boot) {
         region->private_level = hr_min(region->share.level, state.reserve_depth);
         region->private_at = now;
         region->private_rate = state.reserve_rate;
         region->private_rest = 0;
     }
     region->private_is_void = is_void;
-    region->private_life = region->life;
+    region->private_boot = region->boot;
     region->private_epoch = epoch;
     int64_t rate = hr_min(state.reserve_rate, region->private_rate);
     int64_t made = hr_mul_div(rate, now - region->private_at, (int64_t)world->limits[0].lend.scale.period_ns);
@@ -173,7 +175,7 @@ static void audit_lend(struct cap_world *world)
         }
     }
     for (uint32_t k = 0; k < world->scenario->regions; k++) {
-        check_home(world, k, views);
+        check_base_share(world, k, views);
         if (world->regions[k].is_up) {
             cap_audit_private(world, k);
         }
@@ -190,7 +192,7 @@ static void check_pair(struct cap_world *world, uint32_t i, uint32_t j, const st
         if (received->label == HR_COVER_NO_LABEL || sent->label != received->label) {
             continue;
         }
-        bool knows = received->rows[i].life == sent->life && sent->rows[j].life == received->life;
+        bool knows = received->rows[i].boot == sent->boot && sent->rows[j].boot == received->boot;
         int64_t over = received->rows[i].in - sent->rows[j].out;
         cap_world_fail(world, "J2 received more than was sent", knows ? over : 0);
     }
@@ -211,7 +213,7 @@ static void audit_cover(struct cap_world *world)
                 check_pair(world, i, j, from, to);
             }
         }
-        if (world->scenario->has_log && region->life == 1 && world->scenario->reserve_permille > 0) {
+        if (world->scenario->has_log && region->boot == 1 && world->scenario->reserve_permille > 0) {
             bool is_cut = region->epoch != 1 || world->scenario->reserve_decays;
             cap_world_fail(world, "J3 denied within the reserve", is_cut ? 0 : (int64_t)region->denied_in_reserve);
         }

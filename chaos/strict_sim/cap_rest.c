@@ -1,6 +1,6 @@
 /* After the last fault. First there is nothing to do, for as long as leases and quarantines may last; then all regions
  * ask for more than the cap, and are to get it; then nobody asks any more, and nothing may be left: no hot counter, and
- * no letter. */
+ * no message. */
 #include "chaos/strict_sim/cap_world.h"
 
 #define BIN_NS (50 * HR_NS_PER_MS) /* of cap_load.c */
@@ -70,19 +70,19 @@ static void look_at_use(struct cap_world *world)
     }
 }
 
-static uint64_t letters_of(const struct cap_world *world)
+static uint64_t messages_of(const struct cap_world *world)
 {
-    uint64_t letters = 0;
+    uint64_t messages = 0;
     for (uint32_t k = 0; k < world->scenario->regions; k++) {
-        letters += hr_caps_counts(world->regions[k].caps).letters_out;
+        messages += hr_caps_counts(world->regions[k].caps).messages_out;
     }
-    return letters;
+    return messages;
 }
 
 static void look_at_silence(struct cap_world *world)
 {
     cap_world_fail(world, "L2 letters are sent though nothing goes on",
-                   (int64_t)(letters_of(world) - world->letters_at_rest));
+                   (int64_t)(messages_of(world) - world->messages_at_rest));
     for (uint32_t k = 0; k < world->scenario->regions; k++) {
         struct cap_region *region = &world->regions[k];
         cap_world_fail(world, "L3 a counter is hot though nothing goes on", hr_caps_hot_count(region->caps));
@@ -116,7 +116,7 @@ void cap_rest_look(struct cap_world *world)
         look_at_use(world);
     }
     if (is_at(world, silent_from(s))) {
-        world->letters_at_rest = letters_of(world);
+        world->messages_at_rest = messages_of(world);
     }
     if (is_at(world, silent_from(s) + SILENCE_NS - HR_NS_PER_S)) {
         look_at_silence(world);

@@ -5,7 +5,7 @@
 #define MS HR_NS_PER_MS
 #define S HR_NS_PER_S
 
-/* What differs from row to row; 0 is the usual: five regions, 80 ms one way, letters every 100 ms, R = 1000 a second
+/* What differs from row to row; 0 is the usual: five regions, 80 ms one way, messages every 100 ms, R = 1000 a second
  * and B = 1000, or a quota of 10,000 in 300 s, offered one and a half times over. */
 struct row {
     const char *name;

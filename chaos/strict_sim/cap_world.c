@@ -65,19 +65,19 @@ static void check_log(struct cap_world *world, uint32_t from, uint32_t to, const
     const struct cap_region *region = &world->regions[from];
     int64_t logged = 0;
     for (uint32_t w = 0; w < HR_COVER_WINDOWS; w++) {
-        const struct hr_cover_snapshot *image = &region->disk[w].image;
-        bool is_window = region->has_disk[w] && image->label == told->label && image->life == told->life;
-        logged = is_window ? hr_max(logged, image->rows[to].out) : logged;
+        const struct hr_cover_snapshot *snapshot = &region->disk[w].snapshot;
+        bool is_window = region->has_disk[w] && snapshot->label == told->label && snapshot->boot == told->boot;
+        logged = is_window ? hr_max(logged, snapshot->rows[to].out) : logged;
     }
     cap_world_fail(world, "J4 units were given that the log does not know of", told->out - logged);
 }
 
-static void check_told(struct cap_world *world, uint32_t from, uint32_t to, struct hr_span letter)
+static void check_told(struct cap_world *world, uint32_t from, uint32_t to, struct hr_span message)
 {
     struct hr_cap_reader reader;
     struct hr_cap_header header;
     struct hr_cap_record record;
-    enum hr_err err = hr_cap_read_header(letter, &reader, &header);
+    enum hr_err err = hr_cap_read_header(message, &reader, &header);
     assert(err == HR_OK);
     (void)err;
     while (hr_cap_read_record(&reader, &record)) {
@@ -87,12 +87,12 @@ static void check_told(struct cap_world *world, uint32_t from, uint32_t to, stru
     }
 }
 
-static void send(struct cap_world *world, uint32_t from, const struct hr_peer_message *letter)
+static void send(struct cap_world *world, uint32_t from, const struct hr_peer_message *packet)
 {
     const struct cap_scenario *s = world->scenario;
-    uint32_t to = (uint32_t)letter->to - 1;
+    uint32_t to = (uint32_t)packet->to - 1;
     if (world->checks && s->has_log) {
-        check_told(world, from, to, letter->body);
+        check_told(world, from, to, packet->body);
     }
     if (is_cut(world, from, to)) {
         return;
@@ -102,7 +102,7 @@ static void send(struct cap_world *world, uint32_t from, const struct hr_peer_me
     link->loss_ppm = is_faulty ? s->loss_permille * HR_SIM_PPM_PER_MILLE : 0;
     link->overtake_ppm = is_faulty ? s->reorder_permille * HR_SIM_PPM_PER_MILLE : 0;
     link->overtake_ns = hr_rng_chance(&world->net_rng, 3, 4) ? 4 * s->tick : 3 * s->lease;
-    const struct hr_sim_message message = {.from = from, .to = to, .body = letter->body};
+    const struct hr_sim_message message = {.from = from, .to = to, .body = packet->body};
     hr_net_send_message(world->net, &message, world->now);
 }
 
@@ -168,7 +168,7 @@ static void start_region(struct cap_world *world, uint32_t k, bool is_first)
 {
     const struct cap_scenario *s = world->scenario;
     struct cap_region *region = &world->regions[k];
-    region->life++;
+    region->boot++;
     region->is_up = true;
     region->clock.steady_base = (int64_t)hr_rng_below(&world->net_rng, 1000) * HR_NS_PER_S;
     region->has_share = false;
@@ -181,7 +181,7 @@ static void start_region(struct cap_world *world, uint32_t k, bool is_first)
                                     .limits_max = 2,
                                     .tick = s->tick,
                                     .lease = s->lease,
-                                    .incarnation = region->life,
+                                    .incarnation = region->boot,
                                     .is_sole = s->is_sole};
     struct hr_caps_host host = {.context = region, .share = host_share, .escrow = host_escrow, .when = host_when};
     struct hr_bump measure = {0}, bump = {0};
@@ -212,18 +212,18 @@ static void start_region(struct cap_world *world, uint32_t k, bool is_first)
     (void)touched;
 }
 
-static void note_zombies(struct cap_world *world, uint32_t k)
+static void note_stale_loans(struct cap_world *world, uint32_t k)
 {
     struct cap_region *region = &world->regions[k];
     struct hr_lend *lend = hr_caps_lend(region->caps, world->id);
     for (uint32_t j = 0; j < world->scenario->regions && lend != NULL && !world->scenario->is_sole; j++) {
         const struct hr_cap_link *link = hr_caps_link(region->caps, j, 0);
-        struct cap_zombie *zombie = &region->zombies[j];
+        struct cap_stale *stale = &region->stale_loans[j];
         hr_ns now = cap_world_clock(world, k);
-        if (link != NULL && hr_cap_link_may_use(link, now) && lend->debts[j].rate > 0 && zombie->until <= world->now) {
+        if (link != NULL && hr_cap_link_may_use(link, now) && lend->debts[j].rate > 0 && stale->until <= world->now) {
             hr_ns left = link->lease_until - now;
-            *zombie = (struct cap_zombie){lend->debts[j].rate, lend->debts[j].depth,
-                                          world->now + left - left / 1000000 * region->clock.drift_ppm};
+            *stale = (struct cap_stale){lend->debts[j].rate, lend->debts[j].depth,
+                                        world->now + left - left / 1000000 * region->clock.drift_ppm};
         }
     }
 }
@@ -234,7 +234,7 @@ static void start_writes(struct cap_world *world, uint32_t k)
     struct hr_caps_write write;
     while (world->scenario->has_log && hr_caps_next_write(region->caps, &write)) {
         const struct hr_sim_message message = {
-            .from = k, .to = k, .to_generation = region->life, .body = {(const char *)&write, sizeof write}};
+            .from = k, .to = k, .to_generation = region->boot, .body = {(const char *)&write, sizeof write}};
         hr_net_send_message(world->net, &message, world->now);
     }
 }
@@ -243,7 +243,7 @@ static void start_writes(struct cap_world *world, uint32_t k)
 static void end_write(struct cap_world *world, const struct hr_sim_message *message)
 {
     struct cap_region *region = &world->regions[message->to];
-    if (region->life != message->to_generation) {
+    if (region->boot != message->to_generation) {
         return;
     }
     struct hr_caps_write write;
@@ -270,13 +270,13 @@ static void deliver(struct cap_world *world, const struct hr_sim_message *messag
 static void turn(struct cap_world *world, uint32_t k)
 {
     struct cap_region *region = &world->regions[k];
-    struct hr_peer_message letter;
+    struct hr_peer_message message;
     hr_ns now = cap_world_clock(world, k);
     if (now >= hr_caps_deadline(region->caps)) {
         hr_caps_tick(region->caps, now, &region->outbox);
     }
-    while (hr_outbox_next(&region->outbox, &letter)) {
-        send(world, k, &letter);
+    while (hr_outbox_next(&region->outbox, &message)) {
+        send(world, k, &message);
     }
     start_writes(world, k);
 }
@@ -290,7 +290,7 @@ static void begin_fault(struct cap_world *world, uint32_t i)
     world->mute[fault->who % HR_REGIONS_MAX] += fault->kind == CAP_CUT || fault->kind == CAP_MUTE;
     world->is_split[i] = fault->kind == CAP_SPLIT;
     if (fault->kind == CAP_CRASH && world->regions[fault->who].is_up) {
-        note_zombies(world, fault->who);
+        note_stale_loans(world, fault->who);
         world->regions[fault->who].is_up = false;
     }
     for (uint32_t k = 0; k < world->scenario->regions && fault->kind == CAP_NEW_EPOCH; k++) {
@@ -370,7 +370,7 @@ static void set_limits(struct cap_world *world, struct hr_rng *rng)
         world->limits[1] = world->limits[0]; /* another shape would be another limit */
     }
     for (uint32_t e = 0; e < 2 && !s->is_cover; e++) {
-        hr_lend_homes_of(&world->limits[e].lend, world->id.lo, &world->homes[e]);
+        hr_lend_base_shares_of(&world->limits[e].lend, world->id.lo, &world->base_shares[e]);
     }
 }
 

@@ -73,7 +73,7 @@ struct cap_scenario {
 enum cap_event_kind { CAP_EVENT_LOAD, CAP_EVENT_FAULT, CAP_EVENT_FAULT_END, CAP_EVENT_EPOCH };
 
 /* What a dead life may still be using: for the invariants. */
-struct cap_zombie {
+struct cap_stale {
     int64_t rate, depth;
     hr_ns until;
 };
@@ -84,7 +84,7 @@ struct cap_region {
     struct cap_world *world;
     uint32_t place;
     bool is_up;
-    uint32_t life;
+    uint32_t boot;
     struct hr_sim_clock clock;
     hr_ns wall_skew;
     struct hr_caps *caps;
@@ -102,9 +102,9 @@ struct cap_region {
     /* the bucket of the reserve alone, for I7 */
     int64_t private_level, private_rate, private_rest;
     hr_ns private_at;
-    uint32_t private_life, private_epoch;
+    uint32_t private_boot, private_epoch;
     bool private_is_void;
-    struct cap_zombie zombies[HR_REGIONS_MAX];
+    struct cap_stale stale_loans[HR_REGIONS_MAX];
     uint64_t offered, admitted, ideal;
     uint64_t denied_in_reserve;
     uint64_t waiting; /* requests that wait for the log */
@@ -117,7 +117,7 @@ struct cap_world {
     struct hr_rng load_rng, net_rng;
     struct hr_id128 id;
     struct hr_cap_limit limits[2]; /* by epoch, 1 and 2 */
-    struct hr_lend_homes homes[2];
+    struct hr_lend_base_shares base_shares[2];
     struct cap_region regions[HR_REGIONS_MAX];
     struct hr_net *net; /* a region's link to itself delays its disk writes */
     uint32_t deaf[HR_REGIONS_MAX], mute[HR_REGIONS_MAX];
@@ -129,8 +129,8 @@ struct cap_world {
     uint64_t label_spent[CAP_LABELS_MAX], label_ideal[CAP_LABELS_MAX];
     uint64_t bin_admitted[16384], bin_ideal[16384]; /* of 50 ms */
     bool checks;
-    uint64_t letters_at_rest; /* when the world was to be silent */
-    char violation[120];      /* empty: none */
+    uint64_t messages_at_rest; /* when the world was to be silent */
+    char violation[120];       /* empty: none */
     hr_ns violated_at;
     int64_t violated_by;
 };

@@ -14,7 +14,7 @@ void hr_net_send_message(struct hr_net *net, const struct hr_sim_message *messag
     if (message->body.bytes > 0) {
         memcpy(at + sizeof(*message), message->body.at, message->body.bytes);
     }
-    const struct hr_sim_packet packet = {message->from, message->to, HR_LANE_GOSSIP, {at, bytes}};
+    const struct hr_sim_packet packet = {message->from, message->to, HR_CHANNEL_GOSSIP, {at, bytes}};
     hr_net_send(net, &packet, now);
     free(at);
 }

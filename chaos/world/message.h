@@ -14,7 +14,7 @@ struct hr_sim_message {
     struct hr_span body;
 };
 
-/* As hr_net_send on the gossip lane, so every fault of the link applies. */
+/* As hr_net_send on the gossip channel, so every fault of the link applies. */
 void hr_net_send_message(struct hr_net *net, const struct hr_sim_message *message, hr_ns now);
 
 /* As hr_net_receive. Requires: only messages are sent on this network. */

@@ -24,7 +24,7 @@
 struct flight {
     struct flight *next; /* of those that a clogged link holds back, or that are spare */
     uint32_t from, to;
-    enum hr_lane lane;
+    enum hr_peer_channel channel;
     uint32_t bytes;
     hr_ns arrives;
     uint64_t order; /* in which they were launched */
@@ -34,7 +34,7 @@ struct flight {
 struct path {
     struct hr_sim_link link;
     hr_ns free_at;  /* when the link's bandwidth has taken all that was sent */
-    hr_ns in_order; /* the peer lane's latest arrival so far */
+    hr_ns in_order; /* the peer channel's latest arrival so far */
     uint32_t bytes; /* under way */
     struct flight *held, **held_end;
 };
@@ -197,16 +197,16 @@ static hr_ns departure(struct path *path, uint32_t bytes, hr_ns now)
 }
 
 /* False: it is lost. */
-static bool draw_arrival(struct hr_net *net, struct path *path, enum hr_lane lane, uint32_t bytes, hr_ns now,
+static bool draw_arrival(struct hr_net *net, struct path *path, enum hr_peer_channel channel, uint32_t bytes, hr_ns now,
                          hr_ns *ret_at)
 {
     const struct hr_sim_link *link = &path->link;
     bool is_lost = strikes(net, link->loss_ppm);
-    if (is_lost && lane == HR_LANE_GOSSIP) {
+    if (is_lost && channel == HR_CHANNEL_GOSSIP) {
         return false;
     }
     hr_ns at = departure(path, bytes, now) + draw_delay(net, link);
-    if (lane == HR_LANE_GOSSIP && !link->keeps_order) {
+    if (channel == HR_CHANNEL_GOSSIP && !link->keeps_order) {
         hr_ns most = link->overtake_ns > 0 ? link->overtake_ns : 10 * (link->delay_ns + link->jitter_ns);
         bool is_held_back = strikes(net, link->overtake_ppm);
         *ret_at = at + (is_held_back ? hr_random_between(&net->rng, 0, most) : 0);
@@ -234,7 +234,7 @@ static struct flight *copy(struct hr_net *net, const struct hr_sim_packet *packe
     struct flight *flight = take_room(net, packet->bytes.bytes);
     if (flight != NULL) {
         *flight = (struct flight){
-            .from = packet->from, .to = packet->to, .lane = packet->lane, .bytes = (uint32_t)packet->bytes.bytes};
+            .from = packet->from, .to = packet->to, .channel = packet->channel, .bytes = (uint32_t)packet->bytes.bytes};
         if (packet->bytes.bytes > 0) {
             memcpy(flight->at, packet->bytes.at, packet->bytes.bytes);
         }
@@ -245,7 +245,7 @@ static struct flight *copy(struct hr_net *net, const struct hr_sim_packet *packe
 static void send_one(struct hr_net *net, struct path *path, const struct hr_sim_packet *packet, hr_ns now)
 {
     hr_ns at = now;
-    if (path->link.clogs == 0 && !draw_arrival(net, path, packet->lane, (uint32_t)packet->bytes.bytes, now, &at)) {
+    if (path->link.clogs == 0 && !draw_arrival(net, path, packet->channel, (uint32_t)packet->bytes.bytes, now, &at)) {
         net->counts.lost++;
         return;
     }
@@ -272,7 +272,7 @@ void hr_net_send(struct hr_net *net, const struct hr_sim_packet *packet, hr_ns n
         return;
     }
     send_one(net, path, packet, now);
-    if (packet->lane == HR_LANE_GOSSIP && strikes(net, path->link.twice_ppm)) {
+    if (packet->channel == HR_CHANNEL_GOSSIP && strikes(net, path->link.twice_ppm)) {
         net->counts.doubled++;
         send_one(net, path, packet, now + draw_delay(net, &path->link));
     }
@@ -339,8 +339,8 @@ bool hr_net_receive(struct hr_net *net, hr_ns now, struct hr_sim_packet *ret_pac
             continue;
         }
         net->counts.delivered++;
-        *ret_packet =
-            (struct hr_sim_packet){flight->from, flight->to, flight->lane, {(const char *)flight->at, flight->bytes}};
+        *ret_packet = (struct hr_sim_packet){
+            flight->from, flight->to, flight->channel, {(const char *)flight->at, flight->bytes}};
         return true;
     }
     return false;
@@ -356,7 +356,7 @@ void hr_net_unclog(struct hr_net *net, uint32_t from, uint32_t to, hr_ns now)
         struct flight *next = flight->next;
         hr_ns at;
         flight->next = NULL;
-        if (draw_arrival(net, path, flight->lane, flight->bytes, now, &at)) {
+        if (draw_arrival(net, path, flight->channel, flight->bytes, now, &at)) {
             launch(net, flight, at);
         } else {
             path->bytes -= flight->bytes;
@@ -402,7 +402,7 @@ void hr_net_widen(struct hr_net *net, uint32_t from, uint32_t to, hr_ns now)
     path->free_at = path->in_order = now;
     for (uint32_t i = 0; i < count; i++) {
         hr_ns at = departure(path, late[i]->bytes, now) + draw_delay(net, &path->link);
-        if (late[i]->lane != HR_LANE_GOSSIP) {
+        if (late[i]->channel != HR_CHANNEL_GOSSIP) {
             path->in_order = at = at > path->in_order ? at : path->in_order;
         }
         launch(net, late[i], at);

@@ -1,9 +1,9 @@
 /* Net: the links between simulated nodes, one for each direction. A packet that is sent is lost, or delivered once or
  * twice, later, perhaps behind packets that were sent after it.
  *
- * Two lanes, as the product has (gossip/message/outbox.h): on the gossip lane a packet may be lost, doubled and
- * overtaken; the peer lane is a TCP connection: in order, nothing twice, a loss costs a retransmission's time, and only
- * a cut loses what is under way.
+ * Two channels, as the product has (gossip/message/outbox.h): on the gossip channel a packet may be lost, doubled and
+ * overtaken; the peer channel is a TCP connection: in order, nothing twice, a loss costs a retransmission's time, and
+ * only a cut loses what is under way.
  *
  * Thread: one at a time. Memory: heap. */
 #ifndef HR_CHAOS_WORLD_NET_H
@@ -31,7 +31,7 @@ struct hr_sim_link {
     uint32_t twice_ppm;    /* delivered a second time, later */
     uint32_t overtake_ppm; /* held back for up to overtake_ns */
     hr_ns overtake_ns;     /* 0: ten times delay and jitter */
-    bool keeps_order;      /* the gossip lane loses and doubles packets, but does not reorder them */
+    bool keeps_order;      /* the gossip channel loses and doubles packets, but does not reorder them */
     uint64_t bytes_per_s;  /* 0: no bound */
     uint32_t cuts;         /* faults that cut it now; 0: none does */
     uint32_t clogs;        /* faults that hold all packets back; they are delivered when none does any more */
@@ -39,7 +39,7 @@ struct hr_sim_link {
 
 struct hr_sim_packet {
     uint32_t from, to;
-    enum hr_lane lane;
+    enum hr_peer_channel channel;
     struct hr_span bytes;
 };
 

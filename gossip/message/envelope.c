@@ -13,12 +13,12 @@
 enum {
     CLUSTER_AT = 4,
     FROM_AT = 12,
-    FROM_LIFE_AT = 20,
+    FROM_BOOT_AT = 20,
     TO_AT = 28,
-    TO_LIFE_AT = 36,
-    SEQUENCE_AT = HR_ENVELOPE_WAY_BYTES,
+    TO_BOOT_AT = 36,
+    SEQUENCE_AT = HR_ENVELOPE_DIRECTION_BYTES,
     KIND_AT = 52,
-    LANE_AT = 53,
+    CHANNEL_AT = 53,
 };
 
 static_assert((SLOTS & (SLOTS - 1)) == 0, "a slot is found by a mask");
@@ -35,20 +35,20 @@ const char *hr_refusal_text(enum hr_refusal refusal)
     return (unsigned)refusal < HR_REFUSALS ? texts[refusal] : "unknown refusal";
 }
 
-static struct hr_envelope_way make_way(const struct hr_envelope *envelope, uint64_t to, uint64_t to_life)
+static struct hr_envelope_direction make_way(const struct hr_envelope *envelope, uint64_t to, uint64_t to_boot)
 {
-    struct hr_envelope_way way;
-    struct hr_le_writer writer = hr_le_writer_of(way.head, sizeof(way.head));
+    struct hr_envelope_direction direction;
+    struct hr_le_writer writer = hr_le_writer_of(direction.head, sizeof(direction.head));
     hr_le_write_bytes(&writer, magic, sizeof(magic));
     hr_le_write_u8(&writer, HR_ENVELOPE_VERSION);
     hr_le_write_u64(&writer, envelope->cluster);
     hr_le_write_u64(&writer, envelope->self);
-    hr_le_write_u64(&writer, envelope->life);
+    hr_le_write_u64(&writer, envelope->boot);
     hr_le_write_u64(&writer, to);
-    hr_le_write_u64(&writer, to_life);
-    assert(!writer.failed && writer.used == sizeof(way.head));
-    way.key = hr_hash_subkey(&envelope->key, way.head, sizeof(way.head));
-    return way;
+    hr_le_write_u64(&writer, to_boot);
+    assert(!writer.failed && writer.used == sizeof(direction.head));
+    direction.key = hr_hash_subkey(&envelope->key, direction.head, sizeof(direction.head));
+    return direction;
 }
 
 void hr_envelope_init(struct hr_envelope *envelope, const struct hr_envelope_config *config, struct hr_bump *bump)
@@ -59,7 +59,7 @@ void hr_envelope_init(struct hr_envelope *envelope, const struct hr_envelope_con
         .key = hr_hash_subkey(config->secret, purpose, sizeof(purpose) - 1),
         .cluster = hr_plain_hash(config->cluster.at, config->cluster.bytes, 0),
         .self = config->self,
-        .life = config->life,
+        .boot = config->boot,
         .slots = slots,
     };
     envelope->to_anyone = make_way(envelope, 0, 0);
@@ -89,33 +89,33 @@ static struct hr_envelope_peer *claim(struct hr_envelope *envelope, struct hr_en
 }
 
 /* The way to a peer in that life; 0: in any. */
-static const struct hr_envelope_way *way_to(const struct hr_envelope *envelope, struct hr_envelope_peer *peer,
-                                            uint64_t life)
+static const struct hr_envelope_direction *way_to(const struct hr_envelope *envelope, struct hr_envelope_peer *peer,
+                                                  uint64_t boot)
 {
-    struct hr_envelope_way *way = &peer->to[life == 0];
-    if (way->head[0] == 0 || hr_load64(way->head + TO_LIFE_AT) != life) {
-        *way = make_way(envelope, peer->id, life);
+    struct hr_envelope_direction *direction = &peer->to[boot == 0];
+    if (direction->head[0] == 0 || hr_load64(direction->head + TO_BOOT_AT) != boot) {
+        *direction = make_way(envelope, peer->id, boot);
     }
-    return way;
+    return direction;
 }
 
-/* By which way a letter goes, and its number there. NULL: it can go to nobody. */
-static const struct hr_envelope_way *address(struct hr_envelope *envelope, const struct hr_peer_message *letter,
-                                             const struct hr_members *members, uint64_t *ret_sequence)
+/* By which way a message goes, and its number there. NULL: it can go to nobody. */
+static const struct hr_envelope_direction *address(struct hr_envelope *envelope, const struct hr_peer_message *message,
+                                                   const struct hr_members *members, uint64_t *ret_sequence)
 {
-    if (letter->to == 0) {
+    if (message->to == 0) {
         *ret_sequence = ++envelope->sent_to_anyone;
-        return letter->kind == HR_PEER_MESSAGE_SWIM ? &envelope->to_anyone : NULL;
+        return message->kind == HR_PEER_MESSAGE_SWIM ? &envelope->to_anyone : NULL;
     }
-    struct hr_envelope_peer *peer = slot_of(envelope, letter->to);
-    uint32_t index = hr_members_find_node_again(members, letter->to, peer->member);
-    if (index == HR_MEMBER_NONE || claim(envelope, peer, letter->to) == NULL) {
+    struct hr_envelope_peer *peer = slot_of(envelope, message->to);
+    uint32_t index = hr_members_find_node_again(members, message->to, peer->member);
+    if (index == HR_MEMBER_NONE || claim(envelope, peer, message->to) == NULL) {
         return NULL;
     }
     peer->member = index;
-    uint64_t life = hr_generation_of(members->all[index].incarnation);
-    *ret_sequence = ++peer->sent[letter->lane];
-    return way_to(envelope, peer, letter->kind == HR_PEER_MESSAGE_SWIM ? 0 : life > peer->life ? life : peer->life);
+    uint64_t boot = hr_generation_of(members->all[index].incarnation);
+    *ret_sequence = ++peer->sent[message->channel];
+    return way_to(envelope, peer, message->kind == HR_PEER_MESSAGE_SWIM ? 0 : boot > peer->boot ? boot : peer->boot);
 }
 
 bool hr_envelope_peek(struct hr_span packet, uint64_t *ret_to, enum hr_peer_message_kind *ret_kind)
@@ -134,28 +134,28 @@ static struct hr_id128 mac_of(const struct hr_hash_key *key, const void *packet,
     return hr_keyed_hash(key, (const char *)packet + SEQUENCE_AT, bytes - SEQUENCE_AT);
 }
 
-size_t hr_envelope_seal(struct hr_envelope *envelope, const struct hr_peer_message *letter,
+size_t hr_envelope_seal(struct hr_envelope *envelope, const struct hr_peer_message *message,
                         const struct hr_members *members, uint8_t *out)
 {
     uint64_t sequence;
-    const struct hr_envelope_way *way =
-        letter->body.bytes > HR_PEER_MESSAGE_BYTES_MAX ? NULL : address(envelope, letter, members, &sequence);
-    if (way == NULL) {
+    const struct hr_envelope_direction *direction =
+        message->body.bytes > HR_PEER_MESSAGE_BYTES_MAX ? NULL : address(envelope, message, members, &sequence);
+    if (direction == NULL) {
         return 0;
     }
-    struct hr_le_writer writer = hr_le_writer_of(out, HR_ENVELOPE_BYTES + letter->body.bytes);
-    hr_le_write_bytes(&writer, way->head, sizeof(way->head));
+    struct hr_le_writer writer = hr_le_writer_of(out, HR_ENVELOPE_BYTES + message->body.bytes);
+    hr_le_write_bytes(&writer, direction->head, sizeof(direction->head));
     hr_le_write_u64(&writer, sequence);
-    hr_le_write_u8(&writer, (uint8_t)letter->kind);
-    hr_le_write_u8(&writer, (uint8_t)letter->lane);
-    hr_le_write_bytes(&writer, letter->body.at, letter->body.bytes);
-    hr_le_write_id(&writer, mac_of(&way->key, out, writer.used));
+    hr_le_write_u8(&writer, (uint8_t)message->kind);
+    hr_le_write_u8(&writer, (uint8_t)message->channel);
+    hr_le_write_bytes(&writer, message->body.at, message->body.bytes);
+    hr_le_write_id(&writer, mac_of(&direction->key, out, writer.used));
     return writer.used;
 }
 
 struct head {
-    uint64_t cluster, from, from_life, to, to_life, sequence;
-    uint8_t kind, lane;
+    uint64_t cluster, from, from_boot, to, to_boot, sequence;
+    uint8_t kind, channel;
 };
 
 /* Requires: the packet is as long as a head. */
@@ -164,12 +164,12 @@ static struct head read_head(const char *packet)
     return (struct head){
         .cluster = hr_load64(packet + CLUSTER_AT),
         .from = hr_load64(packet + FROM_AT),
-        .from_life = hr_load64(packet + FROM_LIFE_AT),
+        .from_boot = hr_load64(packet + FROM_BOOT_AT),
         .to = hr_load64(packet + TO_AT),
-        .to_life = hr_load64(packet + TO_LIFE_AT),
+        .to_boot = hr_load64(packet + TO_BOOT_AT),
         .sequence = hr_load64(packet + SEQUENCE_AT),
         .kind = (uint8_t)packet[KIND_AT],
-        .lane = (uint8_t)packet[LANE_AT],
+        .channel = (uint8_t)packet[CHANNEL_AT],
     };
 }
 
@@ -177,10 +177,10 @@ static struct head read_head(const char *packet)
 static bool holds(const struct hr_envelope *envelope, const struct head *head, struct hr_span packet)
 {
     struct hr_envelope_peer *peer = slot_of(envelope, head->from);
-    struct hr_envelope_way *way = &peer->from[head->to_life == 0];
-    bool is_known = memcmp(way->head, packet.at, sizeof(way->head)) == 0;
+    struct hr_envelope_direction *direction = &peer->from[head->to_boot == 0];
+    bool is_known = memcmp(direction->head, packet.at, sizeof(direction->head)) == 0;
     const struct hr_hash_key key =
-        is_known ? way->key : hr_hash_subkey(&envelope->key, packet.at, HR_ENVELOPE_WAY_BYTES);
+        is_known ? direction->key : hr_hash_subkey(&envelope->key, packet.at, HR_ENVELOPE_DIRECTION_BYTES);
     const size_t sealed = packet.bytes - HR_ENVELOPE_MAC_BYTES;
     const struct hr_id128 mac = {hr_load64(packet.at + sealed), hr_load64(packet.at + sealed + 8)};
     const struct hr_id128 wanted = mac_of(&key, packet.at, sealed);
@@ -188,8 +188,8 @@ static bool holds(const struct hr_envelope *envelope, const struct head *head, s
         return false;
     }
     if (!is_known && peer->id != 0) {
-        memcpy(way->head, packet.at, sizeof(way->head));
-        way->key = key;
+        memcpy(direction->head, packet.at, sizeof(direction->head));
+        direction->key = key;
     }
     return true;
 }
@@ -216,8 +216,8 @@ static enum hr_refusal unseal(const struct hr_envelope *envelope, struct hr_span
     if (!holds(envelope, &head, packet)) {
         return HR_REFUSED_SECRET;
     }
-    if (head.kind == 0 || head.kind > HR_PEER_MESSAGE_KIND_MAX || head.lane > HR_LANE_PEER || head.from == 0 ||
-        head.from_life == 0) {
+    if (head.kind == 0 || head.kind > HR_PEER_MESSAGE_KIND_MAX || head.channel > HR_CHANNEL_PEER || head.from == 0 ||
+        head.from_boot == 0) {
         return HR_REFUSED_MALFORMED;
     }
     *ret_head = head;
@@ -227,14 +227,14 @@ static enum hr_refusal unseal(const struct hr_envelope *envelope, struct hr_span
 static enum hr_refusal check_receiver(const struct hr_envelope *envelope, const struct head *head)
 {
     if (head->from == envelope->self) {
-        return head->from_life == envelope->life ? HR_REFUSED_OWN : HR_REFUSED_NAMESAKE;
+        return head->from_boot == envelope->boot ? HR_REFUSED_OWN : HR_REFUSED_NAMESAKE;
     }
     bool is_swim = head->kind == HR_PEER_MESSAGE_SWIM;
     if (head->to != envelope->self && !(head->to == 0 && is_swim)) {
         return HR_REFUSED_NOT_FOR_ME;
     }
-    if (head->to_life != envelope->life && !(head->to_life == 0 && is_swim)) {
-        return HR_REFUSED_FOR_OTHER_LIFE;
+    if (head->to_boot != envelope->boot && !(head->to_boot == 0 && is_swim)) {
+        return HR_REFUSED_FOR_OTHER_BOOT;
     }
     return HR_REFUSED_NOT;
 }
@@ -262,17 +262,17 @@ static enum hr_refusal check_sender(struct hr_envelope *envelope, const struct h
     if (peer == NULL) {
         return HR_REFUSED_TOO_MANY;
     }
-    if (head->from_life < peer->life) {
+    if (head->from_boot < peer->boot) {
         /* To whoever is there a node of an older life may write, so that it can be told; hr_swim_receive bounds that.
          */
-        return head->to == 0 ? HR_REFUSED_NOT : HR_REFUSED_OLD_LIFE;
+        return head->to == 0 ? HR_REFUSED_NOT : HR_REFUSED_OLD_BOOT;
     }
-    if (head->from_life > peer->life) {
-        peer->life = head->from_life;
+    if (head->from_boot > peer->boot) {
+        peer->boot = head->from_boot;
         memset(peer->windows, 0, sizeof(peer->windows));
     }
-    unsigned lane = head->to == 0 ? HR_WINDOW_ANYONE : head->lane;
-    return admit(&peer->windows[lane], head->sequence) ? HR_REFUSED_NOT : HR_REFUSED_REPLAYED;
+    unsigned channel = head->to == 0 ? HR_WINDOW_ANYONE : head->channel;
+    return admit(&peer->windows[channel], head->sequence) ? HR_REFUSED_NOT : HR_REFUSED_REPLAYED;
 }
 
 enum hr_refusal hr_envelope_open(struct hr_envelope *envelope, struct hr_span packet, struct hr_opened *ret_opened)
@@ -288,7 +288,7 @@ enum hr_refusal hr_envelope_open(struct hr_envelope *envelope, struct hr_span pa
     envelope->refused[refusal]++;
     if (refusal == HR_REFUSED_NOT) {
         const struct hr_span body = {packet.at + HR_ENVELOPE_HEAD_BYTES, packet.bytes - HR_ENVELOPE_BYTES};
-        *ret_opened = (struct hr_opened){head.from, head.from_life, (enum hr_lane)head.lane,
+        *ret_opened = (struct hr_opened){head.from, head.from_boot, (enum hr_peer_channel)head.channel,
                                          (enum hr_peer_message_kind)head.kind, body};
     }
     return refusal;

@@ -6,19 +6,19 @@
  *     20  sender's life   u64  generation.h
  *     28  receiver        u64  likewise; 0: whoever is there, for HR_PEER_MESSAGE_SWIM only
  *     36  receiver's life u64  as the sender knows it; 0: any, for HR_PEER_MESSAGE_SWIM only
- *     44  sequence        u64  rises by one for each letter to this receiver on this lane
+ *     44  sequence        u64  rises by one for each message to this receiver on this channel
  *     52  kind            u8   enum hr_peer_message_kind
- *     53  lane            u8   enum hr_lane
+ *     53  channel            u8   enum hr_peer_channel
  *     54  body
- *   last  MAC             16 bytes, hr_keyed_hash of all from the sequence on, under the key of the letter's way
+ *   last  MAC             16 bytes, hr_keyed_hash of all from the sequence on, under the key of the message's way
  *
  * in little-endian. What opens was written by a holder of the secret, for this node in this life, and is seen for the
- * first time: each sender's life has a window of 64 sequence numbers for each lane, and one for letters to whoever is
- * there (the window of RFC 4303, section 3.4.3). SWIM's letters are good for any life of the receiver, since a node
+ * first time: each sender's life has a window of 64 sequence numbers for each channel, and one for messages to whoever
+ * is there (the window of RFC 4303, section 3.4.3). SWIM's messages are good for any life of the receiver, since a node
  * that restarted has to hear from those who knew it before; and those to whoever is there for any life of the sender,
- * since a node that is out of date has to be told. An old letter of these kinds is harmless by SWIM's own rules.
+ * since a node that is out of date has to be told. An old message of these kinds is harmless by SWIM's own rules.
  *
- * The first 44 bytes are the same for all letters from one life of a node to one of another: their way. Its key is
+ * The first 44 bytes are the same for all messages from one life of a node to one of another: their way. Its key is
  * hr_hash_subkey of them, under a subkey of the secret, and so a MAC binds them without hashing them again. A key is
  * made once and kept with the peer; of a packet that does not hold nothing is kept.
  *
@@ -40,7 +40,7 @@
 #include "gossip/swim/member.h"
 
 #define HR_ENVELOPE_VERSION 2
-#define HR_ENVELOPE_WAY_BYTES 44
+#define HR_ENVELOPE_DIRECTION_BYTES 44
 #define HR_ENVELOPE_HEAD_BYTES 54
 #define HR_ENVELOPE_MAC_BYTES 16
 #define HR_ENVELOPE_BYTES (HR_ENVELOPE_HEAD_BYTES + HR_ENVELOPE_MAC_BYTES) /* what it adds to a body */
@@ -63,8 +63,8 @@
     X(HR_REFUSED_OWN, "this node received its own packet")                                                      \
     X(HR_REFUSED_NAMESAKE, "another node has this node's name and region")                                      \
     X(HR_REFUSED_NOT_FOR_ME, "a packet is for another node")                                                    \
-    X(HR_REFUSED_FOR_OTHER_LIFE, "a packet is addressed to an earlier run of this node")                        \
-    X(HR_REFUSED_OLD_LIFE, "a packet predates its sender's restart, or the sender lost its data and its clock") \
+    X(HR_REFUSED_FOR_OTHER_BOOT, "a packet is addressed to an earlier run of this node")                        \
+    X(HR_REFUSED_OLD_BOOT, "a packet predates its sender's restart, or the sender lost its data and its clock") \
     X(HR_REFUSED_REPLAYED, "a packet is a duplicate or far too late")                                           \
     X(HR_REFUSED_TOO_MANY, "too many distinct senders")
 
@@ -77,8 +77,8 @@ enum hr_refusal {
 
 const char *hr_refusal_text(enum hr_refusal refusal);
 
-/* By the letters' lane, and for letters to whoever is there. */
-enum { HR_WINDOW_ANYONE = HR_LANE_PEER + 1, HR_WINDOWS };
+/* By the messages' channel, and for messages to whoever is there. */
+enum { HR_WINDOW_ANYONE = HR_CHANNEL_PEER + 1, HR_WINDOWS };
 
 /* Which sequence numbers were seen: the newest, and those up to 63 before it. */
 struct hr_replay_window {
@@ -86,26 +86,26 @@ struct hr_replay_window {
     uint64_t seen; /* bit i: newest - i */
 };
 
-/* What all letters from one life to another have in common. */
-struct hr_envelope_way {
-    uint8_t head[HR_ENVELOPE_WAY_BYTES]; /* of their packets; all 0: there is no key yet */
+/* What all messages from one life to another have in common. */
+struct hr_envelope_direction {
+    uint8_t head[HR_ENVELOPE_DIRECTION_BYTES]; /* of their packets; all 0: there is no key yet */
     struct hr_hash_key key;
 };
 
 struct hr_envelope_peer {
     uint64_t id; /* 0: the slot is free */
-    uint64_t life;
+    uint64_t boot;
     uint32_t member;           /* where it was found among the members */
     uint64_t sent[HR_WINDOWS]; /* the last sequence number to this peer */
     struct hr_replay_window windows[HR_WINDOWS];
-    struct hr_envelope_way to[2], from[2]; /* [1]: for any life of the receiver */
+    struct hr_envelope_direction to[2], from[2]; /* [1]: for any life of the receiver */
 };
 
 struct hr_envelope {
     struct hr_hash_key key;
-    uint64_t cluster, self, life;
+    uint64_t cluster, self, boot;
     uint64_t sent_to_anyone;
-    struct hr_envelope_way to_anyone;
+    struct hr_envelope_direction to_anyone;
     struct hr_envelope_peer *slots; /* open addressing by id; never more than half full */
     uint32_t peers;
     uint64_t refused[HR_REFUSALS]; /* how often, by reason */
@@ -115,16 +115,16 @@ struct hr_envelope_config {
     const struct hr_hash_key *secret; /* the cluster's */
     struct hr_span cluster;           /* its name */
     uint64_t self;                    /* this node's member id */
-    uint64_t life;                    /* of this node, 1 or more */
+    uint64_t boot;                    /* of this node, 1 or more */
 };
 
 /* Takes its memory, zero-filled, from the bump. */
 void hr_envelope_init(struct hr_envelope *envelope, const struct hr_envelope_config *config, struct hr_bump *bump);
 
-/* Writes the packet of a letter at `out`, which has room for HR_ENVELOPE_BYTES and the body, and does not overlap it.
+/* Writes the packet of a message at `out`, which has room for HR_ENVELOPE_BYTES and the body, and does not overlap it.
  * `members` knows the receiver's life. Returns its bytes; 0: the body is too long, or the receiver is no member (only a
- * letter of SWIM goes to id 0), or there were too many receivers. */
-size_t hr_envelope_seal(struct hr_envelope *envelope, const struct hr_peer_message *letter,
+ * message of SWIM goes to id 0), or there were too many receivers. */
+size_t hr_envelope_seal(struct hr_envelope *envelope, const struct hr_peer_message *message,
                         const struct hr_members *members, uint8_t *out);
 
 /* For whom a packet says that it is, and its kind, for nobody has vouched for it yet. False: it is none. */
@@ -132,8 +132,8 @@ bool hr_envelope_peek(struct hr_span packet, uint64_t *ret_to, enum hr_peer_mess
 
 struct hr_opened {
     uint64_t from; /* a member id; not necessarily a known member */
-    uint64_t from_life;
-    enum hr_lane lane;
+    uint64_t from_boot;
+    enum hr_peer_channel channel;
     enum hr_peer_message_kind kind;
     struct hr_span body; /* lies in the packet */
 };

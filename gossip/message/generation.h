@@ -20,9 +20,9 @@
 #define HR_INCARNATION_MAX ((UINT64_C(1) << (32 + HR_GENERATION_WORD_BITS)) - 1)
 
 /* The first incarnation of a life (1 to HR_GENERATION_MAX). */
-static inline uint64_t hr_generation_begin(uint64_t life)
+static inline uint64_t hr_generation_begin(uint64_t boot)
 {
-    return life << HR_GENERATION_WORD_BITS;
+    return boot << HR_GENERATION_WORD_BITS;
 }
 
 static inline uint64_t hr_generation_of(uint64_t incarnation)

@@ -5,13 +5,13 @@
 
 #include "gossip/swim/member.h"
 
-/* A letter in the ring is this head, its address and its body, padded to a multiple of 8. It never wraps: where the
+/* A message in the ring is this head, its address and its body, padded to a multiple of 8. It never wraps: where the
  * rest of the ring is too short it is skipped, which a head of kind 0 says, or a rest that is shorter than a head. */
 struct head {
     uint64_t to;
     uint32_t body_bytes;
     uint16_t address_bytes;
-    uint8_t lane;
+    uint8_t channel;
     uint8_t kind;
 };
 
@@ -25,7 +25,7 @@ void hr_outbox_init(struct hr_outbox *outbox, size_t bytes_max, struct hr_bump *
     *outbox = (struct hr_outbox){.ring = ring, .bytes_max = rounded};
 }
 
-static size_t letter_bytes(size_t address_bytes, size_t body_bytes)
+static size_t message_bytes(size_t address_bytes, size_t body_bytes)
 {
     return (sizeof(struct head) + address_bytes + body_bytes + 7) & ~(size_t)7;
 }
@@ -63,16 +63,16 @@ static void copy(uint8_t *to, struct hr_span from)
     }
 }
 
-bool hr_outbox_put(struct hr_outbox *outbox, const struct hr_peer_message *letter)
+bool hr_outbox_put(struct hr_outbox *outbox, const struct hr_peer_message *message)
 {
-    if (letter->body.bytes > HR_PEER_MESSAGE_BYTES_MAX || letter->address.bytes > HR_MEMBER_ADDRESS_BYTES_MAX) {
+    if (message->body.bytes > HR_PEER_MESSAGE_BYTES_MAX || message->address.bytes > HR_MEMBER_ADDRESS_BYTES_MAX) {
         outbox->dropped++;
         return false;
     }
     if (outbox->used == 0) {
         outbox->first = 0;
     }
-    size_t need = letter_bytes(letter->address.bytes, letter->body.bytes);
+    size_t need = message_bytes(message->address.bytes, message->body.bytes);
     size_t skipped = skip_of(outbox, need);
     if (outbox->used + skipped + need > outbox->bytes_max) {
         outbox->dropped++;
@@ -81,12 +81,12 @@ bool hr_outbox_put(struct hr_outbox *outbox, const struct hr_peer_message *lette
     if (skipped > 0) {
         skip(outbox, skipped);
     }
-    struct head head = {letter->to, (uint32_t)letter->body.bytes, (uint16_t)letter->address.bytes,
-                        (uint8_t)letter->lane, (uint8_t)letter->kind};
+    struct head head = {message->to, (uint32_t)message->body.bytes, (uint16_t)message->address.bytes,
+                        (uint8_t)message->channel, (uint8_t)message->kind};
     uint8_t *at = outbox->ring + place_of(outbox);
     memcpy(at, &head, sizeof(head));
-    copy(at + sizeof(head), letter->address);
-    copy(at + sizeof(head) + letter->address.bytes, letter->body);
+    copy(at + sizeof(head), message->address);
+    copy(at + sizeof(head) + message->address.bytes, message->body);
     outbox->used += need;
     outbox->count++;
     return true;
@@ -101,7 +101,7 @@ static void release(struct hr_outbox *outbox, size_t bytes)
     }
 }
 
-/* The head of the oldest letter, past what was skipped. Requires: there is a letter. */
+/* The head of the oldest message, past what was skipped. Requires: there is a message. */
 static struct head oldest(struct hr_outbox *outbox)
 {
     struct head head = {0};
@@ -116,21 +116,21 @@ static struct head oldest(struct hr_outbox *outbox)
     return head;
 }
 
-bool hr_outbox_next(struct hr_outbox *outbox, struct hr_peer_message *ret_letter)
+bool hr_outbox_next(struct hr_outbox *outbox, struct hr_peer_message *ret_message)
 {
     if (outbox->count == 0) {
         return false;
     }
     struct head head = oldest(outbox);
     const char *at = (const char *)outbox->ring + outbox->first + sizeof(head);
-    *ret_letter = (struct hr_peer_message){
+    *ret_message = (struct hr_peer_message){
         .to = head.to,
-        .lane = (enum hr_lane)head.lane,
+        .channel = (enum hr_peer_channel)head.channel,
         .kind = (enum hr_peer_message_kind)head.kind,
         .address = {at, head.address_bytes},
         .body = {at + head.address_bytes, head.body_bytes},
     };
-    release(outbox, letter_bytes(head.address_bytes, head.body_bytes));
+    release(outbox, message_bytes(head.address_bytes, head.body_bytes));
     outbox->count--;
     return true;
 }

@@ -1,8 +1,8 @@
-/* Outbox: letters of one node to others, waiting to be sealed and sent. The effects of every protocol between nodes.
+/* Outbox: messages of one node to others, waiting to be sealed and sent. The effects of every protocol between nodes.
  *
- * A letter is a kind, whom it is for, on which lane it goes, and a body of plain bytes. Letters on one lane to one
- * member leave in order; any may be lost, doubled or late, and every protocol is made for that. When the outbox is full
- * a letter is dropped and counted: nothing ever waits for a peer.
+ * A message is a kind, whom it is for, on which channel it goes, and a body of plain bytes. Messages on one channel to
+ * one member leave in order; any may be lost, doubled or late, and every protocol is made for that. When the outbox is
+ * full a message is dropped and counted: nothing ever waits for a peer.
  *
  * Thread: the owner's. Pure. Memory: handed in, a ring of bytes. */
 #ifndef HR_GOSSIP_MESSAGE_OUTBOX_H
@@ -15,13 +15,13 @@
 #include "base/bump.h"
 #include "base/span.h"
 
-/* The longest body. One sealed letter is at most HR_PEER_MESSAGE_BYTES_MAX and what the envelope adds (envelope.h). */
+/* The longest body. One sealed message is at most HR_PEER_MESSAGE_BYTES_MAX and what the envelope adds (envelope.h). */
 #define HR_PEER_MESSAGE_BYTES_MAX (256U << 10)
 
-/* HR_LANE_GOSSIP: nng, to any region. HR_LANE_PEER: the connection between two nodes of one region. */
-enum hr_lane { HR_LANE_GOSSIP, HR_LANE_PEER };
+/* HR_CHANNEL_GOSSIP: nng, to any region. HR_CHANNEL_PEER: the connection between two nodes of one region. */
+enum hr_peer_channel { HR_CHANNEL_GOSSIP, HR_CHANNEL_PEER };
 
-/* On the wire: never renumbered. What a letter is about, and so which protocol reads it. */
+/* On the wire: never renumbered. What a message is about, and so which protocol reads it. */
 enum hr_peer_message_kind {
     HR_PEER_MESSAGE_SWIM = 1,      /* gossip/swim/swim.h */
     HR_PEER_MESSAGE_CAPS = 2,      /* region/global/strict/caps.h: shares of global caps */
@@ -53,7 +53,7 @@ enum hr_peer_message_kind {
 
 struct hr_peer_message {
     uint64_t to; /* a member's id; 0: to `address`, where nobody is known yet */
-    enum hr_lane lane;
+    enum hr_peer_channel channel;
     enum hr_peer_message_kind kind;
     struct hr_span address; /* of a seed; else empty */
     struct hr_span body;
@@ -63,15 +63,15 @@ struct hr_outbox {
     uint8_t *ring;
     size_t bytes_max, first, used;
     uint32_t count;
-    uint64_t dropped; /* letters for which there was no room */
+    uint64_t dropped; /* messages for which there was no room */
 };
 
 void hr_outbox_init(struct hr_outbox *outbox, size_t bytes_max, struct hr_bump *bump);
 
-/* Copies the letter. False, and counted: there is no room. */
-bool hr_outbox_put(struct hr_outbox *outbox, const struct hr_peer_message *letter);
+/* Copies the message. False, and counted: there is no room. */
+bool hr_outbox_put(struct hr_outbox *outbox, const struct hr_peer_message *message);
 
-/* Takes the oldest letter out; its spans are good until the next call on the outbox. False: there is none. */
-bool hr_outbox_next(struct hr_outbox *outbox, struct hr_peer_message *ret_letter);
+/* Takes the oldest message out; its spans are good until the next call on the outbox. False: there is none. */
+bool hr_outbox_next(struct hr_outbox *outbox, struct hr_peer_message *ret_message);
 
 #endif

@@ -56,7 +56,7 @@ uint32_t hr_members_find(const struct hr_members *members, uint64_t id);
 /* The node of which a worker has that id. */
 uint32_t hr_members_find_node(const struct hr_members *members, uint64_t worker);
 
-/* The same, O(1) where it is still at `last`: most letters are for a few of many members. */
+/* The same, O(1) where it is still at `last`: most messages are for a few of many members. */
 static inline uint32_t hr_members_find_node_again(const struct hr_members *members, uint64_t worker, uint32_t last)
 {
     bool is_there = last < members->count && worker - members->all[last].id <= members->all[last].last_worker;

@@ -17,7 +17,7 @@ static const struct hr_swim_timings defaults = {
     .exchange_interval_ns = 30 * HR_NS_PER_S,
 };
 
-/* A table's rumor must fit into a letter, a few into a probe's. */
+/* A table's rumor must fit into a message, a few into a probe's. */
 static_assert(HR_SWIM_PROBE_BYTES_MAX > 32 + 3 * HR_MEMBER_NAME_BYTES_MAX + 2 * HR_MEMBER_ADDRESS_BYTES_MAX,
               "one fits");
 static_assert(HR_SWIM_TABLE_BYTES_MAX <= HR_PEER_MESSAGE_BYTES_MAX, "a part of a table is a letter");
@@ -64,7 +64,7 @@ static struct hr_swim *lay_out(const struct hr_swim_config *config, struct hr_bu
     struct hr_swim_peer *peers = hr_bump_take(bump, max, sizeof(*peers), 8);
     uint32_t *near_order = hr_bump_take(bump, max, sizeof(*near_order), 8);
     uint32_t *far_order = hr_bump_take(bump, max, sizeof(*far_order), 8);
-    uint8_t *letter = hr_bump_take(bump, HR_SWIM_TABLE_BYTES_MAX, 1, 8);
+    uint8_t *message = hr_bump_take(bump, HR_SWIM_TABLE_BYTES_MAX, 1, 8);
     if (bump->at != NULL) {
         memset(swim, 0, sizeof(*swim));
         memset(peers, 0, max * sizeof(*peers));
@@ -73,7 +73,7 @@ static struct hr_swim *lay_out(const struct hr_swim_config *config, struct hr_bu
         swim->peers = peers;
         swim->near.order = near_order;
         swim->far.order = far_order;
-        swim->letter = letter;
+        swim->message = message;
     }
     return swim;
 }
@@ -243,10 +243,10 @@ hr_ns hr_swim_deadline(const struct hr_swim *swim)
     return swim->deadline; /* 0, which has passed, before the first tick */
 }
 
-/* Letters. */
+/* Messages. */
 
 /* False: the sender speaks of itself in a life that is over. It is a namesake, or lost the number of its life; it is
- * told, and its letter counts for nothing. */
+ * told, and its message counts for nothing. */
 static bool hear_all(struct hr_swim *swim, uint64_t from, struct hr_le_reader *reader, uint16_t count, hr_ns now)
 {
     struct hr_rumor rumor;
@@ -367,7 +367,7 @@ enum hr_err hr_swim_forget(struct hr_swim *swim, struct hr_span region, struct h
 
 /* What happened. */
 
-void hr_swim_report(struct hr_swim *swim, enum hr_swim_event_kind kind, uint32_t member, uint64_t life)
+void hr_swim_report(struct hr_swim *swim, enum hr_swim_event_kind kind, uint32_t member, uint64_t boot)
 {
     if (swim->event_count == HR_SWIM_EVENTS_MAX) {
         swim->event_first = (swim->event_first + 1) % HR_SWIM_EVENTS_MAX;
@@ -375,7 +375,7 @@ void hr_swim_report(struct hr_swim *swim, enum hr_swim_event_kind kind, uint32_t
         swim->counts.events_lost++;
     }
     uint32_t place = (swim->event_first + swim->event_count++) % HR_SWIM_EVENTS_MAX;
-    swim->events[place] = (struct hr_swim_event){kind, member, life};
+    swim->events[place] = (struct hr_swim_event){kind, member, boot};
 }
 
 bool hr_swim_next_event(struct hr_swim *swim, struct hr_swim_event *ret_event)

@@ -76,7 +76,7 @@ enum hr_swim_event_kind {
 struct hr_swim_event {
     enum hr_swim_event_kind kind;
     uint32_t member; /* index; HR_MEMBER_NONE for HR_SWIM_TABLE_FULL */
-    uint64_t life;   /* of the fact that caused it */
+    uint64_t boot;   /* of the fact that caused it */
 };
 
 struct hr_swim_counts {
@@ -84,7 +84,7 @@ struct hr_swim_counts {
     uint64_t suspicions, deaths;       /* that this node itself declared */
     uint64_t refutations;
     uint64_t tables;      /* answered with the whole table */
-    uint64_t malformed;   /* letters, and facts, that make no sense */
+    uint64_t malformed;   /* messages, and facts, that make no sense */
     uint64_t table_full;  /* members for whom there was no place */
     uint64_t events_lost; /* nobody took them in time */
     uint32_t health;      /* Lifeguard's local health multiplier: 0 is well; timeouts are (1 + health) times as long */
@@ -101,10 +101,10 @@ size_t hr_swim_bytes(const struct hr_swim_config *config);
 HR_MUST struct hr_swim *hr_swim_init(const struct hr_swim_config *config, struct hr_outbox *outbox, void *memory,
                                      size_t memory_bytes);
 
-/* One letter of kind HR_PEER_MESSAGE_SWIM, as its envelope opened. */
+/* One message of kind HR_PEER_MESSAGE_SWIM, as its envelope opened. */
 void hr_swim_receive(struct hr_swim *swim, uint64_t from, struct hr_span body, hr_ns now);
 
-/* What time brings. Call it at the deadline, or any time before. The first call begins; letters that came earlier
+/* What time brings. Call it at the deadline, or any time before. The first call begins; messages that came earlier
  * are not looked at. */
 void hr_swim_tick(struct hr_swim *swim, hr_ns now);
 hr_ns hr_swim_deadline(const struct hr_swim *swim);
@@ -132,7 +132,8 @@ bool hr_swim_is_unanswered(const struct hr_swim *swim);
 /* Is some seed not the gossip address of a live member? */
 bool hr_swim_has_silent_seed(const struct hr_swim *swim);
 
-/* Others know this node's region and name in a later life, its own or another node's: they refuse all letters of it. */
+/* Others know this node's region and name in a later life, its own or another node's: they refuse all messages of it.
+ */
 bool hr_swim_is_displaced(const struct hr_swim *swim);
 
 /* The gossip address of the node that took its region and name; empty: none did. */

@@ -20,11 +20,11 @@ uint64_t hr_swim_digest(const struct hr_swim *swim)
     return digest;
 }
 
-/* Writes members from *next on, as many as fit into one letter. */
+/* Writes members from *next on, as many as fit into one message. */
 static size_t write_part(struct hr_swim *swim, uint32_t *next, bool asks)
 {
     struct hr_swim_head head = {.type = HR_SWIM_TABLE, .digest = hr_swim_digest(swim)};
-    struct hr_le_writer writer = hr_le_writer_of(swim->letter, HR_SWIM_TABLE_BYTES_MAX);
+    struct hr_le_writer writer = hr_le_writer_of(swim->message, HR_SWIM_TABLE_BYTES_MAX);
     uint16_t count = 0;
     hr_swim_write_head(&writer, &head);
     size_t count_at = writer.used, used = count_at + 2;
@@ -40,7 +40,7 @@ static size_t write_part(struct hr_swim *swim, uint32_t *next, bool asks)
     }
     bool is_last = *next == swim->members.count;
     head.flags = (uint8_t)((is_last ? HR_SWIM_TABLE_LAST : 0) | (is_last && asks ? HR_SWIM_TABLE_ASKS : 0));
-    writer = hr_le_writer_of(swim->letter, used);
+    writer = hr_le_writer_of(swim->message, used);
     hr_swim_write_head(&writer, &head);
     hr_le_write_u16(&writer, count);
     return used;

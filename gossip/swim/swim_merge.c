@@ -55,11 +55,11 @@ static bool comes_before(struct hr_span a, struct hr_span b)
 
 /* Is it a life that the one that is known must give way to? Lives of one number are two nodes of one name: one of the
  * two has to yield, and all must see it alike, so the address decides. Only meta can tell. */
-static bool is_later_life(const struct hr_rumor *rumor, const struct hr_member *member)
+static bool is_later_boot(const struct hr_rumor *rumor, const struct hr_member *member)
 {
-    uint64_t life = hr_generation_of(rumor->incarnation), known_life = hr_generation_of(member->incarnation);
-    if (life != known_life) {
-        return life > known_life;
+    uint64_t boot = hr_generation_of(rumor->incarnation), known_boot = hr_generation_of(member->incarnation);
+    if (boot != known_boot) {
+        return boot > known_boot;
     }
     return rumor->has_meta && comes_before(hr_span_of(member->gossip), rumor->gossip);
 }
@@ -211,11 +211,11 @@ static void meet(struct hr_swim *swim, const struct hr_rumor *rumor, hr_ns now)
     hr_swim_exchange_soon(swim, now);
 }
 
-static enum hr_swim_event_kind event_of(const struct hr_rumor *rumor, bool is_new_life)
+static enum hr_swim_event_kind event_of(const struct hr_rumor *rumor, bool is_new_boot)
 {
     switch (rumor->state) {
     case HR_MEMBER_ALIVE:
-        return is_new_life ? HR_SWIM_JOINED : HR_SWIM_RECOVERED;
+        return is_new_boot ? HR_SWIM_JOINED : HR_SWIM_RECOVERED;
     case HR_MEMBER_SUSPECT:
         return HR_SWIM_SUSPECTED;
     case HR_MEMBER_DEAD:
@@ -255,13 +255,13 @@ static void move(struct hr_swim *swim, uint32_t index, const struct hr_rumor *ru
 static void believe(struct hr_swim *swim, uint32_t index, const struct hr_rumor *rumor, hr_ns now)
 {
     struct hr_member *member = &swim->members.all[index];
-    bool is_new_life = is_later_life(rumor, member);
-    bool is_change = is_new_life || rumor->state != member->state;
-    enum hr_swim_event_kind event = event_of(rumor, is_new_life);
+    bool is_new_boot = is_later_boot(rumor, member);
+    bool is_change = is_new_boot || rumor->state != member->state;
+    enum hr_swim_event_kind event = event_of(rumor, is_new_boot);
     if (member->state == HR_MEMBER_SUSPECT) {
         end_suspicion(swim, index);
     }
-    if (is_new_life) {
+    if (is_new_boot) {
         move(swim, index, rumor);
     }
     member->incarnation = rumor->incarnation;
@@ -281,10 +281,10 @@ static void believe(struct hr_swim *swim, uint32_t index, const struct hr_rumor 
 
 static void report_conflict(struct hr_swim *swim, uint32_t index, const struct hr_rumor *rumor)
 {
-    uint64_t life = hr_generation_of(rumor->incarnation);
-    if (swim->peers[index].conflict_life != life) {
-        swim->peers[index].conflict_life = life;
-        hr_swim_report(swim, HR_SWIM_NAME_CONFLICT, index, life);
+    uint64_t boot = hr_generation_of(rumor->incarnation);
+    if (swim->peers[index].conflict_boot != boot) {
+        swim->peers[index].conflict_boot = boot;
+        hr_swim_report(swim, HR_SWIM_NAME_CONFLICT, index, boot);
     }
 }
 
@@ -302,19 +302,19 @@ bool hr_swim_tell_outlived(struct hr_swim *swim, const struct hr_rumor *rumor)
 static void hear_of_other(struct hr_swim *swim, uint32_t index, const struct hr_rumor *rumor, hr_ns now)
 {
     const struct hr_member *member = &swim->members.all[index];
-    uint64_t life = hr_generation_of(rumor->incarnation), known_life = hr_generation_of(member->incarnation);
-    if (life > known_life && !rumor->has_meta) {
+    uint64_t boot = hr_generation_of(rumor->incarnation), known_boot = hr_generation_of(member->incarnation);
+    if (boot > known_boot && !rumor->has_meta) {
         return; /* where it is reached in that life, a rumor with meta will tell */
     }
-    if (life == known_life && rumor->has_meta && !is_at(rumor, member)) {
+    if (boot == known_boot && rumor->has_meta && !is_at(rumor, member)) {
         report_conflict(swim, index, rumor);
-        if (!is_later_life(rumor, member)) {
+        if (!is_later_boot(rumor, member)) {
             notify(swim, rumor->gossip, index);
             return;
         }
     }
     int order = compare(rumor, member);
-    if (order > 0 || is_later_life(rumor, member)) {
+    if (order > 0 || is_later_boot(rumor, member)) {
         believe(swim, index, rumor, now);
     } else if (order == 0 && rumor->state == HR_MEMBER_SUSPECT) {
         confirm(swim, index, rumor->accuser, now);
@@ -347,7 +347,7 @@ static void yield_name(struct hr_swim *swim, const struct hr_rumor *rumor)
 }
 
 /* A later life of this node's name. At this node's address it is its own, forgotten past; elsewhere it is another. */
-static void hear_of_later_life(struct hr_swim *swim, const struct hr_rumor *rumor, uint64_t life)
+static void hear_of_later_boot(struct hr_swim *swim, const struct hr_rumor *rumor, uint64_t boot)
 {
     bool is_live = rumor->state == HR_MEMBER_ALIVE || rumor->state == HR_MEMBER_SUSPECT;
     if (!rumor->has_meta) {
@@ -359,20 +359,20 @@ static void hear_of_later_life(struct hr_swim *swim, const struct hr_rumor *rumo
     }
     if (!swim->is_outlived) {
         swim->is_outlived = true;
-        hr_swim_report(swim, HR_SWIM_OUTLIVED, swim->members.self, life);
+        hr_swim_report(swim, HR_SWIM_OUTLIVED, swim->members.self, boot);
     }
 }
 
 static void hear_of_self(struct hr_swim *swim, const struct hr_rumor *rumor)
 {
     const struct hr_member *self = hr_swim_self(swim);
-    uint64_t life = hr_generation_of(rumor->incarnation), own_life = hr_generation_of(self->incarnation);
-    if (life > own_life) {
-        hear_of_later_life(swim, rumor, life);
+    uint64_t boot = hr_generation_of(rumor->incarnation), own_boot = hr_generation_of(self->incarnation);
+    if (boot > own_boot) {
+        hear_of_later_boot(swim, rumor, boot);
         return;
     }
-    if (life == own_life && rumor->has_meta && !is_at(rumor, self)) {
-        if (is_later_life(rumor, self)) {
+    if (boot == own_boot && rumor->has_meta && !is_at(rumor, self)) {
+        if (is_later_boot(rumor, self)) {
             yield_name(swim, rumor);
         } else {
             report_conflict(swim, swim->members.self, rumor);

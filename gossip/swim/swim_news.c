@@ -1,4 +1,4 @@
-/* What is told: news ride on the letters that are sent anyway, the least told first, each a bounded number of times.
+/* What is told: news ride on the messages that are sent anyway, the least told first, each a bounded number of times.
  *
  * Near and far members are told separately. A node writes to near ones far more often, and would else have told them
  * all that it may before a far one hears of it. */
@@ -6,7 +6,7 @@
 
 #include "gossip/swim/swim_state.h"
 
-#define RUMORS_MAX 8 /* of news in one letter */
+#define RUMORS_MAX 8 /* of news in one message */
 
 void hr_swim_tell(struct hr_swim *swim, uint32_t index)
 {
@@ -109,35 +109,35 @@ static void write_news(struct hr_swim *swim, struct hr_le_writer *writer, unsign
     hr_le_write_u16(&count_writer, count);
 }
 
-static void put(struct hr_swim *swim, uint64_t to, struct hr_span address, enum hr_lane lane, size_t bytes)
+static void put(struct hr_swim *swim, uint64_t to, struct hr_span address, enum hr_peer_channel channel, size_t bytes)
 {
-    struct hr_peer_message letter = {
+    struct hr_peer_message message = {
         .to = to,
-        .lane = lane,
+        .channel = channel,
         .kind = HR_PEER_MESSAGE_SWIM,
         .address = address,
-        .body = {(const char *)swim->letter, bytes},
+        .body = {(const char *)swim->message, bytes},
     };
-    (void)hr_outbox_put(swim->outbox, &letter); /* it counts what it drops, and any letter may be lost */
+    (void)hr_outbox_put(swim->outbox, &message); /* it counts what it drops, and any message may be lost */
 }
 
 void hr_swim_put(struct hr_swim *swim, uint64_t to, struct hr_span address, size_t bytes)
 {
-    put(swim, to, address, HR_LANE_GOSSIP, bytes);
+    put(swim, to, address, HR_CHANNEL_GOSSIP, bytes);
 }
 
 void hr_swim_put_both(struct hr_swim *swim, uint32_t to, size_t bytes)
 {
     uint64_t id = swim->members.all[to].id;
-    put(swim, id, (struct hr_span){"", 0}, HR_LANE_GOSSIP, bytes);
+    put(swim, id, (struct hr_span){"", 0}, HR_CHANNEL_GOSSIP, bytes);
     if (swim->peers[to].is_near) {
-        put(swim, id, (struct hr_span){"", 0}, HR_LANE_PEER, bytes);
+        put(swim, id, (struct hr_span){"", 0}, HR_CHANNEL_PEER, bytes);
     }
 }
 
-static size_t write_letter(struct hr_swim *swim, const struct hr_swim_head *head, unsigned near, uint32_t about)
+static size_t write_message(struct hr_swim *swim, const struct hr_swim_head *head, unsigned near, uint32_t about)
 {
-    struct hr_le_writer writer = hr_le_writer_of(swim->letter, HR_SWIM_PROBE_BYTES_MAX);
+    struct hr_le_writer writer = hr_le_writer_of(swim->message, HR_SWIM_PROBE_BYTES_MAX);
     hr_swim_write_head(&writer, head);
     write_news(swim, &writer, near, about);
     return writer.used;
@@ -145,12 +145,12 @@ static size_t write_letter(struct hr_swim *swim, const struct hr_swim_head *head
 
 void hr_swim_send(struct hr_swim *swim, uint32_t to, const struct hr_swim_head *head, uint32_t about)
 {
-    size_t bytes = write_letter(swim, head, swim->peers[to].is_near ? 1 : 0, about);
+    size_t bytes = write_message(swim, head, swim->peers[to].is_near ? 1 : 0, about);
     hr_swim_put(swim, swim->members.all[to].id, (struct hr_span){"", 0}, bytes);
 }
 
 void hr_swim_send_to_address(struct hr_swim *swim, struct hr_span address, const struct hr_swim_head *head,
                              uint32_t about)
 {
-    hr_swim_put(swim, 0, address, write_letter(swim, head, 0, about));
+    hr_swim_put(swim, 0, address, write_message(swim, head, 0, about));
 }

@@ -231,7 +231,7 @@ static struct hr_swim_relay *free_relay(struct hr_swim *swim)
     return NULL;
 }
 
-/* Where there is no room the asker gets neither answer, as if the letter were lost. */
+/* Where there is no room the asker gets neither answer, as if the message were lost. */
 void hr_swim_take_ping_req(struct hr_swim *swim, uint32_t from, const struct hr_swim_head *head, hr_ns now)
 {
     uint32_t target = hr_members_find(&swim->members, head->target);

@@ -26,7 +26,7 @@ struct hr_swim_peer {
     uint8_t accuser_count;
     uint64_t accusers[HR_SWIM_ACCUSERS_MAX];
     hr_ns suspected_at;
-    uint64_t conflict_life; /* the life for which a conflict of names was reported */
+    uint64_t conflict_boot; /* the life for which a conflict of names was reported */
 };
 
 enum hr_swim_stage {
@@ -80,7 +80,7 @@ struct hr_swim {
     uint32_t region_count;
     char regions[HR_SWIM_REGIONS_MAX][HR_MEMBER_NAME_BYTES_MAX + 1];
     struct hr_swim_stranger stranger;
-    uint8_t *letter; /* room to write one */
+    uint8_t *message; /* room to write one */
 };
 
 static inline struct hr_member *hr_swim_self(struct hr_swim *swim)
@@ -88,7 +88,7 @@ static inline struct hr_member *hr_swim_self(struct hr_swim *swim)
     return &swim->members.all[swim->members.self];
 }
 
-void hr_swim_report(struct hr_swim *swim, enum hr_swim_event_kind kind, uint32_t member, uint64_t life);
+void hr_swim_report(struct hr_swim *swim, enum hr_swim_event_kind kind, uint32_t member, uint64_t boot);
 
 /* swim_merge.c: what is believed. */
 void hr_swim_hear(struct hr_swim *swim, const struct hr_rumor *rumor, hr_ns now);
@@ -103,7 +103,7 @@ void hr_swim_tell(struct hr_swim *swim, uint32_t index);
 /* Live members, this node too. */
 uint32_t hr_swim_live_count(const struct hr_swim *swim, bool near_only);
 
-/* Sends a letter with what news it has room for. `about` (an index, or HR_MEMBER_NONE) is told in any case,
+/* Sends a message with what news it has room for. `about` (an index, or HR_MEMBER_NONE) is told in any case,
  * first, with its meta, and this node itself behind it. */
 void hr_swim_send(struct hr_swim *swim, uint32_t to, const struct hr_swim_head *head, uint32_t about);
 
@@ -112,8 +112,8 @@ void hr_swim_send_to_address(struct hr_swim *swim, struct hr_span address, const
                              uint32_t about);
 void hr_swim_put(struct hr_swim *swim, uint64_t to, struct hr_span address, size_t bytes);
 
-/* ... to a member, by both lanes where it is near. A node that was away for a moment waits for it, and the one lane may
- * not have found it again before the other. */
+/* ... to a member, by both channels where it is near. A node that was away for a moment waits for it, and the one
+ * channel may not have found it again before the other. */
 void hr_swim_put_both(struct hr_swim *swim, uint32_t to, size_t bytes);
 
 /* swim_probe.c: who is asked. */

@@ -1,4 +1,4 @@
-/* SWIM's letters: a type, what that type says, and rumors behind it.
+/* SWIM's messages: a type, what that type says, and rumors behind it.
  *
  *     type     u8
  *     PING     seq u32                              is answered by ACK with the same seq
@@ -13,7 +13,7 @@
  *              weight u24, number of the last worker u8, then name, region, host, rpc and gossip address, each a length
  *              u8 and its bytes
  *
- * in little-endian. A letter ends where its rumors end. Encode and decode stand side by side; a decoder takes nothing
+ * in little-endian. A message ends where its rumors end. Encode and decode stand side by side; a decoder takes nothing
  * that the bounds of member.h exclude. Thread: any. Pure. */
 #ifndef HR_GOSSIP_SWIM_SWIM_WIRE_H
 #define HR_GOSSIP_SWIM_SWIM_WIRE_H
@@ -57,15 +57,15 @@ struct hr_rumor {
     struct hr_span name, region, host, rpc, gossip;
 };
 
-/* The head of a letter; rumors follow behind their count. */
+/* The head of a message; rumors follow behind their count. */
 void hr_swim_write_head(struct hr_le_writer *writer, const struct hr_swim_head *head);
 
-/* False: no letter of this protocol. *ret_count rumors are said to follow: read them one by one. */
+/* False: no message of this protocol. *ret_count rumors are said to follow: read them one by one. */
 bool hr_swim_read_head(struct hr_le_reader *reader, struct hr_swim_head *ret_head, uint16_t *ret_count);
 
 void hr_rumor_write(struct hr_le_writer *writer, const struct hr_rumor *rumor);
 
-/* False: it is cut off, or makes no sense; nothing behind it can be read. Its spans lie in the letter. */
+/* False: it is cut off, or makes no sense; nothing behind it can be read. Its spans lie in the message. */
 bool hr_rumor_read(struct hr_le_reader *reader, struct hr_rumor *ret_rumor);
 
 /* What is known of a member, as a rumor whose spans lie in the member. */

@@ -51,7 +51,7 @@ static struct draft begin(struct hr_list_exchange *exchange, enum message_type t
 static void send_to(const struct draft *draft, uint64_t to)
 {
     const struct hr_peer_message message = {.to = to,
-                                            .lane = HR_LANE_GOSSIP,
+                                            .channel = HR_CHANNEL_GOSSIP,
                                             .kind = HR_PEER_MESSAGE_LISTS,
                                             .address = {"", 0},
                                             .body = {(const char *)draft->out.at, draft->out.used}};

@@ -4,8 +4,8 @@
  * compares one checksum with a random member; if they differ, the two compare the checksums of their segments, and each
  * sends the segments that differ. A node without lists or edits sends nothing.
  *
- * Messages are HR_PEER_MESSAGE_LISTS on the gossip lane; bodies as in list_exchange.c. Thread: the only one that uses
- * the edits at the time. Pure. Memory: handed in. */
+ * Messages are HR_PEER_MESSAGE_LISTS on the gossip channel; bodies as in list_exchange.c. Thread: the only one that
+ * uses the edits at the time. Pure. Memory: handed in. */
 #ifndef HR_GOSSIP_SYNC_LIST_EXCHANGE_H
 #define HR_GOSSIP_SYNC_LIST_EXCHANGE_H
 

@@ -14,7 +14,7 @@ static void tell(struct hr_outbox *outbox, const struct hr_member *member, bool 
     hr_le_write_u8(&writer, is_question);
     hr_le_write_u64(&writer, digest);
     const struct hr_peer_message message = {.to = member->id,
-                                            .lane = HR_LANE_PEER,
+                                            .channel = HR_CHANNEL_PEER,
                                             .kind = HR_PEER_MESSAGE_RELOAD,
                                             .body = {(const char *)body, sizeof(body)}};
     (void)hr_outbox_put(outbox, &message); /* the question is repeated */

@@ -6,7 +6,7 @@
  * second, with one member: first a sum over all facts, and only where the sums differ the versions, in ranges of the
  * names' hashes.
  *
- * Letters: HR_PEER_MESSAGE_CATALOG on the gossip lane; bodies as in replicated_map.c. Thread: the owner's. Pure.
+ * Messages: HR_PEER_MESSAGE_CATALOG on the gossip channel; bodies as in replicated_map.c. Thread: the owner's. Pure.
  * Memory: handed in; bytes of facts that were replaced are won back when room is short. */
 #ifndef HR_GOSSIP_SYNC_REPLICATED_MAP_H
 #define HR_GOSSIP_SYNC_REPLICATED_MAP_H
@@ -47,55 +47,55 @@ struct hr_replicated_map {
     uint32_t count, count_max;
     uint8_t *arena;
     size_t arena_bytes, arena_used, arena_live;
-    uint8_t *letter;       /* room to write one */
+    uint8_t *message;      /* room to write one */
     uint64_t self, latest; /* the writer's id, and the greatest time of a version so far */
     uint32_t changed_count;
     struct hr_rng rng;
     hr_ns compare_at;
-    uint64_t refused; /* letters that made no sense, and facts for which there was no room */
+    uint64_t refused; /* messages that made no sense, and facts for which there was no room */
 };
 
-void hr_replicated_map_init(struct hr_replicated_map *facts, uint32_t count_max, size_t arena_bytes, uint64_t self,
+void hr_replicated_map_init(struct hr_replicated_map *map, uint32_t count_max, size_t arena_bytes, uint64_t self,
                             uint64_t rng_seed, struct hr_bump *bump);
 
 /* The version that a write of this node now is to have. */
-struct hr_replicated_entry_version hr_replicated_map_next_version(const struct hr_replicated_map *facts,
+struct hr_replicated_entry_version hr_replicated_map_next_version(const struct hr_replicated_map *map,
                                                                   struct hr_now now);
 
 /* A write of this node's own, which is told to all live members; members NULL: there are none. An empty value deletes.
  * HR_E_RANGE: name or value is too long, or the name empty. HR_E_FULL: no room. HR_E_INVALID: there is a newer one. */
-HR_MUST enum hr_err hr_replicated_map_write(struct hr_replicated_map *facts, struct hr_span name, struct hr_span value,
+HR_MUST enum hr_err hr_replicated_map_write(struct hr_replicated_map *map, struct hr_span name, struct hr_span value,
                                             struct hr_replicated_entry_version version,
                                             const struct hr_members *members, struct hr_outbox *outbox);
 
 /* Would a write of so much find room? Deleted names take theirs for good: else a node that was away would bring them
  * back. */
-bool hr_replicated_map_have_room(const struct hr_replicated_map *facts, struct hr_span name, size_t value_bytes);
+bool hr_replicated_map_have_room(const struct hr_replicated_map *map, struct hr_span name, size_t value_bytes);
 
 /* The fact of that name; false: there is none. The span is good until the next call on the facts. */
-bool hr_replicated_map_find(const struct hr_replicated_map *facts, struct hr_span name, struct hr_span *ret_value);
+bool hr_replicated_map_find(const struct hr_replicated_map *map, struct hr_span name, struct hr_span *ret_value);
 
 /* At start: a fact as it was kept. */
-HR_MUST enum hr_err hr_replicated_map_restore(struct hr_replicated_map *facts, struct hr_span name,
-                                              struct hr_span value, struct hr_replicated_entry_version version);
+HR_MUST enum hr_err hr_replicated_map_restore(struct hr_replicated_map *map, struct hr_span name, struct hr_span value,
+                                              struct hr_replicated_entry_version version);
 
-/* A letter of another member. */
-void hr_replicated_map_receive(struct hr_replicated_map *facts, uint64_t from, struct hr_span body,
+/* A message of another member. */
+void hr_replicated_map_receive(struct hr_replicated_map *map, uint64_t from, struct hr_span body,
                                struct hr_outbox *outbox);
 
 /* Compares with one live member, if it is time. */
-void hr_replicated_map_tick(struct hr_replicated_map *facts, const struct hr_members *members, struct hr_outbox *outbox,
+void hr_replicated_map_tick(struct hr_replicated_map *map, const struct hr_members *members, struct hr_outbox *outbox,
                             hr_ns now);
 
 /* Has next_change any? */
-static inline bool hr_replicated_map_have_change(const struct hr_replicated_map *facts)
+static inline bool hr_replicated_map_have_change(const struct hr_replicated_map *map)
 {
-    return facts->changed_count > 0;
+    return map->changed_count > 0;
 }
 
 /* The next fact that another node wrote, to be put in force and kept; the spans are good until the next call on the
  * facts. False: there is none. */
-bool hr_replicated_map_next_change(struct hr_replicated_map *facts, struct hr_span *ret_name, struct hr_span *ret_value,
+bool hr_replicated_map_next_change(struct hr_replicated_map *map, struct hr_span *ret_name, struct hr_span *ret_value,
                                    struct hr_replicated_entry_version *ret_version);
 
 #endif

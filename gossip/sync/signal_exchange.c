@@ -169,7 +169,7 @@ static bool is_shared(const struct hr_signal_exchange *exchange)
 static void send(const struct hr_signal_exchange *exchange, uint64_t to, struct hr_span body)
 {
     const struct hr_peer_message message = {
-        .to = to, .lane = HR_LANE_PEER, .kind = HR_PEER_MESSAGE_SIGNALS, .address = {"", 0}, .body = body};
+        .to = to, .channel = HR_CHANNEL_PEER, .kind = HR_PEER_MESSAGE_SIGNALS, .address = {"", 0}, .body = body};
     (void)hr_outbox_put(exchange->config.outbox, &message); /* it is repeated */
 }
 

@@ -13,7 +13,7 @@
 
 static bool is_divided(const struct hr_limiter *limiter, const struct hr_limit *limit)
 {
-    return hr_limit_is_strict(limit) && limiter->versions.has_stakes;
+    return hr_limit_is_strict(limit) && limiter->versions.has_allocations;
 }
 
 static bool counts_cost(const struct hr_limit *limit)
@@ -287,10 +287,10 @@ enum hr_err hr_limiter_reset_key(struct hr_limiter *limiter, struct hr_span key,
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
     const struct hr_versions *versions = &limiter->versions;
-    const struct hr_id128 key_id = hr_limiter_spot_counter(limiter, key);
+    const struct hr_id128 key_id = hr_limiter_inline_counter(limiter, key);
     const struct hr_rule *last = NULL;
     bool any = clear_counter(limiter, key_id, false, &context); /* as protocol level 0 names it */
-    for (uint32_t i = versions->spot_first; i < versions->spot_end; i++) {
+    for (uint32_t i = versions->inline_first; i < versions->inline_end; i++) {
         const struct hr_rule *rule = &versions->versions[i].rule;
         bool is_seen = last != NULL && last->period_ns == rule->period_ns && last->algorithm == rule->algorithm;
         if (versions->versions[i].in_use && !is_seen) {

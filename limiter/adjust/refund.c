@@ -115,7 +115,7 @@ bool hr_refund_counter(struct hr_limiter *limiter, struct hr_touched *touched, h
     if (units == 0) {
         return false;
     }
-    if (touched->stake != NULL) {
+    if (touched->allocation != NULL) {
         hr_strict_judge(limiter, touched, units, false, context);
     }
     bool is_given = hr_strict_refund(touched, units, context);

@@ -70,7 +70,7 @@ struct hr_taken {
     uint16_t slowed_from; /* buckets: the version whose rate this take has replaced; else 0 */
     bool counts_denied;   /* count_denied: it stays taken if another owner denies the request */
     bool is_trial;        /* not counted as admitted before it is kept */
-    uint32_t number;      /* of a global cap's stake (allocation.h); else 0 */
+    uint32_t number;      /* of a global cap's allocation (allocation.h); else 0 */
 };
 
 /* A snapshot that is being restored. */

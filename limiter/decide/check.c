@@ -13,7 +13,7 @@
 static void charge(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_request *request,
                    struct hr_context *context, struct hr_row *row)
 {
-    if (touched->stake != NULL) {
+    if (touched->allocation != NULL) {
         hr_strict_charge(touched, touched->cost, context);
     }
     if (hr_limiter_has_no_cell(touched->version)) {
@@ -98,7 +98,7 @@ HR_APART static void book_denied(struct hr_limiter *limiter, bool is_admitted, s
     for (uint32_t i = 0; i < limiter->touched_count; i++) {
         struct hr_touched *touched = &limiter->touched[i];
         if (!touched->limit->count_denied || touched->cost == 0 || hr_touched_is_barred(touched) ||
-            (is_admitted && touched->fits) || touched->stake != NULL) {
+            (is_admitted && touched->fits) || touched->allocation != NULL) {
             continue;
         }
         if (hr_counter_book(limiter, touched, touched->cost, context) == HR_OK && !touched->fits) {

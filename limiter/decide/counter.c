@@ -30,7 +30,7 @@ enum hr_err hr_limiter_touch_part(struct hr_limiter *limiter, struct hr_counters
 
 enum hr_err hr_limiter_touch_key(struct hr_limiter *limiter, const struct hr_limit *limit, struct hr_span key)
 {
-    uint16_t number = hr_versions_throttle(&limiter->versions, limit, limiter->spot_key, limiter->sweep_pass);
+    uint16_t number = hr_versions_throttle(&limiter->versions, limit, limiter->inline_key, limiter->sweep_pass);
     if (number == 0) {
         return HR_E_TOO_MANY;
     }
@@ -242,7 +242,7 @@ enum hr_err hr_counter_prepare_charges(struct hr_limiter *limiter, const struct 
     if (err == HR_OK && limiter->sizes.reserves_max > 0) {
         err = cover(limiter);
     }
-    if (err == HR_OK && limiter->stakes.used > 0) {
+    if (err == HR_OK && limiter->allocations.used > 0) {
         err = hr_strict_await_logs(limiter, context);
     }
     return err;

@@ -32,14 +32,14 @@ static inline const union hr_state *state_of(const struct hr_touched *touched)
 static inline enum reach judge_strict(struct hr_limiter *limiter, struct hr_touched *touched, uint64_t cost, hr_ns now)
 {
     const struct hr_version *version = touched->version;
-    struct hr_allocation *stake = touched->stake =
-        is_quota(touched) ? NULL : hr_allocation_find(&limiter->stakes, touched->id, version->cap.number);
-    if (stake == NULL || stake->version != hr_limiter_version_number(limiter, version) ||
-        !hr_allocation_is_priced(&limiter->stakes, stake)) {
+    struct hr_allocation *allocation = touched->allocation =
+        is_quota(touched) ? NULL : hr_allocation_find(&limiter->allocations, touched->id, version->cap.number);
+    if (allocation == NULL || allocation->version != hr_limiter_version_number(limiter, version) ||
+        !hr_allocation_is_priced(&limiter->allocations, allocation)) {
         return REACH_NONE;
     }
-    hr_share_advance(&stake->share, &version->cap.scale, now);
-    touched->fits = hr_share_has_plenty(&stake->share, &version->cap.scale, cost);
+    hr_share_advance(&allocation->share, &version->cap.scale, now);
+    touched->fits = hr_share_has_plenty(&allocation->share, &version->cap.scale, cost);
     return touched->fits ? REACH_CHARGE : REACH_NONE;
 }
 
@@ -137,7 +137,7 @@ static inline void take_from_cell(struct hr_limiter *limiter, const struct hr_to
 static inline void take(struct hr_limiter *limiter, const struct hr_touched *touched, uint64_t cost, hr_ns now)
 {
     if (is_strict(touched)) {
-        hr_share_take_of_plenty(&touched->stake->share, &touched->version->cap.scale, cost);
+        hr_share_take_of_plenty(&touched->allocation->share, &touched->version->cap.scale, cost);
     } else {
         take_from_cell(limiter, touched, cost, now);
     }
@@ -174,10 +174,10 @@ HR_FLAT bool hr_limiter_admit_prepared(struct hr_limiter *limiter, const struct 
 static void report_strict(const struct hr_touched *touched, struct hr_row *row)
 {
     const struct hr_version *version = touched->version;
-    int64_t reset_ms = hr_share_reset_ms(&touched->stake->share, &version->cap.scale);
+    int64_t reset_ms = hr_share_reset_ms(&touched->allocation->share, &version->cap.scale);
     row->is_shared = true;
-    row->elsewhere = hr_allocation_elsewhere(touched->stake, &version->cap, &version->rule);
-    row->remaining = hr_share_remaining(&touched->stake->share, &version->cap.scale) + row->elsewhere;
+    row->elsewhere = hr_allocation_elsewhere(touched->allocation, &version->cap, &version->rule);
+    row->remaining = hr_share_remaining(&touched->allocation->share, &version->cap.scale) + row->elsewhere;
     row->reset_after_ms = reset_ms == HR_NEVER_MS ? 0 : reset_ms;
 }
 

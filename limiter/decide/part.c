@@ -65,19 +65,19 @@ void hr_limiter_prepare_counters(const struct hr_limiter *limiter, struct hr_cou
     ret_prepared->count = ret_prepared->is_known ? counters.count : 0;
 }
 
-struct hr_id128 hr_limiter_spot_counter(const struct hr_limiter *limiter, struct hr_span key)
+struct hr_id128 hr_limiter_inline_counter(const struct hr_limiter *limiter, struct hr_span key)
 {
-    return hr_keyed_hash(&limiter->spot_key, key.at, key.bytes);
+    return hr_keyed_hash(&limiter->inline_key, key.at, key.bytes);
 }
 
 /* --- what was taken --- */
 
 /* A share's tokens are given back less what has come in since; an escrow's in the same window. */
-static void note_stake(const struct hr_touched *touched, struct hr_now now, struct hr_taken *taken)
+static void note_allocation(const struct hr_touched *touched, struct hr_now now, struct hr_taken *taken)
 {
     bool is_share = touched->version->cap.kind == HR_ALLOCATION_SHARE;
     taken->number = touched->version->cap.number;
-    taken->mark = is_share ? now.steady : touched->stake->escrow.label;
+    taken->mark = is_share ? now.steady : touched->allocation->escrow.label;
 }
 
 static void note_taken(struct hr_limiter *limiter, const struct hr_touched *touched, const struct hr_row *row,
@@ -89,7 +89,7 @@ static void note_taken(struct hr_limiter *limiter, const struct hr_touched *touc
                                .counts_denied = touched->limit->count_denied,
                                .version = hr_limiter_version_number(limiter, touched->version)};
     if (hr_limiter_has_no_cell(touched->version)) {
-        note_stake(touched, (struct hr_now){.steady = now}, taken);
+        note_allocation(touched, (struct hr_now){.steady = now}, taken);
         return;
     }
     const struct hr_algorithm_ops *ops = hr_algorithm(touched->version->rule.algorithm);
@@ -178,17 +178,17 @@ static void give_share(struct hr_share *share, const struct hr_share_scale *scal
     }
 }
 
-static void give_stake(struct hr_limiter *limiter, const struct hr_taken *taken)
+static void give_allocation(struct hr_limiter *limiter, const struct hr_taken *taken)
 {
-    struct hr_allocation *stake = hr_allocation_find(&limiter->stakes, taken->counter, taken->number);
+    struct hr_allocation *allocation = hr_allocation_find(&limiter->allocations, taken->counter, taken->number);
     const struct hr_version *version = &limiter->versions.versions[taken->version];
-    if (stake == NULL || version->cap.number != taken->number) {
+    if (allocation == NULL || version->cap.number != taken->number) {
         return;
     }
-    if (stake->kind == HR_ALLOCATION_SHARE) {
-        give_share(&stake->share, &version->cap.scale, taken, limiter->steady);
-    } else if (stake->escrow.label == taken->mark) {
-        hr_escrow_give_back(&stake->escrow, taken->cost);
+    if (allocation->kind == HR_ALLOCATION_SHARE) {
+        give_share(&allocation->share, &version->cap.scale, taken, limiter->steady);
+    } else if (allocation->escrow.label == taken->mark) {
+        hr_escrow_give_back(&allocation->escrow, taken->cost);
     }
 }
 
@@ -246,7 +246,7 @@ struct hr_u128 hr_limiter_give_back(struct hr_limiter *limiter, const struct hr_
     struct hr_u128 moved = {0};
     if (taken->number != 0) {
         (void)hr_limiter_settle_now(limiter, now);
-        give_stake(limiter, taken);
+        give_allocation(limiter, taken);
         return moved;
     }
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));

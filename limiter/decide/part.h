@@ -70,7 +70,7 @@ void hr_limiter_prepare_counters(const struct hr_limiter *limiter, struct hr_cou
                                  struct hr_prepared *ret_prepared);
 
 /* The counter of a limit given on the spot. */
-struct hr_id128 hr_limiter_spot_counter(const struct hr_limiter *limiter, struct hr_span key);
+struct hr_id128 hr_limiter_inline_counter(const struct hr_limiter *limiter, struct hr_span key);
 
 /* Decides by these counters alone, all or nothing over them; rows in their order. The request's attributes are not
  * looked at. Unless it is a peek, what was taken is noted: *ret_taken has room for as many as there are counters. On

@@ -115,7 +115,7 @@ void hr_resolve_limit(struct hr_limiter *limiter, struct hr_touched *touched, ui
 static inline void fetch(const struct hr_limiter *limiter, const struct hr_version *version, struct hr_id128 id)
 {
     if (hr_limiter_has_no_cell(version)) {
-        hr_allocation_prefetch(&limiter->stakes, id);
+        hr_allocation_prefetch(&limiter->allocations, id);
     } else {
         hr_table_prefetch(&limiter->table, id);
     }

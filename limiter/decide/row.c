@@ -43,7 +43,7 @@ static int64_t level_retry_ms(const struct hr_touched *touched, const struct hr_
     if (hr_touched_has_twin(touched)) {
         return hr_retry_row_retry_ms(touched, context);
     }
-    if (touched->stake != NULL && has_room(touched, rule, context)) {
+    if (touched->allocation != NULL && has_room(touched, rule, context)) {
         const struct hr_staked staked = hr_limiter_staked(touched, context);
         return hr_staked_retry_ms(&staked, touched->cost);
     }
@@ -75,7 +75,7 @@ HR_APART int64_t hr_row_retry_ms(struct hr_limiter *limiter, const struct hr_tou
 void hr_row_report(const struct hr_touched *touched, struct hr_context *context, struct hr_row *row)
 {
     context->clock = &touched->version->clock;
-    if (touched->stake != NULL) {
+    if (touched->allocation != NULL) {
         hr_strict_report(touched, context, row);
     } else {
         row->remaining = hr_state_remaining(touched->state, &touched->version->rule, context);
@@ -106,8 +106,8 @@ HR_APART static bool warns(const struct hr_touched *touched, struct hr_context *
 static int64_t delay_ms(const struct hr_touched *touched, const struct hr_context *context)
 {
     const struct hr_staked staked = hr_limiter_staked(touched, context);
-    return touched->stake == NULL ? hr_state_delay_ms(touched->state, staked.rule, context)
-                                  : hr_staked_delay_ms(&staked);
+    return touched->allocation == NULL ? hr_state_delay_ms(touched->state, staked.rule, context)
+                                       : hr_staked_delay_ms(&staked);
 }
 
 int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_request *request,
@@ -120,7 +120,7 @@ int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, con
         hr_retry_row_open(limiter, touched, context);
     }
     touched->fits = !is_barred && (hr_limiter_has_no_cell(touched->version) || has_room(touched, rule, context));
-    if (touched->stake != NULL) { /* what a request would spend counts as demand */
+    if (touched->allocation != NULL) { /* what a request would spend counts as demand */
         hr_strict_judge(limiter, touched, touched->cost, !request->peek && !request->is_ahead && !is_barred, context);
     }
     hr_row_init(ret_row, touched->limit, touched->id, touched->fits);

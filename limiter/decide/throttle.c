@@ -25,12 +25,12 @@ struct hr_id128 hr_throttle_id(const struct hr_limiter *limiter, struct hr_id128
     hr_le_write_u64(&writer, rule->period_ns);
     hr_le_write_u8(&writer, (uint8_t)(rule->algorithm == HR_GCRA ? HR_TOKEN_BUCKET : rule->algorithm));
     /* Placed in the key's partition as a lease is in its counter's. */
-    return hr_lease_id_of(hr_keyed_hash(&limiter->spot_key, text, sizeof(text)), key_id);
+    return hr_lease_id_of(hr_keyed_hash(&limiter->inline_key, text, sizeof(text)), key_id);
 }
 
 struct hr_id128 hr_throttle_counter(const struct hr_limiter *limiter, struct hr_span key, const struct hr_rule *rule)
 {
-    struct hr_id128 key_id = hr_limiter_spot_counter(limiter, key), id = hr_throttle_id(limiter, key_id, rule);
+    struct hr_id128 key_id = hr_limiter_inline_counter(limiter, key), id = hr_throttle_id(limiter, key_id, rule);
     return hr_table_find(&limiter->table, id) == NULL && is_named_by_key(limiter, key_id, rule) ? key_id : id;
 }
 
@@ -38,7 +38,7 @@ enum hr_err hr_throttle_touch(struct hr_limiter *limiter, const struct hr_limit 
 {
     enum hr_err err = hr_limiter_touch_key(limiter, limit, key.text);
     if (err == HR_OK && key.any_period && hr_table_find(&limiter->table, limiter->touched[0].id) == NULL) {
-        limiter->touched[0].id = hr_limiter_spot_counter(limiter, key.text);
+        limiter->touched[0].id = hr_limiter_inline_counter(limiter, key.text);
     }
     return err;
 }

@@ -5,11 +5,11 @@
 #include "limiter/decide/throttle_key.h"
 #include "limiter/limiter_state.h"
 
-/* A key has one counter for each algorithm and period. All of them are in the partition of hr_limiter_spot_counter, so
- * a request is routed by its key alone. */
+/* A key has one counter for each algorithm and period. All of them are in the partition of hr_limiter_inline_counter,
+ * so a request is routed by its key alone. */
 struct hr_id128 hr_throttle_counter(const struct hr_limiter *limiter, struct hr_span key, const struct hr_rule *rule);
 
-/* Its name, from hr_limiter_spot_counter of the key. A counter that a level 0 node made has that id instead. */
+/* Its name, from hr_limiter_inline_counter of the key. A counter that a level 0 node made has that id instead. */
 struct hr_id128 hr_throttle_id(const struct hr_limiter *limiter, struct hr_id128 key_id, const struct hr_rule *rule);
 
 /* As hr_limiter_touch_key (counter.h). */

@@ -46,7 +46,7 @@ struct hr_version *hr_limiter_fallback_version(const struct hr_limiter *limiter,
 
 struct hr_id128 hr_limiter_sibling_id(const struct hr_limiter *limiter, struct hr_id128 counter, struct hr_id128 salt)
 {
-    const struct hr_hash_key key = hr_hash_subkey(&limiter->spot_key, "fallback", 8);
+    const struct hr_hash_key key = hr_hash_subkey(&limiter->inline_key, "fallback", 8);
     const struct hr_id128 text[] = {counter, salt};
     return hr_lease_id_of(hr_keyed_hash(&key, text, sizeof(text)), counter);
 }
@@ -152,7 +152,7 @@ static struct allowance allowance_of(const struct hr_rule *rule, struct hr_fallb
 static enum hr_err touch(struct hr_limiter *limiter, const struct hr_version *version, struct hr_counter counter,
                          const struct allowance *allowance)
 {
-    uint16_t number = hr_versions_share(&limiter->versions, &allowance->rule, version->account, limiter->spot_key,
+    uint16_t number = hr_versions_share(&limiter->versions, &allowance->rule, version->account, limiter->inline_key,
                                         limiter->sweep_pass);
     if (number == 0) {
         return HR_E_TOO_MANY;

@@ -14,7 +14,7 @@ static uint16_t throttle_version(struct hr_limiter *limiter, const struct hr_usa
     const struct hr_rule rule = {
         .algorithm = named->algorithm, .capacity = named->capacity, .rate = named->rate, .period_ns = named->period};
     bool is_valid = hr_algorithm_has_rate(rule.algorithm) && hr_rule_fault(&rule) == NULL;
-    return is_valid ? hr_versions_spot(&limiter->versions, &rule, limiter->spot_key, limiter->sweep_pass) : 0;
+    return is_valid ? hr_versions_inline(&limiter->versions, &rule, limiter->inline_key, limiter->sweep_pass) : 0;
 }
 
 /* The variant that the sender's counter is under: a bucket must drain here as fast as there. */

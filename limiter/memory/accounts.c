@@ -72,8 +72,8 @@ struct hr_pool_use hr_limiter_pool_use(const struct hr_limiter *limiter, enum hr
 
 struct hr_pool_use hr_limiter_throttle_rates(const struct hr_limiter *limiter)
 {
-    return (struct hr_pool_use){hr_versions_spot_count(&limiter->versions),
-                                hr_versions_spot_count_max(&limiter->versions)};
+    return (struct hr_pool_use){hr_versions_inline_count(&limiter->versions),
+                                hr_versions_inline_count_max(&limiter->versions)};
 }
 
 static uint16_t account_of(const struct hr_limiter *limiter, uint32_t limit)

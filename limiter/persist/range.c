@@ -172,58 +172,58 @@ static void keep_ahead(struct hr_limiter *limiter, struct hr_cell *cell, uint64_
     }
 }
 
-enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *image, int64_t elapsed_ns,
+enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot, int64_t elapsed_ns,
                              struct hr_now now)
 {
     hr_room_sweep_due(limiter, hr_limiter_settle_now(limiter, now));
-    struct hr_cell *old = hr_table_find(&limiter->table, image->id);
+    struct hr_cell *old = hr_table_find(&limiter->table, snapshot->id);
     if (old != NULL && hr_limiter_drop_note(limiter, old)) {
         hr_table_mark_dirty(&limiter->table, old); /* what it is when it is saved counts */
     }
     uint16_t flags = old == NULL ? 0 : old->flags;
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
     struct hr_cell *cell;
-    enum hr_err err = hr_limiter_restore_state(limiter, image, elapsed_ns, &context, &cell);
+    enum hr_err err = hr_limiter_restore_state(limiter, snapshot, elapsed_ns, &context, &cell);
     if (err != HR_OK) {
         return err;
     }
     cell->flags = (uint16_t)((flags & ~HR_CELL_USAGE) | (cell->flags & HR_CELL_USAGE) | HR_CELL_APPLIED);
-    hr_merge_restore_recent(cell, &limiter->versions.versions[cell->version], image);
-    keep_ahead(limiter, cell, image->ahead, &context);
+    hr_merge_restore_recent(cell, &limiter->versions.versions[cell->version], snapshot);
+    keep_ahead(limiter, cell, snapshot->ahead, &context);
     return HR_OK;
 }
 
-/* Is the image nothing but a new debt for a bucket that is here, and is saved, under the same numbers? */
+/* Is the snapshot nothing but a new debt for a bucket that is here, and is saved, under the same numbers? */
 static bool is_new_debt(const struct hr_limiter *limiter, const struct hr_cell *cell,
-                        const struct hr_counter_snapshot *image)
+                        const struct hr_counter_snapshot *snapshot)
 {
     const struct hr_version *version = &limiter->versions.versions[cell->version];
     const struct hr_rule *rule = &version->rule;
-    bool has_only_debt = image->words[0] == 0 && image->ahead == 0 && image->usage_bytes == 0 && cell->reserve == 0 &&
-                         (cell->flags & HR_CELL_USAGE) == 0;
+    bool has_only_debt = snapshot->words[0] == 0 && snapshot->ahead == 0 && snapshot->usage_bytes == 0 &&
+                         cell->reserve == 0 && (cell->flags & HR_CELL_USAGE) == 0;
     bool has_same_rule = !version->is_retired && version->base == 0 &&
-                         hr_id128_equal(image->limit, version->limit_id) && image->algorithm == rule->algorithm &&
-                         image->rate == rule->rate && image->period_ns == rule->period_ns;
+                         hr_id128_equal(snapshot->limit, version->limit_id) && snapshot->algorithm == rule->algorithm &&
+                         snapshot->rate == rule->rate && snapshot->period_ns == rule->period_ns;
     return has_only_debt && has_same_rule && hr_algorithm_is_bucket(rule->algorithm) &&
-           hr_algorithm(rule->algorithm)->is_valid(image) && hr_limiter_durability(limiter, version) != HR_MEMORY;
+           hr_algorithm(rule->algorithm)->is_valid(snapshot) && hr_limiter_durability(limiter, version) != HR_MEMORY;
 }
 
 /* Most copies are new debts. They go to the journal as the owner's changes do, so the counter is visited once. */
-enum hr_err hr_limiter_apply_and_save(struct hr_limiter *limiter, const struct hr_counter_snapshot *image,
+enum hr_err hr_limiter_apply_and_save(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                                       struct hr_now now)
 {
-    struct hr_cell *cell = hr_table_find(&limiter->table, image->id);
-    if (cell == NULL || !is_new_debt(limiter, cell, image)) {
-        enum hr_err err = hr_limiter_apply(limiter, image, 0, now);
+    struct hr_cell *cell = hr_table_find(&limiter->table, snapshot->id);
+    if (cell == NULL || !is_new_debt(limiter, cell, snapshot)) {
+        enum hr_err err = hr_limiter_apply(limiter, snapshot, 0, now);
         if (err == HR_OK) {
-            hr_limiter_save_again(limiter, image->id);
+            hr_limiter_save_again(limiter, snapshot->id);
         }
         return err;
     }
     const struct hr_version *version = &limiter->versions.versions[cell->version];
     struct hr_u128 untouched = hr_u128_mul((uint64_t)hr_limiter_settle_now(limiter, now).steady, version->rule.rate);
     if (!hr_defect(COPY_STALE)) {
-        cell->state.gcra.arrival = hr_u128_add(untouched, (struct hr_u128){0, image->words[1]});
+        cell->state.gcra.arrival = hr_u128_add(untouched, (struct hr_u128){0, snapshot->words[1]});
     }
     cell->flags |= HR_CELL_APPLIED;
     hr_limiter_note_change(limiter, cell, version);
@@ -235,12 +235,12 @@ void hr_limiter_apply_lease_end(struct hr_limiter *limiter, struct hr_id128 leas
     (void)hr_limiter_release(limiter, lease, now); /* it may be over here already */
 }
 
-enum hr_err hr_limiter_apply_lease(struct hr_limiter *limiter, const struct hr_lease_snapshot *image,
+enum hr_err hr_limiter_apply_lease(struct hr_limiter *limiter, const struct hr_lease_snapshot *snapshot,
                                    int64_t elapsed_ns, struct hr_now now)
 {
-    hr_limiter_apply_lease_end(limiter, image->id, now);
-    enum hr_err err = hr_limiter_restore_lease(limiter, image, elapsed_ns, now);
-    struct hr_cell *cell = err == HR_OK ? hr_table_find(&limiter->table, image->counter) : NULL;
+    hr_limiter_apply_lease_end(limiter, snapshot->id, now);
+    enum hr_err err = hr_limiter_restore_lease(limiter, snapshot, elapsed_ns, now);
+    struct hr_cell *cell = err == HR_OK ? hr_table_find(&limiter->table, snapshot->counter) : NULL;
     if (cell != NULL) {
         cell->flags |= HR_CELL_APPLIED;
     }

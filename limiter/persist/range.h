@@ -1,10 +1,10 @@
-/* Range: all counters and leases whose ids lie in one part of the range of ids, taken out as images, put in place at
+/* Range: all counters and leases whose ids lie in one part of the range of ids, taken out as snapshots, put in place at
  * another node, and dropped. So a partition moves, and so its copy is made.
  *
  * The cells of a range stand side by side in the table, so that all this costs what the range holds. Leases go with the
- * counter that gave them. Counters of rules given on the spot are taken out as well: what says which limit an image
- * belongs to then says the rule's capacity (hr_limiter_spot_mark). Those of a node's part of a limit (part.h) are in no
- * range: they are neither taken out nor dropped.
+ * counter that gave them. Counters of rules given on the spot are taken out as well: what says which limit a snapshot
+ * belongs to then says the rule's capacity (hr_limiter_inline_mark). Those of a node's part of a limit (part.h) are in
+ * no range: they are neither taken out nor dropped.
  *
  * Thread: the limiter's. Pure. Memory: the caller's. */
 #ifndef HR_LIMITER_PERSIST_RANGE_H
@@ -50,16 +50,16 @@ enum hr_range_kind hr_limiter_range_next(struct hr_limiter *limiter, struct hr_r
                                          enum hr_range_purpose purpose, struct hr_now now,
                                          struct hr_counter_snapshot *ret_counter, struct hr_lease_snapshot *ret_lease);
 
-/* Put an image in place of whatever stands there, `elapsed_ns` after it was made. It is a copy: a counter is not saved
- * here (a lease is, so that its end is too), and its units ahead are charged when this node takes over. Errors as for
- * hr_limiter_restore, and then what stood there stands. */
-HR_MUST enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *image,
+/* Put a snapshot in place of whatever stands there, `elapsed_ns` after it was made. It is a copy: a counter is not
+ * saved here (a lease is, so that its end is too), and its units ahead are charged when this node takes over. Errors as
+ * for hr_limiter_restore, and then what stood there stands. */
+HR_MUST enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                                      int64_t elapsed_ns, struct hr_now now);
-HR_MUST enum hr_err hr_limiter_apply_lease(struct hr_limiter *limiter, const struct hr_lease_snapshot *image,
+HR_MUST enum hr_err hr_limiter_apply_lease(struct hr_limiter *limiter, const struct hr_lease_snapshot *snapshot,
                                            int64_t elapsed_ns, struct hr_now now);
 
-/* For a standby: hr_limiter_apply of an image that was made just now, and then the counter is saved. */
-HR_MUST enum hr_err hr_limiter_apply_and_save(struct hr_limiter *limiter, const struct hr_counter_snapshot *image,
+/* For a standby: hr_limiter_apply of a snapshot that was made just now, and then the counter is saved. */
+HR_MUST enum hr_err hr_limiter_apply_and_save(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                                               struct hr_now now);
 
 /* Around a whole copy of a range: what stands there and does not come with it is dropped at its end, not before, so

@@ -36,59 +36,60 @@ bool hr_limiter_next_forgotten(struct hr_limiter *limiter, struct hr_id128 *ret_
     return true;
 }
 
-static void save_rule(const struct hr_rule *rule, struct hr_counter_snapshot *image)
+static void save_rule(const struct hr_rule *rule, struct hr_counter_snapshot *snapshot)
 {
-    image->algorithm = (uint8_t)rule->algorithm;
-    image->rate = rule->rate;
-    image->period_ns = rule->period_ns;
+    snapshot->algorithm = (uint8_t)rule->algorithm;
+    snapshot->rate = rule->rate;
+    snapshot->period_ns = rule->period_ns;
 }
 
 bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context,
-                            struct hr_counter_snapshot *image)
+                            struct hr_counter_snapshot *snapshot)
 {
     struct hr_version *version = hr_limiter_bring_up_to_date(limiter, cell, context);
     if (version == NULL || hr_algorithm(version->rule.algorithm)->has_leases) {
         return false;
     }
-    image->id = cell->id;
-    image->limit = hr_version_stored_id(version);
-    image->saved_at = context->now.steady;
-    image->ahead = 0;
-    image->words[0] = image->words[1] = image->words[2] = 0;
-    image->entry_count = 0; /* the entries themselves are not cleared for each of many counters that have none */
-    save_rule(&version->rule, image);
-    hr_algorithm(version->rule.algorithm)->save(&cell->state, &version->rule, context, image);
-    image->usage_bytes = 0;
+    snapshot->id = cell->id;
+    snapshot->limit = hr_version_stored_id(version);
+    snapshot->saved_at = context->now.steady;
+    snapshot->ahead = 0;
+    snapshot->words[0] = snapshot->words[1] = snapshot->words[2] = 0;
+    snapshot->entry_count = 0; /* the entries themselves are not cleared for each of many counters that have none */
+    save_rule(&version->rule, snapshot);
+    hr_algorithm(version->rule.algorithm)->save(&cell->state, &version->rule, context, snapshot);
+    snapshot->usage_bytes = 0;
     if (cell->flags & HR_CELL_USAGE) {
-        hr_usage_save(&limiter->usage, cell, image);
+        hr_usage_save(&limiter->usage, cell, snapshot);
     }
     return true;
 }
 
 static bool save_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context,
-                      struct hr_counter_snapshot *image)
+                      struct hr_counter_snapshot *snapshot)
 {
-    if (!hr_limiter_snapshot_of(limiter, cell, context, image)) {
+    if (!hr_limiter_snapshot_of(limiter, cell, context, snapshot)) {
         return false;
     }
     cell->flags = (uint16_t)((cell->flags & ~HR_CELL_MARK) | HR_CELL_STORED | limiter->refresh.mark);
     return true;
 }
 
-bool hr_limiter_next_raise(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_snapshot *ret_image)
+bool hr_limiter_next_raise(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_snapshot *ret_snapshot)
 {
     now = hr_limiter_settle_now(limiter, now);
     struct hr_context context = hr_limiter_context(limiter, now);
     uint32_t index;
     while ((index = hr_reserve_first_wanted(&limiter->reserves)) != 0) {
         struct hr_cell *cell = hr_table_find(&limiter->table, limiter->reserves.reserves[index].counter);
-        /* It leaves the queue when its image is made: that may restate the counter, which wants a raise of it too. */
+        /* It leaves the queue when its snapshot is made: that may restate the counter, which wants a raise of it too.
+         */
         bool is_copy = limiter->reserves.reserves[index].is_copy; /* since it was queued */
-        bool is_made = cell != NULL && !is_copy && save_cell(limiter, cell, &context, ret_image);
+        bool is_made = cell != NULL && !is_copy && save_cell(limiter, cell, &context, ret_snapshot);
         (void)hr_reserve_next_wanted(&limiter->reserves);
         if (is_made) {
             uint64_t capacity = limiter->versions.versions[cell->version].rule.capacity;
-            ret_image->ahead = hr_reserve_raise(&limiter->reserves, index, capacity, now.steady);
+            ret_snapshot->ahead = hr_reserve_raise(&limiter->reserves, index, capacity, now.steady);
             return true;
         }
     }
@@ -154,7 +155,7 @@ void hr_limiter_spill_notes(struct hr_limiter *limiter)
     }
 }
 
-bool hr_limiter_next_changed(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_snapshot *ret_image)
+bool hr_limiter_next_changed(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_snapshot *ret_snapshot)
 {
     hr_limiter_spill_notes(limiter);
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
@@ -163,10 +164,10 @@ bool hr_limiter_next_changed(struct hr_limiter *limiter, struct hr_now now, stru
         if (cell->flags & HR_CELL_USAGE) {
             hr_usage_prepare_save(&limiter->usage, &limiter->table, cell);
         }
-        bool is_saved = save_cell(limiter, cell, &context, ret_image);
+        bool is_saved = save_cell(limiter, cell, &context, ret_snapshot);
         cell->flags &= (uint16_t)~HR_CELL_DIRTY; /* only now: saving may restate it, which is a change */
         if (is_saved) {
-            ret_image->ahead = units_ahead(limiter, cell);
+            ret_snapshot->ahead = units_ahead(limiter, cell);
             return true;
         }
     }
@@ -188,7 +189,7 @@ void hr_limiter_end_reserves(struct hr_limiter *limiter)
     limiter->reserves.held = limiter->budget.held[HR_POOL_RESERVES];
 }
 
-bool hr_limiter_next_lease(struct hr_limiter *limiter, struct hr_now now, struct hr_lease_snapshot *ret_image,
+bool hr_limiter_next_lease(struct hr_limiter *limiter, struct hr_now now, struct hr_lease_snapshot *ret_snapshot,
                            bool *ret_ended)
 {
     now = hr_limiter_settle_now(limiter, now);
@@ -199,7 +200,7 @@ bool hr_limiter_next_lease(struct hr_limiter *limiter, struct hr_now now, struct
             continue;
         }
         *ret_ended = lease.is_ended;
-        *ret_image = (struct hr_lease_snapshot){
+        *ret_snapshot = (struct hr_lease_snapshot){
             .id = lease.id,
             .counter = lease.counter,
             .limit = cell == NULL ? (struct hr_id128){0, 0} : limiter->versions.versions[cell->version].limit_id,
@@ -208,7 +209,7 @@ bool hr_limiter_next_lease(struct hr_limiter *limiter, struct hr_now now, struct
             .saved_at = now.steady,
         };
         if (cell != NULL) {
-            ret_image->age_ns =
+            ret_snapshot->age_ns =
                 hr_concurrency_saved_age(&lease, &limiter->versions.versions[cell->version].rule, now.steady);
         }
         return true;
@@ -259,23 +260,23 @@ void hr_limiter_save_lease_again(struct hr_limiter *limiter, struct hr_id128 lea
 }
 
 /* No limit's id ends in this: ids are keyed hashes. */
-#define SPOT_MARK UINT64_C(0x6f6e207468652073)
+#define INLINE_MARK UINT64_C(0x6f6e207468652073)
 
-struct hr_id128 hr_limiter_spot_mark(uint64_t capacity)
+struct hr_id128 hr_limiter_inline_mark(uint64_t capacity)
 {
-    return (struct hr_id128){capacity, SPOT_MARK};
+    return (struct hr_id128){capacity, INLINE_MARK};
 }
 
-static struct hr_version *spot_version_of(struct hr_limiter *limiter, const struct hr_counter_snapshot *image)
+static struct hr_version *inline_version_of(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot)
 {
-    struct hr_rule rule = {.algorithm = (enum hr_algorithm)image->algorithm,
-                           .capacity = image->limit.hi,
-                           .rate = image->rate,
-                           .period_ns = image->period_ns};
+    struct hr_rule rule = {.algorithm = (enum hr_algorithm)snapshot->algorithm,
+                           .capacity = snapshot->limit.hi,
+                           .rate = snapshot->rate,
+                           .period_ns = snapshot->period_ns};
     if (!hr_algorithm_has_rate(rule.algorithm) || hr_rule_fault(&rule) != NULL) {
         return NULL;
     }
-    uint16_t number = hr_versions_spot(&limiter->versions, &rule, limiter->spot_key, limiter->sweep_pass);
+    uint16_t number = hr_versions_inline(&limiter->versions, &rule, limiter->inline_key, limiter->sweep_pass);
     return number == 0 ? NULL : &limiter->versions.versions[number];
 }
 
@@ -289,20 +290,20 @@ static struct hr_version *version_of(struct hr_limiter *limiter, struct hr_id128
 }
 
 /* The same for a counter, under the variant that it was saved under (hr_version_stored_id). */
-static struct hr_version *variant_of(struct hr_limiter *limiter, const struct hr_counter_snapshot *image)
+static struct hr_version *variant_of(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot)
 {
     struct hr_versions *versions = &limiter->versions;
-    uint16_t number = hr_versions_named(versions, image->limit.lo);
+    uint16_t number = hr_versions_named(versions, snapshot->limit.lo);
     struct hr_version *base = &versions->versions[number];
     const struct hr_rule numbers = {
-        .capacity = image->limit.hi ^ base->limit_id.hi, .rate = image->rate, .period_ns = image->period_ns};
+        .capacity = snapshot->limit.hi ^ base->limit_id.hi, .rate = snapshot->rate, .period_ns = snapshot->period_ns};
     if (number == 0 || numbers.capacity > HR_COST_MAX) {
         return NULL;
     }
-    if (image->algorithm == HR_STRIKES) {
+    if (snapshot->algorithm == HR_STRIKES) {
         return hr_versions_strikes(versions, base, limiter->sweep_pass);
     }
-    if (!hr_algorithm_is_same((enum hr_algorithm)image->algorithm, base->rule.algorithm)) {
+    if (!hr_algorithm_is_same((enum hr_algorithm)snapshot->algorithm, base->rule.algorithm)) {
         return NULL;
     }
     return numbers.capacity == 0 ? base : hr_versions_variant_or_base(versions, base, &numbers, limiter->sweep_pass);
@@ -337,17 +338,17 @@ void hr_limiter_restore_forgotten(struct hr_limiter *limiter, struct hr_id128 co
 }
 
 /* Claims the blocks for a log's entries, beyond those that the counter holds now. */
-static bool make_log_room(struct hr_limiter *limiter, const struct hr_counter_snapshot *image,
+static bool make_log_room(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                           const struct hr_version *version)
 {
-    const struct hr_cell *cell = hr_table_find(&limiter->table, image->id);
-    uint32_t needed = (image->entry_count + HR_LOG_BLOCK_ENTRIES - 1) / HR_LOG_BLOCK_ENTRIES;
+    const struct hr_cell *cell = hr_table_find(&limiter->table, snapshot->id);
+    uint32_t needed = (snapshot->entry_count + HR_LOG_BLOCK_ENTRIES - 1) / HR_LOG_BLOCK_ENTRIES;
     uint32_t held = 0;
     if (cell != NULL && hr_algorithm(limiter->versions.versions[cell->version].rule.algorithm)->has_log) {
         const struct hr_sliding_log *log = &cell->state.sliding_log;
         held = log->head == 0 ? 0 : log->head == log->tail ? 1 : 2; /* or more, which are not needed */
     }
-    return needed <= held || hr_room_claim(limiter, image->id, version, HR_POOL_LOG_BLOCKS, needed - held);
+    return needed <= held || hr_room_claim(limiter, snapshot->id, version, HR_POOL_LOG_BLOCKS, needed - held);
 }
 static_assert(HR_SNAPSHOT_ENTRIES_MAX <= 2 * HR_LOG_BLOCK_ENTRIES, "a log comes back in two blocks at most");
 
@@ -367,31 +368,31 @@ void hr_limiter_charge_ahead(struct hr_cell *cell, struct hr_version *version, u
     (void)hr_state_book(&cell->state, rule, units < left ? units : left, context);
 }
 
-enum hr_err hr_limiter_check_snapshot(struct hr_limiter *limiter, const struct hr_counter_snapshot *image,
+enum hr_err hr_limiter_check_snapshot(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                                       struct hr_version **ret_version)
 {
     struct hr_version *version =
-        image->limit.lo == SPOT_MARK ? spot_version_of(limiter, image) : variant_of(limiter, image);
+        snapshot->limit.lo == INLINE_MARK ? inline_version_of(limiter, snapshot) : variant_of(limiter, snapshot);
     if (version == NULL) {
         return HR_E_NOT_FOUND;
     }
     const struct hr_algorithm_ops *ops = hr_algorithm(version->rule.algorithm);
-    if (ops->has_leases || !ops->is_valid(image) || !hr_usage_is_valid(image)) {
+    if (ops->has_leases || !ops->is_valid(snapshot) || !hr_usage_is_valid(snapshot)) {
         return HR_E_CORRUPT;
     }
     *ret_version = version;
     return HR_OK;
 }
 
-void hr_limiter_decode_snapshot(const struct hr_counter_snapshot *image, struct hr_version *version, int64_t elapsed_ns,
-                                struct hr_context *context, union hr_state *state)
+void hr_limiter_decode_snapshot(const struct hr_counter_snapshot *snapshot, struct hr_version *version,
+                                int64_t elapsed_ns, struct hr_context *context, union hr_state *state)
 {
     elapsed_ns = hr_clamp_time(hr_defect(RESTORE_DRAINS) ? 2 * elapsed_ns : elapsed_ns);
-    hr_ns saved_at = hr_clamp_time(image->saved_at);
+    hr_ns saved_at = hr_clamp_time(snapshot->saved_at);
     bool is_in_bounds = elapsed_ns < HR_TIME_NS_MAX - saved_at;
     const struct hr_restoring saved = {
-        .snapshot = image,
-        .rule = {.capacity = version->rule.capacity, .rate = image->rate, .period_ns = image->period_ns},
+        .snapshot = snapshot,
+        .rule = {.capacity = version->rule.capacity, .rate = snapshot->rate, .period_ns = snapshot->period_ns},
         .at = hr_clamp_time(context->now.steady - elapsed_ns),
         .old_now = is_in_bounds ? saved_at + elapsed_ns : HR_TIME_NS_MAX,
     };
@@ -402,38 +403,38 @@ void hr_limiter_decode_snapshot(const struct hr_counter_snapshot *image, struct 
     }
 }
 
-enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr_counter_snapshot *image,
+enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                                      int64_t elapsed_ns, struct hr_context *context, struct hr_cell **ret_cell)
 {
     struct hr_version *version = NULL;
-    enum hr_err err = hr_limiter_check_snapshot(limiter, image, &version);
+    enum hr_err err = hr_limiter_check_snapshot(limiter, snapshot, &version);
     if (err != HR_OK) {
         return err;
     }
-    if (hr_algorithm(version->rule.algorithm)->has_log && !make_log_room(limiter, image, version)) {
+    if (hr_algorithm(version->rule.algorithm)->has_log && !make_log_room(limiter, snapshot, version)) {
         return hr_room_error(limiter, version);
     }
-    struct hr_cell *cell = fresh_cell(limiter, image->id, version, context);
+    struct hr_cell *cell = fresh_cell(limiter, snapshot->id, version, context);
     if (cell == NULL) {
         return hr_room_error(limiter, version);
     }
     cell->flags = (uint16_t)(HR_CELL_STORED | limiter->refresh.mark);
-    hr_usage_restore(&limiter->usage, cell, image);
-    hr_limiter_decode_snapshot(image, version, elapsed_ns, context, &cell->state);
+    hr_usage_restore(&limiter->usage, cell, snapshot);
+    hr_limiter_decode_snapshot(snapshot, version, elapsed_ns, context, &cell->state);
     *ret_cell = cell;
     return HR_OK;
 }
 
-enum hr_err hr_limiter_restore(struct hr_limiter *limiter, const struct hr_counter_snapshot *image, int64_t elapsed_ns,
-                               struct hr_now now)
+enum hr_err hr_limiter_restore(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
+                               int64_t elapsed_ns, struct hr_now now)
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
     struct hr_cell *cell = NULL;
     limiter->is_loading = true;
-    enum hr_err err = hr_limiter_restore_state(limiter, image, elapsed_ns, &context, &cell);
+    enum hr_err err = hr_limiter_restore_state(limiter, snapshot, elapsed_ns, &context, &cell);
     limiter->is_loading = false;
     if (cell != NULL) { /* whatever of them was spent, was spent by now */
-        hr_limiter_charge_ahead(cell, &limiter->versions.versions[cell->version], image->ahead, &context);
+        hr_limiter_charge_ahead(cell, &limiter->versions.versions[cell->version], snapshot->ahead, &context);
     }
     return err;
 }
@@ -454,34 +455,34 @@ static struct hr_cell *cell_of_leases(struct hr_limiter *limiter, struct hr_id12
     return cell;
 }
 
-enum hr_err hr_limiter_restore_lease(struct hr_limiter *limiter, const struct hr_lease_snapshot *image,
+enum hr_err hr_limiter_restore_lease(struct hr_limiter *limiter, const struct hr_lease_snapshot *snapshot,
                                      int64_t elapsed_ns, struct hr_now now)
 {
     now = hr_limiter_settle_now(limiter, now);
     struct hr_context context = hr_limiter_context(limiter, now);
-    struct hr_version *version = version_of(limiter, image->limit, HR_CONCURRENCY);
-    int64_t remaining_ns = image->remaining_ns - hr_clamp_time(elapsed_ns);
-    if (version == NULL || remaining_ns <= 0 || hr_lease_find(&limiter->leases, image->id) != 0) {
+    struct hr_version *version = version_of(limiter, snapshot->limit, HR_CONCURRENCY);
+    int64_t remaining_ns = snapshot->remaining_ns - hr_clamp_time(elapsed_ns);
+    if (version == NULL || remaining_ns <= 0 || hr_lease_find(&limiter->leases, snapshot->id) != 0) {
         return HR_E_NOT_FOUND;
     }
-    if (image->slots < 1 || image->slots > HR_COST_MAX || remaining_ns > HR_PERIOD_NS_MAX) {
+    if (snapshot->slots < 1 || snapshot->slots > HR_COST_MAX || remaining_ns > HR_PERIOD_NS_MAX) {
         return HR_E_CORRUPT;
     }
     /* An enforced limit's lease may take even the last place: its slots are held already. */
-    bool has_room = hr_room_claim(limiter, image->counter, version, HR_POOL_LEASES, 1);
+    bool has_room = hr_room_claim(limiter, snapshot->counter, version, HR_POOL_LEASES, 1);
     if (!has_room && hr_room_error(limiter, version) == HR_E_NOT_FOUND) {
         return HR_E_NOT_FOUND;
     }
-    struct hr_cell *cell = cell_of_leases(limiter, image->counter, version, &context);
-    if (cell == NULL || !hr_lease_pool_has_room_for(&limiter->leases, image->id)) {
+    struct hr_cell *cell = cell_of_leases(limiter, snapshot->counter, version, &context);
+    if (cell == NULL || !hr_lease_pool_has_room_for(&limiter->leases, snapshot->id)) {
         return hr_room_error(limiter, version);
     }
     struct hr_rule rest = version->rule; /* what is left of the ttl */
     rest.ttl_ns = (uint64_t)remaining_ns;
     struct hr_grant grant = {
-        .lease = image->id, .counter = image->counter, .account = version->account, .is_saved = true};
-    uint32_t lease =
-        hr_concurrency_take(&cell->state.concurrency, &rest, &limiter->leases, image->slots, grant, context.now.steady);
-    limiter->leases.leases[lease].granted_at -= image->age_ns + hr_clamp_time(elapsed_ns);
+        .lease = snapshot->id, .counter = snapshot->counter, .account = version->account, .is_saved = true};
+    uint32_t lease = hr_concurrency_take(&cell->state.concurrency, &rest, &limiter->leases, snapshot->slots, grant,
+                                         context.now.steady);
+    limiter->leases.leases[lease].granted_at -= snapshot->age_ns + hr_clamp_time(elapsed_ns);
     return HR_OK;
 }

@@ -29,8 +29,8 @@ bool hr_limiter_has_raises(const struct hr_limiter *limiter);
 
 /* Each takes the next one out. False: there is none. */
 bool hr_limiter_next_forgotten(struct hr_limiter *limiter, struct hr_id128 *ret_counter);
-bool hr_limiter_next_raise(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_snapshot *ret_image);
-bool hr_limiter_next_changed(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_snapshot *ret_image);
+bool hr_limiter_next_raise(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_snapshot *ret_snapshot);
+bool hr_limiter_next_changed(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_snapshot *ret_snapshot);
 
 /* Of the changed, buckets that stand in the journal (journal.h), some of one limit at a time, at a fraction of what
  * next_changed takes for each; whatever is left there comes out by that. What they share is in ret_shared: limit,
@@ -38,7 +38,7 @@ bool hr_limiter_next_changed(struct hr_limiter *limiter, struct hr_now now, stru
 #define HR_DEBTS_MAX 22
 struct hr_debt {
     struct hr_id128 id;
-    uint64_t debt; /* as the image's words[1], while words[0] and ahead are 0 */
+    uint64_t debt; /* as the snapshot's words[1], while words[0] and ahead are 0 */
 };
 uint32_t hr_limiter_next_debts(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_snapshot *ret_shared,
                                struct hr_debt ret_debts[HR_DEBTS_MAX]);
@@ -51,7 +51,7 @@ bool hr_limiter_has_many_debts(const struct hr_limiter *limiter);
 void hr_limiter_end_reserves(struct hr_limiter *limiter);
 
 /* The same for leases: granted or renewed, to be stored; or ended (*ret_ended), their record to be deleted. */
-bool hr_limiter_next_lease(struct hr_limiter *limiter, struct hr_now now, struct hr_lease_snapshot *ret_image,
+bool hr_limiter_next_lease(struct hr_limiter *limiter, struct hr_now now, struct hr_lease_snapshot *ret_snapshot,
                            bool *ret_ended);
 
 /* All raises that were taken out came to the store, or did not: then they will be taken out again. */
@@ -71,13 +71,13 @@ bool hr_limiter_is_refreshing(const struct hr_limiter *limiter);
 /* Puts a counter or a lease back, `elapsed_ns` after it was saved; a later record of a counter overrules the earlier
  * one. Leases after counters. One of a limit that is no longer there, or of another algorithm now, is left out:
  * HR_E_NOT_FOUND. HR_E_FULL: no room. */
-HR_MUST enum hr_err hr_limiter_restore(struct hr_limiter *limiter, const struct hr_counter_snapshot *image,
+HR_MUST enum hr_err hr_limiter_restore(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                                        int64_t elapsed_ns, struct hr_now now);
-HR_MUST enum hr_err hr_limiter_restore_lease(struct hr_limiter *limiter, const struct hr_lease_snapshot *image,
+HR_MUST enum hr_err hr_limiter_restore_lease(struct hr_limiter *limiter, const struct hr_lease_snapshot *snapshot,
                                              int64_t elapsed_ns, struct hr_now now);
 
-/* What stands for the limit in the image of a counter whose rule was given on the spot. */
-struct hr_id128 hr_limiter_spot_mark(uint64_t capacity);
+/* What stands for the limit in the snapshot of a counter whose rule was given on the spot. */
+struct hr_id128 hr_limiter_inline_mark(uint64_t capacity);
 
 /* At start: asks for the memory where a counter would stand, some while before it is restored. */
 void hr_limiter_prepare_restore(const struct hr_limiter *limiter, struct hr_id128 counter);

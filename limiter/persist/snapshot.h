@@ -1,7 +1,7 @@
 /* Snapshot: a counter or a lease as it outlives its process. Durations and counts, no pointers; the numbers of the rule
  * it was written under stand beside it, so that it can be restated if the limits file changed in between.
  *
- * What an image holds is never less than what was spent: restoring it gives a counter that is at most as full as the
+ * What a snapshot holds is never less than what was spent: restoring it gives a counter that is at most as full as the
  * one that was lost. */
 #ifndef HR_LIMITER_PERSIST_SNAPSHOT_H
 #define HR_LIMITER_PERSIST_SNAPSHOT_H

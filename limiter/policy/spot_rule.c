@@ -24,22 +24,22 @@ static uint32_t numbers_left(const struct hr_versions *versions)
     uint32_t floor = versions->end + 2 * versions->limit_count;
     floor = floor > LEFT_TO_LIMITS ? floor : LEFT_TO_LIMITS;
     floor = floor < versions->limit_versions_max ? floor : versions->limit_versions_max;
-    return versions->free_spot_count + (versions->spot_first > floor ? versions->spot_first - floor : 0);
+    return versions->free_inline_count + (versions->inline_first > floor ? versions->inline_first - floor : 0);
 }
 
 static uint16_t take_number(struct hr_versions *versions)
 {
-    uint16_t number = versions->free_spot;
+    uint16_t number = versions->free_inline;
     if (number != 0) {
-        versions->free_spot = versions->versions[number].next;
-        versions->free_spot_count--;
+        versions->free_inline = versions->versions[number].next;
+        versions->free_inline_count--;
         return number;
     }
-    versions->spot_first--;
-    if (versions->version_count > versions->spot_first) {
-        versions->version_count = versions->spot_first;
+    versions->inline_first--;
+    if (versions->version_count > versions->inline_first) {
+        versions->version_count = versions->inline_first;
     }
-    return (uint16_t)versions->spot_first;
+    return (uint16_t)versions->inline_first;
 }
 
 /* What tells spot versions with the same rule apart. */
@@ -73,7 +73,7 @@ static uint16_t number_of(struct hr_versions *versions, const struct hr_rule *ru
         .rule = *rule,
         .clock.anchor_day = 1,
         .name_key = owner.name_key,
-        .limit_id = is_throttle ? hr_limiter_spot_mark(rule->capacity) : (struct hr_id128){0, 0},
+        .limit_id = is_throttle ? hr_limiter_inline_mark(rule->capacity) : (struct hr_id128){0, 0},
         .generation = pass,
         .durability = owner.durability,
         .next = *chain,
@@ -85,8 +85,8 @@ static uint16_t number_of(struct hr_versions *versions, const struct hr_rule *ru
     return number;
 }
 
-uint16_t hr_versions_spot(struct hr_versions *versions, const struct hr_rule *rule, struct hr_hash_key name_key,
-                          uint32_t pass)
+uint16_t hr_versions_inline(struct hr_versions *versions, const struct hr_rule *rule, struct hr_hash_key name_key,
+                            uint32_t pass)
 {
     return number_of(versions, rule, (struct owner){name_key, HR_ACCOUNT_THROTTLE, 0, HR_PERIODIC}, pass);
 }
@@ -182,9 +182,9 @@ struct hr_version *hr_versions_variant_or_base(struct hr_versions *versions, str
 
 /* --- freeing --- */
 
-void hr_versions_keep_spot(struct hr_versions *versions, uint16_t number, uint32_t pass)
+void hr_versions_keep_inline(struct hr_versions *versions, uint16_t number, uint32_t pass)
 {
-    if (number >= versions->spot_first) {
+    if (number >= versions->inline_first) {
         versions->versions[number].generation = pass;
     }
 }
@@ -200,33 +200,33 @@ static void unchain(struct hr_versions *versions, struct hr_version *version)
 }
 
 /* The highest free number is used first, so that the lowest return to the limits. */
-void hr_versions_free_idle_spots(struct hr_versions *versions, uint32_t pass)
+void hr_versions_free_idle_inline_rules(struct hr_versions *versions, uint32_t pass)
 {
-    versions->free_spot = 0;
-    versions->free_spot_count = 0;
-    for (uint32_t i = versions->spot_first; i < versions->spot_end; i++) {
+    versions->free_inline = 0;
+    versions->free_inline_count = 0;
+    for (uint32_t i = versions->inline_first; i < versions->inline_end; i++) {
         struct hr_version *version = &versions->versions[i];
         if (version->in_use && pass - version->generation >= 2) {
             unchain(versions, version);
         }
-        if (!version->in_use && i == versions->spot_first) {
-            versions->spot_first++;
+        if (!version->in_use && i == versions->inline_first) {
+            versions->inline_first++;
         } else if (!version->in_use) {
-            version->next = versions->free_spot;
-            versions->free_spot = (uint16_t)i;
-            versions->free_spot_count++;
+            version->next = versions->free_inline;
+            versions->free_inline = (uint16_t)i;
+            versions->free_inline_count++;
         }
     }
     uint32_t most = versions->limit_versions_max;
-    versions->version_count = versions->spot_first < most ? versions->spot_first : most;
+    versions->version_count = versions->inline_first < most ? versions->inline_first : most;
 }
 
-uint32_t hr_versions_spot_count(const struct hr_versions *versions)
+uint32_t hr_versions_inline_count(const struct hr_versions *versions)
 {
-    return versions->spot_end - versions->spot_first - versions->free_spot_count;
+    return versions->inline_end - versions->inline_first - versions->free_inline_count;
 }
 
-uint32_t hr_versions_spot_count_max(const struct hr_versions *versions)
+uint32_t hr_versions_inline_count_max(const struct hr_versions *versions)
 {
-    return hr_versions_spot_count(versions) + numbers_left(versions) - LEFT_TO_SHARES;
+    return hr_versions_inline_count(versions) + numbers_left(versions) - LEFT_TO_SHARES;
 }

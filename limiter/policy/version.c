@@ -9,7 +9,7 @@
 
 /* A version in force, one that just retired, one that retired just before and waits for the sweep. */
 #define VERSIONS_PER_LIMIT 3
-#define SPOT_RULES_MIN 1280
+#define INLINE_RULES_MIN 1280
 
 void hr_versions_init(struct hr_versions *versions, uint32_t limits_max, struct hr_bump *bump)
 {
@@ -17,12 +17,13 @@ void hr_versions_init(struct hr_versions *versions, uint32_t limits_max, struct 
     while (names < 4 * limits_max) { /* while a set is loaded, the old limits and the new stand in it */
         names <<= 1;
     }
-    uint32_t numbers = (VERSIONS_PER_LIMIT + 1) * limits_max + SPOT_RULES_MIN;
-    versions->spot_first = versions->spot_end = numbers <= UINT16_MAX ? numbers : UINT16_MAX + 1;
+    uint32_t numbers = (VERSIONS_PER_LIMIT + 1) * limits_max + INLINE_RULES_MIN;
+    versions->inline_first = versions->inline_end = numbers <= UINT16_MAX ? numbers : UINT16_MAX + 1;
     versions->version_count = versions->limit_versions_max = VERSIONS_PER_LIMIT * limits_max + 1;
     versions->end = 1;
     versions->name_mask = names - 1;
-    versions->versions = hr_bump_take(bump, versions->spot_end, sizeof(struct hr_version), alignof(struct hr_version));
+    versions->versions =
+        hr_bump_take(bump, versions->inline_end, sizeof(struct hr_version), alignof(struct hr_version));
     versions->of_limit = hr_bump_take(bump, limits_max, sizeof(uint16_t), alignof(uint16_t));
     versions->by_rule = hr_bump_take(bump, names, sizeof(uint16_t), alignof(uint16_t));
     versions->by_name = hr_bump_take(bump, names, sizeof(uint16_t), alignof(uint16_t));
@@ -96,8 +97,8 @@ static struct hr_id128 shape_of(const struct hr_limit *limit)
     return hr_placement_is_by_key(limit) ? shape : shape_with(shape_with(shape, limit->shard_by), limit->shard_with);
 }
 
-/* A counter with a stake has no other state but a guard's: between such a limit and a regional one it starts afresh.
- * Between strict and loose it is converted (usage/convert.h). */
+/* A counter with an allocation has no other state but a guard's: between such a limit and a regional one it starts
+ * afresh. Between strict and loose it is converted (usage/convert.h). */
 static bool has_shape(const struct hr_version *version, const struct hr_version *other)
 {
     return hr_algorithm_is_same(version->rule.algorithm, other->rule.algorithm) &&
@@ -147,7 +148,7 @@ uint32_t hr_versions_cap_number(const struct hr_limit *limit, const struct hr_ha
 }
 
 static struct hr_version new_version(const struct hr_limit *limit, const struct hr_hash_key *secret, struct hr_now now,
-                                     bool has_stakes)
+                                     bool has_allocations)
 {
     struct hr_version version = {
         .in_use = true,
@@ -159,7 +160,7 @@ static struct hr_version new_version(const struct hr_limit *limit, const struct 
         .durability = limit->durability,
     };
     version.keyless_id = hr_keyed_hash(&version.name_key, "", 0);
-    if (has_stakes && hr_limit_is_strict(limit)) {
+    if (has_allocations && hr_limit_is_strict(limit)) {
         version.cap = cap_of(limit, version.limit_id, version.key_shape, false);
     }
     if (limit->anchor_day > 1 || limit->anchor_from.bytes > 0) {
@@ -274,7 +275,7 @@ static bool can_follow(const struct hr_versions *versions, const struct hr_versi
 
 static void update_variants(struct hr_versions *versions, struct hr_now now, uint32_t pass)
 {
-    for (uint32_t i = versions->spot_first; i < versions->spot_end; i++) {
+    for (uint32_t i = versions->inline_first; i < versions->inline_end; i++) {
         struct hr_version *variant = &versions->versions[i];
         if (!variant->in_use || variant->base == 0 || variant->is_retired) {
             continue;
@@ -302,7 +303,7 @@ enum hr_err hr_versions_load(struct hr_versions *versions, const struct hr_limit
     versions->limits = set->limits;
     uint32_t free_from = 1;
     for (uint32_t i = 0; i < set->limit_count; i++) {
-        struct hr_version version = new_version(&set->limits[i], secret, now, versions->has_stakes);
+        struct hr_version version = new_version(&set->limits[i], secret, now, versions->has_allocations);
         version.cap.number = hr_cap_alias_resolve(versions->aliases, version.cap.number);
         if (set->limits[i].scope == HR_SCOPE_GLOBAL) {
             version.strict_number =

@@ -74,10 +74,10 @@ struct hr_versions {
     const struct hr_limit *limits; /* of the set in force */
     uint32_t name_mask;
     uint32_t limit_count, limit_versions_max;
-    uint32_t spot_first, spot_end, free_spot_count;
-    uint16_t free_spot;
-    uint32_t generation; /* loads so far */
-    bool has_stakes;     /* else limits of scope global are decided as if they were regional */
+    uint32_t inline_first, inline_end, free_inline_count;
+    uint16_t free_inline;
+    uint32_t generation;  /* loads so far */
+    bool has_allocations; /* else limits of scope global are decided as if they were regional */
 
     const struct hr_cap_aliases *aliases; /* NULL: none */
 };
@@ -103,19 +103,19 @@ uint32_t hr_versions_cap_number(const struct hr_limit *limit, const struct hr_ha
 /* Frees what retired two passes ago or earlier. */
 void hr_versions_free_passed(struct hr_versions *versions, uint32_t pass);
 
-/* The version of a rule given on the spot; 0: no number is free. hr_versions_keep_spot says
+/* The version of a rule given on the spot; 0: no number is free. hr_versions_keep_inline says
  * at each sweep that a counter still refers to one: one that nothing referred to for a whole pass makes way for another
  * rule. hr_versions_share: the same of a rule that is this node's part of the limit with that account. */
-uint16_t hr_versions_spot(struct hr_versions *versions, const struct hr_rule *rule, struct hr_hash_key name_key,
-                          uint32_t pass);
+uint16_t hr_versions_inline(struct hr_versions *versions, const struct hr_rule *rule, struct hr_hash_key name_key,
+                            uint32_t pass);
 uint16_t hr_versions_share(struct hr_versions *versions, const struct hr_rule *rule, uint16_t account,
                            struct hr_hash_key name_key, uint32_t pass);
 uint16_t hr_versions_throttle(struct hr_versions *versions, const struct hr_limit *limit, struct hr_hash_key name_key,
                               uint32_t pass); /* with its durability */
-void hr_versions_keep_spot(struct hr_versions *versions, uint16_t number, uint32_t pass);
-void hr_versions_free_idle_spots(struct hr_versions *versions, uint32_t pass);
-uint32_t hr_versions_spot_count(const struct hr_versions *versions);
-uint32_t hr_versions_spot_count_max(const struct hr_versions *versions);
+void hr_versions_keep_inline(struct hr_versions *versions, uint16_t number, uint32_t pass);
+void hr_versions_free_idle_inline_rules(struct hr_versions *versions, uint32_t pass);
+uint32_t hr_versions_inline_count(const struct hr_versions *versions);
+uint32_t hr_versions_inline_count_max(const struct hr_versions *versions);
 
 /* A variant is a spot rule that belongs to a limit in force: its numbers under an override or a `reduce` step, or its
  * penalty's strikes. Of `numbers` only the amounts count: the capacity, and a bucket's rate and period. Where they are

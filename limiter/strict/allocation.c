@@ -5,16 +5,17 @@
 /* Asked again after this, where nothing here says when another region may help. */
 #define RETRY_MS 1000
 
-void hr_allocation_pool_init(struct hr_allocation_pool *pool, uint32_t stakes_max, struct hr_bump *bump)
+void hr_allocation_pool_init(struct hr_allocation_pool *pool, uint32_t allocations_max, struct hr_bump *bump)
 {
     uint32_t heads = 16;
-    while (heads < stakes_max) {
+    while (heads < allocations_max) {
         heads *= 2;
     }
-    pool->stake_count = stakes_max + 1;
-    pool->stakes = hr_bump_take(bump, stakes_max > 0 ? pool->stake_count : 0, sizeof(struct hr_allocation), 64);
-    pool->heads = hr_bump_take(bump, stakes_max > 0 ? heads : 0, sizeof(uint32_t), 64);
-    pool->groups = hr_bump_take(bump, stakes_max > 0 ? 1U << HR_ALLOCATION_GROUP_BITS : 0, sizeof(uint32_t), 64);
+    pool->allocation_count = allocations_max + 1;
+    pool->allocations =
+        hr_bump_take(bump, allocations_max > 0 ? pool->allocation_count : 0, sizeof(struct hr_allocation), 64);
+    pool->heads = hr_bump_take(bump, allocations_max > 0 ? heads : 0, sizeof(uint32_t), 64);
+    pool->groups = hr_bump_take(bump, allocations_max > 0 ? 1U << HR_ALLOCATION_GROUP_BITS : 0, sizeof(uint32_t), 64);
     pool->head_mask = heads - 1;
     pool->fresh = 1;
 }
@@ -32,10 +33,11 @@ static uint32_t *group_of(const struct hr_allocation_pool *pool, struct hr_id128
 struct hr_allocation *hr_allocation_find(const struct hr_allocation_pool *pool, struct hr_id128 id, uint32_t number)
 {
     uint32_t index = *head_of(pool, id);
-    while (index != 0 && (pool->stakes[index].number != number || !hr_id128_equal(pool->stakes[index].id, id))) {
-        index = pool->stakes[index].next;
+    while (index != 0 &&
+           (pool->allocations[index].number != number || !hr_id128_equal(pool->allocations[index].id, id))) {
+        index = pool->allocations[index].next;
     }
-    return index == 0 ? NULL : &pool->stakes[index];
+    return index == 0 ? NULL : &pool->allocations[index];
 }
 
 void hr_allocation_prefetch(const struct hr_allocation_pool *pool, struct hr_id128 id)
@@ -48,8 +50,8 @@ static uint32_t take_free(struct hr_allocation_pool *pool)
 {
     uint32_t index = pool->free_head;
     if (index != 0) {
-        pool->free_head = pool->stakes[index].next;
-    } else if (pool->fresh < pool->stake_count) {
+        pool->free_head = pool->allocations[index].next;
+    } else if (pool->fresh < pool->allocation_count) {
         index = pool->fresh++;
     }
     return index;
@@ -58,33 +60,33 @@ static uint32_t take_free(struct hr_allocation_pool *pool)
 struct hr_allocation *hr_allocation_get(struct hr_allocation_pool *pool, struct hr_id128 id, const struct hr_cap *cap,
                                         hr_ns now)
 {
-    struct hr_allocation *stake = hr_allocation_find(pool, id, cap->number);
-    uint32_t index = stake == NULL ? take_free(pool) : 0;
+    struct hr_allocation *allocation = hr_allocation_find(pool, id, cap->number);
+    uint32_t index = allocation == NULL ? take_free(pool) : 0;
     if (index == 0) {
-        return stake;
+        return allocation;
     }
     uint32_t *head = head_of(pool, id);
-    stake = &pool->stakes[index];
-    *stake = (struct hr_allocation){.id = id, .number = cap->number, .next = *head, .kind = (uint8_t)cap->kind};
+    allocation = &pool->allocations[index];
+    *allocation = (struct hr_allocation){.id = id, .number = cap->number, .next = *head, .kind = (uint8_t)cap->kind};
     *head = index;
-    stake->group_next = *group_of(pool, id);
-    pool->stakes[stake->group_next].group_previous = index;
+    allocation->group_next = *group_of(pool, id);
+    pool->allocations[allocation->group_next].group_previous = index;
     *group_of(pool, id) = index;
     pool->used++;
-    hr_allocation_reset(stake, now);
-    return stake;
+    hr_allocation_reset(allocation, now);
+    return allocation;
 }
 
-void hr_allocation_reset(struct hr_allocation *stake, hr_ns now)
+void hr_allocation_reset(struct hr_allocation *allocation, hr_ns now)
 {
-    stake->is_priced = stake->is_admitted = false;
-    if (stake->kind == HR_ALLOCATION_SHARE) {
-        hr_share_init(&stake->share, now);
+    allocation->is_priced = allocation->is_admitted = false;
+    if (allocation->kind == HR_ALLOCATION_SHARE) {
+        hr_share_init(&allocation->share, now);
         return;
     }
-    stake->escrow = (struct hr_escrow){.label = INT64_MIN, .wants_notice = true};
-    if (stake->kind == HR_ALLOCATION_GUARD) {
-        hr_escrow_enter(&stake->escrow, 0); /* the one window that it has */
+    allocation->escrow = (struct hr_escrow){.label = INT64_MIN, .wants_notice = true};
+    if (allocation->kind == HR_ALLOCATION_GUARD) {
+        hr_escrow_enter(&allocation->escrow, 0); /* the one window that it has */
     }
 }
 
@@ -119,16 +121,17 @@ uint64_t hr_allocation_used_of(const union hr_state *state, const struct hr_rule
 void hr_staked_advance(const struct hr_staked *staked)
 {
     const struct hr_now now = staked->context->now;
-    struct hr_allocation *stake = staked->stake;
+    struct hr_allocation *allocation = staked->allocation;
     switch (staked->cap->kind) {
     case HR_ALLOCATION_SHARE:
-        hr_share_advance(&stake->share, &staked->cap->scale, now.steady);
+        hr_share_advance(&allocation->share, &staked->cap->scale, now.steady);
         return;
     case HR_ALLOCATION_ESCROW:
-        hr_escrow_enter(&stake->escrow, hr_allocation_window_of(staked->rule, staked->context->clock, now.wall).label);
+        hr_escrow_enter(&allocation->escrow,
+                        hr_allocation_window_of(staked->rule, staked->context->clock, now.wall).label);
         return;
     case HR_ALLOCATION_GUARD:
-        stake->escrow.used = hr_allocation_used_of(staked->state, staked->rule, now.steady);
+        allocation->escrow.used = hr_allocation_used_of(staked->state, staked->rule, now.steady);
         return;
     case HR_ALLOCATION_NONE:
         return;
@@ -136,80 +139,81 @@ void hr_staked_advance(const struct hr_staked *staked)
 }
 
 /* A window that has just begun has no price yet. */
-static bool is_unpriced_window(const struct hr_allocation *stake)
+static bool is_unpriced_window(const struct hr_allocation *allocation)
 {
-    return stake->kind != HR_ALLOCATION_SHARE && stake->escrow.permission == 0 && stake->escrow.wants_notice;
+    return allocation->kind != HR_ALLOCATION_SHARE && allocation->escrow.permission == 0 &&
+           allocation->escrow.wants_notice;
 }
 
 bool hr_staked_wants_price(const struct hr_allocation_pool *pool, const struct hr_staked *staked)
 {
-    const struct hr_allocation *stake = staked->stake;
-    return !hr_allocation_is_priced(pool, stake) || is_unpriced_window(stake);
+    const struct hr_allocation *allocation = staked->allocation;
+    return !hr_allocation_is_priced(pool, allocation) || is_unpriced_window(allocation);
 }
 
-static void note(struct hr_allocation_pool *pool, struct hr_allocation *stake)
+static void note(struct hr_allocation_pool *pool, struct hr_allocation *allocation)
 {
-    if (stake->is_noted || pool->noted_count == HR_NOTICES_MAX) {
+    if (allocation->is_noted || pool->noted_count == HR_NOTICES_MAX) {
         return;
     }
-    stake->is_noted = true;
-    pool->noted[(pool->noted_first + pool->noted_count) % HR_NOTICES_MAX] = (uint32_t)(stake - pool->stakes);
+    allocation->is_noted = true;
+    pool->noted[(pool->noted_first + pool->noted_count) % HR_NOTICES_MAX] = (uint32_t)(allocation - pool->allocations);
     pool->noted_count++;
 }
 
 void hr_staked_ask(struct hr_allocation_pool *pool, const struct hr_staked *staked, uint64_t cost)
 {
-    struct hr_allocation *stake = staked->stake;
+    struct hr_allocation *allocation = staked->allocation;
     if (cost > staked->rule->capacity) { /* no share would help */
         return;
     }
     if (staked->cap->kind == HR_ALLOCATION_SHARE) {
-        hr_share_ask(&stake->share, &staked->cap->scale, cost);
+        hr_share_ask(&allocation->share, &staked->cap->scale, cost);
     } else {
-        hr_escrow_ask(&stake->escrow, cost);
+        hr_escrow_ask(&allocation->escrow, cost);
     }
     bool wants_notice =
-        staked->cap->kind == HR_ALLOCATION_SHARE ? stake->share.wants_notice : stake->escrow.wants_notice;
+        staked->cap->kind == HR_ALLOCATION_SHARE ? allocation->share.wants_notice : allocation->escrow.wants_notice;
     if (wants_notice) {
-        note(pool, stake);
+        note(pool, allocation);
     }
 }
 
 bool hr_staked_fits(const struct hr_staked *staked, uint64_t cost)
 {
-    const struct hr_allocation *stake = staked->stake;
+    const struct hr_allocation *allocation = staked->allocation;
     if (cost == 0) {
         return true;
     }
     if (staked->cap->kind == HR_ALLOCATION_SHARE) {
-        return hr_share_fits(&stake->share, &staked->cap->scale, cost);
+        return hr_share_fits(&allocation->share, &staked->cap->scale, cost);
     }
-    return cost <= hr_escrow_remaining(&stake->escrow);
+    return cost <= hr_escrow_remaining(&allocation->escrow);
 }
 
 bool hr_staked_waits(const struct hr_staked *staked, uint64_t cost)
 {
     if (staked->cap->kind == HR_ALLOCATION_SHARE) {
-        return hr_share_waits(&staked->stake->share, &staked->cap->scale, cost);
+        return hr_share_waits(&staked->allocation->share, &staked->cap->scale, cost);
     }
-    return staked->cap->kind == HR_ALLOCATION_ESCROW && hr_escrow_waits(&staked->stake->escrow, cost);
+    return staked->cap->kind == HR_ALLOCATION_ESCROW && hr_escrow_waits(&staked->allocation->escrow, cost);
 }
 
 void hr_staked_take(const struct hr_staked *staked, uint64_t cost)
 {
     if (staked->cap->kind == HR_ALLOCATION_SHARE) {
-        hr_share_take(&staked->stake->share, &staked->cap->scale, cost);
+        hr_share_take(&staked->allocation->share, &staked->cap->scale, cost);
     } else {
-        hr_escrow_take(&staked->stake->escrow, cost);
+        hr_escrow_take(&staked->allocation->escrow, cost);
     }
 }
 
 void hr_staked_give_back(const struct hr_staked *staked, uint64_t cost)
 {
     if (staked->cap->kind == HR_ALLOCATION_SHARE) {
-        hr_share_give_back(&staked->stake->share, &staked->cap->scale, cost);
+        hr_share_give_back(&staked->allocation->share, &staked->cap->scale, cost);
     } else {
-        hr_escrow_give_back(&staked->stake->escrow, cost);
+        hr_escrow_give_back(&staked->allocation->escrow, cost);
     }
 }
 
@@ -217,9 +221,9 @@ bool hr_staked_is_short(const struct hr_staked *staked)
 {
     const struct hr_rule *rule = staked->rule;
     if (staked->cap->kind != HR_ALLOCATION_SHARE) {
-        return staked->stake->escrow.permission < rule->capacity;
+        return staked->allocation->escrow.permission < rule->capacity;
     }
-    const struct hr_price *price = &staked->stake->share.price;
+    const struct hr_price *price = &staked->allocation->share.price;
     uint32_t shift = staked->cap->scale.shift;
     return price->mint < (int64_t)(rule->rate << shift) || price->cap < (int64_t)(rule->capacity << shift);
 }
@@ -227,9 +231,9 @@ bool hr_staked_is_short(const struct hr_staked *staked)
 uint64_t hr_staked_remaining(const struct hr_staked *staked)
 {
     if (staked->cap->kind == HR_ALLOCATION_SHARE) {
-        return hr_share_remaining(&staked->stake->share, &staked->cap->scale);
+        return hr_share_remaining(&staked->allocation->share, &staked->cap->scale);
     }
-    uint64_t left = hr_escrow_remaining(&staked->stake->escrow);
+    uint64_t left = hr_escrow_remaining(&staked->allocation->escrow);
     if (staked->cap->kind == HR_ALLOCATION_ESCROW) {
         return left;
     }
@@ -238,39 +242,40 @@ uint64_t hr_staked_remaining(const struct hr_staked *staked)
 }
 
 /* Units that the other regions are believed to hold. */
-static int64_t units_elsewhere(const struct hr_allocation *stake, const struct hr_cap *cap, const struct hr_rule *rule)
+static int64_t units_elsewhere(const struct hr_allocation *allocation, const struct hr_cap *cap,
+                               const struct hr_rule *rule)
 {
     int64_t units;
     if (cap->kind == HR_ALLOCATION_SHARE) {
-        units = (int64_t)(rule->capacity << cap->scale.shift) - stake->share.price.cap -
-                hr_share_spent_elsewhere(&stake->share, &cap->scale, (int64_t)(rule->rate << cap->scale.shift));
+        units = (int64_t)(rule->capacity << cap->scale.shift) - allocation->share.price.cap -
+                hr_share_spent_elsewhere(&allocation->share, &cap->scale, (int64_t)(rule->rate << cap->scale.shift));
     } else {
-        uint64_t here = stake->escrow.used + hr_escrow_remaining(&stake->escrow);
-        units = (int64_t)rule->capacity - (int64_t)here - stake->escrow.elsewhere.spent;
+        uint64_t here = allocation->escrow.used + hr_escrow_remaining(&allocation->escrow);
+        units = (int64_t)rule->capacity - (int64_t)here - allocation->escrow.elsewhere.spent;
     }
     return units > 0 ? units : 0;
 }
 
-uint64_t hr_allocation_elsewhere(const struct hr_allocation *stake, const struct hr_cap *cap,
+uint64_t hr_allocation_elsewhere(const struct hr_allocation *allocation, const struct hr_cap *cap,
                                  const struct hr_rule *rule)
 {
-    uint64_t units = (uint64_t)units_elsewhere(stake, cap, rule);
+    uint64_t units = (uint64_t)units_elsewhere(allocation, cap, rule);
     if (cap->kind != HR_ALLOCATION_SHARE) {
         return units;
     }
-    return ((units + (uint64_t)stake->share.level) >> cap->scale.shift) -
-           hr_share_remaining(&stake->share, &cap->scale);
+    return ((units + (uint64_t)allocation->share.level) >> cap->scale.shift) -
+           hr_share_remaining(&allocation->share, &cap->scale);
 }
 
 /* How long a loan takes that would make cost fit; 0: the other regions cannot lend that much. */
 static int64_t loan_ms(const struct hr_staked *staked, uint64_t cost)
 {
-    const struct hr_allocation *stake = staked->stake;
+    const struct hr_allocation *allocation = staked->allocation;
     bool is_bucket = staked->cap->kind == HR_ALLOCATION_SHARE;
-    const struct hr_elsewhere *elsewhere = is_bucket ? &stake->share.elsewhere : &stake->escrow.elsewhere;
-    int64_t missing = is_bucket ? (int64_t)(cost << staked->cap->scale.shift) - stake->share.level
-                                : (int64_t)cost - (int64_t)hr_escrow_remaining(&stake->escrow);
-    return missing <= units_elsewhere(stake, staked->cap, staked->rule) - elsewhere->kept ? elsewhere->loan_ms : 0;
+    const struct hr_elsewhere *elsewhere = is_bucket ? &allocation->share.elsewhere : &allocation->escrow.elsewhere;
+    int64_t missing = is_bucket ? (int64_t)(cost << staked->cap->scale.shift) - allocation->share.level
+                                : (int64_t)cost - (int64_t)hr_escrow_remaining(&allocation->escrow);
+    return missing <= units_elsewhere(allocation, staked->cap, staked->rule) - elsewhere->kept ? elsewhere->loan_ms : 0;
 }
 
 static int64_t end_ms(const struct hr_staked *staked)
@@ -283,7 +288,7 @@ static int64_t end_ms(const struct hr_staked *staked)
 /* As if all that the region lacks of the cap were in use here. */
 static int64_t guard_retry_ms(const struct hr_staked *staked, uint64_t cost)
 {
-    uint64_t permission = staked->stake->escrow.permission, capacity = staked->rule->capacity;
+    uint64_t permission = staked->allocation->escrow.permission, capacity = staked->rule->capacity;
     uint64_t lacking = permission < capacity ? capacity - permission : 0;
     if (cost > capacity - lacking) {
         return RETRY_MS;
@@ -302,7 +307,7 @@ static int64_t local_retry_ms(const struct hr_staked *staked, uint64_t cost)
     if (staked->cap->kind == HR_ALLOCATION_GUARD) {
         return guard_retry_ms(staked, cost);
     }
-    int64_t retry_ms = hr_share_retry_ms(&staked->stake->share, &staked->cap->scale, cost);
+    int64_t retry_ms = hr_share_retry_ms(&staked->allocation->share, &staked->cap->scale, cost);
     if (retry_ms != HR_NEVER_MS) {
         return retry_ms;
     }
@@ -317,7 +322,7 @@ int64_t hr_staked_retry_ms(const struct hr_staked *staked, uint64_t cost)
     if (cost > staked->rule->capacity) {
         return HR_NEVER_MS;
     }
-    if (!staked->stake->is_priced) { /* its limit is still waiting for an epoch */
+    if (!staked->allocation->is_priced) { /* its limit is still waiting for an epoch */
         return RETRY_MS;
     }
     int64_t local = local_retry_ms(staked, cost), loan = loan_ms(staked, cost);
@@ -328,11 +333,11 @@ int64_t hr_staked_reset_ms(const struct hr_staked *staked)
 {
     switch (staked->cap->kind) {
     case HR_ALLOCATION_SHARE: {
-        int64_t reset_ms = hr_share_reset_ms(&staked->stake->share, &staked->cap->scale);
+        int64_t reset_ms = hr_share_reset_ms(&staked->allocation->share, &staked->cap->scale);
         return reset_ms == HR_NEVER_MS ? 0 : reset_ms;
     }
     case HR_ALLOCATION_ESCROW:
-        return staked->stake->escrow.used == 0 ? 0 : end_ms(staked);
+        return staked->allocation->escrow.used == 0 ? 0 : end_ms(staked);
     case HR_ALLOCATION_GUARD:
         return hr_state_reset_ms(staked->state, staked->rule, staked->context);
     case HR_ALLOCATION_NONE:
@@ -351,31 +356,32 @@ bool hr_allocation_next_noted(struct hr_allocation_pool *pool, struct hr_id128 *
     if (pool->noted_count == 0) {
         return false;
     }
-    struct hr_allocation *stake = &pool->stakes[pool->noted[pool->noted_first]];
+    struct hr_allocation *allocation = &pool->allocations[pool->noted[pool->noted_first]];
     pool->noted_first = (pool->noted_first + 1) % HR_NOTICES_MAX;
     pool->noted_count--;
-    stake->is_noted = false;
-    *ret_id = stake->id;
-    *ret_number = stake->number;
+    allocation->is_noted = false;
+    *ret_id = allocation->id;
+    *ret_number = allocation->number;
     return true;
 }
 
-static void unlink_from(struct hr_allocation_pool *pool, struct hr_allocation *stake)
+static void unlink_from(struct hr_allocation_pool *pool, struct hr_allocation *allocation)
 {
-    uint32_t index = (uint32_t)(stake - pool->stakes), *place = head_of(pool, stake->id);
+    uint32_t index = (uint32_t)(allocation - pool->allocations), *place = head_of(pool, allocation->id);
     while (*place != index) {
-        place = &pool->stakes[*place].next;
+        place = &pool->allocations[*place].next;
     }
-    *place = stake->next;
-    place = stake->group_previous == 0 ? group_of(pool, stake->id) : &pool->stakes[stake->group_previous].group_next;
-    *place = stake->group_next;
-    pool->stakes[stake->group_next].group_previous = stake->group_previous;
+    *place = allocation->next;
+    place = allocation->group_previous == 0 ? group_of(pool, allocation->id)
+                                            : &pool->allocations[allocation->group_previous].group_next;
+    *place = allocation->group_next;
+    pool->allocations[allocation->group_next].group_previous = allocation->group_previous;
 }
 
-void hr_allocation_free(struct hr_allocation_pool *pool, struct hr_allocation *stake)
+void hr_allocation_free(struct hr_allocation_pool *pool, struct hr_allocation *allocation)
 {
-    unlink_from(pool, stake);
-    *stake = (struct hr_allocation){.next = pool->free_head};
-    pool->free_head = (uint32_t)(stake - pool->stakes);
+    unlink_from(pool, allocation);
+    *allocation = (struct hr_allocation){.next = pool->free_head};
+    pool->free_head = (uint32_t)(allocation - pool->allocations);
     pool->used--;
 }

@@ -1,12 +1,12 @@
 /* Allocation: what this region may spend of one counter of a global cap. The counters of limits with `scope: global`
  * have one each, in a pool beside the table; region/global/strict/caps.h moves shares between regions and sets what the
- * stakes are worth.
+ * allocations are worth.
  *
  *   share    a bucket (token_bucket, gcra, leaky_bucket). It is all there is of the counter
  *   escrow   units of a window (quota, fixed_window). It is all there is of the counter
  *   guard    slots and sliding windows: the counter itself stands in the table, as ever; an escrow bounds it besides
  *
- * A stake that was never priced, or was priced under another generation, has to be priced before it is spent: the
+ * An allocation that was never priced, or was priced under another generation, has to be priced before it is spent: the
  * pricer is called for that, within the decision, and waits for nobody. One that wants help from other regions is noted
  * in a bounded list, which the owner of the limiter drains.
  *
@@ -24,15 +24,15 @@
 #include "limiter/algorithm/algorithm.h"
 #include "limiter/strict/share.h"
 
-/* Stakes that want help at one time; one that finds no room is noted when it is asked for again. */
+/* Allocations that want help at one time; one that finds no room is noted when it is asked for again. */
 #define HR_NOTICES_MAX 1024
 
 /* Allocations are listed in groups by the first bits of their ids, so that a partition's are found quickly. */
 #define HR_ALLOCATION_GROUP_BITS 12
 
-/* What all stakes of a limit have in common. `number` names the limit in all regions: a hash of its name, key,
- * algorithm, period, and of the scale of its units; 0: its counters have no stakes. It is a multiple of 2: the lowest
- * bit is the pricer's own. */
+/* What all allocations of a limit have in common. `number` names the limit in all regions: a hash of its name, key,
+ * algorithm, period, and of the scale of its units; 0: its counters have no allocations. It is a multiple of 2: the
+ * lowest bit is the pricer's own. */
 struct hr_cap {
     uint32_t number;
     enum hr_allocation_kind kind;
@@ -59,20 +59,20 @@ struct hr_allocation {
 
 /* Whoever keeps the counters behind the cache. Each function may be NULL. */
 struct hr_pricer {
-    /* Sets what a stake is worth, through hr_limiter_share or hr_limiter_escrow. */
+    /* Sets what an allocation is worth, through hr_limiter_share or hr_limiter_escrow. */
     void (*price)(void *context, struct hr_id128 id, uint32_t number, struct hr_now now);
-    /* Before a stake is first charged. False: its limit may not have another counter. */
-    bool (*admit)(void *context, struct hr_allocation *stake, struct hr_now now);
+    /* Before an allocation is first charged. False: its limit may not have another counter. */
+    bool (*admit)(void *context, struct hr_allocation *allocation, struct hr_now now);
     /* Has the log cover a cost that waits for it. False: there is no room for the counter. */
-    bool (*reserve)(void *context, struct hr_allocation *stake, uint64_t cost, struct hr_now now);
-    /* Saves a stake that is about to be evicted. False: there is no room, and it stays. */
-    bool (*evict)(void *context, struct hr_allocation *stake, struct hr_now now);
+    bool (*reserve)(void *context, struct hr_allocation *allocation, uint64_t cost, struct hr_now now);
+    /* Saves an allocation that is about to be evicted. False: there is no room, and it stays. */
+    bool (*evict)(void *context, struct hr_allocation *allocation, struct hr_now now);
     void *context;
 };
 
 struct hr_allocation_pool {
-    struct hr_allocation *stakes; /* [0] is not used */
-    uint32_t stake_count;         /* with [0] */
+    struct hr_allocation *allocations; /* [0] is not used */
+    uint32_t allocation_count;         /* with [0] */
     uint32_t used, fresh, free_head;
     uint32_t *heads, *groups;
     uint32_t head_mask;
@@ -83,19 +83,20 @@ struct hr_allocation_pool {
     struct hr_pricer pricer;
 };
 
-/* stakes_max: fewer than 2^31. */
-void hr_allocation_pool_init(struct hr_allocation_pool *pool, uint32_t stakes_max, struct hr_bump *bump);
+/* allocations_max: fewer than 2^31. */
+void hr_allocation_pool_init(struct hr_allocation_pool *pool, uint32_t allocations_max, struct hr_bump *bump);
 
-/* A counter's stake; NULL: it has none. */
+/* A counter's allocation; NULL: it has none. */
 struct hr_allocation *hr_allocation_find(const struct hr_allocation_pool *pool, struct hr_id128 id, uint32_t number);
 
-/* The same, made if it is not there. NULL: there is no room. Pointers stay good until the stake goes. */
+/* The same, made if it is not there. NULL: there is no room. Pointers stay good until the allocation goes. */
 struct hr_allocation *hr_allocation_get(struct hr_allocation_pool *pool, struct hr_id128 id, const struct hr_cap *cap,
                                         hr_ns now);
 
-static inline bool hr_allocation_is_priced(const struct hr_allocation_pool *pool, const struct hr_allocation *stake)
+static inline bool hr_allocation_is_priced(const struct hr_allocation_pool *pool,
+                                           const struct hr_allocation *allocation)
 {
-    return stake->is_priced && stake->generation == pool->generation;
+    return allocation->is_priced && allocation->generation == pool->generation;
 }
 
 void hr_allocation_prefetch(const struct hr_allocation_pool *pool, struct hr_id128 id);
@@ -111,16 +112,16 @@ struct hr_allocation_window hr_allocation_window_of(const struct hr_rule *rule, 
 /* What a counter of a guard holds now, rounded up: its escrow's `used`. */
 uint64_t hr_allocation_used_of(const union hr_state *state, const struct hr_rule *rule, hr_ns now);
 
-/* One counter with its stake, at one instant: what algorithm.h is to counters without. state: of a guard. */
+/* One counter with its allocation, at one instant: what algorithm.h is to counters without. state: of a guard. */
 struct hr_staked {
-    struct hr_allocation *stake;
+    struct hr_allocation *allocation;
     const struct hr_cap *cap;
     const struct hr_rule *rule;
     const union hr_state *state;
     const struct hr_context *context;
 };
 
-/* Brings the stake to now: its bucket, its window, or its use. Comes before what follows. */
+/* Brings the allocation to now: its bucket, its window, or its use. Comes before what follows. */
 void hr_staked_advance(const struct hr_staked *staked);
 
 /* Has it to be priced first? */
@@ -142,7 +143,7 @@ bool hr_staked_is_short(const struct hr_staked *staked);
 
 /* What this region may still spend; and an estimate of what the other regions hold on top of that. */
 uint64_t hr_staked_remaining(const struct hr_staked *staked);
-uint64_t hr_allocation_elsewhere(const struct hr_allocation *stake, const struct hr_cap *cap,
+uint64_t hr_allocation_elsewhere(const struct hr_allocation *allocation, const struct hr_cap *cap,
                                  const struct hr_rule *rule);
 
 /* The wait after which a cost that does not fit would fit: by what is here, or sooner by a loan if the other regions
@@ -153,18 +154,18 @@ int64_t hr_staked_reset_ms(const struct hr_staked *staked);
 /* How long a request that a leaky bucket admits now must wait. */
 int64_t hr_staked_delay_ms(const struct hr_staked *staked);
 
-/* The next stake that wants help, which is not noted any more then. False: there is none. */
+/* The next allocation that wants help, which is not noted any more then. False: there is none. */
 bool hr_allocation_next_noted(struct hr_allocation_pool *pool, struct hr_id128 *ret_id, uint32_t *ret_number);
 
 /* Forgets all that it says: the counter is another's now. Its memory stays where it is. */
-void hr_allocation_reset(struct hr_allocation *stake, hr_ns now);
+void hr_allocation_reset(struct hr_allocation *allocation, hr_ns now);
 
 /* Requires: it is neither held nor noted. */
-void hr_allocation_free(struct hr_allocation_pool *pool, struct hr_allocation *stake);
+void hr_allocation_free(struct hr_allocation_pool *pool, struct hr_allocation *allocation);
 
-static inline bool hr_allocation_is_held(const struct hr_allocation *stake)
+static inline bool hr_allocation_is_held(const struct hr_allocation *allocation)
 {
-    return stake->kind == HR_ALLOCATION_SHARE ? stake->share.is_held : stake->escrow.is_held;
+    return allocation->kind == HR_ALLOCATION_SHARE ? allocation->share.is_held : allocation->escrow.is_held;
 }
 
 #endif

@@ -6,12 +6,12 @@
 
 void hr_limiter_set_pricer(struct hr_limiter *limiter, struct hr_pricer pricer)
 {
-    limiter->stakes.pricer = pricer;
+    limiter->allocations.pricer = pricer;
 }
 
 void hr_limiter_reprice_allocations(struct hr_limiter *limiter)
 {
-    limiter->stakes.generation++;
+    limiter->allocations.generation++;
 }
 
 /* O(limits): off the path of a request that comes often. */
@@ -26,48 +26,49 @@ static struct hr_version *version_of(struct hr_limiter *limiter, uint32_t number
     return NULL;
 }
 
-/* The version that a stake was last used under, or the one that is in force now. */
-static struct hr_version *version_of_stake(struct hr_limiter *limiter, struct hr_allocation *stake)
+/* The version that an allocation was last used under, or the one that is in force now. */
+static struct hr_version *version_of_allocation(struct hr_limiter *limiter, struct hr_allocation *allocation)
 {
-    struct hr_version *version = &limiter->versions.versions[stake->version];
-    if (stake->version != 0 && version->in_use && !version->is_retired && version->cap.number == stake->number) {
+    struct hr_version *version = &limiter->versions.versions[allocation->version];
+    if (allocation->version != 0 && version->in_use && !version->is_retired &&
+        version->cap.number == allocation->number) {
         return version;
     }
-    version = version_of(limiter, stake->number);
-    stake->version = version == NULL ? 0 : hr_limiter_version_number(limiter, version);
+    version = version_of(limiter, allocation->number);
+    allocation->version = version == NULL ? 0 : hr_limiter_version_number(limiter, version);
     return version;
 }
 
 struct hr_allocation *hr_limiter_find_allocation(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number)
 {
-    return hr_allocation_find(&limiter->stakes, id, number);
+    return hr_allocation_find(&limiter->allocations, id, number);
 }
 
 struct hr_allocation *hr_limiter_allocation(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number,
                                             struct hr_now now)
 {
-    struct hr_allocation *stake = hr_allocation_find(&limiter->stakes, id, number);
-    if (stake == NULL) {
+    struct hr_allocation *allocation = hr_allocation_find(&limiter->allocations, id, number);
+    if (allocation == NULL) {
         const struct hr_version *version = version_of(limiter, number);
-        stake = version == NULL ? NULL : hr_allocation_get(&limiter->stakes, id, &version->cap, now.steady);
+        allocation = version == NULL ? NULL : hr_allocation_get(&limiter->allocations, id, &version->cap, now.steady);
     }
-    if (stake != NULL) {
-        stake->is_priced = true;
-        stake->generation = limiter->stakes.generation;
+    if (allocation != NULL) {
+        allocation->is_priced = true;
+        allocation->generation = limiter->allocations.generation;
     }
-    return stake;
+    return allocation;
 }
 
 struct hr_share *hr_limiter_share(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number, struct hr_now now)
 {
-    struct hr_allocation *stake = hr_limiter_allocation(limiter, id, number, now);
-    return stake == NULL || stake->kind != HR_ALLOCATION_SHARE ? NULL : &stake->share;
+    struct hr_allocation *allocation = hr_limiter_allocation(limiter, id, number, now);
+    return allocation == NULL || allocation->kind != HR_ALLOCATION_SHARE ? NULL : &allocation->share;
 }
 
 struct hr_escrow *hr_limiter_escrow(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number, struct hr_now now)
 {
-    struct hr_allocation *stake = hr_limiter_allocation(limiter, id, number, now);
-    return stake == NULL || stake->kind == HR_ALLOCATION_SHARE ? NULL : &stake->escrow;
+    struct hr_allocation *allocation = hr_limiter_allocation(limiter, id, number, now);
+    return allocation == NULL || allocation->kind == HR_ALLOCATION_SHARE ? NULL : &allocation->escrow;
 }
 
 struct hr_allocation_window hr_limiter_window(struct hr_limiter *limiter, uint32_t number, struct hr_now now)
@@ -84,36 +85,36 @@ struct hr_allocation_window hr_limiter_window(struct hr_limiter *limiter, uint32
 void hr_limiter_update_guard(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number, struct hr_now now)
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
-    struct hr_allocation *stake = hr_allocation_find(&limiter->stakes, id, number);
-    if (stake == NULL || stake->kind != HR_ALLOCATION_GUARD) {
+    struct hr_allocation *allocation = hr_allocation_find(&limiter->allocations, id, number);
+    if (allocation == NULL || allocation->kind != HR_ALLOCATION_GUARD) {
         return;
     }
     struct hr_cell *cell = hr_table_find(&limiter->table, id);
     const struct hr_version *version = cell == NULL ? NULL : hr_limiter_bring_up_to_date(limiter, cell, &context);
     bool is_same = version != NULL && version->cap.number == number;
-    stake->escrow.used = is_same ? hr_allocation_used_of(&cell->state, &version->rule, context.now.steady) : 0;
+    allocation->escrow.used = is_same ? hr_allocation_used_of(&cell->state, &version->rule, context.now.steady) : 0;
 }
 
 bool hr_limiter_next_notice(struct hr_limiter *limiter, struct hr_id128 *ret_id, uint32_t *ret_number)
 {
-    return hr_allocation_next_noted(&limiter->stakes, ret_id, ret_number);
+    return hr_allocation_next_noted(&limiter->allocations, ret_id, ret_number);
 }
 
 struct hr_allocation *hr_limiter_next_in_group(struct hr_limiter *limiter, uint32_t group,
                                                const struct hr_allocation *after)
 {
-    uint32_t index = after == NULL ? limiter->stakes.groups[group] : after->group_next;
-    return index == 0 ? NULL : &limiter->stakes.stakes[index];
+    uint32_t index = after == NULL ? limiter->allocations.groups[group] : after->group_next;
+    return index == 0 ? NULL : &limiter->allocations.allocations[index];
 }
 
 bool hr_limiter_next_allocation(const struct hr_limiter *limiter, uint32_t number, uint32_t *cursor,
                                 struct hr_id128 *ret_id)
 {
-    for (uint32_t i = *cursor + 1; i < limiter->stakes.fresh; i++) {
-        const struct hr_allocation *stake = &limiter->stakes.stakes[i];
-        if (stake->number == number && hr_allocation_is_held(stake)) {
+    for (uint32_t i = *cursor + 1; i < limiter->allocations.fresh; i++) {
+        const struct hr_allocation *allocation = &limiter->allocations.allocations[i];
+        if (allocation->number == number && hr_allocation_is_held(allocation)) {
             *cursor = i;
-            *ret_id = stake->id;
+            *ret_id = allocation->id;
             return true;
         }
     }
@@ -126,66 +127,66 @@ const struct hr_cap *hr_limiter_cap(const struct hr_limiter *limiter, uint32_t l
 }
 
 /* Has it spent nothing that still counts? */
-static bool is_idle(struct hr_limiter *limiter, struct hr_allocation *stake, struct hr_now now)
+static bool is_idle(struct hr_limiter *limiter, struct hr_allocation *allocation, struct hr_now now)
 {
     struct hr_context context = hr_limiter_context(limiter, now);
-    struct hr_version *version = version_of_stake(limiter, stake);
+    struct hr_version *version = version_of_allocation(limiter, allocation);
     if (version == NULL) {
         return true;
     }
-    if (stake->kind == HR_ALLOCATION_SHARE) {
-        hr_share_advance(&stake->share, &version->cap.scale, now.steady);
-        return stake->share.level == stake->share.price.cap;
+    if (allocation->kind == HR_ALLOCATION_SHARE) {
+        hr_share_advance(&allocation->share, &version->cap.scale, now.steady);
+        return allocation->share.level == allocation->share.price.cap;
     }
     hr_limiter_face(&context, version);
-    return stake->escrow.used == 0 ||
-           stake->escrow.label < hr_allocation_window_of(&version->rule, context.clock, now.wall).label;
+    return allocation->escrow.used == 0 ||
+           allocation->escrow.label < hr_allocation_window_of(&version->rule, context.clock, now.wall).label;
 }
 
-/* Moves the clock hand. NULL: that stake must stay, or was used recently and gets a second chance. */
+/* Moves the clock hand. NULL: that allocation must stay, or was used recently and gets a second chance. */
 static struct hr_allocation *next_candidate(struct hr_allocation_pool *pool)
 {
     pool->sweep_at = pool->sweep_at + 1 >= pool->fresh ? 1 : pool->sweep_at + 1;
-    struct hr_allocation *stake = &pool->stakes[pool->sweep_at];
-    bool stays =
-        stake->kind == HR_ALLOCATION_NONE || stake->is_recent || stake->is_noted || hr_allocation_is_held(stake);
-    stake->is_recent = false;
-    return stays ? NULL : stake;
+    struct hr_allocation *allocation = &pool->allocations[pool->sweep_at];
+    bool stays = allocation->kind == HR_ALLOCATION_NONE || allocation->is_recent || allocation->is_noted ||
+                 hr_allocation_is_held(allocation);
+    allocation->is_recent = false;
+    return stays ? NULL : allocation;
 }
 
-static bool evict(struct hr_limiter *limiter, struct hr_allocation *stake, struct hr_now now)
+static bool evict(struct hr_limiter *limiter, struct hr_allocation *allocation, struct hr_now now)
 {
-    const struct hr_pricer *pricer = &limiter->stakes.pricer;
-    bool is_untouched = is_idle(limiter, stake, now);
-    bool may_go = pricer->evict == NULL ? is_untouched : pricer->evict(pricer->context, stake, now);
+    const struct hr_pricer *pricer = &limiter->allocations.pricer;
+    bool is_untouched = is_idle(limiter, allocation, now);
+    bool may_go = pricer->evict == NULL ? is_untouched : pricer->evict(pricer->context, allocation, now);
     if (may_go) {
-        hr_allocation_free(&limiter->stakes, stake);
+        hr_allocation_free(&limiter->allocations, allocation);
     }
     return may_go;
 }
 
 void hr_limiter_evict_allocations(struct hr_limiter *limiter, uint32_t count, struct hr_now now)
 {
-    struct hr_allocation_pool *pool = &limiter->stakes;
+    struct hr_allocation_pool *pool = &limiter->allocations;
     uint32_t refusals = 0;
     for (uint32_t i = 0; i < 2 * pool->fresh && refusals < HR_SWEEP_CELLS_WHEN_SHORT; i++) {
-        if (pool->used == 0 || pool->used + count < pool->stake_count) {
+        if (pool->used == 0 || pool->used + count < pool->allocation_count) {
             return;
         }
-        struct hr_allocation *stake = next_candidate(pool);
-        refusals += stake != NULL && !evict(limiter, stake, now);
+        struct hr_allocation *allocation = next_candidate(pool);
+        refusals += allocation != NULL && !evict(limiter, allocation, now);
     }
 }
 
-void hr_limiter_sweep_allocations(struct hr_limiter *limiter, uint32_t stakes, struct hr_now now)
+void hr_limiter_sweep_allocations(struct hr_limiter *limiter, uint32_t allocations, struct hr_now now)
 {
-    struct hr_allocation_pool *pool = &limiter->stakes;
-    for (uint32_t i = 0; i < stakes && i + 1 < pool->fresh && pool->used > 0; i++) {
-        struct hr_allocation *stake = next_candidate(pool);
-        if (stake != NULL && is_idle(limiter, stake, now)) {
-            (void)evict(limiter, stake, now);
-        } else if (stake != NULL && stake->kind != HR_ALLOCATION_SHARE) {
-            stake->escrow.asked /= 2; /* less is reserved ahead for a counter that has calmed down */
+    struct hr_allocation_pool *pool = &limiter->allocations;
+    for (uint32_t i = 0; i < allocations && i + 1 < pool->fresh && pool->used > 0; i++) {
+        struct hr_allocation *allocation = next_candidate(pool);
+        if (allocation != NULL && is_idle(limiter, allocation, now)) {
+            (void)evict(limiter, allocation, now);
+        } else if (allocation != NULL && allocation->kind != HR_ALLOCATION_SHARE) {
+            allocation->escrow.asked /= 2; /* less is reserved ahead for a counter that has calmed down */
         }
     }
 }

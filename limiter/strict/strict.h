@@ -4,11 +4,11 @@
 
 #include "limiter/limiter_state.h"
 
-/* Finds the stakes of those that have one, from the first again after a sweep, for that may have freed some. */
+/* Finds the allocations of those that have one, from the first again after a sweep, for that may have freed some. */
 HR_MUST enum hr_err hr_strict_find(struct hr_limiter *limiter, struct hr_now now);
 
-/* Brings a stake to now, has it priced where it must be, and sees whether it has room for what is asked: the counter's
- * own word, if it has one, is there already. */
+/* Brings an allocation to now, has it priced where it must be, and sees whether it has room for what is asked: the
+ * counter's own word, if it has one, is there already. */
 void hr_strict_judge(struct hr_limiter *limiter, struct hr_touched *touched, uint64_t cost, bool asks,
                      const struct hr_context *context);
 
@@ -24,7 +24,7 @@ void hr_strict_charge(const struct hr_touched *touched, uint64_t cost, const str
 
 void hr_strict_report(const struct hr_touched *touched, const struct hr_context *context, struct hr_row *row);
 
-/* False: there was nothing to give back, or it is not the stake's to give. */
+/* False: there was nothing to give back, or it is not the allocation's to give. */
 bool hr_strict_refund(const struct hr_touched *touched, uint64_t cost, const struct hr_context *context);
 
 #endif

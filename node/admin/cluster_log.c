@@ -53,7 +53,7 @@ static void say_usurped(const struct hr_log *log, const struct hr_swim *swim, st
 static bool is_ordinary(enum hr_refusal refusal)
 {
     return refusal == HR_REFUSED_NOT || refusal == HR_REFUSED_OWN || refusal == HR_REFUSED_REPLAYED ||
-           refusal == HR_REFUSED_FOR_OTHER_LIFE || refusal == HR_REFUSED_OLD_LIFE;
+           refusal == HR_REFUSED_FOR_OTHER_BOOT || refusal == HR_REFUSED_OLD_BOOT;
 }
 
 static void say_refusals(struct hr_cluster_log *said, const struct hr_core *core, const struct hr_log *log,
@@ -110,10 +110,10 @@ static void say_unanswered(struct hr_cluster_log *said, const struct hr_swim *sw
     said->unanswered_quiet_until = now.steady + HR_CLUSTER_LOG_NS;
 }
 
-static void say_clock(struct hr_cluster_log *said, const struct hr_ownership *tenure, const struct hr_log *log,
+static void say_clock(struct hr_cluster_log *said, const struct hr_ownership *ownership, const struct hr_log *log,
                       struct hr_now now)
 {
-    struct hr_clock_doubt doubt = hr_ownership_clock_doubt(tenure);
+    struct hr_clock_doubt doubt = hr_ownership_clock_doubt(ownership);
     if (doubt.off_ns == 0 || now.steady < said->clock_quiet_until) {
         return;
     }
@@ -148,7 +148,7 @@ static void say_loose_unsupported(struct hr_cluster_log *said, const struct hr_c
 }
 
 enum hr_cluster_word hr_cluster_log_turn(struct hr_cluster_log *said, struct hr_core *core, const struct hr_log *log,
-                                         struct hr_now now, uint64_t *ret_life)
+                                         struct hr_now now, uint64_t *ret_boot)
 {
     struct hr_swim *swim = hr_core_swim(core);
     enum hr_cluster_word word = HR_CLUSTER_FINE;
@@ -162,7 +162,7 @@ enum hr_cluster_word hr_cluster_log_turn(struct hr_cluster_log *said, struct hr_
         say_event(log, core, &event, now);
         if (event.kind == HR_SWIM_OUTLIVED) {
             word = HR_CLUSTER_OUTLIVED;
-            *ret_life = event.life;
+            *ret_boot = event.boot;
         }
     }
     if (swim != NULL && now.steady >= said->look_at) {

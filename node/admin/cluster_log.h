@@ -28,11 +28,11 @@ struct hr_cluster_log {
 enum hr_cluster_word {
     HR_CLUSTER_FINE,
     HR_CLUSTER_USURPED,  /* another node has this one's name: stop */
-    HR_CLUSTER_OUTLIVED, /* others know a later life of this node: start again, above *ret_life */
+    HR_CLUSTER_OUTLIVED, /* others know a later life of this node: start again, above *ret_boot */
 };
 
-/* To be called in each turn; nothing is said of a node that is alone. *ret_life is written for HR_CLUSTER_OUTLIVED. */
+/* To be called in each turn; nothing is said of a node that is alone. *ret_boot is written for HR_CLUSTER_OUTLIVED. */
 enum hr_cluster_word hr_cluster_log_turn(struct hr_cluster_log *said, struct hr_core *core, const struct hr_log *log,
-                                         struct hr_now now, uint64_t *ret_life);
+                                         struct hr_now now, uint64_t *ret_boot);
 
 #endif

@@ -222,7 +222,7 @@ static void run(void *user)
 void hr_writer_put(struct hr_writer *writer, uint32_t queue, const struct hr_packer *entry)
 {
     struct queue *own = &writer->queues[queue];
-    if (hr_packer_fits(entry) && entry->wanted <= hr_ring_letter_bytes_max((uint32_t)own->ring.bytes_max) &&
+    if (hr_packer_fits(entry) && entry->wanted <= hr_ring_message_bytes_max((uint32_t)own->ring.bytes_max) &&
         hr_ring_put(&own->ring, 0, hr_packer_bytes(entry))) {
         (void)hr_ring_publish(&own->ring);
     } else {

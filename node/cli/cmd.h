@@ -76,7 +76,8 @@ int hr_cmd_fail_errno(const char *what, const char *where);
 /* The same for a wrong use of a command: WHERE says how to get its help. */
 __attribute__((format(printf, 2, 3))) int hr_cmd_usage(const char *command, const char *format, ...);
 
-/* What getopt_long gives for an option that only the command knows: from HR_OPTION_OWN on, so that no letter is one. */
+/* What getopt_long gives for an option that only the command knows: from HR_OPTION_OWN on, so that no message is one.
+ */
 enum hr_option { HR_OPTION_END = -1, HR_OPTION_EXIT = -2, HR_OPTION_HELP = 256, HR_OPTION_VERSION, HR_OPTION_OWN };
 
 /* The end of every command's table of options. */

@@ -11,7 +11,7 @@
 /* What the keeper of caps gives to the store at once. */
 #define CAPS_BATCH_BYTES (512U << 10)
 
-/* A letter of the largest kind, and what else may come in one turn. */
+/* A message of the largest kind, and what else may come in one turn. */
 #define OUTBOX_BYTES (8U << 20)
 
 #define COUNTERS_PER_LEDGER_ENTRY 16
@@ -19,12 +19,12 @@
 
 /* Between the cores of one node a request waits for as long as it takes: nobody dies there alone. Well below what a
  * call can tell, for the clock of a turn may be a little behind that of a request. */
-#define CREW_DEADLINE_NS (5 * HR_NS_PER_S)
-#define CREW_OUTBOX_BYTES (2U << 20)
-#define CREW_CALLS_MAX 32768U
-#define CREW_GATHERS_MAX 1024U
+#define WORKER_POOL_DEADLINE_NS (5 * HR_NS_PER_S)
+#define WORKER_POOL_OUTBOX_BYTES (2U << 20)
+#define WORKER_POOL_CALLS_MAX 32768U
+#define WORKER_POOL_GATHERS_MAX 1024U
 
-static_assert(CREW_DEADLINE_NS / HR_NS_PER_US <= HR_CALL_LEFT_US_MAX, "a call tells its deadline");
+static_assert(WORKER_POOL_DEADLINE_NS / HR_NS_PER_US <= HR_CALL_LEFT_US_MAX, "a call tells its deadline");
 
 /* --- configs of the parts --- */
 
@@ -49,11 +49,11 @@ static struct hr_swim_config swim_config(const struct hr_core_config *config)
     return swim;
 }
 
-static struct hr_ownership_config tenure_config(const struct hr_core_config *config)
+static struct hr_ownership_config ownership_config(const struct hr_core_config *config)
 {
     return (struct hr_ownership_config){
-        .life = config->self.incarnation,
-        .lineage = config->rng_seed | 1,
+        .boot = config->self.incarnation,
+        .cluster_id = config->rng_seed | 1,
         .has_seeds = config->seed_count > 0,
         .saves = config->shard.sizes.saves,
         .nodes_max = HR_REGION_NODES_MAX,
@@ -105,14 +105,14 @@ static struct hr_shard_config shard_config(const struct hr_core_config *config)
 
 /* The parts whose memory is asked for by size. */
 struct memory {
-    void *shard, *swim, *tenure;
-    size_t shard_bytes, swim_bytes, tenure_bytes;
+    void *shard, *swim, *ownership;
+    size_t shard_bytes, swim_bytes, ownership_bytes;
 };
 
 static struct hr_core *lay_out(const struct hr_core_config *config, struct memory *ret_memory, struct hr_bump *bump)
 {
     const struct hr_swim_config swim = swim_config(config);
-    const struct hr_ownership_config tenure = tenure_config(config);
+    const struct hr_ownership_config ownership = ownership_config(config);
     struct hr_core *core = hr_bump_take(bump, 1, sizeof(*core), 64);
     const struct hr_shard_config shard = shard_config(config);
     ret_memory->shard_bytes = hr_shard_bytes(&shard);
@@ -122,17 +122,18 @@ static struct hr_core *lay_out(const struct hr_core_config *config, struct memor
     }
     ret_memory->swim_bytes = hr_swim_bytes(&swim);
     ret_memory->swim = hr_bump_take(bump, 1, ret_memory->swim_bytes, 64);
-    ret_memory->tenure_bytes = hr_ownership_bytes(&tenure);
-    ret_memory->tenure = hr_bump_take(bump, 1, ret_memory->tenure_bytes, 64);
+    ret_memory->ownership_bytes = hr_ownership_bytes(&ownership);
+    ret_memory->ownership = hr_bump_take(bump, 1, ret_memory->ownership_bytes, 64);
     return core;
 }
 
-static void lay_out_facts(const struct hr_core_config *config, struct hr_replicated_map *facts, struct hr_bump *bump)
+static void lay_out_map_entries(const struct hr_core_config *config, struct hr_replicated_map *replicated_map,
+                                struct hr_bump *bump)
 {
     uint64_t self = hr_member_id(hr_span_of(config->self.region), hr_span_of(config->self.name));
-    hr_replicated_map_init(facts, config->facts_max > 0 ? config->facts_max : HR_CORE_FACTS_MAX,
-                           config->fact_bytes > 0 ? config->fact_bytes : HR_CORE_FACT_BYTES, self, config->rng_seed,
-                           bump);
+    hr_replicated_map_init(
+        replicated_map, config->map_entries_max > 0 ? config->map_entries_max : HR_CORE_MAP_ENTRIES_MAX,
+        config->map_entry_bytes > 0 ? config->map_entry_bytes : HR_CORE_MAP_ENTRY_BYTES, self, config->rng_seed, bump);
 }
 
 /* `core` is NULL while it is only measured. */
@@ -172,9 +173,9 @@ static void lay_out_caps(const struct hr_core_config *config, struct hr_core *co
         .limiters = core == NULL ? NULL : core->limiters,
         .worker_count = config->shard.slice.count,
         .guard = config->guard,
-        .tenure = core == NULL ? NULL : core->tenure,
+        .ownership = core == NULL ? NULL : core->ownership,
         .members = core == NULL ? NULL : core->members,
-        .facts = &to->facts,
+        .replicated_map = &to->replicated_map,
         .outbox = &to->outbox,
         .regions = cap_regions(config),
         .incarnation = config->self.incarnation,
@@ -184,7 +185,7 @@ static void lay_out_caps(const struct hr_core_config *config, struct hr_core *co
         .saves = config->shard.sizes.saves,
     };
     const struct hr_loose_config loose = {
-        keeper.limiters, last_worker(config) + 1U, keeper.tenure, keeper.members, keeper.outbox, keeper.regions};
+        keeper.limiters, last_worker(config) + 1U, keeper.ownership, keeper.members, keeper.outbox, keeper.regions};
     to->loose = hr_loose_init(&loose, bump);
     to->caps = hr_cap_keeper_init(&keeper, bump, now);
     void *batch = hr_bump_take(bump, 1, CAPS_BATCH_BYTES, 64);
@@ -217,16 +218,16 @@ static struct hr_hot *lay_out_hot(struct hr_core *core, const struct hr_holds_co
 static void lay_out_ways(const struct hr_core_config *config, struct hr_core *core, struct hr_bump *bump)
 {
     struct hr_outbox outbox;
-    bool is_crew = config->is_alone;
-    uint32_t usual = is_crew ? CREW_CALLS_MAX : HR_CORE_CALLS_MAX;
+    bool is_worker_pool = config->is_alone;
+    uint32_t usual = is_worker_pool ? WORKER_POOL_CALLS_MAX : HR_CORE_CALLS_MAX;
     uint32_t calls = config->calls_max > 0 ? config->calls_max : usual;
     uint64_t first = config->rng_seed >> 12; /* message ids are below 2^53 */
-    const struct hr_members *members = core == NULL ? NULL : is_crew ? &core->crew : core->members;
-    const struct hr_places places = hr_core_places(core, is_crew);
+    const struct hr_members *members = core == NULL ? NULL : is_worker_pool ? &core->workers : core->members;
+    const struct hr_places places = hr_core_places(core, is_worker_pool);
     struct hr_holds_config holds = {
         .holds_max = calls / 4 + 1,
-        .leads_max = calls / (is_crew ? 4 : 8) + 1,
-        .ledger_max = is_crew ? 0 : config->shard.sizes.counters_max / COUNTERS_PER_LEDGER_ENTRY,
+        .coordinators_max = calls / (is_worker_pool ? 4 : 8) + 1,
+        .ledger_max = is_worker_pool ? 0 : config->shard.sizes.counters_max / COUNTERS_PER_LEDGER_ENTRY,
         .deadline_ns = config->call_deadline_ns > 0 ? config->call_deadline_ns : HR_CALL_DEADLINE_NS,
         .limiter = core == NULL ? NULL : hr_shard_limiter(core->shard),
         .members = members,
@@ -235,14 +236,14 @@ static void lay_out_ways(const struct hr_core_config *config, struct hr_core *co
         .request_serial = core == NULL ? NULL : core->parts.serial,
         .first_serial = first,
         .self = core == NULL ? 0 : core->self,
-        .is_one_process = is_crew,
+        .is_one_process = is_worker_pool,
     };
-    holds.hot = is_crew ? NULL : lay_out_hot(core, &holds, calls, bump);
+    holds.hot = is_worker_pool ? NULL : lay_out_hot(core, &holds, calls, bump);
     struct hr_holds *own_holds = hr_holds_init(&holds, bump);
     const struct hr_router_config router = {
         .jobs_max = calls,
-        .gathers_max = is_crew ? CREW_GATHERS_MAX : 0,
-        .deadline_ns = is_crew ? CREW_DEADLINE_NS : config->call_deadline_ns,
+        .gathers_max = is_worker_pool ? WORKER_POOL_GATHERS_MAX : 0,
+        .deadline_ns = is_worker_pool ? WORKER_POOL_DEADLINE_NS : config->call_deadline_ns,
         .first_id = first,
         .self = holds.self,
         .limiter = holds.limiter,
@@ -250,20 +251,20 @@ static void lay_out_ways(const struct hr_core_config *config, struct hr_core *co
         .outbox = holds.outbox,
         .holds = own_holds,
         .hot = holds.hot,
-        .is_one_process = is_crew,
+        .is_one_process = is_worker_pool,
     };
     struct hr_router *own_router = hr_router_init(&router, bump);
-    struct hr_cross_shard errands = {0};
-    hr_outbox_init(&outbox, is_crew ? CREW_OUTBOX_BYTES : OUTBOX_BYTES, bump);
+    struct hr_cross_shard cross_shard = {0};
+    hr_outbox_init(&outbox, is_worker_pool ? WORKER_POOL_OUTBOX_BYTES : OUTBOX_BYTES, bump);
     if (config->shard.slice.count > 1) {
-        hr_cross_shard_init(&errands, config->shard.slice.count, bump);
+        hr_cross_shard_init(&cross_shard, config->shard.slice.count, bump);
     }
     if (core != NULL) {
         core->outbox = outbox;
         core->holds = own_holds;
         core->hot = holds.hot;
         core->router = own_router;
-        core->errands = errands;
+        core->cross_shard = cross_shard;
     }
 }
 
@@ -284,7 +285,7 @@ static void lay_out_protocols(const struct hr_core_config *config, struct hr_cor
     }
 }
 
-static bool is_of_crew(const struct hr_core_config *config)
+static bool is_of_worker_pool(const struct hr_core_config *config)
 {
     return config->is_alone && config->shard.slice.count > 1;
 }
@@ -293,15 +294,15 @@ size_t hr_core_bytes(const struct hr_core_config *config)
 {
     struct hr_bump bump = {0};
     struct memory memory = {0};
-    struct hr_replicated_map facts;
+    struct hr_replicated_map replicated_map;
     (void)lay_out(config, &memory, &bump);
-    lay_out_facts(config, &facts, &bump);
-    if (memory.shard_bytes == 0 || (is_of_region(config) && (memory.swim_bytes == 0 || memory.tenure_bytes == 0))) {
+    lay_out_map_entries(config, &replicated_map, &bump);
+    if (memory.shard_bytes == 0 || (is_of_region(config) && (memory.swim_bytes == 0 || memory.ownership_bytes == 0))) {
         return 0;
     }
     if (!config->is_alone) {
         lay_out_protocols(config, NULL, &bump);
-    } else if (is_of_crew(config)) {
+    } else if (is_of_worker_pool(config)) {
         lay_out_ways(config, NULL, &bump);
     }
     if (has_caps(config)) {
@@ -317,19 +318,19 @@ static bool init_region(struct hr_core *core, const struct hr_core_config *confi
                         struct hr_now now)
 {
     const struct hr_swim_config swim = swim_config(config);
-    struct hr_ownership_config tenure = tenure_config(config);
+    struct hr_ownership_config ownership = ownership_config(config);
     core->swim = hr_swim_init(&swim, &core->outbox, memory->swim, memory->swim_bytes);
     if (core->swim == NULL) {
         return false;
     }
     core->members = hr_swim_members(core->swim);
     core->view = core->members->view;
-    tenure.members = core->members;
-    tenure.outbox = &core->outbox;
-    tenure.limiters = core->limiters;
-    tenure.replies = hr_core_ownership_replies(core);
-    core->tenure = hr_ownership_init(&tenure, now.steady, memory->tenure, memory->tenure_bytes);
-    return core->tenure != NULL;
+    ownership.members = core->members;
+    ownership.outbox = &core->outbox;
+    ownership.limiters = core->limiters;
+    ownership.replies = hr_core_ownership_replies(core);
+    core->ownership = hr_ownership_init(&ownership, now.steady, memory->ownership, memory->ownership_bytes);
+    return core->ownership != NULL;
 }
 
 static bool is_own(const void *core, struct hr_id128 counter, struct hr_now now)
@@ -345,7 +346,7 @@ static bool init_protocols(struct hr_core *core, const struct hr_core_config *co
     }
     core->swim = core->first->swim;
     core->members = core->first->members;
-    core->tenure = core->first->tenure;
+    core->ownership = core->first->ownership;
     lay_out_protocols(config, core, bump);
     hr_shard_set_is_here(core->shard, hr_core_is_here, core);
     hr_limiter_set_is_own(hr_shard_limiter(core->shard), is_own, core);
@@ -359,7 +360,7 @@ static bool init_protocols(struct hr_core *core, const struct hr_core_config *co
 }
 
 /* The node's cores, as those who write to each other know them. A node that is alone has an id too. */
-static void join_crew(struct hr_core *core, const struct hr_core_config *config)
+static void join_worker_pool(struct hr_core *core, const struct hr_core_config *config)
 {
     struct hr_slice slice = config->shard.slice;
     core->slice = slice;
@@ -371,7 +372,7 @@ static void join_crew(struct hr_core *core, const struct hr_core_config *config)
     core->self = core->node + slice.number;
     core->alone = (struct hr_member){
         .id = core->node, .incarnation = 1, .state = HR_MEMBER_ALIVE, .weight = 1, .last_worker = last_worker(config)};
-    core->crew = (struct hr_members){&core->alone, 1, 1, 0, 1};
+    core->workers = (struct hr_members){&core->alone, 1, 1, 0, 1};
 }
 
 struct hr_core *hr_core_init(const struct hr_core_config *config, struct hr_now now, void *memory, size_t memory_bytes)
@@ -391,9 +392,9 @@ struct hr_core *hr_core_init(const struct hr_core_config *config, struct hr_now 
         return NULL;
     }
     core->parts = hr_shard_parts(core->shard);
-    join_crew(core, config);
-    lay_out_facts(config, &core->facts, &bump);
-    if (is_of_crew(config)) {
+    join_worker_pool(core, config);
+    lay_out_map_entries(config, &core->replicated_map, &bump);
+    if (is_of_worker_pool(config)) {
         lay_out_ways(config, core, &bump);
         hr_shard_set_is_here(core->shard, hr_core_is_here, core);
     }
@@ -429,41 +430,41 @@ enum hr_err hr_core_load(struct hr_core *core, const struct hr_limit_set *set, s
 
 struct hr_replicated_entry_version hr_core_next_version(const struct hr_core *core, struct hr_now now)
 {
-    return hr_replicated_map_next_version(&core->facts, now);
+    return hr_replicated_map_next_version(&core->replicated_map, now);
 }
 
-bool hr_core_has_fact_room(const struct hr_core *core, struct hr_span name, size_t value_bytes)
+bool hr_core_has_map_entry_room(const struct hr_core *core, struct hr_span name, size_t value_bytes)
 {
-    return hr_replicated_map_have_room(&core->facts, name, value_bytes);
+    return hr_replicated_map_have_room(&core->replicated_map, name, value_bytes);
 }
 
-enum hr_err hr_core_write_fact(struct hr_core *core, struct hr_span name, struct hr_span value,
-                               struct hr_replicated_entry_version version)
+enum hr_err hr_core_write_map_entry(struct hr_core *core, struct hr_span name, struct hr_span value,
+                                    struct hr_replicated_entry_version version)
 {
-    return hr_replicated_map_write(&core->facts, name, value, version, core->members, &core->outbox);
+    return hr_replicated_map_write(&core->replicated_map, name, value, version, core->members, &core->outbox);
 }
 
-enum hr_err hr_core_restore_fact(struct hr_core *core, struct hr_span name, struct hr_span value,
-                                 struct hr_replicated_entry_version version)
+enum hr_err hr_core_restore_map_entry(struct hr_core *core, struct hr_span name, struct hr_span value,
+                                      struct hr_replicated_entry_version version)
 {
-    return hr_replicated_map_restore(&core->facts, name, value, version);
+    return hr_replicated_map_restore(&core->replicated_map, name, value, version);
 }
 
-bool hr_core_find_fact(const struct hr_core *core, struct hr_span name, struct hr_span *ret_value)
+bool hr_core_find_map_entry(const struct hr_core *core, struct hr_span name, struct hr_span *ret_value)
 {
-    return hr_replicated_map_find(&core->facts, name, ret_value);
+    return hr_replicated_map_find(&core->replicated_map, name, ret_value);
 }
 
-bool hr_core_has_fact(const struct hr_core *core)
+bool hr_core_has_map_entry(const struct hr_core *core)
 {
-    return hr_replicated_map_have_change(&core->facts);
+    return hr_replicated_map_have_change(&core->replicated_map);
 }
 
-bool hr_core_next_fact(struct hr_core *core, struct hr_span *ret_name, struct hr_span *ret_value,
-                       struct hr_replicated_entry_version *ret_version)
+bool hr_core_next_map_entry(struct hr_core *core, struct hr_span *ret_name, struct hr_span *ret_value,
+                            struct hr_replicated_entry_version *ret_version)
 {
-    while (hr_replicated_map_next_change(&core->facts, ret_name, ret_value, ret_version)) {
-        if (ret_name->at[0] != HR_CAP_FACT_MARK) {
+    while (hr_replicated_map_next_change(&core->replicated_map, ret_name, ret_value, ret_version)) {
+        if (ret_name->at[0] != HR_CAP_MAP_ENTRY_MARK) {
             return true;
         }
     }
@@ -473,7 +474,7 @@ bool hr_core_next_fact(struct hr_core *core, struct hr_span *ret_name, struct hr
 bool hr_core_is_quiet(const struct hr_core *core, struct hr_now now)
 {
     return !hr_core_has_answer(core) && !hr_core_has_packet(core) && !hr_core_has_batch(core, now) &&
-           !hr_core_has_fact(core);
+           !hr_core_has_map_entry(core);
 }
 
 /* --- signals and lists --- */
@@ -543,7 +544,7 @@ struct hr_swim *hr_core_swim(struct hr_core *core)
 
 const struct hr_ownership *hr_core_ownership(const struct hr_core *core)
 {
-    return core->tenure;
+    return core->ownership;
 }
 
 const struct hr_router *hr_core_router(const struct hr_core *core)

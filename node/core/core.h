@@ -4,11 +4,12 @@
  * set (load), time (tick). Effects come out as data: answers, packets to send, batches for the store, when to come
  * back. It knows no socket, file, clock or thread; worker_uv drives it in production and chaos/ under virtual time.
  *
- * A node that is alone in its region has no letter to write, and a request goes straight to its shard.
+ * A node that is alone in its region has no message to write, and a request goes straight to its shard.
  *
- * Several cores may be one node, each a slice of it (region/slice.h) on a thread of its own, which write letters to
- * each other. What the node is to others, and knows of them, the first core has for all: members, tenure, facts, caps.
- * The others only look at it. So while the first one changes it, the driver has them stand still: see tick_region.
+ * Several cores may be one node, each a slice of it (region/slice.h) on a thread of its own, which write messages to
+ * each other. What the node is to others, and knows of them, the first core has for all: members, ownership, facts,
+ * caps. The others only look at it. So while the first one changes it, the driver has them stand still: see
+ * tick_region.
  *
  * Thread: one at a time. Memory: handed in, hr_core_bytes(); no heap. Time: supplied. */
 #ifndef HR_NODE_CORE_CORE_H
@@ -37,8 +38,8 @@
 #define HR_SEEDS_MAX 64
 
 #define HR_CORE_CALLS_MAX 4096
-#define HR_CORE_FACTS_MAX HR_LIMITS_MAX
-#define HR_CORE_FACT_BYTES (16U << 20)
+#define HR_CORE_MAP_ENTRIES_MAX HR_LIMITS_MAX
+#define HR_CORE_MAP_ENTRY_BYTES (16U << 20)
 #define HR_CORE_HOT_MAX 4096U /* counters of global caps that something goes on with between regions */
 
 struct hr_core_config {
@@ -56,8 +57,8 @@ struct hr_core_config {
     hr_ns call_deadline_ns;             /* for a request at another node; 0: 20 ms */
     hr_ns healthy_deadline_ns;          /* the same while all nodes' heartbeats arrive, if it is longer */
     uint32_t calls_max;                 /* requests on their way to and from other nodes; 0: HR_CORE_CALLS_MAX */
-    uint32_t facts_max;                 /* limits put or deleted at run time; 0: HR_CORE_FACTS_MAX */
-    size_t fact_bytes;                  /* of all their names and texts; 0: HR_CORE_FACT_BYTES */
+    uint32_t map_entries_max;           /* limits put or deleted at run time; 0: HR_CORE_MAP_ENTRIES_MAX */
+    size_t map_entry_bytes;             /* of all their names and texts; 0: HR_CORE_MAP_ENTRY_BYTES */
     uint32_t hot_max;                   /* counters of global limits in use at a time; 0: HR_CORE_HOT_MAX */
     uint32_t region_count; /* every region, this one too, in the order of their names: those that share global caps, and
                               whose nodes are taken for members. 0: any node's region is */
@@ -88,7 +89,7 @@ enum hr_served hr_core_serve(struct hr_core *core, const struct hr_call *call, s
                              struct hr_packer *out);
 
 /* May next_answer have anything, and next_packet, and without force next_batch? After most events they have not, nor
- * next_fact: then the core is quiet. */
+ * next_map_entry: then the core is quiet. */
 bool hr_core_has_answer(const struct hr_core *core);
 bool hr_core_has_packet(const struct hr_core *core);
 bool hr_core_has_batch(const struct hr_core *core, struct hr_now now);
@@ -102,26 +103,26 @@ bool hr_core_next_answer(struct hr_core *core, struct hr_now now, struct hr_pack
 uint32_t hr_core_receive(struct hr_core *core, struct hr_span packet, struct hr_now now);
 
 struct hr_packet {
-    bool is_inside;                 /* to another core of this node: a letter, unsealed */
-    enum hr_peer_message_kind kind; /* of the letter */
-    enum hr_lane lane;
+    bool is_inside;                 /* to another core of this node: a message, unsealed */
+    enum hr_peer_message_kind kind; /* of the message */
+    enum hr_peer_channel channel;
     uint32_t member;        /* index of the receiver, or that core's slice; HR_MEMBER_NONE: to `address` */
-    struct hr_span address; /* where it goes: the member's gossip or rpc address by lane, or a seed */
-    struct hr_span bytes;   /* sealed, or the letter's body */
+    struct hr_span address; /* where it goes: the member's gossip or rpc address by channel, or a seed */
+    struct hr_span bytes;   /* sealed, or the message's body */
 };
 
 /* The next packet to send; its spans are good until the next call on the core. Between the cores of one node none may
- * be lost, and all must arrive in order: so ask only where there is room for one of HR_CORE_LETTER_BYTES_MAX. */
-#define HR_CORE_LETTER_BYTES_MAX (96U << 10)
+ * be lost, and all must arrive in order: so ask only where there is room for one of HR_CORE_MESSAGE_BYTES_MAX. */
+#define HR_CORE_MESSAGE_BYTES_MAX (96U << 10)
 bool hr_core_next_packet(struct hr_core *core, struct hr_now now, struct hr_packet *ret_packet);
 
 /* For which core of this node a packet is, by what it says itself. *ret_is_common: it is for the node as a whole, and
  * so for the first, while the others stand still. */
 uint32_t hr_core_worker_for(const struct hr_core *core, struct hr_span packet, bool *ret_is_common);
 
-/* A letter of the core of that slice. What is to be done then is done with the next answers. */
-void hr_core_receive_letter(struct hr_core *core, uint32_t from, enum hr_peer_message_kind kind, struct hr_span body,
-                            struct hr_now now);
+/* A message of the core of that slice. What is to be done then is done with the next answers. */
+void hr_core_receive_message(struct hr_core *core, uint32_t from, enum hr_peer_message_kind kind, struct hr_span body,
+                             struct hr_now now);
 
 /* The next core of this node, from *worker on, that is asked for no more than a decision (cross_shard.h). */
 bool hr_core_has_cross_request(const struct hr_core *core, uint32_t *worker);
@@ -162,17 +163,18 @@ HR_MUST enum hr_err hr_core_restore_ownership(struct hr_core *core, const struct
 HR_MUST enum hr_err hr_core_restore_cap(struct hr_core *core, const struct hr_record *record);
 
 /* Limits that were put or deleted at run time, as every node of the cluster comes to hold them
- * (gossip/sync/replicated_map.h): what is put here is told to the others, what others put comes out of next_fact. */
+ * (gossip/sync/replicated_map.h): what is put here is told to the others, what others put comes out of next_map_entry.
+ */
 struct hr_replicated_entry_version hr_core_next_version(const struct hr_core *core, struct hr_now now);
-bool hr_core_has_fact_room(const struct hr_core *core, struct hr_span name, size_t value_bytes);
-HR_MUST enum hr_err hr_core_write_fact(struct hr_core *core, struct hr_span name, struct hr_span value,
-                                       struct hr_replicated_entry_version version);
-HR_MUST enum hr_err hr_core_restore_fact(struct hr_core *core, struct hr_span name, struct hr_span value,
-                                         struct hr_replicated_entry_version version);
-bool hr_core_find_fact(const struct hr_core *core, struct hr_span name, struct hr_span *ret_value);
-bool hr_core_has_fact(const struct hr_core *core); /* may next_fact have one? */
-bool hr_core_next_fact(struct hr_core *core, struct hr_span *ret_name, struct hr_span *ret_value,
-                       struct hr_replicated_entry_version *ret_version);
+bool hr_core_has_map_entry_room(const struct hr_core *core, struct hr_span name, size_t value_bytes);
+HR_MUST enum hr_err hr_core_write_map_entry(struct hr_core *core, struct hr_span name, struct hr_span value,
+                                            struct hr_replicated_entry_version version);
+HR_MUST enum hr_err hr_core_restore_map_entry(struct hr_core *core, struct hr_span name, struct hr_span value,
+                                              struct hr_replicated_entry_version version);
+bool hr_core_find_map_entry(const struct hr_core *core, struct hr_span name, struct hr_span *ret_value);
+bool hr_core_has_map_entry(const struct hr_core *core); /* may next_map_entry have one? */
+bool hr_core_next_map_entry(struct hr_core *core, struct hr_span *ret_name, struct hr_span *ret_value,
+                            struct hr_replicated_entry_version *ret_version);
 
 /* This core's signals, and the node's list edits. What is changed in the edits goes to the other nodes by itself. */
 struct hr_live *hr_core_live(struct hr_core *core);

@@ -2,7 +2,7 @@
 
 #include "node/core/core_state.h"
 
-/* Errands whose counters are asked for together. */
+/* Cross-shard requests whose counters are asked for together. */
 #define TOGETHER 16U
 
 #define NOBODY UINT32_MAX
@@ -102,7 +102,7 @@ static bool pass_on(struct hr_core *core, struct hr_cross_request_asker *asker, 
     if (next == NOBODY || (asker->own != 0 && !ask_own(core, asker, now))) {
         return false;
     }
-    bool is_asked = hr_cross_shard_ask(&core->errands, next, params);
+    bool is_asked = hr_cross_shard_ask(&core->cross_shard, next, params);
     if (!is_asked && asker->hold != 0) {
         hr_holds_settle(core->holds, asker->hold, false, now);
     }
@@ -113,7 +113,7 @@ bool hr_core_send_cross_request(struct hr_core *core, const struct hr_call *call
 {
     const struct hr_limiter *limiter = hr_shard_limiter(core->shard);
     const struct hr_prepared *known = hr_shard_prepared(core->shard, call);
-    struct hr_cross_request_asker *asker = hr_cross_shard_draft(&core->errands);
+    struct hr_cross_request_asker *asker = hr_cross_shard_draft(&core->cross_shard);
     if (asker == NULL || known == NULL || known->count > HR_CROSS_REQUEST_COUNTERS_MAX ||
         !hr_shard_is_simple(core->shard, call, &asker->cost, &asker->detail)) {
         return false;
@@ -140,7 +140,7 @@ bool hr_core_send_cross_request(struct hr_core *core, const struct hr_call *call
 static void answer_rows(struct hr_core *core, uint32_t from, uint16_t slot, const struct hr_cross_request_row *rows,
                         uint32_t count)
 {
-    struct hr_cross_request_answer *answers = hr_cross_shard_answer(&core->errands, from, count);
+    struct hr_cross_request_answer *answers = hr_cross_shard_answer(&core->cross_shard, from, count);
     for (uint32_t i = 0; i < count; i++) {
         answers[i] = (struct hr_cross_request_answer){.slot = slot,
                                                       .behind = (uint8_t)(count - 1 - i),
@@ -155,91 +155,92 @@ static void answer_rows(struct hr_core *core, uint32_t from, uint16_t slot, cons
 /* As a whole: where that is all there is to say, or it was not decided. */
 static void answer_whole(struct hr_core *core, uint32_t from, uint16_t slot, bool is_admitted)
 {
-    *hr_cross_shard_answer(&core->errands, from, 1) =
+    *hr_cross_shard_answer(&core->cross_shard, from, 1) =
         (struct hr_cross_request_answer){.slot = slot, .is_decided = is_admitted, .allowed = is_admitted};
 }
 
 /* All its counters are this core's. */
-static void decide(struct hr_core *core, uint32_t from, const struct hr_cross_request *errand,
+static void decide(struct hr_core *core, uint32_t from, const struct hr_cross_request *request,
                    const struct hr_prepared *prepared, struct hr_now now)
 {
     struct hr_cross_request_row rows[HR_CROSS_REQUEST_COUNTERS_MAX];
     const struct hr_decision *decision =
-        hr_shard_decide_prepared(core->shard, prepared, errand->cost, errand->detail, errand->is_denied, now);
+        hr_shard_decide_prepared(core->shard, prepared, request->cost, request->detail, request->is_denied, now);
     bool is_decided = decision != NULL && !is_held_up(core, decision);
-    if (!is_decided || (decision->allowed && !errand->detail && !errand->is_denied)) {
-        answer_whole(core, from, errand->slot, is_decided);
+    if (!is_decided || (decision->allowed && !request->detail && !request->is_denied)) {
+        answer_whole(core, from, request->slot, is_decided);
         return;
     }
-    for (uint32_t i = 0; i <= errand->behind; i++) {
+    for (uint32_t i = 0; i <= request->behind; i++) {
         rows[i] = row_of(&decision->rows[i]);
     }
-    answer_rows(core, from, errand->slot, rows, errand->behind + 1U);
+    answer_rows(core, from, request->slot, rows, request->behind + 1U);
 }
 
 /* Some of its counters are others': so this core asks in its turn. */
-static bool pass_errand_on(struct hr_core *core, uint32_t from, const struct hr_cross_request *errand,
-                           struct hr_now now)
+static bool pass_cross_request_on(struct hr_core *core, uint32_t from, const struct hr_cross_request *request,
+                                  struct hr_now now)
 {
-    struct hr_cross_request_asker *asker = hr_cross_shard_draft(&core->errands);
+    struct hr_cross_request_asker *asker = hr_cross_shard_draft(&core->cross_shard);
     if (asker == NULL) {
         return false;
     }
     *asker = (struct hr_cross_request_asker){.worker = from,
-                                             .msgid = errand->slot,
-                                             .cost = errand->cost,
-                                             .count = (uint8_t)(errand->behind + 1),
-                                             .detail = errand->detail,
-                                             .is_denied = errand->is_denied};
+                                             .msgid = request->slot,
+                                             .cost = request->cost,
+                                             .count = (uint8_t)(request->behind + 1),
+                                             .detail = request->detail,
+                                             .is_denied = request->is_denied};
     for (uint32_t i = 0; i < asker->count; i++) {
-        asker->counters[i] = (struct hr_counter){.id = errand[i].counter, .name = errand[i].name};
+        asker->counters[i] = (struct hr_counter){.id = request[i].counter, .name = request[i].name};
     }
     return pass_on(core, asker, HR_SPAN(""), now);
 }
 
 /* The limits may have changed while it was on its way: one may lend slots now, or delay, or only watch. */
-static void run_errand(struct hr_core *core, uint32_t from, const struct hr_cross_request *errand,
-                       const struct hr_prepared *prepared, struct hr_now now)
+static void run_cross_request(struct hr_core *core, uint32_t from, const struct hr_cross_request *request,
+                              const struct hr_prepared *prepared, struct hr_now now)
 {
-    bool is_brief = !errand->detail && !errand->is_denied;
+    bool is_brief = !request->detail && !request->is_denied;
     if (!hr_limiter_is_yes_or_no(hr_shard_limiter(core->shard), prepared)) {
-        answer_whole(core, from, errand->slot, false);
+        answer_whole(core, from, request->slot, false);
     } else if (!hr_core_are_own(core, prepared, now)) {
-        if (errand->behind == 0 || !pass_errand_on(core, from, errand, now)) {
-            answer_whole(core, from, errand->slot, false);
+        if (request->behind == 0 || !pass_cross_request_on(core, from, request, now)) {
+            answer_whole(core, from, request->slot, false);
         }
-    } else if (is_brief && hr_shard_admit_prepared(core->shard, prepared, errand->cost, now)) {
-        answer_whole(core, from, errand->slot, true);
+    } else if (is_brief && hr_shard_admit_prepared(core->shard, prepared, request->cost, now)) {
+        answer_whole(core, from, request->slot, true);
     } else {
-        decide(core, from, errand, prepared, now);
+        decide(core, from, request, prepared, now);
     }
 }
 
-static void prepare(const struct hr_core *core, const struct hr_cross_request *errand, struct hr_prepared *ret_prepared)
+static void prepare(const struct hr_core *core, const struct hr_cross_request *request,
+                    struct hr_prepared *ret_prepared)
 {
     const struct hr_limiter *limiter = hr_shard_limiter(core->shard);
     struct hr_counter counters[HR_CROSS_REQUEST_COUNTERS_MAX];
-    for (uint32_t i = 0; i <= errand->behind; i++) {
-        counters[i] = (struct hr_counter){.id = errand[i].counter, .name = errand[i].name};
+    for (uint32_t i = 0; i <= request->behind; i++) {
+        counters[i] = (struct hr_counter){.id = request[i].counter, .name = request[i].name};
     }
-    hr_limiter_prepare_counters(limiter, (struct hr_counters){counters, errand->behind + 1U}, ret_prepared);
+    hr_limiter_prepare_counters(limiter, (struct hr_counters){counters, request->behind + 1U}, ret_prepared);
     hr_limiter_fetch(limiter, ret_prepared);
 }
 
-void hr_core_run_cross_shard(struct hr_core *core, uint32_t from, struct hr_span letter, struct hr_now now)
+void hr_core_run_cross_shard(struct hr_core *core, uint32_t from, struct hr_span message, struct hr_now now)
 {
-    const struct hr_cross_request *errand =
-        (const void *)letter.at; /* as it was written, and where: letters are aligned */
-    const struct hr_cross_request *end = errand + letter.bytes / sizeof(*errand), *next[TOGETHER];
+    const struct hr_cross_request *request =
+        (const void *)message.at; /* as it was written, and where: messages are aligned */
+    const struct hr_cross_request *end = request + message.bytes / sizeof(*request), *next[TOGETHER];
     struct hr_prepared prepared[TOGETHER];
-    while (errand < end) {
+    while (request < end) {
         uint32_t count = 0;
-        for (; count < TOGETHER && errand < end; errand += errand->behind + 1) {
-            next[count] = errand;
-            prepare(core, errand, &prepared[count++]);
+        for (; count < TOGETHER && request < end; request += request->behind + 1) {
+            next[count] = request;
+            prepare(core, request, &prepared[count++]);
         }
         for (uint32_t i = 0; i < count; i++) {
-            run_errand(core, from, next[i], &prepared[i], now);
+            run_cross_request(core, from, next[i], &prepared[i], now);
         }
     }
 }
@@ -318,7 +319,7 @@ bool hr_core_next_cross_request(struct hr_core *core, struct hr_now now, struct 
                                 struct hr_call *ret_call)
 {
     struct hr_cross_request_done done;
-    while (hr_cross_shard_next_done(&core->errands, &done)) {
+    while (hr_cross_shard_next_done(&core->cross_shard, &done)) {
         const struct hr_cross_request_asker *asker = done.asker;
         settle(core, &done, now);
         if (asker->worker == HR_CROSS_REQUEST_OF_CLIENT) {
@@ -338,27 +339,27 @@ bool hr_core_next_cross_request(struct hr_core *core, struct hr_now now, struct 
 
 bool hr_core_has_cross_request(const struct hr_core *core, uint32_t *worker)
 {
-    while (*worker < core->errands.worker_count && core->errands.others[*worker].asked_count == 0) {
+    while (*worker < core->cross_shard.worker_count && core->cross_shard.others[*worker].asked_count == 0) {
         (*worker)++;
     }
-    return *worker < core->errands.worker_count;
+    return *worker < core->cross_shard.worker_count;
 }
 
 /* All that one has for the other, asked and answered, as if it had been written. */
-static void hand_letters(struct hr_core *from, struct hr_core *to, struct hr_now now)
+static void hand_messages(struct hr_core *from, struct hr_core *to, struct hr_now now)
 {
     enum hr_peer_message_kind kind;
     struct hr_span body;
-    while (hr_cross_shard_letter_to(&from->errands, to->slice.number, &kind, &body)) {
-        hr_core_receive_letter(to, from->slice.number, kind, body, now);
+    while (hr_cross_shard_message_to(&from->cross_shard, to->slice.number, &kind, &body)) {
+        hr_core_receive_message(to, from->slice.number, kind, body, now);
     }
 }
 
 bool hr_core_visit(struct hr_core *core, uint32_t worker, struct hr_now now)
 {
     struct hr_core *host = core->first->all[worker];
-    hand_letters(core, host, now);
-    hand_letters(host, core, now);
-    return host->errands.done_count > 0 || hr_cross_shard_has_letter(&host->errands) ||
+    hand_messages(core, host, now);
+    hand_messages(host, core, now);
+    return host->cross_shard.done_count > 0 || hr_cross_shard_has_message(&host->cross_shard) ||
            (host->store.ticket == 0 && hr_shard_has_batch(host->shard, now.steady));
 }

@@ -85,7 +85,7 @@ static bool reply_key(struct hr_core *core, enum hr_hold_verb verb, struct hr_sp
 static void repeat(struct hr_core *core, const struct hr_local *local, const struct hr_span *reply)
 {
     struct hr_packer out = {.at = core->answer, .room = sizeof(core->answer)};
-    if (hr_hold_verb_adjusts(local->lead.verb)) {
+    if (hr_hold_verb_adjusts(local->coordinator.verb)) {
         hr_pack_adjustment(&out, local->method, true, false);
     } else {
         hr_pack_raw(&out, reply->at, reply->bytes);
@@ -100,10 +100,10 @@ static bool claim(struct hr_core *core, const struct hr_local *local, struct hr_
     struct hr_id128 key;
     struct hr_span reply;
     enum hr_reply_state state;
-    if (!local->lead.has_id || !reply_key(core, local->lead.verb, local->params, &key)) {
+    if (!local->coordinator.has_id || !reply_key(core, local->coordinator.verb, local->params, &key)) {
         return true;
     }
-    uint32_t bytes = hr_hold_verb_adjusts(local->lead.verb) ? 0 : (uint32_t)HR_DECISION_BYTES_MAX;
+    uint32_t bytes = hr_hold_verb_adjusts(local->coordinator.verb) ? 0 : (uint32_t)HR_DECISION_BYTES_MAX;
     if (hr_replies_begin(core->parts.replies, key, bytes, now.steady, &state, &reply) != HR_OK) {
         hr_router_fail(core->router, local->job, HR_CODE_RESOURCE_EXHAUSTED, HR_REPLIES_FULL_TEXT);
         return false;
@@ -135,8 +135,8 @@ static void settle_claim(struct hr_core *core, const struct hr_coordinator_done 
 static void refuse_or_keep(struct hr_core *core, const struct hr_local *local, struct hr_now now)
 {
     static const char why[] = "too many multi-node requests are in flight";
-    const struct hr_touches *touches = local->lead.touches;
-    bool falls_back = local->lead.unanswered.member != 0;
+    const struct hr_touches *touches = local->coordinator.touches;
+    bool falls_back = local->coordinator.unanswered.member != 0;
     for (uint32_t i = 0; i < touches->count; i++) {
         falls_back |= hr_core_place_for(core, touches->at[i].counter, now).kind == HR_PLACE_NOBODY;
     }
@@ -147,16 +147,16 @@ static void refuse_or_keep(struct hr_core *core, const struct hr_local *local, s
     }
 }
 
-static void lead_local(struct hr_core *core, const struct hr_local *local, struct hr_now now)
+static void coordinator_local(struct hr_core *core, const struct hr_local *local, struct hr_now now)
 {
     if (!claim(core, local, now)) {
         return;
     }
-    struct hr_coordinator_request request = local->lead;
+    struct hr_coordinator_request request = local->coordinator;
     request.wants_values = hr_observers_need_values(core->parts.observers, hr_observers_draw_for(local->job));
-    if (hr_holds_lead(core->holds, &request, now) != HR_OK) {
+    if (hr_holds_coordinator(core->holds, &request, now) != HR_OK) {
         const struct hr_coordinator_done none = {
-            .verb = local->lead.verb, .has_id = local->lead.has_id, .params = local->params};
+            .verb = local->coordinator.verb, .has_id = local->coordinator.has_id, .params = local->params};
         settle_claim(core, &none, false, HR_SPAN(""), now.steady);
         refuse_or_keep(core, local, now);
     }
@@ -251,7 +251,7 @@ static bool go_on(struct hr_core *core, struct hr_now now)
             calls[i].takes_compact = local.takes_compact;
             serve_local(core, &calls[i], local.plan, now);
         } else {
-            lead_local(core, &local, now);
+            coordinator_local(core, &local, now);
         }
     }
     return true;
@@ -291,7 +291,8 @@ static bool is_in_time(const struct hr_core *core, const struct hr_call *call, s
 bool hr_core_is_here(void *user, const struct hr_call *call, bool has_begun, struct hr_now now)
 {
     const struct hr_core *core = user;
-    bool may_have_changed = !core->is_alone || hr_holds_open_count(core->holds) > 0; /* no partition moves in a crew */
+    bool may_have_changed =
+        !core->is_alone || hr_holds_open_count(core->holds) > 0; /* no partition moves in a worker pool */
     return is_in_time(core, call, now) &&
            (!may_have_changed || hr_router_is_here(core->router, call->method, call->params, has_begun, now));
 }

@@ -3,8 +3,8 @@
 
 #include "node/core/core_state.h"
 
-static_assert(HR_HOLD_BYTES_MAX <= HR_CORE_LETTER_BYTES_MAX, "letters between cores are bounded");
-static_assert(HR_CALL_ANSWER_BYTES_MAX + HR_ANSWER_HEAD_BYTES < HR_CORE_LETTER_BYTES_MAX, "answers too");
+static_assert(HR_HOLD_BYTES_MAX <= HR_CORE_MESSAGE_BYTES_MAX, "letters between cores are bounded");
+static_assert(HR_CALL_ANSWER_BYTES_MAX + HR_ANSWER_HEAD_BYTES < HR_CORE_MESSAGE_BYTES_MAX, "answers too");
 
 /* --- packets --- */
 
@@ -29,21 +29,21 @@ static void receive_hot(struct hr_core *core, uint64_t from, struct hr_span body
     hr_shard_note_change(core->shard, now.steady);
 }
 
-/* A letter among the nodes of one region. */
-static void receive_of_region(struct hr_core *core, const struct hr_opened *letter, uint32_t from, struct hr_now now)
+/* A message among the nodes of one region. */
+static void receive_of_region(struct hr_core *core, const struct hr_opened *message, uint32_t from, struct hr_now now)
 {
-    switch ((int)letter->kind) {
+    switch ((int)message->kind) {
     case HR_PEER_MESSAGE_HEARTBEAT:
     case HR_PEER_MESSAGE_STREAM:
     case HR_PEER_MESSAGE_OWNERSHIP:
     case HR_PEER_MESSAGE_CLOCK:
         hr_core_share_copies(core, now);
-        hr_ownership_receive(core->tenure, letter->kind, from, letter->body, now);
+        hr_ownership_receive(core->ownership, message->kind, from, message->body, now);
         hr_core_share_copies(core, now);
         break;
     case HR_PEER_MESSAGE_CALL:
     case HR_PEER_MESSAGE_ANSWER:
-        hr_router_receive(core->router, letter->from, letter->kind, letter->body, now);
+        hr_router_receive(core->router, message->from, message->kind, message->body, now);
         break;
     case HR_PEER_MESSAGE_HOLD:
     case HR_PEER_MESSAGE_HELD:
@@ -51,21 +51,21 @@ static void receive_of_region(struct hr_core *core, const struct hr_opened *lett
     case HR_PEER_MESSAGE_STANDBY_HOLD:
     case HR_PEER_MESSAGE_STANDBY_HELD:
     case HR_PEER_MESSAGE_LEDGER:
-        hr_holds_receive(core->holds, letter->from, letter->kind, letter->body, now);
+        hr_holds_receive(core->holds, message->from, message->kind, message->body, now);
         hr_shard_note_change(core->shard, now.steady);
         break;
     case HR_PEER_MESSAGE_HOT:
-        receive_hot(core, letter->from, letter->body, now);
+        receive_hot(core, message->from, message->body, now);
         break;
     case HR_PEER_MESSAGE_SIGNALS:
-        hr_signal_exchange_receive(&core->signals, letter->from, letter->body, now.steady);
+        hr_signal_exchange_receive(&core->signals, message->from, message->body, now.steady);
         break;
     case HR_PEER_MESSAGE_RELOAD:
-        hr_reload_barrier_receive(&core->reload_barrier, core->members, &core->outbox, from, letter->body);
+        hr_reload_barrier_receive(&core->reload_barrier, core->members, &core->outbox, from, message->body);
         break;
     case HR_PEER_MESSAGE_ACTIVITY:
         if (core->activity_handler != NULL) {
-            core->activity_handler(core->activity_user, letter->from, letter->body, now);
+            core->activity_handler(core->activity_user, message->from, message->body, now);
         }
         break;
     default:
@@ -73,7 +73,7 @@ static void receive_of_region(struct hr_core *core, const struct hr_opened *lett
     }
 }
 
-/* Kinds of letters that are for the node as a whole. */
+/* Kinds of messages that are for the node as a whole. */
 static bool is_common(enum hr_peer_message_kind kind)
 {
     if ((kind >= HR_PEER_MESSAGE_STANDBY_HOLD && kind <= HR_PEER_MESSAGE_SIGNALS) || kind == HR_PEER_MESSAGE_HOT) {
@@ -93,84 +93,84 @@ uint32_t hr_core_worker_for(const struct hr_core *core, struct hr_span packet, b
 
 uint32_t hr_core_receive(struct hr_core *core, struct hr_span packet, struct hr_now now)
 {
-    struct hr_opened letter;
+    struct hr_opened message;
     hr_core_begin_event(core, now);
-    if (core->is_alone || hr_envelope_open(&core->envelope, packet, &letter) != HR_REFUSED_NOT ||
-        (is_common(letter.kind) && core->first != core)) {
+    if (core->is_alone || hr_envelope_open(&core->envelope, packet, &message) != HR_REFUSED_NOT ||
+        (is_common(message.kind) && core->first != core)) {
         return HR_MEMBER_NONE;
     }
-    if (letter.kind == HR_PEER_MESSAGE_SWIM) {
-        hr_swim_receive(core->swim, letter.from, letter.body, now.steady);
+    if (message.kind == HR_PEER_MESSAGE_SWIM) {
+        hr_swim_receive(core->swim, message.from, message.body, now.steady);
         hr_core_note_members(core, now.steady);
-        return hr_members_find(core->members, letter.from);
+        return hr_members_find(core->members, message.from);
     }
-    uint32_t from = find_node(core, letter.from);
+    uint32_t from = find_node(core, message.from);
     if (from == HR_MEMBER_NONE) {
         return HR_MEMBER_NONE; /* who is no member has no say, whatever secret it holds; one that becomes a member says
                                   it again */
     }
-    if (letter.kind == HR_PEER_MESSAGE_CATALOG) {
-        hr_replicated_map_receive(&core->facts, letter.from, letter.body, &core->outbox);
-    } else if (letter.kind == HR_PEER_MESSAGE_LISTS) {
-        hr_list_exchange_receive(&core->lists, letter.from, letter.body, now.wall);
+    if (message.kind == HR_PEER_MESSAGE_CATALOG) {
+        hr_replicated_map_receive(&core->replicated_map, message.from, message.body, &core->outbox);
+    } else if (message.kind == HR_PEER_MESSAGE_LISTS) {
+        hr_list_exchange_receive(&core->lists, message.from, message.body, now.wall);
     } else if (is_neighbour(core, from)) {
-        receive_of_region(core, &letter, from, now);
+        receive_of_region(core, &message, from, now);
         hr_core_do_local(core, now);
-    } else if (letter.kind == HR_PEER_MESSAGE_CAPS && core->caps != NULL) {
-        hr_cap_keeper_receive(core->caps, letter.from, letter.body, now);
-    } else if (letter.kind == HR_PEER_MESSAGE_USAGE && core->loose != NULL &&
-               hr_loose_receive(core->loose, from, &letter, now)) {
+    } else if (message.kind == HR_PEER_MESSAGE_CAPS && core->caps != NULL) {
+        hr_cap_keeper_receive(core->caps, message.from, message.body, now);
+    } else if (message.kind == HR_PEER_MESSAGE_USAGE && core->loose != NULL &&
+               hr_loose_receive(core->loose, from, &message, now)) {
         hr_shard_note_change(core->shard, now.steady);
     }
     return from;
 }
 
-/* Where a letter goes. False: its receiver is not known any more. */
-static bool address_letter(struct hr_core *core, const struct hr_peer_message *letter, struct hr_packet *packet)
+/* Where a message goes. False: its receiver is not known any more. */
+static bool address_message(struct hr_core *core, const struct hr_peer_message *message, struct hr_packet *packet)
 {
-    packet->lane = letter->lane;
-    packet->member = letter->to == 0 ? HR_MEMBER_NONE : find_node(core, letter->to);
+    packet->channel = message->channel;
+    packet->member = message->to == 0 ? HR_MEMBER_NONE : find_node(core, message->to);
     if (packet->member == HR_MEMBER_NONE) {
-        packet->address = letter->address;
-        return letter->address.bytes > 0;
+        packet->address = message->address;
+        return message->address.bytes > 0;
     }
     const struct hr_member *member = &core->members->all[packet->member];
-    packet->address = hr_span_of(letter->lane == HR_LANE_PEER ? member->rpc : member->gossip);
+    packet->address = hr_span_of(message->channel == HR_CHANNEL_PEER ? member->rpc : member->gossip);
     return true;
 }
 
-static bool next_letter(struct hr_core *core, struct hr_now now, struct hr_peer_message *ret_letter)
+static bool next_message(struct hr_core *core, struct hr_now now, struct hr_peer_message *ret_message)
 {
     if (core->hot != NULL && hr_hot_has_messages(core->hot)) {
         hr_hot_flush(core->hot);
     }
-    return hr_outbox_next(&core->outbox, ret_letter) || hr_router_next_letter(core->router, now, ret_letter);
+    return hr_outbox_next(&core->outbox, ret_message) || hr_router_next_message(core->router, now, ret_message);
 }
 
 bool hr_core_has_packet(const struct hr_core *core)
 {
-    return core->outbox.count > 0 || hr_cross_shard_has_letter(&core->errands) ||
+    return core->outbox.count > 0 || hr_cross_shard_has_message(&core->cross_shard) ||
            (core->hot != NULL && hr_hot_has_messages(core->hot)) ||
-           (core->router != NULL && hr_router_has_letter(core->router));
+           (core->router != NULL && hr_router_has_message(core->router));
 }
 
 bool hr_core_next_packet(struct hr_core *core, struct hr_now now, struct hr_packet *ret_packet)
 {
-    struct hr_peer_message letter;
+    struct hr_peer_message message;
     *ret_packet = (struct hr_packet){.is_inside = true};
-    if (hr_cross_shard_next_letter(&core->errands, &ret_packet->member, &ret_packet->kind, &ret_packet->bytes)) {
+    if (hr_cross_shard_next_message(&core->cross_shard, &ret_packet->member, &ret_packet->kind, &ret_packet->bytes)) {
         return true;
     }
-    while (core->router != NULL && next_letter(core, now, &letter)) {
-        uint64_t worker = letter.to - core->node;
-        *ret_packet = (struct hr_packet){.kind = letter.kind, .is_inside = worker < core->slice.count};
+    while (core->router != NULL && next_message(core, now, &message)) {
+        uint64_t worker = message.to - core->node;
+        *ret_packet = (struct hr_packet){.kind = message.kind, .is_inside = worker < core->slice.count};
         if (ret_packet->is_inside) {
             ret_packet->member = (uint32_t)worker;
-            ret_packet->bytes = letter.body;
+            ret_packet->bytes = message.body;
             return true;
         }
-        size_t bytes = hr_envelope_seal(&core->envelope, &letter, core->members, core->packet);
-        if (bytes > 0 && address_letter(core, &letter, ret_packet)) {
+        size_t bytes = hr_envelope_seal(&core->envelope, &message, core->members, core->packet);
+        if (bytes > 0 && address_message(core, &message, ret_packet)) {
             ret_packet->bytes = (struct hr_span){(const char *)core->packet, bytes};
             return true;
         }
@@ -187,7 +187,7 @@ void hr_core_set_activity_handler(struct hr_core *first, hr_core_activity_handle
 void hr_core_send_activity(struct hr_core *first, uint64_t to, struct hr_span body)
 {
     const struct hr_peer_message message = {
-        .to = to, .lane = HR_LANE_PEER, .kind = HR_PEER_MESSAGE_ACTIVITY, .body = body};
+        .to = to, .channel = HR_CHANNEL_PEER, .kind = HR_PEER_MESSAGE_ACTIVITY, .body = body};
     (void)hr_outbox_put(&first->outbox, &message); /* the outbox counts what it drops */
 }
 
@@ -201,10 +201,10 @@ const struct hr_member *hr_core_await_limits(struct hr_core *first, hr_ns now)
     return hr_reload_barrier_poll(&first->reload_barrier, first->members, &first->outbox, now);
 }
 
-/* --- letters between the cores of the node --- */
+/* --- messages between the cores of the node --- */
 
-void hr_core_receive_letter(struct hr_core *core, uint32_t from, enum hr_peer_message_kind kind, struct hr_span body,
-                            struct hr_now now)
+void hr_core_receive_message(struct hr_core *core, uint32_t from, enum hr_peer_message_kind kind, struct hr_span body,
+                             struct hr_now now)
 {
     hr_core_begin_event(core, now);
     if (kind == HR_PEER_MESSAGE_NUDGE) {
@@ -216,7 +216,7 @@ void hr_core_receive_letter(struct hr_core *core, uint32_t from, enum hr_peer_me
     } else if (kind == HR_PEER_MESSAGE_CROSS_SHARD) {
         hr_core_run_cross_shard(core, from, body, now);
     } else if (kind == HR_PEER_MESSAGE_CROSS_SHARD_DONE) {
-        hr_cross_shard_take_answers(&core->errands, body);
+        hr_cross_shard_take_answers(&core->cross_shard, body);
     } else if (kind == HR_PEER_MESSAGE_CALL || kind == HR_PEER_MESSAGE_ANSWER) {
         hr_router_receive(core->router, core->node + from, kind, body, now);
     } else {

@@ -7,7 +7,7 @@
 /* --- who answers for a partition --- */
 
 /* Among the cores of one node: it never changes. */
-static struct hr_place place_in_crew(const void *teller, uint32_t partition, hr_ns now)
+static struct hr_place place_in_worker_pool(const void *teller, uint32_t partition, hr_ns now)
 {
     const struct hr_core *core = teller;
     uint32_t worker = hr_slice_of(partition, core->slice.count);
@@ -28,9 +28,9 @@ static struct hr_place place_of(const void *teller, uint32_t partition, hr_ns no
 {
     const struct hr_core *core = teller;
     uint32_t member = HR_MEMBER_NONE;
-    switch (hr_ownership_standing(core->tenure, partition, now, &member)) {
+    switch (hr_ownership_standing(core->ownership, partition, now, &member)) {
     case HR_STANDING_MINE:
-        return place_in_crew(core, partition, now);
+        return place_in_worker_pool(core, partition, now);
     case HR_STANDING_MOVING:
         return (struct hr_place){.kind = HR_PLACE_MOVING};
     case HR_STANDING_AT:
@@ -44,10 +44,10 @@ static struct hr_place place_of(const void *teller, uint32_t partition, hr_ns no
 static struct hr_place place_of_copy(const void *teller, uint32_t partition, hr_ns now)
 {
     const struct hr_core *core = teller;
-    if (hr_ownership_has_copy(core->tenure, partition)) {
-        return place_in_crew(core, partition, now);
+    if (hr_ownership_has_copy(core->ownership, partition)) {
+        return place_in_worker_pool(core, partition, now);
     }
-    uint32_t member = hr_ownership_copy_member(core->tenure, partition, now);
+    uint32_t member = hr_ownership_copy_member(core->ownership, partition, now);
     bool can_ask = member != HR_MEMBER_NONE && member != core->members->self &&
                    hr_member_level(&core->members->all[member]) >= HR_FALLBACK_LEVEL;
     return can_ask ? place_at(&core->members->all[member], partition) : (struct hr_place){.kind = HR_PLACE_NOBODY};
@@ -62,18 +62,19 @@ static struct hr_heard heard_of(const void *teller, uint64_t member, hr_ns now)
     }
     uint32_t node = hr_members_find_node(core->members, member);
     return node == HR_MEMBER_NONE ? (struct hr_heard){-1, 0}
-                                  : hr_ownership_heard(core->tenure, core->members->all[node].id);
+                                  : hr_ownership_heard(core->ownership, core->members->all[node].id);
 }
 
-struct hr_places hr_core_places(const struct hr_core *core, bool is_crew)
+struct hr_places hr_core_places(const struct hr_core *core, bool is_worker_pool)
 {
-    return (struct hr_places){is_crew ? place_in_crew : place_of, heard_of, core, is_crew ? NULL : place_of_copy};
+    return (struct hr_places){is_worker_pool ? place_in_worker_pool : place_of, heard_of, core,
+                              is_worker_pool ? NULL : place_of_copy};
 }
 
 struct hr_place hr_core_place_for(const struct hr_core *core, struct hr_id128 counter, struct hr_now now)
 {
     uint32_t partition = hr_place_partition(counter);
-    return core->is_alone ? place_in_crew(core, partition, now.steady) : place_of(core, partition, now.steady);
+    return core->is_alone ? place_in_worker_pool(core, partition, now.steady) : place_of(core, partition, now.steady);
 }
 
 bool hr_core_is_own(const struct hr_core *core, struct hr_id128 counter, struct hr_now now)
@@ -104,7 +105,7 @@ void hr_core_note_members(struct hr_core *core, hr_ns now)
 {
     if (core->view != core->members->view) {
         core->view = core->members->view;
-        hr_ownership_members_changed(core->tenure, now);
+        hr_ownership_members_changed(core->ownership, now);
         if (core->loose != NULL) {
             hr_loose_members_changed(core->loose);
         }

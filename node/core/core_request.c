@@ -130,7 +130,8 @@ static bool take_answer(struct hr_core *core, const struct hr_call *call, struct
 }
 
 /* True: it is an answer for a client. What was not decided goes on its way as any request. */
-static bool next_errand_answer(struct hr_core *core, struct hr_now now, struct hr_packer *out, struct hr_call *ret_call)
+static bool next_cross_request_answer(struct hr_core *core, struct hr_now now, struct hr_packer *out,
+                                      struct hr_call *ret_call)
 {
     while (hr_core_next_cross_request(core, now, out, ret_call)) {
         if (out->wanted > 0 || !send_off(core, ret_call, NULL, now, out)) {
@@ -142,7 +143,7 @@ static bool next_errand_answer(struct hr_core *core, struct hr_now now, struct h
 
 bool hr_core_has_answer(const struct hr_core *core)
 {
-    return hr_shard_has_answer(core->shard) || core->caps != NULL || core->errands.done_count > 0 ||
+    return hr_shard_has_answer(core->shard) || core->caps != NULL || core->cross_shard.done_count > 0 ||
            (core->router != NULL && (hr_router_has_answer(core->router) || hr_holds_has_done(core->holds)));
 }
 
@@ -156,7 +157,7 @@ bool hr_core_next_answer(struct hr_core *core, struct hr_now now, struct hr_pack
     if (core->router == NULL) {
         return false;
     }
-    if (next_errand_answer(core, now, out, ret_call)) {
+    if (next_cross_request_answer(core, now, out, ret_call)) {
         return true;
     }
     struct hr_asker asker;

@@ -1,7 +1,7 @@
 /* Core state: what the core's own files share. Nobody else includes this.
  *
  * core.c puts the parts together. Events come in by core_request.c (a client's requests), core_messages.c (packets, and
- * letters of the node's other cores), core_store.c (its answers) and core_time.c. All of these may leave something to
+ * messages of the node's other cores), core_store.c (its answers) and core_time.c. All of these may leave something to
  * be done here: core_local.c does it. core_partition.c knows who answers for a counter. */
 #ifndef HR_NODE_CORE_CORE_STATE_H
 #define HR_NODE_CORE_CORE_STATE_H
@@ -19,16 +19,16 @@
 /* The shard's answer to one call, and its head. */
 #define HR_CORE_ANSWER_BYTES (HR_CALL_ANSWER_BYTES_MAX + 64)
 
-/* What is to be stored, and how far it has come. The tenure's and the caps' are the first core's. */
+/* What is to be stored, and how far it has come. The ownership's and the caps' are the first core's. */
 struct hr_core_store {
-    struct hr_store_batch batch; /* the tenure's */
+    struct hr_store_batch batch; /* the ownership's */
     struct hr_store_batch caps_batch;
     bool has_caps_batch;
     bool is_caps_turn; /* they and the shard take turns */
     uint64_t ticket;   /* of the batch on its way; 0: none is */
-    uint64_t tenure_mark, tenure_tickets;
+    uint64_t ownership_mark, ownership_tickets;
     const struct hr_store_batch *lent; /* what the standbys are to have too, */
-    bool is_lending;                   /* ... and of which the tenure has not heard yet */
+    bool is_lending;                   /* ... and of which the ownership has not heard yet */
     bool is_stored;                    /* the shard's batch is; its standbys may not have it yet */
     bool is_ending;  /* nothing is spent any more: no standby is waited for, and all that changed is due */
     enum hr_err err; /* what the store said of it */
@@ -41,7 +41,7 @@ struct hr_core {
     struct hr_shard *shard;
     struct hr_shard_parts parts;
     bool is_alone, saves;
-    struct hr_replicated_map facts;
+    struct hr_replicated_map replicated_map;
     struct hr_outbox outbox;
     struct hr_envelope envelope;
     struct hr_slice slice;
@@ -52,21 +52,21 @@ struct hr_core {
     uint64_t refused[HR_REFUSALS]; /* packets, by the other cores */
     bool is_nudged;                /* there is something to be done for the region */
     struct hr_member alone;        /* who is there, where nobody else is */
-    struct hr_members crew;
+    struct hr_members workers;
     struct hr_swim *swim; /* the first core's, as all that is the region's: of the others nobody changes it */
     const struct hr_members *members;  /* NULL: the node is alone */
     uint32_t found[HR_CORE_FOUND_MAX]; /* where in them some were found last, by id */
-    uint64_t view;                     /* of the members that the tenure knows */
-    struct hr_ownership *tenure;
+    uint64_t view;                     /* of the members that the ownership knows */
+    struct hr_ownership *ownership;
     struct hr_holds *holds;
     struct hr_hot *hot; /* NULL: the node is alone */
     hr_ns healthy_deadline_ns;
-    struct hr_router *router;        /* NULL, and no holds: every counter is this core's */
-    struct hr_cross_shard errands;   /* to the other cores of the node; worker_count is 0 where there are none */
-    struct hr_cap_keeper *caps;      /* NULL: there is no other region */
-    struct hr_loose *loose;          /* likewise; only the first core has it */
-    struct hr_live *live;            /* the limiter's */
-    struct hr_list_edits list_edits; /* this and their exchange are the first core's */
+    struct hr_router *router;          /* NULL, and no holds: every counter is this core's */
+    struct hr_cross_shard cross_shard; /* to the other cores of the node; worker_count is 0 where there are none */
+    struct hr_cap_keeper *caps;        /* NULL: there is no other region */
+    struct hr_loose *loose;            /* likewise; only the first core has it */
+    struct hr_live *live;              /* the limiter's */
+    struct hr_list_edits list_edits;   /* this and their exchange are the first core's */
     struct hr_list_exchange lists;
     struct hr_signal_exchange signals;          /* runs where there is a router */
     hr_core_activity_handler *activity_handler; /* may be NULL */
@@ -92,7 +92,7 @@ static inline void hr_core_begin_event(struct hr_core *core, struct hr_now now)
 
 /* Who answers for a partition: of the cores of this node, or of all in the region. core: NULL while it is only
  * measured. */
-struct hr_places hr_core_places(const struct hr_core *core, bool is_crew);
+struct hr_places hr_core_places(const struct hr_core *core, bool is_worker_pool);
 
 /* What moves with a partition besides its counters (ownership.h): answers that are kept, and what the caps know. */
 struct hr_ownership_replies hr_core_ownership_replies(struct hr_core *core);
@@ -109,7 +109,7 @@ bool hr_core_are_own(const struct hr_core *core, const struct hr_prepared *known
  * may give back? What is admitted is so whatever becomes of that. */
 bool hr_core_is_held_up(struct hr_core *core, const struct hr_prepared *known, uint64_t cost, struct hr_now now);
 
-/* The tenure is to know who has come or gone. */
+/* The ownership is to know who has come or gone. */
 void hr_core_note_members(struct hr_core *core, hr_ns now);
 
 /* --- core_local.c --- */
@@ -140,17 +140,17 @@ bool hr_core_is_here(void *user, const struct hr_call *call, bool has_begun, str
 bool hr_core_send_cross_request(struct hr_core *core, const struct hr_call *call, struct hr_now now);
 
 /* Does what another core has asked, or has it done. */
-void hr_core_run_cross_shard(struct hr_core *core, uint32_t from, struct hr_span letter, struct hr_now now);
+void hr_core_run_cross_shard(struct hr_core *core, uint32_t from, struct hr_span message, struct hr_now now);
 
-/* The next client's call whose errand is done, and its answer; without one it was not decided, and nothing was charged.
- * False: there is none. */
+/* The next client's call whose cross-shard request is done, and its answer; without one it was not decided, and nothing
+ * was charged. False: there is none. */
 bool hr_core_next_cross_request(struct hr_core *core, struct hr_now now, struct hr_packer *out,
                                 struct hr_call *ret_call);
 
 /* --- core_store.c --- */
 
-/* Batches of all cores on their way to the standbys: the tenure hears of new ones before it looks at any, and each core
- * of its own that they have got. The first core's. */
+/* Batches of all cores on their way to the standbys: the ownership hears of new ones before it looks at any, and each
+ * core of its own that they have got. The first core's. */
 void hr_core_share_copies(struct hr_core *core, struct hr_now now);
 
 /* Takes out what the caps want stored. Looks at counters of all cores: so it needs them to stand still. */

@@ -1,33 +1,33 @@
 #include "node/core/core_state.h"
 
-/* Tickets of the core's own batches, for the tenure; the shard's are small numbers. */
-#define TENURE_TICKET (UINT64_C(1) << (HR_CORE_TICKET_BITS - 1))
+/* Tickets of the core's own batches, for the ownership; the shard's are small numbers. */
+#define OWNERSHIP_TICKET (UINT64_C(1) << (HR_CORE_TICKET_BITS - 1))
 #define CAPS_TICKET (UINT64_C(1) << (HR_CORE_TICKET_BITS - 2))
 
 /* Has another core look at what concerns it, or the first one at what concerns the region. */
 static void nudge(struct hr_core *core, uint32_t worker)
 {
-    const struct hr_peer_message letter = {.to = core->node + worker,
-                                           .lane = HR_LANE_PEER,
-                                           .kind = HR_PEER_MESSAGE_NUDGE,
-                                           .address = {"", 0},
-                                           .body = {"", 0}};
+    const struct hr_peer_message message = {.to = core->node + worker,
+                                            .channel = HR_CHANNEL_PEER,
+                                            .kind = HR_PEER_MESSAGE_NUDGE,
+                                            .address = {"", 0},
+                                            .body = {"", 0}};
     if (worker == core->slice.number) {
         core->is_nudged = true;
     } else {
-        (void)hr_outbox_put(&core->outbox, &letter); /* without room it waits for the next tick */
+        (void)hr_outbox_put(&core->outbox, &message); /* without room it waits for the next tick */
     }
 }
 
-/* The tenure hears of a new one before it looks at any, and each core of its own that the standbys have got. */
+/* The ownership hears of a new one before it looks at any, and each core of its own that the standbys have got. */
 static void share_copy(struct hr_core *core, uint32_t worker, struct hr_now now)
 {
     struct hr_core_store *store = &core->all[worker]->store;
     if (store->is_lending) {
         store->is_lending = false;
-        hr_ownership_copy(core->tenure, worker, store->lent, store->ticket, now);
+        hr_ownership_copy(core->ownership, worker, store->lent, store->ticket, now);
     }
-    if (hr_ownership_copied(core->tenure, worker, store->ticket)) {
+    if (hr_ownership_copied(core->ownership, worker, store->ticket)) {
         store->lent = NULL;
         if (core->slice.count > 1) { /* else the tick that follows settles it */
             nudge(core, worker);
@@ -45,18 +45,18 @@ void hr_core_share_copies(struct hr_core *core, struct hr_now now)
     } while (++worker < core->slice.count);
 }
 
-/* Votes wait for the tenure's records: they go before the shard's. */
-static const struct hr_store_batch *next_tenure_batch(struct hr_core *core, hr_ns now, uint64_t *ret_ticket)
+/* Votes wait for the ownership's records: they go before the shard's. */
+static const struct hr_store_batch *next_ownership_batch(struct hr_core *core, hr_ns now, uint64_t *ret_ticket)
 {
     struct hr_core_store *store = &core->store;
-    if (!store->is_ending && !hr_ownership_is_unsaved(core->tenure, now)) {
+    if (!store->is_ending && !hr_ownership_is_unsaved(core->ownership, now)) {
         return NULL;
     }
     hr_batch_clear(&store->batch);
-    if (!hr_ownership_next_record(core->tenure, &store->batch, &store->tenure_mark)) {
+    if (!hr_ownership_next_record(core->ownership, &store->batch, &store->ownership_mark)) {
         return NULL;
     }
-    *ret_ticket = store->ticket = TENURE_TICKET | ++store->tenure_tickets;
+    *ret_ticket = store->ticket = OWNERSHIP_TICKET | ++store->ownership_tickets;
     return &store->batch;
 }
 
@@ -83,7 +83,7 @@ static const struct hr_store_batch *next_caps_batch(struct hr_core *core, struct
         return NULL;
     }
     store->has_caps_batch = false;
-    *ret_ticket = CAPS_TICKET | ++store->tenure_tickets;
+    *ret_ticket = CAPS_TICKET | ++store->ownership_tickets;
     return &store->caps_batch;
 }
 
@@ -119,7 +119,7 @@ bool hr_core_has_batch(const struct hr_core *core, struct hr_now now)
 {
     bool is_of_region = !core->is_alone && core->first == core;
     return hr_shard_has_batch(core->shard, now.steady) || core->caps != NULL ||
-           (is_of_region && hr_ownership_is_unsaved(core->tenure, now.steady));
+           (is_of_region && hr_ownership_is_unsaved(core->ownership, now.steady));
 }
 
 const struct hr_store_batch *hr_core_next_batch(struct hr_core *core, struct hr_now now, bool force,
@@ -132,7 +132,8 @@ const struct hr_store_batch *hr_core_next_batch(struct hr_core *core, struct hr_
         return NULL;
     }
     hr_core_begin_event(core, now);
-    const struct hr_store_batch *batch = core->first == core ? next_tenure_batch(core, now.steady, ret_ticket) : NULL;
+    const struct hr_store_batch *batch =
+        core->first == core ? next_ownership_batch(core, now.steady, ret_ticket) : NULL;
     if (batch != NULL) {
         return batch;
     }
@@ -187,9 +188,9 @@ void hr_core_persisted(struct hr_core *core, uint64_t ticket, enum hr_err err, s
     if (ticket != core->store.ticket || ticket == 0) {
         return; /* not ours */
     }
-    if ((ticket & TENURE_TICKET) != 0) {
+    if ((ticket & OWNERSHIP_TICKET) != 0) {
         core->store.ticket = 0;
-        hr_ownership_saved(core->tenure, core->store.tenure_mark, err == HR_OK, now.steady);
+        hr_ownership_saved(core->ownership, core->store.ownership_mark, err == HR_OK, now.steady);
         return;
     }
     core->store.is_stored = true;
@@ -199,7 +200,7 @@ void hr_core_persisted(struct hr_core *core, uint64_t ticket, enum hr_err err, s
 
 enum hr_err hr_core_restore_ownership(struct hr_core *core, const struct hr_record *record, struct hr_now now)
 {
-    return core->is_alone ? HR_OK : hr_ownership_restore(core->tenure, record, now.steady);
+    return core->is_alone ? HR_OK : hr_ownership_restore(core->ownership, record, now.steady);
 }
 
 enum hr_err hr_core_restore_cap(struct hr_core *core, const struct hr_record *record)

@@ -7,7 +7,7 @@ static hr_ns sooner(hr_ns a, hr_ns b)
 
 static hr_ns region_deadline(const struct hr_core *core)
 {
-    hr_ns first = sooner(hr_swim_deadline(core->swim), hr_ownership_deadline(core->tenure));
+    hr_ns first = sooner(hr_swim_deadline(core->swim), hr_ownership_deadline(core->ownership));
     first = core->caps == NULL ? first : sooner(first, hr_cap_keeper_deadline(core->caps));
     first = core->loose == NULL ? first : sooner(first, hr_loose_deadline(core->loose));
     return core->is_nudged || core->list_edits.has_unsent ? 0 : first;
@@ -23,7 +23,7 @@ hr_ns hr_core_deadline(const struct hr_core *core)
     first = sooner(first, hr_signal_exchange_deadline(&core->signals));
     first = sooner(first, hr_holds_deadline(core->holds));
     first = core->hot == NULL ? first : sooner(first, hr_hot_deadline(core->hot));
-    first = sooner(first, hr_ledger_deadline(hr_holds_ledger(core->holds)));
+    first = sooner(first, hr_late_charges_deadline(hr_holds_ledger(core->holds)));
     return core->is_alone || core->first != core ? first : sooner(first, region_deadline(core));
 }
 
@@ -39,7 +39,7 @@ static void tick_ways(struct hr_core *core, struct hr_now now)
         hr_core_resume_recalled(core, now);
     }
     hr_router_tick(core->router, now);
-    bool has_charged = hr_ledger_tick(hr_holds_ledger(core->holds), now);
+    bool has_charged = hr_late_charges_tick(hr_holds_ledger(core->holds), now);
     if (has_charged || hr_holds_open_count(core->holds) > 0) { /* a hold may be given back */
         hr_shard_note_change(core->shard, now.steady);
     }
@@ -71,14 +71,14 @@ void hr_core_tick_region(struct hr_core *core, struct hr_now now)
         hr_swim_tick(core->swim, now.steady);
     }
     hr_core_note_members(core, now.steady);
-    hr_replicated_map_tick(&core->facts, core->members, &core->outbox, now.steady);
+    hr_replicated_map_tick(&core->replicated_map, core->members, &core->outbox, now.steady);
     hr_list_exchange_tick(&core->lists, core->members, now);
     hr_core_share_copies(core, now);
-    if (now.steady >= hr_ownership_deadline(core->tenure)) {
-        if (hr_ownership_lineage(core->tenure) == 0) {
-            hr_ownership_note_seeds(core->tenure, hr_swim_has_silent_seed(core->swim));
+    if (now.steady >= hr_ownership_deadline(core->ownership)) {
+        if (hr_ownership_cluster_id(core->ownership) == 0) {
+            hr_ownership_note_seeds(core->ownership, hr_swim_has_silent_seed(core->swim));
         }
-        hr_ownership_tick(core->tenure, now);
+        hr_ownership_tick(core->ownership, now);
     }
     hr_core_share_copies(core, now);
     if (core->caps != NULL) {
@@ -104,14 +104,14 @@ void hr_core_tick(struct hr_core *core, struct hr_now now)
     if (core->first != core || core->slice.count <= 1) { /* else tick_region does */
         hr_core_settle_batch(core, now);
     }
-    bool is_healthy = core->healthy_deadline_ns > 0 && hr_ownership_hears_all(core->tenure, now.steady);
+    bool is_healthy = core->healthy_deadline_ns > 0 && hr_ownership_hears_all(core->ownership, now.steady);
     hr_router_set_patience(core->router, is_healthy ? core->healthy_deadline_ns : 0);
     tick_ways(core, now);
 }
 
 void hr_core_extend_discovery(struct hr_core *core, hr_ns now)
 {
-    hr_ownership_extend_discovery(core->tenure, now);
+    hr_ownership_extend_discovery(core->ownership, now);
 }
 
 static bool stop_hot_counters(struct hr_core *first, hr_ns now)
@@ -130,8 +130,8 @@ bool hr_core_leave(struct hr_core *core, struct hr_now now)
         return true;
     }
     bool has_no_blocks = stop_hot_counters(core, now.steady);
-    if (!hr_ownership_leave(core->tenure, now.steady)) {
-        return has_no_blocks && hr_ownership_is_last(core->tenure);
+    if (!hr_ownership_leave(core->ownership, now.steady)) {
+        return has_no_blocks && hr_ownership_is_last(core->ownership);
     }
     if (!has_no_blocks) {
         return false;

@@ -73,7 +73,7 @@ struct daemon {
     bool is_store_failing; /* as the log was told; the store's thread has these two */
     hr_ns store_failed;    /* when it did last */
     struct hr_core_draft draft;
-    uint64_t life;
+    uint64_t boot;
     uint32_t thread_count;
     uint32_t clients_max; /* of each worker */
     struct worker_thread threads[HR_WORKERS_MAX];
@@ -154,8 +154,8 @@ static bool make_cores(struct daemon *daemon, struct hr_problem *problem)
     hr_problem_what(problem, "cannot draw random numbers, or read the store");
     hr_problem_where(problem, "%s", daemon->data.path);
     if (getrandom(&draws, sizeof(draws), 0) != sizeof(draws) ||
-        hr_generation_read(daemon->control.store, now.wall, &daemon->life) != HR_OK ||
-        !hr_core_draft_fill(&daemon->draft, daemon->config, &daemon->data.secret, daemon->life, draws, problem) ||
+        hr_generation_read(daemon->control.store, now.wall, &daemon->boot) != HR_OK ||
+        !hr_core_draft_fill(&daemon->draft, daemon->config, &daemon->data.secret, daemon->boot, draws, problem) ||
         !make_pool(daemon, problem)) {
         return false;
     }
@@ -227,7 +227,7 @@ static bool prepare(struct daemon *daemon, struct hr_problem *problem)
             return false;
         }
     }
-    return hr_restore_counters(&restore, daemon->life, &daemon->data.secret, problem) &&
+    return hr_restore_counters(&restore, daemon->boot, &daemon->data.secret, problem) &&
            make_dashboard(daemon, problem) && hr_audit_open(&daemon->control, &daemon->data, problem);
 }
 
@@ -289,13 +289,13 @@ static void worker_stopped(void *user)
 /* --- listeners --- */
 
 /* The next start of this node is to be above the life that others know of it. */
-static void store_generation(struct daemon *daemon, uint64_t life)
+static void store_generation(struct daemon *daemon, uint64_t boot)
 {
     uint8_t memory[GENERATION_BYTES];
     struct hr_store_batch batch;
     uint64_t ticket = HR_CONTROL_TICKETS | ++daemon->control.ticket;
     hr_batch_init(&batch, memory, sizeof(memory));
-    if (hr_generation_put(life, &batch) != HR_OK ||
+    if (hr_generation_put(boot, &batch) != HR_OK ||
         hr_store_watch_commit(&daemon->watch, daemon->control.store, ticket, &batch) != HR_OK) {
         hr_control_log(&daemon->control, HR_LOG_ERROR, "store_failing",
                        HR_LOG_FIELDS(hr_log_text("what", hr_span_of("cannot save the boot generation"))));
@@ -314,10 +314,10 @@ static void turn(void *user, struct hr_now now)
 {
     turn_of_each(user, now);
     struct daemon *daemon = ((struct worker_thread *)user)->daemon;
-    uint64_t life = 0;
-    enum hr_cluster_word word = hr_cluster_log_turn(&daemon->cluster_log, daemon->core, &daemon->log, now, &life);
+    uint64_t boot = 0;
+    enum hr_cluster_word word = hr_cluster_log_turn(&daemon->cluster_log, daemon->core, &daemon->log, now, &boot);
     if (word == HR_CLUSTER_OUTLIVED) {
-        store_generation(daemon, life);
+        store_generation(daemon, boot);
     }
     if (word != HR_CLUSTER_FINE) {
         daemon->is_displaced = true;
@@ -347,7 +347,7 @@ static void turn(void *user, struct hr_now now)
     hr_live_log_turn(&daemon->control, now.steady);
     hr_live_store_turn(&daemon->control, now);
     hr_dashboard_turn(daemon->control.dashboard, now);
-    if (hr_core_has_fact(daemon->core) || hr_cap_aliases_are_due(&daemon->control)) {
+    if (hr_core_has_map_entry(daemon->core) || hr_cap_aliases_are_due(&daemon->control)) {
         stop_others(&daemon->threads[0]);
         hr_limits_api_turn(&daemon->control, now);
         let_others_go(&daemon->threads[0]);
@@ -377,7 +377,7 @@ static bool open_worker(struct daemon *daemon, struct worker_thread *thread, str
         .store = daemon->control.store,
         .number = thread->number,
         .shares_port = daemon->thread_count > 1,
-        .crew = daemon->control.pool,
+        .pool = daemon->control.pool,
         .listen = daemon->config->listen.rpc,
         .doors = &daemon->control.doors,
         .first = daemon->control.workers[0],

@@ -112,7 +112,7 @@ static void enter(struct hr_connection *connection, struct hr_now now)
     all->slots[slot] = connection;
     connection->id = ++all->serial << HR_CONNECTIONS_BITS | slot;
     hr_session_init(&connection->session, &all->config.session);
-    connection->session.stencil = all->config.stencil;
+    connection->session.template = all->config.template;
     all->stats.open += connection->door != HR_DOOR_OPERATOR;
     all->stats.total += connection->door != HR_DOOR_OPERATOR;
     all->stats.doors[connection->door].open++;

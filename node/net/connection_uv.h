@@ -92,11 +92,11 @@ typedef bool hr_connections_page(void *user, struct hr_span path, struct hr_page
 
 struct hr_connections_config {
     uv_loop_t *loop;
-    const struct hr_clock *clock;      /* borrowed for life */
-    uint32_t connections_max;          /* open at a time, 1 to HR_CONNECTIONS_MAX; others are accepted and closed */
-    struct hr_session_limits session;  /* of each */
-    const struct hr_template *stencil; /* of the maps of checks (rpc/api/session.h): borrowed for life. NULL: none */
-    uint64_t partial_bytes_max;        /* 0: HR_PARTIAL_BYTES_ALL_MAX */
+    const struct hr_clock *clock;       /* borrowed for life */
+    uint32_t connections_max;           /* open at a time, 1 to HR_CONNECTIONS_MAX; others are accepted and closed */
+    struct hr_session_limits session;   /* of each */
+    const struct hr_template *template; /* of the maps of checks (rpc/api/session.h): borrowed for life. NULL: none */
+    uint64_t partial_bytes_max;         /* 0: HR_PARTIAL_BYTES_ALL_MAX */
     hr_connections_serve *serve;
     hr_connections_prepare *prepare; /* NULL: nothing is prepared */
     hr_connections_admit *admit;     /* NULL: each is served by itself */

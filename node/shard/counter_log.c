@@ -56,10 +56,10 @@ static void make_room(struct hr_counter_log *log, struct hr_store_batch *batch)
 }
 
 void hr_counter_log_put(struct hr_counter_log *log, struct hr_store_batch *batch,
-                        const struct hr_counter_snapshot *image)
+                        const struct hr_counter_snapshot *snapshot)
 {
     make_room(log, batch);
-    hr_segment_put(&log->segment, image);
+    hr_segment_put(&log->segment, snapshot);
 }
 
 void hr_counter_log_put_debts(struct hr_counter_log *log, struct hr_store_batch *batch,

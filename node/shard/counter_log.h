@@ -41,7 +41,7 @@ bool hr_counter_log_has_room(const struct hr_counter_log *log, const struct hr_s
 
 /* Require room. */
 void hr_counter_log_put(struct hr_counter_log *log, struct hr_store_batch *batch,
-                        const struct hr_counter_snapshot *image);
+                        const struct hr_counter_snapshot *snapshot);
 void hr_counter_log_put_debts(struct hr_counter_log *log, struct hr_store_batch *batch,
                               const struct hr_counter_snapshot *shared, const struct hr_debt *debts, uint32_t count);
 void hr_counter_log_forget(struct hr_counter_log *log, struct hr_store_batch *batch, struct hr_id128 counter,

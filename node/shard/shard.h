@@ -183,7 +183,7 @@ HR_MUST enum hr_err hr_shard_restore_counters(struct hr_shard *shard, const stru
  * what this one takes will be saved anew. */
 HR_MUST enum hr_err hr_shard_restore_moved(struct hr_shard *shard, const struct hr_record *segment, int64_t elapsed_ns,
                                            struct hr_now now);
-void hr_shard_restore_lease(struct hr_shard *shard, const struct hr_lease_snapshot *image, int64_t elapsed_ns,
+void hr_shard_restore_lease(struct hr_shard *shard, const struct hr_lease_snapshot *snapshot, int64_t elapsed_ns,
                             struct hr_now now);
 
 /* Answers to requests with an id (reply_log.h). */

@@ -51,7 +51,7 @@ HR_FLAT void hr_shard_prepare(struct hr_shard *shard, struct hr_call *calls, uin
 
 const struct hr_template *hr_shard_template(const struct hr_shard *shard)
 {
-    return &shard->alike.stencil;
+    return &shard->alike.template;
 }
 
 const struct hr_prepared *hr_shard_prepared(const struct hr_shard *shard, const struct hr_call *call)

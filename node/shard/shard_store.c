@@ -38,9 +38,9 @@ static bool has_room(const struct hr_shard *shard)
     return hr_counter_log_has_room(shard->log, &shard->batch);
 }
 
-static void put_counter(struct hr_shard *shard, const struct hr_counter_snapshot *image)
+static void put_counter(struct hr_shard *shard, const struct hr_counter_snapshot *snapshot)
 {
-    hr_counter_log_put(shard->log, &shard->batch, image);
+    hr_counter_log_put(shard->log, &shard->batch, snapshot);
     shard->counts.records++;
 }
 
@@ -56,9 +56,9 @@ static void drain_forgotten(struct hr_shard *shard, struct hr_now now)
 
 static void drain_raises(struct hr_shard *shard, struct hr_now now)
 {
-    struct hr_counter_snapshot image;
-    while (has_room(shard) && hr_limiter_next_raise(shard->limiter, now, &image)) {
-        put_counter(shard, &image);
+    struct hr_counter_snapshot snapshot;
+    while (has_room(shard) && hr_limiter_next_raise(shard->limiter, now, &snapshot)) {
+        put_counter(shard, &snapshot);
     }
     shard->raises_at = now.steady + RAISES_TOGETHER_NS;
 }
@@ -93,12 +93,12 @@ static void drain_debts(struct hr_shard *shard, struct hr_now now)
 /* False: there may be more. */
 static bool drain_counters(struct hr_shard *shard, struct hr_now now)
 {
-    struct hr_counter_snapshot image;
+    struct hr_counter_snapshot snapshot;
     for (uint32_t left = COUNTERS_AT_FIRST << shard->doublings; left > 0 && has_room(shard); left--) {
-        if (!hr_limiter_next_changed(shard->limiter, now, &image)) {
+        if (!hr_limiter_next_changed(shard->limiter, now, &snapshot)) {
             return true;
         }
-        put_counter(shard, &image);
+        put_counter(shard, &snapshot);
     }
     return false;
 }
@@ -187,16 +187,16 @@ static void save_segment_again(struct hr_shard *shard, const struct hr_batch_op 
 {
     struct hr_record record;
     struct hr_segment_reader reader;
-    struct hr_counter_snapshot image;
+    struct hr_counter_snapshot snapshot;
     bool is_forgotten;
     if (hr_record_decode(op->key, op->value, &record) != HR_OK || hr_segment_open(&record, &reader) != HR_OK) {
         return; /* it is of another kind: what we sealed is whole */
     }
-    while (hr_segment_next(&reader, &image, &is_forgotten) == HR_OK) {
+    while (hr_segment_next(&reader, &snapshot, &is_forgotten) == HR_OK) {
         if (is_forgotten) {
-            hr_limiter_forget_again(shard->limiter, image.id);
+            hr_limiter_forget_again(shard->limiter, snapshot.id);
         } else {
-            hr_limiter_save_again(shard->limiter, image.id);
+            hr_limiter_save_again(shard->limiter, snapshot.id);
         }
     }
 }
@@ -287,7 +287,7 @@ hr_ns hr_shard_oldest_change(const struct hr_shard *shard, hr_ns now)
 #define RESTORED_TOGETHER 16
 
 struct restored {
-    struct hr_counter_snapshot image;
+    struct hr_counter_snapshot snapshot;
     bool is_forgotten;
 };
 
@@ -298,9 +298,9 @@ static enum hr_err read_some(const struct hr_shard *shard, struct hr_segment_rea
     enum hr_err err = HR_OK;
     uint32_t count = 0;
     while (count < RESTORED_TOGETHER &&
-           (err = hr_segment_next(reader, &some[count].image, &some[count].is_forgotten)) == HR_OK) {
-        if (hr_slice_has(shard->log->slice, hr_place_partition(some[count].image.id))) {
-            hr_limiter_prepare_restore(shard->limiter, some[count++].image.id);
+           (err = hr_segment_next(reader, &some[count].snapshot, &some[count].is_forgotten)) == HR_OK) {
+        if (hr_slice_has(shard->log->slice, hr_place_partition(some[count].snapshot.id))) {
+            hr_limiter_prepare_restore(shard->limiter, some[count++].snapshot.id);
         }
     }
     *ret_count = count;
@@ -310,9 +310,9 @@ static enum hr_err read_some(const struct hr_shard *shard, struct hr_segment_rea
 static void restore_one(struct hr_shard *shard, const struct restored *one, int64_t elapsed_ns, struct hr_now now)
 {
     if (one->is_forgotten) {
-        hr_limiter_restore_forgotten(shard->limiter, one->image.id, now);
+        hr_limiter_restore_forgotten(shard->limiter, one->snapshot.id, now);
     } else {
-        enum hr_err err = hr_limiter_restore(shard->limiter, &one->image, elapsed_ns, now);
+        enum hr_err err = hr_limiter_restore(shard->limiter, &one->snapshot, elapsed_ns, now);
         shard->counts.restored_late += err == HR_E_FULL;
     }
 }
@@ -335,7 +335,7 @@ static enum hr_err restore_segment(struct hr_shard *shard, const struct hr_recor
         for (uint32_t i = 0; i < count; i++) {
             restore_one(shard, &some[i], elapsed_ns, now);
             if (is_moved) {
-                hr_limiter_save_again(shard->limiter, some[i].image.id);
+                hr_limiter_save_again(shard->limiter, some[i].snapshot.id);
             }
         }
     }
@@ -355,18 +355,18 @@ enum hr_err hr_shard_restore_moved(struct hr_shard *shard, const struct hr_recor
     return restore_segment(shard, segment, true, elapsed_ns, now);
 }
 
-void hr_shard_restore_lease(struct hr_shard *shard, const struct hr_lease_snapshot *image, int64_t elapsed_ns,
+void hr_shard_restore_lease(struct hr_shard *shard, const struct hr_lease_snapshot *snapshot, int64_t elapsed_ns,
                             struct hr_now now)
 {
-    if (!hr_slice_has(shard->log->slice, hr_place_partition(image->id))) {
+    if (!hr_slice_has(shard->log->slice, hr_place_partition(snapshot->id))) {
         return;
     }
-    if (image->remaining_ns <= elapsed_ns && has_room(shard)) {
-        hr_batch_delete_lease(&shard->batch, image->id);
+    if (snapshot->remaining_ns <= elapsed_ns && has_room(shard)) {
+        hr_batch_delete_lease(&shard->batch, snapshot->id);
         shard->counts.records++;
         return;
     }
-    enum hr_err err = hr_limiter_restore_lease(shard->limiter, image, elapsed_ns, now);
+    enum hr_err err = hr_limiter_restore_lease(shard->limiter, snapshot, elapsed_ns, now);
     shard->counts.restored += err == HR_OK;
     shard->counts.restored_late += err == HR_E_FULL;
 }

@@ -27,7 +27,7 @@ struct hr_call {
     uint64_t msgid;
     enum hr_method method;
     struct hr_span params; /* a whole map; borrowed for the call */
-    hr_fit fit;            /* of the params to the shard's stencil, where that is known */
+    hr_fit fit;            /* of the params to the shard's parse template, where that is known */
     uint32_t prepared;     /* set by hr_shard_prepare; else 0 */
     bool takes_compact;    /* a check without an id may be answered as in rpc/api/compact.h */
 };

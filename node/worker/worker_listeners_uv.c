@@ -20,7 +20,7 @@ static enum hr_port_use port_use(const struct hr_worker_config *config)
     if (!config->shares_port) {
         return HR_PORT_ALONE;
     }
-    return config->crew != NULL && config->number == 0 ? HR_PORT_SHARED_FIRST : HR_PORT_SHARED;
+    return config->pool != NULL && config->number == 0 ? HR_PORT_SHARED_FIRST : HR_PORT_SHARED;
 }
 
 static bool start_accepting(struct hr_worker_listener *listener)

@@ -7,7 +7,7 @@
 #include "base/ring.h"
 
 /* What one worker keeps for itself. */
-struct seat {
+struct slot {
     alignas(HR_RING_LINE_BYTES) uv_mutex_t lock; /* whoever is at work in this worker's core has it */
     uv_mutex_t
         gate; /* a survey has it while it wants the lock: the worker waits here, and cannot take the lock first */
@@ -15,80 +15,80 @@ struct seat {
     uint32_t from;           /* whose ring it reads next */
     uint32_t stops;          /* how often it has had the others stand still, and not let them go */
     bool is_in, was_in;      /* has it its lock; and had it, before it took all? */
-    _Atomic bool is_resting; /* it has to be woken for a letter */
+    _Atomic bool is_resting; /* it has to be woken for a message */
 };
 
-/* TURNSTILE: who wants all others to stand still has it, and they wait at it. WAKES: of the crew's own. SHORT: the
- * workers'. */
-enum { TURNSTILE, WAKES, SHORT, CREW_LOCKS };
+/* TURNSTILE: who wants all others to stand still has it, and they wait at it. WAKES: of the worker pool's own. SHORT:
+ * the workers'. */
+enum { TURNSTILE, WAKES, SHORT, WORKER_POOL_LOCKS };
 
 struct hr_worker_pool {
     uint32_t count;
     struct hr_ring *rings; /* [from * count + to] */
     uint8_t *memory;       /* of all rings */
-    struct seat *seats;
+    struct slot *slots;
     _Atomic bool is_draining;
     _Atomic uint32_t reached[HR_WORKER_POOL_STAGES];
     _Atomic bool is_stopped;
-    uv_mutex_t locks[CREW_LOCKS];
-    uv_async_t *wakes[HR_WORKERS_MAX]; /* NULL: has not joined, or has parted. Letters read it without the lock */
+    uv_mutex_t locks[WORKER_POOL_LOCKS];
+    uv_async_t *wakes[HR_WORKERS_MAX]; /* NULL: has not joined, or has parted. Messages read it without the lock */
 };
 
 /* --- memory --- */
 
-static void free_memory(struct hr_worker_pool *crew)
+static void free_memory(struct hr_worker_pool *pool)
 {
-    free(crew->rings);
-    free(crew->memory);
-    free(crew->seats);
-    free(crew);
+    free(pool->rings);
+    free(pool->memory);
+    free(pool->slots);
+    free(pool);
 }
 
-static struct hr_ring *ring_of(const struct hr_worker_pool *crew, uint32_t from, uint32_t to)
+static struct hr_ring *ring_of(const struct hr_worker_pool *pool, uint32_t from, uint32_t to)
 {
-    return &crew->rings[from * crew->count + to];
+    return &pool->rings[from * pool->count + to];
 }
 
-static bool take_memory(struct hr_worker_pool *crew)
+static bool take_memory(struct hr_worker_pool *pool)
 {
-    size_t rings = (size_t)crew->count * crew->count;
-    crew->rings = aligned_alloc(HR_RING_LINE_BYTES, rings * sizeof(*crew->rings));
-    crew->memory = malloc(rings * HR_WORKER_POOL_RING_BYTES);
-    crew->seats = aligned_alloc(HR_RING_LINE_BYTES, crew->count * sizeof(*crew->seats));
-    if (crew->rings == NULL || crew->memory == NULL || crew->seats == NULL) {
+    size_t rings = (size_t)pool->count * pool->count;
+    pool->rings = aligned_alloc(HR_RING_LINE_BYTES, rings * sizeof(*pool->rings));
+    pool->memory = malloc(rings * HR_WORKER_POOL_RING_BYTES);
+    pool->slots = aligned_alloc(HR_RING_LINE_BYTES, pool->count * sizeof(*pool->slots));
+    if (pool->rings == NULL || pool->memory == NULL || pool->slots == NULL) {
         return false;
     }
     for (size_t i = 0; i < rings; i++) {
-        hr_ring_init(&crew->rings[i], crew->memory + i * HR_WORKER_POOL_RING_BYTES, HR_WORKER_POOL_RING_BYTES);
+        hr_ring_init(&pool->rings[i], pool->memory + i * HR_WORKER_POOL_RING_BYTES, HR_WORKER_POOL_RING_BYTES);
     }
-    for (uint32_t i = 0; i < crew->count; i++) {
-        crew->seats[i] = (struct seat){.from = 0};
+    for (uint32_t i = 0; i < pool->count; i++) {
+        pool->slots[i] = (struct slot){.from = 0};
     }
     return true;
 }
 
-/* All locks: those of the crew, then those of the seats. */
-static uv_mutex_t *lock_at(struct hr_worker_pool *crew, uint32_t index)
+/* All locks: those of the worker pool, then those of the seats. */
+static uv_mutex_t *lock_at(struct hr_worker_pool *pool, uint32_t index)
 {
-    if (index < CREW_LOCKS) {
-        return &crew->locks[index];
+    if (index < WORKER_POOL_LOCKS) {
+        return &pool->locks[index];
     }
-    struct seat *seat = &crew->seats[(index - CREW_LOCKS) / 2];
-    return (index - CREW_LOCKS) % 2 == 0 ? &seat->lock : &seat->gate;
+    struct slot *slot = &pool->slots[(index - WORKER_POOL_LOCKS) / 2];
+    return (index - WORKER_POOL_LOCKS) % 2 == 0 ? &slot->lock : &slot->gate;
 }
 
-static void destroy_locks(struct hr_worker_pool *crew, uint32_t count)
+static void destroy_locks(struct hr_worker_pool *pool, uint32_t count)
 {
     while (count-- > 0) {
-        uv_mutex_destroy(lock_at(crew, count));
+        uv_mutex_destroy(lock_at(pool, count));
     }
 }
 
-static bool make_locks(struct hr_worker_pool *crew)
+static bool make_locks(struct hr_worker_pool *pool)
 {
-    for (uint32_t i = 0; i < 2 * crew->count + CREW_LOCKS; i++) {
-        if (uv_mutex_init(lock_at(crew, i)) != 0) {
-            destroy_locks(crew, i);
+    for (uint32_t i = 0; i < 2 * pool->count + WORKER_POOL_LOCKS; i++) {
+        if (uv_mutex_init(lock_at(pool, i)) != 0) {
+            destroy_locks(pool, i);
             return false;
         }
     }
@@ -98,87 +98,87 @@ static bool make_locks(struct hr_worker_pool *crew)
 struct hr_worker_pool *hr_worker_pool_new(uint32_t count)
 {
     assert(count >= 2 && count <= HR_WORKERS_MAX);
-    struct hr_worker_pool *crew = calloc(1, sizeof(*crew));
-    if (crew == NULL) {
+    struct hr_worker_pool *pool = calloc(1, sizeof(*pool));
+    if (pool == NULL) {
         return NULL;
     }
-    crew->count = count;
-    if (!take_memory(crew) || !make_locks(crew)) {
-        free_memory(crew);
+    pool->count = count;
+    if (!take_memory(pool) || !make_locks(pool)) {
+        free_memory(pool);
         return NULL;
     }
-    return crew;
+    return pool;
 }
 
-void hr_worker_pool_free(struct hr_worker_pool *crew)
+void hr_worker_pool_free(struct hr_worker_pool *pool)
 {
-    if (crew != NULL) {
-        destroy_locks(crew, 2 * crew->count + CREW_LOCKS);
-        free_memory(crew);
+    if (pool != NULL) {
+        destroy_locks(pool, 2 * pool->count + WORKER_POOL_LOCKS);
+        free_memory(pool);
     }
 }
 
-static void set_wake(struct hr_worker_pool *crew, uint32_t number, uv_async_t *wake)
+static void set_wake(struct hr_worker_pool *pool, uint32_t number, uv_async_t *wake)
 {
-    uv_mutex_lock(&crew->locks[WAKES]);
-    crew->wakes[number] = wake;
-    uv_mutex_unlock(&crew->locks[WAKES]);
+    uv_mutex_lock(&pool->locks[WAKES]);
+    pool->wakes[number] = wake;
+    uv_mutex_unlock(&pool->locks[WAKES]);
 }
 
-void hr_worker_pool_join(struct hr_worker_pool *crew, uint32_t number, uv_async_t *wake)
+void hr_worker_pool_join(struct hr_worker_pool *pool, uint32_t number, uv_async_t *wake)
 {
-    set_wake(crew, number, wake);
+    set_wake(pool, number, wake);
 }
 
-void hr_worker_pool_part(struct hr_worker_pool *crew, uint32_t number)
+void hr_worker_pool_part(struct hr_worker_pool *pool, uint32_t number)
 {
-    set_wake(crew, number, NULL);
+    set_wake(pool, number, NULL);
 }
 
-/* --- letters --- */
+/* --- messages --- */
 
-bool hr_worker_pool_has_room(struct hr_worker_pool *crew, uint32_t from, size_t bytes)
+bool hr_worker_pool_has_room(struct hr_worker_pool *pool, uint32_t from, size_t bytes)
 {
-    for (uint32_t to = 0; to < crew->count; to++) {
-        if (to != from && !hr_ring_has_room(ring_of(crew, from, to), bytes)) {
+    for (uint32_t to = 0; to < pool->count; to++) {
+        if (to != from && !hr_ring_has_room(ring_of(pool, from, to), bytes)) {
             return false;
         }
     }
     return true;
 }
 
-bool hr_worker_pool_put(struct hr_worker_pool *crew, uint32_t from, uint32_t to, uint8_t kind, struct hr_span body)
+bool hr_worker_pool_put(struct hr_worker_pool *pool, uint32_t from, uint32_t to, uint8_t kind, struct hr_span body)
 {
-    return hr_ring_put(ring_of(crew, from, to), kind, body);
+    return hr_ring_put(ring_of(pool, from, to), kind, body);
 }
 
 /* Nobody parts before all are silent (HR_WORKER_POOL_SILENT), so whoever is written to can be woken without the lock.
- * The fence: either this thread sees that the other one rests, or that one sees the letter before it does. And before
+ * The fence: either this thread sees that the other one rests, or that one sees the message before it does. And before
  * version 1.53 libuv looks whether a wake is on its way already by a load that may overtake the store of what was
  * published. */
-void hr_worker_pool_publish(struct hr_worker_pool *crew, uint32_t from)
+void hr_worker_pool_publish(struct hr_worker_pool *pool, uint32_t from)
 {
-    for (uint32_t to = 0; to < crew->count; to++) {
-        if (to == from || !hr_ring_publish(ring_of(crew, from, to))) {
+    for (uint32_t to = 0; to < pool->count; to++) {
+        if (to == from || !hr_ring_publish(ring_of(pool, from, to))) {
             continue;
         }
         atomic_thread_fence(memory_order_seq_cst);
-        if (atomic_load_explicit(&crew->seats[to].is_resting, memory_order_relaxed) && crew->wakes[to] != NULL) {
-            (void)uv_async_send(crew->wakes[to]); /* fails only for what is no async handle */
+        if (atomic_load_explicit(&pool->slots[to].is_resting, memory_order_relaxed) && pool->wakes[to] != NULL) {
+            (void)uv_async_send(pool->wakes[to]); /* fails only for what is no async handle */
         }
     }
 }
 
-bool hr_worker_pool_next(struct hr_worker_pool *crew, uint32_t to, uint32_t *ret_from, uint8_t *ret_kind,
+bool hr_worker_pool_next(struct hr_worker_pool *pool, uint32_t to, uint32_t *ret_from, uint8_t *ret_kind,
                          struct hr_span *ret_body)
 {
-    struct seat *seat = &crew->seats[to];
-    for (uint32_t tried = 0; tried < crew->count; tried++) {
-        if (hr_ring_next(ring_of(crew, seat->from, to), ret_kind, ret_body)) {
-            *ret_from = seat->from;
+    struct slot *slot = &pool->slots[to];
+    for (uint32_t tried = 0; tried < pool->count; tried++) {
+        if (hr_ring_next(ring_of(pool, slot->from, to), ret_kind, ret_body)) {
+            *ret_from = slot->from;
             return true;
         }
-        seat->from = (seat->from + 1) % crew->count;
+        slot->from = (slot->from + 1) % pool->count;
     }
     return false;
 }
@@ -186,161 +186,161 @@ bool hr_worker_pool_next(struct hr_worker_pool *crew, uint32_t to, uint32_t *ret
 /* --- all together --- */
 
 /* Whoever wants all others to stand still goes first: he has the turnstile until they may go on. */
-void hr_worker_pool_enter(struct hr_worker_pool *crew, uint32_t number)
+void hr_worker_pool_enter(struct hr_worker_pool *pool, uint32_t number)
 {
-    struct seat *seat = &crew->seats[number];
-    bool is_stopped = atomic_load_explicit(&crew->is_stopped, memory_order_relaxed);
-    bool is_wanted = atomic_load_explicit(&seat->is_wanted, memory_order_relaxed);
-    if (seat->stops > 0 || (seat->is_in && !is_stopped && !is_wanted)) {
+    struct slot *slot = &pool->slots[number];
+    bool is_stopped = atomic_load_explicit(&pool->is_stopped, memory_order_relaxed);
+    bool is_wanted = atomic_load_explicit(&slot->is_wanted, memory_order_relaxed);
+    if (slot->stops > 0 || (slot->is_in && !is_stopped && !is_wanted)) {
         return;
     }
-    hr_worker_pool_leave(crew, number);
+    hr_worker_pool_leave(pool, number);
     if (is_stopped) {
-        uv_mutex_lock(&crew->locks[TURNSTILE]);
-        uv_mutex_unlock(&crew->locks[TURNSTILE]);
+        uv_mutex_lock(&pool->locks[TURNSTILE]);
+        uv_mutex_unlock(&pool->locks[TURNSTILE]);
     }
     if (is_wanted) {
-        uv_mutex_lock(&seat->gate);
-        uv_mutex_unlock(&seat->gate);
+        uv_mutex_lock(&slot->gate);
+        uv_mutex_unlock(&slot->gate);
     }
-    uv_mutex_lock(&seat->lock);
-    seat->is_in = true;
-    atomic_store_explicit(&seat->is_resting, false, memory_order_relaxed);
+    uv_mutex_lock(&slot->lock);
+    slot->is_in = true;
+    atomic_store_explicit(&slot->is_resting, false, memory_order_relaxed);
 }
 
-void hr_worker_pool_leave(struct hr_worker_pool *crew, uint32_t number)
+void hr_worker_pool_leave(struct hr_worker_pool *pool, uint32_t number)
 {
-    struct seat *seat = &crew->seats[number];
-    if (seat->is_in) {
-        seat->is_in = false;
-        uv_mutex_unlock(&seat->lock);
+    struct slot *slot = &pool->slots[number];
+    if (slot->is_in) {
+        slot->is_in = false;
+        uv_mutex_unlock(&slot->lock);
     }
 }
 
-bool hr_worker_pool_rest(struct hr_worker_pool *crew, uint32_t number)
+bool hr_worker_pool_rest(struct hr_worker_pool *pool, uint32_t number)
 {
-    bool has_letter = false;
-    hr_worker_pool_leave(crew, number);
-    atomic_store_explicit(&crew->seats[number].is_resting, true, memory_order_relaxed);
+    bool has_message = false;
+    hr_worker_pool_leave(pool, number);
+    atomic_store_explicit(&pool->slots[number].is_resting, true, memory_order_relaxed);
     atomic_thread_fence(memory_order_seq_cst); /* see publish */
-    for (uint32_t from = 0; from < crew->count && !has_letter; from++) {
-        has_letter = hr_ring_has_next(ring_of(crew, from, number));
+    for (uint32_t from = 0; from < pool->count && !has_message; from++) {
+        has_message = hr_ring_has_next(ring_of(pool, from, number));
     }
-    return !has_letter;
+    return !has_message;
 }
 
-void hr_worker_pool_stop(struct hr_worker_pool *crew, uint32_t number)
+void hr_worker_pool_stop(struct hr_worker_pool *pool, uint32_t number)
 {
-    struct seat *seat = &crew->seats[number];
-    if (seat->stops++ > 0) {
+    struct slot *slot = &pool->slots[number];
+    if (slot->stops++ > 0) {
         return;
     }
-    seat->was_in = seat->is_in;
-    hr_worker_pool_leave(crew, number); /* another may be waiting for it, and have the turnstile */
-    uv_mutex_lock(&crew->locks[TURNSTILE]);
-    atomic_store_explicit(&crew->is_stopped, true, memory_order_relaxed);
-    for (uint32_t i = 0; i < crew->count; i++) {
-        uv_mutex_lock(&crew->seats[i].lock);
+    slot->was_in = slot->is_in;
+    hr_worker_pool_leave(pool, number); /* another may be waiting for it, and have the turnstile */
+    uv_mutex_lock(&pool->locks[TURNSTILE]);
+    atomic_store_explicit(&pool->is_stopped, true, memory_order_relaxed);
+    for (uint32_t i = 0; i < pool->count; i++) {
+        uv_mutex_lock(&pool->slots[i].lock);
     }
 }
 
-void hr_worker_pool_go(struct hr_worker_pool *crew, uint32_t number)
+void hr_worker_pool_go(struct hr_worker_pool *pool, uint32_t number)
 {
-    struct seat *seat = &crew->seats[number];
-    if (--seat->stops > 0) {
+    struct slot *slot = &pool->slots[number];
+    if (--slot->stops > 0) {
         return;
     }
-    atomic_store_explicit(&crew->is_stopped, false, memory_order_relaxed);
-    for (uint32_t i = 0; i < crew->count; i++) {
-        if (i != number || !seat->was_in) {
-            uv_mutex_unlock(&crew->seats[i].lock);
+    atomic_store_explicit(&pool->is_stopped, false, memory_order_relaxed);
+    for (uint32_t i = 0; i < pool->count; i++) {
+        if (i != number || !slot->was_in) {
+            uv_mutex_unlock(&pool->slots[i].lock);
         }
     }
-    seat->is_in = seat->was_in;
-    uv_mutex_unlock(&crew->locks[TURNSTILE]);
+    slot->is_in = slot->was_in;
+    uv_mutex_unlock(&pool->locks[TURNSTILE]);
 }
 
-void hr_worker_pool_begin_survey(struct hr_worker_pool *crew, uint32_t number)
+void hr_worker_pool_begin_survey(struct hr_worker_pool *pool, uint32_t number)
 {
-    hr_worker_pool_leave(crew, number); /* another may be waiting for it, and have the turnstile */
-    uv_mutex_lock(&crew->locks[TURNSTILE]);
+    hr_worker_pool_leave(pool, number); /* another may be waiting for it, and have the turnstile */
+    uv_mutex_lock(&pool->locks[TURNSTILE]);
 }
 
-void hr_worker_pool_pause_one(struct hr_worker_pool *crew, uint32_t host)
+void hr_worker_pool_pause_one(struct hr_worker_pool *pool, uint32_t host)
 {
-    struct seat *seat = &crew->seats[host];
-    uv_mutex_lock(&seat->gate);
-    atomic_store_explicit(&seat->is_wanted, true, memory_order_relaxed);
-    uv_mutex_lock(&seat->lock);
+    struct slot *slot = &pool->slots[host];
+    uv_mutex_lock(&slot->gate);
+    atomic_store_explicit(&slot->is_wanted, true, memory_order_relaxed);
+    uv_mutex_lock(&slot->lock);
 }
 
-void hr_worker_pool_resume_one(struct hr_worker_pool *crew, uint32_t host)
+void hr_worker_pool_resume_one(struct hr_worker_pool *pool, uint32_t host)
 {
-    struct seat *seat = &crew->seats[host];
-    atomic_store_explicit(&seat->is_wanted, false, memory_order_relaxed);
-    uv_mutex_unlock(&seat->lock);
-    uv_mutex_unlock(&seat->gate);
+    struct slot *slot = &pool->slots[host];
+    atomic_store_explicit(&slot->is_wanted, false, memory_order_relaxed);
+    uv_mutex_unlock(&slot->lock);
+    uv_mutex_unlock(&slot->gate);
 }
 
-void hr_worker_pool_end_survey(struct hr_worker_pool *crew)
+void hr_worker_pool_end_survey(struct hr_worker_pool *pool)
 {
-    uv_mutex_unlock(&crew->locks[TURNSTILE]);
+    uv_mutex_unlock(&pool->locks[TURNSTILE]);
 }
 
-bool hr_worker_pool_visit(struct hr_worker_pool *crew, uint32_t host)
+bool hr_worker_pool_visit(struct hr_worker_pool *pool, uint32_t host)
 {
-    return uv_mutex_trylock(&crew->seats[host].lock) == 0;
+    return uv_mutex_trylock(&pool->slots[host].lock) == 0;
 }
 
-void hr_worker_pool_end_visit(struct hr_worker_pool *crew, uint32_t host, bool wakes)
+void hr_worker_pool_end_visit(struct hr_worker_pool *pool, uint32_t host, bool wakes)
 {
-    uv_mutex_unlock(&crew->seats[host].lock);
-    if (wakes && crew->wakes[host] != NULL) {
-        (void)uv_async_send(crew->wakes[host]); /* fails only for what is no async handle */
+    uv_mutex_unlock(&pool->slots[host].lock);
+    if (wakes && pool->wakes[host] != NULL) {
+        (void)uv_async_send(pool->wakes[host]); /* fails only for what is no async handle */
     }
 }
 
 /* Requires the lock: who has joined has not parted, and so its handle is not closing. */
-static void wake_all(const struct hr_worker_pool *crew)
+static void wake_all(const struct hr_worker_pool *pool)
 {
-    for (uint32_t i = 0; i < crew->count; i++) {
-        if (crew->wakes[i] != NULL) {
-            (void)uv_async_send(crew->wakes[i]); /* fails only for what is no async handle */
+    for (uint32_t i = 0; i < pool->count; i++) {
+        if (pool->wakes[i] != NULL) {
+            (void)uv_async_send(pool->wakes[i]); /* fails only for what is no async handle */
         }
     }
 }
 
-void hr_worker_pool_lock(void *crew)
+void hr_worker_pool_lock(void *pool)
 {
-    uv_mutex_lock(&((struct hr_worker_pool *)crew)->locks[SHORT]);
+    uv_mutex_lock(&((struct hr_worker_pool *)pool)->locks[SHORT]);
 }
 
-void hr_worker_pool_unlock(void *crew)
+void hr_worker_pool_unlock(void *pool)
 {
-    uv_mutex_unlock(&((struct hr_worker_pool *)crew)->locks[SHORT]);
+    uv_mutex_unlock(&((struct hr_worker_pool *)pool)->locks[SHORT]);
 }
 
-void hr_worker_pool_drain(struct hr_worker_pool *crew)
+void hr_worker_pool_drain(struct hr_worker_pool *pool)
 {
-    if (atomic_exchange(&crew->is_draining, true)) {
+    if (atomic_exchange(&pool->is_draining, true)) {
         return;
     }
-    uv_mutex_lock(&crew->locks[WAKES]);
-    wake_all(crew);
-    uv_mutex_unlock(&crew->locks[WAKES]);
+    uv_mutex_lock(&pool->locks[WAKES]);
+    wake_all(pool);
+    uv_mutex_unlock(&pool->locks[WAKES]);
 }
 
-bool hr_worker_pool_is_draining(const struct hr_worker_pool *crew)
+bool hr_worker_pool_is_draining(const struct hr_worker_pool *pool)
 {
-    return atomic_load_explicit(&crew->is_draining, memory_order_relaxed);
+    return atomic_load_explicit(&pool->is_draining, memory_order_relaxed);
 }
 
-void hr_worker_pool_reach(struct hr_worker_pool *crew, enum hr_worker_pool_stage stage)
+void hr_worker_pool_reach(struct hr_worker_pool *pool, enum hr_worker_pool_stage stage)
 {
-    (void)atomic_fetch_add(&crew->reached[stage], 1);
+    (void)atomic_fetch_add(&pool->reached[stage], 1);
 }
 
-bool hr_worker_pool_have_reached(const struct hr_worker_pool *crew, enum hr_worker_pool_stage stage)
+bool hr_worker_pool_have_reached(const struct hr_worker_pool *pool, enum hr_worker_pool_stage stage)
 {
-    return atomic_load(&crew->reached[stage]) == crew->count;
+    return atomic_load(&pool->reached[stage]) == pool->count;
 }

@@ -78,7 +78,7 @@ struct hr_worker {
     uint32_t handles; /* of those below, how many are not closed */
     struct hr_worker_listener listeners[HR_DOOR_COUNT];
     uv_prepare_t turn;
-    uv_idle_t restless; /* while it is active the loop looks for more and does not sleep */
+    uv_idle_t busy_poll; /* while it is active the loop looks for more and does not sleep */
     uv_timer_t timer;
     uv_async_t wake;
 };
@@ -96,17 +96,17 @@ void hr_worker_start_doors(struct hr_worker *worker, hr_ns now);
 void hr_worker_close_listener(struct hr_worker *worker, enum hr_door door);
 
 /* Before the worker's first turn. False: *problem says why. */
-bool hr_worker_open_ways(struct hr_worker *worker, struct hr_problem *problem);
+bool hr_worker_open_transports(struct hr_worker *worker, struct hr_problem *problem);
 
 /* The ways to other nodes open last, and close first: a packet that came would wake a handle that is closing. A worker
  * goes when its process does. */
-void hr_worker_close_ways(struct hr_worker *worker);
+void hr_worker_close_transports(struct hr_worker *worker);
 
 /* A hr_connections_peer; user is the worker. */
 bool hr_worker_on_peer(void *user, uint64_t way_back, struct hr_span params, struct hr_now now);
 
 /* What other workers wrote. Returns what the clock showed last. */
-struct hr_now hr_worker_take_letters(struct hr_worker *worker, struct hr_now now);
+struct hr_now hr_worker_take_messages(struct hr_worker *worker, struct hr_now now);
 
 /* What came by gossip. The other workers stand still. */
 void hr_worker_take_packets(struct hr_worker *worker, struct hr_now now);

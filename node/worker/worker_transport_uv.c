@@ -10,10 +10,10 @@
 
 #define CONNECT_EVERY_NS (100 * HR_NS_PER_MS)
 
-/* Among letters between workers: a packet of another node, as it came. */
+/* Among messages between workers: a packet of another node, as it came. */
 #define PACKET 0
 
-static_assert(HR_PACKET_BYTES_MAX + HR_CORE_LETTER_BYTES_MAX <= HR_WORKER_POOL_RING_BYTES / 2 - 16,
+static_assert(HR_PACKET_BYTES_MAX + HR_CORE_MESSAGE_BYTES_MAX <= HR_WORKER_POOL_RING_BYTES / 2 - 16,
               "a packet fits a ring");
 
 /* --- in --- */
@@ -27,7 +27,7 @@ static void on_gossip(void *user, struct hr_span packet)
     }
 }
 
-/* Of the two connections between two nodes one is used both ways (peer_uv.h). Whose it is, a letter of SWIM does not
+/* Of the two connections between two nodes one is used both ways (peer_uv.h). Whose it is, a message of SWIM does not
  * prove: anybody may have recorded it, and the envelope takes some of them again. */
 static bool uses_connection_of(const struct hr_worker *worker, uint32_t member, struct hr_span packet)
 {
@@ -50,16 +50,16 @@ static uint32_t receive(struct hr_worker *worker, uint64_t way_back, struct hr_s
 }
 
 /* Another node's connection may have come to any worker. What is for the node as a whole waits until all stand still;
- * and whoever sends nonsense leaves room for the workers' own letters. */
+ * and whoever sends nonsense leaves room for the workers' own messages. */
 static void pass_on(struct hr_worker *worker, uint64_t way_back, struct hr_span packet, struct hr_now now)
 {
-    struct hr_worker_pool *crew = worker->config.crew;
+    struct hr_worker_pool *pool = worker->config.pool;
     uint32_t number = worker->config.number;
     bool is_common;
     uint32_t to = hr_core_worker_for(worker->config.core, packet, &is_common);
     if (to != number) {
-        bool is_put = hr_worker_pool_has_room(crew, number, packet.bytes + HR_CORE_LETTER_BYTES_MAX) &&
-                      hr_worker_pool_put(crew, number, to, PACKET, packet);
+        bool is_put = hr_worker_pool_has_room(pool, number, packet.bytes + HR_CORE_MESSAGE_BYTES_MAX) &&
+                      hr_worker_pool_put(pool, number, to, PACKET, packet);
         worker->dropped += !is_put;
     } else if (is_common) {
         (void)hr_inbox_put(worker->inbox, packet);
@@ -76,7 +76,7 @@ bool hr_worker_on_peer(void *user, uint64_t way_back, struct hr_span params, str
     if (hr_unpack_peer(params, &packet) != HR_OK) {
         return hr_unpack_peer_listens(params);
     }
-    if (worker->config.crew == NULL) {
+    if (worker->config.pool == NULL) {
         (void)receive(worker, way_back, packet, now);
     } else {
         pass_on(worker, way_back, packet, now);
@@ -88,8 +88,8 @@ bool hr_worker_on_peer(void *user, uint64_t way_back, struct hr_span params, str
 static void on_peer_back(void *user, struct hr_span params)
 {
     struct hr_worker *worker = user;
-    if (worker->config.crew != NULL) {
-        hr_worker_pool_enter(worker->config.crew, worker->config.number);
+    if (worker->config.pool != NULL) {
+        hr_worker_pool_enter(worker->config.pool, worker->config.number);
     }
     if (worker->phase < HR_WORKER_SAVING) { /* nothing is read from then on */
         (void)hr_worker_on_peer(worker, 0, params, hr_clock_now(worker->config.clock));
@@ -125,19 +125,19 @@ void hr_worker_take_packets(struct hr_worker *worker, struct hr_now now)
     note_doubts(worker);
 }
 
-/* A letter says when it was written, and is not looked at before: the clock is read when it is there. */
-struct hr_now hr_worker_take_letters(struct hr_worker *worker, struct hr_now now)
+/* A message says when it was written, and is not looked at before: the clock is read when it is there. */
+struct hr_now hr_worker_take_messages(struct hr_worker *worker, struct hr_now now)
 {
     uint32_t from;
     uint8_t kind;
     struct hr_span body;
-    while (worker->config.crew != NULL &&
-           hr_worker_pool_next(worker->config.crew, worker->config.number, &from, &kind, &body)) {
+    while (worker->config.pool != NULL &&
+           hr_worker_pool_next(worker->config.pool, worker->config.number, &from, &kind, &body)) {
         now = hr_clock_now(worker->config.clock);
         if (kind == PACKET) {
             pass_on(worker, 0, body, now);
         } else {
-            hr_core_receive_letter(worker->config.core, from, (enum hr_peer_message_kind)kind, body, now);
+            hr_core_receive_message(worker->config.core, from, (enum hr_peer_message_kind)kind, body, now);
         }
     }
     return now;
@@ -158,9 +158,9 @@ static const struct hr_tls_context *tls_for(void *user, uint32_t member)
 static void send_packet(struct hr_worker *worker, const struct hr_packet *packet, struct hr_now now)
 {
     if (packet->is_inside) {
-        (void)hr_worker_pool_put(worker->config.crew, worker->config.number, packet->member, (uint8_t)packet->kind,
+        (void)hr_worker_pool_put(worker->config.pool, worker->config.number, packet->member, (uint8_t)packet->kind,
                                  packet->bytes); /* room was seen to */
-    } else if (packet->lane == HR_LANE_PEER) {
+    } else if (packet->channel == HR_CHANNEL_PEER) {
         (void)hr_peers_put(worker->peers, packet->member, packet->address, packet->bytes, now);
     } else if (worker->gossip != NULL) {
         (void)hr_gossip_send(worker->gossip, packet->address, packet->bytes);
@@ -188,11 +188,11 @@ static void connect_ahead(struct hr_worker *worker, struct hr_now now)
 
 static void send_packets(struct hr_worker *worker, struct hr_now now)
 {
-    struct hr_worker_pool *crew = worker->config.crew;
+    struct hr_worker_pool *pool = worker->config.pool;
     uint32_t number = worker->config.number;
     struct hr_packet packet;
     worker->is_stalled = true;
-    while (worker->is_stalled && (crew == NULL || hr_worker_pool_has_room(crew, number, HR_CORE_LETTER_BYTES_MAX))) {
+    while (worker->is_stalled && (pool == NULL || hr_worker_pool_has_room(pool, number, HR_CORE_MESSAGE_BYTES_MAX))) {
         worker->is_stalled = hr_core_next_packet(worker->config.core, now, &packet);
         if (worker->is_stalled) {
             send_packet(worker, &packet, now);
@@ -204,21 +204,21 @@ static void send_packets(struct hr_worker *worker, struct hr_now now)
     if (worker->peers != NULL && now.steady >= worker->connect_at) {
         connect_ahead(worker, now);
     }
-    if (crew != NULL) {
-        hr_worker_pool_publish(crew, number);
+    if (pool != NULL) {
+        hr_worker_pool_publish(pool, number);
     }
 }
 
-/* The last letters leave with the turn in which FLUSHING begins. */
+/* The last messages leave with the turn in which FLUSHING begins. */
 void hr_worker_write_out(struct hr_worker *worker, struct hr_now now)
 {
-    if (worker->is_silent || (worker->config.crew == NULL && worker->peers == NULL)) {
+    if (worker->is_silent || (worker->config.pool == NULL && worker->peers == NULL)) {
         return;
     }
     send_packets(worker, now);
-    if (worker->config.crew != NULL && worker->phase >= HR_WORKER_FLUSHING) {
+    if (worker->config.pool != NULL && worker->phase >= HR_WORKER_FLUSHING) {
         worker->is_silent = true;
-        hr_worker_pool_reach(worker->config.crew, HR_WORKER_POOL_SILENT);
+        hr_worker_pool_reach(worker->config.pool, HR_WORKER_POOL_SILENT);
     }
 }
 
@@ -252,7 +252,7 @@ bool hr_worker_expects_answer(struct hr_worker *worker, hr_ns now)
 
 /* --- opening, closing and counting --- */
 
-void hr_worker_close_ways(struct hr_worker *worker)
+void hr_worker_close_transports(struct hr_worker *worker)
 {
     hr_gossip_leave(worker->gossip);
     worker->gossip = NULL;
@@ -261,7 +261,7 @@ void hr_worker_close_ways(struct hr_worker *worker)
     }
 }
 
-bool hr_worker_open_ways(struct hr_worker *worker, struct hr_problem *problem)
+bool hr_worker_open_transports(struct hr_worker *worker, struct hr_problem *problem)
 {
     struct hr_gossip_config gossip = worker->config.gossip;
     struct hr_gossip_problem why = {"out of memory"};

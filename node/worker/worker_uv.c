@@ -86,16 +86,17 @@ void hr_worker_end_answer(struct hr_worker *worker, const struct hr_call *call, 
 
 /* --- other workers of this node --- */
 
-/* Who sleeps is not woken for an errand: it is done in that one's core meanwhile. The clock is read when that is
- * entered, as whoever was at work there may have had a later time than this turn. Returns what it showed last. */
-static struct hr_now run_errands(struct hr_worker *worker, struct hr_now now)
+/* Who sleeps is not woken for a cross-shard request: it is done in that one's core meanwhile. The clock is read when
+ * that is entered, as whoever was at work there may have had a later time than this turn. Returns what it showed last.
+ */
+static struct hr_now run_cross_requests(struct hr_worker *worker, struct hr_now now)
 {
     struct hr_core *core = worker->config.core;
-    bool may_visit = worker->config.crew != NULL && !worker->is_silent;
+    bool may_visit = worker->config.pool != NULL && !worker->is_silent;
     for (uint32_t host = 0; may_visit && hr_core_has_cross_request(core, &host); host++) {
-        if (hr_worker_pool_visit(worker->config.crew, host)) {
+        if (hr_worker_pool_visit(worker->config.pool, host)) {
             now = hr_clock_now(worker->config.clock);
-            hr_worker_pool_end_visit(worker->config.crew, host, hr_core_visit(core, host, now));
+            hr_worker_pool_end_visit(worker->config.pool, host, hr_core_visit(core, host, now));
         }
     }
     return now;
@@ -104,14 +105,14 @@ static struct hr_now run_errands(struct hr_worker *worker, struct hr_now now)
 static void yield(void *user)
 {
     struct hr_worker *worker = user;
-    hr_worker_pool_enter(worker->config.crew, worker->config.number);
+    hr_worker_pool_enter(worker->config.pool, worker->config.number);
 }
 
 /* Do others rely on what this worker does? The first one acts for all in what concerns the region; and what each saves
  * last, the first one may be reading for the standbys. */
 static bool is_for_all(const struct hr_worker *worker)
 {
-    return worker->config.crew != NULL && worker->config.has_peers &&
+    return worker->config.pool != NULL && worker->config.has_peers &&
            (worker->config.number == 0 || worker->phase >= HR_WORKER_SAVING);
 }
 
@@ -121,14 +122,14 @@ static struct hr_now stop_others(struct hr_worker *worker, struct hr_now now)
     if (!is_for_all(worker)) {
         return now;
     }
-    hr_worker_pool_stop(worker->config.crew, worker->config.number);
+    hr_worker_pool_stop(worker->config.pool, worker->config.number);
     return hr_clock_now(worker->config.clock);
 }
 
 static void let_others_go(struct hr_worker *worker)
 {
     if (is_for_all(worker)) {
-        hr_worker_pool_go(worker->config.crew, worker->config.number);
+        hr_worker_pool_go(worker->config.pool, worker->config.number);
     }
 }
 
@@ -136,21 +137,21 @@ static void let_others_go(struct hr_worker *worker)
  * settled too then. */
 static bool has_answered(struct hr_worker *worker)
 {
-    struct hr_worker_pool *crew = worker->config.crew;
-    if (crew == NULL) {
+    struct hr_worker_pool *pool = worker->config.pool;
+    if (pool == NULL) {
         return worker->waiting == 0;
     }
     if (worker->waiting == 0 && !worker->has_answered) {
         worker->has_answered = true;
-        hr_worker_pool_reach(crew, HR_WORKER_POOL_ANSWERED);
+        hr_worker_pool_reach(pool, HR_WORKER_POOL_ANSWERED);
     }
-    return hr_worker_pool_have_reached(crew, HR_WORKER_POOL_ANSWERED) &&
+    return hr_worker_pool_have_reached(pool, HR_WORKER_POOL_ANSWERED) &&
            hr_holds_open_count(hr_core_holds(worker->config.core)) == 0;
 }
 
 static bool are_all_silent(const struct hr_worker *worker)
 {
-    return worker->config.crew == NULL || hr_worker_pool_have_reached(worker->config.crew, HR_WORKER_POOL_SILENT);
+    return worker->config.pool == NULL || hr_worker_pool_have_reached(worker->config.pool, HR_WORKER_POOL_SILENT);
 }
 
 /* --- the store --- */
@@ -279,11 +280,11 @@ void hr_worker_on_handle_closed(uv_handle_t *handle)
 static void close_handles(struct hr_worker *worker)
 {
     close_mailbox(&worker->mailbox);
-    if (worker->config.crew != NULL && !worker->is_abandoned) {
-        hr_worker_pool_part(worker->config.crew, worker->config.number);
+    if (worker->config.pool != NULL && !worker->is_abandoned) {
+        hr_worker_pool_part(worker->config.pool, worker->config.number);
     }
     uv_close((uv_handle_t *)&worker->turn, hr_worker_on_handle_closed);
-    uv_close((uv_handle_t *)&worker->restless, hr_worker_on_handle_closed);
+    uv_close((uv_handle_t *)&worker->busy_poll, hr_worker_on_handle_closed);
     uv_close((uv_handle_t *)&worker->timer, hr_worker_on_handle_closed);
     uv_close((uv_handle_t *)&worker->wake, hr_worker_on_handle_closed);
 }
@@ -323,8 +324,8 @@ static void enter_phase(struct hr_worker *worker, enum hr_worker_phase phase, st
     } else if (phase == HR_WORKER_FAREWELL) {
         worker->phase_ends_at = now.steady + (worker->gossip == NULL ? 0 : HR_FAREWELL_NS);
     } else if (phase == HR_WORKER_ANSWERING) {
-        if (worker->config.crew != NULL) { /* the others served on until now */
-            hr_worker_pool_drain(worker->config.crew);
+        if (worker->config.pool != NULL) { /* the others served on until now */
+            hr_worker_pool_drain(worker->config.pool);
         }
         hr_worker_close_doors(worker);
         hr_worker_close_listener(worker, HR_DOOR_RPC);
@@ -335,7 +336,7 @@ static void enter_phase(struct hr_worker *worker, enum hr_worker_phase phase, st
     } else if (phase == HR_WORKER_FLUSHING) {
         hr_worker_close_listener(worker, HR_DOOR_OPERATOR);
         hr_connections_end_all(worker->connections, now);
-        hr_worker_close_ways(worker);
+        hr_worker_close_transports(worker);
     } else if (phase == HR_WORKER_CLOSING) {
         close_handles(worker);
     }
@@ -414,17 +415,17 @@ static void on_wake(uv_async_t *wake)
     }
 }
 
-static void on_restless(uv_idle_t *restless)
+static void on_busy_poll(uv_idle_t *busy_poll)
 {
-    (void)restless;
+    (void)busy_poll;
 }
 
-static void set_restless(struct hr_worker *worker, bool is_restless)
+static void set_busy_polling(struct hr_worker *worker, bool is_busy_polling)
 {
-    if (is_restless) {
-        (void)uv_idle_start(&worker->restless, on_restless); /* fails only without a callback */
+    if (is_busy_polling) {
+        (void)uv_idle_start(&worker->busy_poll, on_busy_poll); /* fails only without a callback */
     } else {
-        (void)uv_idle_stop(&worker->restless); /* it never fails */
+        (void)uv_idle_stop(&worker->busy_poll); /* it never fails */
     }
 }
 
@@ -447,10 +448,10 @@ static void set_timer(struct hr_worker *worker, hr_ns now)
 
 static void take_turn(struct hr_worker *worker)
 {
-    if (worker->config.crew != NULL && hr_worker_pool_is_draining(worker->config.crew)) {
+    if (worker->config.pool != NULL && hr_worker_pool_is_draining(worker->config.pool)) {
         hr_worker_drain(worker);
     }
-    struct hr_now now = take_events(worker, hr_worker_take_letters(worker, hr_clock_now(worker->config.clock)));
+    struct hr_now now = take_events(worker, hr_worker_take_messages(worker, hr_clock_now(worker->config.clock)));
     if (worker->config.turn != NULL && worker->phase < HR_WORKER_SAVING) {
         worker->config.turn(worker->config.user, now);
     }
@@ -458,7 +459,7 @@ static void take_turn(struct hr_worker *worker)
         hr_worker_start_doors(worker, now.steady);
     }
     do {
-        now = run_errands(worker, now);
+        now = run_cross_requests(worker, now);
         deliver_answers(worker, now);
     } while (hr_connections_resume(worker->connections, now));
     hr_connections_turn(worker->connections, now);
@@ -470,7 +471,7 @@ static void take_turn(struct hr_worker *worker)
         hr_worker_write_out(worker, now);
     }
     if (worker->phase < HR_WORKER_CLOSING) {
-        set_restless(worker, holds_packets || hr_worker_expects_answer(worker, now.steady));
+        set_busy_polling(worker, holds_packets || hr_worker_expects_answer(worker, now.steady));
         set_timer(worker, now.steady);
     }
 }
@@ -487,27 +488,27 @@ static void sleep_apart(const struct hr_worker *worker)
     struct pollfd events = {.fd = uv_backend_fd(loop), .events = POLLIN};
     uv_update_time(loop);
     int timeout_ms = uv_backend_timeout(loop);
-    if (timeout_ms != 0 && hr_worker_pool_rest(worker->config.crew, worker->config.number)) {
+    if (timeout_ms != 0 && hr_worker_pool_rest(worker->config.pool, worker->config.number)) {
         (void)poll(&events, 1, timeout_ms); /* whatever it says, the loop looks again */
     }
-    hr_worker_pool_enter(worker->config.crew, worker->config.number);
+    hr_worker_pool_enter(worker->config.pool, worker->config.number);
 }
 
 void hr_worker_run(struct hr_worker *worker)
 {
     uv_loop_t *loop = worker->config.loop;
-    if (worker->config.crew == NULL) {
+    if (worker->config.pool == NULL) {
         (void)uv_run(loop, UV_RUN_DEFAULT);
         return;
     }
-    hr_worker_pool_enter(worker->config.crew, worker->config.number);
+    hr_worker_pool_enter(worker->config.pool, worker->config.number);
     while (uv_run(loop, UV_RUN_NOWAIT) != 0) {
         if (worker->phase < HR_WORKER_CLOSING) {
             take_turn(worker);
         }
         sleep_apart(worker);
     }
-    hr_worker_pool_leave(worker->config.crew, worker->config.number);
+    hr_worker_pool_leave(worker->config.pool, worker->config.number);
 }
 
 /* --- the start --- */
@@ -531,13 +532,13 @@ static bool open_handles(struct hr_worker *worker)
     }
     (void)uv_timer_init(loop, &worker->timer); /* these three never fail: they take nothing from the system */
     (void)uv_prepare_init(loop, &worker->turn);
-    (void)uv_idle_init(loop, &worker->restless);
+    (void)uv_idle_init(loop, &worker->busy_poll);
     worker->handles = 4;
     worker->wake.data = worker;
     worker->timer.data = worker;
     worker->turn.data = worker;
-    worker->restless.data = worker;
-    if (worker->config.crew == NULL) {                  /* else hr_worker_run takes the turns */
+    worker->busy_poll.data = worker;
+    if (worker->config.pool == NULL) {                  /* else hr_worker_run takes the turns */
         (void)uv_prepare_start(&worker->turn, on_turn); /* fails only without a callback */
     }
     worker->mailbox.is_open = true;
@@ -580,12 +581,12 @@ static struct hr_worker *new_worker(const struct hr_worker_config *config)
                                                       .clock = config->clock,
                                                       .connections_max = config->connections_max,
                                                       .session = config->session,
-                                                      .stencil = hr_core_template(config->core),
+                                                      .template = hr_core_template(config->core),
                                                       .partial_bytes_max = config->partial_bytes_max,
                                                       .serve = serve,
                                                       .prepare = prepare,
                                                       .admit = admit,
-                                                      .yield = config->crew != NULL ? yield : NULL,
+                                                      .yield = config->pool != NULL ? yield : NULL,
                                                       .peer = config->has_peers ? hr_worker_on_peer : NULL,
                                                       .page = page,
                                                       .user = worker,
@@ -616,12 +617,12 @@ enum hr_err hr_worker_open(const struct hr_worker_config *config, struct hr_work
         hr_listener_explain(ret_problem, &config->listen, "out of memory or descriptors");
         return HR_E_MEMORY;
     }
-    if (!hr_worker_open_listeners(worker, ret_problem) || !hr_worker_open_ways(worker, ret_problem)) {
+    if (!hr_worker_open_listeners(worker, ret_problem) || !hr_worker_open_transports(worker, ret_problem)) {
         abandon(worker);
         return HR_E_IO;
     }
-    if (config->crew != NULL) {
-        hr_worker_pool_join(config->crew, config->number, &worker->wake);
+    if (config->pool != NULL) {
+        hr_worker_pool_join(config->pool, config->number, &worker->wake);
     }
     *ret_worker = worker;
     return HR_OK;

@@ -6,7 +6,7 @@
  * callbacks (connection_uv.h), and packets of the region's nodes taken there.
  *
  * A node has one or more workers, each with a loop, a core and a thread of its own; they share the clock, and the
- * store, whose tickets carry the worker's number. Several write each other letters (worker_pool_uv.h), at the end of
+ * store, whose tickets carry the worker's number. Several write each other messages (worker_pool_uv.h), at the end of
  * each turn, and drain together: each serves the others until all have answered their clients.
  *
  * Thread: the loop's, but for hr_worker_persisted. Memory: heap. The process ignores SIGPIPE. */
@@ -62,13 +62,13 @@ typedef void hr_worker_turn(void *user, struct hr_now now);
 typedef void hr_worker_stopped(void *user);
 
 struct hr_worker_config {
-    uv_loop_t *loop;      /* the caller runs it, by hr_worker_run where there is a crew */
+    uv_loop_t *loop;      /* the caller runs it, by hr_worker_run where there is a worker pool */
     struct hr_core *core; /* with its limits and what was restored; this and the next two are borrowed for life */
     const struct hr_clock *clock;
     struct hr_store *store;         /* NULL: nothing is saved */
     uint16_t number;                /* among the node's workers */
     bool shares_port;               /* other workers listen on the same port: SO_REUSEPORT */
-    struct hr_worker_pool *crew;    /* of all of them; NULL: it is alone */
+    struct hr_worker_pool *pool;    /* of all of them; NULL: it is alone */
     struct hr_address listen;       /* a name is looked up, which may take a while; port 0: any that is free */
     const struct hr_doors *doors;   /* the other listeners, and access to all; borrowed for life. NULL: the RPC alone */
     const struct hr_worker *first;  /* whose ports it listens on; NULL: those of the addresses */

@@ -18,10 +18,10 @@
 HR_MUST enum hr_err hr_adjustment_carry_out(struct hr_holds *holds, uint64_t coordinator, struct hr_now now);
 
 /* As the coordinator: notes the counters whose owners are done, before an attempt ends. */
-void hr_adjustment_note_done(struct hr_coordinator *lead);
+void hr_adjustment_note_done(struct hr_coordinator *coordinator);
 
 /* Deals with the counters that were not reached, and returns the outcome that the caller gets instead of `outcome`. */
-enum hr_coordinator_outcome hr_adjustment_finish(struct hr_holds *holds, struct hr_coordinator *lead,
+enum hr_coordinator_outcome hr_adjustment_finish(struct hr_holds *holds, struct hr_coordinator *coordinator,
                                                  enum hr_coordinator_outcome outcome, struct hr_now now);
 
 #endif

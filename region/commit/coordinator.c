@@ -15,58 +15,58 @@
 /* Who does not answer is silent only if it had most of the time: it was asked before one part of so many was gone. */
 #define LATE_PARTS 4
 
-/* A letter that was not answered is sent again. */
+/* A message that was not answered is sent again. */
 #define RESEND_NS (5 * HR_NS_PER_MS)
 
 /* --- entries --- */
 
 /* A serial says in which entry it is. */
-static void begin_attempt(const struct hr_holds *holds, struct hr_coordinator *lead)
+static void begin_attempt(const struct hr_holds *holds, struct hr_coordinator *coordinator)
 {
-    uint64_t index = (uint64_t)(lead - holds->leads);
-    lead->state = HR_COORDINATOR_PAUSED;
-    lead->serial = ++lead->generation * holds->config.leads_max + index;
-    lead->owner_count = 0;
-    lead->is_degraded = false;
-    lead->delay_ms = 0;
-    lead->asked_at = INT64_MAX;
+    uint64_t index = (uint64_t)(coordinator - holds->coordinators);
+    coordinator->state = HR_COORDINATOR_PAUSED;
+    coordinator->serial = ++coordinator->generation * holds->config.coordinators_max + index;
+    coordinator->owner_count = 0;
+    coordinator->is_degraded = false;
+    coordinator->delay_ms = 0;
+    coordinator->asked_at = INT64_MAX;
 }
 
-static struct hr_coordinator *new_lead(struct hr_holds *holds)
+static struct hr_coordinator *new_coordinator(struct hr_holds *holds)
 {
-    uint32_t index = holds->lead_free;
+    uint32_t index = holds->coordinator_free;
     if (index != HR_NO_ENTRY) {
-        holds->lead_free = holds->leads[index].next;
-    } else if (holds->lead_fresh < holds->config.leads_max) {
-        index = holds->lead_fresh++;
-        holds->leads[index].generation = holds->config.first_serial / holds->config.leads_max;
+        holds->coordinator_free = holds->coordinators[index].next;
+    } else if (holds->coordinator_fresh < holds->config.coordinators_max) {
+        index = holds->coordinator_fresh++;
+        holds->coordinators[index].generation = holds->config.first_serial / holds->config.coordinators_max;
     } else {
         return NULL;
     }
-    struct hr_coordinator *lead = &holds->leads[index];
-    uint64_t generation = lead->generation;
-    memset(lead, 0, offsetof(struct hr_coordinator, owners)); /* what is counted is written when it is */
-    lead->generation = generation;
-    begin_attempt(holds, lead);
-    hr_active_add(&holds->active_leads, index, &lead->place);
-    return lead;
+    struct hr_coordinator *coordinator = &holds->coordinators[index];
+    uint64_t generation = coordinator->generation;
+    memset(coordinator, 0, offsetof(struct hr_coordinator, owners)); /* what is counted is written when it is */
+    coordinator->generation = generation;
+    begin_attempt(holds, coordinator);
+    hr_active_add(&holds->active_coordinators, index, &coordinator->place);
+    return coordinator;
 }
 
-static void free_lead(struct hr_holds *holds, struct hr_coordinator *lead)
+static void free_coordinator(struct hr_holds *holds, struct hr_coordinator *coordinator)
 {
-    struct hr_active *active = &holds->active_leads;
+    struct hr_active *active = &holds->active_coordinators;
     uint32_t last = active->indices[--active->count];
-    active->indices[lead->place] = last;
-    holds->leads[last].place = lead->place;
-    lead->state = HR_COORDINATOR_FREE;
-    lead->next = holds->lead_free;
-    holds->lead_free = (uint32_t)(lead - holds->leads);
+    active->indices[coordinator->place] = last;
+    holds->coordinators[last].place = coordinator->place;
+    coordinator->state = HR_COORDINATOR_FREE;
+    coordinator->next = holds->coordinator_free;
+    holds->coordinator_free = (uint32_t)(coordinator - holds->coordinators);
 }
 
 static struct hr_coordinator *find_asking(const struct hr_holds *holds, uint64_t serial)
 {
-    struct hr_coordinator *lead = &holds->leads[serial % holds->config.leads_max];
-    return lead->state == HR_COORDINATOR_ASKING && lead->serial == serial ? lead : NULL;
+    struct hr_coordinator *coordinator = &holds->coordinators[serial % holds->config.coordinators_max];
+    return coordinator->state == HR_COORDINATOR_ASKING && coordinator->serial == serial ? coordinator : NULL;
 }
 
 /* --- settling --- */
@@ -78,14 +78,14 @@ static bool may_hold(const struct hr_coordinator_owner *owner)
 }
 
 /* Tells all owners what becomes of what they hold. An adjustment that was not answered is called off. */
-static void settle(struct hr_holds *holds, const struct hr_coordinator *lead, enum hr_settle_verb verb,
+static void settle(struct hr_holds *holds, const struct hr_coordinator *coordinator, enum hr_settle_verb verb,
                    struct hr_now now)
 {
-    bool commits = verb == HR_SETTLE_COMMIT, adjusts = hr_hold_verb_adjusts(lead->request.verb);
-    for (uint32_t i = 0; i < lead->owner_count; i++) {
-        const struct hr_coordinator_owner *owner = &lead->owners[i];
+    bool commits = verb == HR_SETTLE_COMMIT, adjusts = hr_hold_verb_adjusts(coordinator->request.verb);
+    for (uint32_t i = 0; i < coordinator->owner_count; i++) {
+        const struct hr_coordinator_owner *owner = &coordinator->owners[i];
         bool keeps = commits && owner->has_answered && !owner->is_silent;
-        const struct hr_wire_settle settle = {lead->serial, commits && !keeps ? HR_SETTLE_GIVE_BACK : verb,
+        const struct hr_wire_settle settle = {coordinator->serial, commits && !keeps ? HR_SETTLE_GIVE_BACK : verb,
                                               owner->is_asked_again};
         if (adjusts ? !owner->is_asked || owner->has_answered : !owner->takes || !may_hold(owner)) {
             continue;
@@ -95,18 +95,18 @@ static void settle(struct hr_holds *holds, const struct hr_coordinator *lead, en
             continue;
         }
         if (!keeps) {
-            hr_recent_add(&holds->returned, owner->member, lead->serial, 0);
+            hr_recent_add(&holds->returned, owner->member, coordinator->serial, 0);
         }
         hr_holds_post_settle(holds, owner->member, &settle);
     }
-    if (lead->is_falling_back) {
-        hr_unavailable_settle(holds, lead, commits, now);
+    if (coordinator->is_falling_back) {
+        hr_unavailable_settle(holds, coordinator, commits, now);
     }
 }
 
-static enum hr_settle_verb denial_verb(struct hr_holds *holds, const struct hr_coordinator *lead)
+static enum hr_settle_verb denial_verb(struct hr_holds *holds, const struct hr_coordinator *coordinator)
 {
-    bool is_counted = lead->counts_denial && !lead->is_denied_by_rule && !hr_holds_has_old_member(holds);
+    bool is_counted = coordinator->counts_denial && !coordinator->is_denied_by_rule && !hr_holds_has_old_member(holds);
     return is_counted ? HR_SETTLE_DENIED : HR_SETTLE_GIVE_BACK;
 }
 
@@ -130,76 +130,80 @@ void hr_coordinator_asked(struct hr_holds *holds, uint64_t from, uint64_t serial
 /* --- telling the caller --- */
 
 /* Settles it, and queues it for its caller. */
-static void tell(struct hr_holds *holds, struct hr_coordinator *lead, enum hr_coordinator_outcome outcome,
+static void tell(struct hr_holds *holds, struct hr_coordinator *coordinator, enum hr_coordinator_outcome outcome,
                  struct hr_now now)
 {
-    uint32_t number = (uint32_t)(lead - holds->leads) + 1;
-    lead->state = HR_COORDINATOR_TOLD; /* before its holds are settled: others that wait for them may go on at once */
-    lead->outcome =
-        hr_hold_verb_adjusts(lead->request.verb) ? hr_adjustment_finish(holds, lead, outcome, now) : outcome;
-    hr_coordinator_settle_blocks(holds, lead, outcome == HR_COORDINATOR_ALLOWED, now.steady);
-    settle(holds, lead,
+    uint32_t number = (uint32_t)(coordinator - holds->coordinators) + 1;
+    coordinator->state =
+        HR_COORDINATOR_TOLD; /* before its holds are settled: others that wait for them may go on at once */
+    coordinator->outcome = hr_hold_verb_adjusts(coordinator->request.verb)
+                               ? hr_adjustment_finish(holds, coordinator, outcome, now)
+                               : outcome;
+    hr_coordinator_settle_blocks(holds, coordinator, outcome == HR_COORDINATOR_ALLOWED, now.steady);
+    settle(holds, coordinator,
            outcome == HR_COORDINATOR_ALLOWED  ? HR_SETTLE_COMMIT
-           : outcome == HR_COORDINATOR_DENIED ? denial_verb(holds, lead)
+           : outcome == HR_COORDINATOR_DENIED ? denial_verb(holds, coordinator)
                                               : HR_SETTLE_GIVE_BACK,
            now);
-    hr_undo_log_drop(&holds->takings, &lead->shares);
-    lead->next = 0;
+    hr_undo_log_drop(&holds->undo_log, &coordinator->shares);
+    coordinator->next = 0;
     if (holds->queue_tail == 0) {
         holds->queue_head = number;
     } else {
-        holds->leads[holds->queue_tail - 1].next = number;
+        holds->coordinators[holds->queue_tail - 1].next = number;
     }
     holds->queue_tail = number;
 }
 
-static void fail(struct hr_holds *holds, struct hr_coordinator *lead, enum hr_code code, const char *words,
+static void fail(struct hr_holds *holds, struct hr_coordinator *coordinator, enum hr_code code, const char *words,
                  struct hr_now now)
 {
-    lead->code = code;
-    lead->words = words;
-    tell(holds, lead, HR_COORDINATOR_FAULT, now);
+    coordinator->code = code;
+    coordinator->words = words;
+    tell(holds, coordinator, HR_COORDINATOR_FAULT, now);
 }
 
 /* --- which counters --- */
 
-static bool is_up_to_date(const struct hr_holds *holds, const struct hr_coordinator *lead)
+static bool is_up_to_date(const struct hr_holds *holds, const struct hr_coordinator *coordinator)
 {
-    return lead->limits == hr_limiter_generation(holds->config.limiter);
+    return coordinator->limits == hr_limiter_generation(holds->config.limiter);
 }
 
-static void note_touches(const struct hr_holds *holds, struct hr_coordinator *lead, const struct hr_touches *touches)
+static void note_touches(const struct hr_holds *holds, struct hr_coordinator *coordinator,
+                         const struct hr_touches *touches)
 {
-    lead->limits = hr_limiter_generation(holds->config.limiter);
-    lead->counter_count = touches->count;
-    lead->required_by = touches->required_by;
-    lead->counts_denial = false;
+    coordinator->limits = hr_limiter_generation(holds->config.limiter);
+    coordinator->counter_count = touches->count;
+    coordinator->required_by = touches->required_by;
+    coordinator->counts_denial = false;
     for (uint32_t i = 0; i < touches->count; i++) {
-        lead->counters[i].touch = touches->at[i];
-        lead->counters[i].is_done = lead->counters[i].has_row = false;
-        lead->counters[i].block_use = HR_BLOCK_UNUSED;
-        lead->counters[i].owner = lead->counters[i].asked = HR_COORDINATOR_NO_OWNER;
-        lead->counts_denial |= lead->request.verb == HR_HOLD_TAKE && hr_limit_counts_denial(touches->at[i].limit);
+        coordinator->counters[i].touch = touches->at[i];
+        coordinator->counters[i].is_done = coordinator->counters[i].has_row = false;
+        coordinator->counters[i].block_use = HR_BLOCK_UNUSED;
+        coordinator->counters[i].owner = coordinator->counters[i].asked = HR_COORDINATOR_NO_OWNER;
+        coordinator->counts_denial |=
+            coordinator->request.verb == HR_HOLD_TAKE && hr_limit_counts_denial(touches->at[i].limit);
     }
 }
 
 /* Finds what the request touches by the limits of now, into holds->touches: it is read again only where they have
  * changed. */
-static bool look_up(struct hr_holds *holds, const struct hr_coordinator *lead)
+static bool look_up(struct hr_holds *holds, const struct hr_coordinator *coordinator)
 {
     struct hr_fault fault;
-    enum hr_method method = hr_hold_verb_method(lead->request.verb);
-    if (!is_up_to_date(holds, lead)) {
-        bool is_read = hr_params_decode(method, lead->request.params, &holds->params, &fault);
+    enum hr_method method = hr_hold_verb_method(coordinator->request.verb);
+    if (!is_up_to_date(holds, coordinator)) {
+        bool is_read = hr_params_decode(method, coordinator->request.params, &holds->params, &fault);
         const struct hr_request request = hr_params_request(&holds->params, 0);
-        return is_read &&
-               hr_limiter_touches_for(holds->config.limiter, &request,
-                                      hr_method_adjustment(method, lead->request.status), &holds->touches) == HR_OK;
+        return is_read && hr_limiter_touches_for(holds->config.limiter, &request,
+                                                 hr_method_adjustment(method, coordinator->request.status),
+                                                 &holds->touches) == HR_OK;
     }
-    holds->touches.count = lead->counter_count;
-    holds->touches.required_by = lead->required_by;
-    for (uint32_t i = 0; i < lead->counter_count; i++) {
-        holds->touches.at[i] = lead->counters[i].touch;
+    holds->touches.count = coordinator->counter_count;
+    holds->touches.required_by = coordinator->required_by;
+    for (uint32_t i = 0; i < coordinator->counter_count; i++) {
+        holds->touches.at[i] = coordinator->counters[i].touch;
     }
     return true;
 }
@@ -207,19 +211,19 @@ static bool look_up(struct hr_holds *holds, const struct hr_coordinator *lead)
 /* --- when all have answered --- */
 
 /* Time is up, and nobody is known to be silent. A store is waited for; others' holds may stay for long. */
-static void give_up(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
+static void give_up(struct hr_holds *holds, struct hr_coordinator *coordinator, struct hr_now now)
 {
-    if (lead->was_held_up && !lead->awaits_store) {
-        fail(holds, lead, HR_CODE_UNAVAILABLE, "its counters wait for other requests", now);
+    if (coordinator->was_held_up && !coordinator->awaits_store) {
+        fail(holds, coordinator, HR_CODE_UNAVAILABLE, "its counters wait for other requests", now);
     } else {
-        tell(holds, lead, HR_COORDINATOR_MOVING, now);
+        tell(holds, coordinator, HR_COORDINATOR_MOVING, now);
     }
 }
 
-static bool has_result(const struct hr_coordinator *lead, enum hr_held_result result, enum hr_code *ret_code)
+static bool has_result(const struct hr_coordinator *coordinator, enum hr_held_result result, enum hr_code *ret_code)
 {
-    for (uint32_t i = 0; i < lead->owner_count; i++) {
-        const struct hr_coordinator_owner *owner = &lead->owners[i];
+    for (uint32_t i = 0; i < coordinator->owner_count; i++) {
+        const struct hr_coordinator_owner *owner = &coordinator->owners[i];
         if (owner->has_answered && !owner->is_silent && owner->result == result) {
             *ret_code = owner->code;
             return true;
@@ -228,71 +232,71 @@ static bool has_result(const struct hr_coordinator *lead, enum hr_held_result re
     return false;
 }
 
-static bool is_denied(const struct hr_coordinator *lead)
+static bool is_denied(const struct hr_coordinator *coordinator)
 {
     enum hr_code code;
-    return lead->is_denied || has_result(lead, HR_HELD_NO, &code);
+    return coordinator->is_denied || has_result(coordinator, HR_HELD_NO, &code);
 }
 
 /* Then the verdict stands: starting again would book it a second time. */
-static bool is_denial_booked(const struct hr_coordinator *lead)
+static bool is_denial_booked(const struct hr_coordinator *coordinator)
 {
-    return lead->counts_denial && is_denied(lead);
+    return coordinator->counts_denial && is_denied(coordinator);
 }
 
 /* Owners that have answered with rows keep them, and are not asked again. */
-static void keep_denial(struct hr_coordinator *lead)
+static void keep_denial(struct hr_coordinator *coordinator)
 {
-    lead->is_denied = true;
-    for (uint32_t i = 0; i < lead->counter_count; i++) {
-        lead->counters[i].is_done = lead->counters[i].has_row;
+    coordinator->is_denied = true;
+    for (uint32_t i = 0; i < coordinator->counter_count; i++) {
+        coordinator->counters[i].is_done = coordinator->counters[i].has_row;
     }
 }
 
 /* The same request once more, a little later. */
-static bool retry(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
+static bool retry(struct hr_holds *holds, struct hr_coordinator *coordinator, struct hr_now now)
 {
-    hr_ns resume_at = now.steady + RETRY_NS + (hr_ns)(lead->serial * 0x9e3779b9U % (uint64_t)RETRY_SPREAD_NS);
-    if (resume_at >= lead->request.deadline) {
+    hr_ns resume_at = now.steady + RETRY_NS + (hr_ns)(coordinator->serial * 0x9e3779b9U % (uint64_t)RETRY_SPREAD_NS);
+    if (resume_at >= coordinator->request.deadline) {
         return false;
     }
-    lead->state = HR_COORDINATOR_PAUSED;
-    if (is_denial_booked(lead)) {
-        keep_denial(lead);
+    coordinator->state = HR_COORDINATOR_PAUSED;
+    if (is_denial_booked(coordinator)) {
+        keep_denial(coordinator);
     }
-    hr_adjustment_note_done(lead);
-    settle(holds, lead, lead->is_denied ? denial_verb(holds, lead) : HR_SETTLE_GIVE_BACK, now);
-    begin_attempt(holds, lead);
-    lead->resume_at = resume_at;
+    hr_adjustment_note_done(coordinator);
+    settle(holds, coordinator, coordinator->is_denied ? denial_verb(holds, coordinator) : HR_SETTLE_GIVE_BACK, now);
+    begin_attempt(holds, coordinator);
+    coordinator->resume_at = resume_at;
     hr_holds_wake_by(holds, resume_at);
     holds->counts.retried++;
     return true;
 }
 
 /* Its counters are decided without it. */
-static void do_without(struct hr_coordinator *lead, uint32_t owner)
+static void do_without(struct hr_coordinator *coordinator, uint32_t owner)
 {
-    lead->owners[owner].is_silent = true;
-    for (uint32_t i = 0; i < lead->counter_count; i++) {
-        struct hr_coordinator_counter *counter = &lead->counters[i];
+    coordinator->owners[owner].is_silent = true;
+    for (uint32_t i = 0; i < coordinator->counter_count; i++) {
+        struct hr_coordinator_counter *counter = &coordinator->counters[i];
         counter->owner = counter->owner == owner ? HR_COORDINATOR_NO_OWNER : counter->owner;
     }
 }
 
 /* Owners that to the last say they are none. */
-static void do_without_moved(struct hr_coordinator *lead)
+static void do_without_moved(struct hr_coordinator *coordinator)
 {
-    for (uint32_t i = 0; i < lead->owner_count; i++) {
-        if (lead->owners[i].has_answered && lead->owners[i].result == HR_HELD_MOVED) {
-            do_without(lead, i);
+    for (uint32_t i = 0; i < coordinator->owner_count; i++) {
+        if (coordinator->owners[i].has_answered && coordinator->owners[i].result == HR_HELD_MOVED) {
+            do_without(coordinator, i);
         }
     }
 }
 
-static bool has_all_owners(const struct hr_coordinator *lead)
+static bool has_all_owners(const struct hr_coordinator *coordinator)
 {
-    for (uint32_t i = 0; i < lead->counter_count; i++) {
-        if (lead->counters[i].owner == HR_COORDINATOR_NO_OWNER && !lead->counters[i].is_done) {
+    for (uint32_t i = 0; i < coordinator->counter_count; i++) {
+        if (coordinator->counters[i].owner == HR_COORDINATOR_NO_OWNER && !coordinator->counters[i].is_done) {
             return false;
         }
     }
@@ -300,11 +304,11 @@ static bool has_all_owners(const struct hr_coordinator *lead)
 }
 
 /* Does a require_limit rule forbid the fallback? A limit in shadow changes no verdict. */
-static bool lacks_required_owner(const struct hr_coordinator *lead)
+static bool lacks_required_owner(const struct hr_coordinator *coordinator)
 {
-    for (uint32_t i = 0; lead->required_by.bytes > 0 && i < lead->counter_count; i++) {
-        const struct hr_touch *touch = &lead->counters[i].touch;
-        if (lead->counters[i].owner == HR_COORDINATOR_NO_OWNER &&
+    for (uint32_t i = 0; coordinator->required_by.bytes > 0 && i < coordinator->counter_count; i++) {
+        const struct hr_touch *touch = &coordinator->counters[i].touch;
+        if (coordinator->counters[i].owner == HR_COORDINATOR_NO_OWNER &&
             hr_terms_mode(&touch->terms, touch->limit) == HR_ENFORCE) {
             return true;
         }
@@ -312,73 +316,74 @@ static bool lacks_required_owner(const struct hr_coordinator *lead)
     return false;
 }
 
-static void conclude_check(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
+static void conclude_check(struct hr_holds *holds, struct hr_coordinator *coordinator, struct hr_now now)
 {
-    bool admits = !is_denied(lead), has_owners = has_all_owners(lead);
+    bool admits = !is_denied(coordinator), has_owners = has_all_owners(coordinator);
     /* Who asked has gone on, or will ask again; or a block has ended. */
-    bool has_expired =
-        admits && (now.steady >= lead->request.expires_at || !hr_coordinator_has_blocks(holds, lead, now.steady));
-    if (has_expired || (!has_owners && !is_up_to_date(holds, lead))) { /* or limits that say something else have come */
-        tell(holds, lead, HR_COORDINATOR_MOVING, now);
-    } else if (admits && !has_owners && lacks_required_owner(lead)) {
-        lead->is_degraded = lead->is_denied_by_rule = true;
-        tell(holds, lead, HR_COORDINATOR_DENIED, now);
-    } else if (has_owners || !hr_unavailable_ask(holds, lead, admits, now.steady)) {
-        admits = has_owners ? admits : hr_unavailable_decide(holds, lead, admits, now);
-        tell(holds, lead, admits ? HR_COORDINATOR_ALLOWED : HR_COORDINATOR_DENIED, now);
+    bool has_expired = admits && (now.steady >= coordinator->request.expires_at ||
+                                  !hr_coordinator_has_blocks(holds, coordinator, now.steady));
+    if (has_expired ||
+        (!has_owners && !is_up_to_date(holds, coordinator))) { /* or limits that say something else have come */
+        tell(holds, coordinator, HR_COORDINATOR_MOVING, now);
+    } else if (admits && !has_owners && lacks_required_owner(coordinator)) {
+        coordinator->is_degraded = coordinator->is_denied_by_rule = true;
+        tell(holds, coordinator, HR_COORDINATOR_DENIED, now);
+    } else if (has_owners || !hr_unavailable_ask(holds, coordinator, admits, now.steady)) {
+        admits = has_owners ? admits : hr_unavailable_decide(holds, coordinator, admits, now);
+        tell(holds, coordinator, admits ? HR_COORDINATOR_ALLOWED : HR_COORDINATOR_DENIED, now);
     }
 }
 
-static void conclude(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
+static void conclude(struct hr_holds *holds, struct hr_coordinator *coordinator, struct hr_now now)
 {
     enum hr_code code = HR_CODE_UNAVAILABLE;
-    bool is_booked = is_denial_booked(lead);
-    if (!is_booked && has_result(lead, HR_HELD_FAULT, &code)) {
-        fail(holds, lead, code, "a node that owns one of its counters could not carry the request out", now);
+    bool is_booked = is_denial_booked(coordinator);
+    if (!is_booked && has_result(coordinator, HR_HELD_FAULT, &code)) {
+        fail(holds, coordinator, code, "a node that owns one of its counters could not carry the request out", now);
         return;
     }
-    bool is_held_up = has_result(lead, HR_HELD_RETRY, &code) || has_result(lead, HR_HELD_BUSY, &code);
-    lead->was_held_up |= is_held_up;
-    lead->awaits_store = is_held_up ? code == HR_CODE_UNAVAILABLE : lead->awaits_store;
-    bool has_moved = has_result(lead, HR_HELD_MOVED, &code);
-    if ((is_held_up || has_moved) && retry(holds, lead, now)) {
+    bool is_held_up = has_result(coordinator, HR_HELD_RETRY, &code) || has_result(coordinator, HR_HELD_BUSY, &code);
+    coordinator->was_held_up |= is_held_up;
+    coordinator->awaits_store = is_held_up ? code == HR_CODE_UNAVAILABLE : coordinator->awaits_store;
+    bool has_moved = has_result(coordinator, HR_HELD_MOVED, &code);
+    if ((is_held_up || has_moved) && retry(holds, coordinator, now)) {
         return;
     }
     if (is_held_up && !is_booked) {
-        give_up(holds, lead, now);
+        give_up(holds, coordinator, now);
         return;
     }
-    do_without_moved(lead);
-    if (hr_hold_verb_adjusts(lead->request.verb)) {
-        tell(holds, lead, HR_COORDINATOR_ADJUSTED, now);
+    do_without_moved(coordinator);
+    if (hr_hold_verb_adjusts(coordinator->request.verb)) {
+        tell(holds, coordinator, HR_COORDINATOR_ADJUSTED, now);
     } else {
-        conclude_check(holds, lead, now);
+        conclude_check(holds, coordinator, now);
     }
 }
 
 /* --- asking --- */
 
-static uint32_t owner_index(struct hr_coordinator *lead, uint64_t member)
+static uint32_t owner_index(struct hr_coordinator *coordinator, uint64_t member)
 {
-    for (uint32_t i = 0; i < lead->owner_count; i++) {
-        if (lead->owners[i].member == member) {
+    for (uint32_t i = 0; i < coordinator->owner_count; i++) {
+        if (coordinator->owners[i].member == member) {
             return i;
         }
     }
-    if (lead->owner_count == HR_HOLD_OWNERS_MAX) {
+    if (coordinator->owner_count == HR_HOLD_OWNERS_MAX) {
         return HR_NO_ENTRY;
     }
-    lead->owners[lead->owner_count] = (struct hr_coordinator_owner){.member = member};
-    return lead->owner_count++;
+    coordinator->owners[coordinator->owner_count] = (struct hr_coordinator_owner){.member = member};
+    return coordinator->owner_count++;
 }
 
 enum split { SPLIT_DONE, SPLIT_MOVING, SPLIT_TOO_MANY };
 
 /* Finds out who owns which of the touched counters. */
-static enum split split_by_owner(struct hr_holds *holds, struct hr_coordinator *lead, hr_ns now)
+static enum split split_by_owner(struct hr_holds *holds, struct hr_coordinator *coordinator, hr_ns now)
 {
-    for (uint32_t i = 0; i < lead->counter_count; i++) {
-        struct hr_coordinator_counter *counter = &lead->counters[i];
+    for (uint32_t i = 0; i < coordinator->counter_count; i++) {
+        struct hr_coordinator_counter *counter = &coordinator->counters[i];
         struct hr_place place = hr_place_of(&holds->config.places, counter->touch.counter, now);
         counter->owner = counter->asked = HR_COORDINATOR_NO_OWNER;
         counter->has_row &= counter->is_done;
@@ -389,12 +394,12 @@ static enum split split_by_owner(struct hr_holds *holds, struct hr_coordinator *
             return SPLIT_MOVING;
         }
         bool can_ask = place.kind == HR_PLACE_HERE ||
-                       (place.kind == HR_PLACE_AT && !hr_place_is_at_node_of(&place, lead->request.unanswered.member) &&
-                        place.member != 0);
+                       (place.kind == HR_PLACE_AT &&
+                        !hr_place_is_at_node_of(&place, coordinator->request.unanswered.member) && place.member != 0);
         if (!can_ask) {
             continue;
         }
-        uint32_t owner = owner_index(lead, place.kind == HR_PLACE_HERE ? hr_holds_self(holds) : place.member);
+        uint32_t owner = owner_index(coordinator, place.kind == HR_PLACE_HERE ? hr_holds_self(holds) : place.member);
         if (owner == HR_NO_ENTRY) {
             return SPLIT_TOO_MANY;
         }
@@ -404,163 +409,167 @@ static enum split split_by_owner(struct hr_holds *holds, struct hr_coordinator *
 }
 
 /* Writes into holds->wire what is asked of one owner. */
-static void fill_hold(struct hr_holds *holds, const struct hr_coordinator *lead, uint32_t owner, hr_ns now)
+static void fill_hold(struct hr_holds *holds, const struct hr_coordinator *coordinator, uint32_t owner, hr_ns now)
 {
     struct hr_wire_hold *hold = &holds->wire;
-    hr_ns left = lead->request.deadline > now ? lead->request.deadline - now : 0;
-    hold->serial = lead->serial;
-    hold->priority = lead->priority;
+    hr_ns left = coordinator->request.deadline > now ? coordinator->request.deadline - now : 0;
+    hold->serial = coordinator->serial;
+    hold->priority = coordinator->priority;
     hold->left_us = (uint32_t)(left / HR_NS_PER_US);
-    hold->verb = lead->request.verb == HR_HOLD_TAKE && !lead->owners[owner].takes ? HR_HOLD_DENIED : lead->request.verb;
-    hold->detail = lead->request.detail || lead->request.wants_values;
-    hold->cost = lead->request.cost;
-    hold->age_ms = lead->request.age_ms;
-    hold->status = lead->request.status;
+    hold->verb = coordinator->request.verb == HR_HOLD_TAKE && !coordinator->owners[owner].takes
+                     ? HR_HOLD_DENIED
+                     : coordinator->request.verb;
+    hold->detail = coordinator->request.detail || coordinator->request.wants_values;
+    hold->cost = coordinator->request.cost;
+    hold->age_ms = coordinator->request.age_ms;
+    hold->status = coordinator->request.status;
     hold->counter_count = 0;
-    for (uint32_t i = 0; i < lead->counter_count; i++) {
-        const struct hr_touch *touch = &lead->counters[i].touch;
-        if (lead->counters[i].owner == owner) {
+    for (uint32_t i = 0; i < coordinator->counter_count; i++) {
+        const struct hr_touch *touch = &coordinator->counters[i].touch;
+        if (coordinator->counters[i].owner == owner) {
             hold->counters[hold->counter_count++] = hr_touch_counter(touch);
         }
     }
 }
 
-static void post_hold(struct hr_holds *holds, const struct hr_coordinator *lead, uint32_t owner, hr_ns now)
+static void post_hold(struct hr_holds *holds, const struct hr_coordinator *coordinator, uint32_t owner, hr_ns now)
 {
-    struct hr_le_writer out = hr_le_writer_of(holds->letter, sizeof(holds->letter));
-    fill_hold(holds, lead, owner, now);
+    struct hr_le_writer out = hr_le_writer_of(holds->message, sizeof(holds->message));
+    fill_hold(holds, coordinator, owner, now);
     for (uint32_t i = 0; hr_holds_has_old_member(holds) && i < holds->wire.counter_count; i++) {
         holds->wire.counters[i].terms = (struct hr_terms){0}; /* it could not read them */
     }
     hr_wire_put_hold(&out, &holds->wire);
-    hr_holds_post(holds, lead->owners[owner].member, HR_PEER_MESSAGE_HOLD, &out);
+    hr_holds_post(holds, coordinator->owners[owner].member, HR_PEER_MESSAGE_HOLD, &out);
 }
 
-static void post_again(struct hr_holds *holds, struct hr_coordinator *lead, hr_ns now)
+static void post_again(struct hr_holds *holds, struct hr_coordinator *coordinator, hr_ns now)
 {
-    hr_ns backoff_ns = (now - lead->asked_at) / 4; /* a long deadline must not flood a busy owner */
-    lead->resend_at = now + (backoff_ns > RESEND_NS ? backoff_ns : RESEND_NS);
-    for (uint32_t i = 0; i < lead->owner_count; i++) {
-        struct hr_coordinator_owner *owner = &lead->owners[i];
+    hr_ns backoff_ns = (now - coordinator->asked_at) / 4; /* a long deadline must not flood a busy owner */
+    coordinator->resend_at = now + (backoff_ns > RESEND_NS ? backoff_ns : RESEND_NS);
+    for (uint32_t i = 0; i < coordinator->owner_count; i++) {
+        struct hr_coordinator_owner *owner = &coordinator->owners[i];
         if (owner->is_asked && !owner->has_answered && owner->member != hr_holds_self(holds)) {
             owner->is_asked_again = true;
-            post_hold(holds, lead, i, now);
+            post_hold(holds, coordinator, i, now);
         }
     }
 }
 
 /* Asks those owners that were not asked yet. False: there are none. */
-static bool ask_others(struct hr_holds *holds, struct hr_coordinator *lead, hr_ns now)
+static bool ask_others(struct hr_holds *holds, struct hr_coordinator *coordinator, hr_ns now)
 {
-    bool any = false, takes = lead->request.verb == HR_HOLD_TAKE && !is_denied(lead);
-    for (uint32_t i = 0; i < lead->owner_count; i++) {
-        struct hr_coordinator_owner *owner = &lead->owners[i];
+    bool any = false, takes = coordinator->request.verb == HR_HOLD_TAKE && !is_denied(coordinator);
+    for (uint32_t i = 0; i < coordinator->owner_count; i++) {
+        struct hr_coordinator_owner *owner = &coordinator->owners[i];
         if (!owner->is_asked) {
             any = owner->is_asked = true;
             owner->takes = takes;
-            post_hold(holds, lead, i, now);
+            post_hold(holds, coordinator, i, now);
         }
     }
-    lead->asked_at = now;
-    lead->resend_at = now + RESEND_NS;
-    hr_holds_wake_by(holds, lead->resend_at);
+    coordinator->asked_at = now;
+    coordinator->resend_at = now + RESEND_NS;
+    hr_holds_wake_by(holds, coordinator->resend_at);
     return any;
 }
 
 /* Does an answer that has come make it useless to ask the others? */
-static bool is_hindered(const struct hr_coordinator *lead)
+static bool is_hindered(const struct hr_coordinator *coordinator)
 {
     bool is = false;
-    for (uint32_t i = 0; i < lead->owner_count; i++) {
-        enum hr_held_result result = lead->owners[i].result;
+    for (uint32_t i = 0; i < coordinator->owner_count; i++) {
+        enum hr_held_result result = coordinator->owners[i].result;
         bool hinders =
             result == HR_HELD_RETRY || result == HR_HELD_BUSY || result == HR_HELD_MOVED || result == HR_HELD_FAULT;
-        is |= lead->owners[i].has_answered && hinders;
+        is |= coordinator->owners[i].has_answered && hinders;
     }
     return is;
 }
 
 /* Goes on when all that were asked have answered, or are done without. */
-static void go_on(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
+static void go_on(struct hr_holds *holds, struct hr_coordinator *coordinator, struct hr_now now)
 {
-    for (uint32_t i = 0; i < lead->owner_count; i++) {
-        const struct hr_coordinator_owner *owner = &lead->owners[i];
+    for (uint32_t i = 0; i < coordinator->owner_count; i++) {
+        const struct hr_coordinator_owner *owner = &coordinator->owners[i];
         if (owner->is_asked && !owner->has_answered && !owner->is_silent) {
             return;
         }
     }
-    if (is_hindered(lead) || !ask_others(holds, lead, now.steady)) {
-        conclude(holds, lead, now);
+    if (is_hindered(coordinator) || !ask_others(holds, coordinator, now.steady)) {
+        conclude(holds, coordinator, now);
     }
 }
 
 /* This node's own counters come first, for they may deny. */
-static void ask(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
+static void ask(struct hr_holds *holds, struct hr_coordinator *coordinator, struct hr_now now)
 {
-    lead->state = HR_COORDINATOR_ASKING;
-    hr_holds_wake_by(holds, lead->request.deadline);
-    for (uint32_t i = 0; i < lead->owner_count; i++) {
-        struct hr_coordinator_owner *owner = &lead->owners[i];
+    coordinator->state = HR_COORDINATOR_ASKING;
+    hr_holds_wake_by(holds, coordinator->request.deadline);
+    for (uint32_t i = 0; i < coordinator->owner_count; i++) {
+        struct hr_coordinator_owner *owner = &coordinator->owners[i];
         if (owner->member == hr_holds_self(holds)) {
             owner->is_asked = true;
-            owner->takes = lead->request.verb == HR_HOLD_TAKE && !lead->is_denied;
-            fill_hold(holds, lead, i, now.steady);
+            owner->takes = coordinator->request.verb == HR_HOLD_TAKE && !coordinator->is_denied;
+            fill_hold(holds, coordinator, i, now.steady);
             hr_owner_hold(holds, owner->member, now);
             return;
         }
     }
-    go_on(holds, lead, now);
+    go_on(holds, coordinator, now);
 }
 
-static void begin(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
+static void begin(struct hr_holds *holds, struct hr_coordinator *coordinator, struct hr_now now)
 {
-    if (!is_up_to_date(holds, lead)) {
-        if (lead->is_changed || lead->is_denied) { /* by the limits before: nothing is done twice */
-            tell(holds, lead, lead->is_denied ? HR_COORDINATOR_DENIED : HR_COORDINATOR_ADJUSTED, now);
+    if (!is_up_to_date(holds, coordinator)) {
+        if (coordinator->is_changed || coordinator->is_denied) { /* by the limits before: nothing is done twice */
+            tell(holds, coordinator, coordinator->is_denied ? HR_COORDINATOR_DENIED : HR_COORDINATOR_ADJUSTED, now);
             return;
         }
-        if (!look_up(holds, lead)) {
-            fail(holds, lead, HR_CODE_RESOURCE_EXHAUSTED, "the request touches more limits than one request may", now);
+        if (!look_up(holds, coordinator)) {
+            fail(holds, coordinator, HR_CODE_RESOURCE_EXHAUSTED, "the request touches more limits than one request may",
+                 now);
             return;
         }
         if (holds->touches.count == 0) { /* a rule may decide it now */
-            tell(holds, lead, HR_COORDINATOR_MOVING, now);
+            tell(holds, coordinator, HR_COORDINATOR_MOVING, now);
             return;
         }
-        note_touches(holds, lead, &holds->touches);
+        note_touches(holds, coordinator, &holds->touches);
     }
-    hr_coordinator_use_blocks(holds, lead, now.steady);
-    switch (split_by_owner(holds, lead, now.steady)) {
+    hr_coordinator_use_blocks(holds, coordinator, now.steady);
+    switch (split_by_owner(holds, coordinator, now.steady)) {
     case SPLIT_MOVING:
-        lead->owner_count = 0;
-        lead->resume_at = now.steady + MOVING_AGAIN_NS;
-        hr_holds_wake_by(holds, lead->resume_at);
-        if (now.steady >= lead->request.deadline) {
-            tell(holds, lead, lead->is_denied ? HR_COORDINATOR_DENIED : HR_COORDINATOR_MOVING, now);
+        coordinator->owner_count = 0;
+        coordinator->resume_at = now.steady + MOVING_AGAIN_NS;
+        hr_holds_wake_by(holds, coordinator->resume_at);
+        if (now.steady >= coordinator->request.deadline) {
+            tell(holds, coordinator, coordinator->is_denied ? HR_COORDINATOR_DENIED : HR_COORDINATOR_MOVING, now);
         }
         return;
     case SPLIT_TOO_MANY:
-        lead->owner_count = 0;
-        fail(holds, lead, HR_CODE_RESOURCE_EXHAUSTED, "the request touches counters of too many nodes", now);
+        coordinator->owner_count = 0;
+        fail(holds, coordinator, HR_CODE_RESOURCE_EXHAUSTED, "the request touches counters of too many nodes", now);
         return;
     case SPLIT_DONE:
-        ask(holds, lead, now);
+        ask(holds, coordinator, now);
         return;
     }
 }
 
-enum hr_err hr_holds_lead(struct hr_holds *holds, const struct hr_coordinator_request *request, struct hr_now now)
+enum hr_err hr_holds_coordinator(struct hr_holds *holds, const struct hr_coordinator_request *request,
+                                 struct hr_now now)
 {
-    struct hr_coordinator *lead = new_lead(holds);
-    if (lead == NULL) {
+    struct hr_coordinator *coordinator = new_coordinator(holds);
+    if (coordinator == NULL) {
         return HR_E_FULL;
     }
-    lead->request = *request;
-    lead->began_at = now.steady;
-    lead->priority = ++holds->clock;
+    coordinator->request = *request;
+    coordinator->began_at = now.steady;
+    coordinator->priority = ++holds->clock;
     holds->counts.led++;
-    note_touches(holds, lead, request->touches);
-    begin(holds, lead, now);
+    note_touches(holds, coordinator, request->touches);
+    begin(holds, coordinator, now);
     hr_owner_try_due(holds, now);
     return HR_OK;
 }
@@ -568,11 +577,11 @@ enum hr_err hr_holds_lead(struct hr_holds *holds, const struct hr_coordinator_re
 /* --- answers --- */
 
 /* The rows come in the order in which the owner's counters were asked for. */
-static void note_rows(struct hr_coordinator *lead, uint32_t owner, const struct hr_wire_held *held)
+static void note_rows(struct hr_coordinator *coordinator, uint32_t owner, const struct hr_wire_held *held)
 {
     uint32_t row = 0;
-    for (uint32_t i = 0; i < lead->counter_count; i++) {
-        struct hr_coordinator_counter *counter = &lead->counters[i];
+    for (uint32_t i = 0; i < coordinator->counter_count; i++) {
+        struct hr_coordinator_counter *counter = &coordinator->counters[i];
         if (counter->owner == owner && row < held->row_count) {
             counter->row = held->rows[row++];
             counter->has_row = true;
@@ -580,11 +589,11 @@ static void note_rows(struct hr_coordinator *lead, uint32_t owner, const struct 
     }
 }
 
-static struct hr_coordinator_owner *find_owner(struct hr_coordinator *lead, uint64_t member)
+static struct hr_coordinator_owner *find_owner(struct hr_coordinator *coordinator, uint64_t member)
 {
-    for (uint32_t i = 0; lead != NULL && i < lead->owner_count; i++) {
-        if (lead->owners[i].member == member) {
-            return &lead->owners[i];
+    for (uint32_t i = 0; coordinator != NULL && i < coordinator->owner_count; i++) {
+        if (coordinator->owners[i].member == member) {
+            return &coordinator->owners[i];
         }
     }
     return NULL;
@@ -592,28 +601,28 @@ static struct hr_coordinator_owner *find_owner(struct hr_coordinator *lead, uint
 
 void hr_coordinator_held(struct hr_holds *holds, uint64_t from, const struct hr_wire_held *held, struct hr_now now)
 {
-    struct hr_coordinator *lead = find_asking(holds, held->serial);
-    struct hr_coordinator_owner *owner = find_owner(lead, from);
+    struct hr_coordinator *coordinator = find_asking(holds, held->serial);
+    struct hr_coordinator_owner *owner = find_owner(coordinator, from);
     if (owner == NULL && held->result == HR_HELD_YES && from != hr_holds_self(holds)) {
         tell_late(holds, from, held->serial); /* nobody waits for it any more */
     }
-    if (owner == NULL || owner->has_answered || lead->is_falling_back) {
+    if (owner == NULL || owner->has_answered || coordinator->is_falling_back) {
         return;
     }
     owner->has_answered = true;
     owner->result = held->result;
     owner->code = held->code;
-    lead->delay_ms = held->delay_ms > lead->delay_ms ? held->delay_ms : lead->delay_ms;
-    note_rows(lead, (uint32_t)(owner - lead->owners), held);
-    go_on(holds, lead, now);
+    coordinator->delay_ms = held->delay_ms > coordinator->delay_ms ? held->delay_ms : coordinator->delay_ms;
+    note_rows(coordinator, (uint32_t)(owner - coordinator->owners), held);
+    go_on(holds, coordinator, now);
 }
 
 void hr_coordinator_standby_held(struct hr_holds *holds, uint64_t from, const struct hr_wire_held *held,
                                  struct hr_now now)
 {
-    struct hr_coordinator *lead = find_asking(holds, hr_unavailable_coordinator_serial(held->serial));
-    if (lead != NULL && lead->is_falling_back && !hr_unavailable_note_answer(lead, from, held)) {
-        conclude(holds, lead, now);
+    struct hr_coordinator *coordinator = find_asking(holds, hr_unavailable_coordinator_serial(held->serial));
+    if (coordinator != NULL && coordinator->is_falling_back && !hr_unavailable_note_answer(coordinator, from, held)) {
+        conclude(holds, coordinator, now);
     }
 }
 
@@ -621,47 +630,49 @@ void hr_coordinator_standby_held(struct hr_holds *holds, uint64_t from, const st
 
 /* Others are asked when this node's own part is done, which may have waited for the store. Not so an adjustment,
  * of which nothing is to be done twice. */
-static bool were_asked_late(const struct hr_coordinator *lead)
+static bool were_asked_late(const struct hr_coordinator *coordinator)
 {
-    return !hr_hold_verb_adjusts(lead->request.verb) &&
-           lead->asked_at - lead->began_at > (lead->request.deadline - lead->began_at) / LATE_PARTS;
+    return !hr_hold_verb_adjusts(coordinator->request.verb) &&
+           coordinator->asked_at - coordinator->began_at >
+               (coordinator->request.deadline - coordinator->began_at) / LATE_PARTS;
 }
 
-static void tend_asking(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_now now)
+static void tend_asking(struct hr_holds *holds, struct hr_coordinator *coordinator, struct hr_now now)
 {
-    if (lead->is_falling_back) {
-        if (now.steady >= lead->resend_at && !hr_unavailable_ask_again(holds, lead, now.steady)) {
-            conclude(holds, lead, now);
+    if (coordinator->is_falling_back) {
+        if (now.steady >= coordinator->resend_at && !hr_unavailable_ask_again(holds, coordinator, now.steady)) {
+            conclude(holds, coordinator, now);
         }
         return;
     }
-    if (now.steady < lead->request.deadline) {
-        if (now.steady >= lead->resend_at) {
-            post_again(holds, lead, now.steady);
+    if (now.steady < coordinator->request.deadline) {
+        if (now.steady >= coordinator->resend_at) {
+            post_again(holds, coordinator, now.steady);
         }
         return;
     }
-    if ((lead->was_held_up || were_asked_late(lead)) &&
-        !is_denial_booked(lead)) { /* who does not answer may still be waiting */
-        give_up(holds, lead, now);
+    if ((coordinator->was_held_up || were_asked_late(coordinator)) &&
+        !is_denial_booked(coordinator)) { /* who does not answer may still be waiting */
+        give_up(holds, coordinator, now);
         return;
     }
-    for (uint32_t i = 0; i < lead->owner_count; i++) {
-        if (!lead->owners[i].has_answered) {
-            do_without(lead, i);
+    for (uint32_t i = 0; i < coordinator->owner_count; i++) {
+        if (!coordinator->owners[i].has_answered) {
+            do_without(coordinator, i);
         }
     }
-    conclude(holds, lead, now);
+    conclude(holds, coordinator, now);
 }
 
-static hr_ns next_at(const struct hr_coordinator *lead)
+static hr_ns next_at(const struct hr_coordinator *coordinator)
 {
-    switch (lead->state) {
+    switch (coordinator->state) {
     case HR_COORDINATOR_PAUSED:
-        return lead->resume_at;
+        return coordinator->resume_at;
     case HR_COORDINATOR_ASKING:
-        return lead->is_falling_back || lead->resend_at < lead->request.deadline ? lead->resend_at
-                                                                                 : lead->request.deadline;
+        return coordinator->is_falling_back || coordinator->resend_at < coordinator->request.deadline
+                   ? coordinator->resend_at
+                   : coordinator->request.deadline;
     case HR_COORDINATOR_TOLD:
     case HR_COORDINATOR_FREE:
         break;
@@ -671,24 +682,24 @@ static hr_ns next_at(const struct hr_coordinator *lead)
 
 void hr_coordinator_tick(struct hr_holds *holds, struct hr_now now)
 {
-    for (uint32_t i = holds->active_leads.count; i-- > 0;) { /* none goes meanwhile */
-        struct hr_coordinator *lead = &holds->leads[holds->active_leads.indices[i]];
-        if (lead->state == HR_COORDINATOR_PAUSED && now.steady >= lead->resume_at) {
-            begin(holds, lead, now);
-        } else if (lead->state == HR_COORDINATOR_ASKING) {
-            tend_asking(holds, lead, now);
+    for (uint32_t i = holds->active_coordinators.count; i-- > 0;) { /* none goes meanwhile */
+        struct hr_coordinator *coordinator = &holds->coordinators[holds->active_coordinators.indices[i]];
+        if (coordinator->state == HR_COORDINATOR_PAUSED && now.steady >= coordinator->resume_at) {
+            begin(holds, coordinator, now);
+        } else if (coordinator->state == HR_COORDINATOR_ASKING) {
+            tend_asking(holds, coordinator, now);
         }
-        hr_holds_wake_by(holds, next_at(lead));
+        hr_holds_wake_by(holds, next_at(coordinator));
     }
 }
 
 /* --- the decision --- */
 
-static const struct hr_coordinator_counter *find_counter(const struct hr_coordinator *lead, struct hr_id128 id)
+static const struct hr_coordinator_counter *find_counter(const struct hr_coordinator *coordinator, struct hr_id128 id)
 {
-    for (uint32_t i = 0; i < lead->counter_count; i++) {
-        if (lead->counters[i].has_row && hr_id128_equal(lead->counters[i].touch.counter, id)) {
-            return &lead->counters[i];
+    for (uint32_t i = 0; i < coordinator->counter_count; i++) {
+        if (coordinator->counters[i].has_row && hr_id128_equal(coordinator->counters[i].touch.counter, id)) {
+            return &coordinator->counters[i];
         }
     }
     return NULL;
@@ -728,37 +739,37 @@ static bool had_no_say(const struct hr_touch *touch, const struct hr_coordinator
 }
 
 /* False: what denied the request is not there any more, or has no say now. Nothing was taken. */
-static bool fill_decision(struct hr_holds *holds, const struct hr_coordinator *lead, struct hr_now now)
+static bool fill_decision(struct hr_holds *holds, const struct hr_coordinator *coordinator, struct hr_now now)
 {
     struct hr_decision *decision = &holds->after;
-    bool is_taken = lead->outcome == HR_COORDINATOR_ALLOWED;
-    if (lead->is_denied_by_rule) {
+    bool is_taken = coordinator->outcome == HR_COORDINATOR_ALLOWED;
+    if (coordinator->is_denied_by_rule) {
         hr_decision_by_rule(decision, holds->touches.required_by, false, HR_FALLBACK_RETRY_MS);
         return holds->touches.required_by.bytes > 0;
     }
     decision->row_count = 0;
     for (uint32_t i = 0; i < holds->touches.count; i++) {
         const struct hr_touch *touch = &holds->touches.at[i];
-        const struct hr_coordinator_counter *counter = find_counter(lead, touch->counter);
+        const struct hr_coordinator_counter *counter = find_counter(coordinator, touch->counter);
         if (had_no_say(touch, counter, is_taken)) {
             continue;
         }
         struct hr_row *row = &decision->rows[decision->row_count++];
         fill_row(touch, &counter->row, is_taken, row);
-        if (lead->request.windows) {
+        if (coordinator->request.windows) {
             row->window_ms = hr_rule_window_ms(hr_terms_rule(&touch->terms, touch->limit), now.wall);
         }
     }
-    hr_decision_reduce(decision, lead->delay_ms);
+    hr_decision_reduce(decision, coordinator->delay_ms);
     return decision->allowed == is_taken;
 }
 
-static void count_done(struct hr_holds *holds, const struct hr_coordinator *lead)
+static void count_done(struct hr_holds *holds, const struct hr_coordinator *coordinator)
 {
-    holds->counts.admitted += lead->outcome == HR_COORDINATOR_ALLOWED;
-    holds->counts.denied += lead->outcome == HR_COORDINATOR_DENIED;
-    holds->counts.faults += lead->outcome == HR_COORDINATOR_FAULT;
-    holds->counts.degraded += lead->is_degraded;
+    holds->counts.admitted += coordinator->outcome == HR_COORDINATOR_ALLOWED;
+    holds->counts.denied += coordinator->outcome == HR_COORDINATOR_DENIED;
+    holds->counts.faults += coordinator->outcome == HR_COORDINATOR_FAULT;
+    holds->counts.degraded += coordinator->is_degraded;
 }
 
 bool hr_holds_has_done(const struct hr_holds *holds)
@@ -771,36 +782,37 @@ bool hr_holds_next_done(struct hr_holds *holds, struct hr_now now, struct hr_coo
     if (holds->queue_head == 0) {
         return false;
     }
-    struct hr_coordinator *lead = &holds->leads[holds->queue_head - 1];
-    holds->queue_head = lead->next;
+    struct hr_coordinator *coordinator = &holds->coordinators[holds->queue_head - 1];
+    holds->queue_head = coordinator->next;
     holds->queue_tail = holds->queue_head == 0 ? 0 : holds->queue_tail;
-    bool is_moving = lead->outcome == HR_COORDINATOR_MOVING;
-    bool is_decided = lead->outcome == HR_COORDINATOR_ALLOWED || lead->outcome == HR_COORDINATOR_DENIED;
-    bool is_fault = lead->outcome == HR_COORDINATOR_FAULT || (is_decided && !look_up(holds, lead));
+    bool is_moving = coordinator->outcome == HR_COORDINATOR_MOVING;
+    bool is_decided = coordinator->outcome == HR_COORDINATOR_ALLOWED || coordinator->outcome == HR_COORDINATOR_DENIED;
+    bool is_fault = coordinator->outcome == HR_COORDINATOR_FAULT || (is_decided && !look_up(holds, coordinator));
     *ret_done = (struct hr_coordinator_done){
-        .job = lead->request.job,
-        .verb = lead->request.verb,
-        .has_id = lead->request.has_id,
-        .params = lead->request.params,
+        .job = coordinator->request.job,
+        .verb = coordinator->request.verb,
+        .has_id = coordinator->request.has_id,
+        .params = coordinator->request.params,
         .is_moving = is_moving,
         .is_fault = is_fault,
-        .code = lead->outcome == HR_COORDINATOR_FAULT ? lead->code : HR_CODE_INTERNAL,
-        .words =
-            lead->outcome == HR_COORDINATOR_FAULT ? lead->words : "the limits changed while the request was decided",
-        .degraded = lead->is_degraded,
-        .refunded = lead->is_changed,
-        .detail = lead->request.detail,
-        .has_values = lead->request.detail || lead->request.wants_values,
-        .first_counter = lead->counter_count > 0 ? lead->counters[0].touch.counter : (struct hr_id128){0, 0},
+        .code = coordinator->outcome == HR_COORDINATOR_FAULT ? coordinator->code : HR_CODE_INTERNAL,
+        .words = coordinator->outcome == HR_COORDINATOR_FAULT ? coordinator->words
+                                                              : "the limits changed while the request was decided",
+        .degraded = coordinator->is_degraded,
+        .refunded = coordinator->is_changed,
+        .detail = coordinator->request.detail,
+        .has_values = coordinator->request.detail || coordinator->request.wants_values,
+        .first_counter =
+            coordinator->counter_count > 0 ? coordinator->counters[0].touch.counter : (struct hr_id128){0, 0},
         .decision = &holds->after,
     };
     if (is_decided && !is_fault) {
         /* Where the limits have changed, it may be led again by those of now. */
-        ret_done->is_moving = !fill_decision(holds, lead, now) && !is_up_to_date(holds, lead);
+        ret_done->is_moving = !fill_decision(holds, coordinator, now) && !is_up_to_date(holds, coordinator);
     }
     if (is_moving || !ret_done->is_moving) {
-        count_done(holds, lead);
+        count_done(holds, coordinator);
     }
-    free_lead(holds, lead);
+    free_coordinator(holds, coordinator);
     return true;
 }

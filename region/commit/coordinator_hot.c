@@ -3,10 +3,10 @@
 #include "region/commit/holds_state.h"
 
 /* NULL also where the limits have changed since the lead began. */
-static struct hr_hot_block *block_of(struct hr_holds *holds, const struct hr_coordinator *lead,
+static struct hr_hot_block *block_of(struct hr_holds *holds, const struct hr_coordinator *coordinator,
                                      const struct hr_coordinator_counter *counter, hr_ns now)
 {
-    bool is_up_to_date = lead->limits == hr_limiter_generation(holds->config.limiter);
+    bool is_up_to_date = coordinator->limits == hr_limiter_generation(holds->config.limiter);
     return is_up_to_date ? hr_holder_find(&holds->config.hot->holder, counter->touch.counter, now) : NULL;
 }
 
@@ -24,11 +24,11 @@ static void note_level(struct hr_coordinator_counter *counter, const struct hr_h
     counter->row.reset_before_ms = counter->row.reset_after_ms = row.reset_after_ms;
 }
 
-static void use_block(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_coordinator_counter *counter,
-                      struct hr_hot_block *block, hr_ns now)
+static void use_block(struct hr_holds *holds, struct hr_coordinator *coordinator,
+                      struct hr_coordinator_counter *counter, struct hr_hot_block *block, hr_ns now)
 {
     const struct hr_rule *rule = &counter->touch.limit->rule;
-    uint64_t cost = lead->request.cost;
+    uint64_t cost = coordinator->request.cost;
     enum hr_hot_verdict verdict = hr_hot_block_judge(block, rule, cost, now);
     hr_hot_block_note_demand(block, cost);
     if (verdict == HR_HOT_ASK_OWNER) {
@@ -46,48 +46,49 @@ static void use_block(struct hr_holds *holds, struct hr_coordinator *lead, struc
     } else {
         counter->row.retry_after_ms =
             hr_limiter_deny_by_block(holds->config.limiter, block, limit_of(holds, counter), cost, now);
-        lead->is_denied = true;
+        coordinator->is_denied = true;
     }
     note_level(counter, block, now);
 }
 
 /* After a silent owner the request cannot be routed again, which a block that ends too soon would need. */
-void hr_coordinator_use_blocks(struct hr_holds *holds, struct hr_coordinator *lead, hr_ns now)
+void hr_coordinator_use_blocks(struct hr_holds *holds, struct hr_coordinator *coordinator, hr_ns now)
 {
-    if (holds->config.hot == NULL || lead->request.verb != HR_HOLD_TAKE || lead->request.cost == 0 ||
-        lead->request.unanswered.member != 0) {
+    if (holds->config.hot == NULL || coordinator->request.verb != HR_HOLD_TAKE || coordinator->request.cost == 0 ||
+        coordinator->request.unanswered.member != 0) {
         return;
     }
-    for (uint32_t i = 0; i < lead->counter_count; i++) {
-        struct hr_coordinator_counter *counter = &lead->counters[i];
+    for (uint32_t i = 0; i < coordinator->counter_count; i++) {
+        struct hr_coordinator_counter *counter = &coordinator->counters[i];
         bool is_open = !counter->is_done && counter->block_use == HR_BLOCK_UNUSED;
-        struct hr_hot_block *block = is_open ? block_of(holds, lead, counter, now) : NULL;
+        struct hr_hot_block *block = is_open ? block_of(holds, coordinator, counter, now) : NULL;
         if (block != NULL) {
-            use_block(holds, lead, counter, block, now);
+            use_block(holds, coordinator, counter, block, now);
         }
     }
 }
 
-bool hr_coordinator_has_blocks(struct hr_holds *holds, const struct hr_coordinator *lead, hr_ns now)
+bool hr_coordinator_has_blocks(struct hr_holds *holds, const struct hr_coordinator *coordinator, hr_ns now)
 {
-    for (uint32_t i = 0; i < lead->counter_count; i++) {
-        if (lead->counters[i].block_use != HR_BLOCK_PROMISED) {
+    for (uint32_t i = 0; i < coordinator->counter_count; i++) {
+        if (coordinator->counters[i].block_use != HR_BLOCK_PROMISED) {
             continue;
         }
-        const struct hr_hot_block *block = block_of(holds, lead, &lead->counters[i], now);
-        if (block == NULL || block->spent + lead->request.cost > block->granted) {
+        const struct hr_hot_block *block = block_of(holds, coordinator, &coordinator->counters[i], now);
+        if (block == NULL || block->spent + coordinator->request.cost > block->granted) {
             return false;
         }
     }
     return true;
 }
 
-void hr_coordinator_settle_blocks(struct hr_holds *holds, struct hr_coordinator *lead, bool commits, hr_ns now)
+void hr_coordinator_settle_blocks(struct hr_holds *holds, struct hr_coordinator *coordinator, bool commits, hr_ns now)
 {
-    uint64_t cost = lead->request.cost;
-    for (uint32_t i = 0; i < lead->counter_count; i++) {
-        struct hr_coordinator_counter *counter = &lead->counters[i];
-        struct hr_hot_block *block = counter->block_use == HR_BLOCK_UNUSED ? NULL : block_of(holds, lead, counter, now);
+    uint64_t cost = coordinator->request.cost;
+    for (uint32_t i = 0; i < coordinator->counter_count; i++) {
+        struct hr_coordinator_counter *counter = &coordinator->counters[i];
+        struct hr_hot_block *block =
+            counter->block_use == HR_BLOCK_UNUSED ? NULL : block_of(holds, coordinator, counter, now);
         if (block == NULL) {
             continue;
         }

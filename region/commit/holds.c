@@ -19,15 +19,15 @@
 #define MOVING_NS_MAX (2 * HR_NS_PER_MS)
 
 /* Of what is held for hr_holds_take. */
-#define NO_LEAD 0
+#define NO_COORDINATOR 0
 
 #define ASK_AGAIN_NS (50 * HR_NS_PER_MS)
 
 /* --- memory --- */
 
-static struct hr_ledger *init_ledger(const struct hr_holds_config *config, struct hr_bump *bump)
+static struct hr_late_charges *init_ledger(const struct hr_holds_config *config, struct hr_bump *bump)
 {
-    const struct hr_ledger_config ledger = {
+    const struct hr_late_charges_config ledger = {
         .entries_max = config->ledger_max > config->holds_max ? config->ledger_max : config->holds_max,
         .calls_max = config->is_one_process ? 1 : 32 * config->holds_max,
         .self = config->self,
@@ -37,7 +37,7 @@ static struct hr_ledger *init_ledger(const struct hr_holds_config *config, struc
         .places = config->places,
         .outbox = config->outbox,
     };
-    return hr_ledger_init(&ledger, bump);
+    return hr_late_charges_init(&ledger, bump);
 }
 
 struct hr_holds *hr_holds_init(const struct hr_holds_config *config, struct hr_bump *bump)
@@ -45,7 +45,7 @@ struct hr_holds *hr_holds_init(const struct hr_holds_config *config, struct hr_b
     struct hr_holds parts = {.config = *config, .clock = 1, .wake_at = INT64_MAX};
     struct hr_holds *holds = hr_bump_take(bump, 1, sizeof(*holds), 64);
     hr_blocks_init(&parts.blocks, 2 * config->holds_max, bump);
-    hr_undo_log_init(&parts.takings, 4 * config->holds_max + 2 * HR_TOUCHED_MAX, bump);
+    hr_undo_log_init(&parts.undo_log, 4 * config->holds_max + 2 * HR_TOUCHED_MAX, bump);
     uint32_t bucket_count = 64;
     while (bucket_count < config->holds_max) {
         bucket_count *= 2;
@@ -58,11 +58,11 @@ struct hr_holds *hr_holds_init(const struct hr_holds_config *config, struct hr_b
     parts.buckets = hr_bump_take(bump, bucket_count, sizeof(uint32_t), 64);
     parts.active_holds.indices = hr_bump_take(bump, config->holds_max, sizeof(uint32_t), 64);
     parts.due = hr_bump_take(bump, config->holds_max, sizeof(uint32_t), 64);
-    parts.leads = hr_bump_take(bump, config->leads_max, sizeof(struct hr_coordinator), 64);
-    parts.active_leads.indices = hr_bump_take(bump, config->leads_max, sizeof(uint32_t), 64);
+    parts.coordinators = hr_bump_take(bump, config->coordinators_max, sizeof(struct hr_coordinator), 64);
+    parts.active_coordinators.indices = hr_bump_take(bump, config->coordinators_max, sizeof(uint32_t), 64);
     parts.ledger = init_ledger(config, bump);
     hr_standby_grants_init(&parts.grants, config->is_one_process ? 1 : 4 * config->holds_max, bump);
-    parts.hold_free = parts.lead_free = HR_NO_ENTRY;
+    parts.hold_free = parts.coordinator_free = HR_NO_ENTRY;
     if (holds != NULL) {
         *holds = parts;
     }
@@ -119,7 +119,7 @@ static struct hr_hold *find_hold(struct hr_holds *holds, struct hr_hold_key key)
     uint32_t number = *bucket_of(holds, key);
     while (number != 0) {
         struct hr_hold *hold = &holds->holds[number - 1];
-        if (hold->key.serial == key.serial && hold->key.lead == key.lead) {
+        if (hold->key.serial == key.serial && hold->key.coordinator == key.coordinator) {
             return hold;
         }
         number = hold->chain;
@@ -127,7 +127,7 @@ static struct hr_hold *find_hold(struct hr_holds *holds, struct hr_hold_key key)
     return NULL;
 }
 
-/* --- letters --- */
+/* --- messages --- */
 
 uint32_t hr_holds_region_level(struct hr_holds *holds)
 {
@@ -149,9 +149,9 @@ bool hr_holds_has_old_member(struct hr_holds *holds)
 
 void hr_holds_post(struct hr_holds *holds, uint64_t to, enum hr_peer_message_kind kind, const struct hr_le_writer *body)
 {
-    const struct hr_peer_message letter = {
-        .to = to, .lane = HR_LANE_PEER, .kind = kind, .body = {(const char *)body->at, body->used}};
-    (void)hr_outbox_put(holds->config.outbox, &letter); /* one that finds no room is lost, as on the way */
+    const struct hr_peer_message message = {
+        .to = to, .channel = HR_CHANNEL_PEER, .kind = kind, .body = {(const char *)body->at, body->used}};
+    (void)hr_outbox_put(holds->config.outbox, &message); /* one that finds no room is lost, as on the way */
 }
 
 void hr_holds_post_settle(struct hr_holds *holds, uint64_t to, const struct hr_wire_settle *settle)
@@ -166,8 +166,8 @@ bool hr_holds_of_partition(const struct hr_holds *holds, uint32_t partition)
 {
     for (uint32_t i = 0; i < holds->active_holds.count; i++) {
         const struct hr_hold *hold = &holds->holds[holds->active_holds.indices[i]];
-        for (uint32_t number = hold->taken; number != 0; number = holds->takings.all[number].next) {
-            if (hr_place_partition(holds->takings.all[number].taken.counter) == partition) {
+        for (uint32_t number = hold->taken; number != 0; number = holds->undo_log.all[number].next) {
+            if (hr_place_partition(holds->undo_log.all[number].taken.counter) == partition) {
                 return true;
             }
         }
@@ -177,13 +177,13 @@ bool hr_holds_of_partition(const struct hr_holds *holds, uint32_t partition)
 
 /* --- the owner's part of a request --- */
 
-/* Tells the lead what stands in holds->held: here, or by a letter, whose body is returned. */
-static struct hr_span tell_lead(struct hr_holds *holds, struct hr_hold_key key, struct hr_now now)
+/* Tells the lead what stands in holds->held: here, or by a message, whose body is returned. */
+static struct hr_span tell_coordinator(struct hr_holds *holds, struct hr_hold_key key, struct hr_now now)
 {
-    struct hr_le_writer out = hr_le_writer_of(holds->letter, sizeof(holds->letter));
+    struct hr_le_writer out = hr_le_writer_of(holds->message, sizeof(holds->message));
     holds->held.serial = key.serial;
-    if (key.lead == hr_holds_self(holds)) {
-        hr_coordinator_held(holds, key.lead, &holds->held, now);
+    if (key.coordinator == hr_holds_self(holds)) {
+        hr_coordinator_held(holds, key.coordinator, &holds->held, now);
         return HR_SPAN("");
     }
     for (uint32_t i = 0; hr_holds_has_old_member(holds) && i < holds->held.row_count; i++) {
@@ -193,7 +193,7 @@ static struct hr_span tell_lead(struct hr_holds *holds, struct hr_hold_key key, 
         row->earned = 0;
     }
     hr_wire_put_held(&out, &holds->held);
-    hr_holds_post(holds, key.lead, HR_PEER_MESSAGE_HELD, &out);
+    hr_holds_post(holds, key.coordinator, HR_PEER_MESSAGE_HELD, &out);
     return (struct hr_span){(const char *)out.at, out.used};
 }
 
@@ -204,11 +204,12 @@ static void answer(struct hr_holds *holds, struct hr_hold *hold, struct hr_now n
     struct hr_hold_key key = hold->key;
     if (hold->state != HR_HOLD_OPEN) {
         free_hold(holds, hold);
-        (void)tell_lead(holds, key, now);
-    } else if (key.lead == hr_holds_self(holds)) {
-        (void)tell_lead(holds, key, now);
+        (void)tell_coordinator(holds, key, now);
+    } else if (key.coordinator == hr_holds_self(holds)) {
+        (void)tell_coordinator(holds, key, now);
     } else {
-        (void)hr_blocks_keep(&holds->blocks, tell_lead(holds, key, now), &hold->held); /* without room: not again */
+        (void)hr_blocks_keep(&holds->blocks, tell_coordinator(holds, key, now),
+                             &hold->held); /* without room: not again */
     }
 }
 
@@ -307,7 +308,7 @@ static bool count_denial(struct hr_holds *holds, struct hr_hold *hold, struct hr
     }
     enum hr_held_result result = holds->before.allowed ? HR_HELD_YES : HR_HELD_NO;
     uint8_t unused;
-    bool is_tallied = any_denies && hr_recent_find(&holds->tallied, hold->key.lead, hold->key.serial, &unused);
+    bool is_tallied = any_denies && hr_recent_find(&holds->tallied, hold->key.coordinator, hold->key.serial, &unused);
     if (holds->wire.verb != HR_HOLD_PEEK && !hold->is_counted &&
         (has_effect || (!is_tallied && (may_switch || any_denies)))) {
         uint32_t none;
@@ -318,9 +319,9 @@ static bool count_denial(struct hr_holds *holds, struct hr_hold *hold, struct hr
             return fail(holds, hold, err, now);
         }
         if (has_effect) {
-            hr_recent_add(&holds->settled, hold->key.lead, hold->key.serial, HR_COUNTED);
+            hr_recent_add(&holds->settled, hold->key.coordinator, hold->key.serial, HR_COUNTED);
         } else if (any_denies) {
-            hr_recent_add(&holds->tallied, hold->key.lead, hold->key.serial, 0);
+            hr_recent_add(&holds->tallied, hold->key.coordinator, hold->key.serial, 0);
         }
     }
     return answer_rows(holds, hold, result, &holds->before, now);
@@ -355,13 +356,14 @@ static bool deny_or_wait(struct hr_holds *holds, struct hr_hold *hold, struct hr
 static void open_hold(struct hr_holds *holds, struct hr_hold *hold, uint32_t taken_count, hr_ns now)
 {
     for (uint32_t i = 0; i < taken_count; i++) {
-        (void)hr_undo_log_add(&holds->takings, &holds->took[i], &hold->taken); /* there is room: take has looked */
+        (void)hr_undo_log_add(&holds->undo_log, &holds->took[i], &hold->taken); /* there is room: take has looked */
     }
-    hr_undo_log_file(&holds->takings, hold->taken, (uint32_t)(hold - holds->holds));
+    hr_undo_log_file(&holds->undo_log, hold->taken, (uint32_t)(hold - holds->holds));
     hold->state = HR_HOLD_OPEN;
     holds->waiting_count--;
     /* The lead is here, and will settle it; or it is as good as here. */
-    bool is_sure = hold->key.lead == hr_holds_self(holds) || hold->key.lead == NO_LEAD || holds->config.is_one_process;
+    bool is_sure = hold->key.coordinator == hr_holds_self(holds) || hold->key.coordinator == NO_COORDINATOR ||
+                   holds->config.is_one_process;
     hold->ask_at = is_sure ? INT64_MAX : now + HR_HOLD_SILENCE_NS;
     hold->keep_at = is_sure ? INT64_MAX : now + HR_HOLD_KEPT_NS;
     hr_holds_wake_by(holds, hold->ask_at);
@@ -373,7 +375,7 @@ static void open_hold(struct hr_holds *holds, struct hr_hold *hold, uint32_t tak
 static bool take(struct hr_holds *holds, struct hr_hold *hold, struct hr_request *request, struct hr_now now)
 {
     uint32_t taken_count;
-    if (!hr_undo_log_has_room(&holds->takings, holds->wire.counter_count)) {
+    if (!hr_undo_log_has_room(&holds->undo_log, holds->wire.counter_count)) {
         return fail(holds, hold, HR_E_FULL, now);
     }
     request->peek = request->is_trial = false;
@@ -389,22 +391,22 @@ static bool take(struct hr_holds *holds, struct hr_hold *hold, struct hr_request
 
 static bool adjust(struct hr_holds *holds, struct hr_hold *hold, struct hr_now now)
 {
-    enum hr_err err = hr_adjustment_carry_out(holds, hold->key.lead, now);
+    enum hr_err err = hr_adjustment_carry_out(holds, hold->key.coordinator, now);
     if (err != HR_OK && err != HR_E_NOT_FOUND) {
         return fail(holds, hold, err, now);
     }
     enum hr_held_result result = err == HR_OK ? HR_HELD_CHANGED : HR_HELD_NOTHING;
-    hr_recent_add(&holds->settled, hold->key.lead, hold->key.serial, (uint8_t)result);
+    hr_recent_add(&holds->settled, hold->key.coordinator, hold->key.serial, (uint8_t)result);
     return answer_plainly(holds, hold, result, 0, now);
 }
 
-static enum hr_place_kind place_of_all(const struct hr_holds *holds, uint64_t lead, hr_ns now)
+static enum hr_place_kind place_of_all(const struct hr_holds *holds, uint64_t coordinator, hr_ns now)
 {
     enum hr_place_kind kind = HR_PLACE_HERE;
     for (uint32_t i = 0; i < holds->wire.counter_count; i++) {
         struct hr_place place = hr_place_of(&holds->config.places, holds->wire.counters[i].id, now);
         /* The lead has just passed the counter on: the word of it is on its way. */
-        bool is_passed_on = hr_place_is_at_node_of(&place, lead);
+        bool is_passed_on = hr_place_is_at_node_of(&place, coordinator);
         place.kind = is_passed_on ? HR_PLACE_MOVING : place.kind;
         kind = place.kind > kind ? place.kind : kind;
     }
@@ -414,7 +416,7 @@ static enum hr_place_kind place_of_all(const struct hr_holds *holds, uint64_t le
 /* Tries to hold what stands in holds->wire. False: it has to wait, and was not answered. */
 static bool try_hold(struct hr_holds *holds, struct hr_hold *hold, struct hr_now now)
 {
-    enum hr_place_kind kind = place_of_all(holds, hold->key.lead, now.steady);
+    enum hr_place_kind kind = place_of_all(holds, hold->key.coordinator, now.steady);
     if (kind == HR_PLACE_MOVING && now.steady < hold->move_until) {
         return false;
     }
@@ -465,10 +467,10 @@ static void try_again(struct hr_holds *holds, struct hr_hold *hold, struct hr_no
 static void post_again(struct hr_holds *holds, const struct hr_hold *hold)
 {
     struct hr_span held = hr_blocks_bytes(&holds->blocks, hold->held);
-    const struct hr_peer_message letter = {
-        .to = hold->key.lead, .lane = HR_LANE_PEER, .kind = HR_PEER_MESSAGE_HELD, .body = held};
+    const struct hr_peer_message message = {
+        .to = hold->key.coordinator, .channel = HR_CHANNEL_PEER, .kind = HR_PEER_MESSAGE_HELD, .body = held};
     if (held.bytes > 0) {
-        (void)hr_outbox_put(holds->config.outbox, &letter);
+        (void)hr_outbox_put(holds->config.outbox, &message);
     }
 }
 
@@ -484,7 +486,7 @@ static bool is_repeated(struct hr_holds *holds, struct hr_hold_key key, struct h
         post_again(holds, hold);
         return true;
     }
-    if (!hr_recent_find(&holds->settled, key.lead, key.serial, &settled)) {
+    if (!hr_recent_find(&holds->settled, key.coordinator, key.serial, &settled)) {
         return false;
     }
     if (settled == HR_COUNTED) {
@@ -493,21 +495,21 @@ static bool is_repeated(struct hr_holds *holds, struct hr_hold_key key, struct h
     }
     if (settled != HR_SETTLED) {
         begin_held(holds, (enum hr_held_result)settled, 0);
-        (void)tell_lead(holds, key, now);
+        (void)tell_coordinator(holds, key, now);
     }
     return true;
 }
 
 static bool keep_body(struct hr_holds *holds, struct hr_hold *hold)
 {
-    struct hr_le_writer out = hr_le_writer_of(holds->letter, sizeof(holds->letter));
+    struct hr_le_writer out = hr_le_writer_of(holds->message, sizeof(holds->message));
     hr_wire_put_hold(&out, &holds->wire);
     return hr_blocks_keep(&holds->blocks, (struct hr_span){(const char *)out.at, out.used}, &hold->body);
 }
 
-void hr_owner_hold(struct hr_holds *holds, uint64_t lead, struct hr_now now)
+void hr_owner_hold(struct hr_holds *holds, uint64_t coordinator, struct hr_now now)
 {
-    const struct hr_hold_key key = {lead, holds->wire.serial};
+    const struct hr_hold_key key = {coordinator, holds->wire.serial};
     bool is_counted = false;
     if (is_repeated(holds, key, now, &is_counted)) {
         return;
@@ -515,7 +517,7 @@ void hr_owner_hold(struct hr_holds *holds, uint64_t lead, struct hr_now now)
     struct hr_hold *hold = new_hold(holds, key);
     if (hold == NULL) {
         begin_held(holds, HR_HELD_FAULT, HR_CODE_RESOURCE_EXHAUSTED);
-        (void)tell_lead(holds, key, now);
+        (void)tell_coordinator(holds, key, now);
         return;
     }
     hold->is_counted = is_counted;
@@ -535,11 +537,11 @@ void hr_owner_hold(struct hr_holds *holds, uint64_t lead, struct hr_now now)
 static void close_hold(struct hr_holds *holds, struct hr_hold *hold, bool is_asked_again)
 {
     if (is_asked_again) { /* mostly not, and to remember each costs more than to hold it */
-        hr_recent_add(&holds->settled, hold->key.lead, hold->key.serial, HR_SETTLED);
+        hr_recent_add(&holds->settled, hold->key.coordinator, hold->key.serial, HR_SETTLED);
     }
     if (hold->state == HR_HOLD_OPEN) {
-        hr_undo_log_unfile(&holds->takings, hold->taken);
-        hr_undo_log_drop(&holds->takings, &hold->taken);
+        hr_undo_log_unfile(&holds->undo_log, hold->taken);
+        hr_undo_log_drop(&holds->undo_log, &hold->taken);
         holds->open_count--;
     }
     while (hold->waiters != 0) {
@@ -550,21 +552,22 @@ static void close_hold(struct hr_holds *holds, struct hr_hold *hold, bool is_ask
 
 static void give_back(struct hr_holds *holds, uint32_t chain, bool is_denied, struct hr_now now)
 {
-    for (uint32_t number = chain; number != 0; number = holds->takings.all[number].next) {
-        const struct hr_taken *taken = &holds->takings.all[number].taken;
+    for (uint32_t number = chain; number != 0; number = holds->undo_log.all[number].next) {
+        const struct hr_taken *taken = &holds->undo_log.all[number].taken;
         if (is_denied && taken->counts_denied) {
             hr_limiter_keep_denied(holds->config.limiter, taken, now);
             continue;
         }
-        hr_undo_log_give_back(&holds->takings, number, holds->config.limiter, now);
+        hr_undo_log_give_back(&holds->undo_log, number, holds->config.limiter, now);
         holds->returns[taken->counter.lo % HR_RETURNS_COUNT] = ++holds->events;
     }
 }
 
-void hr_owner_settle(struct hr_holds *holds, uint64_t lead, const struct hr_wire_settle *settle, struct hr_now now)
+void hr_owner_settle(struct hr_holds *holds, uint64_t coordinator, const struct hr_wire_settle *settle,
+                     struct hr_now now)
 {
     uint8_t settled;
-    const struct hr_hold_key key = {lead, settle->serial};
+    const struct hr_hold_key key = {coordinator, settle->serial};
     struct hr_hold *hold = find_hold(holds, key);
     if (hr_defect(SETTLE_LOST)) {
         return;
@@ -574,9 +577,10 @@ void hr_owner_settle(struct hr_holds *holds, uint64_t lead, const struct hr_wire
             give_back(holds, hold->taken, settle->verb == HR_SETTLE_DENIED, now);
         }
         close_hold(holds, hold, settle->is_asked_again);
-    } else if (settle->verb != HR_SETTLE_COMMIT && !hr_recent_find(&holds->settled, key.lead, key.serial, &settled)) {
+    } else if (settle->verb != HR_SETTLE_COMMIT &&
+               !hr_recent_find(&holds->settled, key.coordinator, key.serial, &settled)) {
         /* Its HOLD is late, or was answered without taking anything: one that is late must not take now. */
-        hr_recent_add(&holds->settled, key.lead, key.serial, HR_SETTLED);
+        hr_recent_add(&holds->settled, key.coordinator, key.serial, HR_SETTLED);
     }
 }
 
@@ -608,15 +612,15 @@ static void tend_open(struct hr_holds *holds, struct hr_hold *hold, hr_ns now)
     hold->has_asked = true;
     hold->ask_at = now + ASK_AGAIN_NS;
     const struct hr_wire_settle ask = {.serial = hold->key.serial, .verb = HR_SETTLE_ASK};
-    hr_holds_post_settle(holds, hold->key.lead, &ask);
+    hr_holds_post_settle(holds, hold->key.coordinator, &ask);
 }
 
 /* --- without a lead --- */
 
 /* Its request waits for nobody: so all others may wait for it, as if they were older. */
-static uint32_t hold_without_lead(struct hr_holds *holds, uint32_t taken_count, hr_ns now)
+static uint32_t hold_without_coordinator(struct hr_holds *holds, uint32_t taken_count, hr_ns now)
 {
-    struct hr_hold *hold = new_hold(holds, (struct hr_hold_key){NO_LEAD, holds->events + 1});
+    struct hr_hold *hold = new_hold(holds, (struct hr_hold_key){NO_COORDINATOR, holds->events + 1});
     hold->priority = UINT64_MAX;
     open_hold(holds, hold, taken_count, now);
     return (uint32_t)(hold - holds->holds) + 1;
@@ -628,19 +632,19 @@ uint32_t hr_holds_take(struct hr_holds *holds, struct hr_counters part, uint64_t
     uint32_t count;
     const struct hr_request request = {
         .cost = cost, .serial = (*holds->config.request_serial)++, .is_trial = true, .brief = !detail};
-    if (holds->active_holds.count == holds->config.holds_max || !hr_undo_log_has_room(&holds->takings, part.count)) {
+    if (holds->active_holds.count == holds->config.holds_max || !hr_undo_log_has_room(&holds->undo_log, part.count)) {
         return 0;
     }
     enum hr_err err =
         hr_limiter_take_part(holds->config.limiter, &request, part, now, &holds->after, holds->took, &count);
     *ret_decision = &holds->after;
-    return err == HR_OK && holds->after.allowed ? hold_without_lead(holds, count, now.steady) : 0;
+    return err == HR_OK && holds->after.allowed ? hold_without_coordinator(holds, count, now.steady) : 0;
 }
 
 static void keep(struct hr_holds *holds, uint32_t chain)
 {
-    for (uint32_t number = chain; number != 0; number = holds->takings.all[number].next) {
-        hr_limiter_keep(holds->config.limiter, &holds->takings.all[number].taken);
+    for (uint32_t number = chain; number != 0; number = holds->undo_log.all[number].next) {
+        hr_limiter_keep(holds->config.limiter, &holds->undo_log.all[number].taken);
     }
 }
 
@@ -695,7 +699,7 @@ void hr_holds_receive(struct hr_holds *holds, uint64_t from, enum hr_peer_messag
         }
         break;
     case HR_PEER_MESSAGE_LEDGER:
-        hr_ledger_receive(holds->ledger, from, body, now);
+        hr_late_charges_receive(holds->ledger, from, body, now);
         break;
     default:
         return;
@@ -740,10 +744,10 @@ void hr_holds_tick(struct hr_holds *holds, struct hr_now now)
 
 hr_ns hr_holds_deadline(const struct hr_holds *holds)
 {
-    return holds->active_holds.count + holds->active_leads.count == 0 ? INT64_MAX : holds->wake_at;
+    return holds->active_holds.count + holds->active_coordinators.count == 0 ? INT64_MAX : holds->wake_at;
 }
 
-struct hr_ledger *hr_holds_ledger(const struct hr_holds *holds)
+struct hr_late_charges *hr_holds_ledger(const struct hr_holds *holds)
 {
     return holds->ledger;
 }

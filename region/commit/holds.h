@@ -6,7 +6,7 @@
  * cannot, all give back. This is two-phase commit (Gray 1978) that presumes a commit (Mohan and Lindsay 1983):
  *
  *  - Whoever holds keeps the charge unless the lead says otherwise. So nobody waits for a word that the others know of
- *    a commit: one round of letters decides, and what settles is not answered.
+ *    a commit: one round of messages decides, and what settles is not answered.
  *  - An owner whose lead falls silent asks it, and in the end keeps the charge: never too little is counted. A lead
  *    that dies may leave the cost of what it was just deciding charged.
  *  - Where the lead's own counters deny, the others only tell their numbers, and hold nothing.
@@ -15,7 +15,7 @@
  *  - So that no two wait for each other for long, only the older one does (wait-die; Rosenkrantz, Stearns and Lewis
  *    1978): the younger gives back after a moment and tries again, keeping its age.
  *  - A HOLD that is not answered is sent again. It is known by the hold's key; what was settled is remembered where the
- *    lead says that it asked more than once, for a letter itself comes at most once (gossip/message/envelope.h).
+ *    lead says that it asked more than once, for a message itself comes at most once (gossip/message/envelope.h).
  *  - An owner that does not answer by the deadline, and a counter that nobody owns, are decided by the limit's
  *    on_unavailable: see unavailable.h.
  *  - A denial may count (a penalty's strike, count_denied). Each owner books that once: another attempt asks only those
@@ -46,7 +46,7 @@
 
 struct hr_holds_config {
     uint32_t holds_max;               /* asked of this node and not settled, 1 or more */
-    uint32_t leads_max;               /* requests that it leads, 1 or more */
+    uint32_t coordinators_max;        /* requests that it leads, 1 or more */
     uint32_t ledger_max;              /* entries of the ledger; at least holds_max are provided */
     hr_ns deadline_ns;                /* for a standby's answer */
     struct hr_limiter *limiter;       /* this and all below is borrowed for the life of the holds */
@@ -57,7 +57,7 @@ struct hr_holds_config {
     uint64_t *request_serial; /* the limiter's: leases are named by it */
     uint64_t first_serial;    /* random, so that holds of two lives never share a key */
     uint64_t self;            /* the id to which others write */
-    bool is_one_process;      /* no member falls silent alone, and no letter is lost: leads are waited for */
+    bool is_one_process;      /* no member falls silent alone, and no message is lost: leads are waited for */
 };
 
 struct hr_holds;
@@ -106,8 +106,8 @@ struct hr_holds_counts {
 struct hr_holds *hr_holds_init(const struct hr_holds_config *config, struct hr_bump *bump);
 
 /* HR_E_FULL: too many requests are led already. */
-HR_MUST enum hr_err hr_holds_lead(struct hr_holds *holds, const struct hr_coordinator_request *request,
-                                  struct hr_now now);
+HR_MUST enum hr_err hr_holds_coordinator(struct hr_holds *holds, const struct hr_coordinator_request *request,
+                                         struct hr_now now);
 
 /* Has next_done any? */
 bool hr_holds_has_done(const struct hr_holds *holds);
@@ -115,7 +115,7 @@ bool hr_holds_has_done(const struct hr_holds *holds);
 /* The next request that has come to its end. False: none has. */
 bool hr_holds_next_done(struct hr_holds *holds, struct hr_now now, struct hr_coordinator_done *ret_done);
 
-/* A letter of kind HOLD, HELD, SETTLE, STANDBY_HOLD, STANDBY_HELD or LEDGER. What cannot be read is ignored. */
+/* A message of kind HOLD, HELD, SETTLE, STANDBY_HOLD, STANDBY_HELD or LEDGER. What cannot be read is ignored. */
 void hr_holds_receive(struct hr_holds *holds, uint64_t from, enum hr_peer_message_kind kind, struct hr_span body,
                       struct hr_now now);
 
@@ -163,7 +163,7 @@ void hr_holds_tick(struct hr_holds *holds, struct hr_now now);
 hr_ns hr_holds_deadline(const struct hr_holds *holds); /* it may be too early */
 
 /* The caller ticks it. */
-struct hr_ledger *hr_holds_ledger(const struct hr_holds *holds);
+struct hr_late_charges *hr_holds_ledger(const struct hr_holds *holds);
 
 struct hr_holds_counts hr_holds_counts(const struct hr_holds *holds);
 uint32_t hr_holds_open_count(const struct hr_holds *holds); /* unsettled, at this node as an owner */

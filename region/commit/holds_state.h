@@ -24,7 +24,7 @@ struct hr_active {
 
 /* Names one attempt to hold counters at several owners. */
 struct hr_hold_key {
-    uint64_t lead; /* member who leads it */
+    uint64_t coordinator; /* member who leads it */
     uint64_t serial;
 };
 
@@ -40,7 +40,7 @@ struct hr_hold {
     uint64_t priority;
     struct hr_kept body;        /* WAITING: the HOLD */
     struct hr_kept held;        /* OPEN: what was answered */
-    uint32_t taken;             /* first of its takings, which are filed while it is open */
+    uint32_t taken;             /* first of its undo log entries, which are filed while it is open */
     hr_ns wait_until, again_at; /* WAITING: at the longest; when to look again */
     hr_ns move_until;           /* WAITING: for a partition that moves */
     hr_ns die_at;               /* WAITING: for whoever is older, so long at most */
@@ -138,8 +138,8 @@ struct hr_coordinator {
 struct hr_holds {
     struct hr_holds_config config;
     struct hr_blocks blocks;
-    struct hr_undo_log takings;
-    struct hr_ledger *ledger;
+    struct hr_undo_log undo_log;
+    struct hr_late_charges *ledger;
     struct hr_standby_grants grants;
     hr_ns back_off_until; /* unavailable.c */
     struct hr_recent
@@ -153,9 +153,9 @@ struct hr_holds {
     uint32_t hold_fresh, hold_free, open_count, waiting_count;
     uint32_t *due, due_count; /* to be tried again: a heap of indices, the oldest request first */
     uint64_t events;          /* holds opened, and counters given back to */
-    struct hr_coordinator *leads;
-    struct hr_active active_leads;
-    uint32_t lead_fresh, lead_free;
+    struct hr_coordinator *coordinators;
+    struct hr_active active_coordinators;
+    uint32_t coordinator_fresh, coordinator_free;
     uint32_t queue_head, queue_tail;    /* leads to be told, by number (index + 1) */
     uint64_t clock;                     /* priorities: above all that were seen */
     hr_ns wake_at;                      /* nothing is to be done with time before */
@@ -164,14 +164,14 @@ struct hr_holds {
     uint64_t view; /* of the members, plus 1, when region_level was found */
     uint32_t region_level;
 
-    /* Scratch: of the letter at hand. */
+    /* Scratch: of the message at hand. */
     struct hr_wire_hold wire;
     struct hr_wire_held held;
     struct hr_params params;
     struct hr_touches touches;
     struct hr_decision before, after;
     struct hr_taken took[HR_TOUCHED_MAX];
-    uint8_t letter[HR_HELD_BYTES_MAX]; /* a HOLD is shorter */
+    uint8_t message[HR_HELD_BYTES_MAX]; /* a HOLD is shorter */
 };
 
 _Static_assert(HR_HOLD_BYTES_MAX <= HR_HELD_BYTES_MAX, "holds->letter has room for either");
@@ -223,8 +223,9 @@ void hr_holds_post(struct hr_holds *holds, uint64_t to, enum hr_peer_message_kin
 void hr_holds_post_settle(struct hr_holds *holds, uint64_t to, const struct hr_wire_settle *settle);
 
 /* What stands in holds->wire is asked of this node, as an owner. */
-void hr_owner_hold(struct hr_holds *holds, uint64_t lead, struct hr_now now);
-void hr_owner_settle(struct hr_holds *holds, uint64_t lead, const struct hr_wire_settle *settle, struct hr_now now);
+void hr_owner_hold(struct hr_holds *holds, uint64_t coordinator, struct hr_now now);
+void hr_owner_settle(struct hr_holds *holds, uint64_t coordinator, const struct hr_wire_settle *settle,
+                     struct hr_now now);
 
 /* Tries again what waited for a hold that is settled now. */
 void hr_owner_try_due(struct hr_holds *holds, struct hr_now now);
@@ -232,11 +233,11 @@ void hr_owner_try_due(struct hr_holds *holds, struct hr_now now);
 /* --- coordinator_hot.c --- */
 
 /* Before an attempt: decides the counters that blocks can. */
-void hr_coordinator_use_blocks(struct hr_holds *holds, struct hr_coordinator *lead, hr_ns now);
+void hr_coordinator_use_blocks(struct hr_holds *holds, struct hr_coordinator *coordinator, hr_ns now);
 
 /* Can the promised units still be spent? A commit requires it. */
-bool hr_coordinator_has_blocks(struct hr_holds *holds, const struct hr_coordinator *lead, hr_ns now);
-void hr_coordinator_settle_blocks(struct hr_holds *holds, struct hr_coordinator *lead, bool commits, hr_ns now);
+bool hr_coordinator_has_blocks(struct hr_holds *holds, const struct hr_coordinator *coordinator, hr_ns now);
+void hr_coordinator_settle_blocks(struct hr_holds *holds, struct hr_coordinator *coordinator, bool commits, hr_ns now);
 
 /* --- coordinator.c --- */
 void hr_coordinator_held(struct hr_holds *holds, uint64_t from, const struct hr_wire_held *held, struct hr_now now);

@@ -2,9 +2,9 @@
 
 /* --- who waits: for another hold, and to be tried again --- */
 
-static bool is_older(uint64_t priority, uint64_t lead, const struct hr_hold *than)
+static bool is_older(uint64_t priority, uint64_t coordinator, const struct hr_hold *than)
 {
-    return priority != than->priority ? priority < than->priority : lead < than->key.lead;
+    return priority != than->priority ? priority < than->priority : coordinator < than->key.coordinator;
 }
 
 static void put_due(struct hr_holds *holds, uint32_t at, uint32_t index)
@@ -17,7 +17,7 @@ static void put_due(struct hr_holds *holds, uint32_t at, uint32_t index)
 static bool goes_first(const struct hr_holds *holds, uint32_t one, uint32_t other)
 {
     const struct hr_hold *hold = &holds->holds[one];
-    return is_older(hold->priority, hold->key.lead, &holds->holds[other]);
+    return is_older(hold->priority, hold->key.coordinator, &holds->holds[other]);
 }
 
 /* Puts a hold into the free place `at` of the heap, or where it belongs from there. */
@@ -90,15 +90,15 @@ static enum hr_outbound way_of(const struct hr_holds *holds, struct hr_id128 cou
                                uint32_t *ret_whom)
 {
     enum hr_outbound way = HR_OUTBOUND_FREE;
-    uint32_t number = hr_undo_log_of(&holds->takings, counter);
-    for (; number != 0; number = holds->takings.all[number].older) {
-        uint32_t owner = holds->takings.all[number].owner;
+    uint32_t number = hr_undo_log_of(&holds->undo_log, counter);
+    for (; number != 0; number = holds->undo_log.all[number].older) {
+        uint32_t owner = holds->undo_log.all[number].owner;
         const struct hr_hold *other = &holds->holds[owner];
         if (other->opened > hold->denial.at) {
             continue;
         }
         *ret_whom = way == HR_OUTBOUND_FREE ? owner + 1 : *ret_whom;
-        if (!is_older(hold->priority, hold->key.lead, other)) {
+        if (!is_older(hold->priority, hold->key.coordinator, other)) {
             return HR_OUTBOUND_DIE;
         }
         way = HR_OUTBOUND_WAIT;
@@ -114,16 +114,16 @@ static bool is_exhausted_bucket(const struct hr_holds *holds, struct hr_id128 co
 
 bool hr_holds_has(const struct hr_holds *holds, struct hr_id128 counter)
 {
-    return holds->open_count > 0 && hr_undo_log_of(&holds->takings, counter) != 0 &&
+    return holds->open_count > 0 && hr_undo_log_of(&holds->undo_log, counter) != 0 &&
            !is_exhausted_bucket(holds, counter);
 }
 
 uint64_t hr_holds_units(const struct hr_holds *holds, struct hr_id128 counter)
 {
     uint64_t units = 0;
-    uint32_t number = hr_undo_log_of(&holds->takings, counter);
-    for (; number != 0 && units < HR_COST_MAX; number = holds->takings.all[number].older) {
-        units += holds->takings.all[number].taken.cost;
+    uint32_t number = hr_undo_log_of(&holds->undo_log, counter);
+    for (; number != 0 && units < HR_COST_MAX; number = holds->undo_log.all[number].older) {
+        units += holds->undo_log.all[number].taken.cost;
     }
     return units < HR_COST_MAX ? units : HR_COST_MAX;
 }
@@ -174,9 +174,9 @@ static bool is_held(const struct hr_holds *holds, const struct hr_row *row, uint
     }
     cost = cost > 0 ? cost : 1; /* cost 0 is denied in debt */
     uint64_t free = hr_limit_is_strict(row->limit) ? cost : row->remaining;
-    uint32_t number = hr_undo_log_of(&holds->takings, row->counter);
-    for (; number != 0 && free < cost; number = holds->takings.all[number].older) {
-        free += holds->takings.all[number].taken.cost;
+    uint32_t number = hr_undo_log_of(&holds->undo_log, row->counter);
+    for (; number != 0 && free < cost; number = holds->undo_log.all[number].older) {
+        free += holds->undo_log.all[number].taken.cost;
     }
     return free >= cost;
 }
@@ -210,9 +210,9 @@ static void note_denial(const struct hr_holds *holds, const struct hr_decision *
 /* Does anybody hold it who did so at that time? */
 static bool was_held(const struct hr_holds *holds, struct hr_id128 counter, uint64_t at)
 {
-    uint32_t number = hr_undo_log_of(&holds->takings, counter);
-    while (number != 0 && holds->holds[holds->takings.all[number].owner].opened > at) {
-        number = holds->takings.all[number].older;
+    uint32_t number = hr_undo_log_of(&holds->undo_log, counter);
+    while (number != 0 && holds->holds[holds->undo_log.all[number].owner].opened > at) {
+        number = holds->undo_log.all[number].older;
     }
     return number != 0;
 }

@@ -30,29 +30,30 @@ struct hr_undo_log {
     uint32_t *buckets, bucket_mask;
 };
 
-void hr_undo_log_init(struct hr_undo_log *takings, uint32_t count, struct hr_bump *bump);
+void hr_undo_log_init(struct hr_undo_log *undo_log, uint32_t count, struct hr_bump *bump);
 
-static inline bool hr_undo_log_has_room(const struct hr_undo_log *takings, uint32_t count)
+static inline bool hr_undo_log_has_room(const struct hr_undo_log *undo_log, uint32_t count)
 {
-    return takings->free_count + (takings->count - takings->fresh) >= count;
+    return undo_log->free_count + (undo_log->count - undo_log->fresh) >= count;
 }
 
 /* Puts one more in front of the chain. False: there is no room. */
-bool hr_undo_log_add(struct hr_undo_log *takings, const struct hr_taken *taken, uint32_t *chain);
+bool hr_undo_log_add(struct hr_undo_log *undo_log, const struct hr_taken *taken, uint32_t *chain);
 
 /* Files all of a chain by their counters, in the name of `owner`; and takes them out again. */
-void hr_undo_log_file(struct hr_undo_log *takings, uint32_t chain, uint32_t owner);
-void hr_undo_log_unfile(struct hr_undo_log *takings, uint32_t chain);
+void hr_undo_log_file(struct hr_undo_log *undo_log, uint32_t chain, uint32_t owner);
+void hr_undo_log_unfile(struct hr_undo_log *undo_log, uint32_t chain);
 
 /* The last filed one of a counter, from which `older` leads on; 0: nobody holds it. */
-uint32_t hr_undo_log_of(const struct hr_undo_log *takings, struct hr_id128 counter);
+uint32_t hr_undo_log_of(const struct hr_undo_log *undo_log, struct hr_id128 counter);
 
 /* Gives a filed one back to its counter, and moves up those behind it. With more than HR_UNDO_LOG_PASSED_MAX before it,
  * the oldest move up too: they may get less back then, by what drained while they were held. */
 #define HR_UNDO_LOG_PASSED_MAX 128
-void hr_undo_log_give_back(struct hr_undo_log *takings, uint32_t number, struct hr_limiter *limiter, struct hr_now now);
+void hr_undo_log_give_back(struct hr_undo_log *undo_log, uint32_t number, struct hr_limiter *limiter,
+                           struct hr_now now);
 
 /* Empties the chain. Requires: none of it is filed. */
-void hr_undo_log_drop(struct hr_undo_log *takings, uint32_t *chain);
+void hr_undo_log_drop(struct hr_undo_log *undo_log, uint32_t *chain);
 
 #endif

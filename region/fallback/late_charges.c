@@ -36,11 +36,11 @@ struct entry {
 
 struct outgoing {
     uint64_t to; /* 0: it has been sent */
-    struct hr_ledger_item item;
+    struct hr_late_charges_item item;
 };
 
-struct hr_ledger {
-    struct hr_ledger_config config;
+struct hr_late_charges {
+    struct hr_late_charges_config config;
     struct entry *entries;
     struct hr_id_index index;
     uint32_t count, scan_at;
@@ -50,15 +50,15 @@ struct hr_ledger {
     uint64_t *admitted;      /* tags of admitted calls */
     struct hr_recent closed; /* tickets */
     uint32_t outgoing_count;
-    struct outgoing outgoing[HR_LEDGER_ITEMS_MAX];
-    uint8_t message[HR_LEDGER_MESSAGE_BYTES_MAX];
+    struct outgoing outgoing[HR_LATE_CHARGES_ITEMS_MAX];
+    uint8_t message[HR_LATE_CHARGES_MESSAGE_BYTES_MAX];
 };
 
-struct hr_ledger *hr_ledger_init(const struct hr_ledger_config *config, struct hr_bump *bump)
+struct hr_late_charges *hr_late_charges_init(const struct hr_late_charges_config *config, struct hr_bump *bump)
 {
     struct hr_id_index index;
     struct hr_recent closed;
-    struct hr_ledger *ledger = hr_bump_take(bump, 1, sizeof(*ledger), 64);
+    struct hr_late_charges *ledger = hr_bump_take(bump, 1, sizeof(*ledger), 64);
     struct entry *entries = hr_bump_take(bump, config->entries_max, sizeof(*entries), 64);
     uint64_t *admitted = hr_bump_take(bump, config->calls_max + CALL_WAYS, sizeof(*admitted), 64);
     hr_id_index_init(&index, config->entries_max, bump);
@@ -77,13 +77,13 @@ struct hr_ledger *hr_ledger_init(const struct hr_ledger_config *config, struct h
 
 /* --- entries --- */
 
-static struct entry *find(const struct hr_ledger *ledger, struct hr_id128 key)
+static struct entry *find(const struct hr_late_charges *ledger, struct hr_id128 key)
 {
     uint32_t slot = hr_id_index_find(&ledger->index, key);
     return slot == HR_SLOT_NONE ? NULL : &ledger->entries[slot];
 }
 
-static struct entry *insert(struct hr_ledger *ledger, struct hr_id128 key, struct hr_counter counter)
+static struct entry *insert(struct hr_late_charges *ledger, struct hr_id128 key, struct hr_counter counter)
 {
     struct entry *entry = &ledger->entries[ledger->count];
     *entry = (struct entry){.key = key, .counter = counter};
@@ -92,7 +92,7 @@ static struct entry *insert(struct hr_ledger *ledger, struct hr_id128 key, struc
 }
 
 /* The last entry takes its place. */
-static void erase(struct hr_ledger *ledger, struct entry *entry)
+static void erase(struct hr_late_charges *ledger, struct entry *entry)
 {
     const struct entry *last = &ledger->entries[--ledger->count];
     hr_id_index_erase(&ledger->index, entry->key);
@@ -110,7 +110,7 @@ static struct hr_id128 doubt_key(struct hr_id128 counter, struct hr_id128 call)
 }
 
 /* Doubts leave half of the room to accounts. Without a doubt the cost is simply charged. */
-static void add_doubt(struct hr_ledger *ledger, struct entry *account, uint64_t cost, struct hr_unanswered call)
+static void add_doubt(struct hr_late_charges *ledger, struct entry *account, uint64_t cost, struct hr_unanswered call)
 {
     const struct hr_id128 ticket = {call.origin, call.id}, key = doubt_key(account->key, ticket);
     if (ledger->count >= ledger->config.entries_max / 2 || account->in_doubt > HR_COST_MAX ||
@@ -125,8 +125,8 @@ static void add_doubt(struct hr_ledger *ledger, struct entry *account, uint64_t 
     account->in_doubt += cost;
 }
 
-void hr_ledger_add(struct hr_ledger *ledger, struct hr_counter counter, uint64_t cost, struct hr_unanswered call,
-                   struct hr_now now)
+void hr_late_charges_add(struct hr_late_charges *ledger, struct hr_counter counter, uint64_t cost,
+                         struct hr_unanswered call, struct hr_now now)
 {
     uint32_t slot = hr_id_index_find(&ledger->index, counter.id);
     if (slot == HR_SLOT_NONE && ledger->count == ledger->config.entries_max) {
@@ -144,7 +144,7 @@ void hr_ledger_add(struct hr_ledger *ledger, struct hr_counter counter, uint64_t
 }
 
 /* An account stays while any of it is in doubt. */
-static struct entry *account_of(const struct hr_ledger *ledger, const struct entry *doubt)
+static struct entry *account_of(const struct hr_late_charges *ledger, const struct entry *doubt)
 {
     struct entry *account = find(ledger, doubt->counter.id);
     assert(account != NULL && account->in_doubt >= doubt->in_doubt);
@@ -163,13 +163,13 @@ static void resolve(struct entry *account, struct entry *doubt, bool was_admitte
 
 /* --- messages out --- */
 
-static void queue(struct hr_ledger *ledger, uint64_t to, const struct hr_ledger_item *item)
+static void queue(struct hr_late_charges *ledger, uint64_t to, const struct hr_late_charges_item *item)
 {
-    assert(ledger->outgoing_count < HR_LEDGER_ITEMS_MAX);
+    assert(ledger->outgoing_count < HR_LATE_CHARGES_ITEMS_MAX);
     ledger->outgoing[ledger->outgoing_count++] = (struct outgoing){to, *item};
 }
 
-static void send_to(struct hr_ledger *ledger, uint64_t to, hr_ns now)
+static void send_to(struct hr_late_charges *ledger, uint64_t to, hr_ns now)
 {
     const struct hr_members *members = ledger->config.members;
     struct hr_le_writer out = hr_le_writer_of(ledger->message, sizeof(ledger->message));
@@ -181,14 +181,14 @@ static void send_to(struct hr_ledger *ledger, uint64_t to, hr_ns now)
         }
     }
     const struct hr_peer_message message = {
-        .to = to, .lane = HR_LANE_PEER, .kind = HR_PEER_MESSAGE_LEDGER, .body = {(const char *)out.at, out.used}};
+        .to = to, .channel = HR_CHANNEL_PEER, .kind = HR_PEER_MESSAGE_LEDGER, .body = {(const char *)out.at, out.used}};
     uint32_t node = hr_members_find_node(members, to);
     if (node != HR_MEMBER_NONE && hr_member_level(&members->all[node]) >= HR_FALLBACK_LEVEL) {
         (void)hr_outbox_put(ledger->config.outbox, &message); /* if it is lost, the next pass repeats it */
     }
 }
 
-static void flush(struct hr_ledger *ledger, hr_ns now)
+static void flush(struct hr_late_charges *ledger, hr_ns now)
 {
     for (uint32_t i = 0; i < ledger->outgoing_count; i++) {
         if (ledger->outgoing[i].to != 0) {
@@ -205,19 +205,19 @@ static uint64_t call_tag(uint64_t origin, uint64_t id)
     return (origin ^ id * UINT64_C(0xff51afd7ed558ccd)) * UINT64_C(0x9e3779b97f4a7c15);
 }
 
-static uint64_t *call_set(const struct hr_ledger *ledger, uint64_t tag)
+static uint64_t *call_set(const struct hr_late_charges *ledger, uint64_t tag)
 {
     return &ledger->admitted[((tag >> 32) * ledger->config.calls_max >> 32) / CALL_WAYS * CALL_WAYS];
 }
 
-void hr_ledger_note_admitted(struct hr_ledger *ledger, uint64_t origin, uint64_t id)
+void hr_late_charges_note_admitted(struct hr_late_charges *ledger, uint64_t origin, uint64_t id)
 {
     uint64_t tag = call_tag(origin, id), *set = call_set(ledger, tag);
     memmove(set + 1, set, (CALL_WAYS - 1) * sizeof(*set));
     set[0] = tag;
 }
 
-static bool has_admitted(const struct hr_ledger *ledger, struct hr_id128 call)
+static bool has_admitted(const struct hr_late_charges *ledger, struct hr_id128 call)
 {
     const uint64_t tag = call_tag(call.hi, call.lo), *set = call_set(ledger, tag);
     bool has = false;
@@ -228,7 +228,7 @@ static bool has_admitted(const struct hr_ledger *ledger, struct hr_id128 call)
 }
 
 /* Carries out a CHARGE or CLOSE and turns it into its acknowledgement. False: not now, or not here. */
-static bool serve(struct hr_ledger *ledger, struct hr_ledger_item *item, struct hr_now now)
+static bool serve(struct hr_late_charges *ledger, struct hr_late_charges_item *item, struct hr_now now)
 {
     uint8_t unused;
     if (hr_place_of(&ledger->config.places, item->counter.id, now.steady).kind != HR_PLACE_HERE) {
@@ -236,9 +236,9 @@ static bool serve(struct hr_ledger *ledger, struct hr_ledger_item *item, struct 
     }
     ledger->has_served = true;
     bool is_closed = hr_recent_find(&ledger->closed, item->ticket.hi, item->ticket.lo, &unused);
-    if (item->verb == HR_LEDGER_CHARGE) {
+    if (item->verb == HR_LATE_CHARGES_CHARGE) {
         const struct hr_late_charge charge = {item->units, hr_clamp_time(now.steady - item->age_ns), item->period};
-        item->verb = HR_LEDGER_CHARGED;
+        item->verb = HR_LATE_CHARGES_CHARGED;
         return !is_closed &&
                hr_limiter_book_charge(ledger->config.limiter, item->counter, item->ticket, charge, now) == HR_OK;
     }
@@ -246,14 +246,14 @@ static bool serve(struct hr_ledger *ledger, struct hr_ledger_item *item, struct 
         hr_recent_add(&ledger->closed, item->ticket.hi, item->ticket.lo, 0);
     }
     hr_limiter_drop_receipt(ledger->config.limiter, item->counter.id, item->ticket, now);
-    item->verb = HR_LEDGER_CLOSED;
+    item->verb = HR_LATE_CHARGES_CLOSED;
     return true;
 }
 
 /* --- as the sender --- */
 
 /* Moves what is not in doubt into a new charge. */
-static void begin_charge(struct hr_ledger *ledger, struct entry *account)
+static void begin_charge(struct hr_late_charges *ledger, struct entry *account)
 {
     account->state = CHARGING;
     account->ticket = (struct hr_id128){ledger->config.self, ++ledger->serial};
@@ -263,13 +263,14 @@ static void begin_charge(struct hr_ledger *ledger, struct entry *account)
 }
 
 /* What the account has to tell its owner. False: nothing. */
-static bool next_item(struct hr_ledger *ledger, struct entry *account, hr_ns now, struct hr_ledger_item *ret_item)
+static bool next_item(struct hr_late_charges *ledger, struct entry *account, hr_ns now,
+                      struct hr_late_charges_item *ret_item)
 {
     if (account->state == IDLE && account->open.units > account->in_doubt) {
         begin_charge(ledger, account);
     }
-    *ret_item = (struct hr_ledger_item){
-        .verb = account->state == CHARGING ? HR_LEDGER_CHARGE : HR_LEDGER_CLOSE,
+    *ret_item = (struct hr_late_charges_item){
+        .verb = account->state == CHARGING ? HR_LATE_CHARGES_CHARGE : HR_LATE_CHARGES_CLOSE,
         .counter = account->counter,
         .ticket = account->ticket,
         .units = account->sent.units,
@@ -279,16 +280,16 @@ static bool next_item(struct hr_ledger *ledger, struct entry *account, hr_ns now
     return account->state != IDLE;
 }
 
-static void acknowledge(struct hr_ledger *ledger, struct entry *account)
+static void acknowledge(struct hr_late_charges *ledger, struct entry *account)
 {
     ledger->charged += account->state == CHARGING ? account->sent.units : 0;
     account->state = account->state == CHARGING ? CLOSING : IDLE;
 }
 
 /* Queues at most one item. A charge that has aged to nothing needs no CLOSE: its receipt expires too. */
-static void advance_account(struct hr_ledger *ledger, struct entry *account, struct hr_now now)
+static void advance_account(struct hr_late_charges *ledger, struct entry *account, struct hr_now now)
 {
-    struct hr_ledger_item item;
+    struct hr_late_charges_item item;
     hr_limiter_age_charge(ledger->config.limiter, account->counter, &account->open, now);
     hr_limiter_age_charge(ledger->config.limiter, account->counter, &account->sent, now);
     account->state = account->sent.units == 0 ? IDLE : account->state;
@@ -301,7 +302,7 @@ static void advance_account(struct hr_ledger *ledger, struct entry *account, str
     }
 }
 
-static void advance_doubt(struct hr_ledger *ledger, struct entry *doubt, hr_ns now)
+static void advance_doubt(struct hr_late_charges *ledger, struct entry *doubt, hr_ns now)
 {
     struct entry *account = account_of(ledger, doubt);
     const struct hr_place owner = hr_place_of(&ledger->config.places, doubt->counter.id, now);
@@ -309,31 +310,32 @@ static void advance_doubt(struct hr_ledger *ledger, struct entry *doubt, hr_ns n
     if (account->open.units == 0 || (!is_same && owner.kind != HR_PLACE_NOBODY)) {
         resolve(account, doubt, false);
     } else if (is_same) {
-        const struct hr_ledger_item item = {
-            .verb = HR_LEDGER_VERIFY, .counter = doubt->counter, .ticket = doubt->ticket};
+        const struct hr_late_charges_item item = {
+            .verb = HR_LATE_CHARGES_VERIFY, .counter = doubt->counter, .ticket = doubt->ticket};
         queue(ledger, doubt->asked, &item);
     }
 }
 
 /* --- events --- */
 
-static void receive_verdict(struct hr_ledger *ledger, const struct hr_ledger_item *item, struct hr_now now)
+static void receive_verdict(struct hr_late_charges *ledger, const struct hr_late_charges_item *item, struct hr_now now)
 {
     struct entry *doubt = find(ledger, doubt_key(item->counter.id, item->ticket));
     if (doubt == NULL || doubt->state != DOUBTING) {
         return;
     }
     struct entry *account = account_of(ledger, doubt);
-    resolve(account, doubt, item->verb == HR_LEDGER_ADMITTED);
+    resolve(account, doubt, item->verb == HR_LATE_CHARGES_ADMITTED);
     if (account->in_doubt == 0 && account->state == IDLE) {
         advance_account(ledger, account, now);
     }
 }
 
-static void receive_acknowledgement(struct hr_ledger *ledger, const struct hr_ledger_item *item, struct hr_now now)
+static void receive_acknowledgement(struct hr_late_charges *ledger, const struct hr_late_charges_item *item,
+                                    struct hr_now now)
 {
     struct entry *account = find(ledger, item->counter.id);
-    enum state expected = item->verb == HR_LEDGER_CHARGED ? CHARGING : CLOSING;
+    enum state expected = item->verb == HR_LATE_CHARGES_CHARGED ? CHARGING : CLOSING;
     if (account != NULL && account->state == expected && hr_id128_equal(account->ticket, item->ticket)) {
         acknowledge(ledger, account);
         advance_account(ledger, account, now);
@@ -341,35 +343,36 @@ static void receive_acknowledgement(struct hr_ledger *ledger, const struct hr_le
 }
 
 /* Queues at most one item. */
-static void receive_item(struct hr_ledger *ledger, uint64_t from, struct hr_ledger_item *item, struct hr_now now)
+static void receive_item(struct hr_late_charges *ledger, uint64_t from, struct hr_late_charges_item *item,
+                         struct hr_now now)
 {
     switch (item->verb) {
-    case HR_LEDGER_CHARGE:
-    case HR_LEDGER_CLOSE:
+    case HR_LATE_CHARGES_CHARGE:
+    case HR_LATE_CHARGES_CLOSE:
         if (serve(ledger, item, now)) {
             queue(ledger, from, item);
         }
         break;
-    case HR_LEDGER_VERIFY:
-        item->verb = has_admitted(ledger, item->ticket) ? HR_LEDGER_ADMITTED : HR_LEDGER_NOT_ADMITTED;
+    case HR_LATE_CHARGES_VERIFY:
+        item->verb = has_admitted(ledger, item->ticket) ? HR_LATE_CHARGES_ADMITTED : HR_LATE_CHARGES_NOT_ADMITTED;
         queue(ledger, from, item);
         break;
-    case HR_LEDGER_CHARGED:
-    case HR_LEDGER_CLOSED:
+    case HR_LATE_CHARGES_CHARGED:
+    case HR_LATE_CHARGES_CLOSED:
         receive_acknowledgement(ledger, item, now);
         break;
-    case HR_LEDGER_ADMITTED:
-    case HR_LEDGER_NOT_ADMITTED:
+    case HR_LATE_CHARGES_ADMITTED:
+    case HR_LATE_CHARGES_NOT_ADMITTED:
         receive_verdict(ledger, item, now);
         break;
     }
 }
 
-void hr_ledger_receive(struct hr_ledger *ledger, uint64_t from, struct hr_span body, struct hr_now now)
+void hr_late_charges_receive(struct hr_late_charges *ledger, uint64_t from, struct hr_span body, struct hr_now now)
 {
     struct hr_le_reader in;
     struct hr_wire_age age;
-    struct hr_ledger_item item;
+    struct hr_late_charges_item item;
     if (hr_wire_open_calls(body, &in, &age) != HR_OK) {
         return;
     }
@@ -377,21 +380,21 @@ void hr_ledger_receive(struct hr_ledger *ledger, uint64_t from, struct hr_span b
     if (age_ns < 0 || age_ns > MESSAGE_AGE_NS_MAX) {
         return;
     }
-    for (uint32_t i = 0; i < HR_LEDGER_ITEMS_MAX && hr_wire_get_ledger_item(&in, &item) == HR_OK; i++) {
+    for (uint32_t i = 0; i < HR_LATE_CHARGES_ITEMS_MAX && hr_wire_get_ledger_item(&in, &item) == HR_OK; i++) {
         receive_item(ledger, from, &item, now);
     }
     flush(ledger, now.steady);
 }
 
 /* The scan runs backwards, so that it mostly meets doubts before their accounts. */
-bool hr_ledger_tick(struct hr_ledger *ledger, struct hr_now now)
+bool hr_late_charges_tick(struct hr_late_charges *ledger, struct hr_now now)
 {
     if (now.steady < ledger->wake_at) {
         return false;
     }
     ledger->has_served = false;
     ledger->scan_at = ledger->scan_at == 0 ? ledger->count : ledger->scan_at;
-    for (uint32_t i = 0; i < HR_LEDGER_ITEMS_MAX && ledger->scan_at > 0; i++) {
+    for (uint32_t i = 0; i < HR_LATE_CHARGES_ITEMS_MAX && ledger->scan_at > 0; i++) {
         struct entry *entry = &ledger->entries[--ledger->scan_at];
         if (entry->state == DOUBTING) {
             advance_doubt(ledger, entry, now.steady);
@@ -407,12 +410,12 @@ bool hr_ledger_tick(struct hr_ledger *ledger, struct hr_now now)
     return ledger->has_served;
 }
 
-hr_ns hr_ledger_deadline(const struct hr_ledger *ledger)
+hr_ns hr_late_charges_deadline(const struct hr_late_charges *ledger)
 {
     return ledger->wake_at;
 }
 
-struct hr_ledger_counts hr_ledger_counts(const struct hr_ledger *ledger)
+struct hr_late_charges_counts hr_late_charges_counts(const struct hr_late_charges *ledger)
 {
-    return (struct hr_ledger_counts){ledger->charged, ledger->dropped, ledger->count};
+    return (struct hr_late_charges_counts){ledger->charged, ledger->dropped, ledger->count};
 }

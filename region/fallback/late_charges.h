@@ -22,7 +22,7 @@
 /* Members below this protocol level get no message of the fallback. */
 #define HR_FALLBACK_LEVEL 1
 
-struct hr_ledger_config {
+struct hr_late_charges_config {
     uint32_t entries_max; /* accounts and doubts, 1 or more */
     uint32_t calls_max;   /* admitted calls to remember, 1 or more */
     uint64_t self;
@@ -39,31 +39,31 @@ struct hr_unanswered {
     uint64_t origin, id;
 };
 
-struct hr_ledger_counts {
+struct hr_late_charges_counts {
     uint64_t charged; /* units that owners have acknowledged */
     uint64_t dropped; /* units for which the ledger had no room */
     uint64_t entries; /* now */
 };
 
-struct hr_ledger;
+struct hr_late_charges;
 
 /* Takes its memory, zero-filled, from the bump; while that only measures, it returns NULL. */
-struct hr_ledger *hr_ledger_init(const struct hr_ledger_config *config, struct hr_bump *bump);
+struct hr_late_charges *hr_late_charges_init(const struct hr_late_charges_config *config, struct hr_bump *bump);
 
 /* The fallback has admitted this cost. */
-void hr_ledger_add(struct hr_ledger *ledger, struct hr_counter counter, uint64_t cost, struct hr_unanswered call,
-                   struct hr_now now);
+void hr_late_charges_add(struct hr_late_charges *ledger, struct hr_counter counter, uint64_t cost,
+                         struct hr_unanswered call, struct hr_now now);
 
 /* This worker has admitted another member's call. */
-void hr_ledger_note_admitted(struct hr_ledger *ledger, uint64_t origin, uint64_t id);
+void hr_late_charges_note_admitted(struct hr_late_charges *ledger, uint64_t origin, uint64_t id);
 
 /* A LEDGER message. What cannot be read is ignored. */
-void hr_ledger_receive(struct hr_ledger *ledger, uint64_t from, struct hr_span body, struct hr_now now);
+void hr_late_charges_receive(struct hr_late_charges *ledger, uint64_t from, struct hr_span body, struct hr_now now);
 
 /* Returns whether it may have changed a counter of this worker. */
-bool hr_ledger_tick(struct hr_ledger *ledger, struct hr_now now);
-hr_ns hr_ledger_deadline(const struct hr_ledger *ledger);
+bool hr_late_charges_tick(struct hr_late_charges *ledger, struct hr_now now);
+hr_ns hr_late_charges_deadline(const struct hr_late_charges *ledger);
 
-struct hr_ledger_counts hr_ledger_counts(const struct hr_ledger *ledger);
+struct hr_late_charges_counts hr_late_charges_counts(const struct hr_late_charges *ledger);
 
 #endif

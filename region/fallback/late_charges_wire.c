@@ -1,11 +1,11 @@
 #include "region/fallback/late_charges_wire.h"
 
-void hr_wire_put_ledger_item(struct hr_le_writer *out, const struct hr_ledger_item *item)
+void hr_wire_put_ledger_item(struct hr_le_writer *out, const struct hr_late_charges_item *item)
 {
     hr_le_write_u8(out, (uint8_t)item->verb);
     hr_le_write_id(out, item->counter.id);
     hr_le_write_id(out, item->ticket);
-    if (item->verb == HR_LEDGER_CHARGE) {
+    if (item->verb == HR_LATE_CHARGES_CHARGE) {
         hr_le_write_u64(out, item->counter.name);
         hr_le_write_u64(out, item->units);
         hr_le_write_i64(out, item->age_ns);
@@ -14,13 +14,13 @@ void hr_wire_put_ledger_item(struct hr_le_writer *out, const struct hr_ledger_it
     }
 }
 
-enum hr_err hr_wire_get_ledger_item(struct hr_le_reader *in, struct hr_ledger_item *ret_item)
+enum hr_err hr_wire_get_ledger_item(struct hr_le_reader *in, struct hr_late_charges_item *ret_item)
 {
     uint8_t verb = hr_le_read_u8(in);
-    struct hr_ledger_item item = {.verb = (enum hr_ledger_verb)verb};
+    struct hr_late_charges_item item = {.verb = (enum hr_late_charges_verb)verb};
     item.counter.id = hr_le_read_id(in);
     item.ticket = hr_le_read_id(in);
-    if (verb == HR_LEDGER_CHARGE) {
+    if (verb == HR_LATE_CHARGES_CHARGE) {
         item.counter.name = hr_le_read_u64(in);
         item.units = hr_le_read_u64(in);
         item.age_ns = hr_le_read_i64(in);
@@ -30,7 +30,7 @@ enum hr_err hr_wire_get_ledger_item(struct hr_le_reader *in, struct hr_ledger_it
     if (in->failed) {
         return HR_E_TRUNCATED;
     }
-    if (verb > HR_LEDGER_NOT_ADMITTED || item.ticket.hi == 0 || item.units > HR_COST_MAX || item.age_ns < 0 ||
+    if (verb > HR_LATE_CHARGES_NOT_ADMITTED || item.ticket.hi == 0 || item.units > HR_COST_MAX || item.age_ns < 0 ||
         item.age_ns > HR_TIME_NS_MAX) {
         return HR_E_CORRUPT;
     }

@@ -1,5 +1,5 @@
 /* Ledger wire: the body of a LEDGER message (ledger.h). Little-endian. It begins as a CALL does (call_wire.h), with a
- * version and its age, followed by 1 to HR_LEDGER_ITEMS_MAX items:
+ * version and its age, followed by 1 to HR_LATE_CHARGES_ITEMS_MAX items:
  *
  *   verb u8, counter 16 bytes, ticket 16 bytes; for CHARGE also limit name u64, units u64, age_ns i64, period i64,
  *   terms (terms.h)
@@ -10,22 +10,22 @@
 
 #include "region/routing/call_wire.h"
 
-#define HR_LEDGER_ITEMS_MAX 256U
-#define HR_LEDGER_MESSAGE_BYTES_MAX (17U + (65U + HR_TERMS_BYTES_MAX) * HR_LEDGER_ITEMS_MAX)
+#define HR_LATE_CHARGES_ITEMS_MAX 256U
+#define HR_LATE_CHARGES_MESSAGE_BYTES_MAX (17U + (65U + HR_TERMS_BYTES_MAX) * HR_LATE_CHARGES_ITEMS_MAX)
 
 /* On the wire: never renumbered. */
-enum hr_ledger_verb {
-    HR_LEDGER_CHARGE = 0, /* book these units under this ticket */
-    HR_LEDGER_CHARGED = 1,
-    HR_LEDGER_CLOSE = 2, /* the ticket will not be sent again: drop its receipt */
-    HR_LEDGER_CLOSED = 3,
-    HR_LEDGER_VERIFY = 4, /* did you admit the call that the ticket names? */
-    HR_LEDGER_ADMITTED = 5,
-    HR_LEDGER_NOT_ADMITTED = 6,
+enum hr_late_charges_verb {
+    HR_LATE_CHARGES_CHARGE = 0, /* book these units under this ticket */
+    HR_LATE_CHARGES_CHARGED = 1,
+    HR_LATE_CHARGES_CLOSE = 2, /* the ticket will not be sent again: drop its receipt */
+    HR_LATE_CHARGES_CLOSED = 3,
+    HR_LATE_CHARGES_VERIFY = 4, /* did you admit the call that the ticket names? */
+    HR_LATE_CHARGES_ADMITTED = 5,
+    HR_LATE_CHARGES_NOT_ADMITTED = 6,
 };
 
-struct hr_ledger_item {
-    enum hr_ledger_verb verb;
+struct hr_late_charges_item {
+    enum hr_late_charges_verb verb;
     struct hr_counter counter;
     struct hr_id128 ticket; /* a member, not 0, and its serial number for the charge or call */
     uint64_t units;
@@ -33,9 +33,9 @@ struct hr_ledger_item {
     int64_t period;
 };
 
-void hr_wire_put_ledger_item(struct hr_le_writer *out, const struct hr_ledger_item *item);
+void hr_wire_put_ledger_item(struct hr_le_writer *out, const struct hr_late_charges_item *item);
 
 /* HR_E_TRUNCATED: it ends early. HR_E_CORRUPT: a value is out of bounds. */
-HR_MUST enum hr_err hr_wire_get_ledger_item(struct hr_le_reader *in, struct hr_ledger_item *ret_item);
+HR_MUST enum hr_err hr_wire_get_ledger_item(struct hr_le_reader *in, struct hr_late_charges_item *ret_item);
 
 #endif

@@ -96,7 +96,7 @@ static void remember(struct hr_standby_grants *grants, const struct hr_standby_g
 static void answer(struct hr_holds *holds, uint64_t to, const struct hr_fallback_result *result)
 {
     struct hr_wire_held *held = &holds->held;
-    struct hr_le_writer out = hr_le_writer_of(holds->letter, sizeof(holds->letter));
+    struct hr_le_writer out = hr_le_writer_of(holds->message, sizeof(holds->message));
     held->serial = holds->wire.serial;
     held->result = HR_HELD_MOVED;
     held->code = 0;
@@ -157,35 +157,36 @@ static struct hr_counter name_of(const struct hr_coordinator_counter *counter)
     return hr_touch_counter(&counter->touch);
 }
 
-static void post(struct hr_holds *holds, const struct hr_coordinator *lead, uint32_t index, enum hr_hold_verb verb)
+static void post(struct hr_holds *holds, const struct hr_coordinator *coordinator, uint32_t index,
+                 enum hr_hold_verb verb)
 {
-    const struct hr_wire_hold hold = {.serial = lead->serial * HR_TOUCHED_MAX + index,
+    const struct hr_wire_hold hold = {.serial = coordinator->serial * HR_TOUCHED_MAX + index,
                                       .verb = verb,
-                                      .cost = lead->request.cost,
+                                      .cost = coordinator->request.cost,
                                       .counter_count = 1,
-                                      .counters = {name_of(&lead->counters[index])}};
-    struct hr_le_writer out = hr_le_writer_of(holds->letter, sizeof(holds->letter));
+                                      .counters = {name_of(&coordinator->counters[index])}};
+    struct hr_le_writer out = hr_le_writer_of(holds->message, sizeof(holds->message));
     hr_wire_put_hold(&out, &hold);
-    hr_holds_post(holds, lead->counters[index].standby, HR_PEER_MESSAGE_STANDBY_HOLD, &out);
+    hr_holds_post(holds, coordinator->counters[index].standby, HR_PEER_MESSAGE_STANDBY_HOLD, &out);
 }
 
-bool hr_unavailable_ask_again(struct hr_holds *holds, struct hr_coordinator *lead, hr_ns now)
+bool hr_unavailable_ask_again(struct hr_holds *holds, struct hr_coordinator *coordinator, hr_ns now)
 {
     /* Another node's request leaves half of its remaining time for the answer's way back. */
-    hr_ns wait = holds->config.deadline_ns / TRIES, spare = (lead->request.expires_at - now) / 2;
-    if (lead->standbys_awaited == 0) {
+    hr_ns wait = holds->config.deadline_ns / TRIES, spare = (coordinator->request.expires_at - now) / 2;
+    if (coordinator->standbys_awaited == 0) {
         return false;
     }
-    if (lead->standby_tries == 0) {
+    if (coordinator->standby_tries == 0) {
         holds->back_off_until = now + BACK_OFF_NS;
         return false;
     }
-    lead->standby_tries = spare <= wait ? 0 : lead->standby_tries - 1;
-    lead->resend_at = now + (spare <= wait ? spare : wait);
-    hr_holds_wake_by(holds, lead->resend_at);
-    for (uint32_t i = 0; i < lead->counter_count; i++) {
-        if (lead->counters[i].standby != 0 && !lead->counters[i].has_row) {
-            post(holds, lead, i, lead->fallback_verb);
+    coordinator->standby_tries = spare <= wait ? 0 : coordinator->standby_tries - 1;
+    coordinator->resend_at = now + (spare <= wait ? spare : wait);
+    hr_holds_wake_by(holds, coordinator->resend_at);
+    for (uint32_t i = 0; i < coordinator->counter_count; i++) {
+        if (coordinator->counters[i].standby != 0 && !coordinator->counters[i].has_row) {
+            post(holds, coordinator, i, coordinator->fallback_verb);
         }
     }
     return true;
@@ -205,75 +206,76 @@ static uint64_t standby_for(const struct hr_holds *holds, const struct hr_coordi
     return copy.kind == HR_PLACE_AT ? copy.member : 0;
 }
 
-bool hr_unavailable_ask(struct hr_holds *holds, struct hr_coordinator *lead, bool admits, hr_ns now)
+bool hr_unavailable_ask(struct hr_holds *holds, struct hr_coordinator *coordinator, bool admits, hr_ns now)
 {
-    if (lead->is_falling_back) {
+    if (coordinator->is_falling_back) {
         return false;
     }
-    lead->is_falling_back = true;
-    lead->fallback_verb = admits ? lead->request.verb : HR_HOLD_PEEK;
-    lead->standby_tries = TRIES;
-    for (uint32_t i = 0; i < lead->counter_count; i++) {
-        struct hr_coordinator_counter *counter = &lead->counters[i];
+    coordinator->is_falling_back = true;
+    coordinator->fallback_verb = admits ? coordinator->request.verb : HR_HOLD_PEEK;
+    coordinator->standby_tries = TRIES;
+    for (uint32_t i = 0; i < coordinator->counter_count; i++) {
+        struct hr_coordinator_counter *counter = &coordinator->counters[i];
         counter->is_owed = false;
         counter->standby = standby_for(holds, counter, now);
-        lead->standbys_awaited += counter->standby != 0;
+        coordinator->standbys_awaited += counter->standby != 0;
         if (counter->standby != 0 && hr_rule_is_long(&counter->touch.limit->rule)) {
-            lead->standby_tries = TRIES_LONG;
+            coordinator->standby_tries = TRIES_LONG;
         }
     }
-    return hr_unavailable_ask_again(holds, lead, now);
+    return hr_unavailable_ask_again(holds, coordinator, now);
 }
 
-bool hr_unavailable_note_answer(struct hr_coordinator *lead, uint64_t from, const struct hr_wire_held *held)
+bool hr_unavailable_note_answer(struct hr_coordinator *coordinator, uint64_t from, const struct hr_wire_held *held)
 {
     uint32_t index = (uint32_t)(held->serial % HR_TOUCHED_MAX);
-    struct hr_coordinator_counter *counter = &lead->counters[index];
-    if (index >= lead->counter_count || counter->standby != from || counter->has_row) {
+    struct hr_coordinator_counter *counter = &coordinator->counters[index];
+    if (index >= coordinator->counter_count || counter->standby != from || counter->has_row) {
         return true;
     }
     if (held->row_count == 1) {
         counter->row = held->rows[0];
         counter->has_row = true;
-        counter->is_owed = counter->row.allowed && lead->fallback_verb == HR_HOLD_TAKE;
-        lead->delay_ms = held->delay_ms > lead->delay_ms ? held->delay_ms : lead->delay_ms;
+        counter->is_owed = counter->row.allowed && coordinator->fallback_verb == HR_HOLD_TAKE;
+        coordinator->delay_ms = held->delay_ms > coordinator->delay_ms ? held->delay_ms : coordinator->delay_ms;
     } else {
         counter->standby = 0;
     }
-    return --lead->standbys_awaited > 0;
+    return --coordinator->standbys_awaited > 0;
 }
 
 /* --- as the coordinator: deciding --- */
 
 /* False: the fallback cannot decide it. */
-static bool take_here(struct hr_holds *holds, struct hr_coordinator *lead, struct hr_coordinator_counter *counter,
-                      bool is_peek, struct hr_now now)
+static bool take_here(struct hr_holds *holds, struct hr_coordinator *coordinator,
+                      struct hr_coordinator_counter *counter, bool is_peek, struct hr_now now)
 {
     struct hr_fallback_result result;
-    if (!hr_undo_log_has_room(&holds->takings, 1) ||
-        take(holds, name_of(counter), lead->request.cost, is_peek, now, &result) != HR_OK) {
+    if (!hr_undo_log_has_room(&holds->undo_log, 1) ||
+        take(holds, name_of(counter), coordinator->request.cost, is_peek, now, &result) != HR_OK) {
         return false;
     }
-    counter->is_owed = result.is_taken && hr_undo_log_add(&holds->takings, &result.taken, &lead->shares);
+    counter->is_owed = result.is_taken && hr_undo_log_add(&holds->undo_log, &result.taken, &coordinator->shares);
     counter->row = row_of(&result);
-    lead->delay_ms = result.delay_ms > lead->delay_ms ? result.delay_ms : lead->delay_ms;
+    coordinator->delay_ms = result.delay_ms > coordinator->delay_ms ? result.delay_ms : coordinator->delay_ms;
     return true;
 }
 
-static void cancel(struct hr_holds *holds, const struct hr_coordinator *lead, uint32_t index)
+static void cancel(struct hr_holds *holds, const struct hr_coordinator *coordinator, uint32_t index)
 {
-    const struct hr_coordinator_counter *counter = &lead->counters[index];
-    if (counter->standby != 0 && lead->fallback_verb == HR_HOLD_TAKE && (!counter->has_row || counter->is_owed)) {
-        post(holds, lead, index, HR_HOLD_REFUND);
+    const struct hr_coordinator_counter *counter = &coordinator->counters[index];
+    if (counter->standby != 0 && coordinator->fallback_verb == HR_HOLD_TAKE &&
+        (!counter->has_row || counter->is_owed)) {
+        post(holds, coordinator, index, HR_HOLD_REFUND);
     }
 }
 
-static void decide_here(struct hr_holds *holds, struct hr_coordinator *lead, uint32_t index, bool is_peek,
+static void decide_here(struct hr_holds *holds, struct hr_coordinator *coordinator, uint32_t index, bool is_peek,
                         struct hr_now now)
 {
-    struct hr_coordinator_counter *counter = &lead->counters[index];
+    struct hr_coordinator_counter *counter = &coordinator->counters[index];
     const struct hr_limit *limit = counter->touch.limit;
-    cancel(holds, lead, index); /* a standby that has not answered may still grant it */
+    cancel(holds, coordinator, index); /* a standby that has not answered may still grant it */
     counter->standby = 0;
     counter->has_row = true;
     if (limit->on_unavailable == HR_UNAVAILABLE_ALLOW) {
@@ -283,40 +285,41 @@ static void decide_here(struct hr_holds *holds, struct hr_coordinator *lead, uin
                                             .capacity = capacity,
                                             .remaining_before = capacity,
                                             .remaining_after = capacity};
-    } else if (limit->on_unavailable == HR_UNAVAILABLE_DENY || !take_here(holds, lead, counter, is_peek, now)) {
+    } else if (limit->on_unavailable == HR_UNAVAILABLE_DENY || !take_here(holds, coordinator, counter, is_peek, now)) {
         counter->row = (struct hr_held_row){.retry_after_ms = HR_FALLBACK_RETRY_MS};
     }
 }
 
-bool hr_unavailable_decide(struct hr_holds *holds, struct hr_coordinator *lead, bool admits, struct hr_now now)
+bool hr_unavailable_decide(struct hr_holds *holds, struct hr_coordinator *coordinator, bool admits, struct hr_now now)
 {
-    lead->is_degraded = true;
-    for (uint32_t i = 0; i < lead->counter_count; i++) {
-        const struct hr_coordinator_counter *counter = &lead->counters[i];
+    coordinator->is_degraded = true;
+    for (uint32_t i = 0; i < coordinator->counter_count; i++) {
+        const struct hr_coordinator_counter *counter = &coordinator->counters[i];
         if (counter->owner != HR_COORDINATOR_NO_OWNER) {
             continue;
         }
         if (!counter->has_row) {
-            decide_here(holds, lead, i, !admits || lead->request.verb == HR_HOLD_PEEK, now);
+            decide_here(holds, coordinator, i, !admits || coordinator->request.verb == HR_HOLD_PEEK, now);
         }
         admits &= counter->row.allowed || hr_terms_mode(&counter->touch.terms, counter->touch.limit) == HR_SHADOW;
     }
     return admits;
 }
 
-void hr_unavailable_settle(struct hr_holds *holds, const struct hr_coordinator *lead, bool commits, struct hr_now now)
+void hr_unavailable_settle(struct hr_holds *holds, const struct hr_coordinator *coordinator, bool commits,
+                           struct hr_now now)
 {
-    for (uint32_t i = 0; i < lead->counter_count; i++) {
-        const struct hr_coordinator_counter *counter = &lead->counters[i];
-        uint64_t cost = hr_terms_cost(&counter->touch.terms, lead->request.cost);
+    for (uint32_t i = 0; i < coordinator->counter_count; i++) {
+        const struct hr_coordinator_counter *counter = &coordinator->counters[i];
+        uint64_t cost = hr_terms_cost(&counter->touch.terms, coordinator->request.cost);
         if (!commits) {
-            cancel(holds, lead, i);
+            cancel(holds, coordinator, i);
         } else if (counter->is_owed && cost > 0 && !counter->row.has_lease) {
-            hr_ledger_add(holds->ledger, name_of(counter), cost, lead->request.unanswered, now);
+            hr_late_charges_add(holds->ledger, name_of(counter), cost, coordinator->request.unanswered, now);
         }
     }
     /* These were taken at this very instant, so nothing has drained and no later take needs adjusting. */
-    for (uint32_t link = commits ? 0 : lead->shares; link != 0; link = holds->takings.all[link].next) {
-        (void)hr_limiter_give_back(holds->config.limiter, &holds->takings.all[link].taken, now);
+    for (uint32_t link = commits ? 0 : coordinator->shares; link != 0; link = holds->undo_log.all[link].next) {
+        (void)hr_limiter_give_back(holds->config.limiter, &holds->undo_log.all[link].taken, now);
     }
 }

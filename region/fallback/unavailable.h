@@ -31,9 +31,9 @@ void hr_standby_hold(struct hr_holds *holds, uint64_t from, struct hr_now now);
 
 /* These three return whether the coordinator has to wait for a standby. `admits`: no owner has denied the request.
  * Standbys are asked once per request; ask_again is due at lead->resend_at. */
-bool hr_unavailable_ask(struct hr_holds *holds, struct hr_coordinator *lead, bool admits, hr_ns now);
-bool hr_unavailable_ask_again(struct hr_holds *holds, struct hr_coordinator *lead, hr_ns now);
-bool hr_unavailable_note_answer(struct hr_coordinator *lead, uint64_t from, const struct hr_wire_held *held);
+bool hr_unavailable_ask(struct hr_holds *holds, struct hr_coordinator *coordinator, bool admits, hr_ns now);
+bool hr_unavailable_ask_again(struct hr_holds *holds, struct hr_coordinator *coordinator, hr_ns now);
+bool hr_unavailable_note_answer(struct hr_coordinator *coordinator, uint64_t from, const struct hr_wire_held *held);
 
 /* The serial of a STANDBY_HOLD combines the coordinator's with the counter's index. */
 static inline uint64_t hr_unavailable_coordinator_serial(uint64_t serial)
@@ -42,9 +42,10 @@ static inline uint64_t hr_unavailable_coordinator_serial(uint64_t serial)
 }
 
 /* Decides the counters that still have no answer. Returns whether the request is admitted. */
-bool hr_unavailable_decide(struct hr_holds *holds, struct hr_coordinator *lead, bool admits, struct hr_now now);
+bool hr_unavailable_decide(struct hr_holds *holds, struct hr_coordinator *coordinator, bool admits, struct hr_now now);
 
 /* Enters what was taken into the ledger, or gives it back. */
-void hr_unavailable_settle(struct hr_holds *holds, const struct hr_coordinator *lead, bool commits, struct hr_now now);
+void hr_unavailable_settle(struct hr_holds *holds, const struct hr_coordinator *coordinator, bool commits,
+                           struct hr_now now);
 
 #endif

@@ -176,7 +176,7 @@ static enum hr_hot_verb renew(struct hr_grantor *grantor, struct hr_advance *adv
     struct hr_outstanding *record = advance->record;
     struct hr_outstanding_view view;
     if (now.steady < grantor->paused_until ||
-        !is_owner_at(grantor, record->counter.id, now.steady + HR_HOT_LIFE_NS + GRACE_NS)) {
+        !is_owner_at(grantor, record->counter.id, now.steady + HR_HOT_LIFETIME_NS + GRACE_NS)) {
         return HR_HOT_REFUSE;
     }
     if (record->is_recalled || !hr_outstanding_view(grantor->config.limiter, record, in_hand(advance), now, &view) ||
@@ -191,8 +191,8 @@ static enum hr_hot_verb renew(struct hr_grantor *grantor, struct hr_advance *adv
     }
     grant->granted = advance->granted;
     grant->level = view.level;
-    grant->life_ns = view.window_left_ns < HR_HOT_LIFE_NS ? view.window_left_ns : HR_HOT_LIFE_NS;
-    hold(grantor, advance, view.window, now.steady + grant->life_ns + GRACE_NS);
+    grant->lifetime_ns = view.window_left_ns < HR_HOT_LIFETIME_NS ? view.window_left_ns : HR_HOT_LIFETIME_NS;
+    hold(grantor, advance, view.window, now.steady + grant->lifetime_ns + GRACE_NS);
     return HR_HOT_GRANT;
 }
 
@@ -220,7 +220,7 @@ static void open_advance(struct hr_grantor *grantor, uint64_t from, const struct
     advance->holder = from;
     advance->slot = entry->slot;
     advance->record = record;
-    advance->expires_at = now + HR_HOT_LIFE_NS;
+    advance->expires_at = now + HR_HOT_LIFETIME_NS;
     tell(grantor, advance, HR_HOT_OPENED);
 }
 

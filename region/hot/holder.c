@@ -198,7 +198,7 @@ static void receive_grant(struct hr_holder *holder, struct hr_held_block *held, 
     hr_hot_block_set_level(block, &hr_limiter_limit(holder->config.limiter, held->limit)->rule, &update, now);
     block->granted = greater(block->granted, grant->granted);
     block->is_exhausted = grant->is_exhausted || (hr_defect(DENIAL_STAYS) && block->is_exhausted);
-    block->valid_until = grant->stamp + grant->life_ns - grant->life_ns / HR_CLOCKS_APART;
+    block->valid_until = grant->stamp + grant->lifetime_ns - grant->lifetime_ns / HR_CLOCKS_APART;
     if (hr_defect(BLOCK_OUTLIVES)) {
         block->valid_until = INT64_MAX;
     }
@@ -270,7 +270,7 @@ void hr_holder_tick(struct hr_holder *holder, hr_ns now)
 {
     for (uint32_t i = 0; i < holder->fresh; i++) {
         struct hr_held_block *held = &holder->blocks[i];
-        hr_ns ends_at = held->block.valid_until != 0 ? held->block.valid_until : held->since + HR_HOT_LIFE_NS;
+        hr_ns ends_at = held->block.valid_until != 0 ? held->block.valid_until : held->since + HR_HOT_LIFETIME_NS;
         if (held->state == BLOCK_OPEN && now - holder->concurrent_at >= SEQUENTIAL_NS) {
             give_back(holder, held, now);
         } else if (held->state == BLOCK_OPEN && now >= ends_at) {

@@ -99,7 +99,7 @@ bool hr_hot_stop(struct hr_hot *hot, hr_ns now)
         hot->stopped_at = now;
         hr_grantor_pause(&hot->grantor, INT64_MAX);
     }
-    return hot->holder.count + hot->grantor.held_count == 0 || now - hot->stopped_at >= HR_HOT_LIFE_NS;
+    return hot->holder.count + hot->grantor.held_count == 0 || now - hot->stopped_at >= HR_HOT_LIFETIME_NS;
 }
 
 struct hr_hot_counts hr_hot_counts(const struct hr_hot *hot)

@@ -5,7 +5,7 @@
 static void put_grant(struct hr_le_writer *out, const struct hr_hot_entry *entry)
 {
     hr_le_write_u64(out, entry->granted);
-    hr_le_write_u32(out, (uint32_t)entry->life_ns);
+    hr_le_write_u32(out, (uint32_t)entry->lifetime_ns);
     hr_le_write_u8(out, entry->is_exhausted);
     hr_le_write_u64(out, entry->level.remaining);
     hr_le_write_u64(out, entry->level.debt.hi);
@@ -16,14 +16,14 @@ static void put_grant(struct hr_le_writer *out, const struct hr_hot_entry *entry
 static bool get_grant(struct hr_le_reader *in, struct hr_hot_entry *entry)
 {
     entry->granted = hr_le_read_u64(in);
-    entry->life_ns = hr_le_read_u32(in);
+    entry->lifetime_ns = hr_le_read_u32(in);
     uint8_t is_exhausted = hr_le_read_u8(in);
     entry->is_exhausted = is_exhausted == 1;
     entry->level.remaining = hr_le_read_u64(in);
     entry->level.debt.hi = hr_le_read_u64(in);
     entry->level.debt.lo = hr_le_read_u64(in);
     entry->level.reset_ms = hr_le_read_i64(in);
-    return is_exhausted <= 1 && entry->granted <= HR_COST_MAX && entry->life_ns <= HR_HOT_LIFE_NS &&
+    return is_exhausted <= 1 && entry->granted <= HR_COST_MAX && entry->lifetime_ns <= HR_HOT_LIFETIME_NS &&
            entry->level.reset_ms >= 0 && entry->level.reset_ms <= HR_ANSWER_MAX;
 }
 
@@ -102,7 +102,7 @@ bool hr_hot_get_entry(struct hr_le_reader *in, struct hr_hot_entry *ret_entry)
 static void send(struct hr_outbox *outbox, struct hr_hot_batch *batch)
 {
     const struct hr_peer_message message = {.to = batch->to,
-                                            .lane = HR_LANE_PEER,
+                                            .channel = HR_CHANNEL_PEER,
                                             .kind = HR_PEER_MESSAGE_HOT,
                                             .body = {(const char *)batch->bytes, batch->used}};
     (void)hr_outbox_put(outbox, &message); /* one that finds no room is lost, as on the way */

@@ -20,7 +20,7 @@
 #include "limiter/hot/block.h"
 
 /* The longest time for which a grant is valid, from when the holder sent its report. */
-#define HR_HOT_LIFE_NS (250 * HR_NS_PER_MS)
+#define HR_HOT_LIFETIME_NS (250 * HR_NS_PER_MS)
 
 /* On the wire: never renumbered. */
 enum hr_hot_verb {
@@ -44,7 +44,7 @@ struct hr_hot_entry {
     uint64_t spent;            /* REPORT, RETURN. GRANT repeats it */
     uint64_t wanted, least;    /* REPORT: units in hand; fewer than `least` are of no use */
     uint64_t granted;          /* this and the rest: GRANT */
-    hr_ns life_ns;             /* at most HR_HOT_LIFE_NS */
+    hr_ns lifetime_ns;         /* at most HR_HOT_LIFETIME_NS */
     bool is_exhausted;         /* the holder may deny by the level */
     struct hr_hot_level level; /* with the holder's unspent units counted as free */
 };

@@ -11,15 +11,15 @@ size_t hr_vote_encode(const struct hr_vote *vote, uint8_t out[HR_VOTE_BYTES_MAX]
     hr_le_write_u8(&writer, VOTE_VERSION);
     hr_le_write_u8(&writer, (uint8_t)vote->kind);
     hr_le_write_u8(&writer, vote->is_adopted);
-    hr_le_write_u64(&writer, vote->lineage);
+    hr_le_write_u64(&writer, vote->cluster_id);
     hr_le_write_u64(&writer, vote->version);
     hr_le_write_u64(&writer, vote->number);
     hr_le_write_u64(&writer, vote->accepted);
-    hr_le_write_bytes(&writer, vote->charter.at, vote->charter.bytes);
+    hr_le_write_bytes(&writer, vote->map.at, vote->map.bytes);
     return writer.used;
 }
 
-static bool has_charter(const struct hr_vote *vote)
+static bool has_map(const struct hr_vote *vote)
 {
     return vote->kind == HR_VOTE_ACCEPT || vote->kind == HR_VOTE_PARTITION_MAP ||
            (vote->kind == HR_VOTE_PROMISE && vote->accepted != 0);
@@ -30,16 +30,16 @@ enum hr_err hr_vote_decode(struct hr_span body, struct hr_vote *ret_vote)
     struct hr_le_reader reader = hr_le_reader_of(body);
     uint8_t version = hr_le_read_u8(&reader), kind = hr_le_read_u8(&reader), is_adopted = hr_le_read_u8(&reader);
     struct hr_vote vote = {.kind = (enum hr_vote_kind)kind, .is_adopted = is_adopted != 0};
-    vote.lineage = hr_le_read_u64(&reader);
+    vote.cluster_id = hr_le_read_u64(&reader);
     vote.version = hr_le_read_u64(&reader);
     vote.number = hr_le_read_u64(&reader);
     vote.accepted = hr_le_read_u64(&reader);
     if (reader.failed || version != VOTE_VERSION || is_adopted > 1 || kind < HR_VOTE_PREPARE ||
-        kind > HR_VOTE_PARTITION_MAP || vote.lineage == 0 || vote.version == 0) {
+        kind > HR_VOTE_PARTITION_MAP || vote.cluster_id == 0 || vote.version == 0) {
         return HR_E_CORRUPT;
     }
-    vote.charter = hr_le_read_bytes(&reader, reader.bytes - reader.used);
-    if ((vote.charter.bytes > 0) != has_charter(&vote) || vote.charter.bytes > HR_PARTITION_MAP_BYTES_MAX) {
+    vote.map = hr_le_read_bytes(&reader, reader.bytes - reader.used);
+    if ((vote.map.bytes > 0) != has_map(&vote) || vote.map.bytes > HR_PARTITION_MAP_BYTES_MAX) {
         return HR_E_CORRUPT;
     }
     *ret_vote = vote;
@@ -69,21 +69,21 @@ bool hr_ballot_promise(struct hr_ballot *ballot, uint64_t number)
     return true;
 }
 
-bool hr_ballot_accept(struct hr_ballot *ballot, uint64_t number, const struct hr_partition_map *charter,
-                      bool is_adopted, hr_node_set lapsed, hr_ns now)
+bool hr_ballot_accept(struct hr_ballot *ballot, uint64_t number, const struct hr_partition_map *map, bool is_adopted,
+                      hr_node_set lapsed, hr_ns now)
 {
     if (!hr_ballot_promise(ballot, number)) {
         return false;
     }
-    if ((charter->evicted & ~lapsed) != 0) {
-        ballot->suspended |= is_adopted ? charter->evicted : 0;
+    if ((map->evicted & ~lapsed) != 0) {
+        ballot->suspended |= is_adopted ? map->evicted : 0;
         return false;
     }
     if (ballot->accepted == 0) {
         ballot->accepted_at = now;
     }
     ballot->accepted = number;
-    hr_partition_map_copy(&ballot->vote, charter);
+    hr_partition_map_copy(&ballot->vote, map);
     return true;
 }
 

@@ -3,21 +3,21 @@
 #include "base/le.h"
 #include "limiter/limiter.h"
 
-#define LETTER_VERSION 1
+#define MESSAGE_VERSION 1
 
-void hr_clock_letter_encode(struct hr_wall wall, uint8_t out[HR_CLOCK_LETTER_BYTES])
+void hr_clock_message_encode(struct hr_wall wall, uint8_t out[HR_CLOCK_MESSAGE_BYTES])
 {
-    struct hr_le_writer writer = hr_le_writer_of(out, HR_CLOCK_LETTER_BYTES);
-    hr_le_write_u8(&writer, LETTER_VERSION);
+    struct hr_le_writer writer = hr_le_writer_of(out, HR_CLOCK_MESSAGE_BYTES);
+    hr_le_write_u8(&writer, MESSAGE_VERSION);
     hr_le_write_i64(&writer, wall.ns);
 }
 
-enum hr_err hr_clock_letter_decode(struct hr_span body, struct hr_wall *ret_wall)
+enum hr_err hr_clock_message_decode(struct hr_span body, struct hr_wall *ret_wall)
 {
     struct hr_le_reader reader = hr_le_reader_of(body);
     uint8_t version = hr_le_read_u8(&reader);
     struct hr_wall wall = {hr_le_read_i64(&reader)};
-    if (!hr_le_is_at_end(&reader) || version != LETTER_VERSION || wall.ns < 0 || wall.ns > HR_TIME_NS_MAX) {
+    if (!hr_le_is_at_end(&reader) || version != MESSAGE_VERSION || wall.ns < 0 || wall.ns > HR_TIME_NS_MAX) {
         return HR_E_CORRUPT;
     }
     *ret_wall = wall;

@@ -21,16 +21,16 @@
 #include "base/span.h"
 #include "base/units.h"
 
-/* Between two words to the same node; one that was met a moment ago gets one with each pulse. */
+/* Between two words to the same node; one that was met a moment ago gets one with each heartbeat. */
 #define HR_CLOCK_TOLD_NS HR_NS_PER_S
 
 /* version 1, the sender's wall clock 8 */
-#define HR_CLOCK_LETTER_BYTES 9
+#define HR_CLOCK_MESSAGE_BYTES 9
 
-void hr_clock_letter_encode(struct hr_wall wall, uint8_t out[HR_CLOCK_LETTER_BYTES]);
+void hr_clock_message_encode(struct hr_wall wall, uint8_t out[HR_CLOCK_MESSAGE_BYTES]);
 
 /* HR_E_CORRUPT: too short or too long, a version that is not known, no time. */
-HR_MUST enum hr_err hr_clock_letter_decode(struct hr_span body, struct hr_wall *ret_wall);
+HR_MUST enum hr_err hr_clock_message_decode(struct hr_span body, struct hr_wall *ret_wall);
 
 /* Do two clocks show about the same? */
 bool hr_clocks_are_near(int64_t ahead_ns, int64_t other_ahead_ns);

@@ -22,10 +22,10 @@ struct hr_discovery {
     bool is_incomplete; /* it has no map, and a seed or a member has not answered; heartbeats say so */
 };
 
-void hr_discovery_begin(struct hr_ownership *tenure, hr_ns now);
-void hr_discovery_note_peer(struct hr_ownership *tenure, hr_ns now);
+void hr_discovery_begin(struct hr_ownership *ownership, hr_ns now);
+void hr_discovery_note_peer(struct hr_ownership *ownership, hr_ns now);
 
 /* True: this node is to found the region now. */
-bool hr_discovery_tick(struct hr_ownership *tenure, hr_ns now);
+bool hr_discovery_tick(struct hr_ownership *ownership, hr_ns now);
 
 #endif

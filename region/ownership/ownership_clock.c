@@ -3,50 +3,50 @@
 /* A node that has just started waits so long for the others' word. */
 #define AWAITED_NS (10 * HR_NS_PER_S)
 
-/* To one that was met a moment ago with each pulse, for any may be the one that brings it a lease. */
-void hr_ownership_tell_clock(struct hr_ownership *tenure, struct hr_now now)
+/* To one that was met a moment ago with each heartbeat, for any may be the one that brings it a lease. */
+void hr_ownership_tell_clock(struct hr_ownership *ownership, struct hr_now now)
 {
-    uint8_t body[HR_CLOCK_LETTER_BYTES];
-    hr_clock_letter_encode((struct hr_wall){hr_clamp_time(now.wall.ns)}, body);
-    for (uint32_t i = 0; i < tenure->peer_count && now.steady >= tenure->bereft_until; i++) {
-        struct hr_peer *peer = &tenure->peers[i];
+    uint8_t body[HR_CLOCK_MESSAGE_BYTES];
+    hr_clock_message_encode((struct hr_wall){hr_clamp_time(now.wall.ns)}, body);
+    for (uint32_t i = 0; i < ownership->peer_count && now.steady >= ownership->store_lost_until; i++) {
+        struct hr_peer *peer = &ownership->peers[i];
         bool is_due = now.steady >= peer->tell_at || now.steady - peer->met_at < HR_LEASE_NS;
-        if (peer->id != 0 && now.steady >= peer->pulse_at && is_due) {
+        if (peer->id != 0 && now.steady >= peer->heartbeat_at && is_due) {
             peer->tell_at = hr_next_beat(now.steady, HR_CLOCK_TOLD_NS);
-            hr_ownership_send(tenure, peer, HR_PEER_MESSAGE_CLOCK, (struct hr_span){(char *)body, sizeof(body)});
+            hr_ownership_send(ownership, peer, HR_PEER_MESSAGE_CLOCK, (struct hr_span){(char *)body, sizeof(body)});
         }
     }
 }
 
-void hr_ownership_receive_clock(struct hr_ownership *tenure, struct hr_peer *peer, struct hr_span body,
+void hr_ownership_receive_clock(struct hr_ownership *ownership, struct hr_peer *peer, struct hr_span body,
                                 struct hr_now now)
 {
     struct hr_wall wall;
-    if (hr_clock_letter_decode(body, &wall) != HR_OK) {
-        tenure->counts.refused++;
+    if (hr_clock_message_decode(body, &wall) != HR_OK) {
+        ownership->counts.refused++;
         return;
     }
     peer->has_told = true;
     peer->wall_ahead_ns = wall.ns - now.steady;
-    hr_ownership_weigh_clocks(tenure, now);
+    hr_ownership_weigh_clocks(ownership, now);
 }
 
 /* --- what time it is --- */
 
-/* The clocks of the region's nodes, this one's first. Whoever is gone, and in the charter no more, has none. */
+/* The clocks of the region's nodes, this one's first. Whoever is gone, and in the partition map no more, has none. */
 struct clocks {
     int64_t ahead_ns[HR_REGION_NODES_MAX + 1];
     uint32_t known, all;
 };
 
-static void list_clocks(const struct hr_ownership *tenure, struct hr_now now, struct clocks *ret_clocks)
+static void list_clocks(const struct hr_ownership *ownership, struct hr_now now, struct clocks *ret_clocks)
 {
     ret_clocks->ahead_ns[0] = hr_clamp_time(now.wall.ns) - now.steady;
     ret_clocks->known = ret_clocks->all = 1;
-    for (uint32_t i = 0; i < tenure->peer_count; i++) {
-        const struct hr_peer *peer = &tenure->peers[i];
+    for (uint32_t i = 0; i < ownership->peer_count; i++) {
+        const struct hr_peer *peer = &ownership->peers[i];
         bool counts = peer->id != 0 &&
-                      (peer->node != HR_NODE_NONE || hr_member_is_live(&tenure->config.members->all[peer->member]));
+                      (peer->node != HR_NODE_NONE || hr_member_is_live(&ownership->config.members->all[peer->member]));
         ret_clocks->all += counts;
         if (counts && peer->has_told) {
             ret_clocks->ahead_ns[ret_clocks->known++] = peer->wall_ahead_ns;
@@ -83,25 +83,25 @@ static struct hr_clock_doubt doubt_of(const struct clocks *clocks, const struct 
 }
 
 /* While nobody has told, a node goes by its own clock, and later, if it has run for a while, by what that showed. */
-void hr_ownership_weigh_clocks(struct hr_ownership *tenure, struct hr_now now)
+void hr_ownership_weigh_clocks(struct hr_ownership *ownership, struct hr_now now)
 {
-    struct hr_common_wall *wall = &tenure->wall;
+    struct hr_common_wall *wall = &ownership->wall;
     struct clocks clocks;
-    list_clocks(tenure, now, &clocks);
-    bool is_new = now.steady - tenure->started_at < AWAITED_NS;
+    list_clocks(ownership, now, &clocks);
+    bool is_new = now.steady - ownership->started_at < AWAITED_NS;
     bool is_agreed = hr_clocks_agree(clocks.ahead_ns, clocks.known, clocks.all, &wall->ahead_ns);
     if (!is_agreed && !wall->is_known) {
         wall->ahead_ns = is_new ? earliest_of(&clocks) : clocks.ahead_ns[0];
     }
     wall->is_known = clocks.all > 1 && (is_agreed || wall->is_known || clocks.known > 1);
     wall->is_awaited = is_new && !wall->is_known;
-    tenure->doubt = doubt_of(&clocks, wall, is_agreed, now.steady);
-    for (uint32_t i = 0; i < tenure->config.worker_count; i++) {
-        hr_limiter_set_common_wall(tenure->config.limiters[i], *wall);
+    ownership->doubt = doubt_of(&clocks, wall, is_agreed, now.steady);
+    for (uint32_t i = 0; i < ownership->config.worker_count; i++) {
+        hr_limiter_set_common_wall(ownership->config.limiters[i], *wall);
     }
 }
 
-struct hr_clock_doubt hr_ownership_clock_doubt(const struct hr_ownership *tenure)
+struct hr_clock_doubt hr_ownership_clock_doubt(const struct hr_ownership *ownership)
 {
-    return tenure->doubt;
+    return ownership->doubt;
 }

@@ -1,10 +1,10 @@
-/* What a node's store keeps of its tenure: two records.
+/* What a node's store keeps of its ownership: two records.
  *
- * "charter", little-endian: version 1, a bit for each partition 512, the partition map. The bit says of a partition
- * that this node owns that it holds it, and of any other that it has yet to be merged (recovery.h).
+ * "partition map", little-endian: version 1, a bit for each partition 512, the partition map. The bit says of a
+ * partition that this node owns that it holds it, and of any other that it has yet to be merged (recovery.h).
  *
- * "vote": version 1, lineage 8, version 8 of the charter that is voted on, promised 8, accepted 8, the charter that was
- * voted for, where accepted is not 0. */
+ * "vote": version 1, cluster id 8, version 8 of the partition map that is voted on, promised 8, accepted 8, the
+ * partition map that was voted for, where accepted is not 0. */
 #include <assert.h>
 
 #include "base/le.h"
@@ -15,20 +15,19 @@
 /* A store that refuses a record may refuse for long: its disk is full. It is not written to without a pause. */
 #define WRITE_AGAIN_NS (100 * HR_NS_PER_MS)
 
-static const struct hr_store_key charter_key = {.bytes = 8,
-                                                .at = {HR_RECORD_OWNERSHIP, 'c', 'h', 'a', 'r', 't', 'e', 'r'}};
+static const struct hr_store_key map_key = {.bytes = 8, .at = {HR_RECORD_OWNERSHIP, 'c', 'h', 'a', 'r', 't', 'e', 'r'}};
 static const struct hr_store_key vote_key = {.bytes = 5, .at = {HR_RECORD_OWNERSHIP, 'v', 'o', 't', 'e'}};
 
 #define RECORD_BYTES_MAX (64 + HR_PARTITION_SET_BYTES + HR_PARTITION_MAP_BYTES_MAX)
 
-static void write_held(struct hr_le_writer *writer, const struct hr_ownership *tenure)
+static void write_held(struct hr_le_writer *writer, const struct hr_ownership *ownership)
 {
     for (uint32_t i = 0; i < HR_PARTITION_SET_BYTES; i++) {
         uint32_t byte = 0;
         for (uint32_t k = 0; k < 8; k++) {
-            const struct hr_assignment *seat = &tenure->current.seats[8 * i + k];
-            bool counts = seat->owner == tenure->self ? hr_ownership_holds(tenure, 8 * i + k)
-                                                      : hr_recovery_keeps(&tenure->recovery, 8 * i + k);
+            const struct hr_assignment *assignment = &ownership->current.assignments[8 * i + k];
+            bool counts = assignment->owner == ownership->self ? hr_ownership_holds(ownership, 8 * i + k)
+                                                               : hr_recovery_keeps(&ownership->recovery, 8 * i + k);
             byte |= (uint32_t)counts << k;
         }
         hr_le_write_u8(writer, (uint8_t)byte);
@@ -41,111 +40,111 @@ static void put(struct hr_store_batch *batch, const struct hr_store_key *key, co
     (void)err; /* there is room */
 }
 
-static void put_charter(struct hr_ownership *tenure, struct hr_store_batch *batch)
+static void put_map(struct hr_ownership *ownership, struct hr_store_batch *batch)
 {
-    static_assert(sizeof(tenure->letter) >= RECORD_BYTES_MAX, "a record");
-    struct hr_le_writer writer = hr_le_writer_of(tenure->letter, RECORD_BYTES_MAX);
+    static_assert(sizeof(ownership->message) >= RECORD_BYTES_MAX, "a record");
+    struct hr_le_writer writer = hr_le_writer_of(ownership->message, RECORD_BYTES_MAX);
     hr_le_write_u8(&writer, RECORD_VERSION);
-    write_held(&writer, tenure);
-    size_t bytes = writer.used + hr_partition_map_encode(&tenure->current, tenure->letter + writer.used);
-    put(batch, &charter_key, tenure->letter, bytes);
+    write_held(&writer, ownership);
+    size_t bytes = writer.used + hr_partition_map_encode(&ownership->current, ownership->message + writer.used);
+    put(batch, &map_key, ownership->message, bytes);
 }
 
-static void put_vote(struct hr_ownership *tenure, struct hr_store_batch *batch)
+static void put_vote(struct hr_ownership *ownership, struct hr_store_batch *batch)
 {
-    const struct hr_ballot *ballot = &tenure->ballot;
-    struct hr_le_writer writer = hr_le_writer_of(tenure->letter, RECORD_BYTES_MAX);
+    const struct hr_ballot *ballot = &ownership->ballot;
+    struct hr_le_writer writer = hr_le_writer_of(ownership->message, RECORD_BYTES_MAX);
     hr_le_write_u8(&writer, RECORD_VERSION);
-    hr_le_write_u64(&writer, tenure->current.lineage);
-    hr_le_write_u64(&writer, tenure->current.version + 1);
+    hr_le_write_u64(&writer, ownership->current.cluster_id);
+    hr_le_write_u64(&writer, ownership->current.version + 1);
     hr_le_write_u64(&writer, ballot->promised);
     hr_le_write_u64(&writer, ballot->accepted);
     size_t bytes = writer.used;
     if (ballot->accepted != 0) {
-        bytes += hr_partition_map_encode(&ballot->vote, tenure->letter + bytes);
+        bytes += hr_partition_map_encode(&ballot->vote, ownership->message + bytes);
     }
-    put(batch, &vote_key, tenure->letter, bytes);
+    put(batch, &vote_key, ownership->message, bytes);
 }
 
-bool hr_ownership_next_record(struct hr_ownership *tenure, struct hr_store_batch *batch, uint64_t *ret_mark)
+bool hr_ownership_next_record(struct hr_ownership *ownership, struct hr_store_batch *batch, uint64_t *ret_mark)
 {
-    bool has_news = tenure->written_seq < tenure->change_seq && tenure->current.lineage != 0;
+    bool has_news = ownership->written_seq < ownership->change_seq && ownership->current.cluster_id != 0;
     if (!has_news || batch->bytes_max - batch->bytes < HR_OWNERSHIP_BATCH_BYTES) {
         return false;
     }
-    put_charter(tenure, batch);
-    put_vote(tenure, batch);
-    tenure->written_seq = tenure->change_seq;
-    *ret_mark = tenure->change_seq;
+    put_map(ownership, batch);
+    put_vote(ownership, batch);
+    ownership->written_seq = ownership->change_seq;
+    *ret_mark = ownership->change_seq;
     return true;
 }
 
-bool hr_ownership_is_unsaved(const struct hr_ownership *tenure, hr_ns now)
+bool hr_ownership_is_unsaved(const struct hr_ownership *ownership, hr_ns now)
 {
-    return tenure->written_seq < tenure->urgent_seq && now >= tenure->write_at;
+    return ownership->written_seq < ownership->urgent_seq && now >= ownership->write_at;
 }
 
 /* The counters were put back by whoever loads the store. What this node owned outright it holds again; of what was on
  * its way to it, what it had noted as held. */
-static void restore_parts(struct hr_ownership *tenure, const uint8_t *held)
+static void restore_parts(struct hr_ownership *ownership, const uint8_t *held)
 {
-    tenure->dropped_count = tenure->counts.held = tenure->recovery.count = 0;
+    ownership->dropped_count = ownership->counts.held = ownership->recovery.count = 0;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        const struct hr_assignment *seat = &tenure->current.seats[p];
-        uint8_t self = tenure->self;
-        bool is_owner = self != HR_NODE_NONE && seat->owner == self;
-        bool has_part = self != HR_NODE_NONE && (is_owner || seat->giver == self || seat->standby == self);
+        const struct hr_assignment *assignment = &ownership->current.assignments[p];
+        uint8_t self = ownership->self;
+        bool is_owner = self != HR_NODE_NONE && assignment->owner == self;
+        bool has_part = self != HR_NODE_NONE && (is_owner || assignment->source == self || assignment->standby == self);
         bool had = (held[p / 8] >> (p % 8) & 1) != 0;
-        bool holds = is_owner && (!hr_assignment_is_moving(seat) || had);
-        tenure->parts[p] = holds ? HR_PART_HOLDS : has_part ? 0 : HR_PART_DROPPED;
-        tenure->counts.held += holds;
-        tenure->recovery.states[p] = had && !is_owner ? HR_RECOVERY_UNSENT : HR_RECOVERY_NONE;
-        tenure->recovery.may_have_held[p] = is_owner && !holds;
-        tenure->recovery.count += had && !is_owner;
-        tenure->dropped_count += !has_part;
+        bool holds = is_owner && (!hr_assignment_is_moving(assignment) || had);
+        ownership->parts[p] = holds ? HR_PART_HOLDS : has_part ? 0 : HR_PART_DROPPED;
+        ownership->counts.held += holds;
+        ownership->recovery.states[p] = had && !is_owner ? HR_RECOVERY_UNSENT : HR_RECOVERY_NONE;
+        ownership->recovery.may_have_held[p] = is_owner && !holds;
+        ownership->recovery.count += had && !is_owner;
+        ownership->dropped_count += !has_part;
     }
 }
 
-static enum hr_err restore_charter(struct hr_ownership *tenure, struct hr_span payload, hr_ns now)
+static enum hr_err restore_map(struct hr_ownership *ownership, struct hr_span payload, hr_ns now)
 {
     struct hr_le_reader reader = hr_le_reader_of(payload);
     uint8_t version = hr_le_read_u8(&reader);
     struct hr_span held = hr_le_read_bytes(&reader, HR_PARTITION_SET_BYTES);
     struct hr_span bytes = hr_le_read_bytes(&reader, reader.bytes - reader.used);
-    if (reader.failed || version != RECORD_VERSION || hr_partition_map_decode(bytes, &tenure->scratch) != HR_OK) {
+    if (reader.failed || version != RECORD_VERSION || hr_partition_map_decode(bytes, &ownership->scratch) != HR_OK) {
         return HR_E_CORRUPT;
     }
-    hr_partition_map_copy(&tenure->current, &tenure->scratch);
-    tenure->remade_at = tenure->adopted_at = now;
-    hr_ownership_assignment_peers(tenure);
-    restore_parts(tenure, (const uint8_t *)held.at);
+    hr_partition_map_copy(&ownership->current, &ownership->scratch);
+    ownership->remade_at = ownership->adopted_at = now;
+    hr_ownership_assignment_peers(ownership);
+    restore_parts(ownership, (const uint8_t *)held.at);
     return HR_OK;
 }
 
-/* A vote on another charter than the next one is over. */
-static enum hr_err restore_vote(struct hr_ownership *tenure, struct hr_span payload, hr_ns now)
+/* A vote on another partition map than the next one is over. */
+static enum hr_err restore_vote(struct hr_ownership *ownership, struct hr_span payload, hr_ns now)
 {
     struct hr_le_reader reader = hr_le_reader_of(payload);
     uint8_t version = hr_le_read_u8(&reader);
-    uint64_t lineage = hr_le_read_u64(&reader), charter_version = hr_le_read_u64(&reader);
+    uint64_t cluster_id = hr_le_read_u64(&reader), map_version = hr_le_read_u64(&reader);
     uint64_t promised = hr_le_read_u64(&reader), accepted = hr_le_read_u64(&reader);
     struct hr_span bytes = hr_le_read_bytes(&reader, reader.bytes - reader.used);
     if (reader.failed || version != RECORD_VERSION || (accepted != 0) != (bytes.bytes > 0) || accepted > promised) {
         return HR_E_CORRUPT;
     }
-    if (accepted != 0 && hr_partition_map_decode(bytes, &tenure->scratch) != HR_OK) {
+    if (accepted != 0 && hr_partition_map_decode(bytes, &ownership->scratch) != HR_OK) {
         return HR_E_CORRUPT;
     }
-    if (lineage != tenure->current.lineage || charter_version != tenure->current.version + 1) {
+    if (cluster_id != ownership->current.cluster_id || map_version != ownership->current.version + 1) {
         return HR_OK;
     }
-    tenure->ballot.promised = promised;
-    tenure->ballot.accepted = accepted;
+    ownership->ballot.promised = promised;
+    ownership->ballot.accepted = accepted;
     if (accepted != 0) {
-        hr_partition_map_copy(&tenure->ballot.vote, &tenure->scratch);
-        tenure->ballot.accepted_at = now;
-        bool is_denied = (hr_ballot_denied(&tenure->ballot) & hr_node_bit(tenure->self)) != 0;
-        tenure->self_granted = is_denied ? -1 : tenure->self_granted;
+        hr_partition_map_copy(&ownership->ballot.vote, &ownership->scratch);
+        ownership->ballot.accepted_at = now;
+        bool is_denied = (hr_ballot_denied(&ownership->ballot) & hr_node_bit(ownership->self)) != 0;
+        ownership->self_granted = is_denied ? -1 : ownership->self_granted;
     }
     return HR_OK;
 }
@@ -155,36 +154,36 @@ static bool is_key(struct hr_span key, const struct hr_store_key *of)
     return hr_span_equal(key, hr_store_key_span(of));
 }
 
-enum hr_err hr_ownership_restore(struct hr_ownership *tenure, const struct hr_record *record, hr_ns now)
+enum hr_err hr_ownership_restore(struct hr_ownership *ownership, const struct hr_record *record, hr_ns now)
 {
     enum hr_err err = HR_E_CORRUPT;
-    if (record->kind == HR_RECORD_OWNERSHIP && is_key(record->key, &charter_key)) {
-        err = restore_charter(tenure, record->payload, now);
+    if (record->kind == HR_RECORD_OWNERSHIP && is_key(record->key, &map_key)) {
+        err = restore_map(ownership, record->payload, now);
     } else if (record->kind == HR_RECORD_OWNERSHIP && is_key(record->key, &vote_key)) {
-        err = restore_vote(tenure, record->payload, now);
+        err = restore_vote(ownership, record->payload, now);
     }
-    hr_ownership_renew_lease(tenure);
-    hr_ownership_set_deadline(tenure);
+    hr_ownership_renew_lease(ownership);
+    hr_ownership_set_deadline(ownership);
     return err;
 }
 
-void hr_ownership_note_change(struct hr_ownership *tenure, bool is_urgent)
+void hr_ownership_note_change(struct hr_ownership *ownership, bool is_urgent)
 {
-    tenure->change_seq++;
-    tenure->urgent_seq = is_urgent ? tenure->change_seq : tenure->urgent_seq;
-    if (!tenure->config.saves) {
-        tenure->written_seq = tenure->saved_seq = tenure->change_seq;
+    ownership->change_seq++;
+    ownership->urgent_seq = is_urgent ? ownership->change_seq : ownership->urgent_seq;
+    if (!ownership->config.saves) {
+        ownership->written_seq = ownership->saved_seq = ownership->change_seq;
     }
 }
 
-void hr_ownership_saved(struct hr_ownership *tenure, uint64_t mark, bool is_stored, hr_ns now)
+void hr_ownership_saved(struct hr_ownership *ownership, uint64_t mark, bool is_stored, hr_ns now)
 {
     if (!is_stored) {
-        tenure->written_seq = tenure->saved_seq;
-        tenure->write_at = now + WRITE_AGAIN_NS;
+        ownership->written_seq = ownership->saved_seq;
+        ownership->write_at = now + WRITE_AGAIN_NS;
         return;
     }
-    tenure->saved_seq = mark > tenure->saved_seq ? mark : tenure->saved_seq;
-    hr_ownership_pay_owed(tenure, now);
-    hr_ownership_set_deadline(tenure);
+    ownership->saved_seq = mark > ownership->saved_seq ? mark : ownership->saved_seq;
+    hr_ownership_pay_owed(ownership, now);
+    hr_ownership_set_deadline(ownership);
 }

@@ -7,7 +7,7 @@ struct draft {
     struct hr_plan *plan;
     uint32_t partition;
     uint8_t first, second; /* the owner and the standby by the map */
-    struct hr_assignment *seat;
+    struct hr_assignment *assignment;
     uint32_t epoch; /* the new one */
 };
 
@@ -48,66 +48,66 @@ static uint8_t standby_for(const struct draft *draft, uint8_t owner)
 
 static void settle_standby(const struct draft *draft)
 {
-    struct hr_assignment *seat = draft->seat;
-    uint8_t better = standby_for(draft, seat->owner);
-    bool stays = seat->standby != seat->owner && may_stand_by(draft->plan, seat->standby);
-    if (stays && is_named(better) && share_host(draft->plan, seat->owner, seat->standby)) {
-        stays = share_host(draft->plan, seat->owner, better);
+    struct hr_assignment *assignment = draft->assignment;
+    uint8_t better = standby_for(draft, assignment->owner);
+    bool stays = assignment->standby != assignment->owner && may_stand_by(draft->plan, assignment->standby);
+    if (stays && is_named(better) && share_host(draft->plan, assignment->owner, assignment->standby)) {
+        stays = share_host(draft->plan, assignment->owner, better);
     }
-    seat->standby = stays ? seat->standby : better;
+    assignment->standby = stays ? assignment->standby : better;
 }
 
 static void give_outright(const struct draft *draft, uint8_t owner)
 {
-    draft->seat->owner = owner;
-    draft->seat->giver = HR_NODE_NONE;
-    draft->seat->mode = 0;
-    draft->seat->epoch = draft->epoch;
+    draft->assignment->owner = owner;
+    draft->assignment->source = HR_NODE_NONE;
+    draft->assignment->mode = 0;
+    draft->assignment->epoch = draft->epoch;
     settle_standby(draft);
 }
 
 static void end_move(const struct draft *draft)
 {
-    draft->seat->giver = HR_NODE_NONE;
-    draft->seat->mode = 0;
+    draft->assignment->source = HR_NODE_NONE;
+    draft->assignment->mode = 0;
     settle_standby(draft);
 }
 
 /* Who takes a partition over whose owner, and giver if any, are dead: the standby, which has the copy. */
 static uint8_t heir_of(const struct draft *draft)
 {
-    return is_alive(draft->plan, draft->seat->standby) ? draft->seat->standby : draft->first;
+    return is_alive(draft->plan, draft->assignment->standby) ? draft->assignment->standby : draft->first;
 }
 
 /* While a partition moves nobody stands by who has no copy, however much better a place it has, and even if the one
  * that has it leaves: should the giver die, the standby is asked for the copy, unless the owner has it. */
 static void keep_copy(const struct draft *draft)
 {
-    struct hr_assignment *seat = draft->seat;
-    if (seat->standby == seat->owner || !is_alive(draft->plan, seat->standby)) {
-        seat->standby = seat->giver; /* which has it all */
+    struct hr_assignment *assignment = draft->assignment;
+    if (assignment->standby == assignment->owner || !is_alive(draft->plan, assignment->standby)) {
+        assignment->standby = assignment->source; /* which has it all */
     }
 }
 
 static void begin_move(const struct draft *draft)
 {
-    struct hr_assignment *seat = draft->seat;
-    seat->giver = seat->owner;
-    seat->mode = HR_GIVER_HOLDS;
-    seat->owner = draft->first;
-    seat->epoch = draft->epoch;
+    struct hr_assignment *assignment = draft->assignment;
+    assignment->source = assignment->owner;
+    assignment->mode = HR_SOURCE_HOLDS;
+    assignment->owner = draft->first;
+    assignment->epoch = draft->epoch;
     keep_copy(draft);
 }
 
 static void plan_settled(const struct draft *draft)
 {
-    struct hr_assignment *seat = draft->seat;
-    if (!is_alive(draft->plan, seat->owner)) {
+    struct hr_assignment *assignment = draft->assignment;
+    if (!is_alive(draft->plan, assignment->owner)) {
         uint8_t heir = heir_of(draft);
         if (is_named(heir)) {
             give_outright(draft, heir);
         }
-    } else if (is_named(draft->first) && draft->first != seat->owner) {
+    } else if (is_named(draft->first) && draft->first != assignment->owner) {
         begin_move(draft);
     } else {
         settle_standby(draft);
@@ -116,42 +116,43 @@ static void plan_settled(const struct draft *draft)
 
 /* The giver is dead, and the owner does not say that it holds the partition: it is to have the standby's copy, if it
  * does not hold it after all. */
-static void find_other_giver(const struct draft *draft)
+static void find_other_source(const struct draft *draft)
 {
-    struct hr_assignment *seat = draft->seat;
-    if (seat->standby == seat->owner || seat->standby == seat->giver || !is_alive(draft->plan, seat->standby)) {
-        seat->epoch = draft->epoch;
+    struct hr_assignment *assignment = draft->assignment;
+    if (assignment->standby == assignment->owner || assignment->standby == assignment->source ||
+        !is_alive(draft->plan, assignment->standby)) {
+        assignment->epoch = draft->epoch;
         end_move(draft);
         return;
     }
-    seat->giver = seat->standby;
-    seat->mode = HR_GIVER_COPY;
+    assignment->source = assignment->standby;
+    assignment->mode = HR_SOURCE_COPY;
 }
 
 /* The owner died before it was known to hold the partition, and the giver is alive: either may have held it last. */
 static void find_other_owner(const struct draft *draft)
 {
-    struct hr_assignment *seat = draft->seat;
-    uint8_t giver = seat->giver, standby = seat->standby;
-    if (!is_alive(draft->plan, standby) || standby == giver) {
-        give_outright(draft, giver);
+    struct hr_assignment *assignment = draft->assignment;
+    uint8_t source = assignment->source, standby = assignment->standby;
+    if (!is_alive(draft->plan, standby) || standby == source) {
+        give_outright(draft, source);
         return;
     }
-    seat->mode = seat->mode == HR_GIVER_COPY ? HR_GIVER_COPY : HR_GIVER_ASKED;
-    seat->owner = standby;
-    seat->epoch = draft->epoch;
+    assignment->mode = assignment->mode == HR_SOURCE_COPY ? HR_SOURCE_COPY : HR_SOURCE_ASKED;
+    assignment->owner = standby;
+    assignment->epoch = draft->epoch;
     keep_copy(draft);
 }
 
 static void plan_moving(const struct draft *draft)
 {
-    struct hr_assignment *seat = draft->seat;
-    bool has_owner = is_alive(draft->plan, seat->owner), has_giver = is_alive(draft->plan, seat->giver);
-    if (has_owner && holds(draft, seat->owner)) {
+    struct hr_assignment *assignment = draft->assignment;
+    bool has_owner = is_alive(draft->plan, assignment->owner), has_source = is_alive(draft->plan, assignment->source);
+    if (has_owner && holds(draft, assignment->owner)) {
         end_move(draft);
-    } else if (has_owner && !has_giver) {
-        find_other_giver(draft);
-    } else if (!has_owner && has_giver) {
+    } else if (has_owner && !has_source) {
+        find_other_source(draft);
+    } else if (!has_owner && has_source) {
         find_other_owner(draft);
     } else if (!has_owner && is_named(heir_of(draft))) {
         give_outright(draft, heir_of(draft));
@@ -160,28 +161,29 @@ static void plan_moving(const struct draft *draft)
     }
 }
 
-/* The relief waits for its copy, unless another change is due. An owner that died leaves its partition
+/* The next standby waits for its copy, unless another change is due. An owner that died leaves its partition
  * to the standby, which surely has all. */
-static void plan_relief(const struct draft *draft)
+static void plan_next_standby(const struct draft *draft)
 {
-    struct hr_assignment *seat = draft->seat;
-    uint8_t relief = hr_assignment_relief(seat);
-    bool has_owner = is_alive(draft->plan, seat->owner), may_come = may_stand_by(draft->plan, relief);
-    bool has_copy = holds(draft, relief);
-    if (has_owner && seat->owner == draft->first && may_come && may_stand_by(draft->plan, seat->standby) && !has_copy) {
+    struct hr_assignment *assignment = draft->assignment;
+    uint8_t next_standby = hr_assignment_next_standby(assignment);
+    bool has_owner = is_alive(draft->plan, assignment->owner), may_come = may_stand_by(draft->plan, next_standby);
+    bool has_copy = holds(draft, next_standby);
+    if (has_owner && assignment->owner == draft->first && may_come && may_stand_by(draft->plan, assignment->standby) &&
+        !has_copy) {
         return;
     }
-    if (may_come && (has_owner ? has_copy : !is_alive(draft->plan, seat->standby))) {
-        seat->standby = relief;
+    if (may_come && (has_owner ? has_copy : !is_alive(draft->plan, assignment->standby))) {
+        assignment->standby = next_standby;
     }
-    seat->giver = HR_NODE_NONE;
-    seat->mode = 0;
+    assignment->source = HR_NODE_NONE;
+    assignment->mode = 0;
     plan_settled(draft);
 }
 
 static bool is_same(const struct hr_assignment *a, const struct hr_assignment *b)
 {
-    return a->owner == b->owner && a->giver == b->giver && a->standby == b->standby && a->mode == b->mode &&
+    return a->owner == b->owner && a->source == b->source && a->standby == b->standby && a->mode == b->mode &&
            a->epoch == b->epoch;
 }
 
@@ -211,23 +213,24 @@ static uint32_t draw_map(struct hr_plan *plan)
     return count;
 }
 
-static bool plan_seats(struct hr_plan *plan, struct hr_partition_map *next, bool *ret_is_urgent)
+static bool plan_assignments(struct hr_plan *plan, struct hr_partition_map *next, bool *ret_is_urgent)
 {
     bool is_changed = false;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        struct hr_assignment *seat = &next->seats[p];
-        struct draft draft = {plan, p, plan->map.owner[p], plan->map.standby[p], seat, (uint32_t)next->version};
-        const struct hr_assignment before = *seat;
-        if (is_named(hr_assignment_relief(seat))) {
-            plan_relief(&draft);
-        } else if (is_named(seat->giver)) {
+        struct hr_assignment *assignment = &next->assignments[p];
+        struct draft draft = {plan, p, plan->map.owner[p], plan->map.standby[p], assignment, (uint32_t)next->version};
+        const struct hr_assignment before = *assignment;
+        if (is_named(hr_assignment_next_standby(assignment))) {
+            plan_next_standby(&draft);
+        } else if (is_named(assignment->source)) {
             plan_moving(&draft);
         } else {
             plan_settled(&draft);
         }
-        is_changed |= !is_same(&before, seat);
-        *ret_is_urgent |= !is_same(&before, seat) && (plan->nodes[before.owner].is_dead ||
-                                                      (is_named(before.giver) && plan->nodes[before.giver].is_dead));
+        is_changed |= !is_same(&before, assignment);
+        *ret_is_urgent |=
+            !is_same(&before, assignment) &&
+            (plan->nodes[before.owner].is_dead || (is_named(before.source) && plan->nodes[before.source].is_dead));
     }
     return is_changed;
 }
@@ -243,11 +246,11 @@ static bool count_standbys(const struct hr_plan *plan, const struct hr_partition
 {
     memset(ret_standbys, 0, sizeof(*ret_standbys));
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        const struct hr_assignment *seat = &next->seats[p];
-        if (is_named(seat->giver) || !is_named(seat->standby) || !is_named(plan->map.standby[p])) {
+        const struct hr_assignment *assignment = &next->assignments[p];
+        if (is_named(assignment->source) || !is_named(assignment->standby) || !is_named(plan->map.standby[p])) {
             return false;
         }
-        ret_standbys->have[seat->standby]++;
+        ret_standbys->have[assignment->standby]++;
         ret_standbys->fair[plan->map.standby[p]]++;
     }
     return true;
@@ -264,16 +267,16 @@ static bool is_better(const struct standbys *standbys, uint8_t from, uint8_t to,
     return (has_too_much || has_too_little) && (is_by_way || (have > fair && to_have < to_fair));
 }
 
-static bool name_reliefs(const struct hr_plan *plan, struct hr_partition_map *next, struct standbys *standbys,
-                         bool is_by_way)
+static bool name_next_standbys(const struct hr_plan *plan, struct hr_partition_map *next, struct standbys *standbys,
+                               bool is_by_way)
 {
     uint32_t count = 0;
-    for (uint32_t p = 0; p < HR_PARTITIONS && count < HR_PLAN_RELIEFS_MAX; p++) {
-        struct hr_assignment *seat = &next->seats[p];
-        uint8_t from = seat->standby, to = plan->map.standby[p];
-        if (from != to && to != seat->owner && is_better(standbys, from, to, is_by_way)) {
-            seat->giver = to;
-            seat->mode = HR_GIVER_ASKED;
+    for (uint32_t p = 0; p < HR_PARTITIONS && count < HR_PLAN_NEXT_STANDBYS_MAX; p++) {
+        struct hr_assignment *assignment = &next->assignments[p];
+        uint8_t from = assignment->standby, to = plan->map.standby[p];
+        if (from != to && to != assignment->owner && is_better(standbys, from, to, is_by_way)) {
+            assignment->source = to;
+            assignment->mode = HR_SOURCE_ASKED;
             standbys->have[from]--;
             standbys->have[to]++;
             count++;
@@ -282,22 +285,22 @@ static bool name_reliefs(const struct hr_plan *plan, struct hr_partition_map *ne
     return count > 0;
 }
 
-/* When all owners are where they should be, and the reliefs before these are standbys. */
+/* When all owners are where they should be, and the next standbys before these are standbys. */
 static bool spread_standbys(const struct hr_plan *plan, struct hr_partition_map *next)
 {
     struct standbys standbys;
     return count_standbys(plan, next, &standbys) &&
-           (name_reliefs(plan, next, &standbys, false) || name_reliefs(plan, next, &standbys, true));
+           (name_next_standbys(plan, next, &standbys, false) || name_next_standbys(plan, next, &standbys, true));
 }
 
-/* Whom some seat of a charter names. */
-static hr_node_set named_by(const struct hr_partition_map *charter, bool with_standbys)
+/* Whom some seat of a partition map names. */
+static hr_node_set named_by(const struct hr_partition_map *map, bool with_standbys)
 {
     hr_node_set named = 0;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        const struct hr_assignment *seat = &charter->seats[p];
-        named |= hr_node_bit(seat->owner) | hr_node_bit(seat->giver);
-        named |= with_standbys ? hr_node_bit(seat->standby) : 0;
+        const struct hr_assignment *assignment = &map->assignments[p];
+        named |= hr_node_bit(assignment->owner) | hr_node_bit(assignment->source);
+        named |= with_standbys ? hr_node_bit(assignment->standby) : 0;
     }
     return named;
 }
@@ -338,10 +341,10 @@ static bool take_out_gone(const struct hr_plan *plan, struct hr_partition_map *n
     }
     next->count = count;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        struct hr_assignment *seat = &next->seats[p];
-        seat->owner = moved(places, seat->owner);
-        seat->giver = moved(places, seat->giver);
-        seat->standby = moved(places, seat->standby);
+        struct hr_assignment *assignment = &next->assignments[p];
+        assignment->owner = moved(places, assignment->owner);
+        assignment->source = moved(places, assignment->source);
+        assignment->standby = moved(places, assignment->standby);
     }
     return true;
 }
@@ -356,8 +359,8 @@ static bool is_same_node(const struct hr_plan_node *a, const struct hr_plan_node
 /* Mostly nothing has changed since the last plan, which was to leave all as it is. */
 static bool is_settled(const struct hr_plan *plan)
 {
-    bool is_same = plan->settled_lineage == plan->current->lineage && plan->settled_version == plan->current->version &&
-                   plan->settled_count == plan->count;
+    bool is_same = plan->settled_cluster_id == plan->current->cluster_id &&
+                   plan->settled_version == plan->current->version && plan->settled_count == plan->count;
     for (uint32_t i = 0; i < plan->count && is_same; i++) {
         is_same = is_same_node(&plan->nodes[i], &plan->settled[i]);
     }
@@ -368,11 +371,11 @@ static bool is_settled(const struct hr_plan *plan)
 static void note_settled(struct hr_plan *plan)
 {
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        if (plan->current->seats[p].giver != HR_NODE_NONE) {
+        if (plan->current->assignments[p].source != HR_NODE_NONE) {
             return;
         }
     }
-    plan->settled_lineage = plan->current->lineage;
+    plan->settled_cluster_id = plan->current->cluster_id;
     plan->settled_version = plan->current->version;
     plan->settled_count = plan->count;
     memcpy(plan->settled, plan->nodes, plan->count * sizeof(plan->nodes[0]));
@@ -394,7 +397,7 @@ bool hr_plan_next(struct hr_plan *plan, struct hr_partition_map *ret_next, bool 
         ret_next->members[i] = plan->nodes[i].candidate.id;
     }
     ret_next->count = (uint8_t)plan->count;
-    bool is_changed = plan_seats(plan, ret_next, ret_is_urgent);
+    bool is_changed = plan_assignments(plan, ret_next, ret_is_urgent);
     is_changed |= spread_standbys(plan, ret_next);
     hr_node_set dead = 0;
     for (uint8_t i = 0; i < current->count; i++) {

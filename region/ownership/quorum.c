@@ -3,7 +3,7 @@
 #include "base/defect.h"
 #include "base/le.h"
 
-#define PULSE_VERSION 1
+#define HEARTBEAT_VERSION 1
 #define FLAG_HEARS 1U
 #define FLAG_LEAVING 2U
 #define FLAG_HELD 4U
@@ -13,25 +13,25 @@
 #define FLAG_STARTING 64U /* discovering if the sender has no partition map, else recovering */
 #define FLAGS_ALL 127U
 
-size_t hr_heartbeat_encode(const struct hr_heartbeat *pulse, uint8_t out[HR_HEARTBEAT_BYTES_MAX])
+size_t hr_heartbeat_encode(const struct hr_heartbeat *heartbeat, uint8_t out[HR_HEARTBEAT_BYTES_MAX])
 {
     struct hr_le_writer writer = hr_le_writer_of(out, HR_HEARTBEAT_BYTES_MAX);
-    bool is_starting = pulse->lineage == 0 ? pulse->is_discovering : pulse->is_recovering;
-    uint32_t flags = (pulse->hears_receiver ? FLAG_HEARS : 0) | (pulse->is_leaving ? FLAG_LEAVING : 0) |
-                     (pulse->held != NULL ? FLAG_HELD : 0) | (pulse->is_stuck ? FLAG_STUCK : 0) |
-                     (pulse->is_mute ? FLAG_MUTE : 0) | (pulse->has_lease ? FLAG_LEASE : 0) |
+    bool is_starting = heartbeat->cluster_id == 0 ? heartbeat->is_discovering : heartbeat->is_recovering;
+    uint32_t flags = (heartbeat->hears_receiver ? FLAG_HEARS : 0) | (heartbeat->is_leaving ? FLAG_LEAVING : 0) |
+                     (heartbeat->held != NULL ? FLAG_HELD : 0) | (heartbeat->is_stuck ? FLAG_STUCK : 0) |
+                     (heartbeat->is_mute ? FLAG_MUTE : 0) | (heartbeat->has_lease ? FLAG_LEASE : 0) |
                      (is_starting ? FLAG_STARTING : 0);
-    hr_le_write_u8(&writer, PULSE_VERSION);
+    hr_le_write_u8(&writer, HEARTBEAT_VERSION);
     hr_le_write_u8(&writer, (uint8_t)flags);
-    hr_le_write_u64(&writer, pulse->life);
-    hr_le_write_i64(&writer, pulse->stamp);
-    hr_le_write_u64(&writer, pulse->granted_life);
-    hr_le_write_i64(&writer, pulse->granted);
-    hr_le_write_u64(&writer, pulse->lineage);
-    hr_le_write_u64(&writer, pulse->version);
-    hr_le_write_u64(&writer, pulse->hears);
-    if (pulse->held != NULL) {
-        hr_le_write_bytes(&writer, pulse->held, HR_PARTITION_SET_BYTES);
+    hr_le_write_u64(&writer, heartbeat->boot);
+    hr_le_write_i64(&writer, heartbeat->stamp);
+    hr_le_write_u64(&writer, heartbeat->granted_boot);
+    hr_le_write_i64(&writer, heartbeat->granted);
+    hr_le_write_u64(&writer, heartbeat->cluster_id);
+    hr_le_write_u64(&writer, heartbeat->version);
+    hr_le_write_u64(&writer, heartbeat->hears);
+    if (heartbeat->held != NULL) {
+        hr_le_write_bytes(&writer, heartbeat->held, HR_PARTITION_SET_BYTES);
     }
     return writer.used;
 }
@@ -41,54 +41,54 @@ static bool is_time(hr_ns at)
     return at >= 0 && at <= HR_TIME_NS_MAX;
 }
 
-enum hr_err hr_heartbeat_decode(struct hr_span body, struct hr_heartbeat *ret_pulse)
+enum hr_err hr_heartbeat_decode(struct hr_span body, struct hr_heartbeat *ret_heartbeat)
 {
     struct hr_le_reader reader = hr_le_reader_of(body);
     uint8_t version = hr_le_read_u8(&reader), flags = hr_le_read_u8(&reader);
-    struct hr_heartbeat pulse = {
-        .life = hr_le_read_u64(&reader),
+    struct hr_heartbeat heartbeat = {
+        .boot = hr_le_read_u64(&reader),
         .hears_receiver = (flags & FLAG_HEARS) != 0,
         .is_leaving = (flags & FLAG_LEAVING) != 0,
         .is_stuck = (flags & FLAG_STUCK) != 0,
         .is_mute = (flags & FLAG_MUTE) != 0,
         .has_lease = (flags & FLAG_LEASE) != 0,
     };
-    pulse.stamp = hr_le_read_i64(&reader);
-    pulse.granted_life = hr_le_read_u64(&reader);
-    pulse.granted = hr_le_read_i64(&reader);
-    pulse.lineage = hr_le_read_u64(&reader);
-    pulse.version = hr_le_read_u64(&reader);
-    pulse.hears = hr_le_read_u64(&reader);
-    pulse.is_discovering = (flags & FLAG_STARTING) && pulse.lineage == 0;
-    pulse.is_recovering = (flags & FLAG_STARTING) && pulse.lineage != 0;
+    heartbeat.stamp = hr_le_read_i64(&reader);
+    heartbeat.granted_boot = hr_le_read_u64(&reader);
+    heartbeat.granted = hr_le_read_i64(&reader);
+    heartbeat.cluster_id = hr_le_read_u64(&reader);
+    heartbeat.version = hr_le_read_u64(&reader);
+    heartbeat.hears = hr_le_read_u64(&reader);
+    heartbeat.is_discovering = (flags & FLAG_STARTING) && heartbeat.cluster_id == 0;
+    heartbeat.is_recovering = (flags & FLAG_STARTING) && heartbeat.cluster_id != 0;
     if (flags & FLAG_HELD) {
-        pulse.held = (const uint8_t *)hr_le_read_bytes(&reader, HR_PARTITION_SET_BYTES).at;
+        heartbeat.held = (const uint8_t *)hr_le_read_bytes(&reader, HR_PARTITION_SET_BYTES).at;
     }
-    bool is_known = version == PULSE_VERSION && (flags & ~FLAGS_ALL) == 0 && pulse.life != 0;
-    bool has_charter = (pulse.lineage != 0) == (pulse.version != 0);
-    if (!hr_le_is_at_end(&reader) || !is_known || !has_charter || !is_time(pulse.stamp) || !is_time(pulse.granted)) {
+    bool is_known = version == HEARTBEAT_VERSION && (flags & ~FLAGS_ALL) == 0 && heartbeat.boot != 0;
+    bool has_map = (heartbeat.cluster_id != 0) == (heartbeat.version != 0);
+    if (!hr_le_is_at_end(&reader) || !is_known || !has_map || !is_time(heartbeat.stamp) ||
+        !is_time(heartbeat.granted)) {
         return HR_E_CORRUPT;
     }
-    *ret_pulse = pulse;
+    *ret_heartbeat = heartbeat;
     return HR_OK;
 }
 
-static hr_node_set granters(const struct hr_partition_map *charter, const hr_ns *granted, hr_ns since)
+static hr_node_set granters(const struct hr_partition_map *map, const hr_ns *granted, hr_ns since)
 {
     hr_node_set set = 0;
-    for (uint32_t i = 0; i < charter->count; i++) {
+    for (uint32_t i = 0; i < map->count; i++) {
         set |= (hr_node_set)(granted[i] >= since) << i;
     }
     return set;
 }
 
 /* The latest stamp that makes a majority with all that are as late. */
-hr_ns hr_quorum_lease(const struct hr_partition_map *charter, const hr_ns granted[HR_REGION_NODES_MAX],
-                      hr_node_set gone)
+hr_ns hr_quorum_lease(const struct hr_partition_map *map, const hr_ns granted[HR_REGION_NODES_MAX], hr_node_set gone)
 {
     hr_ns best = hr_defect(LEASE_ALONE) ? INT64_MAX : -1;
-    for (uint32_t i = 0; i < charter->count; i++) {
-        if (granted[i] > best && hr_partition_map_is_majority(charter, granters(charter, granted, granted[i]), gone)) {
+    for (uint32_t i = 0; i < map->count; i++) {
+        if (granted[i] > best && hr_partition_map_is_majority(map, granters(map, granted, granted[i]), gone)) {
             best = granted[i];
         }
     }

@@ -1,4 +1,4 @@
-/* Call wire: the bytes of the letters by which nodes of a region decide together (kinds HR_PEER_MESSAGE_CALL to
+/* Call wire: the bytes of the messages by which nodes of a region decide together (kinds HR_PEER_MESSAGE_CALL to
  * HR_PEER_MESSAGE_SETTLE). Integers are little-endian; each body begins with its version.
  *
  *   CALL     version u8, stamp i64, ago_ns i64, then
@@ -49,8 +49,8 @@
 /* Nothing waits longer than this for another node. */
 #define HR_CALL_LEFT_US_MAX 10000000U
 
-/* How old the calls of a letter are, in terms of the receiver's clock: that showed `stamp` at least `ago_ns`, by the
- * sender's, before the letter was written. */
+/* How old the calls of a message are, in terms of the receiver's clock: that showed `stamp` at least `ago_ns`, by the
+ * sender's, before the message was written. */
 struct hr_wire_age {
     hr_ns stamp, ago_ns;
 };
@@ -69,7 +69,7 @@ struct hr_wire_call {
     uint64_t silent; /* member who was asked before under this id, and has not answered; 0: none */
     uint8_t hops;    /* how often it was sent, 1 or more */
     enum hr_method method;
-    uint32_t left_us;   /* until its deadline, when the letter was written */
+    uint32_t left_us;   /* until its deadline, when the message was written */
     bool takes_compact; /* the origin can expand a compact decision (rpc/api/compact.h) */
 };
 
@@ -174,12 +174,12 @@ struct hr_wire_settle {
 #define HR_HELD_BYTES_MAX (32U + 90U * HR_TOUCHED_MAX)
 #define HR_SETTLE_BYTES 10U
 
-/* What one call or answer adds to a letter at most, besides its params or answer. */
+/* What one call or answer adds to a message at most, besides its params or answer. */
 #define HR_CALL_HEAD_BYTES (30U + HR_TEXT_HEAD_BYTES)
 #define HR_ANSWER_HEAD_BYTES (9U + HR_TEXT_HEAD_BYTES)
 
-/* Writers fail (base/le.h) where there is no room. A letter of calls begins with hr_wire_begin_calls, one of answers
- * with hr_wire_begin; `texts` is of one letter, written or read. */
+/* Writers fail (base/le.h) where there is no room. A message of calls begins with hr_wire_begin_calls, one of answers
+ * with hr_wire_begin; `texts` is of one message, written or read. */
 void hr_wire_begin(struct hr_le_writer *out);
 void hr_wire_begin_calls(struct hr_le_writer *out, struct hr_wire_age age);
 void hr_wire_put_call(struct hr_le_writer *out, struct hr_delta_coding *texts, const struct hr_wire_call *call,

@@ -22,7 +22,7 @@ static bool has_capital(struct hr_span name)
     return false;
 }
 
-/* No limit of such a node can name an attribute with a capital letter. It wants one attribute at least. */
+/* No limit of such a node can name an attribute with a capital message. It wants one attribute at least. */
 static void drop_new_names(struct hr_params *params)
 {
     uint32_t kept = 0;

@@ -153,7 +153,7 @@ bool hr_router_has_answer(const struct hr_router *router)
            router->gathered.head != HR_ROUTER_NONE;
 }
 
-bool hr_router_has_letter(const struct hr_router *router)
+bool hr_router_has_message(const struct hr_router *router)
 {
     return router->out.mask != 0;
 }

@@ -7,16 +7,16 @@
  * whatever node, meets the same memory of earlier answers.
  *
  *  - Hot counters (region/hot/hot.h) do not count for the way: the node that decides spends them from its blocks.
- *  - A call is sent on at most HR_CALL_HOPS_MAX times; a call that came before is not carried out again. A letter comes
- * at most once (gossip/message/envelope.h).
+ *  - A call is sent on at most HR_CALL_HOPS_MAX times; a call that came before is not carried out again. A message
+ * comes at most once (gossip/message/envelope.h).
  *  - A partition that is just moving keeps its requests for a moment.
  *  - An owner that still waits for its store says so when half of the deadline is gone, and is asked again. So the
  *    deadline is for silence alone, and may be far shorter than what a store takes.
  *  - Where the owner does not answer by the deadline, this node decides itself, with that owner's limits by their
  *    on_unavailable. Nothing is ever sent again that could charge twice at one counter, and no node carries out what
- *    came to it so late that its sender may have decided it: a letter says how old its calls are (call_wire.h).
+ *    came to it so late that its sender may have decided it: a message says how old its calls are (call_wire.h).
  *  - Of a check_many each request goes its own way, and its time runs from when it sets out: so many at a time. All
- *    calls of one turn to one member leave in one letter.
+ *    calls of one turn to one member leave in one message.
  *
  * What is READY comes out of next_ready, several at a time, so that the node's core can read them together;
  * hr_router_go then says of each what is to be done on this node, if anything:
@@ -70,7 +70,7 @@ struct hr_router_config {
     struct hr_holds *holds; /* whose holds may be in a request's way */
     struct hr_hot *hot;     /* NULL: no counter is hot */
 
-    /* The members are: each letter arrives, once, and who asked waits. So what came is not looked for among what came
+    /* The members are: each message arrives, once, and who asked waits. So what came is not looked for among what came
      * before, and a call for which there is no room is answered, not dropped. */
     bool is_one_process;
 };
@@ -84,8 +84,8 @@ struct hr_asker {
 };
 
 enum hr_local_kind {
-    HR_LOCAL_SERVE, /* let the shard carry it out */
-    HR_LOCAL_LEAD,  /* lead a hold over its owners */
+    HR_LOCAL_SERVE,       /* let the shard carry it out */
+    HR_LOCAL_COORDINATOR, /* lead a hold over its owners */
 };
 
 /* What is known of a check that has been read. */
@@ -108,10 +108,10 @@ struct hr_local {
     enum hr_local_kind kind;
     uint64_t job;
     enum hr_method method;
-    struct hr_span params;              /* good until done */
-    struct hr_coordinator_request lead; /* of a lead */
-    bool takes_compact;                 /* who waits for it can expand a compact decision */
-    const struct hr_hot_plan *plan;     /* for the shard: as hr_router_plan */
+    struct hr_span params;                     /* good until done */
+    struct hr_coordinator_request coordinator; /* of a lead */
+    bool takes_compact;                        /* who waits for it can expand a compact decision */
+    const struct hr_hot_plan *plan;            /* for the shard: as hr_router_plan */
 };
 
 struct hr_router_counts {
@@ -124,8 +124,8 @@ struct hr_router_counts {
     uint64_t led;       /* handed to holds */
     uint64_t silent;    /* calls without an answer by the deadline */
     uint64_t refused;   /* requests for which there was no room */
-    uint64_t malformed; /* letters that make no sense */
-    uint64_t letters;   /* of calls and answers, written */
+    uint64_t malformed; /* messages that make no sense */
+    uint64_t messages;  /* of calls and answers, written */
 };
 
 /* Takes its memory, zero-filled, from the bump; while that only measures, it returns NULL. */
@@ -144,14 +144,14 @@ const struct hr_hot_plan *hr_router_plan(struct hr_router *router, const struct 
 bool hr_router_take(struct hr_router *router, const struct hr_asker *asker, struct hr_span params,
                     const struct hr_known *known, struct hr_now now);
 
-/* A letter of kind CALL or ANSWER. */
+/* A message of kind CALL or ANSWER. */
 void hr_router_receive(struct hr_router *router, uint64_t from, enum hr_peer_message_kind kind, struct hr_span body,
                        struct hr_now now);
 
-/* Has next_ready any? And that or next_answer? And next_letter? */
+/* Has next_ready any? And that or next_answer? And next_message? */
 bool hr_router_has_ready(const struct hr_router *router);
 bool hr_router_has_answer(const struct hr_router *router);
-bool hr_router_has_letter(const struct hr_router *router);
+bool hr_router_has_message(const struct hr_router *router);
 
 /* The next requests whose way is to be found; returns how many. Of all or of none it is known what they touch. Each is
  * to be handed to hr_router_go. */
@@ -180,9 +180,9 @@ void hr_router_keep(struct hr_router *router, uint64_t id, const char *why, stru
 /* The next answer to a client, whole. Those to one connection come one after another. False: none is ready. */
 bool hr_router_next_answer(struct hr_router *router, struct hr_packer *out, struct hr_asker *ret_asker);
 
-/* The next letter to another member: after each turn, until there is none. Its body is good until the next call on the
+/* The next message to another member: after each turn, until there is none. Its body is good until the next call on the
  * router. */
-bool hr_router_next_letter(struct hr_router *router, struct hr_now now, struct hr_peer_message *ret_letter);
+bool hr_router_next_message(struct hr_router *router, struct hr_now now, struct hr_peer_message *ret_message);
 
 /* Requests from now on wait at least so long for an owner, while there is room for them. 0: just the deadline. */
 void hr_router_set_patience(struct hr_router *router, hr_ns patience_ns);

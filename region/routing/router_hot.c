@@ -97,7 +97,8 @@ void hr_router_note_forward(struct hr_router *router, const struct hr_job *job, 
     }
 }
 
-void hr_router_note_lead(struct hr_router *router, const struct hr_job *job, const struct hr_known *known, hr_ns now)
+void hr_router_note_coordinator(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,
+                                hr_ns now)
 {
     for (uint32_t i = 0; may_use_blocks(router, job, known) && i < router->touches.count; i++) {
         struct hr_holder *holder = &router->config.hot->holder;

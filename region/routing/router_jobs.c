@@ -42,7 +42,7 @@ void hr_job_free(struct hr_router *router, struct hr_job *job)
     hr_blocks_free(&router->blocks, &job->params);
     hr_blocks_free(&router->blocks, &job->answer);
     if (job->is_out) {
-        job->state = HR_JOB_OVER; /* next_letter frees it */
+        job->state = HR_JOB_OVER; /* next_message frees it */
         return;
     }
     uint32_t last = router->active[--router->active_count];
@@ -233,7 +233,7 @@ void hr_router_done(struct hr_router *router, uint64_t id, struct hr_span bytes,
     struct hr_job *job = hr_job_find(router, id);
     if (job != NULL && job->state == HR_JOB_LOCAL) {
         if (job->hops > 0 && !router->config.is_one_process && is_admission(bytes)) {
-            hr_ledger_note_admitted(hr_holds_ledger(router->config.holds), job->origin, job->origin_id);
+            hr_late_charges_note_admitted(hr_holds_ledger(router->config.holds), job->origin, job->origin_id);
         }
         hr_job_answer(router, job, bytes, is_fault ? HR_VERDICT_FAULT : HR_VERDICT_RESULT);
     }

@@ -1,8 +1,8 @@
 #include "region/routing/router_state.h"
 #include "rpc/api/compact.h"
 
-/* Calls and answers of one letter together; one that is longer goes alone. */
-#define LETTER_BYTES 65536U
+/* Calls and answers of one message together; one that is longer goes alone. */
+#define MESSAGE_BYTES 65536U
 
 /* Of what is left of a deadline the owner has one part of so many: the rest is for the answer's way. */
 #define WAY_PARTS 2
@@ -12,22 +12,24 @@
 
 /* --- in --- */
 
-/* There is no room for a call, nor to keep an answer to it: it is answered at once, in a letter of its own. */
+/* There is no room for a call, nor to keep an answer to it: it is answered at once, in a message of its own. */
 static void refuse_call(struct hr_router *router, uint64_t origin, uint64_t id)
 {
     static const struct hr_span no_room = {"RESOURCE_EXHAUSTED: too many requests are under way on this node", 64};
     const struct hr_wire_answer wire = {id, HR_VERDICT_FAULT};
     struct hr_delta_coding texts; /* the router's is that of the calls */
-    struct hr_le_writer out = hr_le_writer_of(router->letter, sizeof(router->letter));
+    struct hr_le_writer out = hr_le_writer_of(router->message, sizeof(router->message));
     hr_wire_begin(&out);
     hr_delta_coding_begin(&texts);
     hr_wire_put_answer(&out, &texts, &wire, no_room);
-    const struct hr_peer_message letter = {
-        .to = origin, .lane = HR_LANE_PEER, .kind = HR_PEER_MESSAGE_ANSWER, .body = {(const char *)out.at, out.used}};
-    (void)hr_outbox_put(router->config.outbox, &letter); /* one that finds no room is lost, as on the way */
+    const struct hr_peer_message message = {.to = origin,
+                                            .channel = HR_CHANNEL_PEER,
+                                            .kind = HR_PEER_MESSAGE_ANSWER,
+                                            .body = {(const char *)out.at, out.used}};
+    (void)hr_outbox_put(router->config.outbox, &message); /* one that finds no room is lost, as on the way */
 }
 
-/* May it have been carried out here already? A letter comes at most once (envelope.h), and its origin asks a node
+/* May it have been carried out here already? A message comes at most once (envelope.h), and its origin asks a node
  * itself at most once. What it asks another node then names who was silent. So it is only what was sent on, or is asked
  * again, that can come twice. */
 static bool has_come_before(struct hr_router *router, const struct hr_wire_call *call, uint64_t origin)
@@ -188,10 +190,10 @@ static void sent(struct hr_router *router, struct hr_job *job)
     }
 }
 
-/* Takes all that may go with the first of the list into one letter: of its kind, to the same member. What is left of
+/* Takes all that may go with the first of the list into one message: of its kind, to the same member. What is left of
  * the list: what goes elsewhere, or finds no room. */
-static struct hr_job_list fill_letter(struct hr_router *router, struct hr_job_list list, hr_ns now,
-                                      struct hr_le_writer *out)
+static struct hr_job_list fill_message(struct hr_router *router, struct hr_job_list list, hr_ns now,
+                                       struct hr_le_writer *out)
 {
     const struct hr_job first = router->jobs[list.head];
     struct hr_job_list left = {HR_ROUTER_NONE, HR_ROUTER_NONE};
@@ -201,7 +203,7 @@ static struct hr_job_list fill_letter(struct hr_router *router, struct hr_job_li
         next = job->next_out;
         bool is_stale = job->state != HR_JOB_ASKING && !(job->state == HR_JOB_ANSWERED && job->hops > 0);
         bool goes = !is_stale && job->state == first.state && job->target == first.target &&
-                    (is_empty || out->used + bytes_of(job) <= LETTER_BYTES);
+                    (is_empty || out->used + bytes_of(job) <= MESSAGE_BYTES);
         if (goes) {
             write_job(router, job, now, out);
             is_empty = false;
@@ -215,44 +217,44 @@ static struct hr_job_list fill_letter(struct hr_router *router, struct hr_job_li
     return left;
 }
 
-static void begin_letter(struct hr_router *router, const struct hr_peer_message *letter, hr_ns now,
-                         struct hr_le_writer *out)
+static void begin_message(struct hr_router *router, const struct hr_peer_message *message, hr_ns now,
+                          struct hr_le_writer *out)
 {
     hr_delta_coding_begin(&router->texts);
-    if (letter->kind == HR_PEER_MESSAGE_ANSWER) {
+    if (message->kind == HR_PEER_MESSAGE_ANSWER) {
         hr_wire_begin(out);
         return;
     }
-    hr_wire_begin_calls(out, hr_wire_age_for(&router->config.places, letter->to, now));
+    hr_wire_begin_calls(out, hr_wire_age_for(&router->config.places, message->to, now));
 }
 
-/* False: all that was to go is stale, and no letter comes of it. */
-static bool write_letter(struct hr_router *router, struct hr_job_list *list, hr_ns now,
-                         struct hr_peer_message *ret_letter)
+/* False: all that was to go is stale, and no message comes of it. */
+static bool write_message(struct hr_router *router, struct hr_job_list *list, hr_ns now,
+                          struct hr_peer_message *ret_message)
 {
     const struct hr_job *first = &router->jobs[list->head];
-    *ret_letter = (struct hr_peer_message){
+    *ret_message = (struct hr_peer_message){
         .to = first->target,
-        .lane = HR_LANE_PEER,
+        .channel = HR_CHANNEL_PEER,
         .kind = first->state == HR_JOB_ASKING ? HR_PEER_MESSAGE_CALL : HR_PEER_MESSAGE_ANSWER,
         .address = {"", 0},
     };
-    struct hr_le_writer out = hr_le_writer_of(router->letter, sizeof(router->letter));
-    begin_letter(router, ret_letter, now, &out);
+    struct hr_le_writer out = hr_le_writer_of(router->message, sizeof(router->message));
+    begin_message(router, ret_message, now, &out);
     size_t head_bytes = out.used;
-    *list = fill_letter(router, *list, now, &out);
-    ret_letter->body = (struct hr_span){(const char *)out.at, out.used};
+    *list = fill_message(router, *list, now, &out);
+    ret_message->body = (struct hr_span){(const char *)out.at, out.used};
     return out.used > head_bytes;
 }
 
-bool hr_router_next_letter(struct hr_router *router, struct hr_now now, struct hr_peer_message *ret_letter)
+bool hr_router_next_message(struct hr_router *router, struct hr_now now, struct hr_peer_message *ret_message)
 {
-    bool has_letter = false;
-    while (router->out.mask != 0 && !has_letter) {
+    bool has_message = false;
+    while (router->out.mask != 0 && !has_message) {
         struct hr_job_list *list = &router->out.all[__builtin_ctz(router->out.mask)];
-        has_letter = list->head != HR_ROUTER_NONE && write_letter(router, list, now.steady, ret_letter);
+        has_message = list->head != HR_ROUTER_NONE && write_message(router, list, now.steady, ret_message);
         router->out.mask &= list->head == HR_ROUTER_NONE ? router->out.mask - 1 : UINT32_MAX;
     }
-    router->counts.letters += has_letter;
-    return has_letter;
+    router->counts.messages += has_message;
+    return has_message;
 }

@@ -24,7 +24,7 @@ static enum touch look_at(struct hr_router *router, enum hr_method method, const
                    ? TOUCH_COUNTERS
                    : TOUCH_NOTHING;
     case HR_ROUTING_KEY:
-        *ret_one = hr_limiter_spot_counter(router->config.limiter, params->key);
+        *ret_one = hr_limiter_inline_counter(router->config.limiter, params->key);
         return TOUCH_ONE;
     case HR_ROUTING_LEASE:
         *ret_one = params->lease;
@@ -277,16 +277,16 @@ static struct hr_unanswered unanswered_of(const struct hr_router *router, const 
 }
 
 /* Requires: router->touches are the job's. */
-static bool lead(struct hr_router *router, struct hr_job *job, const struct hr_known *known, hr_ns now,
-                 struct hr_local *ret_local)
+static bool coordinator(struct hr_router *router, struct hr_job *job, const struct hr_known *known, hr_ns now,
+                        struct hr_local *ret_local)
 {
-    if (!hand_out(router, job, HR_LOCAL_LEAD, now, ret_local)) {
+    if (!hand_out(router, job, HR_LOCAL_COORDINATOR, now, ret_local)) {
         return false;
     }
     router->counts.led++;
-    hr_router_note_lead(router, job, known, now);
+    hr_router_note_coordinator(router, job, known, now);
     bool is_check = job->method == HR_METHOD_CHECK; /* others have just been read */
-    ret_local->lead = (struct hr_coordinator_request){
+    ret_local->coordinator = (struct hr_coordinator_request){
         .job = job->id,
         .verb = hr_hold_verb_of(job->method, known->peek),
         .windows = known->windows,
@@ -323,8 +323,9 @@ static bool serve(struct hr_router *router, struct hr_job *job, struct hr_now no
 static bool goes_elsewhere(const struct hr_router *router, const struct hr_job *job, const struct course *course,
                            bool has_id)
 {
-    bool leads = course->is_any_here ? !has_id || job->spared != 0 : !has_id && job->silent != 0 && course->count > 1;
-    return !course->is_moving && !leads && course->first != 0 && course->first != self_of(router);
+    bool coordinators =
+        course->is_any_here ? !has_id || job->spared != 0 : !has_id && job->silent != 0 && course->count > 1;
+    return !course->is_moving && !coordinators && course->first != 0 && course->first != self_of(router);
 }
 
 /* Does any hold that is open keep it from being decided? Perhaps not, but then that is to be looked at more closely. */
@@ -357,7 +358,7 @@ static struct course course_of(struct hr_router *router, const struct hr_job *jo
 enum known_way {
     KNOWN_GONE,  /* it has been sent on, or is kept */
     KNOWN_SERVE, /* the shard decides it, with router->plan */
-    KNOWN_LEAD,
+    KNOWN_COORDINATOR,
     KNOWN_READ, /* all is here, but a hold may be in the way */
 };
 
@@ -368,7 +369,9 @@ static enum known_way go_by_known(struct hr_router *router, struct hr_job *job, 
     const struct hr_hot_counters found = hr_router_find_hot(router, known, now);
     struct course course = course_of(router, job, known, found.by_block, now);
     if (course.is_all_here) {
-        return !may_be_held_up(router, &known->counters) ? KNOWN_SERVE : found.by_block != 0 ? KNOWN_LEAD : KNOWN_READ;
+        return !may_be_held_up(router, &known->counters) ? KNOWN_SERVE
+               : found.by_block != 0                     ? KNOWN_COORDINATOR
+                                                         : KNOWN_READ;
     }
     if (found.hot != found.by_block && job->hops == 0 && job->silent == 0 && !course.is_moving) {
         course = course_of(router, job, known, found.hot, now);
@@ -378,7 +381,7 @@ static enum known_way go_by_known(struct hr_router *router, struct hr_job *job, 
         return KNOWN_GONE;
     }
     if (!goes_elsewhere(router, job, &course, known->has_id)) {
-        return KNOWN_LEAD;
+        return KNOWN_COORDINATOR;
     }
     hr_router_note_forward(router, job, known, found.hot, now);
     ask(router, job, course.first, now);
@@ -435,7 +438,7 @@ static bool go(struct hr_router *router, struct hr_job *job, struct hr_now now, 
         return false;
     }
     const struct hr_known known = known_of(&router->params);
-    return lead(router, job, &known, now.steady, ret_local);
+    return coordinator(router, job, &known, now.steady, ret_local);
 }
 
 /* What was known of it when it came, while the limits are the same. */
@@ -470,9 +473,9 @@ bool hr_router_go(struct hr_router *router, uint64_t id, const struct hr_known *
         ret_local->plan = router->plan.count > 0 ? &router->plan : NULL;
         return true;
     }
-    bool is_led =
-        way == KNOWN_LEAD && hr_limiter_touches_prepared(router->config.limiter, &known->counters, &router->touches);
-    return is_led ? lead(router, job, known, now.steady, ret_local) : go(router, job, now, ret_local);
+    bool is_led = way == KNOWN_COORDINATOR &&
+                  hr_limiter_touches_prepared(router->config.limiter, &known->counters, &router->touches);
+    return is_led ? coordinator(router, job, known, now.steady, ret_local) : go(router, job, now, ret_local);
 }
 
 uint32_t hr_router_next_ready(struct hr_router *router, struct hr_ready *ret_ready, uint32_t count_max)

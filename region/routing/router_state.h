@@ -84,9 +84,9 @@ struct hr_router {
     struct hr_touches touches;
     struct hr_hot_plan plan;
     struct hr_decision decision;
-    struct hr_delta_coding texts;             /* of the letter at hand */
+    struct hr_delta_coding texts;             /* of the message at hand */
     char rewritten[HR_CALL_PARAMS_BYTES_MAX]; /* level_zero.h */
-    uint8_t letter[HR_PEER_MESSAGE_BYTES_MAX];
+    uint8_t message[HR_PEER_MESSAGE_BYTES_MAX];
 };
 
 /* --- router_jobs.c --- */
@@ -143,7 +143,8 @@ struct hr_hot_counters hr_router_find_hot(struct hr_router *router, const struct
  * lead requires that router->touches are the job's. */
 void hr_router_note_forward(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,
                             uint32_t hot, hr_ns now);
-void hr_router_note_lead(struct hr_router *router, const struct hr_job *job, const struct hr_known *known, hr_ns now);
+void hr_router_note_coordinator(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,
+                                hr_ns now);
 
 /* --- router_route.c --- */
 

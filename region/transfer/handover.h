@@ -57,12 +57,12 @@ enum hr_hand_lease { HR_HAND_LEASE_PUT = 1, HR_HAND_LEASE_END = 2, HR_HAND_LEASE
 /* A partition on its way out. */
 struct hr_departure {
     bool is_active, is_begun, is_give, is_empty;
-    bool has_images; /* all of them are on their way */
+    bool has_snapshots; /* all of them are on their way */
     uint32_t partition, epoch;
     struct hr_range_cursor cursor;
     struct hr_id128 lease_counter; /* whose leases came last */
     uint64_t reply_cursor;
-    size_t bytes;               /* of its images so far */
+    size_t bytes;               /* of its snapshots so far */
     uint32_t scan;              /* where to look for the next one */
     bool has_given, has_copied; /* there is none left to be given, or copied */
 };
@@ -92,18 +92,18 @@ struct hr_handover_scratch {
 };
 
 /* Puts into the streams what is to go and has room there. */
-void hr_handover_pump(struct hr_ownership *tenure, struct hr_now now);
+void hr_handover_pump(struct hr_ownership *ownership, struct hr_now now);
 
-/* Carries one message out. False: it is by a charter that is not known here yet, and is to come again. */
-bool hr_handover_take(struct hr_ownership *tenure, struct hr_peer *peer, struct hr_span message, struct hr_now now);
+/* Carries one message out. False: it is by a partition map that is not known here yet, and is to come again. */
+bool hr_handover_take(struct hr_ownership *ownership, struct hr_peer *peer, struct hr_span message, struct hr_now now);
 
-/* Another charter is in force: stops what it does not call for any more. */
-void hr_handover_review(struct hr_ownership *tenure);
+/* Another partition map is in force: stops what it does not call for any more. */
+void hr_handover_review(struct hr_ownership *ownership);
 
 /* The peer is in another life: what was on its way is to go again. */
-void hr_handover_restart(struct hr_ownership *tenure, struct hr_peer *peer);
+void hr_handover_restart(struct hr_ownership *ownership, struct hr_peer *peer);
 
 /* Background work, once a tick: drops some partitions in which this node has no role, and paces recovery. */
-void hr_handover_tick(struct hr_ownership *tenure, struct hr_now now);
+void hr_handover_tick(struct hr_ownership *ownership, struct hr_now now);
 
 #endif

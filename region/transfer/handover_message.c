@@ -19,13 +19,13 @@ static_assert(HR_HAND_HEAD_BYTES + 4 + HR_SEGMENT_BYTES_MAX + HR_HAND_LEASE_BYTE
 static_assert(HR_HAND_HEAD_BYTES + HR_SEGMENT_BYTES_MAX <= HR_STREAM_MESSAGE_BYTES_MAX, "a message of replies");
 static_assert(HR_HAND_HEAD_BYTES + HR_OWNERSHIP_REPLY_BYTES_MAX <= HR_STREAM_MESSAGE_BYTES_MAX, "a message of a reply");
 
-void hr_hand_write_head(struct hr_le_writer *writer, const struct hr_ownership *tenure, enum hr_hand_kind kind,
+void hr_hand_write_head(struct hr_le_writer *writer, const struct hr_ownership *ownership, enum hr_hand_kind kind,
                         const struct hr_departure *out)
 {
     uint32_t flags = (out->is_give ? HR_HAND_GIVES : 0) | (out->is_empty ? HR_HAND_EMPTY : 0);
     hr_le_write_u8(writer, (uint8_t)kind);
-    hr_le_write_u64(writer, tenure->current.lineage);
-    hr_le_write_u64(writer, tenure->current.version);
+    hr_le_write_u64(writer, ownership->current.cluster_id);
+    hr_le_write_u64(writer, ownership->current.version);
     hr_le_write_u16(writer, (uint16_t)out->partition);
     hr_le_write_u32(writer, out->epoch);
     hr_le_write_u8(writer, (uint8_t)flags);
@@ -34,24 +34,24 @@ void hr_hand_write_head(struct hr_le_writer *writer, const struct hr_ownership *
 bool hr_hand_read_head(struct hr_le_reader *reader, struct hr_hand_head *head)
 {
     head->kind = hr_le_read_u8(reader);
-    head->lineage = hr_le_read_u64(reader);
+    head->cluster_id = hr_le_read_u64(reader);
     head->version = hr_le_read_u64(reader);
     head->partition = hr_le_read_u16(reader);
     head->epoch = hr_le_read_u32(reader);
     head->flags = hr_le_read_u8(reader);
     return !reader->failed && head->kind >= HR_HAND_BEGIN && head->kind <= HR_HAND_MERGE &&
-           head->partition < HR_PARTITIONS && head->lineage != 0;
+           head->partition < HR_PARTITIONS && head->cluster_id != 0;
 }
 
-uint64_t hr_hand_put(struct hr_ownership *tenure, struct hr_peer *peer, const struct hr_le_writer *writer)
+uint64_t hr_hand_put(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_le_writer *writer)
 {
-    return hr_stream_put(&peer->stream, (struct hr_span){(char *)tenure->letter, writer->used},
+    return hr_stream_put(&peer->stream, (struct hr_span){(char *)ownership->message, writer->used},
                          (struct hr_span){"", 0});
 }
 
-struct hr_le_writer hr_hand_begin(struct hr_ownership *tenure)
+struct hr_le_writer hr_hand_begin(struct hr_ownership *ownership)
 {
-    return hr_le_writer_of(tenure->letter, HR_STREAM_MESSAGE_BYTES_MAX);
+    return hr_le_writer_of(ownership->message, HR_STREAM_MESSAGE_BYTES_MAX);
 }
 
 bool hr_hand_is_queue_short(const struct hr_stream *stream)
@@ -65,20 +65,20 @@ void hr_hand_clear_snapshots(struct hr_handover_scratch *hand)
     hand->lease_bytes = 0;
 }
 
-uint64_t hr_hand_put_snapshots(struct hr_ownership *tenure, struct hr_peer *peer, enum hr_hand_kind kind,
+uint64_t hr_hand_put_snapshots(struct hr_ownership *ownership, struct hr_peer *peer, enum hr_hand_kind kind,
                                const struct hr_departure *out)
 {
-    struct hr_handover_scratch *hand = &tenure->hand;
+    struct hr_handover_scratch *hand = &ownership->hand;
     if (hand->segment.used + hand->lease_bytes == 0) {
         return 0;
     }
-    struct hr_le_writer writer = hr_hand_begin(tenure);
-    hr_hand_write_head(&writer, tenure, kind, out);
+    struct hr_le_writer writer = hr_hand_begin(ownership);
+    hr_hand_write_head(&writer, ownership, kind, out);
     hr_le_write_u32(&writer, (uint32_t)hand->segment.used);
     hr_le_write_bytes(&writer, hand->memory, hand->segment.used);
     hr_le_write_bytes(&writer, hand->leases, hand->lease_bytes);
     hr_hand_clear_snapshots(hand);
-    return hr_hand_put(tenure, peer, &writer);
+    return hr_hand_put(ownership, peer, &writer);
 }
 
 bool hr_hand_has_lease_room(const struct hr_handover_scratch *hand)
@@ -103,75 +103,75 @@ void hr_hand_add_lease(struct hr_handover_scratch *hand, const struct hr_lease_s
 
 /* --- applying --- */
 
-bool hr_hand_is_wanted(const struct hr_ownership *tenure, const struct hr_peer *peer, uint32_t partition,
+bool hr_hand_is_wanted(const struct hr_ownership *ownership, const struct hr_peer *peer, uint32_t partition,
                        uint32_t epoch, bool is_give)
 {
-    const struct hr_assignment *seat = hr_ownership_assignment(tenure, partition);
-    if (tenure->self == HR_NODE_NONE || peer->node == HR_NODE_NONE || seat->epoch != epoch ||
-        hr_ownership_holds(tenure, partition)) {
+    const struct hr_assignment *assignment = hr_ownership_assignment(ownership, partition);
+    if (ownership->self == HR_NODE_NONE || peer->node == HR_NODE_NONE || assignment->epoch != epoch ||
+        hr_ownership_holds(ownership, partition)) {
         return false;
     }
     if (is_give) {
-        return seat->owner == tenure->self && seat->giver == peer->node;
+        return assignment->owner == ownership->self && assignment->source == peer->node;
     }
-    bool is_keeper =
-        hr_assignment_keeper(seat, peer->node) == tenure->self || hr_assignment_relief(seat) == tenure->self;
-    return is_keeper && (seat->owner == peer->node || seat->giver == peer->node);
+    bool is_keeper = hr_assignment_keeper(assignment, peer->node) == ownership->self ||
+                     hr_assignment_next_standby(assignment) == ownership->self;
+    return is_keeper && (assignment->owner == peer->node || assignment->source == peer->node);
 }
 
-bool hr_hand_is_copy_from(const struct hr_ownership *tenure, const struct hr_peer *peer, uint32_t partition)
+bool hr_hand_is_copy_from(const struct hr_ownership *ownership, const struct hr_peer *peer, uint32_t partition)
 {
-    return !hr_recovery_keeps(&tenure->recovery, partition) &&
-           hr_hand_is_wanted(tenure, peer, partition, hr_ownership_assignment(tenure, partition)->epoch, false);
+    return !hr_recovery_keeps(&ownership->recovery, partition) &&
+           hr_hand_is_wanted(ownership, peer, partition, hr_ownership_assignment(ownership, partition)->epoch, false);
 }
 
 /* Is this id's partition one that the message may speak of? */
-static bool may_apply(const struct hr_ownership *tenure, const struct hr_peer *peer, const struct hr_hand_head *head,
+static bool may_apply(const struct hr_ownership *ownership, const struct hr_peer *peer, const struct hr_hand_head *head,
                       struct hr_id128 id)
 {
     uint32_t partition = hr_partition_of(id);
-    return head->kind == HR_HAND_COPY ? hr_hand_is_copy_from(tenure, peer, partition) : partition == head->partition;
+    return head->kind == HR_HAND_COPY ? hr_hand_is_copy_from(ownership, peer, partition) : partition == head->partition;
 }
 
-static struct hr_limiter *limiter_of(const struct hr_ownership *tenure, struct hr_id128 id)
+static struct hr_limiter *limiter_of(const struct hr_ownership *ownership, struct hr_id128 id)
 {
-    return hr_ownership_limiter_of(tenure, hr_partition_of(id));
+    return hr_ownership_limiter_of(ownership, hr_partition_of(id));
 }
 
-static void note_applied(struct hr_ownership *tenure, enum hr_err err)
+static void note_applied(struct hr_ownership *ownership, enum hr_err err)
 {
-    tenure->counts.left_out += err != HR_OK && err != HR_E_NOT_FOUND; /* without a limit it decides nothing */
+    ownership->counts.left_out += err != HR_OK && err != HR_E_NOT_FOUND; /* without a limit it decides nothing */
 }
 
 /* What is a copy goes to this node's store, too: after a restart it is to be there, where the holder is out of reach.
  */
-static void apply_counter(struct hr_ownership *tenure, const struct hr_peer *peer, const struct hr_hand_head *head,
+static void apply_counter(struct hr_ownership *ownership, const struct hr_peer *peer, const struct hr_hand_head *head,
                           struct hr_now now)
 {
-    const struct hr_counter_snapshot *counter = &tenure->hand.counter;
-    struct hr_limiter *limiter = limiter_of(tenure, counter->id);
+    const struct hr_counter_snapshot *counter = &ownership->hand.counter;
+    struct hr_limiter *limiter = limiter_of(ownership, counter->id);
     if (head->kind == HR_HAND_COPY) {
-        note_applied(tenure, hr_limiter_apply_and_save(limiter, counter, now));
+        note_applied(ownership, hr_limiter_apply_and_save(limiter, counter, now));
     } else if (head->kind == HR_HAND_SNAPSHOTS && peer->in.is_merged) { /* these are saved when the range is whole */
-        note_applied(tenure, hr_limiter_merge_or_apply(limiter, counter, now));
+        note_applied(ownership, hr_limiter_merge_or_apply(limiter, counter, now));
     } else {
-        note_applied(tenure, hr_limiter_apply(limiter, counter, 0, now));
+        note_applied(ownership, hr_limiter_apply(limiter, counter, 0, now));
     }
 }
 
 /* Asks for the memory of the next counters of a segment. */
-static void fetch_counters(const struct hr_ownership *tenure, struct hr_segment_reader *ahead)
+static void fetch_counters(const struct hr_ownership *ownership, struct hr_segment_reader *ahead)
 {
     struct hr_id128 id;
     for (uint32_t i = 0; i < FETCHED_TOGETHER && hr_segment_next_id(ahead, &id) == HR_OK; i++) {
-        hr_limiter_prepare_restore(limiter_of(tenure, id), id);
+        hr_limiter_prepare_restore(limiter_of(ownership, id), id);
     }
 }
 
-static void apply_counters(struct hr_ownership *tenure, const struct hr_peer *peer, const struct hr_hand_head *head,
+static void apply_counters(struct hr_ownership *ownership, const struct hr_peer *peer, const struct hr_hand_head *head,
                            struct hr_span payload, struct hr_now now)
 {
-    struct hr_handover_scratch *hand = &tenure->hand;
+    struct hr_handover_scratch *hand = &ownership->hand;
     struct hr_store_key key = hr_segment_key(0);
     const struct hr_record record = {HR_RECORD_COUNTER, hr_store_key_span(&key), payload};
     bool is_forgotten;
@@ -183,28 +183,28 @@ static void apply_counters(struct hr_ownership *tenure, const struct hr_peer *pe
     for (uint32_t i = 0; err == HR_OK && (err = hr_segment_next(&hand->reader, &hand->counter, &is_forgotten)) == HR_OK;
          i++) {
         if (i % FETCHED_TOGETHER == 0) {
-            fetch_counters(tenure, &ahead);
+            fetch_counters(ownership, &ahead);
         }
-        if (!may_apply(tenure, peer, head, hand->counter.id)) {
-            tenure->counts.refused += head->kind != HR_HAND_COPY;
+        if (!may_apply(ownership, peer, head, hand->counter.id)) {
+            ownership->counts.refused += head->kind != HR_HAND_COPY;
         } else if (is_forgotten) {
-            hr_limiter_apply_forgotten(limiter_of(tenure, hand->counter.id), hand->counter.id, now);
+            hr_limiter_apply_forgotten(limiter_of(ownership, hand->counter.id), hand->counter.id, now);
         } else {
-            apply_counter(tenure, peer, head, now);
+            apply_counter(ownership, peer, head, now);
         }
     }
-    tenure->counts.refused += err == HR_E_CORRUPT;
+    ownership->counts.refused += err == HR_E_CORRUPT;
 }
 
-static bool apply_lease(struct hr_ownership *tenure, const struct hr_peer *peer, const struct hr_hand_head *head,
+static bool apply_lease(struct hr_ownership *ownership, const struct hr_peer *peer, const struct hr_hand_head *head,
                         struct hr_le_reader *reader, struct hr_now now)
 {
-    struct hr_lease_snapshot *lease = &tenure->hand.lease;
+    struct hr_lease_snapshot *lease = &ownership->hand.lease;
     uint8_t kind = hr_le_read_u8(reader);
     struct hr_id128 id = hr_le_read_id(reader);
     struct hr_store_key key = hr_store_key_of_id(HR_RECORD_LEASE, id);
     struct hr_record record = {HR_RECORD_LEASE, hr_store_key_span(&key), {"", 0}};
-    bool may = may_apply(tenure, peer, head, id);
+    bool may = may_apply(ownership, peer, head, id);
     switch (reader->failed ? 0 : kind) {
     case HR_HAND_LEASE_PUT:
     case HR_HAND_LEASE_PUT_AGED: /* of a limit with max_hold, which needs protocol level 1 */
@@ -212,18 +212,18 @@ static bool apply_lease(struct hr_ownership *tenure, const struct hr_peer *peer,
         if (hr_lease_decode(&record, lease) != HR_OK) {
             return false;
         }
-        if (may_apply(tenure, peer, head, lease->counter)) {
-            note_applied(tenure, hr_limiter_apply_lease(limiter_of(tenure, lease->counter), lease, 0, now));
+        if (may_apply(ownership, peer, head, lease->counter)) {
+            note_applied(ownership, hr_limiter_apply_lease(limiter_of(ownership, lease->counter), lease, 0, now));
         }
         return true;
     case HR_HAND_LEASE_END:
         if (may) {
-            hr_limiter_apply_lease_end(limiter_of(tenure, id), id, now);
+            hr_limiter_apply_lease_end(limiter_of(ownership, id), id, now);
         }
         return true;
     case HR_HAND_LEASE_NONE:
         if (may) {
-            hr_limiter_apply_forgotten(limiter_of(tenure, id), id, now);
+            hr_limiter_apply_forgotten(limiter_of(ownership, id), id, now);
         }
         return true;
     default:
@@ -231,25 +231,25 @@ static bool apply_lease(struct hr_ownership *tenure, const struct hr_peer *peer,
     }
 }
 
-void hr_hand_apply_snapshots(struct hr_ownership *tenure, struct hr_peer *peer, const struct hr_hand_head *head,
+void hr_hand_apply_snapshots(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_hand_head *head,
                              struct hr_le_reader *reader, struct hr_now now)
 {
     uint32_t bytes = hr_le_read_u32(reader);
-    uint64_t left_out = tenure->counts.left_out;
-    apply_counters(tenure, peer, head, hr_le_read_bytes(reader, bytes), now);
+    uint64_t left_out = ownership->counts.left_out;
+    apply_counters(ownership, peer, head, hr_le_read_bytes(reader, bytes), now);
     while (!reader->failed && reader->used < reader->bytes) {
-        if (!apply_lease(tenure, peer, head, reader, now)) {
+        if (!apply_lease(ownership, peer, head, reader, now)) {
             reader->failed = true;
         }
     }
-    tenure->counts.refused += reader->failed;
-    peer->in.is_short |= head->kind == HR_HAND_SNAPSHOTS && tenure->counts.left_out != left_out;
+    ownership->counts.refused += reader->failed;
+    peer->in.is_short |= head->kind == HR_HAND_SNAPSHOTS && ownership->counts.left_out != left_out;
 }
 
-void hr_hand_apply_reply(struct hr_ownership *tenure, const struct hr_hand_head *head, struct hr_le_reader *reader,
+void hr_hand_apply_reply(struct hr_ownership *ownership, const struct hr_hand_head *head, struct hr_le_reader *reader,
                          hr_ns now)
 {
-    const struct hr_ownership_replies *replies = &tenure->config.replies;
+    const struct hr_ownership_replies *replies = &ownership->config.replies;
     if (replies->apply != NULL) {
         struct hr_span reply = hr_le_read_bytes(reader, reader->bytes - reader->used);
         replies->apply(replies->user, head->partition, reply, now);

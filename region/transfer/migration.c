@@ -10,78 +10,80 @@
 
 /* --- sending --- */
 
-static void put_bare(struct hr_ownership *tenure, struct hr_peer *peer, enum hr_hand_kind kind)
+static void put_bare(struct hr_ownership *ownership, struct hr_peer *peer, enum hr_hand_kind kind)
 {
-    struct hr_le_writer writer = hr_hand_begin(tenure);
-    hr_hand_write_head(&writer, tenure, kind, &peer->out);
-    if (kind == HR_HAND_END && hr_ownership_peer_level(tenure, peer) >= 1) {
-        hr_le_write_u32(&writer, tenure->recovery.failed_epochs[peer->out.partition]);
+    struct hr_le_writer writer = hr_hand_begin(ownership);
+    hr_hand_write_head(&writer, ownership, kind, &peer->out);
+    if (kind == HR_HAND_END && hr_ownership_peer_level(ownership, peer) >= 1) {
+        hr_le_write_u32(&writer, ownership->recovery.failed_epochs[peer->out.partition]);
     }
-    (void)hr_hand_put(tenure, peer, &writer);
+    (void)hr_hand_put(ownership, peer, &writer);
 }
 
-static bool is_to_be_given(const struct hr_ownership *tenure, const struct hr_peer *peer, uint32_t p)
+static bool is_to_be_given(const struct hr_ownership *ownership, const struct hr_peer *peer, uint32_t p)
 {
-    const struct hr_assignment *seat = hr_ownership_assignment(tenure, p);
-    return seat->giver == tenure->self && seat->owner == peer->node && hr_assignment_is_moving(seat) &&
-           !(tenure->parts[p] & HR_PART_GIVEN);
+    const struct hr_assignment *assignment = hr_ownership_assignment(ownership, p);
+    return assignment->source == ownership->self && assignment->owner == peer->node &&
+           hr_assignment_is_moving(assignment) && !(ownership->parts[p] & HR_PART_GIVEN);
 }
 
 /* An owner that is yet to take over gets no whole copy beside what it is given. */
-static bool may_be_copied(const struct hr_ownership *tenure, const struct hr_peer *peer, uint32_t p)
+static bool may_be_copied(const struct hr_ownership *ownership, const struct hr_peer *peer, uint32_t p)
 {
-    const struct hr_assignment *seat = hr_ownership_assignment(tenure, p);
-    return hr_ownership_holds(tenure, p) && (seat->standby == peer->node || hr_assignment_relief(seat) == peer->node);
+    const struct hr_assignment *assignment = hr_ownership_assignment(ownership, p);
+    return hr_ownership_holds(ownership, p) &&
+           (assignment->standby == peer->node || hr_assignment_next_standby(assignment) == peer->node);
 }
 
-static bool is_to_be_copied(const struct hr_ownership *tenure, const struct hr_peer *peer, uint32_t p)
+static bool is_to_be_copied(const struct hr_ownership *ownership, const struct hr_peer *peer, uint32_t p)
 {
-    return may_be_copied(tenure, peer, p) && !(tenure->parts[p] & hr_ownership_copy_flag(tenure, peer, p));
+    return may_be_copied(ownership, peer, p) && !(ownership->parts[p] & hr_ownership_copy_flag(ownership, peer, p));
 }
 
-static void depart(struct hr_ownership *tenure, struct hr_peer *peer, uint32_t p, bool is_give, hr_ns now)
+static void depart(struct hr_ownership *ownership, struct hr_peer *peer, uint32_t p, bool is_give, hr_ns now)
 {
-    const struct hr_assignment *seat = hr_ownership_assignment(tenure, p);
+    const struct hr_assignment *assignment = hr_ownership_assignment(ownership, p);
     peer->out = (struct hr_departure){
         .is_active = true,
         .is_give = is_give,
-        .is_empty = is_give && !hr_ownership_holds(tenure, p) && seat->mode == HR_GIVER_ASKED,
+        .is_empty = is_give && !hr_ownership_holds(ownership, p) && assignment->mode == HR_SOURCE_ASKED,
         .partition = p,
-        .epoch = seat->epoch,
+        .epoch = assignment->epoch,
         .scan = p,
         .has_given = peer->out.has_given,
         .has_copied = peer->out.has_copied,
     };
-    if (is_give && !peer->out.is_empty && !hr_ownership_holds(tenure, p)) {
-        tenure->counts.uncopied += !tenure->has_copy[p];
-        hr_limiter_range_take_over(hr_ownership_limiter_of(tenure, p), hr_partition_range(p), now);
+    if (is_give && !peer->out.is_empty && !hr_ownership_holds(ownership, p)) {
+        ownership->counts.uncopied += !ownership->has_copy[p];
+        hr_limiter_range_take_over(hr_ownership_limiter_of(ownership, p), hr_partition_range(p), now);
     }
     hr_range_cursor_init(&peer->out.cursor, hr_partition_range(p));
-    tenure->parts[p] |= is_give && hr_ownership_holds(tenure, p) ? HR_PART_FROZEN : 0;
-    tenure->parts[p] |= is_give ? 0 : hr_ownership_copy_flag(tenure, peer, p);
+    ownership->parts[p] |= is_give && hr_ownership_holds(ownership, p) ? HR_PART_FROZEN : 0;
+    ownership->parts[p] |= is_give ? 0 : hr_ownership_copy_flag(ownership, peer, p);
 }
 
 /* The next partition that is to go to a peer, from where the last one was. */
-static bool find(struct hr_ownership *tenure, struct hr_peer *peer, bool is_give, hr_ns now)
+static bool find(struct hr_ownership *ownership, struct hr_peer *peer, bool is_give, hr_ns now)
 {
     for (uint32_t i = 0; i < HR_PARTITIONS; i++) {
         uint32_t p = (peer->out.scan + i) % HR_PARTITIONS;
-        if (peer->is_recovering && hr_ownership_holds(tenure, p)) {
+        if (peer->is_recovering && hr_ownership_holds(ownership, p)) {
             continue; /* it would overwrite what the peer has yet to merge */
         }
-        if (is_give ? is_to_be_given(tenure, peer, p) : is_to_be_copied(tenure, peer, p)) {
-            depart(tenure, peer, p, is_give, now);
+        if (is_give ? is_to_be_given(ownership, peer, p) : is_to_be_copied(ownership, peer, p)) {
+            depart(ownership, peer, p, is_give, now);
             return true;
         }
     }
     return false;
 }
 
-/* A newcomer has no lease until others have granted it one by the new charter: what it was given before that, nobody
- * could answer for. */
-static bool can_answer(const struct hr_ownership *tenure, const struct hr_peer *peer)
+/* A newcomer has no lease until others have granted it one by the new partition map: what it was given before that,
+ * nobody could answer for. */
+static bool can_answer(const struct hr_ownership *ownership, const struct hr_peer *peer)
 {
-    return peer->has_lease && peer->lineage == tenure->current.lineage && peer->version == tenure->current.version;
+    return peer->has_lease && peer->cluster_id == ownership->current.cluster_id &&
+           peer->version == ownership->current.version;
 }
 
 static bool must_pause(struct hr_peer *peer, hr_ns until, hr_ns now)
@@ -95,15 +97,15 @@ static bool must_pause(struct hr_peer *peer, hr_ns until, hr_ns now)
 
 /* Those to be given go before those to be copied. What is given must be known to the own store, lest a restart took it
  * for its own again. */
-static bool find_departure(struct hr_ownership *tenure, struct hr_peer *peer, hr_ns now)
+static bool find_departure(struct hr_ownership *ownership, struct hr_peer *peer, hr_ns now)
 {
     struct hr_departure *out = &peer->out;
-    if (!out->has_given && !must_pause(peer, peer->give_at, now) && tenure->saved_seq >= tenure->charter_seq &&
-        can_answer(tenure, peer)) {
-        out->has_given = !find(tenure, peer, true, now);
+    if (!out->has_given && !must_pause(peer, peer->give_at, now) && ownership->saved_seq >= ownership->map_seq &&
+        can_answer(ownership, peer)) {
+        out->has_given = !find(ownership, peer, true, now);
     }
     if (!out->is_active && !out->has_copied && !must_pause(peer, peer->copy_at, now)) {
-        out->has_copied = !find(tenure, peer, false, now);
+        out->has_copied = !find(ownership, peer, false, now);
     }
     return out->is_active;
 }
@@ -113,48 +115,49 @@ void hr_migration_wake(struct hr_peer *peer)
     peer->out.has_given = peer->out.has_copied = false;
 }
 
-bool hr_migration_is_valid(const struct hr_ownership *tenure, const struct hr_peer *peer)
+bool hr_migration_is_valid(const struct hr_ownership *ownership, const struct hr_peer *peer)
 {
     const struct hr_departure *out = &peer->out;
-    const struct hr_assignment *seat = hr_ownership_assignment(tenure, out->partition);
-    if (seat->epoch != out->epoch) {
+    const struct hr_assignment *assignment = hr_ownership_assignment(ownership, out->partition);
+    if (assignment->epoch != out->epoch) {
         return false;
     }
-    return out->is_give ? is_to_be_given(tenure, peer, out->partition) : may_be_copied(tenure, peer, out->partition);
+    return out->is_give ? is_to_be_given(ownership, peer, out->partition)
+                        : may_be_copied(ownership, peer, out->partition);
 }
 
-void hr_migration_abort(struct hr_ownership *tenure, struct hr_peer *peer)
+void hr_migration_abort(struct hr_ownership *ownership, struct hr_peer *peer)
 {
     struct hr_departure *out = &peer->out;
     if (out->is_active) { /* what it was is to go again, if it is to go at all */
         uint8_t gone =
-            out->is_give ? HR_PART_COPIED | HR_PART_FROZEN : hr_ownership_copy_flag(tenure, peer, out->partition);
-        tenure->parts[out->partition] &= (uint8_t)~gone;
+            out->is_give ? HR_PART_COPIED | HR_PART_FROZEN : hr_ownership_copy_flag(ownership, peer, out->partition);
+        ownership->parts[out->partition] &= (uint8_t)~gone;
     }
     out->is_active = false;
     hr_migration_wake(peer);
 }
 
-static bool is_busy(const struct hr_ownership *tenure, uint32_t partition)
+static bool is_busy(const struct hr_ownership *ownership, uint32_t partition)
 {
-    const struct hr_ownership_replies *replies = &tenure->config.replies;
-    return replies->is_busy != NULL && hr_ownership_holds(tenure, partition) &&
+    const struct hr_ownership_replies *replies = &ownership->config.replies;
+    return replies->is_busy != NULL && hr_ownership_holds(ownership, partition) &&
            replies->is_busy(replies->user, partition);
 }
 
-/* As many images as go into one message. */
-static void send_images(struct hr_ownership *tenure, struct hr_peer *peer, struct hr_now now)
+/* As many snapshots as go into one message. */
+static void send_snapshots(struct hr_ownership *ownership, struct hr_peer *peer, struct hr_now now)
 {
-    struct hr_handover_scratch *hand = &tenure->hand;
+    struct hr_handover_scratch *hand = &ownership->hand;
     struct hr_departure *out = &peer->out;
-    struct hr_limiter *limiter = hr_ownership_limiter_of(tenure, out->partition);
+    struct hr_limiter *limiter = hr_ownership_limiter_of(ownership, out->partition);
     enum hr_range_purpose purpose = out->is_give ? HR_RANGE_EXACT : HR_RANGE_UPPER_BOUND;
     hr_hand_clear_snapshots(hand);
     while (hand->segment.used < HR_HAND_CHUNK_BYTES && hr_hand_has_lease_room(hand)) {
         enum hr_range_kind kind =
             hr_limiter_range_next(limiter, &out->cursor, purpose, now, &hand->counter, &hand->lease);
         if (kind == HR_RANGE_END) {
-            out->has_images = true;
+            out->has_snapshots = true;
             break;
         }
         if (kind == HR_RANGE_COUNTER) {
@@ -170,72 +173,72 @@ static void send_images(struct hr_ownership *tenure, struct hr_peer *peer, struc
         hr_hand_add_lease(hand, &hand->lease);
     }
     out->bytes += hand->segment.used + hand->lease_bytes;
-    (void)hr_hand_put_snapshots(tenure, peer, HR_HAND_SNAPSHOTS, out);
+    (void)hr_hand_put_snapshots(ownership, peer, HR_HAND_SNAPSHOTS, out);
 }
 
-static bool send_reply(struct hr_ownership *tenure, struct hr_peer *peer)
+static bool send_reply(struct hr_ownership *ownership, struct hr_peer *peer)
 {
-    const struct hr_ownership_replies *replies = &tenure->config.replies;
+    const struct hr_ownership_replies *replies = &ownership->config.replies;
     struct hr_departure *out = &peer->out;
     struct hr_span reply;
     if (replies->next == NULL || !replies->next(replies->user, out->partition, &out->reply_cursor, &reply)) {
         return false;
     }
-    struct hr_le_writer writer = hr_hand_begin(tenure);
-    hr_hand_write_head(&writer, tenure, HR_HAND_REPLY, out);
+    struct hr_le_writer writer = hr_hand_begin(ownership);
+    hr_hand_write_head(&writer, ownership, HR_HAND_REPLY, out);
     hr_le_write_bytes(&writer, reply.at, reply.bytes);
-    (void)hr_hand_put(tenure, peer, &writer);
+    (void)hr_hand_put(ownership, peer, &writer);
     return true;
 }
 
 /* With the END of a give the partition is the other's: this node has ceased before the message can leave. */
-static void end_departure(struct hr_ownership *tenure, struct hr_peer *peer)
+static void end_departure(struct hr_ownership *ownership, struct hr_peer *peer)
 {
     struct hr_departure *out = &peer->out;
     if (out->is_give) {
-        tenure->has_copy[out->partition] |= hr_ownership_holds(tenure, out->partition);
-        tenure->counts.held -= hr_ownership_holds(tenure, out->partition);
-        tenure->counts.given += hr_ownership_holds(tenure, out->partition);
-        tenure->parts[out->partition] &= (uint8_t) ~(HR_PART_HOLDS | HR_PART_FROZEN | HR_PART_COPIED);
-        tenure->parts[out->partition] |= HR_PART_GIVEN;
-        hr_ownership_note_change(tenure, false);
+        ownership->has_copy[out->partition] |= hr_ownership_holds(ownership, out->partition);
+        ownership->counts.held -= hr_ownership_holds(ownership, out->partition);
+        ownership->counts.given += hr_ownership_holds(ownership, out->partition);
+        ownership->parts[out->partition] &= (uint8_t) ~(HR_PART_HOLDS | HR_PART_FROZEN | HR_PART_COPIED);
+        ownership->parts[out->partition] |= HR_PART_GIVEN;
+        hr_ownership_note_change(ownership, false);
     }
-    put_bare(tenure, peer, HR_HAND_END);
+    put_bare(ownership, peer, HR_HAND_END);
     out->is_active = false;
 }
 
 /* A partition whose owner has died earns none: nobody answers for it until it has arrived. */
-static void earn_rest(const struct hr_ownership *tenure, struct hr_peer *peer, hr_ns now)
+static void earn_rest(const struct hr_ownership *ownership, struct hr_peer *peer, hr_ns now)
 {
     hr_ns *until = peer->out.is_give ? &peer->give_at : &peer->copy_at;
-    hr_ns rest = hr_ownership_holds(tenure, peer->out.partition) ? (hr_ns)peer->out.bytes * REST_NS_PER_BYTE : 0;
+    hr_ns rest = hr_ownership_holds(ownership, peer->out.partition) ? (hr_ns)peer->out.bytes * REST_NS_PER_BYTE : 0;
     *until = (*until > now ? *until : now) + (rest < REST_NS_MAX ? rest : REST_NS_MAX);
 }
 
 /* One message of the partition on its way. False: it has to wait. */
-static bool go_on(struct hr_ownership *tenure, struct hr_peer *peer, struct hr_now now)
+static bool go_on(struct hr_ownership *ownership, struct hr_peer *peer, struct hr_now now)
 {
     struct hr_departure *out = &peer->out;
-    if (!hr_migration_is_valid(tenure, peer)) {
-        hr_migration_abort(tenure, peer);
+    if (!hr_migration_is_valid(ownership, peer)) {
+        hr_migration_abort(ownership, peer);
         return true;
     }
     if (!out->is_begun) {
-        if (!hr_hand_is_queue_short(&peer->stream) || (out->is_give && is_busy(tenure, out->partition))) {
+        if (!hr_hand_is_queue_short(&peer->stream) || (out->is_give && is_busy(ownership, out->partition))) {
             return false;
         }
         out->is_begun = true;
-        out->has_images = out->is_empty;
-        put_bare(tenure, peer, HR_HAND_BEGIN);
+        out->has_snapshots = out->is_empty;
+        put_bare(ownership, peer, HR_HAND_BEGIN);
         return true;
     }
-    if (!out->has_images) {
-        send_images(tenure, peer, now);
+    if (!out->has_snapshots) {
+        send_snapshots(ownership, peer, now);
         return true;
     }
-    if (out->is_empty || !send_reply(tenure, peer)) {
-        earn_rest(tenure, peer, now.steady);
-        end_departure(tenure, peer);
+    if (out->is_empty || !send_reply(ownership, peer)) {
+        earn_rest(ownership, peer, now.steady);
+        end_departure(ownership, peer);
     }
     return true;
 }
@@ -246,12 +249,12 @@ static bool has_whole(const struct hr_peer *peer)
     return peer->out.is_active || !(peer->out.has_given && peer->out.has_copied);
 }
 
-void hr_migration_pump(struct hr_ownership *tenure, struct hr_peer *peer, struct hr_now now)
+void hr_migration_pump(struct hr_ownership *ownership, struct hr_peer *peer, struct hr_now now)
 {
     while (has_whole(peer) && hr_stream_room(&peer->stream) == HR_STREAM_MESSAGE_BYTES_MAX) {
         bool has_one = peer->out.is_active || (!peer->is_lost && hr_hand_is_queue_short(&peer->stream) &&
-                                               find_departure(tenure, peer, now.steady));
-        if (!has_one || !go_on(tenure, peer, now)) {
+                                               find_departure(ownership, peer, now.steady));
+        if (!has_one || !go_on(ownership, peer, now)) {
             return;
         }
     }
@@ -259,60 +262,61 @@ void hr_migration_pump(struct hr_ownership *tenure, struct hr_peer *peer, struct
 
 /* --- receiving --- */
 
-static bool goes_on(const struct hr_ownership *tenure, const struct hr_peer *peer, const struct hr_hand_head *head)
+static bool goes_on(const struct hr_ownership *ownership, const struct hr_peer *peer, const struct hr_hand_head *head)
 {
     const struct hr_arrival *in = &peer->in;
     return in->is_active && in->is_wanted && in->partition == head->partition && in->epoch == head->epoch &&
            in->flags == head->flags &&
-           hr_hand_is_wanted(tenure, peer, in->partition, in->epoch, in->flags & HR_HAND_GIVES);
+           hr_hand_is_wanted(ownership, peer, in->partition, in->epoch, in->flags & HR_HAND_GIVES);
 }
 
-static void begin_arrival(struct hr_ownership *tenure, struct hr_peer *peer, const struct hr_hand_head *head)
+static void begin_arrival(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_hand_head *head)
 {
     bool is_give = (head->flags & HR_HAND_GIVES) != 0;
     peer->in = (struct hr_arrival){
         .is_active = true,
-        .is_wanted = hr_hand_is_wanted(tenure, peer, head->partition, head->epoch, is_give),
-        .is_merged = is_give && tenure->recovery.may_have_held[head->partition],
+        .is_wanted = hr_hand_is_wanted(ownership, peer, head->partition, head->epoch, is_give),
+        .is_merged = is_give && ownership->recovery.may_have_held[head->partition],
         .flags = head->flags,
         .partition = head->partition,
         .epoch = head->epoch,
     };
     if (peer->in.is_wanted) {
-        tenure->parts[head->partition] &= (uint8_t)~HR_PART_WHOLE;
-        hr_recovery_end(tenure, head->partition);
+        ownership->parts[head->partition] &= (uint8_t)~HR_PART_WHOLE;
+        hr_recovery_end(ownership, head->partition);
     }
     if (peer->in.is_wanted && !(head->flags & HR_HAND_EMPTY)) {
-        hr_limiter_range_begin(hr_ownership_limiter_of(tenure, head->partition), hr_partition_range(head->partition));
+        hr_limiter_range_begin(hr_ownership_limiter_of(ownership, head->partition),
+                               hr_partition_range(head->partition));
     }
 }
 
 /* From here on the partition is this node's. Its standby gets a copy of what came. */
-static void hold(struct hr_ownership *tenure, uint32_t partition, bool is_from_own_copy, hr_ns now)
+static void hold(struct hr_ownership *ownership, uint32_t partition, bool is_from_own_copy, hr_ns now)
 {
-    struct hr_limiter *limiter = hr_ownership_limiter_of(tenure, partition);
-    tenure->parts[partition] = HR_PART_HOLDS;
-    tenure->counts.uncopied += is_from_own_copy && !tenure->has_copy[partition];
-    tenure->has_copy[partition] = false;
-    tenure->counts.held++;
-    tenure->counts.taken++;
+    struct hr_limiter *limiter = hr_ownership_limiter_of(ownership, partition);
+    ownership->parts[partition] = HR_PART_HOLDS;
+    ownership->counts.uncopied += is_from_own_copy && !ownership->has_copy[partition];
+    ownership->has_copy[partition] = false;
+    ownership->counts.held++;
+    ownership->counts.taken++;
     if (is_from_own_copy) {
         hr_limiter_range_take_over(limiter, hr_partition_range(partition), now);
     } else {
         hr_limiter_range_accept(limiter, hr_partition_range(partition), now);
     }
-    hr_ownership_note_change(tenure, false);
-    for (uint32_t i = 0; i < tenure->peer_count; i++) {
-        hr_migration_wake(&tenure->peers[i]);
-        tenure->peers[i].pulse_at = 0; /* so that the leader learns of it, and whoever has a request for it */
+    hr_ownership_note_change(ownership, false);
+    for (uint32_t i = 0; i < ownership->peer_count; i++) {
+        hr_migration_wake(&ownership->peers[i]);
+        ownership->peers[i].heartbeat_at = 0; /* so that the leader learns of it, and whoever has a request for it */
     }
 }
 
-static void end_arrival(struct hr_ownership *tenure, struct hr_peer *peer, const struct hr_hand_head *head,
+static void end_arrival(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_hand_head *head,
                         struct hr_le_reader *reader, struct hr_now now)
 {
-    struct hr_limiter *limiter = hr_ownership_limiter_of(tenure, head->partition);
-    bool is_done = goes_on(tenure, peer, head);
+    struct hr_limiter *limiter = hr_ownership_limiter_of(ownership, head->partition);
+    bool is_done = goes_on(ownership, peer, head);
     peer->in.is_active = false;
     if (!is_done) {
         return;
@@ -321,25 +325,25 @@ static void end_arrival(struct hr_ownership *tenure, struct hr_peer *peer, const
         (void)hr_limiter_range_end(limiter, hr_partition_range(head->partition), now);
     }
     if (head->flags & HR_HAND_GIVES) {
-        tenure->recovery.failed_epochs[head->partition] = hr_le_read_u32(reader); /* 0 if it is missing */
-        hold(tenure, head->partition, head->flags & HR_HAND_EMPTY, now.steady);
+        ownership->recovery.failed_epochs[head->partition] = hr_le_read_u32(reader); /* 0 if it is missing */
+        hold(ownership, head->partition, head->flags & HR_HAND_EMPTY, now.steady);
     } else {
         hr_limiter_range_own(limiter, hr_partition_range(head->partition));
-        tenure->parts[head->partition] |= peer->in.is_short ? 0 : HR_PART_WHOLE;
-        tenure->has_copy[head->partition] = !peer->in.is_short;
+        ownership->parts[head->partition] |= peer->in.is_short ? 0 : HR_PART_WHOLE;
+        ownership->has_copy[head->partition] = !peer->in.is_short;
     }
 }
 
-void hr_migration_receive(struct hr_ownership *tenure, struct hr_peer *peer, const struct hr_hand_head *head,
+void hr_migration_receive(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_hand_head *head,
                           struct hr_le_reader *reader, struct hr_now now)
 {
     if (head->kind == HR_HAND_BEGIN) {
-        begin_arrival(tenure, peer, head);
+        begin_arrival(ownership, peer, head);
     } else if (head->kind == HR_HAND_END) {
-        end_arrival(tenure, peer, head, reader, now);
-    } else if (head->kind == HR_HAND_SNAPSHOTS && goes_on(tenure, peer, head)) {
-        hr_hand_apply_snapshots(tenure, peer, head, reader, now);
-    } else if (head->kind == HR_HAND_REPLY && goes_on(tenure, peer, head)) {
-        hr_hand_apply_reply(tenure, head, reader, now.steady);
+        end_arrival(ownership, peer, head, reader, now);
+    } else if (head->kind == HR_HAND_SNAPSHOTS && goes_on(ownership, peer, head)) {
+        hr_hand_apply_snapshots(ownership, peer, head, reader, now);
+    } else if (head->kind == HR_HAND_REPLY && goes_on(ownership, peer, head)) {
+        hr_hand_apply_reply(ownership, head, reader, now.steady);
     }
 }

@@ -42,24 +42,24 @@ static inline bool hr_recovery_keeps(const struct hr_recovery *recovery, uint32_
 }
 
 /* Should the node be sent nothing yet? False after 5 s without progress, so that it cannot stay out for ever. */
-bool hr_recovery_is_active(const struct hr_ownership *tenure, hr_ns now);
+bool hr_recovery_is_active(const struct hr_ownership *ownership, hr_ns now);
 
 /* For each partition, just before `next` replaces the map in force. will_hold: this node holds it under `next`. */
-void hr_recovery_review(struct hr_ownership *tenure, const struct hr_partition_map *next, uint32_t partition,
+void hr_recovery_review(struct hr_ownership *ownership, const struct hr_partition_map *next, uint32_t partition,
                         bool will_hold);
 
 /* The partition is merged, or is about to be overwritten. */
-void hr_recovery_end(struct hr_ownership *tenure, uint32_t partition);
+void hr_recovery_end(struct hr_ownership *ownership, uint32_t partition);
 
 /* The peer has restarted, and may have lost what it was sent. */
-void hr_recovery_resend(struct hr_ownership *tenure, struct hr_peer *peer);
+void hr_recovery_resend(struct hr_ownership *ownership, struct hr_peer *peer);
 
 /* Ends what is confirmed, and lets the pump send `budget` partitions. */
-void hr_recovery_tick(struct hr_ownership *tenure, uint64_t budget, hr_ns now);
-void hr_recovery_pump(struct hr_ownership *tenure, struct hr_now now);
+void hr_recovery_tick(struct hr_ownership *ownership, uint64_t budget, hr_ns now);
+void hr_recovery_pump(struct hr_ownership *ownership, struct hr_now now);
 
 /* A MERGE message. */
-void hr_recovery_receive(struct hr_ownership *tenure, const struct hr_hand_head *head, struct hr_le_reader *reader,
+void hr_recovery_receive(struct hr_ownership *ownership, const struct hr_hand_head *head, struct hr_le_reader *reader,
                          struct hr_now now);
 
 #endif

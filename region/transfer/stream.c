@@ -4,18 +4,18 @@
 
 #include "base/le.h"
 
-void hr_stream_init(struct hr_stream *stream, uint64_t own_life, size_t bytes_max, struct hr_bump *bump)
+void hr_stream_init(struct hr_stream *stream, uint64_t own_boot, size_t bytes_max, struct hr_bump *bump)
 {
-    *stream = (struct hr_stream){.own_life = own_life, .bytes_max = bytes_max};
+    *stream = (struct hr_stream){.own_boot = own_boot, .bytes_max = bytes_max};
     stream->ring = hr_bump_take(bump, bytes_max, 1, 64);
 }
 
-bool hr_stream_open(struct hr_stream *stream, uint64_t peer_life)
+bool hr_stream_open(struct hr_stream *stream, uint64_t peer_boot)
 {
-    if (peer_life <= stream->peer_life) {
+    if (peer_boot <= stream->peer_boot) {
         return false;
     }
-    stream->peer_life = peer_life;
+    stream->peer_boot = peer_boot;
     stream->begin = stream->end = 0;
     stream->first = stream->next = stream->unsent = 1;
     stream->awaited = 1;
@@ -38,7 +38,7 @@ static uint64_t begin_of(struct hr_stream *stream, uint64_t number)
 
 size_t hr_stream_room(const struct hr_stream *stream)
 {
-    if (stream->peer_life == 0 || stream->next - stream->first == HR_STREAM_MESSAGES_MAX) {
+    if (stream->peer_boot == 0 || stream->next - stream->first == HR_STREAM_MESSAGES_MAX) {
         return 0;
     }
     size_t room = stream->bytes_max - hr_stream_used(stream);
@@ -79,16 +79,16 @@ static void write_message(struct hr_stream *stream, uint64_t number, struct hr_l
     hr_le_write_bytes(writer, stream->ring, bytes - first);
 }
 
-/* A letter with the next messages that were not sent, if there are any. */
-static size_t write_letter(struct hr_stream *stream, uint8_t *out)
+/* A packet with the next messages that were not sent, if there are any. */
+static size_t write_packet(struct hr_stream *stream, uint8_t *out)
 {
-    struct hr_le_writer writer = hr_le_writer_of(out, HR_STREAM_LETTER_BYTES_MAX);
-    hr_le_write_u64(&writer, stream->own_life);
-    hr_le_write_u64(&writer, stream->peer_life);
+    struct hr_le_writer writer = hr_le_writer_of(out, HR_STREAM_PACKET_BYTES_MAX);
+    hr_le_write_u64(&writer, stream->own_boot);
+    hr_le_write_u64(&writer, stream->peer_boot);
     hr_le_write_u64(&writer, stream->unsent < stream->next ? stream->unsent : 0);
     hr_le_write_u64(&writer, stream->awaited);
     while (stream->unsent < stream->next && writer.used < HR_STREAM_SHARE_BYTES &&
-           writer.used + 4 + bytes_of(stream, stream->unsent) <= HR_STREAM_LETTER_BYTES_MAX) {
+           writer.used + 4 + bytes_of(stream, stream->unsent) <= HR_STREAM_PACKET_BYTES_MAX) {
         write_message(stream, stream->unsent++, &writer);
     }
     stream->owes_ack = false;
@@ -109,9 +109,9 @@ static void go_back(struct hr_stream *stream, hr_ns now)
     stream->resend_at = INT64_MAX;
 }
 
-size_t hr_stream_next_letter(struct hr_stream *stream, hr_ns now, uint8_t out[HR_STREAM_LETTER_BYTES_MAX])
+size_t hr_stream_next_packet(struct hr_stream *stream, hr_ns now, uint8_t out[HR_STREAM_PACKET_BYTES_MAX])
 {
-    if (stream->peer_life == 0) {
+    if (stream->peer_boot == 0) {
         return 0;
     }
     go_back(stream, now);
@@ -119,9 +119,9 @@ size_t hr_stream_next_letter(struct hr_stream *stream, hr_ns now, uint8_t out[HR
         if (stream->resend_at == INT64_MAX) {
             stream->resend_at = now + stream->resend_after;
         }
-        return write_letter(stream, out);
+        return write_packet(stream, out);
     }
-    return stream->owes_ack ? write_letter(stream, out) : 0;
+    return stream->owes_ack ? write_packet(stream, out) : 0;
 }
 
 void hr_stream_hurry(struct hr_stream *stream)
@@ -132,8 +132,8 @@ void hr_stream_hurry(struct hr_stream *stream)
 
 hr_ns hr_stream_deadline(const struct hr_stream *stream)
 {
-    bool is_due = stream->peer_life != 0 && (stream->unsent < stream->next || stream->owes_ack);
-    return is_due ? 0 : stream->peer_life == 0 || stream->first == stream->unsent ? INT64_MAX : stream->resend_at;
+    bool is_due = stream->peer_boot != 0 && (stream->unsent < stream->next || stream->owes_ack);
+    return is_due ? 0 : stream->peer_boot == 0 || stream->first == stream->unsent ? INT64_MAX : stream->resend_at;
 }
 
 static void acknowledge(struct hr_stream *stream, uint64_t awaited, hr_ns now)
@@ -158,53 +158,53 @@ static void acknowledge(struct hr_stream *stream, uint64_t awaited, hr_ns now)
     stream->resend_at = stream->first == stream->unsent ? INT64_MAX : now + stream->resend_after;
 }
 
-uint64_t hr_stream_peer_life(struct hr_span body)
+uint64_t hr_stream_peer_boot(struct hr_span body)
 {
     struct hr_le_reader reader = hr_le_reader_of(body);
-    uint64_t life = hr_le_read_u64(&reader);
-    return body.bytes < HR_STREAM_HEAD_BYTES || body.bytes > HR_STREAM_LETTER_BYTES_MAX ? 0 : life;
+    uint64_t boot = hr_le_read_u64(&reader);
+    return body.bytes < HR_STREAM_HEAD_BYTES || body.bytes > HR_STREAM_PACKET_BYTES_MAX ? 0 : boot;
 }
 
 /* Steps over the messages that came before. False: the next one awaited is not among them. */
-static bool skip_to(struct hr_stream_letter *letter, uint64_t number, uint64_t awaited)
+static bool skip_to(struct hr_stream_packet *packet, uint64_t number, uint64_t awaited)
 {
     struct hr_span message;
-    while (number < awaited && hr_stream_next_message(letter, &message)) {
+    while (number < awaited && hr_stream_next_message(packet, &message)) {
         number++;
     }
-    return number == awaited && letter->used < letter->bytes;
+    return number == awaited && packet->used < packet->bytes;
 }
 
 enum hr_err hr_stream_receive(struct hr_stream *stream, struct hr_span body, hr_ns now,
-                              struct hr_stream_letter *ret_letter)
+                              struct hr_stream_packet *ret_packet)
 {
-    if (body.bytes < HR_STREAM_HEAD_BYTES || body.bytes > HR_STREAM_LETTER_BYTES_MAX) {
+    if (body.bytes < HR_STREAM_HEAD_BYTES || body.bytes > HR_STREAM_PACKET_BYTES_MAX) {
         return HR_E_CORRUPT;
     }
     struct hr_le_reader reader = hr_le_reader_of(body);
-    uint64_t sender_life = hr_le_read_u64(&reader), receiver_life = hr_le_read_u64(&reader);
+    uint64_t sender_boot = hr_le_read_u64(&reader), receiver_boot = hr_le_read_u64(&reader);
     uint64_t number = hr_le_read_u64(&reader), awaited = hr_le_read_u64(&reader);
-    if (stream->peer_life == 0 || sender_life != stream->peer_life || receiver_life != stream->own_life) {
+    if (stream->peer_boot == 0 || sender_boot != stream->peer_boot || receiver_boot != stream->own_boot) {
         return HR_E_NOT_FOUND;
     }
     if (number == 0 || awaited > stream->first) { /* one with a message repeats the number for its own reasons */
         acknowledge(stream, awaited, now);
     }
-    *ret_letter = (struct hr_stream_letter){body.at, number == 0 ? reader.used : body.bytes, reader.used};
-    if (number != 0 && !skip_to(ret_letter, number, stream->awaited)) {
+    *ret_packet = (struct hr_stream_packet){body.at, number == 0 ? reader.used : body.bytes, reader.used};
+    if (number != 0 && !skip_to(ret_packet, number, stream->awaited)) {
         stream->owes_ack = true; /* one was lost before it, or all came before */
-        ret_letter->used = ret_letter->bytes;
+        ret_packet->used = ret_packet->bytes;
     }
     return HR_OK;
 }
 
-bool hr_stream_next_message(struct hr_stream_letter *letter, struct hr_span *ret_message)
+bool hr_stream_next_message(struct hr_stream_packet *packet, struct hr_span *ret_message)
 {
-    struct hr_le_reader reader = hr_le_reader_of((struct hr_span){letter->at, letter->bytes});
-    reader.used = letter->used;
+    struct hr_le_reader reader = hr_le_reader_of((struct hr_span){packet->at, packet->bytes});
+    reader.used = packet->used;
     uint32_t bytes = hr_le_read_u32(&reader);
     *ret_message = hr_le_read_bytes(&reader, bytes);
-    letter->used = reader.failed ? letter->bytes : reader.used;
+    packet->used = reader.failed ? packet->bytes : reader.used;
     return !reader.failed;
 }
 

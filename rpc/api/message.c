@@ -104,10 +104,10 @@ enum hr_err hr_message_decode(struct hr_span frame, struct hr_message *ret_messa
     return err;
 }
 
-static size_t map_bytes(struct hr_span rest, const struct hr_template *stencil, hr_fit *ret_fit)
+static size_t map_bytes(struct hr_span rest, const struct hr_template *template, hr_fit *ret_fit)
 {
     *ret_fit = HR_FIT_UNKNOWN;
-    size_t bytes = stencil == NULL ? 0 : hr_template_match(stencil, rest, ret_fit);
+    size_t bytes = template == NULL ? 0 : hr_template_match(template, rest, ret_fit);
     return bytes > 0 ? bytes : hr_frame_plain_bytes(rest, HR_NESTING_MAX - CONTAINERS_AROUND);
 }
 
@@ -132,13 +132,14 @@ static inline bool read_check_head(struct hr_unpacker *in, uint64_t *ret_msgid)
     return true;
 }
 
-size_t hr_message_read_check(struct hr_span arrived, const struct hr_template *stencil, struct hr_check_call *ret_check)
+size_t hr_message_read_check(struct hr_span arrived, const struct hr_template *template,
+                             struct hr_check_call *ret_check)
 {
     struct hr_unpacker in = {arrived};
     if (!read_check_head(&in, &ret_check->msgid)) {
         return 0;
     }
-    size_t bytes = hr_template_match(stencil, in.left, &ret_check->fit);
+    size_t bytes = hr_template_match(template, in.left, &ret_check->fit);
     ret_check->params.at = in.left.at;
     ret_check->params.bytes = bytes;
     return bytes == 0 ? 0 : (size_t)(in.left.at - arrived.at) + bytes;
@@ -166,7 +167,7 @@ static bool read_plain_notification(struct hr_unpacker *in, uint32_t count, stru
     return true;
 }
 
-bool hr_message_read_plain(struct hr_span arrived, const struct hr_template *stencil, struct hr_message *ret_message,
+bool hr_message_read_plain(struct hr_span arrived, const struct hr_template *template, struct hr_message *ret_message,
                            size_t *ret_bytes)
 {
     struct hr_unpacker in = {arrived};
@@ -191,7 +192,7 @@ bool hr_message_read_plain(struct hr_span arrived, const struct hr_template *ste
         }
     }
     ret_message->kind = HR_MESSAGE_REQUEST;
-    ret_message->params.bytes = map_bytes(in.left, stencil, &ret_message->fit);
+    ret_message->params.bytes = map_bytes(in.left, template, &ret_message->fit);
     *ret_bytes = (size_t)(in.left.at - arrived.at) + ret_message->params.bytes;
     return ret_message->params.bytes > 0;
 }

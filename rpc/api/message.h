@@ -33,7 +33,7 @@ struct hr_message {
     uint64_t msgid;        /* request, response */
     struct hr_span method; /* request, notification; empty for a notification that cannot be read: to be ignored */
     struct hr_span params; /* request, notification: the one map in the array; an empty map for an empty array */
-    hr_fit fit;            /* request: of its params to the stencil, where that is known */
+    hr_fit fit;            /* request: of its params to the parse template, where that is known */
     struct hr_span error;  /* response: the value, whole */
     struct hr_span result; /* response: the value, whole */
     const char *fault;     /* request: what is wrong with it, and then only msgid is set; else NULL */
@@ -44,13 +44,13 @@ struct hr_message {
 HR_MUST enum hr_err hr_message_decode(struct hr_span frame, struct hr_message *ret_message);
 
 /* A request or notification at the start of what has arrived, if it is there whole and in the form that most have: a
- * request's map matches the stencil, or is plain (hr_frame_plain_bytes); a notification's holds one text. It is what
- * hr_frame_scan and hr_message_decode would find, in one go. False: they are to be asked. stencil: cut out of the map
- * of such a request, or NULL; it makes it quicker, no more. */
-bool hr_message_read_plain(struct hr_span arrived, const struct hr_template *stencil, struct hr_message *ret_message,
+ * request's map matches the parse template, or is plain (hr_frame_plain_bytes); a notification's holds one text. It is
+ * what hr_frame_scan and hr_message_decode would find, in one go. False: they are to be asked. parse template: cut out
+ * of the map of such a request, or NULL; it makes it quicker, no more. */
+bool hr_message_read_plain(struct hr_span arrived, const struct hr_template *template, struct hr_message *ret_message,
                            size_t *ret_bytes);
 
-/* A check whose map matches a stencil. */
+/* A check whose map matches a parse template. */
 struct hr_check_call {
     uint64_t msgid;
     struct hr_span params;
@@ -58,7 +58,7 @@ struct hr_check_call {
 };
 
 /* The same, and quicker, for a check that matches. Returns its size; 0: what comes is to be read by read_plain. */
-size_t hr_message_read_check(struct hr_span arrived, const struct hr_template *stencil,
+size_t hr_message_read_check(struct hr_span arrived, const struct hr_template *template,
                              struct hr_check_call *ret_check);
 
 /* The msgid of a request of which only the first bytes are there. False: it is not among them, or it is no request. */

@@ -710,7 +710,7 @@ static void learn(struct hr_alike *alike, struct hr_span map, const struct hr_pa
     alike->peek = params->peek;
     alike->detail = params->detail;
     alike->windows = params->windows;
-    hr_template_cut(&alike->stencil, map, texts, count);
+    hr_template_cut(&alike->template, map, texts, count);
 }
 
 /* The texts of a map that matches. An attribute's name stands right before its value. False: one is not valid. */
@@ -718,8 +718,8 @@ static bool read_texts_alike(const struct hr_alike *alike, struct hr_span map, s
 {
     const char *at = map.at;
     struct hr_attribute *attribute = params->attributes;
-    for (uint32_t i = 0; i < alike->stencil.text_count; i++) {
-        at += alike->stencil.pieces[i];
+    for (uint32_t i = 0; i < alike->template.text_count; i++) {
+        at += alike->template.pieces[i];
         const struct hr_span name = {at - alike->name_bytes[i], alike->name_bytes[i]}, text = hr_template_text(at);
         if (name.bytes > 0 ? !hr_attribute_value_is_valid(text) : text.bytes < 1 || text.bytes > HR_ID_BYTES_MAX) {
             return false;
@@ -738,11 +738,11 @@ static bool read_texts_alike(const struct hr_alike *alike, struct hr_span map, s
 /* False: it is not alike, or not valid. */
 static bool read_alike(const struct hr_alike *alike, struct hr_span map, hr_fit fit, struct hr_params *params)
 {
-    if (!hr_fit_is_to(fit, &alike->stencil) &&
-        (map.bytes == 0 || hr_template_match(&alike->stencil, map, &fit) != map.bytes)) {
+    if (!hr_fit_is_to(fit, &alike->template) &&
+        (map.bytes == 0 || hr_template_match(&alike->template, map, &fit) != map.bytes)) {
         return false;
     }
-    params->names = alike->stencil.number;
+    params->names = alike->template.number;
     params->present = alike->present;
     params->cost = alike->cost;
     params->id_ttl_ms = alike->id_ttl_ms;

@@ -98,7 +98,7 @@ HR_MUST bool hr_params_decode(enum hr_method method, struct hr_span map, struct 
 /* What the check before was, but for its attributes' values and its id: the next is likely to be alike. Zero-filled:
  * nothing. Belongs to who decodes checks one after another. */
 struct hr_alike {
-    struct hr_template stencil;
+    struct hr_template template;
     uint32_t name_bytes[HR_TEMPLATE_TEXTS_MAX]; /* of the attribute that each text is the value of; 0: it is the id */
     unsigned present;
     uint64_t cost;
@@ -108,7 +108,7 @@ struct hr_alike {
 };
 
 /* hr_params_decode of a check, with the same results, and quicker where it is like an earlier one. fit: of the map to
- * alike's stencil, where that is known. What a check cannot have is not to be read in *ret_params. */
+ * alike's parse template, where that is known. What a check cannot have is not to be read in *ret_params. */
 HR_MUST bool hr_params_decode_alike(struct hr_alike *alike, struct hr_span map, hr_fit fit,
                                     struct hr_params *ret_params, struct hr_fault *ret_fault);
 

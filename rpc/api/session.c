@@ -7,7 +7,7 @@ void hr_session_init(struct hr_session *session, const struct hr_session_limits 
     session->limits = *limits;
     session->in_flight = 0;
     session->is_broken = false;
-    session->stencil = NULL;
+    session->template = NULL;
     hr_frame_init(&session->frame, limits->frame_bytes_max);
 }
 
@@ -93,7 +93,7 @@ static bool read_plain(const struct hr_session *session, struct hr_span arrived,
 {
     size_t bytes;
     bool is_plain =
-        hr_message_read_plain(arrived, session->stencil, message, &bytes) && bytes <= session->limits.frame_bytes_max;
+        hr_message_read_plain(arrived, session->template, message, &bytes) && bytes <= session->limits.frame_bytes_max;
     if (is_plain) {
         *ret_bytes = bytes;
     }
@@ -126,12 +126,12 @@ static uint32_t free_flights(const struct hr_session *session)
 HR_FLAT uint32_t hr_session_next_checks(struct hr_session *session, struct hr_span arrived, uint32_t max,
                                         struct hr_check_call *ret_checks, size_t *ret_consumed)
 {
-    const struct hr_template *stencil = session->stencil;
-    uint32_t most = stencil == NULL ? 0 : free_flights(session), count = 0;
+    const struct hr_template *template = session->template;
+    uint32_t most = template == NULL ? 0 : free_flights(session), count = 0;
     size_t used = 0;
     for (most = most < max ? most : max; count < most; count++) {
         struct hr_span rest = {arrived.at + used, arrived.bytes - used};
-        size_t bytes = hr_message_read_check(rest, stencil, &ret_checks[count]);
+        size_t bytes = hr_message_read_check(rest, template, &ret_checks[count]);
         if (bytes == 0 || bytes > session->limits.frame_bytes_max) {
             break;
         }

@@ -34,8 +34,8 @@ struct hr_session_limits {
 
 struct hr_session {
     struct hr_session_limits limits;
-    struct hr_frame frame;             /* the one that is arriving */
-    const struct hr_template *stencil; /* of maps that are likely to come (hr_message_read_plain), to be set after init
+    struct hr_frame frame;              /* the one that is arriving */
+    const struct hr_template *template; /* of maps that are likely to come (hr_message_read_plain), to be set after init
                                        by who has it: borrowed. NULL: none. It never changes the events */
     uint32_t in_flight;
     bool is_broken;
@@ -59,7 +59,7 @@ struct hr_session_event {
     uint64_t msgid;
     enum hr_method method;
     struct hr_span params; /* a map */
-    hr_fit fit;            /* REQUEST: of the params to the session's stencil, where that is known */
+    hr_fit fit;            /* REQUEST: of the params to the session's parse template, where that is known */
     struct hr_span error, result;
     struct hr_fault fault;
 };
@@ -70,8 +70,8 @@ void hr_session_init(struct hr_session *session, const struct hr_session_limits 
  * the fault is told once. O(heads that are new). */
 void hr_session_next(struct hr_session *session, struct hr_span arrived, struct hr_session_event *ret_event);
 
-/* The checks that `arrived` begins with, as far as they are there whole and match the stencil, at most max: the REQUEST
- * events that next would give for them. Returns how many; *ret_consumed is for all. O(bytes of them). */
+/* The checks that `arrived` begins with, as far as they are there whole and match the parse template, at most max: the
+ * REQUEST events that next would give for them. Returns how many; *ret_consumed is for all. O(bytes of them). */
 uint32_t hr_session_next_checks(struct hr_session *session, struct hr_span arrived, uint32_t max,
                                 struct hr_check_call *ret_checks, size_t *ret_consumed);
 

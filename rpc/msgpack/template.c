@@ -33,36 +33,36 @@ static const char *find_head(struct hr_span map, const char *from, struct hr_spa
     return is_found ? head : NULL;
 }
 
-static bool add_piece(struct hr_template *stencil, uint32_t piece, size_t *used, const char *from, const char *to)
+static bool add_piece(struct hr_template *template, uint32_t piece, size_t *used, const char *from, const char *to)
 {
     size_t bytes = (size_t)(to - from);
     if (bytes > HR_TEMPLATE_BYTES_MAX - *used) {
         return false;
     }
-    memcpy(stencil->bytes + *used, from, bytes);
-    stencil->pieces[piece] = (uint32_t)bytes;
+    memcpy(template->bytes + *used, from, bytes);
+    template->pieces[piece] = (uint32_t)bytes;
     *used += bytes;
     return true;
 }
 
-void hr_template_cut(struct hr_template *stencil, struct hr_span map, const struct hr_span *texts, uint32_t text_count)
+void hr_template_cut(struct hr_template *template, struct hr_span map, const struct hr_span *texts, uint32_t text_count)
 {
     const char *from = map.at;
     size_t used = 0;
-    stencil->text_count = 0;
-    stencil->number++;
+    template->text_count = 0;
+    template->number++;
     if (text_count > HR_TEMPLATE_TEXTS_MAX) {
         return;
     }
     for (uint32_t i = 0; i < text_count; i++) {
         const char *head = find_head(map, from, texts[i]);
-        if (head == NULL || !add_piece(stencil, i, &used, from, head)) {
+        if (head == NULL || !add_piece(template, i, &used, from, head)) {
             return;
         }
         from = texts[i].at + texts[i].bytes;
     }
-    if (add_piece(stencil, text_count, &used, from, map.at + map.bytes)) {
-        stencil->text_count = text_count;
+    if (add_piece(template, text_count, &used, from, map.at + map.bytes)) {
+        template->text_count = text_count;
     }
 }
 
@@ -80,18 +80,18 @@ static inline bool is_same(const char *a, const char *b, size_t bytes)
     return hr_load64(a + bytes - 8) == hr_load64(b + bytes - 8);
 }
 
-size_t hr_template_match(const struct hr_template *stencil, struct hr_span bytes, hr_fit *ret_fit)
+size_t hr_template_match(const struct hr_template *template, struct hr_span bytes, hr_fit *ret_fit)
 {
-    const char *at = bytes.at, *end = bytes.at + bytes.bytes, *piece = stencil->bytes;
-    uint32_t count = stencil->text_count;
+    const char *at = bytes.at, *end = bytes.at + bytes.bytes, *piece = template->bytes;
+    uint32_t count = template->text_count;
     for (uint32_t i = 0; count > 0; i++) {
-        size_t piece_bytes = stencil->pieces[i], text_bytes = 0;
+        size_t piece_bytes = template->pieces[i], text_bytes = 0;
         if (piece_bytes > (size_t)(end - at) || !is_same(piece, at, piece_bytes)) {
             return 0;
         }
         at += piece_bytes;
         if (i == count) {
-            *ret_fit = stencil->number;
+            *ret_fit = template->number;
             return (size_t)(at - bytes.at);
         }
         piece += piece_bytes;

@@ -1,6 +1,6 @@
 /* Template: a map whose texts differ from request to request while all else in it stays: the bytes before, between and
- * behind those texts. Clients write the same map again and again; where it matches the stencil of an earlier one, a
- * comparison tells its end and its texts, and no head in it need be read.
+ * behind those texts. Clients write the same map again and again; where it matches the parse template of an earlier
+ * one, a comparison tells its end and its texts, and no head in it need be read.
  *
  * Thread: any one at a time. Pure. Memory: the struct alone. Zero-filled, it matches nothing. */
 #ifndef HR_RPC_MSGPACK_TEMPLATE_H
@@ -26,9 +26,9 @@ struct hr_template {
 typedef uint32_t hr_fit;
 #define HR_FIT_UNKNOWN 0
 
-static inline bool hr_fit_is_to(hr_fit fit, const struct hr_template *stencil)
+static inline bool hr_fit_is_to(hr_fit fit, const struct hr_template *template)
 {
-    return fit != HR_FIT_UNKNOWN && fit == stencil->number;
+    return fit != HR_FIT_UNKNOWN && fit == template->number;
 }
 
 /* In a map that matches: the text whose head is there, right behind a piece. */
@@ -41,10 +41,11 @@ static inline struct hr_span hr_template_text(const char *head)
 /* Cuts it out of `map`: a whole value, whose texts, which lie in it and in this order, may differ. Where it cannot, as
  * there are more texts or bytes than it holds, or a text that is no str below 256 bytes in its shortest form, it
  * matches nothing. O(bytes). */
-void hr_template_cut(struct hr_template *stencil, struct hr_span map, const struct hr_span *texts, uint32_t text_count);
+void hr_template_cut(struct hr_template *template, struct hr_span map, const struct hr_span *texts,
+                     uint32_t text_count);
 
 /* The size of the value that the bytes begin with, if it is there whole and matches, with text_count texts that
  * are str below 256 bytes in their shortest form; any bytes may be in them. Else 0. O(bytes of it that stay). */
-size_t hr_template_match(const struct hr_template *stencil, struct hr_span bytes, hr_fit *ret_fit);
+size_t hr_template_match(const struct hr_template *template, struct hr_span bytes, hr_fit *ret_fit);
 
 #endif

@@ -61,55 +61,55 @@ static uint8_t *begin(struct hr_segment_writer *writer, hr_ns saved_at)
     return writer->used == 0 ? put_u64(at, (uint64_t)saved_at) : at;
 }
 
-static bool is_rule_of(const struct hr_segment_rule *rule, const struct hr_counter_snapshot *image)
+static bool is_rule_of(const struct hr_segment_rule *rule, const struct hr_counter_snapshot *snapshot)
 {
-    return hr_id128_equal(rule->limit, image->limit) && rule->algorithm == image->algorithm &&
-           rule->rate == image->rate && rule->period_ns == image->period_ns;
+    return hr_id128_equal(rule->limit, snapshot->limit) && rule->algorithm == snapshot->algorithm &&
+           rule->rate == snapshot->rate && rule->period_ns == snapshot->period_ns;
 }
 
-/* Turns to the image's rule, which as a rule is the one before's; files it where it is new, over the oldest. */
-static uint8_t *put_rule(struct hr_segment_writer *writer, uint8_t *at, const struct hr_counter_snapshot *image)
+/* Turns to the snapshot's rule, which as a rule is the one before's; files it where it is new, over the oldest. */
+static uint8_t *put_rule(struct hr_segment_writer *writer, uint8_t *at, const struct hr_counter_snapshot *snapshot)
 {
     uint32_t filed = writer->rule_count < HR_SEGMENT_RULES_MAX ? writer->rule_count : HR_SEGMENT_RULES_MAX;
     for (uint32_t i = 0; i < filed; i++, writer->slot = (writer->slot + 1) % filed) {
-        if (is_rule_of(&writer->rules[writer->slot], image)) {
+        if (is_rule_of(&writer->rules[writer->slot], snapshot)) {
             return at;
         }
     }
     writer->slot = writer->rule_count++ & SLOT_MASK;
     writer->rules[writer->slot] =
-        (struct hr_segment_rule){image->limit, image->algorithm, image->rate, image->period_ns};
+        (struct hr_segment_rule){snapshot->limit, snapshot->algorithm, snapshot->rate, snapshot->period_ns};
     *at++ = (uint8_t)(TAG_RULE | writer->slot);
-    at = put_id(at, image->limit);
-    *at++ = image->algorithm;
-    return hr_varint_put(hr_varint_put(at, image->rate), image->period_ns);
+    at = put_id(at, snapshot->limit);
+    *at++ = snapshot->algorithm;
+    return hr_varint_put(hr_varint_put(at, snapshot->rate), snapshot->period_ns);
 }
 
-static uint8_t *put_entries(uint8_t *at, const struct hr_counter_snapshot *image)
+static uint8_t *put_entries(uint8_t *at, const struct hr_counter_snapshot *snapshot)
 {
-    *at++ = (uint8_t)image->entry_count;
-    for (uint32_t i = 0; i < image->entry_count; i++) {
-        at = hr_varint_put(hr_varint_put(at, image->entries[i].age_ns), image->entries[i].cost);
+    *at++ = (uint8_t)snapshot->entry_count;
+    for (uint32_t i = 0; i < snapshot->entry_count; i++) {
+        at = hr_varint_put(hr_varint_put(at, snapshot->entries[i].age_ns), snapshot->entries[i].cost);
     }
     return at;
 }
 
-void hr_segment_put(struct hr_segment_writer *writer, const struct hr_counter_snapshot *image)
+void hr_segment_put(struct hr_segment_writer *writer, const struct hr_counter_snapshot *snapshot)
 {
-    uint8_t *at = put_rule(writer, begin(writer, image->saved_at), image);
-    *at++ =
-        (uint8_t)(writer->slot | (image->entry_count > 0 ? TAG_ENTRIES : 0) | (image->usage_bytes > 0 ? TAG_USAGE : 0));
-    at = hr_varint_put(put_id(at, image->id), image->ahead);
+    uint8_t *at = put_rule(writer, begin(writer, snapshot->saved_at), snapshot);
+    *at++ = (uint8_t)(writer->slot | (snapshot->entry_count > 0 ? TAG_ENTRIES : 0) |
+                      (snapshot->usage_bytes > 0 ? TAG_USAGE : 0));
+    at = hr_varint_put(put_id(at, snapshot->id), snapshot->ahead);
     for (size_t i = 0; i < 3; i++) {
-        at = hr_varint_put(at, image->words[i]);
+        at = hr_varint_put(at, snapshot->words[i]);
     }
-    if (image->entry_count > 0) {
-        at = put_entries(at, image);
+    if (snapshot->entry_count > 0) {
+        at = put_entries(at, snapshot);
     }
-    if (image->usage_bytes > 0) {
-        *at++ = image->usage_bytes;
-        memcpy(at, image->usage, image->usage_bytes);
-        at += image->usage_bytes;
+    if (snapshot->usage_bytes > 0) {
+        *at++ = snapshot->usage_bytes;
+        memcpy(at, snapshot->usage, snapshot->usage_bytes);
+        at += snapshot->usage_bytes;
     }
     writer->used = (size_t)(at - writer->at);
 }
@@ -159,43 +159,43 @@ static void read_rule(struct hr_segment_reader *reader, uint32_t slot)
     reader->filed |= 1U << slot;
 }
 
-static void read_entries(struct hr_le_reader *in, struct hr_counter_snapshot *image)
+static void read_entries(struct hr_le_reader *in, struct hr_counter_snapshot *snapshot)
 {
     uint32_t count = hr_le_read_u8(in);
     in->failed |= count > HR_SNAPSHOT_ENTRIES_MAX;
     for (uint32_t i = 0; i < count && !in->failed; i++) {
-        image->entries[i].age_ns = hr_varint_read(in);
+        snapshot->entries[i].age_ns = hr_varint_read(in);
         uint64_t cost = hr_varint_read(in);
         in->failed |= cost > UINT32_MAX;
-        image->entries[i].cost = (uint32_t)cost;
+        snapshot->entries[i].cost = (uint32_t)cost;
     }
-    image->entry_count = in->failed ? 0 : count;
+    snapshot->entry_count = in->failed ? 0 : count;
 }
 
-static void read_usage(struct hr_le_reader *in, struct hr_counter_snapshot *image)
+static void read_usage(struct hr_le_reader *in, struct hr_counter_snapshot *snapshot)
 {
     uint8_t bytes = hr_le_read_u8(in);
     in->failed |= bytes > HR_SNAPSHOT_USAGE_BYTES_MAX;
     struct hr_span usage = hr_le_read_bytes(in, bytes);
-    memcpy(image->usage, usage.at, usage.bytes);
-    image->usage_bytes = (uint8_t)usage.bytes;
+    memcpy(snapshot->usage, usage.at, usage.bytes);
+    snapshot->usage_bytes = (uint8_t)usage.bytes;
 }
 
-static void read_numbers(struct hr_le_reader *in, struct hr_counter_snapshot *image)
+static void read_numbers(struct hr_le_reader *in, struct hr_counter_snapshot *snapshot)
 {
-    image->ahead = hr_varint_read(in);
+    snapshot->ahead = hr_varint_read(in);
     for (size_t i = 0; i < 3; i++) {
-        image->words[i] = hr_varint_read(in);
+        snapshot->words[i] = hr_varint_read(in);
     }
 }
 
-static void read_debt(struct hr_le_reader *in, struct hr_counter_snapshot *image)
+static void read_debt(struct hr_le_reader *in, struct hr_counter_snapshot *snapshot)
 {
-    image->ahead = image->words[0] = image->words[2] = 0;
-    image->words[1] = hr_le_read_u64(in);
+    snapshot->ahead = snapshot->words[0] = snapshot->words[2] = 0;
+    snapshot->words[1] = hr_le_read_u64(in);
 }
 
-static void read_counter(struct hr_segment_reader *reader, uint8_t tag, struct hr_counter_snapshot *image)
+static void read_counter(struct hr_segment_reader *reader, uint8_t tag, struct hr_counter_snapshot *snapshot)
 {
     struct hr_le_reader *in = &reader->in;
     const struct hr_segment_rule *rule = &reader->rules[tag & SLOT_MASK];
@@ -203,27 +203,27 @@ static void read_counter(struct hr_segment_reader *reader, uint8_t tag, struct h
     if (in->failed) {
         return;
     }
-    image->limit = rule->limit;
-    image->algorithm = rule->algorithm;
-    image->rate = rule->rate;
-    image->period_ns = rule->period_ns;
-    image->saved_at = reader->saved_at;
-    image->id = hr_le_read_id(in);
-    image->entry_count = image->usage_bytes = 0;
+    snapshot->limit = rule->limit;
+    snapshot->algorithm = rule->algorithm;
+    snapshot->rate = rule->rate;
+    snapshot->period_ns = rule->period_ns;
+    snapshot->saved_at = reader->saved_at;
+    snapshot->id = hr_le_read_id(in);
+    snapshot->entry_count = snapshot->usage_bytes = 0;
     if ((tag & ~SLOT_MASK) == TAG_DEBT) {
-        read_debt(in, image);
+        read_debt(in, snapshot);
         return;
     }
-    read_numbers(in, image);
+    read_numbers(in, snapshot);
     if (tag & TAG_ENTRIES) {
-        read_entries(in, image);
+        read_entries(in, snapshot);
     }
     if (tag & TAG_USAGE) {
-        read_usage(in, image);
+        read_usage(in, snapshot);
     }
 }
 
-enum hr_err hr_segment_next(struct hr_segment_reader *reader, struct hr_counter_snapshot *ret_image,
+enum hr_err hr_segment_next(struct hr_segment_reader *reader, struct hr_counter_snapshot *ret_snapshot,
                             bool *ret_is_forgotten)
 {
     struct hr_le_reader *in = &reader->in;
@@ -235,9 +235,9 @@ enum hr_err hr_segment_next(struct hr_segment_reader *reader, struct hr_counter_
         }
         *ret_is_forgotten = tag == TAG_FORGOTTEN;
         if (tag == TAG_FORGOTTEN) {
-            ret_image->id = hr_le_read_id(in);
+            ret_snapshot->id = hr_le_read_id(in);
         } else if ((what & ~(TAG_ENTRIES | TAG_USAGE)) == 0 || what == TAG_DEBT) {
-            read_counter(reader, tag, ret_image);
+            read_counter(reader, tag, ret_snapshot);
         } else {
             in->failed = true;
         }
@@ -264,11 +264,11 @@ enum hr_err hr_segment_next_id(struct hr_segment_reader *reader, struct hr_id128
         in->used += DEBT_BYTES;
         return HR_OK;
     }
-    struct hr_counter_snapshot image;
+    struct hr_counter_snapshot snapshot;
     bool is_forgotten;
-    enum hr_err err = hr_segment_next(reader, &image, &is_forgotten);
+    enum hr_err err = hr_segment_next(reader, &snapshot, &is_forgotten);
     if (err == HR_OK) {
-        *ret_id = image.id;
+        *ret_id = snapshot.id;
     }
     return err;
 }

@@ -67,9 +67,9 @@ static inline bool hr_segment_has_room(const struct hr_segment_writer *writer)
     return writer->used + HR_SEGMENT_COUNTER_BYTES_MAX <= HR_SEGMENT_BYTES_MAX;
 }
 
-/* Require room. All images of a segment were saved at one time: saved_at of the first counts, and that of the rest is
- * the same or it is not put here. */
-void hr_segment_put(struct hr_segment_writer *writer, const struct hr_counter_snapshot *image);
+/* Require room. All snapshots of a segment were saved at one time: saved_at of the first counts, and that of the rest
+ * is the same or it is not put here. */
+void hr_segment_put(struct hr_segment_writer *writer, const struct hr_counter_snapshot *snapshot);
 /* Buckets, as many as hr_limiter_next_debts gives at a time: together they take no more room than one counter may. */
 void hr_segment_put_debts(struct hr_segment_writer *writer, const struct hr_counter_snapshot *shared,
                           const struct hr_debt *debts, uint32_t count);
@@ -87,7 +87,7 @@ HR_MUST enum hr_err hr_segment_open(const struct hr_record *record, struct hr_se
 
 /* The next counter, or the id alone of one that was forgotten. What the numbers mean is the limiter's to check.
  * HR_E_NOT_FOUND: that was the last. HR_E_CORRUPT: it makes no sense from here on. */
-HR_MUST enum hr_err hr_segment_next(struct hr_segment_reader *reader, struct hr_counter_snapshot *ret_image,
+HR_MUST enum hr_err hr_segment_next(struct hr_segment_reader *reader, struct hr_counter_snapshot *ret_snapshot,
                                     bool *ret_is_forgotten);
 
 /* The same for the id alone, and quicker. */

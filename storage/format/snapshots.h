@@ -21,14 +21,14 @@
 #define HR_LEASE_BYTES 56
 #define HR_LEASE_BYTES_MAX 64
 
-/* What one image takes of a batch at most, with its key and the batch's own bookkeeping. */
+/* What one snapshot takes of a batch at most, with its key and the batch's own bookkeeping. */
 #define HR_SNAPSHOT_BATCH_BYTES_MAX 128
 
-size_t hr_lease_encode(const struct hr_lease_snapshot *image, uint8_t out[HR_LEASE_BYTES_MAX]);
-HR_MUST enum hr_err hr_lease_decode(const struct hr_record *record, struct hr_lease_snapshot *ret_image);
+size_t hr_lease_encode(const struct hr_lease_snapshot *snapshot, uint8_t out[HR_LEASE_BYTES_MAX]);
+HR_MUST enum hr_err hr_lease_decode(const struct hr_record *record, struct hr_lease_snapshot *ret_snapshot);
 
 /* Add to a batch. Requires: it has HR_SNAPSHOT_BATCH_BYTES_MAX of room, so that nothing can fail. */
-void hr_batch_put_lease(struct hr_store_batch *batch, const struct hr_lease_snapshot *image);
+void hr_batch_put_lease(struct hr_store_batch *batch, const struct hr_lease_snapshot *snapshot);
 void hr_batch_delete_lease(struct hr_store_batch *batch, struct hr_id128 lease);
 
 /* The id that an operation of a batch is about. False: it is of another kind. */

@@ -1,5 +1,5 @@
-/* Feeds arbitrary bytes to the decoders of the letters by which nodes decide together. What one accepts must encode to
- * the same bytes again. The input: which letter, and its body. */
+/* Feeds arbitrary bytes to the decoders of the messages by which nodes decide together. What one accepts must encode to
+ * the same bytes again. The input: which message, and its body. */
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-/* Reads bytes as rules of global caps, as an image or the receipts of a count, and as a floor or a share. What is read
- * is written again as the same bytes. */
+/* Reads bytes as rules of global caps, as a snapshot or the receipts of a count, and as a floor or a share. What is
+ * read is written again as the same bytes. */
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-/* Letters about global caps: whatever comes, a node that reads it stays within its own numbers. The first byte says
- * what kind of limit the counter has; the rest is one letter, read twice. */
+/* Messages about global caps: whatever comes, a node that reads it stays within its own numbers. The first byte says
+ * what kind of limit the counter has; the rest is one message, read twice. */
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -64,11 +64,11 @@ static void expect(bool holds)
     }
 }
 
-static void feed(struct hr_caps *caps, struct hr_outbox *outbox, struct hr_span letter, hr_ns now)
+static void feed(struct hr_caps *caps, struct hr_outbox *outbox, struct hr_span message, hr_ns now)
 {
     struct hr_peer_message out;
     for (int i = 0; i < 2; i++) {
-        if (hr_caps_receive(caps, 2, letter, now) == HR_OK) {
+        if (hr_caps_receive(caps, 2, message, now) == HR_OK) {
             hr_caps_tick(caps, now + i, outbox);
         }
     }

@@ -10,7 +10,7 @@
 #include "gossip/message/envelope.h"
 
 #define SELF 0xb2
-#define LIFE 5
+#define BOOT 5
 #define INPUT_BYTES_MAX 4096
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
@@ -25,7 +25,7 @@ static void require(bool holds)
 static void make(struct hr_envelope *envelope, struct hr_envelope_peer **ret_memory)
 {
     static const struct hr_hash_key secret = {"a fuzzer's key.."};
-    struct hr_envelope_config config = {&secret, HR_SPAN("prod"), SELF, LIFE};
+    struct hr_envelope_config config = {&secret, HR_SPAN("prod"), SELF, BOOT};
     struct hr_bump measure = {NULL, 0};
     hr_envelope_init(envelope, &config, &measure);
     *ret_memory = calloc(1, measure.taken);
@@ -41,8 +41,9 @@ static void reseal(const struct hr_envelope *envelope, uint8_t *packet, size_t b
     hr_le_write_bytes(&writer, "HRE\2", 4);
     hr_le_write_u64(&writer, envelope->cluster);
     writer.used = bytes - HR_ENVELOPE_MAC_BYTES;
-    const struct hr_hash_key key = hr_hash_subkey(&envelope->key, packet, HR_ENVELOPE_WAY_BYTES);
-    hr_le_write_id(&writer, hr_keyed_hash(&key, packet + HR_ENVELOPE_WAY_BYTES, writer.used - HR_ENVELOPE_WAY_BYTES));
+    const struct hr_hash_key key = hr_hash_subkey(&envelope->key, packet, HR_ENVELOPE_DIRECTION_BYTES);
+    hr_le_write_id(
+        &writer, hr_keyed_hash(&key, packet + HR_ENVELOPE_DIRECTION_BYTES, writer.used - HR_ENVELOPE_DIRECTION_BYTES));
 }
 
 static void open_sealed(struct hr_envelope *envelope, struct hr_span packet)
@@ -53,8 +54,8 @@ static void open_sealed(struct hr_envelope *envelope, struct hr_span packet)
     }
     require(opened.body.at == packet.at + HR_ENVELOPE_HEAD_BYTES);
     require(opened.body.bytes == packet.bytes - HR_ENVELOPE_BYTES);
-    require(opened.from != 0 && opened.from != SELF && opened.from_life != 0);
-    require(opened.kind >= 1 && opened.kind <= HR_PEER_MESSAGE_KIND_MAX && opened.lane <= HR_LANE_PEER);
+    require(opened.from != 0 && opened.from != SELF && opened.from_boot != 0);
+    require(opened.kind >= 1 && opened.kind <= HR_PEER_MESSAGE_KIND_MAX && opened.channel <= HR_CHANNEL_PEER);
     require(hr_envelope_open(envelope, packet, &opened) == HR_REFUSED_REPLAYED);
 }
 

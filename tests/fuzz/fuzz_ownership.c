@@ -1,7 +1,7 @@
-/* Feeds a node's tenure letters of another node, and records of its store, that hold anything. It must not break, and
- * hold no partition but by a charter. The input: any number of parts, each behind a kind, one byte, and its length, two
- * bytes, little-endian: 0 a pulse, 1 a vote, 2 a letter of the stream, 3 a message within such a letter, whose head is
- * made valid; 4 and 5 a record's payload. */
+/* Feeds a node's ownership messages of another node, and records of its store, that hold anything. It must not break,
+ * and hold no partition but by a partition map. The input: any number of parts, each behind a kind, one byte, and its
+ * length, two bytes, little-endian: 0 a heartbeat, 1 a vote, 2 a message of the stream, 3 a message within such a
+ * message, whose head is made valid; 4 and 5 a record's payload. */
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -20,8 +20,8 @@ struct world {
     struct hr_members members;
     struct hr_outbox outbox;
     struct hr_limiter *limiter;
-    struct hr_ownership *tenure;
-    void *outbox_memory, *limiter_memory, *tenure_memory;
+    struct hr_ownership *ownership;
+    void *outbox_memory, *limiter_memory, *ownership_memory;
     struct hr_now now;
 };
 
@@ -36,23 +36,23 @@ static void *zeroed(size_t bytes)
 }
 
 /* The other node owns a half, and gives this one some of it. */
-static void make_charter(struct hr_partition_map *charter)
+static void make_map(struct hr_partition_map *map)
 {
-    hr_partition_map_found(charter, 5, 1);
-    charter->count = 2;
-    charter->members[1] = 2;
+    hr_partition_map_found(map, 5, 1);
+    map->count = 2;
+    map->members[1] = 2;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        struct hr_assignment *seat = &charter->seats[p];
-        seat->owner = p % 2;
-        seat->standby = 1 - seat->owner;
-        seat->giver = p % 4 == 0 ? 1 : HR_NODE_NONE;
+        struct hr_assignment *assignment = &map->assignments[p];
+        assignment->owner = p % 2;
+        assignment->standby = 1 - assignment->owner;
+        assignment->source = p % 4 == 0 ? 1 : HR_NODE_NONE;
     }
 }
 
 static void open_world(struct world *world)
 {
     static const struct hr_hash_key secret = {"fuzz"};
-    static struct hr_partition_map charter;
+    static struct hr_partition_map map;
     const struct hr_limiter_sizes sizes = {
         .counters_max = 64, .leases_max = 8, .log_blocks_max = 8, .limits_max = 1, .reserves_max = 1, .saves = true};
     memset(world, 0, sizeof(*world));
@@ -69,48 +69,48 @@ static void open_world(struct world *world)
     const struct hr_ownership_config config = {.members = &world->members,
                                                .outbox = &world->outbox,
                                                .limiters = &world->limiter,
-                                               .life = 3,
-                                               .lineage = 4,
+                                               .boot = 3,
+                                               .cluster_id = 4,
                                                .has_seeds = true,
                                                .nodes_max = 2,
                                                .stream_bytes = 4 * HR_STREAM_MESSAGE_BYTES_MAX};
-    world->tenure_memory = zeroed(hr_ownership_bytes(&config));
-    world->tenure = hr_ownership_init(&config, START_NS, world->tenure_memory, hr_ownership_bytes(&config));
-    make_charter(&charter);
-    hr_ownership_adopt(world->tenure, &charter, START_NS);
-    (void)hr_stream_open(&world->tenure->peers[0].stream, 6);
+    world->ownership_memory = zeroed(hr_ownership_bytes(&config));
+    world->ownership = hr_ownership_init(&config, START_NS, world->ownership_memory, hr_ownership_bytes(&config));
+    make_map(&map);
+    hr_ownership_adopt(world->ownership, &map, START_NS);
+    (void)hr_stream_open(&world->ownership->peers[0].stream, 6);
 }
 
 static void close_world(struct world *world)
 {
     free(world->outbox_memory);
     free(world->limiter_memory);
-    free(world->tenure_memory);
+    free(world->ownership_memory);
 }
 
 static void feed(struct world *world, enum hr_peer_message_kind kind, const uint8_t *body, size_t bytes)
 {
     char *copy = malloc(bytes + 1); /* of its own size */
     memcpy(copy, body, bytes);
-    hr_ownership_receive(world->tenure, kind, 1, (struct hr_span){copy, bytes}, world->now);
+    hr_ownership_receive(world->ownership, kind, 1, (struct hr_span){copy, bytes}, world->now);
     free(copy);
 }
 
-/* One message in a letter of the stream as it should come next. */
+/* One message in a message of the stream as it should come next. */
 static void feed_message(struct world *world, const uint8_t *message, size_t bytes)
 {
-    static uint8_t letter[HR_STREAM_HEAD_BYTES + 4 + UINT16_MAX];
-    const struct hr_ownership *tenure = world->tenure;
-    const uint64_t head[4] = {tenure->peers[0].stream.peer_life, 3, tenure->peers[0].stream.awaited, 1};
-    const uint64_t charter[2] = {tenure->current.lineage, tenure->current.version};
+    static uint8_t packet[HR_STREAM_HEAD_BYTES + 4 + UINT16_MAX];
+    const struct hr_ownership *ownership = world->ownership;
+    const uint64_t head[4] = {ownership->peers[0].stream.peer_boot, 3, ownership->peers[0].stream.awaited, 1};
+    const uint64_t map[2] = {ownership->current.cluster_id, ownership->current.version};
     uint32_t length = (uint32_t)bytes;
-    memcpy(letter, head, sizeof(head));
-    memcpy(letter + HR_STREAM_HEAD_BYTES, &length, 4);
-    memcpy(letter + HR_STREAM_HEAD_BYTES + 4, message, bytes);
+    memcpy(packet, head, sizeof(head));
+    memcpy(packet + HR_STREAM_HEAD_BYTES, &length, 4);
+    memcpy(packet + HR_STREAM_HEAD_BYTES + 4, message, bytes);
     if (bytes >= HR_HAND_HEAD_BYTES) {
-        memcpy(letter + HR_STREAM_HEAD_BYTES + 5, charter, sizeof(charter));
+        memcpy(packet + HR_STREAM_HEAD_BYTES + 5, map, sizeof(map));
     }
-    feed(world, HR_PEER_MESSAGE_STREAM, letter, HR_STREAM_HEAD_BYTES + 4 + bytes);
+    feed(world, HR_PEER_MESSAGE_STREAM, packet, HR_STREAM_HEAD_BYTES + 4 + bytes);
 }
 
 static void feed_record(struct world *world, const char *name, const uint8_t *payload, size_t bytes)
@@ -118,7 +118,7 @@ static void feed_record(struct world *world, const char *name, const uint8_t *pa
     struct hr_store_key key;
     if (hr_store_key_make(HR_RECORD_OWNERSHIP, hr_span_of(name), &key) == HR_OK) {
         const struct hr_record record = {HR_RECORD_OWNERSHIP, hr_store_key_span(&key), {(const char *)payload, bytes}};
-        enum hr_err err = hr_ownership_restore(world->tenure, &record, world->now.steady);
+        enum hr_err err = hr_ownership_restore(world->ownership, &record, world->now.steady);
         (void)err; /* whatever it says, it has to hold */
     }
 }
@@ -147,18 +147,18 @@ static void feed_part(struct world *world, uint8_t kind, const uint8_t *part, si
     }
 }
 
-static void check(const struct hr_ownership *tenure)
+static void check(const struct hr_ownership *ownership)
 {
     uint32_t held = 0;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        const struct hr_assignment *seat = &tenure->current.seats[p];
-        bool holds = (tenure->parts[p] & HR_PART_HOLDS) != 0;
+        const struct hr_assignment *assignment = &ownership->current.assignments[p];
+        bool holds = (ownership->parts[p] & HR_PART_HOLDS) != 0;
         held += holds;
-        if (holds && seat->owner != tenure->self && seat->giver != tenure->self) {
+        if (holds && assignment->owner != ownership->self && assignment->source != ownership->self) {
             abort();
         }
     }
-    if (held != tenure->counts.held) {
+    if (held != ownership->counts.held) {
         abort();
     }
 }
@@ -166,20 +166,20 @@ static void check(const struct hr_ownership *tenure)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
     struct world world;
-    struct hr_peer_message letter;
+    struct hr_peer_message message;
     open_world(&world);
     for (uint32_t i = 0; i < PARTS_MAX && bytes >= 3; i++) {
         size_t length = data[1] | (size_t)data[2] << 8;
         length = length > bytes - 3 ? bytes - 3 : length;
         feed_part(&world, data[0], data + 3, length);
         world.now.steady += (hr_ns)data[0] * HR_NS_PER_MS;
-        hr_ownership_tick(world.tenure, world.now);
-        while (hr_outbox_next(&world.outbox, &letter)) {
+        hr_ownership_tick(world.ownership, world.now);
+        while (hr_outbox_next(&world.outbox, &message)) {
         }
         data += 3 + length;
         bytes -= 3 + length;
     }
-    check(world.tenure);
+    check(world.ownership);
     close_world(&world);
     return 0;
 }

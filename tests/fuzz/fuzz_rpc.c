@@ -1,7 +1,7 @@
 /* Feeds arbitrary bytes to a session as one end of a connection sees them: at once, and again in pieces of sizes that
  * the first bytes of the input choose; and each message once more with its first byte alone, which has it scanned
- * where it might be read in one go, or by the stencil of an earlier one. All must tell the same events. Then each
- * event's body goes to every decoder there is, and what is accepted must be within the protocol's bounds. */
+ * where it might be read in one go, or by the parse template of an earlier one. All must tell the same events. Then
+ * each event's body goes to every decoder there is, and what is accepted must be within the protocol's bounds. */
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -260,7 +260,7 @@ static void run(struct hr_span stream, uint64_t seed, size_t piece_max, struct t
     bool more = true;
     trace->count = 0;
     hr_session_init(&session, &limits);
-    session.stencil = &alike.stencil;
+    session.template = &alike.template;
     while (more && arrived < stream.bytes) {
         size_t piece = piece_max > 0 ? 1 + (size_t)hr_rng_below(&rng, piece_max) : stream.bytes;
         arrived += piece < stream.bytes - arrived ? piece : stream.bytes - arrived;

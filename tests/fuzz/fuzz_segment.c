@@ -35,7 +35,7 @@ static void open_segment(const struct hr_store_key *key, struct hr_span payload,
 }
 
 /* One counter written alone. */
-static void require_comes_back(const struct hr_store_key *key, const struct hr_counter_snapshot *image,
+static void require_comes_back(const struct hr_store_key *key, const struct hr_counter_snapshot *snapshot,
                                bool is_forgotten)
 {
     static uint8_t memory[HR_SEGMENT_BYTES_MAX];
@@ -45,14 +45,14 @@ static void require_comes_back(const struct hr_store_key *key, const struct hr_c
     bool was_forgotten;
     hr_segment_clear(&writer, memory);
     if (is_forgotten) {
-        hr_segment_forget(&writer, image->id, 0);
+        hr_segment_forget(&writer, snapshot->id, 0);
     } else {
-        hr_segment_put(&writer, image);
+        hr_segment_put(&writer, snapshot);
     }
     require(writer.used <= 8 + HR_SEGMENT_COUNTER_BYTES_MAX);
     open_segment(key, (struct hr_span){(const char *)memory, writer.used}, &reader);
     require(hr_segment_next(&reader, &back, &was_forgotten) == HR_OK && was_forgotten == is_forgotten);
-    require(is_forgotten ? hr_id128_equal(back.id, image->id) : is_same(&back, image));
+    require(is_forgotten ? hr_id128_equal(back.id, snapshot->id) : is_same(&back, snapshot));
     require(hr_segment_next(&reader, &back, &was_forgotten) == HR_E_NOT_FOUND);
 }
 
@@ -68,7 +68,7 @@ static void require_filters(const struct hr_store_key *key, struct hr_span paylo
     static uint8_t memory[HR_SEGMENT_BYTES_MAX];
     struct hr_segment_writer writer;
     struct hr_segment_reader source, copy;
-    struct hr_counter_snapshot image;
+    struct hr_counter_snapshot snapshot;
     struct hr_id128 id;
     bool is_forgotten;
     hr_segment_clear(&writer, memory);
@@ -76,8 +76,9 @@ static void require_filters(const struct hr_store_key *key, struct hr_span paylo
     hr_segment_filter(&source, is_odd, NULL, &writer);
     open_segment(key, payload, &source);
     open_segment(key, (struct hr_span){(const char *)memory, writer.used > 0 ? writer.used : 8}, &copy);
-    while (hr_segment_next(&source, &image, &is_forgotten) == HR_OK) {
-        require(!is_odd(NULL, image.id) || (hr_segment_next_id(&copy, &id) == HR_OK && hr_id128_equal(id, image.id)));
+    while (hr_segment_next(&source, &snapshot, &is_forgotten) == HR_OK) {
+        require(!is_odd(NULL, snapshot.id) ||
+                (hr_segment_next_id(&copy, &id) == HR_OK && hr_id128_equal(id, snapshot.id)));
     }
     require(hr_segment_next_id(&copy, &id) == HR_E_NOT_FOUND);
 }
@@ -87,13 +88,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     const struct hr_store_key key = hr_segment_key(1);
     const struct hr_record record = {HR_RECORD_COUNTER, hr_store_key_span(&key), {(const char *)data, bytes}};
     struct hr_segment_reader reader;
-    struct hr_counter_snapshot image;
+    struct hr_counter_snapshot snapshot;
     bool is_forgotten;
     if (bytes > HR_SEGMENT_BYTES_MAX || hr_segment_open(&record, &reader) != HR_OK) {
         return 0;
     }
-    while (hr_segment_next(&reader, &image, &is_forgotten) == HR_OK) {
-        require_comes_back(&key, &image, is_forgotten);
+    while (hr_segment_next(&reader, &snapshot, &is_forgotten) == HR_OK) {
+        require_comes_back(&key, &snapshot, is_forgotten);
     }
     require_filters(&key, record.payload);
     return 0;

@@ -1,6 +1,6 @@
-/* Feeds a stream letters of arbitrary bytes, and such as belong to it but hold anything. It must give messages that lie
- * within their letter, and go on sending. The input: any number of letters, each behind a byte and its length, two
- * bytes: an odd byte has the letter's head made valid. */
+/* Feeds a stream packets of arbitrary bytes, and such as belong to it but hold anything. It must give messages that lie
+ * within their packet, and go on sending. The input: any number of packets, each behind a byte and its length, two
+ * bytes: an odd byte has the packet's head made valid. */
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -19,12 +19,12 @@ static void write_u64(uint8_t *at, uint64_t value)
 
 static void receive(struct hr_stream *stream, struct hr_span body, hr_ns now)
 {
-    struct hr_stream_letter letter;
+    struct hr_stream_packet packet;
     struct hr_span message;
-    if (hr_stream_receive(stream, body, now, &letter) != HR_OK) {
+    if (hr_stream_receive(stream, body, now, &packet) != HR_OK) {
         return;
     }
-    while (hr_stream_next_message(&letter, &message)) {
+    while (hr_stream_next_message(&packet, &message)) {
         if (message.at < body.at || message.at + message.bytes > body.at + body.bytes) {
             abort();
         }
@@ -40,7 +40,7 @@ static void receive(struct hr_stream *stream, struct hr_span body, hr_ns now)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 {
-    static uint8_t ring[RING_BYTES + 64], out[HR_STREAM_LETTER_BYTES_MAX];
+    static uint8_t ring[RING_BYTES + 64], out[HR_STREAM_PACKET_BYTES_MAX];
     struct hr_bump bump = {.at = ring};
     struct hr_stream stream;
     hr_ns now = 0;
@@ -58,7 +58,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
         }
         receive(&stream, (struct hr_span){(char *)body, length}, now);
         now += (hr_ns)data[0] * HR_NS_PER_MS;
-        for (int i = 0; i < 4 && hr_stream_next_letter(&stream, now, out) > 0; i++) {
+        for (int i = 0; i < 4 && hr_stream_next_packet(&stream, now, out) > 0; i++) {
         }
         free(body);
         data += 3 + length;

@@ -1,7 +1,7 @@
-/* Feeds letters that were sealed, and say anything, to a node among others, with time in between. Whatever they say the
- * table keeps its bounds, the node takes itself for alive, and what it sends is within bounds, too.
+/* Feeds messages that were sealed, and say anything, to a node among others, with time in between. Whatever they say
+ * the table keeps its bounds, the node takes itself for alive, and what it sends is within bounds, too.
  *
- * The input is a sequence of letters: whom from u8, milliseconds since the one before u8, length u16, body. */
+ * The input is a sequence of messages: whom from u8, milliseconds since the one before u8, length u16, body. */
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -62,29 +62,29 @@ static void make(struct node *node)
 /* Every other is a member before the input begins. */
 static void introduce(struct node *node, unsigned number)
 {
-    uint8_t letter[512];
+    uint8_t message[512];
     struct hr_member member = member_of(number);
     struct hr_rumor rumor = hr_rumor_of(&member, 0, true);
     struct hr_swim_head head = {.type = HR_SWIM_NEWS};
-    struct hr_le_writer writer = hr_le_writer_of(letter, sizeof(letter));
+    struct hr_le_writer writer = hr_le_writer_of(message, sizeof(message));
     hr_swim_write_head(&writer, &head);
     hr_le_write_u16(&writer, 1);
     hr_rumor_write(&writer, &rumor);
-    hr_swim_receive(node->swim, member.id, (struct hr_span){(const char *)letter, writer.used}, 0);
+    hr_swim_receive(node->swim, member.id, (struct hr_span){(const char *)message, writer.used}, 0);
 }
 
-static void check_letters(struct node *node)
+static void check_messages(struct node *node)
 {
-    struct hr_peer_message letter;
-    while (hr_outbox_next(&node->outbox, &letter)) {
-        struct hr_le_reader reader = hr_le_reader_of(letter.body);
+    struct hr_peer_message message;
+    while (hr_outbox_next(&node->outbox, &message)) {
+        struct hr_le_reader reader = hr_le_reader_of(message.body);
         struct hr_swim_head head;
         struct hr_rumor rumor;
         uint16_t count;
-        require(letter.kind == HR_PEER_MESSAGE_SWIM);
-        require((letter.to == 0) == (letter.address.bytes > 0));
+        require(message.kind == HR_PEER_MESSAGE_SWIM);
+        require((message.to == 0) == (message.address.bytes > 0));
         require(hr_swim_read_head(&reader, &head, &count));
-        require(letter.lane == HR_LANE_GOSSIP || (head.type == HR_SWIM_TABLE && letter.to != 0));
+        require(message.channel == HR_CHANNEL_GOSSIP || (head.type == HR_SWIM_TABLE && message.to != 0));
         for (uint16_t i = 0; i < count; i++) {
             require(hr_rumor_read(&reader, &rumor));
         }
@@ -124,7 +124,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
         hr_swim_tick(node.swim, now);
         hr_swim_receive(node.swim, from, body, now);
         require(hr_swim_members(node.swim)->view >= view);
-        check_letters(&node);
+        check_messages(&node);
         check_members(&node);
         while (hr_swim_next_event(node.swim, &event)) {
             require(strcmp(hr_swim_event_text(event.kind), "unknown event") != 0);

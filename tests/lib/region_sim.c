@@ -121,7 +121,7 @@ struct sim *region_new(uint64_t seed, uint32_t node_count)
         node->offset_ns = (int64_t)hr_rng_below(&sim->rng, (uint64_t)DAYS(100));
         node->drift_ppm = (int64_t)hr_rng_below(&sim->rng, 2001) - 1000;
         node->batch_memory = malloc(BATCH_BYTES);
-        hr_batch_init(&node->disk.tenure, node->disk.tenure_memory, sizeof(node->disk.tenure_memory));
+        hr_batch_init(&node->disk.ownership, node->disk.ownership_memory, sizeof(node->disk.ownership_memory));
     }
     return sim;
 }
@@ -152,9 +152,9 @@ static void load_disk(struct sim *sim, struct sim_node *node, hr_ns down_ns)
     for (uint32_t i = 0; i < node->disk.lease_count; i++) {
         assert_int_equal(hr_limiter_restore_lease(node->fixture.limiter, &node->disk.leases[i], 0, now), HR_OK);
     }
-    while (hr_batch_next(&node->disk.tenure, &offset, &op)) {
+    while (hr_batch_next(&node->disk.ownership, &offset, &op)) {
         assert_int_equal(hr_record_decode(op.key, op.value, &record), HR_OK);
-        assert_int_equal(hr_ownership_restore(node->tenure, &record, now.steady), HR_OK);
+        assert_int_equal(hr_ownership_restore(node->ownership, &record, now.steady), HR_OK);
     }
 }
 
@@ -171,7 +171,7 @@ static void set_state(struct sim *sim, uint32_t index, enum hr_member_state stat
         struct sim_node *node = &sim->nodes[i];
         if (node->is_up && i != index && node->all[index].state != state) {
             node->all[index].state = state;
-            hr_ownership_members_changed(node->tenure, clock_of(sim, node));
+            hr_ownership_members_changed(node->ownership, clock_of(sim, node));
         }
     }
 }
@@ -186,8 +186,8 @@ void region_start(struct sim *sim, uint32_t index)
         node->all[i] = member_of(i, sim->hosts);
     }
     node->members = (struct hr_members){node->all, sim->node_count, sim->node_count, index, 1};
-    memset(node->seen_life, 0, sizeof(node->seen_life));
-    node->life = ++sim->life;
+    memset(node->seen_boot, 0, sizeof(node->seen_boot));
+    node->boot = ++sim->boot;
     node->outbox_memory = calloc(1, OUTBOX_BYTES + 64);
     struct hr_bump bump = {.at = node->outbox_memory};
     hr_outbox_init(&node->outbox, OUTBOX_BYTES, &bump);
@@ -197,8 +197,8 @@ void region_start(struct sim *sim, uint32_t index)
         .outbox = &node->outbox,
         .limiters = &node->fixture.limiter,
         .replies = {.is_busy = is_busy, .user = sim},
-        .life = node->life,
-        .lineage = 1 + hr_rng_next(&sim->rng) / 2,
+        .boot = node->boot,
+        .cluster_id = 1 + hr_rng_next(&sim->rng) / 2,
         .has_seeds = sim->node_count > 1 && !(sim->is_first_joined && index == 0),
         .saves = true,
         .nodes_max = SIM_NODES_MAX,
@@ -207,8 +207,8 @@ void region_start(struct sim *sim, uint32_t index)
     node->memory = aligned_alloc(64, bytes);
     assert_non_null(node->memory);
     memset(node->memory, 0, bytes);
-    node->tenure = hr_ownership_init(&config, clock_of(sim, node), node->memory, bytes);
-    assert_non_null(node->tenure);
+    node->ownership = hr_ownership_init(&config, clock_of(sim, node), node->memory, bytes);
+    assert_non_null(node->ownership);
     load_disk(sim, node, 0);
     node->is_up = true;
     region_set_pause(sim, index, false);
@@ -226,14 +226,14 @@ void region_crash(struct sim *sim, uint32_t index)
         free(node->memory);
         free(node->outbox_memory);
         node->is_up = false;
-        node->tenure = NULL;
+        node->ownership = NULL;
     }
 }
 
 void region_wipe(struct sim *sim, uint32_t index)
 {
     struct sim_disk *disk = &sim->nodes[index].disk;
-    hr_batch_clear(&disk->tenure);
+    hr_batch_clear(&disk->ownership);
     disk->counter_count = disk->lease_count = 0;
 }
 
@@ -286,7 +286,7 @@ static void post(struct sim *sim, uint32_t from)
         link->loss_ppm = sim->faults.loss_percent * HR_SIM_PPM_PER_PERCENT;
         link->twice_ppm = sim->faults.double_percent * HR_SIM_PPM_PER_PERCENT;
         link->keeps_order = !sim->faults.reorders;
-        const struct hr_sim_message message = {from, to, node->life, sim->nodes[to].life, out.kind, out.body};
+        const struct hr_sim_message message = {from, to, node->boot, sim->nodes[to].boot, out.kind, out.body};
         hr_net_send_message(sim->net, &message, sim->now);
     }
 }
@@ -296,42 +296,42 @@ static void deliver_due(struct sim *sim)
     struct hr_sim_message message;
     while (hr_net_receive_message(sim->net, sim->now, &message)) {
         struct sim_node *node = &sim->nodes[message.to];
-        bool is_stale = message.to_generation != node->life || message.from_generation < node->seen_life[message.from];
+        bool is_stale = message.to_generation != node->boot || message.from_generation < node->seen_boot[message.from];
         if (node->is_up && !is_stale) {
-            node->seen_life[message.from] = message.from_generation;
-            hr_ownership_receive(node->tenure, message.kind, message.from, message.body, now_of(sim, node));
+            node->seen_boot[message.from] = message.from_generation;
+            hr_ownership_receive(node->ownership, message.kind, message.from, message.body, now_of(sim, node));
         }
     }
 }
 
 /* --- stores --- */
 
-static void keep_counter(struct sim_disk *disk, const struct hr_counter_snapshot *image, bool is_forgotten)
+static void keep_counter(struct sim_disk *disk, const struct hr_counter_snapshot *snapshot, bool is_forgotten)
 {
     uint32_t i = 0;
-    while (i < disk->counter_count && !hr_id128_equal(disk->counters[i].id, image->id)) {
+    while (i < disk->counter_count && !hr_id128_equal(disk->counters[i].id, snapshot->id)) {
         i++;
     }
     if (is_forgotten && i < disk->counter_count) {
         disk->counters[i] = disk->counters[--disk->counter_count];
     } else if (!is_forgotten) {
         assert_true(i < 4 * SIM_USERS);
-        disk->counters[i] = *image;
+        disk->counters[i] = *snapshot;
         disk->counter_count += i == disk->counter_count;
     }
 }
 
-static void keep_lease(struct sim_disk *disk, struct hr_id128 id, const struct hr_lease_snapshot *image)
+static void keep_lease(struct sim_disk *disk, struct hr_id128 id, const struct hr_lease_snapshot *snapshot)
 {
     uint32_t i = 0;
     while (i < disk->lease_count && !hr_id128_equal(disk->leases[i].id, id)) {
         i++;
     }
-    if (image == NULL && i < disk->lease_count) {
+    if (snapshot == NULL && i < disk->lease_count) {
         disk->leases[i] = disk->leases[--disk->lease_count];
-    } else if (image != NULL) {
+    } else if (snapshot != NULL) {
         assert_true(i < SIM_LEASES_MAX);
-        disk->leases[i] = *image;
+        disk->leases[i] = *snapshot;
         disk->lease_count += i == disk->lease_count;
     }
 }
@@ -347,7 +347,7 @@ static void commit_put(struct sim_disk *disk, const struct hr_batch_op *op)
     if (record.kind == HR_RECORD_OWNERSHIP) {
         struct hr_store_key key = {.bytes = (uint8_t)op->key.bytes};
         memcpy(key.at, op->key.at, op->key.bytes);
-        assert_int_equal(hr_batch_put(&disk->tenure, &key, record.payload), HR_OK);
+        assert_int_equal(hr_batch_put(&disk->ownership, &key, record.payload), HR_OK);
     } else if (record.kind == HR_RECORD_COUNTER) {
         assert_int_equal(hr_segment_open(&record, &reader), HR_OK);
         while (hr_segment_next(&reader, &counter, &is_forgotten) == HR_OK) {
@@ -365,7 +365,7 @@ static void commit(struct sim *sim, struct sim_node *node)
     struct hr_id128 id;
     size_t offset = 0;
     if (node->has_mark) {
-        hr_batch_clear(&node->disk.tenure);
+        hr_batch_clear(&node->disk.ownership);
     }
     while (hr_batch_next(&node->batch, &offset, &op)) {
         if (op.is_put) {
@@ -376,7 +376,7 @@ static void commit(struct sim *sim, struct sim_node *node)
     }
     node->is_committed = true;
     if (node->has_mark) {
-        hr_ownership_saved(node->tenure, node->mark, true, clock_of(sim, node));
+        hr_ownership_saved(node->ownership, node->mark, true, clock_of(sim, node));
     }
 }
 
@@ -422,13 +422,13 @@ static void begin_batch(struct sim *sim, uint32_t index)
 {
     struct sim_node *node = &sim->nodes[index];
     bool is_due = clock_of(sim, node) >= node->flush_at;
-    if (!is_due && !hr_ownership_is_unsaved(node->tenure, clock_of(sim, node))) {
+    if (!is_due && !hr_ownership_is_unsaved(node->ownership, clock_of(sim, node))) {
         return;
     }
     node->ticket++;
     hr_batch_init(&node->batch, node->batch_memory, BATCH_BYTES);
-    node->has_mark = hr_ownership_is_unsaved(node->tenure, clock_of(sim, node)) && /* as in core_store.c */
-                     hr_ownership_next_record(node->tenure, &node->batch, &node->mark);
+    node->has_mark = hr_ownership_is_unsaved(node->ownership, clock_of(sim, node)) && /* as in core_store.c */
+                     hr_ownership_next_record(node->ownership, &node->batch, &node->mark);
     if (is_due) {
         node->flush_at = clock_of(sim, node) + FLUSH_NS;
         note_spent(sim, index);
@@ -440,7 +440,7 @@ static void begin_batch(struct sim *sim, uint32_t index)
     node->in_flight = true;
     node->is_committed = false;
     node->commit_at = sim->now + (hr_ns)hr_rng_below(&sim->rng, COMMIT_NS_MAX);
-    hr_ownership_copy(node->tenure, 0, &node->batch, node->ticket, now_of(sim, node));
+    hr_ownership_copy(node->ownership, 0, &node->batch, node->ticket, now_of(sim, node));
 }
 
 static void run_store(struct sim *sim, uint32_t index)
@@ -449,7 +449,7 @@ static void run_store(struct sim *sim, uint32_t index)
     if (node->in_flight && !node->is_committed && sim->now >= node->commit_at) {
         commit(sim, node);
     }
-    if (node->in_flight && node->is_committed && hr_ownership_copied(node->tenure, 0, node->ticket)) {
+    if (node->in_flight && node->is_committed && hr_ownership_copied(node->ownership, 0, node->ticket)) {
         node->in_flight = false;
         memcpy(node->safe_spent, node->batch_spent, sizeof(node->safe_spent));
     }
@@ -474,7 +474,7 @@ static bool answers(const struct sim *sim, uint32_t index, uint32_t partition)
     const struct sim_node *node = &sim->nodes[index];
     uint32_t member;
     return node->is_up &&
-           hr_ownership_standing(node->tenure, partition, clock_of(sim, node), &member) == HR_STANDING_MINE;
+           hr_ownership_standing(node->ownership, partition, clock_of(sim, node), &member) == HR_STANDING_MINE;
 }
 
 uint32_t region_owner(struct sim *sim, uint32_t partition)
@@ -495,7 +495,7 @@ uint32_t region_owner(struct sim *sim, uint32_t partition)
 hr_ns region_age(const struct sim *sim, uint32_t from, uint32_t to)
 {
     const struct sim_node *writer = &sim->nodes[from], *reader = &sim->nodes[to];
-    struct hr_heard heard = hr_ownership_heard(writer->tenure, writer->all[to].id);
+    struct hr_heard heard = hr_ownership_heard(writer->ownership, writer->all[to].id);
     return heard.stamp < 0 ? INT64_MAX
                            : hr_heard_age(heard.stamp, clock_of(sim, writer) - heard.at, clock_of(sim, reader));
 }
@@ -530,8 +530,8 @@ static void check(struct sim *sim)
 static void go_on_leaving(struct sim *sim, uint32_t index, hr_ns now)
 {
     struct sim_node *node = &sim->nodes[index];
-    bool has_left = hr_ownership_leave(node->tenure, now);
-    bool is_last = hr_ownership_is_last(node->tenure);
+    bool has_left = hr_ownership_leave(node->ownership, now);
+    bool is_last = hr_ownership_is_last(node->ownership);
     node->farewell_until = !is_last ? 0 : node->farewell_until == 0 ? now + FAREWELL_NS : node->farewell_until;
     if (has_left || (is_last && now >= node->farewell_until)) {
         region_crash(sim, index);
@@ -549,8 +549,8 @@ static void step_node(struct sim *sim, uint32_t index)
     }
     hr_ns now = clock_of(sim, node);
     node->fixture.now = now_of(sim, node);
-    if (hr_ownership_deadline(node->tenure) <= now) {
-        hr_ownership_tick(node->tenure, now_of(sim, node));
+    if (hr_ownership_deadline(node->ownership) <= now) {
+        hr_ownership_tick(node->ownership, now_of(sim, node));
     }
     run_store(sim, index);
     post(sim, index);
@@ -583,7 +583,7 @@ bool region_is_settled(struct sim *sim)
         if (!sim->nodes[i].is_up) {
             continue;
         }
-        struct hr_ownership_counts counts = hr_ownership_counts(sim->nodes[i].tenure, clock_of(sim, &sim->nodes[i]));
+        struct hr_ownership_counts counts = hr_ownership_counts(sim->nodes[i].ownership, clock_of(sim, &sim->nodes[i]));
         if (version != 0 && counts.version != version) {
             return false;
         }
@@ -606,7 +606,7 @@ bool region_settle(struct sim *sim, hr_ns ns)
         uint64_t now_version = 0;
         for (uint32_t i = 0; i < sim->node_count; i++) {
             if (sim->nodes[i].is_up) {
-                now_version += hr_ownership_counts(sim->nodes[i].tenure, 0).version;
+                now_version += hr_ownership_counts(sim->nodes[i].ownership, 0).version;
             }
         }
         calm_since = now_version == version ? calm_since : sim->now;

@@ -25,10 +25,10 @@
 #define SIM_STEP_NS (5 * HR_NS_PER_MS)
 #define SIM_LEASES_MAX 4096
 
-/* What a node's disk holds: the last committed records of the tenure, counters, leases. */
+/* What a node's disk holds: the last committed records of the ownership, counters, leases. */
 struct sim_disk {
-    struct hr_store_batch tenure; /* at most the two records */
-    uint8_t tenure_memory[HR_OWNERSHIP_BATCH_BYTES];
+    struct hr_store_batch ownership; /* at most the two records */
+    uint8_t ownership_memory[HR_OWNERSHIP_BATCH_BYTES];
     uint32_t counter_count, lease_count;
     struct hr_counter_snapshot counters[4 * SIM_USERS];
     struct hr_lease_snapshot leases[SIM_LEASES_MAX];
@@ -36,15 +36,15 @@ struct sim_disk {
 
 struct sim_node {
     bool is_up, is_paused, has_left;
-    uint64_t life;
+    uint64_t boot;
     int64_t offset_ns, drift_ppm; /* its clock: offset + time x (1 + drift) */
     struct hr_member all[SIM_NODES_MAX];
     struct hr_members members;
     struct hr_outbox outbox;
     struct fixture fixture; /* the limiter */
-    struct hr_ownership *tenure;
+    struct hr_ownership *ownership;
     void *memory, *outbox_memory;
-    uint64_t seen_life[SIM_NODES_MAX];
+    uint64_t seen_boot[SIM_NODES_MAX];
     struct sim_disk disk;
     uint8_t *batch_memory;
     struct hr_store_batch batch;
@@ -66,7 +66,7 @@ struct sim {
     struct hr_rng rng;
     hr_ns now;
     uint32_t node_count;
-    uint64_t life; /* the last that was given out */
+    uint64_t boot; /* the last that was given out */
     struct sim_node nodes[SIM_NODES_MAX];
     struct hr_net *net;
     struct sim_faults faults;
@@ -98,7 +98,8 @@ void region_run(struct sim *sim, hr_ns ns);
 bool region_settle(struct sim *sim, hr_ns ns);
 bool region_is_settled(struct sim *sim);
 
-/* How old a letter that comes without delay would be taken to be, at most (place.h); INT64_MAX: there is no telling. */
+/* How old a message that comes without delay would be taken to be, at most (place.h); INT64_MAX: there is no telling.
+ */
 hr_ns region_age(const struct sim *sim, uint32_t from, uint32_t to);
 
 /* The node that answers for a partition now, or UINT32_MAX. */

@@ -24,7 +24,7 @@
 
 struct sim_node {
     struct sim *sim;
-    uint32_t index, life;
+    uint32_t index, boot;
     bool is_up;
     struct hr_member members[SIM_NODES_MAX];
     struct hr_members table;
@@ -69,7 +69,7 @@ static void post(struct sim *sim, const struct sim_node *from, const struct hr_p
         .loss_ppm = (sim->is_cut[from->index][to] ? 100 : sim->net.loss_percent) * HR_SIM_PPM_PER_PERCENT,
         .twice_ppm = is_unique ? 0 : sim->net.double_percent * HR_SIM_PPM_PER_PERCENT,
     };
-    const struct hr_sim_message message = {from->index, to, from->life, sim->nodes[to].life, out->kind, out->body};
+    const struct hr_sim_message message = {from->index, to, from->boot, sim->nodes[to].boot, out->kind, out->body};
     hr_net_send_message(sim->network, &message, sim->now.steady);
 }
 
@@ -93,7 +93,7 @@ static struct hr_place place_of(const void *teller, uint32_t partition, hr_ns no
     return (struct hr_place){.kind = HR_PLACE_AT, .member = node->members[owner].id};
 }
 
-/* All nodes have one clock, and each pulse took a while. */
+/* All nodes have one clock, and each heartbeat took a while. */
 static struct hr_heard heard_of(const void *teller, uint64_t member, hr_ns now)
 {
     (void)teller;
@@ -104,24 +104,24 @@ static struct hr_heard heard_of(const void *teller, uint64_t member, hr_ns now)
 static void lay_out(struct sim_node *node, struct hr_bump *bump)
 {
     struct sim *sim = node->sim;
-    uint64_t life = hr_plain_hash(&node->life, sizeof(node->life), node->index + 1);
+    uint64_t boot = hr_plain_hash(&node->boot, sizeof(node->boot), node->index + 1);
     const struct hr_places places = {place_of, heard_of, node, NULL};
     hr_outbox_init(&node->outbox, OUTBOX_BYTES, bump);
     const struct hr_holds_config holds = {
         .holds_max = 512,
-        .leads_max = 256,
+        .coordinators_max = 256,
         .limiter = node->limiter,
         .members = &node->table,
         .places = places,
         .outbox = &node->outbox,
         .request_serial = &node->serial,
-        .first_serial = life,
+        .first_serial = boot,
         .self = node->members[node->index].id,
     };
     node->holds = hr_holds_init(&holds, bump);
     const struct hr_router_config router = {
         .jobs_max = 2048,
-        .first_id = life,
+        .first_id = boot,
         .self = holds.self,
         .limiter = node->limiter,
         .places = places,
@@ -132,7 +132,7 @@ static void lay_out(struct sim_node *node, struct hr_bump *bump)
     (void)sim;
 }
 
-static void begin_life(struct sim_node *node)
+static void begin_boot(struct sim_node *node)
 {
     const struct hr_limiter_sizes sizes = {
         .counters_max = 4096, .leases_max = 1024, .log_blocks_max = 1024, .limits_max = node->sim->limit_count};
@@ -144,7 +144,7 @@ static void begin_life(struct sim_node *node)
     node->limiter = hr_limiter_init(&sizes, &secret, node->limiter_memory, bytes);
     assert_non_null(node->limiter);
     assert_int_equal(hr_limiter_load(node->limiter, &node->sim->set, node->sim->now), HR_OK);
-    node->serial = (uint64_t)node->index << 56 | (uint64_t)node->life << 40;
+    node->serial = (uint64_t)node->index << 56 | (uint64_t)node->boot << 40;
     struct hr_bump bump = {0};
     lay_out(node, &bump);
     node->memory = aligned_alloc(64, (bump.taken + 63) / 64 * 64);
@@ -156,13 +156,13 @@ static void begin_life(struct sim_node *node)
     node->is_up = true;
 }
 
-static void end_life(struct sim_node *node)
+static void end_boot(struct sim_node *node)
 {
     free(node->memory);
     free(node->limiter_memory);
     node->memory = node->limiter_memory = NULL;
     node->is_up = false;
-    node->life++;
+    node->boot++;
 }
 
 struct sim *sim_open(uint64_t seed, uint32_t nodes, const struct hr_limit *limits, uint32_t limit_count,
@@ -200,7 +200,7 @@ struct sim *sim_open(uint64_t seed, uint32_t nodes, const struct hr_limit *limit
             (void)snprintf(member->name, sizeof(member->name), "eu-%u", j + 1);
         }
         node->table = (struct hr_members){.all = node->members, .count = nodes, .count_max = nodes, .self = i};
-        begin_life(node);
+        begin_boot(node);
     }
     return sim;
 }
@@ -208,7 +208,7 @@ struct sim *sim_open(uint64_t seed, uint32_t nodes, const struct hr_limit *limit
 void sim_close(struct sim *sim)
 {
     for (uint32_t i = 0; i < sim->node_count; i++) {
-        end_life(&sim->nodes[i]);
+        end_boot(&sim->nodes[i]);
     }
     hr_net_free(sim->network);
     free(sim->set_memory);
@@ -303,9 +303,9 @@ static void serve(struct sim_node *node, const struct hr_local *local)
     hr_router_done(node->router, local->job, hr_packer_bytes(&out), false);
 }
 
-static void lead(struct sim_node *node, const struct hr_local *local)
+static void coordinator(struct sim_node *node, const struct hr_local *local)
 {
-    if (hr_holds_lead(node->holds, &local->lead, node->sim->now) != HR_OK) {
+    if (hr_holds_coordinator(node->holds, &local->coordinator, node->sim->now) != HR_OK) {
         hr_router_fail(node->router, local->job, HR_CODE_RESOURCE_EXHAUSTED, "too many");
     }
 }
@@ -405,7 +405,7 @@ static bool go_on(struct sim_node *node)
         if (local.kind == HR_LOCAL_SERVE) {
             serve(node, &local);
         } else {
-            lead(node, &local);
+            coordinator(node, &local);
         }
     }
     return count > 0;
@@ -417,7 +417,7 @@ static void turn(struct sim_node *node)
     struct sim *sim = node->sim;
     struct hr_coordinator_done result;
     struct hr_asker asker;
-    struct hr_peer_message letter;
+    struct hr_peer_message message;
     bool any = true;
     while (any) {
         any = false;
@@ -433,8 +433,8 @@ static void turn(struct sim_node *node)
     for (; hr_router_next_answer(node->router, &out, &asker); out.wanted = 0) {
         note_answer(sim, &asker, hr_packer_bytes(&out));
     }
-    while (hr_outbox_next(&node->outbox, &letter) || hr_router_next_letter(node->router, sim->now, &letter)) {
-        post(sim, node, &letter);
+    while (hr_outbox_next(&node->outbox, &message) || hr_router_next_message(node->router, sim->now, &message)) {
+        post(sim, node, &message);
     }
 }
 
@@ -551,7 +551,7 @@ static void deliver(struct sim *sim)
     assert_true(hr_net_receive_message(sim->network, sim->now.steady, &message));
     struct sim_node *node = &sim->nodes[message.to];
     uint64_t from = 1000 + message.from;
-    if (node->is_up && node->life == message.to_generation) {
+    if (node->is_up && node->boot == message.to_generation) {
         if (message.kind == HR_PEER_MESSAGE_CALL || message.kind == HR_PEER_MESSAGE_ANSWER) {
             hr_router_receive(node->router, from, message.kind, message.body, sim->now);
         } else {
@@ -598,12 +598,12 @@ void sim_run(struct sim *sim, hr_ns ns)
 
 void sim_crash(struct sim *sim, uint32_t node)
 {
-    end_life(&sim->nodes[node]);
+    end_boot(&sim->nodes[node]);
 }
 
 void sim_restart(struct sim *sim, uint32_t node)
 {
-    begin_life(&sim->nodes[node]);
+    begin_boot(&sim->nodes[node]);
 }
 
 bool sim_is_up(const struct sim *sim, uint32_t node)

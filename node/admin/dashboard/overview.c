@@ -23,7 +23,7 @@ static void pack_cap(struct hr_span name, const struct hr_cap_limit_status *stat
 {
     hr_pack_map(out, 6);
     pack_name(out, name);
-    hr_pack_number_field(out, "base", status->home);
+    hr_pack_number_field(out, "base", status->base_share);
     hr_pack_number_field(out, "hot", status->hot);
     hr_pack_number_field(out, "share", status->share);
     hr_pack_number_field(out, "lent", status->lent);

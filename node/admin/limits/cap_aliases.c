@@ -142,7 +142,8 @@ static void publish(struct hr_control *control, struct hr_span shared)
     struct hr_core *core = control->cores[0];
     uint64_t generations = sum_generations(control->cluster->members);
     if (own.bytes > 0 && (!hr_span_equal(own, shared) || generations != control->aliases_generations) &&
-        hr_core_write_fact(core, ENTRY_NAME, own, hr_core_next_version(core, hr_clock_now(control->clock))) == HR_OK) {
+        hr_core_write_map_entry(core, ENTRY_NAME, own, hr_core_next_version(core, hr_clock_now(control->clock))) ==
+            HR_OK) {
         control->aliases_generations = generations;
     }
 }
@@ -164,7 +165,7 @@ bool hr_cap_aliases_update(struct hr_control *control, const struct hr_limit_set
     }
     struct hr_span shared = HR_SPAN("");
     bool has_changed =
-        hr_core_find_fact(control->cores[0], ENTRY_NAME, &shared) && hr_cap_alias_merge(&control->aliases, shared);
+        hr_core_find_map_entry(control->cores[0], ENTRY_NAME, &shared) && hr_cap_alias_merge(&control->aliases, shared);
     bool is_mixed = hr_cluster_level(control->cluster->members) == 0;
     for (uint32_t i = 0; is_mixed && i < set->limit_count; i++) {
         has_changed |= hr_cap_alias_add(&control->aliases, assume(control, &set->limits[i]));

@@ -105,7 +105,7 @@ static enum hr_err keep_change(struct hr_control *control, const struct hr_limit
 static bool put_in_force(struct hr_control *control, const struct hr_limit_set *set,
                          const struct hr_limit_record *change, uint64_t msgid, struct hr_now now, struct hr_packer *out)
 {
-    if (!hr_core_has_fact_room(control->cores[0], change->name, change->json.bytes)) {
+    if (!hr_core_has_map_entry_room(control->cores[0], change->name, change->json.bytes)) {
         hr_pack_failure(out, msgid, HR_CODE_RESOURCE_EXHAUSTED,
                         "too many limit names were put: reuse the name of a deleted limit, or use the limits file");
         return false;
@@ -121,7 +121,7 @@ static bool put_in_force(struct hr_control *control, const struct hr_limit_set *
     }
     hr_catalog_commit(control->catalog);
     hr_refused_remove(&control->refused, change->name);
-    if (hr_core_write_fact(control->cores[0], change->name, change->json, change->version) != HR_OK) {
+    if (hr_core_write_map_entry(control->cores[0], change->name, change->json, change->version) != HR_OK) {
         hr_pack_failure(out, msgid, HR_CODE_RESOURCE_EXHAUSTED,
                         "the limit applies only on this node: no memory left to replicate it");
         return false;
@@ -158,7 +158,7 @@ static void retry_refused(struct hr_control *control, struct hr_now now)
     control->refused = NULL;
     for (const struct hr_refused *entry = list; entry != NULL; entry = entry->next) {
         struct hr_limit_record change = {.version.time = entry->ordinal, .name = hr_span_of(entry->name)};
-        if (hr_core_find_fact(control->cores[0], change.name, &change.json)) {
+        if (hr_core_find_map_entry(control->cores[0], change.name, &change.json)) {
             (void)apply(control, &change, now);
         }
     }
@@ -172,7 +172,7 @@ void hr_limits_api_turn(struct hr_control *control, struct hr_now now)
     if (hr_cap_aliases_update(control, set)) {
         (void)load(control, set, now); /* the set is in force already */
     }
-    if (!hr_core_next_fact(control->cores[0], &change.name, &change.json, &change.version)) {
+    if (!hr_core_next_map_entry(control->cores[0], &change.name, &change.json, &change.version)) {
         return;
     }
     char name[HR_REPLICATED_ENTRY_NAME_BYTES_MAX]; /* loading may write to the replicated map, which moves its bytes */

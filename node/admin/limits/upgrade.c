@@ -27,7 +27,7 @@ static bool allows(const struct hr_member *old, struct hr_span owner, const stru
     return true;
 }
 
-/* Level 0 has lower-case letters, digits and these others in names. */
+/* Level 0 has lower-case messages, digits and these others in names. */
 static bool is_old_name(struct hr_span name, const char *others)
 {
     for (size_t i = 0; i < name.bytes; i++) {

@@ -41,7 +41,7 @@ static void pack_limit(struct hr_packer *out, struct hr_span name, const struct 
     hr_pack_text(out, HR_SPAN("name"));
     hr_pack_text(out, name);
     pack_flag(out, "known", status->is_known);
-    pack_number(out, "home", status->home);
+    pack_number(out, "home", status->base_share);
     pack_number(out, "reserve", status->reserve);
     pack_number(out, "hot", status->hot);
     pack_number(out, "share", status->share);
@@ -89,8 +89,8 @@ void hr_pack_caps_status(const struct hr_core *core, const struct hr_limit_set *
     pack_number(out, "hot_max", status.hot_max);
     pack_number(out, "counters", status.counters);
     pack_number(out, "counters_max", status.counters_max);
-    pack_number(out, "letters_sent", status.counts.letters_out);
-    pack_number(out, "letters_received", status.counts.letters_in);
+    pack_number(out, "letters_sent", status.counts.messages_out);
+    pack_number(out, "letters_received", status.counts.messages_in);
     pack_number(out, "bytes_sent", status.counts.bytes_out);
     pack_regions(out, &status);
     pack_limits(keeper, set, now, out);

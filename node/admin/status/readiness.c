@@ -11,7 +11,7 @@ void hr_readiness_turn(struct hr_control *control, struct hr_now now)
     control->has_taken_part =
         ownership == NULL ||
         (hr_ownership_has_joined(ownership, now.steady) && (caps == NULL || !hr_cap_keeper_is_starting(caps))) ||
-        (is_overdue && hr_ownership_lineage(ownership) != 0);
+        (is_overdue && hr_ownership_cluster_id(ownership) != 0);
 }
 
 bool hr_is_ready(const struct hr_control *control)

@@ -33,11 +33,11 @@ static void sum_counts(struct hr_core *const *cores, uint32_t count, struct hr_r
     }
 }
 
-static struct hr_ledger_counts sum_ledgers(struct hr_core *const *cores, uint32_t count)
+static struct hr_late_charges_counts sum_ledgers(struct hr_core *const *cores, uint32_t count)
 {
-    struct hr_ledger_counts sum = {0};
+    struct hr_late_charges_counts sum = {0};
     for (uint32_t i = 0; i < count; i++) {
-        struct hr_ledger_counts ledger = hr_ledger_counts(hr_holds_ledger(hr_core_holds(cores[i])));
+        struct hr_late_charges_counts ledger = hr_late_charges_counts(hr_holds_ledger(hr_core_holds(cores[i])));
         sum.entries += ledger.entries;
         sum.charged += ledger.charged;
         sum.dropped += ledger.dropped;
@@ -67,23 +67,23 @@ void hr_pack_region_status(struct hr_core *const *cores, uint32_t core_count, st
         hr_pack_nil(out);
         return;
     }
-    struct hr_ownership_counts tenure = hr_ownership_counts(hr_core_ownership(cores[0]), now.steady);
+    struct hr_ownership_counts ownership = hr_ownership_counts(hr_core_ownership(cores[0]), now.steady);
     struct hr_router_counts router;
     struct hr_holds_counts holds;
     sum_counts(cores, core_count, &router, &holds);
-    const struct hr_ledger_counts ledger = sum_ledgers(cores, core_count);
+    const struct hr_late_charges_counts ledger = sum_ledgers(cores, core_count);
     const struct hr_hot_counts hot = sum_hot(cores, core_count);
     const struct {
         const char *key;
         uint64_t number;
     } numbers[] = {
-        {"charter", tenure.version},
-        {"partitions_held", tenure.held},
-        {"partitions_taken", tenure.taken},
-        {"partitions_given", tenure.given},
-        {"partitions_inherited", tenure.inherited},
-        {"lease_lapses", tenure.lapses},
-        {"left_out", tenure.left_out},
+        {"charter", ownership.version},
+        {"partitions_held", ownership.held},
+        {"partitions_taken", ownership.taken},
+        {"partitions_given", ownership.given},
+        {"partitions_inherited", ownership.inherited},
+        {"lease_lapses", ownership.lapses},
+        {"left_out", ownership.left_out},
         {"calls_sent", router.sent},
         {"calls_received", router.received},
         {"calls_unanswered", router.silent},
@@ -109,7 +109,7 @@ void hr_pack_region_status(struct hr_core *const *cores, uint32_t core_count, st
     const uint32_t count = sizeof(numbers) / sizeof(numbers[0]);
     hr_pack_map(out, count + 2);
     hr_pack_text(out, HR_SPAN("has_lease"));
-    hr_pack_bool(out, tenure.has_lease);
+    hr_pack_bool(out, ownership.has_lease);
     for (uint32_t i = 0; i < count; i++) {
         hr_pack_text(out, hr_span_of(numbers[i].key));
         hr_pack_whole(out, numbers[i].number < NUMBER_MAX ? numbers[i].number : NUMBER_MAX);

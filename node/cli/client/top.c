@@ -116,7 +116,7 @@ static enum hr_err read_rows(struct hr_span array, const struct rows *rows, uint
 /* Of a node that knows no other region there are none. */
 static enum hr_err read_caps(struct hr_span caps, struct hr_top_sample *sample)
 {
-    static const struct field cap_fields[] = {TEXT(struct hr_top_cap, name),      NUMBER(struct hr_top_cap, home),
+    static const struct field cap_fields[] = {TEXT(struct hr_top_cap, name),      NUMBER(struct hr_top_cap, base_share),
                                               NUMBER(struct hr_top_cap, hot),     NUMBER(struct hr_top_cap, reserve),
                                               NUMBER(struct hr_top_cap, lent),    NUMBER(struct hr_top_cap, share),
                                               NUMBER(struct hr_top_cap, borrowed)};
@@ -252,7 +252,7 @@ static void print_caps(FILE *out, const struct hr_top_sample *now, uint32_t rows
         const struct hr_top_cap *cap = &now->caps[i];
         (void)fprintf(out,
                       "%-*s  %10" PRIu64 "  %10" PRIu64 "  %8" PRIu64 "  %10" PRIu64 "  %10" PRIu64 "  %10" PRIu64 "\n",
-                      width, cap->name, cap->home, cap->reserve, cap->hot, cap->share, cap->lent, cap->borrowed);
+                      width, cap->name, cap->base_share, cap->reserve, cap->hot, cap->share, cap->lent, cap->borrowed);
     }
     if (hot == 0) { /* regions speak to each other only about these, so silence says nothing */
         (void)fputs("other regions:   no traffic, no global counter is in use here\n", out);

@@ -33,7 +33,7 @@ struct hr_top_key {
 /* A global limit, as this node's region has it; of a rate in tokens for each of its periods. */
 struct hr_top_cap {
     char name[HR_TOP_NAME_BYTES];
-    uint64_t home, reserve;              /* of one counter */
+    uint64_t base_share, reserve;        /* of one counter */
     uint64_t hot, share, lent, borrowed; /* over the counters that something goes on with between regions */
 };
 

@@ -36,9 +36,9 @@ static uint64_t fingerprint(const char *path)
     if (stat(path, &status) != 0) {
         return 0;
     }
-    const uint64_t facts[] = {status.st_dev, status.st_ino, (uint64_t)status.st_size, (uint64_t)status.st_ctim.tv_sec,
-                              (uint64_t)status.st_ctim.tv_nsec};
-    return hr_plain_hash(facts, sizeof(facts), 0);
+    const uint64_t replicated_map[] = {status.st_dev, status.st_ino, (uint64_t)status.st_size,
+                                       (uint64_t)status.st_ctim.tv_sec, (uint64_t)status.st_ctim.tv_nsec};
+    return hr_plain_hash(replicated_map, sizeof(replicated_map), 0);
 }
 
 /* --- writers --- */

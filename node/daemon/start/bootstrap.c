@@ -17,7 +17,7 @@ void hr_bootstrap_turn(struct hr_bootstrap *bootstrap, const struct hr_control *
 {
     struct hr_core *core = control->cores[0];
     uint64_t expected = control->config->bootstrap_expect;
-    if (expected <= 1 || hr_ownership_lineage(hr_core_ownership(core)) != 0) {
+    if (expected <= 1 || hr_ownership_cluster_id(hr_core_ownership(core)) != 0) {
         return;
     }
     uint32_t found = count_live(hr_core_members(core), control->config->region);

@@ -55,7 +55,7 @@ static void fill_regions(struct hr_core_config *core, const struct hr_node_confi
     }
 }
 
-static bool fill_cluster(struct hr_core_draft *draft, const struct hr_node_config *config, uint64_t life,
+static bool fill_cluster(struct hr_core_draft *draft, const struct hr_node_config *config, uint64_t boot,
                          struct hr_problem *problem)
 {
     const struct hr_self_ports ports = {config->listen.rpc.port, config->listen.gossip.port};
@@ -64,13 +64,13 @@ static bool fill_cluster(struct hr_core_draft *draft, const struct hr_node_confi
         !hr_seeds_init(&draft->seeds, config, draft->core.seeds)) {
         return false;
     }
-    draft->core.self.incarnation = life;
+    draft->core.self.incarnation = boot;
     draft->core.seed_count = draft->seeds.count;
     return true;
 }
 
 bool hr_core_draft_fill(struct hr_core_draft *draft, const struct hr_node_config *config,
-                        const struct hr_hash_key *secret, uint64_t life, struct hr_core_draws draws,
+                        const struct hr_hash_key *secret, uint64_t boot, struct hr_core_draws draws,
                         struct hr_problem *ret_problem)
 {
     *draft = (struct hr_core_draft){0};
@@ -84,7 +84,7 @@ bool hr_core_draft_fill(struct hr_core_draft *draft, const struct hr_node_config
     core->healthy_deadline_ns = config->has_call_deadline ? 0 : HR_HEALTHY_DEADLINE_NS;
     core->hot_max = config->global_max;
     fill_regions(core, config);
-    return core->is_alone || fill_cluster(draft, config, life, ret_problem);
+    return core->is_alone || fill_cluster(draft, config, boot, ret_problem);
 }
 
 /* Each core has as much of it as any other. */

@@ -17,15 +17,15 @@ static enum hr_err visit(void *user, const struct hr_record *record)
         return HR_OK;
     }
     struct hr_le_reader reader = hr_le_reader_of(record->payload);
-    uint64_t life = hr_le_read_uint(&reader, 8);
-    if (!hr_le_is_at_end(&reader) || life > HR_GENERATION_MAX) {
+    uint64_t boot = hr_le_read_uint(&reader, 8);
+    if (!hr_le_is_at_end(&reader) || boot > HR_GENERATION_MAX) {
         return HR_E_CORRUPT;
     }
-    *last = life;
+    *last = boot;
     return HR_OK;
 }
 
-enum hr_err hr_generation_read(struct hr_store *store, struct hr_wall now, uint64_t *ret_life)
+enum hr_err hr_generation_read(struct hr_store *store, struct hr_wall now, uint64_t *ret_boot)
 {
     struct hr_store_loaded loaded;
     uint64_t last = 0, seconds = (uint64_t)(hr_clamp_time(now.ns) / HR_NS_PER_S);
@@ -33,16 +33,16 @@ enum hr_err hr_generation_read(struct hr_store *store, struct hr_wall now, uint6
     if (err != HR_OK) {
         return err;
     }
-    uint64_t life = seconds > last ? seconds : last + 1;
-    *ret_life = life < HR_GENERATION_MAX ? life : HR_GENERATION_MAX;
+    uint64_t boot = seconds > last ? seconds : last + 1;
+    *ret_boot = boot < HR_GENERATION_MAX ? boot : HR_GENERATION_MAX;
     return HR_OK;
 }
 
-enum hr_err hr_generation_put(uint64_t life, struct hr_store_batch *batch)
+enum hr_err hr_generation_put(uint64_t boot, struct hr_store_batch *batch)
 {
     uint8_t payload[8];
     struct hr_le_writer writer = hr_le_writer_of(payload, sizeof(payload));
-    hr_le_write_uint(&writer, life, 8);
+    hr_le_write_uint(&writer, boot, 8);
     struct hr_store_key key = own_key();
     return hr_batch_put(batch, &key, (struct hr_span){(const char *)payload, writer.used});
 }

@@ -10,21 +10,22 @@ static bool has_room(struct hr_lease_order *order)
         return true;
     }
     size_t room = order->room == 0 ? ROOM_AT_FIRST : 2 * order->room;
-    struct hr_lease_snapshot *images = reallocarray(order->images, room, sizeof(*images));
-    if (images != NULL) {
-        order->images = images;
+    struct hr_lease_snapshot *snapshots = reallocarray(order->snapshots, room, sizeof(*snapshots));
+    if (snapshots != NULL) {
+        order->snapshots = snapshots;
         order->room = room;
     }
-    return images != NULL;
+    return snapshots != NULL;
 }
 
-enum hr_err hr_lease_order_add(struct hr_lease_order *order, const struct hr_lease_snapshot *image, int64_t elapsed_ns)
+enum hr_err hr_lease_order_add(struct hr_lease_order *order, const struct hr_lease_snapshot *snapshot,
+                               int64_t elapsed_ns)
 {
     if (!has_room(order)) {
         return HR_E_MEMORY;
     }
-    struct hr_lease_snapshot *added = &order->images[order->count++];
-    *added = *image;
+    struct hr_lease_snapshot *added = &order->snapshots[order->count++];
+    *added = *snapshot;
     added->remaining_ns -= elapsed_ns;
     return HR_OK;
 }
@@ -38,12 +39,12 @@ static int compare(const void *a, const void *b)
 void hr_lease_order_sort(struct hr_lease_order *order)
 {
     if (order->count > 0) {
-        qsort(order->images, order->count, sizeof(*order->images), compare);
+        qsort(order->snapshots, order->count, sizeof(*order->snapshots), compare);
     }
 }
 
 void hr_lease_order_free(struct hr_lease_order *order)
 {
-    free(order->images);
-    *order = (struct hr_lease_order){.images = NULL};
+    free(order->snapshots);
+    *order = (struct hr_lease_order){.snapshots = NULL};
 }

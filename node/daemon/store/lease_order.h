@@ -12,13 +12,13 @@
 #include "limiter/persist/snapshot.h"
 
 struct hr_lease_order { /* zero-filled: none */
-    struct hr_lease_snapshot *images;
+    struct hr_lease_snapshot *snapshots;
     size_t count, room;
 };
 
 /* Adds one, `elapsed_ns` (0 or more) after it was saved: what is left of its time is as of now then, and below 0 where
  * it is over. HR_E_MEMORY: nothing was added. */
-HR_MUST enum hr_err hr_lease_order_add(struct hr_lease_order *order, const struct hr_lease_snapshot *image,
+HR_MUST enum hr_err hr_lease_order_add(struct hr_lease_order *order, const struct hr_lease_snapshot *snapshot,
                                        int64_t elapsed_ns);
 
 /* Sorts what was added. */

@@ -49,14 +49,14 @@ static enum hr_err visit_limit(void *user, const struct hr_record *record)
     return HR_OK;
 }
 
-static enum hr_err visit_fact(void *user, const struct hr_record *record)
+static enum hr_err visit_map_entry(void *user, const struct hr_record *record)
 {
     struct hr_restore *restore = user;
     struct hr_limit_record change;
     if (!hr_limit_record_decode(record->payload, &change)) {
         return HR_E_CORRUPT;
     }
-    enum hr_err err = hr_core_restore_fact(restore->control->cores[0], change.name, change.json, change.version);
+    enum hr_err err = hr_core_restore_map_entry(restore->control->cores[0], change.name, change.json, change.version);
     return err == HR_E_RANGE ? HR_E_CORRUPT : HR_OK; /* where there is no room, others will tell */
 }
 
@@ -81,14 +81,14 @@ static enum hr_err visit_counters(void *user, const struct hr_record *record)
 static enum hr_err visit_lease(void *user, const struct hr_record *record)
 {
     struct hr_restore *restore = user;
-    struct hr_lease_snapshot image;
-    enum hr_err err = hr_lease_decode(record, &image);
+    struct hr_lease_snapshot snapshot;
+    enum hr_err err = hr_lease_decode(record, &snapshot);
     if (err != HR_OK) {
         return err;
     }
-    int64_t elapsed_ns = hr_down_time_since(&restore->down, image.saved_at);
-    image.age_ns += hr_clamp_time(elapsed_ns);
-    return hr_lease_order_add(&restore->leases, &image, elapsed_ns);
+    int64_t elapsed_ns = hr_down_time_since(&restore->down, snapshot.saved_at);
+    snapshot.age_ns += hr_clamp_time(elapsed_ns);
+    return hr_lease_order_add(&restore->leases, &snapshot, elapsed_ns);
 }
 
 static void restore_leases(struct hr_restore *restore)
@@ -97,7 +97,7 @@ static void restore_leases(struct hr_restore *restore)
     for (size_t i = 0; i < restore->leases.count; i++) {
         for (uint32_t worker = 0; worker < restore->control->worker_count; worker++) {
             struct hr_shard *shard = hr_core_shard(restore->control->cores[worker]);
-            hr_shard_restore_lease(shard, &restore->leases.images[i], 0, restore->now);
+            hr_shard_restore_lease(shard, &restore->leases.snapshots[i], 0, restore->now);
         }
     }
 }
@@ -114,7 +114,7 @@ static enum hr_err visit_replies(void *user, const struct hr_record *record)
     return err;
 }
 
-static enum hr_err visit_tenure(void *user, const struct hr_record *record)
+static enum hr_err visit_ownership(void *user, const struct hr_record *record)
 {
     struct hr_restore *restore = user;
     return hr_core_restore_ownership(restore->control->cores[0], record, restore->now);
@@ -204,13 +204,13 @@ static bool lay_out_anew(struct hr_restore *restore, struct hr_problem *problem)
 }
 
 /* A store that takes nothing now does not keep the node from serving: it says so in its status. */
-static void put_right(struct hr_restore *restore, uint64_t life, const struct hr_hash_key *secret)
+static void put_right(struct hr_restore *restore, uint64_t boot, const struct hr_hash_key *secret)
 {
     const struct hr_control *control = restore->control;
     restore->tidy.bytes_max = sizeof(restore->memory);
     enum hr_err err = hr_down_time_put(control->clock, &restore->tidy);
     if (err == HR_OK) {
-        err = hr_generation_put(life, &restore->tidy);
+        err = hr_generation_put(boot, &restore->tidy);
     }
     if (err == HR_OK) {
         err = hr_secret_mark_put(secret, &restore->tidy);
@@ -227,7 +227,7 @@ static void put_right(struct hr_restore *restore, uint64_t life, const struct hr
     }
 }
 
-bool hr_restore_counters(struct hr_restore *restore, uint64_t life, const struct hr_hash_key *secret,
+bool hr_restore_counters(struct hr_restore *restore, uint64_t boot, const struct hr_hash_key *secret,
                          struct hr_problem *ret_problem)
 {
     struct hr_control *control = restore->control;
@@ -239,19 +239,19 @@ bool hr_restore_counters(struct hr_restore *restore, uint64_t life, const struct
         return false;
     }
     restore->is_moved = laid_out_for != control->worker_count;
-    if (!load_kind(restore, HR_RECORD_LIMIT, visit_fact, "limit", ret_problem) ||
+    if (!load_kind(restore, HR_RECORD_LIMIT, visit_map_entry, "limit", ret_problem) ||
         !load_kind(restore, HR_RECORD_LIST, visit_live, "list", ret_problem) ||
         !load_kind(restore, HR_RECORD_SIGNAL, visit_live, "signal", ret_problem) ||
         !load_kind(restore, HR_RECORD_COUNTER, visit_counters, "counter", ret_problem) ||
         !load_leases(restore, ret_problem) ||
         !load_kind(restore, HR_RECORD_REPLY, visit_replies, "reply", ret_problem) ||
-        !load_kind(restore, HR_RECORD_OWNERSHIP, visit_tenure, "partition", ret_problem) ||
+        !load_kind(restore, HR_RECORD_OWNERSHIP, visit_ownership, "partition", ret_problem) ||
         !load_kind(restore, HR_RECORD_CAP, visit_cap, "cap", ret_problem)) {
         return false;
     }
     if (restore->is_moved && !lay_out_anew(restore, ret_problem)) {
         return false;
     }
-    put_right(restore, life, secret);
+    put_right(restore, boot, secret);
     return true;
 }

@@ -41,7 +41,7 @@ bool hr_restore_limits(struct hr_restore *restore, struct hr_problem *ret_proble
 
 /* Fills the cores, which have their limits, and stores what tells the next life of this one. False: the store cannot be
  * read, or be laid out for as many workers as there are. */
-bool hr_restore_counters(struct hr_restore *restore, uint64_t life, const struct hr_hash_key *secret,
+bool hr_restore_counters(struct hr_restore *restore, uint64_t boot, const struct hr_hash_key *secret,
                          struct hr_problem *ret_problem);
 
 #endif

@@ -101,7 +101,7 @@ static struct hr_le_writer begin_message(struct hr_loose *loose, struct hr_loose
 static void send_message(struct hr_loose *loose, const struct hr_loose_peer *peer, const struct hr_le_writer *out)
 {
     const struct hr_peer_message message = {.to = peer->id,
-                                            .lane = HR_LANE_GOSSIP,
+                                            .channel = HR_CHANNEL_GOSSIP,
                                             .kind = HR_PEER_MESSAGE_USAGE,
                                             .body = {(const char *)out->at, out->used}};
     (void)hr_outbox_put(loose->config.outbox, &message); /* if it is full, the message counts as lost */
@@ -255,7 +255,7 @@ static void scan_some(struct hr_loose *loose, struct hr_now now)
 static void update_map(struct hr_loose *loose, hr_ns now)
 {
     const struct hr_ownership *ownership = loose->config.ownership;
-    uint64_t cluster = hr_ownership_lineage(ownership);
+    uint64_t cluster = hr_ownership_cluster_id(ownership);
     bool has_changed = false;
     for (uint32_t number = 0; number < HR_PARTITIONS; number++) {
         struct partition *partition = &loose->partitions[number];
@@ -423,7 +423,7 @@ bool hr_loose_receive(struct hr_loose *loose, uint32_t member, const struct hr_o
     const struct hr_loose_peer *peer = &loose->peers.all[member];
     struct hr_le_reader in = hr_le_reader_of(message->body);
     struct hr_loose_head head;
-    if (loose->is_suspended || peer->id != message->from || peer->generation != message->from_life) {
+    if (loose->is_suspended || peer->id != message->from || peer->generation != message->from_boot) {
         return false;
     }
     if (!hr_loose_read_head(&in, &head)) {

@@ -2,7 +2,7 @@
 
 #include "region/global/strict/cap_mutant.h"
 
-/* A link of which more than such a part of the letters is missing loses much. */
+/* A link of which more than such a part of the messages is missing loses much. */
 #define LOSSY_PART 12U
 
 #define HEARD_BITS 64U
@@ -37,7 +37,7 @@ void hr_cap_link_init(struct hr_cap_link *link, uint64_t incarnation)
 {
     *link = (struct hr_cap_link){.incarnation = incarnation, .session = 1};
     forget_peer(link);
-    link->zombie_until = link->sent_at = HR_CAP_LONG_AGO;
+    link->stale_until = link->sent_at = HR_CAP_LONG_AGO;
 }
 
 static void open_session(struct hr_cap_link *link)
@@ -62,20 +62,20 @@ void hr_cap_link_advance(struct hr_cap_link *link, const struct hr_cap_times *ti
 void hr_cap_link_cut(struct hr_cap_link *link, const struct hr_cap_times *times)
 {
     hr_ns until = link->echoed_at + times->lease_void;
-    link->zombie_until = until > link->zombie_until ? until : link->zombie_until;
+    link->stale_until = until > link->stale_until ? until : link->stale_until;
     open_session(link);
 }
 
-static void begin_life(struct hr_cap_link *link, const struct hr_cap_times *times, const struct hr_cap_header *header)
+static void begin_boot(struct hr_cap_link *link, const struct hr_cap_times *times, const struct hr_cap_header *header)
 {
     hr_ns until = link->echoed_at + times->lease_void;
-    link->zombie_until = header->is_sole ? HR_CAP_LONG_AGO : until > link->zombie_until ? until : link->zombie_until;
+    link->stale_until = header->is_sole ? HR_CAP_LONG_AGO : until > link->stale_until ? until : link->stale_until;
     if (link->peer != 0) {
         open_session(link);
     }
     forget_peer(link);
     link->peer = header->incarnation;
-    link->lives++;
+    link->boots++;
 }
 
 static void note_number(struct hr_cap_link *link, uint32_t number)
@@ -133,7 +133,7 @@ enum hr_cap_heard hr_cap_link_receive(struct hr_cap_link *link, const struct hr_
         return HR_CAP_HEARD_OLD;
     }
     if (header->incarnation > link->peer) {
-        begin_life(link, times, header);
+        begin_boot(link, times, header);
     }
     if (header->stamp > link->stamp) {
         link->stamp = header->stamp;

@@ -1,7 +1,7 @@
 /* Cap link: what two nodes of different regions know about each other, for the sake of all global caps that they share.
  *
- * Every letter carries a header: who lives (incarnation), that what was lent may be used for a while longer (the
- * lease), and which letters have arrived, so that no record needs an answer of its own.
+ * Every message carries a header: who lives (incarnation), that what was lent may be used for a while longer (the
+ * lease), and which messages have arrived, so that no record needs an answer of its own.
  *
  *   lease      j may use what i lent it until T after j sent the newest stamp that i has echoed: a duration on j's own
  *              clock. i takes it for granted that j's use has ended T_void after that stamp came: on i's own clock.
@@ -23,8 +23,8 @@
 #define HR_CAP_LONG_AGO (-(INT64_C(1) << 57))
 
 struct hr_cap_times {
-    hr_ns tick;       /* G: how often letters are sent */
-    hr_ns gap;        /* between letters that are sent at once */
+    hr_ns tick;       /* G: how often messages are sent */
+    hr_ns gap;        /* between messages that are sent at once */
     hr_ns lease;      /* T: at least 6 G and twice the longest way */
     hr_ns lease_void; /* T + T / 250 + 1 ms: covers clocks whose rates differ by 2 x 1000 ppm */
     hr_ns retry;      /* a record that has not arrived is sent again after this */
@@ -40,7 +40,7 @@ struct hr_cap_header {
     uint64_t known;       /* the newest incarnation of the receiver that the sender has seen; 0: none */
     hr_ns stamp;          /* the sender's clock, of no meaning to the receiver */
     hr_ns echo;           /* a stamp of the receiver's: renews what it lent to the receiver */
-    uint32_t number;      /* of this letter, 1 and up in each life */
+    uint32_t number;      /* of this message, 1 and up in each life */
     uint32_t heard;       /* the greatest number that has come; 0: none */
     uint64_t heard_bits;  /* of the 64 before that, the one before first */
     uint32_t session;     /* the sender's, as a lender */
@@ -56,13 +56,13 @@ struct hr_cap_header {
 struct hr_cap_link {
     uint64_t incarnation;           /* mine */
     uint64_t peer;                  /* the newest of the peer; 0: never heard */
-    uint32_t lives;                 /* of the peer, counted */
-    hr_ns zombie_until;             /* its former lives may use what they hold until then; LONG_AGO: not at all */
+    uint32_t boots;                 /* of the peer, counted */
+    hr_ns stale_until;              /* its former lives may use what they hold until then; LONG_AGO: not at all */
     hr_ns stamp, stamp_at;          /* the peer's newest, and when it came */
     hr_ns echoed, echoed_at;        /* what was echoed last, and when that had come */
     hr_ns heard_at;                 /* the newest own stamp that the peer has echoed */
     hr_ns round;                    /* how long such a stamp is on its way there and back: nearly the longest of late */
-    uint32_t number;                /* of the last letter sent */
+    uint32_t number;                /* of the last message sent */
     uint32_t in_number, out_number; /* the greatest received, and the greatest that the peer has received */
     uint64_t in_bits, out_bits;     /* ... and of the 64 before */
     uint32_t session;               /* mine, as a lender */
@@ -91,7 +91,7 @@ enum hr_cap_heard {
 void hr_cap_link_init(struct hr_cap_link *link, uint64_t incarnation);
 
 /* Ends all that is lent on the link, at once and without asking: the peer may go on using it until its lease lapses,
- * which is not renewed any more (zombie_until). */
+ * which is not renewed any more (stale_until). */
 void hr_cap_link_cut(struct hr_cap_link *link, const struct hr_cap_times *times);
 
 /* Lets lapse what has lapsed: the lease that is borrowed, and the session that was not echoed. */
@@ -101,17 +101,17 @@ void hr_cap_link_advance(struct hr_cap_link *link, const struct hr_cap_times *ti
 enum hr_cap_heard hr_cap_link_receive(struct hr_cap_link *link, const struct hr_cap_times *times,
                                       const struct hr_cap_header *header, hr_ns now);
 
-/* The header of the letter that is sent now; epoch, low, is_settled and is_sole are the caller's to fill in. */
+/* The header of the message that is sent now; epoch, low, is_settled and is_sole are the caller's to fill in. */
 struct hr_cap_header hr_cap_link_send(struct hr_cap_link *link, const struct hr_cap_times *times, hr_ns now);
 
-/* Has the letter of this number arrived? False also where that is forgotten. */
+/* Has the message of this number arrived? False also where that is forgotten. */
 bool hr_cap_link_has_arrived(const struct hr_cap_link *link, uint32_t number);
 
 /* After how long a record that is not known to have arrived is to be sent again: not before word of it can have come.
  */
 hr_ns hr_cap_link_retry(const struct hr_cap_link *link, const struct hr_cap_times *times);
 
-/* Have many of the last letters not arrived? */
+/* Have many of the last messages not arrived? */
 bool hr_cap_link_is_lossy(const struct hr_cap_link *link);
 
 /* Both heard each other within the lease. */

@@ -12,14 +12,14 @@
     X(HR_MUTANT_REVIVE, "a lapsed lease comes back by a late renewal")                \
     X(HR_MUTANT_FULL_DEPTH, "raised depth arrives full")                              \
     X(HR_MUTANT_OLD_GRANT, "an older grant may overwrite a newer one")                \
-    X(HR_MUTANT_NO_ZOMBIE, "a restarted borrower's old loans are forgotten")          \
+    X(HR_MUTANT_NO_STALE, "a restarted borrower's old loans are forgotten")           \
     X(HR_MUTANT_EARLY_RAISE, "a config is raised before all have lowered")            \
     X(HR_MUTANT_UNSETTLED, "quarantine ends on the word of a freshly restarted peer") \
-    X(HR_MUTANT_PARCEL_TWICE, "a parcel is credited by each message")                 \
+    X(HR_MUTANT_TRANSFER_TWICE, "a parcel is credited by each message")               \
     X(HR_MUTANT_NO_ROOM, "no room is held for a parcel on its way")                   \
     X(HR_MUTANT_TELL_FIRST, "units are sent before that is durable")                  \
     X(HR_MUTANT_ADD, "received units are added, not merged by the largest")           \
-    X(HR_MUTANT_OLD_LIFE, "rows of a dead life are accepted")                         \
+    X(HR_MUTANT_OLD_BOOT, "rows of a dead life are accepted")                         \
     X(HR_MUTANT_MAX, "")
 
 enum hr_cap_mutant {

@@ -108,7 +108,7 @@ static int64_t read_signed(struct hr_le_reader *reader)
 
 void hr_cap_write_header(struct hr_cap_writer *writer, uint8_t *memory, const struct hr_cap_header *header)
 {
-    writer->bytes = hr_le_writer_of(memory, HR_CAP_LETTER_BYTES_MAX);
+    writer->bytes = hr_le_writer_of(memory, HR_CAP_PACKET_BYTES_MAX);
     writer->count = 0;
     struct hr_le_writer *out = &writer->bytes;
     hr_le_write_u8(out, VERSION);
@@ -137,8 +137,8 @@ static void write_lend(struct hr_le_writer *out, const struct hr_lend_record *re
         write_amount(out, grant->rate);
         write_amount(out, grant->depth);
         write_amount(out, grant->tokens);
-        write_sum(out, grant->parcels);
-        write_amount(out, (int64_t)(grant->parcels - grant->parcels_known));
+        write_sum(out, grant->transfers);
+        write_amount(out, (int64_t)(grant->transfers - grant->transfers_known));
     }
     if (record->has_answer) {
         const struct hr_lend_answer *answer = &record->answer;
@@ -147,7 +147,7 @@ static void write_lend(struct hr_le_writer *out, const struct hr_lend_record *re
         write_amount(out, answer->rate);
         write_amount(out, answer->depth);
         write_amount(out, answer->tokens);
-        write_sum(out, answer->parcels);
+        write_sum(out, answer->transfers);
     }
 }
 
@@ -167,8 +167,8 @@ static void read_lend(struct hr_le_reader *in, uint8_t flags, struct hr_lend_rec
         grant->rate = read_amount(in);
         grant->depth = read_amount(in);
         grant->tokens = read_amount(in);
-        grant->parcels = read_sum(in);
-        grant->parcels_known = grant->parcels - (uint64_t)read_amount(in);
+        grant->transfers = read_sum(in);
+        grant->transfers_known = grant->transfers - (uint64_t)read_amount(in);
         grant->wants_answer = (flags & LEND_WANTS) != 0;
     }
     if (record->has_answer) {
@@ -178,15 +178,15 @@ static void read_lend(struct hr_le_reader *in, uint8_t flags, struct hr_lend_rec
         answer->rate = read_amount(in);
         answer->depth = read_amount(in);
         answer->tokens = read_amount(in);
-        answer->parcels = read_sum(in);
+        answer->transfers = read_sum(in);
     }
 }
 
 static void write_cover(struct hr_le_writer *out, const struct hr_cover_record *record)
 {
     write_signed(out, record->label);
-    write_number(out, record->life);
-    write_number(out, record->known_life);
+    write_number(out, record->boot);
+    write_number(out, record->known_boot);
     write_amount(out, record->demand);
     write_signed(out, record->spare);
     write_amount(out, record->out);
@@ -203,8 +203,8 @@ static void read_cover(struct hr_le_reader *in, uint8_t flags, struct hr_cover_r
     };
     in->failed |= (flags & ~(RECORD_FLAGS | COVER_FLAGS)) != 0;
     record->label = read_signed(in);
-    record->life = read_number(in);
-    record->known_life = read_number(in);
+    record->boot = read_number(in);
+    record->known_boot = read_number(in);
     record->demand = read_amount(in);
     record->spare = read_signed(in);
     record->out = read_amount(in);
@@ -301,12 +301,12 @@ static enum hr_err check_records(struct hr_le_reader in, uint32_t count)
     return hr_le_is_at_end(&in) ? HR_OK : HR_E_CORRUPT;
 }
 
-enum hr_err hr_cap_read_header(struct hr_span letter, struct hr_cap_reader *ret_reader,
+enum hr_err hr_cap_read_header(struct hr_span message, struct hr_cap_reader *ret_reader,
                                struct hr_cap_header *ret_header)
 {
-    struct hr_le_reader in = hr_le_reader_of(letter);
+    struct hr_le_reader in = hr_le_reader_of(message);
     struct hr_cap_header header = {0};
-    if (letter.bytes < HR_CAP_HEADER_BYTES) {
+    if (message.bytes < HR_CAP_HEADER_BYTES) {
         return HR_E_TRUNCATED;
     }
     uint8_t version = hr_le_read_u8(&in), flags = hr_le_read_u8(&in);

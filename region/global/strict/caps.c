@@ -29,8 +29,8 @@ static void lay_out(struct hr_caps *caps, const struct hr_caps_config *config, s
         hr_bits_init(all[i], config->counters_max, bump);
     }
     parts.owners = hr_bump_take(bump, (size_t)HR_REGIONS_MAX * HR_PARTITIONS, sizeof parts.owners[0], 2);
-    parts.tenures = hr_bump_take(bump, HR_PARTITIONS, sizeof parts.tenures[0], 8);
-    parts.letter = hr_bump_take(bump, HR_CAP_LETTER_BYTES_MAX, 1, 8);
+    parts.ownerships = hr_bump_take(bump, HR_PARTITIONS, sizeof parts.ownerships[0], 8);
+    parts.message = hr_bump_take(bump, HR_CAP_PACKET_BYTES_MAX, 1, 8);
     if (caps != NULL) {
         *caps = parts;
     }
@@ -57,7 +57,7 @@ struct hr_caps *hr_caps_init(const struct hr_caps_config *config, const struct h
     memset(caps->owners, 0, sizeof caps->owners[0] * HR_REGIONS_MAX * HR_PARTITIONS);
     memset(caps->heads, 0xff, sizeof caps->heads[0] << caps->head_bits);
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        caps->tenures[p] = (struct hr_caps_ownership){.since = HR_CAP_LONG_AGO};
+        caps->ownerships[p] = (struct hr_caps_ownership){.since = HR_CAP_LONG_AGO};
     }
     return caps;
 }
@@ -124,11 +124,11 @@ struct hr_caps_limit *hr_caps_find_limit(const struct hr_caps *caps, uint32_t nu
 
 static void demote_cover(struct hr_caps *caps, struct hr_caps_counter *counter)
 {
-    struct hr_cover_snapshot image;
+    struct hr_cover_snapshot snapshot;
     counter->cover.escrow->is_held = false;
     for (uint32_t place = 0; hr_caps_host_keeps(caps) && place < HR_COVER_WINDOWS; place++) {
-        if (hr_cover_export(&counter->cover, place, &image)) {
-            caps->host.keep_window(caps->host.context, counter->id, counter->number, &image);
+        if (hr_cover_export(&counter->cover, place, &snapshot)) {
+            caps->host.keep_window(caps->host.context, counter->id, counter->number, &snapshot);
         }
     }
 }
@@ -168,21 +168,21 @@ void hr_caps_let_go(struct hr_caps *caps, struct hr_caps_counter *counter)
 }
 
 /* Loans of a former life here, or of the node that had the partition before, may be in force until then. */
-static hr_ns quarantine_of(const struct hr_caps *caps, const struct hr_caps_ownership *tenure,
+static hr_ns quarantine_of(const struct hr_caps *caps, const struct hr_caps_ownership *ownership,
                            const struct hr_share *share, hr_ns now)
 {
-    hr_ns until = hr_caps_host_keeps(caps) ? share->lent_until : tenure->known_since + caps->times.lease_void;
+    hr_ns until = hr_caps_host_keeps(caps) ? share->lent_until : ownership->known_since + caps->times.lease_void;
     return until <= now ? HR_CAP_LONG_AGO : until;
 }
 
 /* A bucket that is new here begins full if nobody had it before; else with what would have come in since somebody may
  * have left it empty. */
-static void fill_fresh(struct hr_share *share, const struct hr_lend *lend, const struct hr_caps_ownership *tenure,
+static void fill_fresh(struct hr_share *share, const struct hr_lend *lend, const struct hr_caps_ownership *ownership,
                        hr_ns now)
 {
     const struct hr_share_scale *scale = &lend->rule->scale;
-    bool is_untouched = tenure->known_since == HR_CAP_LONG_AGO;
-    hr_ns age = is_untouched ? 0 : hr_max(0, now - tenure->known_since);
+    bool is_untouched = ownership->known_since == HR_CAP_LONG_AGO;
+    hr_ns age = is_untouched ? 0 : hr_max(0, now - ownership->known_since);
     int64_t level = hr_mul_div(share->price.mint, age, (int64_t)scale->period_ns);
     hr_share_add(share, is_untouched ? share->price.cap : level);
     share->is_fresh = false;
@@ -196,7 +196,7 @@ const struct hr_cap_limit *hr_caps_rules_before(const struct hr_caps *caps, cons
 static bool begin_lend(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_lend_rule *rule,
                        hr_ns now)
 {
-    const struct hr_caps_ownership *tenure = &caps->tenures[hr_partition_of(counter->id)];
+    const struct hr_caps_ownership *ownership = &caps->ownerships[hr_partition_of(counter->id)];
     struct hr_share *share = caps->host.share(caps->host.context, counter->id, counter->number, now);
     struct hr_caps_at at;
     if (share == NULL) {
@@ -212,14 +212,14 @@ static bool begin_lend(struct hr_caps *caps, struct hr_caps_counter *counter, co
         .is_adopted = caps->is_adopted,
         .hash = counter->id.lo,
         .share = share,
-        .quarantine_until = quarantine_of(caps, tenure, share, now),
+        .quarantine_until = quarantine_of(caps, ownership, share, now),
         .quarantine_depth = hr_caps_host_keeps(caps) ? share->price.cap : 0,
         .grants_before = caps->grants_before,
     };
     hr_lend_init(&counter->lend, &begin, &at.lend);
     hr_share_advance(share, &rule->scale, now); /* at the new price: the one before may be of a config that is past */
     if (share->is_fresh) {
-        fill_fresh(share, &counter->lend, tenure, now);
+        fill_fresh(share, &counter->lend, ownership, now);
     }
     share->generation = caps->generation;
     share->is_held = true;
@@ -228,7 +228,7 @@ static bool begin_lend(struct hr_caps *caps, struct hr_caps_counter *counter, co
 
 /* The last window in which a former life may have spent or given units: the one in which it ended, and where windows
  * are prepared the next. Before the one at hand there is none of interest. */
-static int64_t last_of_former_life(hr_ns since, const struct hr_cover_when *when, hr_ns now)
+static int64_t last_of_former_boot(hr_ns since, const struct hr_cover_when *when, hr_ns now)
 {
     hr_ns began = now - when->age_ns;
     bool is_prepared = when->length_ns > 0 && when->length_ns <= HR_COVER_PREPARED_NS;
@@ -238,25 +238,25 @@ static int64_t last_of_former_life(hr_ns since, const struct hr_cover_when *when
     return is_prepared && began - when->length_ns < since ? when->label : HR_COVER_NO_LABEL;
 }
 
-int64_t hr_caps_forfeits_until(const struct hr_caps_ownership *tenure, bool has_log, const struct hr_cover_when *when,
-                               hr_ns now)
+int64_t hr_caps_forfeits_until(const struct hr_caps_ownership *ownership, bool has_log,
+                               const struct hr_cover_when *when, hr_ns now)
 {
-    if (tenure->is_new || (has_log && !tenure->is_forgetful)) {
+    if (ownership->is_new || (has_log && !ownership->is_forgetful)) {
         return HR_COVER_NO_LABEL;
     }
-    return last_of_former_life(has_log ? tenure->forgot_at : tenure->since, when, now);
+    return last_of_former_boot(has_log ? ownership->forgot_at : ownership->since, when, now);
 }
 
 static bool begin_cover(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_cover_rule *rule,
                         hr_ns now)
 {
-    const struct hr_caps_ownership *tenure = &caps->tenures[hr_partition_of(counter->id)];
+    const struct hr_caps_ownership *ownership = &caps->ownerships[hr_partition_of(counter->id)];
     struct hr_escrow *escrow = caps->host.escrow(caps->host.context, counter->id, counter->number, now);
     struct hr_caps_at at;
     if (escrow == NULL) {
         return false;
     }
-    bool has_log = rule->has_log && tenure->log != 0;
+    bool has_log = rule->has_log && ownership->log != 0;
     struct hr_cover_when when = caps->host.when(caps->host.context, counter->id, counter->number, now);
     const struct hr_cap_limit *before = hr_caps_rules_before(caps, &caps->limits[counter->limit]);
     struct hr_cover_begin begin = {
@@ -266,17 +266,17 @@ static bool begin_cover(struct hr_caps *caps, struct hr_caps_counter *counter, c
         .epoch = caps->epoch,
         .is_adopted = caps->is_adopted,
         .hash = counter->id.lo,
-        .life = has_log ? tenure->log : caps->incarnation,
-        .forfeits_until = hr_caps_forfeits_until(tenure, has_log, &when, now),
+        .boot = has_log ? ownership->log : caps->incarnation,
+        .forfeits_until = hr_caps_forfeits_until(ownership, has_log, &when, now),
         .escrow = escrow,
         .when = when,
     };
     hr_caps_at(caps, counter, now, &at);
     hr_cover_init(&counter->cover, &begin, &at.cover);
     for (uint32_t place = 0; hr_caps_host_keeps(caps) && place < HR_COVER_WINDOWS; place++) {
-        struct hr_cover_snapshot image;
-        if (caps->host.load_window(caps->host.context, counter->id, counter->number, place, &image)) {
-            hr_cover_restore(&counter->cover, &image, &at.cover);
+        struct hr_cover_snapshot snapshot;
+        if (caps->host.load_window(caps->host.context, counter->id, counter->number, place, &snapshot)) {
+            hr_cover_restore(&counter->cover, &snapshot, &at.cover);
         }
     }
     escrow->is_held = true;
@@ -372,7 +372,7 @@ static void price_alone(struct hr_caps *caps, struct hr_id128 id, const struct h
 enum hr_err hr_caps_touch(struct hr_caps *caps, struct hr_id128 id, uint32_t limit, hr_ns now)
 {
     struct hr_caps_limit *found = hr_caps_find_limit(caps, limit);
-    if (found == NULL || caps->tenures[hr_partition_of(id)].since == HR_CAP_LONG_AGO) {
+    if (found == NULL || caps->ownerships[hr_partition_of(id)].since == HR_CAP_LONG_AGO) {
         return HR_E_NOT_FOUND;
     }
     hr_caps_advance_links(caps, now);
@@ -400,25 +400,25 @@ uint32_t hr_caps_generation(const struct hr_caps *caps)
 
 void hr_caps_own(struct hr_caps *caps, uint32_t partition, hr_ns since, bool is_new, uint64_t log)
 {
-    caps->tenures[partition] = (struct hr_caps_ownership){
+    caps->ownerships[partition] = (struct hr_caps_ownership){
         .since = since, .is_new = is_new, .known_since = is_new ? HR_CAP_LONG_AGO : since, .log = log};
     caps->generation++; /* shares that are known here from earlier are priced anew */
 }
 
 void hr_caps_inherit(struct hr_caps *caps, uint32_t partition, hr_ns known_since)
 {
-    caps->tenures[partition].known_since = known_since;
+    caps->ownerships[partition].known_since = known_since;
 }
 
 hr_ns hr_caps_known_since(const struct hr_caps *caps, uint32_t partition)
 {
-    return caps->tenures[partition].known_since;
+    return caps->ownerships[partition].known_since;
 }
 
 void hr_caps_forfeit(struct hr_caps *caps, uint32_t partition, hr_ns forgot_at)
 {
-    caps->tenures[partition].is_forgetful = true;
-    caps->tenures[partition].forgot_at = forgot_at;
+    caps->ownerships[partition].is_forgetful = true;
+    caps->ownerships[partition].forgot_at = forgot_at;
 }
 
 /* Stops lending on the links of a counter that is about to leave: the partners drop what they hold of it. */
@@ -434,7 +434,7 @@ static void cut_links(struct hr_caps *caps, const struct hr_caps_counter *counte
 
 void hr_caps_disown(struct hr_caps *caps, uint32_t partition)
 {
-    caps->tenures[partition] = (struct hr_caps_ownership){.since = HR_CAP_LONG_AGO};
+    caps->ownerships[partition] = (struct hr_caps_ownership){.since = HR_CAP_LONG_AGO};
     struct hr_caps_counter *counter;
     while ((counter = hr_caps_next_of(caps, partition, NULL)) != NULL) {
         cut_links(caps, counter);
@@ -545,7 +545,7 @@ static void describe_region(const struct hr_caps *caps, const struct hr_caps_cou
     ret_region->word_age_ns = partner->link.peer == 0 ? -1 : now - partner->link.stamp_at;
     if (!counter->is_cover) {
         ret_region->demand = counter->lend.debts[k].demand;
-        ret_region->lent_rate = counter->lend.loans[k].rate_top + counter->lend.loans[k].zombie_rate;
+        ret_region->lent_rate = counter->lend.loans[k].rate_top + counter->lend.loans[k].stale_rate;
         ret_region->borrowed_rate = counter->lend.debts[k].rate;
         return;
     }

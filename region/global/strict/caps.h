@@ -1,11 +1,11 @@
-/* Caps: the global caps of this node. Keeps what is hot, and writes and reads the letters between regions.
+/* Caps: the global caps of this node. Keeps what is hot, and writes and reads the messages between regions.
  *
  * The hot path spends shares (limiter/strict/share.h) and never waits for another region. A counter within its region's
  * home needs no state here and costs no message: see caps_home.h. hr_caps_touch promotes one that runs low, and so does
  * a peer's message about it. It is demoted when nothing has gone on for a while.
  *
  * A counter's partner in another region is the owner of its partition there, as the core says (hr_caps_set_owner). All
- * counters that have the same partner share one link: one letter, one lease.
+ * counters that have the same partner share one link: one message, one lease.
  *
  *   rates (token_bucket, gcra, leaky_bucket)           LEND, on a share
  *   quota, fixed_window                                COVER, on an escrow; label: the period's or the window's number
@@ -14,7 +14,7 @@
  *   sliding_log                                        refused: no region can know what falls out of another's log
  *
  * Regions have places 0 to region_count - 1, the same in every region: sorted by name. Thread: the shard's. Pure: time
- * and memory are handed in. Effects: letters into the outbox (HR_PEER_MESSAGE_CAPS, lane gossip), writes by
+ * and memory are handed in. Effects: messages into the outbox (HR_PEER_MESSAGE_CAPS, channel gossip), writes by
  * hr_caps_next_write. */
 #ifndef HR_REGION_GLOBAL_STRICT_CAPS_H
 #define HR_REGION_GLOBAL_STRICT_CAPS_H
@@ -47,9 +47,9 @@ struct hr_caps_host {
 
     /* At promotion: the window that is kept in that place. False: none. */
     bool (*load_window)(void *context, struct hr_id128 id, uint32_t limit, uint32_t place,
-                        struct hr_cover_snapshot *ret_image);
+                        struct hr_cover_snapshot *ret_snapshot);
     /* At demotion. may_be_lent: loans may stay in force for a lease from now. */
-    void (*keep_window)(void *context, struct hr_id128 id, uint32_t limit, const struct hr_cover_snapshot *image);
+    void (*keep_window)(void *context, struct hr_id128 id, uint32_t limit, const struct hr_cover_snapshot *snapshot);
     void (*keep_bucket)(void *context, struct hr_id128 id, uint32_t limit, bool may_be_lent);
 };
 
@@ -119,10 +119,10 @@ HR_MUST enum hr_err hr_caps_set_owner(struct hr_caps *caps, uint32_t region, uin
 HR_MUST enum hr_err hr_caps_touch(struct hr_caps *caps, struct hr_id128 id, uint32_t limit, hr_ns now);
 uint32_t hr_caps_generation(const struct hr_caps *caps);
 
-/* A letter from a member of another region. Anything but HR_OK: it was not read. */
+/* A message from a member of another region. Anything but HR_OK: it was not read. */
 HR_MUST enum hr_err hr_caps_receive(struct hr_caps *caps, uint64_t from, struct hr_span body, hr_ns now);
 
-/* When to come back; and the work that is due then: what should move moves, and letters are written. One tick looks at
+/* When to come back; and the work that is due then: what should move moves, and messages are written. One tick looks at
  * a bounded number of counters. Where there are more to be looked at the next one is near. */
 hr_ns hr_caps_deadline(const struct hr_caps *caps);
 void hr_caps_tick(struct hr_caps *caps, hr_ns now, struct hr_outbox *outbox);
@@ -131,12 +131,12 @@ void hr_caps_tick(struct hr_caps *caps, hr_ns now, struct hr_outbox *outbox);
 struct hr_caps_write {
     struct hr_id128 id;
     uint32_t limit, window;
-    struct hr_cover_snapshot image;
+    struct hr_cover_snapshot snapshot;
 };
 bool hr_caps_next_write(struct hr_caps *caps, struct hr_caps_write *ret_write);
 void hr_caps_written(struct hr_caps *caps, const struct hr_caps_write *write, bool is_durable, hr_ns now);
 
-/* At start, after configure and own, before anything else: once for each image in the log. */
+/* At start, after configure and own, before anything else: once for each snapshot in the log. */
 HR_MUST enum hr_err hr_caps_restore(struct hr_caps *caps, const struct hr_caps_write *write, hr_ns now);
 
 /* Has everything here come down to the epoch, and has every region gone on to it? */
@@ -149,9 +149,9 @@ void hr_caps_set_checking(struct hr_caps *caps, bool is_checking);
 void hr_caps_declare_stopped(struct hr_caps *caps, uint32_t region);
 
 struct hr_caps_counts {
-    uint64_t letters_out, letters_in, bytes_out; /* bodies */
+    uint64_t messages_out, messages_in, bytes_out; /* bodies */
     uint64_t records_out, records_in, record_bytes_out;
-    uint64_t letters_refused, letters_old;
+    uint64_t messages_refused, messages_old;
     uint64_t counters_refused; /* for want of room */
 };
 struct hr_caps_counts hr_caps_counts(const struct hr_caps *caps);

@@ -40,72 +40,73 @@ void hr_caps_price_bucket(struct hr_caps *caps, struct hr_id128 id, const struct
 {
     const struct hr_lend_rule *rule = &limit->lend;
     uint32_t self = caps->config.self;
-    struct hr_lend_homes homes, before;
-    hr_lend_homes_of(rule, id.lo, &homes);
-    before = homes;
+    struct hr_lend_base_shares base_shares, before;
+    hr_lend_base_shares_of(rule, id.lo, &base_shares);
+    before = base_shares;
     if (!caps->is_adopted) {
-        hr_lend_homes_of(&before_of(caps, limit)->lend, id.lo, &before);
+        hr_lend_base_shares_of(&before_of(caps, limit)->lend, id.lo, &before);
     }
-    const struct hr_price home = {hr_min(homes.rate[self], before.rate[self]),
-                                  hr_min(homes.depth[self], before.depth[self])};
+    const struct hr_price base_share = {hr_min(base_shares.rate[self], before.rate[self]),
+                                        hr_min(base_shares.depth[self], before.depth[self])};
     if (share->lent_until > share->at) { /* the tokens that are here were not lent, and neither was their depth */
-        const struct hr_price reserve = {hr_mul_div(home.mint, rule->reserve_permille, 1000),
-                                         hr_max(hr_lend_kept_of(rule, home.cap), hr_min(home.cap, share->level))};
-        hr_share_set_price(share, reserve, home, share->lent_until);
+        const struct hr_price reserve = {
+            hr_mul_div(base_share.mint, rule->reserve_permille, 1000),
+            hr_max(hr_lend_kept_of(rule, base_share.cap), hr_min(base_share.cap, share->level))};
+        hr_share_set_price(share, reserve, base_share, share->lent_until);
     } else {
-        hr_share_set_price(share, home, home, INT64_MAX);
+        hr_share_set_price(share, base_share, base_share, INT64_MAX);
     }
     hr_share_advance(share, &rule->scale, now);
     /* A pooled bucket borrows only after a denial: a loan may take another region's last token. */
-    share->low = rule->is_pooled ? 0 : home.cap / (rule->is_slow ? 4 : 2);
+    share->low = rule->is_pooled ? 0 : base_share.cap / (rule->is_slow ? 4 : 2);
     share->elsewhere.loan_ms = prepare_loan(caps, id, now);
     share->elsewhere.kept = 0;
     for (uint32_t k = 0; k < rule->count; k++) {
-        share->elsewhere.kept += k == self ? 0 : hr_lend_kept_of(rule, homes.depth[k]);
+        share->elsewhere.kept += k == self ? 0 : hr_lend_kept_of(rule, base_shares.depth[k]);
     }
 }
 
 /* Units received less units given. */
-static int64_t balance_of(const struct hr_cover_snapshot *image)
+static int64_t balance_of(const struct hr_cover_snapshot *snapshot)
 {
     int64_t units = 0;
-    for (uint32_t k = 0; k < image->count; k++) {
-        const struct hr_cover_snapshot_row *row = &image->rows[k];
+    for (uint32_t k = 0; k < snapshot->count; k++) {
+        const struct hr_cover_snapshot_row *row = &snapshot->rows[k];
         units += row->in + row->in_base - row->out - row->out_base;
     }
     return units;
 }
 
 void hr_caps_price_count(struct hr_caps *caps, struct hr_id128 id, const struct hr_cap_limit *limit,
-                         const struct hr_cover_snapshot *image, struct hr_escrow *escrow, hr_ns now)
+                         const struct hr_cover_snapshot *snapshot, struct hr_escrow *escrow, hr_ns now)
 {
     const struct hr_cover_rule *rule = &limit->cover;
-    const struct hr_caps_ownership *tenure = &caps->tenures[hr_partition_of(id)];
+    const struct hr_caps_ownership *ownership = &caps->ownerships[hr_partition_of(id)];
     const struct hr_cover_when when = caps->host.when(caps->host.context, id, limit->number, now);
     uint32_t self = caps->config.self;
-    int64_t homes[HR_REGIONS_MAX], before[HR_REGIONS_MAX];
-    hr_cover_homes_of(rule, id.lo, homes);
-    hr_cover_homes_of(&before_of(caps, limit)->cover, id.lo, before);
-    int64_t home = hr_min(homes[self], before[self]), lost = image->lost;
-    if (image->life == 0 &&
-        escrow->label <= hr_caps_forfeits_until(tenure, rule->has_log && tenure->log != 0, &when, now)) {
-        lost = home;
+    int64_t base_shares[HR_REGIONS_MAX], before[HR_REGIONS_MAX];
+    hr_cover_base_shares_of(rule, id.lo, base_shares);
+    hr_cover_base_shares_of(&before_of(caps, limit)->cover, id.lo, before);
+    int64_t base_share = hr_min(base_shares[self], before[self]), lost = snapshot->lost;
+    if (snapshot->boot == 0 &&
+        escrow->label <= hr_caps_forfeits_until(ownership, rule->has_log && ownership->log != 0, &when, now)) {
+        lost = base_share;
     }
-    escrow->permission = (uint64_t)hr_max(0, home - lost + balance_of(image));
-    escrow->low = (uint64_t)home / 4;
+    escrow->permission = (uint64_t)hr_max(0, base_share - lost + balance_of(snapshot));
+    escrow->low = (uint64_t)base_share / 4;
     escrow->elsewhere =
-        (struct hr_elsewhere){.spent = hr_max(lost, image->spent_elsewhere), .loan_ms = prepare_loan(caps, id, now)};
+        (struct hr_elsewhere){.spent = hr_max(lost, snapshot->spent_elsewhere), .loan_ms = prepare_loan(caps, id, now)};
     int64_t reserves = 0;
     for (uint32_t k = 0; k < rule->count; k++) {
-        reserves += k == self ? 0 : hr_cover_reserve_of(rule, homes[k], &when);
+        reserves += k == self ? 0 : hr_cover_reserve_of(rule, base_shares[k], &when);
     }
-    escrow->elsewhere.kept = image->spent_elsewhere > 0 ? hr_min(reserves, image->kept_elsewhere) : reserves;
+    escrow->elsewhere.kept = snapshot->spent_elsewhere > 0 ? hr_min(reserves, snapshot->kept_elsewhere) : reserves;
 }
 
-bool hr_caps_raises_others(const struct hr_caps *caps, const int64_t *homes_before, const int64_t *homes)
+bool hr_caps_raises_others(const struct hr_caps *caps, const int64_t *base_shares_before, const int64_t *base_shares)
 {
     for (uint32_t k = 0; k < caps->config.region_count; k++) {
-        if (k != caps->config.self && homes[k] > homes_before[k]) {
+        if (k != caps->config.self && base_shares[k] > base_shares_before[k]) {
             return true;
         }
     }
@@ -113,14 +114,14 @@ bool hr_caps_raises_others(const struct hr_caps *caps, const int64_t *homes_befo
 }
 
 bool hr_caps_is_overdrawn(const struct hr_caps *caps, struct hr_id128 id, const struct hr_cap_limit *limit,
-                          const struct hr_cover_snapshot *image)
+                          const struct hr_cover_snapshot *snapshot)
 {
     uint32_t self = caps->config.self;
-    int64_t homes[HR_REGIONS_MAX], before[HR_REGIONS_MAX];
-    hr_cover_homes_of(&limit->cover, id.lo, homes);
-    hr_cover_homes_of(&before_of(caps, limit)->cover, id.lo, before);
-    return homes[self] < before[self] && hr_caps_raises_others(caps, before, homes) &&
-           homes[self] - image->lost + balance_of(image) < image->charged;
+    int64_t base_shares[HR_REGIONS_MAX], before[HR_REGIONS_MAX];
+    hr_cover_base_shares_of(&limit->cover, id.lo, base_shares);
+    hr_cover_base_shares_of(&before_of(caps, limit)->cover, id.lo, before);
+    return base_shares[self] < before[self] && hr_caps_raises_others(caps, before, base_shares) &&
+           base_shares[self] - snapshot->lost + balance_of(snapshot) < snapshot->charged;
 }
 
 bool hr_caps_is_crowded(const struct hr_caps *caps)

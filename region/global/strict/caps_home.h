@@ -12,14 +12,14 @@
 void hr_caps_price_bucket(struct hr_caps *caps, struct hr_id128 id, const struct hr_cap_limit *limit,
                           struct hr_share *share, hr_ns now);
 
-/* Sets the permission of the escrow's window. image: what is kept of that window; zero-filled if nothing is. */
+/* Sets the permission of the escrow's window. snapshot: what is kept of that window; zero-filled if nothing is. */
 void hr_caps_price_count(struct hr_caps *caps, struct hr_id128 id, const struct hr_cap_limit *limit,
-                         const struct hr_cover_snapshot *image, struct hr_escrow *escrow, hr_ns now);
+                         const struct hr_cover_snapshot *snapshot, struct hr_escrow *escrow, hr_ns now);
 
 /* Has the window spent or given units that the epoch being adopted assigns to another region? Then it must be promoted
  * and get them back first. */
 bool hr_caps_is_overdrawn(const struct hr_caps *caps, struct hr_id128 id, const struct hr_cap_limit *limit,
-                          const struct hr_cover_snapshot *image);
+                          const struct hr_cover_snapshot *snapshot);
 
 /* Is the lending pool so full that the rest is saved for counters that deny and can be helped? */
 bool hr_caps_is_crowded(const struct hr_caps *caps);

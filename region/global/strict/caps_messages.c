@@ -22,11 +22,11 @@
 #define REST_LOOKS 16U
 
 /* So many are looked at in one go, or a part of all that are to be: no request is answered meanwhile, and there are
- * other goes soon. In fewer goes than there are letters of which a link knows whether they have arrived. */
+ * other goes soon. In fewer goes than there are messages of which a link knows whether they have arrived. */
 #define LOOKS 512U
 #define GOES 32U
 
-/* In one letter: as many as are read in one go. */
+/* In one message: as many as are read in one go. */
 #define RECORDS LOOKS
 
 /* Is this partner's node the one that has the counter in its region? */
@@ -36,7 +36,7 @@ static bool concerns(const struct hr_caps *caps, const struct hr_caps_partner *p
     return hr_caps_partner_of(caps, partner->region, hr_partition_of(counter->id)) == partner;
 }
 
-/* ---- letters out ---- */
+/* ---- messages out ---- */
 
 /* What one counter says about the links: who is wanted, who was lent something. */
 static void mark_partners_of(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_caps_at *at,
@@ -73,19 +73,19 @@ static void tell_links(struct hr_caps *caps)
 /* Does the partner know what the counter is? Only where an introduction is known to have arrived, and not long ago. */
 static bool is_introduced(struct hr_caps_introduction *last, const struct hr_cap_link *link, hr_ns now)
 {
-    if (last->lives != link->lives || now - last->at > KEEP_NS / 2) {
+    if (last->boots != link->boots || now - last->at > KEEP_NS / 2) {
         return false;
     }
-    last->has_arrived |= hr_cap_link_has_arrived(link, last->letter);
+    last->has_arrived |= hr_cap_link_has_arrived(link, last->message);
     return last->has_arrived;
 }
 
-/* Notes an introduction in the letter that is being written. One of which word may still come stays noted instead. */
+/* Notes an introduction in the message that is being written. One of which word may still come stays noted instead. */
 static void note_introduction(struct hr_caps_introduction *last, const struct hr_cap_link *link,
                               const struct hr_cap_times *times, hr_ns now)
 {
-    if (last->lives != link->lives || now - last->at > hr_cap_link_retry(link, times)) {
-        *last = (struct hr_caps_introduction){.at = now, .letter = link->number + 1, .lives = link->lives};
+    if (last->boots != link->boots || now - last->at > hr_cap_link_retry(link, times)) {
+        *last = (struct hr_caps_introduction){.at = now, .message = link->number + 1, .boots = link->boots};
     }
 }
 
@@ -112,8 +112,8 @@ static void tell_lend(struct hr_caps *caps, struct hr_cap_writer *writer, struct
                       const struct hr_caps_at *at, const struct hr_caps_partner *partner)
 {
     struct hr_cap_record record = {0};
-    uint32_t letter = partner->link.number + 1;
-    if (hr_lend_tell(&counter->lend, partner->region, letter, &at->lend, &record.lend)) {
+    uint32_t message = partner->link.number + 1;
+    if (hr_lend_tell(&counter->lend, partner->region, message, &at->lend, &record.lend)) {
         write_one(caps, writer, counter, partner, &record);
     }
 }
@@ -121,16 +121,16 @@ static void tell_lend(struct hr_caps *caps, struct hr_cap_writer *writer, struct
 static void tell_cover(struct hr_caps *caps, struct hr_cap_writer *writer, struct hr_caps_counter *counter,
                        const struct hr_caps_at *at, const struct hr_caps_partner *partner)
 {
-    uint32_t letter = partner->link.number + 1;
+    uint32_t message = partner->link.number + 1;
     for (uint32_t w = 0; w < HR_COVER_WINDOWS; w++) {
         struct hr_cap_record record = {0};
-        if (hr_cover_tell(&counter->cover, w, partner->region, letter, &at->cover, &record.cover)) {
+        if (hr_cover_tell(&counter->cover, w, partner->region, message, &at->cover, &record.cover)) {
             write_one(caps, writer, counter, partner, &record);
         }
     }
 }
 
-/* What finds no room is told by the next letter. */
+/* What finds no room is told by the next message. */
 static void tell(struct hr_caps *caps, struct hr_cap_writer *writer, const struct hr_caps_partner *partner,
                  struct hr_caps_counter *counter)
 {
@@ -178,13 +178,13 @@ static void fill_header(const struct hr_caps *caps, const struct hr_caps_partner
     header->is_wanted = is_wanted(caps, partner, now);
 }
 
-static void write_letter(struct hr_caps *caps, struct hr_caps_partner *partner, bool is_regular,
-                         struct hr_outbox *outbox)
+static void write_message(struct hr_caps *caps, struct hr_caps_partner *partner, bool is_regular,
+                          struct hr_outbox *outbox)
 {
     struct hr_cap_writer writer;
     struct hr_cap_header blank = {0};
     hr_ns now = caps->sent_at;
-    hr_cap_write_header(&writer, caps->letter, &blank); /* its place: what it says is known when the records are */
+    hr_cap_write_header(&writer, caps->message, &blank); /* its place: what it says is known when the records are */
     for (uint32_t i = 0; caps->is_seated && i < caps->looked_count; i++) {
         tell(caps, &writer, partner, &caps->counters[caps->looked[i]]);
     }
@@ -194,16 +194,16 @@ static void write_letter(struct hr_caps *caps, struct hr_caps_partner *partner, 
     struct hr_cap_header header = hr_cap_link_send(&partner->link, &caps->times, now);
     fill_header(caps, partner, &header, now);
     struct hr_cap_writer first;
-    hr_cap_write_header(&first, caps->letter, &header);
-    struct hr_peer_message letter = {
+    hr_cap_write_header(&first, caps->message, &header);
+    struct hr_peer_message message = {
         .to = partner->member,
-        .lane = HR_LANE_GOSSIP,
+        .channel = HR_CHANNEL_GOSSIP,
         .kind = HR_PEER_MESSAGE_CAPS,
         .body = hr_cap_write_end(&writer),
     };
-    caps->counts.letters_out++;
-    caps->counts.bytes_out += letter.body.bytes;
-    (void)hr_outbox_put(outbox, &letter); /* one that finds no room is lost, as any may be */
+    caps->counts.messages_out++;
+    caps->counts.bytes_out += message.body.bytes;
+    (void)hr_outbox_put(outbox, &message); /* one that finds no room is lost, as any may be */
 }
 
 /* ---- work ---- */
@@ -275,7 +275,7 @@ static void introduce_again(struct hr_caps_counter *counter, uint32_t to)
     counter->introductions[to].at = HR_CAP_LONG_AGO;
     for (uint32_t w = 0; w < HR_COVER_WINDOWS && counter->is_cover; w++) {
         struct hr_cover_row *row = &counter->cover.windows[w].rows[to];
-        row->is_owed |= row->letter != 0;
+        row->is_owed |= row->message != 0;
     }
     if (!counter->is_cover) {
         hr_lend_tell_again(&counter->lend, to);
@@ -378,15 +378,14 @@ static void look_at_some(struct hr_caps *caps, struct hr_bits *places, uint32_t 
 }
 
 /* Is there nothing that it has to say, or to hear? */
-static bool is_at_peace(struct hr_caps *caps, const struct hr_caps_counter *counter, hr_ns now)
+static bool is_dormant(struct hr_caps *caps, const struct hr_caps_counter *counter, hr_ns now)
 {
     struct hr_caps_at at;
     if (counter->is_hot || now - counter->seen_at <= AWAKE_NS) {
         return false;
     }
     hr_caps_at(caps, counter, now, &at);
-    return counter->is_cover ? hr_cover_is_at_peace(&counter->cover, &at.cover)
-                             : hr_lend_is_at_peace(&counter->lend, &at.lend);
+    return counter->is_cover ? hr_cover_is_idle(&counter->cover, &at.cover) : hr_lend_is_idle(&counter->lend, &at.lend);
 }
 
 /* Transfers of a count are cumulative and kept by the host, so it can be demoted in any state; but not while it owes
@@ -399,7 +398,7 @@ static bool is_cold(const struct hr_caps *caps, const struct hr_caps_counter *co
     }
     return is_idle(caps, counter, now) && now - counter->heard_at > IDLE_NS &&
            (caps->is_adopted || hr_cover_is_low(cover) ||
-            !hr_caps_raises_others(caps, cover->homes_before, cover->homes));
+            !hr_caps_raises_others(caps, cover->base_shares_before, cover->base_shares));
 }
 
 /* What becomes of those that were looked at: cold ones are let go, and those of limits that are gone. */
@@ -410,7 +409,7 @@ static void settle(struct hr_caps *caps, hr_ns now)
         struct hr_caps_counter *counter = &caps->counters[place];
         if (is_cold(caps, counter, now) || !caps->limits[counter->limit].is_in[caps->bank]) {
             hr_caps_let_go(caps, counter);
-        } else if (is_at_peace(caps, counter, now)) {
+        } else if (is_dormant(caps, counter, now)) {
             hr_bits_remove(&caps->awake, place);
         } else {
             hr_bits_add(&caps->awake, place);
@@ -438,14 +437,14 @@ void hr_caps_tick(struct hr_caps *caps, hr_ns now, struct hr_outbox *outbox)
     caps->sent_at = now;
     tell_links(caps);
     for (uint32_t i = 0; i < caps->partner_count; i++) {
-        write_letter(caps, &caps->partners[i], is_regular, outbox);
+        write_message(caps, &caps->partners[i], is_regular, outbox);
     }
     settle(caps, now);
     caps->push_at = caps->due.count + caps->turn.count > 0 ? now + caps->times.gap : INT64_MAX;
     caps->tick_at = is_regular ? next_tick(caps, now) : caps->tick_at;
 }
 
-/* ---- letters in ---- */
+/* ---- messages in ---- */
 
 /* Somebody knows a later life of this node: its clock was ahead then. All loans begin again under a later one still.
  * What was counted stays: rows go by the life of the log, or by the incarnation in which they began. */
@@ -459,15 +458,15 @@ static void begin_again(struct hr_caps *caps, uint64_t known, hr_ns now)
         }
     }
     for (uint32_t i = 0; i < caps->partner_count; i++) {
-        uint32_t lives = caps->partners[i].link.lives;
+        uint32_t boots = caps->partners[i].link.boots;
         hr_cap_link_init(&caps->partners[i].link, caps->incarnation);
-        caps->partners[i].link.lives = lives + 1; /* so that counters tell all anew */
+        caps->partners[i].link.boots = boots + 1; /* so that counters tell all anew */
     }
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        struct hr_caps_ownership *tenure = &caps->tenures[p];
-        if (tenure->since != HR_CAP_LONG_AGO) {
-            tenure->since = now;
-            tenure->is_new = false;
+        struct hr_caps_ownership *ownership = &caps->ownerships[p];
+        if (ownership->since != HR_CAP_LONG_AGO) {
+            ownership->since = now;
+            ownership->is_new = false;
         }
     }
     caps->generation++;
@@ -478,7 +477,7 @@ static bool is_between(const struct hr_caps *caps, const struct hr_caps_partner 
                        const struct hr_cap_record *record)
 {
     uint32_t partition = hr_partition_of(record->id);
-    return caps->tenures[partition].since != HR_CAP_LONG_AGO &&
+    return caps->ownerships[partition].since != HR_CAP_LONG_AGO &&
            hr_caps_partner_of(caps, from->region, partition) == from;
 }
 
@@ -545,17 +544,17 @@ enum hr_err hr_caps_receive(struct hr_caps *caps, uint64_t from, struct hr_span 
     struct hr_cap_record record;
     enum hr_err err = partner == NULL ? HR_E_NOT_FOUND : hr_cap_read_header(body, &reader, &header);
     if (err != HR_OK) {
-        caps->counts.letters_refused++;
+        caps->counts.messages_refused++;
         return err;
     }
-    caps->counts.letters_in++;
+    caps->counts.messages_in++;
     hr_caps_advance_links(caps, now);
     enum hr_cap_heard heard = hr_cap_link_receive(&partner->link, &caps->times, &header, now);
     if (heard == HR_CAP_HEARD_OUTLIVED) {
         begin_again(caps, header.known, now);
     }
     partner->lacks += header.lacks;
-    caps->counts.letters_old += heard != HR_CAP_HEARD_ALL;
+    caps->counts.messages_old += heard != HR_CAP_HEARD_ALL;
     if (heard == HR_CAP_HEARD_HEADER && hr_cap_read_record(&reader, &record)) {
         partner->link.owes_word = true; /* with a fresh stamp the record can come again, and be used */
     }
@@ -574,7 +573,7 @@ bool hr_caps_next_write(struct hr_caps *caps, struct hr_caps_write *ret_write)
     while ((place = hr_bits_next(&caps->unsaved)) != HR_BITS_NONE) {
         struct hr_caps_counter *counter = &caps->counters[place];
         for (uint32_t w = 0; w < HR_COVER_WINDOWS && counter->is_cover; w++) {
-            if (hr_cover_next_write(&counter->cover, w, &ret_write->image)) {
+            if (hr_cover_next_write(&counter->cover, w, &ret_write->snapshot)) {
                 ret_write->id = counter->id;
                 ret_write->limit = counter->number;
                 ret_write->window = w;
@@ -594,7 +593,7 @@ void hr_caps_written(struct hr_caps *caps, const struct hr_caps_write *write, bo
         return;
     }
     hr_caps_at(caps, counter, now, &at);
-    hr_cover_written(&counter->cover, write->window, write->image.label, is_durable, &at.cover);
+    hr_cover_written(&counter->cover, write->window, write->snapshot.label, is_durable, &at.cover);
     hr_bits_add(&caps->unsaved, hr_caps_place(caps, counter));
     hr_caps_make_due(caps, counter, now);
 }
@@ -614,7 +613,7 @@ enum hr_err hr_caps_restore(struct hr_caps *caps, const struct hr_caps_write *wr
         return HR_E_FULL;
     }
     hr_caps_at(caps, counter, now, &at);
-    hr_cover_restore(&counter->cover, &write->image, &at.cover);
+    hr_cover_restore(&counter->cover, &write->snapshot, &at.cover);
     hr_bits_add(&caps->unsaved, hr_caps_place(caps, counter));
     hr_caps_note_height(caps, counter);
     return HR_OK;

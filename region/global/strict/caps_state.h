@@ -29,7 +29,7 @@ struct hr_caps_limit {
 /* The last word by which a region was told what the counter is; later ones name it only. */
 struct hr_caps_introduction {
     hr_ns at; /* HR_CAP_LONG_AGO: never to this life of the partner */
-    uint32_t letter, lives;
+    uint32_t message, boots;
     bool has_arrived;
 };
 
@@ -90,8 +90,8 @@ struct hr_caps {
     uint32_t *heads;                /* of chains, by the first bits of the id: a partition's stand together */
     uint32_t head_bits;
     uint16_t *owners; /* by region and partition: place in partners + 1; 0: nobody is known */
-    struct hr_caps_ownership *tenures;
-    uint8_t *letter; /* being written */
+    struct hr_caps_ownership *ownerships;
+    uint8_t *message; /* being written */
     struct hr_caps_counts counts;
 };
 
@@ -120,14 +120,14 @@ void hr_caps_let_go(struct hr_caps *caps, struct hr_caps_counter *counter);
 const struct hr_cap_limit *hr_caps_rules_before(const struct hr_caps *caps, const struct hr_caps_limit *limit);
 
 /* The last window of which it is not known here what was spent; HR_COVER_NO_LABEL: none. */
-int64_t hr_caps_forfeits_until(const struct hr_caps_ownership *tenure, bool has_log, const struct hr_cover_when *when,
-                               hr_ns now);
+int64_t hr_caps_forfeits_until(const struct hr_caps_ownership *ownership, bool has_log,
+                               const struct hr_cover_when *when, hr_ns now);
 
 /* caps_home.c: how long a loan takes for a counter of the partition. */
 uint32_t hr_caps_loan_ms(const struct hr_caps *caps, uint32_t partition, hr_ns now);
 
 /* ... and whether a new epoch raises another region's home. */
-bool hr_caps_raises_others(const struct hr_caps *caps, const int64_t *homes_before, const int64_t *homes);
+bool hr_caps_raises_others(const struct hr_caps *caps, const int64_t *base_shares_before, const int64_t *base_shares);
 
 static inline bool hr_caps_host_keeps(const struct hr_caps *caps)
 {

@@ -21,16 +21,16 @@ struct hr_cover_window *hr_cover_window(struct hr_cover *cover, int64_t label)
     return window->label == label ? window : NULL;
 }
 
-int64_t hr_cover_home(const struct hr_cover *cover, const struct hr_cover_window *window, uint32_t region)
+int64_t hr_cover_base_share(const struct hr_cover *cover, const struct hr_cover_window *window, uint32_t region)
 {
-    int64_t now = cover->homes[region];
-    return window->epoch_done == cover->epoch ? now : hr_min(now, cover->homes_before[region]);
+    int64_t now = cover->base_shares[region];
+    return window->epoch_done == cover->epoch ? now : hr_min(now, cover->base_shares_before[region]);
 }
 
 /* All units of the window that are this region's: spent ones included. */
 static int64_t owned(const struct hr_cover *cover, const struct hr_cover_window *window)
 {
-    int64_t units = hr_cover_home(cover, window, cover->self) - window->lost;
+    int64_t units = hr_cover_base_share(cover, window, cover->self) - window->lost;
     for (uint32_t k = 0; k < cover->rule->count; k++) {
         const struct hr_cover_row *row = &window->rows[k];
         units += row->in + row->in_base - row->out - row->out_base;
@@ -46,8 +46,8 @@ int64_t hr_cover_rights(const struct hr_cover *cover, const struct hr_cover_wind
 /* What the region must keep so that its reserve can always be spent. Borrowed units are never a reserve. */
 int64_t hr_cover_keep(const struct hr_cover *cover, const struct hr_cover_window *window)
 {
-    int64_t home = hr_cover_home(cover, window, cover->self);
-    int64_t keep = hr_mul_div(home, cover->rule->reserve_permille, 1000);
+    int64_t base_share = hr_cover_base_share(cover, window, cover->self);
+    int64_t keep = hr_mul_div(base_share, cover->rule->reserve_permille, 1000);
     const struct hr_cover_when *when = &cover->when;
     if (!cover->rule->reserve_decays || when->length_ns <= 0) {
         return hr_max(0, keep - window->used);
@@ -55,12 +55,12 @@ int64_t hr_cover_keep(const struct hr_cover *cover, const struct hr_cover_window
     if (window->label != when->label) {
         return keep;
     }
-    return hr_min(hr_cover_reserve_of(cover->rule, home, when), hr_max(0, home - window->used));
+    return hr_min(hr_cover_reserve_of(cover->rule, base_share, when), hr_max(0, base_share - window->used));
 }
 
 bool hr_cover_is_down(const struct hr_cover *cover, const struct hr_cover_window *window)
 {
-    int64_t reserve = hr_mul_div(hr_cover_home(cover, window, cover->self), cover->rule->reserve_permille, 1000);
+    int64_t reserve = hr_mul_div(hr_cover_base_share(cover, window, cover->self), cover->rule->reserve_permille, 1000);
     int64_t unspent = hr_max(0, reserve - window->used);
     return hr_cover_rights(cover, window) >= hr_min(unspent, hr_cover_keep(cover, window));
 }
@@ -78,13 +78,13 @@ int64_t hr_cover_spare(const struct hr_cover *cover, const struct hr_cover_windo
 static void open_window(struct hr_cover *cover, int64_t label)
 {
     struct hr_cover_window *window = &cover->windows[hr_cover_place(label)];
-    *window = (struct hr_cover_window){.label = label, .life = cover->life, .epoch_done = cover->epoch_settled};
+    *window = (struct hr_cover_window){.label = label, .boot = cover->boot, .epoch_done = cover->epoch_settled};
     for (uint32_t k = 0; k < cover->rule->count; k++) {
         window->rows[k].demand = -1;
         window->rows[k].short_since = window->rows[k].told_at = HR_CAP_LONG_AGO;
     }
     if (label <= cover->forfeits_until) {
-        window->lost = hr_max(cover->homes[cover->self], cover->homes_before[cover->self]);
+        window->lost = hr_max(cover->base_shares[cover->self], cover->base_shares_before[cover->self]);
     }
     if (!cover->rule->has_log || !cover->rule->has_windows) {
         window->charged = INT64_MAX;
@@ -147,19 +147,19 @@ bool hr_cover_rule_spread(struct hr_cover_rule *rule)
     return rule->is_spread;
 }
 
-void hr_cover_homes_of(const struct hr_cover_rule *rule, uint64_t hash, int64_t *ret_homes)
+void hr_cover_base_shares_of(const struct hr_cover_rule *rule, uint64_t hash, int64_t *ret_base_shares)
 {
-    memset(ret_homes, 0, HR_REGIONS_MAX * sizeof ret_homes[0]);
+    memset(ret_base_shares, 0, HR_REGIONS_MAX * sizeof ret_base_shares[0]);
     if (rule->is_spread) {
-        hr_split_one_each(rule->count, rule->weights, rule->total, hash, ret_homes);
+        hr_split_one_each(rule->count, rule->weights, rule->total, hash, ret_base_shares);
     } else {
-        hr_split(rule->count, rule->weights, rule->total, hash, ret_homes);
+        hr_split(rule->count, rule->weights, rule->total, hash, ret_base_shares);
     }
 }
 
-int64_t hr_cover_reserve_of(const struct hr_cover_rule *rule, int64_t home, const struct hr_cover_when *when)
+int64_t hr_cover_reserve_of(const struct hr_cover_rule *rule, int64_t base_share, const struct hr_cover_when *when)
 {
-    int64_t reserve = hr_mul_div(home, rule->reserve_permille, 1000);
+    int64_t reserve = hr_mul_div(base_share, rule->reserve_permille, 1000);
     bool decays = rule->reserve_decays && when->length_ns > 0;
     return decays ? hr_mul_div(reserve, hr_max(0, when->length_ns - when->age_ns), when->length_ns) : reserve;
 }
@@ -173,7 +173,7 @@ void hr_cover_init(struct hr_cover *cover, const struct hr_cover_begin *begin, c
         .epoch_settled = begin->is_adopted ? begin->epoch : begin->epoch - 1,
         .self = begin->self,
         .hash = begin->hash,
-        .life = begin->life,
+        .boot = begin->boot,
         .forfeits_until = begin->forfeits_until,
         .escrow = begin->escrow,
         .when = begin->when,
@@ -184,8 +184,8 @@ void hr_cover_init(struct hr_cover *cover, const struct hr_cover_begin *begin, c
     for (uint32_t i = 0; i < HR_COVER_WINDOWS; i++) {
         cover->windows[i] = NO_WINDOW;
     }
-    hr_cover_homes_of(begin->rule, cover->hash, cover->homes);
-    hr_cover_homes_of(begin->before, cover->hash, cover->homes_before);
+    hr_cover_base_shares_of(begin->rule, cover->hash, cover->base_shares);
+    hr_cover_base_shares_of(begin->before, cover->hash, cover->base_shares_before);
     hr_cover_advance(cover, begin->when, context);
 }
 
@@ -196,18 +196,18 @@ void hr_cover_adopt(struct hr_cover *cover, const struct hr_cover_rule *rule, ui
     cover->before = cover->rule;
     cover->rule = rule;
     cover->epoch = epoch;
-    memcpy(cover->homes_before, cover->homes, sizeof cover->homes);
-    hr_cover_homes_of(rule, cover->hash, cover->homes);
+    memcpy(cover->base_shares_before, cover->base_shares, sizeof cover->base_shares);
+    hr_cover_base_shares_of(rule, cover->hash, cover->base_shares);
     hr_cover_expose(cover);
 }
 
-/* Letters are counted from 1 again, and nothing that was told before is known to have arrived. A row of which nothing
+/* Messages are counted from 1 again, and nothing that was told before is known to have arrived. A row of which nothing
  * was told is owed to nobody. */
 static void follow_link(struct hr_cover_row *row, const struct hr_cap_link *link)
 {
-    row->is_owed |= row->letter != 0;
-    row->lives = link->lives;
-    row->report = row->letter = 0;
+    row->is_owed |= row->message != 0;
+    row->boots = link->boots;
+    row->report = row->message = 0;
     row->has_arrived = false;
     row->told_at = HR_CAP_LONG_AGO;
 }
@@ -239,7 +239,7 @@ void hr_cover_advance(struct hr_cover *cover, struct hr_cover_when when, const s
         }
         for (uint32_t k = 0; k < cover->rule->count; k++) {
             struct hr_cover_row *row = &window->rows[k];
-            if (context->links[k] != NULL && row->lives != context->links[k]->lives) {
+            if (context->links[k] != NULL && row->boots != context->links[k]->boots) {
                 follow_link(row, context->links[k]);
             }
         }
@@ -248,16 +248,16 @@ void hr_cover_advance(struct hr_cover *cover, struct hr_cover_when when, const s
 }
 
 /* Rows of a new life begin at 0. What came from the former one stays, what went to it is gone. */
-static bool follow_life(struct hr_cover_row *row, uint64_t life)
+static bool follow_boot(struct hr_cover_row *row, uint64_t boot)
 {
-    if (life < row->life && !HR_IS_MUTANT(HR_MUTANT_OLD_LIFE)) {
+    if (boot < row->boot && !HR_IS_MUTANT(HR_MUTANT_OLD_BOOT)) {
         return false;
     }
-    if (life > row->life) {
+    if (boot > row->boot) {
         row->in_base += row->in;
         row->out_base += row->out;
         row->in = row->out = row->out_durable = row->out_writing = row->received = 0;
-        row->life = life;
+        row->boot = boot;
         row->report = 0;
         row->demand = -1;
     }
@@ -267,7 +267,7 @@ static bool follow_life(struct hr_cover_row *row, uint64_t life)
 /* Takes rows in, by the largest. True: units came. */
 static bool take_rows(struct hr_cover_window *window, struct hr_cover_row *row, const struct hr_cover_record *record)
 {
-    if (record->known_life != window->life && !HR_IS_MUTANT(HR_MUTANT_OLD_LIFE)) {
+    if (record->known_boot != window->boot && !HR_IS_MUTANT(HR_MUTANT_OLD_BOOT)) {
         return false; /* meant for a former life of mine */
     }
     int64_t before = row->in;
@@ -310,11 +310,11 @@ static void settle_epoch(struct hr_cover *cover)
 static bool is_in_range(const struct hr_cover *cover, const struct hr_cover_record *record)
 {
     int64_t most = (INT64_C(1) << 56);
-    return record->life != 0 && record->out <= most && record->received <= most && record->spare <= most &&
+    return record->boot != 0 && record->out <= most && record->received <= most && record->spare <= most &&
            record->spare >= -most && record->label != HR_COVER_NO_LABEL && cover->rule->total <= most;
 }
 
-bool hr_cover_receive(struct hr_cover *cover, uint32_t from, const struct hr_cover_record *record, uint32_t letter,
+bool hr_cover_receive(struct hr_cover *cover, uint32_t from, const struct hr_cover_record *record, uint32_t message,
                       const struct hr_cover_context *context)
 {
     struct hr_cover_window *window = is_in_range(cover, record) ? find_or_open(cover, record->label) : NULL;
@@ -322,19 +322,19 @@ bool hr_cover_receive(struct hr_cover *cover, uint32_t from, const struct hr_cov
         return false;
     }
     struct hr_cover_row *row = &window->rows[from];
-    if (!follow_life(row, record->life)) {
+    if (!follow_boot(row, record->boot)) {
         return false;
     }
     bool is_richer = take_rows(window, row, record);
     if (is_richer) {
         cover->back_off = 0;
     }
-    if (letter > row->report) {
-        row->report = letter;
+    if (message > row->report) {
+        row->report = message;
         row->spare = record->spare;
         row->demand = record->demand;
     }
-    row->is_owed |= record->asks || record->known_life != window->life;
+    row->is_owed |= record->asks || record->known_boot != window->boot;
     row->low = record->low > row->low ? record->low : row->low;
     if (record->is_down && record->low > cover->low_inside[from]) {
         cover->low_inside[from] = record->low;
@@ -354,11 +354,12 @@ bool hr_cover_estimate(struct hr_cover *cover)
     bool has_report = false;
     for (uint32_t k = 0; window != NULL && k < cover->rule->count; k++) {
         const struct hr_cover_row *row = &window->rows[k];
-        int64_t home = k == cover->self ? 0 : hr_cover_home(cover, window, k);
-        int64_t reserve = hr_cover_reserve_of(cover->rule, home, &cover->when);
-        int64_t rights = hr_max(0, home + row->out + row->out_base - row->in - row->in_base); /* if it spent nothing */
+        int64_t base_share = k == cover->self ? 0 : hr_cover_base_share(cover, window, k);
+        int64_t reserve = hr_cover_reserve_of(cover->rule, base_share, &cover->when);
+        int64_t rights =
+            hr_max(0, base_share + row->out + row->out_base - row->in - row->in_base); /* if it spent nothing */
         if (row->demand >= 0) { /* with nothing to spare, it has its reserve only if it gave all the rest to us */
-            reserve = row->spare < rights - home ? 0 : reserve; /* it has begun to spend what it borrowed */
+            reserve = row->spare < rights - base_share ? 0 : reserve; /* it has begun to spend what it borrowed */
             bool has_reserve = row->spare > 0 || rights <= reserve + 1;
             rights = has_reserve ? hr_max(0, row->spare + reserve) : 0;
             has_report = true;
@@ -374,12 +375,12 @@ bool hr_cover_estimate(struct hr_cover *cover)
 }
 
 static void take_snapshot(const struct hr_cover *cover, const struct hr_cover_window *window,
-                          struct hr_cover_snapshot *ret_image)
+                          struct hr_cover_snapshot *ret_snapshot)
 {
     bool has_estimate = cover->rule->has_windows && window->label == cover->escrow->label;
-    *ret_image = (struct hr_cover_snapshot){
+    *ret_snapshot = (struct hr_cover_snapshot){
         .label = window->label,
-        .life = window->life,
+        .boot = window->boot,
         .lost = window->lost,
         .charged = window->charged_wanted,
         .spent_elsewhere = has_estimate ? cover->escrow->elsewhere.spent : 0,
@@ -388,31 +389,33 @@ static void take_snapshot(const struct hr_cover *cover, const struct hr_cover_wi
     };
     for (uint32_t k = 0; k < cover->rule->count; k++) {
         const struct hr_cover_row *row = &window->rows[k];
-        ret_image->rows[k] = (struct hr_cover_snapshot_row){row->life, row->out, row->out_base, row->in_base, row->in};
+        ret_snapshot->rows[k] =
+            (struct hr_cover_snapshot_row){row->boot, row->out, row->out_base, row->in_base, row->in};
     }
 }
 
-bool hr_cover_export(struct hr_cover *cover, uint32_t place, struct hr_cover_snapshot *ret_image)
+bool hr_cover_export(struct hr_cover *cover, uint32_t place, struct hr_cover_snapshot *ret_snapshot)
 {
     const struct hr_cover_window *window = &cover->windows[place];
     if (window->label == HR_COVER_NO_LABEL) {
         return false;
     }
-    take_snapshot(cover, window, ret_image);
+    take_snapshot(cover, window, ret_snapshot);
     if (cover->rule->has_windows) { /* the last requests of a window that has ended are only known by its charge */
         bool is_current = window->label == cover->escrow->label;
-        ret_image->charged = is_current ? (int64_t)cover->escrow->used : hr_max(window->used, window->charged_wanted);
+        ret_snapshot->charged =
+            is_current ? (int64_t)cover->escrow->used : hr_max(window->used, window->charged_wanted);
     }
     return true;
 }
 
-bool hr_cover_next_write(struct hr_cover *cover, uint32_t place, struct hr_cover_snapshot *ret_image)
+bool hr_cover_next_write(struct hr_cover *cover, uint32_t place, struct hr_cover_snapshot *ret_snapshot)
 {
     struct hr_cover_window *window = &cover->windows[place];
     if (window->label == HR_COVER_NO_LABEL || !window->is_dirty || window->is_writing || !cover->rule->has_log) {
         return false;
     }
-    take_snapshot(cover, window, ret_image);
+    take_snapshot(cover, window, ret_snapshot);
     for (uint32_t k = 0; k < cover->rule->count; k++) {
         window->rows[k].out_writing = window->rows[k].out;
     }
@@ -442,30 +445,30 @@ void hr_cover_written(struct hr_cover *cover, uint32_t place, int64_t label, boo
     hr_cover_expose(cover);
 }
 
-void hr_cover_restore(struct hr_cover *cover, const struct hr_cover_snapshot *image,
+void hr_cover_restore(struct hr_cover *cover, const struct hr_cover_snapshot *snapshot,
                       const struct hr_cover_context *context)
 {
-    struct hr_cover_window *window = find_or_open(cover, image->label);
+    struct hr_cover_window *window = find_or_open(cover, snapshot->label);
     (void)context;
-    if (window == NULL || image->count > cover->rule->count) {
+    if (window == NULL || snapshot->count > cover->rule->count) {
         return;
     }
-    if (image->life != 0) {
-        window->life = image->life;
-        window->lost = image->lost;
+    if (snapshot->boot != 0) {
+        window->boot = snapshot->boot;
+        window->lost = snapshot->lost;
     }
-    window->is_dirty |= image->is_unsaved;
-    window->used = cover->rule->has_windows ? image->charged : window->used;
+    window->is_dirty |= snapshot->is_unsaved;
+    window->used = cover->rule->has_windows ? snapshot->charged : window->used;
     if (window->charged != INT64_MAX) {
-        window->charged = window->charged_wanted = image->charged;
+        window->charged = window->charged_wanted = snapshot->charged;
     }
-    for (uint32_t k = 0; k < image->count; k++) {
+    for (uint32_t k = 0; k < snapshot->count; k++) {
         struct hr_cover_row *row = &window->rows[k];
-        const struct hr_cover_snapshot_row *saved = &image->rows[k];
-        row->life = saved->life;
+        const struct hr_cover_snapshot_row *saved = &snapshot->rows[k];
+        row->boot = saved->boot;
         row->in = saved->in;
         row->out = saved->out;
-        row->out_durable = image->is_unsaved ? 0 : saved->out;
+        row->out_durable = snapshot->is_unsaved ? 0 : saved->out;
         row->out_base = saved->out_base;
         row->in_base = saved->in_base;
     }
@@ -495,8 +498,8 @@ struct hr_cover_state hr_cover_state(const struct hr_cover *cover)
     if (window->label != cover->when.label) {
         return state;
     }
-    state.home = hr_cover_home(cover, window, cover->self);
-    state.reserve = hr_mul_div(state.home, cover->rule->reserve_permille, 1000);
+    state.base_share = hr_cover_base_share(cover, window, cover->self);
+    state.reserve = hr_mul_div(state.base_share, cover->rule->reserve_permille, 1000);
     state.used = window->used;
     state.permission = hr_max(0, owned(cover, window));
     state.lost = window->lost;

@@ -20,7 +20,7 @@
 /* With fewer units left than this a region asks for more, whatever its demand. */
 static int64_t low_mark(const struct hr_cover *cover)
 {
-    return cover->when.length_ns >= LONG_WINDOW_NS ? cover->homes[cover->self] / 4 : 0;
+    return cover->when.length_ns >= LONG_WINDOW_NS ? cover->base_shares[cover->self] / 4 : 0;
 }
 
 static hr_ns horizon_ns(const struct hr_cover *cover)
@@ -233,8 +233,8 @@ static void fill(const struct hr_cover *cover, const struct hr_cover_window *win
     bool is_low = hr_cover_is_down(cover, window);
     *record = (struct hr_cover_record){
         .label = window->label,
-        .life = window->life,
-        .known_life = row->life,
+        .boot = window->boot,
+        .known_boot = row->boot,
         .spare = is_over ? 0 : hr_cover_spare(cover, window),
         .demand = is_over ? 0 : demand_of(cover),
         .out = row->out_durable,
@@ -242,7 +242,7 @@ static void fill(const struct hr_cover *cover, const struct hr_cover_window *win
         .epoch = cover->epoch,
         .low = is_low ? cover->epoch : cover->epoch - (cover->epoch > 0),
         .is_down = hr_cover_is_low(cover),
-        .asks = row->life == 0 || (row->demand < 0 && !is_over),
+        .asks = row->boot == 0 || (row->demand < 0 && !is_over),
     };
 }
 
@@ -256,7 +256,7 @@ static bool has_changed(const struct hr_cover *cover, const struct hr_cover_reco
                         const struct hr_cover_record *told)
 {
     bool rows = now->out != told->out || now->received != told->received || now->low != told->low ||
-                now->epoch != told->epoch || now->known_life != told->known_life;
+                now->epoch != told->epoch || now->known_boot != told->known_boot;
     int64_t slack = hr_mul_div(cover->rule->total, DEMAND_UNIT, 8 * (int64_t)cover->rule->count * 100);
     bool demand = distance(now->demand, told->demand) * 4 > told->demand + slack;
     int64_t spare_told = told->spare < 0 ? -told->spare : told->spare;
@@ -299,7 +299,7 @@ bool hr_cover_is_hot(const struct hr_cover *cover, const struct hr_cover_context
 }
 
 /* While there is any demand it is told now and then. */
-bool hr_cover_is_at_peace(const struct hr_cover *cover, const struct hr_cover_context *context)
+bool hr_cover_is_idle(const struct hr_cover *cover, const struct hr_cover_context *context)
 {
     if (demand_of(cover) > 0) {
         return false;
@@ -308,7 +308,7 @@ bool hr_cover_is_at_peace(const struct hr_cover *cover, const struct hr_cover_co
         const struct hr_cover_window *window = &cover->windows[i];
         for (uint32_t k = 0; window->label != HR_COVER_NO_LABEL && k < cover->rule->count; k++) {
             const struct hr_cover_row *row = &window->rows[k];
-            bool is_unanswered = row->is_owed || (row->letter != 0 && !row->has_arrived);
+            bool is_unanswered = row->is_owed || (row->message != 0 && !row->has_arrived);
             if (k != cover->self && context->links[k] != NULL && is_unanswered) {
                 return false;
             }
@@ -332,7 +332,7 @@ static bool is_of_interest(const struct hr_cover *cover, const struct hr_cover_w
            is_in_use(window, cover->rule->count);
 }
 
-bool hr_cover_tell(struct hr_cover *cover, uint32_t place, uint32_t to, uint32_t letter,
+bool hr_cover_tell(struct hr_cover *cover, uint32_t place, uint32_t to, uint32_t message,
                    const struct hr_cover_context *context, struct hr_cover_record *ret_record)
 {
     struct hr_cover_window *window = &cover->windows[place];
@@ -347,10 +347,10 @@ bool hr_cover_tell(struct hr_cover *cover, uint32_t place, uint32_t to, uint32_t
         return false;
     }
     hr_ns since = context->now - row->told_at;
-    row->has_arrived |= row->letter != 0 && hr_cap_link_has_arrived(context->links[to], row->letter);
-    bool is_new = row->letter == 0 ? is_of_interest(cover, window) : has_changed(cover, &record, &row->told);
+    row->has_arrived |= row->message != 0 && hr_cap_link_has_arrived(context->links[to], row->message);
+    bool is_new = row->message == 0 ? is_of_interest(cover, window) : has_changed(cover, &record, &row->told);
     bool is_lost =
-        row->letter != 0 && !row->has_arrived && since > hr_cap_link_retry(context->links[to], context->times);
+        row->message != 0 && !row->has_arrived && since > hr_cap_link_retry(context->links[to], context->times);
     bool is_old = record.demand > 0 && since > 30 * period_ns(cover, context->times);
     bool asks = cover->is_asking && window->label == cover->when.label;
     bool is_due = is_new && (since >= period_ns(cover, context->times) / 2 || record.out != row->told.out ||
@@ -359,7 +359,7 @@ bool hr_cover_tell(struct hr_cover *cover, uint32_t place, uint32_t to, uint32_t
         return false;
     }
     row->told = record;
-    row->letter = letter;
+    row->message = message;
     row->has_arrived = false;
     row->told_at = context->now;
     row->is_owed = false;

@@ -8,7 +8,7 @@
 struct hr_cover_window *hr_cover_window(struct hr_cover *cover, int64_t label);
 
 /* The home in force: while an epoch is being adopted, the smaller of both. */
-int64_t hr_cover_home(const struct hr_cover *cover, const struct hr_cover_window *window, uint32_t region);
+int64_t hr_cover_base_share(const struct hr_cover *cover, const struct hr_cover_window *window, uint32_t region);
 int64_t hr_cover_rights(const struct hr_cover *cover, const struct hr_cover_window *window);
 int64_t hr_cover_keep(const struct hr_cover *cover, const struct hr_cover_window *window);
 

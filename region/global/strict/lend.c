@@ -35,7 +35,7 @@ void hr_lend_rule_init(struct hr_lend_rule *rule, const struct hr_lend_numbers *
     rule->is_slow = hr_lend_fill_ns(rule) > HR_LEND_SLOW_NS;
     if (rule->is_pooled) {
         rule->reserve_permille = 0;
-        rule->mints_at_home = rule->depth >= SLOW_TOKENS * rule->token && hr_lend_fill_ns(rule) >= SLOW_NS;
+        rule->mints_at_base_share = rule->depth >= SLOW_TOKENS * rule->token && hr_lend_fill_ns(rule) >= SLOW_NS;
     }
 }
 
@@ -48,12 +48,12 @@ bool hr_lend_rule_spread(struct hr_lend_rule *rule)
 {
     int64_t members = hr_count_members(rule->count, rule->weights);
     rule->is_spread = rule->is_pooled && members > 1 && rule->depth / rule->token >= members;
-    rule->mints_at_home &= !rule->is_spread;
+    rule->mints_at_base_share &= !rule->is_spread;
     return rule->is_spread;
 }
 
 /* The region that is at home with everything: by the hash, in proportion to the weights. */
-static uint32_t pool_home(const struct hr_lend_rule *rule, uint64_t hash)
+static uint32_t pool_base_share(const struct hr_lend_rule *rule, uint64_t hash)
 {
     uint64_t sum = 0;
     for (uint32_t k = 0; k < rule->count; k++) {
@@ -67,59 +67,59 @@ static uint32_t pool_home(const struct hr_lend_rule *rule, uint64_t hash)
     return k;
 }
 
-void hr_lend_homes_of(const struct hr_lend_rule *rule, uint64_t hash, struct hr_lend_homes *ret_homes)
+void hr_lend_base_shares_of(const struct hr_lend_rule *rule, uint64_t hash, struct hr_lend_base_shares *ret_base_shares)
 {
-    *ret_homes = (struct hr_lend_homes){{0}, {0}};
+    *ret_base_shares = (struct hr_lend_base_shares){{0}, {0}};
     if (rule->is_spread) { /* the rate follows the tokens, so that all buckets fill in the same time */
-        hr_split_one_each(rule->count, rule->weights, rule->depth / rule->token, hash, ret_homes->depth);
-        hr_split(rule->count, ret_homes->depth, rule->rate, hash, ret_homes->rate);
+        hr_split_one_each(rule->count, rule->weights, rule->depth / rule->token, hash, ret_base_shares->depth);
+        hr_split(rule->count, ret_base_shares->depth, rule->rate, hash, ret_base_shares->rate);
         for (uint32_t k = 0; k < rule->count; k++) {
-            ret_homes->depth[k] *= rule->token;
+            ret_base_shares->depth[k] *= rule->token;
         }
         return;
     }
     if (rule->is_pooled) {
-        uint32_t home = pool_home(rule, hash);
-        ret_homes->rate[home] = rule->rate;
-        ret_homes->depth[home] = rule->depth;
+        uint32_t base_share = pool_base_share(rule, hash);
+        ret_base_shares->rate[base_share] = rule->rate;
+        ret_base_shares->depth[base_share] = rule->depth;
         return;
     }
-    hr_split(rule->count, rule->weights, rule->rate, hash, ret_homes->rate);
-    hr_split(rule->count, rule->weights, rule->depth, hash, ret_homes->depth);
+    hr_split(rule->count, rule->weights, rule->rate, hash, ret_base_shares->rate);
+    hr_split(rule->count, rule->weights, rule->depth, hash, ret_base_shares->depth);
 }
 
-int64_t hr_lend_home_rate(const struct hr_lend *lend, uint32_t region)
+int64_t hr_lend_base_rate(const struct hr_lend *lend, uint32_t region)
 {
-    int64_t now = lend->homes.rate[region];
+    int64_t now = lend->base_shares.rate[region];
     bool is_done = lend->epoch_done == lend->epoch || HR_IS_MUTANT(HR_MUTANT_EARLY_RAISE);
-    return is_done ? now : hr_min(now, lend->homes_before.rate[region]);
+    return is_done ? now : hr_min(now, lend->base_shares_before.rate[region]);
 }
 
-int64_t hr_lend_home_depth(const struct hr_lend *lend)
+int64_t hr_lend_base_depth(const struct hr_lend *lend)
 {
-    int64_t now = lend->homes.depth[lend->self];
+    int64_t now = lend->base_shares.depth[lend->self];
     bool is_done = lend->epoch_done == lend->epoch || HR_IS_MUTANT(HR_MUTANT_EARLY_RAISE);
-    return is_done ? now : hr_min(now, lend->homes_before.depth[lend->self]);
+    return is_done ? now : hr_min(now, lend->base_shares_before.depth[lend->self]);
 }
 
 int64_t hr_lend_reserve(const struct hr_lend *lend)
 {
-    return hr_mul_div(hr_lend_home_rate(lend, lend->self), lend->rule->reserve_permille, 1000);
+    return hr_mul_div(hr_lend_base_rate(lend, lend->self), lend->rule->reserve_permille, 1000);
 }
 
 /* Depth, and the tokens in it, that is never given away: a request's worth at least. */
-int64_t hr_lend_kept_of(const struct hr_lend_rule *rule, int64_t home)
+int64_t hr_lend_kept_of(const struct hr_lend_rule *rule, int64_t base_share)
 {
     if (rule->is_pooled) {
         return 0;
     }
-    int64_t kept = hr_max(hr_mul_div(home, rule->reserve_permille, 1000), rule->token);
-    return hr_min(home, hr_max(kept, hr_min(home / 2, 8 * rule->token)));
+    int64_t kept = hr_max(hr_mul_div(base_share, rule->reserve_permille, 1000), rule->token);
+    return hr_min(base_share, hr_max(kept, hr_min(base_share / 2, 8 * rule->token)));
 }
 
 int64_t hr_lend_kept(const struct hr_lend *lend)
 {
-    return hr_lend_kept_of(lend->rule, hr_lend_home_depth(lend));
+    return hr_lend_kept_of(lend->rule, hr_lend_base_depth(lend));
 }
 
 /* Depth that is not lent with rate, but stands for parcels until they have arrived: about a second of what overflows.
@@ -129,16 +129,16 @@ int64_t hr_lend_room(const struct hr_lend *lend, const struct hr_cap_times *time
     if (lend->rule->is_pooled) {
         return 0;
     }
-    int64_t home = hr_lend_home_rate(lend, lend->self);
-    int64_t flow = hr_max(hr_lend_reserve(lend), home / 5);
+    int64_t base_share = hr_lend_base_rate(lend, lend->self);
+    int64_t flow = hr_max(hr_lend_reserve(lend), base_share / 5);
     int64_t while_ns = hr_max(2 * times->tick, HR_NS_PER_S);
     int64_t surplus = hr_mul_div(flow, while_ns, (int64_t)lend->rule->scale.period_ns) + lend->rule->token;
-    return hr_max(0, hr_min(surplus, (hr_lend_home_depth(lend) - hr_lend_kept(lend)) / 2));
+    return hr_max(0, hr_min(surplus, (hr_lend_base_depth(lend) - hr_lend_kept(lend)) / 2));
 }
 
 int64_t hr_lend_on_its_way(const struct hr_lend_loan *loan)
 {
-    return (int64_t)(loan->grant.parcels - loan->grant.parcels_known);
+    return (int64_t)(loan->grant.transfers - loan->grant.transfers_known);
 }
 
 struct hr_price hr_lend_lent(const struct hr_lend *lend)
@@ -146,8 +146,8 @@ struct hr_price hr_lend_lent(const struct hr_lend *lend)
     struct hr_price lent = {0, 0};
     for (uint32_t k = 0; k < lend->rule->count; k++) {
         const struct hr_lend_loan *loan = &lend->loans[k];
-        lent.mint += loan->rate_top + loan->zombie_rate;
-        lent.cap += loan->depth_top + loan->zombie_depth;
+        lent.mint += loan->rate_top + loan->stale_rate;
+        lent.cap += loan->depth_top + loan->stale_depth;
         lent.cap += HR_IS_MUTANT(HR_MUTANT_NO_ROOM) ? 0 : hr_lend_on_its_way(loan);
     }
     return lent;
@@ -157,8 +157,8 @@ struct hr_price hr_lend_lent(const struct hr_lend *lend)
 static struct hr_price own_price(const struct hr_lend *lend)
 {
     struct hr_price lent = hr_lend_lent(lend);
-    int64_t mint = hr_lend_home_rate(lend, lend->self) - lent.mint;
-    int64_t cap = hr_lend_home_depth(lend) - lent.cap;
+    int64_t mint = hr_lend_base_rate(lend, lend->self) - lent.mint;
+    int64_t cap = hr_lend_base_depth(lend) - lent.cap;
     if (lend->quarantine_until != HR_CAP_LONG_AGO) {
         mint = hr_min(mint, hr_lend_reserve(lend));
         cap = hr_min(cap, hr_max(hr_lend_kept(lend), lend->quarantine_depth));
@@ -198,14 +198,14 @@ void hr_lend_init(struct hr_lend *lend, const struct hr_lend_begin *begin, const
         .quarantine_depth = begin->quarantine_depth,
         .grants_before = begin->grants_before,
     };
-    hr_lend_homes_of(begin->rule, begin->hash, &lend->homes);
-    hr_lend_homes_of(begin->before, begin->hash, &lend->homes_before);
+    hr_lend_base_shares_of(begin->rule, begin->hash, &lend->base_shares);
+    hr_lend_base_shares_of(begin->before, begin->hash, &lend->base_shares_before);
     for (uint32_t k = 0; k < begin->rule->count; k++) {
         struct hr_lend_loan *loan = &lend->loans[k];
-        loan->zombie_until = loan->large_since = loan->recalled_at = loan->changed_at = HR_CAP_LONG_AGO;
+        loan->stale_until = loan->large_since = loan->recalled_at = loan->changed_at = HR_CAP_LONG_AGO;
         lend->told[k].at = HR_CAP_LONG_AGO;
         if (context->links[k] != NULL) {
-            loan->lives = context->links[k]->lives;
+            loan->boots = context->links[k]->boots;
             loan->session = context->links[k]->session;
         }
     }
@@ -216,10 +216,10 @@ void hr_lend_adopt(struct hr_lend *lend, const struct hr_lend_rule *rule, uint32
                    const struct hr_lend_context *context)
 {
     lend->before = lend->rule;
-    lend->homes_before = lend->homes;
+    lend->base_shares_before = lend->base_shares;
     lend->rule = rule;
     lend->epoch = epoch;
-    hr_lend_homes_of(rule, hash, &lend->homes);
+    hr_lend_base_shares_of(rule, hash, &lend->base_shares);
     hr_lend_advance(lend, context);
     hr_lend_reprice(lend, context);
 }
@@ -228,10 +228,10 @@ void hr_lend_adopt(struct hr_lend *lend, const struct hr_lend_rule *rule, uint32
  */
 static void end_loan(struct hr_lend_loan *loan, const struct hr_cap_link *link, hr_ns now)
 {
-    if (link->zombie_until >= now && !HR_IS_MUTANT(HR_MUTANT_NO_ZOMBIE)) {
-        loan->zombie_rate += loan->rate_top;
-        loan->zombie_depth += loan->depth_top + hr_lend_on_its_way(loan);
-        loan->zombie_until = hr_max(loan->zombie_until, link->zombie_until);
+    if (link->stale_until >= now && !HR_IS_MUTANT(HR_MUTANT_NO_STALE)) {
+        loan->stale_rate += loan->rate_top;
+        loan->stale_depth += loan->depth_top + hr_lend_on_its_way(loan);
+        loan->stale_until = hr_max(loan->stale_until, link->stale_until);
     }
     loan->session = link->session;
     loan->grant = (struct hr_lend_grant){0};
@@ -240,9 +240,9 @@ static void end_loan(struct hr_lend_loan *loan, const struct hr_cap_link *link, 
 }
 
 /* The peer lives anew: it holds nothing, and knows nothing. */
-static void meet_new_life(struct hr_lend *lend, uint32_t k, const struct hr_cap_link *link)
+static void meet_new_boot(struct hr_lend *lend, uint32_t k, const struct hr_cap_link *link)
 {
-    lend->loans[k].lives = link->lives;
+    lend->loans[k].boots = link->boots;
     lend->debts[k] = (struct hr_lend_debt){0};
     lend->told[k] = (struct hr_lend_told){.at = HR_CAP_LONG_AGO};
 }
@@ -250,7 +250,7 @@ static void meet_new_life(struct hr_lend *lend, uint32_t k, const struct hr_cap_
 void hr_lend_switch(struct hr_lend *lend, uint32_t k, const struct hr_cap_link *to, hr_ns now)
 {
     end_loan(&lend->loans[k], to, now);
-    meet_new_life(lend, k, to);
+    meet_new_boot(lend, k, to);
 }
 
 /* Follows what has become of the link. */
@@ -261,12 +261,12 @@ static void follow(struct hr_lend *lend, uint32_t k, const struct hr_cap_link *l
     if (link->session != loan->session) {
         end_loan(loan, link, now);
     }
-    if (link->lives != loan->lives) {
-        meet_new_life(lend, k, link);
+    if (link->boots != loan->boots) {
+        meet_new_boot(lend, k, link);
     }
-    if (loan->zombie_until != HR_CAP_LONG_AGO && now > loan->zombie_until) {
-        loan->zombie_rate = loan->zombie_depth = 0;
-        loan->zombie_until = HR_CAP_LONG_AGO;
+    if (loan->stale_until != HR_CAP_LONG_AGO && now > loan->stale_until) {
+        loan->stale_rate = loan->stale_depth = 0;
+        loan->stale_until = HR_CAP_LONG_AGO;
     }
     if (debt->session != link->peer_session) {
         *debt = (struct hr_lend_debt){
@@ -314,7 +314,7 @@ static void accept_silently(const struct hr_lend_debt *debt, const struct hr_len
         .number = debt->number,
         .rate = debt->rate,
         .depth = debt->depth,
-        .parcels = known->session == debt->session ? known->parcels : debt->parcels,
+        .transfers = known->session == debt->session ? known->transfers : debt->transfers,
     };
 }
 
@@ -335,19 +335,19 @@ static void accept_grant(struct hr_lend *lend, uint32_t from, const struct hr_le
         hr_share_add(lend->share, HR_IS_MUTANT(HR_MUTANT_FULL_DEPTH) && deeper > 0 ? deeper : 0);
     }
     /* One side has forgotten an earlier state of this counter: parcels are counted from what the lender knows. */
-    if (!debt->has_parcels || (is_newer && (int64_t)(grant->parcels - debt->parcels) < 0)) {
-        debt->has_parcels = true;
-        debt->parcels = grant->parcels_known;
+    if (!debt->has_transfers || (is_newer && (int64_t)(grant->transfers - debt->transfers) < 0)) {
+        debt->has_transfers = true;
+        debt->transfers = grant->transfers_known;
     }
     if (is_newer) {
         accept_silently(debt, grant, &lend->told[from].record.answer);
     }
-    int64_t parcel = (int64_t)(grant->parcels - debt->parcels);
-    if (parcel > 0) {
-        hr_share_add(lend->share, parcel);
-        debt->parcels = grant->parcels;
-    } else if (HR_IS_MUTANT(HR_MUTANT_PARCEL_TWICE)) {
-        hr_share_add(lend->share, (int64_t)(grant->parcels / 10));
+    int64_t transfer = (int64_t)(grant->transfers - debt->transfers);
+    if (transfer > 0) {
+        hr_share_add(lend->share, transfer);
+        debt->transfers = grant->transfers;
+    } else if (HR_IS_MUTANT(HR_MUTANT_TRANSFER_TWICE)) {
+        hr_share_add(lend->share, (int64_t)(grant->transfers / 10));
     }
 }
 
@@ -356,9 +356,9 @@ static void accept_answer(struct hr_lend *lend, struct hr_lend_loan *loan, const
                           const struct hr_lend_context *context)
 {
     struct hr_lend_grant *grant = &loan->grant;
-    int64_t credited = (int64_t)(answer->parcels - grant->parcels_known);
+    int64_t credited = (int64_t)(answer->transfers - grant->transfers_known);
     if (credited > 0 && credited <= hr_lend_on_its_way(loan)) {
-        grant->parcels_known = answer->parcels;
+        grant->transfers_known = answer->transfers;
     }
     if (answer->number == grant->number && grant->number != 0) {
         loan->rate_top = hr_min(loan->rate_top, answer->rate);
@@ -393,7 +393,7 @@ static void end_quarantine(struct hr_lend *lend, uint32_t from, const struct hr_
     hr_lend_reprice(lend, context);
 }
 
-bool hr_lend_receive(struct hr_lend *lend, uint32_t from, const struct hr_lend_record *record, uint32_t letter,
+bool hr_lend_receive(struct hr_lend *lend, uint32_t from, const struct hr_lend_record *record, uint32_t message,
                      uint32_t session, const struct hr_lend_context *context)
 {
     struct hr_lend_debt *debt = &lend->debts[from];
@@ -402,9 +402,9 @@ bool hr_lend_receive(struct hr_lend *lend, uint32_t from, const struct hr_lend_r
     if (!is_in_range(lend, record)) {
         return false;
     }
-    bool is_news = letter > debt->report;
+    bool is_news = message > debt->report;
     if (is_news) {
-        debt->report = letter;
+        debt->report = message;
         debt->demand = record->demand;
         debt->is_full = record->is_full;
     }
@@ -428,13 +428,13 @@ void hr_lend_tell_again(struct hr_lend *lend, uint32_t to)
 static int64_t level_at(const struct hr_lend *lend, uint32_t k, int64_t depth, int64_t kept)
 {
     const struct hr_lend_debt *debt = &lend->debts[k];
-    if (debt->report == 0 || (debt->is_full && debt->parcels == 0)) {
+    if (debt->report == 0 || (debt->is_full && debt->transfers == 0)) {
         return depth;
     }
-    if (debt->demand >= lend->homes.rate[k]) {
+    if (debt->demand >= lend->base_shares.rate[k]) {
         return 0;
     }
-    bool has_lent = debt->number != 0 || debt->parcels != 0;
+    bool has_lent = debt->number != 0 || debt->transfers != 0;
     return has_lent || lend->rule->is_pooled ? hr_min(depth, kept) : depth / 2;
 }
 
@@ -445,8 +445,9 @@ void hr_lend_estimate(const struct hr_lend *lend)
     bool has_report = false;
     for (uint32_t k = 0; k < lend->rule->count; k++) {
         if (k != lend->self) {
-            int64_t depth = hr_max(0, lend->homes.depth[k] - lend->debts[k].depth + lend->loans[k].depth_top);
-            int64_t kept = hr_lend_kept_of(lend->rule, lend->homes.depth[k]), level = level_at(lend, k, depth, kept);
+            int64_t depth = hr_max(0, lend->base_shares.depth[k] - lend->debts[k].depth + lend->loans[k].depth_top);
+            int64_t kept = hr_lend_kept_of(lend->rule, lend->base_shares.depth[k]),
+                    level = level_at(lend, k, depth, kept);
             spent += depth - level;
             all_kept += hr_min(level, kept);
             has_report |= lend->debts[k].report != 0;
@@ -461,8 +462,8 @@ bool hr_lend_is_low(const struct hr_lend *lend)
 {
     struct hr_price lent = hr_lend_lent(lend);
     return lend->quarantine_until == HR_CAP_LONG_AGO &&
-           lent.mint <= hr_lend_home_rate(lend, lend->self) - hr_lend_reserve(lend) &&
-           lent.cap <= hr_lend_home_depth(lend) - hr_lend_kept(lend);
+           lent.mint <= hr_lend_base_rate(lend, lend->self) - hr_lend_reserve(lend) &&
+           lent.cap <= hr_lend_base_depth(lend) - hr_lend_kept(lend);
 }
 
 bool hr_lend_has_loan(const struct hr_lend *lend, uint32_t to)
@@ -482,8 +483,8 @@ struct hr_lend_state hr_lend_state(const struct hr_lend *lend)
 {
     struct hr_price lent = hr_lend_lent(lend);
     struct hr_lend_state state = {
-        .home_rate = hr_lend_home_rate(lend, lend->self),
-        .home_depth = hr_lend_home_depth(lend),
+        .base_rate = hr_lend_base_rate(lend, lend->self),
+        .base_depth = hr_lend_base_depth(lend),
         .reserve_rate = hr_lend_reserve(lend),
         .reserve_depth = hr_lend_kept(lend),
         .lent_rate = lent.mint,

@@ -40,13 +40,13 @@ struct hr_lend_rule {
     uint32_t count;                  /* regions */
     int64_t weights[HR_REGIONS_MAX]; /* 0: not a member in this epoch */
     bool is_pooled;
-    bool mints_at_home; /* pooled, and slow: the rate stays at home, and tokens are lent one by one */
-    bool is_spread;     /* pooled, and each region is home to a token at least */
-    bool is_slow;       /* an empty bucket takes longer than HR_LEND_SLOW_NS to fill */
+    bool mints_at_base_share; /* pooled, and slow: the rate stays at home, and tokens are lent one by one */
+    bool is_spread;           /* pooled, and each region is home to a token at least */
+    bool is_slow;             /* an empty bucket takes longer than HR_LEND_SLOW_NS to fill */
 };
 
 /* The parts of one counter under a rule. */
-struct hr_lend_homes {
+struct hr_lend_base_shares {
     int64_t rate[HR_REGIONS_MAX], depth[HR_REGIONS_MAX];
 };
 
@@ -54,16 +54,16 @@ struct hr_lend_homes {
 struct hr_lend_grant { /* the sender lends */
     uint32_t number;   /* of the grant; 0: none yet */
     int64_t rate, depth;
-    int64_t tokens;         /* that stood in the depth: credited once for each number */
-    uint64_t parcels;       /* tokens given in this session, all in all (modulo 2^64) */
-    uint64_t parcels_known; /* ... that the receiver is known to have */
-    bool wants_answer;      /* more may be in use there than is granted. A raise needs none: it has arrived or not */
+    int64_t tokens;           /* that stood in the depth: credited once for each number */
+    uint64_t transfers;       /* tokens given in this session, all in all (modulo 2^64) */
+    uint64_t transfers_known; /* ... that the receiver is known to have */
+    bool wants_answer;        /* more may be in use there than is granted. A raise needs none: it has arrived or not */
 };
 struct hr_lend_answer {       /* the sender borrows */
     uint32_t session, number; /* what it answers */
     int64_t rate, depth;      /* in use: at most what was granted */
     int64_t tokens;           /* that came back with returned depth, under this number */
-    uint64_t parcels;         /* credited so far */
+    uint64_t transfers;       /* credited so far */
 };
 struct hr_lend_record {
     int64_t demand;
@@ -76,12 +76,12 @@ struct hr_lend_record {
 
 /* What is lent to one region. */
 struct hr_lend_loan {
-    uint32_t lives, session;
-    struct hr_lend_grant grant;        /* as last granted */
-    int64_t rate_top, depth_top;       /* the most that may be in force there */
-    int64_t returned;                  /* tokens that came back under the number of the grant */
-    int64_t zombie_rate, zombie_depth; /* what its dead lives may be using */
-    hr_ns zombie_until;
+    uint32_t boots, session;
+    struct hr_lend_grant grant;      /* as last granted */
+    int64_t rate_top, depth_top;     /* the most that may be in force there */
+    int64_t returned;                /* tokens that came back under the number of the grant */
+    int64_t stale_rate, stale_depth; /* what its dead lives may be using */
+    hr_ns stale_until;
     hr_ns large_since, recalled_at, changed_at; /* HR_CAP_LONG_AGO: not */
 };
 
@@ -90,17 +90,17 @@ struct hr_lend_debt {
     uint32_t session, number;
     int64_t rate, depth;
     int64_t returned;
-    uint64_t parcels;
-    bool has_parcels; /* the count has been taken up */
+    uint64_t transfers;
+    bool has_transfers; /* the count has been taken up */
     int64_t demand;
     bool is_full;
-    uint32_t report; /* number of the letter they came in */
+    uint32_t report; /* number of the message they came in */
 };
 
 /* What the region was told last. */
 struct hr_lend_told {
     struct hr_lend_record record;
-    uint32_t letter;  /* its number; 0: nothing was told to this life */
+    uint32_t message; /* its number; 0: nothing was told to this life */
     bool has_arrived; /* it has: links forget that after a while */
     bool is_repeated;
     bool owes_grant, owes_answer; /* it carried them, and before it has arrived the next one does */
@@ -114,7 +114,7 @@ struct hr_lend {
     uint32_t epoch, epoch_done;
     uint32_t self;
     struct hr_share *share;
-    struct hr_lend_homes homes_before, homes;
+    struct hr_lend_base_shares base_shares_before, base_shares;
     int64_t demand;
     hr_ns demand_at;
     hr_ns needs_depth_until;  /* a request cost more than the whole bucket holds */
@@ -154,10 +154,11 @@ bool hr_lend_rule_spread(struct hr_lend_rule *rule);
 hr_ns hr_lend_fill_ns(const struct hr_lend_rule *rule);
 
 /* The depth that a region with this home never lends. */
-int64_t hr_lend_kept_of(const struct hr_lend_rule *rule, int64_t home);
+int64_t hr_lend_kept_of(const struct hr_lend_rule *rule, int64_t base_share);
 
 /* A counter's parts under a rule: the odd units go round by its hash. */
-void hr_lend_homes_of(const struct hr_lend_rule *rule, uint64_t hash, struct hr_lend_homes *ret_homes);
+void hr_lend_base_shares_of(const struct hr_lend_rule *rule, uint64_t hash,
+                            struct hr_lend_base_shares *ret_base_shares);
 
 struct hr_lend_begin {
     const struct hr_lend_rule *before, *rule; /* of the epoch before, and of this one */
@@ -183,9 +184,9 @@ void hr_lend_advance(struct hr_lend *lend, const struct hr_lend_context *context
  * (advance); `to` is the link to the new one. */
 void hr_lend_switch(struct hr_lend *lend, uint32_t k, const struct hr_cap_link *to, hr_ns now);
 
-/* Takes in the record that came in a letter of that number and lending session. True: the caller should move and send
+/* Takes in the record that came in a message of that number and lending session. True: the caller should move and send
  * soon. A record whose numbers are out of this counter's range is ignored. */
-bool hr_lend_receive(struct hr_lend *lend, uint32_t from, const struct hr_lend_record *record, uint32_t letter,
+bool hr_lend_receive(struct hr_lend *lend, uint32_t from, const struct hr_lend_record *record, uint32_t message,
                      uint32_t session, const struct hr_lend_context *context);
 
 /* Decides what should move, and moves it as far as this region alone may: grants, recalls, returns, parcels. */
@@ -194,15 +195,15 @@ void hr_lend_move(struct hr_lend *lend, const struct hr_lend_context *context);
 /* The region does not know what it was told last: it is to be told all again. */
 void hr_lend_tell_again(struct hr_lend *lend, uint32_t to);
 
-/* Is there something to tell the region? Then the record to send in the letter of that number. */
-bool hr_lend_tell(struct hr_lend *lend, uint32_t to, uint32_t letter, const struct hr_lend_context *context,
+/* Is there something to tell the region? Then the record to send in the message of that number. */
+bool hr_lend_tell(struct hr_lend *lend, uint32_t to, uint32_t message, const struct hr_lend_context *context,
                   struct hr_lend_record *ret_record);
 
 /* Does anything go on with this counter between regions? If not it may be forgotten: the share alone does. */
 bool hr_lend_is_hot(const struct hr_lend *lend, const struct hr_lend_context *context);
 
 /* Of one that is not hot: is there nothing to tell, and has all arrived that was told? */
-bool hr_lend_is_at_peace(const struct hr_lend *lend, const struct hr_lend_context *context);
+bool hr_lend_is_idle(const struct hr_lend *lend, const struct hr_lend_context *context);
 
 /* Estimates from their reports what the other regions have spent and will keep, into the share. */
 void hr_lend_estimate(const struct hr_lend *lend);
@@ -216,7 +217,7 @@ bool hr_lend_is_stuck(const struct hr_lend *lend, uint32_t to, const struct hr_l
 
 /* Numbers for people, and for the tester. */
 struct hr_lend_state {
-    int64_t home_rate, home_depth, reserve_rate, reserve_depth;
+    int64_t base_rate, base_depth, reserve_rate, reserve_depth;
     int64_t lent_rate, lent_depth; /* that may be in force elsewhere; depth with parcels on their way */
     int64_t borrowed_rate, borrowed_depth;
     bool is_quarantined;

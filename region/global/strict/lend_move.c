@@ -77,7 +77,7 @@ static void look_at_demand(struct hr_lend *lend, hr_ns now)
     if (now < lend->needs_depth_until) {
         lend->demand = lend->rule->rate;
     } else if (is_full) {
-        lend->demand = hr_min(lend->demand, hr_max(share->price.mint, hr_lend_home_rate(lend, lend->self)));
+        lend->demand = hr_min(lend->demand, hr_max(share->price.mint, hr_lend_base_rate(lend, lend->self)));
     }
 }
 
@@ -97,7 +97,7 @@ static void view_of(const struct hr_lend *lend, const struct hr_lend_context *co
     for (uint32_t k = 0; k < lend->rule->count; k++) {
         ret_view->weights[k] = lend->rule->weights[k];
         if (k == lend->self || is_in_reach(lend, k, context)) {
-            ret_view->homes[k] = hr_lend_home_rate(lend, k);
+            ret_view->base_shares[k] = hr_lend_base_rate(lend, k);
             ret_view->demands[k] = k == lend->self ? lend->demand : lend->debts[k].demand;
         }
     }
@@ -106,8 +106,8 @@ static void view_of(const struct hr_lend *lend, const struct hr_lend_context *co
 /* Depth goes with rate: of what may be lent of the one, the same part as of the other. */
 static void wish_depth(const struct hr_lend *lend, const struct hr_cap_times *times, struct hr_lend_wish *wish)
 {
-    int64_t rate_max = hr_lend_home_rate(lend, lend->self) - hr_lend_reserve(lend), sum = 0;
-    int64_t depth_max = hr_lend_home_depth(lend) - hr_lend_kept(lend) - hr_lend_room(lend, times);
+    int64_t rate_max = hr_lend_base_rate(lend, lend->self) - hr_lend_reserve(lend), sum = 0;
+    int64_t depth_max = hr_lend_base_depth(lend) - hr_lend_kept(lend) - hr_lend_room(lend, times);
     for (uint32_t k = 0; k < lend->rule->count; k++) {
         sum += wish->rate[k];
     }
@@ -143,19 +143,20 @@ static bool is_settled(const struct hr_lend *lend, const struct hr_lend_loan *lo
 
 static int64_t large_change(const struct hr_lend *lend)
 {
-    int64_t home = hr_lend_home_rate(lend, lend->self);
-    return hr_max(home / 16, hr_min(hr_lend_noise(lend, lend->demand), home / 4));
+    int64_t base_share = hr_lend_base_rate(lend, lend->self);
+    return hr_max(base_share / 16, hr_min(hr_lend_noise(lend, lend->demand), base_share / 4));
 }
 
 static bool is_too_large(const struct hr_lend *lend, const struct hr_lend_loan *loan, int64_t want, int64_t want_depth,
                          hr_ns now)
 {
-    int64_t home = hr_lend_home_rate(lend, lend->self), rate = loan->grant.rate;
+    int64_t base_share = hr_lend_base_rate(lend, lend->self), rate = loan->grant.rate;
     if (lend->rule->is_pooled) {
-        bool is_uneven = is_settled(lend, loan, now) && want + home / 16 < rate;
+        bool is_uneven = is_settled(lend, loan, now) && want + base_share / 16 < rate;
         return want_depth < loan->grant.depth || (want == 0 && rate > 0) || is_uneven;
     }
-    int64_t band = is_settled(lend, loan, now) ? hr_max(home / 50, rate / 32) : hr_max(large_change(lend), rate / 16);
+    int64_t band =
+        is_settled(lend, loan, now) ? hr_max(base_share / 50, rate / 32) : hr_max(large_change(lend), rate / 16);
     return want + band < rate || (want == 0 && rate > 0);
 }
 
@@ -212,7 +213,7 @@ static void raise_one(struct hr_lend *lend, uint32_t k, int64_t rate_more, int64
     int64_t rate = rate_more > 0 ? loan->rate_top + rate_more : loan->grant.rate;
     int64_t depth = depth_more > 0 ? loan->depth_top + depth_more : loan->grant.depth;
     int64_t slice = hr_max(0, depth - loan->depth_top);
-    int64_t tokens = lend->rule->mints_at_home ? hr_min(slice, lend->share->level) : tokens_in(lend, slice);
+    int64_t tokens = lend->rule->mints_at_base_share ? hr_min(slice, lend->share->level) : tokens_in(lend, slice);
     lend->share->level -= tokens; /* out of here before it is told */
     loan->grant.rate = rate;
     loan->grant.depth = depth;
@@ -228,20 +229,21 @@ static void raise_one(struct hr_lend *lend, uint32_t k, int64_t rate_more, int64
 static bool is_worth_raising(const struct hr_lend *lend, const struct hr_lend_loan *loan, int64_t rate_more,
                              int64_t depth_more, hr_ns now)
 {
-    int64_t home = hr_lend_home_rate(lend, lend->self);
+    int64_t base_share = hr_lend_base_rate(lend, lend->self);
     if (lend->rule->is_pooled) {
-        return depth_more >= lend->rule->token || (loan->depth_top > 0 && rate_more > home / 16);
+        return depth_more >= lend->rule->token || (loan->depth_top > 0 && rate_more > base_share / 16);
     }
     int64_t rate = loan->rate_top + rate_more;
-    return rate_more > 0 && rate > loan->grant.rate + (is_settled(lend, loan, now) ? home / 100 : large_change(lend));
+    return rate_more > 0 &&
+           rate > loan->grant.rate + (is_settled(lend, loan, now) ? base_share / 100 : large_change(lend));
 }
 
 /* Lends more: only out of what nobody may be using. */
 static void raise(struct hr_lend *lend, const struct hr_lend_wish *wish, const struct hr_lend_context *context)
 {
     struct hr_price lent = hr_lend_lent(lend);
-    int64_t rate_room = hr_lend_home_rate(lend, lend->self) - hr_lend_reserve(lend) - lent.mint;
-    int64_t depth_room = hr_lend_home_depth(lend) - hr_lend_kept(lend) - lent.cap;
+    int64_t rate_room = hr_lend_base_rate(lend, lend->self) - hr_lend_reserve(lend) - lent.mint;
+    int64_t depth_room = hr_lend_base_depth(lend) - hr_lend_kept(lend) - lent.cap;
     int64_t all_rate = 0, all_depth = 0;
     depth_room -= hr_max(0, hr_lend_room(lend, context->times));
     for (uint32_t k = 0; k < lend->rule->count; k++) {
@@ -267,7 +269,7 @@ static void raise(struct hr_lend *lend, const struct hr_lend_wish *wish, const s
 
 /* What stands above the kept tokens of a region that is not short would overflow. It goes to those who are short; the
  * room that it takes stays taken until they have it. */
-static void give_parcels(struct hr_lend *lend, const struct hr_lend_wish *wish, const struct hr_lend_context *context)
+static void give_transfers(struct hr_lend *lend, const struct hr_lend_wish *wish, const struct hr_lend_context *context)
 {
     struct hr_share *share = lend->share;
     int64_t kept = hr_lend_kept(lend), room = hr_lend_room(lend, context->times), on_its_way = 0, short_of = 0;
@@ -275,7 +277,7 @@ static void give_parcels(struct hr_lend *lend, const struct hr_lend_wish *wish, 
         on_its_way += hr_lend_on_its_way(&lend->loans[k]);
         short_of += is_in_reach(lend, k, context) ? wish->shortage[k] : 0;
     }
-    int64_t depth_left = hr_lend_home_depth(lend) - kept - hr_lend_lent(lend).cap;
+    int64_t depth_left = hr_lend_base_depth(lend) - kept - hr_lend_lent(lend).cap;
     int64_t give = hr_min(hr_min(share->level - kept, room - on_its_way), depth_left);
     bool is_worth_it = give > 0 && give >= hr_max(room / 3, hr_min(room, lend->rule->token));
     if (short_of <= 0 || lend->demand >= share->price.mint || !is_worth_it) {
@@ -283,9 +285,9 @@ static void give_parcels(struct hr_lend *lend, const struct hr_lend_wish *wish, 
     }
     for (uint32_t k = 0; k < lend->rule->count; k++) {
         if (is_in_reach(lend, k, context)) {
-            int64_t parcel = round_down(lend, hr_mul_div(give, wish->shortage[k], short_of));
-            share->level -= parcel;
-            lend->loans[k].grant.parcels += (uint64_t)parcel;
+            int64_t transfer = round_down(lend, hr_mul_div(give, wish->shortage[k], short_of));
+            share->level -= transfer;
+            lend->loans[k].grant.transfers += (uint64_t)transfer;
         }
     }
     hr_lend_reprice(lend, context);
@@ -304,7 +306,7 @@ static struct hr_price keep_part(const struct hr_lend *lend, const struct hr_len
 /* Tokens that go back with a slice; where only whole tokens are of use, what has no room in the slots that stay. */
 static int64_t tokens_back(const struct hr_lend *lend, int64_t slice)
 {
-    if (lend->rule->mints_at_home || lend->rule->is_spread) {
+    if (lend->rule->mints_at_base_share || lend->rule->is_spread) {
         return hr_min(slice, hr_max(0, lend->share->level - (lend->share->price.cap - slice)));
     }
     return tokens_in(lend, slice);
@@ -341,7 +343,7 @@ void hr_lend_move(struct hr_lend *lend, const struct hr_lend_context *context)
         lower(lend, &wish, context);
         hr_lend_reprice(lend, context);
         raise(lend, &wish, context);
-        give_parcels(lend, &wish, context);
+        give_transfers(lend, &wish, context);
     }
     give_back(lend, &wish, context);
 }
@@ -349,8 +351,8 @@ void hr_lend_move(struct hr_lend *lend, const struct hr_lend_context *context)
 /* A demand above this nears the region's home. */
 static int64_t warmth(const struct hr_lend *lend, uint32_t k)
 {
-    int64_t home = lend->homes.rate[k];
-    return home - home / 10 + lend->rule->rate / 256;
+    int64_t base_share = lend->base_shares.rate[k];
+    return base_share - base_share / 10 + lend->rule->rate / 256;
 }
 
 /* Somebody's demand nears its home, or something is lent or borrowed. */
@@ -363,7 +365,7 @@ bool hr_lend_is_hot(const struct hr_lend *lend, const struct hr_lend_context *co
         int64_t demand = k == lend->self ? lend->demand : lend->debts[k].demand;
         bool is_reported = k == lend->self || is_in_reach(lend, k, context);
         if ((is_reported && demand > warmth(lend, k)) || lend->debts[k].rate > 0 || lend->debts[k].depth > 0 ||
-            lend->loans[k].zombie_rate > 0 || hr_lend_has_loan(lend, k)) {
+            lend->loans[k].stale_rate > 0 || hr_lend_has_loan(lend, k)) {
             return true;
         }
     }
@@ -378,10 +380,10 @@ static void fill(const struct hr_lend *lend, uint32_t to, struct hr_lend_record 
         .demand = round_down(lend, lend->demand),
         .is_full = hr_lend_is_full(lend),
         .asks = lend->quarantine_until != HR_CAP_LONG_AGO && (lend->heard >> to & 1) == 0,
-        .has_grant = loan->grant.number != 0 || loan->grant.parcels != 0,
-        .has_answer = debt->number != 0 || debt->parcels != 0,
+        .has_grant = loan->grant.number != 0 || loan->grant.transfers != 0,
+        .has_answer = debt->number != 0 || debt->transfers != 0,
         .grant = loan->grant,
-        .answer = {debt->session, debt->number, debt->rate, debt->depth, debt->returned, debt->parcels},
+        .answer = {debt->session, debt->number, debt->rate, debt->depth, debt->returned, debt->transfers},
     };
     record->grant.wants_answer = loan->rate_top > loan->grant.rate || loan->depth_top > loan->grant.depth;
     if (!record->has_grant) {
@@ -399,7 +401,7 @@ static bool has_new_grant(const struct hr_lend_told *told, const struct hr_lend_
     if (told->session != session) {
         return record->has_grant;
     }
-    return grant->number != old->number || grant->parcels != old->parcels;
+    return grant->number != old->number || grant->transfers != old->transfers;
 }
 
 static bool has_new_answer(const struct hr_lend_told *told, const struct hr_lend_record *record)
@@ -409,11 +411,11 @@ static bool has_new_answer(const struct hr_lend_told *told, const struct hr_lend
         return record->has_answer;
     }
     return answer->number != old->number || answer->rate != old->rate || answer->depth != old->depth ||
-           answer->parcels != old->parcels;
+           answer->transfers != old->transfers;
 }
 
 /* Others take a counter for hot until they are told that its demand is gone. */
-bool hr_lend_is_at_peace(const struct hr_lend *lend, const struct hr_lend_context *context)
+bool hr_lend_is_idle(const struct hr_lend *lend, const struct hr_lend_context *context)
 {
     for (uint32_t k = 0; k < lend->rule->count; k++) {
         const struct hr_lend_told *told = &lend->told[k];
@@ -422,7 +424,7 @@ bool hr_lend_is_at_peace(const struct hr_lend *lend, const struct hr_lend_contex
             continue;
         }
         fill(lend, k, &record);
-        if (told->is_owed || (told->letter != 0 && !told->has_arrived) ||
+        if (told->is_owed || (told->message != 0 && !told->has_arrived) ||
             told->record.demand > warmth(lend, lend->self) || has_new_answer(told, &record) ||
             has_new_grant(told, &record, context->links[k]->session)) {
             return false;
@@ -436,7 +438,7 @@ static int64_t distance(int64_t a, int64_t b)
     return a > b ? a - b : b - a;
 }
 
-/* Is the demand, or what became of it, worth a letter? */
+/* Is the demand, or what became of it, worth a message? */
 static bool has_moved(const struct hr_lend *lend, const struct hr_lend_told *told, const struct hr_lend_record *record,
                       const struct hr_lend_context *context)
 {
@@ -448,19 +450,20 @@ static bool has_moved(const struct hr_lend *lend, const struct hr_lend_told *tol
         return false;
     }
     int64_t band = hr_max(hr_max(lend->rule->rate / 64, before / 8), hr_lend_noise(lend, before));
-    bool has_turned = lend->rule->is_pooled && !lend->rule->mints_at_home && record->is_full != told->record.is_full;
+    bool has_turned =
+        lend->rule->is_pooled && !lend->rule->mints_at_base_share && record->is_full != told->record.is_full;
     return has_turned || distance(record->demand, before) > band || context->now - told->at > 10 * HR_NS_PER_S;
 }
 
-/* A slow limit is not worth a letter at each tick: two records in the time of a token will do. */
+/* A slow limit is not worth a message at each tick: two records in the time of a token will do. */
 static bool is_too_soon(const struct hr_lend *lend, hr_ns since, const struct hr_cap_times *times)
 {
     hr_ns token_ns = hr_mul_div((int64_t)lend->rule->scale.period_ns, lend->rule->token, lend->rule->rate);
     hr_ns pause = hr_min(token_ns / (lend->rule->is_pooled ? 8 : 2), times->lease / 8);
-    return !lend->rule->mints_at_home && !lend->rule->is_slow && token_ns > 10 * HR_NS_PER_MS && since < pause;
+    return !lend->rule->mints_at_base_share && !lend->rule->is_slow && token_ns > 10 * HR_NS_PER_MS && since < pause;
 }
 
-bool hr_lend_tell(struct hr_lend *lend, uint32_t to, uint32_t letter, const struct hr_lend_context *context,
+bool hr_lend_tell(struct hr_lend *lend, uint32_t to, uint32_t message, const struct hr_lend_context *context,
                   struct hr_lend_record *ret_record)
 {
     struct hr_lend_told *told = &lend->told[to];
@@ -470,8 +473,8 @@ bool hr_lend_tell(struct hr_lend *lend, uint32_t to, uint32_t letter, const stru
     bool is_urgent = !told->is_repeated && hr_cap_link_is_lossy(link);
     hr_ns retry = is_urgent ? context->times->tick : hr_cap_link_retry(link, context->times);
     fill(lend, to, &record);
-    told->has_arrived |= told->letter != 0 && hr_cap_link_has_arrived(link, told->letter);
-    bool is_lost = told->letter != 0 && !told->has_arrived && since > retry;
+    told->has_arrived |= told->message != 0 && hr_cap_link_has_arrived(link, told->message);
+    bool is_lost = told->message != 0 && !told->has_arrived && since > retry;
     bool is_asking = record.asks && since > retry;
     bool says_grant = has_new_grant(told, &record, link->session) || (told->owes_grant && !told->has_arrived);
     bool says_answer = has_new_answer(told, &record) || (told->owes_answer && !told->has_arrived);
@@ -483,7 +486,7 @@ bool hr_lend_tell(struct hr_lend *lend, uint32_t to, uint32_t letter, const stru
         return false;
     }
     *told = (struct hr_lend_told){.record = record,
-                                  .letter = letter,
+                                  .message = message,
                                   .is_repeated = is_lost && !is_new,
                                   .session = link->session,
                                   .at = context->now};

@@ -40,7 +40,7 @@ void hr_lend_plan(const struct hr_lend_view *view, struct hr_lend_plan *ret_plan
     uint32_t n = view->count;
     int64_t needs[HR_REGIONS_MAX] = {0}, weights[HR_REGIONS_MAX] = {0};
     int64_t over[HR_REGIONS_MAX] = {0}, lack[HR_REGIONS_MAX] = {0};
-    int64_t whole = sum_of(n, view->homes), total_weight = sum_of(n, view->weights);
+    int64_t whole = sum_of(n, view->base_shares), total_weight = sum_of(n, view->weights);
     memset(ret_plan, 0, sizeof *ret_plan);
     memcpy(needs, view->demands, n * sizeof needs[0]);
     int64_t asked = sum_of(n, needs);
@@ -50,9 +50,9 @@ void hr_lend_plan(const struct hr_lend_view *view, struct hr_lend_plan *ret_plan
     weigh(view, total_weight, weights);
     hr_waterfill(n, needs, weights, whole, ret_plan->fair);
     for (uint32_t k = 0; k < n; k++) {
-        int64_t keeps = hr_max(ret_plan->fair[k], hr_mul_div(view->homes[k], view->reserve_permille, 1000));
-        over[k] = hr_max(0, view->homes[k] - keeps);
-        lack[k] = view->demands[k] > view->homes[k] ? hr_max(0, ret_plan->fair[k] - view->homes[k]) : 0;
+        int64_t keeps = hr_max(ret_plan->fair[k], hr_mul_div(view->base_shares[k], view->reserve_permille, 1000));
+        over[k] = hr_max(0, view->base_shares[k] - keeps);
+        lack[k] = view->demands[k] > view->base_shares[k] ? hr_max(0, ret_plan->fair[k] - view->base_shares[k]) : 0;
     }
     int64_t total_over = sum_of(n, over), total_lack = sum_of(n, lack);
     if (total_lack == 0) {

@@ -12,9 +12,9 @@
 struct hr_lend_view {
     uint32_t count, self;
     uint32_t reserve_permille;
-    int64_t homes[HR_REGIONS_MAX];   /* 0: out of reach, or at home with nothing */
-    int64_t demands[HR_REGIONS_MAX]; /* 0: out of reach */
-    int64_t weights[HR_REGIONS_MAX]; /* for fairness: at most 2^31 each */
+    int64_t base_shares[HR_REGIONS_MAX]; /* 0: out of reach, or at home with nothing */
+    int64_t demands[HR_REGIONS_MAX];     /* 0: out of reach */
+    int64_t weights[HR_REGIONS_MAX];     /* for fairness: at most 2^31 each */
 };
 
 struct hr_lend_plan {

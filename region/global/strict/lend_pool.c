@@ -21,7 +21,7 @@ static bool is_dealt_out(const struct hr_lend *lend)
 static void deal_depth(const struct hr_lend *lend, const int64_t *fair, int64_t *ret_tokens)
 {
     const struct hr_lend_rule *rule = lend->rule;
-    int64_t left = hr_lend_home_depth(lend) / rule->token, claims[HR_REGIONS_MAX] = {0}, more[HR_REGIONS_MAX];
+    int64_t left = hr_lend_base_depth(lend) / rule->token, claims[HR_REGIONS_MAX] = {0}, more[HR_REGIONS_MAX];
     for (uint32_t k = 0; k < rule->count; k++) {
         bool holds = k == lend->self ? lend->share->price.cap >= rule->token : lend->loans[k].depth_top >= rule->token;
         claims[k] = fair[k] <= hr_lend_least_claim(lend) ? 0 : fair[k] + (holds ? fair[k] / 2 : 0);
@@ -63,7 +63,7 @@ static void wish_rates(const struct hr_lend *lend, const int64_t *fair, const in
     for (uint32_t k = 0; k < lend->rule->count && !any && !is_dealt_out(lend); k++) {
         holders[k] = tokens[k] > 0 ? fair[k] : 0;
     }
-    hr_split(lend->rule->count, holders, hr_lend_home_rate(lend, lend->self), 0, wish->rate);
+    hr_split(lend->rule->count, holders, hr_lend_base_rate(lend, lend->self), 0, wish->rate);
 }
 
 /* ---- slow ones: the home alone mints, and deals out what has come in ---- */
@@ -89,7 +89,7 @@ static uint32_t next_in_turn(struct hr_lend *lend, const int64_t *claims)
 /* What a region claims of the next token: nothing where it holds its part of the burst, or one at least, already. */
 static void claims_of(const struct hr_lend *lend, const int64_t *fair, const int64_t *tokens, int64_t *ret_claims)
 {
-    int64_t all = 0, depth = hr_lend_home_depth(lend) / lend->rule->token;
+    int64_t all = 0, depth = hr_lend_base_depth(lend) / lend->rule->token;
     for (uint32_t k = 0; k < lend->rule->count; k++) {
         ret_claims[k] = fair[k] <= hr_lend_least_claim(lend) ? 0 : fair[k];
         all += ret_claims[k];
@@ -103,7 +103,7 @@ static void claims_of(const struct hr_lend *lend, const int64_t *fair, const int
 /* Nobody is asked to give back what it holds, but where the whole has become less. */
 static int64_t keep_held(struct hr_lend *lend, int64_t *ret_tokens)
 {
-    int64_t token = lend->rule->token, left = hr_lend_home_depth(lend) / token;
+    int64_t token = lend->rule->token, left = hr_lend_base_depth(lend) / token;
     lend->own_tokens = hr_min(lend->own_tokens, lend->share->level / token);
     for (uint32_t k = 0; k < lend->rule->count; k++) {
         int64_t held = k == lend->self ? lend->own_tokens : lend->loans[k].depth_top / token;
@@ -132,17 +132,18 @@ static void deal_tokens(struct hr_lend *lend, const int64_t *fair, int64_t *ret_
 
 /* A region keeps its home unless it asks for less than a quarter of it. Then it lends all of it, each token with its
  * rate, to those that ask for more than theirs. */
-static void lend_home(const struct hr_lend *lend, const int64_t *fair, int64_t *ret_tokens, struct hr_lend_wish *wish)
+static void lend_base_share(const struct hr_lend *lend, const int64_t *fair, int64_t *ret_tokens,
+                            struct hr_lend_wish *wish)
 {
     uint32_t count = lend->rule->count;
-    int64_t lacks[HR_REGIONS_MAX] = {0}, home = hr_lend_home_rate(lend, lend->self);
-    for (uint32_t k = 0; k < count && lend->demand <= home / 4; k++) {
-        bool asks_more = k != lend->self && lend->debts[k].demand > lend->homes.rate[k];
-        lacks[k] = asks_more ? hr_max(0, fair[k] - lend->homes.rate[k]) : 0;
+    int64_t lacks[HR_REGIONS_MAX] = {0}, base_share = hr_lend_base_rate(lend, lend->self);
+    for (uint32_t k = 0; k < count && lend->demand <= base_share / 4; k++) {
+        bool asks_more = k != lend->self && lend->debts[k].demand > lend->base_shares.rate[k];
+        lacks[k] = asks_more ? hr_max(0, fair[k] - lend->base_shares.rate[k]) : 0;
         lacks[k] += lend->loans[k].depth_top > 0 ? lacks[k] / 2 : 0; /* so that a token does not go to and fro */
     }
-    hr_split(count, lacks, hr_lend_home_depth(lend) / lend->rule->token, lend->self, ret_tokens);
-    hr_split(count, ret_tokens, home, 0, wish->rate);
+    hr_split(count, lacks, hr_lend_base_depth(lend) / lend->rule->token, lend->self, ret_tokens);
+    hr_split(count, ret_tokens, base_share, 0, wish->rate);
 }
 
 void hr_lend_wish_pooled(struct hr_lend *lend, const int64_t *fair, struct hr_lend_wish *wish)
@@ -150,8 +151,8 @@ void hr_lend_wish_pooled(struct hr_lend *lend, const int64_t *fair, struct hr_le
     int64_t tokens[HR_REGIONS_MAX];
     memset(wish->rate, 0, sizeof wish->rate);
     if (lend->rule->is_spread) {
-        lend_home(lend, fair, tokens, wish);
-    } else if (lend->rule->mints_at_home) {
+        lend_base_share(lend, fair, tokens, wish);
+    } else if (lend->rule->mints_at_base_share) {
         deal_tokens(lend, fair, tokens);
     } else {
         deal_depth(lend, fair, tokens);
@@ -169,7 +170,7 @@ struct hr_price hr_lend_keep_pooled(const struct hr_lend *lend, const struct hr_
     if (lend->demand <= hr_lend_least_claim(lend)) {
         return (struct hr_price){0, 0};
     }
-    if (lend->rule->mints_at_home) { /* a slot without a token is of use at home only */
+    if (lend->rule->mints_at_base_share) { /* a slot without a token is of use at home only */
         return (struct hr_price){0, hr_min(debt->depth, lend->share->level / token * token)};
     }
     bool others_need_rate = is_dealt_out(lend) && !lend->rule->is_spread;

@@ -5,8 +5,8 @@
 #include "region/global/strict/lend.h"
 
 /* The home in force: while an epoch is being adopted, the smaller of both. */
-int64_t hr_lend_home_rate(const struct hr_lend *lend, uint32_t region);
-int64_t hr_lend_home_depth(const struct hr_lend *lend);
+int64_t hr_lend_base_rate(const struct hr_lend *lend, uint32_t region);
+int64_t hr_lend_base_depth(const struct hr_lend *lend);
 
 int64_t hr_lend_reserve(const struct hr_lend *lend);
 int64_t hr_lend_kept(const struct hr_lend *lend);

@@ -1,4 +1,4 @@
-/* The ring: letters come out as they went in, what is not published is not seen, room is never exceeded, and two
+/* The ring: messages come out as they went in, what is not published is not seen, room is never exceeded, and two
  * threads lose nothing. */
 #include <pthread.h>
 #include <sched.h>
@@ -15,7 +15,7 @@
 
 #define ROOM 1024U
 #define ROOM_LARGE 65536U
-#define LETTERS 50000U
+#define MESSAGES 50000U
 
 struct rig {
     struct hr_ring ring;
@@ -64,14 +64,14 @@ static void what_is_not_published_is_not_seen(void **state)
     assert_empty(&rig.ring);
 }
 
-static void the_longest_letter_fits_wherever_an_empty_ring_stands(void **state)
+static void the_longest_message_fits_wherever_an_empty_ring_stands(void **state)
 {
     (void)state;
     static struct rig rig;
     static char bytes[ROOM_LARGE];
     static const uint32_t rooms[] = {ROOM, 4096, ROOM_LARGE};
     for (size_t i = 0; i < sizeof(rooms) / sizeof(rooms[0]); i++) {
-        const struct hr_span longest = {bytes, hr_ring_letter_bytes_max(rooms[i])};
+        const struct hr_span longest = {bytes, hr_ring_message_bytes_max(rooms[i])};
         for (uint32_t moved = 0; moved < rooms[i]; moved += 8) {
             uint8_t kind;
             struct hr_span body;
@@ -114,7 +114,7 @@ static void a_full_ring_takes_nothing_until_something_is_given_back(void **state
     assert_true(hr_ring_put(&rig.ring, 1, text("12345678")));
 }
 
-/* The letter of a number: its length and its bytes follow from it. */
+/* The message of a number: its length and its bytes follow from it. */
 static size_t fill(uint64_t number, char *bytes)
 {
     struct hr_rng rng = {number};
@@ -124,11 +124,11 @@ static size_t fill(uint64_t number, char *bytes)
     return length;
 }
 
-static void *write_letters(void *user)
+static void *write_messages(void *user)
 {
     struct hr_ring *ring = user;
     static char bytes[ROOM_LARGE];
-    for (uint64_t i = 0; i < LETTERS; i++) {
+    for (uint64_t i = 0; i < MESSAGES; i++) {
         size_t length = fill(i, bytes);
         while (!hr_ring_put(ring, (uint8_t)i, (struct hr_span){bytes, length})) {
             (void)hr_ring_publish(ring);
@@ -149,8 +149,8 @@ static void two_threads_lose_nothing_and_change_nothing(void **state)
     static char want[ROOM_LARGE];
     pthread_t writer;
     hr_ring_init(&rig.ring, rig.memory, ROOM_LARGE);
-    assert_int_equal(pthread_create(&writer, NULL, write_letters, &rig.ring), 0);
-    for (uint64_t i = 0; i < LETTERS;) {
+    assert_int_equal(pthread_create(&writer, NULL, write_messages, &rig.ring), 0);
+    for (uint64_t i = 0; i < MESSAGES;) {
         uint8_t kind;
         struct hr_span body;
         if (!hr_ring_next(&rig.ring, &kind, &body)) {
@@ -171,7 +171,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_is_not_published_is_not_seen),
-        cmocka_unit_test(the_longest_letter_fits_wherever_an_empty_ring_stands),
+        cmocka_unit_test(the_longest_message_fits_wherever_an_empty_ring_stands),
         cmocka_unit_test(a_full_ring_takes_nothing_until_something_is_given_back),
         cmocka_unit_test(two_threads_lose_nothing_and_change_nothing),
     };

@@ -640,7 +640,7 @@ static uint64_t throttle(struct fixture *fixture, const char *key, struct hr_rul
     return fixture->decision.rows[0].remaining;
 }
 
-static void a_limit_given_on_the_spot_counts_by_its_key(void **state)
+static void a_limit_given_on_the_inline_counts_by_its_key(void **state)
 {
     (void)state;
     static const enum hr_algorithm algorithms[] = {HR_TOKEN_BUCKET, HR_LEAKY_BUCKET, HR_FIXED_WINDOW, HR_SLIDING_WINDOW,
@@ -662,7 +662,7 @@ static void a_limit_given_on_the_spot_counts_by_its_key(void **state)
     }
 }
 
-static void a_key_keeps_what_it_spent_when_the_limit_given_on_the_spot_changes(void **state)
+static void a_key_keeps_what_it_spent_when_the_limit_given_on_the_inline_changes(void **state)
 {
     (void)state;
     static const enum hr_algorithm algorithms[] = {HR_TOKEN_BUCKET, HR_LEAKY_BUCKET, HR_FIXED_WINDOW, HR_SLIDING_WINDOW,
@@ -947,8 +947,8 @@ int main(void)
         cmocka_unit_test(counters_live_exactly_as_long_as_they_are_touched),
         cmocka_unit_test(a_refund_gives_back_what_was_taken_and_never_more_than_that),
         cmocka_unit_test(a_refund_leaves_slots_to_their_lease),
-        cmocka_unit_test(a_limit_given_on_the_spot_counts_by_its_key),
-        cmocka_unit_test(a_key_keeps_what_it_spent_when_the_limit_given_on_the_spot_changes),
+        cmocka_unit_test(a_limit_given_on_the_inline_counts_by_its_key),
+        cmocka_unit_test(a_key_keeps_what_it_spent_when_the_limit_given_on_the_inline_changes),
         cmocka_unit_test(ten_million_counters_take_at_most_64_bytes_each_all_in),
         cmocka_unit_test(sizes_out_of_range_want_no_memory_and_make_no_limiter),
         cmocka_unit_test(too_little_memory_makes_no_limiter),

@@ -35,10 +35,10 @@ static int by_name(const struct dirent **a, const struct dirent **b)
 
 static bool visit_file(struct walk *walk, const struct stat *status)
 {
-    const uint64_t facts[] = {status->st_dev, status->st_ino, (uint64_t)status->st_size,
-                              (uint64_t)status->st_ctim.tv_sec, (uint64_t)status->st_ctim.tv_nsec};
+    const uint64_t replicated_map[] = {status->st_dev, status->st_ino, (uint64_t)status->st_size,
+                                       (uint64_t)status->st_ctim.tv_sec, (uint64_t)status->st_ctim.tv_nsec};
     walk->fingerprint = hr_plain_hash(walk->path, strlen(walk->path), walk->fingerprint);
-    walk->fingerprint = hr_plain_hash(facts, sizeof(facts), walk->fingerprint);
+    walk->fingerprint = hr_plain_hash(replicated_map, sizeof(replicated_map), walk->fingerprint);
     walk->total_bytes += (uint64_t)status->st_size;
     if (walk->total_bytes > TOTAL_BYTES_MAX) {
         return hr_problem_set(walk->problem, walk->path, "the files of envoy.config hold more than 64 MiB");

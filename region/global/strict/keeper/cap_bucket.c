@@ -12,9 +12,9 @@ bool hr_cap_bucket_is_logged(const struct hr_cap_keeper *keeper, uint32_t limit)
     return rule != NULL && rule->logs_level;
 }
 
-static struct hr_cap_entry *entry_of(const struct hr_cap_keeper *keeper, const struct hr_allocation *stake)
+static struct hr_cap_entry *entry_of(const struct hr_cap_keeper *keeper, const struct hr_allocation *allocation)
 {
-    return hr_cap_ledger_find(&keeper->ledger, stake->id, stake->number, HR_CAP_SLOT_BUCKET);
+    return hr_cap_ledger_find(&keeper->ledger, allocation->id, allocation->number, HR_CAP_SLOT_BUCKET);
 }
 
 static int64_t whole_tokens(const struct hr_lend_rule *rule, int64_t units)
@@ -33,28 +33,28 @@ void hr_cap_bucket_saved(const struct hr_cap_entry *entry, const struct hr_lend_
 }
 
 /* Until the burst was spread one region was home to all of it, and may have spent what is this region's now. */
-static hr_ns home_since(const struct hr_cap_keeper *keeper, struct hr_id128 id, const struct hr_lend_rule *rule)
+static hr_ns base_share_since(const struct hr_cap_keeper *keeper, struct hr_id128 id, const struct hr_lend_rule *rule)
 {
     if (!rule->is_spread || keeper->spread_at == HR_CAP_LONG_AGO) {
         return HR_CAP_LONG_AGO;
     }
     struct hr_lend_rule pooled = *rule;
-    struct hr_lend_homes homes;
+    struct hr_lend_base_shares base_shares;
     pooled.is_spread = false;
-    hr_lend_homes_of(&pooled, id.lo, &homes);
-    return homes.depth[keeper->config.regions.self] > 0 ? HR_CAP_LONG_AGO : keeper->spread_at;
+    hr_lend_base_shares_of(&pooled, id.lo, &base_shares);
+    return base_shares.depth[keeper->config.regions.self] > 0 ? HR_CAP_LONG_AGO : keeper->spread_at;
 }
 
 /* A bucket without an entry has not been spent since its partition last lost track. */
-static void load(const struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule,
+static void load(const struct hr_cap_keeper *keeper, struct hr_allocation *allocation, const struct hr_lend_rule *rule,
                  bool is_logged)
 {
-    struct hr_share *share = &stake->share;
-    const struct hr_cap_entry *entry = entry_of(keeper, stake);
-    uint32_t partition = hr_partition_of(stake->id);
+    struct hr_share *share = &allocation->share;
+    const struct hr_cap_entry *entry = entry_of(keeper, allocation);
+    uint32_t partition = hr_partition_of(allocation->id);
     hr_ns since = is_logged ? keeper->marks[partition].logged_since : hr_caps_known_since(keeper->caps, partition);
     struct hr_cap_level known = entry != NULL ? entry->bucket.exact : (struct hr_cap_level){0, since};
-    known.at = hr_max(known.at, home_since(keeper, stake->id, rule));
+    known.at = hr_max(known.at, base_share_since(keeper, allocation->id, rule));
     share->is_fresh = share->wants_notice = false;
     if (known.at == HR_CAP_LONG_AGO) {
         share->level = rule->depth; /* its price cuts that down to the home */
@@ -72,18 +72,19 @@ static void load(const struct hr_cap_keeper *keeper, struct hr_allocation *stake
     }
 }
 
-void hr_cap_bucket_price(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cap_limit *limit)
+void hr_cap_bucket_price(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                         const struct hr_cap_limit *limit)
 {
-    struct hr_share *share = &stake->share;
-    bool is_logged = hr_cap_bucket_is_logged(keeper, stake->number);
+    struct hr_share *share = &allocation->share;
+    bool is_logged = hr_cap_bucket_is_logged(keeper, allocation->number);
     if (share->is_fresh) {
-        load(keeper, stake, &limit->lend, is_logged);
+        load(keeper, allocation, &limit->lend, is_logged);
     }
     if (!is_logged || share->floor_until == INT64_MAX) {
         share->floor = share->renew_level = 0;
         share->floor_until = is_logged ? 0 : INT64_MAX;
     }
-    hr_caps_price_bucket(keeper->caps, stake->id, limit, share, keeper->now.steady);
+    hr_caps_price_bucket(keeper->caps, allocation->id, limit, share, keeper->now.steady);
 }
 
 static void note_exact(struct hr_cap_entry *entry, const struct hr_lend_rule *rule, const struct hr_share *share)
@@ -103,39 +104,42 @@ bool hr_cap_bucket_trim(struct hr_cap_entry *entry)
     return changes;
 }
 
-bool hr_cap_bucket_open(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule)
+bool hr_cap_bucket_open(struct hr_cap_keeper *keeper, struct hr_allocation *allocation, const struct hr_lend_rule *rule)
 {
-    const struct hr_share *share = &stake->share;
-    bool is_new = entry_of(keeper, stake) == NULL;
-    struct hr_cap_entry *entry = hr_cap_ledger_get(&keeper->ledger, stake->id, stake->number, HR_CAP_SLOT_BUCKET);
+    const struct hr_share *share = &allocation->share;
+    bool is_new = entry_of(keeper, allocation) == NULL;
+    struct hr_cap_entry *entry =
+        hr_cap_ledger_get(&keeper->ledger, allocation->id, allocation->number, HR_CAP_SLOT_BUCKET);
     if (entry == NULL) {
         return false;
     }
     note_exact(entry, rule, share);
-    entry->is_local = !hr_cap_bucket_is_logged(keeper, stake->number);
+    entry->is_local = !hr_cap_bucket_is_logged(keeper, allocation->number);
     if (is_new || entry->is_local) {
         (void)hr_cap_bucket_trim(entry);
     }
     return true;
 }
 
-bool hr_cap_bucket_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule)
+bool hr_cap_bucket_keep(struct hr_cap_keeper *keeper, struct hr_allocation *allocation, const struct hr_lend_rule *rule)
 {
-    const struct hr_share *share = &stake->share;
+    const struct hr_share *share = &allocation->share;
     bool is_full = share->level == share->price.cap && share->lent_until <= share->at;
-    bool is_unspent = !stake->is_admitted && share->floor_until != INT64_MAX; /* it would have waited for the log */
-    if (share->is_fresh || ((is_full || is_unspent) && entry_of(keeper, stake) == NULL)) {
+    bool is_unspent =
+        !allocation->is_admitted && share->floor_until != INT64_MAX; /* it would have waited for the log */
+    if (share->is_fresh || ((is_full || is_unspent) && entry_of(keeper, allocation) == NULL)) {
         return true;
     }
-    return hr_cap_bucket_open(keeper, stake, rule);
+    return hr_cap_bucket_open(keeper, allocation, rule);
 }
 
 /* Until the write has ended the log may hold either floor, so the higher one binds. */
-static bool write_floor(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule,
+static bool write_floor(struct hr_cap_keeper *keeper, struct hr_allocation *allocation, const struct hr_lend_rule *rule,
                         struct hr_cap_level floor)
 {
-    struct hr_share *share = &stake->share;
-    struct hr_cap_entry *entry = hr_cap_ledger_get(&keeper->ledger, stake->id, stake->number, HR_CAP_SLOT_BUCKET);
+    struct hr_share *share = &allocation->share;
+    struct hr_cap_entry *entry =
+        hr_cap_ledger_get(&keeper->ledger, allocation->id, allocation->number, HR_CAP_SLOT_BUCKET);
     if (entry == NULL) {
         return false;
     }
@@ -150,11 +154,11 @@ static bool write_floor(struct hr_cap_keeper *keeper, struct hr_allocation *stak
 }
 
 /* A first request reserves only its own cost. */
-bool hr_cap_bucket_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule,
-                           uint64_t cost)
+bool hr_cap_bucket_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                           const struct hr_lend_rule *rule, uint64_t cost)
 {
-    const struct hr_share *share = &stake->share;
-    const struct hr_cap_entry *entry = entry_of(keeper, stake);
+    const struct hr_share *share = &allocation->share;
+    const struct hr_cap_entry *entry = entry_of(keeper, allocation);
     int64_t level_after = share->level - (int64_t)cost * rule->token;
     bool is_covered =
         entry != NULL && entry->is_queued && entry->is_unsaved && entry->bucket.floor.level <= level_after;
@@ -165,30 +169,31 @@ bool hr_cap_bucket_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *s
     struct hr_cap_level floor = {hr_max(0, level_after - ahead),
                                  keeper->now.steady +
                                      hr_min(FLOOR_NS_MAX, hr_max(HR_LEND_SLOW_NS, hr_lend_fill_ns(rule) / 2))};
-    return write_floor(keeper, stake, rule, floor);
+    return write_floor(keeper, allocation, rule, floor);
 }
 
 /* For as long as it may lend, the log says that it is empty and lent. */
-bool hr_cap_bucket_promote(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule)
+bool hr_cap_bucket_promote(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                           const struct hr_lend_rule *rule)
 {
-    struct hr_share *share = &stake->share;
+    struct hr_share *share = &allocation->share;
     bool is_short = share->was_denied || share->level < share->low;
     share->asked =
         is_short ? hr_min(share->asked, hr_max(share->price.cap, rule->token)) : 0; /* the rest is long past */
-    return !hr_cap_bucket_is_logged(keeper, stake->number) ||
-           write_floor(keeper, stake, rule, (struct hr_cap_level){0, INT64_MAX});
+    return !hr_cap_bucket_is_logged(keeper, allocation->number) ||
+           write_floor(keeper, allocation, rule, (struct hr_cap_level){0, INT64_MAX});
 }
 
-bool hr_cap_bucket_demote(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule,
-                          bool may_be_lent)
+bool hr_cap_bucket_demote(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                          const struct hr_lend_rule *rule, bool may_be_lent)
 {
-    struct hr_share *share = &stake->share;
+    struct hr_share *share = &allocation->share;
     hr_share_advance(share, &rule->scale, keeper->now.steady);
     hr_share_set_price(share, share->lapsed, share->lapsed, INT64_MAX); /* without what it has borrowed */
     share->lent_until = may_be_lent ? share->at + keeper->lease_void : share->at;
     share->floor_until = 0;
-    bool is_kept = hr_cap_bucket_keep(keeper, stake, rule);
-    struct hr_cap_entry *entry = entry_of(keeper, stake);
+    bool is_kept = hr_cap_bucket_keep(keeper, allocation, rule);
+    struct hr_cap_entry *entry = entry_of(keeper, allocation);
     if (entry != NULL && hr_cap_bucket_trim(entry)) {
         hr_cap_ledger_save(&keeper->ledger, entry);
     }

@@ -14,37 +14,37 @@ static struct hr_base_shares base_shares(const struct hr_cap_keeper *keeper, str
 {
     const struct hr_cap_regions *regions = &keeper->config.regions;
     struct hr_base_shares shares = {{0}};
-    struct hr_lend_homes homes = {{0}, {0}};
+    struct hr_lend_base_shares base_shares = {{0}, {0}};
     if (limit->is_cover) {
-        hr_cover_homes_of(&limit->cover, id.lo, homes.depth);
+        hr_cover_base_shares_of(&limit->cover, id.lo, base_shares.depth);
     } else {
-        hr_lend_homes_of(&limit->lend, id.lo, &homes);
+        hr_lend_base_shares_of(&limit->lend, id.lo, &base_shares);
     }
     for (uint32_t k = 0; k < regions->count; k++) {
-        shares.of[k] = (uint64_t)(homes.depth[k] / (limit->is_cover ? 1 : limit->lend.token));
+        shares.of[k] = (uint64_t)(base_shares.depth[k] / (limit->is_cover ? 1 : limit->lend.token));
     }
     return shares;
 }
 
 /* --- to strict --- */
 
-void hr_cap_convert_from_loose(struct hr_cap_keeper *keeper, struct hr_allocation *stake,
+void hr_cap_convert_from_loose(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
                                const struct hr_cap_limit *limit)
 {
-    struct hr_limiter *limiter = hr_cap_limiter_of(keeper, hr_partition_of(stake->id));
-    if (!hr_usage_was_loose(limiter, stake->id)) {
+    struct hr_limiter *limiter = hr_cap_limiter_of(keeper, hr_partition_of(allocation->id));
+    if (!hr_usage_was_loose(limiter, allocation->id)) {
         return;
     }
-    const struct hr_base_shares shares = base_shares(keeper, stake->id, limit);
-    int64_t units = (int64_t)hr_usage_to_strict(limiter, stake->id, &shares, keeper->now);
-    if (stake->kind == HR_ALLOCATION_SHARE) {
-        int64_t depth = stake->share.price.cap, token = limit->lend.token;
-        stake->share.level = hr_min(stake->share.level, units > depth / token ? 0 : depth - units * token);
-    } else if (stake->kind == HR_ALLOCATION_ESCROW) {
+    const struct hr_base_shares shares = base_shares(keeper, allocation->id, limit);
+    int64_t units = (int64_t)hr_usage_to_strict(limiter, allocation->id, &shares, keeper->now);
+    if (allocation->kind == HR_ALLOCATION_SHARE) {
+        int64_t depth = allocation->share.price.cap, token = limit->lend.token;
+        allocation->share.level = hr_min(allocation->share.level, units > depth / token ? 0 : depth - units * token);
+    } else if (allocation->kind == HR_ALLOCATION_ESCROW) {
         units = hr_min(units, (int64_t)shares.of[keeper->config.regions.self]);
-        stake->escrow.used = (uint64_t)hr_max((int64_t)stake->escrow.used, units);
+        allocation->escrow.used = (uint64_t)hr_max((int64_t)allocation->escrow.used, units);
     } else {
-        hr_limiter_update_guard(limiter, stake->id, stake->number, keeper->now);
+        hr_limiter_update_guard(limiter, allocation->id, allocation->number, keeper->now);
     }
 }
 
@@ -54,10 +54,11 @@ void hr_cap_convert_from_loose(struct hr_cap_keeper *keeper, struct hr_allocatio
 static uint64_t spent_of_bucket(const struct hr_cap_keeper *keeper, struct hr_id128 id, const struct hr_lend_rule *rule,
                                 struct hr_cap_level known)
 {
-    struct hr_lend_homes homes;
+    struct hr_lend_base_shares base_shares;
     struct hr_share share;
-    hr_lend_homes_of(rule, id.lo, &homes);
-    const struct hr_price price = {homes.rate[keeper->config.regions.self], homes.depth[keeper->config.regions.self]};
+    hr_lend_base_shares_of(rule, id.lo, &base_shares);
+    const struct hr_price price = {base_shares.rate[keeper->config.regions.self],
+                                   base_shares.depth[keeper->config.regions.self]};
     hr_share_init(&share, hr_clamp_time(hr_min(known.at, keeper->now.steady)));
     hr_share_set_price(&share, price, price, INT64_MAX);
     hr_share_add(&share, known.level);
@@ -90,15 +91,17 @@ static bool convert_entry(struct hr_cap_keeper *keeper, const struct hr_cap_entr
 /* The cache is newer than the ledger, and does not outlast the next epoch. */
 static void convert_cached(struct hr_cap_keeper *keeper, uint32_t partition)
 {
-    const struct hr_allocation *stake = NULL;
-    while ((stake = hr_limiter_next_in_group(hr_cap_limiter_of(keeper, partition), partition, stake)) != NULL) {
-        struct hr_cap_entry entry = {.id = stake->id, .limit = stake->number};
-        if (stake->kind == HR_ALLOCATION_SHARE && !stake->share.is_fresh) {
+    const struct hr_allocation *allocation = NULL;
+    while ((allocation = hr_limiter_next_in_group(hr_cap_limiter_of(keeper, partition), partition, allocation)) !=
+           NULL) {
+        struct hr_cap_entry entry = {.id = allocation->id, .limit = allocation->number};
+        if (allocation->kind == HR_ALLOCATION_SHARE && !allocation->share.is_fresh) {
             entry.slot = HR_CAP_SLOT_BUCKET;
-            entry.bucket.exact = (struct hr_cap_level){stake->share.level, stake->share.at};
-        } else if (stake->kind == HR_ALLOCATION_ESCROW && (stake->escrow.is_loaded || stake->escrow.is_held)) {
-            entry.window.label = stake->escrow.label;
-            entry.window.used = (int64_t)stake->escrow.used;
+            entry.bucket.exact = (struct hr_cap_level){allocation->share.level, allocation->share.at};
+        } else if (allocation->kind == HR_ALLOCATION_ESCROW &&
+                   (allocation->escrow.is_loaded || allocation->escrow.is_held)) {
+            entry.window.label = allocation->escrow.label;
+            entry.window.used = (int64_t)allocation->escrow.used;
         } else {
             continue;
         }

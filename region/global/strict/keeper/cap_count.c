@@ -6,21 +6,22 @@
 #define ASKED_PART 25
 #define AHEAD_PART 500
 
-static struct hr_cap_entry *entry_of(const struct hr_cap_keeper *keeper, const struct hr_allocation *stake,
+static struct hr_cap_entry *entry_of(const struct hr_cap_keeper *keeper, const struct hr_allocation *allocation,
                                      int64_t label)
 {
-    struct hr_cap_entry *entry = hr_cap_ledger_find(&keeper->ledger, stake->id, stake->number, hr_cover_place(label));
+    struct hr_cap_entry *entry =
+        hr_cap_ledger_find(&keeper->ledger, allocation->id, allocation->number, hr_cover_place(label));
     return entry != NULL && entry->window.label == label ? entry : NULL;
 }
 
 /* The entry of the escrow's window, made if need be. NULL: no room. */
-static struct hr_cap_entry *open_entry(struct hr_cap_keeper *keeper, const struct hr_allocation *stake,
+static struct hr_cap_entry *open_entry(struct hr_cap_keeper *keeper, const struct hr_allocation *allocation,
                                        const struct hr_cover_rule *rule)
 {
-    struct hr_cap_entry *entry = entry_of(keeper, stake, stake->escrow.label);
+    struct hr_cap_entry *entry = entry_of(keeper, allocation, allocation->escrow.label);
     if (entry == NULL) {
-        const struct hr_cover_snapshot blank = {.label = stake->escrow.label};
-        entry = hr_cap_ledger_put_window(&keeper->ledger, stake->id, stake->number, &blank);
+        const struct hr_cover_snapshot blank = {.label = allocation->escrow.label};
+        entry = hr_cap_ledger_put_window(&keeper->ledger, allocation->id, allocation->number, &blank);
     }
     if (entry != NULL) {
         entry->is_local = !rule->has_log;
@@ -28,9 +29,9 @@ static struct hr_cap_entry *open_entry(struct hr_cap_keeper *keeper, const struc
     return entry;
 }
 
-bool hr_cap_count_open(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cover_rule *rule)
+bool hr_cap_count_open(struct hr_cap_keeper *keeper, struct hr_allocation *allocation, const struct hr_cover_rule *rule)
 {
-    return open_entry(keeper, stake, rule) != NULL;
+    return open_entry(keeper, allocation, rule) != NULL;
 }
 
 void hr_cap_count_saved(const struct hr_cap_entry *entry, struct hr_escrow *escrow)
@@ -42,14 +43,14 @@ void hr_cap_count_saved(const struct hr_cap_entry *entry, struct hr_escrow *escr
     }
 }
 
-static void load(struct hr_cap_keeper *keeper, struct hr_allocation *stake)
+static void load(struct hr_cap_keeper *keeper, struct hr_allocation *allocation)
 {
-    struct hr_escrow *escrow = &stake->escrow;
-    const struct hr_cap_entry *next = entry_of(keeper, stake, escrow->label + 1);
+    struct hr_escrow *escrow = &allocation->escrow;
+    const struct hr_cap_entry *next = entry_of(keeper, allocation, escrow->label + 1);
     if (next != NULL && next->window.charged > 0) { /* a clock that was ahead has entered it: there is no way back */
         hr_escrow_enter(escrow, next->window.label);
     }
-    struct hr_cap_entry *entry = entry_of(keeper, stake, escrow->label);
+    struct hr_cap_entry *entry = entry_of(keeper, allocation, escrow->label);
     escrow->is_loaded = true;
     escrow->used = escrow->charged = escrow->renew_used = 0;
     if (entry != NULL) {
@@ -61,34 +62,35 @@ static void load(struct hr_cap_keeper *keeper, struct hr_allocation *stake)
     }
 }
 
-void hr_cap_count_price(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cap_limit *limit)
+void hr_cap_count_price(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                        const struct hr_cap_limit *limit)
 {
-    struct hr_escrow *escrow = &stake->escrow;
-    struct hr_cover_snapshot image = {0};
-    struct hr_limiter *limiter = hr_cap_limiter_of(keeper, hr_partition_of(stake->id));
-    hr_escrow_enter(escrow, hr_limiter_window(limiter, stake->number, keeper->now).label);
+    struct hr_escrow *escrow = &allocation->escrow;
+    struct hr_cover_snapshot snapshot = {0};
+    struct hr_limiter *limiter = hr_cap_limiter_of(keeper, hr_partition_of(allocation->id));
+    hr_escrow_enter(escrow, hr_limiter_window(limiter, allocation->number, keeper->now).label);
     if (limit->cover.has_windows && !escrow->is_loaded) {
-        load(keeper, stake);
+        load(keeper, allocation);
     }
     bool waits = limit->cover.has_windows && limit->cover.has_log;
     if (!waits || escrow->charged == INT64_MAX) {
         escrow->charged = waits ? 0 : INT64_MAX;
         escrow->renew_used = 0;
     }
-    const struct hr_cap_entry *entry = entry_of(keeper, stake, escrow->label);
+    const struct hr_cap_entry *entry = entry_of(keeper, allocation, escrow->label);
     if (entry != NULL) {
-        hr_cap_ledger_read_window(&keeper->ledger, entry, &image);
+        hr_cap_ledger_read_window(&keeper->ledger, entry, &snapshot);
     }
-    hr_caps_price_count(keeper->caps, stake->id, limit, &image, escrow, keeper->now.steady);
+    hr_caps_price_count(keeper->caps, allocation->id, limit, &snapshot, escrow, keeper->now.steady);
 }
 
-bool hr_cap_count_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cover_rule *rule)
+bool hr_cap_count_keep(struct hr_cap_keeper *keeper, struct hr_allocation *allocation, const struct hr_cover_rule *rule)
 {
-    const struct hr_escrow *escrow = &stake->escrow;
-    if (!escrow->is_loaded || (escrow->used == 0 && entry_of(keeper, stake, escrow->label) == NULL)) {
+    const struct hr_escrow *escrow = &allocation->escrow;
+    if (!escrow->is_loaded || (escrow->used == 0 && entry_of(keeper, allocation, escrow->label) == NULL)) {
         return true;
     }
-    struct hr_cap_entry *entry = open_entry(keeper, stake, rule);
+    struct hr_cap_entry *entry = open_entry(keeper, allocation, rule);
     if (entry == NULL) {
         return false;
     }
@@ -100,11 +102,11 @@ bool hr_cap_count_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake
     return true;
 }
 
-bool hr_cap_count_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cover_rule *rule,
-                          uint64_t cost)
+bool hr_cap_count_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                          const struct hr_cover_rule *rule, uint64_t cost)
 {
-    struct hr_escrow *escrow = &stake->escrow;
-    struct hr_cap_entry *entry = open_entry(keeper, stake, rule);
+    struct hr_escrow *escrow = &allocation->escrow;
+    struct hr_cap_entry *entry = open_entry(keeper, allocation, rule);
     bool is_covered = entry != NULL && entry->is_queued && entry->is_unsaved &&
                       (uint64_t)entry->window.charged >= escrow->used + cost;
     if (entry == NULL || entry->is_writing || is_covered) {
@@ -119,12 +121,13 @@ bool hr_cap_count_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *st
     return true;
 }
 
-bool hr_cap_count_promote(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cover_rule *rule)
+bool hr_cap_count_promote(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                          const struct hr_cover_rule *rule)
 {
-    struct hr_escrow *escrow = &stake->escrow;
-    const struct hr_cap_entry *entry = entry_of(keeper, stake, escrow->label);
+    struct hr_escrow *escrow = &allocation->escrow;
+    const struct hr_cap_entry *entry = entry_of(keeper, allocation, escrow->label);
     bool has_rows = entry != NULL && entry->window.rows != 0;
-    if (!(has_rows || hr_cap_ledger_admits_rows(&keeper->ledger)) || !hr_cap_count_keep(keeper, stake, rule)) {
+    if (!(has_rows || hr_cap_ledger_admits_rows(&keeper->ledger)) || !hr_cap_count_keep(keeper, allocation, rule)) {
         return false;
     }
     escrow->is_loaded = false; /* the lending state has the count now, and gives it back through the ledger */

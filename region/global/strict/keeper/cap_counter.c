@@ -34,37 +34,39 @@ bool hr_cap_limit_in_force(const struct hr_cap_keeper *keeper, uint32_t number, 
     return true;
 }
 
-static void price_at_home(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cap_limit *limit)
+static void price_at_base_share(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                                const struct hr_cap_limit *limit)
 {
     if (limit->is_cover) {
-        hr_cap_count_price(keeper, stake, limit);
+        hr_cap_count_price(keeper, allocation, limit);
     } else {
-        hr_cap_bucket_price(keeper, stake, limit);
+        hr_cap_bucket_price(keeper, allocation, limit);
     }
-    hr_cap_convert_from_loose(keeper, stake, limit);
+    hr_cap_convert_from_loose(keeper, allocation, limit);
 }
 
-bool hr_cap_counter_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake)
+bool hr_cap_counter_keep(struct hr_cap_keeper *keeper, struct hr_allocation *allocation)
 {
     struct hr_cap_limit limit;
-    if (!hr_cap_limit_in_force(keeper, stake->number, &limit)) {
+    if (!hr_cap_limit_in_force(keeper, allocation->number, &limit)) {
         return true;
     }
-    return limit.is_cover ? hr_cap_count_keep(keeper, stake, &limit.cover)
-                          : hr_cap_bucket_keep(keeper, stake, &limit.lend);
+    return limit.is_cover ? hr_cap_count_keep(keeper, allocation, &limit.cover)
+                          : hr_cap_bucket_keep(keeper, allocation, &limit.lend);
 }
 
 void hr_cap_counter_saved(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry)
 {
-    struct hr_allocation *stake = hr_limiter_find_allocation(limiter_of(keeper, entry->id), entry->id, entry->limit);
+    struct hr_allocation *allocation =
+        hr_limiter_find_allocation(limiter_of(keeper, entry->id), entry->id, entry->limit);
     struct hr_cap_limit limit;
-    if (stake == NULL || (stake->kind == HR_ALLOCATION_SHARE) != (entry->slot == HR_CAP_SLOT_BUCKET)) {
+    if (allocation == NULL || (allocation->kind == HR_ALLOCATION_SHARE) != (entry->slot == HR_CAP_SLOT_BUCKET)) {
         return;
     }
-    if (stake->kind != HR_ALLOCATION_SHARE) {
-        hr_cap_count_saved(entry, &stake->escrow);
-    } else if (stake->share.floor_until != INT64_MAX && hr_cap_limit_in_force(keeper, entry->limit, &limit)) {
-        hr_cap_bucket_saved(entry, &limit.lend, &stake->share);
+    if (allocation->kind != HR_ALLOCATION_SHARE) {
+        hr_cap_count_saved(entry, &allocation->escrow);
+    } else if (allocation->share.floor_until != INT64_MAX && hr_cap_limit_in_force(keeper, entry->limit, &limit)) {
+        hr_cap_bucket_saved(entry, &limit.lend, &allocation->share);
     }
 }
 
@@ -78,29 +80,29 @@ static struct hr_allocation *promote(struct hr_cap_keeper *keeper, struct hr_id1
         !hr_cap_ledger_admits(&keeper->ledger, &keeper->local, id, limit_of(number))) {
         return NULL;
     }
-    struct hr_allocation *stake = hr_limiter_allocation(limiter_of(keeper, id), id, limit_of(number), keeper->now);
-    if (stake == NULL) {
+    struct hr_allocation *allocation = hr_limiter_allocation(limiter_of(keeper, id), id, limit_of(number), keeper->now);
+    if (allocation == NULL) {
         return NULL;
     }
-    price_at_home(keeper, stake, &limit);
-    stake->is_admitted = true;
-    bool is_ready = limit.is_cover ? hr_cap_count_promote(keeper, stake, &limit.cover)
-                                   : hr_cap_bucket_promote(keeper, stake, &limit.lend);
-    return is_ready ? stake : NULL;
+    price_at_base_share(keeper, allocation, &limit);
+    allocation->is_admitted = true;
+    bool is_ready = limit.is_cover ? hr_cap_count_promote(keeper, allocation, &limit.cover)
+                                   : hr_cap_bucket_promote(keeper, allocation, &limit.lend);
+    return is_ready ? allocation : NULL;
 }
 
 static struct hr_share *host_share(void *context, struct hr_id128 id, uint32_t number, hr_ns now)
 {
-    struct hr_allocation *stake = promote(context, id, number);
+    struct hr_allocation *allocation = promote(context, id, number);
     (void)now;
-    return stake == NULL ? NULL : &stake->share;
+    return allocation == NULL ? NULL : &allocation->share;
 }
 
 static struct hr_escrow *host_escrow(void *context, struct hr_id128 id, uint32_t number, hr_ns now)
 {
-    struct hr_allocation *stake = promote(context, id, number);
+    struct hr_allocation *allocation = promote(context, id, number);
     (void)now;
-    return stake == NULL ? NULL : &stake->escrow;
+    return allocation == NULL ? NULL : &allocation->escrow;
 }
 
 static struct hr_cover_when host_when(void *context, struct hr_id128 id, uint32_t number, hr_ns now)
@@ -115,36 +117,36 @@ static struct hr_cover_when host_when(void *context, struct hr_id128 id, uint32_
 }
 
 static bool load_window(void *context, struct hr_id128 id, uint32_t number, uint32_t place,
-                        struct hr_cover_snapshot *ret_image)
+                        struct hr_cover_snapshot *ret_snapshot)
 {
     const struct hr_cap_keeper *keeper = context;
     const struct hr_cap_entry *entry = hr_cap_ledger_find(&keeper->ledger, id, number, place);
     if (entry == NULL) {
         return false;
     }
-    hr_cap_ledger_read_window(&keeper->ledger, entry, ret_image);
-    ret_image->charged = entry->window.used;
+    hr_cap_ledger_read_window(&keeper->ledger, entry, ret_snapshot);
+    ret_snapshot->charged = entry->window.used;
     return true;
 }
 
 /* A promoted counter is always cached. It is priced again before it spends. */
 static struct hr_allocation *demote(struct hr_cap_keeper *keeper, struct hr_id128 id, uint32_t number)
 {
-    struct hr_allocation *stake = hr_limiter_find_allocation(limiter_of(keeper, id), id, limit_of(number));
-    stake->is_priced = false;
-    return stake;
+    struct hr_allocation *allocation = hr_limiter_find_allocation(limiter_of(keeper, id), id, limit_of(number));
+    allocation->is_priced = false;
+    return allocation;
 }
 
-static void keep_window(void *context, struct hr_id128 id, uint32_t number, const struct hr_cover_snapshot *image)
+static void keep_window(void *context, struct hr_id128 id, uint32_t number, const struct hr_cover_snapshot *snapshot)
 {
     struct hr_cap_keeper *keeper = context;
     const struct hr_cap_rule *rule = hr_cap_rules_find(&keeper->current.rules, number);
-    bool is_blank = image->charged == 0 && !hr_cap_needs_rows(image);
+    bool is_blank = snapshot->charged == 0 && !hr_cap_needs_rows(snapshot);
     (void)demote(keeper, id, number);
-    if (is_blank && hr_cap_ledger_find(&keeper->ledger, id, number, hr_cover_place(image->label)) == NULL) {
+    if (is_blank && hr_cap_ledger_find(&keeper->ledger, id, number, hr_cover_place(snapshot->label)) == NULL) {
         return;
     }
-    struct hr_cap_entry *entry = hr_cap_ledger_put_window(&keeper->ledger, id, number, image);
+    struct hr_cap_entry *entry = hr_cap_ledger_put_window(&keeper->ledger, id, number, snapshot);
     if (entry == NULL) {
         hr_cap_log_distrust(keeper, hr_partition_of(id));
         return;
@@ -156,10 +158,10 @@ static void keep_window(void *context, struct hr_id128 id, uint32_t number, cons
 static void keep_bucket(void *context, struct hr_id128 id, uint32_t number, bool may_be_lent)
 {
     struct hr_cap_keeper *keeper = context;
-    struct hr_allocation *stake = demote(keeper, id, number);
+    struct hr_allocation *allocation = demote(keeper, id, number);
     struct hr_cap_limit limit;
-    if (hr_cap_limit_in_force(keeper, stake->number, &limit) &&
-        !hr_cap_bucket_demote(keeper, stake, &limit.lend, may_be_lent)) {
+    if (hr_cap_limit_in_force(keeper, allocation->number, &limit) &&
+        !hr_cap_bucket_demote(keeper, allocation, &limit.lend, may_be_lent)) {
         hr_cap_log_distrust(keeper, hr_partition_of(id));
     }
 }
@@ -172,11 +174,11 @@ struct hr_caps_host hr_cap_counter_host(struct hr_cap_keeper *keeper)
 /* --- for the limiter: these never wait --- */
 
 /* Promotes the counter if there is room, and has the protocol look at it. True: it is promoted. */
-static bool touch(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cap_limit *limit)
+static bool touch(struct hr_cap_keeper *keeper, struct hr_allocation *allocation, const struct hr_cap_limit *limit)
 {
     keeper->may_write = true;
-    return hr_caps_touch(keeper->caps, stake->id, limit->number, keeper->now.steady) == HR_OK &&
-           hr_allocation_is_held(stake);
+    return hr_caps_touch(keeper->caps, allocation->id, limit->number, keeper->now.steady) == HR_OK &&
+           hr_allocation_is_held(allocation);
 }
 
 static void price(void *context, struct hr_id128 id, uint32_t number, struct hr_now now)
@@ -189,11 +191,11 @@ static void price(void *context, struct hr_id128 id, uint32_t number, struct hr_
         hr_cap_keeper_sync_partition(keeper, hr_partition_of(id));
     }
     if (is_own(keeper, id) && hr_cap_limit_in_force(keeper, number, &limit)) {
-        struct hr_allocation *stake = hr_limiter_allocation(limiter_of(keeper, id), id, number, now);
-        if (hr_allocation_is_held(stake)) {
-            (void)touch(keeper, stake, &limit);
+        struct hr_allocation *allocation = hr_limiter_allocation(limiter_of(keeper, id), id, number, now);
+        if (hr_allocation_is_held(allocation)) {
+            (void)touch(keeper, allocation, &limit);
         } else {
-            price_at_home(keeper, stake, &limit);
+            price_at_base_share(keeper, allocation, &limit);
         }
     }
     hr_cap_unlock(keeper);
@@ -201,57 +203,57 @@ static void price(void *context, struct hr_id128 id, uint32_t number, struct hr_
 
 /* Counts the counter from its first charge on. What is held at once is counted in the limiter's table, and a logged
  * bucket gets its entry with its first floor. */
-static bool admit(void *context, struct hr_allocation *stake, struct hr_now now)
+static bool admit(void *context, struct hr_allocation *allocation, struct hr_now now)
 {
     struct hr_cap_keeper *keeper = context;
     struct hr_cap_limit limit;
     bool has_room = true;
     hr_cap_lock(keeper);
     keeper->now = now;
-    if (stake->kind != HR_ALLOCATION_GUARD && stake->is_priced &&
-        hr_cap_limit_in_force(keeper, stake->number, &limit)) {
-        has_room = hr_cap_ledger_admits(&keeper->ledger, &keeper->local, stake->id, stake->number) &&
-                   (limit.is_cover ? hr_cap_count_open(keeper, stake, &limit.cover)
-                                   : hr_cap_bucket_is_logged(keeper, stake->number) ||
-                                         hr_cap_bucket_open(keeper, stake, &limit.lend));
+    if (allocation->kind != HR_ALLOCATION_GUARD && allocation->is_priced &&
+        hr_cap_limit_in_force(keeper, allocation->number, &limit)) {
+        has_room = hr_cap_ledger_admits(&keeper->ledger, &keeper->local, allocation->id, allocation->number) &&
+                   (limit.is_cover ? hr_cap_count_open(keeper, allocation, &limit.cover)
+                                   : hr_cap_bucket_is_logged(keeper, allocation->number) ||
+                                         hr_cap_bucket_open(keeper, allocation, &limit.lend));
     }
     hr_cap_unlock(keeper);
     return has_room;
 }
 
-static bool reserve_locked(struct hr_cap_keeper *keeper, struct hr_allocation *stake, uint64_t cost)
+static bool reserve_locked(struct hr_cap_keeper *keeper, struct hr_allocation *allocation, uint64_t cost)
 {
     struct hr_cap_limit limit;
-    if (!is_own(keeper, stake->id) || !hr_cap_limit_in_force(keeper, stake->number, &limit)) {
+    if (!is_own(keeper, allocation->id) || !hr_cap_limit_in_force(keeper, allocation->number, &limit)) {
         return true;
     }
-    if (limit.is_cover && stake->escrow.waiting < cost) {
-        stake->escrow.waiting = cost;
+    if (limit.is_cover && allocation->escrow.waiting < cost) {
+        allocation->escrow.waiting = cost;
     }
-    if (hr_allocation_is_held(stake)) {
-        (void)touch(keeper, stake, &limit);
+    if (hr_allocation_is_held(allocation)) {
+        (void)touch(keeper, allocation, &limit);
         return true;
     }
-    return limit.is_cover ? hr_cap_count_reserve(keeper, stake, &limit.cover, cost)
-                          : hr_cap_bucket_reserve(keeper, stake, &limit.lend, cost);
+    return limit.is_cover ? hr_cap_count_reserve(keeper, allocation, &limit.cover, cost)
+                          : hr_cap_bucket_reserve(keeper, allocation, &limit.lend, cost);
 }
 
-static bool reserve(void *context, struct hr_allocation *stake, uint64_t cost, struct hr_now now)
+static bool reserve(void *context, struct hr_allocation *allocation, uint64_t cost, struct hr_now now)
 {
     struct hr_cap_keeper *keeper = context;
     hr_cap_lock(keeper);
     keeper->now = now;
-    bool has_room = reserve_locked(keeper, stake, cost);
+    bool has_room = reserve_locked(keeper, allocation, cost);
     hr_cap_unlock(keeper);
     return has_room;
 }
 
-static bool evict(void *context, struct hr_allocation *stake, struct hr_now now)
+static bool evict(void *context, struct hr_allocation *allocation, struct hr_now now)
 {
     struct hr_cap_keeper *keeper = context;
     hr_cap_lock(keeper);
     keeper->now = now;
-    bool is_kept = !is_own(keeper, stake->id) || hr_cap_counter_keep(keeper, stake);
+    bool is_kept = !is_own(keeper, allocation->id) || hr_cap_counter_keep(keeper, allocation);
     hr_cap_unlock(keeper);
     return is_kept;
 }
@@ -263,47 +265,50 @@ void hr_cap_keeper_join(struct hr_cap_keeper *keeper, struct hr_limiter *limiter
 
 /* --- counters that want notice --- */
 
-static void notice_bucket(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cap_limit *limit)
+static void notice_bucket(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                          const struct hr_cap_limit *limit)
 {
-    struct hr_share *share = &stake->share;
+    struct hr_share *share = &allocation->share;
     bool is_low = share->level < share->low && !hr_caps_is_crowded(keeper->caps);
-    if ((share->is_held || share->was_denied || is_low) && touch(keeper, stake, limit)) {
+    if ((share->is_held || share->was_denied || is_low) && touch(keeper, allocation, limit)) {
         return;
     }
     share->wants_notice = share->was_denied = share->was_exceeded = false;
     bool is_due = share->level < share->renew_level || share->at >= share->floor_until - HR_SHARE_RENEW_NS;
     if (is_due && share->at < share->floor_until) {
-        (void)reserve_locked(keeper, stake, 0);
+        (void)reserve_locked(keeper, allocation, 0);
     }
 }
 
-static void notice_count(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cap_limit *limit)
+static void notice_count(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                         const struct hr_cap_limit *limit)
 {
-    struct hr_escrow *escrow = &stake->escrow;
+    struct hr_escrow *escrow = &allocation->escrow;
     int64_t lendable =
         limit->cover.total - (int64_t)escrow->permission - escrow->elsewhere.spent - escrow->elsewhere.kept;
     bool is_short = escrow->denied > 0 || hr_escrow_remaining(escrow) < escrow->low;
     bool wants_loan = hr_caps_is_crowded(keeper->caps) ? escrow->denied > 0 && lendable > 0 : is_short;
-    if ((escrow->is_held || wants_loan) && touch(keeper, stake, limit)) {
+    if ((escrow->is_held || wants_loan) && touch(keeper, allocation, limit)) {
         return;
     }
     escrow->wants_notice = false;
     escrow->denied = 0;
     if (escrow->renew_used > 0 && escrow->used > escrow->renew_used) {
-        (void)reserve_locked(keeper, stake, 0);
+        (void)reserve_locked(keeper, allocation, 0);
     }
 }
 
-static void notice(struct hr_cap_keeper *keeper, struct hr_allocation *stake)
+static void notice(struct hr_cap_keeper *keeper, struct hr_allocation *allocation)
 {
     struct hr_cap_limit limit;
-    if (!stake->is_priced || !is_own(keeper, stake->id) || !hr_cap_limit_in_force(keeper, stake->number, &limit)) {
+    if (!allocation->is_priced || !is_own(keeper, allocation->id) ||
+        !hr_cap_limit_in_force(keeper, allocation->number, &limit)) {
         return;
     }
     if (limit.is_cover) {
-        notice_count(keeper, stake, &limit);
+        notice_count(keeper, allocation, &limit);
     } else {
-        notice_bucket(keeper, stake, &limit);
+        notice_bucket(keeper, allocation, &limit);
     }
 }
 

@@ -4,7 +4,7 @@
 #include "gossip/message/protocol_level.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
-#define FACT_EPOCH HR_SPAN(".caps")
+#define MAP_ENTRY_EPOCH HR_SPAN(".caps")
 
 /* The protocol level from which nodes can spread a small limit; and how long a new node looks for older ones. */
 #define SPREAD_LEVEL 1
@@ -17,11 +17,11 @@ static uint32_t number_after(uint32_t epoch, uint64_t hash)
 }
 
 /* The epoch as the cluster has it; number 0: nobody has said anything yet, or what makes no sense. */
-static uint32_t read_fact(const struct hr_cap_keeper *keeper, uint64_t *ret_hash)
+static uint32_t read_map_entry(const struct hr_cap_keeper *keeper, uint64_t *ret_hash)
 {
     struct hr_span value;
     *ret_hash = 0;
-    if (!hr_replicated_map_find(keeper->config.facts, FACT_EPOCH, &value)) {
+    if (!hr_replicated_map_find(keeper->config.replicated_map, MAP_ENTRY_EPOCH, &value)) {
         return 0;
     }
     struct hr_le_reader reader = hr_le_reader_of(value);
@@ -50,7 +50,7 @@ static bool should_spread(const struct hr_cap_keeper *keeper)
     if (keeper->plain_hash == keeper->spread_hash || hr_cluster_level(keeper->config.members) < SPREAD_LEVEL) {
         return false;
     }
-    (void)read_fact(keeper, &agreed);
+    (void)read_map_entry(keeper, &agreed);
     if (agreed == keeper->spread_hash || keeper->current.hash == keeper->spread_hash) {
         return true;
     }
@@ -72,7 +72,7 @@ static void review_spreading(struct hr_cap_keeper *keeper)
     uint64_t agreed;
     bool spreads = should_spread(keeper);
     if (keeper->local_hash != (spreads ? keeper->spread_hash : keeper->plain_hash)) {
-        uint32_t number = read_fact(keeper, &agreed); /* a node with outdated limits must not propose them */
+        uint32_t number = read_map_entry(keeper, &agreed); /* a node with outdated limits must not propose them */
         keeper->has_changed |= number == 0 || agreed == keeper->plain_hash || agreed == keeper->spread_hash;
         set_spreading(keeper, spreads);
     }
@@ -116,16 +116,16 @@ void hr_cap_epoch_check_counts(struct hr_cap_keeper *keeper)
     }
 }
 
-static void write_fact(struct hr_cap_keeper *keeper)
+static void write_map_entry(struct hr_cap_keeper *keeper)
 {
     uint8_t bytes[12];
     struct hr_le_writer writer = hr_le_writer_of(bytes, sizeof(bytes));
-    struct hr_replicated_map *facts = keeper->config.facts;
+    struct hr_replicated_map *replicated_map = keeper->config.replicated_map;
     hr_le_write_u32(&writer, keeper->current.number);
     hr_le_write_u64(&writer, keeper->current.hash);
-    enum hr_err err = hr_replicated_map_write(facts, FACT_EPOCH, (struct hr_span){(const char *)bytes, writer.used},
-                                              hr_replicated_map_next_version(facts, keeper->now),
-                                              keeper->config.members, keeper->config.outbox);
+    enum hr_err err = hr_replicated_map_write(
+        replicated_map, MAP_ENTRY_EPOCH, (struct hr_span){(const char *)bytes, writer.used},
+        hr_replicated_map_next_version(replicated_map, keeper->now), keeper->config.members, keeper->config.outbox);
     (void)err; /* without room it is tried again at the next tick */
 }
 
@@ -188,10 +188,10 @@ static void begin_all(struct hr_cap_keeper *keeper)
 static void follow(struct hr_cap_keeper *keeper)
 {
     uint64_t hash;
-    uint32_t number = read_fact(keeper, &hash);
+    uint32_t number = read_map_entry(keeper, &hash);
     bool is_mine = hash == keeper->local_hash;
     if (number < keeper->current.number) {
-        write_fact(keeper);
+        write_map_entry(keeper);
         return;
     }
     if (!hr_caps_is_adopted(keeper->caps, keeper->now.steady)) {

@@ -5,8 +5,8 @@
 #include "limiter/strict/allocations.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
-#define FACT_BEGUN ".begun."
-#define FACT_STOPPED ".stopped."
+#define MAP_ENTRY_BEGUN ".begun."
+#define MAP_ENTRY_STOPPED ".stopped."
 
 /* Partitions are looked at this often, and when somebody asks for one that is not known. */
 #define SYNC_NS (10 * HR_NS_PER_MS)
@@ -53,13 +53,14 @@ static void note_generation(struct hr_cap_keeper *keeper)
 static void review_copy(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     struct hr_cap_mark *mark = &keeper->marks[partition];
-    const struct hr_ownership *tenure = keeper->config.tenure;
+    const struct hr_ownership *ownership = keeper->config.ownership;
     uint32_t self = keeper->config.members->self;
-    bool is_close = hr_ownership_owner(tenure, partition) == self || hr_ownership_standby(tenure, partition) == self;
+    bool is_close =
+        hr_ownership_owner(ownership, partition) == self || hr_ownership_standby(ownership, partition) == self;
     const struct hr_cap_entry *first = hr_cap_ledger_next(&keeper->ledger, partition, NULL);
     bool has_any = mark->trust != HR_CAP_TRUST_NONE || mark->is_coming || (first != NULL && !first->is_over);
-    is_close |= mark->trust != HR_CAP_TRUST_OWN && hr_ownership_giver(tenure, partition) == self;
-    if (has_any && !is_close && hr_ownership_lineage(tenure) != 0) {
+    is_close |= mark->trust != HR_CAP_TRUST_OWN && hr_ownership_source(ownership, partition) == self;
+    if (has_any && !is_close && hr_ownership_cluster_id(ownership) != 0) {
         keeper->marks_are_unsaved |= mark->trust == HR_CAP_TRUST_OWN;
         mark->trust = HR_CAP_TRUST_NONE;
         mark->is_coming = false;
@@ -82,19 +83,19 @@ static void lose(struct hr_cap_keeper *keeper, uint32_t partition, enum hr_holdi
 
 void hr_cap_keeper_sync_partition(struct hr_cap_keeper *keeper, uint32_t partition)
 {
-    const struct hr_ownership *tenure = keeper->config.tenure;
-    enum hr_holding holding = hr_ownership_holding(tenure, partition);
+    const struct hr_ownership *ownership = keeper->config.ownership;
+    enum hr_holding holding = hr_ownership_holding(ownership, partition);
     struct hr_cap_mark *mark = &keeper->marks[partition];
     if (holding == keeper->holding[partition]) {
-        if (holding == HR_HOLDING && mark->epoch != hr_ownership_epoch(tenure, partition)) {
-            mark->epoch = hr_ownership_epoch(tenure, partition); /* it stays here all the same */
+        if (holding == HR_HOLDING && mark->epoch != hr_ownership_epoch(ownership, partition)) {
+            mark->epoch = hr_ownership_epoch(ownership, partition); /* it stays here all the same */
             keeper->marks_are_unsaved = true;
         }
         return;
     }
     if (holding == HR_HOLDING) {
         if (keeper->holding[partition] == HR_HOLDING_GIVING) { /* it was not given after all */
-            mark->epoch = mark->buckets_epoch = hr_ownership_epoch(tenure, partition);
+            mark->epoch = mark->buckets_epoch = hr_ownership_epoch(ownership, partition);
         }
         hr_cap_log_own(keeper, partition);
     } else {
@@ -105,9 +106,9 @@ void hr_cap_keeper_sync_partition(struct hr_cap_keeper *keeper, uint32_t partiti
 
 static void sync_partitions(struct hr_cap_keeper *keeper)
 {
-    const struct hr_ownership_counts counts = hr_ownership_counts(keeper->config.tenure, keeper->now.steady);
+    const struct hr_ownership_counts counts = hr_ownership_counts(keeper->config.ownership, keeper->now.steady);
     const uint64_t words[] = {counts.version, counts.held, counts.given, counts.taken};
-    uint64_t hash = hr_plain_hash(words, sizeof(words), hr_ownership_lineage(keeper->config.tenure));
+    uint64_t hash = hr_plain_hash(words, sizeof(words), hr_ownership_cluster_id(keeper->config.ownership));
     if (hash == keeper->ownership_hash && keeper->now.steady < keeper->walk_at) {
         return;
     }
@@ -178,7 +179,7 @@ static void follow_members(struct hr_cap_keeper *keeper)
 /* --- facts about regions --- */
 
 /* A fact's name: its kind and the region's name. False: too long for one. */
-static bool fact_name(const char *kind, struct hr_span region, char *text, struct hr_span *ret_name)
+static bool map_entry_name(const char *kind, struct hr_span region, char *text, struct hr_span *ret_name)
 {
     size_t bytes = strlen(kind);
     if (bytes + region.bytes > HR_REPLICATED_ENTRY_NAME_BYTES_MAX) {
@@ -190,54 +191,56 @@ static bool fact_name(const char *kind, struct hr_span region, char *text, struc
     return true;
 }
 
-static bool find_fact(const struct hr_cap_keeper *keeper, const char *kind, uint32_t region, struct hr_span *ret_value)
+static bool find_map_entry(const struct hr_cap_keeper *keeper, const char *kind, uint32_t region,
+                           struct hr_span *ret_value)
 {
     char text[HR_REPLICATED_ENTRY_NAME_BYTES_MAX];
     struct hr_span name;
-    return fact_name(kind, keeper->config.regions.names[region], text, &name) &&
-           hr_replicated_map_find(keeper->config.facts, name, ret_value);
+    return map_entry_name(kind, keeper->config.regions.names[region], text, &name) &&
+           hr_replicated_map_find(keeper->config.replicated_map, name, ret_value);
 }
 
-static enum hr_err write_fact(struct hr_cap_keeper *keeper, const char *kind, uint32_t region, uint64_t value)
+static enum hr_err write_map_entry(struct hr_cap_keeper *keeper, const char *kind, uint32_t region, uint64_t value)
 {
     char text[HR_REPLICATED_ENTRY_NAME_BYTES_MAX];
     struct hr_span name;
     uint8_t bytes[8];
     struct hr_le_writer writer = hr_le_writer_of(bytes, sizeof(bytes));
-    struct hr_replicated_map *facts = keeper->config.facts;
-    if (!fact_name(kind, keeper->config.regions.names[region], text, &name)) {
+    struct hr_replicated_map *replicated_map = keeper->config.replicated_map;
+    if (!map_entry_name(kind, keeper->config.regions.names[region], text, &name)) {
         return HR_E_RANGE;
     }
     hr_le_write_u64(&writer, value);
-    return hr_replicated_map_write(facts, name, (struct hr_span){(const char *)bytes, writer.used},
-                                   hr_replicated_map_next_version(facts, keeper->now), keeper->config.members,
+    return hr_replicated_map_write(replicated_map, name, (struct hr_span){(const char *)bytes, writer.used},
+                                   hr_replicated_map_next_version(replicated_map, keeper->now), keeper->config.members,
                                    keeper->config.outbox);
 }
 
-/* The fact names the lineage of the region's first charter: of a region that was lost and founded anew it is another.
+/* The fact names the cluster id of the region's first partition map: of a region that was lost and founded anew it is
+ * another.
  */
 static void learn_origin(struct hr_cap_keeper *keeper)
 {
     uint32_t self = keeper->config.regions.self;
-    uint64_t lineage = hr_ownership_lineage(keeper->config.tenure);
+    uint64_t cluster_id = hr_ownership_cluster_id(keeper->config.ownership);
     struct hr_span value = HR_SPAN("");
-    bool has_fact = find_fact(keeper, FACT_BEGUN, self, &value);
-    if (lineage == 0 || (keeper->origin != HR_CAP_ORIGIN_UNKNOWN && has_fact)) {
+    bool has_map_entry = find_map_entry(keeper, MAP_ENTRY_BEGUN, self, &value);
+    if (cluster_id == 0 || (keeper->origin != HR_CAP_ORIGIN_UNKNOWN && has_map_entry)) {
         return;
     }
     if (keeper->origin != HR_CAP_ORIGIN_UNKNOWN) { /* nobody knows any more: this node does */
-        (void)write_fact(keeper, FACT_BEGUN, self, lineage);
+        (void)write_map_entry(keeper, MAP_ENTRY_BEGUN, self, cluster_id);
         return;
     }
     struct hr_le_reader reader = hr_le_reader_of(value);
-    bool is_settled = has_fact || (keeper->contact_at >= 0 && keeper->now.steady - keeper->contact_at > ORIGIN_NS);
+    bool is_settled = has_map_entry || (keeper->contact_at >= 0 && keeper->now.steady - keeper->contact_at > ORIGIN_NS);
     if (!is_settled) {
         return;
     }
-    bool is_new = !has_fact || hr_le_read_u64(&reader) == lineage;
+    bool is_new = !has_map_entry || hr_le_read_u64(&reader) == cluster_id;
     keeper->origin = is_new ? HR_CAP_ORIGIN_NEW : HR_CAP_ORIGIN_OLD;
-    if (!has_fact) {
-        (void)write_fact(keeper, FACT_BEGUN, self, lineage);
+    if (!has_map_entry) {
+        (void)write_map_entry(keeper, MAP_ENTRY_BEGUN, self, cluster_id);
     }
     hr_cap_log_settle_origin(keeper);
 }
@@ -247,7 +250,7 @@ static void learn_stopped(struct hr_cap_keeper *keeper)
     struct hr_span value;
     for (uint32_t k = 0; k < keeper->config.regions.count; k++) {
         bool is_known = (keeper->stopped >> k & 1) != 0;
-        if (!is_known && k != keeper->config.regions.self && find_fact(keeper, FACT_STOPPED, k, &value) &&
+        if (!is_known && k != keeper->config.regions.self && find_map_entry(keeper, MAP_ENTRY_STOPPED, k, &value) &&
             value.bytes > 0) {
             keeper->stopped |= UINT32_C(1) << k;
             hr_caps_declare_stopped(keeper->caps, k);
@@ -267,7 +270,7 @@ enum hr_err hr_cap_keeper_remove_region(struct hr_cap_keeper *keeper, struct hr_
     keeper->now = now;
     for (uint32_t k = 0; k < regions->count; k++) {
         if (k != regions->self && hr_span_equal(regions->names[k], region)) {
-            enum hr_err err = write_fact(keeper, FACT_STOPPED, k, 1);
+            enum hr_err err = write_map_entry(keeper, MAP_ENTRY_STOPPED, k, 1);
             learn_stopped(keeper);
             return err;
         }
@@ -386,7 +389,7 @@ static void tell_regions(struct hr_cap_keeper *keeper)
 {
     hr_ns now = keeper->now.steady;
     sync_partitions(keeper);
-    hr_caps_set_seated(keeper->caps, hr_ownership_counts(keeper->config.tenure, now).has_lease);
+    hr_caps_set_seated(keeper->caps, hr_ownership_counts(keeper->config.ownership, now).has_lease);
     hr_caps_tick(keeper->caps, now, keeper->config.outbox);
     keeper->may_write = true;
 }
@@ -395,7 +398,7 @@ void hr_cap_keeper_tick(struct hr_cap_keeper *keeper, struct hr_now now)
 {
     keeper->now = now;
     /* A region's first partition map must not go unseen: only under that one do partitions begin without a past. */
-    uint64_t version = hr_ownership_counts(keeper->config.tenure, now.steady).version;
+    uint64_t version = hr_ownership_counts(keeper->config.ownership, now.steady).version;
     bool is_due = now.steady >= keeper->sync_at || version != keeper->map_version;
     keeper->map_version = version;
     if (is_due) {
@@ -469,7 +472,7 @@ static void add_counter(const struct hr_cap *cap, const struct hr_caps_counter_s
         status->borrowed += (uint64_t)state->cover.received;
         return;
     }
-    status->share += tokens(cap, state->lend.home_rate - state->lend.lent_rate + state->lend.borrowed_rate);
+    status->share += tokens(cap, state->lend.base_rate - state->lend.lent_rate + state->lend.borrowed_rate);
     status->lent += tokens(cap, state->lend.lent_rate);
     status->borrowed += tokens(cap, state->lend.borrowed_rate);
 }
@@ -504,8 +507,8 @@ static void describe_cap(const struct hr_cap_keeper *keeper, const struct hr_cap
     ret_status->is_known = true;
     ret_status->is_cover = rule->kind != HR_CAP_LEND;
     sum = sum > 0 ? sum : 1;
-    ret_status->home = (uint64_t)hr_mul_div((int64_t)whole, regions->weights[regions->self], (int64_t)sum);
-    ret_status->reserve = (uint64_t)hr_mul_div((int64_t)ret_status->home, rule->reserve_permille, 1000);
+    ret_status->base_share = (uint64_t)hr_mul_div((int64_t)whole, regions->weights[regions->self], (int64_t)sum);
+    ret_status->reserve = (uint64_t)hr_mul_div((int64_t)ret_status->base_share, rule->reserve_permille, 1000);
 }
 
 void hr_cap_keeper_limit_status(struct hr_cap_keeper *keeper, uint32_t limit, struct hr_now now,

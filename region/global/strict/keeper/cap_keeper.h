@@ -34,9 +34,9 @@
 #include "storage/format/record.h"
 
 /* Names of facts that begin so are the keeper's own: no limit may have such a name. */
-#define HR_CAP_FACT_MARK '.'
+#define HR_CAP_MAP_ENTRY_MARK '.'
 
-/* How often letters are sent, and how long what is lent may be used without a word (region/global/strict/cap_link.h).
+/* How often messages are sent, and how long what is lent may be used without a word (region/global/strict/cap_link.h).
  */
 #define HR_CAP_TICK_NS (100 * HR_NS_PER_MS)
 #define HR_CAP_LEASE_NS (5 * HR_NS_PER_S)
@@ -53,9 +53,9 @@ struct hr_cap_keeper_config {
                                            borrowed for life */
     uint32_t worker_count;              /* 0 is taken for 1 */
     struct hr_cap_guard guard;
-    const struct hr_ownership *tenure;
+    const struct hr_ownership *ownership;
     const struct hr_members *members;
-    struct hr_replicated_map *facts;
+    struct hr_replicated_map *replicated_map;
     struct hr_outbox *outbox;
     struct hr_cap_regions regions;
     uint64_t incarnation;  /* greater than in any former life of this node */
@@ -77,7 +77,7 @@ void hr_cap_keeper_join(struct hr_cap_keeper *keeper, struct hr_limiter *limiter
  */
 void hr_cap_keeper_load(struct hr_cap_keeper *keeper, const struct hr_limit_set *set, struct hr_now now);
 
-/* A letter of the kind CAPS. */
+/* A message of the kind CAPS. */
 void hr_cap_keeper_receive(struct hr_cap_keeper *keeper, uint64_t from, struct hr_span body, struct hr_now now);
 
 /* After requests: counters of that limiter that want help are looked at. O(those). */
@@ -144,7 +144,7 @@ void hr_cap_keeper_status(const struct hr_cap_keeper *keeper, hr_ns now, struct 
 struct hr_cap_limit_status {
     bool is_global, is_known; /* known: to the epoch in force */
     bool is_cover;
-    uint64_t home, reserve; /* of one counter */
+    uint64_t base_share, reserve; /* of one counter */
     uint32_t hot;
     uint64_t share, lent, borrowed; /* COVER: permission; given and received, all in all */
 };

@@ -73,7 +73,7 @@ struct hr_cap_keeper {
     struct hr_caps *caps;
     struct hr_now now; /* of the event at hand */
     hr_ns started_at, sync_at, lease_void;
-    uint32_t generation; /* of the caps, as the limiter's stakes know it */
+    uint32_t generation; /* of the caps, as the limiter's allocations know it */
 
     /* epochs */
     struct hr_cap_epoch adopted, current, next; /* next: being written */
@@ -169,7 +169,7 @@ bool hr_cap_limit_in_force(const struct hr_cap_keeper *keeper, uint32_t number, 
 
 /* Writes a cached counter that is not promoted back to the ledger, before it is freed or reset. False: there is no
  * room. */
-bool hr_cap_counter_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake);
+bool hr_cap_counter_keep(struct hr_cap_keeper *keeper, struct hr_allocation *allocation);
 
 /* The store and the standby have the entry as it is: the counter may spend what it covers. */
 void hr_cap_counter_saved(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry);
@@ -177,43 +177,51 @@ void hr_cap_counter_saved(struct hr_cap_keeper *keeper, const struct hr_cap_entr
 /* cap_bucket.c and cap_count.c, for counters that are not promoted. price loads a counter from the ledger if need be.
  * reserve has the log cover a cost and some more. open makes an entry. promote prepares for lending state. False: there
  * is no room. */
-void hr_cap_bucket_price(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cap_limit *limit);
-bool hr_cap_bucket_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule,
-                           uint64_t cost);
+void hr_cap_bucket_price(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                         const struct hr_cap_limit *limit);
+bool hr_cap_bucket_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                           const struct hr_lend_rule *rule, uint64_t cost);
 void hr_cap_bucket_saved(const struct hr_cap_entry *entry, const struct hr_lend_rule *rule, struct hr_share *share);
-bool hr_cap_bucket_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule);
-bool hr_cap_bucket_promote(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule);
-bool hr_cap_bucket_demote(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule,
-                          bool may_be_lent);
-bool hr_cap_bucket_open(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_lend_rule *rule);
+bool hr_cap_bucket_keep(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                        const struct hr_lend_rule *rule);
+bool hr_cap_bucket_promote(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                           const struct hr_lend_rule *rule);
+bool hr_cap_bucket_demote(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                          const struct hr_lend_rule *rule, bool may_be_lent);
+bool hr_cap_bucket_open(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                        const struct hr_lend_rule *rule);
 bool hr_cap_bucket_is_logged(const struct hr_cap_keeper *keeper, uint32_t limit);
 
 /* Gives up what is reserved ahead. True: the entry has changed. */
 bool hr_cap_bucket_trim(struct hr_cap_entry *entry);
 
-void hr_cap_count_price(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cap_limit *limit);
-bool hr_cap_count_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cover_rule *rule,
-                          uint64_t cost);
-bool hr_cap_count_open(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cover_rule *rule);
+void hr_cap_count_price(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                        const struct hr_cap_limit *limit);
+bool hr_cap_count_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                          const struct hr_cover_rule *rule, uint64_t cost);
+bool hr_cap_count_open(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                       const struct hr_cover_rule *rule);
 void hr_cap_count_saved(const struct hr_cap_entry *entry, struct hr_escrow *escrow);
-bool hr_cap_count_keep(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cover_rule *rule);
-bool hr_cap_count_promote(struct hr_cap_keeper *keeper, struct hr_allocation *stake, const struct hr_cover_rule *rule);
+bool hr_cap_count_keep(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                       const struct hr_cover_rule *rule);
+bool hr_cap_count_promote(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                          const struct hr_cover_rule *rule);
 
-/* cap_transfer.c: an entry as an image or a floor; and the receipts of one that has rows. */
+/* cap_transfer.c: an entry as a snapshot or a floor; and the receipts of one that has rows. */
 size_t hr_cap_entry_encode(const struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry,
                            uint8_t out[HR_CAP_SNAPSHOT_BYTES_MAX]);
 size_t hr_cap_entry_encode_receipts(const struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry,
                                     uint8_t out[HR_CAP_SNAPSHOT_BYTES_MAX]);
 
 /* Puts any of those into the ledger. HR_E_CORRUPT, also if it is of another partition. HR_E_FULL. HR_E_NOT_FOUND:
- * receipts without an image. */
+ * receipts without a snapshot. */
 HR_MUST enum hr_err hr_cap_entry_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span bytes,
                                        bool is_stored, struct hr_cap_entry **ret_entry);
 
 /* cap_convert.c. from_loose charges a counter that was just priced with what it spent under a loose cap. tick books
  * ledger entries on loose counters, and must see new limits before the epoch does. needs: the entry still awaits that.
  */
-void hr_cap_convert_from_loose(struct hr_cap_keeper *keeper, struct hr_allocation *stake,
+void hr_cap_convert_from_loose(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
                                const struct hr_cap_limit *limit);
 void hr_cap_convert_tick(struct hr_cap_keeper *keeper);
 bool hr_cap_convert_needs(const struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry);

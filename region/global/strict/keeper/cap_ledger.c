@@ -10,7 +10,7 @@
 static_assert(sizeof(struct hr_cap_entry) == 64, "an entry is one cache line");
 
 struct rows {
-    uint64_t life; /* or the next free one */
+    uint64_t boot; /* or the next free one */
     int64_t lost, spent_elsewhere, kept_elsewhere;
     struct hr_cover_snapshot_row at[];
 };
@@ -160,11 +160,11 @@ struct hr_cap_entry *hr_cap_ledger_get(struct hr_cap_ledger *ledger, struct hr_i
     return entry;
 }
 
-bool hr_cap_needs_rows(const struct hr_cover_snapshot *image)
+bool hr_cap_needs_rows(const struct hr_cover_snapshot *snapshot)
 {
-    bool needs = image->lost != 0 || image->spent_elsewhere != 0;
-    for (uint32_t k = 0; k < image->count; k++) {
-        const struct hr_cover_snapshot_row *row = &image->rows[k];
+    bool needs = snapshot->lost != 0 || snapshot->spent_elsewhere != 0;
+    for (uint32_t k = 0; k < snapshot->count; k++) {
+        const struct hr_cover_snapshot_row *row = &snapshot->rows[k];
         needs |= row->out != 0 || row->out_base != 0 || row->in != 0 || row->in_base != 0;
     }
     return needs;
@@ -173,35 +173,35 @@ bool hr_cap_needs_rows(const struct hr_cover_snapshot *image)
 static void drop_rows(struct hr_cap_ledger *ledger, struct hr_cap_entry *entry)
 {
     if (entry->slot != HR_CAP_SLOT_BUCKET && entry->window.rows != 0) {
-        rows_at(ledger, entry->window.rows)->life = give_back(&ledger->row_pool, entry->window.rows);
+        rows_at(ledger, entry->window.rows)->boot = give_back(&ledger->row_pool, entry->window.rows);
         entry->window.rows = 0;
     }
 }
 
-static void put_rows(struct hr_cap_ledger *ledger, struct hr_cap_entry *entry, const struct hr_cover_snapshot *image)
+static void put_rows(struct hr_cap_ledger *ledger, struct hr_cap_entry *entry, const struct hr_cover_snapshot *snapshot)
 {
-    entry->window.rows = take(&ledger->row_pool, (uint32_t)rows_at(ledger, ledger->row_pool.free_head)->life);
+    entry->window.rows = take(&ledger->row_pool, (uint32_t)rows_at(ledger, ledger->row_pool.free_head)->boot);
     struct rows *rows = rows_at(ledger, entry->window.rows);
     memset(rows, 0, rows_bytes(ledger));
-    rows->life = image->life;
-    rows->lost = image->lost;
-    rows->spent_elsewhere = image->spent_elsewhere;
-    rows->kept_elsewhere = image->kept_elsewhere;
-    for (uint32_t k = 0; k < image->count; k++) {
+    rows->boot = snapshot->boot;
+    rows->lost = snapshot->lost;
+    rows->spent_elsewhere = snapshot->spent_elsewhere;
+    rows->kept_elsewhere = snapshot->kept_elsewhere;
+    for (uint32_t k = 0; k < snapshot->count; k++) {
         if (k < ledger->sizes.region_count) {
-            rows->at[k] = image->rows[k];
+            rows->at[k] = snapshot->rows[k];
         } else { /* given to a region that is no longer there */
-            rows->lost += image->rows[k].out + image->rows[k].out_base;
+            rows->lost += snapshot->rows[k].out + snapshot->rows[k].out_base;
         }
     }
 }
 
 struct hr_cap_entry *hr_cap_ledger_put_window(struct hr_cap_ledger *ledger, struct hr_id128 id, uint32_t limit,
-                                              const struct hr_cover_snapshot *image)
+                                              const struct hr_cover_snapshot *snapshot)
 {
-    uint32_t slot = hr_cover_place(image->label);
+    uint32_t slot = hr_cover_place(snapshot->label);
     struct hr_cap_entry *entry = hr_cap_ledger_find(ledger, id, limit, slot);
-    bool needs_rows = hr_cap_needs_rows(image), has_rows = entry != NULL && entry->window.rows != 0;
+    bool needs_rows = hr_cap_needs_rows(snapshot), has_rows = entry != NULL && entry->window.rows != 0;
     if (needs_rows && !has_rows && ledger->row_pool.used == ledger->row_pool.max) {
         return NULL;
     }
@@ -211,28 +211,28 @@ struct hr_cap_entry *hr_cap_ledger_put_window(struct hr_cap_ledger *ledger, stru
     }
     drop_rows(ledger, entry);
     entry->is_writing = false;
-    entry->window.label = image->label;
-    entry->window.charged = entry->window.used = image->charged;
+    entry->window.label = snapshot->label;
+    entry->window.charged = entry->window.used = snapshot->charged;
     if (needs_rows) {
-        put_rows(ledger, entry, image);
+        put_rows(ledger, entry, snapshot);
     }
     return entry;
 }
 
 void hr_cap_ledger_read_window(const struct hr_cap_ledger *ledger, const struct hr_cap_entry *entry,
-                               struct hr_cover_snapshot *ret_image)
+                               struct hr_cover_snapshot *ret_snapshot)
 {
-    *ret_image = (struct hr_cover_snapshot){.label = entry->window.label,
-                                            .charged = entry->window.charged,
-                                            .is_unsaved = entry->is_unsaved || entry->is_writing};
+    *ret_snapshot = (struct hr_cover_snapshot){.label = entry->window.label,
+                                               .charged = entry->window.charged,
+                                               .is_unsaved = entry->is_unsaved || entry->is_writing};
     if (entry->window.rows != 0) {
         const struct rows *rows = rows_at(ledger, entry->window.rows);
-        ret_image->life = rows->life;
-        ret_image->lost = rows->lost;
-        ret_image->spent_elsewhere = rows->spent_elsewhere;
-        ret_image->kept_elsewhere = rows->kept_elsewhere;
-        ret_image->count = ledger->sizes.region_count;
-        memcpy(ret_image->rows, rows->at, ret_image->count * sizeof(rows->at[0]));
+        ret_snapshot->boot = rows->boot;
+        ret_snapshot->lost = rows->lost;
+        ret_snapshot->spent_elsewhere = rows->spent_elsewhere;
+        ret_snapshot->kept_elsewhere = rows->kept_elsewhere;
+        ret_snapshot->count = ledger->sizes.region_count;
+        memcpy(ret_snapshot->rows, rows->at, ret_snapshot->count * sizeof(rows->at[0]));
     }
 }
 

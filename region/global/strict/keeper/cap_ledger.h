@@ -101,14 +101,14 @@ bool hr_cap_ledger_admits_rows(const struct hr_cap_ledger *ledger);
 /* As find, but adds a zero-filled entry if there is none. NULL: no room. */
 struct hr_cap_entry *hr_cap_ledger_get(struct hr_cap_ledger *ledger, struct hr_id128 id, uint32_t limit, uint32_t slot);
 
-/* Replaces the window in the image's slot. NULL: no room, and nothing has changed. */
+/* Replaces the window in the snapshot's slot. NULL: no room, and nothing has changed. */
 struct hr_cap_entry *hr_cap_ledger_put_window(struct hr_cap_ledger *ledger, struct hr_id128 id, uint32_t limit,
-                                              const struct hr_cover_snapshot *image);
+                                              const struct hr_cover_snapshot *snapshot);
 void hr_cap_ledger_read_window(const struct hr_cap_ledger *ledger, const struct hr_cap_entry *entry,
-                               struct hr_cover_snapshot *ret_image);
+                               struct hr_cover_snapshot *ret_snapshot);
 
-/* Does the image say more than its charge? */
-bool hr_cap_needs_rows(const struct hr_cover_snapshot *image);
+/* Does the snapshot say more than its charge? */
+bool hr_cap_needs_rows(const struct hr_cover_snapshot *snapshot);
 
 /* The entries of a partition, those that are over included. NULL stands for "the first" and "no more". */
 static inline struct hr_cap_entry *hr_cap_ledger_next(const struct hr_cap_ledger *ledger, uint32_t partition,

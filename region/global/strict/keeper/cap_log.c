@@ -22,12 +22,12 @@ static bool is_trusted(const struct hr_cap_mark *mark, uint32_t epoch)
     return mark->trust == HR_CAP_TRUST_COPY || (mark->trust == HR_CAP_TRUST_OWN && mark->epoch == epoch);
 }
 
-/* Whoever founds a region's first charter has all of it, and knows of nothing before. A region of one node keeps
- * that charter, so a mark from an earlier start shows that there was something. */
+/* Whoever founds a region's first partition map has all of it, and knows of nothing before. A region of one node keeps
+ * that partition map, so a mark from an earlier start shows that there was something. */
 static struct hr_cap_mark fresh_mark(const struct hr_cap_keeper *keeper, const struct hr_cap_mark *old)
 {
     bool has_past = old->log != 0 && keeper->origin != HR_CAP_ORIGIN_UNKNOWN;
-    bool is_founded = !has_past && hr_ownership_counts(keeper->config.tenure, keeper->now.steady).version == 1;
+    bool is_founded = !has_past && hr_ownership_counts(keeper->config.ownership, keeper->now.steady).version == 1;
     return (struct hr_cap_mark){
         .log = next_log(keeper),
         .is_virgin = is_founded && keeper->origin != HR_CAP_ORIGIN_OLD,
@@ -69,12 +69,12 @@ static void take_over_entries(struct hr_cap_keeper *keeper, uint32_t partition, 
 static void refund_entry(struct hr_cap_keeper *keeper, struct hr_cap_entry *entry, hr_ns doubt_ns)
 {
     struct hr_cap_limit limit;
-    struct hr_cover_snapshot image;
+    struct hr_cover_snapshot snapshot;
     if (entry->slot != HR_CAP_SLOT_BUCKET) {
-        hr_cap_ledger_read_window(&keeper->ledger, entry, &image);
-        image.spent_elsewhere = hr_max(0, image.spent_elsewhere - image.lost);
-        image.lost = 0;
-        (void)hr_cap_ledger_put_window(&keeper->ledger, entry->id, entry->limit, &image); /* it needs no more room */
+        hr_cap_ledger_read_window(&keeper->ledger, entry, &snapshot);
+        snapshot.spent_elsewhere = hr_max(0, snapshot.spent_elsewhere - snapshot.lost);
+        snapshot.lost = 0;
+        (void)hr_cap_ledger_put_window(&keeper->ledger, entry->id, entry->limit, &snapshot); /* it needs no more room */
     } else if (hr_cap_limit_in_force(keeper, entry->limit, &limit) && !limit.is_cover) {
         hr_ns filled_ns = hr_lend_fill_ns(&limit.lend) - doubt_ns - 2 * keeper->lease_void;
         if (filled_ns > keeper->lease_void) {
@@ -125,7 +125,7 @@ static bool tell_caps(struct hr_cap_keeper *keeper, uint32_t partition)
 void hr_cap_log_own(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     struct hr_cap_mark *mark = &keeper->marks[partition];
-    uint32_t epoch = hr_ownership_epoch(keeper->config.tenure, partition);
+    uint32_t epoch = hr_ownership_epoch(keeper->config.ownership, partition);
     if (!is_trusted(mark, epoch)) {
         hr_cap_ledger_end_partition(&keeper->ledger, partition);
         *mark = fresh_mark(keeper, mark);
@@ -153,15 +153,16 @@ void hr_cap_log_distrust(struct hr_cap_keeper *keeper, uint32_t partition)
 /* Moves the partition's cached counters to the ledger, except those that are promoted. */
 static void flush_cache(struct hr_cap_keeper *keeper, uint32_t partition)
 {
-    struct hr_allocation *stake = NULL;
-    while ((stake = hr_limiter_next_in_group(hr_cap_limiter_of(keeper, partition), partition, stake)) != NULL) {
-        if (hr_allocation_is_held(stake)) {
+    struct hr_allocation *allocation = NULL;
+    while ((allocation = hr_limiter_next_in_group(hr_cap_limiter_of(keeper, partition), partition, allocation)) !=
+           NULL) {
+        if (hr_allocation_is_held(allocation)) {
             continue;
         }
-        if (!hr_cap_counter_keep(keeper, stake)) {
+        if (!hr_cap_counter_keep(keeper, allocation)) {
             hr_cap_log_distrust(keeper, partition);
         }
-        hr_allocation_reset(stake, keeper->now.steady);
+        hr_allocation_reset(allocation, keeper->now.steady);
     }
 }
 
@@ -180,7 +181,7 @@ void hr_cap_log_disown(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     struct hr_cap_mark *mark = &keeper->marks[partition];
     struct hr_cap_entry *entry = NULL;
-    mark->epoch = mark->buckets_epoch = hr_ownership_epoch(keeper->config.tenure, partition);
+    mark->epoch = mark->buckets_epoch = hr_ownership_epoch(keeper->config.ownership, partition);
     mark->buckets_since = hr_caps_known_since(keeper->caps, partition);
     hr_caps_disown(keeper->caps, partition);
     flush_cache(keeper, partition);
@@ -243,13 +244,13 @@ static bool has_expired(const struct hr_cap_keeper *keeper, const struct hr_cap_
 /* False: it is overdrawn, and there is no room to promote it yet. */
 static bool check_count(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry, const struct swept_limit *limit)
 {
-    struct hr_cover_snapshot image;
+    struct hr_cover_snapshot snapshot;
     if (!limit->is_in_force || entry->slot == HR_CAP_SLOT_BUCKET || entry->window.label < limit->label) {
         return true;
     }
-    hr_cap_ledger_read_window(&keeper->ledger, entry, &image);
-    image.charged = entry->window.used;
-    return !hr_caps_is_overdrawn(keeper->caps, entry->id, &limit->rules, &image) ||
+    hr_cap_ledger_read_window(&keeper->ledger, entry, &snapshot);
+    snapshot.charged = entry->window.used;
+    return !hr_caps_is_overdrawn(keeper->caps, entry->id, &limit->rules, &snapshot) ||
            hr_caps_touch(keeper->caps, entry->id, entry->limit, keeper->now.steady) == HR_OK;
 }
 

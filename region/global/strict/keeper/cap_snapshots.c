@@ -9,22 +9,22 @@
 
 size_t hr_cap_snapshot_encode(const struct hr_caps_write *write, uint8_t out[HR_CAP_SNAPSHOT_BYTES_MAX])
 {
-    const struct hr_cover_snapshot *image = &write->image;
+    const struct hr_cover_snapshot *snapshot = &write->snapshot;
     struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_SNAPSHOT_BYTES_MAX);
     hr_le_write_u8(&writer, HR_CAP_SNAPSHOT_TAG);
     hr_le_write_id(&writer, write->id);
     hr_le_write_u32(&writer, write->limit);
     hr_le_write_u8(&writer, (uint8_t)write->window);
-    hr_le_write_i64(&writer, image->label);
-    hr_le_write_u64(&writer, image->life);
-    hr_le_write_i64(&writer, image->lost);
-    hr_le_write_i64(&writer, image->charged);
-    hr_le_write_u8(&writer, (uint8_t)image->count);
-    for (uint32_t k = 0; k < image->count; k++) {
-        hr_le_write_u64(&writer, image->rows[k].life);
-        hr_le_write_i64(&writer, image->rows[k].out);
-        hr_le_write_i64(&writer, image->rows[k].out_base);
-        hr_le_write_i64(&writer, image->rows[k].in_base);
+    hr_le_write_i64(&writer, snapshot->label);
+    hr_le_write_u64(&writer, snapshot->boot);
+    hr_le_write_i64(&writer, snapshot->lost);
+    hr_le_write_i64(&writer, snapshot->charged);
+    hr_le_write_u8(&writer, (uint8_t)snapshot->count);
+    for (uint32_t k = 0; k < snapshot->count; k++) {
+        hr_le_write_u64(&writer, snapshot->rows[k].boot);
+        hr_le_write_i64(&writer, snapshot->rows[k].out);
+        hr_le_write_i64(&writer, snapshot->rows[k].out_base);
+        hr_le_write_i64(&writer, snapshot->rows[k].in_base);
     }
     return writer.used;
 }
@@ -37,28 +37,28 @@ static bool is_units(int64_t units)
 /* Windows without a charge say so by the greatest number there is. */
 static bool is_sound(const struct hr_caps_write *write)
 {
-    const struct hr_cover_snapshot *image = &write->image;
-    return write->limit != 0 && write->window < HR_COVER_WINDOWS && image->label != HR_COVER_NO_LABEL &&
-           image->life != 0 && is_units(image->lost) && is_units(image->charged);
+    const struct hr_cover_snapshot *snapshot = &write->snapshot;
+    return write->limit != 0 && write->window < HR_COVER_WINDOWS && snapshot->label != HR_COVER_NO_LABEL &&
+           snapshot->boot != 0 && is_units(snapshot->lost) && is_units(snapshot->charged);
 }
 
 enum hr_err hr_cap_snapshot_decode(struct hr_span bytes, struct hr_caps_write *ret_write)
 {
     struct hr_le_reader reader = hr_le_reader_of(bytes);
-    struct hr_cover_snapshot *image = &ret_write->image;
-    bool is_image = hr_le_read_u8(&reader) == HR_CAP_SNAPSHOT_TAG;
+    struct hr_cover_snapshot *snapshot = &ret_write->snapshot;
+    bool is_snapshot = hr_le_read_u8(&reader) == HR_CAP_SNAPSHOT_TAG;
     *ret_write = (struct hr_caps_write){.id = hr_le_read_id(&reader)};
     ret_write->limit = hr_le_read_u32(&reader);
     ret_write->window = hr_le_read_u8(&reader);
-    image->label = hr_le_read_i64(&reader);
-    image->life = hr_le_read_u64(&reader);
-    image->lost = hr_le_read_i64(&reader);
-    image->charged = hr_le_read_i64(&reader);
-    image->count = hr_le_read_u8(&reader);
-    bool is_valid = is_image && image->count <= HR_REGIONS_MAX && is_sound(ret_write);
-    for (uint32_t k = 0; is_valid && k < image->count; k++) {
-        struct hr_cover_snapshot_row *row = &image->rows[k];
-        row->life = hr_le_read_u64(&reader);
+    snapshot->label = hr_le_read_i64(&reader);
+    snapshot->boot = hr_le_read_u64(&reader);
+    snapshot->lost = hr_le_read_i64(&reader);
+    snapshot->charged = hr_le_read_i64(&reader);
+    snapshot->count = hr_le_read_u8(&reader);
+    bool is_valid = is_snapshot && snapshot->count <= HR_REGIONS_MAX && is_sound(ret_write);
+    for (uint32_t k = 0; is_valid && k < snapshot->count; k++) {
+        struct hr_cover_snapshot_row *row = &snapshot->rows[k];
+        row->boot = hr_le_read_u64(&reader);
         row->out = hr_le_read_i64(&reader);
         row->out_base = hr_le_read_i64(&reader);
         row->in_base = hr_le_read_i64(&reader);
@@ -69,19 +69,19 @@ enum hr_err hr_cap_snapshot_decode(struct hr_span bytes, struct hr_caps_write *r
 
 size_t hr_cap_receipts_encode(const struct hr_caps_write *write, uint8_t out[HR_CAP_SNAPSHOT_BYTES_MAX])
 {
-    const struct hr_cover_snapshot *image = &write->image;
+    const struct hr_cover_snapshot *snapshot = &write->snapshot;
     struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_SNAPSHOT_BYTES_MAX);
     hr_le_write_u8(&writer, HR_CAP_RECEIPTS_TAG);
     hr_le_write_id(&writer, write->id);
     hr_le_write_u32(&writer, write->limit);
-    hr_le_write_i64(&writer, image->label);
-    hr_le_write_u64(&writer, image->life);
-    hr_le_write_i64(&writer, image->spent_elsewhere);
-    hr_le_write_i64(&writer, image->kept_elsewhere);
-    hr_le_write_u8(&writer, (uint8_t)image->count);
-    for (uint32_t k = 0; k < image->count; k++) {
-        hr_le_write_u64(&writer, image->rows[k].life);
-        hr_le_write_i64(&writer, image->rows[k].in);
+    hr_le_write_i64(&writer, snapshot->label);
+    hr_le_write_u64(&writer, snapshot->boot);
+    hr_le_write_i64(&writer, snapshot->spent_elsewhere);
+    hr_le_write_i64(&writer, snapshot->kept_elsewhere);
+    hr_le_write_u8(&writer, (uint8_t)snapshot->count);
+    for (uint32_t k = 0; k < snapshot->count; k++) {
+        hr_le_write_u64(&writer, snapshot->rows[k].boot);
+        hr_le_write_i64(&writer, snapshot->rows[k].in);
     }
     return writer.used;
 }
@@ -89,22 +89,22 @@ size_t hr_cap_receipts_encode(const struct hr_caps_write *write, uint8_t out[HR_
 enum hr_err hr_cap_receipts_decode(struct hr_span bytes, struct hr_caps_write *ret_write)
 {
     struct hr_le_reader reader = hr_le_reader_of(bytes);
-    struct hr_cover_snapshot *image = &ret_write->image;
+    struct hr_cover_snapshot *snapshot = &ret_write->snapshot;
     bool is_valid = hr_le_read_u8(&reader) == HR_CAP_RECEIPTS_TAG;
     *ret_write = (struct hr_caps_write){.id = hr_le_read_id(&reader)};
     ret_write->limit = hr_le_read_u32(&reader);
-    image->label = hr_le_read_i64(&reader);
-    image->life = hr_le_read_u64(&reader);
-    image->spent_elsewhere = hr_le_read_i64(&reader);
-    image->kept_elsewhere = hr_le_read_i64(&reader);
-    image->count = hr_le_read_u8(&reader);
-    ret_write->window = hr_cover_place(image->label);
-    is_valid = is_valid && image->count <= HR_REGIONS_MAX && is_sound(ret_write) && is_units(image->spent_elsewhere) &&
-               is_units(image->kept_elsewhere);
-    for (uint32_t k = 0; is_valid && k < image->count; k++) {
-        image->rows[k].life = hr_le_read_u64(&reader);
-        image->rows[k].in = hr_le_read_i64(&reader);
-        is_valid = is_units(image->rows[k].in);
+    snapshot->label = hr_le_read_i64(&reader);
+    snapshot->boot = hr_le_read_u64(&reader);
+    snapshot->spent_elsewhere = hr_le_read_i64(&reader);
+    snapshot->kept_elsewhere = hr_le_read_i64(&reader);
+    snapshot->count = hr_le_read_u8(&reader);
+    ret_write->window = hr_cover_place(snapshot->label);
+    is_valid = is_valid && snapshot->count <= HR_REGIONS_MAX && is_sound(ret_write) &&
+               is_units(snapshot->spent_elsewhere) && is_units(snapshot->kept_elsewhere);
+    for (uint32_t k = 0; is_valid && k < snapshot->count; k++) {
+        snapshot->rows[k].boot = hr_le_read_u64(&reader);
+        snapshot->rows[k].in = hr_le_read_i64(&reader);
+        is_valid = is_units(snapshot->rows[k].in);
     }
     return is_valid && hr_le_is_at_end(&reader) ? HR_OK : HR_E_CORRUPT;
 }

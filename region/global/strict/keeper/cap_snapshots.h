@@ -1,5 +1,5 @@
 /* Cap snapshots: the entries of the ledger (cap_ledger.h) as bytes, the same for the store, for a standby and for a
- * hand-over. Each begins with a tag. Nodes of protocol level 0 know images and shares, and skip other tags.
+ * hand-over. Each begins with a tag. Nodes of protocol level 0 know snapshots and shares, and skip other tags.
  *
  * Thread: any. Pure. */
 #ifndef HR_REGION_GLOBAL_STRICT_KEEPER_CAP_SNAPSHOTS_H
@@ -15,7 +15,7 @@
 #include "region/global/strict/keeper/cap_ledger.h"
 #include "region/partition.h"
 
-/* Bytes of an image, little-endian: HR_CAP_SNAPSHOT_TAG 1, id 16, limit 4, window 1, label 8, life 8, lost 8, charged
+/* Bytes of a snapshot, little-endian: HR_CAP_SNAPSHOT_TAG 1, id 16, limit 4, window 1, label 8, life 8, lost 8, charged
  * 8, count 1, then for each region life 8, out 8, out_base 8, in_base 8. */
 #define HR_CAP_SNAPSHOT_TAG 'I'
 #define HR_CAP_SNAPSHOT_BYTES_MAX (55U + 32U * HR_REGIONS_MAX)
@@ -24,8 +24,8 @@ size_t hr_cap_snapshot_encode(const struct hr_caps_write *write, uint8_t out[HR_
 /* HR_E_CORRUPT: too short or too long, or a number is out of its range. */
 HR_MUST enum hr_err hr_cap_snapshot_decode(struct hr_span bytes, struct hr_caps_write *ret_write);
 
-/* Receipts follow the image of a window whose units have moved: HR_CAP_RECEIPTS_TAG 1, id 16, limit 4, label 8, life 8,
- * spent elsewhere 8, kept elsewhere 8, count 1, then for each region life 8, in 8. Errors as above. */
+/* Receipts follow the snapshot of a window whose units have moved: HR_CAP_RECEIPTS_TAG 1, id 16, limit 4, label 8, life
+ * 8, spent elsewhere 8, kept elsewhere 8, count 1, then for each region life 8, in 8. Errors as above. */
 #define HR_CAP_RECEIPTS_TAG 'J'
 size_t hr_cap_receipts_encode(const struct hr_caps_write *write, uint8_t out[HR_CAP_SNAPSHOT_BYTES_MAX]);
 HR_MUST enum hr_err hr_cap_receipts_decode(struct hr_span bytes, struct hr_caps_write *ret_write);

@@ -91,7 +91,8 @@ static void put_promoted(struct hr_cap_keeper *keeper, struct hr_store_batch *ba
         if (!keeper->may_write) {
             return;
         }
-        struct hr_cap_entry *entry = hr_cap_ledger_put_window(&keeper->ledger, write->id, write->limit, &write->image);
+        struct hr_cap_entry *entry =
+            hr_cap_ledger_put_window(&keeper->ledger, write->id, write->limit, &write->snapshot);
         if (entry == NULL) { /* what cannot be kept is neither spent nor given */
             hr_caps_written(keeper->caps, write, false, keeper->now.steady);
             return;

@@ -27,9 +27,9 @@ static void write_of(const struct hr_cap_keeper *keeper, const struct hr_cap_ent
     ret_write->id = entry->id;
     ret_write->limit = entry->limit;
     ret_write->window = entry->slot;
-    hr_cap_ledger_read_window(&keeper->ledger, entry, &ret_write->image);
-    if (ret_write->image.life == 0) {
-        ret_write->image.life = keeper->marks[hr_partition_of(entry->id)].log;
+    hr_cap_ledger_read_window(&keeper->ledger, entry, &ret_write->snapshot);
+    if (ret_write->snapshot.boot == 0) {
+        ret_write->snapshot.boot = keeper->marks[hr_partition_of(entry->id)].log;
     }
 }
 
@@ -77,26 +77,27 @@ static struct hr_cap_entry *put_floor(struct hr_cap_keeper *keeper, const struct
     return entry;
 }
 
-/* Receipts may be older than the image. They count only between the same two lives. */
+/* Receipts may be older than the snapshot. They count only between the same two lives. */
 static void add_receipts(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry,
                          const struct hr_cover_snapshot *receipts)
 {
     struct hr_caps_write write;
-    struct hr_cover_snapshot *image = &write.image;
+    struct hr_cover_snapshot *snapshot = &write.snapshot;
     write_of(keeper, entry, &write);
-    if (image->label != receipts->label || image->life != receipts->life) {
+    if (snapshot->label != receipts->label || snapshot->boot != receipts->boot) {
         return;
     }
     for (uint32_t k = 0; k < receipts->count; k++) {
-        if (image->count == 0 || image->rows[k].life == receipts->rows[k].life) {
-            image->rows[k].life = receipts->rows[k].life;
-            image->rows[k].in = receipts->rows[k].in;
+        if (snapshot->count == 0 || snapshot->rows[k].boot == receipts->rows[k].boot) {
+            snapshot->rows[k].boot = receipts->rows[k].boot;
+            snapshot->rows[k].in = receipts->rows[k].in;
         }
     }
-    image->count = keeper->config.regions.count;
-    image->spent_elsewhere = receipts->spent_elsewhere;
-    image->kept_elsewhere = receipts->kept_elsewhere;
-    (void)hr_cap_ledger_put_window(&keeper->ledger, write.id, write.limit, image); /* else the givers tell it again */
+    snapshot->count = keeper->config.regions.count;
+    snapshot->spent_elsewhere = receipts->spent_elsewhere;
+    snapshot->kept_elsewhere = receipts->kept_elsewhere;
+    (void)hr_cap_ledger_put_window(&keeper->ledger, write.id, write.limit,
+                                   snapshot); /* else the givers tell it again */
 }
 
 enum hr_err hr_cap_entry_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span bytes, bool is_stored,
@@ -106,7 +107,7 @@ enum hr_err hr_cap_entry_apply(struct hr_cap_keeper *keeper, uint32_t partition,
     struct hr_cap_floor_snapshot floor;
     struct hr_cap_entry *entry;
     if (hr_cap_snapshot_decode(bytes, &write) == HR_OK && hr_partition_of(write.id) == partition) {
-        entry = hr_cap_ledger_put_window(&keeper->ledger, write.id, write.limit, &write.image);
+        entry = hr_cap_ledger_put_window(&keeper->ledger, write.id, write.limit, &write.snapshot);
     } else if (hr_cap_floor_decode(bytes, &floor) == HR_OK && hr_partition_of(floor.id) == partition) {
         hr_ns age = is_stored ? hr_max(0, keeper->uptime_before_ns - floor.uptime_ns) : 0;
         entry = put_floor(keeper, &floor, keeper->now.steady - age);
@@ -115,7 +116,7 @@ enum hr_err hr_cap_entry_apply(struct hr_cap_keeper *keeper, uint32_t partition,
         if (entry == NULL) {
             return HR_E_NOT_FOUND;
         }
-        add_receipts(keeper, entry, &write.image);
+        add_receipts(keeper, entry, &write.snapshot);
         entry->has_stored_receipts |= is_stored;
     } else {
         return HR_E_CORRUPT;
@@ -174,15 +175,15 @@ static size_t write_floors(const struct hr_cap_keeper *keeper, uint32_t partitio
 
 static size_t write_share(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry, uint8_t *out)
 {
-    struct hr_allocation stake = {.id = entry->id, .number = entry->limit, .kind = HR_ALLOCATION_SHARE};
+    struct hr_allocation allocation = {.id = entry->id, .number = entry->limit, .kind = HR_ALLOCATION_SHARE};
     struct hr_cap_limit limit;
-    hr_allocation_reset(&stake, keeper->now.steady);
+    hr_allocation_reset(&allocation, keeper->now.steady);
     if (!hr_cap_limit_in_force(keeper, entry->limit, &limit) || limit.is_cover) {
         return 0;
     }
-    hr_cap_bucket_price(keeper, &stake, &limit);
+    hr_cap_bucket_price(keeper, &allocation, &limit);
     return hr_cap_share_encode(
-        &(struct hr_share_snapshot){entry->id, entry->limit, stake.share.level, stake.share.price}, out);
+        &(struct hr_share_snapshot){entry->id, entry->limit, allocation.share.level, allocation.share.price}, out);
 }
 
 enum step { STEP_BEGIN, STEP_FLOORS, STEP_ENTRY, STEP_COMPANION, STEP_DONE };
@@ -278,7 +279,7 @@ static void take_begin(struct hr_cap_keeper *keeper, uint32_t partition, struct 
         .forgot_at_ns = ago_ns < 0 ? 0 : hr_max(1, keeper->now.wall.ns - hr_clamp_time(ago_ns)),
         .logged_since = has_buckets ? since : INT64_MAX,
         .buckets_since = since,
-        .buckets_epoch = has_buckets ? hr_ownership_epoch(keeper->config.tenure, partition) : 0,
+        .buckets_epoch = has_buckets ? hr_ownership_epoch(keeper->config.ownership, partition) : 0,
     };
 }
 

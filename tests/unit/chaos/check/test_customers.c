@@ -22,7 +22,7 @@ static void draw(hr_ns at, unsigned regions[COUNT], unsigned requests[COUNT])
     }
 }
 
-static void most_stay_at_home_some_roam_and_some_use_all_regions(void **state)
+static void most_stay_at_base_share_some_roam_and_some_use_all_regions(void **state)
 {
     unsigned regions[COUNT] = {0}, requests[COUNT] = {0}, by_region_count[4] = {0}, abuse = 0;
     (void)state;
@@ -61,7 +61,7 @@ static void the_smallest_population_reaches_every_region(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(most_stay_at_home_some_roam_and_some_use_all_regions),
+        cmocka_unit_test(most_stay_at_base_share_some_roam_and_some_use_all_regions),
         cmocka_unit_test(activity_follows_zipfs_law),
         cmocka_unit_test(the_smallest_population_reaches_every_region),
     };

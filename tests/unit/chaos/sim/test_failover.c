@@ -200,8 +200,8 @@ static void choose(const char *limit, struct hr_span key)
 
 static void choose_at(const char *limit, uint32_t owner, uint32_t standby)
 {
-    static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
-    const char *key = letters;
+    static const char messages[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
+    const char *key = messages;
     do {
         assert_true(*key != '\0');
         choose(limit, hr_span_of(key++));
@@ -252,7 +252,7 @@ static void assert_remaining(uint64_t units)
     for (uint32_t i = 0; i < NODES * region.workers; i++) {
         const struct hr_sim_node *node = &region.nodes[i % NODES].sim;
         if (hr_sim_node_is_up(node)) {
-            assert_int_equal(hr_ledger_counts(hr_holds_ledger(hr_core_holds(node->cores[i / NODES]))).entries, 0);
+            assert_int_equal(hr_late_charges_counts(hr_holds_ledger(hr_core_holds(node->cores[i / NODES]))).entries, 0);
         }
     }
 }
@@ -370,7 +370,8 @@ static void a_receipt_outlives_the_owner(void **state)
     run_ms(1000);
     (void)ask(region.owner, 1, 0);
     assert_int_equal(region.last.rows[0].remaining, 2980);
-    assert_int_equal(hr_ledger_counts(hr_holds_ledger(hr_core_holds(region.nodes[region.third].sim.core))).entries, 1);
+    assert_int_equal(
+        hr_late_charges_counts(hr_holds_ledger(hr_core_holds(region.nodes[region.third].sim.core))).entries, 1);
     crash(region.owner);
     assert_remaining(2980);
 }

@@ -11,10 +11,10 @@
 #define COUNT 2000
 
 /* Numbered packets from node 0 to node 1, one each millisecond. */
-static void send_all(struct hr_net *net, enum hr_lane lane)
+static void send_all(struct hr_net *net, enum hr_peer_channel channel)
 {
     for (uint32_t i = 0; i < COUNT; i++) {
-        const struct hr_sim_packet packet = {0, 1, lane, {(const char *)&i, sizeof(i)}};
+        const struct hr_sim_packet packet = {0, 1, channel, {(const char *)&i, sizeof(i)}};
         hr_net_send(net, &packet, i * HR_NS_PER_MS);
     }
 }
@@ -51,7 +51,7 @@ static void a_perfect_link_delivers_all_in_order_after_its_delay(void **state)
     (void)state;
     struct hr_net *net = hr_net_new(2, SEED);
     hr_net_link(net, 0, 1)->delay_ns = 5 * HR_NS_PER_MS;
-    send_all(net, HR_LANE_GOSSIP);
+    send_all(net, HR_CHANNEL_GOSSIP);
     struct received received = receive_all(net);
     assert_int_equal(received.count, COUNT);
     assert_int_equal(received.out_of_order + received.twice, 0);
@@ -70,7 +70,7 @@ static void a_bad_link_loses_doubles_and_reorders_gossip(void **state)
     (void)state;
     struct hr_net *net = hr_net_new(2, SEED);
     *hr_net_link(net, 0, 1) = bad_link;
-    send_all(net, HR_LANE_GOSSIP);
+    send_all(net, HR_CHANNEL_GOSSIP);
     struct received received = receive_all(net);
     struct hr_sim_net_counts counts = hr_net_counts(net);
     assert_int_equal(counts.sent, COUNT);
@@ -82,12 +82,12 @@ static void a_bad_link_loses_doubles_and_reorders_gossip(void **state)
     hr_net_free(net);
 }
 
-static void the_peer_lane_is_late_but_whole_and_in_order(void **state)
+static void the_peer_channel_is_late_but_whole_and_in_order(void **state)
 {
     (void)state;
     struct hr_net *net = hr_net_new(2, SEED);
     *hr_net_link(net, 0, 1) = bad_link;
-    send_all(net, HR_LANE_PEER);
+    send_all(net, HR_CHANNEL_PEER);
     struct received received = receive_all(net);
     assert_int_equal(received.count, COUNT);
     assert_int_equal(received.out_of_order + received.twice, 0);
@@ -100,7 +100,7 @@ static void a_link_that_keeps_order_still_loses_and_doubles(void **state)
     struct hr_net *net = hr_net_new(2, SEED);
     *hr_net_link(net, 0, 1) = bad_link;
     hr_net_link(net, 0, 1)->keeps_order = true;
-    send_all(net, HR_LANE_GOSSIP);
+    send_all(net, HR_CHANNEL_GOSSIP);
     struct received received = receive_all(net);
     assert_int_equal(received.out_of_order, 0);
     assert_true(received.twice > 0 && received.count - received.twice < COUNT);
@@ -112,7 +112,7 @@ static void a_paused_node_receives_everything_in_order_when_it_resumes(void **st
     (void)state;
     struct hr_net *net = hr_net_new(2, SEED);
     hr_net_pause(net, 1, true);
-    send_all(net, HR_LANE_GOSSIP);
+    send_all(net, HR_CHANNEL_GOSSIP);
     assert_int_equal(receive_all(net).count, 0);
     hr_net_pause(net, 1, false);
     struct received received = receive_all(net);
@@ -125,13 +125,13 @@ static void a_cut_is_of_one_direction_and_loses_what_is_under_way(void **state)
 {
     (void)state;
     struct hr_net *net = hr_net_new(2, SEED);
-    struct hr_sim_packet packet = {0, 1, HR_LANE_PEER, HR_SPAN("a")}, got;
+    struct hr_sim_packet packet = {0, 1, HR_CHANNEL_PEER, HR_SPAN("a")}, got;
     hr_net_link(net, 0, 1)->delay_ns = HR_NS_PER_MS;
     hr_net_send(net, &packet, 0);
     hr_net_link(net, 0, 1)->cuts = 1;
     hr_net_send(net, &packet, 0);
     assert_false(hr_net_receive(net, HR_NS_PER_S, &got));
-    packet = (struct hr_sim_packet){1, 0, HR_LANE_PEER, HR_SPAN("b")};
+    packet = (struct hr_sim_packet){1, 0, HR_CHANNEL_PEER, HR_SPAN("b")};
     hr_net_send(net, &packet, 0);
     assert_true(hr_net_receive(net, HR_NS_PER_S, &got));
     assert_int_equal(got.from, 1);
@@ -144,7 +144,7 @@ static void a_clog_holds_everything_back_and_then_lets_it_go(void **state)
     (void)state;
     struct hr_net *net = hr_net_new(2, SEED);
     hr_net_link(net, 0, 1)->clogs = 1;
-    send_all(net, HR_LANE_GOSSIP);
+    send_all(net, HR_CHANNEL_GOSSIP);
     assert_int_equal(hr_net_deadline(net), INT64_MAX);
     hr_net_link(net, 0, 1)->clogs = 0;
     hr_net_unclog(net, 0, 1, 9 * HR_NS_PER_S);
@@ -159,7 +159,7 @@ static void a_narrow_link_takes_its_time_for_each_byte(void **state)
     (void)state;
     struct hr_net *net = hr_net_new(2, SEED);
     hr_net_link(net, 0, 1)->bytes_per_s = 1000;
-    send_all(net, HR_LANE_GOSSIP); /* four bytes each millisecond: four times what passes */
+    send_all(net, HR_CHANNEL_GOSSIP); /* four bytes each millisecond: four times what passes */
     hr_ns last = 0;
     struct hr_sim_packet packet;
     for (hr_ns at = hr_net_deadline(net); at != INT64_MAX; at = hr_net_deadline(net)) {
@@ -173,11 +173,11 @@ static void a_narrow_link_takes_its_time_for_each_byte(void **state)
 static void what_queued_up_on_a_narrow_link_goes_on_at_once_when_it_is_wide_again(void **state)
 {
     (void)state;
-    const enum hr_lane lanes[] = {HR_LANE_GOSSIP, HR_LANE_PEER};
+    const enum hr_peer_channel channels[] = {HR_CHANNEL_GOSSIP, HR_CHANNEL_PEER};
     for (uint32_t i = 0; i < 2; i++) {
         struct hr_net *net = hr_net_new(2, SEED);
         *hr_net_link(net, 0, 1) = (struct hr_sim_link){.delay_ns = HR_NS_PER_MS, .bytes_per_s = 40};
-        send_all(net, lanes[i]); /* for 200 s of this link */
+        send_all(net, channels[i]); /* for 200 s of this link */
         hr_net_link(net, 0, 1)->bytes_per_s = 0;
         hr_net_widen(net, 0, 1, 2 * HR_NS_PER_S);
         struct hr_sim_packet packet;
@@ -201,11 +201,11 @@ static void a_node_that_dies_takes_its_packets_along(void **state)
     struct hr_net *net = hr_net_new(3, SEED);
     struct hr_sim_packet got;
     for (uint32_t to = 1; to < 3; to++) {
-        const struct hr_sim_packet packet = {0, to, HR_LANE_GOSSIP, HR_SPAN("a")};
+        const struct hr_sim_packet packet = {0, to, HR_CHANNEL_GOSSIP, HR_SPAN("a")};
         hr_net_send(net, &packet, 0);
     }
     hr_net_link(net, 1, 2)->clogs = 1;
-    const struct hr_sim_packet held = {1, 2, HR_LANE_GOSSIP, HR_SPAN("a")};
+    const struct hr_sim_packet held = {1, 2, HR_CHANNEL_GOSSIP, HR_SPAN("a")};
     hr_net_send(net, &held, 0);
     hr_net_drop_node(net, 1);
     hr_net_link(net, 1, 2)->clogs = 0;
@@ -222,7 +222,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_perfect_link_delivers_all_in_order_after_its_delay),
         cmocka_unit_test(a_bad_link_loses_doubles_and_reorders_gossip),
-        cmocka_unit_test(the_peer_lane_is_late_but_whole_and_in_order),
+        cmocka_unit_test(the_peer_channel_is_late_but_whole_and_in_order),
         cmocka_unit_test(a_link_that_keeps_order_still_loses_and_doubles),
         cmocka_unit_test(a_paused_node_receives_everything_in_order_when_it_resumes),
         cmocka_unit_test(a_cut_is_of_one_direction_and_loses_what_is_under_way),

@@ -266,7 +266,7 @@ static void far_members_are_told_apart_from_near_ones(void **state)
     }
 }
 
-static void nobody_who_lives_is_declared_dead_for_a_tenth_of_lost_packets(void **state)
+static void nobody_who_boots_is_declared_dead_for_a_tenth_of_lost_packets(void **state)
 {
     (void)state;
     static const struct {
@@ -342,7 +342,7 @@ static uint64_t incarnation_of(const struct gossip_net *net, uint32_t viewer, ui
     return members->all[index].incarnation;
 }
 
-static void a_node_that_restarts_is_known_in_its_later_life(void **state)
+static void a_node_that_restarts_is_known_in_its_later_boot(void **state)
 {
     (void)state;
     for (uint32_t of = 0; of < 5; of++) { /* node 0 has no seed but itself */
@@ -400,10 +400,10 @@ static void spread(struct gossip_net *net, uint32_t by, const struct hr_rumor *r
     hr_le_write_u16(&writer, 1);
     hr_rumor_write(&writer, rumor);
     for (uint32_t i = 0; i < members->count; i++) {
-        struct hr_peer_message letter = {.to = members->all[i].id, .kind = HR_PEER_MESSAGE_SWIM};
-        letter.body = (struct hr_span){(const char *)body, writer.used};
+        struct hr_peer_message message = {.to = members->all[i].id, .kind = HR_PEER_MESSAGE_SWIM};
+        message.body = (struct hr_span){(const char *)body, writer.used};
         if (i != members->self) {
-            assert_true(hr_outbox_put(&net->nodes[by].outbox, &letter));
+            assert_true(hr_outbox_put(&net->nodes[by].outbox, &message));
         }
     }
     gossip_net_flush(net, by);
@@ -432,7 +432,7 @@ static void a_false_rumor_is_denied_everywhere(void **state)
     }
 }
 
-static void the_dead_are_tried_again_where_no_seed_lives(void **state)
+static void the_dead_are_tried_again_where_no_seed_boots(void **state)
 {
     (void)state;
     struct gossip_net *net = gossip_net_new(8);
@@ -725,7 +725,7 @@ static void a_forgotten_member_counts_as_left_everywhere(void **state)
     gossip_net_free(net);
 }
 
-static void a_member_that_lives_denies_being_forgotten(void **state)
+static void a_member_that_boots_denies_being_forgotten(void **state)
 {
     (void)state;
     struct gossip_net *net = agreed(4, 4, 1);
@@ -740,21 +740,21 @@ static void a_member_that_lives_denies_being_forgotten(void **state)
     gossip_net_free(net);
 }
 
-static void of_two_nodes_of_one_name_the_later_life_stays(void **state)
+static void of_two_nodes_of_one_name_the_later_boot_stays(void **state)
 {
     (void)state;
     static const struct {
-        uint64_t life_first, life_second;
+        uint64_t boot_first, boot_second;
         uint32_t yields;
     } rows[] = {{1, 2, 1}, {2, 1, 4}, {1, 1, 1}};
     for (size_t row = 0; row < COUNT(rows); row++) {
         struct gossip_net *net = net_of(row, 4, 1);
-        net->nodes[1].life = rows[row].life_first;
+        net->nodes[1].boot = rows[row].boot_first;
         start_all(net);
         gossip_net_run(net, 5 * S);
         uint32_t second = gossip_net_add(net, "eu", "n1");
         gossip_net_seed(net, second, 0);
-        net->nodes[second].life = rows[row].life_second;
+        net->nodes[second].boot = rows[row].boot_second;
         gossip_net_start(net, second);
         gossip_net_run(net, 10 * S);
         uint32_t yields = rows[row].yields, stays = 5 - yields;
@@ -773,22 +773,22 @@ static void of_two_nodes_of_one_name_the_later_life_stays(void **state)
     }
 }
 
-static void a_node_that_lost_its_life_number_is_told(void **state)
+static void a_node_that_lost_its_boot_number_is_told(void **state)
 {
     (void)state;
     struct gossip_net *net = net_of(5, 3, 1);
-    net->nodes[2].life = 7;
+    net->nodes[2].boot = 7;
     start_all(net);
     gossip_net_run(net, 5 * S);
     gossip_net_crash(net, 2);
-    net->nodes[2].life = 3;
+    net->nodes[2].boot = 3;
     gossip_net_start(net, 2);
     gossip_net_run(net, 10 * S);
     assert_int_equal(net->nodes[2].events[HR_SWIM_OUTLIVED], 1);
     assert_int_equal(gossip_net_view(net, 0, 2), HR_MEMBER_DEAD);
-    assert_true(refused(net, 2, HR_REFUSED_OLD_LIFE) > 0);
+    assert_true(refused(net, 2, HR_REFUSED_OLD_BOOT) > 0);
     gossip_net_crash(net, 2);
-    net->nodes[2].life = 8;
+    net->nodes[2].boot = 8;
     gossip_net_start(net, 2);
     agree_within(net, 5, 2 * S);
     gossip_net_free(net);
@@ -803,13 +803,13 @@ int main(void)
         cmocka_unit_test(a_crash_is_found_in_time),
         cmocka_unit_test(a_suspect_is_questioned_again_and_again),
         cmocka_unit_test(far_members_are_told_apart_from_near_ones),
-        cmocka_unit_test(nobody_who_lives_is_declared_dead_for_a_tenth_of_lost_packets),
+        cmocka_unit_test(nobody_who_boots_is_declared_dead_for_a_tenth_of_lost_packets),
         cmocka_unit_test(a_cut_region_is_dead_and_comes_back_when_healed),
         cmocka_unit_test(one_cut_link_makes_nobody_suspect),
-        cmocka_unit_test(a_node_that_restarts_is_known_in_its_later_life),
+        cmocka_unit_test(a_node_that_restarts_is_known_in_its_later_boot),
         cmocka_unit_test(leaving_is_not_death),
         cmocka_unit_test(a_false_rumor_is_denied_everywhere),
-        cmocka_unit_test(the_dead_are_tried_again_where_no_seed_lives),
+        cmocka_unit_test(the_dead_are_tried_again_where_no_seed_boots),
         cmocka_unit_test(a_suspicion_does_not_run_out_while_a_node_stands_still),
         cmocka_unit_test(a_node_that_stood_still_declares_nobody_dead),
         cmocka_unit_test(old_packets_change_nothing),
@@ -818,9 +818,9 @@ int main(void)
         cmocka_unit_test(a_node_of_a_region_that_is_not_known_is_refused),
         cmocka_unit_test(nobody_kills_without_the_secret),
         cmocka_unit_test(a_forgotten_member_counts_as_left_everywhere),
-        cmocka_unit_test(a_member_that_lives_denies_being_forgotten),
-        cmocka_unit_test(of_two_nodes_of_one_name_the_later_life_stays),
-        cmocka_unit_test(a_node_that_lost_its_life_number_is_told),
+        cmocka_unit_test(a_member_that_boots_denies_being_forgotten),
+        cmocka_unit_test(of_two_nodes_of_one_name_the_later_boot_stays),
+        cmocka_unit_test(a_node_that_lost_its_boot_number_is_told),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

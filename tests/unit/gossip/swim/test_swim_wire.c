@@ -1,4 +1,4 @@
-/* SWIM's letters: their bytes are these and no others, and no prefix or nonsense of them is taken for one. */
+/* SWIM's messages: their bytes are these and no others, and no prefix or nonsense of them is taken for one. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,7 +14,7 @@
 #include "tests/unit/gossip/golden.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
-#define LETTER_BYTES_MAX 1024
+#define MESSAGE_BYTES_MAX 1024
 
 static struct hr_member member_of(const char *region, const char *name, enum hr_member_state state)
 {
@@ -41,10 +41,10 @@ static const struct {
     {"swim_news.v1", {.type = HR_SWIM_NEWS}},
 };
 
-/* A letter with one rumor of each state, the first with meta. */
-static size_t write_letter(const struct hr_swim_head *head, uint8_t out[LETTER_BYTES_MAX])
+/* A message with one rumor of each state, the first with meta. */
+static size_t write_message(const struct hr_swim_head *head, uint8_t out[MESSAGE_BYTES_MAX])
 {
-    struct hr_le_writer writer = hr_le_writer_of(out, LETTER_BYTES_MAX);
+    struct hr_le_writer writer = hr_le_writer_of(out, MESSAGE_BYTES_MAX);
     hr_swim_write_head(&writer, head);
     hr_le_write_u16(&writer, 4);
     for (unsigned state = HR_MEMBER_ALIVE; state <= HR_MEMBER_LEFT; state++) {
@@ -56,19 +56,19 @@ static size_t write_letter(const struct hr_swim_head *head, uint8_t out[LETTER_B
     return writer.used;
 }
 
-static void every_letter_has_the_bytes_of_its_golden_file(void **state)
+static void every_message_has_the_bytes_of_its_golden_file(void **state)
 {
     (void)state;
     for (size_t i = 0; i < COUNT(heads); i++) {
-        uint8_t letter[LETTER_BYTES_MAX];
-        size_t bytes = write_letter(&heads[i].head, letter);
-        golden_check(heads[i].name, (struct hr_span){(const char *)letter, bytes});
+        uint8_t message[MESSAGE_BYTES_MAX];
+        size_t bytes = write_message(&heads[i].head, message);
+        golden_check(heads[i].name, (struct hr_span){(const char *)message, bytes});
     }
 }
 
-static bool read_letter(struct hr_span letter, struct hr_swim_head *head, struct hr_rumor rumors[4])
+static bool read_message(struct hr_span message, struct hr_swim_head *head, struct hr_rumor rumors[4])
 {
-    struct hr_le_reader reader = hr_le_reader_of(letter);
+    struct hr_le_reader reader = hr_le_reader_of(message);
     uint16_t count;
     if (!hr_swim_read_head(&reader, head, &count) || count != 4) {
         return false;
@@ -85,11 +85,11 @@ static void what_was_written_is_read(void **state)
 {
     (void)state;
     for (size_t i = 0; i < COUNT(heads); i++) {
-        uint8_t letter[LETTER_BYTES_MAX];
+        uint8_t message[MESSAGE_BYTES_MAX];
         struct hr_swim_head head;
         struct hr_rumor rumors[4];
-        struct hr_span span = {(const char *)letter, write_letter(&heads[i].head, letter)};
-        if (!read_letter(span, &head, rumors)) {
+        struct hr_span span = {(const char *)message, write_message(&heads[i].head, message)};
+        if (!read_message(span, &head, rumors)) {
             fail_msg("row %zu", i);
         }
         assert_int_equal(head.type, heads[i].head.type);
@@ -108,17 +108,17 @@ static void what_was_written_is_read(void **state)
     }
 }
 
-static void no_prefix_of_a_letter_is_a_letter(void **state)
+static void no_prefix_of_a_message_is_a_message(void **state)
 {
     (void)state;
     for (size_t i = 0; i < COUNT(heads); i++) {
-        uint8_t letter[LETTER_BYTES_MAX];
-        size_t bytes = write_letter(&heads[i].head, letter);
+        uint8_t message[MESSAGE_BYTES_MAX];
+        size_t bytes = write_message(&heads[i].head, message);
         for (size_t prefix = 0; prefix < bytes; prefix++) {
-            char *copy = exact_copy(letter, prefix);
+            char *copy = exact_copy(message, prefix);
             struct hr_swim_head head;
             struct hr_rumor rumors[4];
-            if (read_letter((struct hr_span){copy, prefix}, &head, rumors)) {
+            if (read_message((struct hr_span){copy, prefix}, &head, rumors)) {
                 fail_msg("row %zu, %zu bytes", i, prefix);
             }
             free(copy);
@@ -134,7 +134,7 @@ static void nonsense_is_no_rumor(void **state)
                                         "a control", "8 bits",       "a 65th worker"};
     for (size_t i = 0; i < COUNT(cases); i++) {
         struct hr_member member = member_of("eu", "n1", HR_MEMBER_ALIVE);
-        uint8_t out[LETTER_BYTES_MAX];
+        uint8_t out[MESSAGE_BYTES_MAX];
         member.id = i == 0 ? 0 : i == 5 ? member.id + 1 : member.id;
         member.incarnation = i == 1 ? 5 : i == 2 ? HR_INCARNATION_MAX + 1 : member.incarnation;
         member.weight = i == 4 ? 0 : 1;
@@ -152,14 +152,14 @@ static void nonsense_is_no_rumor(void **state)
     }
 }
 
-static void an_unknown_type_or_flag_is_no_letter(void **state)
+static void an_unknown_type_or_flag_is_no_message(void **state)
 {
     (void)state;
     for (unsigned type = 0; type < 256; type++) {
-        char letter[32] = {(char)type};
+        char message[32] = {(char)type};
         struct hr_swim_head head;
         uint16_t count;
-        struct hr_le_reader reader = hr_le_reader_of((struct hr_span){letter, sizeof(letter)});
+        struct hr_le_reader reader = hr_le_reader_of((struct hr_span){message, sizeof(message)});
         assert_int_equal(hr_swim_read_head(&reader, &head, &count), type >= HR_SWIM_PING && type <= HR_SWIM_NEWS);
     }
     char table[32] = {HR_SWIM_TABLE, 4};
@@ -202,18 +202,18 @@ static void free_node(struct node *node)
     free(node->ring);
 }
 
-static void a_letter_that_is_cut_off_is_counted_and_does_no_harm(void **state)
+static void a_message_that_is_cut_off_is_counted_and_does_no_harm(void **state)
 {
     (void)state;
     struct hr_swim_config config = config_of();
     for (size_t i = 0; i < COUNT(heads); i++) {
         struct node node;
-        uint8_t letter[LETTER_BYTES_MAX];
-        size_t bytes = write_letter(&heads[i].head, letter);
+        uint8_t message[MESSAGE_BYTES_MAX];
+        size_t bytes = write_message(&heads[i].head, message);
         assert_true(make_node(&node, &config));
         hr_swim_tick(node.swim, 0);
         for (size_t prefix = 0; prefix < bytes; prefix++) {
-            char *copy = exact_copy(letter, prefix);
+            char *copy = exact_copy(message, prefix);
             hr_swim_receive(node.swim, hr_member_id(HR_SPAN("eu"), HR_SPAN("n1")), (struct hr_span){copy, prefix}, 0);
             free(copy);
         }
@@ -257,16 +257,16 @@ static void a_full_table_takes_nobody_in_and_says_so(void **state)
     hr_swim_tick(node.swim, 0);
     for (unsigned i = 0; i < 3; i++) {
         char name[8];
-        uint8_t letter[LETTER_BYTES_MAX];
+        uint8_t message[MESSAGE_BYTES_MAX];
         (void)snprintf(name, sizeof(name), "n%u", i);
         struct hr_member member = member_of("eu", name, HR_MEMBER_ALIVE);
         struct hr_rumor rumor = hr_rumor_of(&member, 0, true);
         struct hr_swim_head head = {.type = HR_SWIM_PING, .seq = i};
-        struct hr_le_writer writer = hr_le_writer_of(letter, sizeof(letter));
+        struct hr_le_writer writer = hr_le_writer_of(message, sizeof(message));
         hr_swim_write_head(&writer, &head);
         hr_le_write_u16(&writer, 1);
         hr_rumor_write(&writer, &rumor);
-        hr_swim_receive(node.swim, member.id, (struct hr_span){(const char *)letter, writer.used}, 0);
+        hr_swim_receive(node.swim, member.id, (struct hr_span){(const char *)message, writer.used}, 0);
     }
     assert_int_equal(hr_swim_members(node.swim)->count, 2);
     assert_int_equal(hr_swim_counts(node.swim).table_full, 2);
@@ -282,12 +282,12 @@ static void a_full_table_takes_nobody_in_and_says_so(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_letter_has_the_bytes_of_its_golden_file),
+        cmocka_unit_test(every_message_has_the_bytes_of_its_golden_file),
         cmocka_unit_test(what_was_written_is_read),
-        cmocka_unit_test(no_prefix_of_a_letter_is_a_letter),
+        cmocka_unit_test(no_prefix_of_a_message_is_a_message),
         cmocka_unit_test(nonsense_is_no_rumor),
-        cmocka_unit_test(an_unknown_type_or_flag_is_no_letter),
-        cmocka_unit_test(a_letter_that_is_cut_off_is_counted_and_does_no_harm),
+        cmocka_unit_test(an_unknown_type_or_flag_is_no_message),
+        cmocka_unit_test(a_message_that_is_cut_off_is_counted_and_does_no_harm),
         cmocka_unit_test(a_config_out_of_range_is_refused),
         cmocka_unit_test(a_full_table_takes_nobody_in_and_says_so),
     };

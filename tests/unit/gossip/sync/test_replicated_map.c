@@ -12,13 +12,13 @@
 #include "gossip/sync/replicated_map.h"
 
 #define NODES 5
-#define FACTS_MAX 64
+#define MAP_ENTRIES_MAX 64
 #define ARENA_BYTES 8192
 #define OUTBOX_BYTES (1U << 20)
 
 struct node {
     void *memory;
-    struct hr_replicated_map facts;
+    struct hr_replicated_map map;
     struct hr_outbox outbox;
     struct hr_member all[NODES];
     struct hr_members members;
@@ -34,11 +34,11 @@ struct world {
 static void set_up_node(struct node *node, uint32_t self)
 {
     struct hr_bump measure = {0}, bump = {0};
-    hr_replicated_map_init(&node->facts, FACTS_MAX, ARENA_BYTES, self + 1, self, &measure);
+    hr_replicated_map_init(&node->map, MAP_ENTRIES_MAX, ARENA_BYTES, self + 1, self, &measure);
     hr_outbox_init(&node->outbox, OUTBOX_BYTES, &measure);
     node->memory = bump.at = aligned_alloc(64, (measure.taken + 63) & ~(size_t)63);
     assert_non_null(bump.at);
-    hr_replicated_map_init(&node->facts, FACTS_MAX, ARENA_BYTES, self + 1, self, &bump);
+    hr_replicated_map_init(&node->map, MAP_ENTRIES_MAX, ARENA_BYTES, self + 1, self, &bump);
     hr_outbox_init(&node->outbox, OUTBOX_BYTES, &bump);
     for (uint32_t i = 0; i < NODES; i++) {
         node->all[i] = (struct hr_member){.id = i + 1, .state = HR_MEMBER_ALIVE};
@@ -61,16 +61,16 @@ static void tear_down(struct world *world)
     }
 }
 
-/* Delivers what there is, each letter twice in one case of ten. */
+/* Delivers what there is, each message twice in one case of ten. */
 static void deliver(struct world *world)
 {
-    struct hr_peer_message letter;
+    struct hr_peer_message message;
     for (uint32_t i = 0; i < NODES; i++) {
-        while (hr_outbox_next(&world->nodes[i].outbox, &letter)) {
-            struct node *to = &world->nodes[letter.to - 1];
+        while (hr_outbox_next(&world->nodes[i].outbox, &message)) {
+            struct node *to = &world->nodes[message.to - 1];
             for (uint32_t n = hr_rng_chance(&world->rng, 1, 10) ? 2 : 1; n > 0; n--) {
                 if (!hr_rng_chance(&world->rng, world->loss_percent, 100)) {
-                    hr_replicated_map_receive(&to->facts, i + 1, letter.body, &to->outbox);
+                    hr_replicated_map_receive(&to->map, i + 1, message.body, &to->outbox);
                 }
             }
         }
@@ -83,7 +83,7 @@ static void run(struct world *world, uint32_t seconds)
         world->now += HR_REPLICATED_MAP_COMPARE_NS;
         for (uint32_t i = 0; i < NODES; i++) {
             struct node *node = &world->nodes[i];
-            hr_replicated_map_tick(&node->facts, &node->members, &node->outbox, world->now);
+            hr_replicated_map_tick(&node->map, &node->members, &node->outbox, world->now);
         }
         for (uint32_t i = 0; i < 6; i++) {
             deliver(world);
@@ -95,21 +95,21 @@ static enum hr_err write_at(struct world *world, uint32_t node, const char *name
 {
     struct node *at = &world->nodes[node];
     const struct hr_now now = {world->now, {world->now}};
-    struct hr_replicated_entry_version version = hr_replicated_map_next_version(&at->facts, now);
-    return hr_replicated_map_write(&at->facts, hr_span_of(name), hr_span_of(value), version, &at->members, &at->outbox);
+    struct hr_replicated_entry_version version = hr_replicated_map_next_version(&at->map, now);
+    return hr_replicated_map_write(&at->map, hr_span_of(name), hr_span_of(value), version, &at->members, &at->outbox);
 }
 
 /* The bytes of a fact at a node; NULL: it has none of that name. */
 static const char *value_at(const struct world *world, uint32_t node, const char *name, char text[64])
 {
-    const struct hr_replicated_map *facts = &world->nodes[node].facts;
-    for (uint32_t i = 0; i < facts->count; i++) {
-        const struct hr_replicated_entry *fact = &facts->all[i];
-        const char *at = (const char *)facts->arena + fact->at;
-        if (fact->name_bytes == strlen(name) && memcmp(at, name, fact->name_bytes) == 0) {
-            assert_true(fact->value_bytes < 64);
-            memcpy(text, at + fact->name_bytes, fact->value_bytes);
-            text[fact->value_bytes] = '\0';
+    const struct hr_replicated_map *map = &world->nodes[node].map;
+    for (uint32_t i = 0; i < map->count; i++) {
+        const struct hr_replicated_entry *entry = &map->all[i];
+        const char *at = (const char *)map->arena + entry->at;
+        if (entry->name_bytes == strlen(name) && memcmp(at, name, entry->name_bytes) == 0) {
+            assert_true(entry->value_bytes < 64);
+            memcpy(text, at + entry->name_bytes, entry->value_bytes);
+            text[entry->value_bytes] = '\0';
             return text;
         }
     }
@@ -148,7 +148,7 @@ static void the_newest_write_wins_at_every_node_whatever_is_lost(void **state)
         world.loss_percent = 0;
         run(&world, 30);
         for (uint32_t i = 1; i < NODES; i++) {
-            if (world.nodes[i].facts.count != world.nodes[0].facts.count) {
+            if (world.nodes[i].map.count != world.nodes[0].map.count) {
                 fail_msg("seed %u: node %u holds another number of facts", (unsigned)seed, i);
             }
             for (uint32_t n = 0; n < 20; n++) {
@@ -189,15 +189,15 @@ static void what_another_node_wrote_is_told_once_and_own_writes_never(void **sta
     assert_int_equal(write_at(&world, 0, "rate", "50/s"), HR_OK);
     deliver(&world);
     run(&world, 5);
-    assert_false(hr_replicated_map_next_change(&world.nodes[0].facts, &name, &value, &version));
-    assert_true(hr_replicated_map_next_change(&world.nodes[1].facts, &name, &value, &version));
+    assert_false(hr_replicated_map_next_change(&world.nodes[0].map, &name, &value, &version));
+    assert_true(hr_replicated_map_next_change(&world.nodes[1].map, &name, &value, &version));
     assert_true(hr_span_equal(name, HR_SPAN("rate")) && hr_span_equal(value, HR_SPAN("50/s")));
     assert_int_equal(version.writer, 1);
-    assert_false(hr_replicated_map_next_change(&world.nodes[1].facts, &name, &value, &version));
+    assert_false(hr_replicated_map_next_change(&world.nodes[1].map, &name, &value, &version));
     tear_down(&world);
 }
 
-static void bytes_of_replaced_facts_are_won_back(void **state)
+static void bytes_of_replaced_map_entries_are_won_back(void **state)
 {
     (void)state;
     struct world world;
@@ -216,39 +216,39 @@ static void bytes_of_replaced_facts_are_won_back(void **state)
     tear_down(&world);
 }
 
-static void a_fact_too_many_is_refused_and_nothing_is_lost(void **state)
+static void a_map_entry_too_many_is_refused_and_nothing_is_lost(void **state)
 {
     (void)state;
     struct world world;
     char name[8], text[64];
     set_up(&world, 1, 0);
-    for (uint32_t i = 0; i <= FACTS_MAX; i++) {
+    for (uint32_t i = 0; i <= MAP_ENTRIES_MAX; i++) {
         (void)snprintf(name, sizeof(name), "n%u", i);
-        assert_int_equal(hr_replicated_map_have_room(&world.nodes[0].facts, hr_span_of(name), 1), i < FACTS_MAX);
-        assert_int_equal(write_at(&world, 0, name, "v"), i < FACTS_MAX ? HR_OK : HR_E_FULL);
+        assert_int_equal(hr_replicated_map_have_room(&world.nodes[0].map, hr_span_of(name), 1), i < MAP_ENTRIES_MAX);
+        assert_int_equal(write_at(&world, 0, name, "v"), i < MAP_ENTRIES_MAX ? HR_OK : HR_E_FULL);
     }
-    assert_true(hr_replicated_map_have_room(&world.nodes[0].facts, HR_SPAN("n0"), 1));
+    assert_true(hr_replicated_map_have_room(&world.nodes[0].map, HR_SPAN("n0"), 1));
     assert_string_equal(value_at(&world, 0, "n0", text), "v");
     tear_down(&world);
 }
 
-static void a_letter_that_is_cut_short_changes_nothing(void **state)
+static void a_message_that_is_cut_short_changes_nothing(void **state)
 {
     (void)state;
     struct world world;
-    struct hr_peer_message letter;
+    struct hr_peer_message message;
     static char body[4096];
     set_up(&world, 1, 0);
     assert_int_equal(write_at(&world, 0, "rate", "50/s"), HR_OK);
-    assert_true(hr_outbox_next(&world.nodes[0].outbox, &letter));
-    memcpy(body, letter.body.at, letter.body.bytes);
+    assert_true(hr_outbox_next(&world.nodes[0].outbox, &message));
+    memcpy(body, message.body.at, message.body.bytes);
     struct node *to = &world.nodes[1];
-    for (size_t bytes = 0; bytes < letter.body.bytes; bytes++) {
-        hr_replicated_map_receive(&to->facts, 1, (struct hr_span){body, bytes}, &to->outbox);
-        assert_int_equal(to->facts.count, 0);
+    for (size_t bytes = 0; bytes < message.body.bytes; bytes++) {
+        hr_replicated_map_receive(&to->map, 1, (struct hr_span){body, bytes}, &to->outbox);
+        assert_int_equal(to->map.count, 0);
     }
-    hr_replicated_map_receive(&to->facts, 1, (struct hr_span){body, letter.body.bytes}, &to->outbox);
-    assert_int_equal(to->facts.count, 1);
+    hr_replicated_map_receive(&to->map, 1, (struct hr_span){body, message.body.bytes}, &to->outbox);
+    assert_int_equal(to->map.count, 1);
     tear_down(&world);
 }
 
@@ -259,9 +259,9 @@ int main(void)
         cmocka_unit_test(the_newest_write_wins_at_every_node_whatever_is_lost),
         cmocka_unit_test(a_later_write_wins_though_its_clock_is_behind),
         cmocka_unit_test(what_another_node_wrote_is_told_once_and_own_writes_never),
-        cmocka_unit_test(bytes_of_replaced_facts_are_won_back),
-        cmocka_unit_test(a_fact_too_many_is_refused_and_nothing_is_lost),
-        cmocka_unit_test(a_letter_that_is_cut_short_changes_nothing),
+        cmocka_unit_test(bytes_of_replaced_map_entries_are_won_back),
+        cmocka_unit_test(a_map_entry_too_many_is_refused_and_nothing_is_lost),
+        cmocka_unit_test(a_message_that_is_cut_short_changes_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

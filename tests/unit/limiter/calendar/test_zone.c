@@ -154,27 +154,27 @@ static void every_flipped_bit_gives_an_error_or_a_valid_zone(void **state)
 
 /* ---- Files made here ---- */
 
-struct image {
+struct snapshot {
     size_t bytes;
     uint8_t data[64 * 1024];
 };
 
-static void put(struct image *image, uint64_t value, int bytes)
+static void put(struct snapshot *snapshot, uint64_t value, int bytes)
 {
     while (bytes-- > 0) {
-        image->data[image->bytes++] = (uint8_t)(value >> (8 * bytes));
+        snapshot->data[snapshot->bytes++] = (uint8_t)(value >> (8 * bytes));
     }
 }
 
-static void put_header(struct image *image, char version, const uint32_t counts[6])
+static void put_header(struct snapshot *snapshot, char version, const uint32_t counts[6])
 {
-    memcpy(image->data + image->bytes, "TZif", 4);
-    image->bytes += 4;
-    put(image, (uint8_t)version, 1);
-    put(image, 0, 8);
-    put(image, 0, 7);
+    memcpy(snapshot->data + snapshot->bytes, "TZif", 4);
+    snapshot->bytes += 4;
+    put(snapshot, (uint8_t)version, 1);
+    put(snapshot, 0, 8);
+    put(snapshot, 0, 7);
     for (int i = 0; i < 6; i++) {
-        put(image, counts[i], 4);
+        put(snapshot, counts[i], 4);
     }
 }
 
@@ -190,33 +190,33 @@ struct content {
     const char *footer;
 };
 
-static void put_block(struct image *image, const struct content *content, int time_bytes)
+static void put_block(struct snapshot *snapshot, const struct content *content, int time_bytes)
 {
     for (size_t i = 0; i < content->transition_count; i++) {
-        put(image, (uint64_t)content->transitions[i].at_s, time_bytes);
+        put(snapshot, (uint64_t)content->transitions[i].at_s, time_bytes);
     }
     for (size_t i = 0; i < content->transition_count; i++) {
-        put(image, content->transitions[i].type, 1);
+        put(snapshot, content->transitions[i].type, 1);
     }
     for (size_t i = 0; i < content->type_count; i++) {
-        put(image, (uint32_t)content->offsets_s[i], 4);
-        put(image, 0, 2);
+        put(snapshot, (uint32_t)content->offsets_s[i], 4);
+        put(snapshot, 0, 2);
     }
-    put(image, 0, 1); /* the names: one empty one */
+    put(snapshot, 0, 1); /* the names: one empty one */
 }
 
 /* Version 2 with an empty first block. */
 static enum hr_err parse_content(const struct content *content)
 {
-    static struct image image;
-    image.bytes = 0;
-    put_header(&image, '2', (const uint32_t[6]){0});
-    put_header(&image, '2',
+    static struct snapshot snapshot;
+    snapshot.bytes = 0;
+    put_header(&snapshot, '2', (const uint32_t[6]){0});
+    put_header(&snapshot, '2',
                (const uint32_t[6]){0, 0, 0, (uint32_t)content->transition_count, (uint32_t)content->type_count, 1});
-    put_block(&image, content, 8);
-    memcpy(image.data + image.bytes, content->footer, strlen(content->footer));
-    image.bytes += strlen(content->footer);
-    return hr_zone_parse((struct hr_span){(const char *)image.data, image.bytes}, &zone);
+    put_block(&snapshot, content, 8);
+    memcpy(snapshot.data + snapshot.bytes, content->footer, strlen(content->footer));
+    snapshot.bytes += strlen(content->footer);
+    return hr_zone_parse((struct hr_span){(const char *)snapshot.data, snapshot.bytes}, &zone);
 }
 
 static const struct {
@@ -275,11 +275,11 @@ static const struct {
 static void counts_are_held_against_the_bytes_that_are_there(void **state)
 {
     (void)state;
-    static struct image image;
+    static struct snapshot snapshot;
     for (size_t i = 0; i < COUNT(headers); i++) {
-        memset(&image, 0, sizeof image);
-        put_header(&image, headers[i].version, headers[i].counts);
-        struct hr_span tzif = {(const char *)image.data, image.bytes + headers[i].body_bytes};
+        memset(&snapshot, 0, sizeof snapshot);
+        put_header(&snapshot, headers[i].version, headers[i].counts);
+        struct hr_span tzif = {(const char *)snapshot.data, snapshot.bytes + headers[i].body_bytes};
         enum hr_err err = hr_zone_parse(tzif, &zone);
         if (err != headers[i].err) {
             fail_msg("row %zu: %s", i, hr_err_text(err));
@@ -290,19 +290,19 @@ static void counts_are_held_against_the_bytes_that_are_there(void **state)
 static void a_full_table_of_transitions_is_accepted(void **state)
 {
     (void)state;
-    static struct image image;
-    image.bytes = 0;
-    put_header(&image, '\0', (const uint32_t[6]){0, 0, 0, HR_ZONE_TRANSITIONS_MAX, 2, 1});
+    static struct snapshot snapshot;
+    snapshot.bytes = 0;
+    put_header(&snapshot, '\0', (const uint32_t[6]){0, 0, 0, HR_ZONE_TRANSITIONS_MAX, 2, 1});
     for (uint64_t i = 0; i < HR_ZONE_TRANSITIONS_MAX; i++) {
-        put(&image, i * 1000, 4);
+        put(&snapshot, i * 1000, 4);
     }
     for (uint64_t i = 0; i < HR_ZONE_TRANSITIONS_MAX; i++) {
-        put(&image, (i + 1) % 2, 1);
+        put(&snapshot, (i + 1) % 2, 1);
     }
-    put(&image, 0, 6);
-    put(&image, HOUR_S, 4);
-    put(&image, 0, 3);
-    assert_int_equal(hr_zone_parse((struct hr_span){(const char *)image.data, image.bytes}, &zone), HR_OK);
+    put(&snapshot, 0, 6);
+    put(&snapshot, HOUR_S, 4);
+    put(&snapshot, 0, 3);
+    assert_int_equal(hr_zone_parse((struct hr_span){(const char *)snapshot.data, snapshot.bytes}, &zone), HR_OK);
     assert_int_equal(zone.transition_count, HR_ZONE_TRANSITIONS_MAX);
     for (int64_t i = 0; i < HR_ZONE_TRANSITIONS_MAX; i++) {
         struct hr_zone_offset offset = hr_zone_offset_at(&zone, i * 1000 + 999);

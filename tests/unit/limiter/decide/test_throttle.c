@@ -47,7 +47,7 @@ static void period_and_algorithm_are_part_of_the_name(void **state)
     assert_int_equal(passed, 3);
     assert_false(throttle(&fixture, "k", bucket(HR_GCRA, 3, SECONDS(3600), 3)));
     assert_int_equal(fixture.decision.rows[0].counter.hi >> 52,
-                     hr_limiter_spot_counter(fixture.limiter, HR_SPAN("k")).hi >> 52);
+                     hr_limiter_inline_counter(fixture.limiter, HR_SPAN("k")).hi >> 52);
     fixture_close(&fixture);
 }
 
@@ -113,7 +113,7 @@ static void a_counter_from_an_older_node_still_counts(void **state)
     fixture_open(&fixture, node_sizes);
     assert_true(throttle(&fixture, "other", daily(1)));
     assert_true(hr_limiter_next_changed(fixture.limiter, fixture.now, &snapshot));
-    snapshot.id = hr_limiter_spot_counter(fixture.limiter, HR_SPAN("k"));
+    snapshot.id = hr_limiter_inline_counter(fixture.limiter, HR_SPAN("k"));
     assert_int_equal(hr_limiter_apply(fixture.limiter, &snapshot, 0, fixture.now), HR_OK);
     assert_true(throttle(&fixture, "k", any_rule(HR_TOKEN_BUCKET, 1)));
     assert_false(throttle(&fixture, "k", daily(1)));

@@ -256,13 +256,13 @@ static uint64_t longest_run(const struct hr_table *table)
 static void a_flood_keeps_the_table_evenly_filled(void **state)
 {
     (void)state;
-    static const int64_t lives[] = {1, 7, 30};
-    for (size_t i = 0; i < COUNT(lives); i++) {
+    static const int64_t boots[] = {1, 7, 30};
+    for (size_t i = 0; i < COUNT(boots); i++) {
         struct fixture fixture;
         fixture_open(&fixture, (struct hr_limiter_sizes){.counters_max = 30000, .limits_max = 1});
         fixture_load(
             &fixture,
-            &(struct fixture_limit){.name = "ip", .key = "ip", .rule = bucket(HR_GCRA, 1, SECONDS(lives[i]), 10)}, 1);
+            &(struct fixture_limit){.name = "ip", .key = "ip", .rule = bucket(HR_GCRA, 1, SECONDS(boots[i]), 10)}, 1);
         for (uint32_t round = 0; round < 30; round++) {
             char prefix[16];
             (void)snprintf(prefix, sizeof(prefix), "ip=%u.", round);

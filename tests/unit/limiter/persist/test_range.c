@@ -51,7 +51,7 @@ static struct hr_id128 counter_of(struct fixture *fixture, uint32_t user)
     return fixture->decision.rows[0].counter;
 }
 
-/* Moves what is in a range; how many images that took. */
+/* Moves what is in a range; how many snapshots that took. */
 static uint32_t move(struct fixture *from, struct fixture *to, struct hr_range range)
 {
     struct hr_range_cursor cursor;
@@ -246,9 +246,9 @@ static void open_reserved(struct fixture *fixture, enum hr_algorithm algorithm)
 /* As one node's store and its standby would take them: a copy of each record, and then all are stored. */
 static void store_raises(struct fixture *from, struct fixture *to)
 {
-    struct hr_counter_snapshot image;
-    while (hr_limiter_next_raise(from->limiter, from->now, &image)) {
-        assert_int_equal(hr_limiter_apply(to->limiter, &image, 0, to->now), HR_OK);
+    struct hr_counter_snapshot snapshot;
+    while (hr_limiter_next_raise(from->limiter, from->now, &snapshot)) {
+        assert_int_equal(hr_limiter_apply(to->limiter, &snapshot, 0, to->now), HR_OK);
     }
     hr_limiter_settle_raises(from->limiter, true, from->now.steady);
 }
@@ -284,16 +284,16 @@ static void who_takes_over_a_copy_has_no_more_left_than_who_spent_of_it(void **s
     for (size_t i = 0; i < 2 * COUNT(reserved_ones); i++) {
         enum hr_algorithm algorithm = reserved_ones[i / 2];
         struct fixture from, to, heir;
-        struct hr_counter_snapshot image;
+        struct hr_counter_snapshot snapshot;
         open_reserved(&from, algorithm);
         open_reserved(&to, algorithm);
         open_reserved(&heir, algorithm);
         uint64_t left = spend_unheard(&from, &to);
         heir.now = to.now;
-        assert_false(hr_limiter_next_raise(to.limiter, to.now, &image)); /* it is not the copy that spends */
+        assert_false(hr_limiter_next_raise(to.limiter, to.now, &snapshot)); /* it is not the copy that spends */
         if (i % 2 == 0) {
             hr_limiter_range_take_over(to.limiter, all, to.now.steady);
-            assert_true(hr_limiter_next_raise(to.limiter, to.now, &image));
+            assert_true(hr_limiter_next_raise(to.limiter, to.now, &snapshot));
         } else {
             assert_int_equal(move(&to, &heir, all), 1);
             hr_limiter_range_take_over(heir.limiter, all, heir.now.steady);
@@ -313,16 +313,16 @@ static void a_copy_ends_with_its_owners_word(void **state)
 {
     (void)state;
     struct fixture from, to;
-    struct hr_counter_snapshot image;
+    struct hr_counter_snapshot snapshot;
     open_reserved(&from, HR_TOKEN_BUCKET);
     open_reserved(&to, HR_TOKEN_BUCKET);
     (void)spend_unheard(&from, &to);
     assert_int_equal(fixture_counters(&to), 1);
     assert_true(fixture_peek(&to, "user=a", 0));
     hr_limiter_save_again(to.limiter, to.decision.rows[0].counter);
-    assert_true(hr_limiter_next_changed(to.limiter, to.now, &image));
-    assert_int_equal(image.ahead, CHUNK); /* so that it outlives a restart */
-    hr_limiter_apply_forgotten(to.limiter, image.id, to.now);
+    assert_true(hr_limiter_next_changed(to.limiter, to.now, &snapshot));
+    assert_int_equal(snapshot.ahead, CHUNK); /* so that it outlives a restart */
+    hr_limiter_apply_forgotten(to.limiter, snapshot.id, to.now);
     assert_int_equal(fixture_counters(&to), 0);
     assert_int_equal(fixture_remaining(&to, "user=a", "l"), CAPACITY);
     fixture_close(&from);
@@ -459,7 +459,7 @@ static void a_lease_comes_to_a_counter_that_was_of_another_algorithm(void **stat
     }
 }
 
-static void a_counter_of_a_rule_given_on_the_spot_moves(void **state)
+static void a_counter_of_a_rule_given_on_the_inline_moves(void **state)
 {
     (void)state;
     struct fixture from, to;
@@ -516,7 +516,7 @@ static void a_node_s_part_stays_with_it_as_it_is_whatever_moves_and_is_dropped(v
     }
 }
 
-static void a_counter_of_a_rule_given_on_the_spot_moves_also_where_a_part_has_the_same_rule(void **state)
+static void a_counter_of_a_rule_given_on_the_inline_moves_also_where_a_part_has_the_same_rule(void **state)
 {
     (void)state;
     struct hr_rule half = any_rule(HR_TOKEN_BUCKET, CAPACITY);
@@ -555,11 +555,11 @@ static void open_crowded(struct fixture *fixture, struct hr_rule rule)
 static void what_is_dropped_hides_no_other_counter_from_a_refresh(void **state)
 {
     (void)state;
-    struct hr_counter_snapshot image;
+    struct hr_counter_snapshot snapshot;
     for (uint32_t cells = 1; cells < 100; cells++) {
         struct fixture fixture;
         open_crowded(&fixture, any_rule(HR_QUOTA, CAPACITY));
-        while (hr_limiter_next_changed(fixture.limiter, fixture.now, &image)) {
+        while (hr_limiter_next_changed(fixture.limiter, fixture.now, &snapshot)) {
         }
         hr_limiter_begin_refresh(fixture.limiter);
         hr_limiter_sweep(fixture.limiter, cells, fixture.now);
@@ -567,8 +567,8 @@ static void what_is_dropped_hides_no_other_counter_from_a_refresh(void **state)
         fixture_sweep(&fixture);
         assert_false(hr_limiter_is_refreshing(fixture.limiter));
         uint32_t left = fixture_counters(&fixture), saved = 0;
-        while (hr_limiter_next_changed(fixture.limiter, fixture.now, &image)) {
-            saved += image.id.hi > lower_half.last;
+        while (hr_limiter_next_changed(fixture.limiter, fixture.now, &snapshot)) {
+            saved += snapshot.id.hi > lower_half.last;
         }
         if (saved != left) {
             fail_msg("after %u cells: %u of %u are saved anew", cells, saved, left);
@@ -600,10 +600,10 @@ static void what_is_dropped_hides_no_other_counter_from_a_change_of_its_limit(vo
 /* Takes all changes out of one limiter and gives them to a standby. Returns how many there were. */
 static uint32_t copy_changes(struct fixture *from, struct fixture *standby)
 {
-    struct hr_counter_snapshot image;
+    struct hr_counter_snapshot snapshot;
     uint32_t count = 0;
-    for (; hr_limiter_next_changed(from->limiter, from->now, &image); count++) {
-        assert_int_equal(hr_limiter_apply_and_save(standby->limiter, &image, standby->now), HR_OK);
+    for (; hr_limiter_next_changed(from->limiter, from->now, &snapshot); count++) {
+        assert_int_equal(hr_limiter_apply_and_save(standby->limiter, &snapshot, standby->now), HR_OK);
     }
     return count;
 }
@@ -653,9 +653,9 @@ int main(void)
         cmocka_unit_test(leases_that_come_again_need_no_room_beside_what_they_were),
         cmocka_unit_test(logs_find_the_room_that_they_had_elsewhere),
         cmocka_unit_test(a_lease_comes_to_a_counter_that_was_of_another_algorithm),
-        cmocka_unit_test(a_counter_of_a_rule_given_on_the_spot_moves),
+        cmocka_unit_test(a_counter_of_a_rule_given_on_the_inline_moves),
         cmocka_unit_test(a_node_s_part_stays_with_it_as_it_is_whatever_moves_and_is_dropped),
-        cmocka_unit_test(a_counter_of_a_rule_given_on_the_spot_moves_also_where_a_part_has_the_same_rule),
+        cmocka_unit_test(a_counter_of_a_rule_given_on_the_inline_moves_also_where_a_part_has_the_same_rule),
         cmocka_unit_test(what_is_dropped_hides_no_other_counter_from_a_refresh),
         cmocka_unit_test(what_is_dropped_hides_no_other_counter_from_a_change_of_its_limit),
         cmocka_unit_test(a_standby_has_and_saves_each_change_of_a_counter),

@@ -1,5 +1,5 @@
-/* What is saved of a limiter and put back: no image, whatever it holds, makes a counter fuller than it was, or breaks
- * one. */
+/* What is saved of a limiter and put back: no snapshot, whatever it holds, makes a counter fuller than it was, or
+ * breaks one. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,7 +12,7 @@
 #include "limiter/persist/save.h"
 #include "tests/lib/limiter_fixture.h"
 
-#define IMAGES_MAX 64
+#define SNAPSHOTS_MAX 64
 
 static void open_saving(struct fixture *fixture, uint32_t counters_max)
 {
@@ -31,11 +31,11 @@ static void open_with(struct fixture *fixture, struct hr_rule rule)
     fixture_load(fixture, &limit, 1);
 }
 
-static uint32_t drain(struct fixture *fixture, struct hr_counter_snapshot *images)
+static uint32_t drain(struct fixture *fixture, struct hr_counter_snapshot *snapshots)
 {
     uint32_t count = 0;
-    while (hr_limiter_next_changed(fixture->limiter, fixture->now, &images[count])) {
-        assert_true(++count < IMAGES_MAX);
+    while (hr_limiter_next_changed(fixture->limiter, fixture->now, &snapshots[count])) {
+        assert_true(++count < SNAPSHOTS_MAX);
     }
     return count;
 }
@@ -44,18 +44,18 @@ static void what_changed_comes_out_once_and_again_if_it_was_not_stored(void **st
 {
     (void)state;
     struct fixture fixture;
-    struct hr_counter_snapshot images[IMAGES_MAX];
+    struct hr_counter_snapshot snapshots[SNAPSHOTS_MAX];
     open_with(&fixture, any_rule(HR_TOKEN_BUCKET, 100));
     assert_true(fixture_take(&fixture, "user=a", 1));
     assert_true(fixture_take(&fixture, "user=b", 1));
     assert_true(fixture_take(&fixture, "user=a", 1));
-    assert_int_equal(drain(&fixture, images), 2);
-    assert_int_equal(drain(&fixture, images + 2), 0);
-    hr_limiter_save_again(fixture.limiter, images[1].id);
-    assert_int_equal(drain(&fixture, images + 2), 1);
-    assert_true(hr_id128_equal(images[1].id, images[2].id));
+    assert_int_equal(drain(&fixture, snapshots), 2);
+    assert_int_equal(drain(&fixture, snapshots + 2), 0);
+    hr_limiter_save_again(fixture.limiter, snapshots[1].id);
+    assert_int_equal(drain(&fixture, snapshots + 2), 1);
+    assert_true(hr_id128_equal(snapshots[1].id, snapshots[2].id));
     assert_true(fixture_peek(&fixture, "user=a", 1)); /* a look changes nothing */
-    assert_int_equal(drain(&fixture, images), 0);
+    assert_int_equal(drain(&fixture, snapshots), 0);
     fixture_close(&fixture);
 }
 
@@ -63,17 +63,17 @@ static void a_stored_counter_that_is_dropped_has_its_record_deleted(void **state
 {
     (void)state;
     struct fixture fixture;
-    struct hr_counter_snapshot images[IMAGES_MAX];
+    struct hr_counter_snapshot snapshots[SNAPSHOTS_MAX];
     struct hr_id128 forgotten;
     open_with(&fixture, any_rule(HR_TOKEN_BUCKET, 100));
     assert_true(fixture_take(&fixture, "user=a", 1));
-    assert_int_equal(drain(&fixture, images), 1);
+    assert_int_equal(drain(&fixture, snapshots), 1);
     assert_false(hr_limiter_next_forgotten(fixture.limiter, &forgotten));
     fixture_pass(&fixture, SECONDS(200));
     fixture_sweep(&fixture);
     assert_int_equal(fixture_counters(&fixture), 0);
     assert_true(hr_limiter_next_forgotten(fixture.limiter, &forgotten));
-    assert_true(hr_id128_equal(forgotten, images[0].id));
+    assert_true(hr_id128_equal(forgotten, snapshots[0].id));
     assert_false(hr_limiter_next_forgotten(fixture.limiter, &forgotten));
     fixture_close(&fixture);
 }
@@ -87,7 +87,7 @@ static void put_back_it_is_never_fuller(void **state)
         struct hr_rng rng = {seed};
         enum hr_algorithm algorithm = (enum hr_algorithm)(seed % HR_CONCURRENCY);
         struct fixture whole, back;
-        struct hr_counter_snapshot images[IMAGES_MAX];
+        struct hr_counter_snapshot snapshots[SNAPSHOTS_MAX];
         open_with(&whole, any_rule(algorithm, 100));
         open_with(&back, any_rule(algorithm, 100));
         for (int i = 0; i < 60; i++) {
@@ -95,9 +95,9 @@ static void put_back_it_is_never_fuller(void **state)
             fixture_pass(&whole, (int64_t)hr_rng_below(&rng, (uint64_t)SECONDS(8)));
         }
         (void)fixture_take(&whole, "user=a", 1);
-        if (drain(&whole, images) == 1) {
+        if (drain(&whole, snapshots) == 1) {
             uint64_t spent = hr_rng_below(&rng, 4);
-            images[0].ahead = spent;
+            snapshots[0].ahead = spent;
             int64_t down_ns = (int64_t)hr_rng_below(&rng, (uint64_t)SECONDS(hr_rng_chance(&rng, 1, 2) ? 30 : 250));
             if (spent > 0) {
                 (void)fixture_take(&whole, "user=a",
@@ -105,11 +105,12 @@ static void put_back_it_is_never_fuller(void **state)
             }
             fixture_pass(&whole, down_ns);
             back.now = whole.now;
-            assert_int_equal(hr_limiter_restore(back.limiter, &images[0], down_ns, back.now), HR_OK);
+            assert_int_equal(hr_limiter_restore(back.limiter, &snapshots[0], down_ns, back.now), HR_OK);
             for (int i = 0; i < 20; i++) {
                 uint64_t left = fixture_remaining(&back, "user=a", "l"),
                          left_whole = fixture_remaining(&whole, "user=a", "l");
-                if (left > left_whole || (images[0].ahead == 0 && algorithm != HR_SLIDING_LOG && left != left_whole)) {
+                if (left > left_whole ||
+                    (snapshots[0].ahead == 0 && algorithm != HR_SLIDING_LOG && left != left_whole)) {
                     fail_msg("seed %lu look %d: %lu put back, %lu had it gone on", (unsigned long)seed, i,
                              (unsigned long)left, (unsigned long)left_whole);
                 }
@@ -123,7 +124,7 @@ static void put_back_it_is_never_fuller(void **state)
 }
 
 /* Any bytes may come from a disk that a checksum let pass: refused, or a counter like any other. */
-static void no_image_breaks_a_limiter(void **state)
+static void no_snapshot_breaks_a_limiter(void **state)
 {
     (void)state;
     static const uint64_t numbers[] = {0, 1, 100, HR_COST_MAX, HR_COST_MAX + 1, (uint64_t)INT64_MAX, UINT64_MAX};
@@ -132,31 +133,31 @@ static void no_image_breaks_a_limiter(void **state)
     for (uint32_t round = 0; round < 20000; round++) {
         struct fixture fixture;
         struct hr_rule rule = any_rule((enum hr_algorithm)(round % ALGORITHM_COUNT), 100);
-        struct hr_counter_snapshot image;
-        struct hr_counter_snapshot images[IMAGES_MAX];
+        struct hr_counter_snapshot snapshot;
+        struct hr_counter_snapshot snapshots[SNAPSHOTS_MAX];
         open_with(&fixture, rule);
         (void)fixture_take(&fixture, "user=b", 1);
-        image = drain(&fixture, images) == 1 ? images[0] : (struct hr_counter_snapshot){.limit = {1, 1}};
-        image.id.lo++;
-        uint64_t *const fields[] = {&image.rate,     &image.period_ns, &image.ahead,
-                                    &image.words[0], &image.words[1],  &image.words[2]};
+        snapshot = drain(&fixture, snapshots) == 1 ? snapshots[0] : (struct hr_counter_snapshot){.limit = {1, 1}};
+        snapshot.id.lo++;
+        uint64_t *const fields[] = {&snapshot.rate,     &snapshot.period_ns, &snapshot.ahead,
+                                    &snapshot.words[0], &snapshot.words[1],  &snapshot.words[2]};
         for (int i = 0; i < 3; i++) {
             *fields[hr_rng_below(&rng, COUNT(fields))] =
                 hr_rng_chance(&rng, 1, 4) ? hr_rng_next(&rng) : numbers[hr_rng_below(&rng, COUNT(numbers))];
         }
-        image.saved_at = hr_rng_chance(&rng, 1, 2) ? image.saved_at : (hr_ns)hr_rng_next(&rng);
-        image.algorithm = hr_rng_chance(&rng, 1, 8) ? (uint8_t)hr_rng_next(&rng) : image.algorithm;
-        image.entry_count = (uint32_t)hr_rng_below(&rng, HR_SNAPSHOT_ENTRIES_MAX + 2);
-        for (uint32_t i = 0; i < image.entry_count && i < HR_SNAPSHOT_ENTRIES_MAX; i++) {
-            image.entries[i] =
+        snapshot.saved_at = hr_rng_chance(&rng, 1, 2) ? snapshot.saved_at : (hr_ns)hr_rng_next(&rng);
+        snapshot.algorithm = hr_rng_chance(&rng, 1, 8) ? (uint8_t)hr_rng_next(&rng) : snapshot.algorithm;
+        snapshot.entry_count = (uint32_t)hr_rng_below(&rng, HR_SNAPSHOT_ENTRIES_MAX + 2);
+        for (uint32_t i = 0; i < snapshot.entry_count && i < HR_SNAPSHOT_ENTRIES_MAX; i++) {
+            snapshot.entries[i] =
                 (struct hr_entry_snapshot){hr_rng_next(&rng) >> hr_rng_below(&rng, 64), (uint32_t)hr_rng_next(&rng)};
         }
         int64_t elapsed_ns = (int64_t)hr_rng_next(&rng) >> hr_rng_below(&rng, 64);
-        enum hr_err err = hr_limiter_restore(fixture.limiter, &image, elapsed_ns, fixture.now);
+        enum hr_err err = hr_limiter_restore(fixture.limiter, &snapshot, elapsed_ns, fixture.now);
         assert_true(err == HR_OK || err == HR_E_CORRUPT || err == HR_E_NOT_FOUND);
         restored += err == HR_OK;
         fixture_pass(&fixture, SECONDS(50));
-        (void)drain(&fixture, images);
+        (void)drain(&fixture, snapshots);
         fixture_sweep(&fixture);
         assert_true(fixture_remaining(&fixture, "user=c", "l") <= 100);
         fixture_close(&fixture);
@@ -168,7 +169,7 @@ static void what_has_no_limit_any_more_or_no_room_is_left_out(void **state)
 {
     (void)state;
     struct fixture fixture, small;
-    struct hr_counter_snapshot images[IMAGES_MAX];
+    struct hr_counter_snapshot snapshots[SNAPSHOTS_MAX];
     const struct fixture_limit other = {.name = "other", .key = "user", .rule = any_rule(HR_QUOTA, 5)};
     const struct fixture_limit same = {
         .name = "l", .key = "user", .rule = any_rule(HR_TOKEN_BUCKET, 100), .on_full = HR_FULL_REFUSE};
@@ -177,15 +178,15 @@ static void what_has_no_limit_any_more_or_no_room_is_left_out(void **state)
     for (user[5] = 'a'; user[5] <= 'h'; user[5]++) {
         assert_true(fixture_take(&fixture, user, 1));
     }
-    assert_int_equal(drain(&fixture, images), 8);
+    assert_int_equal(drain(&fixture, snapshots), 8);
     open_saving(&small, 4);
     fixture_load(&small, &other, 1);
-    assert_int_equal(hr_limiter_restore(small.limiter, &images[0], 0, small.now), HR_E_NOT_FOUND);
+    assert_int_equal(hr_limiter_restore(small.limiter, &snapshots[0], 0, small.now), HR_E_NOT_FOUND);
     fixture_load(&small, &same, 1);
     for (int i = 0; i < 8; i++) {
-        assert_int_equal(hr_limiter_restore(small.limiter, &images[i], 0, small.now), i < 4 ? HR_OK : HR_E_FULL);
+        assert_int_equal(hr_limiter_restore(small.limiter, &snapshots[i], 0, small.now), i < 4 ? HR_OK : HR_E_FULL);
     }
-    assert_int_equal(hr_limiter_restore(small.limiter, &images[0], 0, small.now), HR_OK); /* it is there */
+    assert_int_equal(hr_limiter_restore(small.limiter, &snapshots[0], 0, small.now), HR_OK); /* it is there */
     fixture_close(&fixture);
     fixture_close(&small);
 }
@@ -196,24 +197,24 @@ static void a_change_of_rate_before_a_crash_gives_nothing_back(void **state)
 {
     (void)state;
     struct fixture fixture, back;
-    struct hr_counter_snapshot images[IMAGES_MAX];
+    struct hr_counter_snapshot snapshots[SNAPSHOTS_MAX];
     const struct fixture_limit slow = {.name = "l", .key = "user", .rule = bucket(HR_TOKEN_BUCKET, 1, SECONDS(1), 100)};
     const struct fixture_limit fast = {
         .name = "l", .key = "user", .rule = bucket(HR_TOKEN_BUCKET, 10, SECONDS(1), 100)};
     open_saving(&fixture, 64);
     fixture_load(&fixture, &slow, 1);
     assert_true(fixture_take(&fixture, "user=a", 90));
-    assert_int_equal(drain(&fixture, images), 1);
+    assert_int_equal(drain(&fixture, snapshots), 1);
     fixture_pass(&fixture, SECONDS(9));
     fixture_load(&fixture, &fast, 1);
     fixture_sweep(&fixture);
     fixture_sweep(&fixture);
     assert_int_equal(fixture_remaining(&fixture, "user=a", "l"), 19);
-    (void)drain(&fixture, images); /* a counter that was restated is saved again */
+    (void)drain(&fixture, snapshots); /* a counter that was restated is saved again */
     open_saving(&back, 64);
     fixture_load(&back, &fast, 1);
     back.now = fixture.now;
-    assert_int_equal(hr_limiter_restore(back.limiter, &images[0], back.now.steady - images[0].saved_at, back.now),
+    assert_int_equal(hr_limiter_restore(back.limiter, &snapshots[0], back.now.steady - snapshots[0].saved_at, back.now),
                      HR_OK);
     assert_int_equal(fixture_remaining(&back, "user=a", "l"), 19);
     fixture_close(&fixture);
@@ -226,7 +227,7 @@ static void a_refresh_brings_out_every_record_that_is_older(void **state)
 {
     (void)state;
     struct fixture fixture;
-    struct hr_counter_snapshot images[IMAGES_MAX];
+    struct hr_counter_snapshot snapshots[SNAPSHOTS_MAX];
     char user[8];
     open_with(&fixture, any_rule(HR_QUOTA, 100));
     for (int refresh = 0; refresh < 5; refresh++) {
@@ -234,18 +235,18 @@ static void a_refresh_brings_out_every_record_that_is_older(void **state)
             (void)snprintf(user, sizeof(user), "user=%c", 'a' + 10 * (refresh % 2) + i);
             assert_true(fixture_take(&fixture, user, 1));
         }
-        (void)drain(&fixture, images);
+        (void)drain(&fixture, snapshots);
         hr_limiter_begin_refresh(fixture.limiter);
         assert_true(hr_limiter_is_refreshing(fixture.limiter));
         assert_true(fixture_take(&fixture, "user=a", 1));
-        assert_int_equal(drain(&fixture, images), 1);
+        assert_int_equal(drain(&fixture, snapshots), 1);
         fixture_sweep(&fixture); /* to the end of a pass */
         fixture_sweep(&fixture);
         fixture_sweep(&fixture);
         assert_false(hr_limiter_is_refreshing(fixture.limiter));
-        assert_int_equal(drain(&fixture, images), refresh == 0 ? 9 : 19);
+        assert_int_equal(drain(&fixture, snapshots), refresh == 0 ? 9 : 19);
         fixture_sweep(&fixture);
-        assert_int_equal(drain(&fixture, images), 0);
+        assert_int_equal(drain(&fixture, snapshots), 0);
     }
     fixture_close(&fixture);
 }
@@ -256,7 +257,7 @@ static void the_last_record_of_a_counter_counts(void **state)
     (void)state;
     for (int kind = 0; kind < HR_CONCURRENCY; kind++) {
         struct fixture fixture, back;
-        struct hr_counter_snapshot early[IMAGES_MAX], late[IMAGES_MAX];
+        struct hr_counter_snapshot early[SNAPSHOTS_MAX], late[SNAPSHOTS_MAX];
         open_with(&fixture, any_rule((enum hr_algorithm)kind, 100));
         open_with(&back, any_rule((enum hr_algorithm)kind, 100));
         assert_true(fixture_take(&fixture, "user=a", 30));
@@ -279,47 +280,47 @@ static void the_last_record_of_a_counter_counts(void **state)
 
 /* What a store would know: the last record of each counter. */
 struct known {
-    struct hr_counter_snapshot images[IMAGES_MAX];
+    struct hr_counter_snapshot snapshots[SNAPSHOTS_MAX];
     uint32_t count;
 };
 
 static struct hr_counter_snapshot *known_of(struct known *known, struct hr_id128 id)
 {
     for (uint32_t i = 0; i < known->count; i++) {
-        if (hr_id128_equal(known->images[i].id, id)) {
-            return &known->images[i];
+        if (hr_id128_equal(known->snapshots[i].id, id)) {
+            return &known->snapshots[i];
         }
     }
     return NULL;
 }
 
-static void learn(struct known *known, const struct hr_counter_snapshot *image)
+static void learn(struct known *known, const struct hr_counter_snapshot *snapshot)
 {
-    struct hr_counter_snapshot *old = known_of(known, image->id);
-    assert_true(old != NULL || known->count < IMAGES_MAX);
-    *(old != NULL ? old : &known->images[known->count++]) = *image;
+    struct hr_counter_snapshot *old = known_of(known, snapshot->id);
+    assert_true(old != NULL || known->count < SNAPSHOTS_MAX);
+    *(old != NULL ? old : &known->snapshots[known->count++]) = *snapshot;
 }
 
 static void save(struct fixture *fixture, struct known *known, bool by_journal)
 {
     struct hr_id128 forgotten;
-    struct hr_counter_snapshot image = {.entry_count = 0}, *old;
+    struct hr_counter_snapshot snapshot = {.entry_count = 0}, *old;
     struct hr_debt debts[HR_DEBTS_MAX];
     uint32_t count;
     while (hr_limiter_next_forgotten(fixture->limiter, &forgotten)) {
         if ((old = known_of(known, forgotten)) != NULL) {
-            *old = known->images[--known->count];
+            *old = known->snapshots[--known->count];
         }
     }
-    while (by_journal && (count = hr_limiter_next_debts(fixture->limiter, fixture->now, &image, debts)) > 0) {
+    while (by_journal && (count = hr_limiter_next_debts(fixture->limiter, fixture->now, &snapshot, debts)) > 0) {
         for (uint32_t i = 0; i < count; i++) {
-            image.id = debts[i].id;
-            image.words[1] = debts[i].debt;
-            learn(known, &image);
+            snapshot.id = debts[i].id;
+            snapshot.words[1] = debts[i].debt;
+            learn(known, &snapshot);
         }
     }
-    while (hr_limiter_next_changed(fixture->limiter, fixture->now, &image)) {
-        learn(known, &image);
+    while (hr_limiter_next_changed(fixture->limiter, fixture->now, &snapshot)) {
+        learn(known, &snapshot);
     }
 }
 
@@ -376,7 +377,7 @@ static void what_comes_by_the_journal_is_what_comes_without(void **state)
         }
         assert_int_equal(by_journal.count, without.count);
         for (uint32_t i = 0; i < without.count; i++) {
-            const struct hr_counter_snapshot *expected = &without.images[i],
+            const struct hr_counter_snapshot *expected = &without.snapshots[i],
                                              *found = known_of(&by_journal, expected->id);
             if (found == NULL || found->words[1] != expected->words[1] || found->words[0] != expected->words[0] ||
                 found->rate != expected->rate || found->saved_at != expected->saved_at ||
@@ -414,14 +415,14 @@ static void units_ahead_never_leave_a_counter_owing_more_than_it_holds(void **st
     (void)state;
     for (enum hr_algorithm algorithm = HR_TOKEN_BUCKET; algorithm < HR_CONCURRENCY; algorithm++) {
         struct fixture from, to;
-        struct hr_counter_snapshot images[IMAGES_MAX];
+        struct hr_counter_snapshot snapshots[SNAPSHOTS_MAX];
         open_with(&from, any_rule(algorithm, 100));
         open_with(&to, any_rule(algorithm, 100));
         assert_true(fixture_take(&from, "user=a", 90));
-        assert_int_equal(drain(&from, images), 1);
-        images[0].ahead = 26;
+        assert_int_equal(drain(&from, snapshots), 1);
+        snapshots[0].ahead = 26;
         to.now = from.now;
-        assert_int_equal(hr_limiter_restore(to.limiter, &images[0], 0, to.now), HR_OK);
+        assert_int_equal(hr_limiter_restore(to.limiter, &snapshots[0], 0, to.now), HR_OK);
         if (fixture_remaining(&to, "user=a", "l") != 0) {
             fail_msg("algorithm %u", algorithm);
         }
@@ -439,13 +440,13 @@ static void what_is_put_back_by_a_clock_that_is_ahead_stays_in_its_period(void *
 {
     (void)state;
     struct fixture from, to;
-    struct hr_counter_snapshot images[IMAGES_MAX];
+    struct hr_counter_snapshot snapshots[SNAPSHOTS_MAX];
     open_with(&from, any_rule(HR_QUOTA, 100));
     open_with(&to, any_rule(HR_QUOTA, 100));
     assert_true(fixture_take(&from, "user=a", 90));
-    assert_int_equal(drain(&from, images), 1);
+    assert_int_equal(drain(&from, snapshots), 1);
     to.now.wall.ns += DAYS(400);
-    assert_int_equal(hr_limiter_restore(to.limiter, &images[0], 0, to.now), HR_OK);
+    assert_int_equal(hr_limiter_restore(to.limiter, &snapshots[0], 0, to.now), HR_OK);
     hr_limiter_set_common_wall(to.limiter, (struct hr_common_wall){.is_awaited = true});
     fixture_sweep(&to);
     assert_int_equal(fixture_counters(&to), 1);
@@ -488,7 +489,7 @@ int main(void)
         cmocka_unit_test(what_changed_comes_out_once_and_again_if_it_was_not_stored),
         cmocka_unit_test(a_stored_counter_that_is_dropped_has_its_record_deleted),
         cmocka_unit_test(put_back_it_is_never_fuller),
-        cmocka_unit_test(no_image_breaks_a_limiter),
+        cmocka_unit_test(no_snapshot_breaks_a_limiter),
         cmocka_unit_test(what_has_no_limit_any_more_or_no_room_is_left_out),
         cmocka_unit_test(a_change_of_rate_before_a_crash_gives_nothing_back),
         cmocka_unit_test(a_refresh_brings_out_every_record_that_is_older),

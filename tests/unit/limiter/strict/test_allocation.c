@@ -1,4 +1,4 @@
-/* Counters of global caps as a limiter decides them: by stakes that somebody else prices. */
+/* Counters of global caps as a limiter decides them: by allocations that somebody else prices. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -281,7 +281,7 @@ static void a_counter_that_wants_help_is_noted_once(void **state)
     close_world(&world);
 }
 
-static void a_change_of_the_numbers_keeps_the_stake_and_another_period_begins_one(void **state)
+static void a_change_of_the_numbers_keeps_the_allocation_and_another_period_begins_one(void **state)
 {
     (void)state;
     struct world world;
@@ -352,16 +352,16 @@ static void a_fair_part_of_a_global_cap_is_nobodys_to_give(void **state)
     close_world(&world);
 }
 
-static void a_stake_that_went_to_another_node_says_nothing_any_more(void **state)
+static void a_allocation_that_went_to_another_node_says_nothing_any_more(void **state)
 {
     (void)state;
     struct world world;
     open_world(&world, 8);
     assert_true(take(&world, "bucket", 10));
     uint32_t group = (uint32_t)(row(&world)->counter.hi >> (64 - HR_ALLOCATION_GROUP_BITS));
-    struct hr_allocation *stake = hr_limiter_next_in_group(world.limiter, group, NULL);
-    assert_null(hr_limiter_next_in_group(world.limiter, group, stake));
-    hr_allocation_reset(stake, world.now.steady);
+    struct hr_allocation *allocation = hr_limiter_next_in_group(world.limiter, group, NULL);
+    assert_null(hr_limiter_next_in_group(world.limiter, group, allocation));
+    hr_allocation_reset(allocation, world.now.steady);
     world.price = tokens(0, 0);
     assert_false(take(&world, "bucket", 1));
     assert_int_equal(left_here(&world), 0);
@@ -381,7 +381,7 @@ static void a_full_pool_makes_room_from_those_that_are_idle_and_else_says_so(voi
     close_world(&world);
 }
 
-static void without_stakes_a_global_limit_is_regional(void **state)
+static void without_allocations_a_global_limit_is_regional(void **state)
 {
     (void)state;
     struct world world;
@@ -484,12 +484,12 @@ int main(void)
         cmocka_unit_test(slots_are_bounded_by_permission_and_by_their_own_count),
         cmocka_unit_test(the_pricer_is_asked_once_for_each_generation),
         cmocka_unit_test(a_counter_that_wants_help_is_noted_once),
-        cmocka_unit_test(a_change_of_the_numbers_keeps_the_stake_and_another_period_begins_one),
+        cmocka_unit_test(a_change_of_the_numbers_keeps_the_allocation_and_another_period_begins_one),
         cmocka_unit_test(what_is_given_back_never_makes_the_bucket_fuller),
         cmocka_unit_test(a_fair_part_of_a_global_cap_is_nobodys_to_give),
-        cmocka_unit_test(a_stake_that_went_to_another_node_says_nothing_any_more),
+        cmocka_unit_test(a_allocation_that_went_to_another_node_says_nothing_any_more),
         cmocka_unit_test(a_full_pool_makes_room_from_those_that_are_idle_and_else_says_so),
-        cmocka_unit_test(without_stakes_a_global_limit_is_regional),
+        cmocka_unit_test(without_allocations_a_global_limit_is_regional),
         cmocka_unit_test(a_refund_gives_back_what_was_spent),
         cmocka_unit_test(buckets_that_are_admitted_by_the_short_way_are_as_after_the_long_one),
     };

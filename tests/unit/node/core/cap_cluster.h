@@ -35,7 +35,7 @@
 
 struct packet {
     hr_ns at;
-    uint32_t from, to, life;
+    uint32_t from, to, boot;
     size_t bytes;
     char *data;
 };
@@ -44,7 +44,7 @@ struct node {
     struct hr_core *core;
     void *memory;
     size_t bytes;
-    uint32_t life;
+    uint32_t boot;
     int64_t skew_ns; /* of its wall clock */
     struct hr_memory_disk *disk;
     struct hr_store *store;
@@ -103,7 +103,7 @@ static inline hr_ns steady_of(const struct world *world, uint32_t index)
     return now_of(world, index).steady;
 }
 
-static inline enum hr_err visit_tenure(void *user, const struct hr_record *record)
+static inline enum hr_err visit_ownership(void *user, const struct hr_record *record)
 {
     struct node *node = user;
     return hr_core_restore_ownership(node->core, record, (struct hr_now){0});
@@ -137,7 +137,7 @@ static inline void describe(struct world *world, uint32_t index, struct hr_core_
                   .secret = {{1}},
                   .node = HR_SPAN("n"),
                   .region = hr_span_of(region),
-                  .first_serial = (uint64_t)index << 56 | (uint64_t)node->life << 40,
+                  .first_serial = (uint64_t)index << 56 | (uint64_t)node->boot << 40,
                   .flush_interval_ns = MS(100),
                   .waiting_max = 64,
                   .replies_bytes = 1U << 20,
@@ -145,14 +145,14 @@ static inline void describe(struct world *world, uint32_t index, struct hr_core_
                   .hot_keys_max = 8},
         .secret = {{1}},
         .cluster = HR_SPAN("prod"),
-        .self = {.incarnation = hr_generation_begin(1000 + (uint64_t)node->life), .weight = 1},
+        .self = {.incarnation = hr_generation_begin(1000 + (uint64_t)node->boot), .weight = 1},
         .seed_count = 1,
         .seeds = {index == 0 ? HR_SPAN("g2") : HR_SPAN("g0")},
         .rng_seed = hr_rng_next(&world->rng),
         .calls_max = 256,
         .hot_max = world->setting.hot_max,
-        .facts_max = 16,
-        .fact_bytes = 4096,
+        .map_entries_max = 16,
+        .map_entry_bytes = 4096,
         .region_count = REGIONS,
     };
     for (uint32_t k = 0; k < REGIONS; k++) {
@@ -165,12 +165,12 @@ static inline void describe(struct world *world, uint32_t index, struct hr_core_
     (void)snprintf(config->self.rpc, sizeof(config->self.rpc), "r%u", index);
 }
 
-static inline void begin_life(struct world *world, uint32_t index)
+static inline void begin_boot(struct world *world, uint32_t index)
 {
     struct node *node = &world->nodes[index];
     struct hr_core_config config;
     struct hr_store_loaded loaded;
-    node->life++;
+    node->boot++;
     describe(world, index, &config);
     node->bytes = hr_core_bytes(&config);
     assert_true(node->bytes > 0);
@@ -181,7 +181,7 @@ static inline void begin_life(struct world *world, uint32_t index)
     assert_int_equal(hr_core_load(node->core, world->read[index], now_of(world, index)), HR_OK);
     node->store = hr_store_memory_open(node->disk, stored, NULL);
     assert_non_null(node->store);
-    assert_int_equal(hr_store_load(node->store, HR_RECORD_OWNERSHIP, visit_tenure, node, &loaded), HR_OK);
+    assert_int_equal(hr_store_load(node->store, HR_RECORD_OWNERSHIP, visit_ownership, node, &loaded), HR_OK);
     assert_int_equal(loaded.bad, 0);
     assert_int_equal(hr_store_load(node->store, HR_RECORD_CAP, visit_cap, node, &loaded), HR_OK);
     assert_int_equal(loaded.bad, 0);
@@ -189,7 +189,7 @@ static inline void begin_life(struct world *world, uint32_t index)
 }
 
 /* keeps_disk: what was committed is there in the next life. */
-static inline void end_life(struct world *world, uint32_t index, bool keeps_disk)
+static inline void end_boot(struct world *world, uint32_t index, bool keeps_disk)
 {
     struct node *node = &world->nodes[index];
     if (node->core == NULL) {
@@ -245,7 +245,7 @@ static inline struct world *open_world(uint64_t seed, const struct setting *sett
         world->nodes[i].disk = hr_memory_disk_new();
         world->nodes[i].skew_ns = (int64_t)hr_rng_below(&world->rng, (uint64_t)MS(10000)) - MS(5000);
         assert_non_null(world->nodes[i].disk);
-        begin_life(world, i);
+        begin_boot(world, i);
     }
     return world;
 }
@@ -253,7 +253,7 @@ static inline struct world *open_world(uint64_t seed, const struct setting *sett
 static inline void close_world(struct world *world)
 {
     for (uint32_t i = 0; i < NODES; i++) {
-        end_life(world, i, true);
+        end_boot(world, i, true);
         hr_memory_disk_free(world->nodes[i].disk);
     }
     for (size_t i = 0; i < world->packet_count; i++) {
@@ -312,7 +312,7 @@ static inline void post(struct world *world, uint32_t from, const struct hr_pack
     assert_true(world->packet_count < PACKETS_MAX);
     struct packet *copy = &world->packets[world->packet_count++];
     *copy = (struct packet){
-        world->at + way, from, to, world->nodes[to].life, packet->bytes.bytes, malloc(packet->bytes.bytes)};
+        world->at + way, from, to, world->nodes[to].boot, packet->bytes.bytes, malloc(packet->bytes.bytes)};
     assert_non_null(copy->data);
     memcpy(copy->data, packet->bytes.at, packet->bytes.bytes);
 }
@@ -361,7 +361,7 @@ static inline void deliver(struct world *world)
         world->packets[i] = world->packets[--world->packet_count];
         struct node *node = &world->nodes[packet.to];
         bool is_cut = world->is_cut[packet.from / NODES_EACH][packet.to / NODES_EACH];
-        if (node->core != NULL && node->life == packet.life && !is_cut) {
+        if (node->core != NULL && node->boot == packet.boot && !is_cut) {
             hr_core_receive(node->core, (struct hr_span){packet.data, packet.bytes}, now_of(world, packet.to));
             drain(world, packet.to);
         }
@@ -409,7 +409,7 @@ static inline void step(struct world *world)
         struct node *node = &world->nodes[i];
         if (node->core == NULL && node->back_at != 0 && world->at >= node->back_at) {
             node->back_at = 0;
-            begin_life(world, i);
+            begin_boot(world, i);
         }
         if (node->core == NULL) {
             continue;
@@ -440,7 +440,7 @@ static inline void cut(struct world *world, uint32_t region, bool is_cut)
 
 static inline void kill(struct world *world, uint32_t index, bool keeps_disk)
 {
-    end_life(world, index, keeps_disk);
+    end_boot(world, index, keeps_disk);
     world->nodes[index].back_at = world->at + MS(200) + (hr_ns)hr_rng_below(&world->rng, (uint64_t)MS(2000));
 }
 

@@ -102,7 +102,7 @@ static bool drain(struct cluster *cluster, uint32_t index)
     }
     for (; hr_core_next_packet(core, cluster->now, &packet); any = true) {
         if (packet.is_inside) {
-            hr_core_receive_letter(cluster->cores[packet.member], index, packet.kind, packet.bytes, cluster->now);
+            hr_core_receive_message(cluster->cores[packet.member], index, packet.kind, packet.bytes, cluster->now);
         } else {
             int to = packet.address.at[packet.address.bytes - 1] - '0';
             if (!cluster->is_mute[index] && !cluster->is_deaf[to]) {

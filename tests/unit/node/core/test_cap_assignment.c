@@ -1,5 +1,5 @@
-/* What a node believes of a partition's past as the partition comes to it, with a tenure that says what the test wants:
- * the real one gets there only where several nodes of a region are lost in turn. */
+/* What a node believes of a partition's past as the partition comes to it, with an ownership that says what the test
+ * wants: the real one gets there only where several nodes of a region are lost in turn. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -19,47 +19,47 @@ static struct {
     uint64_t version;
 } said;
 
-enum hr_holding hr_ownership_holding(const struct hr_ownership *tenure, uint32_t partition)
+enum hr_holding hr_ownership_holding(const struct hr_ownership *ownership, uint32_t partition)
 {
-    (void)tenure;
+    (void)ownership;
     return partition == PARTITION ? HR_HOLDING : HR_HOLDING_NOT;
 }
 
-uint32_t hr_ownership_epoch(const struct hr_ownership *tenure, uint32_t partition)
+uint32_t hr_ownership_epoch(const struct hr_ownership *ownership, uint32_t partition)
 {
-    (void)tenure;
+    (void)ownership;
     (void)partition;
     return said.epoch;
 }
 
-uint64_t hr_ownership_lineage(const struct hr_ownership *tenure)
+uint64_t hr_ownership_cluster_id(const struct hr_ownership *ownership)
 {
-    (void)tenure;
+    (void)ownership;
     return 1;
 }
 
-uint32_t hr_ownership_owner(const struct hr_ownership *tenure, uint32_t partition)
+uint32_t hr_ownership_owner(const struct hr_ownership *ownership, uint32_t partition)
 {
-    (void)tenure;
+    (void)ownership;
     (void)partition;
     return 0;
 }
 
-uint32_t hr_ownership_standby(const struct hr_ownership *tenure, uint32_t partition)
+uint32_t hr_ownership_standby(const struct hr_ownership *ownership, uint32_t partition)
 {
-    (void)tenure;
+    (void)ownership;
     (void)partition;
     return 0;
 }
 
-uint32_t hr_ownership_giver(const struct hr_ownership *tenure, uint32_t partition)
+uint32_t hr_ownership_source(const struct hr_ownership *ownership, uint32_t partition)
 {
-    return hr_ownership_standby(tenure, partition);
+    return hr_ownership_standby(ownership, partition);
 }
 
-struct hr_ownership_counts hr_ownership_counts(const struct hr_ownership *tenure, hr_ns now)
+struct hr_ownership_counts hr_ownership_counts(const struct hr_ownership *ownership, hr_ns now)
 {
-    (void)tenure;
+    (void)ownership;
     (void)now;
     return (struct hr_ownership_counts){.version = said.version};
 }
@@ -110,29 +110,29 @@ static void tear_down(struct fixture *fixture)
     free(fixture->limiter_memory);
 }
 
-/* An image of the partition, as the node wrote it while it had the seat of that epoch. */
-static void keep_image(struct hr_cap_keeper *keeper, enum hr_cap_trust trust, uint32_t epoch)
+/* A snapshot of the partition, as the node wrote it while it had the seat of that epoch. */
+static void keep_snapshot(struct hr_cap_keeper *keeper, enum hr_cap_trust trust, uint32_t epoch)
 {
     struct hr_caps_write write = {.id = {(uint64_t)PARTITION << 52, 1},
                                   .limit = 8,
-                                  .image = {.label = 3, .life = LOG, .charged = 10, .count = 2}};
+                                  .snapshot = {.label = 3, .boot = LOG, .charged = 10, .count = 2}};
     assert_int_equal(hr_partition_of(write.id), PARTITION);
-    assert_non_null(hr_cap_ledger_put_window(&keeper->ledger, write.id, write.limit, &write.image));
+    assert_non_null(hr_cap_ledger_put_window(&keeper->ledger, write.id, write.limit, &write.snapshot));
     keeper->marks[PARTITION] = (struct hr_cap_mark){.trust = (uint8_t)trust, .epoch = epoch, .log = LOG};
 }
 
-static bool has_image(struct hr_cap_keeper *keeper)
+static bool has_snapshot(struct hr_cap_keeper *keeper)
 {
     const struct hr_cap_entry *kept = hr_cap_ledger_next(&keeper->ledger, PARTITION, NULL);
     return kept != NULL && !kept->is_over;
 }
 
 /* Between two seats of its own somebody else may have had the partition, and spent. */
-static void what_a_node_wrote_is_believed_only_under_the_same_seat(void **state)
+static void what_a_node_wrote_is_believed_only_under_the_same_assignment(void **state)
 {
     static const struct {
         enum hr_cap_trust trust;
-        uint32_t mark, seat;
+        uint32_t mark, assignment;
         bool is_believed;
     } rows[] = {
         {HR_CAP_TRUST_OWN, 4, 4, true},   {HR_CAP_TRUST_OWN, 4, 5, false}, {HR_CAP_TRUST_OWN, 4, 6, false},
@@ -145,17 +145,17 @@ static void what_a_node_wrote_is_believed_only_under_the_same_seat(void **state)
         set_up(&fixture);
         struct hr_cap_keeper *keeper = fixture.keeper;
         const struct hr_cap_mark *mark = &keeper->marks[PARTITION];
-        keep_image(keeper, rows[i].trust, rows[i].mark);
-        said.epoch = rows[i].seat;
+        keep_snapshot(keeper, rows[i].trust, rows[i].mark);
+        said.epoch = rows[i].assignment;
         hr_cap_log_own(keeper, PARTITION);
         bool is_forfeit = mark->forgot_at_ns == NOW.wall.ns;
         if ((mark->log == LOG) != rows[i].is_believed || is_forfeit == rows[i].is_believed ||
-            has_image(keeper) != rows[i].is_believed) {
+            has_snapshot(keeper) != rows[i].is_believed) {
             fail_msg("row %zu: log %llu, forgot at %lld", i, (unsigned long long)mark->log,
                      (long long)mark->forgot_at_ns);
         }
         assert_int_equal(mark->trust, HR_CAP_TRUST_OWN);
-        assert_int_equal(mark->epoch, rows[i].seat);
+        assert_int_equal(mark->epoch, rows[i].assignment);
         tear_down(&fixture);
     }
 }
@@ -195,7 +195,7 @@ static void a_lone_node_that_misses_an_entry_does_not_begin_anew(void **state)
     set_up(&fixture);
     fixture.keeper->origin = HR_CAP_ORIGIN_NEW;
     said.version = said.epoch = 1;
-    keep_image(fixture.keeper, HR_CAP_TRUST_NONE, 1);
+    keep_snapshot(fixture.keeper, HR_CAP_TRUST_NONE, 1);
     hr_cap_log_own(fixture.keeper, PARTITION);
     assert_int_equal(fixture.keeper->marks[PARTITION].forgot_at_ns, NOW.wall.ns);
     tear_down(&fixture);
@@ -204,7 +204,7 @@ static void a_lone_node_that_misses_an_entry_does_not_begin_anew(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_a_node_wrote_is_believed_only_under_the_same_seat),
+        cmocka_unit_test(what_a_node_wrote_is_believed_only_under_the_same_assignment),
         cmocka_unit_test(a_lone_node_that_misses_an_entry_does_not_begin_anew),
         cmocka_unit_test(only_a_new_region_begins_without_a_past),
     };

@@ -91,14 +91,14 @@ static void stop_cleanly(struct world *world, uint32_t index)
     }
     hr_core_drain(world->nodes[index].core, now_of(world, index));
     idle(world, 100);
-    end_life(world, index, true);
+    end_boot(world, index, true);
 }
 
 static void restart_in_turn(struct world *world, uint32_t region)
 {
     for (uint32_t index = region * NODES_EACH; index < (region + 1) * NODES_EACH; index++) {
         stop_cleanly(world, index);
-        begin_life(world, index);
+        begin_boot(world, index);
         idle(world, 2500);
     }
 }
@@ -132,8 +132,8 @@ static void counts_need_no_lending_state_and_are_exact_after_restarts(void **sta
     stop_cleanly(world, 2);
     each_spends(world, 5);
     stop_cleanly(world, 3);
-    begin_life(world, 3);
-    begin_life(world, 2);
+    begin_boot(world, 3);
+    begin_boot(world, 2);
     idle(world, 3000);
     each_has_left(world, 85, 85);
     close_world(world);

@@ -1,4 +1,4 @@
-/* What a node keeps about global caps, as bytes: rules and images. */
+/* What a node keeps about global caps, as bytes: rules and snapshots. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -45,19 +45,19 @@ static const uint8_t golden_rules[] = {
     0x40, 0x42, 0x0f, 0,    0,    0,    0,    0,                       /* total */
 };
 
-static const struct hr_caps_write some_image = {
+static const struct hr_caps_write some_snapshot = {
     .id = {UINT64_C(0x1122334455667788), UINT64_C(0x99aabbccddeeff00)},
     .limit = 0x20,
     .window = 1,
-    .image = {.label = -2,
-              .life = 7,
-              .lost = 3,
-              .charged = 500,
-              .count = 2,
-              .rows = {{.life = 9, .out = 4, .out_base = 5, .in_base = 6}, {.life = 0}}},
+    .snapshot = {.label = -2,
+                 .boot = 7,
+                 .lost = 3,
+                 .charged = 500,
+                 .count = 2,
+                 .rows = {{.boot = 9, .out = 4, .out_base = 5, .in_base = 6}, {.boot = 0}}},
 };
 
-static const uint8_t golden_image[] = {
+static const uint8_t golden_snapshot[] = {
     'I',  0x88, 0x77, 0x66, 0x55, 0x44, 0x33, 0x22, 0x11,                      /* tag, id */
     0x00, 0xff, 0xee, 0xdd, 0xcc, 0xbb, 0xaa, 0x99,                            /* */
     0x20, 0,    0,    0,    1,                                                 /* limit, window */
@@ -134,33 +134,33 @@ static void rules_out_of_range_are_refused(void **state)
     }
 }
 
-static void an_image_is_these_bytes_and_no_others(void **state)
+static void an_snapshot_is_these_bytes_and_no_others(void **state)
 {
     (void)state;
     uint8_t bytes[HR_CAP_SNAPSHOT_BYTES_MAX];
     struct hr_caps_write read;
-    assert_int_equal(hr_cap_snapshot_encode(&some_image, bytes), sizeof(golden_image));
-    assert_memory_equal(bytes, golden_image, sizeof(golden_image));
-    assert_int_equal(hr_cap_snapshot_decode(span_of(golden_image, sizeof(golden_image)), &read), HR_OK);
-    assert_int_equal(hr_cap_snapshot_encode(&read, bytes), sizeof(golden_image));
-    assert_memory_equal(bytes, golden_image, sizeof(golden_image));
+    assert_int_equal(hr_cap_snapshot_encode(&some_snapshot, bytes), sizeof(golden_snapshot));
+    assert_memory_equal(bytes, golden_snapshot, sizeof(golden_snapshot));
+    assert_int_equal(hr_cap_snapshot_decode(span_of(golden_snapshot, sizeof(golden_snapshot)), &read), HR_OK);
+    assert_int_equal(hr_cap_snapshot_encode(&read, bytes), sizeof(golden_snapshot));
+    assert_memory_equal(bytes, golden_snapshot, sizeof(golden_snapshot));
 }
 
-static void no_shorter_or_longer_image_is_read(void **state)
+static void no_shorter_or_longer_snapshot_is_read(void **state)
 {
     (void)state;
     struct hr_caps_write read;
-    for (size_t bytes = 0; bytes < sizeof(golden_image); bytes++) {
+    for (size_t bytes = 0; bytes < sizeof(golden_snapshot); bytes++) {
         uint8_t *copy = malloc(bytes + 1);
         assert_non_null(copy);
-        memcpy(copy, golden_image, bytes);
+        memcpy(copy, golden_snapshot, bytes);
         if (hr_cap_snapshot_decode(span_of(copy, bytes), &read) != HR_E_CORRUPT) {
             fail_msg("%zu bytes were read", bytes);
         }
         free(copy);
     }
-    uint8_t longer[sizeof(golden_image) + 1] = {0};
-    memcpy(longer, golden_image, sizeof(golden_image));
+    uint8_t longer[sizeof(golden_snapshot) + 1] = {0};
+    memcpy(longer, golden_snapshot, sizeof(golden_snapshot));
     assert_int_equal(hr_cap_snapshot_decode(span_of(longer, sizeof(longer)), &read), HR_E_CORRUPT);
 }
 
@@ -237,14 +237,14 @@ static struct hr_id128 id_of(uint64_t partition, uint64_t which)
     return (struct hr_id128){partition << 52, which};
 }
 
-static void an_image_takes_the_place_of_the_one_before(void **state)
+static void an_snapshot_takes_the_place_of_the_one_before(void **state)
 {
     (void)state;
     struct hr_cap_ledger *ledger = new_ledger(4);
-    struct hr_cover_snapshot read, later = {.label = some_image.image.label + HR_COVER_WINDOWS, .charged = 900};
-    struct hr_cap_entry *entry = hr_cap_ledger_put_window(ledger, id_of(3, 1), 0x20, &some_image.image);
+    struct hr_cover_snapshot read, later = {.label = some_snapshot.snapshot.label + HR_COVER_WINDOWS, .charged = 900};
+    struct hr_cap_entry *entry = hr_cap_ledger_put_window(ledger, id_of(3, 1), 0x20, &some_snapshot.snapshot);
     hr_cap_ledger_read_window(ledger, entry, &read);
-    assert_memory_equal(read.rows, some_image.image.rows, sizeof(read.rows));
+    assert_memory_equal(read.rows, some_snapshot.snapshot.rows, sizeof(read.rows));
     assert_ptr_equal(hr_cap_ledger_put_window(ledger, id_of(3, 1), 0x20, &later), entry);
     assert_int_equal(entry->window.charged, 900);
     assert_int_equal(ledger->row_pool.used, 0);
@@ -266,7 +266,7 @@ static void a_full_ledger_refuses_new_counters_and_still_takes_copies(void **sta
     assert_non_null(hr_cap_ledger_get(ledger, id_of(4, 9), 0x20, 0));
 }
 
-static void a_partitions_images_end_together(void **state)
+static void a_partitions_snapshots_end_together(void **state)
 {
     (void)state;
     struct hr_cap_ledger *ledger = new_ledger(8);
@@ -287,13 +287,13 @@ int main(void)
         cmocka_unit_test(rules_are_these_bytes_and_no_others),
         cmocka_unit_test(no_shorter_or_longer_rules_are_read),
         cmocka_unit_test(rules_out_of_range_are_refused),
-        cmocka_unit_test(an_image_is_these_bytes_and_no_others),
-        cmocka_unit_test(no_shorter_or_longer_image_is_read),
+        cmocka_unit_test(an_snapshot_is_these_bytes_and_no_others),
+        cmocka_unit_test(no_shorter_or_longer_snapshot_is_read),
         cmocka_unit_test(a_share_is_these_bytes_and_no_others),
-        cmocka_unit_test(an_image_takes_the_place_of_the_one_before),
+        cmocka_unit_test(an_snapshot_takes_the_place_of_the_one_before),
         cmocka_unit_test(a_full_ledger_refuses_new_counters_and_still_takes_copies),
         cmocka_unit_test(a_floor_is_these_bytes_and_no_others),
-        cmocka_unit_test(a_partitions_images_end_together),
+        cmocka_unit_test(a_partitions_snapshots_end_together),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -25,7 +25,7 @@
 
 struct packet {
     hr_ns at;
-    uint32_t to, life;
+    uint32_t to, boot;
     size_t bytes;
     char *data;
 };
@@ -44,7 +44,7 @@ struct node {
     struct hr_core *core;
     void *memory;
     size_t bytes;
-    uint32_t life;
+    uint32_t boot;
     uint64_t ticket; /* on its way to the store, which answers at `stored_at`; 0: none */
     hr_ns stored_at;
     int64_t wall_off_ns; /* its wall clock is wrong by this */
@@ -83,7 +83,7 @@ static struct hr_now now_of(const struct cluster *cluster, uint32_t index)
     return now;
 }
 
-static void begin_life(struct cluster *cluster, uint32_t index)
+static void begin_boot(struct cluster *cluster, uint32_t index)
 {
     struct node *node = &cluster->nodes[index];
     struct hr_core_config config = {
@@ -96,7 +96,7 @@ static void begin_life(struct cluster *cluster, uint32_t index)
                   .secret = {{1}},
                   .node = hr_span_of(node_names[index]),
                   .region = HR_SPAN("eu"),
-                  .first_serial = (uint64_t)index << 56 | (uint64_t)node->life << 40,
+                  .first_serial = (uint64_t)index << 56 | (uint64_t)node->boot << 40,
                   .flush_interval_ns = cluster->flush_ns > 0 ? cluster->flush_ns : MS(100),
                   .waiting_max = 16,
                   .replies_bytes = 4U << 20,
@@ -104,7 +104,7 @@ static void begin_life(struct cluster *cluster, uint32_t index)
                   .hot_keys_max = 8},
         .secret = {{1}},
         .cluster = HR_SPAN("prod"),
-        .self = {.incarnation = ++node->life, .weight = 1, .region = "eu"},
+        .self = {.incarnation = ++node->boot, .weight = 1, .region = "eu"},
         .seed_count = cluster->count > 1 ? 1 : 0,
         .seeds = {hr_span_of(addresses[index == 0 ? 1 : 0])},
         .rng_seed = hr_rng_next(&cluster->rng),
@@ -123,7 +123,7 @@ static void begin_life(struct cluster *cluster, uint32_t index)
     assert_int_equal(hr_core_load(node->core, &cluster->set, now_of(cluster, index)), HR_OK);
 }
 
-static void end_life(struct cluster *cluster, uint32_t index)
+static void end_boot(struct cluster *cluster, uint32_t index)
 {
     struct node *node = &cluster->nodes[index];
     if (node->core != NULL) {
@@ -148,7 +148,7 @@ static struct cluster *open_cluster_with(uint64_t seed, uint32_t count, const st
     assert_int_equal(hr_limit_set_build(&cluster->set, cluster->limits, limit_count, cluster->set_memory, bytes),
                      HR_OK);
     for (uint32_t i = 0; i < count; i++) {
-        begin_life(cluster, i);
+        begin_boot(cluster, i);
     }
     return cluster;
 }
@@ -161,7 +161,7 @@ static struct cluster *open_cluster(uint64_t seed, uint32_t count, const struct 
 static void close_cluster(struct cluster *cluster)
 {
     for (uint32_t i = 0; i < cluster->count; i++) {
-        end_life(cluster, i);
+        end_boot(cluster, i);
     }
     for (size_t i = cluster->first; i < cluster->end; i++) {
         free(cluster->packets[i % PACKETS_MAX].data);
@@ -222,13 +222,13 @@ static void drain(struct cluster *cluster, uint32_t index)
         note_answer(cluster, &call, hr_packer_bytes(&out));
     }
     while (hr_core_next_packet(core, now_of(cluster, index), &packet)) {
-        uint32_t to = node_of(packet.lane == HR_LANE_PEER ? rpc_addresses : addresses, packet.address);
+        uint32_t to = node_of(packet.channel == HR_CHANNEL_PEER ? rpc_addresses : addresses, packet.address);
         if (to >= cluster->count || cluster->nodes[to].core == NULL) {
             continue;
         }
         assert_true(cluster->end - cluster->first < PACKETS_MAX);
         struct packet *copy = &cluster->packets[cluster->end++ % PACKETS_MAX];
-        *copy = (struct packet){cluster->now.steady + MS(1) / 5, to, cluster->nodes[to].life, packet.bytes.bytes,
+        *copy = (struct packet){cluster->now.steady + MS(1) / 5, to, cluster->nodes[to].boot, packet.bytes.bytes,
                                 malloc(packet.bytes.bytes)};
         assert_non_null(copy->data);
         memcpy(copy->data, packet.bytes.at, packet.bytes.bytes);
@@ -267,7 +267,7 @@ static void deliver(struct cluster *cluster)
     struct packet packet = cluster->packets[cluster->first++ % PACKETS_MAX];
     struct node *node = &cluster->nodes[packet.to];
     set_time(cluster, packet.at);
-    if (node->core != NULL && node->life == packet.life) {
+    if (node->core != NULL && node->boot == packet.boot) {
         hr_core_receive(node->core, (struct hr_span){packet.data, packet.bytes}, now_of(cluster, packet.to));
         drain(cluster, packet.to);
     }
@@ -449,13 +449,13 @@ static uint64_t sent_by(const struct cluster *cluster, uint32_t node)
     return hr_router_counts(hr_core_router(cluster->nodes[node].core)).sent;
 }
 
-static uint64_t letters_of(const struct cluster *cluster)
+static uint64_t messages_of(const struct cluster *cluster)
 {
-    uint64_t letters = 0;
+    uint64_t messages = 0;
     for (uint32_t i = 0; i < cluster->count; i++) {
-        letters += hr_router_counts(hr_core_router(cluster->nodes[i].core)).letters;
+        messages += hr_router_counts(hr_core_router(cluster->nodes[i].core)).messages;
     }
-    return letters;
+    return messages;
 }
 
 /* A node that sends ann's requests on. */
@@ -492,19 +492,19 @@ static void ask_together(struct cluster *cluster, uint32_t node, const struct hr
     drain(cluster, node);
 }
 
-/* All letters of a turn to one node leave in one write (peer_uv.h): so these are the writes between the two. */
-static void a_batch_of_64_for_another_node_takes_one_letter_each_way(void **state)
+/* All messages of a turn to one node leave in one write (peer_uv.h): so these are the writes between the two. */
+static void a_batch_of_64_for_another_node_takes_one_message_each_way(void **state)
 {
     (void)state;
     static struct hr_params params;
     struct cluster *cluster = open_quotas(21, 3, 1000, 1000);
     settle(cluster);
     uint32_t node = not_owner(cluster), first = cluster->request_count;
-    uint64_t letters = letters_of(cluster);
+    uint64_t messages = messages_of(cluster);
     params_of(user_name, ann, 1, &params);
     ask_together(cluster, node, &params, 64);
     run(cluster, MS(20));
-    assert_int_equal(letters_of(cluster), letters + 2);
+    assert_int_equal(messages_of(cluster), messages + 2);
     for (uint32_t i = 0; i < 64; i++) {
         const struct request *request = &cluster->requests[first + i];
         if (request->answers != 1 || !request->allowed || request->degraded || request->remaining != 998 - i) {
@@ -688,7 +688,7 @@ static void a_dead_owner_is_answered_for_until_its_counters_have_another(void **
         run(cluster, MS(20));
         dead = hr_router_counts(hr_core_router(cluster->nodes[i].core)).sent == sent ? i : dead;
     }
-    end_life(cluster, dead);
+    end_boot(cluster, dead);
     uint32_t during = check_user(cluster, (dead + 1) % 3);
     run(cluster, MS(60));
     assert_true(cluster->requests[during].is_answered && cluster->requests[during].degraded);
@@ -726,7 +726,7 @@ static void an_id_is_remembered_where_its_counters_go(void **state)
             run(cluster, MS(10));
         }
         run(cluster, MS(500));
-        end_life(cluster, 2);
+        end_boot(cluster, 2);
         assert_true(has_left);
     }
     for (uint32_t i = 0; i < 30; i++) {
@@ -767,7 +767,7 @@ static void an_id_is_remembered_though_its_owner_died(void **state)
     for (uint32_t i = 0; i < 2 * USERS; i++) {
         if (i == USERS) {
             run(cluster, MS(200));
-            end_life(cluster, 2);
+            end_boot(cluster, 2);
             settle(cluster);
         }
         uint32_t check = ask_for(cluster, HR_METHOD_CHECK, i % USERS, 2, true);
@@ -800,7 +800,7 @@ static void a_node_that_leaves_takes_no_count_with_it(void **state)
     }
     assert_true(has_left);
     run(cluster, MS(500));
-    end_life(cluster, 2);
+    end_boot(cluster, 2);
     settle(cluster);
     uint32_t admitted = 0, last = check_user(cluster, 0);
     run(cluster, MS(50));
@@ -947,7 +947,7 @@ static void ask_around(struct cluster *cluster, uint32_t but)
     }
 }
 
-/* What the tenure wants stored must not be taken for stored because a batch of the shard's was: tend_store looks. */
+/* What the ownership wants stored must not be taken for stored because a batch of the shard's was: tend_store looks. */
 static void one_batch_at_a_time_is_with_the_store_while_nodes_come_and_go(void **state)
 {
     (void)state;
@@ -967,8 +967,8 @@ static void one_batch_at_a_time_is_with_the_store_while_nodes_come_and_go(void *
             fail_msg("round %u: a node does not get away", (unsigned)round);
         }
         run(cluster, MS(300)); /* the others hear of it */
-        end_life(cluster, leaver);
-        begin_life(cluster, leaver);
+        end_boot(cluster, leaver);
+        begin_boot(cluster, leaver);
         for (uint32_t i = 0; i < 500; i++) {
             ask_around(cluster, leaver);
             run(cluster, MS(1));
@@ -995,7 +995,7 @@ static uint32_t owner_of_user(struct cluster *cluster)
 static uint64_t used_by(const struct hr_store_batch *batch)
 {
     struct hr_segment_reader reader;
-    struct hr_counter_snapshot image;
+    struct hr_counter_snapshot snapshot;
     struct hr_record record;
     struct hr_batch_op op;
     size_t offset = 0;
@@ -1004,8 +1004,8 @@ static uint64_t used_by(const struct hr_store_batch *batch)
     while (hr_batch_next(batch, &offset, &op)) {
         bool is_segment = op.is_put && hr_record_decode(op.key, op.value, &record) == HR_OK &&
                           record.kind == HR_RECORD_COUNTER && hr_segment_open(&record, &reader) == HR_OK;
-        while (is_segment && hr_segment_next(&reader, &image, &is_forgotten) == HR_OK) {
-            used = image.words[1];
+        while (is_segment && hr_segment_next(&reader, &snapshot, &is_forgotten) == HR_OK) {
+            used = snapshot.words[1];
         }
     }
     return used;
@@ -1028,7 +1028,7 @@ static void what_is_left_to_be_saved_is_saved_at_a_stop_though_no_standby_answer
     const struct hr_store_batch *batch = NULL;
     uint64_t ticket;
     for (uint32_t i = 0; i < 300 && (batch == NULL || used_by(batch) == 0); i++) {
-        set_time(cluster, cluster->now.steady + MS(1)); /* no letter comes any more */
+        set_time(cluster, cluster->now.steady + MS(1)); /* no message comes any more */
         batch = hr_core_next_batch(node->core, cluster->now, false, &ticket);
         if (batch != NULL && used_by(batch) == 0) {
             hr_core_persisted(node->core, ticket, HR_OK, cluster->now);
@@ -1054,9 +1054,9 @@ static uint32_t held_by(const struct cluster *cluster, uint32_t node)
     return hr_ownership_counts(hr_core_ownership(cluster->nodes[node].core), cluster->now.steady).held;
 }
 
-/* The record of the charter, if a batch has it, is copied into the bytes. */
-static bool take_charter(const struct hr_store_batch *batch, char bytes[HR_OWNERSHIP_BATCH_BYTES],
-                         struct hr_record *ret_record)
+/* The record of the partition map, if a batch has it, is copied into the bytes. */
+static bool take_map(const struct hr_store_batch *batch, char bytes[HR_OWNERSHIP_BATCH_BYTES],
+                     struct hr_record *ret_record)
 {
     struct hr_record record;
     struct hr_batch_op op;
@@ -1095,15 +1095,15 @@ static void a_stop_while_partitions_come_forgets_none_that_has_come(void **state
     }
     hr_core_drain(node->core, cluster->now);
     const struct hr_store_batch *batch;
-    struct hr_record charter = {.payload = {"", 0}};
+    struct hr_record map = {.payload = {"", 0}};
     uint64_t ticket;
     while ((batch = hr_core_next_batch(node->core, cluster->now, true, &ticket)) != NULL) {
-        (void)take_charter(batch, bytes, &charter);
+        (void)take_map(batch, bytes, &map);
         hr_core_persisted(node->core, ticket, HR_OK, cluster->now);
     }
-    end_life(cluster, 0);
-    begin_life(cluster, 0);
-    assert_int_equal(hr_core_restore_ownership(cluster->nodes[0].core, &charter, cluster->now), HR_OK);
+    end_boot(cluster, 0);
+    begin_boot(cluster, 0);
+    assert_int_equal(hr_core_restore_ownership(cluster->nodes[0].core, &map, cluster->now), HR_OK);
     assert_int_equal(held_by(cluster, 0), held);
     close_cluster(cluster);
 }
@@ -1146,10 +1146,10 @@ static const struct {
 
 static void restart_with_clock(struct cluster *cluster, uint32_t node, hr_ns after, int64_t off_ns)
 {
-    end_life(cluster, node);
+    end_boot(cluster, node);
     run(cluster, after);
     cluster->nodes[node].wall_off_ns = off_ns;
-    begin_life(cluster, node);
+    begin_boot(cluster, node);
     settle(cluster);
 }
 
@@ -1246,8 +1246,8 @@ static void many_counters_are_handed_over_with_rests_for_requests(void **state)
     struct cluster *cluster = open_quotas(8, 2, 1000, 1000);
     cluster->counters_max = 300000;
     for (uint32_t node = 0; node < 2; node++) {
-        end_life(cluster, node);
-        begin_life(cluster, node);
+        end_boot(cluster, node);
+        begin_boot(cluster, node);
     }
     settle(cluster);
     run(cluster, MS(2000));
@@ -1267,7 +1267,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_node_that_is_alone_answers_at_once_and_writes_nothing),
         cmocka_unit_test(a_region_admits_exactly_the_limit),
-        cmocka_unit_test(a_batch_of_64_for_another_node_takes_one_letter_each_way),
+        cmocka_unit_test(a_batch_of_64_for_another_node_takes_one_message_each_way),
         cmocka_unit_test(a_node_admits_at_once_only_by_counters_of_its_own),
         cmocka_unit_test(what_a_node_does_not_admit_at_once_is_served_in_its_turn),
         cmocka_unit_test(an_id_is_answered_once_through_any_node),

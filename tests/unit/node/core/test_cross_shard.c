@@ -1,4 +1,5 @@
-/* Errands between the workers of a node: each comes back once, to whom asked, within the room that there is. */
+/* Cross-shard requests between the workers of a node: each comes back once, to whom asked, within the room that there
+ * is. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,24 +13,24 @@
 #define WORKERS 3U
 
 struct rig {
-    struct hr_cross_shard errands;
+    struct hr_cross_shard cross_shard;
     void *memory;
 };
 
 static void open_rig(struct rig *rig)
 {
     struct hr_bump bump = {0};
-    hr_cross_shard_init(&rig->errands, WORKERS, &bump);
+    hr_cross_shard_init(&rig->cross_shard, WORKERS, &bump);
     rig->memory = aligned_alloc(64, (bump.taken + 63) / 64 * 64);
     assert_non_null(rig->memory);
     memset(rig->memory, 0, bump.taken);
     bump = (struct hr_bump){.at = rig->memory};
-    hr_cross_shard_init(&rig->errands, WORKERS, &bump);
+    hr_cross_shard_init(&rig->cross_shard, WORKERS, &bump);
 }
 
 static bool ask(struct rig *rig, uint32_t worker, uint64_t msgid, struct hr_span params)
 {
-    struct hr_cross_request_asker *asker = hr_cross_shard_draft(&rig->errands);
+    struct hr_cross_request_asker *asker = hr_cross_shard_draft(&rig->cross_shard);
     if (asker == NULL) {
         return false;
     }
@@ -40,7 +41,7 @@ static bool ask(struct rig *rig, uint32_t worker, uint64_t msgid, struct hr_span
                                              .count = 1,
                                              .detail = msgid % 2 == 0,
                                              .counters = {{.id = {msgid, 7}, .name = 9}}};
-    return hr_cross_shard_ask(&rig->errands, worker, params);
+    return hr_cross_shard_ask(&rig->cross_shard, worker, params);
 }
 
 /* As another worker would: every third is decided. Returns how many were asked. */
@@ -50,21 +51,21 @@ static uint32_t answer_all(struct rig *rig)
     uint32_t worker, asked = 0;
     enum hr_peer_message_kind kind;
     struct hr_span body;
-    struct hr_cross_request errand;
-    while (hr_cross_shard_next_letter(&rig->errands, &worker, &kind, &body)) {
+    struct hr_cross_request request;
+    while (hr_cross_shard_next_message(&rig->cross_shard, &worker, &kind, &body)) {
         assert_int_equal(kind, HR_PEER_MESSAGE_CROSS_SHARD);
         assert_true(body.bytes <= 96U << 10);
-        for (size_t at = 0; at < body.bytes; at += sizeof(errand), asked++) {
-            memcpy(&errand, body.at + at, sizeof(errand));
+        for (size_t at = 0; at < body.bytes; at += sizeof(request), asked++) {
+            memcpy(&request, body.at + at, sizeof(request));
             answers[asked] = (struct hr_cross_request_answer){
-                .slot = errand.slot, .is_decided = errand.cost % 3 == 0, .remaining = errand.counter.hi};
+                .slot = request.slot, .is_decided = request.cost % 3 == 0, .remaining = request.counter.hi};
         }
     }
-    hr_cross_shard_take_answers(&rig->errands, (struct hr_span){(const char *)answers, asked * sizeof(*answers)});
+    hr_cross_shard_take_answers(&rig->cross_shard, (struct hr_span){(const char *)answers, asked * sizeof(*answers)});
     return asked;
 }
 
-static void each_errand_comes_back_once_with_its_request(void **state)
+static void each_cross_request_comes_back_once_with_its_request(void **state)
 {
     (void)state;
     struct rig rig;
@@ -79,7 +80,7 @@ static void each_errand_comes_back_once_with_its_request(void **state)
         static bool has_come[HR_CROSS_SHARD_MAX];
         memset(has_come, 0, sizeof(has_come));
         for (uint32_t i = 0; i < HR_CROSS_SHARD_MAX; i++) {
-            assert_true(hr_cross_shard_next_done(&rig.errands, &done));
+            assert_true(hr_cross_shard_next_done(&rig.cross_shard, &done));
             uint64_t msgid = done.asker->msgid;
             assert_false(has_come[msgid]);
             has_come[msgid] = true;
@@ -90,12 +91,12 @@ static void each_errand_comes_back_once_with_its_request(void **state)
             assert_int_equal(done.asker->detail, msgid % 2 == 0);
             assert_true(hr_span_equal(done.params, HR_SPAN("params")));
         }
-        assert_false(hr_cross_shard_next_done(&rig.errands, &done));
+        assert_false(hr_cross_shard_next_done(&rig.cross_shard, &done));
     }
     free(rig.memory);
 }
 
-static void a_long_request_is_no_errand(void **state)
+static void a_long_request_is_no_cross_request(void **state)
 {
     (void)state;
     static const char text[HR_CROSS_REQUEST_PARAMS_BYTES_MAX + 1];
@@ -115,22 +116,22 @@ static void answers_go_to_the_worker_that_asked(void **state)
     struct hr_span body;
     const struct hr_cross_request_answer answers[] = {{.slot = 5, .is_decided = true}, {.slot = 6}};
     open_rig(&rig);
-    memcpy(hr_cross_shard_answer(&rig.errands, 2, 1), &answers[0], sizeof(*answers));
-    memcpy(hr_cross_shard_answer(&rig.errands, 2, 1), &answers[1], sizeof(*answers));
-    assert_true(hr_cross_shard_next_letter(&rig.errands, &worker, &kind, &body));
+    memcpy(hr_cross_shard_answer(&rig.cross_shard, 2, 1), &answers[0], sizeof(*answers));
+    memcpy(hr_cross_shard_answer(&rig.cross_shard, 2, 1), &answers[1], sizeof(*answers));
+    assert_true(hr_cross_shard_next_message(&rig.cross_shard, &worker, &kind, &body));
     assert_int_equal(worker, 2);
     assert_int_equal(kind, HR_PEER_MESSAGE_CROSS_SHARD_DONE);
     assert_int_equal(body.bytes, sizeof(answers));
     assert_memory_equal(body.at, answers, sizeof(answers));
-    assert_false(hr_cross_shard_next_letter(&rig.errands, &worker, &kind, &body));
+    assert_false(hr_cross_shard_next_message(&rig.cross_shard, &worker, &kind, &body));
     free(rig.memory);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_errand_comes_back_once_with_its_request),
-        cmocka_unit_test(a_long_request_is_no_errand),
+        cmocka_unit_test(each_cross_request_comes_back_once_with_its_request),
+        cmocka_unit_test(a_long_request_is_no_cross_request),
         cmocka_unit_test(answers_go_to_the_worker_that_asked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* The cores of one node, each a slice of it, as nodes inside a node: letters through rings are all that passes between
+/* The cores of one node, each a slice of it, as nodes inside a node: messages through rings are all that passes between
  * them, in turns whose order follows from a seed, under virtual time, with a store that is slow and fails now and then.
  */
 #include <setjmp.h>
@@ -39,7 +39,7 @@ struct mate {
     hr_ns stored_at;
 };
 
-struct crew {
+struct pool {
     struct hr_rng rng;
     struct hr_now now;
     uint32_t count, calls_max;
@@ -55,9 +55,9 @@ struct crew {
     size_t result_bytes;
 };
 
-static void open_mate(struct crew *crew, uint32_t number)
+static void open_mate(struct pool *pool, uint32_t number)
 {
-    struct mate *mate = &crew->mates[number];
+    struct mate *mate = &pool->mates[number];
     const struct hr_core_config config = {
         .shard = {.sizes = {.counters_max = 4096,
                             .leases_max = 256,
@@ -74,63 +74,63 @@ static void open_mate(struct crew *crew, uint32_t number)
                   .replies_bytes = 4U << 20,
                   .replies_max = 1024,
                   .hot_keys_max = 8,
-                  .slice = {number, crew->count}},
+                  .slice = {number, pool->count}},
         .secret = {{1}},
         .is_alone = true,
-        .first = crew->mates[0].core,
+        .first = pool->mates[0].core,
         .rng_seed = (uint64_t)(number + 1) << 40,
-        .calls_max = crew->calls_max,
+        .calls_max = pool->calls_max,
     };
     mate->bytes = hr_core_bytes(&config);
     assert_true(mate->bytes > 0);
     mate->memory = mmap(NULL, mate->bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     assert_ptr_not_equal(mate->memory, MAP_FAILED);
-    mate->core = hr_core_init(&config, crew->now, mate->memory, mate->bytes);
+    mate->core = hr_core_init(&config, pool->now, mate->memory, mate->bytes);
     assert_non_null(mate->core);
-    assert_int_equal(hr_core_load(mate->core, &crew->set, crew->now), HR_OK);
-    for (uint32_t to = 0; to < crew->count; to++) {
+    assert_int_equal(hr_core_load(mate->core, &pool->set, pool->now), HR_OK);
+    for (uint32_t to = 0; to < pool->count; to++) {
         void *memory = aligned_alloc(8, RING_BYTES);
         assert_non_null(memory);
-        hr_ring_init(&crew->rings[number][to], memory, RING_BYTES);
+        hr_ring_init(&pool->rings[number][to], memory, RING_BYTES);
     }
 }
 
-static struct crew *open_small_crew(uint64_t seed, uint32_t count, uint32_t calls_max, const struct hr_limit *limits,
-                                    uint32_t limit_count)
+static struct pool *open_small_worker_pool(uint64_t seed, uint32_t count, uint32_t calls_max,
+                                           const struct hr_limit *limits, uint32_t limit_count)
 {
-    struct crew *crew = aligned_alloc(64, (sizeof(*crew) + 63) & ~(size_t)63);
-    assert_non_null(crew);
-    memset(crew, 0, sizeof(*crew));
-    crew->rng.state = seed;
-    crew->now = (struct hr_now){START_NS, {START_NS}};
-    crew->count = count;
-    crew->calls_max = calls_max;
-    memcpy(crew->limits, limits, limit_count * sizeof(*limits));
-    size_t bytes = hr_limit_set_bytes(crew->limits, limit_count);
-    crew->set_memory = malloc(bytes);
-    assert_non_null(crew->set_memory);
-    assert_int_equal(hr_limit_set_build(&crew->set, crew->limits, limit_count, crew->set_memory, bytes), HR_OK);
+    struct pool *pool = aligned_alloc(64, (sizeof(*pool) + 63) & ~(size_t)63);
+    assert_non_null(pool);
+    memset(pool, 0, sizeof(*pool));
+    pool->rng.state = seed;
+    pool->now = (struct hr_now){START_NS, {START_NS}};
+    pool->count = count;
+    pool->calls_max = calls_max;
+    memcpy(pool->limits, limits, limit_count * sizeof(*limits));
+    size_t bytes = hr_limit_set_bytes(pool->limits, limit_count);
+    pool->set_memory = malloc(bytes);
+    assert_non_null(pool->set_memory);
+    assert_int_equal(hr_limit_set_build(&pool->set, pool->limits, limit_count, pool->set_memory, bytes), HR_OK);
     for (uint32_t i = 0; i < count; i++) {
-        open_mate(crew, i);
+        open_mate(pool, i);
     }
-    return crew;
+    return pool;
 }
 
-static struct crew *open_crew(uint64_t seed, uint32_t count, const struct hr_limit *limits, uint32_t limit_count)
+static struct pool *open_worker_pool(uint64_t seed, uint32_t count, const struct hr_limit *limits, uint32_t limit_count)
 {
-    return open_small_crew(seed, count, 8192, limits, limit_count);
+    return open_small_worker_pool(seed, count, 8192, limits, limit_count);
 }
 
-static void close_crew(struct crew *crew)
+static void close_worker_pool(struct pool *pool)
 {
-    for (uint32_t i = 0; i < crew->count; i++) {
-        (void)munmap(crew->mates[i].memory, crew->mates[i].bytes);
-        for (uint32_t to = 0; to < crew->count; to++) {
-            free(crew->rings[i][to].memory);
+    for (uint32_t i = 0; i < pool->count; i++) {
+        (void)munmap(pool->mates[i].memory, pool->mates[i].bytes);
+        for (uint32_t to = 0; to < pool->count; to++) {
+            free(pool->rings[i][to].memory);
         }
     }
-    free(crew->set_memory);
-    free(crew);
+    free(pool->set_memory);
+    free(pool);
 }
 
 static void note_decision(struct request *request, struct hr_span result)
@@ -158,18 +158,18 @@ static void note_many(struct request *request, struct hr_span result)
     }
 }
 
-static void note_answer(struct crew *crew, const struct hr_call *call, struct hr_span frame)
+static void note_answer(struct pool *pool, const struct hr_call *call, struct hr_span frame)
 {
     struct hr_message message;
     struct hr_fault fault;
-    assert_true(call->msgid < crew->request_count);
-    struct request *request = &crew->requests[call->msgid];
+    assert_true(call->msgid < pool->request_count);
+    struct request *request = &pool->requests[call->msgid];
     assert_int_equal(hr_message_decode(frame, &message), HR_OK);
     assert_int_equal(message.msgid, call->msgid);
     request->answers++;
-    assert_true(message.result.bytes <= sizeof(crew->result));
-    memcpy(crew->result, message.result.at, message.result.bytes);
-    crew->result_bytes = message.result.bytes;
+    assert_true(message.result.bytes <= sizeof(pool->result));
+    memcpy(pool->result, message.result.at, message.result.bytes);
+    pool->result_bytes = message.result.bytes;
     request->is_fault = hr_unpack_error(message.error, &fault);
     if (request->is_fault) {
         (void)snprintf(request->fault, sizeof(request->fault), "%.*s", (int)fault.bytes, fault.text);
@@ -187,59 +187,60 @@ static void note_answer(struct crew *crew, const struct hr_call *call, struct hr
 
 /* --- turns --- */
 
-static void take_letters(struct crew *crew, uint32_t number)
+static void take_messages(struct pool *pool, uint32_t number)
 {
-    for (uint32_t from = 0; from < crew->count; from++) {
+    for (uint32_t from = 0; from < pool->count; from++) {
         uint8_t kind;
         struct hr_span body;
-        while (hr_ring_next(&crew->rings[from][number], &kind, &body)) {
-            hr_core_receive_letter(crew->mates[number].core, from, (enum hr_peer_message_kind)kind, body, crew->now);
+        while (hr_ring_next(&pool->rings[from][number], &kind, &body)) {
+            hr_core_receive_message(pool->mates[number].core, from, (enum hr_peer_message_kind)kind, body, pool->now);
         }
     }
 }
 
-static bool has_room(struct crew *crew, uint32_t number)
+static bool has_room(struct pool *pool, uint32_t number)
 {
     bool has = true;
-    for (uint32_t to = 0; to < crew->count; to++) {
-        has &= hr_ring_has_room(&crew->rings[number][to], HR_CORE_LETTER_BYTES_MAX);
+    for (uint32_t to = 0; to < pool->count; to++) {
+        has &= hr_ring_has_room(&pool->rings[number][to], HR_CORE_MESSAGE_BYTES_MAX);
     }
     return has;
 }
 
-static void send_letters(struct crew *crew, uint32_t number)
+static void send_messages(struct pool *pool, uint32_t number)
 {
-    struct hr_packet letter;
-    while (has_room(crew, number) && hr_core_next_packet(crew->mates[number].core, crew->now, &letter)) {
-        assert_true(letter.is_inside && letter.member < crew->count && letter.member != number);
-        assert_true(hr_ring_put(&crew->rings[number][letter.member], (uint8_t)letter.kind, letter.bytes));
+    struct hr_packet message;
+    while (has_room(pool, number) && hr_core_next_packet(pool->mates[number].core, pool->now, &message)) {
+        assert_true(message.is_inside && message.member < pool->count && message.member != number);
+        assert_true(hr_ring_put(&pool->rings[number][message.member], (uint8_t)message.kind, message.bytes));
     }
-    for (uint32_t to = 0; to < crew->count; to++) {
-        (void)hr_ring_publish(&crew->rings[number][to]);
+    for (uint32_t to = 0; to < pool->count; to++) {
+        (void)hr_ring_publish(&pool->rings[number][to]);
     }
 }
 
-static void tend_store(struct crew *crew, struct mate *mate)
+static void tend_store(struct pool *pool, struct mate *mate)
 {
     uint64_t ticket;
-    if (mate->ticket != 0 && crew->now.steady >= mate->stored_at) {
+    if (mate->ticket != 0 && pool->now.steady >= mate->stored_at) {
         ticket = mate->ticket;
         mate->ticket = 0;
-        hr_core_persisted(mate->core, ticket, hr_rng_chance(&crew->rng, 1, 50) ? HR_E_IO : HR_OK, crew->now);
+        hr_core_persisted(mate->core, ticket, hr_rng_chance(&pool->rng, 1, 50) ? HR_E_IO : HR_OK, pool->now);
     }
-    if (mate->ticket == 0 && hr_core_next_batch(mate->core, crew->now, false, &ticket) != NULL) {
+    if (mate->ticket == 0 && hr_core_next_batch(mate->core, pool->now, false, &ticket) != NULL) {
         mate->ticket = ticket;
-        mate->stored_at = crew->now.steady + MS(3);
+        mate->stored_at = pool->now.steady + MS(3);
     }
 }
 
-/* As a worker's errands: whoever is at work, here by chance, is written to. Returns how many were visited. */
-static uint32_t run_errands(struct crew *crew, uint32_t number, bool is_any_at_work)
+/* As a worker's cross-shard requests: whoever is at work, here by chance, is written to. Returns how many were visited.
+ */
+static uint32_t run_cross_requests(struct pool *pool, uint32_t number, bool is_any_at_work)
 {
     uint32_t visits = 0;
-    for (uint32_t host = 0; hr_core_has_cross_request(crew->mates[number].core, &host); host++) {
-        if (!is_any_at_work || hr_rng_below(&crew->rng, 2) == 0) {
-            (void)hr_core_visit(crew->mates[number].core, host, crew->now);
+    for (uint32_t host = 0; hr_core_has_cross_request(pool->mates[number].core, &host); host++) {
+        if (!is_any_at_work || hr_rng_below(&pool->rng, 2) == 0) {
+            (void)hr_core_visit(pool->mates[number].core, host, pool->now);
             visits++;
         }
     }
@@ -247,53 +248,53 @@ static uint32_t run_errands(struct crew *crew, uint32_t number, bool is_any_at_w
 }
 
 /* As a worker's (worker_uv.c). */
-static void turn(struct crew *crew, uint32_t number)
+static void turn(struct pool *pool, uint32_t number)
 {
-    struct mate *mate = &crew->mates[number];
-    struct hr_packer out = {.at = crew->answer, .room = sizeof(crew->answer)};
+    struct mate *mate = &pool->mates[number];
+    struct hr_packer out = {.at = pool->answer, .room = sizeof(pool->answer)};
     struct hr_call call;
-    tend_store(crew, mate);
-    take_letters(crew, number);
-    hr_core_tick(mate->core, crew->now);
-    (void)run_errands(crew, number, true);
-    for (; hr_core_next_answer(mate->core, crew->now, &out, &call); out.wanted = 0) {
-        note_answer(crew, &call, hr_packer_bytes(&out));
+    tend_store(pool, mate);
+    take_messages(pool, number);
+    hr_core_tick(mate->core, pool->now);
+    (void)run_cross_requests(pool, number, true);
+    for (; hr_core_next_answer(mate->core, pool->now, &out, &call); out.wanted = 0) {
+        note_answer(pool, &call, hr_packer_bytes(&out));
     }
-    send_letters(crew, number);
+    send_messages(pool, number);
 }
 
 /* Cores take their turns as it comes: some often, some seldom. */
-static void run(struct crew *crew, hr_ns ns)
+static void run(struct pool *pool, hr_ns ns)
 {
-    hr_ns end = crew->now.steady + ns;
-    while (crew->now.steady < end) {
-        crew->now.steady += MS(1) / 20;
-        crew->now.wall.ns = crew->now.steady;
-        turn(crew, (uint32_t)hr_rng_below(&crew->rng, crew->count));
+    hr_ns end = pool->now.steady + ns;
+    while (pool->now.steady < end) {
+        pool->now.steady += MS(1) / 20;
+        pool->now.wall.ns = pool->now.steady;
+        turn(pool, (uint32_t)hr_rng_below(&pool->rng, pool->count));
     }
 }
 
-static uint32_t ask_packed(struct crew *crew, uint32_t core, enum hr_method method, struct hr_span params)
+static uint32_t ask_packed(struct pool *pool, uint32_t core, enum hr_method method, struct hr_span params)
 {
-    uint32_t number = crew->request_count++;
-    struct hr_packer out = {.at = crew->answer, .room = sizeof(crew->answer)};
+    uint32_t number = pool->request_count++;
+    struct hr_packer out = {.at = pool->answer, .room = sizeof(pool->answer)};
     assert_true(number < REQUESTS_MAX);
     struct hr_call call = {.connection = 1, .msgid = number, .method = method, .params = params};
     if (number % 2 == 0) {
-        hr_core_prepare(crew->mates[core].core, &call, 1);
+        hr_core_prepare(pool->mates[core].core, &call, 1);
     }
-    if (hr_core_serve(crew->mates[core].core, &call, crew->now, &out) == HR_SERVED_ANSWERED) {
-        note_answer(crew, &call, hr_packer_bytes(&out));
+    if (hr_core_serve(pool->mates[core].core, &call, pool->now, &out) == HR_SERVED_ANSWERED) {
+        note_answer(pool, &call, hr_packer_bytes(&out));
     }
     return number;
 }
 
-static uint32_t ask(struct crew *crew, uint32_t core, enum hr_method method, const struct hr_params *params)
+static uint32_t ask(struct pool *pool, uint32_t core, enum hr_method method, const struct hr_params *params)
 {
     static char bytes[HR_FRAME_BYTES_MAX];
     struct hr_packer encoded = {.at = bytes, .room = sizeof(bytes)};
     hr_params_encode(params, &encoded);
-    return ask_packed(crew, core, method, hr_packer_bytes(&encoded));
+    return ask_packed(pool, core, method, hr_packer_bytes(&encoded));
 }
 
 /* --- requests --- */
@@ -314,7 +315,7 @@ static void params_of(const char *user, const char *plan, struct hr_params *para
     }
 }
 
-static uint32_t check(struct crew *crew, uint32_t core, const char *user, const char *plan, const char *id)
+static uint32_t check(struct pool *pool, uint32_t core, const char *user, const char *plan, const char *id)
 {
     static struct hr_params params;
     params_of(user, plan, &params);
@@ -322,12 +323,12 @@ static uint32_t check(struct crew *crew, uint32_t core, const char *user, const 
         params.id = hr_span_of(id);
         params.present |= HR_PARAM_BIT(HR_PARAM_ID);
     }
-    return ask(crew, core, HR_METHOD_CHECK, &params);
+    return ask(pool, core, HR_METHOD_CHECK, &params);
 }
 
 static const struct hr_span user_key = {"user", 4}, plan_key = {"plan", 4};
 
-static struct crew *open_quotas(uint64_t seed, uint32_t cores, uint64_t user_n, uint64_t plan_n,
+static struct pool *open_quotas(uint64_t seed, uint32_t cores, uint64_t user_n, uint64_t plan_n,
                                 enum hr_durability durability)
 {
     const struct hr_rule user = {.algorithm = HR_QUOTA, .unit = HR_YEAR, .capacity = user_n};
@@ -336,7 +337,7 @@ static struct crew *open_quotas(uint64_t seed, uint32_t cores, uint64_t user_n, 
         {.name = HR_SPAN("user"), .key = &user_key, .key_count = 1, .rule = user, .durability = durability},
         {.name = HR_SPAN("plan"), .key = &plan_key, .key_count = 1, .rule = plan, .durability = durability},
     };
-    return open_crew(seed, cores, limits, COUNT(limits));
+    return open_worker_pool(seed, cores, limits, COUNT(limits));
 }
 
 static const char *text_of(const char *prefix, uint32_t number)
@@ -349,11 +350,11 @@ static const char *text_of(const char *prefix, uint32_t number)
 }
 
 /* Every request has one answer, none of them a fault or a guess. How many were admitted. */
-static uint32_t admitted(const struct crew *crew, uint32_t first)
+static uint32_t admitted(const struct pool *pool, uint32_t first)
 {
     uint32_t count = 0;
-    for (uint32_t i = first; i < crew->request_count; i++) {
-        const struct request *request = &crew->requests[i];
+    for (uint32_t i = first; i < pool->request_count; i++) {
+        const struct request *request = &pool->requests[i];
         if (request->answers != 1 || request->is_fault || request->degraded) {
             fail_msg("request %u: %u answers, fault \"%s\", degraded %d", i, request->answers, request->fault,
                      request->degraded);
@@ -364,16 +365,16 @@ static uint32_t admitted(const struct crew *crew, uint32_t first)
 }
 
 /* What is left of a user's quota, as any core says it. */
-static uint64_t left_of(struct crew *crew, uint32_t core, const char *user, const char *plan)
+static uint64_t left_of(struct pool *pool, uint32_t core, const char *user, const char *plan)
 {
     static struct hr_params params;
     params_of(user, plan, &params);
     params.peek = true;
     params.present |= HR_PARAM_BIT(HR_PARAM_PEEK);
-    uint32_t number = ask(crew, core, HR_METHOD_CHECK, &params);
-    run(crew, MS(20));
-    assert_int_equal(crew->requests[number].answers, 1);
-    return crew->requests[number].remaining;
+    uint32_t number = ask(pool, core, HR_METHOD_CHECK, &params);
+    run(pool, MS(20));
+    assert_int_equal(pool->requests[number].answers, 1);
+    return pool->requests[number].remaining;
 }
 
 /* --- tests --- */
@@ -383,19 +384,19 @@ static void a_limit_is_counted_exactly_whichever_core_is_asked(void **state)
     (void)state;
     for (uint64_t seed = 1; seed <= 12; seed++) {
         uint32_t cores = 2 + (uint32_t)(seed % 3);
-        struct crew *crew = open_quotas(seed, cores, 50, 50, seed % 2 == 0 ? HR_PERIODIC : HR_RESERVED);
+        struct pool *pool = open_quotas(seed, cores, 50, 50, seed % 2 == 0 ? HR_PERIODIC : HR_RESERVED);
         for (uint32_t i = 0; i < 800; i++) {
-            (void)check(crew, (uint32_t)hr_rng_below(&crew->rng, cores), text_of("u", i % 8), NULL, NULL);
-            run(crew, i % 7 == 0 ? MS(1) : 0);
+            (void)check(pool, (uint32_t)hr_rng_below(&pool->rng, cores), text_of("u", i % 8), NULL, NULL);
+            run(pool, i % 7 == 0 ? MS(1) : 0);
         }
-        run(crew, MS(200));
-        if (admitted(crew, 0) != 8 * 50) {
-            fail_msg("seed %u: %u admitted", (unsigned)seed, admitted(crew, 0));
+        run(pool, MS(200));
+        if (admitted(pool, 0) != 8 * 50) {
+            fail_msg("seed %u: %u admitted", (unsigned)seed, admitted(pool, 0));
         }
         for (uint32_t core = 0; core < cores; core++) {
-            assert_int_equal(left_of(crew, core, text_of("u", core), NULL), 0);
+            assert_int_equal(left_of(pool, core, text_of("u", core), NULL), 0);
         }
-        close_crew(crew);
+        close_worker_pool(pool);
     }
 }
 
@@ -404,29 +405,29 @@ static void several_limits_on_several_cores_are_all_or_nothing(void **state)
     (void)state;
     for (uint64_t seed = 1; seed <= 12; seed++) {
         uint32_t cores = 2 + (uint32_t)(seed % 3);
-        struct crew *crew = open_quotas(seed, cores, 60, 100, seed % 2 == 0 ? HR_PERIODIC : HR_RESERVED);
+        struct pool *pool = open_quotas(seed, cores, 60, 100, seed % 2 == 0 ? HR_PERIODIC : HR_RESERVED);
         for (uint32_t i = 0; i < 900; i++) {
             const char *user = text_of("u", i % 8), *plan = text_of("p", (i / 8) % 3);
-            (void)check(crew, (uint32_t)hr_rng_below(&crew->rng, cores), user, plan, NULL);
-            run(crew, MS(1) / 2);
+            (void)check(pool, (uint32_t)hr_rng_below(&pool->rng, cores), user, plan, NULL);
+            run(pool, MS(1) / 2);
         }
-        run(crew, MS(400));
-        uint32_t allowed = admitted(crew, 0);
+        run(pool, MS(400));
+        uint32_t allowed = admitted(pool, 0);
         uint64_t user_spent = 0, plan_spent = 0;
         for (uint32_t i = 0; i < 8; i++) {
-            user_spent += 60 - left_of(crew, i % cores, text_of("u", i), NULL);
+            user_spent += 60 - left_of(pool, i % cores, text_of("u", i), NULL);
         }
         for (uint32_t i = 0; i < 3; i++) {
-            plan_spent += 100 - left_of(crew, i % cores, NULL, text_of("p", i));
+            plan_spent += 100 - left_of(pool, i % cores, NULL, text_of("p", i));
         }
         if (allowed != 300 || user_spent != allowed || plan_spent != allowed) {
             fail_msg("seed %u: %u admitted, users spent %u, plans %u", (unsigned)seed, allowed, (unsigned)user_spent,
                      (unsigned)plan_spent);
         }
         for (uint32_t core = 0; core < cores; core++) {
-            assert_int_equal(hr_holds_open_count(hr_core_holds(crew->mates[core].core)), 0);
+            assert_int_equal(hr_holds_open_count(hr_core_holds(pool->mates[core].core)), 0);
         }
-        close_crew(crew);
+        close_worker_pool(pool);
     }
 }
 
@@ -445,22 +446,22 @@ static void nobody_is_denied_for_what_others_only_hold(void **state)
             {.name = HR_SPAN("plan"), .key = &plan_key, .key_count = 1, .rule = none, .durability = durability},
         };
         uint32_t cores = 2 + (uint32_t)(seed % 3), fitting = UNITS - 8;
-        struct crew *crew = open_crew(seed, cores, limits, COUNT(limits));
+        struct pool *pool = open_worker_pool(seed, cores, limits, COUNT(limits));
         for (uint32_t i = 0; i < 8; i++) { /* from here on these plans deny */
-            (void)check(crew, i % cores, NULL, text_of("p", i), NULL);
+            (void)check(pool, i % cores, NULL, text_of("p", i), NULL);
         }
-        run(crew, MS(50));
+        run(pool, MS(50));
         for (uint32_t i = 0; fitting > 0; i++) {
-            bool fits = hr_rng_below(&crew->rng, 2) == 0;
-            (void)check(crew, (uint32_t)hr_rng_below(&crew->rng, cores), "u", fits ? NULL : text_of("p", i % 8), NULL);
+            bool fits = hr_rng_below(&pool->rng, 2) == 0;
+            (void)check(pool, (uint32_t)hr_rng_below(&pool->rng, cores), "u", fits ? NULL : text_of("p", i % 8), NULL);
             fitting -= fits;
-            run(crew, i % 5 == 0 ? MS(1) / 10 : 0);
+            run(pool, i % 5 == 0 ? MS(1) / 10 : 0);
         }
-        run(crew, MS(400));
-        if (admitted(crew, 0) != UNITS) {
-            fail_msg("seed %u: %u of %u admitted", (unsigned)seed, admitted(crew, 0), UNITS);
+        run(pool, MS(400));
+        if (admitted(pool, 0) != UNITS) {
+            fail_msg("seed %u: %u of %u admitted", (unsigned)seed, admitted(pool, 0), UNITS);
         }
-        close_crew(crew);
+        close_worker_pool(pool);
     }
 }
 
@@ -469,22 +470,22 @@ static void what_is_above_a_limit_is_denied_while_others_hold_its_counters(void 
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 10; seed++) {
-        struct crew *crew = open_quotas(seed, 2 + (uint32_t)(seed % 3), 100000, 100000, HR_PERIODIC);
+        struct pool *pool = open_quotas(seed, 2 + (uint32_t)(seed % 3), 100000, 100000, HR_PERIODIC);
         static struct hr_params params;
         for (uint32_t i = 0; i < 40; i++) {
             params_of("u", "p", &params);
             params.cost = 1000000;
             uint32_t number = 0;
             for (uint32_t k = 0; k < 100; k++) { /* somebody always holds them */
-                (void)check(crew, (uint32_t)hr_rng_below(&crew->rng, crew->count), "u", "p", NULL);
-                number = k == 50 ? ask(crew, i % crew->count, HR_METHOD_CHECK, &params) : number;
-                run(crew, MS(1) / 20);
+                (void)check(pool, (uint32_t)hr_rng_below(&pool->rng, pool->count), "u", "p", NULL);
+                number = k == 50 ? ask(pool, i % pool->count, HR_METHOD_CHECK, &params) : number;
+                run(pool, MS(1) / 20);
             }
-            if (crew->requests[number].answers != 1 || crew->requests[number].allowed) {
-                fail_msg("seed %u, request %u: %u answers", (unsigned)seed, number, crew->requests[number].answers);
+            if (pool->requests[number].answers != 1 || pool->requests[number].allowed) {
+                fail_msg("seed %u, request %u: %u answers", (unsigned)seed, number, pool->requests[number].answers);
             }
         }
-        close_crew(crew);
+        close_worker_pool(pool);
     }
 }
 
@@ -500,25 +501,25 @@ static void what_does_not_fit_even_without_the_holds_of_others_does_not_wait_for
     };
     static struct hr_params params;
     for (uint64_t seed = 1; seed <= 10; seed++) {
-        struct crew *crew = open_crew(seed, 2 + (uint32_t)(seed % 3), limits, COUNT(limits));
+        struct pool *pool = open_worker_pool(seed, 2 + (uint32_t)(seed % 3), limits, COUNT(limits));
         for (uint32_t i = 0; i < 8; i++) { /* from here on these plans deny */
-            (void)check(crew, i % crew->count, NULL, text_of("p", i), NULL);
+            (void)check(pool, i % pool->count, NULL, text_of("p", i), NULL);
         }
-        run(crew, MS(50));
+        run(pool, MS(50));
         for (uint32_t i = 0; i < 60; i++) {
             uint32_t number = 0;
             params_of("u", NULL, &params);
             params.cost = 3;
             for (uint32_t k = 0; k < 150; k++) {
-                (void)check(crew, (uint32_t)hr_rng_below(&crew->rng, crew->count), "u", text_of("p", k % 8), NULL);
-                number = k == 50 ? ask(crew, i % crew->count, HR_METHOD_CHECK, &params) : number;
-                run(crew, MS(1) / 20);
+                (void)check(pool, (uint32_t)hr_rng_below(&pool->rng, pool->count), "u", text_of("p", k % 8), NULL);
+                number = k == 50 ? ask(pool, i % pool->count, HR_METHOD_CHECK, &params) : number;
+                run(pool, MS(1) / 20);
             }
-            if (crew->requests[number].answers != 1 || crew->requests[number].allowed) {
-                fail_msg("seed %u, request %u: %u answers", (unsigned)seed, number, crew->requests[number].answers);
+            if (pool->requests[number].answers != 1 || pool->requests[number].allowed) {
+                fail_msg("seed %u, request %u: %u answers", (unsigned)seed, number, pool->requests[number].answers);
             }
         }
-        close_crew(crew);
+        close_worker_pool(pool);
     }
 }
 
@@ -530,10 +531,10 @@ static void a_check_many_that_has_begun_goes_on_whatever_others_hold(void **stat
     static char bytes[HR_FRAME_BYTES_MAX];
     static struct hr_params params;
     for (uint64_t seed = 1; seed <= 20; seed++) {
-        struct crew *crew = open_quotas(seed, 2 + (uint32_t)(seed % 3), 100000, 100000, HR_RESERVED);
+        struct pool *pool = open_quotas(seed, 2 + (uint32_t)(seed % 3), 100000, 100000, HR_RESERVED);
         for (uint32_t i = 0; i < 400; i++) {
-            uint32_t core = (uint32_t)hr_rng_below(&crew->rng, crew->count);
-            (void)check(crew, core, text_of("u", i % USERS), text_of("p", i % 5), NULL);
+            uint32_t core = (uint32_t)hr_rng_below(&pool->rng, pool->count);
+            (void)check(pool, core, text_of("u", i % USERS), text_of("p", i % 5), NULL);
             if (i % 20 == 0) {
                 struct hr_packer many = {.at = bytes, .room = sizeof(bytes)};
                 hr_pack_requests_head(&many, PARTS);
@@ -542,39 +543,39 @@ static void a_check_many_that_has_begun_goes_on_whatever_others_hold(void **stat
                     params.cost = 1 + part * 20;
                     hr_params_encode(&params, &many);
                 }
-                (void)ask_packed(crew, core, HR_METHOD_CHECK_MANY, hr_packer_bytes(&many));
+                (void)ask_packed(pool, core, HR_METHOD_CHECK_MANY, hr_packer_bytes(&many));
             }
-            run(crew, MS(1) / 5);
+            run(pool, MS(1) / 5);
         }
-        run(crew, MS(400));
-        for (uint32_t i = 0; i < crew->request_count; i++) {
-            const struct request *request = &crew->requests[i];
+        run(pool, MS(400));
+        for (uint32_t i = 0; i < pool->request_count; i++) {
+            const struct request *request = &pool->requests[i];
             if (request->answers != 1 || request->is_fault || (request->allowed_count % PARTS) != 0) {
                 fail_msg("seed %u, request %u: %u answers, fault \"%s\", %u allowed", (unsigned)seed, i,
                          request->answers, request->fault, request->allowed_count);
             }
         }
-        close_crew(crew);
+        close_worker_pool(pool);
     }
 }
 
 static void an_id_is_charged_once_whichever_core_it_comes_to(void **state)
 {
     (void)state;
-    struct crew *crew = open_quotas(5, 4, 1000, 1000, HR_PERIODIC);
+    struct pool *pool = open_quotas(5, 4, 1000, 1000, HR_PERIODIC);
     for (uint32_t i = 0; i < 400; i++) {
         uint32_t id = i / 4;
-        (void)check(crew, i % 4, text_of("u", id % 5), id % 2 == 0 ? NULL : text_of("p", id % 7), text_of("id", id));
-        run(crew, i % 3 == 0 ? MS(1) : 0);
+        (void)check(pool, i % 4, text_of("u", id % 5), id % 2 == 0 ? NULL : text_of("p", id % 7), text_of("id", id));
+        run(pool, i % 3 == 0 ? MS(1) : 0);
     }
-    run(crew, MS(200));
-    (void)admitted(crew, 0);
+    run(pool, MS(200));
+    (void)admitted(pool, 0);
     uint64_t spent = 0;
     for (uint32_t i = 0; i < 5; i++) {
-        spent += 1000 - left_of(crew, i % 4, text_of("u", i), NULL);
+        spent += 1000 - left_of(pool, i % 4, text_of("u", i), NULL);
     }
     assert_int_equal(spent, 100);
-    close_crew(crew);
+    close_worker_pool(pool);
 }
 
 static void a_lease_is_released_and_a_cost_given_back_through_any_core(void **state)
@@ -586,30 +587,30 @@ static void a_lease_is_released_and_a_cost_given_back_through_any_core(void **st
         {.name = HR_SPAN("user"), .key = &user_key, .key_count = 1, .rule = slots},
         {.name = HR_SPAN("plan"), .key = &plan_key, .key_count = 1, .rule = quota},
     };
-    struct crew *crew = open_crew(9, 3, limits, COUNT(limits));
+    struct pool *pool = open_worker_pool(9, 3, limits, COUNT(limits));
     static struct hr_params params;
     for (uint32_t i = 0; i < 12; i++) {
-        uint32_t got = check(crew, i % 3, text_of("u", i), NULL, NULL);
-        run(crew, MS(10));
-        assert_true(crew->requests[got].allowed);
-        params = (struct hr_params){.present = HR_PARAM_BIT(HR_PARAM_LEASE), .lease = crew->requests[got].leases[0]};
-        uint32_t first = ask(crew, (i + 1) % 3, HR_METHOD_RELEASE, &params);
-        run(crew, MS(10));
-        uint32_t second = ask(crew, (i + 2) % 3, HR_METHOD_RELEASE, &params);
-        run(crew, MS(10));
-        assert_true(crew->requests[first].flag);
-        assert_false(crew->requests[second].flag);
-        assert_int_equal(left_of(crew, i % 3, text_of("u", i), NULL), 3);
+        uint32_t got = check(pool, i % 3, text_of("u", i), NULL, NULL);
+        run(pool, MS(10));
+        assert_true(pool->requests[got].allowed);
+        params = (struct hr_params){.present = HR_PARAM_BIT(HR_PARAM_LEASE), .lease = pool->requests[got].leases[0]};
+        uint32_t first = ask(pool, (i + 1) % 3, HR_METHOD_RELEASE, &params);
+        run(pool, MS(10));
+        uint32_t second = ask(pool, (i + 2) % 3, HR_METHOD_RELEASE, &params);
+        run(pool, MS(10));
+        assert_true(pool->requests[first].flag);
+        assert_false(pool->requests[second].flag);
+        assert_int_equal(left_of(pool, i % 3, text_of("u", i), NULL), 3);
     }
-    uint32_t both = check(crew, 0, "u1", "p1", NULL);
-    run(crew, MS(20));
-    assert_true(crew->requests[both].allowed);
+    uint32_t both = check(pool, 0, "u1", "p1", NULL);
+    run(pool, MS(20));
+    assert_true(pool->requests[both].allowed);
     params_of("u1", "p1", &params);
-    uint32_t refund = ask(crew, 1, HR_METHOD_REFUND, &params);
-    run(crew, MS(20));
-    assert_true(crew->requests[refund].flag);
-    assert_int_equal(left_of(crew, 2, NULL, "p1"), 20);
-    close_crew(crew);
+    uint32_t refund = ask(pool, 1, HR_METHOD_REFUND, &params);
+    run(pool, MS(20));
+    assert_true(pool->requests[refund].flag);
+    assert_int_equal(left_of(pool, 2, NULL, "p1"), 20);
+    close_worker_pool(pool);
 }
 
 /* More at a time than a core has places for, so that some are refused: nobody is left without an answer, and nothing
@@ -617,55 +618,55 @@ static void a_lease_is_released_and_a_cost_given_back_through_any_core(void **st
 static void more_than_there_is_room_for_is_refused_and_never_lost(void **state)
 {
     (void)state;
-    enum { REQUESTS = 12000 }; /* at once: more than errands and calls can be on their way */
+    enum { REQUESTS = 12000 }; /* at once: more than cross-shard requests and calls can be on their way */
     const struct hr_rule quota = {.algorithm = HR_QUOTA, .unit = HR_YEAR, .capacity = 100000};
     const struct hr_limit limit = {.name = HR_SPAN("user"), .key = &user_key, .key_count = 1, .rule = quota};
-    struct crew *crew = open_small_crew(3, 2, 512, &limit, 1);
+    struct pool *pool = open_small_worker_pool(3, 2, 512, &limit, 1);
     for (uint32_t i = 0; i < REQUESTS; i++) {
-        (void)check(crew, i % 2, text_of("u", i % 16), NULL, NULL);
+        (void)check(pool, i % 2, text_of("u", i % 16), NULL, NULL);
     }
-    run(crew, MS(300));
+    run(pool, MS(300));
     uint32_t allowed = 0, refused = 0;
     for (uint32_t i = 0; i < REQUESTS; i++) {
-        assert_int_equal(crew->requests[i].answers, 1);
-        allowed += !crew->requests[i].is_fault && crew->requests[i].allowed;
-        refused += crew->requests[i].is_fault;
+        assert_int_equal(pool->requests[i].answers, 1);
+        allowed += !pool->requests[i].is_fault && pool->requests[i].allowed;
+        refused += pool->requests[i].is_fault;
     }
     uint64_t spent = 0;
     for (uint32_t i = 0; i < 16; i++) {
-        spent += 100000 - left_of(crew, i % 2, text_of("u", i), NULL);
+        spent += 100000 - left_of(pool, i % 2, text_of("u", i), NULL);
     }
     assert_true(refused > 0);
     assert_int_equal(allowed + refused, REQUESTS);
     assert_int_equal(spent, allowed);
-    close_crew(crew);
+    close_worker_pool(pool);
 }
 
-/* --- errands (node/core/cross_shard.h) --- */
+/* --- cross-shard requests (node/core/cross_shard.h) --- */
 
 /* What it gets back within a test is nothing. */
 static const struct hr_rule bucket = {
     .algorithm = HR_TOKEN_BUCKET, .capacity = 100, .rate = 1, .period_ns = (uint64_t)HR_PERIOD_NS_MAX};
 
-static uint32_t ask_bucket(struct crew *crew, uint32_t core, const char *user, bool detail)
+static uint32_t ask_bucket(struct pool *pool, uint32_t core, const char *user, bool detail)
 {
     static struct hr_params params;
     params_of(user, NULL, &params);
     params.detail = detail;
     params.present |= HR_PARAM_BIT(HR_PARAM_DETAIL);
-    return ask(crew, core, HR_METHOD_CHECK, &params);
+    return ask(pool, core, HR_METHOD_CHECK, &params);
 }
 
-static uint32_t ask_whether(struct crew *crew, uint32_t core, const char *user)
+static uint32_t ask_whether(struct pool *pool, uint32_t core, const char *user)
 {
-    return ask_bucket(crew, core, user, false);
+    return ask_bucket(pool, core, user, false);
 }
 
-static uint64_t calls_sent(const struct crew *crew)
+static uint64_t calls_sent(const struct pool *pool)
 {
     uint64_t sent = 0;
-    for (uint32_t i = 0; i < crew->count; i++) {
-        sent += hr_router_counts(hr_core_router(crew->mates[i].core)).sent;
+    for (uint32_t i = 0; i < pool->count; i++) {
+        sent += hr_router_counts(hr_core_router(pool->mates[i].core)).sent;
     }
     return sent;
 }
@@ -675,31 +676,31 @@ static void what_one_counter_decides_crosses_without_a_call_and_is_counted_exact
     (void)state;
     const struct hr_limit limit = {.name = HR_SPAN("user"), .key = &user_key, .key_count = 1, .rule = bucket};
     for (uint64_t seed = 1; seed <= 8; seed++) {
-        struct crew *crew = open_crew(seed, 2 + (uint32_t)(seed % 3), &limit, 1);
+        struct pool *pool = open_worker_pool(seed, 2 + (uint32_t)(seed % 3), &limit, 1);
         for (uint32_t i = 0; i < 8 * 113; i++) {
-            uint32_t core = (uint32_t)hr_rng_below(&crew->rng, crew->count);
-            (void)ask_bucket(crew, core, text_of("u", i % 8), i % 3 == 0);
-            run(crew, i % 7 == 0 ? MS(1) : 0);
+            uint32_t core = (uint32_t)hr_rng_below(&pool->rng, pool->count);
+            (void)ask_bucket(pool, core, text_of("u", i % 8), i % 3 == 0);
+            run(pool, i % 7 == 0 ? MS(1) : 0);
         }
-        run(crew, MS(20));
-        assert_int_equal(calls_sent(crew), 0);
-        assert_int_equal(admitted(crew, 0), 8 * 100);
-        close_crew(crew);
+        run(pool, MS(20));
+        assert_int_equal(calls_sent(pool), 0);
+        assert_int_equal(admitted(pool, 0), 8 * 100);
+        close_worker_pool(pool);
     }
 }
 
 /* What all cores say that they decided is the same, as a whole and for each limit. */
-static void assert_same_counts(const struct crew *one, const struct crew *other)
+static void assert_same_counts(const struct pool *one, const struct pool *other)
 {
     struct hr_shard_counts counts[2] = {0};
     struct hr_tally tallies[2][COUNT(one->limits)] = {0};
-    const struct crew *const crews[] = {one, other};
-    for (uint32_t i = 0; i < COUNT(crews); i++) {
-        for (uint32_t core = 0; core < crews[i]->count; core++) {
-            struct hr_shard *shard = hr_core_shard(crews[i]->mates[core].core);
+    const struct pool *const worker_pools[] = {one, other};
+    for (uint32_t i = 0; i < COUNT(worker_pools); i++) {
+        for (uint32_t core = 0; core < worker_pools[i]->count; core++) {
+            struct hr_shard *shard = hr_core_shard(worker_pools[i]->mates[core].core);
             counts[i].decisions += hr_shard_counts(shard).decisions;
             counts[i].denied += hr_shard_counts(shard).denied;
-            for (uint32_t limit = 0; limit < crews[i]->set.limit_count; limit++) {
+            for (uint32_t limit = 0; limit < worker_pools[i]->set.limit_count; limit++) {
                 tallies[i][limit].admitted += hr_limiter_tally(hr_shard_limiter(shard), limit).admitted;
                 tallies[i][limit].denied += hr_limiter_tally(hr_shard_limiter(shard), limit).denied;
             }
@@ -718,16 +719,16 @@ static void assert_same_counts(const struct crew *one, const struct crew *other)
 }
 
 /* The answer to one more request, whoever decides it, at this very moment. */
-static struct hr_span answer_now(struct crew *crew, uint32_t core, bool detail)
+static struct hr_span answer_now(struct pool *pool, uint32_t core, bool detail)
 {
-    uint32_t request = ask_bucket(crew, core, "u", detail);
-    (void)run_errands(crew, core, false);
-    turn(crew, core);
-    assert_int_equal(crew->requests[request].answers, 1);
-    return (struct hr_span){crew->result, crew->result_bytes};
+    uint32_t request = ask_bucket(pool, core, "u", detail);
+    (void)run_cross_requests(pool, core, false);
+    turn(pool, core);
+    assert_int_equal(pool->requests[request].answers, 1);
+    return (struct hr_span){pool->result, pool->result_bytes};
 }
 
-static void an_errand_is_answered_as_whoever_decides_it_would(void **state)
+static void an_cross_request_is_answered_as_whoever_decides_it_would(void **state)
 {
     (void)state;
     const uint64_t day = (uint64_t)HR_S_PER_DAY * HR_NS_PER_S;
@@ -741,38 +742,38 @@ static void an_errand_is_answered_as_whoever_decides_it_would(void **state)
     };
     for (size_t rule = 0; rule < COUNT(rules); rule++) {
         const struct hr_limit limit = {.name = HR_SPAN("user"), .key = &user_key, .key_count = 1, .rule = rules[rule]};
-        struct crew *one = open_crew(3, 2, &limit, 1), *other = open_crew(3, 2, &limit, 1);
+        struct pool *one = open_worker_pool(3, 2, &limit, 1), *other = open_worker_pool(3, 2, &limit, 1);
         for (uint32_t i = 0; i < 24; i++) { /* of which 14 are denied */
             assert_true(hr_span_equal(answer_now(one, 0, i % 2 == 0), answer_now(other, 1, i % 2 == 0)));
         }
         assert_int_equal(admitted(one, 0), 10);
         assert_int_equal(calls_sent(one) + calls_sent(other), 0);
         assert_same_counts(one, other);
-        close_crew(one);
-        close_crew(other);
+        close_worker_pool(one);
+        close_worker_pool(other);
     }
 }
 
 /* All cores take turns until one more request is answered; no time passes. */
-static struct hr_span answer_of_all(struct crew *crew, uint32_t core, const char *user, const char *plan, bool detail)
+static struct hr_span answer_of_all(struct pool *pool, uint32_t core, const char *user, const char *plan, bool detail)
 {
     static struct hr_params params;
     params_of(user, plan, &params);
     params.detail = detail;
     params.present |= HR_PARAM_BIT(HR_PARAM_DETAIL);
-    uint32_t request = ask(crew, core, HR_METHOD_CHECK, &params);
-    for (uint32_t i = 0; crew->requests[request].answers == 0; i++) {
+    uint32_t request = ask(pool, core, HR_METHOD_CHECK, &params);
+    for (uint32_t i = 0; pool->requests[request].answers == 0; i++) {
         assert_true(i < 100);
-        turn(crew, i % crew->count);
+        turn(pool, i % pool->count);
     }
-    return (struct hr_span){crew->result, crew->result_bytes};
+    return (struct hr_span){pool->result, pool->result_bytes};
 }
 
-static uint64_t led(const struct crew *crew)
+static uint64_t led(const struct pool *pool)
 {
     uint64_t sum = 0;
-    for (uint32_t i = 0; i < crew->count; i++) {
-        const struct hr_holds *holds = hr_core_holds(crew->mates[i].core);
+    for (uint32_t i = 0; i < pool->count; i++) {
+        const struct hr_holds *holds = hr_core_holds(pool->mates[i].core);
         sum += holds == NULL ? 0 : hr_holds_counts(holds).led;
     }
     return sum;
@@ -791,8 +792,8 @@ static void counters_of_several_cores_answer_as_those_of_one(void **state)
         {.name = HR_SPAN("all"), .rule = all},
     };
     for (uint32_t cores = 2; cores <= CORES_MAX; cores++) {
-        struct crew *one = open_crew(cores, 1, limits, COUNT(limits));
-        struct crew *many = open_crew(cores, cores, limits, COUNT(limits));
+        struct pool *one = open_worker_pool(cores, 1, limits, COUNT(limits));
+        struct pool *many = open_worker_pool(cores, cores, limits, COUNT(limits));
         for (uint32_t i = 0; i < 120; i++) {
             const char *who = text_of("u", i % 10), *plan = text_of("p", i % 3);
             uint64_t led_before = led(many);
@@ -806,50 +807,50 @@ static void counters_of_several_cores_answer_as_those_of_one(void **state)
         }
         assert_int_equal(admitted(many, 0), 60);
         assert_same_counts(one, many);
-        close_crew(one);
-        close_crew(many);
+        close_worker_pool(one);
+        close_worker_pool(many);
     }
 }
 
-static void an_errand_to_a_core_that_is_not_at_work_is_done_without_a_letter(void **state)
+static void an_cross_request_to_a_core_that_is_not_at_work_is_done_without_a_message(void **state)
 {
     (void)state;
     const struct hr_limit limit = {.name = HR_SPAN("user"), .key = &user_key, .key_count = 1, .rule = bucket};
-    struct crew *crew = open_crew(5, 2, &limit, 1);
-    (void)ask_whether(crew, 0, "u");
-    run(crew, MS(5));
-    uint32_t other = hr_shard_counts(hr_core_shard(crew->mates[0].core)).decisions > 0 ? 1 : 0;
-    uint32_t request = ask_whether(crew, other, "u");
-    assert_int_equal(crew->requests[request].answers, 0);
-    assert_int_equal(run_errands(crew, other, false), 1);
-    assert_int_equal(run_errands(crew, other, false), 0);
-    assert_false(hr_core_has_packet(crew->mates[other].core));
-    assert_true(hr_core_has_answer(crew->mates[other].core));
-    turn(crew, other);
-    assert_int_equal(crew->requests[request].answers, 1);
-    assert_int_equal(admitted(crew, 0), 2);
-    close_crew(crew);
+    struct pool *pool = open_worker_pool(5, 2, &limit, 1);
+    (void)ask_whether(pool, 0, "u");
+    run(pool, MS(5));
+    uint32_t other = hr_shard_counts(hr_core_shard(pool->mates[0].core)).decisions > 0 ? 1 : 0;
+    uint32_t request = ask_whether(pool, other, "u");
+    assert_int_equal(pool->requests[request].answers, 0);
+    assert_int_equal(run_cross_requests(pool, other, false), 1);
+    assert_int_equal(run_cross_requests(pool, other, false), 0);
+    assert_false(hr_core_has_packet(pool->mates[other].core));
+    assert_true(hr_core_has_answer(pool->mates[other].core));
+    turn(pool, other);
+    assert_int_equal(pool->requests[request].answers, 1);
+    assert_int_equal(admitted(pool, 0), 2);
+    close_worker_pool(pool);
 }
 
-static void what_an_errand_spent_is_due_for_the_store(void **state)
+static void what_an_cross_request_spent_is_due_for_the_store(void **state)
 {
     (void)state;
     const struct hr_limit limit = {.name = HR_SPAN("user"), .key = &user_key, .key_count = 1, .rule = bucket};
-    struct crew *crew = open_crew(4, 2, &limit, 1);
-    (void)ask_whether(crew, 0, "u");
-    run(crew, MS(250)); /* all is stored */
-    uint32_t owner = hr_shard_counts(hr_core_shard(crew->mates[0].core)).decisions > 0 ? 0 : 1;
-    const struct hr_shard *shard = hr_core_shard(crew->mates[owner].core);
-    assert_int_equal(hr_shard_oldest_change(shard, crew->now.steady), crew->now.steady);
-    (void)ask_whether(crew, 1 - owner, "u");
-    run(crew, MS(2));
+    struct pool *pool = open_worker_pool(4, 2, &limit, 1);
+    (void)ask_whether(pool, 0, "u");
+    run(pool, MS(250)); /* all is stored */
+    uint32_t owner = hr_shard_counts(hr_core_shard(pool->mates[0].core)).decisions > 0 ? 0 : 1;
+    const struct hr_shard *shard = hr_core_shard(pool->mates[owner].core);
+    assert_int_equal(hr_shard_oldest_change(shard, pool->now.steady), pool->now.steady);
+    (void)ask_whether(pool, 1 - owner, "u");
+    run(pool, MS(2));
     assert_int_equal(hr_shard_counts(shard).decisions, 2);
-    assert_true(hr_shard_oldest_change(shard, crew->now.steady) < crew->now.steady);
-    close_crew(crew);
+    assert_true(hr_shard_oldest_change(shard, pool->now.steady) < pool->now.steady);
+    close_worker_pool(pool);
 }
 
 /* The limit has another number then, and the one that has its own admits anything. */
-static void an_errand_that_meets_new_limits_is_decided_by_them(void **state)
+static void an_cross_request_that_meets_new_limits_is_decided_by_them(void **state)
 {
     (void)state;
     static const struct hr_rule wide = {
@@ -861,24 +862,24 @@ static void an_errand_that_meets_new_limits_is_decided_by_them(void **state)
     void *memory = malloc(bytes);
     assert_non_null(memory);
     assert_int_equal(hr_limit_set_build(&set, all, 2, memory, bytes), HR_OK);
-    struct crew *crew = open_crew(9, 4, &old, 1);
-    (void)ask_whether(crew, 0, "u");
-    run(crew, MS(5));
+    struct pool *pool = open_worker_pool(9, 4, &old, 1);
+    (void)ask_whether(pool, 0, "u");
+    run(pool, MS(5));
     for (uint32_t i = 0; i < 400; i++) {
-        (void)ask_whether(crew, i % 4, "u");
+        (void)ask_whether(pool, i % 4, "u");
     }
-    run(crew, MS(1) / 20); /* some are on their way */
+    run(pool, MS(1) / 20); /* some are on their way */
     for (uint32_t i = 0; i < 4; i++) {
-        assert_int_equal(hr_core_load(crew->mates[i].core, &set, crew->now), HR_OK);
+        assert_int_equal(hr_core_load(pool->mates[i].core, &set, pool->now), HR_OK);
     }
-    run(crew, MS(50));
-    assert_int_equal(admitted(crew, 0), 100);
-    close_crew(crew);
+    run(pool, MS(50));
+    assert_int_equal(admitted(pool, 0), 100);
+    close_worker_pool(pool);
     free(memory);
 }
 
-/* Some are on their way when the user's limit becomes one that errands cannot answer for. */
-static struct crew *change_user_limit(enum hr_mode mode, const struct hr_rule *user, void **ret_memory)
+/* Some are on their way when the user's limit becomes one that cross-shard requests cannot answer for. */
+static struct pool *change_user_limit(enum hr_mode mode, const struct hr_rule *user, void **ret_memory)
 {
     const struct hr_limit old[] = {
         {.name = HR_SPAN("user"), .key = &user_key, .key_count = 1, .rule = bucket},
@@ -893,56 +894,56 @@ static struct crew *change_user_limit(enum hr_mode mode, const struct hr_rule *u
     *ret_memory = malloc(bytes);
     assert_non_null(*ret_memory);
     assert_int_equal(hr_limit_set_build(&set, changed, 2, *ret_memory, bytes), HR_OK);
-    struct crew *crew = open_crew(9, 4, old, 2);
+    struct pool *pool = open_worker_pool(9, 4, old, 2);
     for (uint32_t i = 0; i < 400; i++) {
-        (void)check(crew, i % 4, text_of("u", i % 20), i % 3 == 0 ? NULL : text_of("p", i % 20), NULL);
+        (void)check(pool, i % 4, text_of("u", i % 20), i % 3 == 0 ? NULL : text_of("p", i % 20), NULL);
     }
-    run(crew, MS(1) / 10);
+    run(pool, MS(1) / 10);
     for (uint32_t i = 0; i < 4; i++) {
-        assert_int_equal(hr_core_load(crew->mates[i].core, &set, crew->now), HR_OK);
+        assert_int_equal(hr_core_load(pool->mates[i].core, &set, pool->now), HR_OK);
     }
-    run(crew, MS(50));
-    return crew;
+    run(pool, MS(50));
+    return pool;
 }
 
-static void an_errand_takes_no_slot_of_which_nobody_hears(void **state)
+static void an_cross_request_takes_no_slot_of_which_nobody_hears(void **state)
 {
     (void)state;
     const struct hr_rule slots = {.algorithm = HR_CONCURRENCY, .capacity = 50, .ttl_ns = (uint64_t)(60 * HR_NS_PER_S)};
     void *memory;
-    struct crew *crew = change_user_limit(HR_ENFORCE, &slots, &memory);
+    struct pool *pool = change_user_limit(HR_ENFORCE, &slots, &memory);
     uint32_t told = 0, lent = 0;
-    (void)admitted(crew, 0);
-    for (uint32_t i = 0; i < crew->request_count; i++) {
-        told += crew->requests[i].leases[0].hi != 0;
+    (void)admitted(pool, 0);
+    for (uint32_t i = 0; i < pool->request_count; i++) {
+        told += pool->requests[i].leases[0].hi != 0;
     }
-    for (uint32_t i = 0; i < crew->count; i++) {
-        lent += hr_limiter_usage(hr_shard_limiter(hr_core_shard(crew->mates[i].core))).leases;
+    for (uint32_t i = 0; i < pool->count; i++) {
+        lent += hr_limiter_usage(hr_shard_limiter(hr_core_shard(pool->mates[i].core))).leases;
     }
     assert_true(told > 0);
     assert_int_equal(told, lent);
-    close_crew(crew);
+    close_worker_pool(pool);
     free(memory);
 }
 
-static void an_errand_charges_nothing_for_a_limit_that_is_now_in_shadow_and_denies_nobody(void **state)
+static void an_cross_request_charges_nothing_for_a_limit_that_is_now_in_shadow_and_denies_nobody(void **state)
 {
     (void)state;
     struct hr_rule none = bucket;
     none.capacity = 10;
     void *memory;
-    struct crew *crew = change_user_limit(HR_SHADOW, &none, &memory);
+    struct pool *pool = change_user_limit(HR_SHADOW, &none, &memory);
     uint32_t plans_admitted = 0;
     uint64_t spent = 0;
-    (void)admitted(crew, 0);
-    for (uint32_t i = 0; i < crew->request_count; i++) {
-        plans_admitted += i % 3 != 0 && crew->requests[i].allowed;
+    (void)admitted(pool, 0);
+    for (uint32_t i = 0; i < pool->request_count; i++) {
+        plans_admitted += i % 3 != 0 && pool->requests[i].allowed;
     }
     for (uint32_t i = 0; i < 20; i++) {
-        spent += 100 - left_of(crew, i % 4, NULL, text_of("p", i));
+        spent += 100 - left_of(pool, i % 4, NULL, text_of("p", i));
     }
     assert_int_equal(plans_admitted, spent);
-    close_crew(crew);
+    close_worker_pool(pool);
     free(memory);
 }
 
@@ -959,13 +960,13 @@ int main(void)
         cmocka_unit_test(a_lease_is_released_and_a_cost_given_back_through_any_core),
         cmocka_unit_test(more_than_there_is_room_for_is_refused_and_never_lost),
         cmocka_unit_test(what_one_counter_decides_crosses_without_a_call_and_is_counted_exactly),
-        cmocka_unit_test(an_errand_is_answered_as_whoever_decides_it_would),
+        cmocka_unit_test(an_cross_request_is_answered_as_whoever_decides_it_would),
         cmocka_unit_test(counters_of_several_cores_answer_as_those_of_one),
-        cmocka_unit_test(an_errand_to_a_core_that_is_not_at_work_is_done_without_a_letter),
-        cmocka_unit_test(what_an_errand_spent_is_due_for_the_store),
-        cmocka_unit_test(an_errand_that_meets_new_limits_is_decided_by_them),
-        cmocka_unit_test(an_errand_takes_no_slot_of_which_nobody_hears),
-        cmocka_unit_test(an_errand_charges_nothing_for_a_limit_that_is_now_in_shadow_and_denies_nobody),
+        cmocka_unit_test(an_cross_request_to_a_core_that_is_not_at_work_is_done_without_a_message),
+        cmocka_unit_test(what_an_cross_request_spent_is_due_for_the_store),
+        cmocka_unit_test(an_cross_request_that_meets_new_limits_is_decided_by_them),
+        cmocka_unit_test(an_cross_request_takes_no_slot_of_which_nobody_hears),
+        cmocka_unit_test(an_cross_request_charges_nothing_for_a_limit_that_is_now_in_shadow_and_denies_nobody),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -25,10 +25,11 @@ static struct hr_limiter *new_limiter(void **ret_memory)
 
 static void fill(struct hr_counter_log *log, struct hr_store_batch *batch)
 {
-    struct hr_counter_snapshot image = {.id = {1, 1}, .limit = {1, 1}, .period_ns = 1, .rate = 1, .words = {0, 1, 0}};
+    struct hr_counter_snapshot snapshot = {
+        .id = {1, 1}, .limit = {1, 1}, .period_ns = 1, .rate = 1, .words = {0, 1, 0}};
     while (hr_counter_log_has_room(log, batch)) {
-        image.id.lo++;
-        hr_counter_log_put(log, batch, &image);
+        snapshot.id.lo++;
+        hr_counter_log_put(log, batch, &snapshot);
     }
     hr_counter_log_close(log, batch);
 }

@@ -77,7 +77,7 @@ static bool knows(struct kept *kept, uint32_t n, hr_ns now)
 }
 
 /* Another life, of so many shards, takes a batch in. */
-static void restore(struct kept *lives, uint32_t count, const struct hr_store_batch *batch, hr_ns now)
+static void restore(struct kept *boots, uint32_t count, const struct hr_store_batch *batch, hr_ns now)
 {
     size_t offset = 0;
     struct hr_batch_op op;
@@ -86,7 +86,7 @@ static void restore(struct kept *lives, uint32_t count, const struct hr_store_ba
         assert_true(op.is_put);
         assert_int_equal(hr_record_decode(op.key, op.value, &record), HR_OK);
         for (uint32_t i = 0; i < count; i++) {
-            assert_int_equal(hr_reply_log_restore(&lives[i].log, &lives[i].replies, &record, 0, now), HR_OK);
+            assert_int_equal(hr_reply_log_restore(&boots[i].log, &boots[i].replies, &record, 0, now), HR_OK);
         }
     }
 }
@@ -95,12 +95,12 @@ static void more_than_a_batch_holds_goes_with_the_next_and_is_shared_out_anew(vo
 {
     (void)state;
     static uint8_t memory[BATCH_BYTES];
-    static struct kept first, lives[3];
+    static struct kept first, boots[3];
     struct hr_store_batch batch;
     uint32_t batches = 0;
     open_kept(&first, (struct hr_slice){0, 0});
     for (uint32_t i = 0; i < 3; i++) {
-        open_kept(&lives[i], (struct hr_slice){i, 3});
+        open_kept(&boots[i], (struct hr_slice){i, 3});
     }
     for (uint32_t n = 0; n < ANSWERS; n++) {
         keep(&first, n, START);
@@ -111,19 +111,19 @@ static void more_than_a_batch_holds_goes_with_the_next_and_is_shared_out_anew(vo
         hr_replies_end_save(&first.replies, batches != 1); /* the second fails */
         has_all &= batches != 1;
         if (batches != 1) {
-            restore(lives, 3, &batch, START);
+            restore(boots, 3, &batch, START);
         }
     }
     assert_true(batches > 3);
     for (uint32_t n = 0; n < ANSWERS; n++) {
         for (uint32_t i = 0; i < 3; i++) {
             bool is_own = n % 2 != 0 || hr_slice_of(n % HR_PARTITIONS, 3) == i;
-            assert_int_equal(knows(&lives[i], n, START), is_own);
+            assert_int_equal(knows(&boots[i], n, START), is_own);
         }
     }
     for (uint32_t i = 0; i < 3; i++) {
-        assert_false(hr_replies_has_unsaved(&lives[i].replies)); /* it is from there */
-        free(lives[i].memory);
+        assert_false(hr_replies_has_unsaved(&boots[i].replies)); /* it is from there */
+        free(boots[i].memory);
     }
     free(first.memory);
 }

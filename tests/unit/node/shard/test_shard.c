@@ -41,7 +41,7 @@ struct rig {
     struct hr_limit_set set;
     void *set_memory;
     struct hr_now now;
-    uint64_t lives;
+    uint64_t boots;
     uint64_t ticket; /* on its way; 0: none */
     enum hr_err result;
     bool has_result;
@@ -122,9 +122,9 @@ static enum hr_err visit_counter(void *user, const struct hr_record *record)
 static enum hr_err visit_lease(void *user, const struct hr_record *record)
 {
     struct rig *rig = user;
-    struct hr_lease_snapshot image;
-    assert_int_equal(hr_lease_decode(record, &image), HR_OK);
-    hr_shard_restore_lease(rig->shard, &image, hr_clamp_time(rig->now.steady - image.saved_at), rig->now);
+    struct hr_lease_snapshot snapshot;
+    assert_int_equal(hr_lease_decode(record, &snapshot), HR_OK);
+    hr_shard_restore_lease(rig->shard, &snapshot, hr_clamp_time(rig->now.steady - snapshot.saved_at), rig->now);
     return HR_OK;
 }
 
@@ -145,7 +145,7 @@ static enum hr_err accept_lease(void *user, const struct hr_record *record)
 }
 
 /* A life begins: a fresh shard with the limits, and what the disk has. */
-static void begin_life(struct rig *rig)
+static void begin_boot(struct rig *rig)
 {
     const struct hr_shard_config config = {
         .sizes = {.counters_max = rig->counters_max,
@@ -156,7 +156,7 @@ static void begin_life(struct rig *rig)
                   .saves = true},
         .node = HR_SPAN("eu-1"),
         .region = HR_SPAN("eu"),
-        .first_serial = ++rig->lives << 32,
+        .first_serial = ++rig->boots << 32,
         .flush_interval_ns = FLUSH_NS,
         .waiting_max = WAITING_MAX,
         .replies_bytes = 4U << 20,
@@ -186,7 +186,7 @@ static void begin_life(struct rig *rig)
     assert_int_equal(loaded.bad, 0);
 }
 
-static void end_life(struct rig *rig)
+static void end_boot(struct rig *rig)
 {
     (void)munmap(rig->memory, rig->bytes);
     rig->shard = NULL;
@@ -202,7 +202,7 @@ static struct rig *open_rig_for(uint32_t counters_max, const struct hr_limit *li
     memcpy(rig->limits, limits, count * sizeof(*limits));
     rig->limit_count = count;
     rig->counters_max = counters_max;
-    begin_life(rig);
+    begin_boot(rig);
     return rig;
 }
 
@@ -214,7 +214,7 @@ static struct rig *open_rig(const struct hr_limit *limits, uint32_t count)
 static void close_rig(struct rig *rig)
 {
     hr_store_memory_crash(rig->store);
-    end_life(rig);
+    end_boot(rig);
     hr_memory_disk_free(rig->disk);
     free(rig->set_memory);
     free(rig);
@@ -230,8 +230,8 @@ static void pass(struct rig *rig, int64_t ns)
 static void crash(struct rig *rig)
 {
     hr_store_memory_crash(rig->store);
-    end_life(rig);
-    begin_life(rig);
+    end_boot(rig);
+    begin_boot(rig);
 }
 
 /* Gives the store what is due. True: it was given something. */
@@ -277,7 +277,7 @@ static void stop_clean(struct rig *rig)
         (void)settle(rig);
     }
     hr_store_close(rig->store);
-    end_life(rig);
+    end_boot(rig);
 }
 
 /* --- requests --- */
@@ -461,7 +461,7 @@ static void a_restored_counter_is_never_fuller_than_one_that_went_on(void **stat
             } else if (hr_rng_chance(&rng, 1, 10)) {
                 stop_clean(rig);
                 pass(rig, gap);
-                begin_life(rig);
+                begin_boot(rig);
             } else {
                 pass(rig, gap);
             }
@@ -908,13 +908,13 @@ static void a_clean_stop_loses_nothing(void **state)
     struct hr_limit limits[] = {limit_of("r", quota_rule(1000), HR_RESERVED),
                                 limit_of("p", quota_rule(1000), HR_PERIODIC)};
     struct rig *rig = open_rig(limits, 2);
-    for (uint64_t spent = 0, life = 0; life < 5; life++) {
+    for (uint64_t spent = 0, boot = 0; boot < 5; boot++) {
         for (int i = 0; i < 7; i++, spent += 3) {
             assert_true(take(rig, (struct ask){.cost = 3}));
         }
         stop_clean(rig);
         pass(rig, MS(1234));
-        begin_life(rig);
+        begin_boot(rig);
         assert_int_equal(remaining(rig, 0), 1000 - spent);
         assert_int_equal(remaining(rig, 1), 1000 - spent);
     }
@@ -940,7 +940,7 @@ static void a_refund_gives_back_and_its_retry_does_not(void **state)
         assert_true(take(rig, (struct ask){.cost = 30, .id = "one"})); /* the first answer again */
         assert_int_equal(remaining(rig, 0), 90);
         stop_clean(rig);
-        begin_life(rig);
+        begin_boot(rig);
         assert_int_equal(remaining(rig, 0), kinds[i] == HR_MEMORY ? 100 : 90);
         close_rig(rig);
     }
@@ -1000,7 +1000,7 @@ static void a_retry_after_a_restart_gets_the_first_answer(void **state)
         assert_int_equal(send_as(rig, HR_METHOD_REFUND, (struct ask){.cost = 100, .id = "x"}), HR_SERVED_ANSWERED);
         if (i % 2 == 0) {
             stop_clean(rig);
-            begin_life(rig);
+            begin_boot(rig);
         } else {
             flush(rig);
             crash(rig);
@@ -1028,7 +1028,7 @@ static void an_answer_is_in_the_store_for_about_a_minute(void **state)
     assert_true(settle(rig));
     flush(rig); /* of the counter */
     flush(rig);
-    for (int life = 0; life < 5; life++) {
+    for (int boot = 0; boot < 5; boot++) {
         pass(rig, 11 * HR_NS_PER_S);
         crash(rig);
         (void)commit(rig, true); /* what came from the store is not written again */
@@ -1394,7 +1394,7 @@ static void a_crash_loses_one_chunk_at_most(void **state)
         struct hr_limit limit = limit_of("q", quota_rule(capacities[i]), HR_RESERVED);
         struct rig *rig = open_rig(&limit, 1);
         struct hr_rng rng = {i};
-        for (int life = 0; life < 50; life++) {
+        for (int boot = 0; boot < 50; boot++) {
             uint64_t largest = 1, before = remaining(rig, 0);
             for (int k = 0; k < 40; k++) {
                 uint64_t left = remaining(rig, 0), cost = 1 + hr_rng_below(&rng, 1 + left / 64);
@@ -1408,7 +1408,7 @@ static void a_crash_loses_one_chunk_at_most(void **state)
             uint64_t chunk = capacities[i] / HR_RESERVE_CHUNKS_PER_CAPACITY + 1;
             uint64_t lost = before - remaining(rig, 0);
             if (lost > (chunk > largest ? chunk : largest)) {
-                fail_msg("row %zu life %d: %lu lost, a chunk is %lu", i, life, (unsigned long)lost,
+                fail_msg("row %zu life %d: %lu lost, a chunk is %lu", i, boot, (unsigned long)lost,
                          (unsigned long)chunk);
             }
         }
@@ -1735,12 +1735,12 @@ static void limits_that_changed_while_it_was_down_are_restated(void **state)
         for (size_t k = 0; k < COUNT(capacities); k++) {
             stop_clean(rig);
             rig->limits[0].rule.capacity = capacities[k];
-            begin_life(rig);
+            begin_boot(rig);
             assert_int_equal(remaining(rig, 0), lefts[k]);
         }
         stop_clean(rig); /* a limit of another algorithm starts afresh */
         rig->limits[0].rule = bucket_rule(50);
-        begin_life(rig);
+        begin_boot(rig);
         assert_int_equal(remaining(rig, 0), 50);
         close_rig(rig);
     }

@@ -22,12 +22,12 @@ static struct hr_id128 counter_of(uint64_t number)
 }
 
 /* Are they the owners that have taken from this counter, the last first? */
-static void expect_holders(const struct hr_undo_log *takings, uint64_t counter, const uint32_t *owners, uint32_t count)
+static void expect_holders(const struct hr_undo_log *undo_log, uint64_t counter, const uint32_t *owners, uint32_t count)
 {
-    uint32_t number = hr_undo_log_of(takings, counter_of(counter));
-    for (; count > 0; count--, number = takings->all[number].older) {
+    uint32_t number = hr_undo_log_of(undo_log, counter_of(counter));
+    for (; count > 0; count--, number = undo_log->all[number].older) {
         assert_int_not_equal(number, 0);
-        assert_int_equal(takings->all[number].owner, owners[count - 1]);
+        assert_int_equal(undo_log->all[number].owner, owners[count - 1]);
     }
     assert_int_equal(number, 0);
 }
@@ -37,20 +37,20 @@ struct model {
     uint32_t owners[COUNTERS][ROOM], counts[COUNTERS]; /* in the order in which they came */
 };
 
-static void take(struct hr_undo_log *takings, struct model *model, uint32_t owner, struct hr_rng *rng)
+static void take(struct hr_undo_log *undo_log, struct model *model, uint32_t owner, struct hr_rng *rng)
 {
     for (uint64_t counter = hr_rng_below(rng, COUNTERS); counter < COUNTERS; counter += 3) {
         const struct hr_taken taken = {.counter = counter_of(counter)};
-        assert_true(hr_undo_log_add(takings, &taken, &model->chains[owner]));
+        assert_true(hr_undo_log_add(undo_log, &taken, &model->chains[owner]));
         model->owners[counter][model->counts[counter]++] = owner;
     }
-    hr_undo_log_file(takings, model->chains[owner], owner);
+    hr_undo_log_file(undo_log, model->chains[owner], owner);
 }
 
-static void drop(struct hr_undo_log *takings, struct model *model, uint32_t owner)
+static void drop(struct hr_undo_log *undo_log, struct model *model, uint32_t owner)
 {
-    hr_undo_log_unfile(takings, model->chains[owner]);
-    hr_undo_log_drop(takings, &model->chains[owner]);
+    hr_undo_log_unfile(undo_log, model->chains[owner]);
+    hr_undo_log_drop(undo_log, &model->chains[owner]);
     for (uint32_t counter = 0; counter < COUNTERS; counter++) {
         uint32_t kept = 0;
         for (uint32_t i = 0; i < model->counts[counter]; i++) {
@@ -63,14 +63,14 @@ static void drop(struct hr_undo_log *takings, struct model *model, uint32_t owne
 }
 
 /* Returns their memory. */
-static void *open_takings(struct hr_undo_log *takings)
+static void *open_undo_log(struct hr_undo_log *undo_log)
 {
     struct hr_bump bump = {0};
-    hr_undo_log_init(takings, ROOM, &bump);
+    hr_undo_log_init(undo_log, ROOM, &bump);
     void *memory = calloc(1, bump.taken);
     assert_non_null(memory);
     bump = (struct hr_bump){.at = memory};
-    hr_undo_log_init(takings, ROOM, &bump);
+    hr_undo_log_init(undo_log, ROOM, &bump);
     return memory;
 }
 
@@ -79,17 +79,17 @@ static void a_counter_knows_who_has_taken_from_it(void **state)
     (void)state;
     static struct model model;
     struct hr_rng rng = {11};
-    struct hr_undo_log takings;
-    void *memory = open_takings(&takings);
+    struct hr_undo_log undo_log;
+    void *memory = open_undo_log(&undo_log);
     for (int round = 0; round < 20000; round++) {
         uint32_t owner = (uint32_t)hr_rng_below(&rng, OWNERS);
         if (model.chains[owner] == 0) {
-            take(&takings, &model, owner, &rng);
+            take(&undo_log, &model, owner, &rng);
         } else {
-            drop(&takings, &model, owner);
+            drop(&undo_log, &model, owner);
         }
         uint64_t counter = hr_rng_below(&rng, COUNTERS);
-        expect_holders(&takings, counter, model.owners[counter], model.counts[counter]);
+        expect_holders(&undo_log, counter, model.owners[counter], model.counts[counter]);
     }
     free(memory);
 }
@@ -101,7 +101,7 @@ static void a_counter_knows_who_has_taken_from_it(void **state)
 
 struct held_bucket {
     struct fixture fixture;
-    struct hr_undo_log takings;
+    struct hr_undo_log undo_log;
     uint32_t chains[ROOM];
     uint32_t queue[BURST], count; /* owners, or KEPT */
 };
@@ -121,8 +121,8 @@ static void hold(struct held_bucket *held, uint32_t owner, uint64_t cost)
         hr_limiter_take_part(held->fixture.limiter, &asked.request, part, held->fixture.now, &decision, &taken, &count),
         HR_OK);
     if (count == 1) {
-        assert_true(hr_undo_log_add(&held->takings, &taken, &held->chains[owner]));
-        hr_undo_log_file(&held->takings, held->chains[owner], owner);
+        assert_true(hr_undo_log_add(&held->undo_log, &taken, &held->chains[owner]));
+        hr_undo_log_file(&held->undo_log, held->chains[owner], owner);
         while (cost-- > 0) {
             held->queue[held->count++] = owner;
         }
@@ -133,10 +133,10 @@ static void settle(struct held_bucket *held, uint32_t owner, bool keeps)
 {
     uint32_t left = 0;
     if (!keeps) {
-        hr_undo_log_give_back(&held->takings, held->chains[owner], held->fixture.limiter, held->fixture.now);
+        hr_undo_log_give_back(&held->undo_log, held->chains[owner], held->fixture.limiter, held->fixture.now);
     }
-    hr_undo_log_unfile(&held->takings, held->chains[owner]);
-    hr_undo_log_drop(&held->takings, &held->chains[owner]);
+    hr_undo_log_unfile(&held->undo_log, held->chains[owner]);
+    hr_undo_log_drop(&held->undo_log, &held->chains[owner]);
     for (uint32_t i = 0; i < held->count; i++) {
         if (keeps || held->queue[i] != owner) {
             held->queue[left++] = held->queue[i] == owner ? KEPT : held->queue[i];
@@ -165,7 +165,7 @@ static void holds_that_overlap_get_back_their_own_units_and_nobody_elses(void **
     for (uint32_t owners = 1; owners < ROOM; owners += 9) {
         struct held_bucket held = {0};
         struct hr_rng rng = {owners};
-        void *memory = open_takings(&held.takings);
+        void *memory = open_undo_log(&held.undo_log);
         fixture_open_ample(&held.fixture);
         fixture_load(&held.fixture, &limit, 1);
         for (uint32_t i = 0; i < 5000; i++) {

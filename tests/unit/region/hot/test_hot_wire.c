@@ -12,7 +12,7 @@ static const struct hr_hot_entry grant = {.verb = HR_HOT_GRANT,
                                           .stamp = 5,
                                           .spent = 6,
                                           .granted = 7,
-                                          .life_ns = 8,
+                                          .lifetime_ns = 8,
                                           .is_exhausted = true,
                                           .level = {.remaining = 9, .debt = {.hi = 10, .lo = 11}, .reset_ms = 12}};
 
@@ -55,12 +55,12 @@ static void every_entry_decodes_and_no_prefix_of_it(void **state)
     }
 }
 
-static void a_grant_that_lives_too_long_is_refused(void **state)
+static void a_grant_that_boots_too_long_is_refused(void **state)
 {
     struct hr_hot_entry entry = grant;
     uint8_t bytes[HR_HOT_ENTRY_BYTES_MAX];
     (void)state;
-    entry.life_ns = HR_HOT_LIFE_NS + 1;
+    entry.lifetime_ns = HR_HOT_LIFETIME_NS + 1;
     assert_false(decodes(bytes, encode(&entry, bytes)));
 }
 
@@ -69,7 +69,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_grant_keeps_its_layout),
         cmocka_unit_test(every_entry_decodes_and_no_prefix_of_it),
-        cmocka_unit_test(a_grant_that_lives_too_long_is_refused),
+        cmocka_unit_test(a_grant_that_boots_too_long_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

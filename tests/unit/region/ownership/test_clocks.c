@@ -51,23 +51,23 @@ static void clocks_at_either_end_of_time_are_not_near(void **state)
     assert_true(hr_clocks_are_near(HR_TIME_NS_MAX, HR_TIME_NS_MAX));
 }
 
-static void a_letter_comes_as_it_was_written_or_not_at_all(void **state)
+static void a_message_comes_as_it_was_written_or_not_at_all(void **state)
 {
     (void)state;
-    uint8_t bytes[HR_CLOCK_LETTER_BYTES + 1] = {0};
+    uint8_t bytes[HR_CLOCK_MESSAGE_BYTES + 1] = {0};
     struct hr_wall back = {0};
-    hr_clock_letter_encode((struct hr_wall){HR_TIME_NS_MAX}, bytes);
+    hr_clock_message_encode((struct hr_wall){HR_TIME_NS_MAX}, bytes);
     for (size_t count = 0; count <= sizeof(bytes); count++) {
-        enum hr_err expected = count == HR_CLOCK_LETTER_BYTES ? HR_OK : HR_E_CORRUPT;
-        assert_int_equal(hr_clock_letter_decode((struct hr_span){(const char *)bytes, count}, &back), expected);
+        enum hr_err expected = count == HR_CLOCK_MESSAGE_BYTES ? HR_OK : HR_E_CORRUPT;
+        assert_int_equal(hr_clock_message_decode((struct hr_span){(const char *)bytes, count}, &back), expected);
     }
     assert_int_equal(back.ns, HR_TIME_NS_MAX);
     static const size_t bad_at[] = {0, 8}; /* version, and sign */
     for (uint32_t i = 0; i < COUNT(bad_at); i++) {
-        hr_clock_letter_encode((struct hr_wall){1}, bytes);
+        hr_clock_message_encode((struct hr_wall){1}, bytes);
         bytes[bad_at[i]] = 0xff;
-        struct hr_span body = {(const char *)bytes, HR_CLOCK_LETTER_BYTES};
-        assert_int_equal(hr_clock_letter_decode(body, &back), HR_E_CORRUPT);
+        struct hr_span body = {(const char *)bytes, HR_CLOCK_MESSAGE_BYTES};
+        assert_int_equal(hr_clock_message_decode(body, &back), HR_E_CORRUPT);
     }
 }
 
@@ -76,7 +76,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_earliest_clock_that_a_majority_is_near_counts),
         cmocka_unit_test(clocks_at_either_end_of_time_are_not_near),
-        cmocka_unit_test(a_letter_comes_as_it_was_written_or_not_at_all),
+        cmocka_unit_test(a_message_comes_as_it_was_written_or_not_at_all),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,20 +11,20 @@ static uint64_t regions_founded(const struct sim *sim)
 {
     uint64_t count = 0;
     for (uint32_t i = 0; i < sim->node_count; i++) {
-        count += sim->nodes[i].is_up ? hr_ownership_counts(sim->nodes[i].tenure, 0).founded : 0;
+        count += sim->nodes[i].is_up ? hr_ownership_counts(sim->nodes[i].ownership, 0).founded : 0;
     }
     return count;
 }
 
 static bool has_joined(const struct sim_node *node)
 {
-    return hr_ownership_has_joined(node->tenure, node->fixture.now.steady);
+    return hr_ownership_has_joined(node->ownership, node->fixture.now.steady);
 }
 
 static enum hr_standing standing_at(const struct sim_node *node)
 {
     uint32_t member;
-    return hr_ownership_standing(node->tenure, 5, node->fixture.now.steady, &member);
+    return hr_ownership_standing(node->ownership, 5, node->fixture.now.steady, &member);
 }
 
 static void nodes_that_start_together_never_need_the_fallback(void **state)
@@ -64,7 +64,7 @@ static void a_silent_seed_of_any_node_delays_founding(void **state)
     for (uint32_t node = 0; node < 2; node++) {
         struct sim *sim = region_new(1, 2);
         region_heal(sim);
-        hr_ownership_note_seeds(sim->nodes[node].tenure, true);
+        hr_ownership_note_seeds(sim->nodes[node].ownership, true);
         region_run(sim, HR_OWNERSHIP_ALONE_NS - MS(100));
         assert_int_equal(regions_founded(sim), 0);
         region_run(sim, MS(200));
@@ -80,7 +80,7 @@ static void a_pending_lookup_delays_founding(void **state)
     region_start(sim, 0);
     for (uint32_t second = 0; second < 6; second++) {
         region_run(sim, SECONDS(1));
-        hr_ownership_extend_discovery(sim->nodes[0].tenure, sim->nodes[0].fixture.now.steady);
+        hr_ownership_extend_discovery(sim->nodes[0].ownership, sim->nodes[0].fixture.now.steady);
     }
     assert_int_equal(regions_founded(sim), 0);
     assert_int_equal(standing_at(&sim->nodes[0]), HR_STANDING_NOBODY);
@@ -99,7 +99,7 @@ static void a_restarted_node_has_not_joined_before_it_hears_every_owner(void **s
     region_cut(sim, 2, 0, true);
     region_start(sim, 0);
     region_run(sim, MS(300));
-    assert_true(hr_ownership_counts(sim->nodes[0].tenure, sim->nodes[0].fixture.now.steady).has_lease);
+    assert_true(hr_ownership_counts(sim->nodes[0].ownership, sim->nodes[0].fixture.now.steady).has_lease);
     assert_false(has_joined(&sim->nodes[0]));
     region_heal(sim);
     region_run(sim, MS(300));

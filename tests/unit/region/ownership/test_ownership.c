@@ -53,7 +53,7 @@ static void nodes_that_start_together_share_all_partitions(void **state)
         start_all(sim);
         must_settle(sim, "at the start");
         for (uint32_t i = 0; i < count; i++) {
-            uint32_t held = hr_ownership_counts(sim->nodes[i].tenure, 0).held;
+            uint32_t held = hr_ownership_counts(sim->nodes[i].ownership, 0).held;
             assert_in_range(held, HR_PARTITIONS / count * 90 / 100, HR_PARTITIONS / count * 110 / 100 + 1);
         }
         region_free(sim);
@@ -74,7 +74,7 @@ static void must_know_ages(struct sim *sim)
 }
 
 /* Clocks differ, run at different speeds, and jump: that of a virtual machine may stand still while it is moved. */
-static void every_node_knows_how_old_letters_to_the_others_are(void **state)
+static void every_node_knows_how_old_messages_to_the_others_are(void **state)
 {
     const hr_ns jumps[] = {MS(30), -MS(30), MS(300), -MS(300), MS(5000)};
     (void)state;
@@ -283,10 +283,10 @@ static void note_wrong(const struct sim *sim, uint32_t index, uint32_t partition
     const struct sim_node *node = &sim->nodes[index];
     uint32_t asked, other;
     bool is_wrong = false;
-    if (hr_ownership_standing(node->tenure, partition, node->fixture.now.steady, &asked) == HR_STANDING_AT) {
+    if (hr_ownership_standing(node->ownership, partition, node->fixture.now.steady, &asked) == HR_STANDING_AT) {
         const struct sim_node *at = &sim->nodes[asked];
-        is_wrong =
-            at->is_up && hr_ownership_standing(at->tenure, partition, at->fixture.now.steady, &other) >= HR_STANDING_AT;
+        is_wrong = at->is_up &&
+                   hr_ownership_standing(at->ownership, partition, at->fixture.now.steady, &other) >= HR_STANDING_AT;
     }
     wrong[index][partition] = is_wrong ? wrong[index][partition] + 1 : 0;
 }
@@ -385,10 +385,10 @@ static void a_region_with_a_dead_node_outlives_the_restart_of_the_others(void **
 /* Partitions of which a node has the counters, as owner or as standby. */
 static uint32_t kept_by(const struct sim *sim, uint32_t node)
 {
-    const struct hr_ownership *tenure = sim->nodes[0].tenure;
+    const struct hr_ownership *ownership = sim->nodes[0].ownership;
     uint32_t count = 0;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        count += hr_ownership_owner(tenure, p) == node || hr_ownership_standby(tenure, p) == node;
+        count += hr_ownership_owner(ownership, p) == node || hr_ownership_standby(ownership, p) == node;
     }
     return count;
 }
@@ -448,7 +448,7 @@ static bool knows_nobody(const struct sim *sim, uint32_t index, uint32_t partiti
 {
     const struct sim_node *node = &sim->nodes[index];
     uint32_t member;
-    return hr_ownership_standing(node->tenure, partition, node->fixture.now.steady, &member) == HR_STANDING_NOBODY;
+    return hr_ownership_standing(node->ownership, partition, node->fixture.now.steady, &member) == HR_STANDING_NOBODY;
 }
 
 static void a_node_that_has_just_started_gives_nobody_up(void **state)
@@ -475,7 +475,7 @@ static void a_node_that_has_just_started_gives_nobody_up(void **state)
     }
 }
 
-/* Sooner than its last life is forgotten, and than the others' next pulses are due. */
+/* Sooner than its last life is forgotten, and than the others' next heartbeats are due. */
 static void a_node_that_returns_is_answered_at_once(void **state)
 {
     (void)state;
@@ -489,7 +489,7 @@ static void a_node_that_returns_is_answered_at_once(void **state)
         region_start(sim, node);
         region_run(sim, 6 * SIM_STEP_NS);
         for (uint32_t i = 0; i < 3; i++) {
-            if (i != node && hr_ownership_heard(sim->nodes[node].tenure, sim->nodes[i].all[i].id).stamp < 0) {
+            if (i != node && hr_ownership_heard(sim->nodes[node].ownership, sim->nodes[i].all[i].id).stamp < 0) {
                 fail_msg("seed %lu: node %u has not heard node %u", (unsigned long)seed, node, i);
             }
         }
@@ -571,10 +571,10 @@ static void an_acknowledged_copy_outlives_an_owner_that_dies_while_it_leaves(voi
         sim->faults.delay_max = MS(20);
         run_spending(sim, SECONDS(2));
         uint32_t dead = (uint32_t)hr_rng_below(&sim->rng, sim->node_count), other = (dead + 1) % sim->node_count;
-        uint64_t version = hr_ownership_counts(sim->nodes[other].tenure, 0).version;
+        uint64_t version = hr_ownership_counts(sim->nodes[other].ownership, 0).version;
         sim->is_busy = true;
         region_leave(sim, dead);
-        while (hr_ownership_counts(sim->nodes[other].tenure, 0).version == version) {
+        while (hr_ownership_counts(sim->nodes[other].ownership, 0).version == version) {
             region_run(sim, SIM_STEP_NS);
         }
         run_spending(sim, seed % 2 == 0 ? 0 : MS(300));
@@ -585,11 +585,11 @@ static void an_acknowledged_copy_outlives_an_owner_that_dies_while_it_leaves(voi
     assert_true(lost_users > seeds.count);
 }
 
-static bool has_reliefs(const struct sim *sim, uint32_t node)
+static bool has_next_standbys(const struct sim *sim, uint32_t node)
 {
-    const struct hr_partition_map *charter = &sim->nodes[node].tenure->current;
+    const struct hr_partition_map *map = &sim->nodes[node].ownership->current;
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        if (hr_assignment_relief(&charter->seats[p]) != HR_NODE_NONE) {
+        if (hr_assignment_next_standby(&map->assignments[p]) != HR_NODE_NONE) {
             return true;
         }
     }
@@ -611,10 +611,10 @@ static void an_acknowledged_copy_outlives_its_owner_while_standbys_change(void *
         run_spending(sim, SECONDS(3));
         region_start(sim, 0);
         sim->faults.loss_percent = (uint32_t)(seed % 10);
-        for (uint32_t i = 0; i < 1000 && !has_reliefs(sim, 1); i++) {
+        for (uint32_t i = 0; i < 1000 && !has_next_standbys(sim, 1); i++) {
             run_spending(sim, SIM_STEP_NS);
         }
-        assert_true(has_reliefs(sim, 1));
+        assert_true(has_next_standbys(sim, 1));
         run_spending(sim, (hr_ns)hr_rng_below(&sim->rng, SECONDS(2)));
         lost_users += kill_safely(sim, (uint32_t)hr_rng_below(&sim->rng, sim->node_count));
         region_free(sim);
@@ -638,7 +638,7 @@ static uint64_t safe_must_be_there(struct sim *sim, const uint64_t safe[SIM_USER
     return had;
 }
 
-/* So soon that the others have not missed it: by their charter it owns all that it did. */
+/* So soon that the others have not missed it: by their partition map it owns all that it did. */
 static void an_owner_that_comes_back_without_its_store_has_the_copies(void **state)
 {
     (void)state;
@@ -875,7 +875,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nodes_that_start_together_share_all_partitions),
-        cmocka_unit_test(every_node_knows_how_old_letters_to_the_others_are),
+        cmocka_unit_test(every_node_knows_how_old_messages_to_the_others_are),
         cmocka_unit_test(of_two_nodes_the_one_of_the_lesser_id_goes_on),
         cmocka_unit_test(planned_moves_neither_lose_nor_double_a_unit),
         cmocka_unit_test(planned_moves_pause_no_partition_for_long),

@@ -1,4 +1,4 @@
-/* The letters by which nodes decide together: golden vectors of each, every truncated prefix, values out of bounds. */
+/* The messages by which nodes decide together: golden vectors of each, every truncated prefix, values out of bounds. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -232,7 +232,7 @@ static const struct {
     void (*put)(struct hr_le_writer *out);
     enum hr_err (*again)(struct hr_span body, struct hr_le_writer *out);
     size_t whole_parts[5]; /* lengths before the end at which a body is whole, too */
-} letters[] = {
+} messages[] = {
     {"call", 3, put_calls, again_calls, {17, 39, 65, 83, 110}},
     {"answer", 3, put_answers, again_answers, {1, 29, 43, 57}},
     {"hold", 2, put_hold, again_hold, {0}},
@@ -261,16 +261,16 @@ static size_t load_golden(const char *name, unsigned version, uint8_t *ret_bytes
     return count;
 }
 
-static void every_letter_is_the_golden_one(void **state)
+static void every_message_is_the_golden_one(void **state)
 {
     (void)state;
     static uint8_t golden[BYTES_MAX], bytes[BYTES_MAX];
-    for (size_t i = 0; i < COUNT(letters); i++) {
-        size_t count = load_golden(letters[i].name, letters[i].version, golden);
+    for (size_t i = 0; i < COUNT(messages); i++) {
+        size_t count = load_golden(messages[i].name, messages[i].version, golden);
         struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
-        letters[i].put(&out);
+        messages[i].put(&out);
         if (out.failed || out.used != count || memcmp(bytes, golden, count) != 0) {
-            fail_msg("%s", letters[i].name);
+            fail_msg("%s", messages[i].name);
         }
     }
 }
@@ -279,52 +279,52 @@ static void what_is_read_is_what_was_written(void **state)
 {
     (void)state;
     static uint8_t golden[BYTES_MAX], bytes[BYTES_MAX];
-    for (size_t i = 0; i < COUNT(letters); i++) {
-        size_t count = load_golden(letters[i].name, letters[i].version, golden);
+    for (size_t i = 0; i < COUNT(messages); i++) {
+        size_t count = load_golden(messages[i].name, messages[i].version, golden);
         struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
-        enum hr_err err = letters[i].again((struct hr_span){(const char *)golden, count}, &out);
+        enum hr_err err = messages[i].again((struct hr_span){(const char *)golden, count}, &out);
         if (err != HR_OK || out.used != count || memcmp(bytes, golden, count) != 0) {
-            fail_msg("%s: %s", letters[i].name, hr_err_text(err));
+            fail_msg("%s: %s", messages[i].name, hr_err_text(err));
         }
     }
 }
 
 /* Each prefix lies in a block of its own size, so that a sanitizer sees the first byte read past its end. */
-static void a_letter_cut_short_is_refused(void **state)
+static void a_message_cut_short_is_refused(void **state)
 {
     (void)state;
     static uint8_t golden[BYTES_MAX], bytes[BYTES_MAX];
-    for (size_t i = 0; i < COUNT(letters); i++) {
-        size_t count = load_golden(letters[i].name, letters[i].version, golden);
+    for (size_t i = 0; i < COUNT(messages); i++) {
+        size_t count = load_golden(messages[i].name, messages[i].version, golden);
         for (size_t cut = 0; cut < count; cut++) {
             char *part = malloc(cut + 1);
             assert_non_null(part);
             memcpy(part + 1, golden, cut);
             struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
-            enum hr_err err = letters[i].again((struct hr_span){part + 1, cut}, &out);
+            enum hr_err err = messages[i].again((struct hr_span){part + 1, cut}, &out);
             bool is_whole = false;
-            for (size_t k = 0; k < COUNT(letters[i].whole_parts); k++) {
-                is_whole |= cut > 0 && cut == letters[i].whole_parts[k];
+            for (size_t k = 0; k < COUNT(messages[i].whole_parts); k++) {
+                is_whole |= cut > 0 && cut == messages[i].whole_parts[k];
             }
             if (err != (is_whole ? HR_OK : HR_E_TRUNCATED)) {
-                fail_msg("%s, %zu bytes: %s", letters[i].name, cut, hr_err_text(err));
+                fail_msg("%s, %zu bytes: %s", messages[i].name, cut, hr_err_text(err));
             }
             free(part);
         }
     }
 }
 
-static void a_letter_with_more_behind_it_is_refused(void **state)
+static void a_message_with_more_behind_it_is_refused(void **state)
 {
     (void)state;
     static uint8_t golden[BYTES_MAX + 1], bytes[BYTES_MAX];
-    for (size_t i = 0; i < COUNT(letters); i++) {
-        size_t count = load_golden(letters[i].name, letters[i].version, golden);
+    for (size_t i = 0; i < COUNT(messages); i++) {
+        size_t count = load_golden(messages[i].name, messages[i].version, golden);
         golden[count] = 0;
         struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
-        enum hr_err err = letters[i].again((struct hr_span){(const char *)golden, count + 1}, &out);
+        enum hr_err err = messages[i].again((struct hr_span){(const char *)golden, count + 1}, &out);
         if (err == HR_OK) {
-            fail_msg("%s", letters[i].name);
+            fail_msg("%s", messages[i].name);
         }
     }
 }
@@ -333,12 +333,12 @@ static void another_version_is_refused(void **state)
 {
     (void)state;
     static uint8_t golden[BYTES_MAX], bytes[BYTES_MAX];
-    for (size_t i = 0; i < COUNT(letters); i++) {
-        size_t count = load_golden(letters[i].name, letters[i].version, golden);
+    for (size_t i = 0; i < COUNT(messages); i++) {
+        size_t count = load_golden(messages[i].name, messages[i].version, golden);
         golden[0]++;
         struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
-        if (letters[i].again((struct hr_span){(const char *)golden, count}, &out) != HR_E_INVALID) {
-            fail_msg("%s", letters[i].name);
+        if (messages[i].again((struct hr_span){(const char *)golden, count}, &out) != HR_E_INVALID) {
+            fail_msg("%s", messages[i].name);
         }
     }
 }
@@ -348,7 +348,7 @@ static void a_value_out_of_bounds_is_refused(void **state)
     (void)state;
     static uint8_t golden[BYTES_MAX], bytes[BYTES_MAX];
     static const struct {
-        size_t letter, at;
+        size_t message, at;
         uint8_t value;
     } rows[] = {
         {0, 8, 0x80},  /* a stamp before all time */
@@ -384,12 +384,12 @@ static void a_value_out_of_bounds_is_refused(void **state)
         {7, 21, 13},   /* a rule as a row's reason */
     };
     for (size_t i = 0; i < COUNT(rows); i++) {
-        size_t count = load_golden(letters[rows[i].letter].name, letters[rows[i].letter].version, golden);
+        size_t count = load_golden(messages[rows[i].message].name, messages[rows[i].message].version, golden);
         golden[rows[i].at] = rows[i].value;
         struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
-        enum hr_err err = letters[rows[i].letter].again((struct hr_span){(const char *)golden, count}, &out);
+        enum hr_err err = messages[rows[i].message].again((struct hr_span){(const char *)golden, count}, &out);
         if (err != HR_E_CORRUPT) {
-            fail_msg("row %zu (%s): %s", i, letters[rows[i].letter].name, hr_err_text(err));
+            fail_msg("row %zu (%s): %s", i, messages[rows[i].message].name, hr_err_text(err));
         }
     }
 }
@@ -407,7 +407,7 @@ static void a_counter_that_is_named_twice_is_refused(void **state)
     assert_int_equal(hr_wire_get_hold((struct hr_span){(const char *)out.at, out.used}, &hold), HR_E_CORRUPT);
 }
 
-static void the_largest_letters_have_room(void **state)
+static void the_largest_messages_have_room(void **state)
 {
     (void)state;
     static struct hr_wire_hold hold;
@@ -430,14 +430,14 @@ static void the_largest_letters_have_room(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_letter_is_the_golden_one),
+        cmocka_unit_test(every_message_is_the_golden_one),
         cmocka_unit_test(what_is_read_is_what_was_written),
-        cmocka_unit_test(a_letter_cut_short_is_refused),
-        cmocka_unit_test(a_letter_with_more_behind_it_is_refused),
+        cmocka_unit_test(a_message_cut_short_is_refused),
+        cmocka_unit_test(a_message_with_more_behind_it_is_refused),
         cmocka_unit_test(another_version_is_refused),
         cmocka_unit_test(a_value_out_of_bounds_is_refused),
         cmocka_unit_test(a_counter_that_is_named_twice_is_refused),
-        cmocka_unit_test(the_largest_letters_have_room),
+        cmocka_unit_test(the_largest_messages_have_room),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

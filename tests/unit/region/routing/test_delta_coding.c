@@ -1,4 +1,4 @@
-/* Texts of one letter: each is read as it was written, is as short as it can be, and is taken in no other form. */
+/* Texts of one message: each is read as it was written, is as short as it can be, and is taken in no other form. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -64,7 +64,7 @@ static void what_is_shared_with_the_first_is_not_written(void **state)
     }
 }
 
-/* Of few letters, so that much is shared; now and then longer than may be. */
+/* Of few messages, so that much is shared; now and then longer than may be. */
 static struct hr_span draw(struct hr_rng *rng, char at[BYTES_MAX])
 {
     uint64_t most = hr_rng_chance(rng, 1, 8) ? BYTES_MAX : HR_DELTA_CODING_SHARED_MAX + 2;

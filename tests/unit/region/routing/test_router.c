@@ -128,7 +128,7 @@ static void the_sum_admitted_is_exactly_the_limit(void **state)
     }
 }
 
-static void letters_that_come_twice_charge_once(void **state)
+static void messages_that_come_twice_charge_once(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 20; seed++) {
@@ -186,7 +186,7 @@ static void a_request_is_sent_to_the_owner_and_never_further(void **state)
     sim_close(sim);
 }
 
-static void calls_of_one_turn_leave_in_one_letter(void **state)
+static void calls_of_one_turn_leave_in_one_message(void **state)
 {
     (void)state;
     static const char *many[100];
@@ -199,8 +199,8 @@ static void calls_of_one_turn_leave_in_one_letter(void **state)
     sim_run(sim, MS(5));
     assert_true(sim_request(sim, number)->is_answered);
     assert_int_equal(hr_router_counts(sim_router(sim, asked)).sent, 100);
-    assert_int_equal(hr_router_counts(sim_router(sim, asked)).letters, 1);
-    assert_int_equal(hr_router_counts(sim_router(sim, 1 - asked)).letters, 1);
+    assert_int_equal(hr_router_counts(sim_router(sim, asked)).messages, 1);
+    assert_int_equal(hr_router_counts(sim_router(sim, 1 - asked)).messages, 1);
     assert_int_equal(used(sim, 0, 0, 1000), 100);
     sim_close(sim);
 }
@@ -515,7 +515,7 @@ static void a_lease_is_given_back_through_any_node(void **state)
     }
 }
 
-static void a_rate_given_on_the_spot_has_one_counter_in_the_region(void **state)
+static void a_rate_given_on_the_inline_has_one_counter_in_the_region(void **state)
 {
     (void)state;
     struct sim *sim = open_quotas(12, 4, 1, wild);
@@ -698,7 +698,7 @@ static void a_refund_gives_nothing_back_twice_while_a_partition_moves(void **sta
     sim_close(sim);
 }
 
-static void no_charge_is_forgotten_when_letters_are_lost(void **state)
+static void no_charge_is_forgotten_when_messages_are_lost(void **state)
 {
     (void)state;
     uint32_t told = 0, asked = 0;
@@ -768,7 +768,7 @@ static uint64_t under_way(const struct sim *sim, uint32_t limit, uint32_t value,
     return sum;
 }
 
-static void the_death_of_a_lead_leaves_no_hold(void **state)
+static void the_death_of_a_coordinator_leaves_no_hold(void **state)
 {
     (void)state;
     uint64_t kept = 0;
@@ -868,7 +868,7 @@ static void an_owner_that_missed_the_outcome_is_told_when_it_asks(void **state)
 }
 
 /* Its own counter denies: the others only say what they have, for the answer tells the longest wait of all. */
-static void where_the_lead_denies_nobody_holds(void **state)
+static void where_the_coordinator_denies_nobody_holds(void **state)
 {
     (void)state;
     struct sim *sim = open_three_owners(23);
@@ -886,7 +886,7 @@ static void where_the_lead_denies_nobody_holds(void **state)
     sim_close(sim);
 }
 
-/* One owner denies, and has room again when the letter comes a second time, while the lead still waits for another. */
+/* One owner denies, and has room again when the message comes a second time, while the lead still waits for another. */
 static void an_owner_that_denied_is_not_charged_when_it_is_asked_twice(void **state)
 {
     (void)state;
@@ -906,7 +906,7 @@ static void an_owner_that_denied_is_not_charged_when_it_is_asked_twice(void **st
         }
         sim_close(sim);
     }
-    assert_true(held > 0); /* or no letter came in time */
+    assert_true(held > 0); /* or no message came in time */
 }
 
 static void a_request_may_touch_as_many_counters_as_limits_allow(void **state)
@@ -1029,11 +1029,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_sum_admitted_is_exactly_the_limit),
-        cmocka_unit_test(letters_that_come_twice_charge_once),
+        cmocka_unit_test(messages_that_come_twice_charge_once),
         cmocka_unit_test(what_is_decided_while_limits_change_agrees_with_itself),
         cmocka_unit_test(who_was_silent_does_not_carry_out_what_comes_again_by_way_of_another),
         cmocka_unit_test(a_request_is_sent_to_the_owner_and_never_further),
-        cmocka_unit_test(calls_of_one_turn_leave_in_one_letter),
+        cmocka_unit_test(calls_of_one_turn_leave_in_one_message),
         cmocka_unit_test(a_long_check_many_sets_out_by_and_by),
         cmocka_unit_test(the_answers_of_a_check_many_stand_in_its_order),
         cmocka_unit_test(a_moving_partition_keeps_its_requests),
@@ -1044,19 +1044,19 @@ int main(void)
         cmocka_unit_test(what_was_kept_for_too_long_is_not_charged),
         cmocka_unit_test(an_owner_that_cannot_yet_is_asked_again),
         cmocka_unit_test(a_lease_is_given_back_through_any_node),
-        cmocka_unit_test(a_rate_given_on_the_spot_has_one_counter_in_the_region),
+        cmocka_unit_test(a_rate_given_on_the_inline_has_one_counter_in_the_region),
         cmocka_unit_test(a_request_over_several_owners_is_all_or_nothing),
         cmocka_unit_test(a_denial_is_true),
         cmocka_unit_test(a_counter_that_all_share_denies_at_its_limit_and_fails_nobody),
         cmocka_unit_test(a_peek_over_several_owners_takes_nothing),
         cmocka_unit_test(a_refund_goes_to_each_owner_once),
         cmocka_unit_test(a_refund_gives_nothing_back_twice_while_a_partition_moves),
-        cmocka_unit_test(no_charge_is_forgotten_when_letters_are_lost),
+        cmocka_unit_test(no_charge_is_forgotten_when_messages_are_lost),
         cmocka_unit_test(what_was_admitted_is_charged_whatever_is_lost),
-        cmocka_unit_test(the_death_of_a_lead_leaves_no_hold),
+        cmocka_unit_test(the_death_of_a_coordinator_leaves_no_hold),
         cmocka_unit_test(an_owner_that_never_hears_of_the_outcome_keeps_the_charge),
         cmocka_unit_test(an_owner_that_missed_the_outcome_is_told_when_it_asks),
-        cmocka_unit_test(where_the_lead_denies_nobody_holds),
+        cmocka_unit_test(where_the_coordinator_denies_nobody_holds),
         cmocka_unit_test(an_owner_that_denied_is_not_charged_when_it_is_asked_twice),
         cmocka_unit_test(a_request_may_touch_as_many_counters_as_limits_allow),
         cmocka_unit_test(a_silent_owner_is_answered_for_as_its_limit_says),

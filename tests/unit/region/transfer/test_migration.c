@@ -27,9 +27,9 @@ static void only_the_owner_and_its_standby_have_a_copy(void **state)
     for (uint32_t i = 0; i < 3; i++) {
         const struct sim_node *node = &sim->nodes[i];
         for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-            uint32_t standby = hr_ownership_standby(node->tenure, p);
-            assert_int_equal(hr_ownership_copy_member(node->tenure, p, node->fixture.now.steady), standby);
-            assert_int_equal(hr_ownership_has_copy(node->tenure, p), i == standby || i == region_owner(sim, p));
+            uint32_t standby = hr_ownership_standby(node->ownership, p);
+            assert_int_equal(hr_ownership_copy_member(node->ownership, p, node->fixture.now.steady), standby);
+            assert_int_equal(hr_ownership_has_copy(node->ownership, p), i == standby || i == region_owner(sim, p));
         }
     }
     region_free(sim);

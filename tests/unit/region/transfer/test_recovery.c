@@ -39,7 +39,7 @@ static struct scene open_scene(uint32_t nodes)
     region_heal(sim);
     assert_int_equal(settled_count(sim), 0);
     spend(sim, 100);
-    return (struct scene){sim, region_owner(sim, partition), hr_ownership_standby(sim->nodes[0].tenure, partition)};
+    return (struct scene){sim, region_owner(sim, partition), hr_ownership_standby(sim->nodes[0].ownership, partition)};
 }
 
 /* The owner spends 30 more without its standby, and is paused. The standby takes over and spends 7. */
@@ -222,7 +222,7 @@ static void an_older_version_is_sent_no_merge(void **state)
     }
     region_heal(scene.sim);
     assert_int_equal(settled_count(scene.sim), 107);
-    assert_true(hr_ownership_counts(returning->tenure, 0).held > 0);
+    assert_true(hr_ownership_counts(returning->ownership, 0).held > 0);
     region_free(scene.sim);
 }
 

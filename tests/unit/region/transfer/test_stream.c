@@ -1,4 +1,4 @@
-/* A stream: all messages, once each, in order, whatever becomes of the letters. */
+/* A stream: all messages, once each, in order, whatever becomes of the packets. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -26,13 +26,13 @@ struct flight {
     int to;
 };
 
-static uint8_t letter[HR_STREAM_LETTER_BYTES_MAX];
+static uint8_t packet[HR_STREAM_PACKET_BYTES_MAX];
 
-static void open_end(struct end *end, uint64_t life)
+static void open_end(struct end *end, uint64_t boot)
 {
     end->memory = calloc(1, RING_BYTES + 64);
     struct hr_bump bump = {.at = end->memory};
-    hr_stream_init(&end->stream, life, RING_BYTES, &bump);
+    hr_stream_init(&end->stream, boot, RING_BYTES, &bump);
     end->put = end->taken = 0;
 }
 
@@ -67,9 +67,9 @@ static void check_message(const struct end *end, struct hr_span message)
 
 static void receive(struct end *end, const struct flight *flight, hr_ns now, struct hr_rng *rng)
 {
-    struct hr_stream_letter read;
+    struct hr_stream_packet read;
     struct hr_span message, body = {(char *)flight->body, flight->bytes};
-    (void)hr_stream_open(&end->stream, hr_stream_peer_life(body));
+    (void)hr_stream_open(&end->stream, hr_stream_peer_boot(body));
     if (hr_stream_receive(&end->stream, body, now, &read) != HR_OK) {
         return;
     }
@@ -107,11 +107,11 @@ static void all_messages_come_once_and_in_order(void **state)
                 size_t bytes;
                 put_some(&ends[i]);
                 while (flight_count + 1 < FLIGHTS_MAX &&
-                       (bytes = hr_stream_next_letter(&ends[i].stream, now, letter)) > 0) {
+                       (bytes = hr_stream_next_packet(&ends[i].stream, now, packet)) > 0) {
                     for (int copy = 0; copy < (hr_rng_chance(&rng, twice, 100) ? 2 : 1); copy++) {
                         if (!hr_rng_chance(&rng, loss, 100)) {
                             flights[flight_count] = (struct flight){malloc(bytes), bytes, 1 - i};
-                            memcpy(flights[flight_count++].body, letter, bytes);
+                            memcpy(flights[flight_count++].body, packet, bytes);
                         }
                     }
                 }
@@ -133,7 +133,7 @@ static void all_messages_come_once_and_in_order(void **state)
     }
 }
 
-static void another_life_begins_anew_and_an_earlier_one_is_not_heard(void **state)
+static void another_boot_begins_anew_and_an_earlier_one_is_not_heard(void **state)
 {
     (void)state;
     struct end a, b;
@@ -145,9 +145,9 @@ static void another_life_begins_anew_and_an_earlier_one_is_not_heard(void **stat
     assert_false(hr_stream_open(&a.stream, 9));
     assert_true(hr_stream_open(&b.stream, 5));
     put_some(&a);
-    size_t bytes = hr_stream_next_letter(&a.stream, 1, letter);
+    size_t bytes = hr_stream_next_packet(&a.stream, 1, packet);
     uint8_t *old = malloc(bytes);
-    memcpy(old, letter, bytes);
+    memcpy(old, packet, bytes);
     assert_true(hr_stream_open(&a.stream, 10)); /* the other was started anew */
     assert_int_equal(hr_stream_used(&a.stream), 0);
     assert_false(hr_stream_open(&a.stream, 9));
@@ -161,46 +161,46 @@ static void another_life_begins_anew_and_an_earlier_one_is_not_heard(void **stat
     free(b.memory);
 }
 
-static void an_unanswered_letter_is_sent_again_more_and_more_rarely(void **state)
+static void an_unanswered_packet_is_sent_again_more_and_more_rarely(void **state)
 {
     (void)state;
     struct end a;
     open_end(&a, 5);
     (void)hr_stream_open(&a.stream, 9);
     (void)hr_stream_put(&a.stream, HR_SPAN("hello"), HR_SPAN(""));
-    assert_true(hr_stream_next_letter(&a.stream, 0, letter) > 0);
+    assert_true(hr_stream_next_packet(&a.stream, 0, packet) > 0);
     hr_ns wait = HR_STREAM_RESEND_NS_MIN, now = 0;
     for (int i = 0; i < 8; i++) {
-        assert_int_equal(hr_stream_next_letter(&a.stream, now + wait - 1, letter), 0);
+        assert_int_equal(hr_stream_next_packet(&a.stream, now + wait - 1, packet), 0);
         assert_int_equal(hr_stream_deadline(&a.stream), now + wait);
         now += wait;
-        assert_true(hr_stream_next_letter(&a.stream, now, letter) > 0);
+        assert_true(hr_stream_next_packet(&a.stream, now, packet) > 0);
         wait = 2 * wait > HR_STREAM_RESEND_NS_MAX ? HR_STREAM_RESEND_NS_MAX : 2 * wait;
     }
     free(a.memory);
 }
 
-static void a_letter_is_these_bytes_and_no_prefix_of_it_brings_more(void **state)
+static void a_packet_is_these_bytes_and_no_prefix_of_it_brings_more(void **state)
 {
     (void)state;
     static const uint8_t expected[] = {5, 0, 0, 0, 0, 0, 0, 0, 9, 0, 0, 0, 0, 0,   0,   0, 1, 0, 0, 0,   0,   0,  0,
                                        0, 1, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 'h', 'i', 3, 0, 0, 0, 'y', 'o', 'u'};
     struct end a, b;
-    struct hr_stream_letter read;
+    struct hr_stream_packet read;
     struct hr_span message;
     open_end(&a, 5);
     (void)hr_stream_open(&a.stream, 9);
     (void)hr_stream_put(&a.stream, HR_SPAN("h"), HR_SPAN("i"));
     (void)hr_stream_put(&a.stream, HR_SPAN("you"), HR_SPAN(""));
-    assert_int_equal(hr_stream_next_letter(&a.stream, 1, letter), sizeof(expected));
-    assert_memory_equal(letter, expected, sizeof(expected));
+    assert_int_equal(hr_stream_next_packet(&a.stream, 1, packet), sizeof(expected));
+    assert_memory_equal(packet, expected, sizeof(expected));
     for (size_t bytes = 0; bytes <= sizeof(expected); bytes++) {
         uint32_t count = 0;
         char *part = malloc(bytes + 1);
         memcpy(part, expected, bytes);
         open_end(&b, 9);
         struct hr_span body = {part, bytes};
-        (void)hr_stream_open(&b.stream, hr_stream_peer_life(body));
+        (void)hr_stream_open(&b.stream, hr_stream_peer_boot(body));
         enum hr_err err = hr_stream_receive(&b.stream, body, 1, &read);
         assert_int_equal(err, bytes < HR_STREAM_HEAD_BYTES ? HR_E_CORRUPT : HR_OK);
         while (err == HR_OK && hr_stream_next_message(&read, &message)) {
@@ -217,9 +217,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(all_messages_come_once_and_in_order),
-        cmocka_unit_test(another_life_begins_anew_and_an_earlier_one_is_not_heard),
-        cmocka_unit_test(an_unanswered_letter_is_sent_again_more_and_more_rarely),
-        cmocka_unit_test(a_letter_is_these_bytes_and_no_prefix_of_it_brings_more),
+        cmocka_unit_test(another_boot_begins_anew_and_an_earlier_one_is_not_heard),
+        cmocka_unit_test(an_unanswered_packet_is_sent_again_more_and_more_rarely),
+        cmocka_unit_test(a_packet_is_these_bytes_and_no_prefix_of_it_brings_more),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -702,7 +702,7 @@ static void mutate(struct hr_rng *rng, char *bytes, size_t count)
     }
 }
 
-static void random_changes_never_lead_beyond_the_bytes(void **state)
+static void random_changes_never_coordinator_beyond_the_bytes(void **state)
 {
     (void)state;
     const uint64_t seed = 20240229;
@@ -749,7 +749,7 @@ int main(void)
         cmocka_unit_test(members_are_their_golden_file),
         cmocka_unit_test(every_prefix_wants_more),
         cmocka_unit_test(every_prefix_of_a_body_is_refused),
-        cmocka_unit_test(random_changes_never_lead_beyond_the_bytes),
+        cmocka_unit_test(random_changes_never_coordinator_beyond_the_bytes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -305,7 +305,7 @@ static void checks_like_an_earlier_one_are_taken_together(void **state)
                               "attributes\x81\xa1x\xa3yz!";
     const size_t size = sizeof(one) - 1, map_at = 10;
     const struct hr_span value = {one + size - 3, 3};
-    struct hr_template stencil = {0};
+    struct hr_template template = {0};
     struct hr_check_call checks[8];
     struct hr_session session;
     char bytes[6 * sizeof(one)];
@@ -314,10 +314,10 @@ static void checks_like_an_earlier_one_are_taken_together(void **state)
         memcpy(bytes + i * size, one, size);
         bytes[i * size + 2] = (char)i;
     }
-    hr_template_cut(&stencil, (struct hr_span){one + map_at, size - map_at}, &value, 1);
+    hr_template_cut(&template, (struct hr_span){one + map_at, size - map_at}, &value, 1);
     hr_session_init(&session, &limits);
     assert_int_equal(hr_session_next_checks(&session, (struct hr_span){bytes, 3 * size}, 8, checks, &used), 0);
-    session.stencil = &stencil;
+    session.template = &template;
     assert_int_equal(hr_session_next_checks(&session, (struct hr_span){bytes, 3 * size - 1}, 8, checks, &used), 2);
     assert_int_equal(used, 2 * size);
     hr_session_answered(&session, 1); /* one of four is in flight */

@@ -1,5 +1,5 @@
-/* The quick way to read a check, by the stencil of an earlier one, against the way without: the same results for what
- * clients write, and for what they should not. */
+/* The quick way to read a check, by the parse template of an earlier one, against the way without: the same results for
+ * what clients write, and for what they should not. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -193,7 +193,7 @@ static bool compare_events(const struct hr_alike *alike, struct hr_span frame, s
     struct hr_session_event a, b;
     hr_session_init(&slow, &limits);
     hr_session_init(&quick, &limits);
-    quick.stencil = &alike->stencil;
+    quick.template = &alike->template;
     hr_session_next(&slow, (struct hr_span){frame.at, 1}, &a); /* from there it is scanned */
     if (a.kind == HR_SESSION_MORE) {
         hr_session_next(&slow, frame, &a);
@@ -214,7 +214,7 @@ static bool compare_events(const struct hr_alike *alike, struct hr_span frame, s
     return true;
 }
 
-/* Returns how many valid ones were read by the stencil. */
+/* Returns how many valid ones were read by the parse template. */
 static uint32_t run(uint64_t seed)
 {
     struct hr_rng rng = {seed};
@@ -245,7 +245,7 @@ static uint32_t run(uint64_t seed)
     return valid - alike.others;
 }
 
-static void by_the_stencil_the_results_are_those_without(void **state)
+static void by_the_template_the_results_are_those_without(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
@@ -261,7 +261,7 @@ static void by_the_stencil_the_results_are_those_without(void **state)
     "api_key" value "\xa4" \
     "cost\x05"
 
-static void a_stencil_matches_what_differs_in_its_texts_alone(void **state)
+static void a_template_matches_what_differs_in_its_texts_alone(void **state)
 {
     (void)state;
     static const struct {
@@ -285,22 +285,22 @@ static void a_stencil_matches_what_differs_in_its_texts_alone(void **state)
                                             "api_key\xa2") -
                                      1,
                                  2};
-    struct hr_template stencil = {0};
+    struct hr_template template = {0};
     hr_fit fit;
-    assert_int_equal(hr_template_match(&stencil, map, &fit), 0);
-    hr_template_cut(&stencil, map, &text, 1);
+    assert_int_equal(hr_template_match(&template, map, &fit), 0);
+    hr_template_cut(&template, map, &text, 1);
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         size_t bytes = rows[i].left == SIZE_MAX ? 0 : rows[i].bytes.bytes - rows[i].left;
         print_message("row %zu\n", i);
-        assert_int_equal(hr_template_match(&stencil, rows[i].bytes, &fit), bytes);
+        assert_int_equal(hr_template_match(&template, rows[i].bytes, &fit), bytes);
     }
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_stencil_matches_what_differs_in_its_texts_alone),
-        cmocka_unit_test(by_the_stencil_the_results_are_those_without),
+        cmocka_unit_test(a_template_matches_what_differs_in_its_texts_alone),
+        cmocka_unit_test(by_the_template_the_results_are_those_without),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,7 +10,7 @@
 #include "storage/format/segment.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
-#define IMAGES_MAX 4096
+#define SNAPSHOTS_MAX 4096
 
 static const struct hr_id128 id = {UINT64_C(0x0123456789abcdef), UINT64_C(0xfedcba9876543210)};
 
@@ -18,8 +18,8 @@ struct rig {
     struct hr_store_key key;
     struct hr_segment_writer writer;
     uint8_t memory[HR_SEGMENT_BYTES_MAX + 1];
-    struct hr_counter_snapshot images[IMAGES_MAX];
-    bool forgotten[IMAGES_MAX];
+    struct hr_counter_snapshot snapshots[SNAPSHOTS_MAX];
+    bool forgotten[SNAPSHOTS_MAX];
     uint32_t count;
 };
 
@@ -37,32 +37,32 @@ static struct hr_record record_of(size_t bytes)
     return (struct hr_record){HR_RECORD_COUNTER, hr_store_key_span(&rig.key), {(const char *)rig.memory, bytes}};
 }
 
-static struct hr_counter_snapshot image_of(uint64_t limit, uint32_t entry_count)
+static struct hr_counter_snapshot snapshot_of(uint64_t limit, uint32_t entry_count)
 {
-    struct hr_counter_snapshot image = {.id = id,
-                                        .limit = {limit, 1},
-                                        .algorithm = 255,
-                                        .rate = UINT64_MAX,
-                                        .period_ns = UINT64_MAX,
-                                        .saved_at = HR_TIME_NS_MAX,
-                                        .ahead = UINT64_MAX,
-                                        .words = {UINT64_MAX, UINT64_MAX, UINT64_MAX},
-                                        .entry_count = entry_count};
+    struct hr_counter_snapshot snapshot = {.id = id,
+                                           .limit = {limit, 1},
+                                           .algorithm = 255,
+                                           .rate = UINT64_MAX,
+                                           .period_ns = UINT64_MAX,
+                                           .saved_at = HR_TIME_NS_MAX,
+                                           .ahead = UINT64_MAX,
+                                           .words = {UINT64_MAX, UINT64_MAX, UINT64_MAX},
+                                           .entry_count = entry_count};
     for (uint32_t i = 0; i < entry_count; i++) {
-        image.entries[i] = (struct hr_entry_snapshot){UINT64_MAX - i, UINT32_MAX - i};
+        snapshot.entries[i] = (struct hr_entry_snapshot){UINT64_MAX - i, UINT32_MAX - i};
     }
-    return image;
+    return snapshot;
 }
 
-static void put(const struct hr_counter_snapshot *image, bool is_forgotten)
+static void put(const struct hr_counter_snapshot *snapshot, bool is_forgotten)
 {
     assert_true(hr_segment_has_room(&rig.writer));
-    rig.images[rig.count] = *image;
+    rig.snapshots[rig.count] = *snapshot;
     rig.forgotten[rig.count++] = is_forgotten;
     if (is_forgotten) {
-        hr_segment_forget(&rig.writer, image->id, image->saved_at);
+        hr_segment_forget(&rig.writer, snapshot->id, snapshot->saved_at);
     } else {
-        hr_segment_put(&rig.writer, image);
+        hr_segment_put(&rig.writer, snapshot);
     }
 }
 
@@ -83,15 +83,15 @@ static enum hr_err read_back(size_t bytes, uint32_t *ret_count)
 {
     struct hr_record record = record_of(bytes);
     struct hr_segment_reader reader;
-    struct hr_counter_snapshot image;
+    struct hr_counter_snapshot snapshot;
     bool is_forgotten;
     *ret_count = 0;
     enum hr_err err = hr_segment_open(&record, &reader);
-    while (err == HR_OK && (err = hr_segment_next(&reader, &image, &is_forgotten)) == HR_OK) {
+    while (err == HR_OK && (err = hr_segment_next(&reader, &snapshot, &is_forgotten)) == HR_OK) {
         assert_true(*ret_count < rig.count);
-        const struct hr_counter_snapshot *expected = &rig.images[*ret_count];
+        const struct hr_counter_snapshot *expected = &rig.snapshots[*ret_count];
         assert_int_equal(is_forgotten, rig.forgotten[*ret_count]);
-        assert_true(is_forgotten ? hr_id128_equal(image.id, expected->id) : is_same(&image, expected));
+        assert_true(is_forgotten ? hr_id128_equal(snapshot.id, expected->id) : is_same(&snapshot, expected));
         ++*ret_count;
     }
     return err;
@@ -100,23 +100,23 @@ static enum hr_err read_back(size_t bytes, uint32_t *ret_count)
 static void fill_at_random(struct hr_rng *rng)
 {
     uint64_t rules = 1 + hr_rng_below(rng, 40); /* more than are filed at a time */
-    while (rig.count < IMAGES_MAX && hr_segment_has_room(&rig.writer)) {
+    while (rig.count < SNAPSHOTS_MAX && hr_segment_has_room(&rig.writer)) {
         uint64_t limit = hr_rng_below(rng, rules);
-        struct hr_counter_snapshot image = {.id = {hr_rng_next(rng), hr_rng_next(rng)},
-                                            .limit = {limit, 1},
-                                            .algorithm = (uint8_t)limit,
-                                            .rate = limit << 40,
-                                            .period_ns = limit,
-                                            .saved_at = 1700000000,
-                                            .ahead = hr_rng_next(rng) >> hr_rng_below(rng, 64)};
-        for (size_t i = 0; i < COUNT(image.words); i++) {
-            image.words[i] = hr_rng_next(rng) >> hr_rng_below(rng, 64);
+        struct hr_counter_snapshot snapshot = {.id = {hr_rng_next(rng), hr_rng_next(rng)},
+                                               .limit = {limit, 1},
+                                               .algorithm = (uint8_t)limit,
+                                               .rate = limit << 40,
+                                               .period_ns = limit,
+                                               .saved_at = 1700000000,
+                                               .ahead = hr_rng_next(rng) >> hr_rng_below(rng, 64)};
+        for (size_t i = 0; i < COUNT(snapshot.words); i++) {
+            snapshot.words[i] = hr_rng_next(rng) >> hr_rng_below(rng, 64);
         }
-        image.entry_count = hr_rng_chance(rng, 1, 8) ? (uint32_t)hr_rng_below(rng, HR_SNAPSHOT_ENTRIES_MAX + 1) : 0;
-        for (uint32_t i = 0; i < image.entry_count; i++) {
-            image.entries[i] = (struct hr_entry_snapshot){hr_rng_next(rng), (uint32_t)hr_rng_next(rng)};
+        snapshot.entry_count = hr_rng_chance(rng, 1, 8) ? (uint32_t)hr_rng_below(rng, HR_SNAPSHOT_ENTRIES_MAX + 1) : 0;
+        for (uint32_t i = 0; i < snapshot.entry_count; i++) {
+            snapshot.entries[i] = (struct hr_entry_snapshot){hr_rng_next(rng), (uint32_t)hr_rng_next(rng)};
         }
-        put(&image, hr_rng_chance(rng, 1, 10));
+        put(&snapshot, hr_rng_chance(rng, 1, 10));
     }
 }
 
@@ -137,12 +137,12 @@ static void the_largest_counter_takes_no_more_than_was_asked_for(void **state)
 {
     (void)state;
     for (uint64_t limit = 0; limit < 2 * HR_SEGMENT_RULES_MAX; limit++) {
-        struct hr_counter_snapshot image = image_of(limit, HR_SNAPSHOT_ENTRIES_MAX);
+        struct hr_counter_snapshot snapshot = snapshot_of(limit, HR_SNAPSHOT_ENTRIES_MAX);
         if (limit == 0) {
             open_rig();
         }
         size_t before = rig.writer.used;
-        put(&image, false);
+        put(&snapshot, false);
         assert_true(rig.writer.used - before <= HR_SEGMENT_COUNTER_BYTES_MAX);
     }
     uint32_t count = 0;
@@ -156,14 +156,14 @@ static void debts_come_back_as_counters_and_take_no_more_room_than_one(void **st
     struct hr_debt debts[HR_DEBTS_MAX];
     uint32_t found = 0;
     for (uint32_t count = 1; count <= HR_DEBTS_MAX; count++) {
-        struct hr_counter_snapshot shared = image_of(count, 0);
+        struct hr_counter_snapshot shared = snapshot_of(count, 0);
         open_rig();
         shared.ahead = shared.words[0] = shared.words[2] = 0;
         for (uint32_t i = 0; i < count; i++) {
             debts[i] = (struct hr_debt){{i, ~UINT64_C(0) - i}, UINT64_MAX >> (3 * i)};
-            rig.images[i] = shared;
-            rig.images[i].id = debts[i].id;
-            rig.images[i].words[1] = debts[i].debt;
+            rig.snapshots[i] = shared;
+            rig.snapshots[i].id = debts[i].id;
+            rig.snapshots[i].words[1] = debts[i].debt;
             rig.forgotten[i] = false;
         }
         rig.count = count;
@@ -201,13 +201,13 @@ static void each_truncated_prefix_gives_what_is_whole_and_no_more(void **state)
 {
     (void)state;
     size_t ends[4] = {0};
-    struct hr_counter_snapshot image = image_of(1, 2);
+    struct hr_counter_snapshot snapshot = snapshot_of(1, 2);
     open_rig();
     for (size_t i = 0; i < COUNT(ends); i++) {
-        put(&image, i == 1);
+        put(&snapshot, i == 1);
         ends[i] = rig.writer.used;
-        image.limit.hi += i == 1; /* the third has a rule of its own */
-        image.entry_count = i == 2 ? 0 : image.entry_count;
+        snapshot.limit.hi += i == 1; /* the third has a rule of its own */
+        snapshot.entry_count = i == 2 ? 0 : snapshot.entry_count;
     }
     for (size_t bytes = 0; bytes <= rig.writer.used; bytes++) {
         uint32_t count = 0, whole = 0;
@@ -289,14 +289,14 @@ static void a_time_or_key_out_of_bounds_is_not_believed(void **state)
     for (size_t i = 0; i < COUNT(times); i++) {
         open_rig();
         hr_segment_forget(&rig.writer, id, times[i]);
-        rig.images[0].id = id;
+        rig.snapshots[0].id = id;
         rig.forgotten[0] = true;
         rig.count = 1;
         assert_int_equal(read_back(rig.writer.used, &count), i < 2 ? HR_E_NOT_FOUND : HR_E_CORRUPT);
     }
     open_rig();
-    struct hr_counter_snapshot image = image_of(1, 0);
-    put(&image, false);
+    struct hr_counter_snapshot snapshot = snapshot_of(1, 0);
+    put(&snapshot, false);
     rig.key = hr_store_key_of_id(HR_RECORD_COUNTER, (struct hr_id128){1, 7}); /* no number */
     assert_int_equal(read_back(rig.writer.used, &count), HR_E_CORRUPT);
     rig.key = hr_store_key_of_id(HR_RECORD_LEASE, (struct hr_id128){0, 7});
@@ -327,19 +327,19 @@ static bool is_in_mask(const void *mask, struct hr_id128 counter)
 /* Debts, other counters and forgotten ones, under more rules than there are slots. */
 static void put_mixed(struct hr_rng *rng)
 {
-    struct hr_counter_snapshot image = image_of(hr_rng_below(rng, 2 * HR_SEGMENT_RULES_MAX), 0);
-    image.id.lo = hr_rng_next(rng);
+    struct hr_counter_snapshot snapshot = snapshot_of(hr_rng_below(rng, 2 * HR_SEGMENT_RULES_MAX), 0);
+    snapshot.id.lo = hr_rng_next(rng);
     if (hr_rng_chance(rng, 1, 2)) {
-        put(&image, hr_rng_chance(rng, 1, 4));
+        put(&snapshot, hr_rng_chance(rng, 1, 4));
         return;
     }
-    image.ahead = image.words[0] = image.words[2] = 0;
-    hr_segment_put_debts(&rig.writer, &image, &(struct hr_debt){image.id, image.words[1]}, 1);
-    rig.images[rig.count] = image;
+    snapshot.ahead = snapshot.words[0] = snapshot.words[2] = 0;
+    hr_segment_put_debts(&rig.writer, &snapshot, &(struct hr_debt){snapshot.id, snapshot.words[1]}, 1);
+    rig.snapshots[rig.count] = snapshot;
     rig.forgotten[rig.count++] = false;
 }
 
-/* Replaces the rig's segment by a filtered copy, and its images by those that are to be in it. */
+/* Replaces the rig's segment by a filtered copy, and its snapshots by those that are to be in it. */
 static void filter_rig(uint64_t mask)
 {
     static uint8_t source[HR_SEGMENT_BYTES_MAX];
@@ -351,9 +351,9 @@ static void filter_rig(uint64_t mask)
     hr_segment_filter(&reader, is_in_mask, &mask, &rig.writer);
     uint32_t count = 0;
     for (uint32_t i = 0; i < rig.count; i++) {
-        rig.images[count] = rig.images[i];
+        rig.snapshots[count] = rig.snapshots[i];
         rig.forgotten[count] = rig.forgotten[i];
-        count += is_in_mask(&mask, rig.images[i].id);
+        count += is_in_mask(&mask, rig.snapshots[i].id);
     }
     rig.count = count;
 }

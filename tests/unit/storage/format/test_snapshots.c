@@ -39,16 +39,16 @@ static struct hr_record record_of(const struct stored *stored)
         stored->kind, hr_store_key_span(&stored->key), {(const char *)stored->payload, stored->bytes}};
 }
 
-static void store_lease(const struct hr_lease_snapshot *image, struct stored *stored)
+static void store_lease(const struct hr_lease_snapshot *snapshot, struct stored *stored)
 {
-    *stored = (struct stored){.key = hr_store_key_of_id(HR_RECORD_LEASE, image->id), .kind = HR_RECORD_LEASE};
-    stored->bytes = hr_lease_encode(image, stored->payload);
+    *stored = (struct stored){.key = hr_store_key_of_id(HR_RECORD_LEASE, snapshot->id), .kind = HR_RECORD_LEASE};
+    stored->bytes = hr_lease_encode(snapshot, stored->payload);
 }
 
-static enum hr_err decode_lease(const struct stored *stored, struct hr_lease_snapshot *ret_image)
+static enum hr_err decode_lease(const struct stored *stored, struct hr_lease_snapshot *ret_snapshot)
 {
     struct hr_record record = record_of(stored);
-    return hr_lease_decode(&record, ret_image);
+    return hr_lease_decode(&record, ret_snapshot);
 }
 
 /* "key HEX\nvalue HEX\n", the value with its head: a whole record. */
@@ -79,7 +79,7 @@ static void assert_golden(const char *name, const struct stored *stored)
     assert_string_equal(text, expected);
 }
 
-static void images_have_the_golden_bytes(void **state)
+static void snapshots_have_the_golden_bytes(void **state)
 {
     (void)state;
     struct hr_lease_snapshot lease = golden_lease();
@@ -88,7 +88,7 @@ static void images_have_the_golden_bytes(void **state)
     assert_golden("lease_image", &stored);
 }
 
-static void random_images_come_back_as_they_were(void **state)
+static void random_snapshots_come_back_as_they_were(void **state)
 {
     (void)state;
     struct hr_rng rng = {20};
@@ -156,7 +156,7 @@ static void a_record_of_another_kind_or_key_is_not_believed(void **state)
     assert_int_equal(decode_lease(&stored, &lease), HR_E_CORRUPT);
 }
 
-static void the_largest_images_fit_into_the_room_that_is_asked_for(void **state)
+static void the_largest_snapshots_fit_into_the_room_that_is_asked_for(void **state)
 {
     (void)state;
     uint8_t memory[HR_SNAPSHOT_BATCH_BYTES_MAX];
@@ -184,12 +184,12 @@ static void the_largest_images_fit_into_the_room_that_is_asked_for(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(images_have_the_golden_bytes),
-        cmocka_unit_test(random_images_come_back_as_they_were),
+        cmocka_unit_test(snapshots_have_the_golden_bytes),
+        cmocka_unit_test(random_snapshots_come_back_as_they_were),
         cmocka_unit_test(no_other_length_is_believed),
         cmocka_unit_test(what_is_out_of_bounds_is_not_believed),
         cmocka_unit_test(a_record_of_another_kind_or_key_is_not_believed),
-        cmocka_unit_test(the_largest_images_fit_into_the_room_that_is_asked_for),
+        cmocka_unit_test(the_largest_snapshots_fit_into_the_room_that_is_asked_for),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

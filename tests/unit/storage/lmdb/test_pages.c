@@ -211,7 +211,7 @@ static void one_wrong_number_is_refused(void **state)
 }
 
 /* Whatever it answers: it comes back, and a sanitizer finds nothing. */
-static void no_flipped_bit_leads_out_of_the_file(void **state)
+static void no_flipped_bit_coordinators_out_of_the_file(void **state)
 {
     (void)state;
     unsigned refused = 0;
@@ -229,7 +229,7 @@ int main(void)
         cmocka_unit_test_setup(a_whole_file_is_taken, make_good),
         cmocka_unit_test_setup(a_file_that_lacks_a_page_in_use_is_refused, make_good),
         cmocka_unit_test_setup(one_wrong_number_is_refused, make_good),
-        cmocka_unit_test_setup(no_flipped_bit_leads_out_of_the_file, make_good),
+        cmocka_unit_test_setup(no_flipped_bit_coordinators_out_of_the_file, make_good),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -18,29 +18,29 @@ static void ignore(void *user, const struct hr_store_result *results, size_t cou
     (void)count;
 }
 
-static void put(struct hr_store *store, uint64_t life)
+static void put(struct hr_store *store, uint64_t boot)
 {
     uint8_t memory[256];
     struct hr_store_batch batch;
     hr_batch_init(&batch, memory, sizeof(memory));
-    assert_int_equal(hr_generation_put(life, &batch), HR_OK);
+    assert_int_equal(hr_generation_put(boot, &batch), HR_OK);
     assert_int_equal(hr_store_commit(store, 1, &batch), HR_OK);
     hr_store_settle(store);
 }
 
 static uint64_t next(struct hr_store *store, uint64_t seconds)
 {
-    uint64_t life = 0;
+    uint64_t boot = 0;
     struct hr_wall wall = {(int64_t)seconds * HR_NS_PER_S};
-    assert_int_equal(hr_generation_read(store, wall, &life), HR_OK);
-    return life;
+    assert_int_equal(hr_generation_read(store, wall, &boot), HR_OK);
+    return boot;
 }
 
-static void a_life_is_above_those_before_and_no_less_than_the_clock(void **state)
+static void a_boot_is_above_those_before_and_no_less_than_the_clock(void **state)
 {
     (void)state;
     static const struct {
-        uint64_t before, seconds, life; /* before 0: there is no record */
+        uint64_t before, seconds, boot; /* before 0: there is no record */
     } rows[] = {
         {0, NOW_S, NOW_S},
         {NOW_S - 100, NOW_S, NOW_S},
@@ -55,7 +55,7 @@ static void a_life_is_above_those_before_and_no_less_than_the_clock(void **state
         if (rows[i].before > 0) {
             put(store, rows[i].before);
         }
-        if (next(store, rows[i].seconds) != rows[i].life) {
+        if (next(store, rows[i].seconds) != rows[i].boot) {
             fail_msg("row %zu", i);
         }
         hr_store_close(store);
@@ -63,7 +63,7 @@ static void a_life_is_above_those_before_and_no_less_than_the_clock(void **state
     }
 }
 
-static void a_record_that_makes_no_sense_is_no_life(void **state)
+static void a_record_that_makes_no_sense_is_no_boot(void **state)
 {
     (void)state;
     struct hr_memory_disk *disk = hr_memory_disk_new();
@@ -77,8 +77,8 @@ static void a_record_that_makes_no_sense_is_no_life(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_life_is_above_those_before_and_no_less_than_the_clock),
-        cmocka_unit_test(a_record_that_makes_no_sense_is_no_life),
+        cmocka_unit_test(a_boot_is_above_those_before_and_no_less_than_the_clock),
+        cmocka_unit_test(a_record_that_makes_no_sense_is_no_boot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

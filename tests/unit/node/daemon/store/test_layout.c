@@ -21,7 +21,7 @@
 #define CAPACITY 1000000U
 
 /* One life of a node. */
-struct life {
+struct boot {
     uint32_t count;
     struct hr_core *cores[CORES_MAX];
     void *memory[CORES_MAX];
@@ -50,7 +50,7 @@ static void on_done(void *user, const struct hr_store_result *results, size_t co
     }
 }
 
-static void open_core(struct life *life, uint32_t number)
+static void open_core(struct boot *boot, uint32_t number)
 {
     const struct hr_core_config whole = {
         .shard = {.sizes = {.counters_max = 2048, .leases_max = 8, .log_blocks_max = 8, .limits_max = 4, .saves = true},
@@ -66,69 +66,69 @@ static void open_core(struct life *life, uint32_t number)
         .is_alone = true,
         .rng_seed = 1,
     };
-    struct hr_core_config config = hr_core_slice(&whole, (struct hr_slice){number, life->count});
-    life->bytes = hr_core_bytes(&config);
-    life->memory[number] =
-        mmap(NULL, life->bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-    assert_ptr_not_equal(life->memory[number], MAP_FAILED);
-    life->cores[number] = hr_core_init(&config, start, life->memory[number], life->bytes);
-    assert_non_null(life->cores[number]);
-    assert_int_equal(hr_core_load(life->cores[number], &life->set, start), HR_OK);
+    struct hr_core_config config = hr_core_slice(&whole, (struct hr_slice){number, boot->count});
+    boot->bytes = hr_core_bytes(&config);
+    boot->memory[number] =
+        mmap(NULL, boot->bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    assert_ptr_not_equal(boot->memory[number], MAP_FAILED);
+    boot->cores[number] = hr_core_init(&config, start, boot->memory[number], boot->bytes);
+    assert_non_null(boot->cores[number]);
+    assert_int_equal(hr_core_load(boot->cores[number], &boot->set, start), HR_OK);
 }
 
 static enum hr_err visit(void *user, const struct hr_record *record)
 {
-    struct life *life = user;
-    for (uint32_t i = 0; i < life->count; i++) {
-        struct hr_shard *shard = hr_core_shard(life->cores[i]);
-        assert_int_equal(life->is_moved ? hr_shard_restore_moved(shard, record, 0, start)
+    struct boot *boot = user;
+    for (uint32_t i = 0; i < boot->count; i++) {
+        struct hr_shard *shard = hr_core_shard(boot->cores[i]);
+        assert_int_equal(boot->is_moved ? hr_shard_restore_moved(shard, record, 0, start)
                                         : hr_shard_restore_counters(shard, record, 0, start),
                          HR_OK);
     }
-    hr_relayout_note(&life->relayout, record);
+    hr_relayout_note(&boot->relayout, record);
     return HR_OK;
 }
 
 /* Restores what the disk holds, as the daemon does, and lays it out anew where that is for another number. */
-static struct life *begin_life(struct hr_memory_disk *disk, uint32_t count, enum hr_err *ret_err)
+static struct boot *begin_boot(struct hr_memory_disk *disk, uint32_t count, enum hr_err *ret_err)
 {
     struct hr_store_loaded loaded;
     uint32_t laid_out_for;
-    struct life *life = calloc(1, sizeof(*life));
-    assert_non_null(life);
-    life->count = count;
-    assert_int_equal(uv_mutex_init(&life->watch.mutex), 0);
-    life->store = hr_store_memory_open(disk, on_done, &life->watch);
-    assert_non_null(life->store);
+    struct boot *boot = calloc(1, sizeof(*boot));
+    assert_non_null(boot);
+    boot->count = count;
+    assert_int_equal(uv_mutex_init(&boot->watch.mutex), 0);
+    boot->store = hr_store_memory_open(disk, on_done, &boot->watch);
+    assert_non_null(boot->store);
     size_t bytes = hr_limit_set_bytes(&limit, 1);
-    life->set_memory = malloc(bytes);
-    assert_int_equal(hr_limit_set_build(&life->set, &limit, 1, life->set_memory, bytes), HR_OK);
+    boot->set_memory = malloc(bytes);
+    assert_int_equal(hr_limit_set_build(&boot->set, &limit, 1, boot->set_memory, bytes), HR_OK);
     for (uint32_t i = 0; i < count; i++) {
-        open_core(life, i);
+        open_core(boot, i);
     }
-    life->relayout = (struct hr_relayout){life->store, &life->watch, life->cores, count, &life->ticket, 0, 0};
-    assert_int_equal(hr_layout_read(life->store, &laid_out_for), HR_OK);
-    life->is_moved = laid_out_for != count;
-    assert_int_equal(hr_store_load(life->store, HR_RECORD_COUNTER, visit, life, &loaded), HR_OK);
+    boot->relayout = (struct hr_relayout){boot->store, &boot->watch, boot->cores, count, &boot->ticket, 0, 0};
+    assert_int_equal(hr_layout_read(boot->store, &laid_out_for), HR_OK);
+    boot->is_moved = laid_out_for != count;
+    assert_int_equal(hr_store_load(boot->store, HR_RECORD_COUNTER, visit, boot, &loaded), HR_OK);
     assert_int_equal(loaded.bad, 0);
-    *ret_err = life->is_moved ? hr_relayout_run(&life->relayout, start) : HR_OK;
-    return life;
+    *ret_err = boot->is_moved ? hr_relayout_run(&boot->relayout, start) : HR_OK;
+    return boot;
 }
 
 /* The process dies. */
-static void end_life(struct life *life)
+static void end_boot(struct boot *boot)
 {
-    hr_store_memory_crash(life->store);
-    for (uint32_t i = 0; i < life->count; i++) {
-        (void)munmap(life->memory[i], life->bytes);
+    hr_store_memory_crash(boot->store);
+    for (uint32_t i = 0; i < boot->count; i++) {
+        (void)munmap(boot->memory[i], boot->bytes);
     }
-    uv_mutex_destroy(&life->watch.mutex);
-    free(life->set_memory);
-    free(life);
+    uv_mutex_destroy(&boot->watch.mutex);
+    free(boot->set_memory);
+    free(boot);
 }
 
 /* Asks the core that has the counter: the others say that they wait. Returns what is left after that cost. */
-static uint64_t left_after(struct life *life, uint32_t user, uint64_t cost)
+static uint64_t left_after(struct boot *boot, uint32_t user, uint64_t cost)
 {
     static struct hr_params params;
     static struct hr_response_decision decision;
@@ -141,10 +141,10 @@ static uint64_t left_after(struct life *life, uint32_t user, uint64_t cost)
     struct hr_packer encoded = {.at = bytes, .room = sizeof(bytes)};
     hr_params_encode(&params, &encoded);
     const struct hr_call call = {.connection = 1, .method = HR_METHOD_CHECK, .params = hr_packer_bytes(&encoded)};
-    for (uint32_t i = 0; i < life->count; i++) {
+    for (uint32_t i = 0; i < boot->count; i++) {
         struct hr_packer out = {.at = answer, .room = sizeof(answer)};
         struct hr_message message;
-        if (hr_core_serve(life->cores[i], &call, start, &out) != HR_SERVED_ANSWERED) {
+        if (hr_core_serve(boot->cores[i], &call, start, &out) != HR_SERVED_ANSWERED) {
             continue;
         }
         assert_int_equal(hr_message_decode(hr_packer_bytes(&out), &message), HR_OK);
@@ -156,16 +156,16 @@ static uint64_t left_after(struct life *life, uint32_t user, uint64_t cost)
     return 0;
 }
 
-static void save_all(struct life *life)
+static void save_all(struct boot *boot)
 {
-    for (uint32_t i = 0; i < life->count; i++) {
+    for (uint32_t i = 0; i < boot->count; i++) {
         const struct hr_store_batch *batch;
         uint64_t ticket;
-        while ((batch = hr_core_next_batch(life->cores[i], start, true, &ticket)) != NULL) {
+        while ((batch = hr_core_next_batch(boot->cores[i], start, true, &ticket)) != NULL) {
             enum hr_err err =
-                hr_store_watch_commit(&life->watch, life->store, HR_CONTROL_TICKETS | ++life->ticket, batch);
+                hr_store_watch_commit(&boot->watch, boot->store, HR_CONTROL_TICKETS | ++boot->ticket, batch);
             assert_int_equal(err, HR_OK);
-            hr_core_persisted(life->cores[i], ticket, err, start);
+            hr_core_persisted(boot->cores[i], ticket, err, start);
         }
     }
 }
@@ -176,22 +176,22 @@ static struct hr_memory_disk *disk_of(uint32_t count)
     enum hr_err err;
     struct hr_memory_disk *disk = hr_memory_disk_new();
     assert_non_null(disk);
-    struct life *life = begin_life(disk, count, &err);
+    struct boot *boot = begin_boot(disk, count, &err);
     assert_int_equal(err, HR_OK);
     for (uint32_t round = 0; round < 2; round++) { /* so that the log holds words that are not the last */
         for (uint32_t user = 0; user < USERS; user++) {
-            (void)left_after(life, user, round == 0 ? 1 : user + 1);
+            (void)left_after(boot, user, round == 0 ? 1 : user + 1);
         }
-        save_all(life);
+        save_all(boot);
     }
-    end_life(life);
+    end_boot(boot);
     return disk;
 }
 
-static void expect_all_spent(struct life *life, unsigned number)
+static void expect_all_spent(struct boot *boot, unsigned number)
 {
     for (uint32_t user = 0; user < USERS; user++) {
-        uint64_t left = left_after(life, user, 0);
+        uint64_t left = left_after(boot, user, 0);
         if (left != CAPACITY - user - 2) {
             fail_msg("broken off at write %u: user %u has %llu left", number, user, (unsigned long long)left);
         }
@@ -204,16 +204,16 @@ static bool break_off(uint32_t before, uint32_t between, uint32_t after, unsigne
     enum hr_err err, again;
     struct hr_memory_disk *disk = disk_of(before);
     hr_memory_disk_set_faults(disk, (struct hr_memory_faults){.fail_op = number, .fail_err = HR_E_IO});
-    end_life(begin_life(disk, between, &err));
+    end_boot(begin_boot(disk, between, &err));
     hr_memory_disk_set_faults(disk, (struct hr_memory_faults){0});
-    struct life *life = begin_life(disk, after, &again);
+    struct boot *boot = begin_boot(disk, after, &again);
     assert_int_equal(again, HR_OK);
-    expect_all_spent(life, number);
-    end_life(life);
-    life = begin_life(disk, after, &again);
-    assert_false(life->is_moved);
-    expect_all_spent(life, number);
-    end_life(life);
+    expect_all_spent(boot, number);
+    end_boot(boot);
+    boot = begin_boot(disk, after, &again);
+    assert_false(boot->is_moved);
+    expect_all_spent(boot, number);
+    end_boot(boot);
     hr_memory_disk_free(disk);
     return err != HR_OK;
 }
@@ -250,17 +250,17 @@ static void a_layout_of_several_workers_that_is_kept_as_a_bare_number_is_not_tak
     uint32_t workers;
     enum hr_err err;
     struct hr_memory_disk *disk = disk_of(2);
-    struct life *life = begin_life(disk, 2, &err);
-    assert_int_equal(hr_store_load(life->store, HR_RECORD_META, kept, &number, &loaded), HR_OK);
+    struct boot *boot = begin_boot(disk, 2, &err);
+    assert_int_equal(hr_store_load(boot->store, HR_RECORD_META, kept, &number, &loaded), HR_OK);
     assert_int_equal(number, 0x102);
     const struct hr_store_key key = {.bytes = 7, .at = {HR_RECORD_META, 'l', 'a', 'y', 'o', 'u', 't'}};
     hr_batch_init(&batch, memory, sizeof(memory));
     assert_int_equal(hr_batch_put(&batch, &key, (struct hr_span){"\2\0\0\0", 4}), HR_OK);
-    assert_int_equal(hr_store_watch_commit(&life->watch, life->store, HR_CONTROL_TICKETS | ++life->ticket, &batch),
+    assert_int_equal(hr_store_watch_commit(&boot->watch, boot->store, HR_CONTROL_TICKETS | ++boot->ticket, &batch),
                      HR_OK);
-    assert_int_equal(hr_layout_read(life->store, &workers), HR_OK);
+    assert_int_equal(hr_layout_read(boot->store, &workers), HR_OK);
     assert_int_equal(workers, 0);
-    end_life(life);
+    end_boot(boot);
     hr_memory_disk_free(disk);
 }
 

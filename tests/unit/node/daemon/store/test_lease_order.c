@@ -19,16 +19,16 @@ static void leases_come_in_the_order_in_which_they_run_out(void **state)
     int64_t sum = 0;
     hr_lease_order_sort(&order);
     for (uint64_t i = 0; i < LEASES; i++) {
-        struct hr_lease_snapshot image = {.id = {i, i}, .remaining_ns = (int64_t)hr_rng_below(&rng, 1000)};
+        struct hr_lease_snapshot snapshot = {.id = {i, i}, .remaining_ns = (int64_t)hr_rng_below(&rng, 1000)};
         int64_t elapsed_ns = (int64_t)hr_rng_below(&rng, 1000);
-        assert_int_equal(hr_lease_order_add(&order, &image, elapsed_ns), HR_OK);
-        sum += image.remaining_ns - elapsed_ns;
+        assert_int_equal(hr_lease_order_add(&order, &snapshot, elapsed_ns), HR_OK);
+        sum += snapshot.remaining_ns - elapsed_ns;
     }
     hr_lease_order_sort(&order);
     assert_int_equal(order.count, LEASES);
     for (uint32_t i = 0; i < LEASES; i++) {
-        assert_true(i == 0 || order.images[i - 1].remaining_ns <= order.images[i].remaining_ns);
-        sum -= order.images[i].remaining_ns;
+        assert_true(i == 0 || order.snapshots[i - 1].remaining_ns <= order.snapshots[i].remaining_ns);
+        sum -= order.snapshots[i].remaining_ns;
     }
     assert_int_equal(sum, 0);
     hr_lease_order_free(&order);

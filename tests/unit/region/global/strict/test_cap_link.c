@@ -18,7 +18,7 @@ static void begin(void)
     hr_cap_link_init(&b, 20);
 }
 
-/* A letter from a to b at once; clocks are `skew` apart. */
+/* A message from a to b at once; clocks are `skew` apart. */
 static enum hr_cap_heard tell(struct hr_cap_link *from, struct hr_cap_link *to, hr_ns from_now, hr_ns to_now)
 {
     hr_cap_link_advance(from, &times, from_now);
@@ -83,7 +83,7 @@ static void a_session_that_has_lapsed_is_never_revived(void **state)
     assert_true(hr_cap_link_may_use(&a, later));
 }
 
-static void letters_of_a_dead_life_are_ignored_and_a_later_own_life_is_noticed(void **state)
+static void messages_of_a_dead_boot_are_ignored_and_a_later_own_boot_is_noticed(void **state)
 {
     struct hr_cap_header header = {.incarnation = 20, .number = 1, .session = 1, .echo = HR_CAP_LONG_AGO};
     (void)state;
@@ -96,7 +96,7 @@ static void letters_of_a_dead_life_are_ignored_and_a_later_own_life_is_noticed(v
     assert_int_equal(hr_cap_link_receive(&a, &times, &header, MS), HR_CAP_HEARD_OUTLIVED);
 }
 
-static void it_is_known_which_of_the_last_letters_have_arrived(void **state)
+static void it_is_known_which_of_the_last_messages_have_arrived(void **state)
 {
     (void)state;
     begin();
@@ -119,7 +119,7 @@ static void it_is_known_which_of_the_last_letters_have_arrived(void **state)
 }
 
 /* Its records are not used, so they must come again. */
-static void a_letter_whose_echo_is_too_old_has_not_arrived(void **state)
+static void a_message_whose_echo_is_too_old_has_not_arrived(void **state)
 {
     hr_ns now = 1000 * MS, later = now + times.lease + 20000 * MS;
     (void)state;
@@ -153,7 +153,7 @@ static void nothing_is_sent_again_before_word_of_it_can_have_come(void **state)
     assert_true(hr_cap_link_retry(&a, &times) <= 3 * way);
 }
 
-static void a_link_that_loses_one_letter_in_five_is_lossy(void **state)
+static void a_link_that_loses_one_message_in_five_is_lossy(void **state)
 {
     (void)state;
     for (uint32_t kept = 4; kept <= 50; kept += 46) {
@@ -182,7 +182,7 @@ static void a_cut_link_charges_what_is_out_until_it_has_lapsed(void **state)
     (void)tell(&b, &a, now + 2 * MS, now + 2 * MS);
     hr_cap_link_cut(&b, &times);
     assert_int_equal(b.session, 2);
-    assert_true(b.zombie_until > a.lease_until);
+    assert_true(b.stale_until > a.lease_until);
 }
 
 int main(void)
@@ -191,11 +191,11 @@ int main(void)
         cmocka_unit_test(a_link_is_up_once_both_have_heard_each_other),
         cmocka_unit_test(a_lease_ends_before_its_session_does),
         cmocka_unit_test(a_session_that_has_lapsed_is_never_revived),
-        cmocka_unit_test(letters_of_a_dead_life_are_ignored_and_a_later_own_life_is_noticed),
-        cmocka_unit_test(it_is_known_which_of_the_last_letters_have_arrived),
-        cmocka_unit_test(a_letter_whose_echo_is_too_old_has_not_arrived),
+        cmocka_unit_test(messages_of_a_dead_boot_are_ignored_and_a_later_own_boot_is_noticed),
+        cmocka_unit_test(it_is_known_which_of_the_last_messages_have_arrived),
+        cmocka_unit_test(a_message_whose_echo_is_too_old_has_not_arrived),
         cmocka_unit_test(nothing_is_sent_again_before_word_of_it_can_have_come),
-        cmocka_unit_test(a_link_that_loses_one_letter_in_five_is_lossy),
+        cmocka_unit_test(a_link_that_loses_one_message_in_five_is_lossy),
         cmocka_unit_test(a_cut_link_charges_what_is_out_until_it_has_lapsed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -40,8 +40,8 @@ static const struct hr_cap_record COVER = {
     .id = {0xaabbccddeeff0011, 0},
     .is_cover = true,
     .cover = {.label = -3,
-              .life = 1,
-              .known_life = 2,
+              .boot = 1,
+              .known_boot = 2,
               .spare = -64,
               .demand = 3,
               .out = 4,
@@ -72,7 +72,7 @@ static const uint8_t GOLDEN[] = {
     5,    1,    2,    0x30, 0x7f, 0x40, 0x50, 6,    7, /* label -3, lives, demand, spare -64, rows, epochs */
 };
 
-static uint8_t memory[HR_CAP_LETTER_BYTES_MAX];
+static uint8_t memory[HR_CAP_PACKET_BYTES_MAX];
 
 static struct hr_span write_both(void)
 {
@@ -83,18 +83,18 @@ static struct hr_span write_both(void)
     return hr_cap_write_end(&writer);
 }
 
-static void a_letter_has_the_bytes_of_version_3(void **state)
+static void a_message_has_the_bytes_of_version_3(void **state)
 {
-    struct hr_span letter = write_both();
+    struct hr_span message = write_both();
     (void)state;
-    assert_int_equal(letter.bytes, sizeof GOLDEN);
-    assert_memory_equal(letter.at, GOLDEN, sizeof GOLDEN);
+    assert_int_equal(message.bytes, sizeof GOLDEN);
+    assert_memory_equal(message.at, GOLDEN, sizeof GOLDEN);
 }
 
 /* Not by comparing structs, whose padding holds anything: what was read is written again. */
 static void what_was_written_is_read(void **state)
 {
-    static uint8_t again[HR_CAP_LETTER_BYTES_MAX];
+    static uint8_t again[HR_CAP_PACKET_BYTES_MAX];
     struct hr_cap_reader reader;
     struct hr_cap_writer writer;
     struct hr_cap_header header;
@@ -105,9 +105,9 @@ static void what_was_written_is_read(void **state)
     while (hr_cap_read_record(&reader, &record)) {
         hr_cap_write_record(&writer, &record);
     }
-    struct hr_span letter = hr_cap_write_end(&writer);
-    assert_int_equal(letter.bytes, sizeof GOLDEN);
-    assert_memory_equal(letter.at, GOLDEN, sizeof GOLDEN);
+    struct hr_span message = hr_cap_write_end(&writer);
+    assert_int_equal(message.bytes, sizeof GOLDEN);
+    assert_memory_equal(message.at, GOLDEN, sizeof GOLDEN);
 }
 
 static void every_prefix_is_refused(void **state)
@@ -136,7 +136,7 @@ static void what_is_out_of_range_is_refused(void **state)
         {1, 0x80},   /* a flag that there is not */
         {25, 0x80},  /* a stamp before all time */
         {33, 0xfd},  /* an echo of before long ago */
-        {67, 0xff},  /* more records than a letter has */
+        {67, 0xff},  /* more records than a message has */
         {66, 3},     /* more records than there are */
         {66, 1},     /* fewer */
         {76, 0x9a},  /* a flag of a record that there is not */
@@ -162,7 +162,7 @@ static void what_is_out_of_range_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_letter_has_the_bytes_of_version_3),
+        cmocka_unit_test(a_message_has_the_bytes_of_version_3),
         cmocka_unit_test(what_was_written_is_read),
         cmocka_unit_test(every_prefix_is_refused),
         cmocka_unit_test(what_is_out_of_range_is_refused),

@@ -23,7 +23,7 @@ struct region {
     struct hr_escrow escrow;
     hr_ns window_ns;
     bool has_share;
-    uint32_t letters, records, introductions;
+    uint32_t messages, records, introductions;
     uint32_t answers; /* to loans, before any parcel came */
 };
 
@@ -63,7 +63,7 @@ static struct hr_cover_when when_of(void *context, struct hr_id128 id, uint32_t 
     return (struct hr_cover_when){.label = 4, .age_ns = now - START, .length_ns = region->window_ns};
 }
 
-static void start(struct pair *pair, uint32_t k, uint64_t life, bool is_new)
+static void start(struct pair *pair, uint32_t k, uint64_t boot, bool is_new)
 {
     struct region *region = &pair->regions[k];
     struct hr_caps_config config = {.region_count = 2,
@@ -73,7 +73,7 @@ static void start(struct pair *pair, uint32_t k, uint64_t life, bool is_new)
                                     .limits_max = 2,
                                     .tick = TICK,
                                     .lease = LEASE,
-                                    .incarnation = life};
+                                    .incarnation = boot};
     struct hr_caps_host host = {.context = region, .share = share_of, .escrow = escrow_of, .when = when_of};
     struct hr_bump measure = {0}, bump = {0};
     (void)hr_caps_init(&config, &host, &measure, pair->now);
@@ -132,30 +132,30 @@ static void stop(struct pair *pair)
     free(pair->regions[1].memory);
 }
 
-static void count_records(struct region *region, struct hr_span letter)
+static void count_records(struct region *region, struct hr_span message)
 {
     struct hr_cap_reader reader;
     struct hr_cap_header header;
     struct hr_cap_record record;
-    assert_int_equal(hr_cap_read_header(letter, &reader, &header), HR_OK);
+    assert_int_equal(hr_cap_read_header(message, &reader, &header), HR_OK);
     while (hr_cap_read_record(&reader, &record)) {
         region->records++;
         region->introductions += record.introduces;
-        region->answers += !record.is_cover && record.lend.has_answer && record.lend.answer.parcels == 0;
+        region->answers += !record.is_cover && record.lend.has_answer && record.lend.answer.transfers == 0;
     }
-    region->letters++;
+    region->messages++;
 }
 
 static void turn(struct pair *pair)
 {
     for (uint32_t k = 0; k < 2; k++) {
-        struct hr_peer_message letter;
+        struct hr_peer_message message;
         struct region *region = &pair->regions[k];
         hr_caps_tick(region->caps, pair->now, &region->outbox);
-        while (hr_outbox_next(&region->outbox, &letter)) {
-            count_records(region, letter.body);
+        while (hr_outbox_next(&region->outbox, &message)) {
+            count_records(region, message.body);
             if (!pair->is_cut) {
-                assert_int_equal(hr_caps_receive(pair->regions[1 - k].caps, k + 1, letter.body, pair->now), HR_OK);
+                assert_int_equal(hr_caps_receive(pair->regions[1 - k].caps, k + 1, message.body, pair->now), HR_OK);
             }
         }
     }
@@ -196,7 +196,7 @@ static int64_t mint(const struct pair *pair, uint32_t k)
     return pair->regions[k].share.price.mint >> pair->limit.lend.scale.shift;
 }
 
-static void a_new_counter_has_its_home_and_is_full(void **state)
+static void a_new_counter_has_its_base_share_and_is_full(void **state)
 {
     struct pair pair;
     (void)state;
@@ -212,7 +212,7 @@ static void a_cold_counter_sends_nothing_and_is_let_go(void **state)
     (void)state;
     begin_rate(&pair, 1000, 1000);
     (void)spend(&pair, 600, 20); /* 200 of 1000 a second */
-    assert_int_equal(pair.regions[0].letters + pair.regions[1].letters, 0);
+    assert_int_equal(pair.regions[0].messages + pair.regions[1].messages, 0);
     assert_true(spend(&pair, 400, 0) == 0);
     assert_int_equal(hr_caps_hot_count(pair.regions[0].caps), 0);
     stop(&pair);
@@ -231,7 +231,7 @@ static void a_hot_region_borrows_all_but_the_reserve(void **state)
     stop(&pair);
 }
 
-static void depth_comes_for_one_request_that_costs_more_than_the_home_holds(void **state)
+static void depth_comes_for_one_request_that_costs_more_than_the_base_share_holds(void **state)
 {
     struct pair pair;
     (void)state;
@@ -281,7 +281,7 @@ static void a_counter_is_introduced_again_where_it_was_forgotten(void **state)
     stop(&pair);
 }
 
-static void what_was_lent_comes_home_when_the_link_is_cut(void **state)
+static void what_was_lent_comes_base_share_when_the_link_is_cut(void **state)
 {
     struct pair pair;
     (void)state;
@@ -317,7 +317,7 @@ static void a_lender_that_restarts_alone_mints_its_reserve_until_its_loans_have_
 }
 
 /* Its successor waits for as long as a lease is good for, and then mints the whole home. */
-static void a_lender_without_its_seat_renews_and_lends_nothing(void **state)
+static void a_lender_without_its_assignment_renews_and_lends_nothing(void **state)
 {
     struct pair pair;
     (void)state;
@@ -361,7 +361,7 @@ static void of_few_tokens_that_come_slowly_none_is_lost(void **state)
     static const uint32_t weights[] = {1, 3};
     struct pair pair = {.limit = weighted_limit(1, 7, weights)};
     (void)state;
-    assert_true(pair.limit.lend.mints_at_home);
+    assert_true(pair.limit.lend.mints_at_base_share);
     start_both(&pair);
     assert_int_equal(hr_caps_touch(pair.regions[0].caps, ID, LIMIT, pair.now), HR_OK);
     assert_int_equal(hr_caps_touch(pair.regions[1].caps, ID, LIMIT, pair.now), HR_OK);
@@ -487,7 +487,7 @@ static void units_come_for_one_request_that_costs_more_than_is_left(void **state
     stop(&pair);
 }
 
-static void a_lender_without_its_seat_gives_no_units(void **state)
+static void a_lender_without_its_assignment_gives_no_units(void **state)
 {
     struct pair pair = {.limit = quota_limit(false)};
     (void)state;
@@ -517,7 +517,7 @@ static void nothing_is_spent_or_given_before_the_log_knows(void **state)
             }
         }
         (void)use_quota(&pair, 1, 5);
-        assert_true(pair.regions[0].escrow.used <= (uint64_t)kept.image.charged);
+        assert_true(pair.regions[0].escrow.used <= (uint64_t)kept.snapshot.charged);
     }
     assert_int_equal(pair.regions[0].escrow.used, 900);
     start(&pair, 0, 2, false); /* without memory, but with the log */
@@ -527,19 +527,19 @@ static void nothing_is_spent_or_given_before_the_log_knows(void **state)
     stop(&pair);
 }
 
-static void what_is_no_letter_is_refused_and_counted(void **state)
+static void what_is_no_message_is_refused_and_counted(void **state)
 {
     struct pair pair;
     (void)state;
     begin_rate(&pair, 1000, 1000);
     assert_int_equal(hr_caps_receive(pair.regions[0].caps, 2, HR_SPAN("nonsense"), pair.now), HR_E_TRUNCATED);
     assert_int_equal(hr_caps_receive(pair.regions[0].caps, 77, HR_SPAN("nonsense"), pair.now), HR_E_NOT_FOUND);
-    assert_int_equal(hr_caps_counts(pair.regions[0].caps).letters_refused, 2);
+    assert_int_equal(hr_caps_counts(pair.regions[0].caps).messages_refused, 2);
     stop(&pair);
 }
 
 /* A clock was ahead in the life before: the peer knows a later incarnation than this one's. */
-static void a_node_whose_clock_went_back_takes_a_later_life(void **state)
+static void a_node_whose_clock_went_back_takes_a_later_boot(void **state)
 {
     struct pair pair = {.limit = rate_limit(1000, 1000)};
     (void)state;
@@ -555,7 +555,7 @@ static void a_node_whose_clock_went_back_takes_a_later_life(void **state)
     stop(&pair);
 }
 
-static void a_counter_without_room_keeps_its_home(void **state)
+static void a_counter_without_room_keeps_its_base_share(void **state)
 {
     struct pair pair;
     (void)state;
@@ -573,15 +573,15 @@ static void a_counter_without_room_keeps_its_home(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_new_counter_has_its_home_and_is_full),
+        cmocka_unit_test(a_new_counter_has_its_base_share_and_is_full),
         cmocka_unit_test(a_cold_counter_sends_nothing_and_is_let_go),
         cmocka_unit_test(a_hot_region_borrows_all_but_the_reserve),
-        cmocka_unit_test(depth_comes_for_one_request_that_costs_more_than_the_home_holds),
+        cmocka_unit_test(depth_comes_for_one_request_that_costs_more_than_the_base_share_holds),
         cmocka_unit_test(a_raise_needs_no_answer_and_a_recall_does),
         cmocka_unit_test(a_counter_is_introduced_again_where_it_was_forgotten),
-        cmocka_unit_test(what_was_lent_comes_home_when_the_link_is_cut),
+        cmocka_unit_test(what_was_lent_comes_base_share_when_the_link_is_cut),
         cmocka_unit_test(a_lender_that_restarts_alone_mints_its_reserve_until_its_loans_have_lapsed),
-        cmocka_unit_test(a_lender_without_its_seat_renews_and_lends_nothing),
+        cmocka_unit_test(a_lender_without_its_assignment_renews_and_lends_nothing),
         cmocka_unit_test(a_burst_of_one_token_is_held_by_one_region_only),
         cmocka_unit_test(of_few_tokens_that_come_slowly_none_is_lost),
         cmocka_unit_test(a_cut_of_the_rate_holds_before_a_raise_elsewhere),
@@ -589,11 +589,11 @@ int main(void)
         cmocka_unit_test(a_quota_goes_where_it_is_asked_for_all_but_the_reserve),
         cmocka_unit_test(a_quota_that_is_used_up_holds_up_no_change_of_limits),
         cmocka_unit_test(units_come_for_one_request_that_costs_more_than_is_left),
-        cmocka_unit_test(a_lender_without_its_seat_gives_no_units),
+        cmocka_unit_test(a_lender_without_its_assignment_gives_no_units),
         cmocka_unit_test(nothing_is_spent_or_given_before_the_log_knows),
-        cmocka_unit_test(what_is_no_letter_is_refused_and_counted),
-        cmocka_unit_test(a_node_whose_clock_went_back_takes_a_later_life),
-        cmocka_unit_test(a_counter_without_room_keeps_its_home),
+        cmocka_unit_test(what_is_no_message_is_refused_and_counted),
+        cmocka_unit_test(a_node_whose_clock_went_back_takes_a_later_boot),
+        cmocka_unit_test(a_counter_without_room_keeps_its_base_share),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -19,11 +19,11 @@ static struct hr_lend_rule rule_of(uint64_t rate, uint64_t period_ns, uint64_t b
 }
 
 /* From one in 366 days to the largest numbers that a limit may have. */
-static void homes_add_up_to_exactly_the_rate_and_the_burst(void **state)
+static void base_shares_add_up_to_exactly_the_rate_and_the_burst(void **state)
 {
     static const struct {
         uint64_t rate, period_ns, burst;
-        bool is_pooled, mints_at_home;
+        bool is_pooled, mints_at_base_share;
     } rows[] = {
         {1, HR_PERIOD_NS_MAX, 1, true, false},
         {1, 1000000000, 3, true, false},
@@ -40,15 +40,15 @@ static void homes_add_up_to_exactly_the_rate_and_the_burst(void **state)
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         struct hr_lend_rule rule = rule_of(rows[i].rate, rows[i].period_ns, rows[i].burst);
         for (uint64_t hash = 0; hash < 100; hash++) {
-            struct hr_lend_homes homes;
+            struct hr_lend_base_shares base_shares;
             int64_t rate = 0, depth = 0;
-            hr_lend_homes_of(&rule, hash, &homes);
+            hr_lend_base_shares_of(&rule, hash, &base_shares);
             for (uint32_t k = 0; k < 5; k++) {
-                rate += homes.rate[k];
-                depth += homes.depth[k];
+                rate += base_shares.rate[k];
+                depth += base_shares.depth[k];
             }
             if (rate != rule.rate || depth != rule.depth || rule.is_pooled != rows[i].is_pooled ||
-                rule.mints_at_home != rows[i].mints_at_home) {
+                rule.mints_at_base_share != rows[i].mints_at_base_share) {
                 fail_msg("row %zu, hash %llu", i, (unsigned long long)hash);
             }
         }
@@ -57,21 +57,21 @@ static void homes_add_up_to_exactly_the_rate_and_the_burst(void **state)
     }
 }
 
-static void a_pooled_counter_is_at_home_in_one_region_as_often_as_its_weight_says(void **state)
+static void a_pooled_counter_is_at_base_share_in_one_region_as_often_as_its_weight_says(void **state)
 {
     struct hr_lend_rule rule = rule_of(1, 1000000000, 1);
-    uint32_t homes_at[5] = {0};
+    uint32_t base_shares_at[5] = {0};
     (void)state;
     for (uint64_t hash = 0; hash < 800; hash++) {
-        struct hr_lend_homes homes;
-        hr_lend_homes_of(&rule, hash, &homes);
+        struct hr_lend_base_shares base_shares;
+        hr_lend_base_shares_of(&rule, hash, &base_shares);
         for (uint32_t k = 0; k < 5; k++) {
-            homes_at[k] += homes.depth[k] > 0;
-            assert_true(homes.depth[k] == 0 || homes.depth[k] == rule.depth);
+            base_shares_at[k] += base_shares.depth[k] > 0;
+            assert_true(base_shares.depth[k] == 0 || base_shares.depth[k] == rule.depth);
         }
     }
     for (uint32_t k = 0; k < 5; k++) {
-        assert_int_equal(homes_at[k], 100 * WEIGHTS[k]);
+        assert_int_equal(base_shares_at[k], 100 * WEIGHTS[k]);
     }
 }
 
@@ -88,7 +88,7 @@ static void a_plan_lends_what_is_over_to_those_who_lack(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         struct hr_lend_view view = {
-            .count = 3, .reserve_permille = 200, .homes = {100, 100, 100}, .weights = {1, 1, 1}};
+            .count = 3, .reserve_permille = 200, .base_shares = {100, 100, 100}, .weights = {1, 1, 1}};
         struct hr_lend_plan plan;
         for (uint32_t k = 0; k < 3; k++) {
             view.demands[k] = rows[i].demands[k];
@@ -112,7 +112,7 @@ static void nobody_plans_to_lend_its_reserve(void **state)
         int64_t given = 0;
         view.self = (uint32_t)hr_rng_below(&rng, view.count);
         for (uint32_t k = 0; k < view.count; k++) {
-            view.homes[k] = (int64_t)(hr_rng_next(&rng) >> (9 + hr_rng_below(&rng, 50)));
+            view.base_shares[k] = (int64_t)(hr_rng_next(&rng) >> (9 + hr_rng_below(&rng, 50)));
             view.demands[k] = (int64_t)(hr_rng_next(&rng) >> (9 + hr_rng_below(&rng, 50)));
             view.weights[k] = (int64_t)hr_rng_below(&rng, 1000);
         }
@@ -121,16 +121,16 @@ static void nobody_plans_to_lend_its_reserve(void **state)
             assert_true(plan.gives[k] >= 0 && plan.gets[k] >= 0);
             given += plan.gives[k];
         }
-        int64_t home = view.homes[view.self];
-        assert_true(given <= home - hr_mul_div(home, 300, 1000));
+        int64_t base_share = view.base_shares[view.self];
+        assert_true(given <= base_share - hr_mul_div(base_share, 300, 1000));
     }
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(homes_add_up_to_exactly_the_rate_and_the_burst),
-        cmocka_unit_test(a_pooled_counter_is_at_home_in_one_region_as_often_as_its_weight_says),
+        cmocka_unit_test(base_shares_add_up_to_exactly_the_rate_and_the_burst),
+        cmocka_unit_test(a_pooled_counter_is_at_base_share_in_one_region_as_often_as_its_weight_says),
         cmocka_unit_test(a_plan_lends_what_is_over_to_those_who_lack),
         cmocka_unit_test(nobody_plans_to_lend_its_reserve),
     };
