@@ -1,5 +1,6 @@
 #!/bin/sh
-# chaos/scripts/fallback.sh HEADROOM-CHAOS SEEDS: holds limits with long periods to the fallback's bound, under scripted and
+# chaos/scripts/fallback.sh HEADROOM-CHAOS SEEDS: holds limits with long periods to the fallback's bound, under scripted
+# and
 # random faults.
 set -eu
 chaos=$1
