@@ -42,19 +42,42 @@ function(headroom_program name)
   install(TARGETS ${name} RUNTIME DESTINATION "${CMAKE_INSTALL_BINDIR}")
 endfunction()
 
-# headroom_tests(FOLDER USES layer...): each test_*.c of tests/unit/FOLDER is one cmocka program and one ctest entry.
+# headroom_tests(FOLDER USES layer...): each test_*.c below tests/FOLDER is one ctest entry. The files are linked into
+# one program, since linking costs more than compiling: unit/limiter/test_part.c runs as
+# `unit_limiter unit/limiter/part`. A file that defines a global function, such as a replacement for malloc, would
+# affect the others. It gets a program of its own, as does one whose main takes arguments. The folder's target builds
+# those too.
 function(headroom_tests folder)
   cmake_parse_arguments(arg "" "" "USES" ${ARGN})
   set(root "${PROJECT_SOURCE_DIR}/tests")
-  file(GLOB_RECURSE sources CONFIGURE_DEPENDS RELATIVE "${root}" "${root}/unit/${folder}/test_*.c")
+  string(REPLACE "/" "_" program "${folder}")
+  string(REGEX REPLACE "/.*" "" label "${folder}")
+  add_executable(${program} "${CMAKE_CURRENT_BINARY_DIR}/${program}.c")
+  target_link_libraries(${program} PRIVATE ${arg_USES} headroom_cmocka)
+
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS RELATIVE "${root}" "${root}/${folder}/test_*.c")
   foreach(source IN LISTS sources)
     string(REGEX REPLACE "/test_(.*)[.]c$" "/\\1" name "${source}")
-    string(REPLACE "/" "_" target "${name}")
-    add_executable(${target} "${root}/${source}")
-    target_link_libraries(${target} PRIVATE headroom_options ${arg_USES} headroom_cmocka)
-    add_test(NAME ${name} COMMAND ${target} WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
-    set_tests_properties(${name} PROPERTIES LABELS unit)
+    string(REPLACE "/" "_" symbol "${name}")
+    file(STRINGS "${root}/${source}" globals REGEX "^[a-z][a-zA-Z0-9_ *]*[(]")
+    list(FILTER globals EXCLUDE REGEX "^(static |typedef |int main[(]void[)])")
+    if(globals)
+      add_executable(${symbol} "${root}/${source}")
+      target_link_libraries(${symbol} PRIVATE ${arg_USES} headroom_cmocka)
+      add_dependencies(${program} ${symbol})
+      set(command ${symbol})
+    else()
+      target_sources(${program} PRIVATE "${root}/${source}")
+      set_source_files_properties("${root}/${source}" PROPERTIES
+        COMPILE_DEFINITIONS main=${symbol} COMPILE_OPTIONS "-include;tests/lib/test_main.h")
+      string(APPEND prototypes "int ${symbol}(void);\n")
+      string(APPEND rows "    {\"${name}\", ${symbol}},\n")
+      set(command ${program} ${name})
+    endif()
+    add_test(NAME ${name} COMMAND ${command} WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
+    set_tests_properties(${name} PROPERTIES LABELS ${label})
   endforeach()
+  configure_file("${PROJECT_SOURCE_DIR}/cmake/test_program.c.in" ${program}.c @ONLY)
 endfunction()
 
 # headroom_fuzzers(USES layer...): each tests/fuzz/fuzz_NAME.c is a program with its seeds in tests/fuzz/corpus/NAME.

@@ -1,11 +1,5 @@
-# Drivers with real sockets on loopback. Each test_*.c is one cmocka program and one ctest entry.
-file(GLOB sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/test_*.c")
-foreach(source IN LISTS sources)
-  get_filename_component(stem "${source}" NAME_WE)
-  string(REGEX REPLACE "^test_" "" subject "${stem}")
-  add_executable(integration_${subject} "${source}")
-  target_link_libraries(integration_${subject} PRIVATE hr_command headroom_cmocka)
-  add_test(NAME integration/${subject} COMMAND integration_${subject})
-  set_tests_properties(integration/${subject} PROPERTIES LABELS integration TIMEOUT 120)
-endforeach()
+# Drivers with real sockets on loopback.
+headroom_tests(integration USES hr_command)
+get_directory_property(tests TESTS)
+set_tests_properties(${tests} PROPERTIES TIMEOUT 120)
 target_link_options(integration_accept_uv PRIVATE -Wl,--wrap=calloc)

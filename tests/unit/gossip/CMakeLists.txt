@@ -1,5 +1,5 @@
 # What the tests of this folder share: a network of nodes under virtual time, which the benchmark has, too.
-headroom_tests(gossip USES gossip_net hr_gossip_drivers temp_dir)
+headroom_tests(unit/gossip USES gossip_net hr_gossip_drivers temp_dir)
 set_tests_properties(unit/gossip/transport/gossip_nng
   PROPERTIES ENVIRONMENT "LSAN_OPTIONS=print_suppressions=0:suppressions=${PROJECT_SOURCE_DIR}/tests/lib/nng.supp;\
 TSAN_OPTIONS=print_suppressions=0:suppressions=${PROJECT_SOURCE_DIR}/tests/lib/nng.tsan")

@@ -2,7 +2,7 @@
 add_library(storage_suite STATIC suite.c)
 target_link_libraries(storage_suite PUBLIC headroom_options hr_storage_drivers temp_dir)
 
-headroom_tests(storage USES storage_suite)
+headroom_tests(unit/storage USES storage_suite)
 
 # Each of these goes through the torture test's own function first.
 foreach(function IN ITEMS env_create env_set_mapsize env_open dbi_open txn_begin txn_commit get put del cursor_open
