@@ -1,6 +1,7 @@
 # What every target is compiled with. Warnings are errors in presets and CI (HEADROOM_WERROR), not for packagers.
 
 option(HEADROOM_WERROR "Treat warnings as errors" OFF)
+option(HEADROOM_ASSERTS "Check hr_assert() and assert(); implied by defects, fuzzing and sanitizers" OFF)
 option(HEADROOM_DEFECTS "Build in the deliberate defects of base/defect.h, for the simulator to find" OFF)
 option(HEADROOM_FUZZ "Build the libFuzzer targets (clang only)" OFF)
 set(HEADROOM_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize= takes them: address,undefined or thread")
@@ -29,6 +30,10 @@ target_compile_options(headroom_options INTERFACE
 target_compile_options(headroom_options INTERFACE -fno-strict-aliasing)
 if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
   target_compile_options(headroom_options INTERFACE -Wlogical-op -Wduplicated-cond -Wduplicated-branches)
+endif()
+if(HEADROOM_ASSERTS OR HEADROOM_DEFECTS OR HEADROOM_FUZZ OR HEADROOM_SANITIZE)
+  target_compile_definitions(headroom_options INTERFACE HEADROOM_ASSERTS)
+  target_compile_options(headroom_options INTERFACE -UNDEBUG)
 endif()
 if(HEADROOM_DEFECTS)
   target_compile_definitions(headroom_options INTERFACE HEADROOM_DEFECTS)
