@@ -1,6 +1,5 @@
 #!/bin/sh
-# chaos/scripts/defects.sh HEADROOM-CHAOS: a build with HEADROOM_DEFECTS has deliberate defects in it (base/defect.h).
-# Each must
+# defects.sh HEADROOM-CHAOS: a build with HEADROOM_DEFECTS has deliberate defects in it (base/defect.h). Each must
 # be caught under the seed that is named here, or else, where a change of the protocols has shifted what happens when,
 # under one of the first so many; and under the seeds named, without any, every invariant must hold.
 set -eu

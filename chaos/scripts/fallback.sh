@@ -1,6 +1,5 @@
 #!/bin/sh
-# chaos/scripts/fallback.sh HEADROOM-CHAOS SEEDS: holds limits with long periods to the fallback's bound, under scripted
-# and
+# fallback.sh HEADROOM-CHAOS SEEDS: holds limits with long periods to the fallback's bound, under scripted and
 # random faults.
 set -eu
 chaos=$1

@@ -1,6 +1,5 @@
 #!/bin/sh
-# chaos/scripts/long.sh HEADROOM-CHAOS HOURS [FIRST]: so many simulated hours at least, seed after seed from FIRST
-# (1000) on.
+# long.sh HEADROOM-CHAOS HOURS [FIRST]: so many simulated hours at least, seed after seed from FIRST (1000) on.
 # Each seed draws what it is about: nodes alone, one region, several, or several with caps; how many nodes and
 # workers, how many requests a second, under which limits, and which kinds of faults may strike. A busy or large cluster
 # is run for a shorter time, so that each run costs some seconds. Prints each seed that fails, with the command that

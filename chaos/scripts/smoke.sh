@@ -1,6 +1,5 @@
 #!/bin/sh
-# chaos/scripts/smoke.sh HEADROOM-CHAOS [SEEDS [FIRST]]: seeds that have found something once, then so many (20) from
-# FIRST on
+# smoke.sh HEADROOM-CHAOS [SEEDS [FIRST]]: seeds that have found something once, then so many (20) from FIRST on
 # (600), or, with `commit` for it, from a number that follows from the commit: each commit is tried under others. Where
 # no commit is known, as in an export, those are from 600 on, too. They are so many at most, for they end when they have
 # taken a minute. Over all of them each kind of fault must have struck.
@@ -170,8 +169,8 @@ while [ "$tried" -lt "$seeds" ] && { [ "$tried" -eq 0 ] || [ "$(date +%s)" -lt "
     sim --seed $((first + tried))
     tried=$((tried + 1))
 done
-printf '%d seeds from %d on; again: sh chaos/scripts/smoke.sh HEADROOM-CHAOS %d %d\n' "$tried" "$first" "$tried" "$first \
-    printf '%d seeds from %d on; again: sh chaos/scripts/smoke.sh HEADROOM-CHAOS %d %d\n' "$tried" "$first" "$tried" "$first"
+printf '%d seeds from %d on; again: sh chaos/scripts/smoke.sh HEADROOM-CHAOS %d %d\n' \
+    "$tried" "$first" "$tried" "$first"
 
 missing=$("$chaos" list | awk '/^faults/ { are_faults = 1; next } NF == 0 { are_faults = 0 } are_faults { print $1 }' |
     while read -r kind; do
