@@ -260,7 +260,7 @@ static void field_open(struct field *field, uint32_t keys, uint64_t seed)
     subject_open(&field->subject, keys);
     field->map = naive_new(keys);
     char key[KEY_BYTES];
-    for (uint64_t i = 0; i < keys; i++) { /* every counter lives before the clock is looked at */
+    for (uint64_t i = 0; i < keys; i++) { /* every counter exists before the clock is looked at */
         write_key(key, i);
         sink = subject_check(&field->subject, key, field->now) + naive_check(&field->map, key, field->now);
     }

@@ -32,7 +32,7 @@ struct gossip_net_node {
     struct hr_envelope envelope;
     struct hr_outbox outbox;
     uint64_t packets_sent, bytes_sent;
-    uint64_t events[HR_SWIM_TABLE_FULL + 1]; /* how often, by kind, in this life */
+    uint64_t events[HR_SWIM_TABLE_FULL + 1]; /* how often, by kind, in this boot */
 };
 
 struct gossip_net {
@@ -51,13 +51,14 @@ struct gossip_net {
 struct gossip_net *gossip_net_new(uint64_t seed);
 void gossip_net_free(struct gossip_net *net);
 
-/* A node that is not up yet. Its life is 1, its cluster "test", its seeds none: the caller may change that. */
+/* A node that is not up yet. Its boot generation is 1, its cluster "test", its seeds none: the caller may change that.
+ */
 uint32_t gossip_net_add(struct gossip_net *net, const char *region, const char *name);
 void gossip_net_seed(struct gossip_net *net, uint32_t index, uint32_t seed);
 
 void gossip_net_start(struct gossip_net *net, uint32_t index);
 void gossip_net_crash(struct gossip_net *net, uint32_t index);
-void gossip_net_restart(struct gossip_net *net, uint32_t index); /* in a life one later */
+void gossip_net_restart(struct gossip_net *net, uint32_t index); /* in the next boot generation */
 void gossip_net_pause(struct gossip_net *net, uint32_t index, bool is_paused);
 void gossip_net_cut(struct gossip_net *net, uint32_t a, uint32_t b, bool is_cut); /* both ways */
 

@@ -15,7 +15,7 @@
 #include "storage/format/record.h"
 
 struct hr_store_batch {
-    uint8_t *memory; /* the caller's, borrowed for the batch's life */
+    uint8_t *memory; /* the caller's, borrowed for as long as the batch exists */
     size_t bytes_max, bytes;
     uint32_t count;     /* puts and deletes */
     uint32_t put_count; /* puts among them */

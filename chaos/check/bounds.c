@@ -84,7 +84,7 @@ struct late {
 
 struct region {
     struct bound *bounds; /* of each counter */
-    uint64_t *pending;    /* of each counter: cost that is on its way, or held */
+    uint64_t *pending;    /* of each counter: cost that is in flight, or held */
     struct ring charges, held, late;
     bool is_shaky, is_wide;
     struct outage outage;
@@ -335,7 +335,7 @@ static void pop(struct ring *ring)
     ring->count--;
 }
 
-/* --- what is on its way --- */
+/* --- what is in flight --- */
 
 static void add_pending(struct region *region, const struct hr_shape *shape, bool adds)
 {
@@ -401,7 +401,7 @@ static bool may_come_late(const struct region *region, hr_ns at)
     return region->faults > 0 || at - region->struck_at < LATE_NS;
 }
 
-/* Whatever was on its way to an owner has come to it by now. HR_E_MEMORY. */
+/* Whatever was in flight to an owner has come to it by now. HR_E_MEMORY. */
 static enum hr_err settle_late(struct hr_bounds *bounds, struct region *region, hr_ns at)
 {
     enum hr_err err = HR_OK;
@@ -1004,7 +1004,7 @@ enum hr_err hr_bounds_answer(struct hr_bounds *bounds, const struct hr_bounds_qu
     }
     add_pending(region, query->shape, false); /* it asks for no more than it did */
     judge_denied(bounds, query, told);
-    if (region->is_shaky) { /* an owner whose lead is not heard of keeps the charge */
+    if (region->is_shaky) { /* an owner that does not hear from the coordinator keeps the charge */
         return charge_unheard(bounds, query);
     }
     add_pending(region, query->shape, true);

@@ -82,7 +82,7 @@ void hr_bounds_free(struct hr_bounds *bounds);
 /* A node has stopped with nobody left to hand over to: what is of durability memory is gone, and nothing else. */
 void hr_bounds_forget_memory(struct hr_bounds *bounds, uint32_t region);
 
-/* One request of a client, on its way or answered. */
+/* One request of a client, in flight or answered. */
 struct hr_bounds_query {
     uint32_t region, node; /* node: among all */
     const struct hr_shape *shape;

@@ -453,7 +453,7 @@ void hr_loose_checker_release(struct hr_loose_checker *loose, const struct hr_sh
     }
 }
 
-/* --- life cycle --- */
+/* --- setup --- */
 
 struct hr_loose_checker *hr_loose_checker_new(const struct hr_key_space *space, struct hr_checker *checker,
                                               uint32_t regions)

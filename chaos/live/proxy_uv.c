@@ -10,7 +10,7 @@
 #define READ_BYTES 65536
 #define MILLION 1000000U
 
-/* Bytes on their way, or with no bytes the end of them. */
+/* Bytes in flight, or with no bytes the end of them. */
 struct piece {
     struct piece *next;
     uv_write_t write;
@@ -166,7 +166,7 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buffer)
     *buffer = uv_buf_init(pair->proxy->buffer, READ_BYTES);
 }
 
-static enum hr_proxy_direction way_of(const struct pair *pair, const uv_stream_t *end)
+static enum hr_proxy_direction direction_of(const struct pair *pair, const uv_stream_t *end)
 {
     return end == (const uv_stream_t *)&pair->ends[HR_PROXY_OUT] ? HR_PROXY_OUT : HR_PROXY_BACK;
 }
@@ -206,7 +206,7 @@ static bool hold(struct pair *pair, enum hr_proxy_direction direction, const cha
 static void on_read(uv_stream_t *end, ssize_t count, const uv_buf_t *buffer)
 {
     struct pair *pair = end->data;
-    enum hr_proxy_direction direction = way_of(pair, end);
+    enum hr_proxy_direction direction = direction_of(pair, end);
     if (count == 0) {
         return; /* nothing yet */
     }
@@ -257,7 +257,7 @@ static void on_shut_down(uv_shutdown_t *request, int status)
 {
     (void)status;
     struct pair *pair = request->handle->data;
-    enum hr_proxy_direction other = way_of(pair, request->handle);
+    enum hr_proxy_direction other = direction_of(pair, request->handle);
     pair->flows[other == HR_PROXY_OUT ? HR_PROXY_BACK : HR_PROXY_OUT].is_ended = true;
     free(request);
     close_if_done(pair);

@@ -5,7 +5,7 @@
  * that the file lies in.
  *
  * Thread: the one that opens it, and starts the processes. Memory: the struct, zero-filled. A filter cannot be taken
- * back: so there is no close, and the struct stays for the life of the process. */
+ * back: so there is no close, and the struct stays until the process ends. */
 #ifndef HR_CHAOS_LIVE_SYNCS_H
 #define HR_CHAOS_LIVE_SYNCS_H
 

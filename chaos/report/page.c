@@ -9,7 +9,7 @@
 #define TOP 220
 #define WIDTH 8900
 #define HEIGHT 1700
-#define LANE 90
+#define TRACK 90
 
 /* --- text --- */
 
@@ -71,14 +71,14 @@ void hr_page_badge(bool has_held, const char *verdict, FILE *out)
                   has_held ? "good" : "bad", verdict);
 }
 
-void hr_page_fact(uint64_t value, const char *what, FILE *out)
+void hr_page_figure(uint64_t value, const char *what, FILE *out)
 {
     (void)fputs("<div><b>", out);
     hr_page_whole(value, out);
     (void)fprintf(out, "</b><span>%s</span></div>", what);
 }
 
-void hr_page_facts_end(FILE *out)
+void hr_page_figures_end(FILE *out)
 {
     (void)fputs("</section>", out);
 }
@@ -150,10 +150,10 @@ void hr_page_latency(const char *const *phases, const struct hr_histogram *laten
 
 /* --- charts --- */
 
-/* The lanes below a chart. */
+/* The tracks below a chart. */
 static const struct {
     const char *colour, *name;
-} lanes[HR_PAGE_LANES] = {{"node", "process"}, {"clock", "clock"}, {"disk", "disk"}, {"net", "network"}};
+} tracks[HR_PAGE_TRACKS] = {{"node", "process"}, {"clock", "clock"}, {"disk", "disk"}, {"net", "network"}};
 
 /* Tenths of a pixel, with the point where it belongs. */
 #define TENTHS "%" PRId64 ".%" PRId64
@@ -213,15 +213,16 @@ static void put_shade(const struct drawing *drawing)
     }
 }
 
-static void put_lanes(const struct drawing *drawing)
+static void put_tracks(const struct drawing *drawing)
 {
     const struct hr_page_time_axis *time = drawing->chart->time;
     for (uint32_t i = 0; i < time->fault_count; i++) {
         const struct hr_page_fault fault = time->fault_at(time->of, i);
         int64_t x = x_of(drawing, fault.from), width = x_of(drawing, fault.until) - x;
-        put_rect(drawing->out, x, TOP + HEIGHT + 60 + (int64_t)fault.lane * LANE, width > 10 ? width : 10, LANE - 30);
+        put_rect(drawing->out, x, TOP + HEIGHT + 60 + (int64_t)fault.track * TRACK, width > 10 ? width : 10,
+                 TRACK - 30);
         (void)fprintf(drawing->out, " fill=\"var(--%s)\" opacity=\".75\"><title>%s</title></rect>",
-                      lanes[fault.lane].colour, fault.title);
+                      tracks[fault.track].colour, fault.title);
     }
 }
 
@@ -276,7 +277,7 @@ static void put_axes(const struct drawing *drawing)
     for (uint32_t i = 0; i <= parts; i++) {
         hr_ns at = lasts / parts * i;
         (void)fprintf(out, "<text x=\"" TENTHS "\" y=\"" TENTHS "\" text-anchor=\"%s\">", AS_TENTHS(x_of(drawing, at)),
-                      AS_TENTHS((int64_t)TOP + HEIGHT + 60 + HR_PAGE_LANES * LANE + 120),
+                      AS_TENTHS((int64_t)TOP + HEIGHT + 60 + HR_PAGE_TRACKS * TRACK + 120),
                       i == 0       ? "start"
                       : i == parts ? "end"
                                    : "middle");
@@ -407,9 +408,9 @@ void hr_page_legend(FILE *out)
                 "<span><i style=\"background:var(--cap);height:3px;vertical-align:4px\"></i>sustained rate"
                 "</span><span><i style=\"background:var(--shade);opacity:.4\"></i>faults</span>",
                 out);
-    for (uint32_t lane = 0; lane < HR_PAGE_LANES; lane++) {
-        (void)fprintf(out, "<span><i style=\"background:var(--%s)\"></i>%s</span>", lanes[lane].colour,
-                      lanes[lane].name);
+    for (uint32_t track = 0; track < HR_PAGE_TRACKS; track++) {
+        (void)fprintf(out, "<span><i style=\"background:var(--%s)\"></i>%s</span>", tracks[track].colour,
+                      tracks[track].name);
     }
     (void)fputs("</div>", out);
 }
@@ -429,13 +430,13 @@ void hr_page_chart(const struct hr_page_chart *chart, FILE *out)
         put_summary(chart, out);
     }
     (void)fprintf(out, "<svg viewBox=\"0 0 %d %d\" role=\"img\" aria-label=\"offered and admitted over time\">",
-                  (LEFT + WIDTH + 60) / 10, (TOP + HEIGHT + 60 + HR_PAGE_LANES * LANE + 160) / 10);
+                  (LEFT + WIDTH + 60) / 10, (TOP + HEIGHT + 60 + HR_PAGE_TRACKS * TRACK + 160) / 10);
     put_shade(&drawing);
     put_area(&drawing, false);
     put_axes(&drawing);
     put_admitted(&drawing);
     put_line(&drawing);
     put_phases(&drawing);
-    put_lanes(&drawing);
+    put_tracks(&drawing);
     (void)fputs("</svg></section>", out);
 }

@@ -26,9 +26,9 @@ void hr_page_time(hr_ns time, FILE *out);          /* 90 s, 5 min, 2 h 30 min */
 
 /* Up to the heading, which is `title`; a paragraph about it is to follow, and then the badge. */
 void hr_page_begin(const char *title, FILE *out);
-void hr_page_badge(bool has_held, const char *verdict, FILE *out); /* ends the heading, and begins the facts */
-void hr_page_fact(uint64_t value, const char *what, FILE *out);
-void hr_page_facts_end(FILE *out);
+void hr_page_badge(bool has_held, const char *verdict, FILE *out); /* ends the heading, and begins the figures */
+void hr_page_figure(uint64_t value, const char *what, FILE *out);
+void hr_page_figures_end(FILE *out);
 void hr_page_end(FILE *out);
 
 /* A whole page, as put prints it, into a file. False: it could not be written, and *ret_problem says why. */
@@ -45,12 +45,12 @@ void hr_page_latency(const char *const *phases, const struct hr_histogram *laten
 
 /* --- charts --- */
 
-/* One fault. Below each chart is a lane for each of these kinds. */
-enum hr_page_lane { HR_PAGE_PROCESS, HR_PAGE_CLOCK, HR_PAGE_DISK, HR_PAGE_NETWORK, HR_PAGE_LANES };
+/* One fault. Below each chart is a track for each of these kinds. */
+enum hr_page_track { HR_PAGE_PROCESS, HR_PAGE_CLOCK, HR_PAGE_DISK, HR_PAGE_NETWORK, HR_PAGE_TRACKS };
 
 struct hr_page_fault {
     hr_ns from, until;
-    enum hr_page_lane lane;
+    enum hr_page_track track;
     char title[96]; /* plain */
 };
 

@@ -25,14 +25,14 @@ static void put_head(const struct hr_sim_told *told, FILE *out)
     (void)fputs(", limits: ", out);
     put_string(told->limits_name, out);
     hr_page_badge(has_held, has_held ? "Every invariant held" : "Violated", out);
-    hr_page_fact(counts->asked, "requests", out);
-    hr_page_fact(counts->admitted, "admitted", out);
-    hr_page_fact(counts->denied, "denied", out);
-    hr_page_fact(counts->refused, "refused with an error", out);
-    hr_page_fact(counts->lost, "unanswered", out);
-    hr_page_fact(counts->crashes, "crashes", out);
-    hr_page_fact(told->schedule->count, "faults", out);
-    hr_page_facts_end(out);
+    hr_page_figure(counts->asked, "requests", out);
+    hr_page_figure(counts->admitted, "admitted", out);
+    hr_page_figure(counts->denied, "denied", out);
+    hr_page_figure(counts->refused, "refused with an error", out);
+    hr_page_figure(counts->lost, "unanswered", out);
+    hr_page_figure(counts->crashes, "crashes", out);
+    hr_page_figure(told->schedule->count, "faults", out);
+    hr_page_figures_end(out);
 }
 
 static void put_verdict(enum hr_check check, const struct hr_verdict *verdict, FILE *out)
@@ -68,7 +68,7 @@ static void put_verdicts(const struct hr_sim_outcome *outcome, FILE *out)
 
 /* --- charts --- */
 
-static enum hr_page_lane lane_of(enum hr_strike strike)
+static enum hr_page_track track_of(enum hr_strike strike)
 {
     if (strike <= HR_STRIKE_SLOW) {
         return HR_PAGE_PROCESS;
@@ -84,7 +84,7 @@ static struct hr_page_fault fault_at(const void *of, uint32_t index)
     const struct hr_sim_told *told = of;
     const struct hr_striking *striking = &told->schedule->all[index];
     const struct hr_strike_form *form = &hr_strike_forms[striking->strike];
-    struct hr_page_fault fault = {striking->from, striking->until, lane_of(striking->strike), ""};
+    struct hr_page_fault fault = {striking->from, striking->until, track_of(striking->strike), ""};
     char places[2][HR_SIM_PLACE_BYTES_MAX] = {"", ""};
     for (uint32_t i = 0; i < form->places; i++) {
         hr_sim_place_print(striking->places[i], told->options->shape, places[i]);

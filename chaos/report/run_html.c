@@ -19,7 +19,7 @@ static bool has_cap(const struct hr_run *run)
 
 /* --- faults --- */
 
-static enum hr_page_lane lane_of(enum hr_deed deed)
+static enum hr_page_track track_of(enum hr_deed deed)
 {
     if (deed <= HR_DEED_LOSS) {
         return HR_PAGE_NETWORK;
@@ -55,7 +55,7 @@ static void find_faults(struct page *page)
             continue;
         }
         struct hr_page_fault *it = &page->faults[page->fault_count++];
-        *it = (struct hr_page_fault){strike->at, end_of(run, strike->strike), lane_of(fault->deed), ""};
+        *it = (struct hr_page_fault){strike->at, end_of(run, strike->strike), track_of(fault->deed), ""};
         (void)snprintf(it->title, sizeof(it->title), "%s %s", hr_deed_name(fault->deed),
                        is_of_node ? plan->nodes[node].name : fault->subject);
     }
@@ -93,12 +93,12 @@ static void put_head(const struct page *page, FILE *out)
     hr_page_time(run->scenario.lasts, out);
     hr_page_badge(has_held, has_held ? "Everything held" : "Violated", out);
     uint32_t answered = sum.admitted + sum.denied;
-    hr_page_fact(sum.offered, "requests", out);
-    hr_page_fact(sum.admitted, "admitted", out);
-    hr_page_fact(sum.denied, "denied", out);
-    hr_page_fact(sum.offered > answered ? sum.offered - answered : 0, "without an answer", out);
-    hr_page_fact(page->fault_count, "faults", out);
-    hr_page_facts_end(out);
+    hr_page_figure(sum.offered, "requests", out);
+    hr_page_figure(sum.admitted, "admitted", out);
+    hr_page_figure(sum.denied, "denied", out);
+    hr_page_figure(sum.offered > answered ? sum.offered - answered : 0, "without an answer", out);
+    hr_page_figure(page->fault_count, "faults", out);
+    hr_page_figures_end(out);
 }
 
 static void put_checks(const struct hr_run *run, FILE *out)

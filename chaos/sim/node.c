@@ -27,7 +27,7 @@
 #define RING_BYTES (1U << 18)
 #define MESSAGE_TAKES_NS (100 * HR_NS_PER_US)
 
-static_assert(HR_CORE_MESSAGE_BYTES_MAX <= RING_BYTES / 2 - 16, "a letter fits a ring");
+static_assert(HR_CORE_MESSAGE_BYTES_MAX <= RING_BYTES / 2 - 16, "a message fits a ring");
 
 /* The cluster's secret. Not secret here: counters must have the same names in each run. */
 static const struct hr_hash_key secret = {{'c', 'h', 'a', 'o', 's'}};

@@ -2,7 +2,7 @@
  * clock that the simulation owns. This is the one file of the simulator that knows what a node is made of. Of several
  * workers each has its core, and the messages between them take a while.
  *
- * Thread: one at a time. Memory: mapped anew at each start, so that nothing of a former life is left. */
+ * Thread: one at a time. Memory: mapped anew at each start, so that nothing of a former boot is left. */
 #ifndef HR_CHAOS_SIM_NODE_H
 #define HR_CHAOS_SIM_NODE_H
 
@@ -20,7 +20,7 @@
 /* Addresses of simulated nodes are made of their names: "tcp://eu-1", and "eu-1". */
 #define HR_SIM_GOSSIP_SCHEME "tcp://"
 
-#define HR_SIM_CALLS_MAX 1024U /* requests of a worker on their way to or from others */
+#define HR_SIM_CALLS_MAX 1024U /* requests of a worker in flight to or from others */
 
 struct hr_sim_node_config {
     const char *name, *region;
@@ -52,7 +52,7 @@ struct hr_sim_node {
     uint32_t saving;                                     /* whose batch the disk had last */
     uint32_t found[HR_SIM_FOUND];                        /* which peers members are, by their number */
     uint64_t fast_path_count;                            /* checks answered by the fast path, over all restarts */
-    struct hr_grantor_counts hot;                        /* of the lives that are over */
+    struct hr_grantor_counts hot;                        /* of earlier boots */
     uint64_t boots;                                      /* so far */
     uint64_t
         boot; /* the number of this one (gossip/message/generation.h); its disk has it before anybody hears of it */
@@ -101,7 +101,7 @@ bool hr_sim_node_next_packet(struct hr_sim_node *node, struct hr_now now, struct
 /* A clean stop begins, or goes on. True: all is handed over, or time is up; drain and stop it. */
 bool hr_sim_node_leave(struct hr_sim_node *node, struct hr_now now);
 
-/* Puts all that it has onto the disk, at once. Nothing is on its way there. HR_E_MEMORY. */
+/* Puts all that it has onto the disk, at once. No batch may be in flight. HR_E_MEMORY. */
 HR_MUST enum hr_err hr_sim_node_drain(struct hr_sim_node *node, struct hr_sim_disk *disk, struct hr_now now);
 
 #endif

@@ -92,7 +92,7 @@ static void free_ask(struct hr_sim *sim, uint32_t slot)
     sim->ask_free = slot;
 }
 
-/* What the region's next request is, is drawn now: until it comes its memory is on its way. */
+/* What the region's next request is, is drawn now: its memory is prefetched until it comes. */
 static void plan_arrival(struct hr_sim *sim, uint32_t region)
 {
     hr_ns at = sim->at + hr_load_wait(&sim->load, region, sim->at);

@@ -21,7 +21,7 @@ enum hr_sim_kind {
     HR_SIM_ARRIVAL,   /* who: the region; what: the shape */
     HR_SIM_ASK,       /* what: the asker's slot */
     HR_SIM_TURN,      /* who: the node */
-    HR_SIM_SYNC,      /* who: the node; what: its life */
+    HR_SIM_SYNC,      /* who: the node; what: its boot generation */
     HR_SIM_BEGIN,     /* what: the striking */
     HR_SIM_END,       /* what: the striking */
     HR_SIM_AUDIT,     /* who: the node; what: why, enum hr_check */
@@ -85,7 +85,7 @@ struct hr_sim_member {
     uint64_t crashes;
     hr_ns started_at;
     struct hr_sim_traffic traffic;
-    uint64_t inherited;                 /* partitions that came unasked, in former lives */
+    uint64_t inherited;                 /* partitions that came unasked, in former boots */
     uint64_t uncopied;                  /* ... and without a complete copy */
     uint64_t cluster_id;                /* of its partition map, when it was last seen */
     struct hr_sim_held_packet *packets; /* that it will read when it goes on */
@@ -96,7 +96,7 @@ struct hr_sim_member {
     hr_ns turn_at;      /* the earliest turn that is queued; INT64_MAX: none is */
     hr_ns planned_for;  /* the node's deadline that it is for */
     uint32_t held_first, held_last, held_count;
-    hr_ns built_at;     /* steady time of the batch that is on its way */
+    hr_ns built_at;     /* steady time of the batch that is in flight */
     hr_ns whole_from;   /* batches built before this do not show that all before them is durable */
     uint64_t up_serial; /* requests that waited there */
 };

@@ -28,7 +28,7 @@ static uint64_t mix(uint64_t hash, uint64_t value)
     return hash ^ hash >> 29;
 }
 
-/* What is counted goes on from life to life, lest a count that begins anew looks like one that never changed. */
+/* Counts carry over restarts, so that one that starts again at 0 does not look unchanged. */
 struct hr_bounds_marks hr_sim_marks(void *user, uint32_t region)
 {
     const struct hr_sim *sim = user;
@@ -167,7 +167,7 @@ static const struct hr_member *find_member(const struct hr_members *members, uin
     return at == HR_MEMBER_NONE ? NULL : &members->all[at];
 }
 
-/* Each node knows each other as alive, in its present life. */
+/* Each node knows each other as alive, in its current boot generation. */
 static void check_members(struct hr_sim *sim, uint32_t node, bool far)
 {
     const struct hr_members *members = hr_core_members(core_of(sim, node));
@@ -227,7 +227,7 @@ void hr_sim_watch(struct hr_sim *sim)
     }
 }
 
-/* --- facts --- */
+/* --- replicated map --- */
 
 static bool is_newer(struct hr_replicated_entry_version a, struct hr_replicated_entry_version b)
 {

@@ -44,13 +44,13 @@ static void check_alone(struct cap_world *world, uint32_t k, const struct view *
         const struct hr_lend_debt *debt = &view->lend->debts[j];
         cap_world_fail(world, "I0 granted above the top", loan->grant.rate - loan->rate_top);
         cap_world_fail(world, "I0 slice above the top", loan->grant.depth - loan->depth_top);
-        cap_world_fail(world, "I0 parcels known before they were given", -hr_lend_on_its_way(loan));
+        cap_world_fail(world, "I0 transfers known before they were given", -hr_lend_on_its_way(loan));
         cap_world_fail(world, "I0 negative loan", -hr_min(debt->rate, debt->depth));
     }
     (void)k;
 }
 
-/* What others can truly use of a home, now, by their own clocks; dead lives included. */
+/* The part of a base share that other regions can use now, by their own clocks, including crashed boots. */
 static struct hr_price used_of(struct cap_world *world, uint32_t base_share, const struct view *views)
 {
     struct hr_price used = {0, 0};
@@ -83,7 +83,7 @@ static void check_base_share(struct cap_world *world, uint32_t k, const struct v
 }
 
 /* Tokens from one region to another that may still be credited. */
-static int64_t on_the_way(struct cap_world *world, uint32_t i, uint32_t j, const struct view *views)
+static int64_t in_flight(struct cap_world *world, uint32_t i, uint32_t j, const struct view *views)
 {
     const struct hr_lend_loan *loan = &views[i].lend->loans[j];
     const struct hr_cap_link *there = hr_caps_link(world->regions[j].caps, i, 0);
@@ -116,7 +116,7 @@ static void check_sums(struct cap_world *world, const struct view *views)
         struct cap_region *region = &world->regions[k];
         all_new &= region->epoch == 2 && region->is_up && hr_caps_is_adopted(region->caps, views[k].now);
         for (uint32_t j = 0; j < world->scenario->regions && region->is_up && views[k].lend != NULL; j++) {
-            tokens += j != k && world->regions[j].is_up ? on_the_way(world, k, j, views) : 0;
+            tokens += j != k && world->regions[j].is_up ? in_flight(world, k, j, views) : 0;
         }
         if (region->is_up) {
             sum.mint += views[k].price.mint;

@@ -49,9 +49,9 @@ uint64_t cap_rest_offered(const struct cap_world *world)
  * no more. */
 static bool is_lease_long_enough(const struct cap_scenario *s)
 {
-    hr_ns way = s->delay + s->delay * s->jitter_permille / 1000;
-    way = s->is_uneven ? way * 9 / 5 : way; /* cap_world.c */
-    return s->lease >= 6 * s->tick && s->lease >= 2 * way;
+    hr_ns delay = s->delay + s->delay * s->jitter_permille / 1000;
+    delay = s->is_uneven ? delay * 9 / 5 : delay; /* cap_world.c */
+    return s->lease >= 6 * s->tick && s->lease >= 2 * delay;
 }
 
 /* In the second half of the busy time all of the rate is used, in the epoch that holds now. */
@@ -81,7 +81,7 @@ static uint64_t messages_of(const struct cap_world *world)
 
 static void look_at_silence(struct cap_world *world)
 {
-    cap_world_fail(world, "L2 letters are sent though nothing goes on",
+    cap_world_fail(world, "L2 messages are sent though nothing goes on",
                    (int64_t)(messages_of(world) - world->messages_at_rest));
     for (uint32_t k = 0; k < world->scenario->regions; k++) {
         struct cap_region *region = &world->regions[k];

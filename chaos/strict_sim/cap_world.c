@@ -239,7 +239,7 @@ static void start_writes(struct cap_world *world, uint32_t k)
     }
 }
 
-/* What is on the disk when a write ends; one that was on its way at a crash may or may not have got there. */
+/* What is on the disk when a write ends; one that was in flight at a crash may or may not have got there. */
 static void end_write(struct cap_world *world, const struct hr_sim_message *message)
 {
     struct cap_region *region = &world->regions[message->to];

@@ -58,7 +58,7 @@ struct cap_scenario {
     uint32_t jitter_permille, loss_permille, double_permille, reorder_permille;
     uint32_t drift_ppm; /* clocks' rates differ by at most that */
     hr_ns skew;         /* cover: the wall clocks */
-    bool is_uneven;     /* random weights and ways */
+    bool is_uneven;     /* random weights and one-way delays */
     bool is_sole;
     bool spreads; /* a pooled burst, as with any reserve above 0 */
     enum cap_load load;
@@ -72,7 +72,7 @@ struct cap_scenario {
 
 enum cap_event_kind { CAP_EVENT_LOAD, CAP_EVENT_FAULT, CAP_EVENT_FAULT_END, CAP_EVENT_EPOCH };
 
-/* What a dead life may still be using: for the invariants. */
+/* The loans that a crashed boot may still be using, for the invariants. */
 struct cap_stale {
     int64_t rate, depth;
     hr_ns until;

@@ -20,7 +20,7 @@
 #define SMALL_BYTES 512U
 #endif
 
-/* A packet under way. It lives in a slot whose number its event names. */
+/* A packet in flight. Its event has the number of its slot. */
 struct flight {
     struct flight *next; /* of those that a clogged link holds back, or that are spare */
     uint32_t from, to;

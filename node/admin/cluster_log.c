@@ -49,7 +49,7 @@ static void say_usurped(const struct hr_log *log, const struct hr_swim *swim, st
                                                                     "its own")))});
 }
 
-/* What happens in every healthy cluster: a packet that was late, doubled, or on its way while a node started anew. */
+/* What happens in every healthy cluster: a packet that was late, doubled, or in flight while a node started anew. */
 static bool is_ordinary(enum hr_refusal refusal)
 {
     return refusal == HR_REFUSED_NOT || refusal == HR_REFUSED_OWN || refusal == HR_REFUSED_REPLAYED ||

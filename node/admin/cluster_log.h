@@ -28,7 +28,7 @@ struct hr_cluster_log {
 enum hr_cluster_word {
     HR_CLUSTER_FINE,
     HR_CLUSTER_USURPED,  /* another node has this one's name: stop */
-    HR_CLUSTER_OUTLIVED, /* others know a later life of this node: start again, above *ret_boot */
+    HR_CLUSTER_OUTLIVED, /* others know a later boot generation of this node: start again, above *ret_boot */
 };
 
 /* To be called in each turn; nothing is said of a node that is alone. *ret_boot is written for HR_CLUSTER_OUTLIVED. */

@@ -38,7 +38,7 @@
 #include "node/worker/worker_pool_uv.h"
 #include "node/worker/worker_uv.h"
 
-/* Of a batch that holds the record of the node's life alone. */
+/* Of a batch that holds the record of the boot generation alone. */
 #define GENERATION_BYTES 256
 
 /* A store that has failed is well again when it has taken everything for so long: a full disk may take one batch and
@@ -288,7 +288,7 @@ static void worker_stopped(void *user)
 
 /* --- listeners --- */
 
-/* The next start of this node is to be above the life that others know of it. */
+/* The next boot generation must be above the one that the other nodes know. */
 static void store_generation(struct daemon *daemon, uint64_t boot)
 {
     uint8_t memory[GENERATION_BYTES];

@@ -118,7 +118,7 @@ struct hr_codec {
 
     /* Optional. The node is about to stop, but still reads and answers. Tell the peer to go elsewhere (`Connection:
      * close` on the next answer, GOAWAY), answer what was delayed, and end when that is safe. Leave an idle connection
-     * open, as a request may be on its way: the layer ends it after HR_DOOR_GRACE_NS. */
+     * open, as a request may be in flight: the layer ends it after HR_DOOR_GRACE_NS. */
     void (*drain)(void *state);
 
     /* Optional. The layer ends the connection next: write a last word, if the protocol has one. */

@@ -83,7 +83,7 @@ void hr_connection_close(struct hr_connection *connection)
 
 bool hr_connection_is_held_up(const struct hr_connection *connection)
 {
-    return connection->is_choked && !connection->is_way_back;
+    return connection->is_choked && !connection->carries_peer_output;
 }
 
 bool hr_connection_may_go_on(const struct hr_connection *connection)
@@ -414,7 +414,7 @@ bool hr_connections_send(struct hr_connections *connections, uint64_t id, const 
     if (connection == NULL || connection->is_choked) {
         return false;
     }
-    connection->is_way_back = true;
+    connection->carries_peer_output = true;
     send_buffers(connection, messages, 1);
     return true;
 }

@@ -79,22 +79,22 @@ struct hr_connection {
     enum hr_connection_state state;
     enum hr_door door;
     enum hr_transport transport;
-    unsigned roles;      /* HR_ROLE_BIT of each that it may act in */
-    bool has_token;      /* `digest` is of a token that was valid */
-    bool lacks_tls;      /* cleartext on an RPC port with TLS: good for other nodes' packets only */
-    bool is_node;        /* another node's: it brings packets */
-    bool listens;        /* ... and takes some */
-    bool is_way_back;    /* ... and was sent some */
-    bool has_small;      /* one of the small reads that wait is its */
-    bool is_choked;      /* its peer does not read */
-    bool is_paused;      /* too many in flight */
-    bool is_reading;     /* libuv is told to */
-    bool has_ended;      /* the peer will send no more */
-    bool is_shut;        /* we will send no more, and all was sent */
-    hr_ns ends_at;       /* ENDING: the latest */
-    hr_ns read_at;       /* when bytes were last read */
-    struct hr_owed owed; /* what the outbox has for it */
-    char *kept;          /* what has arrived and no event has consumed yet */
+    unsigned roles;           /* HR_ROLE_BIT of each that it may act in */
+    bool has_token;           /* `digest` is of a token that was valid */
+    bool lacks_tls;           /* cleartext on an RPC port with TLS: good for other nodes' packets only */
+    bool is_node;             /* another node's: it brings packets */
+    bool listens;             /* ... and takes some */
+    bool carries_peer_output; /* ... and it carries messages back to that node */
+    bool has_small;           /* one of the small reads that wait is its */
+    bool is_choked;           /* its peer does not read */
+    bool is_paused;           /* too many in flight */
+    bool is_reading;          /* libuv is told to */
+    bool has_ended;           /* the peer will send no more */
+    bool is_shut;             /* we will send no more, and all was sent */
+    hr_ns ends_at;            /* ENDING: the latest */
+    hr_ns read_at;            /* when bytes were last read */
+    struct hr_owed owed;      /* what the outbox has for it */
+    char *kept;               /* what has arrived and no event has consumed yet */
     size_t kept_bytes, kept_room;
     size_t unsent_bytes;               /* held for writes that libuv has not finished */
     size_t stalled_bytes;              /* choked: what libuv had left to write when the deadline was set */

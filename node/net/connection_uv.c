@@ -301,7 +301,7 @@ static void make_later_ones_due(struct hr_connections *connections)
 static void pass_deadline(struct hr_connection *connection, struct hr_now now)
 {
     size_t stalled_bytes = uv_stream_get_write_queue_size(hr_connection_stream(connection));
-    if (connection->is_choked && (stalled_bytes < connection->stalled_bytes || connection->is_way_back)) {
+    if (connection->is_choked && (stalled_bytes < connection->stalled_bytes || connection->carries_peer_output)) {
         connection->stalled_bytes = stalled_bytes; /* it reads, if slowly */
         hr_connection_set_deadline(connection, now.steady);
         return;

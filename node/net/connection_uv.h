@@ -83,20 +83,21 @@ typedef uint32_t hr_connections_admit(void *user, const struct hr_call *calls, u
 /* Before what a read has brought is looked at, and the clock with it: others may act now. */
 typedef void hr_connections_yield(void *user);
 
-/* Takes the params of a notification `peer`, which come from another node (peer_wire.h). `way_back`: the connection,
+/* Takes the params of a notification `peer`, which come from another node (peer_wire.h). `inbound`: the connection,
  * for hr_connections_send; 0: that node does not listen there. Returns whether they say that it does. */
-typedef bool hr_connections_peer(void *user, uint64_t way_back, struct hr_span params, struct hr_now now);
+typedef bool hr_connections_peer(void *user, uint64_t inbound, struct hr_span params, struct hr_now now);
 
 /* As hr_channel_page, after the role check. */
 typedef bool hr_connections_page(void *user, struct hr_span path, struct hr_page *ret_page);
 
 struct hr_connections_config {
     uv_loop_t *loop;
-    const struct hr_clock *clock;       /* borrowed for life */
-    uint32_t connections_max;           /* open at a time, 1 to HR_CONNECTIONS_MAX; others are accepted and closed */
-    struct hr_session_limits session;   /* of each */
-    const struct hr_template *template; /* of the maps of checks (rpc/api/session.h): borrowed for life. NULL: none */
-    uint64_t partial_bytes_max;         /* 0: HR_PARTIAL_BYTES_ALL_MAX */
+    const struct hr_clock *clock;     /* borrowed permanently */
+    uint32_t connections_max;         /* open at a time, 1 to HR_CONNECTIONS_MAX; others are accepted and closed */
+    struct hr_session_limits session; /* of each */
+    const struct hr_template
+        *template;              /* of the maps of checks (rpc/api/session.h): borrowed permanently. NULL: none */
+    uint64_t partial_bytes_max; /* 0: HR_PARTIAL_BYTES_ALL_MAX */
     hr_connections_serve *serve;
     hr_connections_prepare *prepare; /* NULL: nothing is prepared */
     hr_connections_admit *admit;     /* NULL: each is served by itself */
@@ -104,7 +105,7 @@ struct hr_connections_config {
     hr_connections_peer *peer;       /* NULL: such notifications are ignored */
     hr_connections_page *page;       /* NULL: there are none */
     void *user;                      /* of all six */
-    const struct hr_doors *doors;    /* borrowed for life. NULL: the RPC alone, in cleartext and open to all */
+    const struct hr_doors *doors;    /* borrowed permanently. NULL: the RPC alone, in cleartext and open to all */
 };
 
 struct hr_door_stats {

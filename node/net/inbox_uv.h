@@ -1,4 +1,4 @@
-/* Inbox: packets of other nodes on their way from the threads that receive them to the loop that takes them.
+/* Inbox: packets of other nodes in flight from the threads that receive them to the loop that takes them.
  *
  * Bounded: what finds no room is dropped and counted, for every protocol between nodes is made for loss. The loop is
  * woken once for all that is waiting.

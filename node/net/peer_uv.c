@@ -37,7 +37,7 @@ struct peer {
     struct hr_address parsed;
     struct queue waiting, writing, arrived;
     struct hr_session session; /* of what comes back */
-    uint64_t way_back;         /* a connection that the member has opened, and listens to; 0: there is none */
+    uint64_t inbound;          /* a connection that the member has opened, and listens to; 0: there is none */
     struct hr_tls *tls;        /* of its own connection; NULL: cleartext */
     uv_tcp_t tcp;
     uv_connect_t connect;
@@ -387,20 +387,20 @@ static void leave_to_uv(struct peer *peer, size_t done)
 }
 
 /* By the connection that the member has opened; where that is full it waits, for on another one it would overtake what
- * is on its way, which the member would then refuse as too old. False: there is none. */
+ * is in flight, which the member would then refuse as too old. False: there is none. */
 static bool send_back(struct peer *peer)
 {
     const uv_buf_t messages = {.base = peer->waiting.at, .len = peer->waiting.bytes};
-    if (peer->way_back != 0 && peer->wants_tls &&
-        !hr_connections_has_node_tls(peer->all->config.connections, peer->way_back)) {
-        peer->way_back = 0;
+    if (peer->inbound != 0 && peer->wants_tls &&
+        !hr_connections_has_node_tls(peer->all->config.connections, peer->inbound)) {
+        peer->inbound = 0;
     }
-    if (peer->way_back == 0) {
+    if (peer->inbound == 0) {
         return false;
     }
-    if (!hr_connections_send(peer->all->config.connections, peer->way_back, &messages)) {
-        bool is_full = hr_connections_is_open(peer->all->config.connections, peer->way_back);
-        peer->way_back = is_full ? peer->way_back : 0;
+    if (!hr_connections_send(peer->all->config.connections, peer->inbound, &messages)) {
+        bool is_full = hr_connections_is_open(peer->all->config.connections, peer->inbound);
+        peer->inbound = is_full ? peer->inbound : 0;
         return is_full;
     }
     peer->all->stats.writes++;
@@ -456,7 +456,7 @@ static void send_waiting(struct peer *peer, hr_ns now)
 /* What waits is to be looked at in each turn: only an open connection of this node's own says when it can go. */
 static bool is_stuck(const struct peer *peer)
 {
-    return peer->waiting.bytes > 0 && (peer->state != OPEN || peer->way_back != 0);
+    return peer->waiting.bytes > 0 && (peer->state != OPEN || peer->inbound != 0);
 }
 
 static void give_up_old(struct peer *peer, hr_ns now)
@@ -471,7 +471,7 @@ static void tend(struct peer *peer, hr_ns now)
 {
     switch (peer->state) {
     case IDLE:
-        if (now >= peer->retry_at && !peer->all->is_closed && peer->way_back == 0) {
+        if (now >= peer->retry_at && !peer->all->is_closed && peer->inbound == 0) {
             start(peer, now);
         }
         return;
@@ -518,7 +518,7 @@ static bool move(struct peer *peer, struct hr_span address)
         return false;
     }
     if (peer->address[0] != '\0') { /* else it was heard before it was first written to */
-        peer->way_back = 0;
+        peer->inbound = 0;
     }
     peer->parsed = parsed;
     memcpy(peer->address, address.at, address.bytes);
@@ -584,22 +584,22 @@ void hr_peers_connect(struct hr_peers *peers, uint32_t member, struct hr_span ad
         return;
     }
     follow_level(peer);
-    if (peer->way_back != 0 && !hr_connections_is_open(peers->config.connections, peer->way_back)) {
-        peer->way_back = 0;
+    if (peer->inbound != 0 && !hr_connections_is_open(peers->config.connections, peer->inbound)) {
+        peer->inbound = 0;
     }
     tend(peer, now.steady);
 }
 
 /* It pauses still, but as after its first failure: whoever is heard and cannot be reached is not called for each word.
  */
-void hr_peers_heard(struct hr_peers *peers, uint32_t member, uint64_t way_back, struct hr_now now)
+void hr_peers_heard(struct hr_peers *peers, uint32_t member, uint64_t inbound, struct hr_now now)
 {
-    struct peer *peer = way_back != 0                      ? peer_of(peers, member)
+    struct peer *peer = inbound != 0                       ? peer_of(peers, member)
                         : member < peers->config.peers_max ? peers->all[member]
                                                            : NULL;
     hr_ns retry_at = now.steady + HR_PEER_PAUSE_NS_MIN;
-    if (peer != NULL && peer->way_back == 0) { /* else what is on its way could be overtaken */
-        peer->way_back = way_back;
+    if (peer != NULL && peer->inbound == 0) { /* else what is in flight could be overtaken */
+        peer->inbound = inbound;
     }
     if (peer != NULL && peer->state == IDLE && peer->retry_at > retry_at && !peer->was_rejected) {
         peer->retry_at = retry_at;

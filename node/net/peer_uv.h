@@ -46,9 +46,9 @@ typedef const struct hr_tls_context *hr_peers_tls(void *user, uint32_t member);
 
 struct hr_peers_config {
     uv_loop_t *loop;
-    const struct hr_clock *clock;       /* borrowed for life */
+    const struct hr_clock *clock;       /* borrowed permanently */
     uint32_t peers_max;                 /* members are numbered below it */
-    struct hr_connections *connections; /* that others have opened: borrowed for life. NULL: none is used */
+    struct hr_connections *connections; /* that others have opened: borrowed permanently. NULL: none is used */
     hr_peers_take *take;
     void *user;
     hr_peers_tls *tls; /* may be NULL */
@@ -78,9 +78,9 @@ bool hr_peers_put(struct hr_peers *peers, uint32_t member, struct hr_span addres
 /* Opens the connection ahead of the first packet, if there is none. */
 void hr_peers_connect(struct hr_peers *peers, uint32_t member, struct hr_span address, struct hr_now now);
 
-/* A packet of this member has come. `way_back`: the connection that what is for it is to go by from now on, while that
+/* A packet of this member has come. `inbound`: the connection that what is for it is to go by from now on, while that
  * is open and the member has not moved; 0: as before. */
-void hr_peers_heard(struct hr_peers *peers, uint32_t member, uint64_t way_back, struct hr_now now);
+void hr_peers_heard(struct hr_peers *peers, uint32_t member, uint64_t inbound, struct hr_now now);
 
 /* To be called in each turn of the loop, before it waits: sends what was put, and tries again where something waits;
  * the loop is to turn at least each HR_PEER_PAUSE_NS_MAX. */

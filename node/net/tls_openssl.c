@@ -72,7 +72,7 @@ static long control(BIO *bio, int command, long number, void *pointer)
     return command == BIO_CTRL_FLUSH;
 }
 
-static BIO_METHOD *buffers_method; /* for the life of the process */
+static BIO_METHOD *buffers_method; /* until the process ends */
 
 static void make_buffers_method(void)
 {

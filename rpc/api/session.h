@@ -9,7 +9,7 @@
  *       and on HR_SESSION_BROKEN for good: send what is to be sent, then close
  *   }
  *
- * How the bytes were cut into pieces on their way never changes the events. Both ends of a connection use it: a server
+ * How the bytes were split in transit never changes the events. Both ends of a connection use it: a server
  * ignores responses, a client ignores requests.
  *
  * Thread: any one at a time. Pure. Memory: the struct alone; the driver's buffer need never hold more than

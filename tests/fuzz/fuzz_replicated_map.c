@@ -1,4 +1,4 @@
-/* Feeds arbitrary messages to a map of facts. It must stay sorted, and within its memory. */
+/* Feeds arbitrary messages to a replicated map. It must stay sorted, and within its memory. */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

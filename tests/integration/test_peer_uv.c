@@ -30,7 +30,7 @@ struct taker {
     struct hr_connections *connections;
     uint16_t port;
     uint64_t packets, bytes, next, damaged; /* next: the number that the next packet must begin with */
-    uint64_t way_back;                      /* the connection that the last one came by, as that is listened to */
+    uint64_t inbound;                       /* the connection that the last one came by, as that is listened to */
 };
 
 struct rig {
@@ -49,7 +49,7 @@ static struct hr_now now_of(const struct rig *rig)
 
 /* --- the other node --- */
 
-static bool take_packet(void *user, uint64_t way_back, struct hr_span params, struct hr_now now)
+static bool take_packet(void *user, uint64_t inbound, struct hr_span params, struct hr_now now)
 {
     struct taker *taker = user;
     struct hr_span packet;
@@ -58,7 +58,7 @@ static bool take_packet(void *user, uint64_t way_back, struct hr_span params, st
     if (hr_unpack_peer_listens(params)) {
         return true;
     }
-    taker->way_back = way_back;
+    taker->inbound = inbound;
     if (hr_unpack_peer(params, &packet) != HR_OK || packet.bytes < sizeof(number)) {
         taker->damaged++;
         return false;
@@ -406,7 +406,7 @@ static struct hr_peers *open_back(struct rig *rig)
     assert_non_null(back);
     assert_true(put(rig, 0, 8));
     UNTIL(rig, taker->packets == 1);
-    hr_peers_heard(back, 0, taker->way_back, now_of(rig));
+    hr_peers_heard(back, 0, taker->inbound, now_of(rig));
     return back;
 }
 
@@ -453,7 +453,7 @@ static void a_member_that_moved_is_not_written_to_by_its_old_connection(void **s
     close_back(rig, back);
 }
 
-/* Packets on another one would overtake what is on its way, and that would be refused as too old. */
+/* Packets on another one would overtake what is in flight, and that would be refused as too old. */
 static void a_connection_that_is_full_is_waited_for_and_read_meanwhile(void **state)
 {
     struct rig *rig = *state;
@@ -483,7 +483,7 @@ static void a_connection_that_brings_no_messages_is_given_up(void **state)
     UNTIL(rig, rig->taker.packets == 1);
     char nonsense[] = {'\xc1'};
     const uv_buf_t buffer = {.base = nonsense, .len = sizeof(nonsense)};
-    assert_true(hr_connections_send(rig->taker.connections, rig->taker.way_back, &buffer));
+    assert_true(hr_connections_send(rig->taker.connections, rig->taker.inbound, &buffer));
     UNTIL(rig, hr_peers_stats(rig->peers)->failures == 1);
     assert_int_equal(rig->packets_back, 0);
 }

@@ -1257,7 +1257,7 @@ static void an_answer_to_a_connection_that_is_gone_is_dropped(void **state)
     while (look(&rig), rig.counts.waited == 0) {
     }
     uint64_t arrived = rig.stats.bytes_in;
-    send_all(&client, HR_SPAN("\x94")); /* of the next; were it still on its way, libuv would tell of no reset */
+    send_all(&client, HR_SPAN("\x94")); /* of the next; were it still in flight, libuv would tell of no reset */
     while (look(&rig)->bytes_in == arrived) {
     }
     const struct linger reset = {.l_onoff = 1};

@@ -138,7 +138,7 @@ void region_free(struct sim *sim)
     free(sim);
 }
 
-/* --- a node's life --- */
+/* --- start and stop --- */
 
 static void load_disk(struct sim *sim, struct sim_node *node, hr_ns down_ns)
 {
@@ -506,7 +506,7 @@ static void check_ages(struct sim *sim)
         for (uint32_t to = 0; to < sim->node_count; to++) {
             bool are_up = from != to && sim->nodes[from].is_up && sim->nodes[to].is_up;
             if (are_up && region_age(sim, from, to) < 0) {
-                violate(sim, "a letter is taken for younger than it is", 0);
+                violate(sim, "a message is taken for younger than it is", 0);
             }
         }
     }

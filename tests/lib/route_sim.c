@@ -391,7 +391,7 @@ static const struct hr_known *prepare(struct sim_node *node, enum hr_method meth
     return known.counters.is_known ? &known : NULL;
 }
 
-/* Sends some requests on their way. False: there are none. */
+/* Sends some requests. False: there are none. */
 static bool go_on(struct sim_node *node)
 {
     struct hr_ready ready[3];

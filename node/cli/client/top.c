@@ -234,7 +234,7 @@ static void print_region(FILE *out, const struct hr_top_region *region)
     (void)fputs(region->removed != 0 ? ", removed" : region->up == 0 ? ", not in touch" : "", out);
 }
 
-/* A counter that nothing goes on with has its home, and no more is to be said of it. */
+/* A counter that nothing goes on with has its base share, and needs no detail. */
 static void print_caps(FILE *out, const struct hr_top_sample *now, uint32_t rows_max)
 {
     int width = (int)sizeof("global limit") - 1;

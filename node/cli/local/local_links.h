@@ -1,4 +1,5 @@
-/* Local links: the ways between the regions of a cluster on loopback, which a program of its own delays and cuts:
+/* Local links: the connections between the regions of a cluster on loopback, which a program of its own delays and
+ * cuts:
  *
  *   headroom-chaos links FILE
  *

@@ -193,7 +193,7 @@ static char take_byte(struct hr_span *rest)
     return *(letter != NULL ? &bytes[letter - letters] : at);
 }
 
-/* The result lives until the next call. */
+/* The result is valid until the next call. */
 static struct hr_span unescape(struct hr_access_request *request, struct hr_span field)
 {
     size_t bytes = 0;

@@ -16,7 +16,7 @@
 
 /* The limit or rule that denied a request, and the attributes by which it tells clients apart. */
 struct hr_denier {
-    struct hr_span name; /* borrowed for the life of the diff, like the names in the key */
+    struct hr_span name; /* borrowed for as long as the diff exists, like the names in the key */
     bool is_rule;
     uint32_t key_count;
     struct hr_attribute key[HR_ATTRIBUTES_MAX];

@@ -35,8 +35,8 @@ void hr_input_close(struct hr_input *input);
 /* For a reader that ignores times: a JSON line may lack its own. */
 void hr_input_make_time_optional(struct hr_input *input);
 
-/* Never blocks. The op lives until the next call, and the serial of its request is the number of its line. An op from
- * an access log is a check, with the logged status or 0. */
+/* Never blocks. The op is valid until the next call, and the serial of its request is the number of its line. An op
+ * from an access log is a check, with the logged status or 0. */
 enum hr_input_step hr_input_next(struct hr_input *input, struct hr_op *ret_op, struct hr_problem *ret_problem);
 
 /* Reads once, and may block. */

@@ -38,7 +38,7 @@ HR_MUST bool hr_log_order_put(struct hr_log_order *order, const struct hr_log_en
 /* Would a line of this time come after a later one that has left already? */
 bool hr_log_order_is_late(const struct hr_log_order *order, int64_t at_us);
 
-/* Takes the next line that is due; once the log has ended, all are. Its text lives until the next take. */
+/* Takes the next line that is due; once the log has ended, all are. Its text is valid until the next take. */
 bool hr_log_order_take(struct hr_log_order *order, bool has_ended, struct hr_log_entry *ret_entry);
 
 #endif

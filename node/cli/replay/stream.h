@@ -24,7 +24,7 @@ struct hr_lines {
 void hr_lines_init(struct hr_lines *lines, int fd);
 
 /* Takes the next line that is wholly in the buffer, without its '\n'; once the input has ended, also a last one that
- * lacks it. False: there is none, so fill or stop. Never blocks. The span lives until the next fill. */
+ * lacks it. False: there is none, so fill or stop. Never blocks. The span is valid until the next fill. */
 bool hr_lines_take(struct hr_lines *lines, struct hr_span *ret_line);
 
 /* Reads once, and may block. HR_E_TOO_MANY: one line without an end fills the buffer. */

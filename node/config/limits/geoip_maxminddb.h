@@ -17,7 +17,7 @@ struct hr_geoip_files {
     struct hr_geoip_field *fields;
 };
 
-/* `field` is a path into a record, such as "country.iso_code" or "subdivisions.0.iso_code". *ret_geoip lives as long
+/* `field` is a path into a record, such as "country.iso_code" or "subdivisions.0.iso_code". *ret_geoip is valid as long
  * as `files`. HR_E_NOT_FOUND: the field is wrong. Any other: the file is. ret_problem->what says why. */
 HR_MUST enum hr_err hr_geoip_open(struct hr_geoip_files *files, const char *path, struct hr_span field,
                                   struct hr_geoip *ret_geoip, struct hr_problem *ret_problem);

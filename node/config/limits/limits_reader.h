@@ -37,7 +37,7 @@ struct hr_limits_reader {
 
 /* --- limits_reader.c: memory and single values --- */
 
-/* Zero-filled memory that lives as long as the file. The product is bounded by the caller. */
+/* Zero-filled memory that lasts as long as the file. The product is bounded by the caller. */
 void *hr_limits_take(struct hr_limits_reader *r, hr_doc_node node, size_t count, size_t item_bytes);
 bool hr_limits_keep_text(struct hr_limits_reader *r, hr_doc_node node, struct hr_span text, struct hr_span *ret_copy);
 void hr_limits_memory_free(struct hr_limits_memory *memory);

@@ -19,7 +19,7 @@ struct hr_zone_list {
 };
 
 /* UTC is NULL, which every use of a zone takes for UTC. HR_E_NOT_FOUND: no zone of that name. HR_E_MEMORY. Any other:
- * its file is damaged or cannot be read. *ret_zone lives as long as the list. */
+ * its file is damaged or cannot be read. *ret_zone is valid as long as the list. */
 HR_MUST enum hr_err hr_zone_list_find(struct hr_zone_list *list, struct hr_span name, const struct hr_zone **ret_zone);
 
 void hr_zone_list_free(struct hr_zone_list *list);

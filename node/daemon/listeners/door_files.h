@@ -10,7 +10,7 @@
 enum hr_door_part { HR_DOOR_PART_TOKENS, HR_DOOR_PART_TLS, HR_DOOR_PART_CODECS };
 #define HR_DOOR_PARTS (HR_DOOR_PART_CODECS + 1)
 
-/* With its codecs, and nothing read yet. `config` is borrowed for life. */
+/* With its codecs, and nothing read yet. `config` is borrowed permanently. */
 void hr_doors_init(struct hr_doors *doors, const struct hr_node_config *config);
 void hr_doors_free(struct hr_doors *doors);
 

@@ -26,8 +26,8 @@ struct hr_core_draws {
     uint64_t serial, seed;
 };
 
-/* The file and the draft are borrowed for the life of the core's config. False, with *ret_problem filled in: an address
- * is too long, or a port of a node that joins others is left open. */
+/* The file and the draft are borrowed for as long as the core's config exists. False, with *ret_problem filled in: an
+ * address is too long, or a port of a node that joins others is left open. */
 HR_MUST bool hr_core_draft_fill(struct hr_core_draft *draft, const struct hr_node_config *config,
                                 const struct hr_hash_key *secret, uint64_t boot, struct hr_core_draws draws,
                                 struct hr_problem *ret_problem);

@@ -3,8 +3,8 @@
 #include <sys/resource.h>
 
 /* Descriptors that no client gets: those of the store and of the threads; for each worker, of its listeners and the
- * operator's connections; in a cluster, of the ways to and from each member too, and of each further worker's to and
- * from those of its region. */
+ * operator's connections; in a cluster, of the connections to and from each member too, and of each further worker's to
+ * and from those of its region. */
 #define DESCRIPTORS_ALONE 60U
 #define DESCRIPTORS_WORKER (12U + HR_OPERATOR_CONNECTIONS_MAX)
 #define DESCRIPTORS_CLUSTER (2U * HR_MEMBERS_MAX)
@@ -13,8 +13,8 @@
 uint32_t hr_resources_clients_max(const struct hr_control *control)
 {
     uint32_t clients = control->config->connections_max, workers = control->worker_count;
-    rlim_t ways = control->cluster == NULL ? 0 : DESCRIPTORS_CLUSTER + DESCRIPTORS_REGION * (workers - 1);
-    rlim_t own = DESCRIPTORS_ALONE + DESCRIPTORS_WORKER * workers + ways, wanted = own + clients;
+    rlim_t peers = control->cluster == NULL ? 0 : DESCRIPTORS_CLUSTER + DESCRIPTORS_REGION * (workers - 1);
+    rlim_t own = DESCRIPTORS_ALONE + DESCRIPTORS_WORKER * workers + peers, wanted = own + clients;
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < wanted) {
         limit.rlim_cur = wanted < limit.rlim_max ? wanted : limit.rlim_max;

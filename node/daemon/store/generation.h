@@ -14,7 +14,7 @@
 /* Greater than any that was put before, and than the wall clock's seconds. Errors: of hr_store_load. */
 HR_MUST enum hr_err hr_generation_read(struct hr_store *store, struct hr_wall now, uint64_t *ret_boot);
 
-/* Adds the record to a batch. It must be durable before another node hears of this life. */
+/* Adds the record to a batch. It must be durable before another node learns of this boot generation. */
 HR_MUST enum hr_err hr_generation_put(uint64_t boot, struct hr_store_batch *batch);
 
 #endif

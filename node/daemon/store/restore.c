@@ -8,7 +8,8 @@
 #include "storage/format/segment.h"
 #include "storage/format/snapshots.h"
 
-/* Of the memory of what is put right: for the records of the clock, life and secret, which are put in last. */
+/* Of the memory of what is put right: for the records of the clock, boot generation and secret, which are put in last.
+ */
 #define OWN_BYTES 256
 
 void hr_restore_init(struct hr_restore *restore, struct hr_control *control, const char *data)

@@ -1,4 +1,4 @@
-/* Restore: what the store kept of earlier lives goes back into the catalog and the cores, when a node starts.
+/* Restore: what the store kept of earlier boots goes back into the catalog and the cores, when a node starts.
  *
  * In two steps, for the cores lie between them: a core is made for the limits that there are, and takes only counters
  * of limits that it has. What is damaged is left out, counted and logged; what is not needed any more is deleted when
@@ -39,7 +39,7 @@ void hr_restore_init(struct hr_restore *restore, struct hr_control *control, con
  * the limits make no set. */
 bool hr_restore_limits(struct hr_restore *restore, struct hr_problem *ret_problem);
 
-/* Fills the cores, which have their limits, and stores what tells the next life of this one. False: the store cannot be
+/* Fills the cores, which have their limits, and stores what tells the next boot of this one. False: the store cannot be
  * read, or be laid out for as many workers as there are. */
 bool hr_restore_counters(struct hr_restore *restore, uint64_t boot, const struct hr_hash_key *secret,
                          struct hr_problem *ret_problem);

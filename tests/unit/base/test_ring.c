@@ -159,7 +159,7 @@ static void two_threads_lose_nothing_and_change_nothing(void **state)
         }
         size_t length = fill(i, want);
         if (kind != (uint8_t)i || body.bytes != length || memcmp(body.at, want, length) != 0) {
-            fail_msg("letter %u came out otherwise", (unsigned)i);
+            fail_msg("message %u came out otherwise", (unsigned)i);
         }
         i++;
     }

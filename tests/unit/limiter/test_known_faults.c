@@ -747,7 +747,7 @@ static void slots_of_a_dead_client_come_free_and_those_of_a_live_one_never_do(vo
     struct fixture fixture;
     open_one(&fixture, slots(2, SECONDS(10)));
     assert_true(take(&fixture, 1)); /* dies */
-    assert_true(take(&fixture, 1)); /* lives, and renews */
+    assert_true(take(&fixture, 1)); /* holds its slot, and renews */
     struct hr_id128 live = row(&fixture)->lease;
     uint64_t admitted = 0;
     for (int second = 1; second <= 1000; second++) {

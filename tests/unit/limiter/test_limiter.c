@@ -569,7 +569,7 @@ static void counters_live_exactly_as_long_as_they_are_touched(void **state)
     }
 }
 
-/* ---- Refunds, and limits given on the spot ---- */
+/* ---- Refunds, and inline rules ---- */
 
 /* Was there anything to give back? */
 static bool refund(struct fixture *fixture, const char *attributes, uint64_t cost)

@@ -1,4 +1,4 @@
-/* The envelope: what a holder of the secret sealed for this node, in this life, opens once; nothing else opens. */
+/* The envelope: what a holder of the secret sealed for this node, in this boot, opens once; nothing else opens. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -195,7 +195,7 @@ static void each_refusal_names_its_reason(void **state)
         {28, A, HR_REFUSED_NOT_FOR_ME},
         {28, 0, HR_REFUSED_NOT_FOR_ME}, /* to whoever is there, and not SWIM's */
         {36, 4, HR_REFUSED_FOR_OTHER_BOOT},
-        {36, 0, HR_REFUSED_FOR_OTHER_BOOT}, /* any life, and not SWIM's */
+        {36, 0, HR_REFUSED_FOR_OTHER_BOOT}, /* any boot, and not SWIM's */
         {52, 0, HR_REFUSED_MALFORMED},
         {52, HR_PEER_MESSAGE_KIND_MAX + 1, HR_REFUSED_MALFORMED},
         {53, HR_CHANNEL_PEER + 1, HR_REFUSED_MALFORMED},
@@ -295,7 +295,7 @@ static void boots_bound_what_a_packet_is_good_for(void **state)
     struct sealed ping = seal(&a, B, HR_PEER_MESSAGE_SWIM, HR_CHANNEL_GOSSIP, "x");
     init_node(&later, B, 6, "prod", "0123456789abcdef");
     assert_int_equal(open_at(&later, &call), HR_REFUSED_FOR_OTHER_BOOT);
-    assert_int_equal(open_at(&later, &ping), HR_REFUSED_NOT); /* SWIM's are for any life */
+    assert_int_equal(open_at(&later, &ping), HR_REFUSED_NOT); /* SWIM's are for any boot */
     free(later.memory);
     assert_int_equal(open_at(&b, &call), HR_REFUSED_NOT);
     init_node(&later, A, 4, "prod", "0123456789abcdef");
@@ -314,7 +314,7 @@ static void the_newest_boot_that_was_heard_is_written_to(void **state)
     (void)state;
     struct node a, later;
     init_node(&a, A, 3, "prod", "0123456789abcdef");
-    init_node(&later, B, 9, "prod", "0123456789abcdef"); /* the members know life 5 */
+    init_node(&later, B, 9, "prod", "0123456789abcdef"); /* the members know boot 5 */
     struct sealed word = seal(&later, A, HR_PEER_MESSAGE_CALL, HR_CHANNEL_PEER, "x");
     assert_int_equal(open_at(&a, &word), HR_REFUSED_NOT);
     struct sealed answer = seal(&a, B, HR_PEER_MESSAGE_ANSWER, HR_CHANNEL_PEER, "x");

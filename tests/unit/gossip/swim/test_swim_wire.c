@@ -129,7 +129,7 @@ static void no_prefix_of_a_message_is_a_message(void **state)
 static void nonsense_is_no_rumor(void **state)
 {
     (void)state;
-    static const char *const cases[] = {"id 0",      "life 0",       "incarnation",   "state's bits",
+    static const char *const cases[] = {"id 0",      "boot 0",       "incarnation",   "state's bits",
                                         "weight 0",  "another's id", "an empty name", "a blank",
                                         "a control", "8 bits",       "a 65th worker"};
     for (size_t i = 0; i < COUNT(cases); i++) {

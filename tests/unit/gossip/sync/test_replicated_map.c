@@ -99,7 +99,7 @@ static enum hr_err write_at(struct world *world, uint32_t node, const char *name
     return hr_replicated_map_write(&at->map, hr_span_of(name), hr_span_of(value), version, &at->members, &at->outbox);
 }
 
-/* The bytes of a fact at a node; NULL: it has none of that name. */
+/* The bytes of an entry at a node; NULL: it has none of that name. */
 static const char *value_at(const struct world *world, uint32_t node, const char *name, char text[64])
 {
     const struct hr_replicated_map *map = &world->nodes[node].map;
@@ -149,7 +149,7 @@ static void the_newest_write_wins_at_every_node_whatever_is_lost(void **state)
         run(&world, 30);
         for (uint32_t i = 1; i < NODES; i++) {
             if (world.nodes[i].map.count != world.nodes[0].map.count) {
-                fail_msg("seed %u: node %u holds another number of facts", (unsigned)seed, i);
+                fail_msg("seed %u: node %u holds another number of entries", (unsigned)seed, i);
             }
             for (uint32_t n = 0; n < 20; n++) {
                 (void)snprintf(name, sizeof(name), "n%u", n);

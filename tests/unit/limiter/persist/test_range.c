@@ -233,7 +233,7 @@ static void what_becomes_own_is_saved_and_a_copy_is_not(void **state)
     fixture_close(&to);
 }
 
-/* --- units ahead --- */
+/* --- reserved units --- */
 
 static void open_reserved(struct fixture *fixture, enum hr_algorithm algorithm)
 {

@@ -68,7 +68,7 @@ static void a_raise_that_fails_adds_nothing_and_is_wanted_again(void **state)
     assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
 }
 
-/* Those that come while the first raise is on its way are covered by it, and are no pace yet. */
+/* Those that come while the first raise is in flight are covered by it, and are no pace yet. */
 static void who_comes_during_a_raise_asks_for_another_only_if_it_lacks_units(void **state)
 {
     (void)state;
@@ -115,7 +115,8 @@ static void an_overdrawn_reserve_has_nothing_left(void **state)
     }
 }
 
-/* Spends at an even pace over a store that takes commit_ns; the longest stretch of units ahead, and who had to wait. */
+/* Spends at an even pace over a store that takes commit_ns; the longest stretch of reserved units, and who had to wait.
+ */
 static void spend_evenly(uint64_t per_ms, hr_ns commit_ns, uint64_t *ret_ahead_max, uint32_t *ret_waits)
 {
     struct rig rig;
@@ -191,7 +192,7 @@ static void a_chunk_that_runs_dry_behind_other_batches_grows(void **state)
 }
 
 /* The law: units spent since a record was made never exceed what that record was ahead. The record that counts is the
- * last that came to the store, or one on its way that may come yet. */
+ * last that came to the store, or one in flight that may come yet. */
 static void no_schedule_spends_beyond_the_stored_record(void **state)
 {
     (void)state;

@@ -78,8 +78,8 @@ static void a_stored_counter_that_is_dropped_has_its_record_deleted(void **state
     fixture_close(&fixture);
 }
 
-/* Saved, put back later, and asked about ever later: never fuller than the one that went on. Both with units ahead and
- * without. */
+/* Saved, put back later, and asked about ever later: never fuller than the one that went on. Both with reserved units
+ * and without. */
 static void put_back_it_is_never_fuller(void **state)
 {
     (void)state;
@@ -410,7 +410,7 @@ static void a_bucket_that_changes_again_keeps_its_place_in_the_journal(void **st
 }
 
 /* It was spent by who had room for it. */
-static void units_ahead_never_leave_a_counter_owing_more_than_it_holds(void **state)
+static void reserved_units_never_leave_a_counter_owing_more_than_it_holds(void **state)
 {
     (void)state;
     for (enum hr_algorithm algorithm = HR_TOKEN_BUCKET; algorithm < HR_CONCURRENCY; algorithm++) {
@@ -494,7 +494,7 @@ int main(void)
         cmocka_unit_test(a_change_of_rate_before_a_crash_gives_nothing_back),
         cmocka_unit_test(a_refresh_brings_out_every_record_that_is_older),
         cmocka_unit_test(the_last_record_of_a_counter_counts),
-        cmocka_unit_test(units_ahead_never_leave_a_counter_owing_more_than_it_holds),
+        cmocka_unit_test(reserved_units_never_leave_a_counter_owing_more_than_it_holds),
         cmocka_unit_test(what_is_put_back_by_a_clock_that_is_ahead_stays_in_its_period),
         cmocka_unit_test(a_clock_far_from_the_common_one_moves_no_quota),
     };

@@ -48,7 +48,7 @@ struct node {
     int64_t skew_ns; /* of its wall clock */
     struct hr_memory_disk *disk;
     struct hr_store *store;
-    uint64_t ticket; /* on its way; 0: none */
+    uint64_t ticket; /* in flight; 0: none */
     hr_ns stored_at, back_at;
 };
 
@@ -188,7 +188,7 @@ static inline void begin_boot(struct world *world, uint32_t index)
     node->ticket = 0;
 }
 
-/* keeps_disk: what was committed is there in the next life. */
+/* keeps_disk: what was committed is there in the next boot. */
 static inline void end_boot(struct world *world, uint32_t index, bool keeps_disk)
 {
     struct node *node = &world->nodes[index];

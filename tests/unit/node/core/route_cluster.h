@@ -38,7 +38,7 @@ struct cluster {
     struct hr_core *cores[CORES_MAX];
     void *memory[CORES_MAX];
     size_t bytes[CORES_MAX];
-    bool is_mute[CORES_MAX], is_deaf[CORES_MAX]; /* a node's packets are lost on their way out, or in */
+    bool is_mute[CORES_MAX], is_deaf[CORES_MAX]; /* a node's packets are lost in flight out, or in */
     char frame[HR_FRAME_BYTES_MAX];
     struct hr_packer answer;
     uint32_t fast, waited; /* requests that the fast path answered, and that went to another core */

@@ -110,7 +110,7 @@ static void tear_down(struct fixture *fixture)
     free(fixture->limiter_memory);
 }
 
-/* A snapshot of the partition, as the node wrote it while it had the seat of that epoch. */
+/* A snapshot of the partition, as the node wrote it while it had the assignment of that epoch. */
 static void keep_snapshot(struct hr_cap_keeper *keeper, enum hr_cap_trust trust, uint32_t epoch)
 {
     struct hr_caps_write write = {.id = {(uint64_t)PARTITION << 52, 1},
@@ -127,7 +127,7 @@ static bool has_snapshot(struct hr_cap_keeper *keeper)
     return kept != NULL && !kept->is_over;
 }
 
-/* Between two seats of its own somebody else may have had the partition, and spent. */
+/* Between two assignments to this node, somebody else may have had the partition, and spent. */
 static void what_a_node_wrote_is_believed_only_under_the_same_assignment(void **state)
 {
     static const struct {

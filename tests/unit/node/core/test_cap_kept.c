@@ -62,7 +62,7 @@ static const uint8_t golden_snapshot[] = {
     0x00, 0xff, 0xee, 0xdd, 0xcc, 0xbb, 0xaa, 0x99,                            /* */
     0x20, 0,    0,    0,    1,                                                 /* limit, window */
     0xfe, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff,                            /* label */
-    7,    0,    0,    0,    0,    0,    0,    0,                               /* life */
+    7,    0,    0,    0,    0,    0,    0,    0,                               /* boot */
     3,    0,    0,    0,    0,    0,    0,    0,                               /* lost */
     0xf4, 1,    0,    0,    0,    0,    0,    0,                               /* charged */
     2,                                                                         /* rows */

@@ -45,7 +45,7 @@ struct node {
     void *memory;
     size_t bytes;
     uint32_t boot;
-    uint64_t ticket; /* on its way to the store, which answers at `stored_at`; 0: none */
+    uint64_t ticket; /* in flight to the store, which answers at `stored_at`; 0: none */
     hr_ns stored_at;
     int64_t wall_off_ns; /* its wall clock is wrong by this */
 };
@@ -249,7 +249,7 @@ static void tend_store(struct cluster *cluster, uint32_t index)
     uint64_t ticket;
     const struct hr_store_batch *batch = hr_core_next_batch(node->core, now_of(cluster, index), false, &ticket);
     if (node->ticket != 0) {
-        assert_null(batch); /* one is on its way */
+        assert_null(batch); /* one is in flight */
     } else if (batch != NULL) {
         assert_int_equal(ticket >> HR_CORE_TICKET_BITS, 0);
         node->ticket = ticket;
@@ -953,7 +953,7 @@ static void one_batch_at_a_time_is_with_the_store_while_nodes_come_and_go(void *
     (void)state;
     const struct hr_limit limit = limit_of("user", &user_key, quota_of(1000000));
     struct cluster *cluster = open_cluster_with(11, 3, &limit, 1, true);
-    cluster->flush_ns = MS(1); /* from the second lives on: there is always a batch */
+    cluster->flush_ns = MS(1); /* from the second boot on: there is always a batch */
     for (uint32_t round = 0; round < 12; round++) {
         uint32_t leaver = round % 3;
         bool has_left = false;

@@ -85,7 +85,7 @@ static void only_who_is_gone_may_be_forgotten(void **state)
         enum hr_err err;
         uint64_t id;
     } rows[] = {
-        {"a", HR_OK, 4}, /* the one that left, not the one that lives */
+        {"a", HR_OK, 4}, /* the one that left, not the one that is alive */
         {"b", HR_E_INVALID, 0}, {"c", HR_OK, 3}, {"d", HR_E_NOT_FOUND, 0}, {"", HR_E_NOT_FOUND, 0},
     };
     for (size_t i = 0; i < COUNT(rows); i++) {

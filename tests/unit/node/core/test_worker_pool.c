@@ -35,7 +35,7 @@ struct mate {
     struct hr_core *core;
     void *memory;
     size_t bytes;
-    uint64_t ticket; /* on its way to the store; 0: none */
+    uint64_t ticket; /* in flight to the store; 0: none */
     hr_ns stored_at;
 };
 
@@ -618,7 +618,7 @@ static void a_lease_is_released_and_a_cost_given_back_through_any_core(void **st
 static void more_than_there_is_room_for_is_refused_and_never_lost(void **state)
 {
     (void)state;
-    enum { REQUESTS = 12000 }; /* at once: more than cross-shard requests and calls can be on their way */
+    enum { REQUESTS = 12000 }; /* at once: more than cross-shard requests and calls can be in flight */
     const struct hr_rule quota = {.algorithm = HR_QUOTA, .unit = HR_YEAR, .capacity = 100000};
     const struct hr_limit limit = {.name = HR_SPAN("user"), .key = &user_key, .key_count = 1, .rule = quota};
     struct pool *pool = open_small_worker_pool(3, 2, 512, &limit, 1);
@@ -868,7 +868,7 @@ static void an_cross_request_that_meets_new_limits_is_decided_by_them(void **sta
     for (uint32_t i = 0; i < 400; i++) {
         (void)ask_whether(pool, i % 4, "u");
     }
-    run(pool, MS(1) / 20); /* some are on their way */
+    run(pool, MS(1) / 20); /* some are in flight */
     for (uint32_t i = 0; i < 4; i++) {
         assert_int_equal(hr_core_load(pool->mates[i].core, &set, pool->now), HR_OK);
     }
@@ -878,7 +878,7 @@ static void an_cross_request_that_meets_new_limits_is_decided_by_them(void **sta
     free(memory);
 }
 
-/* Some are on their way when the user's limit becomes one that cross-shard requests cannot answer for. */
+/* Some are in flight when the user's limit becomes one that cross-shard requests cannot answer for. */
 static struct pool *change_user_limit(enum hr_mode mode, const struct hr_rule *user, void **ret_memory)
 {
     const struct hr_limit old[] = {

@@ -1,4 +1,4 @@
-/* Kept answers on their way to another node, with their partition. */
+/* Kept answers in flight to another node, with their partition. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -76,7 +76,7 @@ static bool knows(struct kept *kept, uint32_t n, hr_ns now)
     return true;
 }
 
-/* Another life, of so many shards, takes a batch in. */
+/* Another boot, of so many shards, takes a batch in. */
 static void restore(struct kept *boots, uint32_t count, const struct hr_store_batch *batch, hr_ns now)
 {
     size_t offset = 0;

@@ -42,13 +42,13 @@ struct rig {
     void *set_memory;
     struct hr_now now;
     uint64_t boots;
-    uint64_t ticket; /* on its way; 0: none */
+    uint64_t ticket; /* in flight; 0: none */
     enum hr_err result;
     bool has_result;
     uint32_t batch_puts, batch_deletes; /* of the last batch */
     uint64_t batch_records;             /* each counter in it one, each lease one */
-    uint64_t log_bytes;                 /* of counters, as this life found them */
-    uint32_t reply_records;             /* that this life found */
+    uint64_t log_bytes;                 /* of counters, as this boot found them */
+    uint32_t reply_records;             /* that this boot found */
     uint64_t msgid;
     char answer[HR_FRAME_BYTES_MAX + 65536];
     struct hr_packer out;
@@ -144,7 +144,7 @@ static enum hr_err accept_lease(void *user, const struct hr_record *record)
     return HR_OK;
 }
 
-/* A life begins: a fresh shard with the limits, and what the disk has. */
+/* A boot begins: a fresh shard with the limits, and what the disk has. */
 static void begin_boot(struct rig *rig)
 {
     const struct hr_shard_config config = {
@@ -226,7 +226,7 @@ static void pass(struct rig *rig, int64_t ns)
     rig->now.wall.ns += ns;
 }
 
-/* What was under way is lost, and the next life begins. */
+/* What was under way is lost, and the next boot begins. */
 static void crash(struct rig *rig)
 {
     hr_store_memory_crash(rig->store);
@@ -483,7 +483,7 @@ static void a_restored_counter_is_never_fuller_than_one_that_went_on(void **stat
 
 /* --- reserved --- */
 
-static uint64_t units_ahead(const struct rig *rig)
+static uint64_t reserved_units(const struct rig *rig)
 {
     const struct hr_reserve_pool *pool = &hr_shard_limiter(rig->shard)->reserves;
     uint64_t ahead = 0;
@@ -496,7 +496,7 @@ static uint64_t units_ahead(const struct rig *rig)
 /* A crash: nothing that was spent may be there again, and no more may be gone than was ahead. */
 static void crash_and_compare(struct rig *rig, uint64_t seed)
 {
-    uint64_t before = QUOTA - remaining(rig, 0), ahead = units_ahead(rig);
+    uint64_t before = QUOTA - remaining(rig, 0), ahead = reserved_units(rig);
     crash(rig);
     uint64_t after = QUOTA - remaining(rig, 0);
     if (after < before || after > before + ahead) {
@@ -522,7 +522,7 @@ static void random_event(struct rig *rig, struct hr_rng *rng)
     }
 }
 
-/* Random requests, commits that take their time or fail, ticks and crashes: what was admitted over all lives stays
+/* Random requests, commits that take their time or fail, ticks and crashes: what was admitted over all boots stays
  * within the quota, after each event. */
 static void no_schedule_of_crashes_admits_more_than_the_quota(void **state)
 {
@@ -866,7 +866,7 @@ static void a_reload_spends_nothing_that_was_reserved_before_it(void **state)
         while (commit(rig, false)) {
             (void)settle(rig);
         }
-        assert_true(units_ahead(rig) > 1);
+        assert_true(reserved_units(rig) > 1);
         limit.rule = rules[i];
         load_limits(rig, &limit, 1);
         assert_int_equal(send(rig, (struct ask){.cost = 1}), HR_SERVED_WAITING);
@@ -1015,7 +1015,7 @@ static void a_retry_after_a_restart_gets_the_first_answer(void **state)
     }
 }
 
-/* Also where the store fails at first, and over several lives, none of which lasts as long. */
+/* Also where the store fails at first, and over several boots, none of which lasts as long. */
 static void an_answer_is_in_the_store_for_about_a_minute(void **state)
 {
     (void)state;
@@ -1408,7 +1408,7 @@ static void a_crash_loses_one_chunk_at_most(void **state)
             uint64_t chunk = capacities[i] / HR_RESERVE_CHUNKS_PER_CAPACITY + 1;
             uint64_t lost = before - remaining(rig, 0);
             if (lost > (chunk > largest ? chunk : largest)) {
-                fail_msg("row %zu life %d: %lu lost, a chunk is %lu", i, boot, (unsigned long)lost,
+                fail_msg("row %zu boot %d: %lu lost, a chunk is %lu", i, boot, (unsigned long)lost,
                          (unsigned long)chunk);
             }
         }

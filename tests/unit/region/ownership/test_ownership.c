@@ -475,7 +475,7 @@ static void a_node_that_has_just_started_gives_nobody_up(void **state)
     }
 }
 
-/* Sooner than its last life is forgotten, and than the others' next heartbeats are due. */
+/* Sooner than its last boot is forgotten, and than the others' next heartbeats are due. */
 static void a_node_that_returns_is_answered_at_once(void **state)
 {
     (void)state;
@@ -596,7 +596,7 @@ static bool has_next_standbys(const struct sim *sim, uint32_t node)
     return false;
 }
 
-/* Copies are on their way to a node that came back, or have just replaced those of others. */
+/* Copies are in flight to a node that came back, or have just replaced those of others. */
 static void an_acknowledged_copy_outlives_its_owner_while_standbys_change(void **state)
 {
     (void)state;

@@ -69,7 +69,7 @@ static void a_map_that_names_what_is_not_there_is_refused(void **state)
         {50 + 5, 0},   /* the owner gives to itself */
         {50 + 6, 0},   /* ... stands by for itself */
         {50 + 6, 9},   /* a standby that is none */
-        {50 + 7, 1},   /* a mode without a giver */
+        {50 + 7, 1},   /* a mode without a source */
     };
     for (size_t i = 0; i < COUNT(damages); i++) {
         make_map(&map, 3);
@@ -825,7 +825,7 @@ static void a_next_standby_answers_for_nothing_that_it_once_held(void **state)
     one_close(&one);
 }
 
-/* The first two messages of a stream, BEGIN and END, and what comes between, are put again for another life. */
+/* The first two messages of a stream, BEGIN and END, and what comes between, are put again for another boot. */
 static void an_owner_that_was_started_anew_is_given_the_partition_again(void **state)
 {
     (void)state;
@@ -904,7 +904,7 @@ static void what_is_handed_over_late_or_early_is_not_taken(void **state)
     map.assignments[1] = (struct hr_assignment){.epoch = 3, .owner = SELF, .source = 2, .standby = 0};
     one_hear(&one, 0, HR_VOTE_PARTITION_MAP, 0, &map);
     one_feel(&one, 2);
-    /* On its way since before: the giver was given it back meanwhile, and holds it. */
+    /* In flight since before: the source was given it back meanwhile, and holds it. */
     one_hand(&one, HR_HAND_BEGIN, 1, what);
     one_hand(&one, HR_HAND_END, 2, what);
     assert_int_equal(one_standing(&one, 1), HR_STANDING_AT);

@@ -312,7 +312,7 @@ static uint32_t open_holds(const struct sim *sim, uint32_t nodes)
     return count;
 }
 
-/* The lead is a third node, and does not know yet that a partition moves. */
+/* The coordinator is a third node, and does not know yet that a partition moves. */
 static void a_hold_does_not_wait_long_for_a_partition_that_moves(void **state)
 {
     (void)state;
@@ -334,7 +334,7 @@ static void a_hold_does_not_wait_long_for_a_partition_that_moves(void **state)
     sim_close(sim);
 }
 
-/* Longer than the deadline: the lead has seen the counters where they were before. */
+/* Longer than the deadline: the coordinator has seen the counters where they were before. */
 static void a_request_that_is_led_waits_for_a_partition_that_moves(void **state)
 {
     (void)state;
@@ -755,7 +755,7 @@ static void what_was_admitted_is_charged_whatever_is_lost(void **state)
     }
 }
 
-/* Cost of requests that were not answered at that time. Their lead may have died when it had committed and not
+/* Cost of requests that were not answered at that time. Their coordinator may have died when it had committed and not
  * answered: they are decided once more, and charged twice. */
 static uint64_t under_way(const struct sim *sim, uint32_t limit, uint32_t value, hr_ns at)
 {
@@ -815,10 +815,10 @@ static void the_death_of_a_coordinator_leaves_no_hold(void **state)
         sim_close(sim);
     }
     print_message("%llu holds kept without their lead\n", (unsigned long long)kept);
-    assert_true(kept > 0); /* or no lead died in time */
+    assert_true(kept > 0); /* or no coordinator died in time */
 }
 
-/* Three counters of three owners, the first of them the lead's. */
+/* Three counters of three owners, the first of them the coordinator's. */
 static struct sim *open_three_owners(uint64_t seed)
 {
     struct sim *sim = open_quotas(seed, 4, 10, quiet);
@@ -829,13 +829,13 @@ static struct sim *open_three_owners(uint64_t seed)
     return sim;
 }
 
-/* The caller was told "allowed", and then the lead dies. */
+/* The caller was told "allowed", and then the coordinator dies. */
 static void an_owner_that_never_hears_of_the_outcome_keeps_the_charge(void **state)
 {
     (void)state;
     struct sim *sim = open_three_owners(21);
     uint32_t number = sim_check(sim, 0, "k0=v0 k1=v0 k2=v0", 3, false);
-    sim_cut(sim, 0, 2, true); /* what asks it is on its way already */
+    sim_cut(sim, 0, 2, true); /* what asks it is in flight already */
     sim_run(sim, MS(60));
     assert_true(sim_request(sim, number)->is_answered && sim_request(sim, number)->decision.allowed);
     assert_int_equal(hr_holds_open_count(sim_holds(sim, 1)), 0);
@@ -886,7 +886,8 @@ static void where_the_coordinator_denies_nobody_holds(void **state)
     sim_close(sim);
 }
 
-/* One owner denies, and has room again when the message comes a second time, while the lead still waits for another. */
+/* One owner denies, and has room again when the message comes a second time, while the coordinator still waits for
+ * another. */
 static void an_owner_that_denied_is_not_charged_when_it_is_asked_twice(void **state)
 {
     (void)state;

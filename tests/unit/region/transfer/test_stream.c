@@ -154,7 +154,7 @@ static void another_boot_begins_anew_and_an_earlier_one_is_not_heard(void **stat
     free(b.memory);
     open_end(&b, 10);
     (void)hr_stream_open(&b.stream, 5);
-    receive(&b, &(struct flight){old, bytes, 0}, 1, &rng); /* was for the life before */
+    receive(&b, &(struct flight){old, bytes, 0}, 1, &rng); /* was for the boot before */
     assert_int_equal(b.taken, 0);
     free(old);
     free(a.memory);

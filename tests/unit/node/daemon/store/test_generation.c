@@ -1,4 +1,5 @@
-/* Lives: each start is above all before it, whatever the clock says; and a record that makes no sense is no life. */
+/* Boot generations: each start is above all before it, whatever the clock says; and a record that makes no sense is no
+ * generation. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -20,7 +20,7 @@
 #define START_NS (INT64_C(1700000000) * HR_NS_PER_S)
 #define CAPACITY 1000000U
 
-/* One life of a node. */
+/* One boot of a node. */
 struct boot {
     uint32_t count;
     struct hr_core *cores[CORES_MAX];

@@ -111,7 +111,7 @@ static void it_is_known_which_of_the_last_messages_have_arrived(void **state)
     (void)tell(&b, &a, 1003 * MS, 1003 * MS);
     for (uint32_t number = 136; number <= 200; number++) {
         if (hr_cap_link_has_arrived(&a, number) != (number % 3 != 0)) {
-            fail_msg("letter %u", number);
+            fail_msg("message %u", number);
         }
     }
     assert_false(hr_cap_link_has_arrived(&a, 201));

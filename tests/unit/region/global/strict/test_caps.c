@@ -24,7 +24,7 @@ struct region {
     hr_ns window_ns;
     bool has_share;
     uint32_t messages, records, introductions;
-    uint32_t answers; /* to loans, before any parcel came */
+    uint32_t answers; /* to loans, before any transfer came */
 };
 
 struct pair {
@@ -226,7 +226,7 @@ static void a_hot_region_borrows_all_but_the_reserve(void **state)
     (void)spend(&pair, 100, 150);
     assert_int_equal(mint(&pair, 0), 900);
     assert_int_equal(mint(&pair, 1), 100);
-    uint64_t admitted = spend(&pair, 100, 150); /* 10 s; the idle reserve comes in parcels */
+    uint64_t admitted = spend(&pair, 100, 150); /* 10 s; the idle reserve comes in transfers */
     assert_in_range(admitted, 9800, 11000);     /* R t + B at most */
     stop(&pair);
 }
@@ -316,7 +316,7 @@ static void a_lender_that_restarts_alone_mints_its_reserve_until_its_loans_have_
     stop(&pair);
 }
 
-/* Its successor waits for as long as a lease is good for, and then mints the whole home. */
+/* Its successor waits for as long as a lease is good for, and then mints the whole base share. */
 static void a_lender_without_its_assignment_renews_and_lends_nothing(void **state)
 {
     struct pair pair;
@@ -355,7 +355,7 @@ static void a_burst_of_one_token_is_held_by_one_region_only(void **state)
     stop(&pair);
 }
 
-/* The home mints alone, and has nothing asked of it: all that comes in there is spent in the other region. */
+/* One region mints alone, and has nothing asked of it: all that comes in there is spent in the other region. */
 static void of_few_tokens_that_come_slowly_none_is_lost(void **state)
 {
     static const uint32_t weights[] = {1, 3};
@@ -479,7 +479,7 @@ static void units_come_for_one_request_that_costs_more_than_is_left(void **state
     pair.limit.cover.total = 20; /* few, so that one request is no demand to speak of */
     start_both(&pair);
     (void)use_quota(&pair, 1, 0);
-    hr_escrow_take(escrow, 4); /* of its home, 10 */
+    hr_escrow_take(escrow, 4); /* of its base share, 10 */
     hr_escrow_ask(escrow, 8);
     assert_false(hr_escrow_fits(escrow, 8));
     (void)use_quota(&pair, 100, 0);
@@ -538,7 +538,7 @@ static void what_is_no_message_is_refused_and_counted(void **state)
     stop(&pair);
 }
 
-/* A clock was ahead in the life before: the peer knows a later incarnation than this one's. */
+/* A clock was ahead in the boot before: the peer knows a later incarnation than this one's. */
 static void a_node_whose_clock_went_back_takes_a_later_boot(void **state)
 {
     struct pair pair = {.limit = rate_limit(1000, 1000)};

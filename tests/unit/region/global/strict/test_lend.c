@@ -78,11 +78,11 @@ static void a_pooled_counter_is_at_base_share_in_one_region_as_often_as_its_weig
 static void a_plan_lends_what_is_over_to_those_who_lack(void **state)
 {
     static const struct {
-        int64_t demands[3], gives[3]; /* homes 100 each, reserve 20; as region 0 sees it */
+        int64_t demands[3], gives[3]; /* base shares 100 each, reserve 20; as region 0 sees it */
     } rows[] = {
         {{0, 0, 0}, {0, 0, 0}},       {{90, 90, 90}, {0, 0, 0}}, {{0, 0, 300}, {0, 0, 80}}, /* all but the reserve */
         {{0, 300, 300}, {0, 40, 40}},                                                       /* shared */
-        {{300, 300, 300}, {0, 0, 0}},                                                       /* to each its home */
+        {{300, 300, 300}, {0, 0, 0}},                                                       /* to each its base share */
         {{50, 0, 110}, {0, 0, 10}}, /* 110 and a quarter of headroom, half of it from each lender */
     };
     (void)state;
