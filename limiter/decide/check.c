@@ -48,8 +48,8 @@ static void charge(struct hr_limiter *limiter, struct hr_touched *touched, const
     hr_limiter_note_change(limiter, touched->cell, touched->version);
 }
 
-/* A request that is admitted is charged to each limit that it fits: the enforced ones, all of which it does, and those
- * in shadow as if each were enforced too. */
+/* Charges an admitted request to each counter that it fits: all enforced ones, and each shadow one as if it were
+ * enforced. */
 static enum hr_err charge_all(struct hr_limiter *limiter, const struct hr_request *request, struct hr_context *context,
                               struct hr_decision *decision)
 {
@@ -91,7 +91,8 @@ static void tally(struct hr_limiter *limiter, bool is_admitted)
     }
 }
 
-/* count_denied. The wait then includes this request's own cost. Without room the cost is lost, but not the answer. */
+/* Charges limits with count_denied; the wait then includes this request's cost. Without memory the charge is lost, but
+ * the request is still answered. */
 HR_APART static void book_denied(struct hr_limiter *limiter, bool is_admitted, struct hr_context *context,
                                  struct hr_decision *decision)
 {
@@ -108,8 +109,8 @@ HR_APART static void book_denied(struct hr_limiter *limiter, bool is_admitted, s
     }
 }
 
-/* A blocked key gets no more strikes for asking, so its block ends when it was told. Neither does a fallback give any:
- * what it denies is the outage's fault. */
+/* A blocked key gets no more strikes, so its block ends at the announced time. A fallback counter gives no strikes
+ * either: its denials are caused by the outage. */
 HR_APART static void strike_denied(struct hr_limiter *limiter, struct hr_context *context)
 {
     for (uint32_t i = 0; i < limiter->touched_count; i++) {
@@ -128,7 +129,7 @@ HR_APART static void add_windows(const struct hr_limiter *limiter, struct hr_dec
     }
 }
 
-/* Fills the rows and the verdict. True: all have room, those in shadow too. */
+/* Fills the rows and the verdict. True if the cost fits every counter, shadow ones included. */
 static bool judge_all(struct hr_limiter *limiter, const struct hr_request *request, struct hr_context *context,
                       struct hr_decision *decision)
 {
@@ -183,7 +184,7 @@ HR_APART HR_FLAT static enum hr_err decide_any(struct hr_limiter *limiter, const
     return HR_OK;
 }
 
-/* A peek may have to wait for outstanding units, which only the general path knows. */
+/* A peek may have to wait for outstanding hot blocks, which only the general path handles. */
 static inline bool decide_fast(struct hr_limiter *limiter, const struct hr_request *request, hr_ns now,
                                struct hr_decision *decision)
 {
@@ -191,7 +192,7 @@ static inline bool decide_fast(struct hr_limiter *limiter, const struct hr_reque
            hr_fast_path_decide(limiter, request, now, decision);
 }
 
-/* Decides over the limits whose counters have been identified. */
+/* Decides over the resolved counters. */
 static enum hr_err decide(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now,
                           struct hr_decision *decision)
 {

@@ -7,7 +7,7 @@
 #include "limiter/memory/room.h"
 #include "limiter/strict/strict.h"
 
-/* --- touching without attributes --- */
+/* --- resolving without attributes --- */
 
 enum hr_err hr_limiter_touch_part(struct hr_limiter *limiter, struct hr_counters part)
 {
@@ -44,9 +44,9 @@ enum hr_err hr_limiter_touch_key(struct hr_limiter *limiter, const struct hr_lim
     return HR_OK;
 }
 
-/* --- the numbers that apply --- */
+/* --- terms --- */
 
-/* The override, then the penalty. */
+/* Applies the override, then the penalty. */
 HR_APART static enum hr_err choose_variant(struct hr_limiter *limiter, struct hr_touched *touched,
                                            struct hr_context *context)
 {
@@ -77,10 +77,10 @@ static enum hr_err apply_terms(struct hr_limiter *limiter, struct hr_touched *to
     return may_vary ? choose_variant(limiter, touched, context) : HR_OK;
 }
 
-/* --- a counter's state --- */
+/* --- state --- */
 
-/* A reserve stays valid, because it counts units: were it voided, requests under two variants could keep each other
- * waiting for the store. The record is written anew with the next flush. */
+/* A reserve stays valid, because it counts units. If it were voided, requests under two variants could keep each other
+ * waiting for the store. The next flush rewrites the record. */
 HR_APART void hr_counter_switch(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_version *version,
                                 struct hr_context *context)
 {
@@ -104,7 +104,7 @@ HR_APART void hr_counter_move_anchor(struct hr_limiter *limiter, struct hr_cell 
     if (moved.used == 0 || moved.period == cell->state.quota.period) {
         return;
     }
-    if ((cell->flags & HR_CELL_USAGE) != 0) { /* the regions' totals go with the period */
+    if ((cell->flags & HR_CELL_USAGE) != 0) { /* the regions' totals move with the period */
         struct hr_usage *record = hr_usage_at(&limiter->usage, hr_usage_find(&limiter->usage, cell->id));
         record->period = record->period == cell->state.quota.period ? moved.period : record->period;
     }
@@ -112,18 +112,18 @@ HR_APART void hr_counter_move_anchor(struct hr_limiter *limiter, struct hr_cell 
     hr_limiter_note_imported(limiter, cell, version);
 }
 
-/* The period that a quota's count is charged to under another rule. Of quotas only a node's parts come here, and all
- * of those go by UTC (part.h). */
+/* The period that a quota's count belongs to under another rule. The only quotas that get here are fallback counters,
+ * which all use UTC (fallback.h). */
 static int64_t period_under(const struct hr_rule *from, const struct hr_rule *to, struct hr_wall wall)
 {
     bool is_same = to->algorithm != HR_QUOTA || from->unit == to->unit;
     return is_same ? HR_PERIOD_SAME : hr_period_at(to->zone, to->unit, wall.ns / HR_NS_PER_S).number;
 }
 
-/* A cell that does not come to the version at hand by itself. It was written under another rule given on the spot, or
- * by this node's part of a limit when other nodes were live, and is restated; or its limit was gone for a while, and
- * the new one of that name starts afresh. */
-HR_APART static void settle_version(struct hr_limiter *limiter, struct hr_touched *touched, struct hr_context *context)
+/* Handles a cell whose version is unrelated to the request's. If it was written under another inline rule, or under a
+ * fallback rule for another number of live nodes, it is converted. If its limit was deleted and later added again, it
+ * starts empty. */
+HR_APART static void take_over_cell(struct hr_limiter *limiter, struct hr_touched *touched, struct hr_context *context)
 {
     struct hr_cell *cell = touched->cell;
     const struct hr_version *old = &limiter->versions.versions[cell->version];
@@ -154,8 +154,8 @@ static void open_copy(struct hr_touched *touched, const struct hr_version *writt
     hr_state_advance(&touched->fresh, rule, context);
 }
 
-/* A bucket that is refilling takes a slower rate, or that of an amount of 0, only when a check is admitted and charged.
- */
+/* True if a refilling bucket keeps its rate for now. It switches to a slower rate, or to an amount of 0, only when a
+ * check is admitted and charged. */
 HR_APART static bool keeps_rate(const struct hr_touched *touched, const struct hr_version *version,
                                 const struct hr_context *context)
 {
@@ -167,7 +167,7 @@ HR_APART static bool keeps_rate(const struct hr_touched *touched, const struct h
            !hr_u128_le(hr_u128_mul(from->rate, to->period_ns), hr_u128_mul(to->rate, from->period_ns));
 }
 
-/* Variants of one limit differ in their state only if they are buckets, whose state can be copied. */
+/* Only a bucket's state depends on the variant of its limit, and a bucket's state can be copied. */
 static void open_state(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_request *request,
                        struct hr_context *context)
 {
@@ -176,7 +176,7 @@ static void open_state(struct hr_limiter *limiter, struct hr_touched *touched, c
     struct hr_version *version = cell == NULL ? touched->version : hr_limiter_bring_up_to_date(limiter, cell, context);
     if (version != touched->version) {
         if (!hr_limiter_is_of_limit(limiter, version, touched->version)) {
-            settle_version(limiter, touched, context);
+            take_over_cell(limiter, touched, context);
         } else if (!only_looks && !(request->purpose == HR_FOR_CHECK && keeps_rate(touched, version, context))) {
             hr_counter_switch(limiter, cell, touched->version, context);
         }
@@ -213,8 +213,7 @@ enum hr_err hr_counter_open_all(struct hr_limiter *limiter, const struct hr_requ
 
 /* --- booking --- */
 
-/* Is all that is to be charged covered by what the store knows? If not, the raises that it waits for are on their way.
- */
+/* HR_E_PENDING unless reserved units cover every charge. The missing units have then been requested from the store. */
 HR_APART static enum hr_err cover(struct hr_limiter *limiter)
 {
     enum hr_err err = HR_OK;

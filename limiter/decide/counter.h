@@ -1,7 +1,7 @@
-/* Counter: opens the touched counters under their terms, and books into them. For the limiter's own files.
+/* Counter: opens the touched counters under their terms, and charges them. Private to the limiter.
  *
- * A counter's state is written under one version's numbers (version.h). A request under an override or a `reduce` step
- * brings a variant of that version, and the counter is restated under it with what it has spent. */
+ * A counter's state is written under one version's numbers (version.h). An override or a `reduce` step selects a
+ * variant of that version; the counter is converted to it, and keeps what it has spent. */
 #ifndef HR_LIMITER_DECIDE_COUNTER_H
 #define HR_LIMITER_DECIDE_COUNTER_H
 
@@ -14,13 +14,13 @@ HR_MUST enum hr_err hr_limiter_touch_part(struct hr_limiter *limiter, struct hr_
 /* The same for a key of `throttle`. HR_E_TOO_MANY: too many different rules at a time. */
 HR_MUST enum hr_err hr_limiter_touch_key(struct hr_limiter *limiter, const struct hr_limit *limit, struct hr_span key);
 
-/* For each touched counter: sets its cost, mode and version by its terms and penalty, finds its cell and allocation,
- * and brings its state to now. A peek leaves the counter under the numbers that it has. So does a check that would slow
- * a bucket's refill: whoever admits it calls hr_counter_switch. Errors as for a check. */
+/* For each touched counter: sets its cost, mode and version from its terms and penalty, finds its cell and allocation,
+ * and advances its state to now. A peek does not convert the counter. Neither does a check that would slow a bucket's
+ * refill: the charge calls hr_counter_switch. Errors as for a check. */
 HR_MUST enum hr_err hr_counter_open_all(struct hr_limiter *limiter, const struct hr_request *request,
                                         struct hr_context *context);
 
-/* Makes the state that was looked at the counter's own, before it changes. */
+/* Stores the working copy in the cell. Call it before the state changes. */
 static inline void hr_counter_write_back(struct hr_touched *touched)
 {
     if (touched->cell != NULL && touched->state == &touched->fresh) {
@@ -29,20 +29,20 @@ static inline void hr_counter_write_back(struct hr_touched *touched)
     }
 }
 
-/* Gives each open counter with is_charged a cell and the room for its cost, and sees that the store knows what it must.
+/* Gives each open counter with is_charged a cell, the memory for its cost, and reserved units if it needs them.
  * HR_E_FULL and HR_E_PENDING as for a check. A shadow limit without room loses is_charged. */
 HR_MUST enum hr_err hr_counter_prepare_charges(struct hr_limiter *limiter, const struct hr_context *context);
 
-/* Charges a counter that was opened by no peek, whatever it has left, without waiting for the store. Not for slots or
- * strict caps. All touched counters stay open. HR_E_FULL: there is no room for it. */
+/* Charges a counter, into debt if need be, without waiting for the store. Not for slots, strict caps, or a counter that
+ * a peek opened. All touched counters stay open. HR_E_FULL: no memory. */
 HR_MUST enum hr_err hr_counter_book(struct hr_limiter *limiter, struct hr_touched *touched, uint64_t units,
                                     struct hr_context *context);
 
-/* Restates an up-to-date cell under another variant of its limit, and turns the context to that. */
+/* Converts an up-to-date cell to another variant of its limit, and selects that in the context. */
 void hr_counter_switch(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_version *version,
                        struct hr_context *context);
 
-/* Moves the end of an up-to-date cell's period to an anchor day (quota.h), if it has one and has spent in it. */
+/* For an anchored month that has spent something: moves the end of an up-to-date cell's period to `day` (quota.h). */
 void hr_counter_move_anchor(struct hr_limiter *limiter, struct hr_cell *cell, uint8_t day,
                             const struct hr_context *context);
 

@@ -3,10 +3,10 @@
 #include "base/inline.h"
 #include "limiter/decide/resolve.h"
 
-/* What the fast path can do for a request; for several counters, the least that it can do for any. */
+/* What the fast path can do for a counter. For a request, the minimum over its counters. */
 enum reach {
     REACH_NONE,   /* the general path must decide */
-    REACH_LOOK,   /* it can tell what a counter says, but not charge it: the counter is not in the table */
+    REACH_LOOK,   /* it can read the counter, but not charge it: the counter is not in the table */
     REACH_CHARGE, /* it can also charge */
 };
 
@@ -28,7 +28,8 @@ static inline const union hr_state *state_of(const struct hr_touched *touched)
 
 /* --- judging --- */
 
-/* A bucket under a strict cap, while it has plenty. With less, the request counts as demand for a loan. */
+/* Handles a bucket under a strict cap only while it has plenty. With less, the request must count as demand for a
+ * loan. */
 static inline enum reach judge_strict(struct hr_limiter *limiter, struct hr_touched *touched, uint64_t cost, hr_ns now)
 {
     const struct hr_version *version = touched->version;
@@ -43,7 +44,7 @@ static inline enum reach judge_strict(struct hr_limiter *limiter, struct hr_touc
     return touched->fits ? REACH_CHARGE : REACH_NONE;
 }
 
-/* Is the cell under the numbers in force, and can it be charged without waiting for the store? */
+/* True if the cell is of the version in force, and can be charged without waiting for the store. */
 static inline bool is_ready(const struct hr_limiter *limiter, const struct hr_cell *cell,
                             const struct hr_version *version, uint64_t cost)
 {
@@ -54,7 +55,7 @@ static inline bool is_ready(const struct hr_limiter *limiter, const struct hr_ce
                               : hr_reserve_has(&limiter->reserves, cell->reserve, cost);
 }
 
-/* While units are advanced to other nodes a denial is not final: the general path recalls them. */
+/* While other nodes hold hot blocks, a denial is not final: the general path recalls them. */
 static inline enum reach judge_cell(struct hr_limiter *limiter, struct hr_touched *touched, uint64_t cost, hr_ns now)
 {
     struct hr_version *version = touched->version;

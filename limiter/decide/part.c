@@ -70,9 +70,9 @@ struct hr_id128 hr_limiter_inline_counter(const struct hr_limiter *limiter, stru
     return hr_keyed_hash(&limiter->inline_key, key.at, key.bytes);
 }
 
-/* --- what was taken --- */
+/* --- undo records --- */
 
-/* A share's tokens are given back less what has come in since; an escrow's in the same window. */
+/* The mark of a share is the time, to deduct later refill from an undo. The mark of an escrow is its window. */
 static void note_allocation(const struct hr_touched *touched, struct hr_now now, struct hr_taken *taken)
 {
     bool is_share = touched->version->cap.kind == HR_ALLOCATION_SHARE;
@@ -104,7 +104,7 @@ static void note_taken(struct hr_limiter *limiter, const struct hr_touched *touc
     }
 }
 
-/* What the decision has charged: a shadow without room for it was spared. */
+/* Records what the decision charged. A shadow counter without memory was not charged. */
 static uint32_t note_all_taken(struct hr_limiter *limiter, const struct hr_request *request,
                                const struct hr_decision *decision, struct hr_taken *ret_taken)
 {
@@ -119,15 +119,15 @@ static uint32_t note_all_taken(struct hr_limiter *limiter, const struct hr_reque
     return count;
 }
 
-/* In place of one that was given back: the two are one request that was admitted, mostly, and tried twice. A trial is
- * counted when it is kept. */
+/* An admission after an undo is usually the same request tried again, so it is not counted twice. A trial is counted
+ * when it is kept. */
 static void tally_taken(struct hr_limiter *limiter, bool is_trial, struct hr_taken *taken, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
         struct hr_tally *tally = &hr_limiter_base(limiter, &limiter->versions.versions[taken[i].version])->tally;
-        bool is_made_good = !is_trial && tally->returned > 0;
-        tally->returned -= is_made_good;
-        tally->admitted -= is_made_good || is_trial;
+        bool is_repeat = !is_trial && tally->returned > 0;
+        tally->returned -= is_repeat;
+        tally->admitted -= is_repeat || is_trial;
         taken[i].is_trial = is_trial;
     }
 }
@@ -163,9 +163,9 @@ enum hr_err hr_limiter_refund_part(struct hr_limiter *limiter, const struct hr_r
     return hr_limiter_adjust_part(limiter, request, (struct hr_adjustment){.kind = HR_ADJUST_REFUND}, part, now);
 }
 
-/* --- giving back --- */
+/* --- undo --- */
 
-/* What has come in since the take would have overflowed without it, at worst: only the rest is owed. */
+/* At worst, all refill since the charge would have overflowed without it. Only the rest is returned. */
 static void give_share(struct hr_share *share, const struct hr_share_scale *scale, const struct hr_taken *taken,
                        hr_ns now)
 {
@@ -252,7 +252,7 @@ struct hr_u128 hr_limiter_give_back(struct hr_limiter *limiter, const struct hr_
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
     struct hr_cell *cell = hr_table_find(&limiter->table, taken->counter);
     if (cell == NULL) {
-        return moved; /* it was untouched again, and so forgotten */
+        return moved; /* the counter had refilled, and was swept */
     }
     struct hr_version *version = hr_limiter_bring_up_to_date(limiter, cell, &context);
     if (can_undo(limiter, version, taken)) {

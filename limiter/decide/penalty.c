@@ -12,7 +12,7 @@ static struct hr_id128 id_of(const struct hr_touched *touched)
     return (struct hr_id128){key.hi, key.lo ^ ID_MASK};
 }
 
-/* The key's penalty, up to date and with the context turned to it. NULL: it has none. */
+/* The key's penalty cell, up to date and selected in the context. NULL: it has none. */
 static struct hr_cell *find(struct hr_limiter *limiter, const struct hr_touched *touched, struct hr_context *context)
 {
     struct hr_cell *cell = hr_table_find(&limiter->table, id_of(touched));
@@ -20,7 +20,7 @@ static struct hr_cell *find(struct hr_limiter *limiter, const struct hr_touched 
     return version != NULL && version->rule.algorithm == HR_STRIKES ? cell : NULL;
 }
 
-/* After a reload the step may be at another index. 0: the penalty does not reduce any more. */
+/* After a reload the step may have another index. 0: the penalty has no `reduce` step. */
 static uint32_t reduction_ppm(const struct hr_penalty *penalty, uint8_t step)
 {
     uint32_t to_ppm = 0;

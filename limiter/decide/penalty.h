@@ -1,8 +1,8 @@
-/* Penalty: counts a key's strikes, and tells which steps hold for it. For the limiter's own files.
+/* Penalty: counts a key's strikes, and finds the steps in effect for it. Private to the limiter.
  *
- * The state (algorithm/strikes.h) is a counter of its own, in the partition of the limit's counter. So the owner of the
- * one owns the other, and needs no message to decide. Under a loose cap the regions share strikes as they share usage,
- * and each starts the steps when the count reaches it. */
+ * The state (algorithm/strikes.h) is a separate counter in the partition of the limit's counter. So both have the same
+ * owner, which decides without a message. Under a loose cap the regions share strikes like usage, and each region
+ * starts a step when its own count reaches it. */
 #ifndef HR_LIMITER_DECIDE_PENALTY_H
 #define HR_LIMITER_DECIDE_PENALTY_H
 
@@ -12,11 +12,11 @@
 struct hr_penalty_effect hr_penalty_standing(struct hr_limiter *limiter, const struct hr_touched *touched,
                                              struct hr_context *context);
 
-/* False: a strike might be lost for want of memory, in a limiter whose answers must be exact. */
+/* False if the limiter never evicts, and a strike might be lost for lack of memory. */
 bool hr_penalty_has_room(const struct hr_limiter *limiter);
 
 /* These take any touched counter, open or not. They may move or evict cells, so no touched counter is open afterwards.
- * False: nothing changed, for the limit has no such penalty, there is no room, or there is nothing to clear. */
+ * False: nothing changed, because the limit has no such penalty, there is no memory, or there is nothing to clear. */
 bool hr_penalty_strike(struct hr_limiter *limiter, const struct hr_touched *touched, struct hr_context *context);
 bool hr_penalty_report(struct hr_limiter *limiter, const struct hr_touched *touched, uint32_t status,
                        struct hr_context *context);

@@ -5,7 +5,7 @@
 #include "base/inline.h"
 #include "limiter/policy/placement.h"
 
-/* Only a check can be refused by a rule. A reset is for the counters, whoever is exempt from them. */
+/* A rule can deny only a check. A reset ignores rules, so it also clears the counters of exempt clients. */
 static const struct hr_access_rule *rule_for(const struct hr_staged *staged, enum hr_purpose purpose)
 {
     bool is_exempt = staged->rule != NULL && staged->rule->action == HR_ACCESS_ALLOW;
@@ -39,7 +39,7 @@ static inline struct hr_version *version_of(const struct hr_limiter *limiter, ui
     return &limiter->versions.versions[limiter->versions.of_limit[limit]];
 }
 
-HR_APART static enum hr_err match_afresh(struct hr_limiter *limiter, const struct hr_request *request)
+HR_APART static enum hr_err match_uncached(struct hr_limiter *limiter, const struct hr_request *request)
 {
     enum hr_err err = match_limits(limiter, request);
     bool is_plain = err == HR_OK && limiter->rule == NULL;
@@ -50,8 +50,8 @@ HR_APART static enum hr_err match_afresh(struct hr_limiter *limiter, const struc
     return err;
 }
 
-/* Which limits the request touches. Where that follows from its names alone, it holds for the next ones with the same
- * names as well. */
+/* Finds the limits that the request touches. If they depend only on the attribute names, the result is reused for
+ * following requests with the same names. */
 static inline enum hr_err match(struct hr_limiter *limiter, const struct hr_request *request)
 {
     struct hr_match *match = &limiter->match;
@@ -59,17 +59,17 @@ static inline enum hr_err match(struct hr_limiter *limiter, const struct hr_requ
         match->attributes = request->attributes;
         return HR_OK;
     }
-    return match_afresh(limiter, request);
+    return match_uncached(limiter, request);
 }
 
-/* The tenant that was hashed last for one request: its limits mostly have the same. Zero-filled: none. */
+/* Caches the last tenant hash of a request, since its limits usually share the tenant. Zero-filled: empty. */
 struct hashed_tenant {
     const struct hr_span *value;
     const struct hr_hash_key *key;
     struct hr_id128 hash;
 };
 
-/* Moves a counter of a limit with shard_by to its tenant's partition. tenant may be NULL: it stays where it is. */
+/* Moves the id of a counter with shard_by to its tenant's partition. With a NULL tenant the id is unchanged. */
 HR_APART static struct hr_id128 place(struct hr_limiter *limiter, const struct hr_version *version, struct hr_id128 id,
                                       const struct hr_span *tenant, struct hashed_tenant *last)
 {
@@ -86,8 +86,7 @@ HR_APART static struct hr_id128 place(struct hr_limiter *limiter, const struct h
     return hr_placement_id(&limiter->set->limits[version->limit], id, last->hash);
 }
 
-/* A counter's identity: a keyed hash, under a key made of the limit's name, of its key's values, each behind its
- * length. */
+/* A counter's id: the hash of its key's values, each prefixed with its length, keyed by the limit's name. */
 static inline struct hr_id128 identity(struct hr_limiter *limiter, uint32_t limit, const struct hr_version *version,
                                        struct hashed_tenant *tenant)
 {
@@ -111,7 +110,7 @@ void hr_resolve_limit(struct hr_limiter *limiter, struct hr_touched *touched, ui
     touched->version = version_of(limiter, limit);
 }
 
-/* Asks for the memory that a counter stands in. */
+/* Prefetches a counter's memory. */
 static inline void fetch(const struct hr_limiter *limiter, const struct hr_version *version, struct hr_id128 id)
 {
     if (hr_limiter_has_no_cell(version)) {
@@ -124,7 +123,7 @@ static inline void fetch(const struct hr_limiter *limiter, const struct hr_versi
     }
 }
 
-/* Which counters: their identities, with the memory they stand in on its way. */
+/* Computes the ids of the matched counters, and prefetches them. */
 static inline void identify(struct hr_limiter *limiter)
 {
     uint32_t count = limiter->touched_count = limiter->match.count;
@@ -198,7 +197,7 @@ static bool is_touched(const struct hr_limiter *limiter, uint32_t limit)
     return false;
 }
 
-/* A reset is for a key of the limits that it names, whatever their conditions and the rules say. */
+/* A reset addresses a key of the limits that it names, regardless of their conditions and of the rules. */
 HR_APART static enum hr_err touch_named(struct hr_limiter *limiter, const struct hr_request *request)
 {
     limiter->rule = NULL;
@@ -245,7 +244,7 @@ static enum hr_err read_terms_of(struct hr_limiter *limiter, struct hr_touched *
     return err;
 }
 
-/* A limit in shadow must not change the answer: where it cannot read its terms, it is left out. */
+/* A shadow limit must not change the answer, so it is left out if its terms cannot be read. */
 static enum hr_err read_terms(struct hr_limiter *limiter, const struct hr_request *request)
 {
     if (limiter->touched_count > 0 && limiter->set->policy == NULL) {
@@ -274,7 +273,8 @@ static bool is_rule_satisfied(const struct hr_limiter *limiter)
     return false;
 }
 
-/* A rule that is left with no counter decides: so does require_limit where no limit satisfies it. */
+/* Applies `limits` and reads the terms. A rule decides if no counter is left, so an unsatisfied require_limit rule
+ * drops all counters. */
 HR_APART static enum hr_err refine(struct hr_limiter *limiter, const struct hr_request *request)
 {
     enum hr_err err = request->limit_count > 0 ? select_limits(limiter, request) : HR_OK;

@@ -1,5 +1,4 @@
-/* Retry row: what a retry budget (algorithm/retry_budget.h) says to the request at hand, from both of its counters. For
- * row.c. */
+/* Retry row: the result of a retry budget (algorithm/retry_budget.h), computed from its two counters. For row.c. */
 #ifndef HR_LIMITER_DECIDE_RETRY_ROW_H
 #define HR_LIMITER_DECIDE_RETRY_ROW_H
 
@@ -10,7 +9,7 @@ static inline bool hr_touched_has_twin(const struct hr_touched *touched)
     return hr_algorithm(touched->version->rule.algorithm)->has_twin;
 }
 
-/* Sets twin_spent of an open counter, which the others need. */
+/* Sets twin_spent of an open counter. Call it before the other functions. */
 void hr_retry_row_open(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_context *context);
 
 bool hr_retry_row_fits(const struct hr_touched *touched, const struct hr_context *context);
@@ -18,7 +17,7 @@ bool hr_retry_row_fits(const struct hr_touched *touched, const struct hr_context
 /* For a retry that does not fit. Never HR_NEVER_MS, since first tries may raise the budget. */
 int64_t hr_retry_row_retry_ms(const struct hr_touched *touched, const struct hr_context *context);
 
-/* Capacity and remaining, which count retries in the row of a first try too. */
+/* Fills in capacity and remaining. They count retries, even in the row of a first try. */
 void hr_retry_row_report(const struct hr_touched *touched, const struct hr_context *context, struct hr_row *row);
 
 #endif

@@ -44,8 +44,8 @@ static int64_t level_retry_ms(const struct hr_touched *touched, const struct hr_
         return hr_retry_row_retry_ms(touched, context);
     }
     if (touched->allocation != NULL && has_room(touched, rule, context)) {
-        const struct hr_staked staked = hr_limiter_staked(touched, context);
-        return hr_staked_retry_ms(&staked, touched->cost);
+        const struct hr_staked strict = hr_limiter_staked(touched, context);
+        return hr_staked_retry_ms(&strict, touched->cost);
     }
     int64_t wait_ms = hr_state_retry_ms(touched->state, rule, touched->cost, context);
     return touched->standing.to_ppm != 0 ? reduced_retry_ms(touched, wait_ms, context) : wait_ms;
@@ -105,9 +105,9 @@ HR_APART static bool warns(const struct hr_touched *touched, struct hr_context *
 
 static int64_t delay_ms(const struct hr_touched *touched, const struct hr_context *context)
 {
-    const struct hr_staked staked = hr_limiter_staked(touched, context);
-    return touched->allocation == NULL ? hr_state_delay_ms(touched->state, staked.rule, context)
-                                       : hr_staked_delay_ms(&staked);
+    const struct hr_staked strict = hr_limiter_staked(touched, context);
+    return touched->allocation == NULL ? hr_state_delay_ms(touched->state, strict.rule, context)
+                                       : hr_staked_delay_ms(&strict);
 }
 
 int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_request *request,
@@ -120,7 +120,7 @@ int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, con
         hr_retry_row_open(limiter, touched, context);
     }
     touched->fits = !is_barred && (hr_limiter_has_no_cell(touched->version) || has_room(touched, rule, context));
-    if (touched->allocation != NULL) { /* what a request would spend counts as demand */
+    if (touched->allocation != NULL) { /* the cost counts as demand for a loan */
         hr_strict_judge(limiter, touched, touched->cost, !request->peek && !request->is_ahead && !is_barred, context);
     }
     hr_row_init(ret_row, touched->limit, touched->id, touched->fits);

@@ -1,18 +1,18 @@
-/* Row: what one open counter (counter.h) says to the request at hand. For the limiter's own files. */
+/* Row: the result of one open counter (counter.h) for the current request. Private to the limiter. */
 #ifndef HR_LIMITER_DECIDE_ROW_H
 #define HR_LIMITER_DECIDE_ROW_H
 
 #include "limiter/limiter_state.h"
 
-/* Sets touched->fits and fills the row, but for its numbers, before anything is taken. Returns the delay that the
- * counter imposes on an admitted request. */
+/* Before the charge: sets touched->fits, and fills the row except for what hr_row_report fills. Returns the delay that
+ * the counter imposes on an admitted request. */
 int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_request *request,
                      struct hr_context *context, struct hr_row *ret_row);
 
 /* For a counter that does not fit: the time until it does, with jitter. */
 int64_t hr_row_retry_ms(struct hr_limiter *limiter, const struct hr_touched *touched, struct hr_context *context);
 
-/* Fills in remaining and reset_after_ms as they stand. */
+/* Fills in remaining and reset_after_ms from the current state. */
 void hr_row_report(const struct hr_touched *touched, struct hr_context *context, struct hr_row *row);
 
 #endif

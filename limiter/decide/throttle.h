@@ -1,4 +1,4 @@
-/* Throttle: names the counters of rules that come with a request. For the limiter's own files. */
+/* Throttle: names the counters of inline rules. Private to the limiter. */
 #ifndef HR_LIMITER_DECIDE_THROTTLE_H
 #define HR_LIMITER_DECIDE_THROTTLE_H
 
@@ -9,7 +9,8 @@
  * so a request is routed by its key alone. */
 struct hr_id128 hr_throttle_counter(const struct hr_limiter *limiter, struct hr_span key, const struct hr_rule *rule);
 
-/* Its name, from hr_limiter_inline_counter of the key. A counter that a level 0 node made has that id instead. */
+/* The counter's id; key_id is hr_limiter_inline_counter of the key. A counter made by a level 0 node has key_id
+ * itself. */
 struct hr_id128 hr_throttle_id(const struct hr_limiter *limiter, struct hr_id128 key_id, const struct hr_rule *rule);
 
 /* As hr_limiter_touch_key (counter.h). */
