@@ -9,7 +9,7 @@
 #include "limiter/loose/slots.h"
 #include "limiter/memory/room.h"
 
-/* --- which counters --- */
+/* --- selecting counters --- */
 
 static bool is_divided(const struct hr_limiter *limiter, const struct hr_limit *limit)
 {
@@ -28,7 +28,7 @@ static bool concerns(const struct hr_limiter *limiter, struct hr_adjustment adju
         return counts_cost(limit) && !is_divided(limiter, limit);
     case HR_ADJUST_REPORT:
         return limit->penalty != NULL && hr_status_set_has(&limit->penalty->on_status, adjustment.status);
-    case HR_ADJUST_NONE: /* older nodes route these two by all that they touch */
+    case HR_ADJUST_NONE: /* older nodes route refunds and resets by all the counters that they touch */
     case HR_ADJUST_REFUND:
     case HR_ADJUST_RESET:
         break;
@@ -128,7 +128,7 @@ static enum hr_err refund(struct hr_limiter *limiter, const struct hr_request *r
     return err != HR_OK || any ? err : HR_E_NOT_FOUND;
 }
 
-/* Room and the store's cover come first, so that an error leaves every counter as it was. */
+/* Memory and reserved units are obtained first, so that an error leaves every counter unchanged. */
 static enum hr_err charge(struct hr_limiter *limiter, const struct hr_request *request, struct hr_context *context)
 {
     enum hr_err err = open_all(limiter, request, HR_ADJUST_CHARGE, context);
@@ -170,7 +170,7 @@ static bool clear_counter(struct hr_limiter *limiter, struct hr_id128 id, bool i
     return true;
 }
 
-/* A loose counter that this region has not heard of gets a cell, to carry the reset to the others. */
+/* A loose counter that is unknown in this region gets a cell, to carry the reset to the other regions. */
 static bool reset_counter(struct hr_limiter *limiter, const struct hr_touched *touched, struct hr_id128 id,
                           struct hr_context *context)
 {
@@ -282,7 +282,7 @@ enum hr_err hr_limiter_refund_key(struct hr_limiter *limiter, const struct hr_li
     return err != HR_OK ? err : adjust_touched(limiter, &asked, (struct hr_adjustment){.kind = HR_ADJUST_REFUND}, now);
 }
 
-/* A key's counters are named by period and algorithm, and each has a version with those. */
+/* A key has one counter for each period and algorithm, so try those of all inline rules in use. */
 enum hr_err hr_limiter_reset_key(struct hr_limiter *limiter, struct hr_span key, struct hr_now now)
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));

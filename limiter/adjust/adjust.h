@@ -1,11 +1,11 @@
 /* Adjust: changes counters without deciding a request: refund, charge, reset and report.
  *
- * Each takes the attributes of a request through the same policy stage as a check, so it finds the same counters at
- * the same costs. The request's `limits` narrows it to the named ones; its `purpose` is set here.
+ * Each passes the request's attributes through the same policy stage as a check, so it finds the same counters at the
+ * same costs. The request's `limits` narrows it to the named ones; its `purpose` is set here.
  *
- * Errors of all: HR_E_NOT_FOUND: there was nothing to change. HR_E_INVALID (hr_limiter_fault) also for a charge or
- * reset of a strict cap over several regions. Others as for hr_limiter_check, and then nothing was changed. Thread: the
- * limiter's. Pure. */
+ * HR_E_NOT_FOUND: there was nothing to change. HR_E_INVALID (hr_limiter_fault): also for a charge or reset of a strict
+ * cap over several regions. Other errors as for hr_limiter_check. An error changes nothing. Thread: the limiter's.
+ * Pure. */
 #ifndef HR_LIMITER_ADJUST_ADJUST_H
 #define HR_LIMITER_ADJUST_ADJUST_H
 
@@ -16,7 +16,7 @@
 /* Books the cost of work that is done, into debt if need be. Slots and retry budgets are not charged. */
 HR_MUST enum hr_err hr_limiter_charge(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now);
 
-/* hr_limiter_refund is declared in limiter.h. It goes by the request's age_ms (refund.h). */
+/* hr_limiter_refund is declared in limiter.h. It uses the request's age_ms (refund.h). */
 
 /* Clears the counters and penalties of the request's `limits` for its key, and ends their leases. */
 HR_MUST enum hr_err hr_limiter_reset(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now);
@@ -34,7 +34,7 @@ HR_MUST enum hr_err hr_limiter_refund_key(struct hr_limiter *limiter, const stru
                                           struct hr_now now);
 HR_MUST enum hr_err hr_limiter_reset_key(struct hr_limiter *limiter, struct hr_span key, struct hr_now now);
 
-/* --- the same for whoever routes requests --- */
+/* --- generic form, for routing --- */
 
 enum hr_adjust_kind { HR_ADJUST_NONE, HR_ADJUST_REFUND, HR_ADJUST_CHARGE, HR_ADJUST_RESET, HR_ADJUST_REPORT };
 

@@ -12,7 +12,7 @@ void hr_counter_clear(struct hr_limiter *limiter, struct hr_cell *cell, const st
         hr_state_advance(&cell->state, rule, context);
     }
     hr_limiter_note_change(limiter, cell, version);
-    if (cell->reserve != 0) { /* else its record would stay as it is */
+    if (cell->reserve != 0) { /* otherwise its stored record would not be rewritten */
         hr_reserve_void(&limiter->reserves, cell->reserve);
     }
 }

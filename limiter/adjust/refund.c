@@ -3,7 +3,8 @@
 #include "limiter/decide/counter.h"
 #include "limiter/strict/strict.h"
 
-/* Each costs a walk over the log. One charge is one entry, so more are needed only if the caller sums up several. */
+/* Bounds the entries of one refund, since each costs a walk over the log. One charge is one entry, so more are needed
+ * only if the caller sums several charges. */
 #define LOG_ENTRIES_MAX 64
 
 static uint64_t least(uint64_t a, uint64_t b)
@@ -23,7 +24,7 @@ static uint64_t bucket_units(const struct hr_rule *rule, uint64_t cost, hr_ns ag
     return least(cost, most - refill);
 }
 
-/* What of the cost can still be in the counter. The windows of a strict cap go by the wall clock. */
+/* The part of the cost that can still be in the counter. The windows of a strict cap use the wall clock. */
 static uint64_t units_left(const struct hr_touched *touched, hr_ns age_ns, const struct hr_context *context)
 {
     const struct hr_rule *rule = &touched->version->rule;
@@ -46,7 +47,7 @@ static uint64_t units_left(const struct hr_touched *touched, hr_ns age_ns, const
     return counts ? touched->cost : 0;
 }
 
-/* The entry nearest to a time, of those that hold the whole cost if there are any. Requires: the log is not empty. */
+/* The entry nearest to a time, preferring entries that hold the whole cost. Requires: the log is not empty. */
 static struct hr_taken nearest_entry(const struct hr_sliding_log *log, const struct hr_log_pool *pool, hr_ns at,
                                      uint64_t cost)
 {
@@ -78,7 +79,7 @@ static void refund_log(const struct hr_touched *touched, uint64_t units, hr_ns a
     }
 }
 
-/* Other regions would credit their current window, so they are not told of a refund to the previous one. */
+/* A refund to the previous window is not reported: other regions would credit their current window. */
 static bool refund_sliding_window(const struct hr_touched *touched, uint64_t units, hr_ns at,
                                   const struct hr_context *context)
 {

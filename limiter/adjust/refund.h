@@ -1,18 +1,18 @@
-/* Refund: gives a cost back to one counter, but nothing of it that the counter has already let go of.
+/* Refund: returns a cost to one counter, except for the part that has already drained or expired.
  *
  *   fixed window, quota   nothing, if the charge was in an earlier window or period
  *   sliding window        to the window that had the charge, while that still counts
  *   sliding log           from the entry nearest to the time of the charge, while that is in the log
  *   buckets               at most a full bucket (or the cost, if that is more) less what has refilled since
  *
- * A bucket does not know whether it stood full in between, so it trusts the caller for as long as a refill takes.
- * For the limiter's own files. */
+ * A bucket does not record whether it was full in between, so it trusts the caller for as long as a refill takes.
+ * Private to the limiter. */
 #ifndef HR_LIMITER_ADJUST_REFUND_H
 #define HR_LIMITER_ADJUST_REFUND_H
 
 #include "limiter/limiter_state.h"
 
-/* The counter is open, and the context is turned to it. age_ns 0: the newest units go. False: nothing was given. */
+/* The counter is open, and selected in the context. age_ns 0: refunds the newest units. False: nothing was refunded. */
 bool hr_refund_counter(struct hr_limiter *limiter, struct hr_touched *touched, hr_ns age_ns,
                        const struct hr_context *context);
 
