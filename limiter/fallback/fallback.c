@@ -6,9 +6,9 @@
 
 #define HOUR_NS ((uint64_t)(3600 * HR_NS_PER_S))
 
-/* The allowance is one part in so many: of what a copy has left, and of a long limit without a copy. */
+/* Divisors for the allowance: of what a copy has left, and of a long limit without a copy. */
 #define COPY_PARTS 2
-#define ADVANCE_PARTS 100
+#define LONG_LIMIT_PARTS 100
 
 static uint64_t least(uint64_t a, uint64_t b)
 {
@@ -57,7 +57,7 @@ bool hr_limiter_is_replicated(const struct hr_limiter *limiter, uint64_t name)
     return version != NULL && hr_limiter_durability(limiter, version) != HR_MEMORY;
 }
 
-/* --- the real counter, as far as it is known here --- */
+/* --- local state of the real counter --- */
 
 struct known {
     struct hr_row row;   /* as the owner would answer a peek */
@@ -65,7 +65,7 @@ struct known {
     uint64_t cost;
 };
 
-/* Units that the owner has reserved count as spent: it spends them without telling its standby. */
+/* Units that the owner has reserved count as spent, because it spends them without updating its standby. */
 static enum hr_err look_up(struct hr_limiter *limiter, struct hr_counter counter, uint64_t request_cost,
                            struct hr_now now, struct known *ret_known)
 {
@@ -107,7 +107,7 @@ bool hr_limiter_is_known_spent(struct hr_limiter *limiter, struct hr_counter cou
 struct allowance {
     struct hr_rule rule;
     uint64_t units;
-    bool is_advance;
+    bool is_long_without_copy;
 };
 
 /* Stretching the period divides a rate exactly. The rule outlives the limit set and its zones, so quotas use UTC. */
@@ -145,8 +145,8 @@ static struct allowance allowance_of(const struct hr_rule *rule, struct hr_fallb
         return (struct allowance){slowed(*rule, parts), least(left, divided(rule->capacity, parts)), false};
     }
     uint32_t parts = view.nodes * view.workers;
-    uint64_t advance = divided(rule->capacity / ADVANCE_PARTS, parts);
-    return (struct allowance){slowed(average_rate(rule), parts), least(left, advance), true};
+    uint64_t units = divided(rule->capacity / LONG_LIMIT_PARTS, parts);
+    return (struct allowance){slowed(average_rate(rule), parts), least(left, units), true};
 }
 
 static enum hr_err touch(struct hr_limiter *limiter, const struct hr_version *version, struct hr_counter counter,
@@ -160,9 +160,9 @@ static enum hr_err touch(struct hr_limiter *limiter, const struct hr_version *ve
     struct hr_touched *touched = &limiter->touched[0];
     touched->limit = &limiter->set->limits[version->limit];
     touched->version = &limiter->versions.versions[number];
-    touched->id = hr_limiter_sibling_id(limiter, counter.id, (struct hr_id128){0, allowance->is_advance});
+    touched->id = hr_limiter_sibling_id(limiter, counter.id, (struct hr_id128){0, allowance->is_long_without_copy});
     touched->terms = counter.terms;
-    touched->terms.has_cost = false; /* the request has it */
+    touched->terms.has_cost = false; /* request->cost already includes it */
     limiter->touched_count = 1;
     return HR_OK;
 }
@@ -192,7 +192,7 @@ static enum hr_err decide(struct hr_limiter *limiter, const struct hr_request *r
     return HR_OK;
 }
 
-/* The row is about the real counter, as far as that is known. */
+/* Makes the row describe the real counter, as far as that is known. */
 static void show_known(const struct hr_row *known, struct hr_row *row)
 {
     row->has_capacity = known->has_capacity;
@@ -218,11 +218,11 @@ enum hr_err hr_limiter_take_fallback(struct hr_limiter *limiter, const struct hr
         *ret_result = (struct hr_fallback_result){.row = known.row};
         return HR_OK;
     }
-    struct hr_request priced = *request;
-    priced.cost = known.cost;
+    struct hr_request with_cost = *request;
+    with_cost.cost = known.cost;
     const struct allowance allowance = allowance_of(&known.rule, view, least(known.row.remaining, known.rule.capacity));
     err = touch(limiter, version, counter, &allowance);
-    err = err != HR_OK ? err : decide(limiter, &priced, &allowance, now, ret_result);
+    err = err != HR_OK ? err : decide(limiter, &with_cost, &allowance, now, ret_result);
     if (err == HR_OK) {
         show_known(&known.row, &ret_result->row);
     }

@@ -1,15 +1,15 @@
-/* Fallback: decides a counter whose owner cannot be asked (on_unavailable: local).
+/* Fallback: decides a counter whose owner is unreachable (on_unavailable: local).
  *
- * What the fallback admits is counted on a separate fallback counter, which is neither saved nor moved with a range
- * (range.h) and is never reset by an outage's end. It may fill up to an allowance:
+ * Admissions are counted on a separate fallback counter. It is not saved, not moved with a range (range.h), and not
+ * reset when an outage ends. It may spend up to an allowance:
  *
  *                                   allowance                   refill
  *   with a copy of the counter      half of what is left there  half the limit's rate
  *   no copy, period up to an hour   limit / live workers        rate / live workers
  *   no copy, longer period          1 % of the limit / workers  average rate / workers
  *
- * An untouched fallback counter admits one request that is larger than its allowance. Nothing is admitted that the
- * local table's state of the real counter or of its penalty would deny. The counter's terms apply to all of it.
+ * A fallback counter that has spent nothing admits one request even if its cost exceeds the allowance. A request is
+ * denied if the local state of the real counter or of its penalty denies it. The counter's terms apply throughout.
  *
  * Thread: the limiter's. Pure. Memory: the caller's. */
 #ifndef HR_LIMITER_FALLBACK_FALLBACK_H
@@ -35,13 +35,13 @@ struct hr_fallback_result {
     struct hr_taken taken; /* for hr_limiter_give_back, if is_taken */
 };
 
-/* Is the period longer than an hour? */
+/* True if the period is longer than an hour. */
 bool hr_rule_is_long(const struct hr_rule *rule);
 
-/* Do standbys keep a current copy of this limit's counters that the fallback can use? */
+/* True if standbys keep a current copy of this limit's counters, which the fallback can use. */
 bool hr_limiter_is_replicated(const struct hr_limiter *limiter, uint64_t name);
 
-/* Would the local table's state of the real counter deny this cost? That state may be outdated or missing. */
+/* True if the local state of the real counter denies this cost. That state may be outdated or missing. */
 bool hr_limiter_is_known_spent(struct hr_limiter *limiter, struct hr_counter counter, uint64_t cost, struct hr_now now);
 
 /* HR_E_NOT_FOUND: the limit is not in force, or is a strict global cap, which only the owner may spend. HR_E_TOO_MANY:

@@ -63,8 +63,8 @@ void hr_limiter_age_charge(struct hr_limiter *limiter, struct hr_counter counter
 
 /* --- booking --- */
 
-/* The counter's cell, created if need be and advanced to now. NULL: no room, or a cell of a deleted limit is in the
- * way until the next sweep. Other cells may move. */
+/* The counter's cell, created if need be and advanced to now. NULL: no memory, or a cell of a deleted limit has the id
+ * until the next sweep. Other cells may move. */
 static struct hr_cell *open_cell(struct hr_limiter *limiter, const struct hr_version *version, struct hr_id128 id,
                                  struct hr_context *context)
 {
@@ -80,7 +80,7 @@ static struct hr_cell *open_cell(struct hr_limiter *limiter, const struct hr_ver
     return cell;
 }
 
-/* A counter that has spent nothing does not know its override and anchor day yet. */
+/* Applies the override and anchor day to a counter that has spent nothing, and so has neither yet. */
 static void start_under_terms(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_terms terms,
                               struct hr_context *context)
 {

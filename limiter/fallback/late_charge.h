@@ -1,6 +1,6 @@
 /* Late charge: units that the fallback admitted (fallback.h), booked on the real counter afterwards.
  *
- * A charge ages as the units would have on the real counter, so nobody pays for a period that is over.
+ * A charge ages as the units would have on the real counter, so units of a past period are not charged.
  *
  * Booking is idempotent. It leaves a receipt: a fully spent counter of the same limit in the same partition. So the
  * receipt is saved, replicated and handed over with the counter, and lasts as long as the charge counts.
@@ -14,21 +14,21 @@
 /* Zero-filled: empty. */
 struct hr_late_charge {
     uint64_t units; /* at most HR_COST_MAX */
-    hr_ns since;    /* when the first unit was admitted; of a bucket, until when it has drained */
+    hr_ns since;    /* when the first unit was admitted; for a bucket, the time up to which it has drained */
     int64_t period; /* of a quota: the number of the calendar period */
 };
 
-/* Removes what no longer counts: everything, if the limit is gone or counts slots. Units may be added afterwards. */
+/* Removes the expired units: all of them, if the limit is gone or counts slots. Units may be added afterwards. */
 void hr_limiter_age_charge(struct hr_limiter *limiter, struct hr_counter counter, struct hr_late_charge *charge,
                            struct hr_now now);
 
-/* Books the charge, beyond the limit if need be, unless there is a receipt for `ticket`, whose first word is not 0.
- * Call again after an error. HR_E_PENDING: it is booked, but a reserved counter's record is not stored yet. HR_E_FULL:
- * no room. HR_E_NOT_FOUND: the limit is not in force here. */
+/* Books the charge, beyond the limit if need be, unless there is a receipt for `ticket`. ticket.hi is not 0. Call again
+ * after an error. HR_E_PENDING: it is booked, but a reserved counter's record is not stored yet. HR_E_FULL: no memory.
+ * HR_E_NOT_FOUND: the limit is not in force here. */
 HR_MUST enum hr_err hr_limiter_book_charge(struct hr_limiter *limiter, struct hr_counter counter,
                                            struct hr_id128 ticket, struct hr_late_charge charge, struct hr_now now);
 
-/* The charge will not be sent again. */
+/* Call when the charge will not be sent again. */
 void hr_limiter_drop_receipt(struct hr_limiter *limiter, struct hr_id128 counter, struct hr_id128 ticket,
                              struct hr_now now);
 
