@@ -1,5 +1,5 @@
-/* Accounts: ties limits to the budget (table/budget.h), and reports what they hold and have lost.
- * Thread: the limiter's. Pure. */
+/* Accounts: ties limits to the budget (budget.h), and reports their memory use, evictions and refusals. Thread: the
+ * limiter's. Pure. */
 #ifndef HR_LIMITER_MEMORY_ACCOUNTS_H
 #define HR_LIMITER_MEMORY_ACCOUNTS_H
 
@@ -16,7 +16,7 @@ struct hr_account_report {
     struct hr_span name;
     uint64_t counters;
     uint64_t evicted; /* counters that had spent something */
-    uint64_t refused; /* requests; those of a shadow limit went uncounted instead */
+    uint64_t refused; /* requests; a shadow limit left them uncounted instead */
     enum hr_pool short_of;
 };
 

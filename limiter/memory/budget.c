@@ -3,12 +3,12 @@
 #include <stdalign.h>
 
 /* Fractions of a pool, as divisors. */
-#define TIGHT_FREE 5    /* it is tight with less than this left */
-#define FLOOD_GROWTH 20 /* a limit is flooded when it has grown by this since, or makes it tight alone, */
-#define FLOOD_ENDED 64  /* until it has shrunk to this */
-#define ALWAYS_LEFT 100 /* no limit that cannot be evicted takes the last of it */
+#define TIGHT_FREE 5    /* a pool is tight with less than this free */
+#define FLOOD_GROWTH 20 /* a limit is flooded if it has grown by this since then, or alone makes it tight */
+#define FLOOD_ENDED 64  /* a flood ends when the limit has shrunk to this */
+#define ALWAYS_LEFT 100 /* a flooded limit that cannot be evicted leaves this available */
 
-/* Known keys go on for longer than new ones. */
+/* Known keys may grow a limit this many times further than new keys. */
 #define KNOWN_KEY_FACTOR 4
 
 #define ACCOUNTS_PER_CLAIM 16

@@ -1,7 +1,7 @@
-/* Budget: how much of each memory pool each limit holds, and who gives way when a pool runs short (adr/0015).
+/* Budget: how much of each memory pool each limit holds, and which limit yields when a pool runs short (adr/0015).
  *
  * A pool is tight once enforced limits hold 80 % of it. From then on the budget measures how much each limit grows,
- * which tells a flooded limit from one that is merely large.
+ * which distinguishes a flooded limit from one that is merely large.
  *
  * Thread: the limiter's. Pure. Memory: handed in, zero-filled. */
 #ifndef HR_LIMITER_MEMORY_BUDGET_H
@@ -18,7 +18,7 @@ enum hr_pool { HR_POOL_COUNTERS, HR_POOL_LOG_BLOCKS, HR_POOL_LEASES, HR_POOL_RES
 enum hr_retention {
     HR_RETAIN_ALWAYS, /* never evicted: new keys are refused instead */
     HR_RETAIN_HEAVY,  /* the least-spent counters may be evicted */
-    HR_RETAIN_SPARE,  /* only while memory is plentiful: shadow limits and deleted ones */
+    HR_RETAIN_SPARE,  /* kept only while memory is plentiful: shadow limits and deleted ones */
 };
 
 /* A limit keeps its account through all of its versions. Account 0 is not tracked. */
@@ -83,10 +83,10 @@ void hr_budget_observe(struct hr_budget *budget, enum hr_pool pool, struct hr_po
 enum hr_claim {
     HR_CLAIM_NEW_KEY,
     HR_CLAIM_KNOWN_KEY, /* another lease, log block or reserve for a counter that exists */
-    HR_CLAIM_COPY,      /* state that another node has already admitted requests by */
+    HR_CLAIM_COPY,      /* state for requests that another node has already admitted */
 };
 
-/* May an enforced limit take more of a pool? One that cannot be evicted must leave room for the others. */
+/* True if an enforced limit may take more of a pool. One that cannot be evicted must leave room for the others. */
 bool hr_budget_permits(const struct hr_budget *budget, uint16_t account, enum hr_pool pool, struct hr_pool_use use,
                        enum hr_claim claim);
 

@@ -14,7 +14,7 @@ struct sample {
     struct hr_context context;
     uint32_t count;
     struct hr_cell *least;
-    uint64_t spent, capacity; /* of that one */
+    uint64_t spent, capacity; /* of `least` */
 };
 
 static bool is_complete(const struct sample *sample)
@@ -60,7 +60,8 @@ static void consider(struct hr_limiter *limiter, struct sample *sample, struct h
     const struct hr_version *version = hr_limiter_bring_up_to_date(limiter, cell, &sample->context);
     uint64_t spent = version == NULL ? 0 : hr_state_spent(&cell->state, &version->rule, &sample->context);
     uint64_t capacity = version == NULL ? 1 : version->rule.capacity;
-    if (version != NULL && version->rule.algorithm == HR_STRIKES) { /* full while a step holds */
+    if (version != NULL &&
+        version->rule.algorithm == HR_STRIKES) { /* counts as fully spent while a step is in effect */
         capacity = limiter->set->limits[version->limit].penalty->steps[0].after;
         spent += hr_strikes_is_sanctioned(&cell->state.strikes) ? capacity : 0;
     }
@@ -72,8 +73,8 @@ static void consider(struct hr_limiter *limiter, struct sample *sample, struct h
     }
 }
 
-/* Every counter must be as likely a start as any other. A hand that went round, or a start in a gap, would evict as
- * much from sparse stretches of the table as from dense ones, whose runs would then grow without bound. */
+/* Every counter must be an equally likely start. A rotating cursor, or a start in a gap, would evict as much from
+ * sparse parts of the table as from dense ones, whose runs would then grow without bound. */
 static uint64_t random_start(struct hr_limiter *limiter, const struct hr_eviction *eviction)
 {
     uint64_t at, tries = 0;
@@ -90,7 +91,7 @@ static void sample_table(struct hr_limiter *limiter, struct sample *sample)
     uint64_t at = random_start(limiter, sample->eviction);
     for (uint64_t i = 0, seen = 0; i < count && seen < HR_EVICT_SCAN_MAX && !is_complete(sample); i++) {
         struct hr_cell *cell = &limiter->table.cells[at];
-        /* Empty cells do not count where the table is the full pool: its tail and absent partitions are long gaps. */
+        /* Empty cells do not count if the table itself is full: its tail and absent partitions are long gaps. */
         seen += cell->version != 0 || sample->eviction->pool != HR_POOL_COUNTERS;
         consider(limiter, sample, cell);
         at = at + 1 < count ? at + 1 : 0;
@@ -116,8 +117,8 @@ static void sample_pool(struct hr_limiter *limiter, struct sample *sample)
     }
 }
 
-/* Eviction never waits for the store. A record that is not deleted stays true, and goes when the log is folded. While
- * the store is being loaded none is deleted: a later record may bring the counter back. */
+/* Eviction never waits for the store. A record that is not deleted stays valid, and is dropped when the store's log is
+ * folded. No record is deleted while the store is being loaded: a later record may bring the counter back. */
 static void drop(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)
 {
     struct hr_id128 id = cell->id;

@@ -1,10 +1,10 @@
-/* Evict: drops the least-spent counter of a random sample, to free a unit of a pool. For the limiter's own files. */
+/* Evict: drops the least-spent counter of a random sample, to free a unit of a pool. Private to the limiter. */
 #ifndef HR_LIMITER_MEMORY_EVICT_H
 #define HR_LIMITER_MEMORY_EVICT_H
 
 #include "limiter/limiter_state.h"
 
-/* A search looks at so many cells, blocks or leases at most. */
+/* The most cells, log blocks or leases that one search visits. */
 #define HR_EVICT_SCAN_MAX 2048U
 
 struct hr_eviction {
@@ -14,7 +14,7 @@ struct hr_eviction {
     const struct hr_id128 *keep; /* the counter that needs the room; NULL: the touched ones */
 };
 
-/* False: none was found. Otherwise pointers to cells end. */
+/* False: no candidate was found. Otherwise pointers to cells are invalid. */
 bool hr_evict_one(struct hr_limiter *limiter, const struct hr_eviction *eviction, struct hr_now now);
 
 #endif

@@ -1,7 +1,8 @@
-/* Key text: what a counter's identity is the hash of, its key's values, each behind its length in two bytes.
+/* Key text: the bytes that are hashed into a counter's id. They are the key's values, each prefixed with a 2-byte
+ * length.
  *
- * It is put together in whole words, in a register: the hash reads it back by words at once, and a word that was
- * written in one piece is handed over quickly, while one made of several writes is waited for.
+ * The text is assembled in a register and stored in whole 64-bit words, because the hash loads words right away.
+ * Store-to-load forwarding is fast for a word written at once, and stalls for one written in pieces.
  *
  * Thread: the caller's. Pure. Memory: handed in, of HR_KEY_TEXT_WORDS. */
 #ifndef HR_LIMITER_MEMORY_KEY_TEXT_H
@@ -15,22 +16,22 @@
 #include "base/span.h"
 #include "limiter/policy/limit.h"
 
-/* A key of every attribute that a request may have, and a last word that is not full. */
+/* Room for a key of all the attributes that a request may have, and a last partial word. */
 #define HR_KEY_TEXT_WORDS (HR_ATTRIBUTES_MAX * (2 + HR_ATTRIBUTE_VALUE_BYTES_MAX) / 8 + 1)
 
 struct hr_key_text {
-    uint64_t *words;        /* where the next full one goes */
-    uint64_t pending;       /* the next */
-    unsigned pending_bytes; /* of it, 0 to 7; those above are 0 */
+    uint64_t *words;        /* where the next full word is stored */
+    uint64_t pending;       /* the word being assembled */
+    unsigned pending_bytes; /* bytes used in `pending`, 0 to 7; the higher bytes are 0 */
 };
 
-/* What is left of a word that was moved up by shift bits, 0 to 56. In two steps: in C, no shift is by 64. */
+/* The bits that a left shift by 0 to 56 pushes out of a word. Two steps, since a shift by 64 is undefined. */
 static inline uint64_t hr_key_text_rest(uint64_t word, unsigned shift)
 {
     return word >> 1 >> (63 - shift);
 }
 
-/* The number's low bytes, 0 to 7 of them; those above are 0. */
+/* Appends the low 0 to 7 bytes of a number, whose higher bytes are 0. */
 static inline void hr_key_text_put(struct hr_key_text *text, uint64_t number, unsigned bytes)
 {
     unsigned shift = 8 * text->pending_bytes;
@@ -43,8 +44,7 @@ static inline void hr_key_text_put(struct hr_key_text *text, uint64_t number, un
     }
 }
 
-/* One more value, of at most HR_ATTRIBUTE_VALUE_BYTES_MAX: its length and its bytes, word by word, all moved up by what
- * stands before them. */
+/* Appends the length and the bytes of a value of at most HR_ATTRIBUTE_VALUE_BYTES_MAX. */
 static inline void hr_key_text_add(struct hr_key_text *text, struct hr_span value)
 {
     hr_key_text_put(text, value.bytes, 2);
@@ -63,7 +63,7 @@ static inline void hr_key_text_add(struct hr_key_text *text, struct hr_span valu
     hr_key_text_put(text, hr_load_short(at, left), (unsigned)left);
 }
 
-/* How many bytes the text has, which begins at words. */
+/* Stores the last word, and returns the length of the text, which begins at `words`. */
 static inline size_t hr_key_text_end(struct hr_key_text *text, const uint64_t *words)
 {
     *text->words = htole64(text->pending);

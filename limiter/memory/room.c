@@ -4,12 +4,12 @@
 #include "limiter/memory/accounts.h"
 #include "limiter/memory/evict.h"
 
-/* Above half full, each new counter moves the sweep on by so many cells. A sweep that fell behind a flood would leave
- * the cells ahead of it overfull, and every insertion there slow. */
+/* Cells swept for each new counter while the table is over half full. If the sweep fell behind a flood, the cells ahead
+ * of it would be overfull, and insertions there slow. */
 #define SWEEP_CELLS_PER_INSERT 16
 
-/* Shadow limits leave this fraction of a pool free. An evicted lease is free only once its end is saved, so enforced
- * limits cannot wait until the last unit is gone. */
+/* Shadow limits leave 1/n of a pool free. An evicted lease is free only once its end is saved, so enforced limits
+ * cannot wait until the last unit is gone. */
 #define SHADOWS_LEAVE 10
 
 /* Units of each pool. */
@@ -34,7 +34,7 @@ static struct hr_account *account_of(const struct hr_limiter *limiter, const str
     return &limiter->budget.accounts[version->account];
 }
 
-/* --- making room in one pool --- */
+/* --- one pool --- */
 
 static bool is_permitted(struct hr_limiter *limiter, const struct hr_version *version, enum hr_pool pool,
                          enum hr_claim claim)
@@ -144,7 +144,7 @@ void hr_room_sweep_due(struct hr_limiter *limiter, struct hr_now now)
     }
 }
 
-/* --- the request at hand --- */
+/* --- the current request --- */
 
 static bool lacks_reserve(const struct hr_limiter *limiter, const struct hr_touched *touched)
 {
@@ -214,13 +214,13 @@ static void count_refusal(struct hr_limiter *limiter, const struct hr_touched *t
     account->short_of = pool;
 }
 
-/* What the request takes of each pool, and a limit that does. */
+/* The request's total need of each pool, and one counter that needs it. */
 struct claims {
     struct need total;
     const struct hr_touched *by[HR_POOLS];
 };
 
-/* Adds a counter's needs. False: its limit may not have them. */
+/* Adds a counter's needs. False: the budget refuses them. */
 static bool add_claim(struct hr_limiter *limiter, const struct hr_touched *touched, const struct hr_context *context,
                       struct claims *claims)
 {
@@ -244,7 +244,7 @@ static bool add_claim(struct hr_limiter *limiter, const struct hr_touched *touch
     return true;
 }
 
-/* Cells move when others come or go. */
+/* Finds the cells again after an insertion or eviction has moved them. */
 static void find_again(struct hr_limiter *limiter)
 {
     for (uint32_t i = 0; i < limiter->touched_count; i++) {
@@ -286,7 +286,7 @@ static enum hr_err insert_new(struct hr_limiter *limiter)
         const struct hr_touched *touched = &limiter->touched[i];
         bool is_new = touched->is_charged && touched->cell == NULL && !hr_limiter_has_no_cell(touched->version);
         if (is_new && insert(limiter, touched->id, touched->version) == NULL) {
-            return HR_E_FULL; /* cells inserted so far are untouched: the sweep takes them */
+            return HR_E_FULL; /* the cells inserted so far are untouched, so the sweep drops them */
         }
     }
     find_again(limiter);
@@ -301,7 +301,7 @@ HR_APART enum hr_err hr_room_make(struct hr_limiter *limiter, const struct hr_co
     }
     for (uint32_t i = 0; i < limiter->touched_count; i++) {
         struct hr_touched *touched = &limiter->touched[i];
-        if (touched->is_charged && touched->mode == HR_SHADOW) { /* it never changes an answer */
+        if (touched->is_charged && touched->mode == HR_SHADOW) { /* a shadow limit never changes the answer */
             touched->is_charged = add_claim(limiter, touched, context, &claims);
         }
     }

@@ -1,4 +1,4 @@
-/* Room: finds the cells of the touched counters, and the memory to charge them. For the limiter's own files. */
+/* Room: finds the cells of the touched counters, and the memory to charge them. Private to the limiter. */
 #ifndef HR_LIMITER_MEMORY_ROOM_H
 #define HR_LIMITER_MEMORY_ROOM_H
 
@@ -7,21 +7,21 @@
 /* Finds the cells, and notes whether a charge could draw on any pool. */
 void hr_room_find(struct hr_limiter *limiter);
 
-/* The same, after sweeping where room is short. Call it before any counter is looked at: the sweep moves cells. */
+/* The same, after a sweep if memory is short. Call it before any counter is opened: the sweep moves cells. */
 void hr_room_locate(struct hr_limiter *limiter, struct hr_now now);
 
-/* Makes room for all that is to be charged, by eviction if need be, and gives each such counter a cell. A shadow limit
- * without room is not charged. HR_E_FULL: an enforced one has none, and nothing was taken. */
+/* Makes room for each counter with is_charged, by eviction if need be, and gives it a cell. A shadow limit without room
+ * is not charged. HR_E_FULL: an enforced limit has no room, and nothing was charged. */
 HR_MUST enum hr_err hr_room_make(struct hr_limiter *limiter, const struct hr_context *context);
 
 /* The same for one open counter alone, whether it fits or not. False: there is no room. */
 HR_MUST bool hr_room_make_one(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_context *context);
 
-/* Makes room outside a request, for state from the store or another node. Pointers to cells end. */
+/* Makes room outside a request, for state from the store or another node. Invalidates pointers to cells. */
 HR_MUST bool hr_room_claim(struct hr_limiter *limiter, struct hr_id128 counter, const struct hr_version *version,
                            enum hr_pool pool, uint32_t units);
 
-/* A claim may take more of a pool than a request may. Would a request get a new counter with a log block? */
+/* True if a request would get a new counter with a log block. hr_room_claim is more permissive. */
 bool hr_room_permits_new_log(struct hr_limiter *limiter, const struct hr_version *version);
 
 /* The error for a failed claim: HR_E_FULL, or HR_E_NOT_FOUND for a shadow limit, whose loss changes no answer. */
@@ -39,7 +39,7 @@ struct hr_cell *hr_room_for_booking(struct hr_limiter *limiter, struct hr_cell *
 /* Gives the cell a reserve, if one is free. */
 void hr_room_add_reserve(struct hr_limiter *limiter, struct hr_cell *cell);
 
-/* Does the sweeping that recent insertions call for. Pointers to cells end. */
+/* Does the sweeping that is due for recent insertions. Invalidates pointers to cells. */
 void hr_room_sweep_due(struct hr_limiter *limiter, struct hr_now now);
 
 #endif

@@ -12,12 +12,12 @@ static uint64_t block_count(const struct hr_table *table)
     return (hr_table_cell_count(table) + HR_TABLE_BLOCK_CELLS - 1) / HR_TABLE_BLOCK_CELLS;
 }
 
-/* Ranges are taken for whole multiples of one part of so many, to reckon with small numbers. */
+/* Ranges of ids are rounded up to multiples of 1/4096 of the id space, which keeps the arithmetic small. */
 #define RANGE_PARTS 4096U
 #define RANGE_PART_SHIFT 52
 
-/* A partition has so many homes in a stripe, or up to twice as many. A run's length goes with them, and so does what it
- * takes to insert; but with fewer, whoever walks over a partition finds less in each place. */
+/* Home slots of one partition in one stripe: this many, or up to twice as many. More make runs longer and insertions
+ * slower; fewer make a walk over a partition jump more often. */
 #define HOMES_PER_PIECE 8
 #define STRIPE_BITS_MAX 10
 
@@ -47,29 +47,30 @@ void hr_table_init(struct hr_table *table, uint32_t count_max, struct hr_table_r
     table->dirty_at = table->dirty_fetched = 0;
 }
 
-/* Where an id would stand among all, were the stripes one behind the other. */
+/* An id's position in the id space when that is sorted by stripe first. */
 static inline uint64_t place_of(const struct hr_table *table, uint64_t hi)
 {
     uint64_t from = hi > table->first_id ? hi - table->first_id : 0;
     if (table->stripe_bits == 0) {
         return from;
     }
-    uint64_t last = (table->stripe_span << table->stripe_bits) - 1; /* of the range; 0 - 1 where that is whole */
+    /* of the range; wraps to UINT64_MAX for the whole id space */
+    uint64_t last = (table->stripe_span << table->stripe_bits) - 1;
     uint64_t piece = UINT64_C(1) << (RANGE_PART_SHIFT - table->stripe_bits);
     uint64_t stripe = (hi & table->stripes) >> (RANGE_PART_SHIFT - table->stripe_bits);
     from = from < last ? from : last;
     return stripe * table->stripe_span + ((from >> table->stripe_bits & ~(piece - 1)) | (from & (piece - 1)));
 }
 
-/* Grows with the identity in each stripe, so that order by home and order by identity are one there; what lies outside
- * the range has the first home or the last. */
+/* The home slot grows with the id within a stripe, so both give the same order. Ids outside the range get the first or
+ * the last home slot. */
 static uint64_t home_of(const struct hr_table *table, struct hr_id128 id)
 {
     uint64_t home = hr_u128_mul(place_of(table, id.hi), table->homes_in_all).hi;
     return home < table->home_count ? home : table->home_count - 1;
 }
 
-/* By stripe, then by identity. */
+/* Orders by stripe, then by id. */
 static inline bool is_less(const struct hr_table *table, uint64_t hi, uint64_t than)
 {
     const struct hr_u128 one = {hi & table->stripes, hi}, other = {than & table->stripes, than};
@@ -81,15 +82,15 @@ static bool is_before(const struct hr_table *table, const struct hr_cell *cell, 
     return cell->version != 0 && is_less(table, cell->id.hi, id.hi);
 }
 
-/* Cells that lower_bound looks at whatever stands in them. */
-#define GLANCE_CELLS 2
+/* Cells that lower_bound always reads. */
+#define PROBE_CELLS 2
 
-/* Cells whose memory is asked for where the table is over three quarters full, and searches take longer. */
+/* Cells to prefetch when the table is over three quarters full, and searches are longer. */
 #define CELLS_WHEN_FULL 4
 
-/* The first cell from this one on that is not before id. From id's home on none is before it behind one that is not: so
- * what is looked at is further away each time, and then by halves between the last two. */
-static struct hr_cell *leap(const struct hr_table *table, struct hr_cell *cell, struct hr_id128 id)
+/* The first cell from `cell` on that is not before id. From id's home slot on, the cells before id form a prefix, so an
+ * exponential search followed by a binary search finds its end. */
+static struct hr_cell *gallop(const struct hr_table *table, struct hr_cell *cell, struct hr_id128 id)
 {
     const struct hr_cell *last = &table->cells[hr_table_cell_count(table) - 1]; /* stays empty */
     uint64_t stride = 1, left = (uint64_t)(last - cell);
@@ -101,27 +102,27 @@ static struct hr_cell *leap(const struct hr_table *table, struct hr_cell *cell, 
     left = stride <= left ? stride - 1 : left;
     while (left > 0) {
         uint64_t half = left / 2;
-        bool is_behind = is_before(table, cell + half, id);
-        cell += is_behind ? half + 1 : 0;
-        left = is_behind ? left - half - 1 : half;
+        bool is_later = is_before(table, cell + half, id);
+        cell += is_later ? half + 1 : 0;
+        left = is_later ? left - half - 1 : half;
     }
     return cell;
 }
 
-/* The first cell from id's home on that is empty or holds an identity not before id. Two identities that share their
- * first word stand in no order: both are looked at.
+/* The first cell from id's home slot on that is empty or not before id. Ids with the same `hi` are unordered, so the
+ * caller checks each.
  *
- * Those before id are first counted without a branch: where a search ends is chance, and a processor that guessed
- * wrong takes longer than a few cells more. Behind an empty cell none is before id. */
+ * The first cells are counted without a branch: where a search ends is random, and a misprediction costs more than
+ * reading a few cells. No cell after an empty one is before id. */
 static inline struct hr_cell *lower_bound(const struct hr_table *table, struct hr_id128 id)
 {
     struct hr_cell *cell = &table->cells[home_of(table, id)];
     unsigned before = 0;
-    for (unsigned i = 0; i < GLANCE_CELLS; i++) {
+    for (unsigned i = 0; i < PROBE_CELLS; i++) {
         before += (unsigned)(cell[i].version != 0) & (unsigned)is_less(table, cell[i].id.hi, id.hi);
     }
     cell += before;
-    return before < GLANCE_CELLS ? cell : leap(table, cell, id);
+    return before < PROBE_CELLS ? cell : gallop(table, cell, id);
 }
 
 struct hr_cell *hr_table_find(const struct hr_table *table, struct hr_id128 id)
@@ -139,7 +140,7 @@ struct hr_cell *hr_table_find(const struct hr_table *table, struct hr_id128 id)
 struct hr_cell *hr_table_find_prefix(const struct hr_table *table, uint32_t prefix)
 {
     struct hr_cell *cell = lower_bound(table, (struct hr_id128){(uint64_t)prefix << 32, 0});
-    /* The ids with one prefix may have two homes. */
+    /* The ids with one prefix may have two home slots. */
     cell += cell->version == 0 && cell < &table->cells[table->home_count];
     return cell->version != 0 && cell->id.hi >> 32 == prefix ? cell : NULL;
 }
@@ -154,7 +155,7 @@ static struct hr_cell *next_of_stripe(const struct hr_table *table, const struct
     const struct hr_cell *last_home = &table->cells[home_of(table, last)];
     while (cell < end && cell->version == 0) {
         if (cell >= last_home) {
-            return NULL; /* no cell stands behind an empty one that is at or behind its home */
+            return NULL; /* no cell has an empty cell between its home slot and itself */
         }
         cell++;
     }
@@ -163,7 +164,7 @@ static struct hr_cell *next_of_stripe(const struct hr_table *table, const struct
     return is_of_walk ? cell : NULL;
 }
 
-/* The first one of the stripe whose id.hi is not below `from`. */
+/* The first cell of the stripe whose id.hi is not below `from`. */
 static struct hr_cell *first_of_stripe(const struct hr_table *table, const struct hr_table_walk *walk, uint64_t from)
 {
     uint64_t own = from & table->stripes, part = from >> RANGE_PART_SHIFT;
@@ -206,7 +207,7 @@ struct hr_cell *hr_table_walk_on(const struct hr_table *table, struct hr_table_w
     return cell != NULL ? cell : next_stripe(table, walk);
 }
 
-/* gcc takes a function that only prefetches for one without effect, and drops the calls to it. */
+/* Without the asm, gcc treats a function that only prefetches as having no effect, and drops the calls. */
 static inline void prefetch(const char *at)
 {
     __builtin_prefetch(at, 1);
@@ -217,11 +218,11 @@ void hr_table_prefetch(const struct hr_table *table, struct hr_id128 id)
 {
     const char *home = (const char *)&table->cells[home_of(table, id)];
     bool is_full = table->count > table->count_max / 4 * 3;
-    size_t bytes = (is_full ? CELLS_WHEN_FULL : GLANCE_CELLS) * sizeof(struct hr_cell);
+    size_t bytes = (is_full ? CELLS_WHEN_FULL : PROBE_CELLS) * sizeof(struct hr_cell);
     for (size_t at = 0; at < bytes; at += 64) {
         prefetch(home + at);
     }
-    prefetch(home + bytes - 1); /* cells and lines begin apart */
+    prefetch(home + bytes - 1); /* cells are not aligned to cache lines */
 }
 
 static void mark_block_of(struct hr_table *table, const struct hr_cell *cell)
@@ -246,7 +247,7 @@ static void mark_moved(struct hr_table *table, const struct hr_cell *from, const
     }
 }
 
-/* The first block from `block` on that may hold a dirty cell; block_count() where there is none. */
+/* The first block from `block` on that may hold a dirty cell; block_count() if there is none. */
 static uint64_t next_dirty_block(const struct hr_table *table, uint64_t block)
 {
     uint64_t count = block_count(table);
@@ -272,7 +273,7 @@ static struct hr_cell *dirty_cell_of(const struct hr_table *table, uint64_t bloc
     return NULL;
 }
 
-/* Blocks whose memory is on its way while one is looked at: each is a miss of the cache. */
+/* Dirty blocks that are prefetched ahead of the current one: each is a cache miss. */
 #define FETCHED_BLOCKS 8
 
 static void fetch_block(const struct hr_table *table, uint64_t block)
@@ -283,8 +284,8 @@ static void fetch_block(const struct hr_table *table, uint64_t block)
     }
 }
 
-/* Keeps FETCHED_BLOCKS on their way: one more for each that is begun, all for the first. Where no more are dirty, that
- * is remembered: to find it out again for each cell would take longer than all else. */
+/* Keeps FETCHED_BLOCKS prefetched: all at the first block, then one more for each new block. Remembers when no further
+ * block is dirty, since repeating that search for each cell would dominate the cost. */
 static void fetch_ahead(struct hr_table *table, uint64_t block)
 {
     bool is_first = table->dirty_fetched <= block;
@@ -316,7 +317,7 @@ struct hr_cell *hr_table_next_dirty(struct hr_table *table)
             table->dirty[block / 64] &= ~(UINT64_C(1) << (block % 64));
             block = next_dirty_block(table, block + 1);
         }
-        table->dirty_at = table->dirty_fetched = 0; /* from the front, once */
+        table->dirty_at = table->dirty_fetched = 0; /* wrap around once */
     }
     return NULL;
 }
