@@ -19,8 +19,7 @@ struct hr_usage_totals hr_usage_read_totals(struct hr_le_reader *in);
 void hr_usage_write_epoch(struct hr_le_writer *out, struct hr_usage_epoch epoch);
 struct hr_usage_epoch hr_usage_read_epoch(struct hr_le_reader *in);
 
-/* Before a dirty cell is saved: asks for the records of the dirty cells around it, so that their cache misses overlap.
- */
+/* Call before a dirty cell is saved: prefetches the records of the dirty cells near it, so that the misses overlap. */
 void hr_usage_prepare_save(struct hr_usage_pool *pool, const struct hr_table *table, const struct hr_cell *cell);
 
 /* Fills the usage of a snapshot whose rule is filled. Requires: the cell has a record. */

@@ -9,7 +9,7 @@ static uint64_t scale_up(uint64_t units, uint64_t part, uint64_t whole)
     return whole == 0 ? 0 : hr_u128_saturate(hr_u128_div_ceil(hr_u128_mul(units, part), whole), HR_COST_MAX);
 }
 
-/* Each region covers its own usage as far as its share goes. The rest is divided by what the shares have to spare. */
+/* Each region covers its own usage up to its share. The rest is divided in proportion to the unused shares. */
 static uint64_t own_part(const struct hr_usage_counter *counter, const struct hr_base_shares *shares)
 {
     const struct hr_usage_regions *regions = &counter->pool->regions;

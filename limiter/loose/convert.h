@@ -17,7 +17,7 @@ uint32_t hr_usage_strict_number(const struct hr_limiter *limiter, uint32_t limit
 
 struct hr_strict_usage {
     struct hr_id128 id;
-    uint32_t limit; /* of the set in force; loose now */
+    uint32_t limit; /* index into the set in force; the limit is loose */
     int64_t period; /* of a fixed window or quota */
     uint64_t units;
 };
@@ -26,12 +26,12 @@ struct hr_strict_usage {
 bool hr_usage_from_strict(struct hr_limiter *limiter, const struct hr_strict_usage *usage,
                           const struct hr_base_shares *shares, struct hr_now now);
 
-/* Was this counter of a strict cap loose before? Its cell stays in the table until it has drained. */
+/* True if this counter of a strict cap was loose before. Its cell stays in the table until it has drained. */
 bool hr_usage_was_loose(struct hr_limiter *limiter, struct hr_id128 id);
 
-/* To strict: this region's part of what all had spent, which its share must cover. A sliding window or concurrency
- * counter, whose cell goes on counting, is reduced to the region's part instead, and 0 is returned. Moves no cell.
- * Requires: hr_usage_was_loose. */
+/* To strict: returns this region's part of the total usage, which its share must cover. A sliding window or concurrency
+ * counter keeps counting in its cell, so that is reduced to the region's part instead, and 0 is returned. Moves no
+ * cell. Requires: hr_usage_was_loose. */
 uint64_t hr_usage_to_strict(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_base_shares *shares,
                             struct hr_now now);
 

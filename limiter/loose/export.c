@@ -1,10 +1,10 @@
-/* Makes reports of the counters that are marked, and marks them again when a report does not arrive. */
+/* Makes reports of the marked counters, and marks them again when a report does not arrive. */
 #include "base/defect.h"
 #include "limiter/limiter_state.h"
 #include "limiter/loose/report.h"
 #include "limiter/loose/slots.h"
 
-/* After so many failures a report is repeated every few seconds instead of every tick. */
+/* After this many failures a report is repeated every few seconds instead of every tick. */
 #define QUICK_RETRIES 12
 
 struct hr_usage_pool *hr_usage_pool_of(struct hr_limiter *limiter)
@@ -17,7 +17,7 @@ static bool is_throttle(const struct hr_limiter *limiter, const struct hr_cell *
     return cell->version >= limiter->versions.version_count && limiter->versions.versions[cell->version].base == 0;
 }
 
-/* Brings a cell up to date. NULL: it is no loose counter. Loose and regional calls of `throttle` share versions. */
+/* Brings a cell up to date. NULL: it is not a loose counter. Loose and regional calls of `throttle` share versions. */
 static const struct hr_version *loose_version(struct hr_limiter *limiter, struct hr_cell *cell,
                                               struct hr_context *context)
 {
@@ -52,7 +52,7 @@ static void export_totals(const struct hr_usage_counter *counter, struct hr_usag
     report->epoch = record->epoch;
     report->totals = hr_usage_totals(record, self);
     if (counter->kind == HR_USAGE_DECAYING && counter->level == 0 && !hr_usage_is_significant(counter)) {
-        report->totals.spent -= record->unreported; /* a few units that have drained matter to nobody */
+        report->totals.spent -= record->unreported; /* a few units that have drained need no report */
         record->unreported = 0;
         hr_usage_set_totals(record, self, report->totals);
     }
@@ -123,7 +123,7 @@ void hr_usage_settle(struct hr_usage_pool *pool, struct hr_usage_receipt receipt
     }
 }
 
-/* Of the regions that want a resync, those to which this counter's would tell something. */
+/* The regions in `wanted` for which a resync of this counter carries information. */
 static uint8_t regions_to_resync(const struct hr_usage_counter *counter, uint8_t wanted)
 {
     uint32_t active = 0;

@@ -41,7 +41,7 @@ static bool is_compatible(const struct hr_rule *rule, const struct hr_usage_rule
            (hr_algorithm_is_bucket(rule->algorithm) || hr_usage_rule_period(rule) == named->period);
 }
 
-/* The counter's cell, made if need be, and up to date. NULL: it cannot take the report. */
+/* The counter's cell, created if need be, and up to date. NULL: it cannot take the report. */
 static struct hr_cell *cell_for(struct hr_limiter *limiter, const struct hr_usage_report *report,
                                 struct hr_context *context)
 {
@@ -91,7 +91,7 @@ static struct hr_usage_totals merge(struct hr_usage *record, uint32_t region, st
     return growth;
 }
 
-/* Takes back totals that this region had reported and then lost in a crash. A third region may lack them too. */
+/* Recovers totals that this region had reported and then lost in a crash. A third region may lack them too. */
 static uint64_t recover_own(struct hr_usage_counter *counter, struct hr_usage_totals yours)
 {
     struct hr_usage_totals growth = merge(counter->record, counter->pool->regions.self, yours);
@@ -109,7 +109,7 @@ static bool is_same_side(const struct hr_usage_counter *counter, const struct hr
     return side->silent_weight > 0 && (side->regions >> origin->region & 1) != 0;
 }
 
-/* Usage from beyond this side of a partition takes the place of presumed usage. Returns what is left to book. */
+/* Usage from the other side of a network partition replaces presumed usage. Returns what is left to book. */
 static uint64_t replace_presumed(const struct hr_usage_counter *counter, uint64_t units,
                                  const struct hr_usage_origin *origin)
 {
@@ -147,8 +147,8 @@ static void import_periodic(struct hr_usage_counter *counter, const struct hr_us
 
 /* --- usage that decays --- */
 
-/* Units that were spent a moment ago would have been paid by the refill that this bucket has lost since, being full.
- * Without this, a steady stream below the rate would arrive as bursts and empty a small bucket. */
+/* Offsets recent units against the refill that this bucket has lost since, while it was full. Without this, a steady
+ * stream below the rate would arrive as bursts and empty a small bucket. */
 static void book_in_bucket(struct hr_usage_counter *counter, uint64_t units, hr_ns age_ns)
 {
     const struct hr_rule *rule = &counter->version->rule;
@@ -270,7 +270,7 @@ static union hr_state current_state(struct hr_limiter *limiter, struct hr_cell *
     return state;
 }
 
-/* Changes whenever an import does something. Most reports of a resync do not, and then nothing is saved. */
+/* Changes whenever an import has an effect. Most reports of a resync have none, and then nothing is saved. */
 static uint64_t fingerprint(const struct hr_usage_counter *counter)
 {
     return hr_plain_hash(counter->record->totals, counter->pool->regions.count * sizeof(counter->record->totals[0]),
@@ -338,7 +338,7 @@ bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *r
         note_overshoot(limiter, &counter, before);
         return is_booked;
     }
-    if (hr_usage_epoch_replaces(counter.record->epoch, report->epoch)) { /* the sender has not heard of a reset */
+    if (hr_usage_epoch_replaces(counter.record->epoch, report->epoch)) { /* the sender has missed a reset */
         counter.record->unsent |= (uint8_t)(1U << origin->region);
         hr_usage_mark(counter.pool, counter.index, true);
         return true;

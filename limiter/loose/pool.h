@@ -1,5 +1,5 @@
-/* Usage pool: one record beside each counter of a loose cap. The counter's ordinary state holds the usage of all
- * regions; the record says how much of it came from which, and what is still to be reported.
+/* Usage pool: one record for each counter of a loose cap. The counter's ordinary state holds the usage of all regions;
+ * the record holds each region's part, and what is still to be reported.
  *
  * There are as many records as the table has counters, so the pool is never full. A backlog is one bit per record.
  * Thread: the limiter's. Pure. Memory: handed in, zero-filled. */
@@ -17,16 +17,16 @@
 #define HR_USAGE_REGIONS_MAX 8U
 #define HR_USAGE_GENERATION_MAX ((1U << 22) - 1)
 
-/* What one region has done to a counter. Both totals only grow, so they are merged by maximum. */
+/* One region's usage of a counter. Both totals only grow, so they are merged by maximum. */
 struct hr_usage_totals {
     uint64_t spent, refunded; /* at most HR_COST_MAX */
-    uint32_t generation;      /* another one each time that the region starts again at 0; 0 for totals of a period */
+    uint32_t generation;      /* changes whenever the region restarts its totals at 0; 0 for totals of a period */
 };
 
 /* When a region began to count a counter's totals. A reset begins a new epoch, which replaces every earlier one. */
 struct hr_usage_epoch {
     uint32_t since; /* seconds of the wall clock; 0: the start of the period */
-    bool is_reset;  /* else it began with the record, and replaces nothing */
+    bool is_reset;  /* otherwise it began with the record, and replaces nothing */
 };
 
 static inline bool hr_usage_epoch_replaces(struct hr_usage_epoch epoch, struct hr_usage_epoch other)
@@ -37,7 +37,7 @@ static inline bool hr_usage_epoch_replaces(struct hr_usage_epoch epoch, struct h
 struct hr_usage {
     struct hr_id128 id;
     union {
-        int64_t period;      /* windows and quotas: the number of the one that the totals, or the last take, are of */
+        int64_t period;      /* windows and quotas: the period of the totals, or of the last charge */
         uint64_t overflow;   /* buckets: refill that was lost to a full bucket, in the unit of arrival times */
         int64_t presumed_at; /* sliding log: when the first of the presumed units was booked */
         int64_t reported_at; /* concurrency */
@@ -45,15 +45,15 @@ struct hr_usage {
     uint64_t presumed;   /* units in the counter that silent regions are presumed to have spent */
     uint32_t next;       /* in the hash chain or the free list */
     uint32_t unreported; /* units spent here since the last report; saturates */
-    uint32_t own;        /* at most so many units in the counter were spent here; UINT32_MAX: no bound */
+    uint32_t own;        /* upper bound on the counter's units that were spent here; UINT32_MAX: none */
     uint8_t unsent;      /* bit per region: it needs a report even if nothing is unreported */
     uint8_t confirmed;   /* bit per region: it may have had a report of this generation */
     uint8_t failures;    /* reports that were lost or rejected since the last change */
     bool in_use : 1;
-    bool wants_resync : 1;       /* the next report also tells its receiver the receiver's own totals */
+    bool wants_resync : 1;       /* the next report also carries the receiver's own totals */
     bool keeps_whole : 1;        /* on_partition: whole */
-    bool has_strict_usage : 1;   /* convert.h: what the counter spent while it was strict is in the totals */
-    bool is_in_strict_share : 1; /* ... or the reverse */
+    bool has_strict_usage : 1;   /* convert.h: the totals include what was spent under the strict cap */
+    bool is_in_strict_share : 1; /* convert.h: the strict share has been charged with the totals */
     struct hr_usage_epoch epoch;
     uint64_t totals[][2]; /* by region, packed: see hr_usage_totals */
 };
@@ -63,17 +63,17 @@ struct hr_usage_regions {
     uint32_t tags[HR_USAGE_REGIONS_MAX]; /* hashes of the names: indices change when a region is added */
 };
 
-/* The regions that count together with this one. */
+/* The regions on this side of a network partition. */
 struct hr_usage_side {
     uint8_t regions;
-    uint64_t weight, silent_weight; /* theirs, and that of the rest: 0 unless there is a partition */
+    uint64_t weight, silent_weight; /* of those regions, and of the others: 0 unless there is a partition */
 };
 
 struct hr_usage_pool {
     struct hr_usage_regions regions; /* count 0: loose caps are decided as regional limits */
     struct hr_usage_side side;
     bool has_old_member; /* some node of the cluster does not support loose caps */
-    bool is_suspended;   /* a node of the region could not read records: none is made or saved */
+    bool is_suspended;   /* a node of the region cannot read records, so none is created or saved */
     bool has_presumed;   /* some record may hold presumed units */
     uint8_t *records;    /* index 0 is none */
     uint32_t record_bytes;
@@ -82,8 +82,8 @@ struct hr_usage_pool {
     uint32_t head_count;
     uint64_t *urgent, *lazy; /* bit per record: to be reported on the next tick, or within some seconds */
     uint32_t urgent_count;
-    uint64_t prefetched; /* the word of the table's dirty bits whose records were asked for last */
-    uint32_t cursor;     /* of the pass over the urgent ones */
+    uint64_t prefetched; /* the word of the table's dirty bitmap whose records were last prefetched */
+    uint32_t cursor;     /* of the pass over the urgent records */
 };
 
 void hr_usage_pool_init(struct hr_usage_pool *pool, uint32_t records_max, const struct hr_usage_regions *regions,
@@ -97,7 +97,7 @@ static inline struct hr_usage *hr_usage_at(const struct hr_usage_pool *pool, uin
 /* The index of a counter's record; 0: it has none. */
 uint32_t hr_usage_find(const struct hr_usage_pool *pool, struct hr_id128 id);
 
-/* Asks for the memory of the hash chain's head; and, once that has come, for that of its first record. */
+/* Prefetches the head of the hash chain. Once that is cached, the second prefetches the chain's first record. */
 void hr_usage_prefetch_head(const struct hr_usage_pool *pool, struct hr_id128 id);
 void hr_usage_prefetch(const struct hr_usage_pool *pool, struct hr_id128 id);
 
@@ -121,7 +121,7 @@ bool hr_usage_is_urgent(const struct hr_usage_pool *pool, uint32_t index);
 #define HR_USAGE_LAZY_ROUNDS 45U
 void hr_usage_promote(struct hr_usage_pool *pool, uint32_t round);
 
-/* Takes the marks off the next urgent record. 0: the pass is over, and the next call begins another. */
+/* Unmarks and returns the next urgent record. 0: the pass is over, and the next call begins another. */
 uint32_t hr_usage_next_urgent(struct hr_usage_pool *pool);
 
 #endif

@@ -1,5 +1,5 @@
-/* Report: what one region tells another about one counter of a loose cap, and how a limiter makes and books reports.
- * region/global/loose/exchange.h carries them.
+/* Report: one region's usage of one counter of a loose cap, as sent to another region. The limiter exports and imports
+ * reports; region/global/loose/exchange.h carries them.
  *
  * Thread: the limiter's. Pure. */
 #ifndef HR_LIMITER_LOOSE_REPORT_H
@@ -9,7 +9,7 @@
 #include "limiter/loose/pool.h"
 #include "limiter/persist/range.h"
 
-/* A report is acknowledged or taken for lost within this time. */
+/* A report is acknowledged or considered lost within this time. */
 #define HR_USAGE_ACK_NS_MAX (2 * HR_NS_PER_S)
 
 /* Names a limit between regions. */
@@ -29,8 +29,8 @@ struct hr_usage_report {
     struct hr_usage_totals yours;  /* is_resync: the receiver's own, which it may have lost */
     int64_t period;                /* windows and quotas */
     uint64_t ttl_ns;               /* concurrency: until the last of those slots expires */
-    uint64_t fresh;                /* decaying usage: units since the sender's previous report, */
-    uint64_t level, own;           /* ... known units in the sender's counter, and how many may be its own */
+    uint64_t fresh;                /* decaying usage: units since the sender's previous report */
+    uint64_t level, own;           /* decaying usage: known units in the sender's counter; a bound on its own part */
     bool is_resync;
     bool is_repeat; /* the receiver may have booked a part of these totals, and forgotten it */
 };
@@ -48,7 +48,7 @@ struct hr_usage_pool *hr_usage_pool_of(struct hr_limiter *limiter);
 /* The next report that is due. False: this pass over the marked counters is over. */
 bool hr_usage_export(struct hr_limiter *limiter, struct hr_now now, struct hr_usage_export *ret_export);
 
-/* The report for one of its regions. */
+/* Completes the report for one of the regions that need it. */
 const struct hr_usage_report *hr_usage_address(struct hr_usage_export *export, uint32_t region);
 
 enum hr_usage_outcome {
@@ -58,7 +58,7 @@ enum hr_usage_outcome {
 };
 
 struct hr_usage_receipt {
-    uint32_t index; /* of the record, which may be another counter's by now: that costs one needless report */
+    uint32_t index; /* of the record; if another counter has it by now, that costs one needless report */
     uint8_t region, worker;
     bool is_resync;
 };
@@ -70,20 +70,21 @@ struct hr_usage_scan {
     bool is_healed; /* presumed usage is given back */
 };
 
-/* Visits the loose counters of a range, and marks those that have unsent reports. Returns the counters seen. */
+/* Visits the loose counters of a range, and marks those that have unsent reports. Returns the number of cells
+ * visited. */
 uint32_t hr_usage_scan(struct hr_limiter *limiter, struct hr_range range, struct hr_usage_scan scan, struct hr_now now);
 
 /* Where a report came from. */
 struct hr_usage_origin {
     uint32_t region;
-    hr_ns age_ns;      /* its fresh units may be so old */
-    hr_ns skew_ns;     /* this node's steady clock is ahead of the sender's by so much */
-    hr_ns silence_ns;  /* of a partition that has just healed; else 0 */
+    hr_ns age_ns;      /* the maximum age of its fresh units */
+    hr_ns skew_ns;     /* this node's steady clock minus the sender's */
+    hr_ns silence_ns;  /* the length of a network partition that has just healed; otherwise 0 */
     bool is_reordered; /* a later message has arrived before it */
 };
 
-/* Books a report whose numbers are at most HR_COST_MAX. False: not now, because there is no room, the limit is not a
- * loose one here, or its period has not begun here. */
+/* Books a report whose numbers are at most HR_COST_MAX. False: try again later, because there is no memory, the limit
+ * is not loose here, or its period has not begun here. */
 bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *report,
                      const struct hr_usage_origin *origin, struct hr_now now);
 

@@ -6,7 +6,7 @@
 /* A lease that expires sooner than this is watched on every tick, since a lazy mark would come too late. */
 #define WATCH_NS (5 * HR_NS_PER_S)
 
-/* The leases that stand for other regions, by region; in this region's place, the presumed one. 0: there is none. */
+/* The proxy leases, by region; this region's entry is the lease for presumed slots. 0: there is none. */
 struct proxies {
     uint32_t leases[HR_USAGE_REGIONS_MAX];
     uint64_t own, same_side, silent; /* slots */
@@ -71,7 +71,8 @@ static void presume(struct hr_limiter *limiter, const struct hr_usage_counter *c
     struct hr_id128 id = proxy_id(limiter, counter->cell->id, counter->pool->regions.self);
     counter->record->keeps_whole = counter->version->keeps_whole;
     uint64_t slots = hr_usage_excess(hr_usage_presumption(counter, 0, proxies.own + proxies.same_side), proxies.silent);
-    (void)set_proxy(limiter, counter, id, slots, counter->version->rule.ttl_ns); /* a full pool grants nothing either */
+    /* if the pool is full, no slot is granted anyway */
+    (void)set_proxy(limiter, counter, id, slots, counter->version->rule.ttl_ns);
     counter->pool->has_presumed |= slots > 0;
 }
 
@@ -85,7 +86,7 @@ void hr_slots_note_change(struct hr_limiter *limiter, struct hr_cell *cell, cons
     counter.record->unsent = hr_usage_other_regions(counter.pool);
     counter.record->failures = 0;
     hr_usage_mark(counter.pool, counter.index, true);
-    /* The request at hand may have counted on the last few leases for its other limits. */
+    /* The current request may need the last free leases for its other limits. */
     if (counter.pool->side.silent_weight > 0 && hr_lease_pool_available(&limiter->leases) > limiter->touched_count) {
         presume(limiter, &counter);
     }
@@ -100,7 +101,7 @@ static bool is_proxy(const struct proxies *proxies, uint32_t lease)
     return is;
 }
 
-/* Until this region's first or last lease expires. Requires: it holds one. */
+/* The time until this region's first or last lease expires. Requires: it holds one. */
 static hr_ns own_ttl(const struct hr_usage_counter *counter, const struct proxies *proxies, bool is_last)
 {
     const struct hr_lease *leases = counter->context->leases->leases;
@@ -124,7 +125,7 @@ void hr_slots_export(struct hr_limiter *limiter, const struct hr_usage_counter *
         hr_usage_set_totals(record, self, report->totals);
     }
     record->reported_at = counter->context->now.steady;
-    if (proxies.own > 0) { /* no event tells when a lease expires */
+    if (proxies.own > 0) { /* expiry raises no event, so keep polling */
         report->ttl_ns = (uint64_t)own_ttl(counter, &proxies, true);
         hr_usage_mark(counter->pool, counter->index, own_ttl(counter, &proxies, false) < WATCH_NS);
     }

@@ -1,6 +1,6 @@
-/* Slots: loose concurrency limits. The slots that another region holds are one ordinary lease of the counter, replaced
- * by each report; the slots presumed for silent regions are one more. So they expire, are saved and move like any
- * other. For the limiter's own files. */
+/* Slots: loose concurrency limits. The slots that another region holds are one proxy lease of the counter, replaced by
+ * each report. The slots presumed for silent regions are one more. So they expire, are saved and migrate like any other
+ * lease. Private to the limiter. */
 #ifndef HR_LIMITER_LOOSE_SLOTS_H
 #define HR_LIMITER_LOOSE_SLOTS_H
 

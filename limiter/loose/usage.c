@@ -5,11 +5,12 @@
 #include "base/inline.h"
 #include "limiter/loose/report.h"
 
-/* All regions together leave less than this part of what remains unreported. */
+/* The unreported usage of all regions together stays below 1/n of what remains. */
 #define UNREPORTED_PART 8
 
-/* A record of decaying usage can be dropped and made again, and an old reset must not clear the new one. So its epoch
- * begins when it is made, less this allowance for the clocks of other regions; and a reset is kept for as long. */
+/* A record of decaying usage can be dropped and created again, and an old reset must not clear the new one. So its
+ * epoch begins at its creation, less this allowance for the clocks of other regions. A reset is kept for the same
+ * time. */
 #define CLOCK_SKEW_S 10
 
 enum hr_usage_kind hr_usage_kind_of(enum hr_algorithm algorithm)
@@ -28,7 +29,8 @@ int64_t hr_usage_period_of(const union hr_state *state, const struct hr_rule *ru
     return taken.mark;
 }
 
-/* This region's totals, with room for so many more units if they decay: those may start again at any time. */
+/* This region's totals. Totals of decaying usage may restart at any time, and do so here if `units` more would overflow
+ * them. */
 static struct hr_usage_totals own_totals(const struct hr_usage_counter *counter, uint64_t units)
 {
     struct hr_usage *record = counter->record;
@@ -43,7 +45,7 @@ static struct hr_usage_totals own_totals(const struct hr_usage_counter *counter,
     return (struct hr_usage_totals){.generation = (uint32_t)(random % HR_USAGE_GENERATION_MAX) + 1};
 }
 
-/* In a sliding window, `own` and `presumed` are of one window. */
+/* In a sliding window, `own` and `presumed` refer to one window. */
 static void enter_window(const struct hr_usage_counter *counter)
 {
     const struct hr_sliding_window *window = &counter->cell->state.sliding_window;
@@ -92,7 +94,7 @@ static void enter_period(const struct hr_usage_counter *counter)
     }
 }
 
-/* Moves the time for which a bucket has stood full from its state to its record. */
+/* Moves the refill that a full bucket has lost from its state to its record. */
 static void collect_overflow(const struct hr_usage_counter *counter)
 {
     struct hr_u128 *arrival = &counter->cell->state.gcra.arrival;
@@ -102,8 +104,8 @@ static void collect_overflow(const struct hr_usage_counter *counter)
     *arrival = now;
 }
 
-/* Once presumed units of a window or log begin to expire, they cannot be told from real ones, and are left to expire.
- */
+/* Once presumed units of a window or log begin to expire, they are indistinguishable from real ones, and are left to
+ * expire. */
 static bool is_presumed_expiring(const struct hr_usage_counter *counter)
 {
     const struct hr_rule *rule = &counter->version->rule;
@@ -277,7 +279,7 @@ HR_APART HR_FLAT void hr_usage_note_take(struct hr_cell *cell, const struct hr_v
     hr_usage_mark(counter.pool, counter.index, hr_usage_is_significant(&counter));
 }
 
-/* Units that no other region has heard of are simply taken off the total. */
+/* Units that have not been reported yet are subtracted from the total instead. */
 static void add_refunded(struct hr_usage_counter *counter, uint64_t units)
 {
     struct hr_usage *record = counter->record;

@@ -1,5 +1,5 @@
-/* Usage: keeps a loose counter's record (pool.h) in step with what happens to the counter in this region. For the
- * limiter's own files. Cells are up to date, and the context is turned to their version. */
+/* Usage: keeps a loose counter's record (pool.h) in step with this region's changes to the counter. Private to the
+ * limiter. Cells are up to date, and their version is selected in the context. */
 #ifndef HR_LIMITER_LOOSE_USAGE_H
 #define HR_LIMITER_LOOSE_USAGE_H
 
@@ -44,8 +44,8 @@ static inline bool hr_usage_is_on(const struct hr_usage_pool *pool)
     return pool->regions.count > 0 && !pool->is_suspended;
 }
 
-/* Finds or makes the record and brings it to now. What a counter without a record holds was spent in this region.
- * Requires: hr_usage_is_on. */
+/* Finds or creates the record and advances it to now. If there was no record, the counter's level counts as spent in
+ * this region. Requires: hr_usage_is_on. */
 struct hr_usage_counter hr_usage_open(struct hr_cell *cell, const struct hr_version *version,
                                       const struct hr_context *context);
 
@@ -55,22 +55,22 @@ int64_t hr_usage_period_of(const union hr_state *state, const struct hr_rule *ru
 /* What all regions have spent and not refunded, by their totals. */
 uint64_t hr_usage_net(const struct hr_usage_counter *counter);
 
-/* Change the counter's state and level, not the totals. book returns what the state could take. */
+/* Change the counter's state and level, not the totals. hr_usage_book returns the units that the state could hold. */
 uint64_t hr_usage_book(struct hr_usage_counter *counter, uint64_t units);
 void hr_usage_unbook(struct hr_usage_counter *counter, uint64_t units);
 
 /* What the silent regions are presumed to spend while this side's net usage grows from `from` by `units`. */
 uint64_t hr_usage_presumption(const struct hr_usage_counter *counter, uint64_t from, uint64_t units);
 
-/* Books that, for units that were just added to the totals; or gives presumed units back. */
+/* Books that presumption for units that were just added to the totals; or returns presumed units. */
 void hr_usage_presume(struct hr_usage_counter *counter, uint64_t units);
 void hr_usage_unpresume(struct hr_usage_counter *counter, uint64_t units);
 void hr_usage_end_presumption(struct hr_usage_counter *counter); /* all of them, after a partition */
 
-/* Has unreported usage reached remaining / (8 x regions)? */
+/* True if unreported usage has reached remaining / (8 x regions). */
 bool hr_usage_is_significant(const struct hr_usage_counter *counter);
 
-/* Before a take of a loose limit, and before a refund; after a take was reverted. Slots: slots.h instead. */
+/* Call before a charge, before a refund, and after an undo. For slots, see slots.h. */
 void hr_usage_note_take(struct hr_cell *cell, const struct hr_version *version, uint64_t cost,
                         const struct hr_context *context);
 void hr_usage_note_refund(struct hr_cell *cell, const struct hr_version *version, uint64_t cost,
@@ -78,14 +78,14 @@ void hr_usage_note_refund(struct hr_cell *cell, const struct hr_version *version
 void hr_usage_note_undo(struct hr_cell *cell, const struct hr_version *version, uint64_t cost,
                         const struct hr_context *context);
 
-/* Before a counter is cleared: begins a new epoch, which the other regions hear of on the next tick. Not for slots.
- * Requires: hr_usage_is_on. */
+/* Call before a counter is cleared: begins a new epoch, which is reported on the next tick. Not for slots. Requires:
+ * hr_usage_is_on. */
 void hr_usage_note_reset(struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context);
 
 /* Drops the totals of all regions. The caller clears the counter's state. */
 void hr_usage_enter_epoch(struct hr_usage_counter *counter, struct hr_usage_epoch epoch);
 
-/* Must an untouched counter stay for the sake of its record? */
+/* True if an untouched counter must be kept for its record. */
 bool hr_usage_is_needed(const struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context);
 
 /* Drops the cell's record, if it has one. */
