@@ -7,23 +7,23 @@
 
 enum hr_action { HR_ALLOW, HR_DELAY, HR_DENY };
 
-/* What decided, if not a counter's level. On the wire: never renumbered. */
+/* The cause of a decision, other than a counter's level. On the wire: never renumbered. */
 enum hr_reason { HR_REASON_NONE, HR_REASON_RULE, HR_REASON_CHALLENGE, HR_REASON_BLOCK };
 
 /* One limit that the request touched. */
 struct hr_row {
     const struct hr_limit *limit;
-    bool allowed;            /* would this limit alone admit? */
+    bool allowed;            /* this limit alone would admit */
     bool has_lease;          /* a concurrency limit that granted slots */
-    bool wants_share;        /* a global cap denies, and this region holds less than the whole of it */
+    bool wants_share;        /* a strict cap denies, and this region holds less than the whole cap */
     bool is_shared;          /* a strict cap over several regions: `elsewhere` is set */
-    bool is_shadow;          /* for this key, whatever the limit's mode: see hr_row_mode */
-    bool has_capacity;       /* the limit's own does not apply: see hr_row_capacity */
+    bool is_shadow;          /* in shadow for this key, whatever the limit's mode: see hr_row_mode */
+    bool has_capacity;       /* `capacity` replaces the limit's own: see hr_row_capacity */
     bool warning;            /* it admits, and the request takes it to warn_at or beyond */
     uint8_t reason;          /* enum hr_reason: a penalty denies */
-    struct hr_id128 counter; /* its identity */
+    struct hr_id128 counter; /* the counter's id */
     uint64_t capacity;
-    uint64_t window_ms; /* the time that the capacity is for, if hr_request.wants_windows; 0 for slots */
+    uint64_t window_ms; /* the period of the capacity, if hr_request.wants_windows; 0 for slots */
     uint64_t remaining;
     uint64_t elsewhere;     /* of a strict cap: the part of `remaining` that other regions are believed to hold */
     int64_t retry_after_ms; /* 0 if allowed, HR_NEVER_MS if no wait helps */
@@ -37,15 +37,15 @@ struct hr_decision {
     enum hr_action action;
     enum hr_reason reason;
     const struct hr_limit *decided_by; /* the enforced limit that denies, or NULL: see hr_decision_decider */
-    struct hr_span rule;               /* HR_REASON_RULE: its name */
+    struct hr_span rule;               /* for HR_REASON_RULE: the rule's name */
     int64_t retry_after_ms;
     int64_t delay_ms;
     uint32_t row_count;
     struct hr_row rows[HR_TOUCHED_MAX];
 };
 
-/* A row with nothing more to say. Every member is named, or gcc clears the whole with an instruction that is slow to
- * start. */
+/* Initializes a row. Every member is named, because gcc would otherwise clear the struct with an instruction that is
+ * slow to start. */
 static inline void hr_row_init(struct hr_row *row, const struct hr_limit *limit, struct hr_id128 counter, bool allowed)
 {
     *row = (struct hr_row){
@@ -80,7 +80,7 @@ static inline uint64_t hr_row_capacity(const struct hr_row *row)
     return row->has_capacity ? row->capacity : row->limit->rule.capacity;
 }
 
-/* What answers call decided_by: the name of the rule or limit; empty for none. */
+/* The decided_by field of an answer: the name of the rule or limit, or empty. */
 static inline struct hr_span hr_decision_decider(const struct hr_decision *decision)
 {
     if (decision->reason == HR_REASON_RULE) {
@@ -98,8 +98,8 @@ static inline const char *hr_reason_name(enum hr_reason reason)
 }
 
 /* Sets the verdict from the rows, which are in the file's order. The first enforced limit that denies decides, but a
- * block goes before a challenge and that before a plain denial; the longest wait counts. delay_ms is the longest delay
- * of an enforced limit; it applies only if none denies. */
+ * block takes precedence over a challenge, and a challenge over a plain denial. The wait is the longest of all denials.
+ * delay_ms is the longest delay of an enforced limit; it applies only if none denies. */
 static inline void hr_decision_reduce(struct hr_decision *decision, int64_t delay_ms)
 {
     const struct hr_row *denier = NULL;

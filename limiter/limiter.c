@@ -17,7 +17,7 @@ static bool sizes_are_valid(const struct hr_limiter_sizes *sizes)
            sizes->shares_max < UINT32_MAX / 4 && sizes->limits_max >= 1 && sizes->limits_max <= HR_LIMITS_MAX;
 }
 
-/* Each pool has one part more than its size: the one that stands for "none". */
+/* Each pool has one extra element, since index 0 means "none". */
 static struct hr_limiter *lay_out(const struct hr_limiter_sizes *sizes, struct hr_limiter *parts, struct hr_bump *bump)
 {
     struct hr_limiter *limiter = hr_bump_take(bump, 1, sizeof(*limiter), 64);
@@ -53,7 +53,7 @@ size_t hr_limiter_bytes(const struct hr_limiter_sizes *sizes)
     }
     struct hr_limiter parts;
     struct hr_bump bump = {0};
-    (void)lay_out(sizes, &parts, &bump); /* measuring, it lays out nothing */
+    (void)lay_out(sizes, &parts, &bump); /* without memory, this only measures */
     return bump.taken;
 }
 
@@ -156,7 +156,7 @@ HR_APART struct hr_version *hr_limiter_restate(struct hr_limiter *limiter, struc
     return version;
 }
 
-/* False: its record in the store could not be forgotten with it just now. */
+/* False: the deletion of the cell's stored record cannot be queued now. */
 static bool can_forget(const struct hr_limiter *limiter, const struct hr_cell *cell)
 {
     const struct hr_reserve *reserve = &limiter->reserves.reserves[cell->reserve];
@@ -172,7 +172,7 @@ static void forget_record(struct hr_forgotten *forgotten, struct hr_id128 id)
     forgotten->count++;
 }
 
-/* Drops what a cell holds, for good. */
+/* Drops a cell with its reserve, log blocks and stored record. False: not possible now. */
 static bool forget(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_version *version,
                    const struct hr_context *context)
 {
@@ -195,8 +195,8 @@ static bool forget(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_v
     return true;
 }
 
-/* Who comes back once in a while would wait for the store each time, were the units ahead of it dropped as soon as it
- * is untouched. */
+/* Keeps an untouched counter for its reserved units. Otherwise an occasional client would wait for the store on every
+ * request. */
 static bool is_worth_keeping(const struct hr_limiter *limiter, const struct hr_cell *cell,
                              const struct hr_version *version, hr_ns now)
 {
@@ -206,14 +206,14 @@ static bool is_worth_keeping(const struct hr_limiter *limiter, const struct hr_c
            hr_reserve_pool_has_room(&limiter->reserves) && table->count < table->count_max - table->count_max / 4;
 }
 
-/* It has spent, and its period is over only by a clock that may be wrong. */
+/* True for a quota that has spent something, and whose period is over only by a clock that may be wrong. */
 static bool may_be_current(const struct hr_limiter *limiter, const struct hr_cell *cell,
                            const struct hr_version *version)
 {
     return limiter->common_wall.is_awaited && version->rule.algorithm == HR_QUOTA && cell->state.quota.used > 0;
 }
 
-/* True where the cell was dropped, so that another may stand in its place. */
+/* True if the cell was dropped. Another cell may then have moved into its place. */
 static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context)
 {
     if (cell->version == 0) {
@@ -271,7 +271,7 @@ enum hr_err hr_limiter_load(struct hr_limiter *limiter, const struct hr_limit_se
     now = hr_limiter_settle_now(limiter, now);
     hr_limiter_spill_notes(limiter); /* their versions may retire */
     enum hr_err err = hr_versions_load(&limiter->versions, set, &limiter->counter_secret, now, limiter->sweep_pass);
-    if (err == HR_E_FULL) { /* many changes at once, faster than the sweep: wait for two passes here */
+    if (err == HR_E_FULL) { /* loads have outrun the sweep: run two full passes to free retired versions */
         hr_limiter_sweep_cells(limiter, 3 * (hr_table_cell_count(&limiter->table) + limiter->table.count), now);
         err = hr_versions_load(&limiter->versions, set, &limiter->counter_secret, now, limiter->sweep_pass);
     }
@@ -299,7 +299,7 @@ struct hr_id128 hr_limiter_lease_name(const struct hr_limiter *limiter, uint64_t
     return hr_keyed_hash(&limiter->lease_secret, text, sizeof(text));
 }
 
-/* The cell that a lease was given by, brought up to date; NULL where the lease is over or was never given. */
+/* The up-to-date cell that granted a lease. NULL: the lease is unknown or has ended. */
 static struct hr_cell *cell_of_lease(struct hr_limiter *limiter, struct hr_id128 lease, struct hr_context *context)
 {
     uint32_t index = hr_lease_find(&limiter->leases, lease);
@@ -343,7 +343,7 @@ bool hr_limiter_renew(struct hr_limiter *limiter, struct hr_id128 lease, struct 
     return true;
 }
 
-/* The lease that a limit gave the request of this serial. False: none. */
+/* Finds the lease that a limit gave the request with this serial. False: there is none. */
 static bool find_serial(const struct hr_limiter *limiter, uint64_t serial, uint32_t limit, struct hr_id128 *ret_lease)
 {
     const struct hr_version *version = &limiter->versions.versions[limiter->versions.of_limit[limit]];

@@ -1,4 +1,4 @@
-/* Limiter: the hot path. A request in, a decision out; counters live in the memory that was handed in.
+/* Limiter: turns a request into a decision. Its counters live in memory that the caller provides.
  *
  * Thread: one at a time (a shard owns its limiter). No heap, clock or entropy; `now` is a parameter. Everything is
  * bounded by the sizes given at start. */
@@ -20,68 +20,66 @@
 struct hr_limiter;
 
 struct hr_limiter_sizes {
-    uint32_t counters_max;   /* live counters */
-    uint32_t leases_max;     /* live leases of all concurrency limits */
-    uint32_t log_blocks_max; /* 256-byte blocks of all sliding logs, 20 entries each */
-    uint32_t limits_max;     /* limits in a set, 1 to HR_LIMITS_MAX */
-    uint32_t reserves_max;   /* live counters of durability reserved; 0 where nothing is saved */
-    uint32_t shares_max;     /* counters of global caps (allocation.h); 0: those are decided as if they were regional */
-    bool saves;              /* somebody drains what is to be saved (save.h); else durability is as `memory` */
-    bool never_evicts;       /* a full pool is an error for every limit, so that all answers are exact */
-    uint64_t first_id, last_id; /* first words of the ids that nearly all counters will have; 0 and 0: all there are */
-    struct hr_usage_regions regions; /* that share loose caps; none: those are decided as if they were regional */
+    uint32_t counters_max;      /* live counters */
+    uint32_t leases_max;        /* live leases of all concurrency limits */
+    uint32_t log_blocks_max;    /* 256-byte blocks of all sliding logs, 20 entries each */
+    uint32_t limits_max;        /* limits in a set, 1 to HR_LIMITS_MAX */
+    uint32_t reserves_max;      /* live counters with durability reserved; 0 if nothing is saved */
+    uint32_t shares_max;        /* counters of strict caps (allocation.h); 0: strict caps act as regional limits */
+    bool saves;                 /* the caller drains the changes (save.h); otherwise every durability is `memory` */
+    bool never_evicts;          /* a full pool is an error for every limit, so that all answers are exact */
+    uint64_t first_id, last_id; /* range of id.hi that holds nearly all counters; 0 and 0: the whole range */
+    struct hr_usage_regions regions; /* regions that share loose caps; none: loose caps act as regional limits */
 };
 
-/* How much memory these sizes want, for init to be handed. 0: the sizes are out of range. */
+/* The memory that hr_limiter_init needs for these sizes. 0: the sizes are out of range. */
 size_t hr_limiter_bytes(const struct hr_limiter_sizes *sizes);
 
-/* Makes a limiter at the start of memory, which is borrowed for its life, zero-filled, and 64-byte aligned; NULL where
- * it is too small. It has no limits yet: every request is admitted. */
+/* Creates a limiter at the start of `memory`, which must be zero-filled, 64-byte aligned, and outlive it. NULL: the
+ * memory is too small. Until limits are loaded, every request is admitted. */
 HR_MUST struct hr_limiter *hr_limiter_init(const struct hr_limiter_sizes *sizes, const struct hr_hash_key *secret,
                                            void *memory, size_t memory_bytes);
 
-/* Puts a set in force from this call on, whole or not at all. Counters of a limit of the same name, key and algorithm
- * keep what they have spent; other changes of shape start afresh. The set is borrowed until the next one is loaded.
- * HR_E_TOO_MANY: more limits than sizes allow. */
+/* Puts a limit set in force, atomically. If a limit keeps its name, key and algorithm, its counters keep what they have
+ * spent; otherwise they start empty. The set is borrowed until the next load. HR_E_TOO_MANY: more limits than
+ * limits_max. */
 HR_MUST enum hr_err hr_limiter_load(struct hr_limiter *limiter, const struct hr_limit_set *set, struct hr_now now);
 
 /* Signal values and run-time list entries, as conditions read them (signal/live.h). */
 struct hr_live *hr_limiter_live(struct hr_limiter *limiter);
 
-/* Tells the time, ahead of a call that has no `now`. */
+/* Sets the time, before a call that has no `now`. */
 void hr_limiter_advance(struct hr_limiter *limiter, struct hr_now now);
 
-/* After HR_E_INVALID: what was wrong with the request, for its sender. Good until the next request. */
+/* After HR_E_INVALID: the error message for the client. Valid until the next request. */
 const char *hr_limiter_fault(const struct hr_limiter *limiter);
 
-/* Decides one request, all or nothing over the limits it touches. On error nothing was consumed:
- * HR_E_INVALID: a cost or anchor day cannot be read from its attributes, or `limits` has an unknown name.
- * HR_E_TOO_MANY: it touches more than HR_TOUCHED_MAX limits. HR_E_FULL: a limit that cannot evict has overflowed
- * (table/budget.h). HR_E_PENDING: a limit of durability reserved must first tell the
- * store (save.h), or units must come back from other nodes (hot/outstanding.h); ask again then. Takes O(limits
- * touched). */
+/* Decides one request, all or nothing over the limits it touches, in O(limits touched). An error consumes nothing.
+ * HR_E_INVALID: a cost or anchor day cannot be read from the attributes, or `limits` has an unknown name.
+ * HR_E_TOO_MANY: it touches more than HR_TOUCHED_MAX limits.
+ * HR_E_FULL: a limit that cannot evict is out of memory (memory/budget.h).
+ * HR_E_PENDING: repeat the call once the store has confirmed reserved units (persist/save.h), or other nodes have
+ * returned their hot blocks (hot/outstanding.h). */
 HR_MUST enum hr_err hr_limiter_check(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now,
                                      struct hr_decision *ret_decision);
 
-/* The same in steps, for requests that arrived together. A counter out of many is a miss of the cache: the first step
- * finds out which counters a request touches, the second asks for their memory, the third decides:
+/* The same in three steps, so that the cache misses of a batch overlap: identify the counters, prefetch them, decide.
  *
- *     for each request i of up to some 32:   hr_limiter_prepare(limiter, &requests[i], &prepared[i]);
+ *     for each request i of up to about 32:  hr_limiter_prepare(limiter, &requests[i], &prepared[i]);
  *     for each request i:                    hr_limiter_fetch(limiter, &prepared[i]);
  *     for each request i, in order:          hr_limiter_check_prepared(limiter, &requests[i], &prepared[i], now, ...);
  *
- * so the memory of all comes at once. The decisions are those of hr_limiter_check, whatever happens in between: a
- * request may be prepared and never decided, and one prepared before a load is looked at afresh. The request is the
- * same in all steps. Signals and lists are read when it is prepared (see hr_limiter_advance). A request that a rule
- * matches, or that has terms (terms.h), is never known beforehand. A zero-filled hr_prepared is of no request yet, and
- * as good as any. */
+ * The decisions equal those of hr_limiter_check, whatever happens between the steps. A prepared request may be dropped,
+ * and one that was prepared before a load is resolved again. All steps must get the same request. Signals and lists are
+ * read by the first step (see hr_limiter_advance). A request that matches a rule or has terms (terms.h) is never
+ * is_known. A zero-filled hr_prepared is valid for any request. */
 #define HR_PREPARED_TOUCHED_MAX 8 /* a request that touches more limits gains nothing */
 
 struct hr_prepared {
-    uint32_t generation; /* of the limits at the time */
+    uint32_t generation; /* hr_limiter_generation when it was prepared */
     uint32_t count;
-    bool is_known;    /* count and the arrays say which counters the request touches */
-    bool needs_owner; /* where it is not known: as hr_limiter_needs_owner */
+    bool is_known;    /* count and the arrays list the counters that the request touches */
+    bool needs_owner; /* the result of hr_limiter_needs_owner, unless is_known */
     uint16_t limits[HR_PREPARED_TOUCHED_MAX];
     struct hr_id128 ids[HR_PREPARED_TOUCHED_MAX];
 };
@@ -90,56 +88,55 @@ void hr_limiter_prepare(struct hr_limiter *limiter, const struct hr_request *req
 
 void hr_limiter_fetch(const struct hr_limiter *limiter, const struct hr_prepared *prepared);
 
-/* Which limits these are: another number after each load. */
+/* Identifies the limit set in force; changes with each load. */
 uint32_t hr_limiter_generation(const struct hr_limiter *limiter);
 
-/* In between, when the memory of the counters has come: asks for that of their reserves and usage records. */
+/* Optional step after the counters have been fetched: prefetches their reserves and usage records. */
 void hr_limiter_prepare_reserves(const struct hr_limiter *limiter, const struct hr_prepared *prepared);
 
 HR_MUST enum hr_err hr_limiter_check_prepared(struct hr_limiter *limiter, const struct hr_request *request,
                                               const struct hr_prepared *prepared, struct hr_now now,
                                               struct hr_decision *ret_decision);
 
-/* What most requests come to, and no more: where enforced buckets are all that is touched, and each has
- * room for cost, that is charged, and there is nothing more to say. False: nothing was done, and check_prepared is to
- * be asked. */
+/* Shortcut for the common case: charges `cost` if the fast path (decide/fast_path.h) can admit it on every counter, and
+ * builds no decision. False: nothing was charged; call hr_limiter_check_prepared. */
 bool hr_limiter_admit_prepared(struct hr_limiter *limiter, const struct hr_prepared *prepared, uint64_t cost,
                                struct hr_now now);
 
-/* Do enforced limits of this region alone decide the request, by yes or no? A leaky bucket may delay it, and a
- * concurrency limit lends slots. */
+/* True if only enforced limits without a strict cap apply, and they can only admit or deny. That excludes leaky
+ * buckets, which may delay, and concurrency limits, which grant slot leases. */
 bool hr_limiter_is_yes_or_no(const struct hr_limiter *limiter, const struct hr_prepared *prepared);
 
-/* Would the request be denied for want of a fallback if an owner were silent? That is so under a strict cap, and a
- * require_limit rule. */
+/* True if the request has no fallback and is denied while an owner is unreachable: it touches a strict cap, or matches
+ * a require_limit rule. */
 bool hr_limiter_needs_owner(const struct hr_limiter *limiter, const struct hr_prepared *prepared);
 
-/* Decides a request by a limit given on the spot, whose counters go by a text: `limit` has a rule with a rate, and
- * lives as long as the decision. The request's attributes are not looked at. A counter keeps what it has spent when its
- * amount or burst changes; so it does when its durability changes. HR_E_TOO_MANY: too many different rules at a time.
- * Else as check. */
+/* Decides a request by an inline rule. `key` names the counter; the request's attributes are ignored. `limit` has a
+ * rule with a rate, and must outlive the decision. A counter keeps what it has spent when its amount, burst or
+ * durability changes. HR_E_TOO_MANY: too many different inline rules are in use. Other errors as for
+ * hr_limiter_check. */
 HR_MUST enum hr_err hr_limiter_throttle(struct hr_limiter *limiter, const struct hr_limit *limit, struct hr_span key,
                                         const struct hr_request *request, struct hr_now now,
                                         struct hr_decision *ret_decision);
 
-/* Gives back what an admitted request like this one took, in every limit that it touches; never above untouched. Slots
- * of concurrency limits end with their lease instead. HR_E_NOT_FOUND: there was nothing to give back. HR_E_TOO_MANY as
- * for check. */
+/* Returns the cost of an admitted request to every limit that it touches, but no more than a counter has spent.
+ * Concurrency limits are skipped: their slots end with the lease. HR_E_NOT_FOUND: nothing to refund. HR_E_TOO_MANY: as
+ * for hr_limiter_check. */
 HR_MUST enum hr_err hr_limiter_refund(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now);
 
-/* Ends a lease early, or gives it its whole ttl again. False: there is no such lease (any more). */
+/* Ends a slot lease early, or restarts its ttl. False: the lease is unknown or has ended. */
 bool hr_limiter_release(struct hr_limiter *limiter, struct hr_id128 lease, struct hr_now now);
 bool hr_limiter_renew(struct hr_limiter *limiter, struct hr_id128 lease, struct hr_now now, int64_t *ret_ttl_ms);
 
-/* Ends every lease that the request of this serial was given. False: it holds none (any more). */
+/* Ends all slot leases of the request with this serial. False: it holds none. */
 bool hr_limiter_release_serial(struct hr_limiter *limiter, uint64_t serial, struct hr_now now);
 
-/* Renews them. False: it holds none that can be renewed. */
+/* Renews those leases. False: it holds none that can be renewed. */
 bool hr_limiter_renew_serial(struct hr_limiter *limiter, uint64_t serial, struct hr_now now);
 
-/* What time it is by the nodes of a region together, told as how far that is ahead of the steady clock. Where it is
- * known, a wall clock that is further from it than HR_WALLS_APART_NS is not believed: calendar periods then go by this
- * one. While it is awaited, quotas are not forgotten because their period seems to be over. */
+/* The wall time that the region's nodes agree on, as an offset from the steady clock. If it is known, and the local
+ * wall clock differs from it by more than HR_WALLS_APART_NS, calendar periods use it instead. While it is awaited, the
+ * sweep keeps quota counters whose period seems to be over. */
 #define HR_WALLS_APART_NS (3600 * HR_NS_PER_S)
 struct hr_common_wall {
     bool is_known, is_awaited;
@@ -147,17 +144,17 @@ struct hr_common_wall {
 };
 void hr_limiter_set_common_wall(struct hr_limiter *limiter, struct hr_common_wall wall);
 
-/* The wall clock that calendar periods go by. */
+/* The wall time that calendar periods use. */
 struct hr_wall hr_limiter_wall(const struct hr_limiter *limiter, struct hr_now now);
 
-/* Drops untouched counters among the next `cells` of the table, and brings those of replaced limits up to date.
- * Call it regularly: a full pass each few seconds keeps memory in step with what is live. */
+/* Visits the next `cells` cells of the table: drops untouched counters, and converts those of changed limits. Call it
+ * regularly; a full pass every few seconds keeps memory proportional to the live counters. */
 void hr_limiter_sweep(struct hr_limiter *limiter, uint32_t cells, struct hr_now now);
 
-/* Counts a denial of which a trial (limit.h) has not: for each limit that denies it. */
+/* Adds a denied trial (limit.h), which the check did not count, to the tally of each limit that denied it. */
 void hr_limiter_count_denied(struct hr_limiter *limiter, const struct hr_decision *denied);
 
-/* What a limit of the set in force has decided since it is there. */
+/* The decisions of a limit in force since it was first loaded. */
 struct hr_tally hr_limiter_tally(const struct hr_limiter *limiter, uint32_t limit);
 
 /* For status and tests. */
@@ -167,7 +164,7 @@ struct hr_limiter_usage {
     uint32_t log_blocks, log_blocks_max;
     uint32_t shares, shares_max;
 };
-uint64_t hr_limiter_cell_count(const struct hr_limiter *limiter); /* of the table: what a full pass of the sweep is */
+uint64_t hr_limiter_cell_count(const struct hr_limiter *limiter); /* the cells of one full sweep pass */
 struct hr_limiter_usage hr_limiter_usage(const struct hr_limiter *limiter);
 
 /* Writes to every page of the counter table, which must be empty, so that no request waits for a page fault there. */

@@ -1,7 +1,7 @@
-/* Limiter state: what the limiter's own files share. Nobody else includes this, but tests.
+/* Limiter state, private to limiter/ and its tests.
  *
- * limiter.c lays it out, loads limits, sweeps and ends leases. A request goes through resolve.h (which counters, on
- * what terms), then fast_path.h or check.c, then the reducer in decision.h. */
+ * limiter.c lays it out, loads limits, sweeps and ends leases. A request goes through resolve.h (counters and terms),
+ * then fast_path.h or check.c, then the reducer in decision.h. */
 #ifndef HR_LIMITER_LIMITER_STATE_H
 #define HR_LIMITER_LIMITER_STATE_H
 
@@ -21,24 +21,24 @@
 #include "limiter/stats.h"
 #include "limiter/strict/allocation.h"
 
-/* What a key's penalty (penalty.h) means at this instant. */
+/* The current effect of a key's penalty (penalty.h). */
 struct hr_penalty_effect {
-    enum hr_reason reason; /* a challenge or block holds */
-    uint32_t to_ppm;       /* a `reduce` step holds; else 0 */
-    hr_ns ends_at;         /* of the first of those */
+    enum hr_reason reason; /* set during a challenge or block */
+    uint32_t to_ppm;       /* set during a `reduce` step; otherwise 0 */
+    hr_ns ends_at;         /* of the challenge or block, if any; otherwise of the reduction */
 };
 
-/* One limit that the request at hand touches. Resolving sets the first four members, opening (counter.h) the others. */
+/* One counter of the current request. Resolving sets the first four members, opening (counter.h) the others. */
 struct hr_touched {
     const struct hr_limit *limit;
     struct hr_version *version; /* once open, the variant that applies */
     struct hr_id128 id;
     struct hr_terms terms;
     struct hr_cell *cell;             /* NULL: the counter is not in the table */
-    union hr_state fresh;             /* its state then; or the copy that is looked at until it is charged */
-    union hr_state *state;            /* in the cell, or fresh */
+    union hr_state fresh;             /* the state of a new counter, or a working copy until the charge */
+    union hr_state *state;            /* points to the cell's state, or to `fresh` */
     uint64_t cost;                    /* what the request costs this counter */
-    struct hr_allocation *allocation; /* of a global cap; else NULL */
+    struct hr_allocation *allocation; /* of a strict cap; otherwise NULL */
     uint64_t twin_spent;              /* of a retry budget's other counter (retry_row.h) */
     struct hr_penalty_effect standing;
     enum hr_mode mode;
@@ -48,16 +48,16 @@ struct hr_touched {
     bool is_charged;
 };
 
-/* Is it denied whatever the counter has left? */
+/* True if the request is denied regardless of the counter's level. */
 static inline bool hr_touched_is_barred(const struct hr_touched *touched)
 {
     return touched->is_closed || touched->standing.reason != HR_REASON_NONE;
 }
 
-/* Cells that a check sweeps when room is short: enough to find what is untouched soon, and a bound on the check. */
+/* Cells that one check sweeps when memory is short: enough to find untouched counters, and a bound on its latency. */
 #define HR_SWEEP_CELLS_WHEN_SHORT 256
 
-/* Stored counters that were forgotten, oldest first: a ring. */
+/* Ring of dropped counters whose stored records are still to be deleted, oldest first. */
 #define HR_FORGOTTEN_MAX 65536
 
 struct hr_forgotten {
@@ -65,7 +65,7 @@ struct hr_forgotten {
     uint32_t first, count;
 };
 
-/* A refresh (save.h): while the sweep is in its pass, counters that do not bear the mark are saved anew. */
+/* A refresh (save.h): during sweep pass `pass`, stored counters without the mark are saved again. */
 struct hr_refresh {
     uint16_t mark; /* HR_CELL_MARK or 0 */
     uint32_t pass;
@@ -76,8 +76,8 @@ struct hr_limiter {
     struct hr_limiter_sizes sizes;
     struct hr_hash_key counter_secret, lease_secret, inline_key;
     const struct hr_limit_set *set; /* NULL: none yet */
-    hr_ns steady;                   /* the latest yet: time for rates never runs backwards */
-    struct hr_wall wall;            /* the last that was told, or what was believed instead */
+    hr_ns steady;                   /* the latest time seen: rates never run backwards */
+    struct hr_wall wall;            /* the last wall time, as corrected by hr_limiter_wall */
     struct hr_common_wall common_wall;
     struct hr_table table;
     struct hr_log_pool logs;
@@ -91,24 +91,24 @@ struct hr_limiter {
     struct hr_versions versions;
     struct hr_budget budget;
     struct hr_rng rng;   /* where eviction samples */
-    bool is_loading;     /* the record at hand comes from this node's store */
-    uint32_t sweep_due;  /* cells (room.h) */
+    bool is_loading;     /* the record being applied comes from this node's store */
+    uint32_t sweep_due;  /* cells to sweep for recent insertions (room.h) */
     uint64_t sweep_at;   /* the next cell */
     uint32_t sweep_pass; /* full passes so far */
     struct hr_match match;
-    uint64_t match_names; /* the number of the names (limit.h) that it holds for; 0: it is one request's alone */
-    bool is_match_plain;  /* no rule applies, and none of its limits has terms */
-    bool draws_room;      /* the request at hand wants a new cell, a log block or a lease, were it charged */
+    uint64_t match_names; /* hr_request.names for which `match` can be reused; 0: none */
+    bool is_match_plain;  /* no rule applies, and no matched limit has terms */
+    bool draws_room;      /* charging the current request may need a cell, log block or lease */
     uint32_t touched_count;
     struct hr_touched touched[HR_TOUCHED_MAX];
     uint64_t key_words[HR_KEY_TEXT_WORDS];
-    bool wants_flush;                  /* a penalty has begun or was lifted: that should not wait for the next flush */
-    const struct hr_access_rule *rule; /* that applies to the request at hand, or NULL */
+    bool wants_flush;                  /* a penalty began or was lifted: save it before the next regular flush */
+    const struct hr_access_rule *rule; /* that applies to the current request, or NULL */
     struct hr_request_fault fault;
     struct hr_staged staged;
     struct hr_live live;
-    struct hr_outstanding_pool *outstanding; /* NULL: it advances nothing */
-    const struct hr_hot_plan *plan;          /* of the request at hand, or NULL */
+    struct hr_outstanding_pool *outstanding; /* NULL: this limiter grants no hot blocks */
+    const struct hr_hot_plan *plan;          /* of the current request, or NULL */
     struct hr_stats stats;
 };
 
@@ -117,8 +117,7 @@ static inline bool hr_limiter_has_outstanding(const struct hr_limiter *limiter)
     return limiter->outstanding != NULL && limiter->outstanding->count > 0;
 }
 
-/* The instant as the limiter takes it: within bounds, for rates never before the latest, and for calendar periods by a
- * clock that is believed. */
+/* Sets the limiter's clocks and returns them: clamped, the steady one monotonic, the wall one as by hr_limiter_wall. */
 struct hr_now hr_limiter_settle_now(struct hr_limiter *limiter, struct hr_now now);
 
 static inline struct hr_context hr_limiter_context(struct hr_limiter *limiter, struct hr_now now)
@@ -127,7 +126,7 @@ static inline struct hr_context hr_limiter_context(struct hr_limiter *limiter, s
         .now = now, .logs = &limiter->logs, .leases = &limiter->leases, .usage = &limiter->usage};
 }
 
-/* Turns the context to one version's counters. */
+/* Selects a version in the context: its calendar clock and its account. */
 static inline void hr_limiter_face(struct hr_context *context, struct hr_version *version)
 {
     if (version->rule.algorithm == HR_QUOTA) {
@@ -142,13 +141,13 @@ static inline uint16_t hr_limiter_version_number(const struct hr_limiter *limite
     return (uint16_t)(version - limiter->versions.versions);
 }
 
-/* The version of a variant's limit, which has the tally; any other version itself. */
+/* The base version of a variant, which holds the tally. Any other version is its own base. */
 static inline struct hr_version *hr_limiter_base(const struct hr_limiter *limiter, struct hr_version *version)
 {
     return version->base != 0 ? &limiter->versions.versions[version->base] : version;
 }
 
-/* Is `found`, which may be NULL, that version or another variant of the same counters? Both are in force. */
+/* True if `found`, which may be NULL, is `version` or another variant of the same counters. Both are in force. */
 static inline bool hr_limiter_is_of_limit(const struct hr_limiter *limiter, const struct hr_version *found,
                                           const struct hr_version *version)
 {
@@ -159,18 +158,18 @@ static inline bool hr_limiter_is_of_limit(const struct hr_limiter *limiter, cons
            (version->base != 0 ? version->base : hr_limiter_version_number(limiter, version));
 }
 
-/* Is a counter moved on by being charged alone? A quota is, so that no look at it while the wall clock is ahead can
- * leave its period. All others move on with the steady clock, which takes nothing back. */
+/* True if a counter's state advances only when it is charged. A quota does, so that reading it while the wall clock is
+ * ahead cannot end its period. Other algorithms use the steady clock, which never steps back. */
 static inline bool hr_limiter_moves_when_charged(const struct hr_version *version)
 {
     return version->rule.algorithm == HR_QUOTA;
 }
 
-/* Restates a cell of a retired version under the one in force. NULL, with the cell as it was: its limit is gone. */
+/* Converts a cell of a retired version to the version in force. NULL, with the cell unchanged: its limit is gone. */
 struct hr_version *hr_limiter_restate(struct hr_limiter *limiter, struct hr_cell *cell,
                                       const struct hr_context *context);
 
-/* Brings a cell to the version in force and to now. NULL, with the cell as it was: its limit is gone. */
+/* Converts a cell to the version in force and advances it to now. NULL, with the cell unchanged: its limit is gone. */
 static inline struct hr_version *hr_limiter_bring_up_to_date(struct hr_limiter *limiter, struct hr_cell *cell,
                                                              struct hr_context *context)
 {
@@ -191,23 +190,23 @@ static inline struct hr_version *hr_limiter_bring_up_to_date(struct hr_limiter *
     return version;
 }
 
-/* How a counter of this version is kept. */
+/* The effective durability of a version's counters. */
 static inline enum hr_durability hr_limiter_durability(const struct hr_limiter *limiter,
                                                        const struct hr_version *version)
 {
     return limiter->sizes.saves ? version->durability : HR_MEMORY;
 }
 
-/* Does this limit spend only what the store knows? Not in shadow, which must never make an answer wait; nor slots,
- * whose leases are records of their own. */
+/* True if the counter may spend only reserved units. Shadow limits are exempt, since they must never delay an answer.
+ * So are concurrency limits, whose leases are stored as separate records. */
 static inline bool hr_limiter_is_reserved(const struct hr_limiter *limiter, const struct hr_touched *touched)
 {
     return touched->mode == HR_ENFORCE && !hr_algorithm(touched->version->rule.algorithm)->has_leases &&
            hr_limiter_durability(limiter, touched->version) == HR_RESERVED;
 }
 
-/* Notes that the cell's state has changed, for those who save it. The record of a counter with a reserve stays an upper
- * bound without that. A bucket is saved from its note, and so bears at once what it will bear when it has been. */
+/* Schedules a changed cell for saving. A counter with a reserve needs no save, because its record stays an upper bound.
+ * Buckets are saved from the journal, so set STORED and the refresh mark now. */
 static inline void hr_limiter_note_change(struct hr_limiter *limiter, struct hr_cell *cell,
                                           const struct hr_version *version)
 {
@@ -223,7 +222,7 @@ static inline void hr_limiter_note_change(struct hr_limiter *limiter, struct hr_
     }
 }
 
-/* The same for usage of other regions, which no reserve covers. */
+/* The same for a change that no reserve covers, such as usage of other regions. */
 static inline void hr_limiter_note_imported(struct hr_limiter *limiter, struct hr_cell *cell,
                                             const struct hr_version *version)
 {
@@ -232,10 +231,10 @@ static inline void hr_limiter_note_imported(struct hr_limiter *limiter, struct h
     }
 }
 
-/* Marks in the table what was noted, as if there had been no journal. */
+/* Empties the journal, and marks its cells dirty in the table instead. */
 void hr_limiter_spill_notes(struct hr_limiter *limiter);
 
-/* What was noted of a cell is not to be saved: it goes, or is another counter's state from now on. True: it was. */
+/* Cancels the journal entry of a cell that is being erased or replaced. True if it had one. */
 static inline bool hr_limiter_drop_note(struct hr_limiter *limiter, const struct hr_cell *cell)
 {
     struct hr_noted *noted = hr_journal_find(&limiter->journal, cell);
@@ -245,16 +244,15 @@ static inline bool hr_limiter_drop_note(struct hr_limiter *limiter, const struct
     return noted != NULL;
 }
 
-/* The cell's state has been restated, or begun afresh. Its record was made under the old numbers; put back under the
- * new ones it would have run on those all the while, and say too little. So a new one is made, before which nothing
- * reserved is spent. */
+/* Call after a cell's state was converted or cleared. Its stored record uses the old numbers; restored under the new
+ * ones, it would understate the usage. So a new record is saved, and no reserved units are spent until then. */
 void hr_limiter_note_restated(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version);
 
-/* After that: sets HR_CELL_LOWERED if the new numbers alone may have put the counter above its capacity. */
+/* Call after a conversion: sets HR_CELL_LOWERED if only the new numbers can have put the counter above its capacity. */
 void hr_limiter_note_lowered(struct hr_cell *cell, const struct hr_version *old, struct hr_version *version,
                              struct hr_context context);
 
-/* Has a cell saved anew whose record is older than the refresh that is going on. */
+/* Marks a cell dirty if its record is older than the running refresh. */
 static inline void hr_limiter_refresh_cell(struct hr_limiter *limiter, struct hr_cell *cell)
 {
     const struct hr_refresh *refresh = &limiter->refresh;
@@ -264,28 +262,27 @@ static inline void hr_limiter_refresh_cell(struct hr_limiter *limiter, struct hr
     }
 }
 
-/* The cell's snapshot, with no units ahead. False: the counter's limit is gone, or it is one that keeps nothing of its
- * own. */
+/* The cell's snapshot, without reserved units. False: its limit is gone, or it has no state of its own to save. */
 bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context,
                             struct hr_counter_snapshot *snapshot);
 
-/* Puts a counter back as its snapshot says, without its units ahead: hr_limiter_restore in two steps. */
+/* The first step of hr_limiter_restore: restores a counter from its snapshot, without the reserved units. */
 HR_MUST enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                                              int64_t elapsed_ns, struct hr_context *context, struct hr_cell **ret_cell);
 
-/* Two steps of that. check finds the limit in force and validates the snapshot. decode fills an untouched state, and
- * requires free blocks for a log. */
+/* Parts of that step. `check` finds the limit in force and validates the snapshot. `decode` fills an untouched state; a
+ * log needs free blocks. */
 HR_MUST enum hr_err hr_limiter_check_snapshot(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                                               struct hr_version **ret_version);
 void hr_limiter_decode_snapshot(const struct hr_counter_snapshot *snapshot, struct hr_version *version,
                                 int64_t elapsed_ns, struct hr_context *context, union hr_state *state);
 
-/* Charges units that may have been spent, at most all that there is, to a cell of the version in force. A log for which
- * there is no block stays as it is. */
+/* Charges reserved units that may have been spent, up to what remains, to a cell of the version in force. A log that
+ * cannot get a block stays unchanged. */
 void hr_limiter_charge_ahead(struct hr_cell *cell, struct hr_version *version, uint64_t units,
                              struct hr_context *context);
 
-/* Frees idle ones among the next allocations. */
+/* Visits the next allocations, and frees the idle ones. */
 void hr_limiter_sweep_allocations(struct hr_limiter *limiter, uint32_t allocations, struct hr_now now);
 
 /* Moves a cell to a version that may belong to another account. */
@@ -297,7 +294,7 @@ static inline void hr_limiter_set_version(struct hr_limiter *limiter, struct hr_
     cell->version = hr_limiter_version_number(limiter, version);
 }
 
-/* Takes a cell out of the table, wherever the sweep is: what moves to before it then, it has not seen yet. */
+/* Erases a cell. If that moves an unswept cell before the sweep's cursor, the cursor steps back. */
 static inline void hr_limiter_erase_cell(struct hr_limiter *limiter, struct hr_cell *cell)
 {
     hr_held_remove(limiter->budget.held[HR_POOL_COUNTERS], limiter->versions.versions[cell->version].account);
@@ -306,7 +303,7 @@ static inline void hr_limiter_erase_cell(struct hr_limiter *limiter, struct hr_c
     limiter->sweep_at -= hr_table_erase(&limiter->table, cell) > next && next > cell;
 }
 
-/* Sweeps the next cells at a settled now. Pointers to cells end. */
+/* Sweeps the next cells. `now` comes from hr_limiter_set_time. Invalidates pointers to cells. */
 void hr_limiter_sweep_cells(struct hr_limiter *limiter, uint64_t cells, struct hr_now now);
 
 /* A touched counter with its allocation. */
@@ -316,20 +313,18 @@ static inline struct hr_staked hr_limiter_staked(const struct hr_touched *touche
                               context};
 }
 
-/* Is its allocation all that there is of a counter of this version? Else it has a cell in the table. */
+/* True if counters of this version consist of an allocation alone, without a cell in the table. */
 static inline bool hr_limiter_has_no_cell(const struct hr_version *version)
 {
     return version->cap.kind == HR_ALLOCATION_SHARE || version->cap.kind == HR_ALLOCATION_ESCROW;
 }
 
-/* The name of the lease that a limit gives the request of this serial (lease.h). */
+/* The name of the slot lease that a limit gives the request with this serial (lease.h). */
 struct hr_id128 hr_limiter_lease_name(const struct hr_limiter *limiter, uint64_t serial,
                                       const struct hr_version *version);
 
-/* The steps of a check, for whoever leaves some of the counters out in between (part.h): touch fills
- * touched_count and `touched` as the request has it at the latest time that was settled; the others go by what stands
- * there then. Errors as for the whole.
- */
+/* The two steps of a check, for callers that drop some counters in between (part.h). The first fills `touched` as of
+ * the limiter's latest time; the second decides over `touched`. Errors as for hr_limiter_check. */
 HR_MUST enum hr_err hr_limiter_touch(struct hr_limiter *limiter, const struct hr_request *request);
 HR_MUST enum hr_err hr_limiter_decide_touched(struct hr_limiter *limiter, const struct hr_request *request,
                                               struct hr_now now, struct hr_decision *ret_decision);

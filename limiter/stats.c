@@ -20,8 +20,8 @@ static uint64_t plus(uint64_t a, uint64_t b)
 
 /* --- concurrency --- */
 
-/* A loose counter also has leases that stand for other regions. Its usage record knows this region's slots, which are
- * counted at its first lease. */
+/* A loose counter also has proxy leases for other regions. So this region's slots are read from the usage record, once,
+ * at the counter's first lease. */
 static uint64_t own_slots(const struct hr_usage_pool *usage, const struct hr_lease *lease, hr_ns now)
 {
     uint32_t record = hr_usage_is_on(usage) ? hr_usage_find(usage, lease->counter) : 0;
