@@ -56,7 +56,9 @@ def debian(build, name, packages):
 
 def environment(root):
     """Finds the libraries and Lua modules of a root, and names no proxy."""
-    return {"PATH": os.defpath, "LD_LIBRARY_PATH": ":".join(map(str, root.glob("usr/lib/*-linux-gnu*"))),
+    libraries = [folder for pattern in ("usr/lib/*-linux-gnu*", "lib/*-linux-gnu*", "usr/lib", "lib")
+                 for folder in root.glob(pattern)]
+    return {"PATH": os.defpath, "LD_LIBRARY_PATH": ":".join(map(str, libraries)),
             "LUA_PATH": f"{root}/usr/share/lua/5.1/?.lua;;"}
 
 
