@@ -9,6 +9,7 @@ import itertools
 import pathlib
 import re
 import socket
+import struct
 import subprocess
 import sys
 import threading
@@ -39,15 +40,31 @@ numbers = itertools.count(1)
 
 
 class Upstream(http.server.ThreadingHTTPServer):
-    """The application. It answers 200 with "upstream" and the request's body. A context."""
+    """The application. It answers 200 with "upstream" and the request's body, and /crash not at all. A context."""
     request_queue_size = 128
 
     class Handler(http.server.BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"
         wbufsize = -1
 
+        def parse_request(self):
+            self.server.request_lines.append(self.raw_requestline)
+            return super().parse_request()
+
+        def read_body(self):
+            if self.headers["Transfer-Encoding"] != "chunked":
+                return self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            body = b""
+            while size := int(self.rfile.readline(), 16):
+                body += self.rfile.read(size + 2)[:-2]
+            http.client.parse_headers(self.rfile)  # the trailer
+            return body
+
         def do_GET(self):
-            body = b"upstream" + self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            body = b"upstream" + self.read_body()
+            if self.path == "/crash":
+                self.close_connection = True
+                return
             if self.path == "/slow":
                 self.server.entered.release()
                 self.server.leave.wait(cluster.SETTLE_S_MAX)
@@ -64,6 +81,7 @@ class Upstream(http.server.ThreadingHTTPServer):
     def __init__(self):
         super().__init__(("127.0.0.1", 0), self.Handler)
         self.address = f"127.0.0.1:{self.server_port}"
+        self.request_lines = []
         self.entered, self.leave = threading.Semaphore(0), threading.Event()  # /slow waits between them
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
@@ -98,7 +116,8 @@ def node_with_auth(build, folder, more=""):
     folder.mkdir()
     (folder / "tokens").write_text(f"check gateway {hashlib.sha256(TOKEN.encode()).hexdigest()}\n")
     with Region(build, folder, more=more + "auth: {tokens_file: tokens}\n", size=1) as region:
-        region.nodes[0].start()
+        node = region.nodes[0].start()
+        cluster.until("the node is ready", lambda: ask(node.api, "/readyz").status == 200)
         yield region
 
 
@@ -231,6 +250,107 @@ def check_evasion(gateway, spellings=SPELLINGS):
     expect(gateway, 200, "/login", [("X-Forwarded-For", source)], source=new_source())
     for value in (b"\xff\xfe", b"k" * 5000):
         spend(gateway, "/keyed", [("X-Api-Key", new_key()[0][1].encode() + value)])
+
+
+def connect(gateway, source):
+    host, port = gateway.address.split(":")
+    return socket.create_connection((host, int(port)), cluster.ANSWER_S_MAX, (source, 0))
+
+
+def send_raw(gateway, source, data, ending):
+    """Sends bytes, and then ends as told: "read" the answer, "half-close" and read, "close", or "reset"."""
+    with connect(gateway, source) as connection, contextlib.suppress(ConnectionError):
+        connection.sendall(data)
+        if ending == "reset":
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        if ending == "half-close":
+            with contextlib.suppress(OSError):  # the gateway has already reset the connection
+                connection.shutdown(socket.SHUT_WR)
+        if ending in ("read", "half-close"):
+            connection.recv(1)
+
+
+def raw_request(target, rest=b"\r\n", method=b"POST"):
+    return method + b" " + target + b" HTTP/1.1\r\nHost: site\r\n" + rest
+
+
+def broken_bodies(target):
+    """Cases for check_hostile_requests: (name, bytes, ending)."""
+    chunked, sized = b"Transfer-Encoding: chunked\r\n\r\n", b"Content-Length: 100\r\n\r\npart"
+    yield "malformed chunk", raw_request(target, chunked + b"zz\r\n"), "read"
+    for path in (b"/v1/auth", b"/_headroom"):  # Caddy sends the body along if the request looks like its own call
+        yield f"malformed chunk to {path}", raw_request(path, chunked + b"zz\r\n", b"GET"), "read"
+        yield f"part of a body to {path}", raw_request(path, sized, b"GET"), "half-close"
+    yield "malformed second chunk", raw_request(target, chunked + b"1\r\na\r\nzz\r\n"), "read"
+    yield "malformed trailer", raw_request(target, chunked + b"0\r\n\x00\r\n\r\n"), "read"
+    for ending in ("half-close", "close", "reset"):
+        yield f"no body, {ending}", raw_request(target), ending
+        yield f"part of a body, {ending}", raw_request(target, sized), ending
+        yield f"part of a chunk, {ending}", raw_request(target, chunked + b"10\r\npart"), ending
+
+
+def odd_heads(target):
+    """More cases. The sizes are around the proxies' buffers, where a request fits and the call about it may not."""
+    for line in (b"X-Api-Key: a\x00b", b"X-Api-Key: a\rb", b"X-Api-Key: a\r\n b", b"X-Api-Key : a", b"X-\xff: a",
+                 b"X-Api-Key: \x01", b"X-Api-Key: {a} %[b] $c", b"X-Forwarded-For: \x7f", b"X-Forwarded-For:",
+                 b"Connection: Upgrade\r\nUpgrade: \xff", b"Connection: Upgrade\r\nUpgrade: h2c", b"Expect: other",
+                 b"Connection: close, X-Forwarded-Method", b"TE: trailers\r\nTrailer: X-Api-Key", b"Content-Length: -1",
+                 b"Content-Type: application/grpc", b"X-Envoy-Upstream-Rq-Timeout-Ms: 1", b"Range: bytes=9-"):
+        yield repr(line), raw_request(target, line + b"\r\n\r\n"), "read"
+    yield "no host", b"GET " + target + b" HTTP/1.0\r\n\r\n", "read"
+    yield "absolute form", raw_request(b"http://site" + target), "read"
+    for count in (97, 98, 99, 100, 101, 999, 2000):
+        yield f"{count} headers", raw_request(target, b"X-A: a\r\n" * count + b"\r\n"), "read"
+    for size in (8000, *range(15000, 16500, 100), 32000, 60000, 600000, 1040000, 1100000):
+        yield f"a query of {size}", raw_request(target + b"&" + b"x" * size), "read"
+        for name in (b"X-Api-Key", b"X-Forwarded-For"):
+            yield f"{name} of {size}", raw_request(target, name + b": " + b"1" * size + b"\r\n\r\n"), "read"
+
+
+def check_hostile_requests(gateway, upstream, cases):
+    """Sent by a client that is over its limit, none reaches the application. Sent by any client, none lets another
+    pass. Each is sent often enough to meet every node."""
+    spent, other, wrong = new_source(), new_key(), []
+    limited = b"/login?" + spent.encode()
+    spend(gateway, "/login", source=spent)
+    spend(gateway, "/keyed", other)
+    send_raw(gateway, spent, raw_request(b"/free?" + spent.encode()), "read")
+    assert spent.encode() in upstream.request_lines[-1], f"{gateway.name}: a sound request does not get through"
+    for source, target in ((spent, limited), (new_source(), b"/free?")):
+        for name, data, ending in cases(target):
+            upstream.request_lines.clear()
+            for _ in range(3):
+                send_raw(gateway, source, data, ending)
+            if (status := gateway.ask("/keyed", other).status) != 429:
+                wrong.append(f"{name}: another client got {status}")
+                gateway.wait_until_limiting()
+            if any(limited in line for line in upstream.request_lines):
+                wrong.append(f"{name}: it passed")
+    assert not wrong, f"{gateway.name}: {wrong}"
+
+
+def check_slow_bodies(gateway, upstream):
+    """Requests whose bodies never end are limited, and hold up no other check."""
+    source, other = new_source(), new_key()
+    target = b"/login?" + source.encode()
+    spend(gateway, "/login", source=source)
+    spend(gateway, "/keyed", other)
+    with contextlib.ExitStack() as stack:
+        for rest in (b"Content-Length: 100\r\n\r\npart", b"Transfer-Encoding: chunked\r\n\r\n10\r\npart") * 6:
+            stack.enter_context(connect(gateway, source)).sendall(raw_request(target, rest))
+            expect(gateway, 429, "/keyed", other)
+    expect(gateway, 429, "/keyed", other)
+    assert not any(target in line for line in upstream.request_lines), gateway.name
+
+
+def check_failing_application(gateway):
+    """The application's failure reaches the client, and is not taken for a node's."""
+    other = new_key()
+    spend(gateway, "/keyed", other)
+    for _ in range(3):
+        response = gateway.ask("/crash")
+        assert response.status in (500, 502, 503), f"{gateway.name}: {response}"
+        expect(gateway, 429, "/keyed", other)
 
 
 def check_no_node_is_trusted(gateway):

@@ -1,38 +1,47 @@
-"""The recipes of deploy/gateways/ in real nginx, Caddy, HAProxy and Traefik, before one upstream and one region.
+"""The recipes of deploy/gateways/ in real nginx, Caddy, HAProxy and Traefik, before a real upstream and real nodes.
 
-    python3 test_gateways.py BUILD [GATEWAY...]"""
+    python3 test_gateways.py BUILD [CLASS[.TEST]...]
+
+The classes are Nginx, NginxLua, Caddy (Debian's), CaddyCurrent, HAProxy and Traefik."""
+import base64
 import concurrent.futures
-import contextlib
 import pathlib
 import re
 import sys
 import tempfile
+import unittest
 
 import gateway
 import programs
 from gateway import Gateway, cluster, copy_recipe, expect, new_key
 
+BUILD = sys.argv.pop(1)
 PACKAGES = ["nginx", "libnginx-mod-http-lua", "libnginx-mod-http-ndk", "caddy", "haproxy"]
+CADDY = "2.11.2"
 TRAEFIK = "3.7.1"
 LIMITS = gateway.LIMITS + """\
   - {name: one-at-a-time, key: [api_key], algorithm: concurrency, slots: 1, ttl: 1h, when: {path: /slow}}
 rules:
   - {name: closed, when: {path: /closed, method: POST}, action: deny}
 """
+PASSWORD = [("Authorization", "Basic " + base64.b64encode(b"ann:secret").decode())]
+WRONG_PASSWORD = [("Authorization", "Basic " + base64.b64encode(b"ann:wrong").decode())]
+BCRYPT = "$2b$04$FjyPOX0hcKoVLnSw7qfScuvmC7D1Edy66WOdBKV3JeDXbYAM7vVzy"  # of "secret"
 
 
 class Site:
     """Where one gateway runs: its folder, and what stands for the addresses and paths of its recipe."""
 
-    def __init__(self, build, folder, region, upstream, change, tls=False):
-        folder.mkdir()
+    def __init__(self, folder, region, upstream, change, tls=False):
         self.tls = tls
-        self.build, self.folder, self.address = build, folder, region.free_address()
-        self.root = programs.debian(build, "gateways", PACKAGES)
+        self.folder, self.address = folder, region.free_address()
+        balancer = region.free_address()
+        self.root = programs.debian(BUILD, "gateways", PACKAGES)
         self.names = {f"10.0.0.{i + 1}:7403": region.nodes[i % len(region.nodes)].api for i in range(3)}
-        self.names |= {"10.0.0.9:8080": upstream.address, "127.0.0.1:7413": region.free_address(),
+        self.names |= {"10.0.0.9:8080": upstream.address, "127.0.0.1:7413": balancer,
+                       "http://:7413": f"http://:{balancer.split(':')[1]}", "bind 127.0.0.1\n": f"bind {region.host}\n",
                        "listen 80": f"listen {self.address}", "bind :80": f"bind {self.address}",
-                       '":80"': f'"{self.address}"', ":80 {": f"http://{self.address} {{",
+                       '":80"': f'"{self.address}"', ":80 {": f":{self.address.split(':')[1]} {{",
                        "/etc/headroom/lua": str(gateway.RECIPES / "lua"), "/etc/headroom": str(folder), **change}
 
     def copy(self, name):
@@ -43,151 +52,231 @@ class Site:
         return Gateway(self.folder.name, self.address, command, self.folder, env)
 
 
-def nginx(site, recipe="nginx.conf"):
-    modules = "".join(f"load_module {site.root}/usr/lib/nginx/modules/{name}_module.so;"
-                      for name in ("ndk_http", "ngx_http_lua") if "lua" in recipe)
-    temporary = "".join(f"{name}_temp_path {name};" for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
-    (site.folder / "main.conf").write_text(f"{modules} daemon off; master_process off; pid nginx.pid; events {{}} "
-                                           f"http {{ access_log off; {temporary} include {site.copy(recipe)}; }}")
-    return site.run(site.root / "usr/sbin/nginx", "-p", site.folder, "-e", "stderr", "-c", "main.conf")
+class Recipe:
+    """What every recipe must pass. A subclass has start(site), and these changes to its recipe:
 
+    CLOSED     the one that the recipe offers for failing closed
+    PROTECTED  the proxy's own password on /admin, and its own refusal of /private with 403"""
 
-def nginx_lua(site):
-    return nginx(site, "nginx-lua.conf")
+    @classmethod
+    def setUpClass(cls):
+        cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.upstream = cls.enterClassContext(gateway.Upstream())
+        cls.region = cls.enterClassContext(cls.new_region()).start()
 
+    @classmethod
+    def new_folder(cls):
+        return pathlib.Path(tempfile.mkdtemp(prefix=f"{cls.__name__}-", dir=cls.folder))
 
-def caddy(site):
-    host = site.address.split(":")[0]
-    options = f"{{\n\tadmin off\n\tauto_https off\n\tdefault_bind {host}\n}}\nimport {site.copy('Caddyfile')}\n"
-    (site.folder / "main").write_text(options)
-    return site.run(site.root / "usr/bin/caddy", "run", "--adapter", "caddyfile", "--config", "main")
+    @classmethod
+    def new_region(cls):
+        return gateway.Region(BUILD, cls.new_folder(), LIMITS, "api: {hold_slots: true}\n")
 
+    def launch(self, region, change, tls=False):
+        return self.start(Site(self.new_folder(), region, self.upstream, change, tls))
 
-def haproxy(site):
-    (site.folder / "main.cfg").write_text("global\n    maxconn 200\n")
-    return site.run(site.root / "usr/sbin/haproxy", "-db", "-f", "main.cfg", "-f", site.copy("haproxy.cfg"))
+    def limiting(self, change=None, region=None):
+        """A proxy that has found the nodes, and ends with the test."""
+        proxy = self.enterContext(self.launch(region or self.region, change or {}))
+        proxy.wait_until_limiting()
+        return proxy
 
+    def test_limit(self):
+        gateway.check_limit(self.limiting())
 
-def traefik(site):
-    site.copy("traefik-dynamic.yaml")
-    static = site.copy("traefik.yaml")
-    static.write_text(static.read_text() + "global: {checkNewVersion: false, sendAnonymousUsage: false}\n")
-    return site.run(programs.conda(site.build, "traefik", TRAEFIK), f"--configFile={static}")
+    def test_evasion(self):
+        gateway.check_evasion(self.limiting())
 
+    def test_headers(self):
+        proxy = self.limiting()
+        admitted = expect(proxy, 200, "/keyed", new_key()).headers
+        if not isinstance(self, Traefik):  # it shows clients only the headers of a denial
+            self.assertEqual(admitted.get_all("RateLimit-Policy"), ['"per-key";q=5;w=3600'])
+            self.assertRegex(admitted["RateLimit"], '^"per-key";r=4;t=')
+        denied = gateway.spend(proxy, "/keyed", new_key()).headers
+        self.assertEqual(denied["RateLimit"], f'"per-key";r=0;t={denied["Retry-After"]}')
+        self.assertNotIn("RateLimit", expect(proxy, 200, "/free").headers)
+        expect(proxy, 403, "/closed", method="POST", body=b"data")
+        expect(proxy, 200, "/closed")
 
-# Each gateway, and the change that its recipe offers for failing closed.
-GATEWAYS = {
-    nginx: {"error_page 500 502 503 504 = @headroom_down;": ""},
-    nginx_lua: {"fail_open = true": "fail_open = false"},
-    caddy: {re.search(r"handle_errors \{.*?\}", (gateway.RECIPES / "Caddyfile").read_text(), re.DOTALL)[0]: ""},
-    haproxy: {"# http-request deny": "http-request deny"},
-    traefik: {"service: headroom}": "service: headroom-nodes}"},
-}
+    def test_odd_requests_are_refused(self):
+        proxy, source = self.limiting(), gateway.new_source()
+        gateway.spend(proxy, "/login", source=source)
+        many = [(f"X-{i}", "x") for i in range(95)]
+        large = [(f"X-{i}", "x" * 7000) for i in range(2)]
+        for headers in (many, large, [("X-Api-Key", b"\x01\x7f")], [("X-Api-Key", "a"), ("X-Api-Key", "b")],
+                        [("X-Api-Key", "k" * 7000), ("X-Forwarded-For", "1" * 7000)], [("X-Api-Key", "")],
+                        [("Connection", "Upgrade"), ("Upgrade", "websocket")], [("Expect", "100-continue")],
+                        [("Connection", "Upgrade"), ("Upgrade", b"\xff")]):
+            response = proxy.ask("/login", headers, source=source)
+            self.assertIn(response.status, range(400, 500), f"{str(headers)[:100]}: {response}")
+        expect(proxy, 429, "/login", source=source, method="BREW")
 
+    def test_broken_bodies_are_no_outage(self):
+        gateway.check_hostile_requests(self.limiting(), self.upstream, gateway.broken_bodies)
 
-def check_headers(proxy):
-    key = new_key()
-    admitted = expect(proxy, 200, "/keyed", key).headers
-    if proxy.name != "traefik":  # it shows clients only the headers of a denial
-        assert admitted.get_all("RateLimit-Policy") == ['"per-key";q=5;w=3600'], f"{proxy.name}: {admitted}"
-        assert admitted["RateLimit"].startswith('"per-key";r=4;t='), f"{proxy.name}: {admitted}"
-    denied = gateway.spend(proxy, "/keyed", new_key()).headers
-    assert denied["RateLimit"] == f'"per-key";r=0;t={denied["Retry-After"]}', f"{proxy.name}: {denied}"
-    assert "RateLimit" not in expect(proxy, 200, "/free").headers
-    expect(proxy, 403, "/closed", method="POST", body=b"data")
-    expect(proxy, 200, "/closed")
+    def test_odd_heads_are_no_outage(self):
+        gateway.check_hostile_requests(self.limiting(), self.upstream, gateway.odd_heads)
 
+    def test_slow_bodies_are_no_outage(self):
+        gateway.check_slow_bodies(self.limiting(), self.upstream)
 
-def check_odd_requests(proxy):
-    """Nothing that a client sends makes the call to Headroom fail, and so the gateway fail open."""
-    source = gateway.new_source()
-    gateway.spend(proxy, "/login", source=source)
-    many = [(f"X-{i}", "x") for i in range(95)]
-    large = [(f"X-{i}", "x" * 7000) for i in range(2)]
-    for headers in (many, large, [("X-Api-Key", b"\x01\x7f")], [("X-Api-Key", "a"), ("X-Api-Key", "b")],
-                    [("X-Api-Key", "k" * 7000), ("X-Forwarded-For", "1" * 7000)], [("X-Api-Key", "")],
-                    [("Connection", "Upgrade"), ("Upgrade", "websocket")], [("Expect", "100-continue")],
-                    [("Connection", "Upgrade"), ("Upgrade", b"\xff")]):
-        response = proxy.ask("/login", headers, source=source)
-        assert 400 <= response.status < 500, f"{proxy.name}: {str(headers)[:100]}: {response}"
-    expect(proxy, 429, "/login", source=source, method="BREW")
+    def test_failing_application_is_no_outage(self):
+        gateway.check_failing_application(self.limiting())
 
+    def check_protected(self, proxy):
+        expect(proxy, 401, "/admin")
+        expect(proxy, 401, "/admin", WRONG_PASSWORD)
+        expect(proxy, 200, "/admin", PASSWORD)
+        expect(proxy, 403, "/private")
 
-def check_slots(proxy, upstream):
-    key = new_key()
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        first = pool.submit(expect, proxy, 200, "/slow", key)
-        assert upstream.entered.acquire(timeout=cluster.SETTLE_S_MAX)
-        expect(proxy, 429, "/slow", key)
-        upstream.leave.set()
-        first.result()
-    cluster.until("the slot is free again", lambda: proxy.ask("/slow", key).status == 200)
+    def check_protected_in_outage_too(self, change):
+        with gateway.Region(BUILD, self.new_folder(), size=1) as region:
+            proxy = self.limiting(change, region.start())
+            self.check_protected(proxy)
+            region.nodes[0].kill()
+            cluster.until("it fails open", lambda: proxy.ask("/free").status == 200)
+            self.check_protected(proxy)
 
+    def test_own_authentication_holds(self):
+        self.check_protected_in_outage_too(self.PROTECTED)
 
-def check_outage(region, failing_open, failing_closed):
-    for node in region.nodes:
-        node.kill()
-    for proxy in failing_open:
-        cluster.until(f"{proxy.name} fails open", lambda proxy=proxy: proxy.ask("/free").status == 200)
+    def test_rolling_restart_then_crashes(self):
+        region = self.enterContext(self.new_region()).start()
+        proxy = self.limiting(region=region)
+        gateway.check_rolling_restart(region, [proxy])
+        closed = self.limiting(self.CLOSED, region)
+        region.nodes[0].kill()
+        for _ in range(10):  # a rule needs no counter, so the other nodes decide at once
+            expect(proxy, 403, "/closed", method="POST", body=b"data")
+        for node in region.nodes:
+            node.kill()
+        cluster.until("it fails open", lambda: proxy.ask("/free").status == 200)
         key = new_key()
         for _ in range(gateway.LIMIT + 1):
-            assert expect(proxy, 200, "/keyed", key, method="POST", body=b"data").body == b"upstreamdata"
-    for proxy in failing_closed:
-        assert proxy.ask("/free").status in (500, 502, 503), proxy.name
+            self.assertEqual(expect(proxy, 200, "/keyed", key, method="POST", body=b"data").body, b"upstreamdata")
+        self.assertIn(closed.ask("/free").status, (500, 502, 503))
 
-
-def check_tls(build, folder, upstream, chosen):
-    def launch(start, suffix, change):
+    def test_tls(self):
         """HAProxy and nginx count the handshake as connecting, which can take long on a busy machine."""
-        change = {**GATEWAYS[start], "250ms": "15s", **change}
-        return start(Site(build, folder / f"{start.__name__}-{suffix}", region, upstream, change, tls=True))
-
-    folder.mkdir()
-    right, wrong = gateway.tls_cases(folder)
-    more = "tls: {api: {certificate: server.pem, key: server.key}}\n"
-    with gateway.Region(build, folder, more=more, size=1) as region:
-        region.start()
-        for start in chosen:
-            with launch(start, "tls", right) as proxy:
+        folder, patient = self.new_folder(), {**self.CLOSED, "250ms": "15s"}
+        right, wrong = gateway.tls_cases(folder)
+        more = "tls: {api: {certificate: server.pem, key: server.key}}\n"
+        with gateway.Region(BUILD, folder, more=more, size=1) as region:
+            with self.launch(region.start(), patient | right, tls=True) as proxy:
                 proxy.wait_until_limiting()
                 gateway.check_limit(proxy)
-            for what, change in wrong.items():
-                with launch(start, f"wrong-{what}", change) as proxy:
+            for change in wrong.values():
+                with self.launch(region, patient | change, tls=True) as proxy:
                     gateway.check_no_node_is_trusted(proxy)
 
-
-def check_missing_token(build, folder, upstream, chosen):
-    with gateway.node_with_auth(build, folder) as region:
-        for start in chosen:
-            with start(Site(build, folder / start.__name__, region, upstream, {})) as proxy:
-                proxy.wait_for(401)
-                expect(proxy, 401, "/free")
+    def test_missing_token(self):
+        with gateway.node_with_auth(BUILD, self.new_folder() / "auth") as region, self.launch(region, {}) as proxy:
+            proxy.wait_for(401)
+            expect(proxy, 401, "/free")
 
 
-def main(build, *names):
-    chosen = [start for start in GATEWAYS if not names or start.__name__ in names]
-    with contextlib.ExitStack() as stack:
-        def launch(start, suffix, change):
-            site = Site(build, folder / (start.__name__ + suffix), region, upstream, change)
-            proxy = stack.enter_context(start(site))
-            proxy.wait_until_limiting()
-            return proxy
+def before(line, more):
+    """A change to a recipe that inserts text."""
+    return {line: more + line}
 
-        folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        upstream = stack.enter_context(gateway.Upstream())
-        region = stack.enter_context(gateway.Region(build, folder, LIMITS, "api: {hold_slots: true}\n")).start()
-        proxies = [launch(start, "", {}) for start in chosen]
-        for proxy in proxies:
-            for check in (gateway.check_limit, gateway.check_evasion, check_headers, check_odd_requests):
-                check(proxy)
-            if proxy.name == "nginx_lua":
-                check_slots(proxy, upstream)
-        gateway.check_rolling_restart(region, proxies)
-        check_outage(region, proxies, [launch(start, "-closed", GATEWAYS[start]) for start in chosen])
-        check_tls(build, folder / "tls", upstream, chosen)
-        check_missing_token(build, folder / "auth", upstream, chosen)
-    print("gateways:", ", ".join(proxy.name for proxy in proxies), "ok")
+
+class Nginx(Recipe, unittest.TestCase):
+    RECIPE, MODULES = "nginx.conf", ()
+    CLOSED = {"error_page 500 502 503 504 = @headroom_down;": ""}
+    PROTECTED = before("    location / {", """
+        location /admin { auth_basic site; auth_basic_user_file users; proxy_pass http://app; }
+        location /private { deny all; proxy_pass http://app; }
+    """)
+
+    def start(self, site):
+        modules = "".join(f"load_module {site.root}/usr/lib/nginx/modules/{name}_module.so;" for name in self.MODULES)
+        temporary = "".join(f"{name}_temp_path {name};"
+                            for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+        (site.folder / "users").write_text("ann:{PLAIN}secret\n")
+        (site.folder / "main.conf").write_text(
+            f"{modules} daemon off; master_process off; pid nginx.pid; events {{}} http {{ access_log off; {temporary} "
+            f"upstream app {{ server {self.upstream.address}; }} include {site.copy(self.RECIPE)}; }}")
+        return site.run(site.root / "usr/sbin/nginx", "-p", site.folder, "-e", "stderr", "-c", "main.conf")
+
+
+class NginxLua(Nginx):
+    RECIPE, MODULES = "nginx-lua.conf", ("ndk_http", "ngx_http_lua")
+    CLOSED = {"fail_open = true": "fail_open = false"}
+
+    def test_slots(self):
+        proxy, key = self.limiting(), new_key()
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            first = pool.submit(expect, proxy, 200, "/slow", key)
+            self.assertTrue(self.upstream.entered.acquire(timeout=cluster.SETTLE_S_MAX))
+            expect(proxy, 429, "/slow", key)
+            self.upstream.leave.set()
+            first.result()
+        cluster.until("the slot is free again", lambda: proxy.ask("/slow", key).status == 200)
+
+
+class Caddy(Recipe, unittest.TestCase):
+    CLOSED = {re.search(r"handle_errors \{.*?\n\t\}", (gateway.RECIPES / "Caddyfile").read_text(), re.DOTALL)[0]: ""}
+    GUARDS = f"basicauth /admin* {{\nann {BCRYPT}\n}}\nerror /private 403\n"
+    PROTECTED = before("\troute {\n", GUARDS.replace("error /private 403", "route /private {\nerror 403\n}"))
+
+    def program(self, site):
+        return site.root / "usr/bin/caddy"
+
+    def start(self, site):
+        host = site.address.split(":")[0]
+        options = f"{{\n\tadmin off\n\tauto_https off\n\tdefault_bind {host}\n}}\nimport {site.copy('Caddyfile')}\n"
+        (site.folder / "main").write_text(options)
+        return site.run(self.program(site), "run", "--adapter", "caddyfile", "--config", "main")
+
+    def test_authentication_after_the_check_holds(self):
+        """There, the limits also count wrong passwords."""
+        self.check_protected_in_outage_too(before("\t\t@limited vars_regexp", self.GUARDS))
+
+
+class CaddyCurrent(Caddy):
+    def program(self, site):
+        return programs.conda(BUILD, "caddy", CADDY)
+
+
+class HAProxy(Recipe, unittest.TestCase):
+    CLOSED = {"# http-request deny": "http-request deny"}
+    PROTECTED = before("    server app", """
+        http-request auth if { path_beg /admin } !{ http_auth(users) }
+        http-request deny if { path_beg /private }
+    """)
+
+    def start(self, site):
+        users = "userlist users\n user ann insecure-password secret\n"
+        (site.folder / "main.cfg").write_text(f"global\n maxconn 200\n{users}")
+        return site.run(site.root / "usr/sbin/haproxy", "-db", "-f", "main.cfg", "-f", site.copy("haproxy.cfg"))
+
+
+class Traefik(Recipe, unittest.TestCase):
+    CLOSED = {"service: headroom}": "service: headroom-nodes}"}
+    PROTECTED = before("    app: {entryPoints", """\
+    admin: {entryPoints: [web], rule: "PathPrefix(`/admin`)", middlewares: [headroom, password], service: app}
+    private: {entryPoints: [web], rule: "PathPrefix(`/private`)", middlewares: [headroom, nobody], service: app}
+""") | before("    headroom-retry:\n", f"""\
+    password: {{basicAuth: {{users: ["ann:{BCRYPT}"]}}}}
+    nobody: {{ipAllowList: {{sourceRange: [127.255.255.254]}}}}
+""")
+
+    def start(self, site):
+        site.copy("traefik-dynamic.yaml")
+        static = site.copy("traefik.yaml")
+        static.write_text(static.read_text() + "global: {checkNewVersion: false, sendAnonymousUsage: false}\n")
+        return site.run(programs.conda(BUILD, "traefik", TRAEFIK), f"--configFile={static}")
+
+
+class Programs(unittest.TestCase):
+    def test_libraries_are_found_under_lib_and_usr_lib(self):
+        root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        folders = [root / "lib/x86_64-linux-gnu", root / "usr/lib/x86_64-linux-gnu"]
+        for folder in folders:
+            folder.mkdir(parents=True)
+        self.assertLessEqual(set(map(str, folders)), set(programs.environment(root)["LD_LIBRARY_PATH"].split(":")))
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    unittest.main()
