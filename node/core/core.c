@@ -8,25 +8,25 @@
 #include "node/core/core_state.h"
 #include "region/global/loose/peers.h"
 
-/* What the keeper of caps gives to the store at once. */
+/* Maximum size of one store batch from the cap keeper. */
 #define CAPS_BATCH_BYTES (512U << 10)
 
-/* A message of the largest kind, and what else may come in one turn. */
+/* Room for the largest message plus the others that one loop iteration may queue. */
 #define OUTBOX_BYTES (8U << 20)
 
 #define COUNTERS_PER_LEDGER_ENTRY 16
 #define BLOCKS_PER_CALL 2
 
-/* Between the cores of one node a request waits for as long as it takes: nobody dies there alone. Well below what a
- * call can tell, for the clock of a turn may be a little behind that of a request. */
+/* A worker cannot fail on its own, so calls between the workers of one node get a long deadline. It stays well below
+ * the largest one that a call can encode, because the loop's clock may lag slightly behind a request's. */
 #define WORKER_POOL_DEADLINE_NS (5 * HR_NS_PER_S)
 #define WORKER_POOL_OUTBOX_BYTES (2U << 20)
 #define WORKER_POOL_CALLS_MAX 32768U
 #define WORKER_POOL_GATHERS_MAX 1024U
 
-static_assert(WORKER_POOL_DEADLINE_NS / HR_NS_PER_US <= HR_CALL_LEFT_US_MAX, "a call tells its deadline");
+static_assert(WORKER_POOL_DEADLINE_NS / HR_NS_PER_US <= HR_CALL_LEFT_US_MAX, "a call can encode its deadline");
 
-/* --- configs of the parts --- */
+/* --- component configuration --- */
 
 static uint8_t last_worker(const struct hr_core_config *config)
 {
@@ -61,8 +61,8 @@ static struct hr_ownership_config ownership_config(const struct hr_core_config *
     };
 }
 
-/* Has the core the protocols of the whole node? */
-static bool is_of_region(const struct hr_core_config *config)
+/* True for the core that runs the node-wide protocols. */
+static bool runs_region(const struct hr_core_config *config)
 {
     return !config->is_alone && config->first == NULL;
 }
@@ -75,7 +75,7 @@ static bool has_regions(const struct hr_core_config *config)
 
 static bool has_caps(const struct hr_core_config *config)
 {
-    return is_of_region(config) && has_regions(config);
+    return runs_region(config) && has_regions(config);
 }
 
 static struct hr_cap_regions cap_regions(const struct hr_core_config *config)
@@ -103,7 +103,7 @@ static struct hr_shard_config shard_config(const struct hr_core_config *config)
 
 /* --- memory --- */
 
-/* The parts whose memory is asked for by size. */
+/* Components that take their memory as one block of a given size. */
 struct memory {
     void *shard, *swim, *ownership;
     size_t shard_bytes, swim_bytes, ownership_bytes;
@@ -117,7 +117,7 @@ static struct hr_core *lay_out(const struct hr_core_config *config, struct memor
     const struct hr_shard_config shard = shard_config(config);
     ret_memory->shard_bytes = hr_shard_bytes(&shard);
     ret_memory->shard = hr_bump_take(bump, 1, ret_memory->shard_bytes, 64);
-    if (!is_of_region(config)) {
+    if (!runs_region(config)) {
         return core;
     }
     ret_memory->swim_bytes = hr_swim_bytes(&swim);
@@ -136,7 +136,7 @@ static void lay_out_map_entries(const struct hr_core_config *config, struct hr_r
         config->map_entry_bytes > 0 ? config->map_entry_bytes : HR_CORE_MAP_ENTRY_BYTES, self, config->rng_seed, bump);
 }
 
-/* `core` is NULL while it is only measured. */
+/* `core` is NULL during the sizing pass. */
 static void lay_out_live(const struct hr_core_config *config, struct hr_core *core, struct hr_bump *bump)
 {
     struct hr_signal_exchange_config exchange = {.worker = config->shard.slice.number,
@@ -214,8 +214,8 @@ static struct hr_hot *lay_out_hot(struct hr_core *core, const struct hr_holds_co
     return hr_hot_init(&hot, bump);
 }
 
-/* Requests over several owners take their way by these, whether the owners are nodes or cores of one node. */
-static void lay_out_ways(const struct hr_core_config *config, struct hr_core *core, struct hr_bump *bump)
+/* The router, holds and outbox. They serve requests with several owners, be these nodes or workers of one node. */
+static void lay_out_routing(const struct hr_core_config *config, struct hr_core *core, struct hr_bump *bump)
 {
     struct hr_outbox outbox;
     bool is_worker_pool = config->is_alone;
@@ -268,16 +268,16 @@ static void lay_out_ways(const struct hr_core_config *config, struct hr_core *co
     }
 }
 
-/* What takes its memory as it is made; `core` is NULL while it is only measured. */
+/* Components that allocate from `bump` as they are initialized. `core` is NULL during the sizing pass. */
 static void lay_out_protocols(const struct hr_core_config *config, struct hr_core *core, struct hr_bump *bump)
 {
     struct hr_envelope opener;
     struct hr_store_batch records;
     const struct hr_envelope_config envelope = {&config->secret, config->cluster, core == NULL ? 0 : core->self,
                                                 config->self.incarnation};
-    lay_out_ways(config, core, bump);
+    lay_out_routing(config, core, bump);
     hr_envelope_init(&opener, &envelope, bump);
-    void *batch = hr_bump_take(bump, 1, is_of_region(config) ? HR_OWNERSHIP_BATCH_BYTES : 0, 64);
+    void *batch = hr_bump_take(bump, 1, runs_region(config) ? HR_OWNERSHIP_BATCH_BYTES : 0, 64);
     hr_batch_init(&records, batch, HR_OWNERSHIP_BATCH_BYTES);
     if (core != NULL) {
         core->envelope = opener;
@@ -285,7 +285,7 @@ static void lay_out_protocols(const struct hr_core_config *config, struct hr_cor
     }
 }
 
-static bool is_of_worker_pool(const struct hr_core_config *config)
+static bool is_standalone_pool(const struct hr_core_config *config)
 {
     return config->is_alone && config->shard.slice.count > 1;
 }
@@ -297,13 +297,13 @@ size_t hr_core_bytes(const struct hr_core_config *config)
     struct hr_replicated_map replicated_map;
     (void)lay_out(config, &memory, &bump);
     lay_out_map_entries(config, &replicated_map, &bump);
-    if (memory.shard_bytes == 0 || (is_of_region(config) && (memory.swim_bytes == 0 || memory.ownership_bytes == 0))) {
+    if (memory.shard_bytes == 0 || (runs_region(config) && (memory.swim_bytes == 0 || memory.ownership_bytes == 0))) {
         return 0;
     }
     if (!config->is_alone) {
         lay_out_protocols(config, NULL, &bump);
-    } else if (is_of_worker_pool(config)) {
-        lay_out_ways(config, NULL, &bump);
+    } else if (is_standalone_pool(config)) {
+        lay_out_routing(config, NULL, &bump);
     }
     if (has_caps(config)) {
         lay_out_caps(config, NULL, &bump, (struct hr_now){0});
@@ -341,7 +341,7 @@ static bool is_own(const void *core, struct hr_id128 counter, struct hr_now now)
 static bool init_protocols(struct hr_core *core, const struct hr_core_config *config, const struct memory *memory,
                            struct hr_bump *bump, struct hr_now now)
 {
-    if (is_of_region(config) && !init_region(core, config, memory, now)) {
+    if (runs_region(config) && !init_region(core, config, memory, now)) {
         return false;
     }
     core->swim = core->first->swim;
@@ -359,7 +359,8 @@ static bool init_protocols(struct hr_core *core, const struct hr_core_config *co
     return true;
 }
 
-/* The node's cores, as those who write to each other know them. A node that is alone has an id too. */
+/* Registers the core with the node's other cores. A standalone node gets an id too, so that they can address each
+ * other. */
 static void join_worker_pool(struct hr_core *core, const struct hr_core_config *config)
 {
     struct hr_slice slice = config->shard.slice;
@@ -394,8 +395,8 @@ struct hr_core *hr_core_init(const struct hr_core_config *config, struct hr_now 
     core->parts = hr_shard_parts(core->shard);
     join_worker_pool(core, config);
     lay_out_map_entries(config, &core->replicated_map, &bump);
-    if (is_of_worker_pool(config)) {
-        lay_out_ways(config, core, &bump);
+    if (is_standalone_pool(config)) {
+        lay_out_routing(config, core, &bump);
         hr_shard_set_is_here(core->shard, hr_core_is_here, core);
     }
     if (!config->is_alone && !init_protocols(core, config, &parts, &bump, now)) {
@@ -423,7 +424,7 @@ enum hr_err hr_core_load(struct hr_core *core, const struct hr_limit_set *set, s
             hr_loose_load(core->loose, set);
         }
         hr_limiter_reprice_allocations(
-            hr_shard_limiter(core->shard)); /* those of a new version are found by their prices */
+            hr_shard_limiter(core->shard)); /* a new version's allocations are found by their unit values */
     }
     return err;
 }
@@ -498,7 +499,7 @@ struct hr_report_counts hr_core_breaker_counts(const struct hr_core *first, uint
     return hr_signal_exchange_counts(&first->signals, breaker, now);
 }
 
-/* --- what the operator says --- */
+/* --- operator commands --- */
 
 enum hr_err hr_core_forget(struct hr_core *core, struct hr_span region, struct hr_span name, struct hr_now now)
 {
@@ -515,7 +516,7 @@ enum hr_err hr_core_remove_region(struct hr_core *core, struct hr_span region, s
     return core->caps == NULL ? HR_E_NOT_FOUND : hr_cap_keeper_remove_region(core->caps, region, now);
 }
 
-/* --- parts --- */
+/* --- accessors --- */
 
 struct hr_cap_keeper *hr_core_caps(const struct hr_core *core)
 {

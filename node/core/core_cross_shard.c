@@ -2,25 +2,25 @@
 
 #include "node/core/core_state.h"
 
-/* Cross-shard requests whose counters are asked for together. */
-#define TOGETHER 16U
+/* Number of cross-shard requests whose counters are prefetched together. */
+#define PREFETCH_GROUP 16U
 
-#define NOBODY UINT32_MAX
+#define NO_WORKER UINT32_MAX
 
-/* --- a request on its way from core to core --- */
+/* --- sending a request --- */
 
-/* Which of its counters are this core's, and whose the first of the others is. NOBODY: none is there, or one is not
- * this node's. */
+/* Marks this core's counters in asker->own and returns the worker that owns the first of the others. Returns NO_WORKER
+ * if there are no others, or if one is not on this node. */
 static uint32_t find_next(const struct hr_core *core, struct hr_cross_request_asker *asker, struct hr_now now)
 {
-    uint32_t next = NOBODY;
+    uint32_t next = NO_WORKER;
     for (uint32_t i = 0; i < asker->count; i++) {
         const struct hr_place place = hr_core_place_for(core, asker->counters[i].id, now);
         if (place.kind == HR_PLACE_HERE) {
             asker->own |= (uint8_t)(1U << i);
         } else if (place.kind != HR_PLACE_AT || place.member - core->node >= core->slice.count) {
-            return NOBODY;
-        } else if (next == NOBODY) {
+            return NO_WORKER;
+        } else if (next == NO_WORKER) {
             next = place.worker;
         }
     }
@@ -32,7 +32,7 @@ static struct hr_cross_request_row row_of(const struct hr_row *row)
     return (struct hr_cross_request_row){row->allowed, row->retry_after_ms, row->remaining, row->reset_after_ms};
 }
 
-/* This core's part of the counters. Returns how many there are. */
+/* Copies this core's counters to ret_own and returns their number. */
 static uint32_t list_own(const struct hr_cross_request_asker *asker, struct hr_counter *ret_own)
 {
     uint32_t count = 0;
@@ -43,9 +43,9 @@ static uint32_t list_own(const struct hr_cross_request_asker *asker, struct hr_c
     return count;
 }
 
-static void note_own_rows(struct hr_cross_request_asker *asker, const struct hr_decision *told)
+static void note_own_rows(struct hr_cross_request_asker *asker, const struct hr_decision *decision)
 {
-    const struct hr_row *row = told->rows;
+    const struct hr_row *row = decision->rows;
     for (uint32_t i = 0; i < asker->count; i++) {
         if ((asker->own >> i & 1) != 0) {
             asker->rows[i] = row_of(row++);
@@ -53,8 +53,8 @@ static void note_own_rows(struct hr_cross_request_asker *asker, const struct hr_
     }
 }
 
-/* Is it denied only while others hold what it lacks, and may give it back? Then that is no answer. */
-static bool is_held_up(const struct hr_core *core, const struct hr_decision *decision)
+/* True if the denial is not final, because an open hold on a denying counter may still be aborted. */
+static bool is_blocked_by_holds(const struct hr_core *core, const struct hr_decision *decision)
 {
     bool is = false;
     for (uint32_t i = 0; i < decision->row_count; i++) {
@@ -63,43 +63,44 @@ static bool is_held_up(const struct hr_core *core, const struct hr_decision *dec
     return is && !hr_holds_never_fits(decision);
 }
 
-/* What its own counters say as it stands, of a request that is denied. False: they cannot tell. */
-static bool look_at_own(struct hr_core *core, struct hr_cross_request_asker *asker, struct hr_counters own,
-                        struct hr_now now)
+/* Peeks at this core's counters to fill in their rows for a denied request. False: they have no final answer. */
+static bool peek_own(struct hr_core *core, struct hr_cross_request_asker *asker, struct hr_counters own,
+                     struct hr_now now)
 {
     struct hr_prepared prepared;
     hr_limiter_prepare_counters(hr_shard_limiter(core->shard), own, &prepared);
-    const struct hr_decision *told =
+    const struct hr_decision *decision =
         hr_shard_decide_prepared(core->shard, &prepared, asker->cost, asker->detail, true, now);
-    if (told == NULL || is_held_up(core, told)) {
+    if (decision == NULL || is_blocked_by_holds(core, decision)) {
         return false;
     }
-    note_own_rows(asker, told);
-    asker->is_denied |= !told->allowed;
+    note_own_rows(asker, decision);
+    asker->is_denied |= !decision->allowed;
     return true;
 }
 
-/* Holds the cost, or finds out that it is denied. False: neither can be done at once. */
-static bool ask_own(struct hr_core *core, struct hr_cross_request_asker *asker, struct hr_now now)
+/* Holds the cost on this core's counters, or finds that they deny it. False: neither is possible at once. */
+static bool hold_own(struct hr_core *core, struct hr_cross_request_asker *asker, struct hr_now now)
 {
     struct hr_counter at[HR_CROSS_REQUEST_COUNTERS_MAX];
     const struct hr_counters own = {at, list_own(asker, at)};
     const struct hr_decision *held;
     asker->hold = asker->is_denied ? 0 : hr_holds_take(core->holds, own, asker->cost, asker->detail, now, &held);
     if (asker->hold == 0) {
-        return look_at_own(core, asker, own, now) && asker->is_denied;
+        return peek_own(core, asker, own, now) && asker->is_denied;
     }
     note_own_rows(asker, held);
     hr_shard_note_change(core->shard, now.steady);
     return true;
 }
 
-/* Has the others decide the draft, and holds what is this core's until they have. False: nothing was done. */
-static bool pass_on(struct hr_core *core, struct hr_cross_request_asker *asker, struct hr_span params,
-                    struct hr_now now)
+/* Holds the cost on this core's counters and sends the rest of the draft to the next worker. False: nothing was
+ * done. */
+static bool send_draft(struct hr_core *core, struct hr_cross_request_asker *asker, struct hr_span params,
+                       struct hr_now now)
 {
     uint32_t next = find_next(core, asker, now);
-    if (next == NOBODY || (asker->own != 0 && !ask_own(core, asker, now))) {
+    if (next == NO_WORKER || (asker->own != 0 && !hold_own(core, asker, now))) {
         return false;
     }
     bool is_asked = hr_cross_shard_ask(&core->cross_shard, next, params);
@@ -132,10 +133,10 @@ bool hr_core_send_cross_request(struct hr_core *core, const struct hr_call *call
     for (uint32_t i = 0; i < known->count; i++) {
         asker->counters[i] = hr_limiter_prepared_counter(limiter, known, i);
     }
-    return pass_on(core, asker, call->params, now);
+    return send_draft(core, asker, call->params, now);
 }
 
-/* --- what another core asks --- */
+/* --- serving another core's request --- */
 
 static void answer_rows(struct hr_core *core, uint32_t from, uint16_t slot, const struct hr_cross_request_row *rows,
                         uint32_t count)
@@ -152,21 +153,21 @@ static void answer_rows(struct hr_core *core, uint32_t from, uint16_t slot, cons
     }
 }
 
-/* As a whole: where that is all there is to say, or it was not decided. */
+/* Sends one answer for all counters: admitted without detail, or not decided. */
 static void answer_whole(struct hr_core *core, uint32_t from, uint16_t slot, bool is_admitted)
 {
     *hr_cross_shard_answer(&core->cross_shard, from, 1) =
         (struct hr_cross_request_answer){.slot = slot, .is_decided = is_admitted, .allowed = is_admitted};
 }
 
-/* All its counters are this core's. */
+/* Decides a request whose counters are all on this core. */
 static void decide(struct hr_core *core, uint32_t from, const struct hr_cross_request *request,
                    const struct hr_prepared *prepared, struct hr_now now)
 {
     struct hr_cross_request_row rows[HR_CROSS_REQUEST_COUNTERS_MAX];
     const struct hr_decision *decision =
         hr_shard_decide_prepared(core->shard, prepared, request->cost, request->detail, request->is_denied, now);
-    bool is_decided = decision != NULL && !is_held_up(core, decision);
+    bool is_decided = decision != NULL && !is_blocked_by_holds(core, decision);
     if (!is_decided || (decision->allowed && !request->detail && !request->is_denied)) {
         answer_whole(core, from, request->slot, is_decided);
         return;
@@ -177,9 +178,9 @@ static void decide(struct hr_core *core, uint32_t from, const struct hr_cross_re
     answer_rows(core, from, request->slot, rows, request->behind + 1U);
 }
 
-/* Some of its counters are others': so this core asks in its turn. */
-static bool pass_cross_request_on(struct hr_core *core, uint32_t from, const struct hr_cross_request *request,
-                                  struct hr_now now)
+/* Passes on a request that also has counters on other cores. */
+static bool forward_request(struct hr_core *core, uint32_t from, const struct hr_cross_request *request,
+                            struct hr_now now)
 {
     struct hr_cross_request_asker *asker = hr_cross_shard_draft(&core->cross_shard);
     if (asker == NULL) {
@@ -194,10 +195,10 @@ static bool pass_cross_request_on(struct hr_core *core, uint32_t from, const str
     for (uint32_t i = 0; i < asker->count; i++) {
         asker->counters[i] = (struct hr_counter){.id = request[i].counter, .name = request[i].name};
     }
-    return pass_on(core, asker, HR_SPAN(""), now);
+    return send_draft(core, asker, HR_SPAN(""), now);
 }
 
-/* The limits may have changed while it was on its way: one may lend slots now, or delay, or only watch. */
+/* The limits may have changed since the request was sent: one may now be a concurrency, delaying or shadow limit. */
 static void run_cross_request(struct hr_core *core, uint32_t from, const struct hr_cross_request *request,
                               const struct hr_prepared *prepared, struct hr_now now)
 {
@@ -205,7 +206,7 @@ static void run_cross_request(struct hr_core *core, uint32_t from, const struct 
     if (!hr_limiter_is_yes_or_no(hr_shard_limiter(core->shard), prepared)) {
         answer_whole(core, from, request->slot, false);
     } else if (!hr_core_are_own(core, prepared, now)) {
-        if (request->behind == 0 || !pass_cross_request_on(core, from, request, now)) {
+        if (request->behind == 0 || !forward_request(core, from, request, now)) {
             answer_whole(core, from, request->slot, false);
         }
     } else if (is_brief && hr_shard_admit_prepared(core->shard, prepared, request->cost, now)) {
@@ -230,12 +231,12 @@ static void prepare(const struct hr_core *core, const struct hr_cross_request *r
 void hr_core_run_cross_shard(struct hr_core *core, uint32_t from, struct hr_span message, struct hr_now now)
 {
     const struct hr_cross_request *request =
-        (const void *)message.at; /* as it was written, and where: messages are aligned */
-    const struct hr_cross_request *end = request + message.bytes / sizeof(*request), *next[TOGETHER];
-    struct hr_prepared prepared[TOGETHER];
+        (const void *)message.at; /* read in place: messages between cores are aligned */
+    const struct hr_cross_request *end = request + message.bytes / sizeof(*request), *next[PREFETCH_GROUP];
+    struct hr_prepared prepared[PREFETCH_GROUP];
     while (request < end) {
         uint32_t count = 0;
-        for (; count < TOGETHER && request < end; request += request->behind + 1) {
+        for (; count < PREFETCH_GROUP && request < end; request += request->behind + 1) {
             next[count] = request;
             prepare(core, request, &prepared[count++]);
         }
@@ -245,10 +246,11 @@ void hr_core_run_cross_shard(struct hr_core *core, uint32_t from, struct hr_span
     }
 }
 
-/* --- what came of it --- */
+/* --- completing a request --- */
 
-/* What this core holds for it is charged, or given back. Those counters say afresh then what they have left. */
-static void settle(struct hr_core *core, const struct hr_cross_request_done *done, struct hr_now now)
+/* Commits or aborts this core's hold. After an abort, rereads the rows, because their remaining amounts have
+ * changed. */
+static void end_hold(struct hr_core *core, const struct hr_cross_request_done *done, struct hr_now now)
 {
     struct hr_cross_request_asker *asker = done->asker;
     struct hr_counter own[HR_CROSS_REQUEST_COUNTERS_MAX];
@@ -258,12 +260,13 @@ static void settle(struct hr_core *core, const struct hr_cross_request_done *don
     bool is_admitted = done->is_decided && done->allowed;
     hr_holds_settle(core->holds, asker->hold, is_admitted, now);
     if (done->is_decided && !is_admitted && (asker->detail || core->parts.observers->count > 0)) {
-        (void)look_at_own(core, asker, (struct hr_counters){own, list_own(asker, own)}, now); /* else as they were */
+        /* on failure the old rows stay */
+        (void)peek_own(core, asker, (struct hr_counters){own, list_own(asker, own)}, now);
     }
 }
 
-/* To the core that asked. */
-static void pass_back(struct hr_core *core, const struct hr_cross_request_done *done)
+/* Answers the core that sent the request. */
+static void answer_worker(struct hr_core *core, const struct hr_cross_request_done *done)
 {
     const struct hr_cross_request_asker *asker = done->asker;
     if (!done->is_decided || (done->allowed && !asker->detail)) {
@@ -286,7 +289,8 @@ static void observe(struct hr_core *core, const struct hr_cross_request_done *do
     }
 }
 
-/* Nothing is packed where it was not decided, or denied by limits that are no more: nothing was charged. */
+/* Packs nothing if the request was not decided, or was denied by limits that no longer exist. Nothing was charged in
+ * either case. */
 static void pack(struct hr_core *core, const struct hr_cross_request_done *done, struct hr_now now,
                  struct hr_packer *out)
 {
@@ -321,7 +325,7 @@ bool hr_core_next_cross_request(struct hr_core *core, struct hr_now now, struct 
     struct hr_cross_request_done done;
     while (hr_cross_shard_next_done(&core->cross_shard, &done)) {
         const struct hr_cross_request_asker *asker = done.asker;
-        settle(core, &done, now);
+        end_hold(core, &done, now);
         if (asker->worker == HR_CROSS_REQUEST_OF_CLIENT) {
             *ret_call = (struct hr_call){.connection = asker->connection,
                                          .msgid = asker->msgid,
@@ -330,7 +334,7 @@ bool hr_core_next_cross_request(struct hr_core *core, struct hr_now now, struct 
             pack(core, &done, now, out);
             return true;
         }
-        pass_back(core, &done);
+        answer_worker(core, &done);
     }
     return false;
 }
@@ -345,8 +349,8 @@ bool hr_core_has_cross_request(const struct hr_core *core, uint32_t *worker)
     return *worker < core->cross_shard.worker_count;
 }
 
-/* All that one has for the other, asked and answered, as if it had been written. */
-static void hand_messages(struct hr_core *from, struct hr_core *to, struct hr_now now)
+/* Delivers all cross-shard requests and answers that `from` has queued for `to`. */
+static void deliver_messages(struct hr_core *from, struct hr_core *to, struct hr_now now)
 {
     enum hr_peer_message_kind kind;
     struct hr_span body;
@@ -358,8 +362,8 @@ static void hand_messages(struct hr_core *from, struct hr_core *to, struct hr_no
 bool hr_core_visit(struct hr_core *core, uint32_t worker, struct hr_now now)
 {
     struct hr_core *host = core->first->all[worker];
-    hand_messages(core, host, now);
-    hand_messages(host, core, now);
+    deliver_messages(core, host, now);
+    deliver_messages(host, core, now);
     return host->cross_shard.done_count > 0 || hr_cross_shard_has_message(&host->cross_shard) ||
            (host->store.ticket == 0 && hr_shard_has_batch(host->shard, now.steady));
 }

@@ -3,7 +3,7 @@
 #include "node/core/core_state.h"
 #include "rpc/api/message.h"
 
-/* The result of a response that was packed for this job just now; false: it is a fault. */
+/* Extracts the result from a response just packed for `job`. False: it is an error response. */
 static bool strip_head(uint64_t job, struct hr_span response, struct hr_span *ret_result)
 {
     char bytes[16] = {0};
@@ -60,7 +60,7 @@ static void serve_local(struct hr_core *core, const struct hr_call *call, const 
         hr_core_answer_routed(core, call->msgid, hr_packer_fits(&out) ? hr_packer_bytes(&out) : HR_SPAN(""));
         return;
     case HR_SERVED_WAITING:
-        hr_router_wait_for_store(core->router, call->msgid); /* it comes out of the shard's next_answer */
+        hr_router_wait_for_store(core->router, call->msgid); /* the answer comes from hr_shard_next_answer */
         return;
     case HR_SERVED_ELSEWHERE:
         hr_router_fail(core->router, call->msgid, HR_CODE_INTERNAL, "this method cannot be forwarded");
@@ -68,7 +68,7 @@ static void serve_local(struct hr_core *core, const struct hr_call *call, const 
     }
 }
 
-/* The key of a request's idempotency id; false: it has none. */
+/* Computes the key of a request's idempotency id. False: it has none. */
 static bool reply_key(struct hr_core *core, enum hr_hold_verb verb, struct hr_span params, struct hr_id128 *ret_key)
 {
     struct hr_fault fault;
@@ -81,7 +81,7 @@ static bool reply_key(struct hr_core *core, enum hr_hold_verb verb, struct hr_sp
     return true;
 }
 
-/* What a request of this id has been answered before. Of an adjustment nothing is kept but that it was one. */
+/* Repeats the remembered reply for this id. An adjustment's reply is not stored, so it is packed again. */
 static void repeat(struct hr_core *core, const struct hr_local *local, const struct hr_span *reply)
 {
     struct hr_packer out = {.at = core->answer, .room = sizeof(core->answer)};
@@ -94,7 +94,7 @@ static void repeat(struct hr_core *core, const struct hr_local *local, const str
     hr_router_done(core->router, local->job, hr_packer_bytes(&out), false);
 }
 
-/* True: the request may go on, and its id, if it has one, is pending in its name. */
+/* Marks the request's id, if any, as pending. False: the request has been answered or postponed instead. */
 static bool claim(struct hr_core *core, const struct hr_local *local, struct hr_now now)
 {
     struct hr_id128 key;
@@ -116,7 +116,7 @@ static bool claim(struct hr_core *core, const struct hr_local *local, struct hr_
     return state == HR_REPLY_NEW;
 }
 
-static void settle_claim(struct hr_core *core, const struct hr_coordinator_done *done, bool is_decided,
+static void finish_claim(struct hr_core *core, const struct hr_coordinator_done *done, bool is_decided,
                          struct hr_span answer, hr_ns now)
 {
     struct hr_id128 key;
@@ -131,7 +131,8 @@ static void settle_claim(struct hr_core *core, const struct hr_coordinator_done 
     }
 }
 
-/* There is no free coordinator. When an owner falls silent, all its requests need one at once, briefly: they wait. */
+/* Handles the lack of a free coordinator. When an owner goes silent, all its requests briefly need one at once, so
+ * those wait instead of failing. */
 static void refuse_or_keep(struct hr_core *core, const struct hr_local *local, struct hr_now now)
 {
     static const char why[] = "too many multi-node requests are in flight";
@@ -147,7 +148,7 @@ static void refuse_or_keep(struct hr_core *core, const struct hr_local *local, s
     }
 }
 
-static void coordinator_local(struct hr_core *core, const struct hr_local *local, struct hr_now now)
+static void coordinate(struct hr_core *core, const struct hr_local *local, struct hr_now now)
 {
     if (!claim(core, local, now)) {
         return;
@@ -157,13 +158,13 @@ static void coordinator_local(struct hr_core *core, const struct hr_local *local
     if (hr_holds_coordinator(core->holds, &request, now) != HR_OK) {
         const struct hr_coordinator_done none = {
             .verb = local->coordinator.verb, .has_id = local->coordinator.has_id, .params = local->params};
-        settle_claim(core, &none, false, HR_SPAN(""), now.steady);
+        finish_claim(core, &none, false, HR_SPAN(""), now.steady);
         refuse_or_keep(core, local, now);
     }
     hr_shard_note_change(core->shard, now.steady);
 }
 
-static void count_led(struct hr_core *core, const struct hr_coordinator_done *done)
+static void count_coordinated(struct hr_core *core, const struct hr_coordinator_done *done)
 {
     struct hr_shard_counts *counts = core->parts.counts;
     counts->peeks += done->verb == HR_HOLD_PEEK;
@@ -172,31 +173,32 @@ static void count_led(struct hr_core *core, const struct hr_coordinator_done *do
     counts->denied += is_decision && !done->decision->allowed;
 }
 
-static void observe_led(struct hr_core *core, const struct hr_coordinator_done *done, struct hr_now now)
+static void observe_coordinated(struct hr_core *core, const struct hr_coordinator_done *done, struct hr_now now)
 {
     struct hr_fault fault;
     const struct hr_final_decision decided = {&core->params, done->decision, hr_observers_draw_for(done->job),
                                               done->degraded};
     bool lacks_values =
-        !done->has_values && hr_observers_need_values(core->parts.observers, decided.draw); /* a rate has just risen */
+        /* a sampling rate has just risen */
+        !done->has_values && hr_observers_need_values(core->parts.observers, decided.draw);
     if (done->verb == HR_HOLD_TAKE && !lacks_values && hr_observers_may_want(core->parts.observers, decided.draw) &&
         hr_params_decode(HR_METHOD_CHECK, done->params, &core->params, &fault)) {
         hr_observers_report(core->parts.observers, &decided, now);
     }
 }
 
-/* A request that was led has come to its end. */
-static void answer_led(struct hr_core *core, const struct hr_coordinator_done *done, struct hr_now now)
+/* Answers a request that this core has finished coordinating. */
+static void answer_coordinated(struct hr_core *core, const struct hr_coordinator_done *done, struct hr_now now)
 {
     struct hr_packer out = {.at = core->answer, .room = sizeof(core->answer)};
     if (done->is_moving) {
-        settle_claim(core, done, false, HR_SPAN(""), now.steady);
+        finish_claim(core, done, false, HR_SPAN(""), now.steady);
         hr_router_keep(core->router, done->job, "its counters are being moved, or wait for the store", now);
         return;
     }
-    count_led(core, done);
+    count_coordinated(core, done);
     if (done->is_fault) {
-        settle_claim(core, done, false, HR_SPAN(""), now.steady);
+        finish_claim(core, done, false, HR_SPAN(""), now.steady);
         hr_router_fail(core->router, done->job, done->code, done->words);
         return;
     }
@@ -205,14 +207,15 @@ static void answer_led(struct hr_core *core, const struct hr_coordinator_done *d
     } else {
         const struct hr_decision_form form = {core->parts.origin, done->detail, done->degraded};
         hr_pack_decision(&out, done->decision, &form);
-        observe_led(core, done, now);
+        observe_coordinated(core, done, now);
     }
     bool is_decided = !hr_hold_verb_adjusts(done->verb) || done->refunded;
-    settle_claim(core, done, is_decided, hr_packer_bytes(&out), now.steady);
+    finish_claim(core, done, is_decided, hr_packer_bytes(&out), now.steady);
     hr_router_done(core->router, done->job, hr_packer_bytes(&out), false);
 }
 
-const struct hr_known *hr_core_known_of(const struct hr_core *core, const struct hr_call *call, struct hr_known *known)
+const struct hr_known *hr_core_describe_call(const struct hr_core *core, const struct hr_call *call,
+                                             struct hr_known *known)
 {
     const struct hr_prepared *counters = hr_shard_prepared(core->shard, call);
     if (counters == NULL) {
@@ -224,9 +227,8 @@ const struct hr_known *hr_core_known_of(const struct hr_core *core, const struct
     return known;
 }
 
-/* Sends the next requests on their way, and carries out those that are for this node: they are read together, and once
- * each. False: there are none. */
-static bool go_on(struct hr_core *core, struct hr_now now)
+/* Takes the next group of ready requests, parses each once, and forwards it or serves it here. False: none is ready. */
+static bool run_ready(struct hr_core *core, struct hr_now now)
 {
     struct hr_ready ready[HR_TOGETHER_MAX];
     struct hr_call calls[HR_TOGETHER_MAX];
@@ -244,39 +246,39 @@ static bool go_on(struct hr_core *core, struct hr_now now)
     }
     for (uint32_t i = 0; i < count; i++) {
         struct hr_known known;
-        if (!hr_router_go(core->router, ready[i].job, hr_core_known_of(core, &calls[i], &known), now, &local)) {
+        if (!hr_router_go(core->router, ready[i].job, hr_core_describe_call(core, &calls[i], &known), now, &local)) {
             continue;
         }
         if (local.kind == HR_LOCAL_SERVE) {
             calls[i].takes_compact = local.takes_compact;
             serve_local(core, &calls[i], local.plan, now);
         } else {
-            coordinator_local(core, &local, now);
+            coordinate(core, &local, now);
         }
     }
     return true;
 }
 
-/* Does all that is to be done here, until nothing is. */
-static void do_all(struct hr_core *core, struct hr_now now)
+/* Runs ready requests and finished coordinators until none is left. */
+static void run_all(struct hr_core *core, struct hr_now now)
 {
     struct hr_coordinator_done done;
     for (bool any = true; any;) {
         any = false;
-        while (hr_router_has_ready(core->router) && go_on(core, now)) {
+        while (hr_router_has_ready(core->router) && run_ready(core, now)) {
             any = true;
         }
         while (hr_holds_next_done(core->holds, now, &done)) {
             any = true;
-            answer_led(core, &done, now);
+            answer_coordinated(core, &done, now);
         }
     }
 }
 
-void hr_core_do_local(struct hr_core *core, struct hr_now now)
+void hr_core_run_local(struct hr_core *core, struct hr_now now)
 {
-    if (hr_router_has_ready(core->router) || hr_holds_has_done(core->holds)) { /* mostly there is nothing */
-        do_all(core, now);
+    if (hr_router_has_ready(core->router) || hr_holds_has_done(core->holds)) { /* rarely true */
+        run_all(core, now);
     }
     if (core->caps != NULL) {
         hr_cap_keeper_serve(core->caps, hr_shard_limiter(core->shard), now);
@@ -292,7 +294,7 @@ bool hr_core_is_here(void *user, const struct hr_call *call, bool has_begun, str
 {
     const struct hr_core *core = user;
     bool may_have_changed =
-        !core->is_alone || hr_holds_open_count(core->holds) > 0; /* no partition moves in a worker pool */
+        !core->is_alone || hr_holds_open_count(core->holds) > 0; /* partitions never move between workers */
     return is_in_time(core, call, now) &&
            (!may_have_changed || hr_router_is_here(core->router, call->method, call->params, has_begun, now));
 }

@@ -3,8 +3,9 @@
 
 #include "node/core/core_state.h"
 
-static_assert(HR_HOLD_BYTES_MAX <= HR_CORE_MESSAGE_BYTES_MAX, "letters between cores are bounded");
-static_assert(HR_CALL_ANSWER_BYTES_MAX + HR_ANSWER_HEAD_BYTES < HR_CORE_MESSAGE_BYTES_MAX, "answers too");
+static_assert(HR_HOLD_BYTES_MAX <= HR_CORE_MESSAGE_BYTES_MAX, "messages between cores are bounded");
+static_assert(HR_CALL_ANSWER_BYTES_MAX + HR_ANSWER_HEAD_BYTES < HR_CORE_MESSAGE_BYTES_MAX,
+              "answers between cores are bounded");
 
 /* --- packets --- */
 
@@ -14,7 +15,7 @@ static bool is_neighbour(const struct hr_core *core, uint32_t member)
     return member != HR_MEMBER_NONE && strcmp(members->all[member].region, members->all[members->self].region) == 0;
 }
 
-/* Which member is the node of that worker? */
+/* Returns the member index of the node that a worker id belongs to. */
 static uint32_t find_node(struct hr_core *core, uint64_t worker)
 {
     uint32_t *found = &core->found[worker % HR_CORE_FOUND_MAX];
@@ -29,7 +30,7 @@ static void receive_hot(struct hr_core *core, uint64_t from, struct hr_span body
     hr_shard_note_change(core->shard, now.steady);
 }
 
-/* A message among the nodes of one region. */
+/* Handles a message from a node of this region. */
 static void receive_of_region(struct hr_core *core, const struct hr_opened *message, uint32_t from, struct hr_now now)
 {
     switch ((int)message->kind) {
@@ -37,9 +38,9 @@ static void receive_of_region(struct hr_core *core, const struct hr_opened *mess
     case HR_PEER_MESSAGE_STREAM:
     case HR_PEER_MESSAGE_OWNERSHIP:
     case HR_PEER_MESSAGE_CLOCK:
-        hr_core_share_copies(core, now);
+        hr_core_replicate_batches(core, now);
         hr_ownership_receive(core->ownership, message->kind, from, message->body, now);
-        hr_core_share_copies(core, now);
+        hr_core_replicate_batches(core, now);
         break;
     case HR_PEER_MESSAGE_CALL:
     case HR_PEER_MESSAGE_ANSWER:
@@ -73,8 +74,8 @@ static void receive_of_region(struct hr_core *core, const struct hr_opened *mess
     }
 }
 
-/* Kinds of messages that are for the node as a whole. */
-static bool is_common(enum hr_peer_message_kind kind)
+/* True for message kinds that are for the whole node. */
+static bool is_node_wide(enum hr_peer_message_kind kind)
 {
     if ((kind >= HR_PEER_MESSAGE_STANDBY_HOLD && kind <= HR_PEER_MESSAGE_SIGNALS) || kind == HR_PEER_MESSAGE_HOT) {
         return false;
@@ -82,13 +83,13 @@ static bool is_common(enum hr_peer_message_kind kind)
     return kind < HR_PEER_MESSAGE_CALL || kind > HR_PEER_MESSAGE_SETTLE;
 }
 
-uint32_t hr_core_worker_for(const struct hr_core *core, struct hr_span packet, bool *ret_is_common)
+uint32_t hr_core_worker_for(const struct hr_core *core, struct hr_span packet, bool *ret_is_node_wide)
 {
     uint64_t to = 0;
     enum hr_peer_message_kind kind = HR_PEER_MESSAGE_SWIM;
     bool is_for_one = hr_envelope_peek(packet, &to, &kind) && to - core->node < core->slice.count;
-    *ret_is_common = is_common(kind);
-    return is_for_one && !is_common(kind) ? (uint32_t)(to - core->node) : 0;
+    *ret_is_node_wide = is_node_wide(kind);
+    return is_for_one && !is_node_wide(kind) ? (uint32_t)(to - core->node) : 0;
 }
 
 uint32_t hr_core_receive(struct hr_core *core, struct hr_span packet, struct hr_now now)
@@ -96,7 +97,7 @@ uint32_t hr_core_receive(struct hr_core *core, struct hr_span packet, struct hr_
     struct hr_opened message;
     hr_core_begin_event(core, now);
     if (core->is_alone || hr_envelope_open(&core->envelope, packet, &message) != HR_REFUSED_NOT ||
-        (is_common(message.kind) && core->first != core)) {
+        (is_node_wide(message.kind) && core->first != core)) {
         return HR_MEMBER_NONE;
     }
     if (message.kind == HR_PEER_MESSAGE_SWIM) {
@@ -106,8 +107,7 @@ uint32_t hr_core_receive(struct hr_core *core, struct hr_span packet, struct hr_
     }
     uint32_t from = find_node(core, message.from);
     if (from == HR_MEMBER_NONE) {
-        return HR_MEMBER_NONE; /* who is no member has no say, whatever secret it holds; one that becomes a member says
-                                  it again */
+        return HR_MEMBER_NONE; /* The secret alone does not make a sender a member. It will resend once it is one. */
     }
     if (message.kind == HR_PEER_MESSAGE_CATALOG) {
         hr_replicated_map_receive(&core->replicated_map, message.from, message.body, &core->outbox);
@@ -115,7 +115,7 @@ uint32_t hr_core_receive(struct hr_core *core, struct hr_span packet, struct hr_
         hr_list_exchange_receive(&core->lists, message.from, message.body, now.wall);
     } else if (is_neighbour(core, from)) {
         receive_of_region(core, &message, from, now);
-        hr_core_do_local(core, now);
+        hr_core_run_local(core, now);
     } else if (message.kind == HR_PEER_MESSAGE_CAPS && core->caps != NULL) {
         hr_cap_keeper_receive(core->caps, message.from, message.body, now);
     } else if (message.kind == HR_PEER_MESSAGE_USAGE && core->loose != NULL &&
@@ -125,7 +125,7 @@ uint32_t hr_core_receive(struct hr_core *core, struct hr_span packet, struct hr_
     return from;
 }
 
-/* Where a message goes. False: its receiver is not known any more. */
+/* Fills in the packet's destination. False: the receiver is no longer known. */
 static bool address_message(struct hr_core *core, const struct hr_peer_message *message, struct hr_packet *packet)
 {
     packet->channel = message->channel;

@@ -1,15 +1,16 @@
 #include "gossip/message/protocol_level.h"
 #include "node/core/core_state.h"
 
-/* What goes with a partition: the keeper's messages first, then kept replies. The first byte tells them apart. */
+/* A partition's extra state is the cap keeper's messages, then the remembered replies; their first byte differs. This
+ * cursor bit marks the second phase. */
 #define CURSOR_REPLIES (UINT64_C(1) << 63)
 
-/* --- who answers for a partition --- */
+/* --- partition owners --- */
 
-/* Among the cores of one node: it never changes. */
-static struct hr_place place_in_worker_pool(const void *teller, uint32_t partition, hr_ns now)
+/* A partition's worker within a node never changes. */
+static struct hr_place place_in_worker_pool(const void *user, uint32_t partition, hr_ns now)
 {
-    const struct hr_core *core = teller;
+    const struct hr_core *core = user;
     uint32_t worker = hr_slice_of(partition, core->slice.count);
     (void)now;
     if (worker == core->slice.number) {
@@ -24,9 +25,9 @@ static struct hr_place place_at(const struct hr_member *member, uint32_t partiti
     return (struct hr_place){HR_PLACE_AT, (uint8_t)worker, member->last_worker, member->id + worker};
 }
 
-static struct hr_place place_of(const void *teller, uint32_t partition, hr_ns now)
+static struct hr_place place_of(const void *user, uint32_t partition, hr_ns now)
 {
-    const struct hr_core *core = teller;
+    const struct hr_core *core = user;
     uint32_t member = HR_MEMBER_NONE;
     switch (hr_ownership_standing(core->ownership, partition, now, &member)) {
     case HR_STANDING_MINE:
@@ -41,9 +42,9 @@ static struct hr_place place_of(const void *teller, uint32_t partition, hr_ns no
     return (struct hr_place){.kind = HR_PLACE_NOBODY};
 }
 
-static struct hr_place place_of_copy(const void *teller, uint32_t partition, hr_ns now)
+static struct hr_place place_of_copy(const void *user, uint32_t partition, hr_ns now)
 {
-    const struct hr_core *core = teller;
+    const struct hr_core *core = user;
     if (hr_ownership_has_copy(core->ownership, partition)) {
         return place_in_worker_pool(core, partition, now);
     }
@@ -53,10 +54,10 @@ static struct hr_place place_of_copy(const void *teller, uint32_t partition, hr_
     return can_ask ? place_at(&core->members->all[member], partition) : (struct hr_place){.kind = HR_PLACE_NOBODY};
 }
 
-/* All cores of a node have one clock. */
-static struct hr_heard heard_of(const void *teller, uint64_t member, hr_ns now)
+/* The cores of a node share one clock, so another core counts as heard from just now. */
+static struct hr_heard heard_of(const void *user, uint64_t member, hr_ns now)
 {
-    const struct hr_core *core = teller;
+    const struct hr_core *core = user;
     if (member - core->node < core->slice.count) {
         return (struct hr_heard){now, now};
     }
@@ -92,7 +93,8 @@ bool hr_core_are_own(const struct hr_core *core, const struct hr_prepared *known
     return true;
 }
 
-bool hr_core_is_held_up(struct hr_core *core, const struct hr_prepared *known, uint64_t cost, struct hr_now now)
+bool hr_core_is_blocked_by_holds(struct hr_core *core, const struct hr_prepared *known, uint64_t cost,
+                                 struct hr_now now)
 {
     bool is_held = false;
     for (uint32_t i = 0; i < known->count; i++) {
@@ -112,9 +114,9 @@ void hr_core_note_members(struct hr_core *core, hr_ns now)
     }
 }
 
-/* --- what moves with it besides its counters (ownership.h) --- */
+/* --- state that moves with a partition, besides counters (ownership.h) --- */
 
-/* The node's core that the partition is of. */
+/* Returns the core of this node whose slice has the partition. */
 static struct hr_core *core_of(const struct hr_core *first, uint32_t partition)
 {
     return first->all[hr_slice_of(partition, first->slice.count)];
@@ -146,7 +148,7 @@ static void apply_reply(void *user, uint32_t partition, struct hr_span reply, hr
         }
         return;
     }
-    /* Without room for it a retry is decided afresh. */
+    /* If there is no room for the reply, a retry is decided again. */
     (void)hr_replies_apply(core_of(core, partition)->parts.replies, partition, reply, true, now);
 }
 

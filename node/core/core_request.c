@@ -11,7 +11,7 @@ const struct hr_template *hr_core_template(const struct hr_core *core)
     return hr_shard_template(core->shard);
 }
 
-/* May the shard decide it at once? Where it is known what the call touches, that is seen without reading it again. */
+/* True if the shard can decide the call at once. A prepared call (`known`) is not parsed again. */
 static bool is_for_shard(struct hr_core *core, const struct hr_call *call, const struct hr_prepared *known,
                          struct hr_now now)
 {
@@ -19,12 +19,12 @@ static bool is_for_shard(struct hr_core *core, const struct hr_call *call, const
         return hr_router_is_here(core->router, call->method, call->params, false, now);
     }
     return hr_core_are_own(core, known, now) &&
-           !hr_core_is_held_up(core, known, hr_shard_params(core->shard, call)->cost, now);
+           !hr_core_is_blocked_by_holds(core, known, hr_shard_params(core->shard, call)->cost, now);
 }
 
-/* To where it can be decided. False: there is no room, and that is its answer. */
-static bool send_off(struct hr_core *core, const struct hr_call *call, const struct hr_known *known, struct hr_now now,
-                     struct hr_packer *out)
+/* Hands the call to the router. False: the router is full, and an error has been packed into `out`. */
+static bool route(struct hr_core *core, const struct hr_call *call, const struct hr_known *known, struct hr_now now,
+                  struct hr_packer *out)
 {
     const struct hr_asker asker = {call->connection, call->msgid, call->method};
     if (hr_router_take(core->router, &asker, call->params, known, now)) {
@@ -53,19 +53,19 @@ static enum hr_served serve_in_region(struct hr_core *core, const struct hr_call
         return serve_here(core, call, NULL, now, out);
     }
     struct hr_known read;
-    const struct hr_known *known = hr_core_known_of(core, call, &read);
+    const struct hr_known *known = hr_core_describe_call(core, call, &read);
     const struct hr_hot_plan *plan = known == NULL ? NULL : hr_router_plan(core->router, known, now.steady);
     if (plan != NULL) {
         return serve_here(core, call, plan, now, out);
     }
-    if (!hr_core_send_cross_request(core, call, now) && !send_off(core, call, known, now, out)) {
+    if (!hr_core_send_cross_request(core, call, now) && !route(core, call, known, now, out)) {
         return HR_SERVED_ANSWERED;
     }
-    return HR_SERVED_WAITING; /* next_answer goes on with it: what else has been prepared is not to be disturbed */
+    return HR_SERVED_WAITING; /* continued in next_answer, so that the other prepared calls stay valid */
 }
 
-/* Is it prepared, and the shard's to decide? One with detail, as most ask for, is never admitted at once: it is not
- * looked up in vain. */
+/* True for a prepared call whose counters are all on this core. A call with `detail`, which is common, is never
+ * admitted at once, so its owners are not looked up. */
 static bool may_admit(const struct hr_core *core, const struct hr_call *call, struct hr_now now)
 {
     const struct hr_prepared *known = hr_shard_prepared(core->shard, call);
@@ -78,7 +78,7 @@ uint32_t hr_core_admit(struct hr_core *core, const struct hr_call *calls, uint32
     if (core->router == NULL) {
         return hr_shard_admit(core->shard, calls, count, now, out);
     }
-    uint32_t done = 0; /* one by one: whichever is not admitted ends it, and this is called again for those behind */
+    uint32_t done = 0; /* stops at the first call that is not admitted; the caller calls again for the rest */
     while (done < count && may_admit(core, &calls[done], now) &&
            hr_shard_admit(core->shard, &calls[done], 1, now, out) == 1) {
         done++;
@@ -86,7 +86,7 @@ uint32_t hr_core_admit(struct hr_core *core, const struct hr_call *calls, uint32
     return done;
 }
 
-/* Signals count a report once, at the worker that it came to. Its strikes are routed like any adjustment. */
+/* Signals count a report once, on the worker that received it. Its strikes are routed like any adjustment. */
 static void feed_signals(struct hr_core *core, const struct hr_call *call, struct hr_now now)
 {
     struct hr_fault fault;
@@ -112,15 +112,15 @@ enum hr_served hr_core_serve(struct hr_core *core, const struct hr_call *call, s
     return serve_in_region(core, call, now, out);
 }
 
-/* What the shard has to say of a request that waited: its answer, or that it is to go elsewhere. True: it is an answer
- * for a client. */
+/* Handles the shard's result for a request that waited. An empty `out` means that the shard released the request, which
+ * must be routed again. True: `out` has an answer for a client. */
 static bool take_answer(struct hr_core *core, const struct hr_call *call, struct hr_now now, struct hr_packer *out)
 {
-    bool is_routed = call->connection == HR_CORE_ROUTED, is_let_go = out->wanted == 0;
+    bool is_routed = call->connection == HR_CORE_ROUTED, is_released = out->wanted == 0;
     if (!is_routed) {
-        return !is_let_go || !send_off(core, call, NULL, now, out);
+        return !is_released || !route(core, call, NULL, now, out);
     }
-    if (is_let_go) {
+    if (is_released) {
         hr_router_keep(core->router, call->msgid, "its counters are being moved", now);
         return false;
     }
@@ -129,12 +129,12 @@ static bool take_answer(struct hr_core *core, const struct hr_call *call, struct
     return false;
 }
 
-/* True: it is an answer for a client. What was not decided goes on its way as any request. */
+/* True: `out` has an answer for a client. An undecided cross-shard request goes to the router. */
 static bool next_cross_request_answer(struct hr_core *core, struct hr_now now, struct hr_packer *out,
                                       struct hr_call *ret_call)
 {
     while (hr_core_next_cross_request(core, now, out, ret_call)) {
-        if (out->wanted > 0 || !send_off(core, ret_call, NULL, now, out)) {
+        if (out->wanted > 0 || !route(core, ret_call, NULL, now, out)) {
             return true;
         }
     }
@@ -161,7 +161,7 @@ bool hr_core_next_answer(struct hr_core *core, struct hr_now now, struct hr_pack
         return true;
     }
     struct hr_asker asker;
-    hr_core_do_local(core, now);
+    hr_core_run_local(core, now);
     if (!hr_router_next_answer(core->router, out, &asker)) {
         return false;
     }

@@ -1,8 +1,8 @@
-/* Core state: what the core's own files share. Nobody else includes this.
+/* Core state, private to the files of node/core.
  *
- * core.c puts the parts together. Events come in by core_request.c (a client's requests), core_messages.c (packets, and
- * messages of the node's other cores), core_store.c (its answers) and core_time.c. All of these may leave something to
- * be done here: core_local.c does it. core_partition.c knows who answers for a counter. */
+ * core.c assembles the components. Events enter through core_request.c (client requests), core_messages.c (packets,
+ * and messages from the node's other cores), core_store.c (store results) and core_time.c. Any of them may leave local
+ * work, which core_local.c does. core_partition.c finds the owner of a counter. */
 #ifndef HR_NODE_CORE_CORE_STATE_H
 #define HR_NODE_CORE_CORE_STATE_H
 
@@ -13,28 +13,28 @@
 #include "node/core/cross_shard.h"
 #include "region/global/loose/exchange.h"
 
-/* The connection of calls that the shard carries out for the router: no driver's. */
+/* The connection id of calls that the shard serves for the router. No driver uses it. */
 #define HR_CORE_ROUTED UINT64_MAX
 
-/* The shard's answer to one call, and its head. */
+/* The shard's answer to one call, including the response header. */
 #define HR_CORE_ANSWER_BYTES (HR_CALL_ANSWER_BYTES_MAX + 64)
 
-/* What is to be stored, and how far it has come. The ownership's and the caps' are the first core's. */
+/* The batch in flight and its progress. Only the first core has ownership and caps batches. */
 struct hr_core_store {
-    struct hr_store_batch batch; /* the ownership's */
+    struct hr_store_batch batch; /* ownership records */
     struct hr_store_batch caps_batch;
     bool has_caps_batch;
-    bool is_caps_turn; /* they and the shard take turns */
-    uint64_t ticket;   /* of the batch on its way; 0: none is */
+    bool is_caps_turn; /* the caps and the shard alternate */
+    uint64_t ticket;   /* of the batch in flight; 0: none */
     uint64_t ownership_mark, ownership_tickets;
-    const struct hr_store_batch *lent; /* what the standbys are to have too, */
-    bool is_lending;                   /* ... and of which the ownership has not heard yet */
-    bool is_stored;                    /* the shard's batch is; its standbys may not have it yet */
-    bool is_ending;  /* nothing is spent any more: no standby is waited for, and all that changed is due */
-    enum hr_err err; /* what the store said of it */
+    const struct hr_store_batch *replicating; /* the batch that the standbys have yet to acknowledge, or NULL */
+    bool is_replica_new;                      /* that batch has not been passed to the ownership yet */
+    bool is_stored;                           /* the store has answered; the standbys may not have */
+    bool is_draining; /* draining: nothing more is spent, standbys are not awaited, and all changes are due */
+    enum hr_err err;  /* the store's result */
 };
 
-/* Members whose places are remembered. */
+/* Size of the cache of member indexes. */
 #define HR_CORE_FOUND_MAX 64U
 
 struct hr_core {
@@ -45,38 +45,38 @@ struct hr_core {
     struct hr_outbox outbox;
     struct hr_envelope envelope;
     struct hr_slice slice;
-    uint64_t node, self; /* ids by which it is written to: the node's, and this core's */
+    uint64_t node, self; /* message addresses of the node and of this core */
     struct hr_core *first;
-    struct hr_core *all[HR_WORKERS_MAX]; /* of the node; this and the next are the first one's */
+    struct hr_core *all[HR_WORKERS_MAX]; /* the node's cores; this and `limiters` are set in the first core only */
     struct hr_limiter *limiters[HR_WORKERS_MAX];
-    uint64_t refused[HR_REFUSALS]; /* packets, by the other cores */
-    bool is_nudged;                /* there is something to be done for the region */
-    struct hr_member alone;        /* who is there, where nobody else is */
+    uint64_t refused[HR_REFUSALS]; /* packets refused by the other cores */
+    bool is_nudged;                /* node-wide work is due */
+    struct hr_member alone;        /* the only member of `workers`, the member list of a standalone node */
     struct hr_members workers;
-    struct hr_swim *swim; /* the first core's, as all that is the region's: of the others nobody changes it */
-    const struct hr_members *members;  /* NULL: the node is alone */
-    uint32_t found[HR_CORE_FOUND_MAX]; /* where in them some were found last, by id */
-    uint64_t view;                     /* of the members that the ownership knows */
+    struct hr_swim *swim;              /* the first core's, like all node-wide state; the other cores only read it */
+    const struct hr_members *members;  /* NULL on a standalone node */
+    uint32_t found[HR_CORE_FOUND_MAX]; /* cache of indexes into `members`, by id */
+    uint64_t view;                     /* the membership view last passed to the ownership */
     struct hr_ownership *ownership;
     struct hr_holds *holds;
-    struct hr_hot *hot; /* NULL: the node is alone */
+    struct hr_hot *hot; /* NULL on a standalone node */
     hr_ns healthy_deadline_ns;
-    struct hr_router *router;          /* NULL, and no holds: every counter is this core's */
-    struct hr_cross_shard cross_shard; /* to the other cores of the node; worker_count is 0 where there are none */
+    struct hr_router *router;          /* NULL, like `holds`, if this core owns every counter */
+    struct hr_cross_shard cross_shard; /* worker_count is 0 if the node has one core */
     struct hr_cap_keeper *caps;        /* NULL: there is no other region */
-    struct hr_loose *loose;            /* likewise; only the first core has it */
+    struct hr_loose *loose;            /* likewise; first core only */
     struct hr_live *live;              /* the limiter's */
-    struct hr_list_edits list_edits;   /* this and their exchange are the first core's */
+    struct hr_list_edits list_edits;   /* this and `lists`: first core only */
     struct hr_list_exchange lists;
-    struct hr_signal_exchange signals;          /* runs where there is a router */
+    struct hr_signal_exchange signals;          /* runs only if there is a router */
     hr_core_activity_handler *activity_handler; /* may be NULL */
     void *activity_user;
     struct hr_reload_barrier reload_barrier;
     struct hr_core_store store;
     bool has_left;
-    hr_ns now;               /* of the event at hand */
+    hr_ns now;               /* steady time of the current event */
     struct hr_params params; /* scratch */
-    struct hr_now now_both;  /* ... by both clocks */
+    struct hr_now now_both;  /* both clocks of the current event */
     uint8_t reply[HR_REPLY_MOVED_BYTES_MAX];
     char answer[HR_CORE_ANSWER_BYTES];
     uint8_t packet[HR_PACKET_BYTES_MAX];
@@ -90,73 +90,75 @@ static inline void hr_core_begin_event(struct hr_core *core, struct hr_now now)
 
 /* --- core_partition.c --- */
 
-/* Who answers for a partition: of the cores of this node, or of all in the region. core: NULL while it is only
- * measured. */
+/* The owner lookup for the router and the holds: among this node's cores, or in the whole region. `core` is NULL during
+ * the sizing pass. */
 struct hr_places hr_core_places(const struct hr_core *core, bool is_worker_pool);
 
-/* What moves with a partition besides its counters (ownership.h): answers that are kept, and what the caps know. */
+/* The state that moves with a partition besides its counters (ownership.h): remembered replies and cap state. */
 struct hr_ownership_replies hr_core_ownership_replies(struct hr_core *core);
 
-/* Who answers for this counter? */
+/* Returns the owner of a counter. */
 struct hr_place hr_core_place_for(const struct hr_core *core, struct hr_id128 counter, struct hr_now now);
 
-/* Is it this core's? And are they all? */
+/* True if this core owns the counter, or all the counters. */
 bool hr_core_is_own(const struct hr_core *core, struct hr_id128 counter, struct hr_now now);
 
 bool hr_core_are_own(const struct hr_core *core, const struct hr_prepared *known, struct hr_now now);
 
-/* Would a request be denied that asks so much of these counters, but perhaps not without what others hold of them and
- * may give back? What is admitted is so whatever becomes of that. */
-bool hr_core_is_held_up(struct hr_core *core, const struct hr_prepared *known, uint64_t cost, struct hr_now now);
+/* True if the request would be denied now, but might be admitted once open holds on its counters are aborted. An
+ * admission does not depend on how the holds end. */
+bool hr_core_is_blocked_by_holds(struct hr_core *core, const struct hr_prepared *known, uint64_t cost,
+                                 struct hr_now now);
 
-/* The ownership is to know who has come or gone. */
+/* Passes membership changes to the ownership and the loose caps. */
 void hr_core_note_members(struct hr_core *core, hr_ns now);
 
 /* --- core_local.c --- */
 
-/* Does all that is to be done here for the router, the holds and the caps, until nothing is. */
-void hr_core_do_local(struct hr_core *core, struct hr_now now);
+/* Runs the pending local work of the router, the holds and the caps. */
+void hr_core_run_local(struct hr_core *core, struct hr_now now);
 
-/* hr_shard_serve with blocks for some counters (hr_limiter_use_blocks). `plan` may be NULL. */
+/* hr_shard_serve with hot blocks for some counters (hr_limiter_use_blocks). `plan` may be NULL. */
 enum hr_served hr_core_serve_shard(struct hr_core *core, const struct hr_call *call, const struct hr_hot_plan *plan,
                                    struct hr_now now, struct hr_packer *out);
 
-/* Requests that waited for a recall of blocks are tried again. */
+/* Retries the requests that waited for a recall of hot blocks. */
 void hr_core_resume_recalled(struct hr_core *core, struct hr_now now);
 
-/* What the shard has read of a call, for the router. NULL: it was not prepared, or touches too much. */
-const struct hr_known *hr_core_known_of(const struct hr_core *core, const struct hr_call *call, struct hr_known *known);
+/* Describes a prepared call for the router. NULL: it was not prepared, or has too many counters. */
+const struct hr_known *hr_core_describe_call(const struct hr_core *core, const struct hr_call *call,
+                                             struct hr_known *known);
 
-/* The shard's answer to a call of HR_CORE_ROUTED, a whole response, becomes the router's. */
+/* Passes the shard's complete response to a HR_CORE_ROUTED call to the router. */
 void hr_core_answer_routed(struct hr_core *core, uint64_t job, struct hr_span response);
 
-/* For hr_shard_set_is_here, of a request that has waited for the store. The node, or the core, that asked may have gone
- * on without it; its partition may have moved meanwhile; or others hold what it lacks, and may give it back. */
+/* Callback for hr_shard_set_is_here, about a request that has waited for the store. False if the node or core that sent
+ * it has timed out, its partition has moved, or an open hold may still free the units that it needs. */
 bool hr_core_is_here(void *user, const struct hr_call *call, bool has_begun, struct hr_now now);
 
 /* --- core_cross_shard.c --- */
 
-/* Asks other cores of this node, where that is all that the call needs (cross_shard.h). False: nothing was done. */
+/* Sends the call to other cores of this node, if it qualifies as a cross-shard request. False: nothing was done. */
 bool hr_core_send_cross_request(struct hr_core *core, const struct hr_call *call, struct hr_now now);
 
-/* Does what another core has asked, or has it done. */
+/* Decides or passes on the cross-shard requests in a message from another core. */
 void hr_core_run_cross_shard(struct hr_core *core, uint32_t from, struct hr_span message, struct hr_now now);
 
-/* The next client's call whose cross-shard request is done, and its answer; without one it was not decided, and nothing
- * was charged. False: there is none. */
+/* Returns the next client call whose cross-shard request is complete, with its answer in `out`. An empty answer means
+ * that it was not decided and nothing was charged. False: there is none. */
 bool hr_core_next_cross_request(struct hr_core *core, struct hr_now now, struct hr_packer *out,
                                 struct hr_call *ret_call);
 
 /* --- core_store.c --- */
 
-/* Batches of all cores on their way to the standbys: the ownership hears of new ones before it looks at any, and each
- * core of its own that they have got. The first core's. */
-void hr_core_share_copies(struct hr_core *core, struct hr_now now);
+/* Passes all cores' new batches to the ownership for replication, and notifies each core whose batch the standbys have
+ * acknowledged. First core only. */
+void hr_core_replicate_batches(struct hr_core *core, struct hr_now now);
 
-/* Takes out what the caps want stored. Looks at counters of all cores: so it needs them to stand still. */
+/* Collects the cap records to store. It reads the counters of all cores, so they must be paused. */
 void hr_core_fill_caps_batch(struct hr_core *core, struct hr_now now);
 
-/* The shard hears of its batch when the store and the standbys have it: what it then spends outlives either. */
-void hr_core_settle_batch(struct hr_core *core, struct hr_now now);
+/* Acknowledges a batch only when it is on disk and replicated, so that losing either copy loses no spending. */
+void hr_core_finish_batch(struct hr_core *core, struct hr_now now);
 
 #endif

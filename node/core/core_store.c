@@ -1,10 +1,10 @@
 #include "node/core/core_state.h"
 
-/* Tickets of the core's own batches, for the ownership; the shard's are small numbers. */
+/* Flags in the tickets of ownership and caps batches. The shard's tickets are small numbers. */
 #define OWNERSHIP_TICKET (UINT64_C(1) << (HR_CORE_TICKET_BITS - 1))
 #define CAPS_TICKET (UINT64_C(1) << (HR_CORE_TICKET_BITS - 2))
 
-/* Has another core look at what concerns it, or the first one at what concerns the region. */
+/* Wakes a core of this node. The first core then also runs its node-wide work. */
 static void nudge(struct hr_core *core, uint32_t worker)
 {
     const struct hr_peer_message message = {.to = core->node + worker,
@@ -15,41 +15,41 @@ static void nudge(struct hr_core *core, uint32_t worker)
     if (worker == core->slice.number) {
         core->is_nudged = true;
     } else {
-        (void)hr_outbox_put(&core->outbox, &message); /* without room it waits for the next tick */
+        (void)hr_outbox_put(&core->outbox, &message); /* if the outbox is full, the next tick does the work */
     }
 }
 
-/* The ownership hears of a new one before it looks at any, and each core of its own that the standbys have got. */
-static void share_copy(struct hr_core *core, uint32_t worker, struct hr_now now)
+/* Starts the replication of a worker's batch if it is new, and wakes the worker once the standbys have it. */
+static void replicate_batch(struct hr_core *core, uint32_t worker, struct hr_now now)
 {
     struct hr_core_store *store = &core->all[worker]->store;
-    if (store->is_lending) {
-        store->is_lending = false;
-        hr_ownership_copy(core->ownership, worker, store->lent, store->ticket, now);
+    if (store->is_replica_new) {
+        store->is_replica_new = false;
+        hr_ownership_copy(core->ownership, worker, store->replicating, store->ticket, now);
     }
     if (hr_ownership_copied(core->ownership, worker, store->ticket)) {
-        store->lent = NULL;
-        if (core->slice.count > 1) { /* else the tick that follows settles it */
+        store->replicating = NULL;
+        if (core->slice.count > 1) { /* a single core finishes it in the tick that follows */
             nudge(core, worker);
         }
     }
 }
 
-void hr_core_share_copies(struct hr_core *core, struct hr_now now)
+void hr_core_replicate_batches(struct hr_core *core, struct hr_now now)
 {
     uint32_t worker = 0;
     do {
-        if (core->all[worker]->store.lent != NULL) { /* mostly none is */
-            share_copy(core, worker, now);
+        if (core->all[worker]->store.replicating != NULL) { /* rarely true */
+            replicate_batch(core, worker, now);
         }
     } while (++worker < core->slice.count);
 }
 
-/* Votes wait for the ownership's records: they go before the shard's. */
+/* Votes wait for the ownership's records, so these go before all other batches. */
 static const struct hr_store_batch *next_ownership_batch(struct hr_core *core, hr_ns now, uint64_t *ret_ticket)
 {
     struct hr_core_store *store = &core->store;
-    if (!store->is_ending && !hr_ownership_is_unsaved(core->ownership, now)) {
+    if (!store->is_draining && !hr_ownership_is_unsaved(core->ownership, now)) {
         return NULL;
     }
     hr_batch_clear(&store->batch);
@@ -87,7 +87,7 @@ static const struct hr_store_batch *next_caps_batch(struct hr_core *core, struct
     return &store->caps_batch;
 }
 
-/* The caps' and the shard's, in turns: neither waits for more than one of the other's. */
+/* Alternates between the caps and the shard, so that neither waits for more than one batch of the other. */
 static const struct hr_store_batch *next_own_batch(struct hr_core *core, struct hr_now now, bool force,
                                                    uint64_t *ret_ticket)
 {
@@ -103,13 +103,14 @@ static const struct hr_store_batch *next_own_batch(struct hr_core *core, struct 
     return NULL;
 }
 
-/* The standbys are to have the batch too. */
-static void lend(struct hr_core *core, const struct hr_store_batch *batch, bool is_still, struct hr_now now)
+/* Queues the batch for the standbys. */
+static void queue_for_standbys(struct hr_core *core, const struct hr_store_batch *batch, bool are_others_paused,
+                               struct hr_now now)
 {
-    core->store.lent = batch;
-    core->store.is_lending = true;
-    if (is_still) {
-        hr_core_share_copies(core->first, now);
+    core->store.replicating = batch;
+    core->store.is_replica_new = true;
+    if (are_others_paused) {
+        hr_core_replicate_batches(core->first, now);
     } else {
         nudge(core, 0);
     }
@@ -117,9 +118,9 @@ static void lend(struct hr_core *core, const struct hr_store_batch *batch, bool 
 
 bool hr_core_has_batch(const struct hr_core *core, struct hr_now now)
 {
-    bool is_of_region = !core->is_alone && core->first == core;
+    bool runs_region = !core->is_alone && core->first == core;
     return hr_shard_has_batch(core->shard, now.steady) || core->caps != NULL ||
-           (is_of_region && hr_ownership_is_unsaved(core->ownership, now.steady));
+           (runs_region && hr_ownership_is_unsaved(core->ownership, now.steady));
 }
 
 const struct hr_store_batch *hr_core_next_batch(struct hr_core *core, struct hr_now now, bool force,
@@ -141,12 +142,12 @@ const struct hr_store_batch *hr_core_next_batch(struct hr_core *core, struct hr_
     core->store.is_stored = false;
     if (batch != NULL) {
         core->store.ticket = *ret_ticket;
-        lend(core, batch, force || core->slice.count <= 1, now);
+        queue_for_standbys(core, batch, force || core->slice.count <= 1, now);
     }
     return batch;
 }
 
-/* Requests may have waited for the caps' log at any core. */
+/* Requests on any core may have been waiting for the caps batch. */
 static void wake_all(struct hr_core *core)
 {
     hr_shard_wake(core->shard);
@@ -156,15 +157,15 @@ static void wake_all(struct hr_core *core)
     }
 }
 
-void hr_core_settle_batch(struct hr_core *core, struct hr_now now)
+void hr_core_finish_batch(struct hr_core *core, struct hr_now now)
 {
     struct hr_core_store *store = &core->store;
-    if (store->ticket == 0 || !store->is_stored || (store->lent != NULL && !store->is_ending)) {
+    if (store->ticket == 0 || !store->is_stored || (store->replicating != NULL && !store->is_draining)) {
         return;
     }
     uint64_t ticket = store->ticket;
     store->ticket = 0;
-    store->is_stored = false; /* the next one on its way is not: nobody but the store may say so */
+    store->is_stored = false; /* only the store's answer may set it for the next batch */
     if ((ticket & CAPS_TICKET) != 0) {
         hr_cap_keeper_persisted(core->caps, store->err == HR_OK, now);
         wake_all(core);
@@ -172,7 +173,7 @@ void hr_core_settle_batch(struct hr_core *core, struct hr_now now)
         hr_shard_persisted(core->shard, ticket, store->err, now);
     }
     hr_holds_stir(core->holds, now);
-    hr_core_do_local(core, now);
+    hr_core_run_local(core, now);
 }
 
 void hr_core_persisted(struct hr_core *core, uint64_t ticket, enum hr_err err, struct hr_now now)
@@ -186,7 +187,7 @@ void hr_core_persisted(struct hr_core *core, uint64_t ticket, enum hr_err err, s
         return;
     }
     if (ticket != core->store.ticket || ticket == 0) {
-        return; /* not ours */
+        return; /* not the batch in flight */
     }
     if ((ticket & OWNERSHIP_TICKET) != 0) {
         core->store.ticket = 0;
@@ -195,7 +196,7 @@ void hr_core_persisted(struct hr_core *core, uint64_t ticket, enum hr_err err, s
     }
     core->store.is_stored = true;
     core->store.err = err;
-    hr_core_settle_batch(core, now);
+    hr_core_finish_batch(core, now);
 }
 
 enum hr_err hr_core_restore_ownership(struct hr_core *core, const struct hr_record *record, struct hr_now now)

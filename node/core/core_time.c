@@ -32,7 +32,7 @@ bool hr_core_is_region_due(const struct hr_core *core, struct hr_now now)
     return !core->is_alone && core->first == core && region_deadline(core) <= now.steady;
 }
 
-static void tick_ways(struct hr_core *core, struct hr_now now)
+static void tick_routing(struct hr_core *core, struct hr_now now)
 {
     hr_signal_exchange_tick(&core->signals, now.steady);
     if (core->hot != NULL && hr_hot_tick(core->hot, now)) {
@@ -40,11 +40,11 @@ static void tick_ways(struct hr_core *core, struct hr_now now)
     }
     hr_router_tick(core->router, now);
     bool has_charged = hr_late_charges_tick(hr_holds_ledger(core->holds), now);
-    if (has_charged || hr_holds_open_count(core->holds) > 0) { /* a hold may be given back */
+    if (has_charged || hr_holds_open_count(core->holds) > 0) { /* a hold may be aborted */
         hr_shard_note_change(core->shard, now.steady);
     }
     hr_holds_tick(core->holds, now);
-    hr_core_do_local(core, now);
+    hr_core_run_local(core, now);
 }
 
 static void sum_refused(struct hr_core *core)
@@ -73,19 +73,19 @@ void hr_core_tick_region(struct hr_core *core, struct hr_now now)
     hr_core_note_members(core, now.steady);
     hr_replicated_map_tick(&core->replicated_map, core->members, &core->outbox, now.steady);
     hr_list_exchange_tick(&core->lists, core->members, now);
-    hr_core_share_copies(core, now);
+    hr_core_replicate_batches(core, now);
     if (now.steady >= hr_ownership_deadline(core->ownership)) {
         if (hr_ownership_cluster_id(core->ownership) == 0) {
             hr_ownership_note_seeds(core->ownership, hr_swim_has_silent_seed(core->swim));
         }
         hr_ownership_tick(core->ownership, now);
     }
-    hr_core_share_copies(core, now);
+    hr_core_replicate_batches(core, now);
     if (core->caps != NULL) {
         hr_cap_keeper_tick(core->caps, now);
         hr_loose_tick(core->loose, hr_cap_keeper_removed(core->caps), now);
     }
-    hr_core_settle_batch(core, now); /* the caps' concerns all cores */
+    hr_core_finish_batch(core, now); /* a caps batch affects all cores, so they must be paused */
     if (core->slice.count > 1) {
         hr_core_fill_caps_batch(core, now);
     }
@@ -97,16 +97,16 @@ void hr_core_tick(struct hr_core *core, struct hr_now now)
     hr_shard_tick(core->shard, now);
     if (core->is_alone) {
         if (core->router != NULL) {
-            tick_ways(core, now);
+            tick_routing(core, now);
         }
         return;
     }
-    if (core->first != core || core->slice.count <= 1) { /* else tick_region does */
-        hr_core_settle_batch(core, now);
+    if (core->first != core || core->slice.count <= 1) { /* otherwise hr_core_tick_region does it */
+        hr_core_finish_batch(core, now);
     }
     bool is_healthy = core->healthy_deadline_ns > 0 && hr_ownership_hears_all(core->ownership, now.steady);
     hr_router_set_patience(core->router, is_healthy ? core->healthy_deadline_ns : 0);
-    tick_ways(core, now);
+    tick_routing(core, now);
 }
 
 void hr_core_extend_discovery(struct hr_core *core, hr_ns now)
@@ -141,13 +141,13 @@ bool hr_core_leave(struct hr_core *core, struct hr_now now)
     return true;
 }
 
-/* A batch that only its standbys keep up is settled first: else none would come after it. */
+/* First finishes a batch that waits only for its standbys. Otherwise it would block all later batches. */
 void hr_core_drain(struct hr_core *core, struct hr_now now)
 {
     hr_core_begin_event(core, now);
-    core->store.is_ending = true;
+    core->store.is_draining = true;
     if (!core->is_alone) {
-        hr_core_settle_batch(core, now);
+        hr_core_finish_batch(core, now);
     }
     if (core->caps != NULL && core->first == core) {
         hr_cap_keeper_drain(core->caps, now);

@@ -4,9 +4,9 @@
 #include <stdalign.h>
 #include <string.h>
 
-static_assert(HR_CROSS_SHARD_MAX <= UINT16_MAX, "a slot is told in 16 bits");
+static_assert(HR_CROSS_SHARD_MAX <= UINT16_MAX, "a slot fits in 16 bits");
 static_assert(sizeof(struct hr_cross_request) == 32 && sizeof(struct hr_cross_request_answer) == 32,
-              "both are as long as is said");
+              "a request and an answer take 32 bytes");
 static_assert((HR_CROSS_SHARD_MAX & (HR_CROSS_SHARD_MAX - 1)) == 0, "positions in the ring wrap around");
 
 void hr_cross_shard_init(struct hr_cross_shard *cross_shard, uint32_t worker_count, struct hr_bump *bump)
@@ -25,7 +25,7 @@ void hr_cross_shard_init(struct hr_cross_shard *cross_shard, uint32_t worker_cou
                                                       alignof(struct hr_cross_request_answer));
     }
     while (cross_shard->free_slots != NULL &&
-           cross_shard->free_count < HR_CROSS_SHARD_MAX) { /* slot 0 is the first to be taken */
+           cross_shard->free_count < HR_CROSS_SHARD_MAX) { /* slot 0 is taken first */
         cross_shard->free_slots[cross_shard->free_count] = (uint16_t)(HR_CROSS_SHARD_MAX - 1 - cross_shard->free_count);
         cross_shard->free_count++;
     }
@@ -76,18 +76,19 @@ bool hr_cross_shard_ask(struct hr_cross_shard *cross_shard, uint32_t worker, str
     uint16_t slot = cross_shard->free_slots[cross_shard->free_count - 1];
     struct hr_cross_request_asker *asker = &cross_shard->askers[slot];
     asker->asked = count_asked(asker);
-    if (cross_shard->on_way + asker->asked > HR_CROSS_SHARD_MAX || params.bytes > HR_CROSS_REQUEST_PARAMS_BYTES_MAX) {
+    if (cross_shard->in_flight + asker->asked > HR_CROSS_SHARD_MAX ||
+        params.bytes > HR_CROSS_REQUEST_PARAMS_BYTES_MAX) {
         return false;
     }
     cross_shard->free_count--;
-    cross_shard->on_way += asker->asked;
+    cross_shard->in_flight += asker->asked;
     asker->params_bytes = (uint32_t)params.bytes;
     put_asked(cross_shard, worker, asker, slot);
     memcpy(params_of(cross_shard, slot), params.at, params.bytes);
     return true;
 }
 
-/* There is room: the other worker has so many counters on their way at most. */
+/* There is always room, because the other worker has at most HR_CROSS_SHARD_MAX counters in flight. */
 struct hr_cross_request_answer *hr_cross_shard_answer(struct hr_cross_shard *cross_shard, uint32_t worker,
                                                       uint32_t count)
 {
@@ -154,7 +155,7 @@ static const struct hr_cross_request_answer *pop_answer(struct hr_cross_shard *c
     return &cross_shard->done[place];
 }
 
-/* Returns whether all of them allow it. */
+/* Copies the answers into the asker's rows. Returns true if all rows allow the request. */
 static bool take_rows(struct hr_cross_shard *cross_shard, const struct hr_cross_request_answer *answer,
                       struct hr_cross_request_asker *asker)
 {
@@ -177,12 +178,12 @@ bool hr_cross_shard_next_done(struct hr_cross_shard *cross_shard, struct hr_cros
     }
     const struct hr_cross_request_answer *answer = pop_answer(cross_shard);
     struct hr_cross_request_asker *asker = &cross_shard->askers[answer->slot];
-    bool is_all_said = answer->allowed && answer->behind == 0 && !asker->detail && !asker->is_denied;
+    bool is_admitted = answer->allowed && answer->behind == 0 && !asker->detail && !asker->is_denied;
     *ret_done = (struct hr_cross_request_done){.asker = asker,
                                                .params = {params_of(cross_shard, answer->slot), asker->params_bytes},
                                                .is_decided = answer->is_decided,
-                                               .allowed = is_all_said || take_rows(cross_shard, answer, asker)};
-    cross_shard->on_way -= asker->asked;
+                                               .allowed = is_admitted || take_rows(cross_shard, answer, asker)};
+    cross_shard->in_flight -= asker->asked;
     cross_shard->free_slots[cross_shard->free_count++] = answer->slot;
     return true;
 }

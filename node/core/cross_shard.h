@@ -1,17 +1,16 @@
-/* Cross-shard requests: checks that counters of several workers of this node decide, by yes or no, which is what most
- * are.
+/* Cross-shard requests: a fast path for plain checks whose counters are on several workers of this node.
  *
- * They need not go the way of a call (region/routing/router.h) and of a hold over several owners
- * (region/commit/holds.h), which are ready for whatever a request may be and may meet. Instead it goes from worker to
- * worker: each takes the cost from its own counters, to be given back if need be, and asks the owner of the next for
- * the rest; the last one's word is final. So a counter is 32 bytes there, and 32 back. What could not be decided at
- * once, for whatever reason, has been charged nothing in the end, and goes the way of a call then.
+ * Most checks need only a yes or no, and not the generality of a routed call (region/routing/router.h) or a two-phase
+ * commit (region/commit/holds.h). Such a check travels from worker to worker. Each holds the cost on its own counters
+ * and sends the remaining counters to the owner of the next one. The last worker's verdict is final. A counter takes 32
+ * bytes in each direction. A check that cannot be decided at once, for any reason, ends up uncharged and is then routed
+ * as a normal call.
  *
- * Messages between the workers of one node are never lost, so a cross-shard request has no deadline; and they are read
- * by the program that wrote them.
+ * Messages between the workers of one node are never lost, so there is no deadline. They never leave the process, so
+ * they are plain structs and are not validated.
  *
- * Thread: the worker's. Pure. Memory: handed in, some 1.5 MiB, and 128 KiB more for each worker. Every call is O(1),
- * besides copying. */
+ * Thread: the worker's. Pure. Memory: handed in, about 1.5 MiB plus 128 KiB per worker. Every call is O(1), besides
+ * copying. */
 #ifndef HR_NODE_CORE_CROSS_SHARD_H
 #define HR_NODE_CORE_CROSS_SHARD_H
 
@@ -27,36 +26,36 @@
 #include "node/shard/waiting.h"
 #include "region/slice.h"
 
-/* Counters on their way at a time, those of one cross-shard request, and the longest params that are kept for one. What
- * is more goes the way of a call. */
+/* Maximum counters in flight, counters per request, and bytes of params kept per request. A check that exceeds one of
+ * these is routed as a normal call. */
 #define HR_CROSS_SHARD_MAX 2048U
 #define HR_CROSS_REQUEST_COUNTERS_MAX 4U
 #define HR_CROSS_REQUEST_PARAMS_BYTES_MAX 256U
 
-/* One counter that is asked. */
+/* One counter of a request. */
 struct hr_cross_request {
-    struct hr_id128 counter; /* with plain terms: no other request is passed on like this */
+    struct hr_id128 counter; /* with plain terms: other requests do not take this path */
     uint64_t name;
     uint32_t cost;
-    uint16_t slot;      /* the asker's name for the cross-shard request */
-    uint8_t behind;     /* so many more counters of the same cross-shard request follow */
-    bool detail : 1;    /* what is left, and when it is full again, is asked as well */
-    bool is_denied : 1; /* by another: nothing is to be charged, for only what these say is missing */
+    uint16_t slot;      /* the sender's id for the request */
+    uint8_t behind;     /* number of following counters that belong to the same request */
+    bool detail : 1;    /* also report `remaining` and `reset_after_ms` */
+    bool is_denied : 1; /* already denied elsewhere: only peek, to complete the rows */
 };
 
-/* What a counter says. */
+/* One counter's verdict. */
 struct hr_cross_request_row {
     bool allowed;
     int64_t retry_after_ms;
-    uint64_t remaining; /* this and the next only where detail is asked for */
+    uint64_t remaining; /* this and the next are set only if detail was requested */
     int64_t reset_after_ms;
 };
 
-/* What came of it: one for each counter; but one for all where they admit it, and no detail was asked for. */
+/* One answer per counter. A single answer covers all counters if they admit without detail, or nothing was decided. */
 struct hr_cross_request_answer {
     uint16_t slot;
-    uint8_t behind;      /* so many more of the same cross-shard request follow */
-    bool is_decided : 1; /* else nothing was charged, and the rest says nothing */
+    uint8_t behind;      /* number of following answers that belong to the same request */
+    bool is_decided : 1; /* false: nothing was charged, and the fields below mean nothing */
     bool allowed : 1;    /* this and the rest as in hr_cross_request_row */
     int64_t retry_after_ms;
     uint64_t remaining;
@@ -65,33 +64,34 @@ struct hr_cross_request_answer {
 
 #define HR_CROSS_REQUEST_OF_CLIENT HR_WORKERS_MAX
 
-/* Who asked, and what. Thousands wait at a time: all that most of them need is in the first line of the cache. */
+/* A request that awaits its answer. Thousands wait at a time, so the commonly used fields fit in the first cache
+ * line. */
 struct hr_cross_request_asker {
     alignas(64) uint64_t connection; /* the client's */
-    uint64_t msgid;                  /* the client's; of a worker, its slot */
-    uint32_t worker; /* who has the cross-shard request on its hands; HR_CROSS_REQUEST_OF_CLIENT: a client asked */
-    uint32_t params_bytes, cost; /* params: what to ask anew where nothing was decided */
-    uint32_t hold;               /* on this worker's own counters among them, which are `own`: a bit for each */
+    uint64_t msgid;                  /* the client's, or the sending worker's slot */
+    uint32_t worker;                 /* the worker to answer, or HR_CROSS_REQUEST_OF_CLIENT */
+    uint32_t params_bytes, cost;     /* the params are kept for routing an undecided request */
+    uint32_t hold;                   /* the hold on this worker's counters, which `own` has a bit for each of */
     uint8_t own, count;
-    uint8_t asked; /* how many of them are others' */
+    uint8_t asked; /* number of counters on other workers */
     bool detail, is_denied;
-    bool windows;        /* this and the next two are of a client's */
-    bool answers_detail; /* as the client asked: `detail` may be for an observer alone */
+    bool windows;        /* this and the next two: client requests only */
+    bool answers_detail; /* the client's own flag; `detail` may be set only for an observer */
     uint32_t draw;       /* node/metrics/observer.h */
     struct hr_counter counters[HR_CROSS_REQUEST_COUNTERS_MAX];
     struct hr_cross_request_row rows[HR_CROSS_REQUEST_COUNTERS_MAX];
 };
 
 struct hr_cross_shard {
-    struct hr_cross_request_asker *askers; /* by slot; so is the next */
-    char *params; /* HR_CROSS_REQUEST_PARAMS_BYTES_MAX each: what to ask anew where nothing was decided */
+    struct hr_cross_request_asker *askers; /* indexed by slot, like `params` */
+    char *params;                          /* HR_CROSS_REQUEST_PARAMS_BYTES_MAX bytes per slot */
     uint16_t *free_slots;
-    uint32_t free_count, on_way;          /* on_way: counters that are asked */
-    struct hr_cross_request_answer *done; /* not handed out yet, a ring */
+    uint32_t free_count, in_flight;       /* in_flight counts counters, not requests */
+    struct hr_cross_request_answer *done; /* ring of answers that have not been consumed yet */
     uint32_t first_done, done_count;
     uint32_t worker_count;
     struct {
-        struct hr_cross_request *asked; /* what that worker is asked, and what it is answered, with the next message */
+        struct hr_cross_request *asked; /* requests and answers queued for that worker */
         struct hr_cross_request_answer *answers;
         uint32_t asked_count, answer_count;
     } others[HR_WORKERS_MAX];
@@ -99,37 +99,36 @@ struct hr_cross_shard {
 
 void hr_cross_shard_init(struct hr_cross_shard *cross_shard, uint32_t worker_count, struct hr_bump *bump);
 
-/* Where the next asker is to be written: all but params_bytes and asked, and of the rows its own. NULL: there is no
- * room. */
+/* Returns the slot for the next request, or NULL if none is free. The caller fills in all fields but params_bytes and
+ * asked, and the rows of its own counters. */
 struct hr_cross_request_asker *hr_cross_shard_draft(struct hr_cross_shard *cross_shard);
 
-/* Has the other worker asked for those of the draft's counters that are not its own. False: there is no room. */
+/* Queues the draft's foreign counters for `worker`. False: there is no room. */
 bool hr_cross_shard_ask(struct hr_cross_shard *cross_shard, uint32_t worker, struct hr_span params);
 
-/* What that worker asked has been looked at: where so many answers to one cross-shard request are to be written. */
+/* Reserves `count` answers to one request from `worker`, for the caller to fill in. */
 struct hr_cross_request_answer *hr_cross_shard_answer(struct hr_cross_shard *cross_shard, uint32_t worker,
                                                       uint32_t count);
 
-/* The next message to that worker: HR_PEER_MESSAGE_CROSS_SHARD, whose body is an array of struct hr_cross_request, or
- * HR_PEER_MESSAGE_CROSS_SHARD_DONE, of struct hr_cross_request_answer. Its body is good until the next call of anything
- * here. False: there is none. */
+/* Returns the next message to `worker`: HR_PEER_MESSAGE_CROSS_SHARD with an array of struct hr_cross_request, or
+ * HR_PEER_MESSAGE_CROSS_SHARD_DONE with an array of struct hr_cross_request_answer. The body is valid until the next
+ * call of this module. False: there is none. */
 bool hr_cross_shard_message_to(struct hr_cross_shard *cross_shard, uint32_t worker, enum hr_peer_message_kind *ret_kind,
                                struct hr_span *ret_body);
 
-/* The same, to any of them. */
+/* Likewise, for any worker. */
 bool hr_cross_shard_has_message(const struct hr_cross_shard *cross_shard);
 bool hr_cross_shard_next_message(struct hr_cross_shard *cross_shard, uint32_t *ret_worker,
                                  enum hr_peer_message_kind *ret_kind, struct hr_span *ret_body);
 
-/* The body of a HR_PEER_MESSAGE_CROSS_SHARD_DONE. */
+/* Takes the body of a HR_PEER_MESSAGE_CROSS_SHARD_DONE message. */
 void hr_cross_shard_take_answers(struct hr_cross_shard *cross_shard, struct hr_span body);
 
-/* The next cross-shard request that is done; all of it is good until the next call of anything here. False: there is
- * none. */
+/* A completed request, valid until the next call of this module. */
 struct hr_cross_request_done {
-    struct hr_cross_request_asker *asker; /* with the rows of all its counters, where it is denied or wants detail */
+    struct hr_cross_request_asker *asker; /* has the rows of all counters if the request was denied or wants detail */
     struct hr_span params;
-    bool is_decided, allowed; /* allowed: by all */
+    bool is_decided, allowed; /* allowed: by all counters */
 };
 bool hr_cross_shard_next_done(struct hr_cross_shard *cross_shard, struct hr_cross_request_done *ret_done);
 

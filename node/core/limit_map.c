@@ -10,16 +10,16 @@
 
 /* --- a limit as a map --- */
 
-/* A number and a word, as in "50/s" or "10 per 3s". */
+/* A short text, such as "50/s" or "10 per 3s". */
 struct text {
     char at[64];
     size_t bytes;
 };
 
-static void add(struct text *text, const char *words)
+static void add(struct text *text, const char *string)
 {
-    size_t bytes = strlen(words);
-    memcpy(text->at + text->bytes, words, bytes);
+    size_t bytes = strlen(string);
+    memcpy(text->at + text->bytes, string, bytes);
     text->bytes += bytes;
 }
 
@@ -36,7 +36,7 @@ static void add_number(struct text *text, uint64_t number)
     }
 }
 
-/* The largest unit that the period is a whole number of: periods are whole milliseconds, as the reader sees to. */
+/* Uses the largest unit that divides the period. The parser guarantees that periods are whole milliseconds. */
 static void add_period(struct text *text, uint64_t period_ns)
 {
     static const struct {
@@ -55,7 +55,7 @@ static void add_period(struct text *text, uint64_t period_ns)
     add(text, units[unit].name);
 }
 
-/* A number of 1/scale, with as few decimals as say it exactly. scale is a power of ten. */
+/* Writes number / scale exactly, without trailing zeros. `scale` is a power of ten. */
 static void add_decimal(struct text *text, uint64_t number, uint64_t scale)
 {
     add_number(text, number / scale);
@@ -65,12 +65,12 @@ static void add_decimal(struct text *text, uint64_t number, uint64_t scale)
     }
 }
 
-static void pack_words(struct hr_packer *packer, const char *words)
+static void pack_string(struct hr_packer *packer, const char *string)
 {
-    hr_pack_text(packer, hr_span_of(words));
+    hr_pack_text(packer, hr_span_of(string));
 }
 
-/* A map begins with the number of its pairs, so each is written twice: first to a packer that only measures. */
+/* A map starts with its pair count, so each is packed twice: first into a packer that only measures. */
 struct map {
     struct hr_packer *packer;
     uint32_t pairs;
@@ -85,11 +85,11 @@ static void pack_map(struct hr_packer *packer, void (*put_pairs)(struct map *, c
     put_pairs(&map, source);
 }
 
-/* Returns where its value goes. */
+/* Returns the packer for the key's value. */
 static struct hr_packer *put_key(struct map *map, const char *key)
 {
     map->pairs++;
-    pack_words(map->packer, key);
+    pack_string(map->packer, key);
     return map->packer;
 }
 
@@ -128,12 +128,12 @@ static void put_names(struct map *map, const char *key, const struct hr_span *na
     }
 }
 
-/* {not: X} around what comes next. */
+/* Wraps the next value in {not: ...}. */
 static void pack_not(struct hr_packer *packer, bool negated)
 {
     if (negated) {
         hr_pack_map(packer, 1);
-        pack_words(packer, "not");
+        pack_string(packer, "not");
     }
 }
 
@@ -153,7 +153,7 @@ static void pack_pattern(struct hr_packer *packer, const struct hr_pattern *patt
     }
     if (pattern->kind == HR_MATCH_CIDR || pattern->kind == HR_MATCH_LIST) {
         hr_pack_map(packer, 1);
-        pack_words(packer, pattern->kind == HR_MATCH_CIDR ? "cidr" : "in");
+        pack_string(packer, pattern->kind == HR_MATCH_CIDR ? "cidr" : "in");
     }
     hr_pack_text(packer, pattern->text);
 }
@@ -200,7 +200,7 @@ static void put_quota(struct map *map, uint64_t amount, enum hr_calendar_unit un
     put_text(map, "quota", &text);
 }
 
-/* What a limit and an override have in common. */
+/* The keys that a limit and an override share. */
 static void put_amounts(struct map *map, const struct hr_rule *rule, bool denies_all)
 {
     enum hr_form form = hr_algorithm(rule->algorithm)->form;
@@ -229,7 +229,7 @@ static void put_anchor(struct map *map, const void *source)
 static void put_algorithm(struct map *map, const struct hr_limit *limit)
 {
     const struct hr_rule *rule = &limit->rule;
-    pack_words(put_key(map, "algorithm"), hr_algorithm_name(rule->algorithm));
+    pack_string(put_key(map, "algorithm"), hr_algorithm_name(rule->algorithm));
     put_amounts(map, rule, limit->denies_all);
     if (rule->zone != NULL) {
         hr_pack_text(put_key(map, "time_zone"), rule->zone_name);
@@ -299,7 +299,7 @@ static void put_override(struct map *map, const void *source)
     }
 }
 
-/* How many statuses from this one on are written as one: 100 for a whole class such as 5xx. */
+/* Number of statuses from `status` on that are written as one value: 100 for a whole class such as 5xx, else 1. */
 static uint32_t run_at(const struct hr_status_set *set, uint32_t status)
 {
     uint32_t count = 0;
@@ -309,7 +309,7 @@ static uint32_t run_at(const struct hr_status_set *set, uint32_t status)
     return count == 100 ? count : 1;
 }
 
-/* Returns how many values it has packed. */
+/* Returns the number of values packed. */
 static uint32_t pack_statuses(struct hr_packer *packer, const struct hr_status_set *set)
 {
     uint32_t count = 0;
@@ -320,7 +320,7 @@ static uint32_t pack_statuses(struct hr_packer *packer, const struct hr_status_s
         }
         count++;
         if (status == HR_STATUS_TIMEOUT || run_at(set, status) > 1) {
-            pack_words(packer, status == HR_STATUS_TIMEOUT ? "timeout" : class);
+            pack_string(packer, status == HR_STATUS_TIMEOUT ? "timeout" : class);
         } else {
             hr_pack_whole(packer, status);
         }
@@ -334,7 +334,7 @@ static void put_step(struct map *map, const void *source)
         [HR_PENALTY_REDUCE] = "reduce", [HR_PENALTY_CHALLENGE] = "challenge", [HR_PENALTY_BLOCK] = "block"};
     const struct hr_penalty_step *step = source;
     hr_pack_whole(put_key(map, "after"), step->after);
-    pack_words(put_key(map, "do"), actions[step->action]);
+    pack_string(put_key(map, "do"), actions[step->action]);
     if (step->action == HR_PENALTY_REDUCE) {
         put_percent(map, "to", step->to_ppm);
     }
@@ -402,7 +402,7 @@ static void put_shard_by(struct map *map, const struct hr_limit *limit)
     }
 }
 
-static void put_words(struct map *map, const struct hr_limit *limit)
+static void put_choices(struct map *map, const struct hr_limit *limit)
 {
     static const char *const scopes[] = {"region", "global"}, *const modes[] = {"enforce", "shadow"},
                              *const durabilities[] = {"periodic", "memory", "reserved"},
@@ -410,7 +410,7 @@ static void put_words(struct map *map, const struct hr_limit *limit)
     const struct {
         const char *key, *value;
         bool is_default;
-    } words[] = {
+    } choices[] = {
         {"scope", scopes[limit->scope], limit->scope == HR_SCOPE_REGION},
         {"cap", "loose", limit->cap == HR_CAP_STRICT},
         {"on_partition", "whole", limit->on_partition == HR_PARTITION_SHARE},
@@ -419,9 +419,9 @@ static void put_words(struct map *map, const struct hr_limit *limit)
         {"on_unavailable", unavailables[limit->on_unavailable], limit->on_unavailable == HR_UNAVAILABLE_LOCAL},
         {"on_full", "refuse", limit->on_full == HR_FULL_EVICT},
     };
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
-        if (!words[i].is_default) {
-            pack_words(put_key(map, words[i].key), words[i].value);
+    for (size_t i = 0; i < sizeof(choices) / sizeof(choices[0]); i++) {
+        if (!choices[i].is_default) {
+            pack_string(put_key(map, choices[i].key), choices[i].value);
         }
     }
 }
@@ -438,7 +438,7 @@ static void put_limit(struct map *map, const void *source)
     put_when(map, "when", (struct hr_when){limit->when, limit->when_count});
     put_algorithm(map, limit);
     put_policy_keys(map, limit);
-    put_words(map, limit);
+    put_choices(map, limit);
     if (hr_limit_is_strict(limit) && limit->reserve_ppm != HR_RESERVE_PPM_DEFAULT) {
         put_percent(map, "reserve", limit->reserve_ppm);
     }
@@ -454,9 +454,9 @@ void hr_pack_limit(struct hr_packer *packer, const struct hr_limit *limit)
 
 /* --- a value as JSON --- */
 
-static void write_words(struct hr_packer *text, const char *words)
+static void write_raw(struct hr_packer *text, const char *string)
 {
-    hr_pack_raw(text, words, strlen(words));
+    hr_pack_raw(text, string, strlen(string));
 }
 
 static void write_escaped(struct hr_packer *text, uint32_t code)
@@ -517,7 +517,7 @@ static enum hr_err write_number(struct hr_unpacker *in, struct hr_packer *text)
     return err;
 }
 
-/* A whole number exactly, and any other to six decimals, which is how gauges are kept. */
+/* Writes a whole number exactly, and any other number to six decimals, which is the precision of gauges. */
 static enum hr_err write_real(struct hr_unpacker *in, struct hr_packer *text)
 {
     struct text digits = {.bytes = 0};
@@ -541,18 +541,18 @@ static enum hr_err write_items(struct hr_unpacker *in, struct hr_packer *text, u
                                unsigned depth)
 {
     enum hr_err err = HR_OK;
-    write_words(text, is_map ? "{" : "[");
+    write_raw(text, is_map ? "{" : "[");
     for (uint32_t i = 0; i < count && err == HR_OK; i++) {
         struct hr_span key;
-        write_words(text, i == 0 ? "" : ",");
+        write_raw(text, i == 0 ? "" : ",");
         if (is_map) {
             err = hr_unpack_text(in, &key);
             err = err == HR_OK ? write_string(text, key) : err;
-            write_words(text, ":");
+            write_raw(text, ":");
         }
         err = err == HR_OK ? write_value(in, text, depth + 1) : err;
     }
-    write_words(text, is_map ? "}" : "]");
+    write_raw(text, is_map ? "}" : "]");
     return err;
 }
 
@@ -568,11 +568,11 @@ static enum hr_err write_value(struct hr_unpacker *in, struct hr_packer *text, u
     }
     switch (kind) {
     case HR_KIND_NIL:
-        write_words(text, "null");
+        write_raw(text, "null");
         return hr_unpack_nil(in);
     case HR_KIND_BOOL:
         err = hr_unpack_bool(in, &flag);
-        write_words(text, err == HR_OK && flag ? "true" : "false");
+        write_raw(text, err == HR_OK && flag ? "true" : "false");
         return err;
     case HR_KIND_WHOLE:
     case HR_KIND_NEGATIVE:

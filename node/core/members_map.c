@@ -1,9 +1,9 @@
 #include "node/core/members_map.h"
 
-static void pack_words(struct hr_packer *packer, const char *key, const char *words)
+static void pack_string(struct hr_packer *packer, const char *key, const char *value)
 {
     hr_pack_text(packer, hr_span_of(key));
-    hr_pack_text(packer, hr_span_of(words));
+    hr_pack_text(packer, hr_span_of(value));
 }
 
 /* Integers in answers stay below 2^53. */
@@ -17,11 +17,11 @@ static void pack_number(struct hr_packer *packer, const char *key, uint64_t numb
 static void pack_member(struct hr_packer *packer, const struct hr_member *member)
 {
     hr_pack_map(packer, 6);
-    pack_words(packer, "name", member->name);
-    pack_words(packer, "region", member->region);
-    pack_words(packer, "state", hr_member_state_name(member->state));
-    pack_words(packer, "rpc", member->rpc);
-    pack_words(packer, "gossip", member->gossip);
+    pack_string(packer, "name", member->name);
+    pack_string(packer, "region", member->region);
+    pack_string(packer, "state", hr_member_state_name(member->state));
+    pack_string(packer, "rpc", member->rpc);
+    pack_string(packer, "gossip", member->gossip);
     pack_number(packer, "incarnation", member->incarnation);
 }
 
