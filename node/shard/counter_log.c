@@ -2,14 +2,14 @@
 
 #include "storage/format/snapshots.h"
 
-/* What a segment takes of a batch besides its payload. */
+/* Batch space that a segment needs besides its payload. */
 #define SEGMENT_OVERHEAD_BYTES 64
 
-/* What a counter takes of a segment as a rule. */
+/* Typical size of a counter in a segment. */
 #define BYTES_PER_COUNTER 32
 
-/* Old segments that go with one batch: so many, and one in so many of the rest. Each gives the store 16 pages to file;
- * but they must go as fast as others become old, however much a batch holds. */
+/* One batch deletes DELETES_MIN obsolete segments plus 1/DELETES_SHARE of the backlog. Each delete makes the store free
+ * 16 pages, but deletion must keep up with writing, whatever the size of a batch. */
 #define DELETES_MIN 32U
 #define DELETES_SHARE 16U
 
@@ -21,10 +21,10 @@ static uint64_t after(const struct hr_counter_log *log, uint64_t number)
 void hr_counter_log_init(struct hr_counter_log *log, struct hr_slice slice)
 {
     log->slice = slice;
-    log->fold_from = 0;
+    log->compact_from = 0;
     log->first = log->next = hr_slice_segment_from(slice, 0);
     log->is_folding = false;
-    log->bytes_before = log->bytes_since = log->bytes_folded = 0;
+    log->bytes_before = log->bytes_since = log->bytes_compacted = 0;
     hr_segment_clear(&log->segment, log->memory);
 }
 
@@ -42,7 +42,7 @@ void hr_counter_log_close(struct hr_counter_log *log, struct hr_store_batch *bat
     struct hr_store_key key = hr_segment_key(log->next);
     log->next = after(log, log->next);
     struct hr_span payload = {(const char *)log->memory, log->segment.used};
-    if (hr_batch_put(batch, &key, payload) == HR_OK) { /* it does not fail: room was seen to before */
+    if (hr_batch_put(batch, &key, payload) == HR_OK) { /* cannot fail: the caller checked for room */
         log->bytes_since += payload.bytes;
     }
     hr_segment_clear(&log->segment, log->memory);
@@ -75,30 +75,30 @@ void hr_counter_log_forget(struct hr_counter_log *log, struct hr_store_batch *ba
     hr_segment_forget(&log->segment, counter, now);
 }
 
-/* --- folding --- */
+/* --- compaction --- */
 
-/* How much of the log is live: as after the last fold, or as can be told from the counters that were loaded. */
+/* Live bytes in the log: its size after the last compaction, or else an estimate from the number of counters. */
 static uint64_t live_bytes(struct hr_counter_log *log, const struct hr_limiter *limiter)
 {
-    if (log->bytes_folded == 0) {
-        log->bytes_folded = (uint64_t)hr_limiter_usage(limiter).counters * BYTES_PER_COUNTER;
+    if (log->bytes_compacted == 0) {
+        log->bytes_compacted = (uint64_t)hr_limiter_usage(limiter).counters * BYTES_PER_COUNTER;
     }
-    return log->bytes_folded;
+    return log->bytes_compacted;
 }
 
 static uint64_t deletes_max(const struct hr_counter_log *log)
 {
-    uint64_t old = (log->fold_from - log->first) / (log->slice.count > 1 ? log->slice.count : 1);
+    uint64_t old = (log->compact_from - log->first) / (log->slice.count > 1 ? log->slice.count : 1);
     return DELETES_MIN + old / DELETES_SHARE;
 }
 
 static void delete_old(struct hr_counter_log *log, struct hr_store_batch *batch)
 {
-    uint64_t left = log->first < log->fold_from ? deletes_max(log) : 0;
-    while (log->first < log->fold_from && left-- > 0 && hr_counter_log_has_room(log, batch)) {
+    uint64_t left = log->first < log->compact_from ? deletes_max(log) : 0;
+    while (log->first < log->compact_from && left-- > 0 && hr_counter_log_has_room(log, batch)) {
         struct hr_store_key key = hr_segment_key(log->first);
         if (hr_batch_delete(batch, &key) != HR_OK) {
-            return; /* there was room */
+            return; /* cannot happen: room was checked */
         }
         log->first = after(log, log->first);
     }
@@ -114,7 +114,7 @@ void hr_counter_log_fold(struct hr_counter_log *log, struct hr_limiter *limiter,
         return;
     }
     log->is_folding = true;
-    log->fold_from = log->next;
+    log->compact_from = log->next;
     log->bytes_before = bytes;
     log->bytes_since = 0;
     hr_limiter_begin_refresh(limiter);
@@ -124,7 +124,7 @@ void hr_counter_log_end_fold(struct hr_counter_log *log)
 {
     log->is_folding = false;
     log->bytes_before = 0;
-    log->bytes_folded = log->bytes_since;
+    log->bytes_compacted = log->bytes_since;
 }
 
 /* --- at start --- */
@@ -143,7 +143,7 @@ enum hr_err hr_counter_log_note_loaded(struct hr_counter_log *log, const struct 
     if (*ret_is_own) {
         log->first = is_first ? number : log->first;
         log->bytes_before += record->payload.bytes;
-        log->bytes_folded = 0; /* nobody knows yet what of it is live */
+        log->bytes_compacted = 0; /* the live part is not known yet */
     } else if (is_first) {
         log->first = log->next;
     }

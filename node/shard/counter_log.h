@@ -1,10 +1,10 @@
-/* Counter log: how a shard's counters come to the store. Segments (storage/format/segment.h) of what has changed, under
- * numbers that go up, put into the shard's batch; and when the oldest may go.
+/* Counter log: stores a shard's counters as a sequence of numbered segments (storage/format/segment.h) of changes. It
+ * writes the segments into the shard's batch, and deletes obsolete ones.
  *
- * Folding: when the log has grown to twice what it held after the last fold, and some more, a refresh of the limiter
- * begins (limiter/persist/save.h). When it has ended and all that was to be saved is in the store, every live counter
- * stands in a segment younger than the refresh; all older ones are deleted. So the log is a few times as large as what
- * is live, and nothing is ever read to clean it up.
+ * Compaction: when the log has grown to twice its size after the last compaction, plus HR_COUNTER_LOG_BYTES_MIN, the
+ * limiter begins a refresh (limiter/persist/save.h). Once the refresh has ended and its changes are stored, every live
+ * counter is in a segment written since it began, and all older segments are deleted. The log thus stays within a few
+ * times the live size, and compaction never reads it.
  *
  * Thread: the shard's. Pure. Memory: the struct alone. */
 #ifndef HR_NODE_SHARD_COUNTER_LOG_H
@@ -20,26 +20,26 @@
 #include "storage/batch.h"
 #include "storage/format/segment.h"
 
-/* The log is not folded below this. */
+/* A smaller log is not compacted. */
 #define HR_COUNTER_LOG_BYTES_MIN (UINT64_C(1) << 20)
 
 struct hr_counter_log {
     struct hr_slice slice;
-    uint64_t first, next; /* numbers of the segments that may be in the store: from first to below next */
-    uint64_t fold_from;   /* segments below it go when the fold ends, or are going; 0: nothing to be deleted */
+    uint64_t first, next;  /* the store may have the segments numbered [first, next) */
+    uint64_t compact_from; /* segments below it are deleted once the compaction has ended; 0: none */
     bool is_folding;
-    uint64_t bytes_before, bytes_since; /* of segments below fold_from, and of those from there on */
-    uint64_t bytes_folded;              /* after the last fold; 0: none yet */
-    struct hr_segment_writer segment;   /* what is not in the batch yet */
+    uint64_t bytes_before, bytes_since; /* size of the segments below compact_from, and of the rest */
+    uint64_t bytes_compacted;           /* size after the last compaction; 0: none yet */
+    struct hr_segment_writer segment;   /* the open segment, not in the batch yet */
     uint8_t memory[HR_SEGMENT_BYTES_MAX];
 };
 
 void hr_counter_log_init(struct hr_counter_log *log, struct hr_slice slice);
 
-/* Is there room in the batch for one more counter, and for all that is to be closed with it? */
+/* True if the batch has room for one more counter and for closing the open segment. */
 bool hr_counter_log_has_room(const struct hr_counter_log *log, const struct hr_store_batch *batch);
 
-/* Require room. */
+/* The caller must have checked hr_counter_log_has_room. */
 void hr_counter_log_put(struct hr_counter_log *log, struct hr_store_batch *batch,
                         const struct hr_counter_snapshot *snapshot);
 void hr_counter_log_put_debts(struct hr_counter_log *log, struct hr_store_batch *batch,
@@ -47,19 +47,18 @@ void hr_counter_log_put_debts(struct hr_counter_log *log, struct hr_store_batch 
 void hr_counter_log_forget(struct hr_counter_log *log, struct hr_store_batch *batch, struct hr_id128 counter,
                            hr_ns now);
 
-/* Puts what is left into the batch, before the batch goes. */
+/* Puts the open segment into the batch. Call it before the batch is sent. */
 void hr_counter_log_close(struct hr_counter_log *log, struct hr_store_batch *batch);
 
-/* Folding, before anything else is put into a batch: begins a refresh where it is time, and adds deletes of segments
- * that nobody needs, as many as have room. */
+/* Call on an empty batch. Adds as many deletes of obsolete segments as fit, and begins a compaction if one is due. */
 void hr_counter_log_fold(struct hr_counter_log *log, struct hr_limiter *limiter, struct hr_store_batch *batch);
 
-/* All that there was to be saved when the refresh had ended is in the store. */
+/* Call when the refresh has ended and all changes up to then are stored. */
 void hr_counter_log_end_fold(struct hr_counter_log *log);
 
-/* At start, for each segment that was loaded, in order: its place in the log. One of another slice only says where this
- * one goes on. is_moved: so do all, for the store is laid out for another number of slices. HR_E_CORRUPT: it has none.
- */
+/* Call at start for each loaded segment, in order. A segment of another slice only raises the next number. With
+ * is_moved (the store was written with another number of slices) that holds for all segments. HR_E_CORRUPT: the key has
+ * no valid number. */
 HR_MUST enum hr_err hr_counter_log_note_loaded(struct hr_counter_log *log, const struct hr_record *record,
                                                bool is_moved, bool *ret_is_own);
 

@@ -10,7 +10,7 @@
 #define CHUNK_BYTES 60U
 
 struct hr_reply_chunk {
-    uint32_t next; /* of the same answer, or of the free list */
+    uint32_t next; /* next chunk of the answer, or of the free list */
     char bytes[CHUNK_BYTES];
 };
 
@@ -36,7 +36,7 @@ void hr_replies_init(struct hr_replies *replies, const struct hr_replies_sizes *
         .sizes = *sizes,
         .by_age = empty_list,
         .unsaved = HR_SLOT_NONE,
-        .unsettled = HR_SLOT_NONE,
+        .unconfirmed = HR_SLOT_NONE,
         .free = HR_SLOT_NONE,
         .free_chunk = HR_SLOT_NONE,
     };
@@ -81,14 +81,14 @@ static void unfile(struct hr_replies *replies, uint32_t slot)
     }
 }
 
-/* --- the bytes of answers --- */
+/* --- answer storage --- */
 
 static size_t chunk_bytes(size_t left)
 {
     return left < CHUNK_BYTES ? left : CHUNK_BYTES;
 }
 
-/* Returns the first chunk. The bytes that begin set aside guarantee the room. */
+/* Returns the first chunk. hr_replies_begin has reserved the room. */
 static uint32_t store_answer(struct hr_replies *replies, struct hr_span answer)
 {
     uint32_t first = HR_SLOT_NONE, *link = &first;
@@ -151,7 +151,7 @@ static void forget(struct hr_replies *replies, uint32_t slot)
     const struct hr_reply_slot *known = &replies->slots[slot];
     uint32_t younger = known->links[HR_REPLY_BY_AGE].next;
     replies->unsaved = replies->unsaved == slot ? younger : replies->unsaved;
-    replies->unsettled = replies->unsettled == slot ? younger : replies->unsettled;
+    replies->unconfirmed = replies->unconfirmed == slot ? younger : replies->unconfirmed;
     list_remove(replies, &replies->by_age, HR_REPLY_BY_AGE, slot);
     list_remove(replies, wheel_at(replies, tick_of(known->expires_at)), HR_REPLY_BY_EXPIRY, slot);
     unfile(replies, slot);
@@ -259,7 +259,7 @@ enum hr_err hr_replies_finish(struct hr_replies *replies, struct hr_id128 id, ui
     list_append(replies, &replies->by_age, HR_REPLY_BY_AGE, slot);
     list_append(replies, wheel_at(replies, tick_of(entry->expires_at)), HR_REPLY_BY_EXPIRY, slot);
     replies->unsaved = replies->unsaved == HR_SLOT_NONE ? slot : replies->unsaved;
-    replies->unsettled = replies->unsettled == HR_SLOT_NONE ? slot : replies->unsettled;
+    replies->unconfirmed = replies->unconfirmed == HR_SLOT_NONE ? slot : replies->unconfirmed;
     replies->known_count++;
     replies->known_bytes += answer.bytes;
     return HR_OK;
@@ -305,7 +305,7 @@ hr_ns hr_reply_ttl_ns(struct hr_span bytes)
     return read_ttl_ms(&in) * HR_NS_PER_MS;
 }
 
-/* --- moving with their partition --- */
+/* --- partition transfer --- */
 
 void hr_replies_file(struct hr_replies *replies, struct hr_id128 id, uint32_t partition)
 {
@@ -319,7 +319,7 @@ void hr_replies_file(struct hr_replies *replies, struct hr_id128 id, uint32_t pa
     list_append(replies, &replies->by_partition[partition], HR_REPLY_BY_PARTITION, slot);
 }
 
-/* A cursor holds the slot that came last and the low 31 bits of its number. */
+/* A cursor holds the last slot returned and the low 31 bits of its number. */
 static uint64_t cursor_of(const struct hr_replies *replies, uint32_t slot)
 {
     return (replies->slots[slot].number & INT32_MAX) << 32 | (slot + UINT64_C(1));
@@ -330,7 +330,7 @@ static bool is_passed(const struct hr_reply_slot *slot, uint64_t cursor)
     return cursor != 0 && (((cursor >> 32) - slot->number) & INT32_MAX) < INT32_MAX / 2;
 }
 
-/* The slot that came last, or the partition's first if that one has expired. */
+/* Returns the cursor's slot, or the partition's first slot if that one has expired. */
 static uint32_t resume_at(const struct hr_replies *replies, uint32_t partition, uint64_t cursor)
 {
     uint32_t last = (uint32_t)cursor - 1U;
@@ -380,7 +380,7 @@ bool hr_replies_apply(struct hr_replies *replies, uint32_t partition, struct hr_
         hr_replies_begin(replies, id, (uint32_t)answer.bytes, now, &state, &known) != HR_OK) {
         return false;
     }
-    /* finish cannot fail: exactly these bytes were set aside. */
+    /* finish cannot fail: exactly these bytes were reserved. */
     if (state == HR_REPLY_NEW && hr_replies_finish(replies, id, ttl_ms, answer, now) == HR_OK && is_guest) {
         mark_guest(replies, &replies->slots[replies->by_age.last]);
     }
@@ -388,7 +388,7 @@ bool hr_replies_apply(struct hr_replies *replies, uint32_t partition, struct hr_
     return true;
 }
 
-/* --- to the store --- */
+/* --- saving --- */
 
 size_t hr_replies_next_unsaved(struct hr_replies *replies, uint32_t *ret_partition, uint8_t *out)
 {
@@ -405,8 +405,8 @@ size_t hr_replies_next_unsaved(struct hr_replies *replies, uint32_t *ret_partiti
 void hr_replies_end_save(struct hr_replies *replies, bool is_saved)
 {
     if (is_saved) {
-        replies->unsettled = replies->unsaved;
+        replies->unconfirmed = replies->unsaved;
     } else {
-        replies->unsaved = replies->unsettled;
+        replies->unsaved = replies->unconfirmed;
     }
 }

@@ -3,13 +3,13 @@
 #include "region/global/strict/waterfill.h"
 #include "storage/format/reply_segment.h"
 
-/* A segment with its key, and the batch's own bookkeeping. The counters' log may still close a segment of its own. */
+/* Room for a segment with its key and the batch's overhead, and for one that the counter log may still close. */
 #define ROOM_BYTES (2 * (HR_RECORD_BYTES_MAX + 2 * HR_STORE_KEY_BYTES_MAX))
 
-static_assert(HR_REPLY_MOVED_BYTES_MAX <= UINT16_MAX, "the length of an answer");
+static_assert(HR_REPLY_MOVED_BYTES_MAX <= UINT16_MAX, "an answer's length fits in 16 bits");
 static_assert(HR_REPLY_SEGMENT_HEAD_BYTES + HR_REPLY_SEGMENT_EACH_BYTES + HR_REPLY_MOVED_BYTES_MAX <=
                   HR_SEGMENT_BYTES_MAX,
-              "each fits a segment");
+              "any answer fits in a segment");
 static_assert(HR_PARTITIONS < HR_REPLY_NO_PARTITION, "partitions are small numbers");
 
 void hr_reply_log_init(struct hr_reply_log *log, struct hr_slice slice)
@@ -31,13 +31,13 @@ static struct hr_reply_era *era_at(struct hr_reply_log *log, uint32_t place)
     return &log->eras[(log->oldest + place) % HR_REPLY_ERAS_MAX];
 }
 
-/* Numbers that were skipped, as at a start, are in no era: they would be deleted one by one, and are not there. */
+/* A gap in the numbers, as after a start, begins a new era. Otherwise each missing segment would cost a delete. */
 static struct hr_reply_era *note_segment(struct hr_reply_log *log, uint64_t number, hr_ns now)
 {
     struct hr_reply_era *last = log->count > 0 ? era_at(log, log->count - 1) : NULL;
-    bool goes_on = last != NULL && now - last->began_at < HR_REPLY_ERA_NS &&
-                   hr_slice_segment_from(log->slice, last->beyond) == number;
-    if (last == NULL || (!goes_on && log->count < HR_REPLY_ERAS_MAX)) {
+    bool continues = last != NULL && now - last->began_at < HR_REPLY_ERA_NS &&
+                     hr_slice_segment_from(log->slice, last->beyond) == number;
+    if (last == NULL || (!continues && log->count < HR_REPLY_ERAS_MAX)) {
         last = era_at(log, log->count++);
         *last = (struct hr_reply_era){.first = number, .began_at = now};
     }
@@ -45,7 +45,7 @@ static struct hr_reply_era *note_segment(struct hr_reply_log *log, uint64_t numb
     return last;
 }
 
-/* What is left of an era when the batch is full goes with the next. */
+/* If the batch fills up, the next batch deletes the rest of the era. */
 static void delete_old(struct hr_reply_log *log, struct hr_store_batch *batch, hr_ns now)
 {
     while (log->count > 0 && era_at(log, 0)->began_at + HR_REPLY_ERA_NS + era_at(log, 0)->ttl_ns <= now) {
@@ -62,9 +62,9 @@ static void delete_old(struct hr_reply_log *log, struct hr_store_batch *batch, h
     }
 }
 
-/* --- to the store --- */
+/* --- saving --- */
 
-/* The next segment of what the store does not know yet. */
+/* Puts one segment of unsaved answers into the batch. */
 static void put_segment(struct hr_reply_log *log, struct hr_replies *replies, struct hr_store_batch *batch, hr_ns now)
 {
     uint32_t partition;
@@ -98,7 +98,7 @@ bool hr_reply_log_put(struct hr_reply_log *log, struct hr_replies *replies, stru
 
 /* --- at start --- */
 
-/* Those without a partition are nobody's in particular, and so everybody's. */
+/* Every shard restores the answers that have no partition. */
 static bool is_own(const struct hr_reply_log *log, uint32_t partition)
 {
     return partition >= HR_PARTITIONS || hr_slice_has(log->slice, partition);

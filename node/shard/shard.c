@@ -8,13 +8,13 @@
 /* A full pass of the sweep takes about this long. */
 #define SWEEP_PASS_NS (10 * HR_NS_PER_S)
 
-/* A table of few cells is swept in fewer goes, on the beat of region/ownership/ownership.c: none of them takes long. */
+/* A small table is swept in fewer steps, aligned with the ownership's ticks, because each step is short anyway. */
 #define TICK_NS (10 * HR_NS_PER_MS)
 #define TICK_SMALL_NS (25 * HR_NS_PER_MS)
 #define SMALL_CELLS_MAX (UINT64_C(1) << 18)
 
-/* While the log is folded the sweep goes so many times faster: what is written meanwhile stays in the log. */
-#define FOLD_PACE 4
+/* Speed-up of the sweep during a compaction. A longer compaction leaves more writes in the log. */
+#define COMPACTION_PACE 4
 
 #define WAITING_MAX (UINT32_C(1) << 20)
 
@@ -23,7 +23,7 @@ static bool config_is_valid(const struct hr_shard_config *config)
     return hr_limiter_bytes(&config->sizes) > 0 && config->waiting_max <= WAITING_MAX;
 }
 
-/* Lays the shard and what belongs to it out in order; while measuring, nothing is written but `parts`. */
+/* Lays out the shard and its components. The sizing pass writes only to `parts`. */
 static struct hr_shard *lay_out(const struct hr_shard_config *config, struct hr_shard *parts, void **ret_limiter,
                                 struct hr_bump *bump)
 {
@@ -127,12 +127,13 @@ void hr_shard_tick(struct hr_shard *shard, struct hr_now now)
     uint64_t all = hr_limiter_cell_count(shard->limiter);
     hr_ns every = all <= SMALL_CELLS_MAX ? TICK_SMALL_NS : TICK_NS;
     uint64_t cells = all / (uint64_t)(SWEEP_PASS_NS / every) + 1;
-    cells *= shard->log->is_folding ? FOLD_PACE : 1;
+    cells *= shard->log->is_folding ? COMPACTION_PACE : 1;
     hr_limiter_sweep(shard->limiter, (uint32_t)cells, now);
     hr_topk_tick(&shard->hot_keys, now.steady);
     hr_meter_tick(&shard->meter, now.steady);
     hr_replies_expire(&shard->replies, now.steady);
-    hr_waiting_wake_older(&shard->waiting, now.steady - HR_WAITING_NS_MAX); /* to be tried once more, then refused */
+    /* they get one last try, and are then refused */
+    hr_waiting_wake_older(&shard->waiting, now.steady - HR_WAITING_NS_MAX);
     shard->tick_at = hr_next_beat(now.steady, every);
 }
 
@@ -141,7 +142,7 @@ void hr_shard_drain(struct hr_shard *shard)
     hr_limiter_end_reserves(shard->limiter);
 }
 
-/* --- for status --- */
+/* --- status --- */
 
 struct hr_shard_counts hr_shard_counts(const struct hr_shard *shard)
 {
@@ -174,7 +175,7 @@ const struct hr_topk *hr_shard_hot_keys(const struct hr_shard *shard)
     return &shard->hot_keys;
 }
 
-/* --- for a node that decides together with others --- */
+/* --- for the core --- */
 
 struct hr_shard_parts hr_shard_parts(struct hr_shard *shard)
 {

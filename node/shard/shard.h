@@ -1,13 +1,13 @@
-/* Shard: one worker's share of a node: its limiter, its requests, and what of it the store is to know.
+/* Shard: one worker's part of a node: its limiter, its requests and the changes that it has to store.
  *
- * A shard is a state machine. Events go in: a request (serve), a result of the store (persisted), a new limit set
- * (load). Effects come out as data: the answer, at once or by next_answer; the batch that is due, by next_batch; and
- * when to come back, by deadline. It knows no socket, file, clock or thread, and shares nothing with other shards; the
- * production driver and the simulator drive it alike.
+ * A shard is a state machine. Inputs are events: a request (serve), a store result (persisted) and a new limit set
+ * (load). Outputs are data: answers, at once or from next_answer; batches, from next_batch; and the next deadline. It
+ * has no socket, file, clock or thread, and shares nothing with other shards. Production and the simulator drive it in
+ * the same manner.
  *
- * A request whose limit spends only what the store knows (durability reserved) may have to wait for the store. It is
- * then kept here (waiting.h), and answered when the store has answered. There is one batch on its way at a time: what
- * comes meanwhile goes with the next. Counters go to the store as a log (counter_log.h).
+ * A limit with durability `reserved` spends only what is already stored, so its requests may have to wait. They are
+ * kept here (waiting.h) until the store has answered. One batch is in flight at a time; later changes go into the next.
+ * Counters are stored as a log (counter_log.h).
  *
  * Thread: one at a time. Memory: handed in, hr_shard_bytes(); no heap. Time: supplied. */
 #ifndef HR_NODE_SHARD_SHARD_H
@@ -41,146 +41,143 @@
 #include "storage/batch.h"
 #include "storage/format/record.h"
 
-/* The texts of all requests that wait for the store, with what of their answers there is already (a check_many may stop
- * in the middle), take at most this much for each of waiting_max, and this much more. */
+/* Memory for the params and partial answers (a check_many may stop midway) of waiting requests: BYTES_EACH times
+ * waiting_max, plus BYTES_MORE. */
 #define HR_WAITING_BYTES_EACH 1024
 #define HR_WAITING_BYTES_MORE (4U << 20)
 
-/* Longer than this no request waits for the store: it is refused as UNAVAILABLE. */
+/* A request that has waited this long for the store is refused as UNAVAILABLE. */
 #define HR_WAITING_NS_MAX HR_NS_PER_S
 
-/* Bytes of one batch for the store. */
+/* Maximum size of a store batch. */
 #define HR_SHARD_BATCH_BYTES (4U << 20)
 
 struct hr_shard_config {
-    struct hr_limiter_sizes sizes; /* saves: false where the node keeps nothing */
+    struct hr_limiter_sizes sizes; /* `saves` is false if the node has no store */
     struct hr_hash_key secret;
     struct hr_span node, region; /* names; borrowed for init only */
-    uint64_t first_serial;       /* random, so that leases of two runs never share a name */
-    hr_ns flush_interval_ns;     /* how long a change may wait before it is given to the store */
+    uint64_t first_serial;       /* random, so that slot leases from two boots never share an id */
+    hr_ns flush_interval_ns;     /* how long a change may wait before it is put into a batch */
     uint32_t waiting_max;        /* requests that may wait for the store */
-    size_t replies_bytes;        /* answers to requests with an id, kept for 60 s */
+    size_t replies_bytes;        /* for answers to requests with an id, kept for up to 60 s */
     uint32_t replies_max;
     uint32_t hot_keys_max;
     struct hr_meter_config meter;
-    struct hr_slice slice; /* among the shards of its node */
+    struct hr_slice slice; /* this shard's slice of the node */
 };
 
 enum hr_served {
     HR_SERVED_ANSWERED,  /* the whole answer has been packed */
-    HR_SERVED_WAITING,   /* it will come out of next_answer */
-    HR_SERVED_ELSEWHERE, /* not a shard's method: the node answers it */
+    HR_SERVED_WAITING,   /* the answer will come from next_answer */
+    HR_SERVED_ELSEWHERE, /* not a shard method: the node answers it */
 };
 
 struct hr_shard_counts {
-    uint64_t decisions, denied; /* requests decided, and denied */
+    uint64_t decisions, denied; /* requests */
     uint64_t peeks;
-    uint64_t waited;   /* for the store */
-    uint64_t repeated; /* answered from an earlier one, by id */
+    uint64_t waited;   /* requests that waited for the store */
+    uint64_t repeated; /* retries answered with the remembered reply */
     uint64_t batches, batches_failed;
-    uint64_t records;                 /* put or deleted, each counter one */
-    uint64_t restored, restored_late; /* counters and leases at start; those left out because there was no room */
+    uint64_t records;                 /* counters and leases put or deleted */
+    uint64_t restored, restored_late; /* counters and leases restored at start; those dropped for lack of room */
 };
 
 struct hr_shard;
 
 size_t hr_shard_bytes(const struct hr_shard_config *config);
 
-/* NULL: memory is too small, or a size out of range. The memory is zero-filled, 64-byte aligned, and borrowed for the
- * shard's life. */
+/* NULL: the memory is too small, or a size is out of range. The memory must be zero-filled and 64-byte aligned, and
+ * must outlive the shard. */
 HR_MUST struct hr_shard *hr_shard_init(const struct hr_shard_config *config, void *memory, size_t memory_bytes);
 
-/* As hr_limiter_load. */
+/* Like hr_limiter_load. */
 HR_MUST enum hr_err hr_shard_load(struct hr_shard *shard, const struct hr_limit_set *set, struct hr_now now);
 
-/* Before requests that came together are carried out: reads the checks among the first HR_TOGETHER_MAX and has the
- * memory of their counters fetched. Answers are the same without. What it notes in the calls holds until it is called
- * again; what their params point to must stay until then. */
+/* An optimization for requests that arrived together: decodes the checks among the first HR_TOGETHER_MAX and prefetches
+ * their counters. It does not change any answer. The results, and the params that they point into, must stay valid
+ * until the next call. */
 #define HR_TOGETHER_MAX 16
 void hr_shard_prepare(struct hr_shard *shard, struct hr_call *calls, uint32_t count);
 
-/* The same for one by itself: what was noted in others holds on. */
+/* Prepares a single call without invalidating the other prepared calls. */
 void hr_shard_prepare_one(struct hr_shard *shard, struct hr_call *call);
 
-/* How the maps of checks are laid out that the shard has decoded: the next are likely to be alike. Stays the shard's.
- */
+/* The parse template learned from recent checks, which the next ones are likely to match. The shard owns it. */
 const struct hr_template *hr_shard_template(const struct hr_shard *shard);
 
-/* Answers the first of these calls, as far as they are what most are: prepared checks without id or detail that
- * buckets alone admit. Their answers are packed one behind the other. Returns how many; hr_shard_serve is for the next.
- */
+/* Fast path: answers the leading calls that are prepared checks without id or detail and that hr_limiter_admit_prepared
+ * admits. Packs their answers back to back and returns their number. The next call needs hr_shard_serve. */
 uint32_t hr_shard_admit(struct hr_shard *shard, const struct hr_call *calls, uint32_t count, struct hr_now now,
                         struct hr_packer *out);
 
-/* Is a call that was prepared a check that is decided by yes or no, and has no id? Then its cost, and whether it wants
- * detail. */
+/* True for a prepared check without `peek` or `id` that needs only a yes or no. Also returns its cost and `detail`
+ * flag. */
 bool hr_shard_is_simple(const struct hr_shard *shard, const struct hr_call *call, uint32_t *ret_cost, bool *ret_detail);
 
-/* Charges such a one of one counter by what was found out about it. False: it is not admitted, and nothing was charged.
- */
+/* Fast path for such a check, given its prepared counters. False: it was not admitted, and nothing was charged. */
 bool hr_shard_admit_prepared(struct hr_shard *shard, const struct hr_prepared *prepared, uint64_t cost,
                              struct hr_now now);
 
-/* Decides such a one, all or nothing, and says what each counter says; good until the next call. A denial is not
- * counted yet (hr_shard_pack_rows). is_denied: it is already, so nothing is charged. NULL: it cannot be decided at
+/* Decides such a check, all or nothing, with a row per counter. The result is valid until the next call. A denial is
+ * counted later, by hr_shard_pack_rows. is_denied: it was denied elsewhere, so only peek. NULL: it cannot be decided at
  * once. */
 const struct hr_decision *hr_shard_decide_prepared(struct hr_shard *shard, const struct hr_prepared *prepared,
                                                    uint32_t cost, bool detail, bool is_denied, struct hr_now now);
 
-/* Would a request be admitted now that asks so much of these counters? Nothing is charged. */
+/* True if these counters would admit `cost` now. Nothing is charged. */
 bool hr_shard_would_admit(struct hr_shard *shard, const struct hr_prepared *prepared, uint64_t cost, struct hr_now now);
 
-/* The answer to one that was admitted. */
+/* Packs the answer to a check that was admitted without detail. */
 void hr_shard_pack_admitted(const struct hr_shard *shard, uint64_t msgid, struct hr_packer *out);
 
-/* The answer to one that these counters have decided; their rows say all but their limits. A denial is counted. False:
- * it is denied by limits that are no more, and there is no answer. */
+/* Packs the answer to a check from its counters' rows, whose `limit` need not be set, and counts a denial. False: only
+ * limits that no longer exist denied it, and nothing was packed. */
 bool hr_shard_pack_rows(struct hr_shard *shard, uint64_t msgid, struct hr_counters counters, const struct hr_row *rows,
                         bool detail, struct hr_packer *out);
 
-/* Carries out one request. The packer begins empty. */
+/* Serves one request. `out` must be empty. */
 enum hr_served hr_shard_serve(struct hr_shard *shard, const struct hr_call *call, struct hr_now now,
                               struct hr_packer *out);
 
-/* What to give to the store now, if anything is due and nothing is on its way: borrowed until persisted is called with
- * the ticket. force: all that has changed, whether due or not. */
+/* Returns the batch to store, if one is due and none is in flight. It is borrowed until hr_shard_persisted is called
+ * with its ticket. force: include all changes, due or not. */
 bool hr_shard_has_batch(const struct hr_shard *shard, hr_ns now); /* without force */
 const struct hr_store_batch *hr_shard_next_batch(struct hr_shard *shard, struct hr_now now, bool force,
                                                  uint64_t *ret_ticket);
 
-/* The store has answered the ticket. */
+/* Reports the store's result for a ticket. */
 void hr_shard_persisted(struct hr_shard *shard, uint64_t ticket, enum hr_err err, struct hr_now now);
 
-/* While a request waits, its counters may move to another node, and must not be spent here any more. So before it is
- * tried again this is asked whether it is still to be decided here. has_begun: a part of it, a check_many, is decided
- * already. NULL: always. The user is borrowed for the life of the shard. */
+/* While a request waits, its counters may move to another node and must no longer be spent here. This callback is asked
+ * before each retry whether the request is still to be decided here. has_begun: part of a check_many is already
+ * decided. Without a callback the answer is yes. `user` must outlive the shard. */
 typedef bool hr_shard_is_here(void *user, const struct hr_call *call, bool has_begun, struct hr_now now);
 void hr_shard_set_is_here(struct hr_shard *shard, hr_shard_is_here *is_here, void *user);
 
-/* The next answer of a request that waited; *ret_call says whose (its params are not to be looked at). Nothing packed:
- * it is not to be decided here any more, nothing was charged, and it may go elsewhere (its params are good until the
- * next call on the shard). False: none is ready. */
+/* Packs the next answer to a request that waited, and identifies the request in *ret_call. False: none is ready. An
+ * empty answer means that the request must be routed elsewhere and nothing was charged. Only then may its params be
+ * read, until the next call on the shard. */
 bool hr_shard_has_answer(const struct hr_shard *shard);
 bool hr_shard_next_answer(struct hr_shard *shard, struct hr_now now, struct hr_packer *out, struct hr_call *ret_call);
 
-/* Until when nothing need be done but on events: the next flush, or a deadline of the sweep. */
+/* Time of the next flush or sweep step. */
 hr_ns hr_shard_deadline(const struct hr_shard *shard);
 
-/* Work that comes with time: sweeps a part of the table, so that a whole pass takes some ten seconds. */
+/* Periodic work: sweeps part of the table, so that a whole pass takes about ten seconds. */
 void hr_shard_tick(struct hr_shard *shard, struct hr_now now);
 
-/* Before a clean stop: no request will come any more, nothing is on its way. The batches that next_batch then gives
- * (with force) say just what was spent. */
+/* Call before a clean stop, when no more requests will come and no batch is in flight. Reserved units are given up, so
+ * the following forced batches record exactly what was spent. */
 void hr_shard_drain(struct hr_shard *shard);
 
-/* At start, once for each record that was loaded, in order; elapsed_ns: since it was saved. Counters first. A lease
- * that is over is deleted from the store. What belongs to another shard of the node is left out. HR_E_CORRUPT: the
- * record makes no sense (from some place on). */
+/* Call at start for each loaded record, in order, counters first. elapsed_ns: time since it was saved. Expired leases
+ * are deleted from the store, and other shards' data is skipped. HR_E_CORRUPT: the record is malformed, possibly after
+ * some valid entries. */
 HR_MUST enum hr_err hr_shard_restore_counters(struct hr_shard *shard, const struct hr_record *segment,
                                               int64_t elapsed_ns, struct hr_now now);
 
-/* The same where the store was written by another number of shards: any segment may hold counters of any shard, and
- * what this one takes will be saved anew. */
+/* Likewise for a store written with another number of shards. Any segment may then hold this shard's counters, and
+ * these are saved again. */
 HR_MUST enum hr_err hr_shard_restore_moved(struct hr_shard *shard, const struct hr_record *segment, int64_t elapsed_ns,
                                            struct hr_now now);
 void hr_shard_restore_lease(struct hr_shard *shard, const struct hr_lease_snapshot *snapshot, int64_t elapsed_ns,
@@ -196,41 +193,41 @@ struct hr_meter *hr_shard_meter(struct hr_shard *shard);
 struct hr_observers *hr_shard_observers(struct hr_shard *shard);
 struct hr_metrics_use hr_shard_replies(const struct hr_shard *shard); /* bytes of kept answers */
 
-/* One decision in so many is looked at for hot keys: a sketch costs more than a decision. What it counts is to be
- * multiplied. */
+/* One in this many decisions is sampled for hot keys, because updating the sketch costs more than a decision. Multiply
+ * its counts by this. */
 #define HR_HOT_KEYS_SAMPLE 32U
 const struct hr_topk *hr_shard_hot_keys(const struct hr_shard *shard);
 
-/* Since when the oldest change has waited for the store, or now where none has. */
+/* Time of the oldest change that is not stored yet, or `now` if there is none. */
 hr_ns hr_shard_oldest_change(const struct hr_shard *shard, hr_ns now);
 
-/* What a node that decides together with others needs of its shard (core.h). */
+/* The parts of a shard that its core uses directly (core.h). */
 struct hr_shard_parts {
-    struct hr_replies *replies; /* by hr_shard_reply_key */
+    struct hr_replies *replies; /* keyed by hr_shard_reply_key */
     const struct hr_origin *origin;
-    uint64_t *serial; /* of the next request: leases are named by it */
+    uint64_t *serial; /* of the next request; slot lease ids derive from it */
     struct hr_shard_counts *counts;
     struct hr_observers *observers;
-    const struct hr_decision *decision; /* that hr_shard_pack_rows has packed last */
+    const struct hr_decision *decision; /* the one that hr_shard_pack_rows packed last */
 };
 struct hr_shard_parts hr_shard_parts(struct hr_shard *shard);
 
-/* The key of an idempotency id. A check, its charge and its refund may all have the same id. */
+/* The key of an idempotency id. It depends on the method, so a check, its charge and its refund may share an id. */
 struct hr_id128 hr_shard_reply_key(const struct hr_shard *shard, enum hr_method method, struct hr_span id);
 
 /* A row's window_ms for a counter without terms; 0 if its limit is not in force. */
 uint64_t hr_shard_window_ms(const struct hr_shard *shard, struct hr_counter counter, struct hr_now now);
 
-/* The counters that a prepared call touches; NULL: it was not prepared, or they are not known. */
+/* The counters of a prepared call. NULL: it was not prepared, or they are not known. */
 const struct hr_prepared *hr_shard_prepared(const struct hr_shard *shard, const struct hr_call *call);
 
-/* Its params. Requires: it was prepared. Good until others are. */
+/* A prepared call's params, valid until the next prepare. Requires: it was prepared. */
 const struct hr_params *hr_shard_params(const struct hr_shard *shard, const struct hr_call *call);
 
-/* Requests that wait are to be tried again: the log of a global cap has gone on. */
+/* Makes all waiting requests ready for a retry, for example after a global cap's log has been stored. */
 void hr_shard_wake(struct hr_shard *shard);
 
-/* A counter has changed by other hands: the store is to know. */
+/* Records that a counter has changed and must be stored. */
 void hr_shard_note_change(struct hr_shard *shard, hr_ns now);
 
 #endif

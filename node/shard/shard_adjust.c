@@ -3,7 +3,7 @@
 #include "node/shard/shard_state.h"
 #include "region/place.h"
 
-/* Answers with the key's state afterwards, which a Redis or Envoy client is told. */
+/* Answers with the key's state after the refund, which Redis and Envoy clients receive. */
 static enum hr_err refund_key(struct hr_shard *shard, uint64_t msgid, struct hr_now now, struct hr_packer *out)
 {
     const struct hr_params *params = &shard->asked.params;
@@ -44,7 +44,7 @@ static void file_id(struct hr_shard *shard, enum hr_method method, struct hr_id1
     }
 }
 
-/* Only an id that has changed something is remembered. No claim outlives the call: one that must wait for the store
+/* Only an id that changed something is remembered. No claim outlives the call: a request that must wait for the store
  * claims its id again afterwards. */
 static enum hr_err adjust_once(struct hr_shard *shard, enum hr_method method, struct hr_now now)
 {

@@ -18,8 +18,8 @@ static bool has_limit(const struct hr_shard *shard, struct hr_span name)
     return false;
 }
 
-/* What the limiter has found wrong with a request. */
-static void blame_request(const struct hr_shard *shard, const struct hr_params *params, struct hr_fault *fault)
+/* Explains why the limiter found a request invalid. */
+static void explain_invalid(const struct hr_shard *shard, const struct hr_params *params, struct hr_fault *fault)
 {
     for (uint32_t i = 0; i < params->limit_count; i++) {
         if (!has_limit(shard, params->limits[i])) {
@@ -32,15 +32,15 @@ static void blame_request(const struct hr_shard *shard, const struct hr_params *
     hr_fault_add_text(fault, hr_span_of(hr_limiter_fault(shard->limiter)));
 }
 
-/* Why a request was not carried out. HR_E_MEMORY and HR_E_RANGE are the shard's own: no room for an answer to keep, and
- * no room for another rule given on the spot. */
+/* Maps an error to a fault. HR_E_MEMORY (no room to remember the answer) and HR_E_RANGE (no room for another inline
+ * rule) come from the shard itself. */
 static void fault_of(const struct hr_shard *shard, const struct hr_params *params, enum hr_err err,
                      struct hr_fault *fault)
 {
     static const struct {
         enum hr_err err;
         enum hr_code code;
-        const char *words;
+        const char *message;
     } faults[] = {
         {HR_E_FULL, HR_CODE_RESOURCE_EXHAUSTED, "no room for another counter, lease or log entry on this node"},
         {HR_E_TOO_MANY, HR_CODE_RESOURCE_EXHAUSTED, "the request touches more limits than one request may"},
@@ -50,12 +50,12 @@ static void fault_of(const struct hr_shard *shard, const struct hr_params *param
          "the store is not responding, and a limit with durability reserved must write before it admits"},
     };
     if (err == HR_E_INVALID) {
-        blame_request(shard, params, fault);
+        explain_invalid(shard, params, fault);
         return;
     }
     for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
         if (faults[i].err == err) {
-            hr_fault_set(fault, faults[i].code, faults[i].words);
+            hr_fault_set(fault, faults[i].code, faults[i].message);
             return;
         }
     }
@@ -64,7 +64,7 @@ static void fault_of(const struct hr_shard *shard, const struct hr_params *param
 
 void hr_shard_refuse(uint64_t msgid, const struct hr_fault *fault, struct hr_packer *out)
 {
-    out->wanted = 0; /* whatever of an answer was begun */
+    out->wanted = 0; /* discards a partial answer */
     hr_pack_error(out, msgid, fault);
 }
 
@@ -72,7 +72,7 @@ void hr_shard_refuse_for(const struct hr_shard *shard, const struct hr_call *cal
                          struct hr_packer *out)
 {
     struct hr_fault fault;
-    fault_of(shard, &hr_shard_asked_by(shard, call)->params, err, &fault);
+    fault_of(shard, &hr_shard_request_of(shard, call)->params, err, &fault);
     hr_shard_refuse(call->msgid, &fault, out);
 }
 
@@ -94,7 +94,7 @@ static void count_decision(struct hr_shard *shard, bool is_peek)
     shard->counts.denied += !shard->decision.allowed;
 }
 
-/* One decision by the limits that the request touches, into shard->decision. */
+/* Decides a request into shard->decision, and counts it. */
 static inline enum hr_err decide_request(struct hr_shard *shard, const struct hr_request *request,
                                          const struct hr_prepared *prepared, struct hr_now now)
 {
@@ -109,7 +109,7 @@ static inline enum hr_err decide_request(struct hr_shard *shard, const struct hr
     return err;
 }
 
-/* Of shard->decision. */
+/* Reports shard->decision to the observers. */
 static inline void observe(struct hr_shard *shard, const struct hr_params *params, struct hr_now now)
 {
     uint32_t draw = hr_observers_draw(&shard->observers);
@@ -119,7 +119,7 @@ static inline void observe(struct hr_shard *shard, const struct hr_params *param
     }
 }
 
-static inline enum hr_err decide(struct hr_shard *shard, const struct hr_shard_asked *asked, struct hr_now now)
+static inline enum hr_err decide(struct hr_shard *shard, const struct hr_shard_request *asked, struct hr_now now)
 {
     struct hr_request request = hr_params_request(&asked->params, shard->serial);
     bool needs_values = hr_observers_need_values(&shard->observers, hr_observers_draw(&shard->observers));
@@ -134,7 +134,7 @@ static inline enum hr_err decide(struct hr_shard *shard, const struct hr_shard_a
 const struct hr_decision *hr_shard_decide_prepared(struct hr_shard *shard, const struct hr_prepared *prepared,
                                                    uint32_t cost, bool detail, bool is_denied, struct hr_now now)
 {
-    bool is_brief = !detail && shard->observers.count == 0; /* a denial may be observed by the worker that asked */
+    bool is_brief = !detail && shard->observers.count == 0; /* the sending worker may observe a denial */
     const struct hr_request request = {
         .cost = cost, .serial = shard->serial, .peek = is_denied, .is_trial = true, .brief = is_brief};
     if (!prepared->is_known || decide_request(shard, &request, prepared, now) != HR_OK) {
@@ -165,7 +165,7 @@ uint64_t hr_shard_window_ms(const struct hr_shard *shard, struct hr_counter coun
     return prepared.is_known ? hr_rule_window_ms(&shard->limits[prepared.limits[0]].rule, now.wall) : 0;
 }
 
-/* Rows of limits that are no more are left out. */
+/* Leaves out the rows of limits that no longer exist. */
 static void fill_decision(struct hr_shard *shard, struct hr_counters counters, const struct hr_row *rows)
 {
     struct hr_decision *decision = &shard->decision;
@@ -203,7 +203,7 @@ bool hr_shard_pack_rows(struct hr_shard *shard, uint64_t msgid, struct hr_counte
     return true;
 }
 
-/* --- requests with an id: the first answer again --- */
+/* --- requests with an idempotency id --- */
 
 struct hr_id128 hr_shard_reply_key(const struct hr_shard *shard, enum hr_method method, struct hr_span id)
 {
@@ -218,20 +218,20 @@ static struct hr_id128 reply_key(const struct hr_shard *shard, const struct hr_p
     return hr_shard_reply_key(shard, HR_METHOD_CHECK, params->id);
 }
 
-static void settle_claim(struct hr_shard *shard, const struct hr_params *params, struct hr_span answer, bool is_decided,
+static void finish_claim(struct hr_shard *shard, const struct hr_params *params, struct hr_span answer, bool is_decided,
                          struct hr_now now)
 {
     struct hr_id128 key = reply_key(shard, params);
     if (!is_decided || hr_replies_finish(&shard->replies, key, params->id_ttl_ms, answer, now.steady) != HR_OK) {
         hr_replies_abandon(&shard->replies, key);
-    } else if (shard->decision.row_count > 0) { /* requests go by the first counter that they touch */
+    } else if (shard->decision.row_count > 0) { /* a request is routed by its first counter */
         hr_replies_file(&shard->replies, key, hr_place_partition(shard->decision.rows[0].counter));
     }
 }
 
-/* Decides a check, or one of a check_many, and packs the decision. An id's answer has its place before anything is
- * consumed. HR_E_PENDING: it must wait for the store, or for the first request of its id. */
-static enum hr_err check_with_id(struct hr_shard *shard, const struct hr_shard_asked *asked, struct hr_now now,
+/* Decides a check, or one item of a check_many, and packs the decision. Room for the reply is reserved before anything
+ * is consumed. HR_E_PENDING: it must wait for the store, or for the first request with its id. */
+static enum hr_err check_with_id(struct hr_shard *shard, const struct hr_shard_request *asked, struct hr_now now,
                                  struct hr_progress *progress, struct hr_packer *out)
 {
     const struct hr_params *params = &asked->params;
@@ -259,7 +259,7 @@ static enum hr_err check_with_id(struct hr_shard *shard, const struct hr_shard_a
         pack_decision(shard, params, out);
     }
     bool is_decided = err == HR_OK && hr_packer_fits(out);
-    settle_claim(shard, params, (struct hr_span){out->at + begin, out->wanted - begin}, is_decided, now);
+    finish_claim(shard, params, (struct hr_span){out->at + begin, out->wanted - begin}, is_decided, now);
     return err;
 }
 
@@ -271,7 +271,7 @@ void hr_shard_abandon_claim(struct hr_shard *shard, const struct hr_params *para
     }
 }
 
-static inline enum hr_err check_one(struct hr_shard *shard, const struct hr_shard_asked *asked, struct hr_now now,
+static inline enum hr_err check_one(struct hr_shard *shard, const struct hr_shard_request *asked, struct hr_now now,
                                     struct hr_progress *progress, struct hr_packer *out)
 {
     const struct hr_params *params = &asked->params;
@@ -287,11 +287,11 @@ static inline enum hr_err check_one(struct hr_shard *shard, const struct hr_shar
 
 /* --- methods --- */
 
-/* The answer to a request with an id is kept for whoever sends it again, so that one is never compact. */
+/* The answer to a request with an id is never compact, because any client's retry may receive it. */
 static inline enum hr_err check(struct hr_shard *shard, const struct hr_call *call, struct hr_now now,
                                 struct hr_progress *progress, struct hr_packer *out)
 {
-    const struct hr_shard_asked *asked = hr_shard_asked_by(shard, call);
+    const struct hr_shard_request *asked = hr_shard_request_of(shard, call);
     if (!call->takes_compact || asked->params.id.bytes > 0) {
         return check_one(shard, asked, now, progress, out);
     }
@@ -303,7 +303,7 @@ static inline enum hr_err check(struct hr_shard *shard, const struct hr_call *ca
     return err;
 }
 
-/* One of a check_many that cannot be carried out: the others are. */
+/* Packs the error for one item of a check_many. The other items are still decided. */
 static void pack_refusal(const struct hr_shard *shard, enum hr_err err, struct hr_packer *out)
 {
     struct hr_fault fault;
@@ -311,19 +311,18 @@ static void pack_refusal(const struct hr_shard *shard, enum hr_err err, struct h
     hr_pack_refusal(out, &fault);
 }
 
-/* What the rest of a check_many would spend is asked of the store at once: else each of a thousand would wait for a
- * commit of its own. */
-static void ask_ahead(struct hr_shard *shard, struct hr_requests rest, struct hr_now now)
+/* Reserves units for the rest of a check_many in one batch. Otherwise each item would wait for a commit of its own. */
+static void reserve_for_rest(struct hr_shard *shard, struct hr_requests rest, struct hr_now now)
 {
     while (hr_requests_next(&rest, &shard->one.params)) {
         struct hr_request request = hr_params_request(&shard->one.params, 0);
         request.is_ahead = request.brief = true;
         enum hr_err err = hr_limiter_check(shard->limiter, &request, now, &shard->decision);
-        (void)err; /* it is told when its turn comes */
+        (void)err; /* reported when the item is decided */
     }
 }
 
-/* Decides those that are not decided yet, each on its own. HR_E_PENDING, where it may wait: one of them must. */
+/* Decides the remaining items independently. HR_E_PENDING, only with may_wait: one of them must wait. */
 static enum hr_err check_many(struct hr_shard *shard, struct hr_now now, struct hr_progress *progress, bool may_wait,
                               struct hr_packer *out)
 {
@@ -334,7 +333,7 @@ static enum hr_err check_many(struct hr_shard *shard, struct hr_now now, struct 
         }
         enum hr_err err = check_one(shard, &shard->one, now, progress, out);
         if (err == HR_E_PENDING && may_wait) {
-            ask_ahead(shard, requests, now);
+            reserve_for_rest(shard, requests, now);
             return err;
         }
         if (err != HR_OK) {
@@ -346,7 +345,7 @@ static enum hr_err check_many(struct hr_shard *shard, struct hr_now now, struct 
     return HR_OK;
 }
 
-/* NULL: nothing is wrong. */
+/* Returns why the scope is not allowed, or NULL. */
 static const char *scope_fault(const struct hr_shard *shard, const struct hr_params *params)
 {
     if (params->scope != HR_SCOPE_GLOBAL || !shard->has_regions) {
@@ -389,14 +388,14 @@ bool hr_shard_throttle_limit(const struct hr_shard *shard, uint64_t msgid, struc
                                    .on_partition = params->on_partition,
                                    .durability = params->durability,
                                    .count_denied = params->count_denied};
-    const char *words = scope_fault(shard, params);
-    words = words != NULL ? words : read_rule(params, ret_limit);
-    if (words != NULL) {
+    const char *message = scope_fault(shard, params);
+    message = message != NULL ? message : read_rule(params, ret_limit);
+    if (message != NULL) {
         struct hr_fault fault;
-        hr_fault_set(&fault, HR_CODE_INVALID_ARGUMENT, words);
+        hr_fault_set(&fault, HR_CODE_INVALID_ARGUMENT, message);
         hr_shard_refuse(msgid, &fault, out);
     }
-    return words == NULL;
+    return message == NULL;
 }
 
 static enum hr_err throttle(struct hr_shard *shard, uint64_t msgid, struct hr_now now, struct hr_packer *out)
@@ -418,8 +417,8 @@ static enum hr_err throttle(struct hr_shard *shard, uint64_t msgid, struct hr_no
     return err == HR_E_TOO_MANY ? HR_E_RANGE : err;
 }
 
-enum hr_err hr_shard_carry_out(struct hr_shard *shard, const struct hr_call *call, struct hr_now now,
-                               struct hr_progress *progress, bool may_wait, struct hr_packer *out)
+enum hr_err hr_shard_execute(struct hr_shard *shard, const struct hr_call *call, struct hr_now now,
+                             struct hr_progress *progress, bool may_wait, struct hr_packer *out)
 {
     int64_t ttl_ms = 0;
     bool is_fresh = out->wanted == 0;
@@ -460,6 +459,6 @@ enum hr_err hr_shard_give_up(struct hr_shard *shard, const struct hr_call *call,
     if (call->method == HR_METHOD_CHECK_MANY) {
         return check_many(shard, now, progress, false, out);
     }
-    hr_shard_abandon_claim(shard, &hr_shard_asked_by(shard, call)->params, progress);
+    hr_shard_abandon_claim(shard, &hr_shard_request_of(shard, call)->params, progress);
     return HR_E_PENDING;
 }

@@ -1,7 +1,7 @@
 #include "base/inline.h"
 #include "node/shard/shard_state.h"
 
-/* --- what is found out beforehand --- */
+/* --- preparation --- */
 
 static bool decode(struct hr_shard *shard, const struct hr_call *call, struct hr_params *ret_params,
                    struct hr_fault *ret_fault)
@@ -14,10 +14,10 @@ static bool decode(struct hr_shard *shard, const struct hr_call *call, struct hr
 static void prepare(struct hr_shard *shard, struct hr_call *call, uint32_t place)
 {
     struct hr_fault fault;
-    struct hr_shard_asked *asked = &shard->together[place];
+    struct hr_shard_request *asked = &shard->together[place];
     bool is_valid = call->method == HR_METHOD_CHECK &&
                     hr_params_decode_alike(&shard->alike, call->params, call->fit, &asked->params, &fault);
-    if (is_valid) { /* else it is looked at again when its turn comes, and refused */
+    if (is_valid) { /* otherwise hr_shard_serve decodes it again and refuses it */
         struct hr_request request = hr_params_request(&asked->params, 0);
         hr_limiter_prepare(shard->limiter, &request, &asked->prepared);
         call->prepared = place + 1;
@@ -35,7 +35,7 @@ HR_FLAT void hr_shard_prepare(struct hr_shard *shard, struct hr_call *calls, uin
         prepare(shard, &calls[i], i);
     }
     if (count <= 1) {
-        return; /* the memory of one by itself is wanted at once */
+        return; /* a single call gains nothing from a prefetch */
     }
     for (uint32_t i = 0; i < count && i < HR_TOGETHER_MAX; i++) {
         if (calls[i].prepared != 0) {
@@ -65,9 +65,9 @@ const struct hr_params *hr_shard_params(const struct hr_shard *shard, const stru
     return &shard->together[call->prepared - 1].params;
 }
 
-/* --- what buckets alone admit --- */
+/* --- fast path --- */
 
-/* Is nothing to be said of it that is not said of most? */
+/* True for a prepared check without `peek` or `id`. */
 static inline bool is_simple(const struct hr_call *call, const struct hr_params *params)
 {
     return call->prepared != 0 && !params->peek && params->id.bytes == 0;
@@ -99,10 +99,10 @@ void hr_shard_pack_admitted(const struct hr_shard *shard, uint64_t msgid, struct
     hr_pack_raw(out, shard->admitted, shard->admitted_bytes);
 }
 
-/* As hr_shard_carry_out, for those alone. */
+/* Admits a simple check without detail that no observer wants. False: nothing was charged or packed. */
 static inline bool admit(struct hr_shard *shard, const struct hr_call *call, struct hr_now now, struct hr_packer *out)
 {
-    const struct hr_shard_asked *asked = hr_shard_asked_by(shard, call);
+    const struct hr_shard_request *asked = hr_shard_request_of(shard, call);
     if (!is_simple(call, &asked->params) || asked->params.detail ||
         hr_observers_want_admission(&shard->observers, hr_observers_draw(&shard->observers)) ||
         !admit_prepared(shard, &asked->prepared, asked->params.cost, now)) {
@@ -115,7 +115,7 @@ static inline bool admit(struct hr_shard *shard, const struct hr_call *call, str
 
 bool hr_shard_is_simple(const struct hr_shard *shard, const struct hr_call *call, uint32_t *ret_cost, bool *ret_detail)
 {
-    const struct hr_shard_asked *asked = hr_shard_asked_by(shard, call);
+    const struct hr_shard_request *asked = hr_shard_request_of(shard, call);
     *ret_cost = (uint32_t)asked->params.cost;
     *ret_detail = asked->params.detail;
     return asked->params.cost <= UINT32_MAX && is_simple(call, &asked->params) &&
@@ -147,13 +147,13 @@ HR_FLAT uint32_t hr_shard_admit(struct hr_shard *shard, const struct hr_call *ca
 
 /* --- requests that wait for the store --- */
 
-/* What of an answer there is, and is to be kept. */
+/* The partial answer to keep while waiting. Only a check_many has one. */
 static struct hr_span answer_so_far(const struct hr_call *call, const struct hr_packer *out)
 {
     return (struct hr_span){out->at, call->method == HR_METHOD_CHECK_MANY ? out->wanted : 0};
 }
 
-/* False: there are too many already, or it is too large to be kept. */
+/* False: too many requests are waiting, or this one is too large to keep. */
 static bool wait_for_store(struct hr_shard *shard, const struct hr_call *call, const struct hr_progress *progress,
                            const struct hr_packer *out, hr_ns now)
 {
@@ -165,7 +165,7 @@ static bool wait_for_store(struct hr_shard *shard, const struct hr_call *call, c
     return true;
 }
 
-/* Brings a request that waited back to where it was. */
+/* Restores a waiting request's params and partial answer. */
 static enum hr_err resume(struct hr_shard *shard, const struct hr_waiting_request *waiting, struct hr_call *call,
                           struct hr_packer *out)
 {
@@ -174,7 +174,7 @@ static enum hr_err resume(struct hr_shard *shard, const struct hr_waiting_reques
     call->params = (struct hr_span){shard->waiting_params, waiting->params.bytes};
     call->prepared = 0;
     if (!hr_params_decode(call->method, call->params, &shard->asked.params, &fault)) {
-        return HR_E_CORRUPT; /* it was valid before */
+        return HR_E_CORRUPT; /* cannot happen: it decoded before */
     }
     if (out->room < waiting->answer.bytes) {
         return HR_E_MEMORY;
@@ -196,7 +196,7 @@ enum hr_served hr_shard_serve(struct hr_shard *shard, const struct hr_call *call
         return HR_SERVED_ANSWERED;
     }
     struct hr_progress progress = {0};
-    enum hr_err err = hr_shard_carry_out(shard, call, now, &progress, true, out);
+    enum hr_err err = hr_shard_execute(shard, call, now, &progress, true, out);
     if (err == HR_E_PENDING) {
         if (wait_for_store(shard, call, &progress, out, now.steady)) {
             return HR_SERVED_WAITING;
@@ -217,9 +217,10 @@ void hr_shard_set_is_here(struct hr_shard *shard, hr_shard_is_here *is_here, voi
     shard->is_here_user = user;
 }
 
-/* Its counters have moved. What of a check_many is decided already was charged, and cannot go elsewhere once more. */
-static void let_go(struct hr_shard *shard, const struct hr_call *call, struct hr_progress *progress,
-                   struct hr_packer *out)
+/* Releases a request whose counters have moved. A partly charged check_many cannot be routed again, so it is
+ * refused. */
+static void release(struct hr_shard *shard, const struct hr_call *call, struct hr_progress *progress,
+                    struct hr_packer *out)
 {
     if (out->wanted > 0) {
         hr_shard_refuse_for(shard, call, HR_E_PENDING, out);
@@ -228,7 +229,7 @@ static void let_go(struct hr_shard *shard, const struct hr_call *call, struct hr
     }
 }
 
-/* Tries a request again. True: its answer has been packed, or it is let go. */
+/* Retries a waiting request. True: it was answered or released. */
 static bool try_again(struct hr_shard *shard, uint32_t index, struct hr_now now, struct hr_packer *out)
 {
     struct hr_waiting_request *waiting = &shard->waiting.requests[index];
@@ -237,11 +238,11 @@ static bool try_again(struct hr_shard *shard, uint32_t index, struct hr_now now,
     bool may_wait = now.steady - waiting->since <= HR_WAITING_NS_MAX;
     enum hr_err err = resume(shard, waiting, &call, out);
     if (err == HR_OK && shard->is_here != NULL && !shard->is_here(shard->is_here_user, &call, out->wanted > 0, now)) {
-        let_go(shard, &call, &progress, out);
+        release(shard, &call, &progress, out);
         return true;
     }
     if (err == HR_OK) {
-        err = hr_shard_carry_out(shard, &call, now, &progress, may_wait, out);
+        err = hr_shard_execute(shard, &call, now, &progress, may_wait, out);
     }
     if (err == HR_E_PENDING) {
         bool can_wait = may_wait && hr_packer_fits(out);

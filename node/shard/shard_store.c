@@ -6,24 +6,25 @@
 #include "region/place.h"
 #include "storage/format/snapshots.h"
 
-/* A journal that fills up is emptied so many times in a flush interval at most: its counters may change again. */
+/* A full journal is emptied at most this often per flush interval, because its counters may change again. */
 #define DEBTS_PER_FLUSH 4
 
-/* For so long raises that nobody waits for gather. Half a chunk, which is what is left then, lasts five times as long.
- */
+/* Raises that no request waits for are collected for this long. The half chunk that is left by then lasts five times as
+ * long. */
 #define RAISES_TOGETHER_NS (10 * HR_NS_PER_MS)
 
-/* Counters that the first batch of a flush takes from the table: requests wait while it is put together. The next takes
- * twice as many where the store took longer than this for each, or the flush has gone on for so long: it must end. */
+/* Counters that the first batch of a flush takes from the table. It is small because requests wait while a batch is
+ * built. So that the flush ends, the next batch takes twice as many if the store needed more than SLOW_NS_PER_COUNTER,
+ * or the flush has lasted LONG_FLUSH_NS. */
 #define COUNTERS_AT_FIRST 4096U
 #define DOUBLINGS_MAX 10U
 #define SLOW_NS_PER_COUNTER 1000
 #define LONG_FLUSH_NS HR_NS_PER_S
 
-/* After a batch that failed, the store gets this long before it is asked again. */
+/* Pause before the next batch after one has failed. */
 #define STORE_PAUSE_NS (100 * HR_NS_PER_MS)
 
-/* --- what the store is to know --- */
+/* --- building batches --- */
 
 void hr_shard_note_change(struct hr_shard *shard, hr_ns now)
 {
@@ -32,7 +33,7 @@ void hr_shard_note_change(struct hr_shard *shard, hr_ns now)
     }
 }
 
-/* Room for the largest thing that is put: what is taken out of the limiter must not be lost. */
+/* True if the largest record fits. Check this first: a change taken out of the limiter must not be lost. */
 static bool has_room(const struct hr_shard *shard)
 {
     return hr_counter_log_has_room(shard->log, &shard->batch);
@@ -44,7 +45,7 @@ static void put_counter(struct hr_shard *shard, const struct hr_counter_snapshot
     shard->counts.records++;
 }
 
-/* What was forgotten comes first: it may have come to life again since, and its new record must be the last word. */
+/* Forgotten counters go first: one may have been created again since, and its new record must come later. */
 static void drain_forgotten(struct hr_shard *shard, struct hr_now now)
 {
     struct hr_id128 counter;
@@ -77,7 +78,7 @@ static void drain_leases(struct hr_shard *shard, struct hr_now now)
     }
 }
 
-/* Changed buckets that stand in the journal. */
+/* Saves the changed buckets that are in the journal. */
 static void drain_debts(struct hr_shard *shard, struct hr_now now)
 {
     struct hr_counter_snapshot shared;
@@ -106,17 +107,17 @@ static bool drain_counters(struct hr_shard *shard, struct hr_now now)
 static void drain_changes(struct hr_shard *shard, struct hr_now now)
 {
     bool has_all_replies =
-        shard->spares_replies || hr_reply_log_put(shard->reply_log, &shard->replies, &shard->batch, now.steady);
+        shard->omits_replies || hr_reply_log_put(shard->reply_log, &shard->replies, &shard->batch, now.steady);
     drain_leases(shard, now);
     drain_debts(shard, now);
     bool is_all = drain_counters(shard, now) && has_all_replies;
     shard->doublings = is_all ? 0 : shard->doublings;
-    shard->flush_at = shard->flush_at == 0 ? now.steady : shard->flush_at; /* the first one is due from now on */
-    if (is_all) { /* else the rest goes as soon as this is stored */
+    shard->flush_at = shard->flush_at == 0 ? now.steady : shard->flush_at; /* the first flush counts as due from now */
+    if (is_all) { /* otherwise the rest goes as soon as this batch is stored */
         shard->flush_at = now.steady + shard->flush_interval_ns;
         shard->sent_since = shard->changed_since;
         shard->changed_since = 0;
-        shard->batch_ends_fold = shard->log->is_folding && !hr_limiter_is_refreshing(shard->limiter);
+        shard->batch_ends_compaction = shard->log->is_folding && !hr_limiter_is_refreshing(shard->limiter);
     }
 }
 
@@ -125,15 +126,15 @@ static bool has_many_debts(const struct hr_shard *shard, hr_ns now)
     return now >= shard->debts_at && hr_limiter_has_many_debts(shard->limiter);
 }
 
-/* What was forgotten can wait for the next flush, unless something goes before, and raises that nobody waits for can
- * wait for one another: batches of their own would cost the store, and the standbys, more than all others. */
+/* Forgotten counters never cause a batch of their own, and raises that no request waits for are collected. Separate
+ * batches for them would cost the store and the standbys more than all other batches. */
 static void fill_batch(struct hr_shard *shard, struct hr_now now, bool force)
 {
     bool is_due = force || now.steady >= shard->flush_at || hr_limiter_wants_flush(shard->limiter);
     bool has_many = has_many_debts(shard, now.steady);
-    shard->batch_ends_fold = false;
-    shard->doublings = force ? DOUBLINGS_MAX : shard->doublings; /* nobody waits any more, or yet */
-    if (shard->batch.count > 0) { /* deletes of a batch that failed go alone: by them a full store makes room */
+    shard->batch_ends_compaction = false;
+    shard->doublings = force ? DOUBLINGS_MAX : shard->doublings; /* no requests are waiting at start or stop */
+    if (shard->batch.count > 0) { /* a failed batch's deletes go alone, so that a full store gains room */
         return;
     }
     hr_counter_log_fold(shard->log, shard->limiter, &shard->batch);
@@ -147,12 +148,12 @@ static void fill_batch(struct hr_shard *shard, struct hr_now now, bool force)
     hr_counter_log_close(shard->log, &shard->batch);
 }
 
-static void end_fold(struct hr_shard *shard)
+static void end_compaction(struct hr_shard *shard)
 {
-    if (shard->batch_ends_fold) {
+    if (shard->batch_ends_compaction) {
         hr_counter_log_end_fold(shard->log);
     }
-    shard->batch_ends_fold = false;
+    shard->batch_ends_compaction = false;
 }
 
 bool hr_shard_has_batch(const struct hr_shard *shard, hr_ns now)
@@ -172,17 +173,17 @@ const struct hr_store_batch *hr_shard_next_batch(struct hr_shard *shard, struct 
     fill_batch(shard, now, force);
     if (shard->batch.count == 0) {
         shard->sent_since = 0;
-        end_fold(shard);
+        end_compaction(shard);
         return NULL;
     }
     shard->in_flight = true;
-    shard->given_at = now.steady;
+    shard->sent_at = now.steady;
     shard->counts.batches++;
     *ret_ticket = ++shard->ticket;
     return &shard->batch;
 }
 
-/* Has all that a segment held taken out of the limiter again. */
+/* Marks every counter in a segment as unsaved again. */
 static void save_segment_again(struct hr_shard *shard, const struct hr_batch_op *op)
 {
     struct hr_record record;
@@ -190,7 +191,7 @@ static void save_segment_again(struct hr_shard *shard, const struct hr_batch_op 
     struct hr_counter_snapshot snapshot;
     bool is_forgotten;
     if (hr_record_decode(op->key, op->value, &record) != HR_OK || hr_segment_open(&record, &reader) != HR_OK) {
-        return; /* it is of another kind: what we sealed is whole */
+        return; /* not a segment: a record that this shard encoded is never corrupt */
     }
     while (hr_segment_next(&reader, &snapshot, &is_forgotten) == HR_OK) {
         if (is_forgotten) {
@@ -215,8 +216,8 @@ static void save_batch_again(struct hr_shard *shard)
     }
 }
 
-/* Nobody else remembers what was to be deleted: it stays, ahead of all that comes, and nothing else does. An operation
- * is written no further behind than where it was read. */
+/* Reduces a failed batch to its deletes, which are recorded nowhere else. This works in place, because no operation is
+ * written to a later offset than it was read from. */
 static void keep_deletes(struct hr_store_batch *batch)
 {
     struct hr_store_batch all = *batch;
@@ -227,7 +228,7 @@ static void keep_deletes(struct hr_store_batch *batch)
         struct hr_store_key key = {.bytes = (uint8_t)op.key.bytes};
         memcpy(key.at, op.key.at, op.key.bytes);
         if (!op.is_put && hr_batch_delete(batch, &key) != HR_OK) {
-            return; /* it was there before, so there is room */
+            return; /* cannot happen: it fitted before */
         }
     }
 }
@@ -238,24 +239,24 @@ static void note_failure(struct hr_shard *shard, hr_ns now)
     keep_deletes(&shard->batch);
     shard->changed_since = shard->sent_since != 0 ? shard->sent_since : shard->changed_since;
     shard->sent_since = 0;
-    shard->spares_replies = true;
+    shard->omits_replies = true;
     shard->counts.batches_failed++;
     shard->store_pause_until = now + STORE_PAUSE_NS;
 }
 
-/* Where the flush goes on, which is due still then: are its batches too small? */
+/* Doubles the batch size if the flush is unfinished and too slow. */
 static void note_pace(struct hr_shard *shard, hr_ns now)
 {
     hr_ns quick_ns = (hr_ns)(COUNTERS_AT_FIRST << shard->doublings) * SLOW_NS_PER_COUNTER;
-    bool is_slow = now - shard->given_at > quick_ns || now - shard->flush_at > LONG_FLUSH_NS;
-    bool goes_on = shard->flush_at <= shard->given_at;
-    shard->doublings += goes_on && is_slow && shard->doublings < DOUBLINGS_MAX;
+    bool is_slow = now - shard->sent_at > quick_ns || now - shard->flush_at > LONG_FLUSH_NS;
+    bool continues = shard->flush_at <= shard->sent_at;
+    shard->doublings += continues && is_slow && shard->doublings < DOUBLINGS_MAX;
 }
 
 void hr_shard_persisted(struct hr_shard *shard, uint64_t ticket, enum hr_err err, struct hr_now now)
 {
     if (!shard->in_flight || ticket != shard->ticket) {
-        return; /* not ours */
+        return; /* not the batch in flight */
     }
     err = hr_defect(SYNC_BELIEVED) ? HR_OK : err;
     shard->in_flight = false;
@@ -267,8 +268,8 @@ void hr_shard_persisted(struct hr_shard *shard, uint64_t ticket, enum hr_err err
         return;
     }
     shard->sent_since = 0;
-    shard->spares_replies &= shard->batch.put_count == 0;
-    end_fold(shard);
+    shard->omits_replies &= shard->batch.put_count == 0;
+    end_compaction(shard);
     hr_batch_clear(&shard->batch);
     hr_waiting_wake(&shard->waiting);
 }
@@ -283,7 +284,7 @@ hr_ns hr_shard_oldest_change(const struct hr_shard *shard, hr_ns now)
 
 /* --- at start --- */
 
-/* Counters that are read before the first of them is put in its place: its memory is on its way meanwhile. */
+/* Counters that are decoded and prefetched together before they are restored. */
 #define RESTORED_TOGETHER 16
 
 struct restored {
@@ -291,7 +292,7 @@ struct restored {
     bool is_forgotten;
 };
 
-/* HR_OK: all were read, and there may be more. */
+/* HR_OK: the array is full, and there may be more. */
 static enum hr_err read_some(const struct hr_shard *shard, struct hr_segment_reader *reader, struct restored *some,
                              uint32_t *ret_count)
 {
@@ -327,7 +328,7 @@ static enum hr_err restore_segment(struct hr_shard *shard, const struct hr_recor
     enum hr_err err = hr_segment_open(segment, &reader);
     err = err == HR_OK ? hr_counter_log_note_loaded(shard->log, segment, is_moved, &is_own) : err;
     if (err == HR_OK && !is_own && !is_moved) {
-        return HR_OK; /* all in it is another shard's */
+        return HR_OK; /* the whole segment is another shard's */
     }
     while (err == HR_OK) {
         uint32_t count;

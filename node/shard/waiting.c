@@ -20,7 +20,7 @@ static uint32_t blocks_for(size_t bytes)
     return (uint32_t)((bytes + HR_WAITING_BLOCK_BYTES - 1) / HR_WAITING_BLOCK_BYTES);
 }
 
-/* Requires: there is one. */
+/* Requires: a block is free. */
 static uint32_t take_block(struct hr_waiting *waiting)
 {
     uint32_t index = waiting->block_free;
@@ -45,7 +45,7 @@ static void free_text(struct hr_waiting *waiting, struct hr_text *text)
     text->bytes = 0;
 }
 
-/* Requires room. */
+/* Requires: enough blocks are free. */
 static struct hr_text keep_text(struct hr_waiting *waiting, struct hr_span span)
 {
     struct hr_text text = {.bytes = (uint32_t)span.bytes};
