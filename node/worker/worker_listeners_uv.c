@@ -14,7 +14,7 @@ static void on_connection(uv_stream_t *stream, int status)
     hr_connections_accept(worker->connections, door, stream, status);
 }
 
-/* Of several workers the first opens before all others. */
+/* The first worker opens its listeners before all others. */
 static enum hr_port_use port_use(const struct hr_worker_config *config)
 {
     if (!config->shares_port) {
@@ -39,13 +39,13 @@ static bool open_listener(struct hr_worker *worker, enum hr_door door, struct hr
     if (hr_listener_open(&address, port_use(&worker->config), &fd, problem) != HR_OK) {
         return false;
     }
-    (void)uv_tcp_init(worker->config.loop, &listener->tcp); /* cannot fail: it takes nothing from the system yet */
+    (void)uv_tcp_init(worker->config.loop, &listener->tcp); /* cannot fail: it allocates nothing yet */
     listener->tcp.data = worker;
     listener->is_open = true;
     listener->port = hr_listener_port(fd);
     worker->handles++;
     if (uv_tcp_open(&listener->tcp, fd) != 0) {
-        (void)close(fd); /* no byte was written to it */
+        (void)close(fd); /* nothing was written to it */
     } else if (door >= HR_DOOR_API || start_accepting(listener)) {
         worker->are_doors_waiting |= door >= HR_DOOR_API;
         return true;

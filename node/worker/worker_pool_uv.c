@@ -6,20 +6,20 @@
 
 #include "base/ring.h"
 
-/* What one worker keeps for itself. */
+/* Per-worker state. */
 struct slot {
-    alignas(HR_RING_LINE_BYTES) uv_mutex_t lock; /* whoever is at work in this worker's core has it */
+    alignas(HR_RING_LINE_BYTES) uv_mutex_t lock; /* held by the thread that is working in this worker's core */
     uv_mutex_t
-        gate; /* a survey has it while it wants the lock: the worker waits here, and cannot take the lock first */
+        gate; /* held by a survey that wants `lock`, so that the worker waits here and cannot take `lock` first */
     _Atomic bool is_wanted;
-    uint32_t from;           /* whose ring it reads next */
-    uint32_t stops;          /* how often it has had the others stand still, and not let them go */
-    bool is_in, was_in;      /* has it its lock; and had it, before it took all? */
-    _Atomic bool is_resting; /* it has to be woken for a message */
+    uint32_t from;           /* the sender whose ring is read next */
+    uint32_t stops;          /* nesting depth of hr_worker_pool_stop */
+    bool is_in, was_in;      /* it holds its lock; it held it before hr_worker_pool_stop */
+    _Atomic bool is_resting; /* a message must wake it */
 };
 
-/* TURNSTILE: who wants all others to stand still has it, and they wait at it. WAKES: of the worker pool's own. SHORT:
- * the workers'. */
+/* TURNSTILE is held by the worker that pauses the others, and they wait at it. WAKES protects `wakes`. SHORT is
+ * hr_worker_pool_lock. */
 enum { TURNSTILE, WAKES, SHORT, WORKER_POOL_LOCKS };
 
 struct hr_worker_pool {
@@ -31,7 +31,7 @@ struct hr_worker_pool {
     _Atomic uint32_t reached[HR_WORKER_POOL_STAGES];
     _Atomic bool is_stopped;
     uv_mutex_t locks[WORKER_POOL_LOCKS];
-    uv_async_t *wakes[HR_WORKERS_MAX]; /* NULL: has not joined, or has parted. Messages read it without the lock */
+    uv_async_t *wakes[HR_WORKERS_MAX]; /* NULL before join and after part; senders read it without the lock */
 };
 
 /* --- memory --- */
@@ -67,7 +67,7 @@ static bool take_memory(struct hr_worker_pool *pool)
     return true;
 }
 
-/* All locks: those of the worker pool, then those of the seats. */
+/* Indexes all locks: first the pool's own, then two per slot. */
 static uv_mutex_t *lock_at(struct hr_worker_pool *pool, uint32_t index)
 {
     if (index < WORKER_POOL_LOCKS) {
@@ -152,10 +152,10 @@ bool hr_worker_pool_put(struct hr_worker_pool *pool, uint32_t from, uint32_t to,
     return hr_ring_put(ring_of(pool, from, to), kind, body);
 }
 
-/* Nobody parts before all are silent (HR_WORKER_POOL_SILENT), so whoever is written to can be woken without the lock.
- * The fence: either this thread sees that the other one rests, or that one sees the message before it does. And before
- * version 1.53 libuv looks whether a wake is on its way already by a load that may overtake the store of what was
- * published. */
+/* No worker parts before all are silent (HR_WORKER_POOL_SILENT), so a receiver can be woken without the lock. The fence
+ * ensures that either this thread sees the receiver resting, or the receiver sees the message before it rests. It is
+ * also needed because libuv before 1.53 checks for a pending wake-up with a load that may overtake the publishing
+ * store. */
 void hr_worker_pool_publish(struct hr_worker_pool *pool, uint32_t from)
 {
     for (uint32_t to = 0; to < pool->count; to++) {
@@ -164,7 +164,7 @@ void hr_worker_pool_publish(struct hr_worker_pool *pool, uint32_t from)
         }
         atomic_thread_fence(memory_order_seq_cst);
         if (atomic_load_explicit(&pool->slots[to].is_resting, memory_order_relaxed) && pool->wakes[to] != NULL) {
-            (void)uv_async_send(pool->wakes[to]); /* fails only for what is no async handle */
+            (void)uv_async_send(pool->wakes[to]); /* fails only for a non-async handle */
         }
     }
 }
@@ -183,9 +183,9 @@ bool hr_worker_pool_next(struct hr_worker_pool *pool, uint32_t to, uint32_t *ret
     return false;
 }
 
-/* --- all together --- */
+/* --- pausing --- */
 
-/* Whoever wants all others to stand still goes first: he has the turnstile until they may go on. */
+/* A worker that wants to pause the others has priority: it holds the turnstile until they may continue. */
 void hr_worker_pool_enter(struct hr_worker_pool *pool, uint32_t number)
 {
     struct slot *slot = &pool->slots[number];
@@ -222,7 +222,7 @@ bool hr_worker_pool_rest(struct hr_worker_pool *pool, uint32_t number)
     bool has_message = false;
     hr_worker_pool_leave(pool, number);
     atomic_store_explicit(&pool->slots[number].is_resting, true, memory_order_relaxed);
-    atomic_thread_fence(memory_order_seq_cst); /* see publish */
+    atomic_thread_fence(memory_order_seq_cst); /* see hr_worker_pool_publish */
     for (uint32_t from = 0; from < pool->count && !has_message; from++) {
         has_message = hr_ring_has_next(ring_of(pool, from, number));
     }
@@ -236,7 +236,7 @@ void hr_worker_pool_stop(struct hr_worker_pool *pool, uint32_t number)
         return;
     }
     slot->was_in = slot->is_in;
-    hr_worker_pool_leave(pool, number); /* another may be waiting for it, and have the turnstile */
+    hr_worker_pool_leave(pool, number); /* the turnstile's holder may be waiting for this lock */
     uv_mutex_lock(&pool->locks[TURNSTILE]);
     atomic_store_explicit(&pool->is_stopped, true, memory_order_relaxed);
     for (uint32_t i = 0; i < pool->count; i++) {
@@ -262,7 +262,7 @@ void hr_worker_pool_go(struct hr_worker_pool *pool, uint32_t number)
 
 void hr_worker_pool_begin_survey(struct hr_worker_pool *pool, uint32_t number)
 {
-    hr_worker_pool_leave(pool, number); /* another may be waiting for it, and have the turnstile */
+    hr_worker_pool_leave(pool, number); /* the turnstile's holder may be waiting for this lock */
     uv_mutex_lock(&pool->locks[TURNSTILE]);
 }
 
@@ -296,16 +296,16 @@ void hr_worker_pool_end_visit(struct hr_worker_pool *pool, uint32_t host, bool w
 {
     uv_mutex_unlock(&pool->slots[host].lock);
     if (wakes && pool->wakes[host] != NULL) {
-        (void)uv_async_send(pool->wakes[host]); /* fails only for what is no async handle */
+        (void)uv_async_send(pool->wakes[host]); /* fails only for a non-async handle */
     }
 }
 
-/* Requires the lock: who has joined has not parted, and so its handle is not closing. */
+/* The caller holds WAKES, so no worker can part and close its handle meanwhile. */
 static void wake_all(const struct hr_worker_pool *pool)
 {
     for (uint32_t i = 0; i < pool->count; i++) {
         if (pool->wakes[i] != NULL) {
-            (void)uv_async_send(pool->wakes[i]); /* fails only for what is no async handle */
+            (void)uv_async_send(pool->wakes[i]); /* fails only for a non-async handle */
         }
     }
 }

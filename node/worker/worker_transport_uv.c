@@ -5,30 +5,30 @@
 #include "node/core/peer_wire.h"
 #include "node/worker/worker_state.h"
 
-/* A turn that has read so much is likely to be followed by one that does, too. */
-#define MUCH_READ_BYTES 512
+/* A turn that has read this much is likely to be followed by another busy turn. */
+#define BUSY_READ_BYTES 512
 
 #define CONNECT_EVERY_NS (100 * HR_NS_PER_MS)
 
-/* Among messages between workers: a packet of another node, as it came. */
+/* Message kind between workers: a sealed packet from another node. */
 #define PACKET 0
 
 static_assert(HR_PACKET_BYTES_MAX + HR_CORE_MESSAGE_BYTES_MAX <= HR_WORKER_POOL_RING_BYTES / 2 - 16,
               "a packet fits a ring");
 
-/* --- in --- */
+/* --- receiving --- */
 
-/* On a thread of nng's. */
+/* Runs on an nng thread. */
 static void on_gossip(void *user, struct hr_span packet)
 {
     struct hr_worker *worker = user;
     if (hr_inbox_put(worker->inbox, packet)) {
-        (void)uv_async_send(&worker->wake); /* fails only for what is no async handle */
+        (void)uv_async_send(&worker->wake); /* fails only for a non-async handle */
     }
 }
 
-/* Of the two connections between two nodes one is used both ways (peer_uv.h). Whose it is, a message of SWIM does not
- * prove: anybody may have recorded it, and the envelope takes some of them again. */
+/* Two nodes use one of their two connections in both directions (peer_uv.h). A SWIM message does not prove who owns a
+ * connection: it may be a replay, and the envelope accepts some replayed SWIM messages. */
 static bool uses_connection_of(const struct hr_worker *worker, uint32_t member, struct hr_span packet)
 {
     const struct hr_members *members = hr_core_members(worker->config.core);
@@ -38,38 +38,39 @@ static bool uses_connection_of(const struct hr_worker *worker, uint32_t member, 
            kind != HR_PEER_MESSAGE_SWIM;
 }
 
-/* Returns from whom, as hr_core_receive. `way_back`: the connection that it came by, if that is listened to; or 0. */
-static uint32_t receive(struct hr_worker *worker, uint64_t way_back, struct hr_span packet, struct hr_now now)
+/* Returns the sender, like hr_core_receive. `reply_connection`: the connection it came on, if the sender reads it, or
+ * 0. */
+static uint32_t receive(struct hr_worker *worker, uint64_t inbound, struct hr_span packet, struct hr_now now)
 {
     uint32_t from = hr_core_receive(worker->config.core, packet, now);
     if (from != HR_MEMBER_NONE && worker->peers != NULL) {
-        way_back = way_back != 0 && uses_connection_of(worker, from, packet) ? way_back : 0;
-        hr_peers_heard(worker->peers, from, way_back, now);
+        inbound = inbound != 0 && uses_connection_of(worker, from, packet) ? inbound : 0;
+        hr_peers_heard(worker->peers, from, inbound, now);
     }
     return from;
 }
 
-/* Another node's connection may have come to any worker. What is for the node as a whole waits until all stand still;
- * and whoever sends nonsense leaves room for the workers' own messages. */
-static void pass_on(struct hr_worker *worker, uint64_t way_back, struct hr_span packet, struct hr_now now)
+/* Delivers a packet to the right worker, since another node's connection may have landed on any. A node-wide packet
+ * waits in the inbox for a pause. Unverified packets never take the ring space that the workers' own messages need. */
+static void pass_on(struct hr_worker *worker, uint64_t inbound, struct hr_span packet, struct hr_now now)
 {
     struct hr_worker_pool *pool = worker->config.pool;
     uint32_t number = worker->config.number;
-    bool is_common;
-    uint32_t to = hr_core_worker_for(worker->config.core, packet, &is_common);
+    bool is_node_wide;
+    uint32_t to = hr_core_worker_for(worker->config.core, packet, &is_node_wide);
     if (to != number) {
         bool is_put = hr_worker_pool_has_room(pool, number, packet.bytes + HR_CORE_MESSAGE_BYTES_MAX) &&
                       hr_worker_pool_put(pool, number, to, PACKET, packet);
         worker->dropped += !is_put;
-    } else if (is_common) {
+    } else if (is_node_wide) {
         (void)hr_inbox_put(worker->inbox, packet);
-        worker->is_woken = true; /* this turn looks at it yet */
+        worker->is_woken = true; /* so that this turn handles it */
     } else {
-        (void)receive(worker, way_back, packet, now);
+        (void)receive(worker, inbound, packet, now);
     }
 }
 
-bool hr_worker_on_peer(void *user, uint64_t way_back, struct hr_span params, struct hr_now now)
+bool hr_worker_on_peer(void *user, uint64_t inbound, struct hr_span params, struct hr_now now)
 {
     struct hr_worker *worker = user;
     struct hr_span packet;
@@ -77,26 +78,26 @@ bool hr_worker_on_peer(void *user, uint64_t way_back, struct hr_span params, str
         return hr_unpack_peer_listens(params);
     }
     if (worker->config.pool == NULL) {
-        (void)receive(worker, way_back, packet, now);
+        (void)receive(worker, inbound, packet, now);
     } else {
-        pass_on(worker, way_back, packet, now);
+        pass_on(worker, inbound, packet, now);
     }
     return false;
 }
 
-/* The same on a connection that this worker has opened. */
+/* hr_worker_on_peer for a connection that this worker has opened. */
 static void on_peer_back(void *user, struct hr_span params)
 {
     struct hr_worker *worker = user;
     if (worker->config.pool != NULL) {
         hr_worker_pool_enter(worker->config.pool, worker->config.number);
     }
-    if (worker->phase < HR_WORKER_SAVING) { /* nothing is read from then on */
+    if (worker->phase < HR_WORKER_SAVING) { /* nothing is read from SAVING on */
         (void)hr_worker_on_peer(worker, 0, params, hr_clock_now(worker->config.clock));
     }
 }
 
-/* Who is heard, but does not answer, may not hear this node. */
+/* Reports only members that are alive: one that sends but does not answer may be unable to receive from this node. */
 static void note_heard(struct hr_worker *worker, uint32_t from)
 {
     const struct hr_members *members = hr_core_members(worker->config.core);
@@ -105,8 +106,8 @@ static void note_heard(struct hr_worker *worker, uint32_t from)
     }
 }
 
-/* It has denied that it is dead: some have not heard it. */
-static void note_doubts(struct hr_worker *worker)
+/* A new incarnation means that this node refuted a suspicion, so some nodes were not receiving from it. */
+static void note_refutation(struct hr_worker *worker)
 {
     const struct hr_members *members = worker->gossip != NULL ? hr_core_members(worker->config.core) : NULL;
     uint64_t incarnation = members != NULL ? members->all[members->self].incarnation : worker->incarnation;
@@ -122,10 +123,10 @@ void hr_worker_take_packets(struct hr_worker *worker, struct hr_now now)
     while (worker->inbox != NULL && hr_inbox_next(worker->inbox, &packet)) {
         note_heard(worker, receive(worker, 0, packet, now));
     }
-    note_doubts(worker);
+    note_refutation(worker);
 }
 
-/* A message says when it was written, and is not looked at before: the clock is read when it is there. */
+/* Reads the clock after each message has arrived, so that `now` is never before the message's timestamp. */
 struct hr_now hr_worker_take_messages(struct hr_worker *worker, struct hr_now now)
 {
     uint32_t from;
@@ -143,9 +144,9 @@ struct hr_now hr_worker_take_messages(struct hr_worker *worker, struct hr_now no
     return now;
 }
 
-/* --- out --- */
+/* --- sending --- */
 
-/* Nodes take TLS on their RPC port from protocol level 1 on; cluster.tls is set on all nodes or none. */
+/* Nodes accept TLS on their RPC port from protocol level 1 on; cluster.tls is set on all nodes or none. */
 static const struct hr_tls_context *tls_for(void *user, uint32_t member)
 {
     const struct hr_worker *worker = user;
@@ -154,12 +155,12 @@ static const struct hr_tls_context *tls_for(void *user, uint32_t member)
     return is_old ? NULL : worker->config.doors->node_client;
 }
 
-/* What cannot be sent is dropped, and counted there. */
+/* A transport drops and counts what it cannot send. */
 static void send_packet(struct hr_worker *worker, const struct hr_packet *packet, struct hr_now now)
 {
     if (packet->is_inside) {
         (void)hr_worker_pool_put(worker->config.pool, worker->config.number, packet->member, (uint8_t)packet->kind,
-                                 packet->bytes); /* room was seen to */
+                                 packet->bytes); /* the caller checked for room */
     } else if (packet->channel == HR_CHANNEL_PEER) {
         (void)hr_peers_put(worker->peers, packet->member, packet->address, packet->bytes, now);
     } else if (worker->gossip != NULL) {
@@ -173,7 +174,7 @@ static bool has_tls(const struct hr_worker *worker)
 }
 
 /* A TLS handshake may take longer than cluster.call_deadline, so no request should have to wait for one. */
-static void connect_ahead(struct hr_worker *worker, struct hr_now now)
+static void preconnect(struct hr_worker *worker, struct hr_now now)
 {
     const struct hr_members *members = hr_core_members(worker->config.core);
     worker->connect_at = has_tls(worker) ? now.steady + CONNECT_EVERY_NS : INT64_MAX;
@@ -202,14 +203,14 @@ static void send_packets(struct hr_worker *worker, struct hr_now now)
         hr_peers_turn(worker->peers, now);
     }
     if (worker->peers != NULL && now.steady >= worker->connect_at) {
-        connect_ahead(worker, now);
+        preconnect(worker, now);
     }
     if (pool != NULL) {
         hr_worker_pool_publish(pool, number);
     }
 }
 
-/* The last messages leave with the turn in which FLUSHING begins. */
+/* The last messages are sent in the turn in which FLUSHING begins. */
 void hr_worker_write_out(struct hr_worker *worker, struct hr_now now)
 {
     if (worker->is_silent || (worker->config.pool == NULL && worker->peers == NULL)) {
@@ -222,14 +223,14 @@ void hr_worker_write_out(struct hr_worker *worker, struct hr_now now)
     }
 }
 
-/* A write to another node costs more than a decision: while turns bring a lot to read, what is for other nodes waits
- * for what the next one has for them. What a few requests brought leaves at once. */
+/* A write to another node costs more than a decision. So while turns read a lot, outgoing packets wait to be sent
+ * together with the next turn's. Under light load they are sent at once. */
 bool hr_worker_may_hold_packets(struct hr_worker *worker, hr_ns now)
 {
     uint64_t bytes_in = hr_connections_stats(worker->connections)->bytes_in;
     bytes_in += worker->peers != NULL ? hr_peers_stats(worker->peers)->bytes_in : 0;
     bool is_busy =
-        bytes_in - worker->bytes_in >= MUCH_READ_BYTES && worker->peers != NULL && worker->phase == HR_WORKER_SERVING;
+        bytes_in - worker->bytes_in >= BUSY_READ_BYTES && worker->peers != NULL && worker->phase == HR_WORKER_SERVING;
     worker->bytes_in = bytes_in;
     if (is_busy && (worker->held_since == 0 || now - worker->held_since < HR_PACKETS_HELD_NS_MAX)) {
         worker->held_since = worker->held_since == 0 ? now : worker->held_since;
@@ -239,7 +240,7 @@ bool hr_worker_may_hold_packets(struct hr_worker *worker, hr_ns now)
     return false;
 }
 
-/* Where more than one waits, others are at work for them, and may need this processor. */
+/* With several waiting requests, other threads are working on them and may need this processor. */
 bool hr_worker_expects_answer(struct hr_worker *worker, hr_ns now)
 {
     uint64_t sent = worker->peers != NULL ? hr_peers_stats(worker->peers)->packets : 0;
@@ -247,7 +248,7 @@ bool hr_worker_expects_answer(struct hr_worker *worker, hr_ns now)
         worker->sent = sent;
         worker->sent_at = now;
     }
-    return worker->waiting == 1 && now - worker->sent_at < HR_ANSWER_SOUGHT_NS_MAX;
+    return worker->waiting == 1 && now - worker->sent_at < HR_ANSWER_POLL_NS_MAX;
 }
 
 /* --- opening, closing and counting --- */

@@ -4,10 +4,10 @@
 #include "node/net/listener.h"
 #include "node/worker/worker_state.h"
 
-/* While draining, the store is asked again this long after it failed, and the loop wakes up this often. */
+/* While draining: the retry interval after a store failure, and the longest sleep of the loop. */
 #define DRAIN_STEP_NS (10 * HR_NS_PER_MS)
 
-/* However far off the shard's next deadline is: a stepped clock must not put it to sleep. */
+/* Longest sleep, however distant the core's next deadline, so that a clock step cannot stall the worker. */
 #define SLEEP_MS_MAX 1000
 
 /* --- requests --- */
@@ -86,9 +86,8 @@ void hr_worker_end_answer(struct hr_worker *worker, const struct hr_call *call, 
 
 /* --- other workers of this node --- */
 
-/* Who sleeps is not woken for a cross-shard request: it is done in that one's core meanwhile. The clock is read when
- * that is entered, as whoever was at work there may have had a later time than this turn. Returns what it showed last.
- */
+/* Runs cross-shard requests directly in the cores of sleeping workers, instead of waking them. The clock is read after
+ * entering such a core, because its last user may have had a later time than this turn. Returns the latest reading. */
 static struct hr_now run_cross_requests(struct hr_worker *worker, struct hr_now now)
 {
     struct hr_core *core = worker->config.core;
@@ -108,33 +107,32 @@ static void yield(void *user)
     hr_worker_pool_enter(worker->config.pool, worker->config.number);
 }
 
-/* Do others rely on what this worker does? The first one acts for all in what concerns the region; and what each saves
- * last, the first one may be reading for the standbys. */
-static bool is_for_all(const struct hr_worker *worker)
+/* True if this worker's step affects the others. The first worker runs the region's protocols for all. It may also be
+ * reading any worker's final batches for the standbys. */
+static bool affects_others(const struct hr_worker *worker)
 {
     return worker->config.pool != NULL && worker->config.has_peers &&
            (worker->config.number == 0 || worker->phase >= HR_WORKER_SAVING);
 }
 
-/* They stand still then. Returns what time it is: they went on meanwhile. */
-static struct hr_now stop_others(struct hr_worker *worker, struct hr_now now)
+/* Pauses the others if affects_others. Returns the current time, because they may have run meanwhile. */
+static struct hr_now pause_others(struct hr_worker *worker, struct hr_now now)
 {
-    if (!is_for_all(worker)) {
+    if (!affects_others(worker)) {
         return now;
     }
     hr_worker_pool_stop(worker->config.pool, worker->config.number);
     return hr_clock_now(worker->config.clock);
 }
 
-static void let_others_go(struct hr_worker *worker)
+static void resume_others(struct hr_worker *worker)
 {
-    if (is_for_all(worker)) {
+    if (affects_others(worker)) {
         hr_worker_pool_go(worker->config.pool, worker->config.number);
     }
 }
 
-/* Are this worker's clients answered, and those of all others, who may need it for that? Holds that they gave back are
- * settled too then. */
+/* True when all workers have answered their clients, which may need this worker, and none of its holds is open. */
 static bool has_answered(struct hr_worker *worker)
 {
     struct hr_worker_pool *pool = worker->config.pool;
@@ -163,7 +161,7 @@ void hr_worker_persisted(struct hr_worker *worker, const struct hr_store_result 
     mailbox->result = *result;
     mailbox->is_full = true;
     if (mailbox->is_open) {
-        (void)uv_async_send(&worker->wake); /* fails only for what is no async handle */
+        (void)uv_async_send(&worker->wake); /* fails only for a non-async handle */
     }
     uv_mutex_unlock(&mailbox->lock);
 }
@@ -185,16 +183,15 @@ static void close_mailbox(struct hr_mailbox *mailbox)
     uv_mutex_unlock(&mailbox->lock);
 }
 
-static void settle(struct hr_worker *worker, enum hr_err err, struct hr_now now)
+static void finish_commit(struct hr_worker *worker, enum hr_err err, struct hr_now now)
 {
     worker->is_committing = false;
     worker->retry_at = err == HR_OK ? 0 : now.steady + DRAIN_STEP_NS;
     hr_core_persisted(worker->config.core, worker->ticket, err, now);
 }
 
-/* Is there something to do for the node as a whole? Mostly not: a turn that only takes a request on its way is spared
- * the region's business, and the inbox's lock. */
-static bool has_common(struct hr_worker *worker, struct hr_now now)
+/* True if there is node-wide work. Most turns have none, and skip both the region's protocols and the inbox's lock. */
+static bool has_node_wide_work(struct hr_worker *worker, struct hr_now now)
 {
     bool is_woken = worker->is_woken;
     worker->is_woken = false;
@@ -202,44 +199,43 @@ static bool has_common(struct hr_worker *worker, struct hr_now now)
            ((is_woken && hr_inbox_has_any(worker->inbox)) || hr_core_is_region_due(worker->config.core, now));
 }
 
-/* The store's answer, what came by gossip, and the core's work that comes with time. Returns what the clock showed
- * last. */
+/* Handles the store's result, the inbox and the core's timers. Returns the latest clock reading. */
 static struct hr_now take_events(struct hr_worker *worker, struct hr_now now)
 {
     struct hr_store_result result;
     bool has_result = worker->is_committing && take_mail(&worker->mailbox, &result);
-    if (has_common(worker, now) || has_result) {
-        now = stop_others(worker, now);
+    if (has_node_wide_work(worker, now) || has_result) {
+        now = pause_others(worker, now);
         if (has_result) {
-            settle(worker, result.err, now);
+            finish_commit(worker, result.err, now);
         }
         hr_worker_take_packets(worker, now);
         hr_core_tick_region(worker->config.core, now);
-        let_others_go(worker);
+        resume_others(worker);
     }
     hr_core_tick(worker->config.core, now);
     return now;
 }
 
-/* The batch is the core's, which leaves it alone until it has heard of the result; and the store is closed before the
- * core's memory goes. */
+/* The store only borrows the batch: the core leaves it alone until the result arrives, and the store is closed before
+ * the core is freed. */
 static void commit(struct hr_worker *worker, const struct hr_store_batch *batch)
 {
     uint64_t number = worker->config.number, ticket = number << HR_CORE_TICKET_BITS | worker->ticket;
-    struct hr_store_batch lent = *batch;
-    lent.is_lent = true;
+    struct hr_store_batch borrowed = *batch;
+    borrowed.is_lent = true;
     worker->is_committing = true;
-    if (is_for_all(worker)) {
-        (void)uv_async_send(&worker->wake); /* the standbys are to have it at once, too */
+    if (affects_others(worker)) {
+        (void)uv_async_send(&worker->wake); /* another turn sends it to the standbys at once */
     }
     const struct hr_store_result refused = {.ticket = ticket,
-                                            .err = hr_store_commit(worker->config.store, ticket, &lent)};
+                                            .err = hr_store_commit(worker->config.store, ticket, &borrowed)};
     if (refused.err != HR_OK) {
         hr_worker_persisted(worker, &refused);
     }
 }
 
-/* Gives the store what is due; while saving, whatever there is. */
+/* Commits the batch that is due. In SAVING, commits any remaining changes. */
 static void commit_next(struct hr_worker *worker, struct hr_now now)
 {
     bool is_last = worker->phase == HR_WORKER_SAVING;
@@ -248,9 +244,9 @@ static void commit_next(struct hr_worker *worker, struct hr_now now)
     }
     const struct hr_store_batch *batch = NULL;
     if (worker->config.store != NULL && is_last) {
-        now = stop_others(worker, now);
+        now = pause_others(worker, now);
         batch = hr_core_next_batch(worker->config.core, now, true, &worker->ticket);
-        let_others_go(worker);
+        resume_others(worker);
     } else if (worker->config.store != NULL) {
         batch = hr_core_next_batch(worker->config.core, now, false, &worker->ticket);
     }
@@ -260,7 +256,7 @@ static void commit_next(struct hr_worker *worker, struct hr_now now)
     worker->is_saved = is_last && batch == NULL;
 }
 
-/* --- the end --- */
+/* --- stopping --- */
 
 void hr_worker_on_handle_closed(uv_handle_t *handle)
 {
@@ -276,7 +272,7 @@ void hr_worker_on_handle_closed(uv_handle_t *handle)
     }
 }
 
-/* All but the listeners, which go first. */
+/* Closes all handles but the listeners, which are closed earlier. */
 static void close_handles(struct hr_worker *worker)
 {
     close_mailbox(&worker->mailbox);
@@ -291,13 +287,13 @@ static void close_handles(struct hr_worker *worker)
 
 static bool has_left(struct hr_worker *worker, struct hr_now now)
 {
-    now = stop_others(worker, now);
+    now = pause_others(worker, now);
     bool has = hr_core_leave(worker->config.core, now);
-    let_others_go(worker);
+    resume_others(worker);
     return has;
 }
 
-/* Tens of millions of counters take longer than anybody should wait for a region that takes none. */
+/* The timeout restarts with each partition handed over, because tens of millions of counters take longer than it. */
 static bool has_given_up_leaving(struct hr_worker *worker, hr_ns now)
 {
     uint64_t given = hr_ownership_counts(hr_core_ownership(worker->config.core), now).given;
@@ -310,9 +306,9 @@ static bool has_given_up_leaving(struct hr_worker *worker, hr_ns now)
 
 static void drain_core(struct hr_worker *worker, struct hr_now now)
 {
-    now = stop_others(worker, now);
+    now = pause_others(worker, now);
     hr_core_drain(worker->config.core, now);
-    let_others_go(worker);
+    resume_others(worker);
 }
 
 static void enter_phase(struct hr_worker *worker, enum hr_worker_phase phase, struct hr_now now)
@@ -324,7 +320,7 @@ static void enter_phase(struct hr_worker *worker, enum hr_worker_phase phase, st
     } else if (phase == HR_WORKER_FAREWELL) {
         worker->phase_ends_at = now.steady + (worker->gossip == NULL ? 0 : HR_FAREWELL_NS);
     } else if (phase == HR_WORKER_ANSWERING) {
-        if (worker->config.pool != NULL) { /* the others served on until now */
+        if (worker->config.pool != NULL) { /* the other workers were serving until now */
             hr_worker_pool_drain(worker->config.pool);
         }
         hr_worker_close_doors(worker);
@@ -368,9 +364,9 @@ static bool phase_is_over(struct hr_worker *worker, struct hr_now now)
     return false;
 }
 
-/* Goes on to the next phase where the present one is over. A store that has stalled is not waited for: there is nothing
- * that could be saved then. */
-static bool advance(struct hr_worker *worker, struct hr_now now)
+/* Moves to the next phase if the current one is over. SAVING is skipped if the store has stalled, since nothing could
+ * be saved. */
+static bool next_phase(struct hr_worker *worker, struct hr_now now)
 {
     if (!phase_is_over(worker, now)) {
         return false;
@@ -393,14 +389,14 @@ void hr_worker_ask_to_close_doors(struct hr_worker *worker)
     uv_mutex_lock(&worker->mailbox.lock);
     worker->must_close_doors = true;
     if (worker->mailbox.is_open) {
-        (void)uv_async_send(&worker->wake); /* fails only for what is no async handle */
+        (void)uv_async_send(&worker->wake); /* fails only for a non-async handle */
     }
     uv_mutex_unlock(&worker->mailbox.lock);
 }
 
 /* --- turns --- */
 
-/* The timer, the store and gossip do no more than wake the loop up: what is to be done then, the turn does. */
+/* The timer, the store and gossip only wake the loop. The turn does the work. */
 static void on_timer(uv_timer_t *timer)
 {
     (void)timer;
@@ -425,7 +421,7 @@ static void set_busy_polling(struct hr_worker *worker, bool is_busy_polling)
     if (is_busy_polling) {
         (void)uv_idle_start(&worker->busy_poll, on_busy_poll); /* fails only without a callback */
     } else {
-        (void)uv_idle_stop(&worker->busy_poll); /* it never fails */
+        (void)uv_idle_stop(&worker->busy_poll); /* never fails */
     }
 }
 
@@ -465,7 +461,7 @@ static void take_turn(struct hr_worker *worker)
     hr_connections_turn(worker->connections, now);
     do {
         commit_next(worker, now);
-    } while (advance(worker, now));
+    } while (next_phase(worker, now));
     bool holds_packets = hr_worker_may_hold_packets(worker, now.steady);
     if (!holds_packets) {
         hr_worker_write_out(worker, now);
@@ -481,15 +477,15 @@ static void on_turn(uv_prepare_t *turn)
     take_turn(turn->data);
 }
 
-/* Sleeps until something is there for the loop. Only then may others be at work in this worker's core. */
-static void sleep_apart(const struct hr_worker *worker)
+/* Sleeps until the loop has an event. Other workers may use this worker's core meanwhile. */
+static void sleep_unlocked(const struct hr_worker *worker)
 {
     uv_loop_t *loop = worker->config.loop;
     struct pollfd events = {.fd = uv_backend_fd(loop), .events = POLLIN};
     uv_update_time(loop);
     int timeout_ms = uv_backend_timeout(loop);
     if (timeout_ms != 0 && hr_worker_pool_rest(worker->config.pool, worker->config.number)) {
-        (void)poll(&events, 1, timeout_ms); /* whatever it says, the loop looks again */
+        (void)poll(&events, 1, timeout_ms); /* the loop polls again, whatever the result */
     }
     hr_worker_pool_enter(worker->config.pool, worker->config.number);
 }
@@ -506,14 +502,14 @@ void hr_worker_run(struct hr_worker *worker)
         if (worker->phase < HR_WORKER_CLOSING) {
             take_turn(worker);
         }
-        sleep_apart(worker);
+        sleep_unlocked(worker);
     }
     hr_worker_pool_leave(worker->config.pool, worker->config.number);
 }
 
-/* --- the start --- */
+/* --- starting --- */
 
-/* It closes by itself as the loop runs on. */
+/* Closes a worker that failed to open. It frees itself when the loop runs. */
 static void abandon(struct hr_worker *worker)
 {
     worker->is_abandoned = true;
@@ -523,14 +519,14 @@ static void abandon(struct hr_worker *worker)
     close_handles(worker);
 }
 
-/* False: descriptors or memory are used up. */
+/* False: out of descriptors or memory. */
 static bool open_handles(struct hr_worker *worker)
 {
     uv_loop_t *loop = worker->config.loop;
     if (uv_async_init(loop, &worker->wake, on_wake) != 0) {
         return false;
     }
-    (void)uv_timer_init(loop, &worker->timer); /* these three never fail: they take nothing from the system */
+    (void)uv_timer_init(loop, &worker->timer); /* these three cannot fail: they allocate nothing */
     (void)uv_prepare_init(loop, &worker->turn);
     (void)uv_idle_init(loop, &worker->busy_poll);
     worker->handles = 4;
@@ -538,7 +534,7 @@ static bool open_handles(struct hr_worker *worker)
     worker->timer.data = worker;
     worker->turn.data = worker;
     worker->busy_poll.data = worker;
-    if (worker->config.pool == NULL) {                  /* else hr_worker_run takes the turns */
+    if (worker->config.pool == NULL) {                  /* otherwise hr_worker_run takes the turns */
         (void)uv_prepare_start(&worker->turn, on_turn); /* fails only without a callback */
     }
     worker->mailbox.is_open = true;
@@ -560,7 +556,7 @@ static void free_parts(struct hr_worker *worker)
     free(worker);
 }
 
-/* NULL: no memory, or the node is alone and has no use for one. */
+/* NULL: out of memory, or this worker does not listen for gossip. */
 static struct hr_inbox *new_inbox(const struct hr_worker_config *config)
 {
     struct hr_inbox *inbox = config->gossip.listen == NULL ? NULL : malloc(sizeof(*inbox));
