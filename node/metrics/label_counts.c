@@ -4,10 +4,10 @@
 #include <stdalign.h>
 #include <string.h>
 
-/* In a series, in place of a dictionary's slot. */
+/* Special values that a series has in place of a dictionary slot. */
 enum { EMPTY = HR_LABEL_VALUES_MAX, OTHER, NEW };
 
-static_assert(HR_LABELS_MAX * sizeof(uint16_t) == sizeof(uint64_t), "a combination is one word");
+static_assert(HR_LABELS_MAX * sizeof(uint16_t) == sizeof(uint64_t), "a combination fits in 64 bits");
 
 void hr_label_counts_init(struct hr_label_counts *counts, const struct hr_labels *labels, struct hr_bump *bump)
 {
@@ -29,7 +29,8 @@ void hr_label_counts_init(struct hr_label_counts *counts, const struct hr_labels
 
 /* --- values --- */
 
-/* Values that are made to collide only share a series, and the tables are too small for long probes to hurt. */
+/* An unkeyed hash is enough: colliding values only share a series, and the tables are too small for long probes to
+ * hurt. */
 static struct hr_id128 value_id(struct hr_span text)
 {
     return (struct hr_id128){text.bytes, hr_plain_hash(text.at, text.bytes, 0)};
@@ -90,9 +91,9 @@ struct hr_span hr_label_counts_value(const struct hr_label_counts *counts, uint3
 
 static struct hr_id128 series_id(const struct hr_label_series *series)
 {
-    uint64_t word;
-    memcpy(&word, series->values, sizeof(word));
-    return (struct hr_id128){word, hr_plain_hash(&word, sizeof(word), 0)};
+    uint64_t packed;
+    memcpy(&packed, series->values, sizeof(packed));
+    return (struct hr_id128){packed, hr_plain_hash(&packed, sizeof(packed), 0)};
 }
 
 static uint32_t insert_series(struct hr_label_counts *counts, struct hr_label_series series,
@@ -174,7 +175,7 @@ void hr_label_counts_move(struct hr_label_counts *from, struct hr_label_counts *
     }
 }
 
-/* The last series takes its place. */
+/* Moves the last series into the gap. */
 static void erase_series(struct hr_label_counts *counts, uint32_t number)
 {
     struct hr_label_series *series = &counts->series[number];

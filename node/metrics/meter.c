@@ -55,7 +55,7 @@ void hr_meter_tick(struct hr_meter *meter, hr_ns now)
 
 struct sample {
     const struct hr_observation *observation;
-    uint64_t weight; /* the decisions that it stands for */
+    uint64_t weight; /* number of decisions that it represents */
 };
 
 static void distribute(struct hr_distribution *distribution, const struct hr_meter_bounds *bounds, uint64_t value,
@@ -130,7 +130,7 @@ static void observe(void *user, const struct hr_observation *observation)
     const struct hr_decision *decision = observation->decision;
     const struct sample sample = {observation, HR_PPM / observation->rate_ppm};
     bool is_sampled_as_denial = !decision->allowed || has_denying_row(decision);
-    /* A fallback does not know the levels, and the rows of what a shadow limit would deny may lack them. */
+    /* A fallback does not know the levels, and they may be missing from a request that only a shadow limit denies. */
     bool has_levels = !observation->is_degraded && (!is_sampled_as_denial || !meter->admissions.is_spent);
     if (!decision->allowed) {
         measure_denial(meter, &sample);

@@ -1,9 +1,9 @@
 /* Meter: the observer (observer.h) that turns a worker's decisions into metrics: waits, levels and near misses by limit
  * (limiter/stats.h), and counts by label.
  *
- * Observing a decision costs more than making it. So the meter sees every decision only within a budget, one for
- * admissions and one for denials. Beyond it, it sees a random one in HR_METER_SAMPLE and counts that so many times:
- * its numbers are exact at modest rates, and unbiased estimates at high ones.
+ * Observing a decision costs more than making it. The meter therefore sees every decision only within a budget, one
+ * for admissions and one for denials. Beyond that it samples one in HR_METER_SAMPLE at random and weights it
+ * accordingly. Its numbers are exact at modest rates, and unbiased estimates at high ones.
  *
  * Thread: the worker's. Pure. Memory: handed in, zero-filled. */
 #ifndef HR_NODE_METRICS_METER_H
@@ -17,7 +17,7 @@
 #define HR_METER_BUDGET_MAX 20000U
 #define HR_METER_SAMPLE 100U
 
-/* An admission is a near miss if it leaves at most this part of the limit. */
+/* An admission is a near miss if it leaves at most this fraction of the limit. */
 #define HR_NEAR_MISS_PPM 100000U
 
 struct hr_meter_bounds {
@@ -25,7 +25,7 @@ struct hr_meter_bounds {
     uint64_t at[HR_DISTRIBUTION_BOUNDS_MAX];
 };
 
-/* Of hr_limit_stats.retry_after and .level. */
+/* Bucket bounds of hr_limit_stats.retry_after and .level. */
 extern const struct hr_meter_bounds hr_retry_after_bounds_ms, hr_level_bounds_ppm;
 
 /* Zero-filled: nothing is measured. */
@@ -36,27 +36,27 @@ struct hr_meter_config {
 
 struct hr_meter_budget {
     uint32_t left;
-    bool is_spent; /* until it is full again: each rise of a rate loses the requests that are under way */
+    bool is_spent; /* stays set until the budget is full, because each rise of a rate misses the requests in flight */
 };
 
 struct hr_meter {
-    struct hr_observers *observers; /* NULL: it is off */
+    struct hr_observers *observers; /* NULL: the meter is off */
     uint32_t observer;
     struct hr_limiter *limiter;
     struct hr_meter_budget admissions, denials;
     hr_ns refilled_at;
 
-    uint64_t rule_denials;              /* decided by a rule, and so by no limit */
+    uint64_t rule_denials;              /* denials by a rule instead of a limit */
     struct hr_label_counts labels;      /* since the last scrape */
-    struct hr_label_counts node_labels; /* the first worker's is the sum of all, which only a scrape touches */
+    struct hr_label_counts node_labels; /* first worker only: the sum over all workers, touched only by a scrape */
 };
 
 void hr_meter_init(struct hr_meter *meter, const struct hr_meter_config *config, struct hr_bump *bump);
 
-/* Once the meter is where it stays. Both are borrowed for its life. */
+/* Call once the meter is at its final address. `observers` and `limiter` must outlive it. */
 void hr_meter_start(struct hr_meter *meter, struct hr_observers *observers, struct hr_limiter *limiter);
 
-/* Refills the budgets. To be called several times a second. */
+/* Refills the budgets. Call it several times a second. */
 void hr_meter_tick(struct hr_meter *meter, hr_ns now);
 
 #endif

@@ -7,11 +7,11 @@
 #define HR_LABEL_NAME_PREFIX "attribute_"
 #define HR_LABEL_NAME_BYTES (sizeof(HR_LABEL_NAME_PREFIX) + HR_ATTRIBUTE_NAME_BYTES_MAX)
 
-/* The label for a valid attribute name, with a NUL. "." and "-" become "_", and a name that Prometheus does not allow,
- * or that has another meaning, gets the prefix. */
+/* Converts a valid attribute name to a NUL-terminated label name. "." and "-" become "_". A name that Prometheus does
+ * not allow, or that is reserved, gets the prefix. */
 void hr_label_name(struct hr_span attribute, char ret_name[HR_LABEL_NAME_BYTES]);
 
-/* As hr_metrics_write. */
+/* Like hr_metrics_write. */
 size_t hr_metrics_write_labels(const struct hr_label_counts *counts, size_t room, char *ret_text);
 
 #endif

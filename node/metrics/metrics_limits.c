@@ -5,13 +5,13 @@
 
 #include "node/metrics/meter.h"
 
-/* Which limits have a series in a family: a set of these. */
+/* Flags for the kinds of limits that have a series in a family. */
 enum {
     FOR_ALL = 1 << 0,
     FOR_THROTTLE = 1 << 1,
     FOR_RATES = 1 << 2,
     FOR_QUOTAS = 1 << 3,
-    FOR_CENSUS = 1 << 4, /* quotas, but not a strict cap: that has no counters for the sweep to see */
+    FOR_CENSUS = 1 << 4, /* quotas other than strict caps, which have no counters for the sweep to see */
     FOR_SLOTS = 1 << 5,
     FOR_STRICT = 1 << 6,
     FOR_LOOSE = 1 << 7,
@@ -83,7 +83,7 @@ static unsigned kinds_of(const struct hr_metrics_limit *limit)
     return kinds | (limit->algorithm == HR_CONCURRENCY ? FOR_SLOTS : FOR_RATES);
 }
 
-/* The next limit from *cursor (0 at first) that has a series in the family; `throttle` comes last. NULL: no more. */
+/* Returns the family's next limit from *cursor (0 at first), with `throttle` last. NULL: no more. */
 static const struct hr_metrics_limit *next_member(const struct hr_metrics_source *source, const struct family *family,
                                                   uint32_t *cursor)
 {
@@ -112,7 +112,7 @@ static void put_numbers(struct hr_metrics_writer *writer, const struct hr_metric
     }
 }
 
-/* A histogram is a dozen series, so a limit gets one only with its first value. */
+/* A histogram takes a dozen series, so a limit gets one only once it has a value. */
 static void put_histograms(struct hr_metrics_writer *writer, const struct hr_metrics_source *source,
                            const struct family *family, const struct hr_meter_bounds *bounds, unsigned places)
 {

@@ -1,8 +1,8 @@
-/* Metrics text: what a node counts, in Prometheus' text format, version 0.0.4. Names and units follow Prometheus'
- * conventions (`promtool check metrics` has no remark). No key of a counter is ever a label: the only labels are names
- * out of the operator's files and out of this program. metrics_labels.h has the one metric with attribute values.
+/* Metrics text: a node's metrics in Prometheus' text format, version 0.0.4. Names and units follow Prometheus'
+ * conventions and pass `promtool check metrics`. A counter's key is never a label: labels are only names from the
+ * operator's files or from this program. metrics_labels.h has the one metric with attribute values.
  *
- * Thread: any, over numbers that do not change meanwhile. Pure. Memory: the caller's. */
+ * Thread: any, while the numbers do not change. Pure. Memory: the caller's. */
 #ifndef HR_NODE_METRICS_METRICS_TEXT_H
 #define HR_NODE_METRICS_METRICS_TEXT_H
 
@@ -18,7 +18,7 @@
 
 #define HR_METRICS_CONTENT_TYPE "text/plain; version=0.0.4; charset=utf-8"
 
-/* A global cap, by its hot counters here: tokens for each period, or units. */
+/* A strict cap, summed over its hot counters on this node: tokens per period, or units. */
 struct hr_metrics_cap {
     bool is_global;
     uint64_t share, reserve, lent, borrowed;
@@ -29,7 +29,7 @@ struct hr_metrics_region {
     struct hr_span name;
     bool is_expected; /* it has a weight, and was not declared lost */
     uint32_t live_nodes;
-    hr_ns word_age_ns;                 /* since it was heard about strict caps */
+    hr_ns word_age_ns;                 /* since its last message about strict caps */
     hr_ns strict_age_ns, loose_age_ns; /* of its newest report, while such caps are in use */
 };
 
@@ -42,7 +42,7 @@ enum hr_metrics_signal_state {
     HR_METRICS_CLOSED = HR_BREAKER_CLOSED,
     HR_METRICS_OPEN = HR_BREAKER_OPEN,
     HR_METRICS_HALF_OPEN = HR_BREAKER_HALF_OPEN,
-    HR_METRICS_FRESH, /* this and the next are a gauge's */
+    HR_METRICS_FRESH, /* this and the next are states of a gauge */
     HR_METRICS_STALE,
 };
 
@@ -55,15 +55,15 @@ struct hr_metrics_limit {
     struct hr_span name;
     struct hr_metrics_cap cap;
     struct hr_account_report memory;
-    uint64_t allowed, denied; /* as the limit alone would have it */
-    uint64_t shadow_denied;   /* denied while in mode shadow: the answer was not changed */
-    uint64_t canary_denied;   /* of `denied`, those of keys that a canary does not enforce */
+    uint64_t allowed, denied; /* by this limit's own verdict */
+    uint64_t shadow_denied;   /* denied in shadow mode, which did not change the answer */
+    uint64_t canary_denied;   /* the part of `denied` for keys that a canary does not enforce */
     enum hr_algorithm algorithm;
-    bool is_loose, is_on_trial; /* on trial: in shadow, or a canary */
+    bool is_loose, is_on_trial; /* on trial: in shadow mode, or a canary */
     struct hr_limit_stats stats;
 };
 
-/* A count under a name: requests by method, errors by code. */
+/* A named count, such as requests by method or errors by code. */
 struct hr_metrics_tally {
     struct hr_span name;
     uint64_t count;
@@ -81,7 +81,7 @@ struct hr_metrics_use {
 struct hr_metrics_pool {
     struct hr_span name;
     struct hr_metrics_use use;
-    uint32_t percent; /* of the worker whose part is fullest */
+    uint32_t percent; /* at the fullest worker */
 };
 
 struct hr_metrics_memory {
@@ -101,8 +101,8 @@ struct hr_metrics_store {
 };
 
 struct hr_metrics_reload {
-    bool is_ok;             /* the last one */
-    uint64_t ok_at_unix_ns; /* the last that succeeded */
+    bool is_ok;             /* the last reload succeeded */
+    uint64_t ok_at_unix_ns; /* time of the last successful reload */
     uint64_t limits_loaded;
 };
 
@@ -117,13 +117,13 @@ struct hr_metrics_hot {
     uint64_t advanced, returned, lost, spent; /* units */
 };
 
-/* All is borrowed for the call. */
+/* All pointers are borrowed for the call. */
 struct hr_metrics_source {
     struct hr_span version, region, node;
     uint64_t started_at_unix_ns;
     const struct hr_metrics_limit *limits;
     uint32_t limit_count;
-    struct hr_metrics_limit throttle; /* of it, only the name, memory and stats are known */
+    struct hr_metrics_limit throttle; /* only name, memory and stats are set */
     uint64_t allowed, denied;         /* requests */
     uint64_t rule_denials;
     const struct hr_metrics_shard *shards;
@@ -134,7 +134,7 @@ struct hr_metrics_source {
     const struct hr_histogram *decisions; /* from a request's last byte to its answer's first */
     struct hr_metrics_tallies methods, errors;
     uint64_t degraded;                  /* decisions made without asking a counter's owner */
-    uint64_t left_out;                  /* counters and leases of other nodes for which there was no room */
+    uint64_t left_out;                  /* counters and leases from other nodes for which there was no room */
     uint64_t log_losses;                /* lines */
     uint64_t audit_written, audit_lost; /* entries */
     struct hr_metrics_use counters, leases, log_blocks, replies;
@@ -147,15 +147,15 @@ struct hr_metrics_source {
     uint32_t listener_count;
     struct hr_metrics_tallies closed;        /* connections that the node closed, by reason */
     bool has_door_fault;                     /* a reload of tokens, certificates or Envoy's config was refused */
-    const struct hr_metrics_region *regions; /* all others */
+    const struct hr_metrics_region *regions; /* all other regions */
     uint32_t region_count;
     struct hr_metrics_tallies members; /* of the cluster, by state */
-    uint64_t view;                     /* of the members; greater after each change */
-    uint64_t clock_off_s;              /* by which the wall clock is another than the region's */
+    uint64_t view;                     /* membership view; increases with each change */
+    uint64_t clock_off_s;              /* offset of the wall clock from the region's */
 };
 
-/* Writes the whole text at ret_text, up to `room` bytes of it. How many bytes the text has: where that is more than
- * room, the text is not usable. room may be 0. No NUL follows. */
+/* Writes up to `room` bytes of the text, without a NUL, and returns its full size. If that exceeds `room`, the output
+ * is unusable. `room` may be 0. */
 size_t hr_metrics_write(const struct hr_metrics_source *source, size_t room, char *ret_text);
 
 #endif

@@ -14,11 +14,11 @@
 
 #include "base/span.h"
 
-/* Writes what fits, and counts all. */
+/* Writes what fits in `room`, and counts all bytes in `wanted`. */
 struct hr_metrics_writer {
     char *at;
     size_t room, wanted;
-    bool has_labels; /* of the sample at hand */
+    bool has_labels; /* of the current sample */
 };
 
 /* units / 10^places. */
@@ -32,36 +32,36 @@ static inline struct hr_metrics_decimal hr_metrics_seconds(uint64_t ns)
     return (struct hr_metrics_decimal){ns, 9};
 }
 
-/* The HELP and TYPE lines. A name that ends in _total is a counter's, any other a gauge's. */
+/* Writes the HELP and TYPE lines. A name with _total is a counter, and any other a gauge. */
 void hr_metrics_family(struct hr_metrics_writer *writer, const char *name, const char *help);
 void hr_metrics_histogram_family(struct hr_metrics_writer *writer, const char *name, const char *help);
 
 void hr_metrics_begin(struct hr_metrics_writer *writer, const char *name);
 
-/* The value is escaped. It is UTF-8. */
+/* Escapes the value, which must be UTF-8. */
 void hr_metrics_label(struct hr_metrics_writer *writer, const char *label, struct hr_span value);
 void hr_metrics_decimal_label(struct hr_metrics_writer *writer, const char *label, struct hr_metrics_decimal value);
 
-/* Each ends the sample. */
+/* Each of these ends the sample. */
 void hr_metrics_value(struct hr_metrics_writer *writer, uint64_t value);
 void hr_metrics_decimal_value(struct hr_metrics_writer *writer, struct hr_metrics_decimal value);
 void hr_metrics_text_value(struct hr_metrics_writer *writer, struct hr_span number);
 
-/* A whole sample with one label; a whole family of one sample. */
+/* Write a whole sample with one label, and a whole family with one sample. */
 void hr_metrics_labelled(struct hr_metrics_writer *writer, const char *name, const char *label,
                          struct hr_span label_value, uint64_t value);
 void hr_metrics_single(struct hr_metrics_writer *writer, const char *name, const char *help, uint64_t value);
 
 struct hr_metrics_histogram {
     const char *name;
-    struct hr_span limit; /* its label; empty: none */
+    struct hr_span limit; /* value of the `limit` label; empty: no label */
     const uint64_t *bounds, *between;
     uint32_t bound_count;
     uint64_t count, sum;
-    unsigned places; /* of the bounds and the sum */
+    unsigned places; /* decimal places of the bounds and the sum */
 };
 
-/* Its buckets, sum and count. */
+/* Writes the buckets, the sum and the count. */
 void hr_metrics_histogram(struct hr_metrics_writer *writer, const struct hr_metrics_histogram *histogram);
 
 #endif

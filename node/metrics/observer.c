@@ -80,7 +80,7 @@ static bool has_audited_row(const struct hr_decision *decision)
     return has;
 }
 
-/* No route keeps the staged attributes, so the few requests that are observed go through the stage once more. */
+/* No route keeps the staged attributes, so the policy stage runs again for the few requests that are observed. */
 static void stage(struct hr_observers *observers, const struct hr_params *params, struct hr_observation *observation)
 {
     struct hr_staged *staged = &observers->staged;

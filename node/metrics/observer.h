@@ -1,14 +1,14 @@
-/* Observers: who is told of a sample of a worker's decisions, such as the decision log and the metrics.
+/* Observers: consumers of a sample of a worker's decisions, such as the decision log and the metrics.
  *
- * A request is observed once, by the worker that has the last word on it: the owner of its counters, the coordinator of
- * a two-phase commit or a fallback, or the worker that sent a cross-shard request. Peeks, errors and answers that are
- * repeated for an id are no decisions.
+ * A request is observed once, by the worker that makes the final decision: the owner of its counters, the coordinator
+ * of a two-phase commit or a fallback, or the worker that sent a cross-shard request. Peeks, errors and repeated
+ * replies are not decisions.
  *
- * Each request draws one number before it is decided, and goes to the observers whose rate is above that number. So a
- * route knows beforehand whether it must fill in the rows, and a request that nobody wants costs a multiplication and a
- * comparison.
+ * Each request draws one random number before it is decided, and goes to the observers whose rate is above that number.
+ * A route thus knows beforehand whether it must fill in the rows, and an unsampled request costs one multiplication and
+ * one comparison.
  *
- * Thread: the worker's. Pure. Memory: the struct, some 40 KiB. */
+ * Thread: the worker's. Pure. Memory: the struct, about 40 KiB. */
 #ifndef HR_NODE_METRICS_OBSERVER_H
 #define HR_NODE_METRICS_OBSERVER_H
 
@@ -22,44 +22,44 @@
 
 #define HR_OBSERVERS_MAX 4
 
-/* All of it is borrowed for the call. */
+/* All pointers are borrowed for the call. */
 struct hr_observation {
     const struct hr_decision *decision; /* rows have `remaining` and `reset_after_ms`, whatever the client asked for */
 
-    /* Normalised, with derived attributes and signals; of a throttle, only `key`. A value may be shown only if
-     * safe_attributes.h says so. */
+    /* Normalized, with derived attributes and signals; a throttle has only `key`. A value may be shown only if
+     * safe_attributes.h allows it. */
     const struct hr_attribute *attributes;
     uint32_t attribute_count;
 
-    uint32_t rate_ppm;                 /* the chance that it had: it stands for HR_PPM / rate_ppm decisions */
+    uint32_t rate_ppm;                 /* its sampling probability: it represents HR_PPM / rate_ppm decisions */
     uint64_t cost;                     /* the request's */
-    bool is_denial;                    /* it is sampled as one: see hr_sample_rates */
-    bool is_throttle;                  /* the row's limit is the inline rule, and none of the set */
+    bool is_denial;                    /* sampled as a denial: see hr_sample_rates */
+    bool is_throttle;                  /* the row's limit is an inline rule, not one of the set */
     bool is_degraded;                  /* an owner could not be asked */
     bool is_audited;                   /* it touched a limit or matched a rule that has `audit: true` */
     const struct hr_access_rule *rule; /* the first that matched; NULL: none */
     struct hr_now now;
 };
 
-/* 0 to HR_PPM. What only a shadow limit would deny is sampled as a denial. */
+/* 0 to HR_PPM. A request that only a shadow limit would deny is sampled as a denial. */
 struct hr_sample_rates {
     uint32_t admitted_ppm, denied_ppm;
 };
 
 struct hr_observer {
     struct hr_sample_rates rates;
-    bool takes_brief_denials; /* their rows need no `remaining` and `reset_after_ms` */
-    bool wants_audited;       /* all of them, whatever the rates */
+    bool takes_brief_denials; /* denials need no `remaining` and `reset_after_ms` */
+    bool wants_audited;       /* wants every audited request, whatever the rates */
     void (*observe)(void *user, const struct hr_observation *observation); /* must not call the shard */
     void *user;
 };
 
 /* Zero-filled: there are none. */
 struct hr_observers {
-    uint64_t state;                   /* of the generator: the next request's draw */
+    uint64_t state;                   /* generator state, which gives the next request's draw */
     struct hr_sample_rates highest;   /* of all observers */
     uint32_t values_ppm;              /* the highest rate at which filled-in rows are wanted */
-    bool audits_limits, audits_rules; /* the set has such, and an observer wants them */
+    bool audits_limits, audits_rules; /* the set has audited ones, and an observer wants them */
     uint32_t count;
     struct hr_observer at[HR_OBSERVERS_MAX];
     const struct hr_limit_set *set;
@@ -75,19 +75,19 @@ struct hr_final_decision {
     bool is_degraded;
 };
 
-/* The observer is copied. Returns its number. Requires: there are fewer than HR_OBSERVERS_MAX. */
+/* Copies the observer and returns its number. Requires: there are fewer than HR_OBSERVERS_MAX. */
 uint32_t hr_observers_add(struct hr_observers *observers, const struct hr_observer *observer);
 
-/* For an observer that wants less while there is much. May be called from `observe`. */
+/* Changes an observer's rates, for example under load. May be called from `observe`. */
 void hr_observers_set_rates(struct hr_observers *observers, uint32_t number, struct hr_sample_rates rates);
 
-/* The set in force, borrowed until the next. */
+/* Sets the limits in force, which are borrowed until the next call. */
 void hr_observers_load(struct hr_observers *observers, const struct hr_limit_set *set);
 
 bool hr_has_audited_limit(const struct hr_limit_set *set);
 bool hr_has_audited_rule(const struct hr_limit_set *set);
 
-/* The next request's draw, below HR_PPM. It stays the same until it is used up. */
+/* The next request's draw, below HR_PPM. It stays the same until hr_observers_use_draw. */
 static inline uint32_t hr_observers_draw(const struct hr_observers *observers)
 {
     return (uint32_t)((observers->state >> 32) * HR_PPM >> 32);
@@ -99,31 +99,31 @@ static inline void hr_observers_use_draw(struct hr_observers *observers)
     observers->state = observers->state * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
 }
 
-/* The draw of a request that has a unique number, for routes that have no place to keep one. */
+/* Derives a draw from a request's unique number, for routes that have no place to keep one. */
 static inline uint32_t hr_observers_draw_for(uint64_t number)
 {
     return (uint32_t)hr_rng_below(&(struct hr_rng){number}, HR_PPM);
 }
 
-/* Is it wanted if it is admitted? For shortcuts, which no audited limit or rule takes. */
+/* True if an admission with this draw is sampled. For fast paths, which audited limits and rules never take. */
 static inline bool hr_observers_want_admission(const struct hr_observers *observers, uint32_t draw)
 {
     return draw < observers->highest.admitted_ppm;
 }
 
-/* Are its rows to be filled in, whatever the client asked for? */
+/* True if the rows must be filled in, whatever the client asked for. */
 static inline bool hr_observers_need_values(const struct hr_observers *observers, uint32_t draw)
 {
     return draw < observers->values_ppm || observers->audits_limits || observers->audits_rules;
 }
 
-/* Could it be wanted, depending on the decision? Then it is to be reported. */
+/* True if the request may be sampled, depending on its verdict. It must then be reported. */
 static inline bool hr_observers_may_want(const struct hr_observers *observers, uint32_t draw)
 {
     return draw < observers->highest.denied_ppm || hr_observers_need_values(observers, draw);
 }
 
-/* Calls the observers that want it, if any do. */
+/* Calls the observers that sample this decision. */
 void hr_observers_report(struct hr_observers *observers, const struct hr_final_decision *decided, struct hr_now now);
 
 #endif

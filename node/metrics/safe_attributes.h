@@ -24,11 +24,11 @@ struct hr_safe_attributes {
 
 bool hr_attribute_is_safe(const struct hr_safe_attributes *safe, struct hr_span name);
 
-/* The key of hr_attribute_hash, from the cluster's secret: a value has the same hash on every node. */
+/* Derives the key of hr_attribute_hash from the cluster's secret, so a value has the same hash on every node. */
 struct hr_hash_key hr_attribute_hash_key(const struct hr_hash_key *secret);
 
-/* What stands for a value that is not safe, in ret_text. The name is not hashed with it, so that a value can be
- * followed from one attribute or list to another. */
+/* Writes the substitute for an unsafe value to ret_text. The attribute's name is not hashed, so a value can be traced
+ * across attributes and lists. */
 struct hr_span hr_attribute_hash(const struct hr_hash_key *key, struct hr_span value,
                                  char ret_text[HR_HASHED_VALUE_BYTES]);
 

@@ -2,7 +2,7 @@
 
 #include <stdalign.h>
 
-/* Of a place of the heap: few levels, and the children of one lie side by side. */
+/* Children per heap node. Four give few levels, and siblings are adjacent in memory. */
 #define CHILDREN 4U
 
 void hr_topk_init(struct hr_topk *topk, uint32_t capacity, hr_ns now, struct hr_bump *bump)
@@ -33,7 +33,7 @@ static void put_at(struct hr_topk *topk, uint32_t at, struct hr_topk_place place
     topk->entries[place.slot].heap_at = at;
 }
 
-/* The child with the least count. Requires: there is one. */
+/* The child with the lowest count. Requires: there is one. */
 static uint32_t least_child(const struct hr_topk *topk, uint32_t at)
 {
     uint32_t least = CHILDREN * at + 1, end = least + CHILDREN;
@@ -44,7 +44,7 @@ static uint32_t least_child(const struct hr_topk *topk, uint32_t at)
     return least;
 }
 
-/* What belongs at `at` may have a greater count than some below. */
+/* Puts `place` at `at` or below. */
 static void sift_down(struct hr_topk *topk, uint32_t at, struct hr_topk_place place)
 {
     while (CHILDREN * at + 1 < topk->count) {
@@ -58,7 +58,7 @@ static void sift_down(struct hr_topk *topk, uint32_t at, struct hr_topk_place pl
     put_at(topk, at, place);
 }
 
-/* What belongs at `at` may have a lesser count than its parent. */
+/* Puts `place` at `at` or above. */
 static void sift_up(struct hr_topk *topk, uint32_t at, struct hr_topk_place place)
 {
     while (at > 0 && place.count < topk->heap[(at - 1) / CHILDREN].count) {
@@ -68,7 +68,7 @@ static void sift_up(struct hr_topk *topk, uint32_t at, struct hr_topk_place plac
     put_at(topk, at, place);
 }
 
-/* A slot that was not in use, at the heap's end. */
+/* Takes an unused slot and adds it to the heap. */
 static uint32_t take_free(struct hr_topk *topk)
 {
     struct hr_topk_place place = {.slot = topk->heap[topk->count].slot};
@@ -77,7 +77,7 @@ static uint32_t take_free(struct hr_topk *topk)
     return place.slot;
 }
 
-/* The slot of the least asked one, which is forgotten; its count stays, as count and as error. */
+/* Evicts the entry with the lowest count and returns its slot. The new entry inherits that count, also as its error. */
 static uint32_t take_least(struct hr_topk *topk)
 {
     uint32_t slot = topk->heap[0].slot;
@@ -105,14 +105,13 @@ void hr_topk_add(struct hr_topk *topk, struct hr_id128 id, uint32_t limit, bool 
 
 static void halve_entry(struct hr_topk_entry *entry)
 {
-    uint64_t error = entry->error / 2 + entry->error % 2; /* up: the count may have been rounded down */
+    uint64_t error = entry->error / 2 + entry->error % 2; /* rounds up, because the count may be rounded down */
     entry->count /= 2;
     entry->error = error < entry->count ? error : entry->count;
     entry->denied /= 2;
 }
 
-/* Forgets those whose count is 0: all that is known of them is known of every stranger. They are the first of the heap.
- */
+/* Drops the entries with count 0, which say no more than an absent entry. They are at the top of the heap. */
 static void drop_zeros(struct hr_topk *topk)
 {
     while (topk->count > 0 && topk->heap[0].count == 0) {
@@ -126,7 +125,7 @@ static void drop_zeros(struct hr_topk *topk)
     }
 }
 
-/* Halving keeps the order of any two counts, and so the heap. */
+/* Halving preserves the order of counts, so the heap stays valid. */
 static void halve(struct hr_topk *topk)
 {
     topk->total = 0;
@@ -164,7 +163,7 @@ static bool is_before(const struct hr_topk_entry *a, const struct hr_topk_entry 
     return a->id.hi != b->id.hi ? a->id.hi < b->id.hi : a->id.lo < b->id.lo;
 }
 
-/* Insertion into a sorted list that drops its last one when full: lists are short, and asked for by people. */
+/* Insertion sort that drops the last entry when full. Lists are short and requested only by operators. */
 uint32_t hr_topk_list(const struct hr_topk *topk, uint32_t count_max, uint32_t listed, struct hr_topk_entry *entries)
 {
     for (uint32_t i = 0; i < topk->count; i++) {
