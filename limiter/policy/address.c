@@ -20,7 +20,7 @@ static bool read_whole(struct hr_span text, unsigned max, unsigned *ret_number)
     return number <= max;
 }
 
-/* What inet_pton accepts, without its copy and its call for each byte. */
+/* Accepts the same syntax as inet_pton, but needs no NUL-terminated copy and no call for each byte. */
 static bool read_v4(struct hr_span text, uint8_t *address)
 {
     size_t at = 0;
@@ -58,7 +58,7 @@ static bool read_address(struct hr_span text, struct hr_cidr *cidr)
     return cidr->family_bytes == 4 || read_v6(text, cidr->address);
 }
 
-/* RFC 4291, 2.5.5.2. */
+/* Turns an IPv4-mapped IPv6 address into its IPv4 address (RFC 4291, 2.5.5.2). */
 static void unmap(struct hr_cidr *cidr)
 {
     static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
@@ -82,7 +82,7 @@ bool hr_ip_parse(struct hr_span text, struct hr_cidr *ret_address)
     return true;
 }
 
-/* Splits text around the first `mark`. Without one, *ret_before is all of it. */
+/* Splits text around the first `mark`. If there is none, returns false and *ret_before is the whole text. */
 static bool split(struct hr_span text, char mark, struct hr_span *ret_before, struct hr_span *ret_after)
 {
     const char *at = text.bytes == 0 ? NULL : memchr(text.at, mark, text.bytes);
@@ -114,7 +114,7 @@ bool hr_ip_parse_endpoint(struct hr_span text, struct hr_cidr *ret_address)
     if (hr_ip_parse(host, ret_address)) {
         return true;
     }
-    /* Some servers write "::ffff:192.0.2.1:80". Nothing can follow a dotted address but a port. */
+    /* Some servers write "::ffff:192.0.2.1:80". Only a port can follow a dotted address. */
     const char *colon = host.bytes == 0 ? NULL : memrchr(host.at, ':', host.bytes);
     size_t bytes = colon == NULL ? 0 : (size_t)(colon - host.at);
     return bytes > 0 && memchr(host.at, '.', bytes) != NULL &&
@@ -159,7 +159,7 @@ bool hr_cidr_contains(const struct hr_cidr *network, const struct hr_cidr *addre
            (rest == 0 || (address->address[whole] ^ network->address[whole]) >> (8 - rest) == 0);
 }
 
-/* inet_ntop goes through sprintf, and would take longer than the rest of a check. */
+/* Formats by hand because inet_ntop calls sprintf, which would take longer than the rest of a check. */
 
 static char *put_decimal(char *at, uint8_t number)
 {

@@ -23,7 +23,7 @@ static const struct unit amount_units[] = {
 };
 
 static const struct unit period_units[] = {
-    {"s S sec secs second seconds", SECOND}, /* first: each `throttle` looks its unit up */
+    {"s S sec secs second seconds", SECOND}, /* first, for speed: `throttle` parses a rate on every call */
     {"ms millisecond milliseconds", SECOND / 1000}, {"m min mins minute minutes", SECOND * 60},
     {"h H hr hrs hour hours", SECOND * 3600},       {"d D day days", SECOND * 86400},
     {"w W week weeks", SECOND * 7 * 86400},
@@ -60,7 +60,7 @@ static struct hr_span after(struct hr_span text, size_t bytes)
     return (struct hr_span){text.at + bytes, text.bytes - bytes};
 }
 
-/* Case matters in symbols (M, Mb), but not in words. */
+/* Symbols of one or two letters are case-sensitive (m, M). Longer names also match in upper case. */
 static bool is_spelling(struct hr_span spelling, struct hr_span name)
 {
     bool is = spelling.bytes == name.bytes;
@@ -84,8 +84,8 @@ static const struct unit *find_unit(const struct unit *units, size_t count, stru
     return NULL;
 }
 
-/* Takes "12", "1_000" or "0.5" off the front of the text. No leading zero, which some would read as octal. A numerator
- * that does not fit saturates. */
+/* Consumes "12", "1_000" or "0.5" from the front of the text. Refuses a leading zero, which could be meant as octal.
+ * The numerator saturates. */
 static bool take_number(struct hr_span *text, struct fraction *ret_number)
 {
     struct fraction number = {0, 1};
@@ -118,7 +118,7 @@ static uint64_t gcd(uint64_t a, uint64_t b)
     return a;
 }
 
-/* number x times in lowest terms; saturated numbers stay saturated. */
+/* number x times, in lowest terms. A saturated number stays saturated. */
 static struct fraction multiply(struct fraction number, uint64_t times)
 {
     if (number.numerator == UINT64_MAX) {
@@ -316,7 +316,7 @@ const char *hr_amount_ambiguity(struct hr_span text)
         return ambiguity;
     }
     period = is_rate ? period : text;
-    (void)take_number(&period, &number); /* "100/M" has none */
+    (void)take_number(&period, &number); /* optional, as in "100/M" */
     if (hr_span_equal(trim(period), HR_SPAN("M"))) {
         return "M may mean minutes or months; write min, or month in a quota";
     }

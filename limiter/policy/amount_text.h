@@ -1,8 +1,7 @@
-/* Amounts as people write them in a limits file: numbers, percentages, periods, rates and quotas. Decimals are exact.
- * Spaces may stand between a number and what follows it.
+/* Parsers for the amounts in a limits file: numbers, percentages, periods, rates and quotas. Decimals are exact. Spaces
+ * are allowed between a number and its unit.
  *
- * All: HR_E_INVALID: it is not written like that. HR_E_RANGE: it is, but a number is 0 (a percentage may be) or too
- * large.
+ * Errors of all parsers: HR_E_INVALID: malformed. HR_E_RANGE: a number is too large, or is 0 where that is not allowed.
  * Thread: any. Memory: none. */
 #ifndef HR_LIMITER_POLICY_AMOUNT_TEXT_H
 #define HR_LIMITER_POLICY_AMOUNT_TEXT_H
@@ -43,8 +42,7 @@ struct hr_quota_text {
 /* An amount, which may be 0, per calendar period: "1M/hour", "/day", "/week", "/month", "/year". */
 HR_MUST enum hr_err hr_quota_parse(struct hr_span text, struct hr_quota_text *ret_quota);
 
-/* For a text that one of these has refused: if it could be read in two ways, which they are and what to write; else
- * NULL. */
+/* Explains why a text that a parser refused is ambiguous, and what to write instead. NULL if it is not ambiguous. */
 const char *hr_amount_ambiguity(struct hr_span text);
 
 #endif

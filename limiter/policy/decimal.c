@@ -1,6 +1,6 @@
 #include "limiter/policy/decimal.h"
 
-/* Without the zeros that do not count. */
+/* A decimal without leading and trailing zeros. */
 struct parts {
     int sign; /* -1, 0 or 1 */
     struct hr_span whole, fraction;

@@ -1,4 +1,4 @@
-/* Decimals: numbers such as "80", "-3" or "0.25", compared exactly as text, so that none is too long.
+/* Decimal numbers such as "80", "-3" or "0.25". They are compared as text, which is exact at any length.
  * Thread: any. Pure. */
 #ifndef HR_LIMITER_POLICY_DECIMAL_H
 #define HR_LIMITER_POLICY_DECIMAL_H
@@ -10,7 +10,7 @@
 /* An optional sign, and digits with at most one point. */
 bool hr_decimal_is_valid(struct hr_span text);
 
-/* Below 0, 0 or above 0, as a is less than, equal to or greater than b. Both are valid. */
+/* Negative, 0 or positive if a is less than, equal to or greater than b. Both must be valid. */
 int hr_decimal_compare(struct hr_span a, struct hr_span b);
 
 #endif

@@ -20,9 +20,9 @@ struct hr_span hr_trim(struct hr_span text)
     return text;
 }
 
-/* Folds the letter that begins the text, and returns how many bytes it had. By way of upper case, so that both Greek
- * sigmas become one; the Turkish dotless and dotted i are letters of their own, as in Unicode's case folding. */
-static size_t fold_letter(struct hr_span text, char **out)
+/* Folds the first code point of the text and returns the bytes consumed. Converts to upper case first, so that both
+ * Greek sigmas fold to one. The Turkish dotless and dotted i stay unchanged, as in Unicode's case folding. */
+static size_t fold_code_point(struct hr_span text, char **out)
 {
     utf8proc_int32_t code;
     utf8proc_uint8_t folded[4];
@@ -58,7 +58,7 @@ struct hr_span hr_fold_case(struct hr_span text, char *buffer)
     while (at < text.bytes) {
         char byte = text.at[at];
         if ((uint8_t)byte >= 0x80) {
-            at += fold_letter((struct hr_span){text.at + at, text.bytes - at}, &out);
+            at += fold_code_point((struct hr_span){text.at + at, text.bytes - at}, &out);
         } else {
             *out++ = (char)(is_upper(byte) ? byte - 'A' + 'a' : byte);
             at++;

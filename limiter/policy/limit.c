@@ -72,7 +72,7 @@ static uint64_t scaled(uint64_t amount, uint32_t ppm, uint64_t max)
     return result < 1 ? 1 : result > max ? max : result;
 }
 
-/* The least factor that makes amount x ppm / HR_PPM whole. */
+/* The smallest factor that makes amount x ppm / HR_PPM a whole number. */
 static uint64_t denominator_of(uint64_t amount, uint32_t ppm)
 {
     uint64_t a = HR_PPM, b = amount % HR_PPM * ppm % HR_PPM;
@@ -100,8 +100,8 @@ struct hr_rule hr_rule_scale(const struct hr_rule *rule, uint32_t ppm)
     return result;
 }
 
-/* Fields opt in: only those copied here are known to the shortcuts. Any other that is set, such as one added later,
- * makes the copy differ. So might padding, which would cost only speed. */
+/* The fast paths support only the fields copied here. If any other field is set, the copy differs and the limit takes
+ * the general path. Nonzero padding has the same effect, which costs only speed. */
 enum hr_path hr_limit_path(const struct hr_limit *limit)
 {
     struct hr_limit known;
@@ -128,10 +128,10 @@ enum hr_path hr_limit_path(const struct hr_limit *limit)
     if (memcmp((const char *)&known, (const char *)limit, sizeof(known)) != 0 || ops->delays || ops->has_leases) {
         return HR_PATH_GENERAL;
     }
-    return ops->has_fast_path ? HR_PATH_FAST : HR_PATH_YES_OR_NO;
+    return ops->has_fast_path ? HR_PATH_FAST : HR_PATH_CROSS_SHARD;
 }
 
-/* Which names each byte may be a part of. */
+/* For each byte, the kinds of name that may contain it. */
 enum { NODE = 1, NAME = 2, BOTH = NODE | NAME };
 
 static const uint8_t name_bytes[256] = {

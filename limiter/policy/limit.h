@@ -1,7 +1,7 @@
-/* Limit: one named rule of a limits file, as plain data. Whoever reads a file or a message fills it in; the limiter
- * compiles an array of them into a limit set and never changes them.
+/* One entry of a limits file, as plain data. The parser of a file or message fills it in. The limiter compiles an array
+ * of limits into a limit set and never modifies them.
  *
- * Everything pointed to is borrowed and outlives the limit set. Integers only, units in names. */
+ * All pointers are borrowed and must outlive the limit set. */
 #ifndef HR_LIMITER_POLICY_LIMIT_H
 #define HR_LIMITER_POLICY_LIMIT_H
 
@@ -16,18 +16,18 @@
 #include "limiter/policy/address.h"
 #include "limiter/policy/status_set.h"
 
-/* Bounds of docs/LIMITS.md. */
+/* Bounds that docs/LIMITS.md specifies. */
 #define HR_LIMIT_NAME_BYTES_MAX 64
 #define HR_ATTRIBUTES_MAX 32
 #define HR_ATTRIBUTE_NAME_BYTES_MAX 64
 #define HR_ATTRIBUTE_VALUE_BYTES_MAX 1024
-#define HR_LOG_LIMIT_MAX 100000 /* N of a sliding log */
+#define HR_LOG_LIMIT_MAX 100000 /* largest capacity of a sliding log */
 
-/* Parts of a global cap, in millionths. */
+/* Fractions are in parts per million. */
 #define HR_PPM 1000000U
 #define HR_RESERVE_PPM_DEFAULT 200000U
 
-/* Bounds of our own. */
+/* Implementation bounds. */
 #define HR_LIMITS_MAX 16384  /* limits in one set */
 #define HR_CONDITIONS_MAX 32 /* attributes in one `when` */
 #define HR_PATTERNS_MAX 1024 /* patterns in one condition's list */
@@ -36,10 +36,10 @@
 #define HR_COST_FACTORS_MAX 8
 #define HR_OVERRIDES_MAX 250
 #define HR_PENALTY_STEPS_MAX 8
-#define HR_STRIKES_MAX 65535             /* `after` of a step */
-#define HR_SCALE_PPM_MAX (1000 * HR_PPM) /* of an override */
+#define HR_STRIKES_MAX 65535             /* largest `after` of a penalty step */
+#define HR_SCALE_PPM_MAX (1000 * HR_PPM) /* largest `scale` of an override */
 
-/* Enum value (stored: append only), name in files and answers, operations (algorithm.h). */
+/* Columns: enum value (stored, so append only), name in files and answers, operations (algorithm.h). */
 #define HR_ALGORITHM_LIST(X)                                      \
     X(HR_TOKEN_BUCKET, "token_bucket", hr_token_bucket_ops)       \
     X(HR_GCRA, "gcra", hr_token_bucket_ops)                       \
@@ -65,22 +65,22 @@ enum hr_durability { HR_PERIODIC, HR_MEMORY, HR_RESERVED };
 enum hr_on_full { HR_FULL_EVICT, HR_FULL_REFUSE };
 enum hr_on_unavailable { HR_UNAVAILABLE_LOCAL, HR_UNAVAILABLE_ALLOW, HR_UNAVAILABLE_DENY };
 
-/* The numbers of a limit. Fields that its algorithm does not have are 0. */
+/* The algorithm and numbers of a limit. Fields that the algorithm does not use are 0. */
 struct hr_rule {
     enum hr_algorithm algorithm;
     enum hr_calendar_unit unit; /* quota */
-    uint64_t capacity;          /* b, N of a window, quota or slots: what answers call `limit`. 1 to HR_COST_MAX */
+    uint64_t capacity;          /* burst, N of a window, quota or slots; `limit` in answers. 1 to HR_COST_MAX */
     uint64_t rate;              /* N of "N per P": buckets. 1 to HR_COST_MAX */
     uint64_t period_ns;         /* P: buckets and windows. 1 to HR_PERIOD_NS_MAX */
     uint64_t ttl_ns;            /* concurrency. HR_NS_PER_MS to HR_PERIOD_NS_MAX */
     const struct hr_zone *zone; /* quota; NULL is UTC */
-    struct hr_span zone_name;   /* quota: as it was written, for people */
-    uint64_t max_hold_ns;       /* concurrency: a lease is not renewed past this age; 0: no bound */
-    uint32_t ratio_ppm;         /* retry budget, whose window is period_ns: retries per first try, 0 to HR_PPM */
-    uint32_t min_retries;       /* retry budget; its capacity is this, or 1 if this is 0 */
+    struct hr_span zone_name;   /* quota: as written, for display */
+    uint64_t max_hold_ns;       /* concurrency: a lease is not renewed past this age; 0: unbounded */
+    uint32_t ratio_ppm;         /* retry budget: retries per first try within period_ns, 0 to HR_PPM */
+    uint32_t min_retries;       /* retry budget; `capacity` is the same number, but at least 1 */
 };
 
-/* Bounds of a number, as decimal texts; an empty one is no bound. */
+/* A range of numbers. The bounds are decimal texts; an empty text means unbounded. */
 struct hr_number_range {
     struct hr_span low, high;
     bool includes_low, includes_high; /* at_least and at_most, rather than above and below */
@@ -94,14 +94,14 @@ struct hr_pattern {
     bool negated;        /* {not: X} as an entry of a list */
     bool ignores_case;   /* list: the attribute has fold_case */
     bool ignores_space;  /* list: the attribute has trim */
-    struct hr_span text; /* exact and glob; as written for cidr; the name of a list */
+    struct hr_span text; /* the exact value, the glob, the network as written, or the list's name */
     struct hr_cidr cidr;
-    const struct hr_list *list; /* one of the policy's */
+    const struct hr_list *list; /* points into the policy */
     const struct hr_number_range *range;
 };
 
-/* One entry of `when`: holds where any pattern matches; negated turns the whole around. An absent attribute matches
- * no pattern but a negated one. */
+/* One entry of `when`. It holds if any pattern matches; `negated` inverts the result. An absent attribute matches only
+ * negated patterns. */
 struct hr_condition {
     struct hr_span attribute;
     bool negated;
@@ -109,7 +109,7 @@ struct hr_condition {
     const struct hr_pattern *patterns;
 };
 
-/* Conditions that must all hold; none always do. */
+/* Conditions that must all hold. An empty list always holds. */
 struct hr_when {
     const struct hr_condition *conditions;
     uint32_t count;
@@ -122,15 +122,15 @@ struct hr_cost {
     const struct hr_span *from;
     uint32_t from_count; /* 0 to HR_COST_FACTORS_MAX */
     bool has_default;
-    uint64_t default_value; /* stands for each attribute that is missing */
-    uint64_t max;           /* a larger product costs this much; 0: no bound */
+    uint64_t default_value; /* used for each missing attribute */
+    uint64_t max;           /* upper bound of the product; 0: unbounded */
 };
 
-/* One entry of `overrides`. Its rule has the limit's algorithm and, but for a bucket, the limit's period. */
+/* One entry of `overrides`. Its rule has the limit's algorithm. Only a bucket's override may change the period. */
 struct hr_override {
     struct hr_when when;
-    struct hr_rule rule; /* complete: the limit's with the override's numbers, or scaled by hr_rule_scale */
-    uint32_t scale_ppm;  /* as written, where is_scaled */
+    struct hr_rule rule; /* the limit's rule with the override's numbers, or scaled by hr_rule_scale */
+    uint32_t scale_ppm;  /* as written; valid if is_scaled */
     bool is_scaled;
     bool denies_all, is_stretched; /* as in hr_limit */
 };
@@ -138,7 +138,7 @@ struct hr_override {
 enum hr_penalty_action { HR_PENALTY_REDUCE, HR_PENALTY_CHALLENGE, HR_PENALTY_BLOCK };
 
 struct hr_penalty_step {
-    uint32_t after; /* strikes: 1 to HR_STRIKES_MAX, and more than the step before */
+    uint32_t after; /* strikes: 1 to HR_STRIKES_MAX, and more than in the previous step */
     enum hr_penalty_action action;
     uint32_t to_ppm; /* reduce: above 0 and below HR_PPM */
     uint64_t for_ns;
@@ -160,30 +160,30 @@ struct hr_limit {
     struct hr_rule rule;
     enum hr_mode mode;
     enum hr_scope scope;
-    uint32_t reserve_ppm; /* global: the part of its share that a region never lends, 0 to HR_PPM; else 0 */
-    uint32_t slack_ppm;   /* global: how much above the cap all regions together may hold, 0 to HR_PPM; else 0 */
+    uint32_t reserve_ppm; /* global: the fraction of its share that a region never lends, 0 to HR_PPM; else 0 */
+    uint32_t slack_ppm; /* global: the fraction by which all shares together may exceed the cap, 0 to HR_PPM; else 0 */
     enum hr_durability durability;
     enum hr_on_unavailable on_unavailable;
     enum hr_cap_mode cap;              /* loose only with scope global */
-    enum hr_on_partition on_partition; /* of a loose cap */
-    enum hr_on_full on_full;           /* evict holds only where hr_limit_can_evict */
-    uint8_t anchor_day;                /* monthly quota: its period begins on this day, 1 to 31; 0: the first */
-    bool denies_all;                   /* the amount is 0, as in `0/s`; the rule then has 1 in its place */
-    bool is_stretched;                 /* the rate was written with a fraction; only for notes */
+    enum hr_on_partition on_partition; /* loose caps only */
+    enum hr_on_full on_full;           /* `evict` applies only if hr_limit_can_evict */
+    uint8_t anchor_day;                /* monthly quota: the first day of its period, 1 to 31; 0 means 1 */
+    bool denies_all;                   /* the amount is 0, as in `0/s`; the rule has 1 instead */
+    bool is_stretched;                 /* the rate was written with a fraction; used only for notes on the file */
     bool count_denied;                 /* a denied request is charged too */
-    bool audit;                        /* the decision log has every decision that touches it */
+    bool audit;                        /* log every decision that touches the limit */
     bool has_canary;
-    uint32_t canary_ppm; /* has_canary: the part of the keys that is enforced, 0 to HR_PPM */
+    uint32_t canary_ppm; /* if has_canary: the fraction of keys that is enforced, 0 to HR_PPM */
     uint32_t warn_ppm;   /* 0: never */
     uint32_t jitter_ppm; /* 0 to HR_PPM */
     uint16_t cost_count, override_count;
-    const struct hr_cost *costs;         /* the first that matches holds; if none does, the request's cost */
-    const struct hr_override *overrides; /* the first that matches holds */
+    const struct hr_cost *costs;         /* the first match applies; without one, the request's cost */
+    const struct hr_override *overrides; /* the first match applies */
     const struct hr_penalty *penalty;    /* NULL: none */
-    struct hr_span anchor_from;          /* the attribute with the anchor day; where it is absent, anchor_day holds */
+    struct hr_span anchor_from;          /* the attribute with the anchor day; anchor_day applies if it is absent */
     struct hr_when retry_when;           /* retry budget: which requests are retries */
-    struct hr_span shard_by;             /* the attribute whose value places its counters (placement.h); or empty */
-    struct hr_span shard_with;           /* they go where the limit of this name has that value's counter; or empty */
+    struct hr_span shard_by;             /* the attribute that selects the partition (placement.h), or empty */
+    struct hr_span shard_with;           /* the limit whose counter for that value gives the partition, or empty */
     struct hr_span description;
 };
 
@@ -197,18 +197,18 @@ static inline bool hr_limit_is_strict(const struct hr_limit *limit)
     return limit->scope == HR_SCOPE_GLOBAL && limit->cap == HR_CAP_STRICT;
 }
 
-/* What one limit has decided: requests that it was charged for, and requests that it denied (in
- * shadow: would have). One that it had room for and another limit denied is neither; peeks are not counted. */
+/* Decision counts of one limit: requests that were charged to it, and requests that it denied (or would have, in shadow
+ * mode). Peeks, and requests that only another limit denied, are not counted. */
 struct hr_tally {
     uint64_t admitted, denied;
-    uint64_t shadow_denied, canary_denied; /* of `denied`, those that changed no answer: by `mode`, and by `canary` */
-    uint64_t returned; /* of those admitted, given back since; for what is counted never goes down, the next are not */
+    uint64_t shadow_denied, canary_denied; /* the parts of `denied` that `mode` or `canary` did not enforce */
+    uint64_t returned; /* admissions undone since; they offset later ones, because `admitted` never decreases */
 };
 struct hr_attribute {
     struct hr_span name, value;
 };
 
-/* What a request is resolved for. But for a check, only a rule that allows has any effect. */
+/* Why a request is resolved. Except in a check, only rules that allow have an effect. */
 enum hr_purpose {
     HR_FOR_CHECK,
     HR_FOR_CHARGE, /* or a refund */
@@ -216,53 +216,52 @@ enum hr_purpose {
     HR_FOR_RESET,  /* no cost is read, and no rule applies */
 };
 
-/* One request as the limiter sees it. Names are unique among its attributes: the decoder's duty. */
+/* One request as the limiter sees it. The decoder guarantees that attribute names are unique. */
 struct hr_request {
     const struct hr_attribute *attributes;
     uint32_t attribute_count; /* 1 to HR_ATTRIBUTES_MAX */
     bool peek;
-    bool is_ahead;   /* nothing is charged: only what it would spend is asked of the store (durability reserved) */
-    bool is_trial;   /* a denial is not counted, nor a part that is taken: that is for whoever has the last word */
-    bool brief;      /* leave the rows' remaining and reset_after_ms out: nobody asks for them */
-    uint64_t cost;   /* 0 to HR_COST_MAX */
-    uint64_t serial; /* unique among this limiter's requests: leases are named by it */
-    uint64_t names;  /* requests that share a number have the same names in the same order; 0: it is not known */
-    const struct hr_span *limits; /* the names of the only limits that it may touch */
+    bool is_ahead;                /* charge nothing; only reserve the units in the store (durability reserved) */
+    bool is_trial;                /* provisional: only the final decision counts as admitted or denied */
+    bool brief;                   /* omit the rows' remaining and reset_after_ms */
+    uint64_t cost;                /* 0 to HR_COST_MAX */
+    uint64_t serial;              /* unique among this limiter's requests; slot leases are named after it */
+    uint64_t names;               /* equal for requests with the same attribute names in the same order; 0: unknown */
+    const struct hr_span *limits; /* restricts the request to the limits with these names */
     uint32_t limit_count;         /* 0: all */
     enum hr_purpose purpose;
-    uint64_t age_ms;    /* of a refund: how long ago the charge was */
-    bool is_denied;     /* another owner has denied it */
-    bool wants_windows; /* the rows' window_ms is asked for */
+    uint64_t age_ms;    /* refund: time since the charge */
+    bool is_denied;     /* another owner has denied the request */
+    bool wants_windows; /* fill in the rows' window_ms */
 };
 
-/* The shortest way by which a limit may be decided. The general path (check.c) implements everything. */
+/* The fastest path that can decide a limit. The general path (decide/check.c) supports every limit. */
 enum hr_path {
     HR_PATH_GENERAL,
-    HR_PATH_YES_OR_NO, /* another worker needs only the counter and the request's cost (cross_shard.h) */
-    HR_PATH_FAST,      /* that, and fast_path.h */
+    HR_PATH_CROSS_SHARD, /* another worker needs only the counter and the cost (cross_shard.h) */
+    HR_PATH_FAST,        /* as above, and decide/fast_path.h supports it too */
 };
 enum hr_path hr_limit_path(const struct hr_limit *limit);
 
-/* Is it a rate that promises nothing which eviction would break? */
+/* True for a rate limit whose guarantees allow its counters to be evicted. */
 bool hr_limit_can_evict(const struct hr_limit *limit);
 
 const char *hr_algorithm_name(enum hr_algorithm algorithm);
 
-/* What is wrong with a rule's numbers: NULL where nothing is, else what was expected, in words for the person who wrote
- * it. */
+/* Validates a rule's numbers. Returns NULL, or an error message for the author of the limit. */
 const char *hr_rule_fault(const struct hr_rule *rule);
 
-/* The rule with its amounts times ppm / HR_PPM, rounded down but at least 1. A bucket whose rate does not divide gets a
- * longer period instead, so that it stays exact. ppm is 1 to HR_SCALE_PPM_MAX. Not for a retry budget. */
+/* Scales the rule's amounts by ppm / HR_PPM, rounded down but to at least 1. If a bucket's scaled rate is not whole,
+ * its period is lengthened to keep the rate exact. ppm is 1 to HR_SCALE_PPM_MAX. Not for a retry budget. */
 struct hr_rule hr_rule_scale(const struct hr_rule *rule, uint32_t ppm);
 
-/* The valid shapes: a limit's name [A-Za-z0-9_.-]{1,64}, an attribute's name the same, and an attribute's
- * value: 0 to 1,024 bytes of UTF-8 (RFC 3629) without NUL. */
+/* Limit and attribute names match [A-Za-z0-9_.-]{1,64}. An attribute value is 0 to 1,024 bytes of UTF-8 (RFC 3629)
+ * without NUL. */
 bool hr_limit_name_is_valid(struct hr_span name);
 bool hr_attribute_name_is_valid(struct hr_span name);
 bool hr_attribute_value_is_valid(struct hr_span value);
 
-/* Of a node or a region: [a-z0-9-]{1,64}. */
+/* Node and region names match [a-z0-9-]{1,64}. */
 bool hr_node_name_is_valid(struct hr_span name);
 
 #endif

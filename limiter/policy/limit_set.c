@@ -16,8 +16,8 @@ static uint32_t power_of_two_above(uint32_t count)
     return power;
 }
 
-/* Can a limit be filed under this condition's values? Then exactly one of them must be in the request. */
-static bool names_values(const struct hr_condition *condition)
+/* True if the condition requires one of a list of exact values, so that a limit can be indexed by those values. */
+static bool requires_values(const struct hr_condition *condition)
 {
     for (uint32_t i = 0; i < condition->pattern_count; i++) {
         if (condition->patterns[i].kind != HR_MATCH_EXACT || condition->patterns[i].negated) {
@@ -27,7 +27,7 @@ static bool names_values(const struct hr_condition *condition)
     return !condition->negated;
 }
 
-/* Does the condition fail where the attribute is absent? */
+/* True if the condition fails when the attribute is absent. */
 static bool needs_attribute(const struct hr_condition *condition)
 {
     return !hr_condition_holds(condition, NULL);
@@ -40,16 +40,16 @@ static void lay_out(struct hr_limit_set *set, struct hr_bump *bump)
         const struct hr_limit *limit = &set->limits[i];
         attributes += limit->key_count + limit->when_count + (limit->shard_by.bytes > 0);
         for (uint32_t k = 0; k < limit->when_count; k++) {
-            values += names_values(&limit->when[k]) ? limit->when[k].pattern_count : 0;
+            values += requires_values(&limit->when[k]) ? limit->when[k].pattern_count : 0;
         }
     }
-    uint32_t name_places = power_of_two_above(2 * attributes), value_places = power_of_two_above(2 * values);
-    set->name_mask = name_places - 1;
-    set->value_mask = value_places - 1;
-    set->names = hr_bump_take(bump, name_places, sizeof(struct hr_set_entry), alignof(struct hr_set_entry));
-    set->values = hr_bump_take(bump, value_places, sizeof(struct hr_set_entry), alignof(struct hr_set_entry));
-    set->postings =
-        hr_bump_take(bump, (size_t)values + set->limit_count, sizeof(struct hr_filed), alignof(struct hr_filed));
+    uint32_t name_slots = power_of_two_above(2 * attributes), value_slots = power_of_two_above(2 * values);
+    set->name_mask = name_slots - 1;
+    set->value_mask = value_slots - 1;
+    set->names = hr_bump_take(bump, name_slots, sizeof(struct hr_set_entry), alignof(struct hr_set_entry));
+    set->values = hr_bump_take(bump, value_slots, sizeof(struct hr_set_entry), alignof(struct hr_set_entry));
+    set->postings = hr_bump_take(bump, (size_t)values + set->limit_count, sizeof(struct hr_candidate),
+                                 alignof(struct hr_candidate));
     set->attributes = hr_bump_take(bump, attributes, sizeof(uint32_t), alignof(uint32_t));
     set->attribute_from = hr_bump_take(bump, set->limit_count, sizeof(uint32_t), alignof(uint32_t));
 }
@@ -62,12 +62,12 @@ size_t hr_limit_set_bytes(const struct hr_limit *limits, uint32_t limit_count)
     return bump.taken;
 }
 
-/* The first eight bytes of a text, and the last eight of one that is longer. */
+/* The first eight bytes of a text, and the last eight if it is longer than that. */
 struct ends {
     uint64_t head, tail;
 };
 
-/* Up to this length, two texts of the same length and ends are equal. */
+/* Up to this length, two texts with the same length and the same ends are equal. */
 #define ENDS_BYTES 16
 
 static inline struct ends ends_of(struct hr_span text)
@@ -78,8 +78,8 @@ static inline struct ends ends_of(struct hr_span text)
     return (struct ends){.head = hr_load64(text.at), .tail = hr_load64(text.at + text.bytes - 8)};
 }
 
-/* Names and values are short, and only the operator chooses which ones stand in the tables: to mix their ends by two
- * multiplications with odd numbers (from SplitMix64, Steele et al. 2014) is enough. */
+/* A weak hash is enough: texts are short, and only the operator chooses the entries of the tables. The multipliers are
+ * from SplitMix64 (Steele et al. 2014). */
 static inline uint32_t hash_of(struct hr_span text, struct ends ends, uint32_t scope)
 {
     if (text.bytes > ENDS_BYTES) {
@@ -96,9 +96,9 @@ static inline bool is_entry_of(const struct hr_set_entry *entry, struct hr_span 
            entry->scope == scope && (text.bytes <= ENDS_BYTES || memcmp(entry->text.at, text.at, text.bytes) == 0);
 }
 
-/* The place of a name or value: its entry, or the empty one where it would stand. */
-static inline struct hr_set_entry *place_of(struct hr_set_entry *entries, uint32_t mask, uint32_t scope,
-                                            struct hr_span text)
+/* The entry of a name or value, or the empty slot where it belongs. */
+static inline struct hr_set_entry *slot_of(struct hr_set_entry *entries, uint32_t mask, uint32_t scope,
+                                           struct hr_span text)
 {
     struct ends ends = ends_of(text);
     uint32_t at = hash_of(text, ends, scope) & mask;
@@ -117,12 +117,12 @@ static void occupy(struct hr_set_entry *entry, struct hr_span text, uint32_t sco
 
 static inline struct hr_set_entry *name_entry(const struct hr_limit_set *set, struct hr_span name)
 {
-    return place_of(set->names, set->name_mask, 0, name);
+    return slot_of(set->names, set->name_mask, 0, name);
 }
 
 static inline struct hr_set_entry *value_entry(const struct hr_limit_set *set, uint32_t attribute, struct hr_span value)
 {
-    return place_of(set->values, set->value_mask, attribute, value);
+    return slot_of(set->values, set->value_mask, attribute, value);
 }
 
 static uint32_t number_of(struct hr_limit_set *set, struct hr_span name)
@@ -146,8 +146,8 @@ static void count_values(struct hr_limit_set *set, const struct hr_condition *co
     }
 }
 
-/* Numbers the limit's attributes, and counts it where it could be filed. */
-static void survey(struct hr_limit_set *set, uint32_t index, uint32_t *next)
+/* Numbers the limit's attributes, and counts the limit in every entry that could index it. */
+static void count_requirements(struct hr_limit_set *set, uint32_t index, uint32_t *next)
 {
     const struct hr_limit *limit = &set->limits[index];
     set->attribute_from[index] = *next;
@@ -159,7 +159,7 @@ static void survey(struct hr_limit_set *set, uint32_t index, uint32_t *next)
         const struct hr_condition *condition = &limit->when[i];
         set->attributes[(*next)++] = number_of(set, condition->attribute);
         name_entry(set, condition->attribute)->shared_by += needs_attribute(condition);
-        if (names_values(condition)) {
+        if (requires_values(condition)) {
             count_values(set, condition);
         }
     }
@@ -168,22 +168,22 @@ static void survey(struct hr_limit_set *set, uint32_t index, uint32_t *next)
     }
 }
 
-/* Where one limit is filed: under the values of a condition, under a name, or (both NULL) under always. */
-struct filing {
+/* Where a limit is indexed: under the values of a condition, under an attribute name, or (both NULL) under `always`. */
+struct index_key {
     const struct hr_condition *values;
     struct hr_set_entry *name;
     uint32_t shared_by;
 };
 
-static void prefer_name(const struct hr_limit_set *set, struct hr_span name, struct filing *best)
+static void prefer_name(const struct hr_limit_set *set, struct hr_span name, struct index_key *best)
 {
     struct hr_set_entry *entry = name_entry(set, name);
     if (entry->shared_by < best->shared_by) {
-        *best = (struct filing){.name = entry, .shared_by = entry->shared_by};
+        *best = (struct index_key){.name = entry, .shared_by = entry->shared_by};
     }
 }
 
-static void prefer_values(const struct hr_limit_set *set, const struct hr_condition *condition, struct filing *best)
+static void prefer_values(const struct hr_limit_set *set, const struct hr_condition *condition, struct index_key *best)
 {
     uint32_t attribute = name_entry(set, condition->attribute)->number, most = 0;
     for (uint32_t i = 0; i < condition->pattern_count; i++) {
@@ -191,16 +191,17 @@ static void prefer_values(const struct hr_limit_set *set, const struct hr_condit
         most = shared_by > most ? shared_by : most;
     }
     if (most < best->shared_by) {
-        *best = (struct filing){.values = condition, .shared_by = most};
+        *best = (struct index_key){.values = condition, .shared_by = most};
     }
 }
 
-/* Values before names where both are shared alike: a request has one value, and most requests have the name. */
-static struct filing choose_filing(const struct hr_limit_set *set, const struct hr_limit *limit)
+/* Picks the entry that the fewest limits share. Values win a tie, because a value matches fewer requests than a
+ * name. */
+static struct index_key choose_index(const struct hr_limit_set *set, const struct hr_limit *limit)
 {
-    struct filing best = {.shared_by = UINT32_MAX};
+    struct index_key best = {.shared_by = UINT32_MAX};
     for (uint32_t i = 0; i < limit->when_count; i++) {
-        if (names_values(&limit->when[i])) {
+        if (requires_values(&limit->when[i])) {
             prefer_values(set, &limit->when[i], &best);
         }
     }
@@ -215,42 +216,43 @@ static struct filing choose_filing(const struct hr_limit_set *set, const struct 
     return best;
 }
 
-/* Does every request that leads to where the limit is filed meet all that it asks for? */
-static bool is_enough(const struct filing *filing, const struct hr_limit *limit)
+/* True if the limit applies to every request that reaches it through this index entry. */
+static bool always_applies(const struct index_key *index_key, const struct hr_limit *limit)
 {
-    if (filing->values != NULL) {
+    if (index_key->values != NULL) {
         return limit->key_count == 0 && limit->when_count == 1;
     }
     return limit->key_count <= 1 && limit->when_count == 0;
 }
 
-/* Writes the limit into the posting, whose room was reserved; or, while only counting, reserves it. A condition that
- * lists one value twice reserves twice and is written once. */
-static void file_under(struct hr_limit_set *set, struct hr_posting *posting, struct hr_filed filed, bool count_only)
+/* Appends the limit to the posting list, or only counts it if count_only. A value that a condition lists twice is
+ * counted twice but written once. */
+static void add_to_posting(struct hr_limit_set *set, struct hr_posting *posting, struct hr_candidate candidate,
+                           bool count_only)
 {
-    struct hr_filed *list = set->postings + posting->first;
-    if (!count_only && posting->count > 0 && list[posting->count - 1].limit == filed.limit) {
+    struct hr_candidate *list = set->postings + posting->first;
+    if (!count_only && posting->count > 0 && list[posting->count - 1].limit == candidate.limit) {
         return;
     }
     if (!count_only) {
-        list[posting->count] = filed;
+        list[posting->count] = candidate;
     }
     posting->count++;
 }
 
-static void file_limit(struct hr_limit_set *set, uint32_t index, bool count_only)
+static void index_limit(struct hr_limit_set *set, uint32_t index, bool count_only)
 {
-    struct filing filing = choose_filing(set, &set->limits[index]);
-    struct hr_filed filed = {.limit = index, .is_enough = is_enough(&filing, &set->limits[index])};
-    if (filing.values == NULL) {
-        file_under(set, filing.name == NULL ? &set->always : &filing.name->posting, filed, count_only);
+    struct index_key index_key = choose_index(set, &set->limits[index]);
+    struct hr_candidate candidate = {.limit = index, .always_applies = always_applies(&index_key, &set->limits[index])};
+    if (index_key.values == NULL) {
+        add_to_posting(set, index_key.name == NULL ? &set->always : &index_key.name->posting, candidate, count_only);
         return;
     }
-    struct hr_set_entry *name = name_entry(set, filing.values->attribute);
+    struct hr_set_entry *name = name_entry(set, index_key.values->attribute);
     name->has_values = true;
-    for (uint32_t i = 0; i < filing.values->pattern_count; i++) {
-        struct hr_set_entry *entry = value_entry(set, name->number, filing.values->patterns[i].text);
-        file_under(set, &entry->posting, filed, count_only);
+    for (uint32_t i = 0; i < index_key.values->pattern_count; i++) {
+        struct hr_set_entry *entry = value_entry(set, name->number, index_key.values->patterns[i].text);
+        add_to_posting(set, &entry->posting, candidate, count_only);
     }
 }
 
@@ -289,25 +291,25 @@ enum hr_err hr_limit_set_build(struct hr_limit_set *set, const struct hr_limit *
     lay_out(set, &bump);
     uint32_t next = 0;
     for (uint32_t i = 0; i < limit_count; i++) {
-        survey(set, i, &next);
+        count_requirements(set, i, &next);
     }
     for (uint32_t i = 0; i < limit_count; i++) {
-        file_limit(set, i, true);
+        index_limit(set, i, true);
     }
     reserve_all(set);
     for (uint32_t i = 0; i < limit_count; i++) {
-        file_limit(set, i, false);
+        index_limit(set, i, false);
     }
     return HR_OK;
 }
 
-/* A request has few attributes that any limit knows: a walk is quicker than an index. */
+/* Linear search is faster than an index here, because a request has few attributes that limits use. */
 static inline const struct hr_span *value_of(const struct hr_match *match, uint32_t attribute)
 {
     uint32_t count = match->known_count;
     for (uint32_t i = 0; i < count; i++) {
         if (match->known[i] == attribute) {
-            return &match->attributes[match->places[i]].value;
+            return &match->attributes[match->positions[i]].value;
         }
     }
     return NULL;
@@ -318,9 +320,9 @@ const struct hr_span *hr_match_key_value(const struct hr_limit_set *set, const s
 {
     uint32_t attribute = set->attributes[set->attribute_from[limit] + i], at = 0;
     while (match->known[at] != attribute) {
-        at++; /* it is there: the limit would not be touched without it */
+        at++; /* terminates: a touched limit has all attributes of its key */
     }
-    return &match->attributes[match->places[at]].value;
+    return &match->attributes[match->positions[at]].value;
 }
 
 const struct hr_span *hr_match_tenant(const struct hr_limit_set *set, const struct hr_match *match, uint32_t limit)
@@ -349,7 +351,7 @@ static bool applies(const struct hr_limit_set *set, struct hr_match *match, uint
     return true;
 }
 
-/* Keeps the limits in the file's order: each posting is in order, so what is inserted moves little. */
+/* Insertion sort into the file's order. Each posting list is sorted, so few entries move. */
 static void add_touched(struct hr_match *match, uint32_t index)
 {
     uint32_t at = match->count++;
@@ -360,24 +362,24 @@ static void add_touched(struct hr_match *match, uint32_t index)
     match->limits[at] = index;
 }
 
-/* Adds those of the candidates that apply. False: they are more than a request may touch. */
+/* Adds the candidates that apply. Returns false if that exceeds HR_TOUCHED_MAX. */
 static inline bool add_candidates(const struct hr_limit_set *set, const struct hr_posting *candidates,
                                   struct hr_match *match)
 {
-    const struct hr_filed *filed = set->postings + candidates->first;
-    for (const struct hr_filed *end = filed + candidates->count; filed < end; filed++) {
-        if (!filed->is_enough && !applies(set, match, filed->limit)) {
+    const struct hr_candidate *candidate = set->postings + candidates->first;
+    for (const struct hr_candidate *end = candidate + candidates->count; candidate < end; candidate++) {
+        if (!candidate->always_applies && !applies(set, match, candidate->limit)) {
             continue;
         }
         if (match->count == HR_TOUCHED_MAX) {
             return false;
         }
-        add_touched(match, filed->limit);
+        add_touched(match, candidate->limit);
     }
     return true;
 }
 
-/* What is filed under one attribute of the request: under its name, and under its value. */
+/* Adds the limits that are indexed under the name or the value of one attribute of the request. */
 static bool add_attribute(const struct hr_limit_set *set, const struct hr_set_entry *name, uint32_t known,
                           struct hr_match *match)
 {
@@ -388,7 +390,7 @@ static bool add_attribute(const struct hr_limit_set *set, const struct hr_set_en
         return true;
     }
     match->needs_values = true;
-    struct hr_span value = match->attributes[match->places[known]].value;
+    struct hr_span value = match->attributes[match->positions[known]].value;
     return add_candidates(set, &value_entry(set, name->number, value)->posting, match);
 }
 
@@ -401,7 +403,7 @@ static inline enum hr_err match_attributes(const struct hr_limit_set *set, const
         const struct hr_set_entry *name = name_entry(set, attributes[i].name);
         if (name->used) {
             ret_match->known[known] = name->number;
-            ret_match->places[known] = i;
+            ret_match->positions[known] = i;
             names[known++] = name;
         }
     }
@@ -409,11 +411,11 @@ static inline enum hr_err match_attributes(const struct hr_limit_set *set, const
     ret_match->needs_values = false;
     ret_match->known_count = known;
     ret_match->count = 0;
-    bool is_within = set->always.count == 0 || add_candidates(set, &set->always, ret_match);
-    for (uint32_t i = 0; i < known && is_within; i++) {
-        is_within = add_attribute(set, names[i], i, ret_match);
+    bool is_within_bound = set->always.count == 0 || add_candidates(set, &set->always, ret_match);
+    for (uint32_t i = 0; i < known && is_within_bound; i++) {
+        is_within_bound = add_attribute(set, names[i], i, ret_match);
     }
-    return is_within ? HR_OK : HR_E_TOO_MANY;
+    return is_within_bound ? HR_OK : HR_E_TOO_MANY;
 }
 
 enum hr_err hr_limit_set_match(const struct hr_limit_set *set, const struct hr_request *request,

@@ -1,10 +1,10 @@
-/* Limit set: an array of limits compiled so that a request finds the few that can touch it.
+/* Limit set: an array of limits with an inverted index, which finds the limits that apply to a request.
  *
- * Each limit is filed under one thing that a request must have for it: a value that an exact condition asks for, or an
- * attribute that its key or another condition needs, whichever the fewest limits share; else under "always". So the
- * cost of a match follows the limits that the request's own attributes point to, not the size of the set.
+ * Each limit is indexed under one of its requirements: the values of an exact condition, or an attribute that its key
+ * or a condition needs. The requirement that the fewest limits share is chosen. A limit without any is in `always`. The
+ * cost of a match therefore depends on the request's attributes, not on the size of the set.
  *
- * Thread: any once built (read-only). Memory: handed in, hr_limit_set_bytes(). No heap. */
+ * Thread: any once built (read-only). Memory: the caller's, hr_limit_set_bytes(). No heap. */
 #ifndef HR_LIMITER_POLICY_LIMIT_SET_H
 #define HR_LIMITER_POLICY_LIMIT_SET_H
 
@@ -17,26 +17,26 @@
 #include "limiter/policy/policy.h"
 #include "limiter/policy/stage.h"
 
-/* A limit that is filed somewhere. */
-struct hr_filed {
+/* One element of a posting list. */
+struct hr_candidate {
     uint32_t limit;
-    bool is_enough; /* it asks for nothing more than what it is filed under */
+    bool always_applies; /* the limit has no requirement besides the one that it is indexed under */
 };
 
-/* Entries [first, first + count) of the set's postings. */
+/* A posting list: elements [first, first + count) of the set's `postings`. */
 struct hr_posting {
     uint32_t first, count;
 };
 
-/* One attribute name that some limit speaks of, or one value of it that some limit asks for. */
+/* An index entry: an attribute name that a limit uses, or a value that a condition requires. */
 struct hr_set_entry {
     struct hr_span text;
-    uint64_t head, tail; /* bytes of the text that tell it from others at a glance */
+    uint64_t head, tail; /* first and last bytes of the text, for fast comparison */
     uint32_t scope;      /* names: 0; values: the number of their attribute */
     uint32_t number;     /* names: the number of the attribute */
-    uint32_t shared_by;  /* limits that could be filed here */
-    bool used;           /* else an empty place of the hash table */
-    bool has_values;     /* names: limits are filed under values of the attribute */
+    uint32_t shared_by;  /* number of limits that could be indexed here */
+    bool used;           /* false: an empty slot of the hash table */
+    bool has_values;     /* names: some limit is indexed under a value of this attribute */
     struct hr_posting posting;
 };
 
@@ -44,34 +44,32 @@ struct hr_limit_set {
     const struct hr_limit *limits;
     uint32_t limit_count;
     uint32_t attribute_count;
-    uint32_t name_mask, value_mask; /* sizes of the two hash tables, less one */
+    uint32_t name_mask, value_mask; /* sizes of the two hash tables, minus one */
     struct hr_set_entry *names, *values;
-    struct hr_filed *postings; /* by limit, ascending within each posting */
-    uint32_t *attributes;      /* for each limit: the numbers of its key's, then of its conditions' attributes */
-    uint32_t *attribute_from;  /* where a limit's begin */
+    struct hr_candidate *postings; /* each posting list is sorted by limit */
+    uint32_t *attributes;          /* for each limit: the attribute numbers of its key, conditions and shard_by */
+    uint32_t *attribute_from;      /* for each limit: its first index in `attributes` */
     struct hr_posting always;
-    const struct hr_policy *policy; /* NULL, as build leaves it: none. Whoever builds the set puts its file's here */
+    const struct hr_policy *policy; /* NULL after hr_limit_set_build; the caller sets it if the file has a policy */
 };
 
-/* What a request's attributes are in the set's numbers, and the limits that it touches, in the file's order. */
+/* The result of a match: the request's attributes as the set numbers them, and the touched limits in file order. */
 struct hr_match {
     const struct hr_attribute *attributes; /* the request's */
-    const struct hr_staged *staged;        /* while it is being matched; NULL: it has not been through the stage */
-    bool needs_values; /* else it is the same for all requests with the same names in the same order, but for attributes
-                        */
+    const struct hr_staged *staged;        /* used during the match; NULL if the request skipped the stage */
+    bool needs_values;                     /* false: the result depends only on the attribute names and their order */
     uint32_t known_count;
-    uint32_t known[HR_STAGED_MAX];  /* number of the attribute */
-    uint32_t places[HR_STAGED_MAX]; /* of it among the request's */
+    uint32_t known[HR_STAGED_MAX];     /* attribute numbers in the set */
+    uint32_t positions[HR_STAGED_MAX]; /* their indexes in the request */
     uint32_t count;
     uint32_t limits[HR_TOUCHED_MAX];
 };
 
-/* How much memory build wants for these limits. */
+/* The memory that hr_limit_set_build needs for these limits. */
 size_t hr_limit_set_bytes(const struct hr_limit *limits, uint32_t limit_count);
 
-/* HR_E_TOO_MANY: over HR_LIMITS_MAX. HR_E_MEMORY: memory_bytes is below hr_limit_set_bytes(). The memory is aligned for
- * any type; it and the limits are borrowed for the set's life. Limits are taken as valid: the reader has checked them.
- */
+/* HR_E_TOO_MANY: more than HR_LIMITS_MAX limits. HR_E_MEMORY: memory_bytes is below hr_limit_set_bytes(). The memory
+ * must be aligned for any type. The set borrows it and the limits, which must be valid. */
 HR_MUST enum hr_err hr_limit_set_build(struct hr_limit_set *set, const struct hr_limit *limits, uint32_t limit_count,
                                        void *memory, size_t memory_bytes);
 
@@ -79,7 +77,7 @@ HR_MUST enum hr_err hr_limit_set_build(struct hr_limit_set *set, const struct hr
 HR_MUST enum hr_err hr_limit_set_match(const struct hr_limit_set *set, const struct hr_request *request,
                                        struct hr_match *ret_match);
 
-/* The same for a request that has been through the stage. Key values are then those of staged->keys. */
+/* The same for a staged request. Key values then come from staged->keys. */
 HR_MUST enum hr_err hr_limit_set_match_staged(const struct hr_limit_set *set, const struct hr_staged *staged,
                                               struct hr_match *ret_match);
 
@@ -87,7 +85,7 @@ HR_MUST enum hr_err hr_limit_set_match_staged(const struct hr_limit_set *set, co
 const struct hr_span *hr_match_key_value(const struct hr_limit_set *set, const struct hr_match *match, uint32_t limit,
                                          uint32_t i);
 
-/* The request's value for the `shard_by` of a touched limit, which has one. NULL: the request lacks it. */
+/* The request's value for the `shard_by` attribute of a touched limit that has one. NULL if the request lacks it. */
 const struct hr_span *hr_match_tenant(const struct hr_limit_set *set, const struct hr_match *match, uint32_t limit);
 
 #endif

@@ -6,8 +6,8 @@
 #include "base/hash.h"
 #include "limiter/policy/fold.h"
 
-/* Most values are in no list. Their lookups read only the tags, which stay in the cache where the rest would not.
- * A record is two bytes of length and the text; or NETWORK, two bytes of family and prefix, and the address. */
+/* Most values are in no list. Their lookups read only the tags, which are small enough to stay in the cache.
+ * Record layout: length (2 bytes) and text; or NETWORK, family (1), prefix length (1) and address. */
 #define NETWORK 0xffU
 #define PREFIXES_MAX 129
 
@@ -27,7 +27,7 @@ enum hr_err hr_list_entry_parse(struct hr_span text, struct hr_list_entry *ret_e
 struct hr_list_probe hr_list_probe_of(struct hr_span value, bool ignores_case)
 {
     struct hr_list_probe probe = {.text = value, .ignores_case = ignores_case};
-    (void)hr_ip_parse(value, &probe.address); /* else it is a text */
+    (void)hr_ip_parse(value, &probe.address); /* on failure the value is looked up as text */
     return probe;
 }
 
@@ -41,7 +41,7 @@ bool hr_list_entry_matches(const struct hr_list_entry *entry, const struct hr_li
     return hr_span_equal(probe->ignores_case ? hr_fold_case(text, folded) : text, probe->text);
 }
 
-/* Of the trimmed and folded text, so that one table serves attributes with and without trim and fold_case. */
+/* Hashes the trimmed and folded text, so that one table serves attributes with and without trim and fold_case. */
 static uint64_t hash_of_text(struct hr_span text)
 {
     char buffer[HR_ATTRIBUTE_VALUE_BYTES_MAX];
@@ -50,26 +50,26 @@ static uint64_t hash_of_text(struct hr_span text)
 }
 
 /* The finalizer of SplitMix64 (Steele et al. 2014). */
-static uint64_t mix(uint64_t word)
+static uint64_t mix(uint64_t bits)
 {
-    word = (word ^ word >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
-    word = (word ^ word >> 27) * UINT64_C(0x94d049bb133111eb);
-    return word ^ word >> 31;
+    bits = (bits ^ bits >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
+    bits = (bits ^ bits >> 27) * UINT64_C(0x94d049bb133111eb);
+    return bits ^ bits >> 31;
 }
 
-/* An address as two numbers, from which the hash of each network around it takes a few instructions. */
-struct words {
+/* An address as two integers, so that hashing each of its prefixes takes only a few instructions. */
+struct halves {
     uint64_t high, low;
 };
 
-static struct words words_of(const struct hr_cidr *address)
+static struct halves halves_of(const struct hr_cidr *address)
 {
-    uint64_t words[2];
-    memcpy(words, address->address, sizeof(words));
-    return (struct words){be64toh(words[0]), be64toh(words[1])};
+    uint64_t halves[2];
+    memcpy(halves, address->address, sizeof(halves));
+    return (struct halves){be64toh(halves[0]), be64toh(halves[1])};
 }
 
-static uint64_t hash_of_network(struct words address, unsigned bits)
+static uint64_t hash_of_network(struct halves address, unsigned bits)
 {
     if (bits <= 64) {
         return mix((bits == 0 ? 0 : address.high >> (64 - bits)) + bits * UINT64_C(0x9e3779b97f4a7c15));
@@ -115,7 +115,7 @@ static uint8_t tag_of(uint64_t hash)
     return (uint8_t)(hash >> 56 == 0 ? 1 : hash >> 56);
 }
 
-/* At most half are used. */
+/* The load factor is at most one half. */
 static uint32_t slot_count(const struct hr_list_size *size)
 {
     uint32_t count = 2;
@@ -161,8 +161,8 @@ static bool is_same(const struct hr_list_entry *a, const struct hr_list_entry *b
 void hr_list_add(struct hr_list *list, const struct hr_list_entry *entry)
 {
     bool is_network = entry->network.family_bytes != 0;
-    uint64_t hash =
-        is_network ? hash_of_network(words_of(&entry->network), entry->network.prefix_bits) : hash_of_text(entry->text);
+    uint64_t hash = is_network ? hash_of_network(halves_of(&entry->network), entry->network.prefix_bits)
+                               : hash_of_text(entry->text);
     uint64_t at = hash & list->slot_mask;
     for (; list->tags[at] != 0; at = (at + 1) & list->slot_mask) {
         if (list->tags[at] == tag_of(hash)) {
@@ -182,8 +182,8 @@ void hr_list_add(struct hr_list *list, const struct hr_list_entry *entry)
     }
 }
 
-static bool has_under(const struct hr_list *list, uint64_t hash, const struct hr_list_probe *probe,
-                      const struct hr_list_filter *filter)
+static bool has_with_hash(const struct hr_list *list, uint64_t hash, const struct hr_list_probe *probe,
+                          const struct hr_list_filter *filter)
 {
     for (uint64_t at = hash & list->slot_mask; list->tags[at] != 0; at = (at + 1) & list->slot_mask) {
         if (list->tags[at] == tag_of(hash)) {
@@ -197,19 +197,19 @@ static bool has_under(const struct hr_list *list, uint64_t hash, const struct hr
     return false;
 }
 
-/* In a long list each prefix length may be a cache miss, so all are requested before the first is read. */
+/* In a long list each prefix length may cause a cache miss, so all slots are prefetched before the first is read. */
 static bool has_address(const struct hr_list *list, const struct hr_list_probe *probe,
                         const struct hr_list_filter *filter)
 {
     uint64_t hashes[PREFIXES_MAX];
     unsigned family = probe->address.family_bytes == 16, count = list->prefix_count[family];
-    struct words address = words_of(&probe->address);
+    struct halves address = halves_of(&probe->address);
     for (unsigned i = 0; i < count; i++) {
         hashes[i] = hash_of_network(address, list->prefixes[family][i]);
         __builtin_prefetch(&list->tags[hashes[i] & list->slot_mask]);
     }
     for (unsigned i = 0; i < count; i++) {
-        if (has_under(list, hashes[i], probe, filter)) {
+        if (has_with_hash(list, hashes[i], probe, filter)) {
             return true;
         }
     }
@@ -222,5 +222,5 @@ bool hr_list_has(const struct hr_list *list, const struct hr_list_probe *probe, 
         return false;
     }
     return probe->address.family_bytes != 0 ? has_address(list, probe, filter)
-                                            : has_under(list, hash_of_text(probe->text), probe, filter);
+                                            : has_with_hash(list, hash_of_text(probe->text), probe, filter);
 }

@@ -7,7 +7,8 @@
 bool hr_glob_matches(struct hr_span pattern, struct hr_span value)
 {
     size_t p = 0, v = 0;
-    size_t after_star = SIZE_MAX, retry_from = 0; /* where to go on when the last star must take one more byte */
+    /* where to backtrack to when the last star must match one more byte */
+    size_t after_star = SIZE_MAX, retry_from = 0;
     while (v < value.bytes) {
         if (p < pattern.bytes && pattern.at[p] == '*') {
             after_star = ++p;

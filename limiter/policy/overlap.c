@@ -3,9 +3,9 @@
 #include "limiter/policy/decimal.h"
 #include "limiter/policy/match.h"
 
-/* --- patterns, none of them negated --- */
+/* --- patterns without negation --- */
 
-/* Is every number of `a` less than every number of `b`? */
+/* True if every number in `a` is less than every number in `b`. */
 static bool is_below(const struct hr_number_range *a, const struct hr_number_range *b)
 {
     int order = a->high.bytes == 0 || b->low.bytes == 0 ? 1 : hr_decimal_compare(a->high, b->low);
@@ -34,15 +34,15 @@ static bool covers(const struct hr_pattern *outer, const struct hr_pattern *inne
     if (inner->kind == HR_MATCH_EXACT) {
         return matches(outer, inner->text);
     }
-    if (outer->kind == HR_MATCH_GLOB) { /* only a star of the one can match a star of the other */
+    if (outer->kind == HR_MATCH_GLOB) { /* a star in `inner` can be matched only by a star in `outer` */
         return hr_glob_matches(outer->text, inner->kind == HR_MATCH_GLOB ? inner->text : HR_SPAN("*"));
     }
     return outer->kind == inner->kind && (outer->kind == HR_MATCH_CIDR ? hr_cidr_contains(&outer->cidr, &inner->cidr)
                                                                        : range_covers(outer->range, inner->range));
 }
 
-/* Do two globs differ before the first star of either? */
-static bool begin_apart(struct hr_span a, struct hr_span b)
+/* True if two globs differ before the first star of either. */
+static bool prefixes_differ(struct hr_span a, struct hr_span b)
 {
     size_t i = 0;
     while (a.at[i] != '*' && a.at[i] == b.at[i]) {
@@ -60,12 +60,12 @@ static bool are_disjoint(const struct hr_pattern *a, const struct hr_pattern *b)
         return a->kind == HR_MATCH_EXACT ? !matches(b, a->text) : !matches(a, b->text);
     }
     return a->kind == b->kind &&
-           (a->kind == HR_MATCH_GLOB   ? begin_apart(a->text, b->text)
+           (a->kind == HR_MATCH_GLOB   ? prefixes_differ(a->text, b->text)
             : a->kind == HR_MATCH_CIDR ? !covers(a, b) && !covers(b, a)
                                        : is_below(a->range, b->range) || is_below(b->range, a->range));
 }
 
-/* --- conditions, as the union of their patterns or its complement --- */
+/* --- conditions: the union of their patterns, or its complement --- */
 
 static bool is_union(const struct hr_condition *condition)
 {

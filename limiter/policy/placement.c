@@ -6,7 +6,7 @@
 
 struct hr_hash_key hr_placement_tenant_key(const struct hr_limit *limit, const struct hr_hash_key *secret)
 {
-    /* No limit's name has a space. */
+    /* "shard by" cannot collide with a limit's name, which has no spaces. */
     const struct hr_span name = limit->shard_with.bytes > 0 ? limit->shard_with : HR_SPAN("shard by");
     return hr_hash_subkey(secret, name.at, name.bytes);
 }
@@ -26,7 +26,7 @@ struct hr_id128 hr_placement_id(const struct hr_limit *limit, struct hr_id128 ke
     if (hr_defect(TENANT_MERGES)) {
         key = (struct hr_id128){limit->name.bytes, 0};
     }
-    if (hr_placement_extends_key(limit)) { /* else tenants in one partition would share a key's counter */
+    if (hr_placement_extends_key(limit)) { /* otherwise two tenants in one partition would share a key's counter */
         key = (struct hr_id128){key.hi ^ tenant.lo, key.lo ^ tenant.hi};
     }
     return (struct hr_id128){(tenant.hi & ~KEY_BITS) | (key.hi & KEY_BITS), key.lo};

@@ -1,6 +1,6 @@
-/* Policy: the sections of a limits file that come before its limits (attributes, lists, signals, rules), as plain data.
+/* Policy: the sections of a limits file other than `limits` (attributes, lists, signals, rules), as plain data.
  *
- * Everything pointed to is borrowed and outlives the limit set. Names are unique within a section. */
+ * All pointers are borrowed and must outlive the limit set. Names are unique within a section. */
 #ifndef HR_LIMITER_POLICY_POLICY_H
 #define HR_LIMITER_POLICY_POLICY_H
 
@@ -17,14 +17,14 @@
 #define HR_SIGNALS_MAX 64
 #define HR_ACCESS_RULES_MAX 1024
 
-/* A request's attributes with the derived ones and the signals. */
+/* Bound of a request's attributes, including derived attributes and signals. */
 #define HR_STAGED_MAX (HR_ATTRIBUTES_MAX + HR_DECLARED_ATTRIBUTES_MAX + HR_SIGNALS_MAX)
 
 #define HR_SIGNAL_PREFIX "signal."
 #define HR_NUMBER_TEXT_BYTES 32
 
-/* One field of a GeoIP database. `look_up` is false where the address has none. The value is in the database's memory
- * or in `buffer`, which has HR_NUMBER_TEXT_BYTES. It may be called on any thread, and does no I/O. */
+/* One field of a GeoIP database. `look_up` returns false if the address has no value. The value points into the
+ * database or into `buffer`, which has HR_NUMBER_TEXT_BYTES. `look_up` is thread-safe and does no I/O. */
 struct hr_geoip {
     bool (*look_up)(const void *context, const struct hr_cidr *address, char *buffer, struct hr_span *ret_value);
     const void *context;
@@ -34,8 +34,8 @@ struct hr_geoip {
 struct hr_declared_attribute {
     struct hr_span name;
     bool is_ip, fold_case, trim;
-    uint8_t v4_prefix, v6_prefix; /* is_ip: the bits that make a key; 32 and 128 for the whole address */
-    struct hr_span of;            /* derived: the attribute with the address; else empty */
+    uint8_t v4_prefix, v6_prefix; /* is_ip: prefix length used in keys; 32 and 128 for the whole address */
+    struct hr_span of;            /* derived: the attribute that has the address; else empty */
     struct hr_geoip geoip;        /* derived */
 };
 
@@ -45,7 +45,7 @@ struct hr_signal {
     struct hr_span name;      /* "payments" */
     struct hr_span attribute; /* "signal.payments" */
     enum hr_signal_kind kind;
-    uint32_t above_ppm;          /* breaker: opens when more than this part of the reports are errors */
+    uint32_t above_ppm;          /* breaker: opens when the fraction of errors exceeds this */
     struct hr_when when;         /* breaker: which reports count */
     struct hr_status_set errors; /* breaker */
     uint64_t min_requests;       /* breaker: at least 1 */
@@ -56,12 +56,12 @@ struct hr_signal {
 
 enum hr_access { HR_ACCESS_ALLOW, HR_ACCESS_DENY, HR_ACCESS_REQUIRE_LIMIT };
 
-/* One entry of `rules`. No limit of the set has its name. */
+/* One entry of `rules`. Its name differs from the names of all limits. */
 struct hr_access_rule {
     struct hr_span name;
     struct hr_when when;
     enum hr_access action;
-    bool audit; /* the decision log has every request that it matches */
+    bool audit; /* log every request that the rule matches */
 };
 
 struct hr_policy {
@@ -72,10 +72,10 @@ struct hr_policy {
     const struct hr_access_rule *rules;
 };
 
-/* NAME of an attribute called signal.NAME; else empty. */
+/* Returns NAME for an attribute called signal.NAME, else an empty span. */
 struct hr_span hr_signal_name_in(struct hr_span attribute);
 
-/* Each is NULL where there is none of that name. policy may be NULL. */
+/* Lookups by name; NULL if not found. policy may be NULL. */
 const struct hr_declared_attribute *hr_policy_attribute(const struct hr_policy *policy, struct hr_span name);
 const struct hr_list *hr_policy_list(const struct hr_policy *policy, struct hr_span name);
 const struct hr_signal *hr_policy_signal(const struct hr_policy *policy, struct hr_span name);

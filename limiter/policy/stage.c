@@ -54,7 +54,7 @@ static void add_address(struct hr_staged *staged, const struct hr_declared_attri
     add(staged, (struct hr_attribute){declared->name, text}, key);
 }
 
-/* A value of type ip that is no address stays a text, so that it is still limited. */
+/* A value of type ip that is not an address is kept as text, so that it is still limited. */
 static void add_normalized(struct hr_staged *staged, const struct hr_declared_attribute *declared, struct hr_span value,
                            char *buffer)
 {
@@ -95,7 +95,8 @@ static void add_derived(struct hr_staged *staged, const struct hr_declared_attri
     if (source != NULL && hr_ip_parse_endpoint(hr_trim(*source), &address) &&
         declared->geoip.look_up(declared->geoip.context, &address, buffer, &value) &&
         hr_attribute_value_is_valid(value)) {
-        add_normalized(staged, declared, value, buffer); /* what is in the buffer is a number, which folding leaves */
+        /* a value in the buffer is a number, so folding does not overwrite it */
+        add_normalized(staged, declared, value, buffer);
     }
 }
 

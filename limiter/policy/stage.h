@@ -1,11 +1,11 @@
-/* Stage: the first steps of every decision. Normalises and derives a request's attributes, adds the signals, and finds
- * the first rule that matches. Limits, costs and overrides are then matched against the result:
+/* Stage: the first step of every decision. It normalizes a request's attributes, adds derived attributes and signals,
+ * and finds the first rule that matches. Limits, costs and overrides are then matched against the result:
  *
  *     hr_stage_run(set->policy, request, live, now, &staged);
  *     if (staged.rule == NULL || staged.rule->action == HR_ACCESS_REQUIRE_LIMIT)
  *         hr_limit_set_match_staged(set, &staged, &match);
  *
- * Without a policy the result is the request's own attributes, and hr_limit_set_match does the same.
+ * Without a policy the attributes are unchanged, and hr_limit_set_match gives the same result.
  *
  * Thread: any. Pure. Memory: the caller's; a result borrows the request, the policy and the live state. */
 #ifndef HR_LIMITER_POLICY_STAGE_H
@@ -24,10 +24,10 @@
  * lists are as in the file. */
 struct hr_live;
 
-/* Some 40 KiB: keep one, rather than put it on the stack of a hot path. */
+/* About 40 KiB: too large for the stack of a hot path. */
 struct hr_staged {
     const struct hr_attribute *attributes; /* as conditions see them */
-    const struct hr_attribute *keys;       /* the same, but an address with a prefix is its network */
+    const struct hr_attribute *keys;       /* as keys see them: an address is cut to its declared prefix */
     uint32_t attribute_count;
     const struct hr_access_rule *rule; /* the first that matches; NULL: none */
     const struct hr_live *live;
@@ -37,17 +37,17 @@ struct hr_staged {
     char texts[HR_DECLARED_ATTRIBUTES_MAX][HR_ATTRIBUTE_VALUE_BYTES_MAX];
 };
 
-/* policy and live may be NULL. What a request says for a derived attribute or a declared signal is ignored. */
+/* policy and live may be NULL. Values that the request sends for derived attributes or declared signals are ignored. */
 void hr_stage_run(const struct hr_policy *policy, const struct hr_request *request, const struct hr_live *live,
                   struct hr_now now, struct hr_staged *ret_staged);
 
 /* NULL: the request has no such attribute. */
 const struct hr_span *hr_staged_value(const struct hr_staged *staged, struct hr_span name);
 
-/* Do all conditions hold? True for none. */
+/* True if all conditions hold, or there are none. */
 bool hr_staged_holds(const struct hr_staged *staged, struct hr_when when);
 
-/* One condition, for the value of its attribute (NULL: absent). */
+/* Evaluates one condition for the value of its attribute (NULL: absent). */
 bool hr_staged_condition_holds(const struct hr_staged *staged, const struct hr_condition *condition,
                                const struct hr_span *value);
 

@@ -1,6 +1,6 @@
 #include "limiter/policy/terms.h"
 
-/* On the wire: never renumbered. */
+/* Wire format: do not renumber. */
 enum { HAS_COST = 1, HAS_OVERRIDE = 2, HAS_ANCHOR_DAY = 4, IS_RETRY = 8, IS_SHADOW = 16 };
 
 static uint8_t flags_of(const struct hr_terms *terms)

@@ -1,6 +1,6 @@
-/* Terms: all that a request's attributes and the signals mean for one counter. They travel with the counter's name
- * (part.h), so that its owner decides without the attributes. Zero-filled terms are the limit as written, at the
- * request's own cost.
+/* Terms: everything that a request's attributes and the signals determine for one counter. Terms are sent with the
+ * counter's id (decide/part.h), so the owner can decide without the attributes. Zero-filled terms mean the limit as
+ * written, at the request's cost.
  *
  * Thread: any. Pure. */
 #ifndef HR_LIMITER_POLICY_TERMS_H
@@ -14,8 +14,8 @@
 
 struct hr_terms {
     uint64_t cost;      /* if has_cost: 0 to HR_COST_MAX; else 0 */
-    uint8_t override;   /* 1 for the limit's first; 0: none matches */
-    uint8_t anchor_day; /* 1 to 31; 0: the request names none */
+    uint8_t override;   /* 1-based index of the matching override; 0: none */
+    uint8_t anchor_day; /* 1 to 31; 0: not given by the request */
     bool has_cost;
     bool is_retry;  /* for a retry budget */
     bool is_shadow; /* the key is outside the limit's canary */
@@ -36,7 +36,7 @@ static inline enum hr_mode hr_terms_mode(const struct hr_terms *terms, const str
     return terms->is_shadow ? HR_SHADOW : limit->mode;
 }
 
-/* The numbers before any penalty. Requires: the limit has that override. */
+/* The rule that applies before any penalty. Requires: the limit has that override. */
 static inline const struct hr_rule *hr_terms_rule(const struct hr_terms *terms, const struct hr_limit *limit)
 {
     return terms->override == 0 ? &limit->rule : &limit->overrides[terms->override - 1].rule;
@@ -47,8 +47,8 @@ static inline bool hr_terms_deny_all(const struct hr_terms *terms, const struct 
     return terms->override == 0 ? limit->denies_all : limit->overrides[terms->override - 1].denies_all;
 }
 
-/* On the wire: flags u8, then only those that are set of cost u64, override u8, anchor day u8. Plain terms are one zero
- * byte. The reader fails (base/le.h) on anything that the writer does not write. */
+/* Wire format: flags u8, then, each only if its flag is set: cost u64, override u8, anchor day u8. Plain terms are one
+ * zero byte. The reader fails (base/le.h) on any encoding that the writer cannot produce. */
 #define HR_TERMS_BYTES_MAX 11U
 
 void hr_terms_write(struct hr_le_writer *out, const struct hr_terms *terms);

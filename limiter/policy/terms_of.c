@@ -18,15 +18,15 @@ void hr_request_fault_set(struct hr_request_fault *fault, const struct hr_span *
     fault->text[used] = '\0';
 }
 
-static enum hr_err blame(const struct hr_limit *limit, struct hr_span attribute, struct hr_span problem,
-                         struct hr_request_fault *ret_fault)
+static enum hr_err attribute_error(const struct hr_limit *limit, struct hr_span attribute, struct hr_span problem,
+                                   struct hr_request_fault *ret_fault)
 {
     const struct hr_span parts[] = {HR_SPAN("limit "), limit->name, HR_SPAN(": attribute "), attribute, problem};
     hr_request_fault_set(ret_fault, parts, sizeof(parts) / sizeof(parts[0]));
     return HR_E_INVALID;
 }
 
-/* Digits, perhaps with a fraction of zeros. At most TOO_LARGE. */
+/* Accepts digits with an optional fraction of zeros ("12.00"). Saturates at TOO_LARGE. */
 static bool read_whole(struct hr_span text, uint64_t *ret_number)
 {
     uint64_t number = 0;
@@ -53,16 +53,17 @@ static enum hr_err read_product(const struct hr_limit *limit, const struct hr_co
         const struct hr_span *value = hr_staged_value(staged, cost->from[i]);
         uint64_t factor = cost->default_value;
         if (value == NULL && !cost->has_default) {
-            return blame(limit, cost->from[i], HR_SPAN(" gives the cost, but is missing"), ret_fault);
+            return attribute_error(limit, cost->from[i], HR_SPAN(" gives the cost, but is missing"), ret_fault);
         }
         if (value != NULL && !read_whole(*value, &factor)) {
-            return blame(limit, cost->from[i], HR_SPAN(" gives the cost, but is not a whole number"), ret_fault);
+            return attribute_error(limit, cost->from[i], HR_SPAN(" gives the cost, but is not a whole number"),
+                                   ret_fault);
         }
         product = hr_u128_saturate(hr_u128_mul(product, factor), TOO_LARGE);
     }
     product = cost->max != 0 && product > cost->max ? cost->max : product;
     if (product == TOO_LARGE) {
-        return blame(limit, cost->from[0], HR_SPAN(" gives a cost above 2^53 - 1"), ret_fault);
+        return attribute_error(limit, cost->from[0], HR_SPAN(" gives a cost above 2^53 - 1"), ret_fault);
     }
     *ret_cost = product;
     return HR_OK;
@@ -88,7 +89,8 @@ static enum hr_err read_anchor_day(const struct hr_limit *limit, const struct hr
     const struct hr_span *value = limit->anchor_from.bytes == 0 ? NULL : hr_staged_value(staged, limit->anchor_from);
     uint64_t day = 0;
     if (value != NULL && (!read_whole(*value, &day) || day < 1 || day > 31)) {
-        return blame(limit, limit->anchor_from, HR_SPAN(" gives the anchor day, but is not from 1 to 31"), ret_fault);
+        return attribute_error(limit, limit->anchor_from, HR_SPAN(" gives the anchor day, but is not from 1 to 31"),
+                               ret_fault);
     }
     terms->anchor_day = (uint8_t)day;
     return HR_OK;

@@ -1,4 +1,4 @@
-/* Terms of a request: reads a limit's cost, overrides, anchor day and canary for one request (terms.h).
+/* Computes the terms (terms.h) of a limit for one request: cost, override, anchor day and canary.
  *
  * Thread: any. Pure. */
 #ifndef HR_LIMITER_POLICY_TERMS_OF_H
@@ -8,29 +8,29 @@
 #include "limiter/policy/stage.h"
 #include "limiter/policy/terms.h"
 
-/* What is wrong with a request, for its sender. */
+/* An error message for the sender of a request. */
 struct hr_request_fault {
     char text[256];
 };
 
-/* Joins the parts; the text is cut where it is full. */
+/* Concatenates the parts, truncating the text if necessary. */
 void hr_request_fault_set(struct hr_request_fault *fault, const struct hr_span *parts, uint32_t count);
 
-/* An attribute's value as keys have it. NULL: the request has none. */
+/* An attribute's value as used in keys. NULL if the request lacks it. */
 const struct hr_span *hr_staged_key(const struct hr_staged *staged, struct hr_span name);
 
-/* Can the limit's terms be other than plain? */
+/* True if the limit's terms depend on the request. */
 bool hr_limit_has_terms(const struct hr_limit *limit);
 
-/* By its mode and canary. */
+/* True if the limit's mode and canary enforce it for this request. */
 bool hr_limit_is_enforced_for(const struct hr_limit *limit, const struct hr_staged *staged);
 
-/* Does a limit that applies to the request satisfy a require_limit rule? It is enforced, and no value of its key is
- * empty. */
+/* True if a limit that applies to the request satisfies a require_limit rule: it is enforced, and no value of its key
+ * is empty. */
 bool hr_limit_satisfies_rule(const struct hr_limit *limit, const struct hr_staged *staged);
 
-/* Requires: the limit applies to the request. HR_E_INVALID, with *ret_fault: an attribute for the cost or anchor day is
- * missing or malformed. A reset or report reads neither. */
+/* Requires: the limit applies to the request. HR_E_INVALID, with *ret_fault: the attribute for the cost or the anchor
+ * day is missing or malformed. A reset or report reads neither. */
 HR_MUST enum hr_err hr_terms_of(const struct hr_limit *limit, const struct hr_staged *staged, enum hr_purpose purpose,
                                 struct hr_terms *ret_terms, struct hr_request_fault *ret_fault);
 

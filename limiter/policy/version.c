@@ -7,14 +7,14 @@
 #include "limiter/policy/terms_of.h"
 #include "limiter/strict/cap_alias.h"
 
-/* A version in force, one that just retired, one that retired just before and waits for the sweep. */
+/* The current version, the one just retired, and the one retired before that, which waits for the sweep. */
 #define VERSIONS_PER_LIMIT 3
 #define INLINE_RULES_MIN 1280
 
 void hr_versions_init(struct hr_versions *versions, uint32_t limits_max, struct hr_bump *bump)
 {
     uint32_t names = 1;
-    while (names < 4 * limits_max) { /* while a set is loaded, the old limits and the new stand in it */
+    while (names < 4 * limits_max) { /* during a load the table holds both the old and the new limits */
         names <<= 1;
     }
     uint32_t numbers = (VERSIONS_PER_LIMIT + 1) * limits_max + INLINE_RULES_MIN;
@@ -45,8 +45,8 @@ struct hr_id128 hr_versions_limit_id(const struct hr_hash_key *secret, struct hr
     return hr_keyed_hash(&purpose, name.at, name.bytes);
 }
 
-/* The place of the version in force of this limit: its number, or 0 where it would stand. */
-static uint16_t *place_of(const struct hr_versions *versions, struct hr_id128 limit_id)
+/* The slot in `by_name` for this limit. It holds the number of the current version, or 0. */
+static uint16_t *slot_of(const struct hr_versions *versions, struct hr_id128 limit_id)
 {
     uint32_t at = (uint32_t)limit_id.lo & versions->name_mask;
     while (versions->by_name[at] != 0 &&
@@ -58,7 +58,7 @@ static uint16_t *place_of(const struct hr_versions *versions, struct hr_id128 li
 
 uint16_t hr_versions_in_force(const struct hr_versions *versions, struct hr_id128 limit_id)
 {
-    return *place_of(versions, limit_id);
+    return *slot_of(versions, limit_id);
 }
 
 uint16_t hr_versions_named(const struct hr_versions *versions, uint64_t name)
@@ -76,7 +76,7 @@ static void index_by_name(struct hr_versions *versions)
     for (uint32_t i = 1; i < versions->end; i++) {
         const struct hr_version *version = &versions->versions[i];
         if (version->in_use && !version->is_retired) {
-            *place_of(versions, version->limit_id) = (uint16_t)i;
+            *slot_of(versions, version->limit_id) = (uint16_t)i;
         }
     }
 }
@@ -97,8 +97,9 @@ static struct hr_id128 shape_of(const struct hr_limit *limit)
     return hr_placement_is_by_key(limit) ? shape : shape_with(shape_with(shape, limit->shard_by), limit->shard_with);
 }
 
-/* A counter with an allocation has no other state but a guard's: between such a limit and a regional one it starts
- * afresh. Between strict and loose it is converted (usage/convert.h). */
+/* True if counters of `version` can be converted to `other`. A counter with an allocation has no other state except a
+ * guard's, so it restarts when its limit changes between strict and regional. Between strict and loose it is converted
+ * (loose/convert.h). */
 static bool has_shape(const struct hr_version *version, const struct hr_version *other)
 {
     return hr_algorithm_is_same(version->rule.algorithm, other->rule.algorithm) &&
@@ -118,7 +119,7 @@ bool hr_rule_is_same(const struct hr_rule *a, const struct hr_rule *b)
            a->ratio_ppm == b->ratio_ppm && a->min_retries == b->min_retries && zone_is_same(a->zone, b->zone);
 }
 
-/* Two limits have one number only where a share of the one can go on as a share of the other. */
+/* Two limits get the same cap number only if a share of one remains valid as a share of the other. */
 static struct hr_cap cap_of(const struct hr_limit *limit, struct hr_id128 limit_id, struct hr_id128 key_shape,
                             bool by_digest)
 {
@@ -175,7 +176,7 @@ static struct hr_version new_version(const struct hr_limit *limit, const struct 
     return version;
 }
 
-/* Retired, it must not look at its zone again: that goes with the old limits file. */
+/* A retired version must not use its zone, which is freed with the old limits file. */
 static void retire(struct hr_version *version, uint16_t successor, struct hr_now now, uint32_t pass)
 {
     if (version->rule.algorithm == HR_QUOTA) {
@@ -188,8 +189,8 @@ static void retire(struct hr_version *version, uint16_t successor, struct hr_now
     version->is_retired = true;
 }
 
-/* A version that takes the place of another does not let the calendar reopen what the other had closed. Under another
- * calendar the period in force is as near as can be told: the zone of the old one is about to go. */
+/* The new version must not reopen periods that the old one had closed. If the calendar differs, the floor becomes the
+ * current period: the old zone is about to be freed, so nothing more exact is known. */
 static void inherit_calendar(struct hr_version *version, struct hr_version *old)
 {
     const struct hr_rule *from = &old->rule, *to = &version->rule;
@@ -209,7 +210,7 @@ static uint32_t count_free(const struct hr_versions *versions)
     return count;
 }
 
-/* Requires: one is free. *from is where the search begins, for the next call. */
+/* Requires: a version is free. *from keeps the search position for the next call. */
 static uint16_t take_free(const struct hr_versions *versions, uint32_t *from)
 {
     while (versions->versions[*from].in_use) {
@@ -218,13 +219,14 @@ static uint16_t take_free(const struct hr_versions *versions, uint32_t *from)
     return (uint16_t)*from;
 }
 
-/* The version of a limit in the new set: the one in force where nothing about it changed, else `version`. */
-static uint16_t settle(struct hr_versions *versions, const struct hr_version *version, uint32_t *free_from,
-                       struct hr_now now, uint32_t pass)
+/* Returns the version number for a limit of the new set: the current one if nothing changed, else a copy of
+ * `version`. */
+static uint16_t assign_version(struct hr_versions *versions, const struct hr_version *version, uint32_t *free_from,
+                               struct hr_now now, uint32_t pass)
 {
-    uint16_t *place = place_of(versions, version->limit_id);
-    struct hr_version *old = &versions->versions[*place];
-    if (*place != 0 && has_shape(old, version) && old->cap.number == version->cap.number &&
+    uint16_t *slot = slot_of(versions, version->limit_id);
+    struct hr_version *old = &versions->versions[*slot];
+    if (*slot != 0 && has_shape(old, version) && old->cap.number == version->cap.number &&
         hr_rule_is_same(&old->rule, &version->rule)) {
         old->rule.zone = version->rule.zone;
         old->clock.current = version->clock.current; /* new tzdata may move the end of the period */
@@ -233,23 +235,23 @@ static uint16_t settle(struct hr_versions *versions, const struct hr_version *ve
         old->tenant_key = version->tenant_key;
         old->durability = version->durability;
         old->strict_number = version->strict_number;
-        return *place;
+        return *slot;
     }
     uint16_t fresh = take_free(versions, free_from);
     versions->versions[fresh] = *version;
     versions->end = fresh < versions->end ? versions->end : fresh + 1U;
-    if (*place != 0) {
+    if (*slot != 0) {
         versions->versions[fresh].tally = old->tally;
         versions->versions[fresh].account = old->account;
         inherit_calendar(&versions->versions[fresh], old);
         retire(old, fresh, now, pass);
     }
-    *place = fresh;
+    *slot = fresh;
     return fresh;
 }
 
-/* Versions in force that the new set has no limit for. */
-static void retire_left_over(struct hr_versions *versions, struct hr_now now, uint32_t pass)
+/* Retires the versions of limits that the new set lacks. */
+static void retire_removed(struct hr_versions *versions, struct hr_now now, uint32_t pass)
 {
     for (uint32_t i = 1; i < versions->end; i++) {
         struct hr_version *version = &versions->versions[i];
@@ -259,8 +261,8 @@ static void retire_left_over(struct hr_versions *versions, struct hr_now now, ui
     }
 }
 
-/* Can a variant's counters stay as they are under the limit's new version? A bucket should: under the limit's own rate
- * it would drain too slowly or too fast until its next request. */
+/* True if a variant's counters can stay unchanged under the limit's new version. This matters for buckets: at the
+ * limit's own rate they would drain too slowly or too fast until their next request. */
 static bool can_follow(const struct hr_versions *versions, const struct hr_version *variant,
                        const struct hr_version *base)
 {
@@ -309,15 +311,15 @@ enum hr_err hr_versions_load(struct hr_versions *versions, const struct hr_limit
             version.strict_number =
                 hr_cap_alias_resolve(versions->aliases, hr_versions_cap_number(&set->limits[i], secret, false));
         }
-        versions->of_limit[i] = settle(versions, &version, &free_from, now, pass);
+        versions->of_limit[i] = assign_version(versions, &version, &free_from, now, pass);
         versions->versions[versions->of_limit[i]].generation = versions->generation;
         versions->versions[versions->of_limit[i]].limit = i;
         hr_version_set_options(&versions->versions[versions->of_limit[i]], &set->limits[i]);
         versions->versions[versions->of_limit[i]].has_terms = hr_limit_has_terms(&set->limits[i]);
     }
-    retire_left_over(versions, now, pass);
+    retire_removed(versions, now, pass);
     update_variants(versions, now, pass);
-    index_by_name(versions); /* without those that just retired */
+    index_by_name(versions); /* drops the versions that were just retired */
     return HR_OK;
 }
 

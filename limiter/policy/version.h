@@ -1,11 +1,11 @@
-/* Version: one limit's numbers as one load of a limits file had them, kept in the limiter's own memory.
+/* Version: a copy of one limit's rule as of one load of the limits file, in the limiter's own memory.
  *
- * A counter says by its version under which numbers its state was written. A limit whose numbers change gets a new
- * version and leaves the old one, retired, to the counters that still refer to it: each is restated, as of the instant
- * of the change, when it is next looked at. So a change holds for all counters from one instant on, and costs no more
- * at once than the limits themselves. A retired version is free again when a sweep has since passed every counter.
+ * Each counter refers to the version under which its state was written. When a limit's numbers change, it gets a new
+ * version and the old one is retired. A counter of a retired version is converted on its next access, as of the time of
+ * the change. So a change takes effect for all counters at one instant, yet a load costs only O(limits). A retired
+ * version is freed after the sweep has visited every counter.
  *
- * Thread: the limiter's. Pure. Memory: handed in. */
+ * Thread: the limiter's. Pure. Memory: the caller's. */
 #ifndef HR_LIMITER_POLICY_VERSION_H
 #define HR_LIMITER_POLICY_VERSION_H
 
@@ -22,29 +22,29 @@
 
 struct hr_version {
     struct hr_rule rule;
-    struct hr_quota_clock clock;   /* quota; of a retired version: as it stood when it retired */
-    int64_t first_period;          /* quota: the calendar period in force when this version began */
-    struct hr_hash_key name_key;   /* made of the limit's name: the key for its counters' identities */
-    struct hr_id128 limit_id;      /* made of the limit's name: says in the store whose counter a record is */
-    struct hr_hash_key tenant_key; /* shard_by: the key for its tenants' places (placement.h) */
-    struct hr_id128 keyless_id;    /* the hash of no values: the id of the one counter of a limit without a key */
+    struct hr_quota_clock clock;   /* quota; frozen when the version retires */
+    int64_t first_period;          /* quota: the current period when this version was created */
+    struct hr_hash_key name_key;   /* derived from the limit's name: the hash key for counter ids */
+    struct hr_id128 limit_id;      /* derived from the limit's name: identifies the limit in stored records */
+    struct hr_hash_key tenant_key; /* shard_by: the hash key for tenants (placement.h) */
+    struct hr_id128 keyless_id;    /* the id of the only counter of a limit without a key */
     enum hr_durability durability;
     enum hr_path path;
-    struct hr_cap cap;         /* of a limit that holds over all regions (allocation.h) */
+    struct hr_cap cap;         /* strict global limits only (strict/allocation.h) */
     struct hr_id128 key_shape; /* hash of the key's attribute names */
     struct hr_tally tally;
     hr_ns retired_at;
-    uint32_t strict_number; /* of a global limit: cap.number, or what that would be if it were strict */
-    uint32_t retired_pass;  /* of the sweep */
-    uint32_t generation;    /* the last load that had it in force */
-    uint32_t limit;         /* of one in force: which of the set's */
-    uint16_t successor;     /* of a retired version: the one that took its place; 0: the limit is gone */
-    uint16_t next;          /* of a spot rule: in its chain, or in the free list */
-    uint16_t base;          /* of a variant: the version of its limit; else 0 */
-    uint16_t account;       /* in the budget of memory */
+    uint32_t strict_number; /* global limit: the cap.number that it has, or would have if it were strict */
+    uint32_t retired_pass;  /* the sweep pass at retirement */
+    uint32_t generation;    /* the last load that included it; for an inline rule, the last pass that used it */
+    uint32_t limit;         /* current version: the limit's index in the set */
+    uint16_t successor;     /* retired version: its replacement; 0: the limit was removed */
+    uint16_t next;          /* inline rule: next in its hash chain or in the free list */
+    uint16_t base;          /* variant: the version of its limit; else 0 */
+    uint16_t account;       /* in the memory budget */
     bool in_use, is_retired;
-    bool is_loose, keeps_whole; /* cap: loose, on_partition: whole; of a throttle rule, as its last call said */
-    bool is_share;              /* of a node's part of a limit (part.h) */
+    bool is_loose, keeps_whole; /* cap: loose, on_partition: whole; a throttle rule has those of its last call */
+    bool is_share;              /* this node's share of a limit (decide/part.h) */
     bool has_terms;             /* its terms depend on the request (terms_of.h) */
     bool same_calendar;         /* quota: the successor has the same unit and zone */
 };
@@ -54,7 +54,7 @@ static inline bool hr_limit_has_variants(const struct hr_limit *limit)
     return limit->override_count > 0 || limit->penalty != NULL;
 }
 
-/* Takes over what may change without a new version. */
+/* Copies the options that may change without a new version. */
 static inline void hr_version_set_options(struct hr_version *version, const struct hr_limit *limit)
 {
     version->path = hr_limit_path(limit);
@@ -62,76 +62,76 @@ static inline void hr_version_set_options(struct hr_version *version, const stru
     version->keeps_whole = limit->on_partition == HR_PARTITION_WHOLE;
 }
 
-/* Limits take version numbers from the bottom. Spot rules, which are in no limit set, take them from the top: about
+/* Limits take version numbers from the bottom. Inline rules, which are in no limit set, take them from the top: about
  * 57,000 on a node, fewer if it has thousands of limits. */
 struct hr_versions {
     struct hr_version *versions;   /* [0] is not used */
-    uint32_t version_count;        /* limits have numbers below this, spot rules none */
-    uint32_t end;                  /* of those, none from here on was ever used */
-    uint16_t *of_limit;            /* the version of each limit of the set in force */
-    uint16_t *by_name;             /* hash table over the versions in force, by limit_id */
-    uint16_t *by_rule;             /* chains of spot rules; as many as by_name has places */
-    const struct hr_limit *limits; /* of the set in force */
+    uint32_t version_count;        /* limits have numbers below this, inline rules at or above it */
+    uint32_t end;                  /* limits have never used a number at or above this */
+    uint16_t *of_limit;            /* the version of each limit of the current set */
+    uint16_t *by_name;             /* hash table of the current versions, by limit_id */
+    uint16_t *by_rule;             /* hash chains of inline rules; same size as by_name */
+    const struct hr_limit *limits; /* of the current set */
     uint32_t name_mask;
     uint32_t limit_count, limit_versions_max;
     uint32_t inline_first, inline_end, free_inline_count;
     uint16_t free_inline;
     uint32_t generation;  /* loads so far */
-    bool has_allocations; /* else limits of scope global are decided as if they were regional */
+    bool has_allocations; /* false: global limits are decided as if they were regional */
 
     const struct hr_cap_aliases *aliases; /* NULL: none */
 };
 
-/* Room for sets of limits_max limits and as many retired versions twice over. */
+/* Makes room for limits_max limits and twice as many retired versions. */
 void hr_versions_init(struct hr_versions *versions, uint32_t limits_max, struct hr_bump *bump);
 
-/* Gives each limit of the set its version, and retires those that no limit has any more. `pass` is the sweep's.
- * HR_E_FULL, with nothing changed: too few versions are free until a sweep has passed every counter twice. */
+/* Gives each limit of the set a version, and retires the versions that are left over. `pass` is the sweep pass.
+ * HR_E_FULL: too few versions are free until the sweep has made two more passes; nothing was changed. */
 HR_MUST enum hr_err hr_versions_load(struct hr_versions *versions, const struct hr_limit_set *set,
                                      const struct hr_hash_key *secret, struct hr_now now, uint32_t pass);
 
-/* The limit_id of a name, and the version in force of a limit_id; 0: there is none. */
+/* The limit_id of a name, and the current version of a limit_id (0: none). */
 struct hr_id128 hr_versions_limit_id(const struct hr_hash_key *secret, struct hr_span name);
 uint16_t hr_versions_in_force(const struct hr_versions *versions, struct hr_id128 limit_id);
 
-/* The same by the second word of the limit_id, which is how nodes name limits to each other. */
+/* The same by limit_id.lo, which identifies a limit in messages between nodes. */
 uint16_t hr_versions_named(const struct hr_versions *versions, uint64_t name);
 
-/* A strict global limit's number before any alias; by_digest: as protocol level 0 computes it (share/cap_alias.h). */
+/* A strict limit's cap number before aliases. by_digest: as protocol level 0 computes it (strict/cap_alias.h). */
 uint32_t hr_versions_cap_number(const struct hr_limit *limit, const struct hr_hash_key *secret, bool by_digest);
 
-/* Frees what retired two passes ago or earlier. */
+/* Frees the versions that retired at least two passes ago. */
 void hr_versions_free_passed(struct hr_versions *versions, uint32_t pass);
 
-/* The version of a rule given on the spot; 0: no number is free. hr_versions_keep_inline says
- * at each sweep that a counter still refers to one: one that nothing referred to for a whole pass makes way for another
- * rule. hr_versions_share: the same of a rule that is this node's part of the limit with that account. */
+/* Finds or creates the version of an inline rule; 0: no number is free. hr_versions_share does the same for this node's
+ * share of the limit with that account. The sweep calls hr_versions_keep_inline for each counter of an inline rule. A
+ * rule that no counter refers to for a whole pass is freed. */
 uint16_t hr_versions_inline(struct hr_versions *versions, const struct hr_rule *rule, struct hr_hash_key name_key,
                             uint32_t pass);
 uint16_t hr_versions_share(struct hr_versions *versions, const struct hr_rule *rule, uint16_t account,
                            struct hr_hash_key name_key, uint32_t pass);
 uint16_t hr_versions_throttle(struct hr_versions *versions, const struct hr_limit *limit, struct hr_hash_key name_key,
-                              uint32_t pass); /* with its durability */
+                              uint32_t pass); /* also takes the limit's durability */
 void hr_versions_keep_inline(struct hr_versions *versions, uint16_t number, uint32_t pass);
 void hr_versions_free_idle_inline_rules(struct hr_versions *versions, uint32_t pass);
 uint32_t hr_versions_inline_count(const struct hr_versions *versions);
 uint32_t hr_versions_inline_count_max(const struct hr_versions *versions);
 
-/* A variant is a spot rule that belongs to a limit in force: its numbers under an override or a `reduce` step, or its
- * penalty's strikes. Of `numbers` only the amounts count: the capacity, and a bucket's rate and period. Where they are
- * the limit's own, that is `base`. NULL: no number is free, or the limit has no penalty. */
+/* A variant is an inline rule that belongs to a current limit: its numbers under an override or a `reduce` step, or its
+ * penalty's strikes. Only the capacity, and a bucket's rate and period, are read from `numbers`. Returns `base` if they
+ * equal the limit's own. NULL: no number is free, or (for strikes) the limit has no penalty. */
 struct hr_version *hr_versions_variant(struct hr_versions *versions, struct hr_version *base,
                                        const struct hr_rule *numbers, uint32_t pass);
 struct hr_version *hr_versions_strikes(struct hr_versions *versions, const struct hr_version *base, uint32_t pass);
 
-/* The same for numbers from the store or another node: `base`, unless its limit has variants and they are valid. */
+/* The same for numbers from the store or a peer. Returns `base` if they are invalid or the limit has no variants. */
 struct hr_version *hr_versions_variant_or_base(struct hr_versions *versions, struct hr_version *base,
                                                const struct hr_rule *numbers, uint32_t pass);
 
-/* Takes over from its limit's version all that is not the variant's own. */
+/* Copies from the base version every field that is not specific to the variant. */
 void hr_versions_follow(struct hr_versions *versions, struct hr_version *variant, const struct hr_version *base);
 
-/* What a snapshot calls its limit. A variant's capacity is mixed into the first word, so the second finds the limit. */
+/* The limit id in a snapshot. A variant's capacity is XORed into `hi`, so `lo` alone still identifies the limit. */
 static inline struct hr_id128 hr_version_stored_id(const struct hr_version *version)
 {
     return (struct hr_id128){version->limit_id.hi ^ (version->base != 0 ? version->rule.capacity : 0),
@@ -140,11 +140,11 @@ static inline struct hr_id128 hr_version_stored_id(const struct hr_version *vers
 
 bool hr_rule_is_same(const struct hr_rule *a, const struct hr_rule *b);
 
-/* What has taken the place of version `from`, or that itself where it is in force; 0: the limit is gone. */
+/* Follows the successors of `from` to the current version; 0: the limit was removed. */
 uint16_t hr_versions_newest(const struct hr_versions *versions, uint16_t from);
 
-/* Brings a state of version `from` up to the version in force and returns that; 0, with the state as it was, where the
- * limit is gone. Context as for hr_state_advance; its instant and clock are not used. */
+/* Converts a state of version `from` to the current version and returns that version. Returns 0 and leaves the state
+ * unchanged if the limit was removed. The context is as for hr_state_advance, but its time and clock are not used. */
 uint16_t hr_versions_restate(const struct hr_versions *versions, uint16_t from, union hr_state *state,
                              const struct hr_context *context);
 

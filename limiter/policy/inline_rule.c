@@ -1,24 +1,25 @@
-/* The versions of rules that are in no limit set: those of `throttle`, a node's shares of limits, and variants. */
+/* Versions of inline rules, which are in no limit set: `throttle` rules, a node's shares of limits, and variants. */
 #include <string.h>
 
 #include "limiter/memory/budget.h"
 #include "limiter/persist/save.h"
 #include "limiter/policy/version.h"
 
-/* Version numbers that spot rules always leave to limits, and that `throttle` leaves to shares. */
+/* Version numbers that inline rules must leave for limits, and that `throttle` rules must leave for shares. */
 #define LEFT_TO_LIMITS 8192U
 #define LEFT_TO_SHARES 256U
 
 static uint16_t *chain_of(const struct hr_versions *versions, const struct hr_rule *rule, struct hr_hash_key key)
 {
-    uint64_t period_ns = rule->algorithm == HR_STRIKES ? 0 : rule->period_ns; /* which a reload changes in place */
+    /* a reload changes the strikes' period in place */
+    uint64_t period_ns = rule->algorithm == HR_STRIKES ? 0 : rule->period_ns;
     const uint64_t numbers[4] = {(uint64_t)rule->algorithm, rule->capacity, rule->rate, period_ns};
     uint64_t seed;
     memcpy(&seed, key.bytes, sizeof(seed));
     return &versions->by_rule[hr_plain_hash(numbers, sizeof(numbers), seed) & versions->name_mask];
 }
 
-/* Enough stay with the limits that all of those in force can change twice. */
+/* Version numbers available to inline rules. The limits keep enough for all of them to change twice. */
 static uint32_t numbers_left(const struct hr_versions *versions)
 {
     uint32_t floor = versions->end + 2 * versions->limit_count;
@@ -42,21 +43,22 @@ static uint16_t take_number(struct hr_versions *versions)
     return (uint16_t)versions->inline_first;
 }
 
-/* What tells spot versions with the same rule apart. */
-struct owner {
+/* Distinguishes inline versions that have the same rule. */
+struct identity {
     struct hr_hash_key name_key;
     uint16_t account, base;
     enum hr_durability durability;
 };
 
-static uint16_t number_of(struct hr_versions *versions, const struct hr_rule *rule, struct owner owner, uint32_t pass)
+static uint16_t find_or_create(struct hr_versions *versions, const struct hr_rule *rule, struct identity identity,
+                               uint32_t pass)
 {
-    bool is_throttle = owner.account == HR_ACCOUNT_THROTTLE;
-    uint16_t *chain = chain_of(versions, rule, owner.name_key);
+    bool is_throttle = identity.account == HR_ACCOUNT_THROTTLE;
+    uint16_t *chain = chain_of(versions, rule, identity.name_key);
     for (uint16_t number = *chain; number != 0; number = versions->versions[number].next) {
         struct hr_version *version = &versions->versions[number];
-        if (version->account == owner.account && version->base == owner.base && !version->is_retired &&
-            version->durability == owner.durability && hr_rule_is_same(&version->rule, rule)) {
+        if (version->account == identity.account && version->base == identity.base && !version->is_retired &&
+            version->durability == identity.durability && hr_rule_is_same(&version->rule, rule)) {
             version->generation = pass;
             return number;
         }
@@ -67,20 +69,20 @@ static uint16_t number_of(struct hr_versions *versions, const struct hr_rule *ru
     uint16_t number = take_number(versions);
     versions->versions[number] = (struct hr_version){
         .in_use = true,
-        .is_share = !is_throttle && owner.base == 0,
-        .account = owner.account,
-        .base = owner.base,
+        .is_share = !is_throttle && identity.base == 0,
+        .account = identity.account,
+        .base = identity.base,
         .rule = *rule,
         .clock.anchor_day = 1,
-        .name_key = owner.name_key,
+        .name_key = identity.name_key,
         .limit_id = is_throttle ? hr_limiter_inline_mark(rule->capacity) : (struct hr_id128){0, 0},
         .generation = pass,
-        .durability = owner.durability,
+        .durability = identity.durability,
         .next = *chain,
     };
     *chain = number;
-    if (owner.base != 0) {
-        hr_versions_follow(versions, &versions->versions[number], &versions->versions[owner.base]);
+    if (identity.base != 0) {
+        hr_versions_follow(versions, &versions->versions[number], &versions->versions[identity.base]);
     }
     return number;
 }
@@ -88,24 +90,25 @@ static uint16_t number_of(struct hr_versions *versions, const struct hr_rule *ru
 uint16_t hr_versions_inline(struct hr_versions *versions, const struct hr_rule *rule, struct hr_hash_key name_key,
                             uint32_t pass)
 {
-    return number_of(versions, rule, (struct owner){name_key, HR_ACCOUNT_THROTTLE, 0, HR_PERIODIC}, pass);
+    return find_or_create(versions, rule, (struct identity){name_key, HR_ACCOUNT_THROTTLE, 0, HR_PERIODIC}, pass);
 }
 
 uint16_t hr_versions_throttle(struct hr_versions *versions, const struct hr_limit *limit, struct hr_hash_key name_key,
                               uint32_t pass)
 {
-    return number_of(versions, &limit->rule, (struct owner){name_key, HR_ACCOUNT_THROTTLE, 0, limit->durability}, pass);
+    return find_or_create(versions, &limit->rule,
+                          (struct identity){name_key, HR_ACCOUNT_THROTTLE, 0, limit->durability}, pass);
 }
 
 uint16_t hr_versions_share(struct hr_versions *versions, const struct hr_rule *rule, uint16_t account,
                            struct hr_hash_key name_key, uint32_t pass)
 {
-    return number_of(versions, rule, (struct owner){name_key, account, 0, HR_MEMORY}, pass);
+    return find_or_create(versions, rule, (struct identity){name_key, account, 0, HR_MEMORY}, pass);
 }
 
 /* --- variants --- */
 
-/* Strikes are saved whatever the limit's durability, and no silent region is presumed to count any. */
+/* Strikes are saved whatever the limit's durability, and an unreachable region is assumed to add none. */
 void hr_versions_follow(struct hr_versions *versions, struct hr_version *variant, const struct hr_version *base)
 {
     bool is_strikes = variant->rule.algorithm == HR_STRIKES;
@@ -138,9 +141,9 @@ static struct hr_rule with_amounts(struct hr_rule rule, const struct hr_rule *nu
 static struct hr_version *variant_of(struct hr_versions *versions, const struct hr_version *base,
                                      const struct hr_rule *rule, uint32_t pass)
 {
-    const struct owner owner = {base->name_key, base->account, (uint16_t)(base - versions->versions),
-                                rule->algorithm == HR_STRIKES ? HR_PERIODIC : base->durability};
-    uint16_t number = number_of(versions, rule, owner, pass);
+    const struct identity identity = {base->name_key, base->account, (uint16_t)(base - versions->versions),
+                                      rule->algorithm == HR_STRIKES ? HR_PERIODIC : base->durability};
+    uint16_t number = find_or_create(versions, rule, identity, pass);
     return number == 0 ? NULL : &versions->versions[number];
 }
 
@@ -152,7 +155,7 @@ struct hr_version *hr_versions_variant(struct hr_versions *versions, struct hr_v
         return base;
     }
     struct hr_version *variant = variant_of(versions, base, &rule, pass);
-    if (variant != NULL) { /* the limit's version keeps the floor for all */
+    if (variant != NULL) { /* the base version keeps the calendar floor for its variants */
         variant->clock.floor = base->clock.floor;
         variant->clock.has_floor = base->clock.has_floor;
     }
@@ -199,7 +202,7 @@ static void unchain(struct hr_versions *versions, struct hr_version *version)
     version->in_use = false;
 }
 
-/* The highest free number is used first, so that the lowest return to the limits. */
+/* The free list hands out the highest number first, so that the lowest numbers can return to the limits. */
 void hr_versions_free_idle_inline_rules(struct hr_versions *versions, uint32_t pass)
 {
     versions->free_inline = 0;
