@@ -4,7 +4,7 @@
 
 #include "base/inline.h"
 
-static_assert(sizeof(union hr_state) == 24, "the table counts on it (table.h)");
+static_assert(sizeof(union hr_state) == 24, "the cell layout in memory/table.h depends on this size");
 
 #define X(value, name, operations) extern const struct hr_algorithm_ops operations;
 HR_ALGORITHM_LIST(X)

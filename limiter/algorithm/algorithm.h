@@ -1,9 +1,10 @@
-/* Algorithm: one table of operations and capabilities, so that the limiter treats every limit alike. An algorithm is
- * one file that defines its hr_algorithm_ops, and one row of HR_ALGORITHM_LIST (limit.h).
+/* The table of operations and capabilities through which the limiter uses every algorithm. An algorithm is one file
+ * that defines its hr_algorithm_ops, and one row of HR_ALGORITHM_LIST (policy/limit.h).
  *
- * The order of calls on a counter at one instant: advance (time passes: it changes nothing that a caller could see),
- * then fits and the numbers, then take where the whole request is admitted. Thread: the caller's. Pure. Instants in the
- * context lie in [0, HR_TIME_NS_MAX], rules are valid, and costs are at most HR_COST_MAX. */
+ * Order of calls on a counter at one instant: advance, which applies elapsed time and changes no visible result; then
+ * fits and the other queries; then take, if the whole request is admitted.
+ * Preconditions: times lie in [0, HR_TIME_NS_MAX], rules are valid, and costs are at most HR_COST_MAX.
+ * Thread: the caller's. Pure. */
 #ifndef HR_LIMITER_ALGORITHM_ALGORITHM_H
 #define HR_LIMITER_ALGORITHM_ALGORITHM_H
 
@@ -19,7 +20,7 @@
 #include "limiter/algorithm/strikes.h"
 #include "limiter/policy/limit.h"
 
-/* A bucket, and where its last change was noted (journal.h): in what the larger states leave free. */
+/* A bucket and its position in the journal (persist/journal.h), which fits into spare bytes of union hr_state. */
 struct hr_bucket {
     struct hr_gcra gcra;
     uint32_t place, round;
@@ -36,7 +37,7 @@ struct hr_sliding_window {
     uint64_t current;  /* admitted in window k */
 };
 
-/* What one counter remembers. Zero-filled is untouched, for every algorithm. */
+/* The state of one counter. Zero-filled means untouched, for every algorithm. */
 union hr_state {
     struct hr_gcra gcra;
     struct hr_bucket bucket;
@@ -49,54 +50,54 @@ union hr_state {
     struct hr_retry_budget retry_budget;
 };
 
-/* What counters share, and when it is. */
+/* The time, and the pools that counters share. */
 struct hr_context {
     struct hr_now now;
     struct hr_log_pool *logs;
     struct hr_lease_pool *leases;
     struct hr_usage_pool *usage;
-    const struct hr_quota_clock *clock; /* of the limit at hand, set to now */
-    uint16_t account;                   /* of that limit (table/budget.h) */
+    const struct hr_quota_clock *clock; /* the current limit's, set to `now` */
+    uint16_t account;                   /* the current limit's (memory/budget.h) */
     uint32_t booked_prefix;             /* labels a log block that hr_state_book takes (sliding_log.h) */
 };
 
-/* What one counter gave: enough to give it back. */
+/* The record of one take, with everything needed to undo it. */
 struct hr_taken {
-    struct hr_id128 counter, lease; /* lease: where its limit counts slots */
+    struct hr_id128 counter, lease; /* lease: concurrency limits only */
     uint64_t cost;
-    struct hr_u128 before; /* buckets: the arrival time without this cost, at the time of the take or later */
-    int64_t mark;          /* windows and quotas: the window's number; log, buckets: the time of the take */
+    struct hr_u128 before; /* buckets: the arrival time without this cost, as of the take or later */
+    int64_t mark;          /* windows and quotas: the window's number; logs and buckets: the time of the take */
     uint16_t version;
-    uint16_t slowed_from; /* buckets: the version whose rate this take has replaced; else 0 */
-    bool counts_denied;   /* count_denied: it stays taken if another owner denies the request */
-    bool is_trial;        /* not counted as admitted before it is kept */
-    uint32_t number;      /* of a global cap's allocation (allocation.h); else 0 */
+    uint16_t slowed_from; /* buckets: the version whose rate this take replaced; else 0 */
+    bool counts_denied;   /* count_denied: not undone if another owner denies the request */
+    bool is_trial;        /* not counted as admitted until it is committed */
+    uint32_t number;      /* the cap number of a strict allocation (strict/allocation.h); else 0 */
 };
 
 /* A snapshot that is being restored. */
 struct hr_restoring {
     const struct hr_counter_snapshot *snapshot;
-    struct hr_rule rule; /* the numbers it was saved under */
+    struct hr_rule rule; /* the rule that it was saved under */
     hr_ns at;            /* when it was saved, by this limiter's steady clock */
-    hr_ns old_now;       /* what the steady clock of the process that saved it would show now */
+    hr_ns old_now;       /* the present time on the steady clock of the process that saved it */
 };
 
-/* Which keys of a limit set the numbers: rate and burst; rate; quota and time_zone; slots and ttl. */
+/* The keys that give a limit's numbers: rate and burst; rate; quota and time_zone; slots and ttl. */
 enum hr_form { HR_FORM_BUCKET, HR_FORM_WINDOW, HR_FORM_QUOTA, HR_FORM_SLOTS };
 
-/* How a strict global cap is divided among regions (allocation.h). NONE: it cannot be. */
+/* How a strict global cap is divided among regions (strict/allocation.h). NONE: the algorithm cannot be strict. */
 enum hr_allocation_kind { HR_ALLOCATION_NONE, HR_ALLOCATION_SHARE, HR_ALLOCATION_ESCROW, HR_ALLOCATION_GUARD };
 
 struct hr_algorithm_ops {
     enum hr_form form;
     enum hr_allocation_kind allocation;
-    bool has_fast_path; /* fast_path.h implements it */
+    bool has_fast_path; /* decide/fast_path.h implements it */
     bool delays;        /* an admitted request waits for reset_ms */
     bool has_log;       /* its state holds blocks of the log pool */
     bool has_leases;    /* each admission is a lease; the leases are saved instead of the counter */
     bool has_twin;      /* a key has two counters (retry_budget.h) */
 
-    /* Required. As the hr_state_ functions below; reset_ms is asked only if something is spent. */
+    /* Required. See the hr_state_ functions below. reset_ms is called only if something is spent. */
     uint64_t (*spent)(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context);
     void (*take)(union hr_state *state, const struct hr_rule *rule, uint64_t cost, struct hr_grant grant,
                  const struct hr_context *context);
@@ -105,7 +106,7 @@ struct hr_algorithm_ops {
     bool (*undo)(union hr_state *state, const struct hr_rule *rule, const struct hr_taken *taken,
                  const struct hr_context *context);
 
-    /* Required unless has_leases. is_valid bounds what came from a disk or a peer before restore sees it. */
+    /* Required unless has_leases. is_valid checks a snapshot from a disk or a peer before restore reads it. */
     void (*give_back)(union hr_state *state, const struct hr_rule *rule, uint64_t cost,
                       const struct hr_context *context);
     void (*save)(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context,
@@ -114,12 +115,12 @@ struct hr_algorithm_ops {
     void (*restore)(union hr_state *state, const struct hr_rule *rule, const struct hr_restoring *saved,
                     const struct hr_context *context);
 
-    /* Optional: by default nothing happens. mark records after a take what undo needs beyond its time and cost. */
+    /* Optional; the default does nothing. After a take, mark records what undo needs besides the time and the cost. */
     void (*advance)(union hr_state *state, const struct hr_rule *rule, const struct hr_context *context);
     void (*mark)(const union hr_state *state, const struct hr_rule *rule, struct hr_taken *taken);
     void (*clear)(union hr_state *state, const struct hr_context *context);
 
-    /* Optional: by default retry_ms is reset_ms, adopt is advance, and the rest follows from spent. */
+    /* Optional. By default retry_ms is reset_ms, adopt is advance, and the others are derived from spent. */
     int64_t (*retry_ms)(const union hr_state *state, const struct hr_rule *rule, uint64_t cost,
                         const struct hr_context *context);
     void (*adopt)(union hr_state *state, const struct hr_rule *from, const struct hr_rule *to, int64_t to_period,
@@ -137,20 +138,20 @@ static inline const struct hr_algorithm_ops *hr_algorithm(enum hr_algorithm algo
     return hr_algorithms[algorithm];
 }
 
-/* Is `bucket` the state of these counters? */
+/* True if the counters' state is a struct hr_bucket. */
 static inline bool hr_algorithm_is_bucket(enum hr_algorithm algorithm)
 {
     return hr_algorithm(algorithm)->form == HR_FORM_BUCKET;
 }
 
-/* For numbers from outside: is there such an algorithm, and is it defined by a rate, as `throttle` needs? */
+/* These accept any value. has_rate is true for algorithms that a rate alone defines, as `throttle` requires. */
 bool hr_algorithm_is_known(enum hr_algorithm algorithm);
 bool hr_algorithm_has_rate(enum hr_algorithm algorithm);
 
-/* The time that a rule's capacity is for, rounded up; 0 for slots. */
+/* The time span that the rule's capacity covers, rounded up; 0 for slots. */
 uint64_t hr_rule_window_ms(const struct hr_rule *rule, struct hr_wall wall);
 
-/* By how much undo moves a bucket's arrival time. */
+/* The amount by which undo moves a bucket's arrival time back. */
 struct hr_u128 hr_bucket_owed(const struct hr_rule *rule, const struct hr_taken *taken, hr_ns now);
 
 void hr_state_advance(union hr_state *state, const struct hr_rule *rule, const struct hr_context *context);
@@ -159,19 +160,19 @@ void hr_state_advance(union hr_state *state, const struct hr_rule *rule, const s
 bool hr_state_fits(const union hr_state *state, const struct hr_rule *rule, uint64_t cost,
                    const struct hr_context *context);
 
-/* Requires: cost is 1 or more and fits, and what hr_state_needs_room asked for is there. */
+/* Requires: cost is at least 1 and fits, and the pools have what hr_state_needs_room returned. */
 void hr_state_take(union hr_state *state, const struct hr_rule *rule, uint64_t cost, struct hr_grant grant,
                    const struct hr_context *context);
 
-/* Charges a cost that was admitted elsewhere, beyond the capacity if need be. Returns what was charged: less at the
- * most that a state can hold, and 0 for slots or for a log that gets no block. */
+/* Charges a cost that was admitted elsewhere, even beyond the capacity. Returns the units charged: fewer if the state
+ * saturates, and 0 for slots or for a log that cannot get a block. */
 uint64_t hr_state_book(union hr_state *state, const struct hr_rule *rule, uint64_t cost,
                        const struct hr_context *context);
 
 /* Units that count against the limit now, rounded up. May exceed the capacity. */
 uint64_t hr_state_spent(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context);
 
-/* Gives back what an admitted request of that cost took; never above untouched. Slots end with their lease instead. */
+/* Refunds a cost, at most down to untouched. Does nothing for slots, which are freed by ending their lease. */
 void hr_state_give_back(union hr_state *state, const struct hr_rule *rule, uint64_t cost,
                         const struct hr_context *context);
 
@@ -184,25 +185,25 @@ struct hr_room hr_state_needs_room(const union hr_state *state, const struct hr_
 
 uint64_t hr_state_remaining(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context);
 
-/* The wait after which a cost that does not fit would; HR_NEVER_MS where it exceeds the rule's capacity. */
+/* The wait until a cost that does not fit would fit; HR_NEVER_MS if it exceeds the rule's capacity. */
 int64_t hr_state_retry_ms(const union hr_state *state, const struct hr_rule *rule, uint64_t cost,
                           const struct hr_context *context);
 int64_t hr_state_reset_ms(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context);
 
-/* How long a request that is admitted now must wait: leaky buckets only, else 0. Asked before take. */
+/* The delay that a leaky bucket imposes on a request admitted now; 0 for other algorithms. Call it before take. */
 int64_t hr_state_delay_ms(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context);
 
-/* May it be forgotten without loss? After advance. */
+/* True if the counter can be dropped without loss. Call it after advance. */
 bool hr_state_is_untouched(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context);
 
-/* Gives back what it holds of the pools; it is untouched then. */
+/* Returns the counter's log blocks and leases to the pools, and makes it untouched. */
 void hr_state_clear(union hr_state *state, const struct hr_rule *rule, const struct hr_context *context);
 
-/* Do the two keep one kind of state, so that what was spent under the one can be restated under the other? */
+/* True if both algorithms have the same kind of state, so that a counter can be converted between them. */
 bool hr_algorithm_is_same(enum hr_algorithm a, enum hr_algorithm b);
 
-/* Restates a counter of rule `from` under `to` (the same kind) at the context's instant, with its clock being from's;
- * a quota's count moves to the period to_period, or stays in its own (HR_PERIOD_SAME). */
+/* Converts a counter from rule `from` to rule `to`, which has the same kind of state, at the context's time. The
+ * context has the clock of `from`. A quota's count moves to to_period, or stays in its period with HR_PERIOD_SAME. */
 void hr_state_adopt(union hr_state *state, const struct hr_rule *from, const struct hr_rule *to, int64_t to_period,
                     const struct hr_context *context);
 

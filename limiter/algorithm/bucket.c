@@ -7,7 +7,7 @@ static struct hr_u128 greater(struct hr_u128 a, struct hr_u128 b)
     return hr_u128_le(a, b) ? b : a;
 }
 
-/* An instant in the unit of arrival times. */
+/* Converts a time to the unit of arrival times, 1/N ns. */
 static struct hr_u128 scaled(const struct hr_rule *rule, hr_ns at)
 {
     return hr_u128_mul((uint64_t)at, rule->rate);
@@ -18,12 +18,13 @@ static struct hr_u128 debt(const union hr_state *state, const struct hr_rule *ru
     return hr_u128_sub_floor(state->gcra.arrival, scaled(rule, now));
 }
 
-/* The cost has delayed every later arrival by as much, less the time for which the bucket would have stood full without
- * it: from `before` to now, if nobody else came. Others only shorten that, so no more is given back than is owed. */
+/* The take moved the arrival time by its cost. Without the take, the bucket would have been full from `before` until
+ * now, and that much has been refilled already. Later takes only shorten that time, so the result is never too
+ * large. */
 struct hr_u128 hr_bucket_owed(const struct hr_rule *rule, const struct hr_taken *taken, hr_ns now)
 {
-    struct hr_u128 stood_full = hr_u128_sub_floor(scaled(rule, now), greater(taken->before, scaled(rule, taken->mark)));
-    return hr_u128_sub_floor(hr_u128_mul(taken->cost, rule->period_ns), stood_full);
+    struct hr_u128 refilled = hr_u128_sub_floor(scaled(rule, now), greater(taken->before, scaled(rule, taken->mark)));
+    return hr_u128_sub_floor(hr_u128_mul(taken->cost, rule->period_ns), refilled);
 }
 
 static uint64_t spent(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)

@@ -19,17 +19,17 @@ static void unlink_lease(struct hr_concurrency *slots, struct hr_lease_pool *poo
     }
 }
 
-/* The last lease that runs out no later; 0: all do. From both ends at once: a new lease belongs at the tail, and where
- * the ttl was shortened since, soon behind the head. */
-static uint32_t last_until(const struct hr_concurrency *slots, const struct hr_lease *leases, hr_ns expires_at)
+/* The last lease that expires at or before expires_at; 0: none. Searches from both ends at once: a new lease belongs at
+ * the tail, or near the head if the ttl has been shortened. */
+static uint32_t last_expiring_by(const struct hr_concurrency *slots, const struct hr_lease *leases, hr_ns expires_at)
 {
-    uint32_t before = slots->tail, behind = slots->head;
+    uint32_t before = slots->tail, from_head = slots->head;
     while (before != 0 && leases[before].expires_at > expires_at) {
-        if (leases[behind].expires_at > expires_at) {
-            return leases[behind].previous;
+        if (leases[from_head].expires_at > expires_at) {
+            return leases[from_head].previous;
         }
         before = leases[before].previous;
-        behind = leases[behind].next;
+        from_head = leases[from_head].next;
     }
     return before;
 }
@@ -37,7 +37,7 @@ static uint32_t last_until(const struct hr_concurrency *slots, const struct hr_l
 static void link_lease(struct hr_concurrency *slots, struct hr_lease_pool *pool, uint32_t index)
 {
     struct hr_lease *lease = &pool->leases[index];
-    uint32_t before = last_until(slots, pool->leases, lease->expires_at);
+    uint32_t before = last_expiring_by(slots, pool->leases, lease->expires_at);
     lease->previous = before;
     lease->next = before == 0 ? slots->head : pool->leases[before].next;
     if (before == 0) {
@@ -59,7 +59,7 @@ void hr_concurrency_end(struct hr_concurrency *slots, struct hr_lease_pool *pool
     hr_lease_free(pool, lease);
 }
 
-/* How long a lease of this age is granted for. */
+/* The lifetime to grant to a lease of this age: the ttl, cut short by max_hold. */
 static hr_ns lifetime(const struct hr_rule *rule, hr_ns age)
 {
     hr_ns ttl = (hr_ns)rule->ttl_ns, left = (hr_ns)rule->max_hold_ns - age;
@@ -136,7 +136,7 @@ static void take(union hr_state *state, const struct hr_rule *rule, uint64_t cos
     hr_concurrency_take(&state->concurrency, rule, context->leases, cost, grant, context->now.steady);
 }
 
-/* If no lease is renewed. Walks at most `cost` leases (more only after N was lowered). */
+/* Assumes that no lease is renewed. Visits at most `cost` leases, or more if the capacity was lowered. */
 static int64_t retry_ms(const union hr_state *state, const struct hr_rule *rule, uint64_t cost,
                         const struct hr_context *context)
 {

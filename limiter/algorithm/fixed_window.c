@@ -37,7 +37,7 @@ static int64_t reset_ms(const union hr_state *state, const struct hr_rule *rule,
                       (context->now.steady - state->fixed_window.index * (int64_t)rule->period_ns));
 }
 
-/* What the old window admitted stays charged to the new one. */
+/* The units of the old window stay charged in the new one. */
 static void adopt(union hr_state *state, const struct hr_rule *from, const struct hr_rule *to, int64_t to_period,
                   const struct hr_context *context)
 {

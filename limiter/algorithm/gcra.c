@@ -33,8 +33,7 @@ uint64_t hr_gcra_remaining(const struct hr_gcra *gcra, const struct hr_rule *rul
     return hr_u128_saturate(hr_u128_div(room, rule->period_ns), rule->capacity);
 }
 
-/* How long it takes for `units` of debt to drain. Rounding up twice is rounding up once: ceil(ceil(x/N)/M) =
- * ceil(x/(NM)). */
+/* The time for `units` of debt to drain. Rounding up twice loses nothing: ceil(ceil(x/N)/M) = ceil(x/(NM)). */
 /*@ requires hr_gcra_is_rule(rule);
     assigns \nothing;
     ensures hr_gcra_is_ms_ceil(\result, hr_u128_value(units), rule->rate); */
@@ -64,8 +63,8 @@ bool hr_gcra_is_untouched(const struct hr_gcra *gcra, const struct hr_rule *rule
     return hr_u128_is_zero(debt_at(gcra, rule, now));
 }
 
-/* A debt is at most HR_COST_MAX tokens of either rule's burst, so whole tokens fit 64 bits. Whole and part are restated
- * apart, for their product with the other period must stay below 2^128. */
+/* Converts a debt to another period. A debt is at most HR_COST_MAX tokens, so the whole tokens fit 64 bits. They and
+ * the remainder are converted separately, to keep each product below 2^128. */
 /*@ requires 1 <= from_ns <= HR_PERIOD_NS_MAX && 1 <= to_ns <= HR_PERIOD_NS_MAX;
     requires hr_u128_value(debt) <= HR_COST_MAX * from_ns;
     assigns \nothing;

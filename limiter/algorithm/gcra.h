@@ -1,13 +1,13 @@
-/* GCRA: token bucket, leaky bucket and the generic cell rate algorithm over one state, a theoretical arrival time
- * (ITU-T I.371, Annex A; the three are one algorithm seen from three sides).
+/* The generic cell rate algorithm (ITU-T I.371, Annex A). Token bucket, leaky bucket and GCRA are equivalent, and share
+ * one state: a theoretical arrival time.
  *
- * Exact for every rate N per P: the arrival time is counted in units of 1/N nanosecond, so one token is exactly P units
- * and a nanosecond exactly N; nothing is ever divided on the way to a decision. How far it lies ahead of now is the
- * debt: token bucket   tokens = b - debt / P          leaky bucket   level = debt / P Bounds: now < 2^63 and N, b <
- * 2^53, P < 2^55, so that now x N < 2^116, b x P < 2^108 and their sum is below 2^117.
+ * The arithmetic is exact for every rate of N per P. The arrival time is in units of 1/N ns, so a token is P units and
+ * a nanosecond N units, and a decision needs no division. The debt is the arrival time minus now. A token bucket has b
+ * - debt / P tokens, and a leaky bucket's level is debt / P.
+ * Bounds: now < 2^63; N, b < 2^53; P < 2^55. So now x N < 2^116, b x P < 2^108, and their sum is below 2^117.
  *
- * Thread: the caller's. Pure. `rule` is valid (hr_rule_fault), cost is at most HR_COST_MAX, now lies in [0,
- * HR_TIME_NS_MAX]. The contracts in ACSL, over mathematical integers, are proved by tests/proof. */
+ * Thread: the caller's. Pure. `rule` is valid (hr_rule_fault), cost is at most HR_COST_MAX, and now lies in [0,
+ * HR_TIME_NS_MAX]. tests/proof proves the ACSL contracts, which use mathematical integers. */
 #ifndef HR_LIMITER_ALGORITHM_GCRA_H
 #define HR_LIMITER_ALGORITHM_GCRA_H
 
@@ -31,7 +31,7 @@ struct hr_gcra {
     logic integer hr_gcra_debt(struct hr_gcra *gcra, struct hr_rule *rule, integer now) =
       \max(0, hr_u128_value(gcra->arrival) - now * rule->rate);
 
-    // What every call needs and leaves behind: nobody owes more than the largest burst there can be.
+    // The invariant of every call: the debt is at most the largest possible burst.
     predicate hr_gcra_is_sound(struct hr_gcra *gcra, struct hr_rule *rule, integer now) =
       \valid_read(gcra) && hr_gcra_is_rule(rule) && 0 <= now <= HR_TIME_NS_MAX &&
       hr_gcra_debt(gcra, rule, now) <= HR_COST_MAX * rule->period_ns;
@@ -41,7 +41,7 @@ struct hr_gcra {
       0 <= ms <= HR_ANSWER_MAX && (ms - 1) * HR_NS_PER_MS * rate < units &&
       (ms == HR_ANSWER_MAX || units <= ms * HR_NS_PER_MS * rate); */
 
-/* Is there room for cost at now? */
+/* True if there is room for cost at now. */
 /*@ requires hr_gcra_is_sound(gcra, rule, now) && cost <= HR_COST_MAX;
     assigns \nothing;
     ensures \result <==> hr_gcra_debt(gcra, rule, now) + cost * rule->period_ns <= hr_gcra_full(rule); */
@@ -57,7 +57,7 @@ bool hr_gcra_fits(const struct hr_gcra *gcra, const struct hr_rule *rule, uint64
     ensures hr_gcra_debt(gcra, rule, now) <= hr_gcra_full(rule); */
 void hr_gcra_take(struct hr_gcra *gcra, const struct hr_rule *rule, uint64_t cost, hr_ns now);
 
-/* Gives cost back; never above untouched. */
+/* Refunds cost, at most down to untouched. */
 /*@ requires hr_gcra_is_sound(gcra, rule, now);
     requires \valid(gcra) && \separated(gcra, rule);
     assigns gcra->arrival;
@@ -73,8 +73,8 @@ void hr_gcra_give_back(struct hr_gcra *gcra, const struct hr_rule *rule, uint64_
       \result * rule->period_ns <= room < (\result + 1) * rule->period_ns; */
 uint64_t hr_gcra_remaining(const struct hr_gcra *gcra, const struct hr_rule *rule, hr_ns now);
 
-/* Milliseconds, rounded up and at most HR_ANSWER_MAX: until cost (at most b) fits; until untouched. The second is also
- * the wait that a leaky bucket imposes on a request that is admitted now. */
+/* Milliseconds until cost (at most b) fits, and until the bucket is untouched; rounded up, at most HR_ANSWER_MAX. The
+ * second is also the delay that a leaky bucket imposes on a request admitted now. */
 /*@ requires hr_gcra_is_sound(gcra, rule, now) && cost <= HR_COST_MAX;
     assigns \nothing;
     ensures \let missing = hr_gcra_debt(gcra, rule, now) + cost * rule->period_ns - hr_gcra_full(rule);
@@ -91,7 +91,7 @@ int64_t hr_gcra_reset_ms(const struct hr_gcra *gcra, const struct hr_rule *rule,
     ensures \result <==> hr_gcra_debt(gcra, rule, now) == 0; */
 bool hr_gcra_is_untouched(const struct hr_gcra *gcra, const struct hr_rule *rule, hr_ns now);
 
-/* Restates the debt under another rule: as many tokens are missing as before, rounded up by less than one unit. */
+/* Converts the debt to another rule. The number of missing tokens stays the same, rounded up by less than one unit. */
 /*@ requires hr_gcra_is_sound(gcra, from, now) && hr_gcra_is_rule(to);
     requires \valid(gcra) && \separated(gcra, from) && \separated(gcra, to);
     assigns gcra->arrival;

@@ -27,13 +27,13 @@ uint32_t hr_lease_pool_available(const struct hr_lease_pool *pool)
     return pool->free_count + (pool->lease_count - pool->fresh);
 }
 
-/* Ids are keyed hashes: any of their bits spread evenly. */
+/* Ids are keyed hashes, so their low bits are uniformly distributed. */
 static uint32_t *bucket_of(const struct hr_lease_pool *pool, struct hr_id128 id)
 {
     return &pool->buckets[(uint32_t)id.lo & pool->bucket_mask];
 }
 
-/* Also one that has ended. */
+/* Also finds a lease that has ended but is still queued for saving. */
 static uint32_t find_any(const struct hr_lease_pool *pool, struct hr_id128 id)
 {
     uint32_t index = *bucket_of(pool, id);
@@ -63,7 +63,7 @@ uint32_t hr_lease_find_named(const struct hr_lease_pool *pool, struct hr_id128 n
     return pool->leases[index].is_ended ? 0 : index;
 }
 
-/* The lease is there again before its end was saved, and its place in the queue says now that it is. */
+/* Reuses an ended lease whose end is not saved yet. It stays in the save queue, and is saved as live instead. */
 static uint32_t revive(struct hr_lease_pool *pool, uint32_t index)
 {
     struct hr_lease *lease = &pool->leases[index];

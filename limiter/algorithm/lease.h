@@ -1,8 +1,7 @@
-/* Leases: slots that a concurrency limit has given out, each until a time. One pool for all limits of a limiter; each
- * counter's leases form a list in the order in which they run out, and an index finds a lease by its id. Index 0 is no
- * lease.
+/* Slot leases: the admissions of concurrency limits, each with an expiry time. All limits of a limiter share one pool.
+ * Each counter's leases form a list in order of expiry, and a hash table finds a lease by id. Index 0 means no lease.
  *
- * Thread: the caller's. Pure. Memory: handed in, borrowed for the pool's life, zero-filled. */
+ * Thread: the caller's. Pure. Memory: the caller's, zero-filled; the pool borrows it. */
 #ifndef HR_LIMITER_ALGORITHM_LEASE_H
 #define HR_LIMITER_ALGORITHM_LEASE_H
 
@@ -15,38 +14,38 @@
 
 struct hr_lease {
     struct hr_id128 id;
-    struct hr_id128 counter; /* identity of the counter that gave it */
-    hr_ns expires_at;        /* held while now is before this */
+    struct hr_id128 counter; /* the id of the counter that granted it */
+    hr_ns expires_at;        /* exclusive */
     hr_ns granted_at;
     uint64_t slots;
-    uint32_t next, previous; /* of the same counter, by expires_at; next also links the free list */
-    uint32_t chain;          /* next of the same bucket of the index */
-    uint32_t next_changed;   /* of the queue of those to be saved */
+    uint32_t next, previous; /* the counter's list, by expires_at; next also links the free list */
+    uint32_t chain;          /* next in the hash bucket */
+    uint32_t next_changed;   /* next in the save queue */
     uint16_t account;
-    bool is_saved;  /* does its limit ask for leases to be saved? */
-    bool is_queued; /* in that queue */
-    bool is_ended;  /* given back; waits in that queue for its end to be saved */
+    bool is_saved;  /* its limit's leases are written to the store */
+    bool is_queued; /* in the save queue */
+    bool is_ended;  /* ended, but stays in the save queue until that is saved */
 };
 
 struct hr_lease_pool {
     struct hr_lease *leases; /* [0] is not used */
     uint32_t *buckets;
     uint32_t bucket_mask;
-    uint32_t lease_count; /* with [0] */
-    uint32_t fresh;       /* leases from here on were never used */
+    uint32_t lease_count; /* including [0] */
+    uint32_t fresh;       /* leases from this index on have never been used */
     uint32_t free_head, free_count;
     uint32_t changed_head, changed_tail;
-    uint32_t *held; /* by account (table/budget.h) */
+    uint32_t *held; /* by account (memory/budget.h) */
 };
 
-/* How many buckets go with lease_count leases: the power of two at or above it. */
+/* The number of hash buckets for lease_count leases: rounded up to a power of two. */
 uint32_t hr_lease_bucket_count(uint32_t lease_count);
 
 void hr_lease_pool_init(struct hr_lease_pool *pool, struct hr_lease *leases, uint32_t lease_count, uint32_t *buckets);
 uint32_t hr_lease_pool_available(const struct hr_lease_pool *pool);
 
-/* A lease's id: its name, which is a hash, with the first bits of its counter's id in the place of its own. So whoever
- * owns the counter, by these bits, can be told from the lease alone. */
+/* A lease's id is its name, a hash, with the first bits replaced by those of its counter's id. The lease id alone
+ * therefore gives the counter's partition and owner. */
 #define HR_LEASE_COUNTER_BITS 12
 
 static inline struct hr_id128 hr_lease_id_of(struct hr_id128 name, struct hr_id128 counter)
@@ -55,23 +54,22 @@ static inline struct hr_id128 hr_lease_id_of(struct hr_id128 name, struct hr_id1
     return (struct hr_id128){(name.hi & own) | (counter.hi & ~own), name.lo};
 }
 
-/* 0 where there is none. O(1). */
+/* Return 0 if there is no such lease. O(1). */
 uint32_t hr_lease_find_named(const struct hr_lease_pool *pool, struct hr_id128 name);
 uint32_t hr_lease_find(const struct hr_lease_pool *pool, struct hr_id128 id);
 
-/* Takes a lease from the pool and files it by id; where one of that id has ended, and that is not saved yet, its place.
- * Requires: the pool has room for it, and no lease has that id. */
+/* hr_lease_new allocates a lease with this id. It reuses an ended lease of the same id that is still in the save queue.
+ * Requires: the pool has room for it, and no live lease has that id. */
 bool hr_lease_pool_has_room_for(const struct hr_lease_pool *pool, struct hr_id128 id);
 uint32_t hr_lease_new(struct hr_lease_pool *pool, struct hr_id128 id);
 
-/* Gives it back. Its counter's list no longer holds it. One that is saved is free again only when its end has left the
- * queue. */
+/* Frees a lease that is unlinked from its counter. A stored lease returns to the pool when it leaves the save queue. */
 void hr_lease_free(struct hr_lease_pool *pool, uint32_t index);
 
-/* Queues a lease whose end has changed, where its limit asks for leases to be saved. */
+/* Puts a lease whose expiry has changed into the save queue, if its limit's leases are stored. */
 void hr_lease_mark_changed(struct hr_lease_pool *pool, uint32_t index);
 
-/* Takes the next lease to be saved off the queue; is_ended says that its record is to go. False: there is none. */
+/* Pops the save queue; false if it is empty. If is_ended is set, the lease's record must be deleted. */
 bool hr_lease_next_changed(struct hr_lease_pool *pool, struct hr_lease *ret_lease);
 
 #endif

@@ -5,7 +5,8 @@
 #include "limiter/algorithm/algorithm.h"
 #include "limiter/calendar/civil.h"
 
-/* A count that comes from another calendar waits so many days for its anchor day, which is 0 until then. */
+/* A count that is converted from another calendar has anchor day 0. It waits this many days for a request to set
+ * one. */
 #define UNANCHORED_DAYS 30
 
 static int64_t wall_s(struct hr_wall wall)
@@ -21,11 +22,11 @@ void hr_quota_clock_set(struct hr_quota_clock *clock, const struct hr_rule *rule
     }
 }
 
-/* What was spent in the counter's period stays spent: the next one is the first that may be entered. */
+/* If the counter has spent anything, the floor becomes the period after its own, so that no unit is granted twice. */
 void hr_quota_clock_forget(struct hr_quota_clock *clock, const struct hr_rule *rule, const struct hr_quota *quota)
 {
     if (rule->unit == HR_ANCHORED_MONTH && quota->used == 0) {
-        return; /* its number is of a day that is yet to come */
+        return; /* its period number refers to a future day */
     }
     int64_t first = quota->period;
     if (quota->used > 0) {
@@ -38,7 +39,7 @@ void hr_quota_clock_forget(struct hr_quota_clock *clock, const struct hr_rule *r
     }
 }
 
-/* The period that a counter without a past is in. */
+/* The period in which a new counter starts. */
 static int64_t entry_period(const struct hr_quota_clock *clock)
 {
     return clock->has_floor && clock->floor > clock->current.number ? clock->floor : clock->current.number;
@@ -78,7 +79,7 @@ HR_APART void hr_quota_set_anchor(struct hr_quota *quota, const struct hr_quota_
     }
 }
 
-/* Where a count from another calendar goes, given the period in force. */
+/* The period for a count that is converted from another calendar, given the current period. */
 static int64_t period_for_count(const struct hr_rule *rule, int64_t current)
 {
     return rule->unit == HR_ANCHORED_MONTH ? current + (int64_t)UNANCHORED_DAYS * HR_ANCHORS : current;
@@ -93,7 +94,7 @@ static bool is_of_zone(const struct hr_counter_snapshot *snapshot, const struct 
     return snapshot->words[2] == zone->id || snapshot->words[2] == 0;
 }
 
-/* Enters the clock's period unless the counter is in a later one. */
+/* Moves the counter to the clock's period, unless it is in a later one. */
 static void advance(union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
 {
     int64_t entry = entry_period(context->clock);
@@ -109,7 +110,7 @@ static void advance(union hr_state *state, const struct hr_rule *rule, const str
     }
 }
 
-/* Also right before advance, which a quota gets only when it is charged. */
+/* Also correct without advance, which runs on a quota only when it is charged. */
 static uint64_t spent(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
 {
     return state->quota.period < entry_period(context->clock) ? 0 : state->quota.used;
@@ -158,7 +159,7 @@ static bool undo(union hr_state *state, const struct hr_rule *rule, const struct
     return units > 0;
 }
 
-/* A period's number means nothing without its unit and zone. */
+/* Saves the unit and the zone too, because they give the period number its meaning. */
 static void save(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context,
                  struct hr_counter_snapshot *snapshot)
 {
@@ -169,7 +170,7 @@ static void save(const union hr_state *state, const struct hr_rule *rule, const 
     snapshot->words[1] = state->quota.used;
 }
 
-/* Hours are numbered in seconds, longer periods lower; a zone west of Greenwich begins its first before 1970. */
+/* Hour numbers, which are Unix seconds, are the largest. West of Greenwich the first period begins before 1970. */
 static bool is_valid(const struct hr_counter_snapshot *snapshot)
 {
     int64_t period = (int64_t)snapshot->words[0];

@@ -1,4 +1,4 @@
-/* The count of either counter of a retry budget. Callers put hr_retry_budget_capacity into the rule. */
+/* The algorithm of both counters of a retry budget. Callers set the rule's capacity to hr_retry_budget_capacity. */
 #include "limiter/algorithm/retry_budget.h"
 
 #include "limiter/algorithm/algorithm.h"
@@ -42,8 +42,8 @@ static void take(union hr_state *state, const struct hr_rule *rule, uint64_t cos
     budget->counts[0] = cost < UINT32_MAX - budget->counts[0] ? budget->counts[0] + (uint32_t)cost : UINT32_MAX;
 }
 
-/* Returns what it took off. */
-static uint64_t lower(uint32_t *count, uint64_t units)
+/* Returns the units subtracted. */
+static uint64_t subtract(uint32_t *count, uint64_t units)
 {
     units = units < *count ? units : *count;
     *count -= (uint32_t)units;
@@ -54,11 +54,11 @@ static void give_back(union hr_state *state, const struct hr_rule *rule, uint64_
                       const struct hr_context *context)
 {
     for (int i = 0; i < STEPS; i++) {
-        cost -= lower(&state->retry_budget.counts[i], cost);
+        cost -= subtract(&state->retry_budget.counts[i], cost);
     }
 }
 
-/* Until at most so many units are left. */
+/* The wait until the count has fallen to `units` or less. */
 static int64_t wait_ms(const union hr_state *state, const struct hr_rule *rule, uint64_t units,
                        const struct hr_context *context)
 {
@@ -71,7 +71,7 @@ static int64_t wait_ms(const union hr_state *state, const struct hr_rule *rule, 
     return hr_ms_ceil(wait_ns > 0 ? wait_ns : 0);
 }
 
-/* If the capacity stays as it is. */
+/* Assumes that the capacity does not change. */
 static int64_t retry_ms(const union hr_state *state, const struct hr_rule *rule, uint64_t cost,
                         const struct hr_context *context)
 {
@@ -92,8 +92,8 @@ static bool undo(union hr_state *state, const struct hr_rule *rule, const struct
                  const struct hr_context *context)
 {
     hr_ns age = state->retry_budget.since - taken->mark;
-    bool is_there = age >= 0 && age % step_ns(rule) == 0 && age / step_ns(rule) < STEPS;
-    return is_there && lower(&state->retry_budget.counts[age / step_ns(rule)], taken->cost) > 0;
+    bool is_in_window = age >= 0 && age % step_ns(rule) == 0 && age / step_ns(rule) < STEPS;
+    return is_in_window && subtract(&state->retry_budget.counts[age / step_ns(rule)], taken->cost) > 0;
 }
 
 static void save(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context,

@@ -1,13 +1,13 @@
-/* Retry budget: admits every first try, and retries up to min_retries + ratio x first tries in the window.
+/* Retry budget: admits every first try, and up to min_retries + ratio x first tries retries in the window.
  *
- * A key has two counters, twins in one partition: one of first tries, and one of retries. Each only counts the units of
- * the last window, so both are stored, handed over, held and shared between regions like any other counter. The
- * capacity of the second follows from the count of the first.
+ * A key has two twin counters in one partition, one for first tries and one for retries. Each counts the units of the
+ * last window, so both are stored, handed over, held and shared between regions like any other counter. The count of
+ * first tries gives the capacity of the retry counter.
  *
- * The window slides in quarters, which begin with the first unit of an empty counter: a unit counts for a whole window
- * at most, and for three quarters at least.
+ * The window slides in quarters, starting from the first unit of an empty counter. A unit therefore counts for between
+ * three quarters of a window and a whole window.
  *
- * Thread: the caller's. Pure. Conditions as in algorithm.h. */
+ * Thread: the caller's. Pure. Preconditions as in algorithm.h. */
 #ifndef HR_LIMITER_ALGORITHM_RETRY_BUDGET_H
 #define HR_LIMITER_ALGORITHM_RETRY_BUDGET_H
 
@@ -25,13 +25,13 @@ struct hr_retry_budget {
     uint32_t counts[HR_RETRY_BUDGET_STEPS]; /* newest first; they saturate */
 };
 
-/* From the id of either counter of a key, that of the other. First tries have the key's own id. */
+/* Maps the id of either counter of a key to the other's. The counter of first tries has the key's own id. */
 static inline struct hr_id128 hr_retry_budget_twin(struct hr_id128 counter)
 {
     return (struct hr_id128){counter.hi, ~counter.lo};
 }
 
-/* How many retries so many first tries allow. */
+/* The number of retries that first_tries allow. */
 static inline uint64_t hr_retry_budget_capacity(const struct hr_rule *rule, uint64_t first_tries)
 {
     struct hr_u128 earned = hr_u128_div(hr_u128_mul(first_tries, rule->ratio_ppm), HR_PPM);

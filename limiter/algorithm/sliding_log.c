@@ -18,8 +18,8 @@ uint32_t hr_log_pool_available(const struct hr_log_pool *pool)
     return pool->free_count + (pool->block_count - pool->fresh);
 }
 
-/* Requires: one is available. Never-used blocks come last, so that memory is touched only as it is needed. */
-static uint32_t borrow_block(struct hr_log_pool *pool)
+/* Requires: a block is available. Prefers freed blocks to unused ones, so that memory is touched only when needed. */
+static uint32_t allocate_block(struct hr_log_pool *pool)
 {
     uint32_t index = pool->free_head;
     if (index == 0) {
@@ -33,7 +33,7 @@ static uint32_t borrow_block(struct hr_log_pool *pool)
     return index;
 }
 
-static void return_block(struct hr_log_pool *pool, uint32_t index)
+static void free_block(struct hr_log_pool *pool, uint32_t index)
 {
     hr_held_remove(pool->held, pool->blocks[index].account);
     pool->blocks[index].account = 0;
@@ -48,10 +48,10 @@ static void drop_oldest_block(struct hr_sliding_log *log, struct hr_log_pool *po
     log->used -= pool->blocks[index].cost_sum;
     log->head = pool->blocks[index].next;
     log->tail = log->head == 0 ? 0 : log->tail;
-    return_block(pool, index);
+    free_block(pool, index);
 }
 
-/* Drops the block's entries that are P old; true where none is left. */
+/* Drops the block's entries that are at least P old. Returns true if the block is then empty. */
 static bool expire_block(struct hr_log_block *block, uint32_t *used, hr_ns expired_at)
 {
     while (block->count > 0 && block->at_ns[block->first] <= expired_at) {
@@ -72,7 +72,7 @@ void hr_sliding_log_advance(struct hr_sliding_log *log, const struct hr_rule *ru
     }
 }
 
-/* The entry that an admission at now can be added to, or NULL. */
+/* The cost of the newest entry if its time is `now`, so that an admission can be added to it; else NULL. */
 static uint32_t *newest_cost_of(const struct hr_sliding_log *log, const struct hr_log_pool *pool, hr_ns now)
 {
     if (log->tail == 0) {
@@ -97,7 +97,7 @@ bool hr_sliding_log_needs_block(const struct hr_sliding_log *log, const struct h
 
 static void append_block(struct hr_sliding_log *log, struct hr_log_pool *pool)
 {
-    uint32_t index = borrow_block(pool);
+    uint32_t index = allocate_block(pool);
     if (log->tail == 0) {
         log->head = index;
     } else {
@@ -119,12 +119,12 @@ void hr_sliding_log_take(struct hr_sliding_log *log, struct hr_log_pool *pool, u
         block->count++;
         newest = &block->cost[slot];
     }
-    *newest += (uint32_t)cost; /* fits: all live costs together are at most HR_LOG_LIMIT_MAX */
+    *newest += (uint32_t)cost; /* no overflow: live costs sum to at most HR_LOG_LIMIT_MAX */
     block->cost_sum += (uint32_t)cost;
     log->used += (uint32_t)cost;
 }
 
-/* Takes cost, which is at most what the block holds, off its newest entries. */
+/* Subtracts cost, which is at most the block's cost_sum, from its newest entries. */
 static void give_back_newest(struct hr_log_block *block, uint64_t cost)
 {
     block->cost_sum -= (uint32_t)cost;
@@ -137,20 +137,20 @@ static void give_back_newest(struct hr_log_block *block, uint64_t cost)
     }
 }
 
-/* Makes a block that is left with something the last one. */
-static void end_at(struct hr_sliding_log *log, struct hr_log_pool *pool, uint32_t last)
+/* Makes `last` the tail of the log and frees the blocks after it. */
+static void truncate_after(struct hr_sliding_log *log, struct hr_log_pool *pool, uint32_t last)
 {
     uint32_t index = pool->blocks[last].next;
     pool->blocks[last].next = 0;
     log->tail = last;
     while (index != 0) {
         uint32_t next = pool->blocks[index].next;
-        return_block(pool, index);
+        free_block(pool, index);
         index = next;
     }
 }
 
-/* Mostly the last block holds more. Else the one in which the log ends then is found from its beginning, once. */
+/* Usually the tail block holds more than the cost. Otherwise one scan from the head finds the new tail. */
 void hr_sliding_log_give_back(struct hr_sliding_log *log, struct hr_log_pool *pool, uint64_t cost)
 {
     if (cost >= log->used) {
@@ -165,7 +165,7 @@ void hr_sliding_log_give_back(struct hr_sliding_log *log, struct hr_log_pool *po
             left -= pool->blocks[last].cost_sum;
         }
         cost = pool->blocks[last].cost_sum - left;
-        end_at(log, pool, last);
+        truncate_after(log, pool, last);
     }
     give_back_newest(&pool->blocks[last], cost);
 }
@@ -198,10 +198,10 @@ static void unlink_block(struct hr_sliding_log *log, struct hr_log_pool *pool, u
         pool->blocks[before].next = next;
     }
     log->tail = log->tail == index ? before : log->tail;
-    return_block(pool, index);
+    free_block(pool, index);
 }
 
-/* Is every entry of the block older than `at`? */
+/* True if every entry of the block is older than `at`. */
 static bool ends_before(const struct hr_log_block *block, hr_ns at)
 {
     return block->count == 0 || block->at_ns[block->first + block->count - 1] < at;
@@ -214,11 +214,11 @@ static void remove_entry(struct hr_log_block *block, uint32_t slot)
         block->at_ns[slot] = block->at_ns[slot + 1];
         block->cost[slot] = block->cost[slot + 1];
     }
-    block->cost[last] = 0; /* a place that is not live holds no cost: take adds to it */
+    block->cost[last] = 0; /* unused slots must be 0, because take adds to them */
     block->count--;
 }
 
-/* The time of the entry with which the oldest entries together cost at least `needed` (1 to used). */
+/* The time of the entry at which the costs, summed from the oldest, reach `needed` (1 to log->used). */
 static hr_ns time_of_oldest(const struct hr_sliding_log *log, const struct hr_log_pool *pool, uint64_t needed)
 {
     const struct hr_log_block *block = &pool->blocks[log->head];
@@ -295,7 +295,7 @@ static void give_back(union hr_state *state, const struct hr_rule *rule, uint64_
     hr_sliding_log_give_back(&state->sliding_log, context->logs, cost);
 }
 
-/* Until enough of the oldest entries have expired. O(blocks), O(1) for a cost of 1. */
+/* The wait until enough of the oldest entries have expired. O(blocks); O(1) for a cost of 1. */
 static int64_t retry_ms(const union hr_state *state, const struct hr_rule *rule, uint64_t cost,
                         const struct hr_context *context)
 {

@@ -1,6 +1,6 @@
-/* Sliding window: the previous window counts by the part of it that the last P still covers. With e the time since the
- * current window began, a cost c fits if previous x (P - e) + (current + c) x P <= N x P. Each product is below 2^108.
- * The left side never grows while nothing is taken, so a wait once served stays served. */
+/* Sliding window: the previous window is weighted by its overlap with the last P. If e is the time since the current
+ * window began, a cost c fits if previous x (P - e) + (current + c) x P <= N x P. Each product is below 2^108. Without
+ * takes the left side never grows, so a cost that fits keeps fitting. */
 #include "base/defect.h"
 #include "limiter/algorithm/algorithm.h"
 
@@ -19,34 +19,34 @@ static void slide(struct hr_sliding_window *window, const struct hr_rule *rule, 
     *window = (struct hr_sliding_window){.index = index, .previous = previous};
 }
 
-/* What both windows weigh now, in units of 1/P. */
+/* The weighted count of both windows, in units of 1/P. */
 static struct hr_u128 weight(const struct hr_sliding_window *window, const struct hr_rule *rule, hr_ns now)
 {
     struct hr_u128 previous = hr_u128_mul(window->previous, rule->period_ns - elapsed_ns(rule, now));
     return hr_u128_add(previous, hr_u128_mul(window->current, rule->period_ns));
 }
 
-/* The least e in [0, P] at which a window before of `weighing` leaves `room`: weighing x (P - e) <= room x P. */
-static int64_t least_elapsed_ns(uint64_t weighing, uint64_t room, uint64_t period_ns)
+/* The smallest e in [0, P] with previous x (P - e) <= room x P. */
+static int64_t least_elapsed_ns(uint64_t previous, uint64_t room, uint64_t period_ns)
 {
-    if (weighing <= room) {
+    if (previous <= room) {
         return 0;
     }
-    struct hr_u128 covered_max = hr_u128_div(hr_u128_mul(room, period_ns), weighing);
-    return (int64_t)(period_ns - covered_max.lo); /* room < weighing, so covered_max < P fits a word */
+    struct hr_u128 covered_max = hr_u128_div(hr_u128_mul(room, period_ns), previous);
+    return (int64_t)(period_ns - covered_max.lo); /* room < previous, so covered_max < P fits 64 bits */
 }
 
-/* Under another period, what still weighs now is charged to the current window, rounded up. */
+/* If the period changes, the weighted count is rounded up and charged to the current window. */
 static void restate(struct hr_sliding_window *window, const struct hr_rule *from, const struct hr_rule *to, hr_ns now)
 {
     slide(window, from, now);
     if (from->period_ns == to->period_ns) {
         return;
     }
-    struct hr_u128 weighs = hr_u128_div_ceil(weight(window, from, now), from->period_ns);
+    struct hr_u128 weighted = hr_u128_div_ceil(weight(window, from, now), from->period_ns);
     *window = (struct hr_sliding_window){
         .index = now / (int64_t)to->period_ns,
-        .current = hr_u128_saturate(weighs, HR_COST_MAX),
+        .current = hr_u128_saturate(weighted, HR_COST_MAX),
     };
 }
 
@@ -83,7 +83,7 @@ static int64_t retry_ms(const union hr_state *state, const struct hr_rule *rule,
     const struct hr_sliding_window *window = &state->sliding_window;
     uint64_t room = rule->capacity - cost;
     int64_t elapsed = (int64_t)elapsed_ns(rule, context->now.steady);
-    if (window->current <= room) { /* it will fit before this window is over, or just as it ends */
+    if (window->current <= room) { /* the cost fits by the end of this window */
         return hr_ms_ceil(least_elapsed_ns(window->previous, room - window->current, rule->period_ns) - elapsed);
     }
     int64_t this_window = (int64_t)rule->period_ns - elapsed;

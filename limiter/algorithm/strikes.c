@@ -6,7 +6,7 @@
 
 extern const struct hr_algorithm_ops hr_sliding_log_ops;
 
-/* A sanction as a number: its end in milliseconds, then is_block, then the step. */
+/* A packed sanction, from the high bits down: its end in milliseconds, is_block, the step. */
 #define STEP_MASK 7U
 #define BLOCK_BIT 8U
 #define END_SHIFT 4
@@ -91,7 +91,7 @@ void hr_strikes_merge_sanctions(struct hr_strikes *strikes, const struct hr_stri
     }
 }
 
-/* --- as an algorithm --- */
+/* --- algorithm operations --- */
 
 static void advance(union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
 {
@@ -103,7 +103,7 @@ static void advance(union hr_state *state, const struct hr_rule *rule, const str
     }
 }
 
-/* A step that outlasts its strikes counts as one, so that there is something to keep and to give back. */
+/* A sanction that outlasts its strikes counts as one unit, so that the counter is kept and can be refunded. */
 static uint64_t spent(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
 {
     return state->strikes.log.used > 0 ? state->strikes.log.used : hr_strikes_is_sanctioned(&state->strikes);
@@ -141,7 +141,7 @@ static bool undo(union hr_state *state, const struct hr_rule *rule, const struct
     return false;
 }
 
-/* words[kind] is the sanction with the time that it has left, rounded up, in place of its end. */
+/* words[kind] is the packed sanction, with its remaining time (rounded up) instead of its end. */
 static void save(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context,
                  struct hr_counter_snapshot *snapshot)
 {
