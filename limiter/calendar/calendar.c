@@ -6,9 +6,9 @@
 
 #define S_PER_HOUR INT64_C(3600)
 
-/* ---- Days, weeks, months, years: numbers of local dates ---- */
+/* --- days, weeks, months and years --- */
 
-/* Day 0, 1970-01-01, was a Thursday: week 0 began three days before it. */
+/* Day 0, 1970-01-01, was a Thursday, so week 0 began three days earlier. */
 static int64_t number_of_day(enum hr_calendar_unit unit, int64_t day)
 {
     if (unit == HR_DAY) {
@@ -32,8 +32,8 @@ static int64_t first_day(enum hr_calendar_unit unit, int64_t number)
     return unit == HR_YEAR ? hr_civil_new_year(number) : hr_civil_month_begin(number / 12, (int)(number % 12) + 1);
 }
 
-/* The first instant whose local time is local_s or later. None is earlier than the easternmost offset could make it;
- * from there, go from one stretch of equal offset to the next. */
+/* The first instant whose local time is local_s or later. Starts at the earliest candidate, which the easternmost
+ * offset gives, and walks through the intervals of constant offset. */
 static int64_t first_instant(const struct hr_zone *zone, int64_t local_s)
 {
     int64_t at_s = local_s - HR_ZONE_OFFSET_S_MAX;
@@ -41,13 +41,13 @@ static int64_t first_instant(const struct hr_zone *zone, int64_t local_s)
         struct hr_zone_offset offset = hr_zone_offset_at(zone, at_s);
         int64_t shown_s = local_s - offset.offset_s;
         if (shown_s < offset.until_s) {
-            return shown_s > at_s ? shown_s : at_s; /* at_s where the change jumped over local_s */
+            return shown_s > at_s ? shown_s : at_s; /* at_s if a transition skipped local_s */
         }
         at_s = offset.until_s;
     }
 }
 
-/* The latest local time shown at or before at_s: where the clock went back, later than what it shows at at_s.
+/* The latest local time that occurred at or before at_s. After clocks go back, it is later than the local time at at_s.
  * first_instant(local) <= at_s if and only if local <= latest_local(at_s). */
 static int64_t latest_local(const struct hr_zone *zone, int64_t at_s)
 {
@@ -72,7 +72,7 @@ static struct hr_period dates_numbered(const struct hr_zone *zone, enum hr_calen
     };
 }
 
-/* ---- Months from an anchor day ---- */
+/* --- anchored months --- */
 
 static int64_t anchor_date(int64_t month, uint8_t anchor)
 {
@@ -99,10 +99,10 @@ static struct hr_period anchored_numbered(const struct hr_zone *zone, int64_t nu
     };
 }
 
-/* ---- Hours ---- */
+/* --- hours --- */
 
-/* Whether an hour begins at at_s, a change from one offset to another: the clock jumps to a full hour or into another
- * hour. A change inside an hour, such as from 02:00 back to 01:30, only makes that hour longer or shorter. */
+/* True if the offset change at at_s begins an hour: the clock jumps to a full hour or into another hour. A change
+ * within an hour, such as from 02:00 back to 01:30, only makes that hour longer or shorter. */
 static bool hour_begins_at_change(int64_t at_s, int32_t before_s, int32_t after_s)
 {
     int64_t local_s = at_s + after_s;

@@ -1,14 +1,13 @@
-/* Calendar periods: which hour, day, week, month or year of a time zone an instant lies in.
+/* Calendar periods: the hour, day, week, month or year of a time zone that contains an instant.
  *
- * A period has a number, the same on every node, and an extent in Unix seconds. The numbers:
+ * A period has an extent in Unix seconds, and a number that is the same on every node:
  *   day    days since 1970-01-01 in local dates          week  Mondays: floor((day + 3) / 7)
  *   month  year * 12 + month - 1                         year  the year
- *   hour   the Unix second at which that hour begins (a repeated hour is an hour of its own)
- * A day, week, month or year begins at the first instant whose local time is at or past its local midnight: a midnight
- * that daylight saving skips falls on the transition, one that comes twice counts once, at its first coming, and a
- * local date that a zone skipped is a period of no length. An hour begins wherever the local clock shows a full hour,
- * or jumps into another hour; a jump within one hour makes it longer or shorter. So consecutive periods tile time
- * without gap or overlap, in every zone.
+ *   hour   the Unix second at which it begins (a repeated hour is a separate period)
+ * A day, week, month or year begins at the first instant whose local time is at or past its local midnight. If daylight
+ * saving skips midnight, that is the transition. If midnight occurs twice, it is the first occurrence. A date that a
+ * zone skipped is an empty period. An hour begins when the local clock shows a full hour or jumps into another hour; a
+ * jump within an hour makes it longer or shorter. So in every zone, periods have no gaps and do not overlap.
  *
  * Thread: any. Memory: none. Pure. */
 #ifndef HR_LIMITER_CALENDAR_CALENDAR_H
@@ -24,15 +23,15 @@ enum hr_calendar_unit {
     HR_WEEK,
     HR_MONTH,
     HR_YEAR,
-    HR_ANCHORED_MONTH, /* no limit names it: see below */
+    HR_ANCHORED_MONTH, /* internal; see HR_ANCHORS */
 };
 
-/* Months that begin on an anchor day differ from counter to counter. Such a month's number is its last day's times
- * HR_ANCHORS, plus the anchor day. hr_period_at gives a single day, with anchor 0: so a
- * month is over when its number is below the current period's, as for any unit. */
+/* An anchored month begins on an anchor day, which may differ between counters. Its number is its last day's number x
+ * HR_ANCHORS + the anchor day. For this unit hr_period_at returns a single day, with anchor 0. As with the other units,
+ * a period is then over when its number is below the current period's. */
 #define HR_ANCHORS 32
 
-/* The number of the month that holds a day. The anchor is 1 to 31; a shorter month begins on its last day. */
+/* The number of the anchored month that contains `day`. The anchor is 1 to 31; a shorter month uses its last day. */
 int64_t hr_anchored_month(int64_t day, uint8_t anchor);
 
 struct hr_period {
@@ -41,10 +40,10 @@ struct hr_period {
     int64_t end_s;   /* first second after it */
 };
 
-/* The period that holds at_s (Unix seconds, 0 to HR_TIME_NS_MAX / 10^9). zone NULL is UTC. O(log transitions). */
+/* The period that contains at_s (Unix seconds, 0 to HR_TIME_NS_MAX / 10^9). zone NULL is UTC. O(log transitions). */
 struct hr_period hr_period_at(const struct hr_zone *zone, enum hr_calendar_unit unit, int64_t at_s);
 
-/* The period of that number, which hr_period_at gave before. For an hour, the one that begins there. */
+/* The period with a number that hr_period_at has returned. For hours, the one that begins at that second. */
 struct hr_period hr_period_numbered(const struct hr_zone *zone, enum hr_calendar_unit unit, int64_t number);
 
 #endif

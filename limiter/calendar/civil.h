@@ -1,6 +1,6 @@
-/* Civil dates: the Gregorian calendar as day numbers, days since 1970-01-01.
+/* Gregorian dates as day numbers (days since 1970-01-01).
  *
- * Integers only. Domain: the years 1 to 9999, far more than instants reach (1970 to 2255).
+ * Valid for the years 1 to 9999; the limiter's times cover only 1970 to 2255.
  * Thread: any. Memory: none. Pure. */
 #ifndef HR_LIMITER_CALENDAR_CIVIL_H
 #define HR_LIMITER_CALENDAR_CIVIL_H
@@ -11,7 +11,7 @@
 #define HR_DAYS_PER_400_YEARS INT64_C(146097)
 #define HR_DAYS_FROM_YEAR_1_TO_1970 INT64_C(719162)
 
-/* The largest whole number not above a / b, and what is left over, 0 to b - 1. Require: b > 0. */
+/* Division that rounds down, and its remainder, 0 to b - 1. Requires: b > 0. */
 static inline int64_t hr_floor_div(int64_t a, int64_t b)
 {
     return a / b - (a % b < 0);
@@ -34,7 +34,7 @@ static inline int64_t hr_civil_new_year(int64_t year)
     return past * 365 + past / 4 - past / 100 + past / 400 - HR_DAYS_FROM_YEAR_1_TO_1970;
 }
 
-/* Days of a year before its month; month 13 gives the length of the year. */
+/* The days of a year before this month; month 13 gives the length of the year. */
 static inline int64_t hr_civil_days_before_month(int64_t year, int month)
 {
     static const int16_t days[] = {0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334, 365};
@@ -47,7 +47,7 @@ static inline int64_t hr_civil_month_begin(int64_t year, int month)
     return hr_civil_new_year(year) + hr_civil_days_before_month(year, month);
 }
 
-/* The year that a day lies in. The mean length of a year gives it, or one next to it. */
+/* The year of a day. The estimate from the mean length of a year is off by at most one. */
 static inline int64_t hr_civil_year_of(int64_t day)
 {
     int64_t year = (day + HR_DAYS_FROM_YEAR_1_TO_1970) * 400 / HR_DAYS_PER_400_YEARS + 1;
@@ -57,8 +57,8 @@ static inline int64_t hr_civil_year_of(int64_t day)
     return day < hr_civil_new_year(year + 1) ? year : year + 1;
 }
 
-/* The month, 1 to 12, that a day of that year lies in. No month is longer than 31 days, so day-of-year / 31 is at
- * most one too low. */
+/* The month, 1 to 12, of a day in that year. No month has more than 31 days, so day of year / 31 is at most one too
+ * low. */
 static inline int hr_civil_month_of(int64_t year, int64_t day)
 {
     int64_t day_of_year = day - hr_civil_new_year(year);

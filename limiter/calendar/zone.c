@@ -7,13 +7,13 @@
 #define HEADER_BYTES 44
 #define TYPE_BYTES 6 /* offset (4), is daylight saving (1), index of the name (1) */
 
-/* What is left to read. Only take moves it. */
+/* The unread input. Only take() advances it. */
 struct reader {
     const uint8_t *at;
     size_t left;
 };
 
-/* The next bytes, or NULL where there are not as many. */
+/* Consumes `bytes` bytes. Returns NULL if fewer are left. */
 static const uint8_t *take(struct reader *reader, uint64_t bytes)
 {
     if (bytes > reader->left) {
@@ -52,7 +52,7 @@ static enum hr_err read_header(struct reader *reader, struct header *ret_header)
     if (memcmp(at, "TZif", 4) != 0 || (at[4] != 0 && at[4] < '2')) {
         return HR_E_CORRUPT;
     }
-    const uint8_t *counts = at + 20; /* behind 15 bytes without a meaning */
+    const uint8_t *counts = at + 20; /* after 15 reserved bytes */
     *ret_header = (struct header){
         .version = at[4],
         .is_ut_count = load_u32(counts),
@@ -65,7 +65,7 @@ static enum hr_err read_header(struct reader *reader, struct header *ret_header)
     return HR_OK;
 }
 
-/* Names, leap seconds and the two kinds of indicators: behind the times and types, and nothing here needs them. */
+/* The size of the sections after the times and types, which are skipped: names, leap seconds and both indicators. */
 static uint64_t tail_bytes(const struct header *header, size_t time_bytes)
 {
     return header->name_bytes + (uint64_t)header->leap_count * (time_bytes + 4) + header->is_standard_count +
@@ -103,8 +103,8 @@ static enum hr_err read_offsets(const uint8_t *types, size_t count, int32_t *ret
     return HR_OK;
 }
 
-/* Most files have transitions that change only the name or the daylight flag. They are dropped here, so that every
- * transition kept is one of the offset; but the rule counts from the last in the file. */
+/* Drops transitions that change only the name or the daylight flag, so that every kept transition changes the offset.
+ * The footer's rule still applies from the file's last transition, kept or not. */
 static void add_transition(struct hr_zone *zone, int64_t at_s, int32_t offset_s)
 {
     size_t count = zone->transition_count;
@@ -149,7 +149,7 @@ static enum hr_err read_block(struct reader *reader, const struct header *header
     return HR_OK;
 }
 
-/* A newline, the rule or nothing, a newline, and the end of the file. */
+/* The footer is a newline, an optional rule and a newline, and ends the file. */
 static enum hr_err read_footer(struct reader *reader, struct hr_zone *zone)
 {
     const uint8_t *newline = take(reader, 1);
@@ -207,7 +207,7 @@ enum hr_err hr_zone_parse(struct hr_span tzif, struct hr_zone *ret_zone)
     return err == HR_OK ? read_footer(&reader, ret_zone) : err;
 }
 
-/* How many transitions have happened by then. */
+/* The number of transitions at or before at_s. */
 static size_t transitions_until(const struct hr_zone *zone, int64_t at_s)
 {
     size_t low = 0, high = zone->transition_count;

@@ -9,7 +9,7 @@
 #define DEFAULT_DAYLIGHT_SAVING_S 3600
 #define NAME_CHARS_MIN 3
 
-/* ---- Parsing: each function takes what it reads off the front of the text, and says whether it was there. ---- */
+/* --- parsing: each take_ function consumes the front of the text, and returns false if it does not match --- */
 
 static bool is_next(const struct hr_span *text, char c)
 {
@@ -31,18 +31,18 @@ static bool take_if(struct hr_span *text, char c)
     return true;
 }
 
-/* Not isalpha and isdigit: those ask the locale. */
+/* isalpha and isdigit would depend on the locale. */
 static bool is_digit(char c)
 {
     return c >= '0' && c <= '9';
 }
 
-static bool is_letter(char c)
+static bool is_alpha(char c)
 {
     return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z');
 }
 
-/* A decimal number from min to max. It stops reading once above max, so that it cannot overflow. */
+/* A decimal number from min to max. Stops reading above max, so that it cannot overflow. */
 static bool take_number(struct hr_span *text, int min, int max, int *ret_number)
 {
     if (text->bytes == 0 || !is_digit(text->at[0])) {
@@ -56,14 +56,14 @@ static bool take_number(struct hr_span *text, int min, int max, int *ret_number)
     return number >= min && number <= max;
 }
 
-/* EST, or <+0330>. Names decide nothing, so they are checked and dropped. */
+/* EST, or <+0330>. The name is checked and discarded. */
 static bool take_name(struct hr_span *text)
 {
     bool quoted = take_if(text, '<');
     size_t chars = 0;
     while (text->bytes > 0) {
         char c = text->at[0];
-        if (!is_letter(c) && !(quoted && (is_digit(c) || c == '+' || c == '-'))) {
+        if (!is_alpha(c) && !(quoted && (is_digit(c) || c == '+' || c == '-'))) {
             break;
         }
         (void)take_char(text);
@@ -164,9 +164,9 @@ enum hr_err hr_zone_rule_parse(struct hr_span text, struct hr_zone_rule *ret_rul
     return text.bytes == 0 ? HR_OK : HR_E_CORRUPT;
 }
 
-/* ---- Lookup ---- */
+/* --- lookup --- */
 
-/* The first d-day of the month, then whole weeks; the fifth is the last even where there are only four. */
+/* The date of Mm.w.d: the first such weekday of the month, plus whole weeks. Week 5 means the last one. */
 static int64_t weekday_in_month(const struct hr_zone_change *change, int64_t year)
 {
     int64_t first = hr_civil_month_begin(year, change->month);
@@ -204,18 +204,18 @@ struct extent {
     int64_t end_s;
 };
 
-/* The daylight saving that begins in this year: until the first end after it, in the next year south of the equator. */
+/* The daylight saving period that begins in this year. In the southern hemisphere it ends in the next year. */
 static struct extent daylight_of(const struct hr_zone_rule *rule, int64_t year)
 {
     struct extent daylight = {begin_in_year(rule, year), end_in_year(rule, year)};
-    while (daylight.end_s <= daylight.begin_s) { /* at most twice: ends lie about a year apart */
+    while (daylight.end_s <= daylight.begin_s) { /* at most twice, because ends are about a year apart */
         daylight.end_s = end_in_year(rule, ++year);
     }
     return daylight;
 }
 
-/* Times of up to a week either way can carry a year's changes into its neighbours, so two years each way are looked at.
- * Daylight saving that goes on until the next begins is one: so a rule says that it lasts all year. */
+/* A change time of up to a week can move a change into a neighboring year, so two years on each side are examined.
+ * Daylight saving periods that touch are merged; this is how a rule expresses permanent daylight saving. */
 struct hr_zone_offset hr_zone_rule_offset_at(const struct hr_zone_rule *rule, int64_t at_s)
 {
     if (!rule->has_daylight) {
