@@ -33,7 +33,7 @@ static uint32_t list_hash(struct hr_span name)
     return (uint32_t)hr_plain_hash(name.at, name.bytes, 0);
 }
 
-/* The halves of a spelling, so that a lookup can ignore either. */
+/* A spelling has one hash for case and one for surrounding white space, so that a lookup can ignore either. */
 #define SPELLING_CASE UINT64_C(0xffffffff00000000)
 #define SPELLING_SPACE UINT64_C(0x00000000ffffffff)
 
@@ -45,10 +45,10 @@ static uint64_t spelling_of(struct hr_span text)
     return (hr_plain_hash(inner.at, inner.bytes, 0) & SPELLING_CASE) | (space & SPELLING_SPACE);
 }
 
-/* An edit that only says which entry it is about. */
+/* An edit with only the fields that identify its entry. */
 static struct hr_list_edit key_of(struct hr_span list, const struct hr_list_entry *entry)
 {
-    static const struct hr_hash_key no_secret = {{0}}; /* edits outlive a change of the cluster's secret */
+    static const struct hr_hash_key no_secret = {{0}}; /* edits must survive a change of the cluster's secret */
     const struct hr_cidr *network = &entry->network;
     struct hr_list_edit key = {.family_bytes = network->family_bytes};
     uint8_t input[ID_INPUT_BYTES];
@@ -72,7 +72,7 @@ static struct hr_list_edit key_of(struct hr_span list, const struct hr_list_entr
     return key;
 }
 
-/* --- the table --- */
+/* --- table --- */
 
 static bool is_before(const struct hr_list_edit *a, const struct hr_list_edit *b)
 {
@@ -82,7 +82,7 @@ static bool is_before(const struct hr_list_edit *a, const struct hr_list_edit *b
     return a->id.lo != b->id.lo ? a->id.lo < b->id.lo : a->spelling < b->spelling;
 }
 
-/* The edits of the key's segment from the first that is not before it. */
+/* A range of edits in one segment. seek() returns those at or after the key. */
 struct range {
     struct hr_list_edit *at, *end;
 };
@@ -120,7 +120,7 @@ static uint64_t checksum_of(const struct hr_list_edit *edit)
     return hr_plain_hash(bytes, sizeof(bytes), edit->id.hi);
 }
 
-/* Enters an edit into the counts (step 1), or takes it out of them (-1). */
+/* Adds an edit to the counts and the checksum (step 1), or removes it from them (step -1). */
 static void account(struct hr_list_edits *edits, const struct hr_list_edit *edit, int step)
 {
     struct hr_list_segment *segment = &edits->segments[hr_list_segment_of(edit->id)];
@@ -189,7 +189,7 @@ void hr_list_edits_merge(struct hr_list_edits *edits, const struct hr_list_edit 
     }
 }
 
-/* --- looking up --- */
+/* --- lookup --- */
 
 static bool is_removed(const struct hr_list_edit *edit, struct hr_wall now)
 {
@@ -202,7 +202,8 @@ static bool is_added(const struct hr_list_edit *edit, struct hr_wall now)
     return edit != NULL && now.ns < edit->added_until && !is_removed(edit, now);
 }
 
-/* A removal of what the list did not hold still undoes an earlier addition that arrives late. */
+/* A tombstone is the removal of an entry that the list lacked. It still overrides an earlier addition that arrives
+ * late. */
 static bool is_in_force(const struct hr_list_edit *edit, struct hr_wall now)
 {
     bool is_tombstone = edit->added_until == 0 && edit->removed_until == 0 && now.ns < edit->keep_until;
@@ -221,7 +222,7 @@ static struct range spellings_of(const struct hr_list_edits *edits, struct hr_li
     return (struct range){range.at, end};
 }
 
-/* Of the spellings that the probe does not tell apart, the latest edit that is in force. */
+/* The latest effective edit among the spellings that the probe treats as equal. */
 static const struct hr_list_edit *find_text(const struct hr_list_edits *edits, struct hr_span list,
                                             const struct hr_list_probe *probe, struct hr_wall now)
 {
@@ -250,10 +251,10 @@ static const struct hr_list_edit *find_network(const struct hr_list_edits *edits
     return find(edits, &key);
 }
 
-/* Which of the file's entries are passed over. */
+/* The entries of the file's list that removals hide. */
 struct hidden {
     bool texts;
-    int shortest, longest; /* prefixes */
+    int shortest, longest; /* prefix lengths */
 };
 
 static bool is_hidden(const void *context, const struct hr_list_entry *entry)
@@ -265,7 +266,7 @@ static bool is_hidden(const void *context, const struct hr_list_entry *entry)
     return entry->network.prefix_bits >= hidden->shortest && entry->network.prefix_bits <= hidden->longest;
 }
 
-/* Is the address in a network that was added, and not cut out of it since? Notes what removals hide of the file. */
+/* True if the address is in an added network, and no later removal excludes it. Records removals in *hidden. */
 static bool has_address(const struct hr_list_edits *edits, struct hr_span list, struct hr_cidr address,
                         struct hr_wall now, struct hidden *hidden)
 {
@@ -310,9 +311,9 @@ struct hr_list_edit_counts hr_list_edits_count(const struct hr_list_edits *edits
     return counts;
 }
 
-/* --- changing --- */
+/* --- changes --- */
 
-/* Until when the list would hold the entry without an edit of its own: a removal need not last any longer. */
+/* The time until which the list would contain the entry without an edit of its own. A removal need not last longer. */
 static int64_t covered_until(const struct hr_list_edits *edits, const struct hr_list *list,
                              const struct hr_list_entry *entry)
 {
@@ -356,7 +357,7 @@ static void apply_one(struct hr_list_edits *edits, const struct hr_list_change *
         edit.added_until = old != NULL && old->added_until > until ? old->added_until : 0;
         edit.removed_until = old != NULL && edit.added_until == 0 ? later(until, old->removed_until) : until;
     }
-    /* A removal may undo an addition that is still on its way here. */
+    /* Keep a removal as a tombstone, because the addition that it undoes may still be in flight. */
     int64_t undone_until = old != NULL ? old->keep_until : change->is_removal ? until : 0;
     edit.keep_until =
         later(later(edit.removed_until, edit.added_until), sooner(undone_until, now + HR_LIST_TOMBSTONE_NS));

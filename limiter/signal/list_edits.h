@@ -1,14 +1,14 @@
-/* List edits: what lists.add and lists.remove have changed, on top of the lists of the limits file.
+/* List edits: the changes that lists.add and lists.remove have made to the lists of the limits file.
  *
- * An edit is about one entry (a text, an address or a network) of one list, and holds a hash of the two, no text. It
- * says until when the entry is removed, and until when it is added. The one that ends first holds first; after both,
- * the file decides again. A removal also cuts its addresses out of the wider networks that the list had at the time.
- * Times are of the wall clock, because edits are stored and go to all regions. Of two edits of one entry the later one
- * wins, so they merge in any order.
+ * An edit concerns one entry (a text, an address or a network) of one list, and stores only a hash of the two. It has
+ * an end time for the removal and one for the addition. The one that ends first applies first; after both, the file
+ * applies again. A removal also excludes its addresses from wider networks that the list had at that time. Times are on
+ * the wall clock, because edits are stored and sent to all regions. The later of two edits of an entry wins, so edits
+ * merge in any order.
  *
  * The table is divided by hash into segments, which are the unit of replication and of storage.
  *
- * Thread: any number of readers, or one writer. Pure. Memory: handed in, zero-filled. */
+ * Thread: any number of readers, or one writer. Pure. Memory: the caller's, zero-filled. */
 #ifndef HR_LIMITER_SIGNAL_LIST_EDITS_H
 #define HR_LIMITER_SIGNAL_LIST_EDITS_H
 
@@ -28,21 +28,21 @@
 #define HR_LIST_FOREVER INT64_MAX
 #define HR_LIST_PREFIXES 129
 
-/* An edit that undoes another is kept for up to this long, so that a node that was away cannot bring the other back. */
+/* How long an edit that undoes another is kept at most, so that a returning node cannot restore the undone edit. */
 #define HR_LIST_TOMBSTONE_NS (7 * HR_S_PER_DAY * HR_NS_PER_S)
 
 struct hr_list_edit {
-    struct hr_id128 id;                             /* of the list and the entry, a text trimmed and folded */
-    uint64_t spelling;                              /* of a text as it was written; 0 for a network */
+    struct hr_id128 id;                             /* hash of the list and the entry (a text is trimmed and folded) */
+    uint64_t spelling;                              /* hash of a text as written; 0 for a network */
     uint64_t version;                               /* above 0 */
     int64_t removed_until, added_until, keep_until; /* wall clock, ns */
-    uint32_t list;                                  /* of the list's name */
+    uint32_t list;                                  /* hash of the list's name */
     uint8_t family_bytes, prefix_bits;              /* 0: a text */
 };
 
 struct hr_list_segment {
     uint32_t count;
-    bool is_unsaved, is_unsent; /* changed at all, and changed by this node */
+    bool is_unsaved, is_unsent; /* is_unsaved: changed by any node; is_unsent: changed by this node */
     uint64_t checksum;
     int64_t keep_until; /* none of its edits is dropped before this */
 };
@@ -62,27 +62,27 @@ struct hr_list_change {
     const struct hr_list_entry *entries;
     uint32_t entry_count;
     bool is_removal;
-    uint64_t ttl_ns; /* 0: no end. At most HR_PERIOD_NS_MAX */
+    uint64_t ttl_ns; /* 0: forever. At most HR_PERIOD_NS_MAX */
 };
 
 void hr_list_edits_init(struct hr_list_edits *edits, struct hr_bump *bump);
 
-/* hr_list_has, with the edits; edits may be NULL. They add one hash for a text, and one for each prefix length in use.
- */
+/* hr_list_has with the edits applied; edits may be NULL. Costs one more hash for a text, or one for each prefix length
+ * that edits use. */
 bool hr_list_edits_has(const struct hr_list_edits *edits, const struct hr_list *list, const struct hr_list_probe *probe,
                        struct hr_wall now);
 
-/* HR_E_FULL: there is no room for all entries, and nothing was changed. */
+/* HR_E_FULL: not all entries fit; nothing was changed. */
 HR_MUST enum hr_err hr_list_edits_apply(struct hr_list_edits *edits, const struct hr_list_change *change,
                                         struct hr_wall now);
 
-/* Takes an edit that was made elsewhere, if it is newer and there is room. */
+/* Applies an edit from a peer or the store, if it is newer and there is room. */
 void hr_list_edits_merge(struct hr_list_edits *edits, const struct hr_list_edit *edit, struct hr_wall now);
 
-/* Drops the edits that need not be kept any longer. O(segments), and what it drops. */
+/* Drops the edits whose keep_until has passed. O(segments), plus the size of the segments that change. */
 void hr_list_edits_expire(struct hr_list_edits *edits, struct hr_wall now);
 
-/* The entries of a list that are added, and removed, at this time. O(edits). */
+/* The numbers of a list's entries that are currently added and removed. O(edits). */
 struct hr_list_edit_counts {
     uint32_t added, removed;
 };

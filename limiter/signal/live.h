@@ -1,4 +1,4 @@
-/* Live state: what conditions read besides the request and the limits file. Each limiter has one.
+/* Live state: the run-time data that conditions read besides the request and the limits file. Each limiter has one.
  *
  * Thread: the limiter's. Pure. Memory: the struct; zero-filled is empty. */
 #ifndef HR_LIMITER_SIGNAL_LIVE_H

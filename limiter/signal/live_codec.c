@@ -1,9 +1,9 @@
 #include "limiter/signal/live_codec.h"
 
-/* Leaves room for any number of further changes. */
+/* Leaves room for further changes without overflow. */
 #define VERSION_MAX ((uint64_t)INT64_MAX)
 
-/* Beyond every duration that a signal can have. */
+/* Longer than any duration of a signal. */
 #define AGE_NS_MAX (4 * HR_PERIOD_NS_MAX)
 
 void hr_list_edit_write(struct hr_le_writer *out, const struct hr_list_edit *edit)

@@ -71,7 +71,7 @@ void hr_signals_load(struct hr_signal_states *signals, const struct hr_policy *p
 
 /* --- changes --- */
 
-/* The shortest decimal text of so many millionths. Returns its length. */
+/* Writes the shortest decimal text of a value in millionths. Returns its length. */
 static uint8_t write_decimal(int64_t value, char *text)
 {
     char reversed[HR_GAUGE_TEXT_BYTES];
@@ -193,11 +193,12 @@ void hr_signals_count(struct hr_signal_states *signals, uint32_t breaker, bool i
     if (current == HR_BREAKER_OPEN) {
         return;
     }
-    if (current == HR_BREAKER_HALF_OPEN) { /* two steps: an error here beats a success elsewhere */
+    if (current ==
+        HR_BREAKER_HALF_OPEN) { /* reopening adds 2, so that it wins over a concurrent success on another node */
         advance_version(signals, state, is_error ? 2 : 1, now);
         return;
     }
-    if (has_opened(state)) { /* it closed for lack of reports */
+    if (has_opened(state)) { /* it closed by timeout, so make the version even */
         advance_version(signals, state, 1, now);
     }
     count_report(state, is_error, now);
