@@ -1,17 +1,17 @@
 #include "limiter/persist/journal.h"
 
-static uint32_t places(uint32_t counters_max)
+static uint32_t entry_count(uint32_t counters_max)
 {
-    uint32_t count = counters_max / HR_JOURNAL_COUNTERS_PER_PLACE;
-    count = count < HR_JOURNAL_PLACES_MIN ? HR_JOURNAL_PLACES_MIN : count;
-    count = count > HR_JOURNAL_PLACES_MAX ? HR_JOURNAL_PLACES_MAX : count;
+    uint32_t count = counters_max / HR_JOURNAL_COUNTERS_PER_ENTRY;
+    count = count < HR_JOURNAL_ENTRIES_MIN ? HR_JOURNAL_ENTRIES_MIN : count;
+    count = count > HR_JOURNAL_ENTRIES_MAX ? HR_JOURNAL_ENTRIES_MAX : count;
     return count > counters_max ? counters_max : count;
 }
 
 void hr_journal_init(struct hr_journal *journal, uint32_t counters_max, struct hr_bump *bump)
 {
-    journal->count_max = places(counters_max);
-    journal->noted = hr_bump_take(bump, journal->count_max, sizeof(*journal->noted), 64);
+    journal->count_max = entry_count(counters_max);
+    journal->entries = hr_bump_take(bump, journal->count_max, sizeof(*journal->entries), 64);
     journal->taken = journal->count = 0;
     journal->round = 1;
 }
@@ -19,9 +19,9 @@ void hr_journal_init(struct hr_journal *journal, uint32_t counters_max, struct h
 struct hr_noted *hr_journal_next(struct hr_journal *journal)
 {
     while (journal->taken < journal->count) {
-        struct hr_noted *noted = &journal->noted[journal->taken++];
-        if (noted->version != 0) {
-            return noted;
+        struct hr_noted *entry = &journal->entries[journal->taken++];
+        if (entry->version != 0) {
+            return entry;
         }
     }
     if (journal->count > 0) {

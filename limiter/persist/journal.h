@@ -1,14 +1,13 @@
-/* Journal: buckets that have changed, with what they have come to, noted while the counter is at hand.
+/* Journal: copies of the buckets that have changed since the last save.
  *
- * Whoever saves a changed counter would have to fetch its memory once more, which for one of millions costs more than
- * the decision did. So a bucket that is charged leaves a copy of its state here, in the order in which they come, and
- * is found here again where it changes again before the copy was taken out. Other counters, and buckets for which there
- * is no room, are marked in the table instead (hr_table_mark_dirty).
+ * Saving a counter from the table costs a cache miss, which with millions of counters is more than the decision cost.
+ * So a charged bucket appends its state here while it is still in the cache, and later changes update that entry until
+ * it is consumed. Other algorithms, and buckets that find the journal full, use hr_table_mark_dirty instead.
  *
- * A counter knows its place by number and round; the copy's id has the last word, so what stands in the counter's
- * memory for other reasons can do no harm.
+ * A bucket stores the index and round of its entry. The entry's id is always compared too, so stale or unrelated bytes
+ * in the counter's state are harmless.
  *
- * Thread: the limiter's. Pure. Memory: handed in. */
+ * Thread: the limiter's. Pure. Memory: the caller's. */
 #ifndef HR_LIMITER_PERSIST_JOURNAL_H
 #define HR_LIMITER_PERSIST_JOURNAL_H
 
@@ -18,66 +17,66 @@
 #include "base/bump.h"
 #include "limiter/memory/table.h"
 
-/* Places: one for so many counters, but no fewer than one number and no more than the other. */
-#define HR_JOURNAL_COUNTERS_PER_PLACE 16U
-#define HR_JOURNAL_PLACES_MIN 16384U
-#define HR_JOURNAL_PLACES_MAX 131072U
+/* The journal has one entry for every 16 counters, within these bounds. */
+#define HR_JOURNAL_COUNTERS_PER_ENTRY 16U
+#define HR_JOURNAL_ENTRIES_MIN 16384U
+#define HR_JOURNAL_ENTRIES_MAX 131072U
 
 struct hr_noted {
     struct hr_id128 id;
     struct hr_gcra gcra;
-    uint16_t version; /* 0: not to be saved any more */
+    uint16_t version; /* 0: cancelled */
 };
 
 struct hr_journal {
-    struct hr_noted *noted; /* [taken, count) are to be taken out */
+    struct hr_noted *entries; /* [taken, count) are pending */
     uint32_t taken, count, count_max;
-    uint32_t round; /* goes up when all have been taken out, and begins at 1 */
+    uint32_t round; /* starts at 1, and increases each time the journal is drained */
 };
 
-/* Lays it out for a table of so many counters; 0: one without room. */
+/* Sizes the journal for a table of counters_max counters. With 0 it has no entries. */
 void hr_journal_init(struct hr_journal *journal, uint32_t counters_max, struct hr_bump *bump);
 
-/* The cell's copy, if there is one that was not taken out. */
+/* The cell's pending entry, or NULL. */
 static inline struct hr_noted *hr_journal_find(const struct hr_journal *journal, const struct hr_cell *cell)
 {
     const struct hr_bucket *bucket = &cell->state.bucket;
-    bool is_there =
+    bool is_pending =
         bucket->round == journal->round && bucket->place >= journal->taken && bucket->place < journal->count;
-    struct hr_noted *noted = is_there ? &journal->noted[bucket->place] : NULL;
-    return noted != NULL && hr_id128_equal(noted->id, cell->id) ? noted : NULL;
+    struct hr_noted *entry = is_pending ? &journal->entries[bucket->place] : NULL;
+    return entry != NULL && hr_id128_equal(entry->id, cell->id) ? entry : NULL;
 }
 
-/* Notes what a bucket's cell holds. False: there is no room. */
+/* Records the state of a bucket. Returns false if the journal is full. */
 static inline bool hr_journal_note(struct hr_journal *journal, struct hr_cell *cell)
 {
-    struct hr_noted *noted = hr_journal_find(journal, cell);
-    if (noted == NULL) {
+    struct hr_noted *entry = hr_journal_find(journal, cell);
+    if (entry == NULL) {
         if (journal->count == journal->count_max) {
             return false;
         }
         cell->state.bucket.place = journal->count;
         cell->state.bucket.round = journal->round;
-        noted = &journal->noted[journal->count++];
-        noted->id = cell->id;
+        entry = &journal->entries[journal->count++];
+        entry->id = cell->id;
     }
-    /* Word by word, as they were just written: a load of both at once would wait until they are in the cache. */
-    noted->gcra.arrival.hi = cell->state.bucket.gcra.arrival.hi;
-    noted->gcra.arrival.lo = cell->state.bucket.gcra.arrival.lo;
-    noted->version = cell->version;
+    /* Copy the halves separately, as they were just written: one 16-byte load would stall on store forwarding. */
+    entry->gcra.arrival.hi = cell->state.bucket.gcra.arrival.hi;
+    entry->gcra.arrival.lo = cell->state.bucket.gcra.arrival.lo;
+    entry->version = cell->version;
     return true;
 }
 
-/* Should it be emptied soon, though not all of the interval has passed? */
+/* True if the journal should be drained before the flush interval ends. */
 static inline bool hr_journal_is_filling(const struct hr_journal *journal)
 {
     return journal->count > journal->count_max / 2;
 }
 
-/* The next copy that is to be saved; NULL: there is none. It holds until the next is noted. */
+/* Consumes the next pending entry; NULL if there is none. The entry is valid until the next hr_journal_note. */
 struct hr_noted *hr_journal_next(struct hr_journal *journal);
 
-/* Puts the one back that came last. */
+/* Undoes the last hr_journal_next. */
 static inline void hr_journal_put_back(struct hr_journal *journal)
 {
     journal->taken--;

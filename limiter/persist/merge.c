@@ -12,7 +12,7 @@ static bool is_quota(const struct hr_version *version)
 static bool is_global(const struct hr_limiter *limiter, const struct hr_cell *cell, const struct hr_version *version)
 {
     if (version->rule.algorithm == HR_STRIKES) {
-        return version->is_loose; /* under a strict cap, each region has its own */
+        return version->is_loose; /* under a strict cap, each region counts its own strikes */
     }
     bool is_named = version->base != 0 || hr_limiter_version_number(limiter, version) < limiter->versions.version_count;
     return is_named ? limiter->set->limits[version->limit].scope == HR_SCOPE_GLOBAL
@@ -41,7 +41,7 @@ void hr_merge_note_failover(struct hr_cell *cell, const struct hr_version *versi
     }
 }
 
-/* A quota's snapshot has no other use for its third word, and earlier versions ignore it. */
+/* `recent` travels in words[2] of a quota's snapshot. Nodes that do not know it ignore it. */
 void hr_merge_save_recent(const struct hr_cell *cell, const struct hr_version *version,
                           struct hr_counter_snapshot *snapshot)
 {
@@ -61,7 +61,7 @@ void hr_merge_restore_recent(struct hr_cell *cell, const struct hr_version *vers
 static void merge_quota(union hr_state *state, const struct hr_quota *theirs, bool predates_failover,
                         const struct hr_rule *rule, const struct hr_context *context)
 {
-    union hr_state merged = *state; /* a quota enters a new period only if it is charged */
+    union hr_state merged = *state; /* work on a copy: a quota enters a new period only if it is charged */
     if (rule->unit == HR_ANCHORED_MONTH && hr_state_is_untouched(state, rule, context)) {
         hr_quota_set_anchor(&merged.quota, context->clock, hr_quota_anchor_of(theirs->period));
     }
@@ -75,7 +75,7 @@ static void merge_quota(union hr_state *state, const struct hr_quota *theirs, bo
     }
 }
 
-/* The difference is charged now. Taking their state instead could drop newer entries of a log or window. */
+/* Charges the difference now. Replacing the state with theirs could lose newer entries of a log or window. */
 static void merge_rate(union hr_state *state, union hr_state *theirs, const struct hr_rule *rule,
                        const struct hr_context *context)
 {
@@ -93,7 +93,7 @@ static void merge_rate(union hr_state *state, union hr_state *theirs, const stru
     (void)hr_state_book(state, rule, missing, context);
 }
 
-/* The counter's cell, with room for the snapshot's log beside its own. NULL: no room. */
+/* Finds or inserts the counter's cell, and claims log blocks for the snapshot in addition to its own. NULL: no room. */
 static struct hr_cell *claim_cell(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                                   const struct hr_version *version)
 {

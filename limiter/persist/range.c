@@ -11,37 +11,36 @@ void hr_range_cursor_init(struct hr_range_cursor *cursor, struct hr_range range)
     *cursor = (struct hr_range_cursor){.range = range};
 }
 
-/* A counter of this node's part of a limit is its own, and goes with no range. */
-static bool stays(const struct hr_limiter *limiter, const struct hr_cell *cell)
+/* True for a counter of this node's share of a limit, which is local and belongs to no range. */
+static bool is_local(const struct hr_limiter *limiter, const struct hr_cell *cell)
 {
     return limiter->versions.versions[cell->version].is_share;
 }
 
-/* The next cell after the one that came last, in the order of the table's walks. Cells that share their first word
- * stand in no order, so all of those are looked at. */
+/* The first cell after the cursor, in table order. Cells with the same id.hi are unordered in the table, so all of them
+ * are examined and the lowest id.lo is chosen. */
 static struct hr_cell *next_cell(struct hr_limiter *limiter, const struct hr_range_cursor *cursor)
 {
     const struct hr_table *table = &limiter->table;
     const struct hr_table_range ids = {cursor->range.first, cursor->range.last};
     struct hr_table_walk walk;
-    struct hr_cell *best = NULL, *cell = cursor->is_begun ? hr_table_walk_from(table, ids, cursor->at.hi, &walk)
-                                                          : hr_table_walk(table, ids, &walk);
+    struct hr_cell *best = NULL, *cell = cursor->has_started ? hr_table_walk_from(table, ids, cursor->at.hi, &walk)
+                                                             : hr_table_walk(table, ids, &walk);
     for (; cell != NULL; cell = hr_table_walk_on(table, &walk, cell + 1)) {
         if (best != NULL && cell->id.hi != best->id.hi) {
             break;
         }
-        bool has_come = cursor->is_begun && cell->id.hi == cursor->at.hi && cell->id.lo <= cursor->at.lo;
-        if (!has_come && !stays(limiter, cell) && (best == NULL || best->id.lo > cell->id.lo)) {
+        bool is_past = cursor->has_started && cell->id.hi == cursor->at.hi && cell->id.lo <= cursor->at.lo;
+        if (!is_past && !is_local(limiter, cell) && (best == NULL || best->id.lo > cell->id.lo)) {
             best = cell;
         }
     }
     return best;
 }
 
-/* --- taking out --- */
+/* --- export --- */
 
-/* The lease behind the one that came last; the first one that runs out no earlier, where that one is gone or has
- * moved. */
+/* The lease after the cursor's. If that one has ended or moved, the first lease that expires no earlier than it did. */
 static uint32_t next_lease(const struct hr_limiter *limiter, const struct hr_cell *cell,
                            const struct hr_range_cursor *cursor)
 {
@@ -57,8 +56,8 @@ static uint32_t next_lease(const struct hr_limiter *limiter, const struct hr_cel
     return index;
 }
 
-static bool take_lease(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_range_cursor *cursor, hr_ns now,
-                       struct hr_lease_snapshot *ret_lease)
+static bool export_lease(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_range_cursor *cursor, hr_ns now,
+                         struct hr_lease_snapshot *ret_lease)
 {
     uint32_t index = next_lease(limiter, cell, cursor);
     if (index == 0) {
@@ -80,13 +79,13 @@ static bool take_lease(struct hr_limiter *limiter, struct hr_cell *cell, struct 
     return true;
 }
 
-static uint64_t units_ahead(const struct hr_limiter *limiter, const struct hr_cell *cell)
+static uint64_t reserved_units_of(const struct hr_limiter *limiter, const struct hr_cell *cell)
 {
     const struct hr_reserve *reserve = &limiter->reserves.reserves[cell->reserve];
     return cell->reserve == 0 ? 0 : reserve->left + reserve->asked;
 }
 
-/* What another place may have spent of a copy, it has spent by now. */
+/* If the counter is a copy, charges the reserved units that its former owner may have spent. */
 static void charge_copy(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context)
 {
     if (cell->reserve == 0 || !limiter->reserves.reserves[cell->reserve].is_copy) {
@@ -99,17 +98,17 @@ static void charge_copy(struct hr_limiter *limiter, struct hr_cell *cell, struct
     }
 }
 
-static bool take_counter(struct hr_limiter *limiter, struct hr_cell *cell, enum hr_range_purpose purpose,
-                         struct hr_context *context, struct hr_counter_snapshot *ret_counter)
+static bool export_counter(struct hr_limiter *limiter, struct hr_cell *cell, enum hr_range_purpose purpose,
+                           struct hr_context *context, struct hr_counter_snapshot *ret_counter)
 {
-    if (purpose == HR_RANGE_EXACT) { /* a copy is given away by who never spent of it */
+    if (purpose == HR_RANGE_EXACT) { /* a copy is handed over by a node that never spent from it */
         charge_copy(limiter, cell, context);
     }
     if (!hr_limiter_snapshot_of(limiter, cell, context, ret_counter)) {
         return false;
     }
     const struct hr_version *version = &limiter->versions.versions[cell->version];
-    ret_counter->ahead = purpose == HR_RANGE_UPPER_BOUND ? units_ahead(limiter, cell) : 0;
+    ret_counter->ahead = purpose == HR_RANGE_UPPER_BOUND ? reserved_units_of(limiter, cell) : 0;
     if (purpose == HR_RANGE_MERGE) {
         return hr_merge_is_worthwhile(limiter, cell, version, context);
     }
@@ -120,15 +119,15 @@ static bool take_counter(struct hr_limiter *limiter, struct hr_cell *cell, enum 
            !hr_state_is_untouched(&cell->state, &version->rule, context);
 }
 
-/* The leases of the counter at the cursor, which is brought up to date first: leases that are over do not come. */
-static bool go_on_amid(struct hr_limiter *limiter, struct hr_range_cursor *cursor, struct hr_context *context,
-                       struct hr_lease_snapshot *ret_lease)
+/* Exports the next lease of the cursor's counter. Updates the counter first, which drops expired leases. */
+static bool export_next_lease(struct hr_limiter *limiter, struct hr_range_cursor *cursor, struct hr_context *context,
+                              struct hr_lease_snapshot *ret_lease)
 {
     struct hr_cell *cell = hr_table_find(&limiter->table, cursor->at);
     const struct hr_version *version = cell == NULL ? NULL : hr_limiter_bring_up_to_date(limiter, cell, context);
-    cursor->is_amid = version != NULL && version->rule.algorithm == HR_CONCURRENCY &&
-                      take_lease(limiter, cell, cursor, context->now.steady, ret_lease);
-    return cursor->is_amid;
+    cursor->is_in_leases = version != NULL && version->rule.algorithm == HR_CONCURRENCY &&
+                           export_lease(limiter, cell, cursor, context->now.steady, ret_lease);
+    return cursor->is_in_leases;
 }
 
 enum hr_range_kind hr_limiter_range_next(struct hr_limiter *limiter, struct hr_range_cursor *cursor,
@@ -137,30 +136,31 @@ enum hr_range_kind hr_limiter_range_next(struct hr_limiter *limiter, struct hr_r
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
     while (true) {
-        if (cursor->is_amid && purpose != HR_RANGE_MERGE && go_on_amid(limiter, cursor, &context, ret_lease)) {
+        if (cursor->is_in_leases && purpose != HR_RANGE_MERGE &&
+            export_next_lease(limiter, cursor, &context, ret_lease)) {
             return HR_RANGE_LEASE;
         }
         struct hr_cell *cell = next_cell(limiter, cursor);
         if (cell == NULL) {
             return HR_RANGE_END;
         }
-        cursor->is_begun = true;
+        cursor->has_started = true;
         cursor->at = cell->id;
         cursor->lease_index = 0;
         cursor->expires_at = 0;
-        cursor->is_amid = limiter->versions.versions[cell->version].rule.algorithm == HR_CONCURRENCY;
-        if (!cursor->is_amid && take_counter(limiter, cell, purpose, &context, ret_counter)) {
+        cursor->is_in_leases = limiter->versions.versions[cell->version].rule.algorithm == HR_CONCURRENCY;
+        if (!cursor->is_in_leases && export_counter(limiter, cell, purpose, &context, ret_counter)) {
             return HR_RANGE_COUNTER;
         }
     }
 }
 
-/* --- putting in place --- */
+/* --- import --- */
 
-/* Units ahead that were charged when the copy comes would drain long before the other place spends them, which it does
- * without a word. So they are kept, and charged by whoever takes over; but where room is short, now. What was reserved
- * here, while the counter was this node's own, says nothing about the copy. */
-static void keep_ahead(struct hr_limiter *limiter, struct hr_cell *cell, uint64_t units, struct hr_context *context)
+/* Keeps a copy's reserved units, to be charged on takeover. Charged now, they would drain long before the owner spends
+ * them, which it does without replicating. They are charged now only if the pool is short of room. Units that this node
+ * reserved as a former owner are discarded. */
+static void keep_reserved(struct hr_limiter *limiter, struct hr_cell *cell, uint64_t units, struct hr_context *context)
 {
     if (cell->reserve == 0 && units > 0 && hr_reserve_pool_has_room(&limiter->reserves)) {
         hr_room_add_reserve(limiter, cell);
@@ -178,7 +178,7 @@ enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter
     hr_room_sweep_due(limiter, hr_limiter_settle_now(limiter, now));
     struct hr_cell *old = hr_table_find(&limiter->table, snapshot->id);
     if (old != NULL && hr_limiter_drop_note(limiter, old)) {
-        hr_table_mark_dirty(&limiter->table, old); /* what it is when it is saved counts */
+        hr_table_mark_dirty(&limiter->table, old); /* so that the new state is saved instead of the journal's */
     }
     uint16_t flags = old == NULL ? 0 : old->flags;
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
@@ -189,11 +189,11 @@ enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter
     }
     cell->flags = (uint16_t)((flags & ~HR_CELL_USAGE) | (cell->flags & HR_CELL_USAGE) | HR_CELL_APPLIED);
     hr_merge_restore_recent(cell, &limiter->versions.versions[cell->version], snapshot);
-    keep_ahead(limiter, cell, snapshot->ahead, &context);
+    keep_reserved(limiter, cell, snapshot->ahead, &context);
     return HR_OK;
 }
 
-/* Is the snapshot nothing but a new debt for a bucket that is here, and is saved, under the same numbers? */
+/* True if the snapshot only changes the debt of an existing, stored bucket with the same rule. */
 static bool is_new_debt(const struct hr_limiter *limiter, const struct hr_cell *cell,
                         const struct hr_counter_snapshot *snapshot)
 {
@@ -208,7 +208,7 @@ static bool is_new_debt(const struct hr_limiter *limiter, const struct hr_cell *
            hr_algorithm(rule->algorithm)->is_valid(snapshot) && hr_limiter_durability(limiter, version) != HR_MEMORY;
 }
 
-/* Most copies are new debts. They go to the journal as the owner's changes do, so the counter is visited once. */
+/* Most copies only change a debt. Those go through the journal like an owner's changes, which visits the cell once. */
 enum hr_err hr_limiter_apply_and_save(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                                       struct hr_now now)
 {
@@ -232,7 +232,7 @@ enum hr_err hr_limiter_apply_and_save(struct hr_limiter *limiter, const struct h
 
 void hr_limiter_apply_lease_end(struct hr_limiter *limiter, struct hr_id128 lease, struct hr_now now)
 {
-    (void)hr_limiter_release(limiter, lease, now); /* it may be over here already */
+    (void)hr_limiter_release(limiter, lease, now); /* it may have ended here already */
 }
 
 enum hr_err hr_limiter_apply_lease(struct hr_limiter *limiter, const struct hr_lease_snapshot *snapshot,
@@ -247,7 +247,7 @@ enum hr_err hr_limiter_apply_lease(struct hr_limiter *limiter, const struct hr_l
     return err;
 }
 
-/* Gives all back that a cell holds of the pools, its reserve apart, and takes it out. */
+/* Returns the cell's log blocks and leases, but not its reserve, to the pools, and erases the cell. */
 static void erase(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)
 {
     (void)hr_limiter_drop_note(limiter, cell);
@@ -255,7 +255,7 @@ static void erase(struct hr_limiter *limiter, struct hr_cell *cell, const struct
     hr_limiter_erase_cell(limiter, cell);
 }
 
-/* Can the reserve be let go, and the record be noted as forgotten? */
+/* True if the cell's reserve can be freed, and the deletion of its record can be queued. */
 static bool can_drop(const struct hr_limiter *limiter, const struct hr_cell *cell)
 {
     const struct hr_reserve *reserve = &limiter->reserves.reserves[cell->reserve];
@@ -287,7 +287,7 @@ void hr_limiter_apply_forgotten(struct hr_limiter *limiter, struct hr_id128 coun
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
     struct hr_cell *cell = hr_table_find(&limiter->table, counter);
     if (cell != NULL) {
-        (void)drop(limiter, cell, &context); /* one that stays says too much at worst, and is swept in time */
+        (void)drop(limiter, cell, &context); /* if it stays, it overstates spending until the sweep drops it */
     }
 }
 
@@ -298,7 +298,7 @@ static struct hr_cell *first_of(struct hr_limiter *limiter, struct hr_range rang
     return hr_table_walk(&limiter->table, (struct hr_table_range){range.first, range.last}, walk);
 }
 
-static void own_leases(struct hr_limiter *limiter, const struct hr_cell *cell)
+static void save_leases(struct hr_limiter *limiter, const struct hr_cell *cell)
 {
     struct hr_lease *leases = limiter->leases.leases;
     for (uint32_t i = cell->state.concurrency.head; i != 0; i = leases[i].next) {
@@ -307,7 +307,7 @@ static void own_leases(struct hr_limiter *limiter, const struct hr_cell *cell)
     }
 }
 
-static void own(struct hr_limiter *limiter, struct hr_cell *cell)
+static void mark_for_saving(struct hr_limiter *limiter, struct hr_cell *cell)
 {
     const struct hr_version *version = &limiter->versions.versions[cell->version];
     if (hr_limiter_durability(limiter, version) == HR_MEMORY) {
@@ -315,7 +315,7 @@ static void own(struct hr_limiter *limiter, struct hr_cell *cell)
     }
     hr_table_mark_dirty(&limiter->table, cell);
     if (version->rule.algorithm == HR_CONCURRENCY) {
-        own_leases(limiter, cell);
+        save_leases(limiter, cell);
     }
 }
 
@@ -324,14 +324,14 @@ void hr_limiter_range_own(struct hr_limiter *limiter, struct hr_range range)
     struct hr_table_walk walk;
     struct hr_cell *cell = first_of(limiter, range, &walk);
     for (; cell != NULL; cell = hr_table_walk_on(&limiter->table, &walk, cell + 1)) {
-        own(limiter, cell);
+        mark_for_saving(limiter, cell);
     }
 }
 
-static void take(struct hr_limiter *limiter, struct hr_range range, bool is_failover, hr_ns now)
+static void take_ownership(struct hr_limiter *limiter, struct hr_range range, bool is_failover, hr_ns now)
 {
-    struct hr_now told = {now, limiter->wall};
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, told));
+    struct hr_now both_clocks = {now, limiter->wall};
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, both_clocks));
     struct hr_table_walk walk;
     struct hr_cell *cell = first_of(limiter, range, &walk);
     for (; cell != NULL; cell = hr_table_walk_on(&limiter->table, &walk, cell + 1)) {
@@ -339,21 +339,21 @@ static void take(struct hr_limiter *limiter, struct hr_range range, bool is_fail
         if (is_failover) {
             hr_merge_note_failover(cell, &limiter->versions.versions[cell->version]);
         }
-        own(limiter, cell);
+        mark_for_saving(limiter, cell);
     }
 }
 
 void hr_limiter_range_take_over(struct hr_limiter *limiter, struct hr_range range, hr_ns now)
 {
-    take(limiter, range, true, now);
+    take_ownership(limiter, range, true, now);
 }
 
 void hr_limiter_range_accept(struct hr_limiter *limiter, struct hr_range range, hr_ns now)
 {
-    take(limiter, range, false, now);
+    take_ownership(limiter, range, false, now);
 }
 
-/* Drops the cells of a range, those with the flag apart. */
+/* Drops the cells of a range, except those with `flag`. */
 static bool drop_all_but(struct hr_limiter *limiter, struct hr_range range, uint16_t flag, struct hr_now now)
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
@@ -361,11 +361,12 @@ static bool drop_all_but(struct hr_limiter *limiter, struct hr_range range, uint
     struct hr_cell *cell = first_of(limiter, range, &walk);
     bool is_clean = true;
     while (cell != NULL) {
-        bool is_spared = (cell->flags & flag) != 0 || stays(limiter, cell);
+        bool is_spared = (cell->flags & flag) != 0 || is_local(limiter, cell);
         bool is_dropped = !is_spared && drop(limiter, cell, &context);
         is_clean &= is_spared || is_dropped;
         cell =
-            hr_table_walk_on(&limiter->table, &walk, is_dropped ? cell : cell + 1); /* another may stand in its place */
+            /* a drop may shift another cell here */
+            hr_table_walk_on(&limiter->table, &walk, is_dropped ? cell : cell + 1);
     }
     return is_clean;
 }

@@ -1,10 +1,9 @@
-/* Range: all counters and leases whose ids lie in one part of the range of ids, taken out as snapshots, put in place at
- * another node, and dropped. So a partition moves, and so its copy is made.
+/* Range: exports, imports and drops all counters and slot leases in a range of ids. Migration and replication of
+ * partitions are built on it.
  *
- * The cells of a range stand side by side in the table, so that all this costs what the range holds. Leases go with the
- * counter that gave them. Counters of rules given on the spot are taken out as well: what says which limit a snapshot
- * belongs to then says the rule's capacity (hr_limiter_inline_mark). Those of a node's part of a limit (part.h) are in
- * no range: they are neither taken out nor dropped.
+ * The cells of a range are adjacent in the table, so the cost is proportional to the range's contents. Leases go with
+ * their counter. Counters of inline rules are included; their snapshots carry the rule's capacity instead of a limit id
+ * (hr_limiter_inline_mark). Counters of a node's share of a limit (decide/part.h) are never exported or dropped.
  *
  * Thread: the limiter's. Pure. Memory: the caller's. */
 #ifndef HR_LIMITER_PERSIST_RANGE_H
@@ -19,69 +18,69 @@
 #include "limiter/limiter.h"
 #include "limiter/persist/snapshot.h"
 
-/* Ids whose first word lies between the two, both included. */
+/* The ids with first <= id.hi <= last. */
 struct hr_range {
     uint64_t first, last;
 };
 
-/* How far a walk has come. It says by ids where it goes on, so that anything may change between two steps: what is
- * there all the while comes out at least once. */
+/* The position of an export. It consists of ids, so the table may change between steps. Everything that exists during
+ * the whole export is returned at least once. */
 struct hr_range_cursor {
     struct hr_range range;
-    bool is_begun;
-    struct hr_id128 at;    /* the counter that came last, or whose leases come */
-    bool is_amid;          /* in the leases of `at` */
-    uint32_t lease_index;  /* the lease that came last, */
-    struct hr_id128 lease; /* ... if it still stands there, */
-    hr_ns expires_at;      /* ... else all that run out no earlier come (again) */
+    bool has_started;
+    struct hr_id128 at;    /* the last counter returned, or the one whose leases are being returned */
+    bool is_in_leases;     /* the leases of `at` are being returned */
+    uint32_t lease_index;  /* the last lease returned */
+    struct hr_id128 lease; /* its id, to detect that the index was reused */
+    hr_ns expires_at;      /* its expiry; if it is gone, the export resumes at this time */
 };
 
-/* exact: what was spent, for whoever is to spend on; upper bound: with all units of durability reserved that may be
- * spent before the next copy is made; merge: what was spent, of the counters that are worth merging (merge.h). */
+/* EXACT: the actual spending, for a new owner. UPPER_BOUND: also the reserved units that may be spent before the next
+ * copy. MERGE: the actual spending of the counters that are worth merging (merge.h). */
 enum hr_range_purpose { HR_RANGE_EXACT, HR_RANGE_UPPER_BOUND, HR_RANGE_MERGE };
 
 enum hr_range_kind { HR_RANGE_END, HR_RANGE_COUNTER, HR_RANGE_LEASE };
 
 void hr_range_cursor_init(struct hr_range_cursor *cursor, struct hr_range range);
 
-/* The next one, and which of the two it is. Untouched counters do not come. The leases of one counter come one after
- * another: whoever puts them in place takes the counter out first (hr_limiter_apply_forgotten). */
+/* Returns the next counter or lease, and skips untouched counters. The leases of one counter are consecutive; the
+ * receiver first removes that counter (hr_limiter_apply_forgotten). */
 enum hr_range_kind hr_limiter_range_next(struct hr_limiter *limiter, struct hr_range_cursor *cursor,
                                          enum hr_range_purpose purpose, struct hr_now now,
                                          struct hr_counter_snapshot *ret_counter, struct hr_lease_snapshot *ret_lease);
 
-/* Put a snapshot in place of whatever stands there, `elapsed_ns` after it was made. It is a copy: a counter is not
- * saved here (a lease is, so that its end is too), and its units ahead are charged when this node takes over. Errors as
- * for hr_limiter_restore, and then what stood there stands. */
+/* Replace the local state with a snapshot that was made `elapsed_ns` ago. The result is a copy: its reserved units are
+ * charged on takeover, and a counter is not saved. A lease is saved, so that its end is saved too. Errors as for
+ * hr_limiter_restore; the old state then remains. */
 HR_MUST enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                                      int64_t elapsed_ns, struct hr_now now);
 HR_MUST enum hr_err hr_limiter_apply_lease(struct hr_limiter *limiter, const struct hr_lease_snapshot *snapshot,
                                            int64_t elapsed_ns, struct hr_now now);
 
-/* For a standby: hr_limiter_apply of a snapshot that was made just now, and then the counter is saved. */
+/* For a standby: hr_limiter_apply of a snapshot that was just made, and the counter is also saved. */
 HR_MUST enum hr_err hr_limiter_apply_and_save(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                                               struct hr_now now);
 
-/* Around a whole copy of a range: what stands there and does not come with it is dropped at its end, not before, so
- * that a copy that breaks off leaves no gap. False: some of it could not go just now; call end again later. */
+/* Bracket a full copy of a range. Counters that the copy lacks are dropped only at the end, so an interrupted copy
+ * leaves no gap. `end` returns false if some could not be dropped yet; call it again later. */
 void hr_limiter_range_begin(struct hr_limiter *limiter, struct hr_range range);
 bool hr_limiter_range_end(struct hr_limiter *limiter, struct hr_range range, struct hr_now now);
 
-/* Take out what is over at the place that the copy is of. */
+/* Remove a counter or lease that has ended at the owner. */
 void hr_limiter_apply_forgotten(struct hr_limiter *limiter, struct hr_id128 counter, struct hr_now now);
 void hr_limiter_apply_lease_end(struct hr_limiter *limiter, struct hr_id128 lease, struct hr_now now);
 
-/* What is in the range is saved anew, all of it. */
+/* Marks everything in the range to be saved. */
 void hr_limiter_range_own(struct hr_limiter *limiter, struct hr_range range);
 
-/* From now on it is this node that spends of what is in the range: what another may have spent of it, ahead of the
- * copies that came here, is charged; and all of it is saved anew. */
+/* Makes this node the range's owner after a failover. Charges the reserved units of the copies, which the former owner
+ * may have spent, and marks everything to be saved. */
 void hr_limiter_range_take_over(struct hr_limiter *limiter, struct hr_range range, hr_ns now);
 
-/* The same for a range that its holder handed over, so that nothing can be missing from it. */
+/* The same after a handover, in which no spending can have been lost. */
 void hr_limiter_range_accept(struct hr_limiter *limiter, struct hr_range range, hr_ns now);
 
-/* Drops all of the range, and has its records deleted. False: some of it could not go just now; call again later. */
+/* Drops everything in the range and deletes its records. Returns false if some remains; call it again later. */
 bool hr_limiter_range_drop(struct hr_limiter *limiter, struct hr_range range, struct hr_now now);
 
 #endif

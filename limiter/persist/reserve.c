@@ -3,8 +3,8 @@
 #include "base/defect.h"
 #include "limiter/memory/budget.h"
 
-/* A chunk is halved where its first half lasted longer than the greater of these beyond its commit. Else it is doubled
- * where that was less than the lesser, or where it ran dry, as when its raise had to wait behind other batches. */
+/* The chunk size adapts to the time from one raise's commit to the next raise. It doubles below MIN and halves above
+ * MAX. It also doubles below MAX if the reserve ran dry, as happens when a raise waits behind other batches. */
 #define CHUNK_LASTS_NS_MIN (100 * HR_NS_PER_MS)
 #define CHUNK_LASTS_NS_MAX (2 * HR_NS_PER_S)
 
@@ -36,8 +36,8 @@ void hr_reserve_free(struct hr_reserve_pool *pool, uint32_t index)
     pool->used--;
 }
 
-/* While a record is on its way, the queue can wait: settling comes back to it. */
-static void want(struct hr_reserve_pool *pool, uint32_t index)
+/* Requests a raise. While one is in flight, the reserve is not queued; finish_raise checks it again. */
+static void request_raise(struct hr_reserve_pool *pool, uint32_t index)
 {
     struct hr_reserve *reserve = &pool->reserves[index];
     if (reserve->is_copy) {
@@ -64,12 +64,12 @@ bool hr_reserve_covers(struct hr_reserve_pool *pool, uint32_t index, uint64_t co
         return true;
     }
     reserve->cost = reserve->is_wanted && reserve->cost > cost ? reserve->cost : cost;
-    pool->is_waited_for = true;
-    want(pool, index);
+    pool->is_urgent = true;
+    request_raise(pool, index);
     return false;
 }
 
-/* Is what is there, and what is on its way, less than half a chunk? */
+/* True if the available and the in-flight units together are at most half a chunk. */
 static bool runs_low(const struct hr_reserve *reserve)
 {
     return reserve->left + reserve->asked < reserve->chunk / 2 + 1;
@@ -78,13 +78,13 @@ static bool runs_low(const struct hr_reserve *reserve)
 void hr_reserve_void(struct hr_reserve_pool *pool, uint32_t index)
 {
     struct hr_reserve *reserve = &pool->reserves[index];
-    if (reserve->is_copy) { /* it is not this place that spends them */
+    if (reserve->is_copy) { /* the owner spends these units, not this node */
         return;
     }
     reserve->is_void |= reserve->asked > 0;
     reserve->left = 0;
-    pool->is_waited_for = true; /* for the store still goes by a record that is wrong */
-    want(pool, index);
+    pool->is_urgent = true; /* urgent: the stored record is not an upper bound */
+    request_raise(pool, index);
 }
 
 void hr_reserve_copy(struct hr_reserve_pool *pool, uint32_t index, uint64_t units)
@@ -119,7 +119,7 @@ void hr_reserve_take(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost
     reserve->ran_dry |= reserve->left < cost;
     reserve->cost = reserve->is_wanted ? reserve->cost : cost;
     if (runs_low(reserve)) {
-        want(pool, index);
+        request_raise(pool, index);
     }
 }
 
@@ -129,25 +129,25 @@ uint32_t hr_reserve_next_wanted(struct hr_reserve_pool *pool)
     if (index != 0) {
         pool->wanted_head = pool->reserves[index].next;
         pool->wanted_tail = pool->wanted_head == 0 ? 0 : pool->wanted_tail;
-        pool->is_waited_for &= pool->wanted_head != 0;
+        pool->is_urgent &= pool->wanted_head != 0;
         pool->reserves[index].is_queued = false;
     }
     return index;
 }
 
-static uint64_t least(uint64_t a, uint64_t b)
+static uint64_t min_u64(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
 }
 
-/* Follows the pace, between the least chunk and the greatest. */
+/* Adapts the chunk size to the spending rate, within its bounds. */
 static uint64_t next_chunk(const struct hr_reserve *reserve, uint64_t capacity, hr_ns now)
 {
     uint64_t most = capacity / HR_RESERVE_CHUNKS_PER_CAPACITY + 1;
-    uint64_t floor = reserve->cost > most ? most : least(most, HR_RESERVE_CHUNK_REQUESTS * reserve->cost);
+    uint64_t floor = reserve->cost > most ? most : min_u64(most, HR_RESERVE_CHUNK_REQUESTS * reserve->cost);
     uint64_t chunk = reserve->chunk;
     if (now - reserve->raised_at < (reserve->ran_dry ? CHUNK_LASTS_NS_MAX : CHUNK_LASTS_NS_MIN)) {
-        chunk = least(most, 2 * chunk);
+        chunk = min_u64(most, 2 * chunk);
     } else if (now - reserve->raised_at > CHUNK_LASTS_NS_MAX) {
         chunk /= 2;
     }
@@ -168,18 +168,19 @@ uint64_t hr_reserve_raise(struct hr_reserve_pool *pool, uint32_t index, uint64_t
     return reserve->left + reserve->asked;
 }
 
-static void settle(struct hr_reserve_pool *pool, uint32_t index, bool is_stored, hr_ns now)
+static void finish_raise(struct hr_reserve_pool *pool, uint32_t index, bool is_stored, hr_ns now)
 {
     struct hr_reserve *reserve = &pool->reserves[index];
     reserve->left += is_stored && !reserve->is_void ? reserve->asked : 0;
     reserve->raised_at = is_stored ? now : reserve->raised_at;
     reserve->asked = 0;
     reserve->is_void = false;
-    bool is_short = reserve->is_wanted && reserve->cost > reserve->left; /* for one who came meanwhile */
+    /* a request that arrived during the raise is not covered */
+    bool is_short = reserve->is_wanted && reserve->cost > reserve->left;
     reserve->is_wanted = false;
-    pool->is_waited_for |= is_short;
+    pool->is_urgent |= is_short;
     if (is_short || !is_stored || runs_low(reserve)) {
-        want(pool, index);
+        request_raise(pool, index);
     }
 }
 
@@ -189,7 +190,7 @@ void hr_reserve_settle(struct hr_reserve_pool *pool, bool is_stored, hr_ns now)
     pool->asked_head = 0;
     while (index != 0) {
         uint32_t next = pool->reserves[index].next;
-        settle(pool, index, is_stored, now);
+        finish_raise(pool, index, is_stored, now);
         index = next;
     }
 }

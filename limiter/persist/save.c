@@ -11,7 +11,7 @@
 bool hr_limiter_is_urgent(const struct hr_limiter *limiter)
 {
     return limiter->forgotten.count >= HR_FORGOTTEN_MAX / 2 ||
-           (limiter->reserves.is_waited_for && hr_limiter_has_raises(limiter));
+           (limiter->reserves.is_urgent && hr_limiter_has_raises(limiter));
 }
 
 bool hr_limiter_wants_flush(const struct hr_limiter *limiter)
@@ -55,7 +55,7 @@ bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, st
     snapshot->saved_at = context->now.steady;
     snapshot->ahead = 0;
     snapshot->words[0] = snapshot->words[1] = snapshot->words[2] = 0;
-    snapshot->entry_count = 0; /* the entries themselves are not cleared for each of many counters that have none */
+    snapshot->entry_count = 0; /* the array is not cleared, for speed: most counters have no entries */
     save_rule(&version->rule, snapshot);
     hr_algorithm(version->rule.algorithm)->save(&cell->state, &version->rule, context, snapshot);
     snapshot->usage_bytes = 0;
@@ -82,12 +82,11 @@ bool hr_limiter_next_raise(struct hr_limiter *limiter, struct hr_now now, struct
     uint32_t index;
     while ((index = hr_reserve_first_wanted(&limiter->reserves)) != 0) {
         struct hr_cell *cell = hr_table_find(&limiter->table, limiter->reserves.reserves[index].counter);
-        /* It leaves the queue when its snapshot is made: that may restate the counter, which wants a raise of it too.
-         */
-        bool is_copy = limiter->reserves.reserves[index].is_copy; /* since it was queued */
-        bool is_made = cell != NULL && !is_copy && save_cell(limiter, cell, &context, ret_snapshot);
+        /* Dequeue only after the snapshot is made, which may convert the counter and request a raise again. */
+        bool is_copy = limiter->reserves.reserves[index].is_copy; /* it may have become a copy while queued */
+        bool is_saved = cell != NULL && !is_copy && save_cell(limiter, cell, &context, ret_snapshot);
         (void)hr_reserve_next_wanted(&limiter->reserves);
-        if (is_made) {
+        if (is_saved) {
             uint64_t capacity = limiter->versions.versions[cell->version].rule.capacity;
             ret_snapshot->ahead = hr_reserve_raise(&limiter->reserves, index, capacity, now.steady);
             return true;
@@ -96,13 +95,13 @@ bool hr_limiter_next_raise(struct hr_limiter *limiter, struct hr_now now, struct
     return false;
 }
 
-/* The version of what was noted, where its state can be told by a debt of one word; else the counter is saved as others
- * are. */
-static const struct hr_version *version_of_debt(struct hr_limiter *limiter, const struct hr_noted *noted,
+/* The entry's version, and its debt in *ret_debt. NULL if the debt exceeds 64 bits; the counter then needs a
+ * snapshot. */
+static const struct hr_version *version_of_debt(struct hr_limiter *limiter, const struct hr_noted *entry,
                                                 hr_ns saved_at, uint64_t *ret_debt)
 {
-    const struct hr_version *version = &limiter->versions.versions[noted->version];
-    struct hr_u128 debt = hr_u128_sub_floor(noted->gcra.arrival, hr_u128_mul((uint64_t)saved_at, version->rule.rate));
+    const struct hr_version *version = &limiter->versions.versions[entry->version];
+    struct hr_u128 debt = hr_u128_sub_floor(entry->gcra.arrival, hr_u128_mul((uint64_t)saved_at, version->rule.rate));
     *ret_debt = debt.lo;
     return debt.hi == 0 ? version : NULL;
 }
@@ -112,12 +111,12 @@ uint32_t hr_limiter_next_debts(struct hr_limiter *limiter, struct hr_now now, st
 {
     hr_ns saved_at = hr_limiter_settle_now(limiter, now).steady;
     const struct hr_version *shared = NULL;
-    struct hr_noted *noted;
+    struct hr_noted *entry;
     uint32_t count = 0;
-    while (count < HR_DEBTS_MAX && (noted = hr_journal_next(&limiter->journal)) != NULL) {
-        const struct hr_version *version = version_of_debt(limiter, noted, saved_at, &ret_debts[count].debt);
+    while (count < HR_DEBTS_MAX && (entry = hr_journal_next(&limiter->journal)) != NULL) {
+        const struct hr_version *version = version_of_debt(limiter, entry, saved_at, &ret_debts[count].debt);
         if (version == NULL) {
-            hr_limiter_save_again(limiter, noted->id);
+            hr_limiter_save_again(limiter, entry->id);
             continue;
         }
         if (shared != NULL && version != shared) {
@@ -125,7 +124,7 @@ uint32_t hr_limiter_next_debts(struct hr_limiter *limiter, struct hr_now now, st
             break;
         }
         shared = version;
-        ret_debts[count++].id = noted->id;
+        ret_debts[count++].id = entry->id;
     }
     if (shared != NULL) {
         ret_shared->limit = hr_version_stored_id(shared);
@@ -140,8 +139,8 @@ bool hr_limiter_has_many_debts(const struct hr_limiter *limiter)
     return hr_journal_is_filling(&limiter->journal);
 }
 
-/* A record that says no more than is so already: all units that are reserved, or about to be, are ahead of it. */
-static uint64_t units_ahead(const struct hr_limiter *limiter, const struct hr_cell *cell)
+/* The reserved units for a record, including those in flight, so that the record remains an upper bound. */
+static uint64_t reserved_units_of(const struct hr_limiter *limiter, const struct hr_cell *cell)
 {
     const struct hr_reserve *reserve = &limiter->reserves.reserves[cell->reserve];
     return cell->reserve == 0 ? 0 : reserve->left + reserve->asked;
@@ -149,9 +148,9 @@ static uint64_t units_ahead(const struct hr_limiter *limiter, const struct hr_ce
 
 void hr_limiter_spill_notes(struct hr_limiter *limiter)
 {
-    const struct hr_noted *noted;
-    while ((noted = hr_journal_next(&limiter->journal)) != NULL) {
-        hr_limiter_save_again(limiter, noted->id);
+    const struct hr_noted *entry;
+    while ((entry = hr_journal_next(&limiter->journal)) != NULL) {
+        hr_limiter_save_again(limiter, entry->id);
     }
 }
 
@@ -165,9 +164,9 @@ bool hr_limiter_next_changed(struct hr_limiter *limiter, struct hr_now now, stru
             hr_usage_prepare_save(&limiter->usage, &limiter->table, cell);
         }
         bool is_saved = save_cell(limiter, cell, &context, ret_snapshot);
-        cell->flags &= (uint16_t)~HR_CELL_DIRTY; /* only now: saving may restate it, which is a change */
+        cell->flags &= (uint16_t)~HR_CELL_DIRTY; /* after saving, which may convert the counter and mark it dirty */
         if (is_saved) {
-            ret_snapshot->ahead = units_ahead(limiter, cell);
+            ret_snapshot->ahead = reserved_units_of(limiter, cell);
             return true;
         }
     }
@@ -230,7 +229,7 @@ void hr_limiter_save_again(struct hr_limiter *limiter, struct hr_id128 counter)
     }
 }
 
-/* Where there is no room to note it, its old record stays until the log is folded, and says too much at worst. */
+/* If the queue is full, the old record stays until the log is compacted. At worst it overstates spending. */
 void hr_limiter_forget_again(struct hr_limiter *limiter, struct hr_id128 counter)
 {
     struct hr_forgotten *forgotten = &limiter->forgotten;
@@ -259,7 +258,7 @@ void hr_limiter_save_lease_again(struct hr_limiter *limiter, struct hr_id128 lea
     }
 }
 
-/* No limit's id ends in this: ids are keyed hashes. */
+/* A limit id is a keyed hash, so it does not collide with this value in practice. */
 #define INLINE_MARK UINT64_C(0x6f6e207468652073)
 
 struct hr_id128 hr_limiter_inline_mark(uint64_t capacity)
@@ -280,7 +279,7 @@ static struct hr_version *inline_version_of(struct hr_limiter *limiter, const st
     return number == 0 ? NULL : &limiter->versions.versions[number];
 }
 
-/* The limit in force that a record belongs to, or NULL. */
+/* The current version of the limit that a record belongs to, or NULL. */
 static struct hr_version *version_of(struct hr_limiter *limiter, struct hr_id128 limit_id, uint8_t algorithm)
 {
     uint16_t number = hr_versions_in_force(&limiter->versions, limit_id);
@@ -289,7 +288,7 @@ static struct hr_version *version_of(struct hr_limiter *limiter, struct hr_id128
     return is_known ? version : NULL;
 }
 
-/* The same for a counter, under the variant that it was saved under (hr_version_stored_id). */
+/* The same for a counter, but returns the variant that it was saved under (hr_version_stored_id). */
 static struct hr_version *variant_of(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot)
 {
     struct hr_versions *versions = &limiter->versions;
@@ -309,7 +308,7 @@ static struct hr_version *variant_of(struct hr_limiter *limiter, const struct hr
     return numbers.capacity == 0 ? base : hr_versions_variant_or_base(versions, base, &numbers, limiter->sweep_pass);
 }
 
-/* The counter's cell, untouched, whether it was there before or not. NULL: no room. */
+/* Finds or inserts the counter's cell, and clears it. NULL: no room. */
 static struct hr_cell *fresh_cell(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_version *version,
                                   const struct hr_context *context)
 {
@@ -337,7 +336,7 @@ void hr_limiter_restore_forgotten(struct hr_limiter *limiter, struct hr_id128 co
     }
 }
 
-/* Claims the blocks for a log's entries, beyond those that the counter holds now. */
+/* Claims the log blocks that the snapshot needs in addition to those that the counter holds. */
 static bool make_log_room(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                           const struct hr_version *version)
 {
@@ -346,11 +345,11 @@ static bool make_log_room(struct hr_limiter *limiter, const struct hr_counter_sn
     uint32_t held = 0;
     if (cell != NULL && hr_algorithm(limiter->versions.versions[cell->version].rule.algorithm)->has_log) {
         const struct hr_sliding_log *log = &cell->state.sliding_log;
-        held = log->head == 0 ? 0 : log->head == log->tail ? 1 : 2; /* or more, which are not needed */
+        held = log->head == 0 ? 0 : log->head == log->tail ? 1 : 2; /* 2 stands for two or more */
     }
     return needed <= held || hr_room_claim(limiter, snapshot->id, version, HR_POOL_LOG_BLOCKS, needed - held);
 }
-static_assert(HR_SNAPSHOT_ENTRIES_MAX <= 2 * HR_LOG_BLOCK_ENTRIES, "a log comes back in two blocks at most");
+static_assert(HR_SNAPSHOT_ENTRIES_MAX <= 2 * HR_LOG_BLOCK_ENTRIES, "a restored log needs at most two blocks");
 
 void hr_limiter_charge_ahead(struct hr_cell *cell, struct hr_version *version, uint64_t units,
                              struct hr_context *context)
@@ -361,7 +360,7 @@ void hr_limiter_charge_ahead(struct hr_cell *cell, struct hr_version *version, u
     }
     hr_limiter_face(context, version);
     hr_state_advance(&cell->state, rule, context);
-    /* Nobody spent more than there was; of a bucket what is left of a token, too. */
+    /* The former owner cannot have spent more than was left. A bucket may also have had a fraction of a token. */
     uint64_t left = hr_state_remaining(&cell->state, rule, context) + hr_algorithm_is_bucket(rule->algorithm);
     left = version->has_terms ? units : left; /* an override may have allowed more since */
     hr_usage_note_take(cell, version, units < left ? units : left, context);
@@ -433,14 +432,14 @@ enum hr_err hr_limiter_restore(struct hr_limiter *limiter, const struct hr_count
     limiter->is_loading = true;
     enum hr_err err = hr_limiter_restore_state(limiter, snapshot, elapsed_ns, &context, &cell);
     limiter->is_loading = false;
-    if (cell != NULL) { /* whatever of them was spent, was spent by now */
+    if (cell != NULL) { /* assume that the reserved units were all spent */
         hr_limiter_charge_ahead(cell, &limiter->versions.versions[cell->version], snapshot->ahead, &context);
     }
     return err;
 }
 
-/* The cell of a counter whose limit gives leases, with those that it has. It may have none yet, and may be as another
- * limit of that name left it: then its state is no list of leases. NULL: no room. */
+/* Finds or inserts the cell of a concurrency counter, and keeps its leases. Clears a cell that another limit of the
+ * same name left behind, whose state is not a list of leases. NULL: no room. */
 static struct hr_cell *cell_of_leases(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_version *version,
                                       struct hr_context *context)
 {
@@ -468,7 +467,7 @@ enum hr_err hr_limiter_restore_lease(struct hr_limiter *limiter, const struct hr
     if (snapshot->slots < 1 || snapshot->slots > HR_COST_MAX || remaining_ns > HR_PERIOD_NS_MAX) {
         return HR_E_CORRUPT;
     }
-    /* An enforced limit's lease may take even the last place: its slots are held already. */
+    /* An enforced limit may use even the last free lease, because the slots are already held. */
     bool has_room = hr_room_claim(limiter, snapshot->counter, version, HR_POOL_LEASES, 1);
     if (!has_room && hr_room_error(limiter, version) == HR_E_NOT_FOUND) {
         return HR_E_NOT_FOUND;
@@ -477,12 +476,12 @@ enum hr_err hr_limiter_restore_lease(struct hr_limiter *limiter, const struct hr
     if (cell == NULL || !hr_lease_pool_has_room_for(&limiter->leases, snapshot->id)) {
         return hr_room_error(limiter, version);
     }
-    struct hr_rule rest = version->rule; /* what is left of the ttl */
-    rest.ttl_ns = (uint64_t)remaining_ns;
+    struct hr_rule remaining_rule = version->rule; /* with the remaining ttl */
+    remaining_rule.ttl_ns = (uint64_t)remaining_ns;
     struct hr_grant grant = {
         .lease = snapshot->id, .counter = snapshot->counter, .account = version->account, .is_saved = true};
-    uint32_t lease = hr_concurrency_take(&cell->state.concurrency, &rest, &limiter->leases, snapshot->slots, grant,
-                                         context.now.steady);
+    uint32_t lease = hr_concurrency_take(&cell->state.concurrency, &remaining_rule, &limiter->leases, snapshot->slots,
+                                         grant, context.now.steady);
     limiter->leases.leases[lease].granted_at -= snapshot->age_ns + hr_clamp_time(elapsed_ns);
     return HR_OK;
 }

@@ -1,8 +1,7 @@
-/* Snapshot: a counter or a lease as it outlives its process. Durations and counts, no pointers; the numbers of the rule
- * it was written under stand beside it, so that it can be restated if the limits file changed in between.
+/* Snapshot: a counter or a slot lease in the form that is stored or sent. It has durations and counts, no pointers. It
+ * includes the numbers of its rule, so that it can be converted if the limits file has changed since.
  *
- * What a snapshot holds is never less than what was spent: restoring it gives a counter that is at most as full as the
- * one that was lost. */
+ * A snapshot never understates spending: the restored counter has at most as much room as the original had. */
 #ifndef HR_LIMITER_PERSIST_SNAPSHOT_H
 #define HR_LIMITER_PERSIST_SNAPSHOT_H
 
@@ -11,7 +10,7 @@
 #include "base/hash.h"
 #include "base/units.h"
 
-/* A sliding log is saved as at most this many entries: neighbours are joined at the time of the younger. */
+/* A sliding log is saved as at most this many entries; neighbors are merged at the time of the newer one. */
 #define HR_SNAPSHOT_ENTRIES_MAX 32
 
 #define HR_SNAPSHOT_USAGE_BYTES_MAX 223
@@ -23,13 +22,14 @@ struct hr_entry_snapshot {
 
 struct hr_counter_snapshot {
     struct hr_id128 id;
-    struct hr_id128 limit; /* hr_limiter_limit_id of its limit's name */
+    struct hr_id128 limit; /* hr_version_stored_id of its version */
     uint8_t algorithm;     /* enum hr_algorithm */
     uint64_t rate, period_ns;
-    hr_ns saved_at;    /* steady time of the process that saved it */
-    uint64_t ahead;    /* units that may have been spent since, under durability reserved */
-    uint64_t words[3]; /* buckets: debt in 1/N ns, high and low word. fixed window: index, used. sliding window: index,
-                          previous, current. quota: period, used */
+    hr_ns saved_at; /* steady time of the process that saved it */
+    uint64_t ahead; /* durability reserved: units that may have been spent since the snapshot */
+    /* buckets: debt in 1/N ns, high and low half. Fixed window: index, used. Sliding window: index, previous, current.
+     * Quota: period, used. */
+    uint64_t words[3];
     uint32_t entry_count;
     struct hr_entry_snapshot entries[HR_SNAPSHOT_ENTRIES_MAX]; /* sliding log, oldest first */
     uint8_t usage_bytes;
@@ -39,9 +39,9 @@ struct hr_counter_snapshot {
 struct hr_lease_snapshot {
     struct hr_id128 id, counter, limit;
     uint64_t slots;
-    int64_t remaining_ns; /* of its ttl, at saved_at */
+    int64_t remaining_ns; /* rest of its ttl at saved_at */
     hr_ns saved_at;
-    int64_t age_ns; /* at saved_at; 0: not recorded, as its limit has no max_hold */
+    int64_t age_ns; /* at saved_at; 0: not recorded, because its limit has no max_hold */
 };
 
 #endif
