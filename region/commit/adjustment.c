@@ -10,8 +10,8 @@ enum hr_err hr_adjustment_carry_out(struct hr_holds *holds, uint64_t coordinator
     enum hr_err err =
         hr_limiter_adjust_part(holds->config.limiter, &request,
                                hr_method_adjustment(hr_hold_verb_method(hold->verb), hold->status), part, now);
-    if (err == HR_OK && hold->verb == HR_HOLD_CHARGE) { /* if the answer is lost, the coordinator's ledger asks */
-        hr_late_charges_note_admitted(holds->ledger, coordinator, hold->serial);
+    if (err == HR_OK && hold->verb == HR_HOLD_CHARGE) { /* for a VERIFY, should the answer be lost */
+        hr_late_charges_note_admitted(holds->late_charges, coordinator, hold->serial);
     }
     return err;
 }
@@ -29,7 +29,7 @@ void hr_adjustment_note_done(struct hr_coordinator *coordinator)
     }
 }
 
-/* The message by which the counter may have been charged without an answer. */
+/* The unanswered message that may have charged the counter. */
 static struct hr_unanswered doubt_of(const struct hr_holds *holds, const struct hr_coordinator *coordinator,
                                      const struct hr_coordinator_counter *counter)
 {
@@ -56,7 +56,7 @@ static void defer_charges(struct hr_holds *holds, struct hr_coordinator *coordin
     for (uint32_t i = 0; i < coordinator->counter_count; i++) {
         const struct hr_coordinator_counter *counter = &coordinator->counters[i];
         if (!counter->is_done) {
-            hr_late_charges_add(holds->ledger, hr_touch_counter(&counter->touch),
+            hr_late_charges_add(holds->late_charges, hr_touch_counter(&counter->touch),
                                 hr_terms_cost(&counter->touch.terms, coordinator->request.cost),
                                 doubt_of(holds, coordinator, counter), now);
         }

@@ -1,26 +1,26 @@
 /* Adjustment: a refund, charge, reset or report over several owners (limiter/adjust/adjust.h).
  *
- * It travels as a HOLD (holds.h), but nothing is held: each owner carries out its part at once and for good. So an
- * owner that is done is not asked again, and what matters in the end is the counters that were not reached:
+ * It travels as a HOLD (holds.h), but each owner applies its part at once and cannot undo it. An owner that is done is
+ * not asked again. Counters whose owners were not reached are handled as follows:
  *
- *   refund   they keep their charge. It is an error only if no other counter was refunded
- *   charge   their cost goes into the ledger (ledger.h), which books it once when they have an owner again
- *   reset    an error: a reset may be repeated
+ *   refund   they keep their charge. This is an error only if no other counter was refunded
+ *   charge   their cost becomes a late charge (region/fallback/late_charges.h)
+ *   reset    an error, since a reset can be repeated
  *   report   their strike is lost
  *
- * Only the files of holds.h include this. Thread: the worker's. Pure. */
+ * Private to the two-phase commit. Thread: the worker's. Pure. */
 #ifndef HR_REGION_COMMIT_ADJUSTMENT_H
 #define HR_REGION_COMMIT_ADJUSTMENT_H
 
 #include "region/commit/holds_state.h"
 
-/* As an owner: carries out the HOLD in holds->wire. Errors as in adjust.h. */
+/* As a participant: applies the HOLD in holds->wire. Errors as in adjust.h. */
 HR_MUST enum hr_err hr_adjustment_carry_out(struct hr_holds *holds, uint64_t coordinator, struct hr_now now);
 
-/* As the coordinator: notes the counters whose owners are done, before an attempt ends. */
+/* As the coordinator: marks the counters whose owners are done, before an attempt ends. */
 void hr_adjustment_note_done(struct hr_coordinator *coordinator);
 
-/* Deals with the counters that were not reached, and returns the outcome that the caller gets instead of `outcome`. */
+/* Handles the counters that were not reached. Returns the outcome that replaces `outcome`. */
 enum hr_coordinator_outcome hr_adjustment_finish(struct hr_holds *holds, struct hr_coordinator *coordinator,
                                                  enum hr_coordinator_outcome outcome, struct hr_now now);
 

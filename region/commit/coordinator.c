@@ -6,21 +6,20 @@
 #include "region/commit/adjustment.h"
 #include "region/commit/holds_state.h"
 
-/* After a hold that must not wait, the next attempt comes this much later, and a little more by chance, so that two of
- * them do not meet again and again. */
+/* Delay before the next attempt. The jitter keeps two requests from colliding repeatedly. */
 #define RETRY_NS (HR_NS_PER_MS / 2)
 #define RETRY_SPREAD_NS (2 * HR_NS_PER_MS)
 #define MOVING_AGAIN_NS HR_NS_PER_MS
 
-/* Who does not answer is silent only if it had most of the time: it was asked before one part of so many was gone. */
+/* An owner counts as silent only if it was asked within this fraction of the request's time. */
 #define LATE_PARTS 4
 
-/* A message that was not answered is sent again. */
+/* The shortest interval for resending an unanswered HOLD. */
 #define RESEND_NS (5 * HR_NS_PER_MS)
 
 /* --- entries --- */
 
-/* A serial says in which entry it is. */
+/* A serial modulo coordinators_max is the entry's index. */
 static void begin_attempt(const struct hr_holds *holds, struct hr_coordinator *coordinator)
 {
     uint64_t index = (uint64_t)(coordinator - holds->coordinators);
@@ -45,7 +44,7 @@ static struct hr_coordinator *new_coordinator(struct hr_holds *holds)
     }
     struct hr_coordinator *coordinator = &holds->coordinators[index];
     uint64_t generation = coordinator->generation;
-    memset(coordinator, 0, offsetof(struct hr_coordinator, owners)); /* what is counted is written when it is */
+    memset(coordinator, 0, offsetof(struct hr_coordinator, owners)); /* the arrays are filled as they grow */
     coordinator->generation = generation;
     begin_attempt(holds, coordinator);
     hr_active_add(&holds->active_coordinators, index, &coordinator->place);
@@ -69,38 +68,38 @@ static struct hr_coordinator *find_asking(const struct hr_holds *holds, uint64_t
     return coordinator->state == HR_COORDINATOR_ASKING && coordinator->serial == serial ? coordinator : NULL;
 }
 
-/* --- settling --- */
+/* --- OUTCOME --- */
 
-/* May the owner hold something now, or take it yet? */
+/* True if the owner may have a hold, or may still open one. */
 static bool may_hold(const struct hr_coordinator_owner *owner)
 {
     return !owner->has_answered || owner->result == HR_HELD_YES || owner->is_asked_again;
 }
 
-/* Tells all owners what becomes of what they hold. An adjustment that was not answered is called off. */
-static void settle(struct hr_holds *holds, const struct hr_coordinator *coordinator, enum hr_settle_verb verb,
-                   struct hr_now now)
+/* Sends the outcome to every owner that may have a hold. Cancels an unanswered adjustment. */
+static void send_outcome(struct hr_holds *holds, const struct hr_coordinator *coordinator, enum hr_settle_verb verb,
+                         struct hr_now now)
 {
     bool commits = verb == HR_SETTLE_COMMIT, adjusts = hr_hold_verb_adjusts(coordinator->request.verb);
     for (uint32_t i = 0; i < coordinator->owner_count; i++) {
         const struct hr_coordinator_owner *owner = &coordinator->owners[i];
         bool keeps = commits && owner->has_answered && !owner->is_silent;
-        const struct hr_wire_settle settle = {coordinator->serial, commits && !keeps ? HR_SETTLE_GIVE_BACK : verb,
-                                              owner->is_asked_again};
+        const struct hr_wire_settle outcome = {coordinator->serial, commits && !keeps ? HR_SETTLE_GIVE_BACK : verb,
+                                               owner->is_asked_again};
         if (adjusts ? !owner->is_asked || owner->has_answered : !owner->takes || !may_hold(owner)) {
             continue;
         }
         if (owner->member == hr_holds_self(holds)) {
-            hr_owner_settle(holds, owner->member, &settle, now);
+            hr_participant_finish(holds, owner->member, &outcome, now);
             continue;
         }
         if (!keeps) {
-            hr_recent_add(&holds->returned, owner->member, coordinator->serial, 0);
+            hr_recent_add(&holds->aborted, owner->member, coordinator->serial, 0);
         }
-        hr_holds_post_settle(holds, owner->member, &settle);
+        hr_holds_post_outcome(holds, owner->member, &outcome);
     }
     if (coordinator->is_falling_back) {
-        hr_unavailable_settle(holds, coordinator, commits, now);
+        hr_unavailable_finish(holds, coordinator, commits, now);
     }
 }
 
@@ -110,42 +109,41 @@ static enum hr_settle_verb denial_verb(struct hr_holds *holds, const struct hr_c
     return is_counted ? HR_SETTLE_DENIED : HR_SETTLE_GIVE_BACK;
 }
 
-/* An owner that held when nobody waited for it any more, or that asks. What was not taken back is kept, also where this
- * node does not remember it: it may have been told "allowed". */
-static void tell_late(struct hr_holds *holds, uint64_t owner, uint64_t serial)
+/* Answers a late HELD or a query. A hold that is not remembered as aborted is committed, because the client may have
+ * been admitted. */
+static void answer_late(struct hr_holds *holds, uint64_t owner, uint64_t serial)
 {
     uint8_t value;
-    bool is_returned = hr_recent_find(&holds->returned, owner, serial, &value);
-    const struct hr_wire_settle settle = {serial, is_returned ? HR_SETTLE_GIVE_BACK : HR_SETTLE_COMMIT, true};
-    hr_holds_post_settle(holds, owner, &settle);
+    bool is_aborted = hr_recent_find(&holds->aborted, owner, serial, &value);
+    const struct hr_wire_settle outcome = {serial, is_aborted ? HR_SETTLE_GIVE_BACK : HR_SETTLE_COMMIT, true};
+    hr_holds_post_outcome(holds, owner, &outcome);
 }
 
-void hr_coordinator_asked(struct hr_holds *holds, uint64_t from, uint64_t serial)
+void hr_coordinator_query(struct hr_holds *holds, uint64_t from, uint64_t serial)
 {
-    if (find_asking(holds, serial) == NULL) { /* else it will be told */
-        tell_late(holds, from, serial);
+    if (find_asking(holds, serial) == NULL) { /* otherwise the outcome is still to come */
+        answer_late(holds, from, serial);
     }
 }
 
-/* --- telling the caller --- */
+/* --- completion --- */
 
-/* Settles it, and queues it for its caller. */
-static void tell(struct hr_holds *holds, struct hr_coordinator *coordinator, enum hr_coordinator_outcome outcome,
-                 struct hr_now now)
+/* Commits or aborts the request, and queues its result for the caller. */
+static void complete(struct hr_holds *holds, struct hr_coordinator *coordinator, enum hr_coordinator_outcome outcome,
+                     struct hr_now now)
 {
     uint32_t number = (uint32_t)(coordinator - holds->coordinators) + 1;
-    coordinator->state =
-        HR_COORDINATOR_TOLD; /* before its holds are settled: others that wait for them may go on at once */
+    coordinator->state = HR_COORDINATOR_DONE; /* first, because an outcome wakes waiting holds */
     coordinator->outcome = hr_hold_verb_adjusts(coordinator->request.verb)
                                ? hr_adjustment_finish(holds, coordinator, outcome, now)
                                : outcome;
-    hr_coordinator_settle_blocks(holds, coordinator, outcome == HR_COORDINATOR_ALLOWED, now.steady);
-    settle(holds, coordinator,
-           outcome == HR_COORDINATOR_ALLOWED  ? HR_SETTLE_COMMIT
-           : outcome == HR_COORDINATOR_DENIED ? denial_verb(holds, coordinator)
-                                              : HR_SETTLE_GIVE_BACK,
-           now);
-    hr_undo_log_drop(&holds->undo_log, &coordinator->shares);
+    hr_coordinator_finish_blocks(holds, coordinator, outcome == HR_COORDINATOR_ALLOWED, now.steady);
+    send_outcome(holds, coordinator,
+                 outcome == HR_COORDINATOR_ALLOWED  ? HR_SETTLE_COMMIT
+                 : outcome == HR_COORDINATOR_DENIED ? denial_verb(holds, coordinator)
+                                                    : HR_SETTLE_GIVE_BACK,
+                 now);
+    hr_undo_log_drop(&holds->undo_log, &coordinator->fallback_charges);
     coordinator->next = 0;
     if (holds->queue_tail == 0) {
         holds->queue_head = number;
@@ -160,10 +158,10 @@ static void fail(struct hr_holds *holds, struct hr_coordinator *coordinator, enu
 {
     coordinator->code = code;
     coordinator->words = words;
-    tell(holds, coordinator, HR_COORDINATOR_FAULT, now);
+    complete(holds, coordinator, HR_COORDINATOR_FAULT, now);
 }
 
-/* --- which counters --- */
+/* --- counters --- */
 
 static bool is_up_to_date(const struct hr_holds *holds, const struct hr_coordinator *coordinator)
 {
@@ -187,8 +185,7 @@ static void note_touches(const struct hr_holds *holds, struct hr_coordinator *co
     }
 }
 
-/* Finds what the request touches by the limits of now, into holds->touches: it is read again only where they have
- * changed. */
+/* Fills holds->touches under the current limits. Decodes the params again only if the limits have changed. */
 static bool look_up(struct hr_holds *holds, const struct hr_coordinator *coordinator)
 {
     struct hr_fault fault;
@@ -208,15 +205,16 @@ static bool look_up(struct hr_holds *holds, const struct hr_coordinator *coordin
     return true;
 }
 
-/* --- when all have answered --- */
+/* --- conclusion --- */
 
-/* Time is up, and nobody is known to be silent. A store is waited for; others' holds may stay for long. */
+/* Ends a request that timed out although no owner is silent. The caller retries it if it waits for a store, but not if
+ * it waits for other holds, which may last long. */
 static void give_up(struct hr_holds *holds, struct hr_coordinator *coordinator, struct hr_now now)
 {
     if (coordinator->was_held_up && !coordinator->awaits_store) {
         fail(holds, coordinator, HR_CODE_UNAVAILABLE, "its counters wait for other requests", now);
     } else {
-        tell(holds, coordinator, HR_COORDINATOR_MOVING, now);
+        complete(holds, coordinator, HR_COORDINATOR_MOVING, now);
     }
 }
 
@@ -238,13 +236,13 @@ static bool is_denied(const struct hr_coordinator *coordinator)
     return coordinator->is_denied || has_result(coordinator, HR_HELD_NO, &code);
 }
 
-/* Then the verdict stands: starting again would book it a second time. */
+/* A booked denial is final: a fresh start would book it twice. */
 static bool is_denial_booked(const struct hr_coordinator *coordinator)
 {
     return coordinator->counts_denial && is_denied(coordinator);
 }
 
-/* Owners that have answered with rows keep them, and are not asked again. */
+/* Keeps the rows that owners have sent, so that those owners are not asked again. */
 static void keep_denial(struct hr_coordinator *coordinator)
 {
     coordinator->is_denied = true;
@@ -253,7 +251,7 @@ static void keep_denial(struct hr_coordinator *coordinator)
     }
 }
 
-/* The same request once more, a little later. */
+/* Aborts this attempt and schedules the next. False: the deadline leaves no time for it. */
 static bool retry(struct hr_holds *holds, struct hr_coordinator *coordinator, struct hr_now now)
 {
     hr_ns resume_at = now.steady + RETRY_NS + (hr_ns)(coordinator->serial * 0x9e3779b9U % (uint64_t)RETRY_SPREAD_NS);
@@ -265,7 +263,8 @@ static bool retry(struct hr_holds *holds, struct hr_coordinator *coordinator, st
         keep_denial(coordinator);
     }
     hr_adjustment_note_done(coordinator);
-    settle(holds, coordinator, coordinator->is_denied ? denial_verb(holds, coordinator) : HR_SETTLE_GIVE_BACK, now);
+    send_outcome(holds, coordinator, coordinator->is_denied ? denial_verb(holds, coordinator) : HR_SETTLE_GIVE_BACK,
+                 now);
     begin_attempt(holds, coordinator);
     coordinator->resume_at = resume_at;
     hr_holds_wake_by(holds, resume_at);
@@ -273,8 +272,8 @@ static bool retry(struct hr_holds *holds, struct hr_coordinator *coordinator, st
     return true;
 }
 
-/* Its counters are decided without it. */
-static void do_without(struct hr_coordinator *coordinator, uint32_t owner)
+/* Marks the owner as silent, which leaves its counters to the fallback. */
+static void give_up_on(struct hr_coordinator *coordinator, uint32_t owner)
 {
     coordinator->owners[owner].is_silent = true;
     for (uint32_t i = 0; i < coordinator->counter_count; i++) {
@@ -283,12 +282,12 @@ static void do_without(struct hr_coordinator *coordinator, uint32_t owner)
     }
 }
 
-/* Owners that to the last say they are none. */
-static void do_without_moved(struct hr_coordinator *coordinator)
+/* Gives up on the nodes that still answer that they do not own their counters. */
+static void give_up_on_moved(struct hr_coordinator *coordinator)
 {
     for (uint32_t i = 0; i < coordinator->owner_count; i++) {
         if (coordinator->owners[i].has_answered && coordinator->owners[i].result == HR_HELD_MOVED) {
-            do_without(coordinator, i);
+            give_up_on(coordinator, i);
         }
     }
 }
@@ -303,7 +302,7 @@ static bool has_all_owners(const struct hr_coordinator *coordinator)
     return true;
 }
 
-/* Does a require_limit rule forbid the fallback? A limit in shadow changes no verdict. */
+/* True if a require_limit rule forbids the fallback. Shadow limits do not count. */
 static bool lacks_required_owner(const struct hr_coordinator *coordinator)
 {
     for (uint32_t i = 0; coordinator->required_by.bytes > 0 && i < coordinator->counter_count; i++) {
@@ -319,18 +318,17 @@ static bool lacks_required_owner(const struct hr_coordinator *coordinator)
 static void conclude_check(struct hr_holds *holds, struct hr_coordinator *coordinator, struct hr_now now)
 {
     bool admits = !is_denied(coordinator), has_owners = has_all_owners(coordinator);
-    /* Who asked has gone on, or will ask again; or a block has ended. */
+    /* The sender has given up or will retry, or a hot block has ended. */
     bool has_expired = admits && (now.steady >= coordinator->request.expires_at ||
                                   !hr_coordinator_has_blocks(holds, coordinator, now.steady));
-    if (has_expired ||
-        (!has_owners && !is_up_to_date(holds, coordinator))) { /* or limits that say something else have come */
-        tell(holds, coordinator, HR_COORDINATOR_MOVING, now);
+    if (has_expired || (!has_owners && !is_up_to_date(holds, coordinator))) { /* or the limits have changed */
+        complete(holds, coordinator, HR_COORDINATOR_MOVING, now);
     } else if (admits && !has_owners && lacks_required_owner(coordinator)) {
         coordinator->is_degraded = coordinator->is_denied_by_rule = true;
-        tell(holds, coordinator, HR_COORDINATOR_DENIED, now);
+        complete(holds, coordinator, HR_COORDINATOR_DENIED, now);
     } else if (has_owners || !hr_unavailable_ask(holds, coordinator, admits, now.steady)) {
         admits = has_owners ? admits : hr_unavailable_decide(holds, coordinator, admits, now);
-        tell(holds, coordinator, admits ? HR_COORDINATOR_ALLOWED : HR_COORDINATOR_DENIED, now);
+        complete(holds, coordinator, admits ? HR_COORDINATOR_ALLOWED : HR_COORDINATOR_DENIED, now);
     }
 }
 
@@ -353,15 +351,15 @@ static void conclude(struct hr_holds *holds, struct hr_coordinator *coordinator,
         give_up(holds, coordinator, now);
         return;
     }
-    do_without_moved(coordinator);
+    give_up_on_moved(coordinator);
     if (hr_hold_verb_adjusts(coordinator->request.verb)) {
-        tell(holds, coordinator, HR_COORDINATOR_ADJUSTED, now);
+        complete(holds, coordinator, HR_COORDINATOR_ADJUSTED, now);
     } else {
         conclude_check(holds, coordinator, now);
     }
 }
 
-/* --- asking --- */
+/* --- HOLD --- */
 
 static uint32_t owner_index(struct hr_coordinator *coordinator, uint64_t member)
 {
@@ -379,7 +377,7 @@ static uint32_t owner_index(struct hr_coordinator *coordinator, uint64_t member)
 
 enum split { SPLIT_DONE, SPLIT_MOVING, SPLIT_TOO_MANY };
 
-/* Finds out who owns which of the touched counters. */
+/* Groups the touched counters by owner. */
 static enum split split_by_owner(struct hr_holds *holds, struct hr_coordinator *coordinator, hr_ns now)
 {
     for (uint32_t i = 0; i < coordinator->counter_count; i++) {
@@ -408,7 +406,7 @@ static enum split split_by_owner(struct hr_holds *holds, struct hr_coordinator *
     return SPLIT_DONE;
 }
 
-/* Writes into holds->wire what is asked of one owner. */
+/* Fills holds->wire with the HOLD for one owner. */
 static void fill_hold(struct hr_holds *holds, const struct hr_coordinator *coordinator, uint32_t owner, hr_ns now)
 {
     struct hr_wire_hold *hold = &holds->wire;
@@ -437,7 +435,7 @@ static void post_hold(struct hr_holds *holds, const struct hr_coordinator *coord
     struct hr_le_writer out = hr_le_writer_of(holds->message, sizeof(holds->message));
     fill_hold(holds, coordinator, owner, now);
     for (uint32_t i = 0; hr_holds_has_old_member(holds) && i < holds->wire.counter_count; i++) {
-        holds->wire.counters[i].terms = (struct hr_terms){0}; /* it could not read them */
+        holds->wire.counters[i].terms = (struct hr_terms){0}; /* protocol level 0 has no terms */
     }
     hr_wire_put_hold(&out, &holds->wire);
     hr_holds_post(holds, coordinator->owners[owner].member, HR_PEER_MESSAGE_HOLD, &out);
@@ -456,7 +454,7 @@ static void post_again(struct hr_holds *holds, struct hr_coordinator *coordinato
     }
 }
 
-/* Asks those owners that were not asked yet. False: there are none. */
+/* Sends HOLD to the owners that were not asked yet. False: there are none. */
 static bool ask_others(struct hr_holds *holds, struct hr_coordinator *coordinator, hr_ns now)
 {
     bool any = false, takes = coordinator->request.verb == HR_HOLD_TAKE && !is_denied(coordinator);
@@ -474,7 +472,7 @@ static bool ask_others(struct hr_holds *holds, struct hr_coordinator *coordinato
     return any;
 }
 
-/* Does an answer that has come make it useless to ask the others? */
+/* True if an answer so far has failed the attempt, so that asking more owners is useless. */
 static bool is_hindered(const struct hr_coordinator *coordinator)
 {
     bool is = false;
@@ -487,8 +485,8 @@ static bool is_hindered(const struct hr_coordinator *coordinator)
     return is;
 }
 
-/* Goes on when all that were asked have answered, or are done without. */
-static void go_on(struct hr_holds *holds, struct hr_coordinator *coordinator, struct hr_now now)
+/* Takes the next step once every asked owner has answered or is silent. */
+static void proceed(struct hr_holds *holds, struct hr_coordinator *coordinator, struct hr_now now)
 {
     for (uint32_t i = 0; i < coordinator->owner_count; i++) {
         const struct hr_coordinator_owner *owner = &coordinator->owners[i];
@@ -501,7 +499,7 @@ static void go_on(struct hr_holds *holds, struct hr_coordinator *coordinator, st
     }
 }
 
-/* This node's own counters come first, for they may deny. */
+/* Asks the local participant first, because its denial saves the others a hold. */
 static void ask(struct hr_holds *holds, struct hr_coordinator *coordinator, struct hr_now now)
 {
     coordinator->state = HR_COORDINATOR_ASKING;
@@ -512,18 +510,18 @@ static void ask(struct hr_holds *holds, struct hr_coordinator *coordinator, stru
             owner->is_asked = true;
             owner->takes = coordinator->request.verb == HR_HOLD_TAKE && !coordinator->is_denied;
             fill_hold(holds, coordinator, i, now.steady);
-            hr_owner_hold(holds, owner->member, now);
+            hr_participant_hold(holds, owner->member, now);
             return;
         }
     }
-    go_on(holds, coordinator, now);
+    proceed(holds, coordinator, now);
 }
 
 static void begin(struct hr_holds *holds, struct hr_coordinator *coordinator, struct hr_now now)
 {
     if (!is_up_to_date(holds, coordinator)) {
-        if (coordinator->is_changed || coordinator->is_denied) { /* by the limits before: nothing is done twice */
-            tell(holds, coordinator, coordinator->is_denied ? HR_COORDINATOR_DENIED : HR_COORDINATOR_ADJUSTED, now);
+        if (coordinator->is_changed || coordinator->is_denied) { /* under the old limits; must not be repeated */
+            complete(holds, coordinator, coordinator->is_denied ? HR_COORDINATOR_DENIED : HR_COORDINATOR_ADJUSTED, now);
             return;
         }
         if (!look_up(holds, coordinator)) {
@@ -532,7 +530,7 @@ static void begin(struct hr_holds *holds, struct hr_coordinator *coordinator, st
             return;
         }
         if (holds->touches.count == 0) { /* a rule may decide it now */
-            tell(holds, coordinator, HR_COORDINATOR_MOVING, now);
+            complete(holds, coordinator, HR_COORDINATOR_MOVING, now);
             return;
         }
         note_touches(holds, coordinator, &holds->touches);
@@ -544,7 +542,7 @@ static void begin(struct hr_holds *holds, struct hr_coordinator *coordinator, st
         coordinator->resume_at = now.steady + MOVING_AGAIN_NS;
         hr_holds_wake_by(holds, coordinator->resume_at);
         if (now.steady >= coordinator->request.deadline) {
-            tell(holds, coordinator, coordinator->is_denied ? HR_COORDINATOR_DENIED : HR_COORDINATOR_MOVING, now);
+            complete(holds, coordinator, coordinator->is_denied ? HR_COORDINATOR_DENIED : HR_COORDINATOR_MOVING, now);
         }
         return;
     case SPLIT_TOO_MANY:
@@ -570,13 +568,13 @@ enum hr_err hr_holds_coordinator(struct hr_holds *holds, const struct hr_coordin
     holds->counts.led++;
     note_touches(holds, coordinator, request->touches);
     begin(holds, coordinator, now);
-    hr_owner_try_due(holds, now);
+    hr_participant_try_due(holds, now);
     return HR_OK;
 }
 
-/* --- answers --- */
+/* --- HELD --- */
 
-/* The rows come in the order in which the owner's counters were asked for. */
+/* The rows are in the order of the HOLD's counters. */
 static void note_rows(struct hr_coordinator *coordinator, uint32_t owner, const struct hr_wire_held *held)
 {
     uint32_t row = 0;
@@ -604,7 +602,7 @@ void hr_coordinator_held(struct hr_holds *holds, uint64_t from, const struct hr_
     struct hr_coordinator *coordinator = find_asking(holds, held->serial);
     struct hr_coordinator_owner *owner = find_owner(coordinator, from);
     if (owner == NULL && held->result == HR_HELD_YES && from != hr_holds_self(holds)) {
-        tell_late(holds, from, held->serial); /* nobody waits for it any more */
+        answer_late(holds, from, held->serial); /* the attempt is over */
     }
     if (owner == NULL || owner->has_answered || coordinator->is_falling_back) {
         return;
@@ -614,7 +612,7 @@ void hr_coordinator_held(struct hr_holds *holds, uint64_t from, const struct hr_
     owner->code = held->code;
     coordinator->delay_ms = held->delay_ms > coordinator->delay_ms ? held->delay_ms : coordinator->delay_ms;
     note_rows(coordinator, (uint32_t)(owner - coordinator->owners), held);
-    go_on(holds, coordinator, now);
+    proceed(holds, coordinator, now);
 }
 
 void hr_coordinator_standby_held(struct hr_holds *holds, uint64_t from, const struct hr_wire_held *held,
@@ -628,8 +626,8 @@ void hr_coordinator_standby_held(struct hr_holds *holds, uint64_t from, const st
 
 /* --- time --- */
 
-/* Others are asked when this node's own part is done, which may have waited for the store. Not so an adjustment,
- * of which nothing is to be done twice. */
+/* True if the remote owners had too little time, because the local participant waited for the store. Never true for an
+ * adjustment, which must not be repeated. */
 static bool were_asked_late(const struct hr_coordinator *coordinator)
 {
     return !hr_hold_verb_adjusts(coordinator->request.verb) &&
@@ -637,7 +635,7 @@ static bool were_asked_late(const struct hr_coordinator *coordinator)
                (coordinator->request.deadline - coordinator->began_at) / LATE_PARTS;
 }
 
-static void tend_asking(struct hr_holds *holds, struct hr_coordinator *coordinator, struct hr_now now)
+static void tick_asking(struct hr_holds *holds, struct hr_coordinator *coordinator, struct hr_now now)
 {
     if (coordinator->is_falling_back) {
         if (now.steady >= coordinator->resend_at && !hr_unavailable_ask_again(holds, coordinator, now.steady)) {
@@ -652,13 +650,13 @@ static void tend_asking(struct hr_holds *holds, struct hr_coordinator *coordinat
         return;
     }
     if ((coordinator->was_held_up || were_asked_late(coordinator)) &&
-        !is_denial_booked(coordinator)) { /* who does not answer may still be waiting */
+        !is_denial_booked(coordinator)) { /* an owner that has not answered may be waiting too */
         give_up(holds, coordinator, now);
         return;
     }
     for (uint32_t i = 0; i < coordinator->owner_count; i++) {
         if (!coordinator->owners[i].has_answered) {
-            do_without(coordinator, i);
+            give_up_on(coordinator, i);
         }
     }
     conclude(holds, coordinator, now);
@@ -673,7 +671,7 @@ static hr_ns next_at(const struct hr_coordinator *coordinator)
         return coordinator->is_falling_back || coordinator->resend_at < coordinator->request.deadline
                    ? coordinator->resend_at
                    : coordinator->request.deadline;
-    case HR_COORDINATOR_TOLD:
+    case HR_COORDINATOR_DONE:
     case HR_COORDINATOR_FREE:
         break;
     }
@@ -682,12 +680,12 @@ static hr_ns next_at(const struct hr_coordinator *coordinator)
 
 void hr_coordinator_tick(struct hr_holds *holds, struct hr_now now)
 {
-    for (uint32_t i = holds->active_coordinators.count; i-- > 0;) { /* none goes meanwhile */
+    for (uint32_t i = holds->active_coordinators.count; i-- > 0;) { /* none is freed in this loop */
         struct hr_coordinator *coordinator = &holds->coordinators[holds->active_coordinators.indices[i]];
         if (coordinator->state == HR_COORDINATOR_PAUSED && now.steady >= coordinator->resume_at) {
             begin(holds, coordinator, now);
         } else if (coordinator->state == HR_COORDINATOR_ASKING) {
-            tend_asking(holds, coordinator, now);
+            tick_asking(holds, coordinator, now);
         }
         hr_holds_wake_by(holds, next_at(coordinator));
     }
@@ -705,7 +703,7 @@ static const struct hr_coordinator_counter *find_counter(const struct hr_coordin
     return NULL;
 }
 
-/* The caller sees what stands: after the decision if it was admitted, and before it if nothing was taken. */
+/* A row shows the numbers after the charge if the counter was charged, and else those before it. */
 static void fill_row(const struct hr_touch *touch, const struct hr_held_row *held, bool is_taken, struct hr_row *row)
 {
     bool is_charged = is_taken || touch->limit->count_denied;
@@ -724,21 +722,21 @@ static void fill_row(const struct hr_touch *touch, const struct hr_held_row *hel
         .has_capacity = held->has_capacity,
         .capacity = most,
         .counter = touch->counter,
-        .remaining = remaining < most ? remaining : most, /* the limit may have been another when the owner looked */
+        .remaining = remaining < most ? remaining : most, /* the owner may have had another limit */
         .retry_after_ms = held->retry_after_ms,
         .reset_after_ms = is_charged ? held->reset_after_ms : held->reset_before_ms,
         .lease = held->lease,
     };
 }
 
-/* A limit that has come since, or that had no say when its owner looked and has one now. */
-static bool had_no_say(const struct hr_touch *touch, const struct hr_coordinator_counter *counter, bool is_taken)
+/* True for a limit that was added, or changed from shadow to enforced, after its owner answered. */
+static bool was_not_enforced(const struct hr_touch *touch, const struct hr_coordinator_counter *counter, bool is_taken)
 {
     return counter == NULL ||
            (is_taken && !counter->row.allowed && hr_terms_mode(&touch->terms, touch->limit) == HR_ENFORCE);
 }
 
-/* False: what denied the request is not there any more, or has no say now. Nothing was taken. */
+/* False: the limit or rule that denied the request is gone or in shadow. Nothing was charged. */
 static bool fill_decision(struct hr_holds *holds, const struct hr_coordinator *coordinator, struct hr_now now)
 {
     struct hr_decision *decision = &holds->after;
@@ -751,7 +749,7 @@ static bool fill_decision(struct hr_holds *holds, const struct hr_coordinator *c
     for (uint32_t i = 0; i < holds->touches.count; i++) {
         const struct hr_touch *touch = &holds->touches.at[i];
         const struct hr_coordinator_counter *counter = find_counter(coordinator, touch->counter);
-        if (had_no_say(touch, counter, is_taken)) {
+        if (was_not_enforced(touch, counter, is_taken)) {
             continue;
         }
         struct hr_row *row = &decision->rows[decision->row_count++];
@@ -807,7 +805,7 @@ bool hr_holds_next_done(struct hr_holds *holds, struct hr_now now, struct hr_coo
         .decision = &holds->after,
     };
     if (is_decided && !is_fault) {
-        /* Where the limits have changed, it may be led again by those of now. */
+        /* If new limits void the denial, the caller retries the request under them. */
         ret_done->is_moving = !fill_decision(holds, coordinator, now) && !is_up_to_date(holds, coordinator);
     }
     if (is_moving || !ret_done->is_moving) {

@@ -1,8 +1,8 @@
-/* How a two-phase commit uses hot counters (region/hot/hot.h): a counter that a block decides needs no hold. Its units
- * are promised when the commit begins, and spent when it ends, so nothing has to be given back to a block. */
+/* Hot counters (region/hot/hot.h) in a two-phase commit. A counter that a hot block decides needs no hold. Its units
+ * are promised at the start and spent at the commit, so an abort undoes nothing in the block. */
 #include "region/commit/holds_state.h"
 
-/* NULL also where the limits have changed since the lead began. */
+/* NULL: the counter has no valid block, or the limits have changed since the request began. */
 static struct hr_hot_block *block_of(struct hr_holds *holds, const struct hr_coordinator *coordinator,
                                      const struct hr_coordinator_counter *counter, hr_ns now)
 {
@@ -15,7 +15,7 @@ static uint32_t limit_of(const struct hr_holds *holds, const struct hr_coordinat
     return hr_limiter_limit_index(holds->config.limiter, counter->touch.limit);
 }
 
-/* The numbers after a take; until there is one, also those before it. */
+/* Sets the row's numbers, both before and after, to the block's current level. */
 static void note_level(struct hr_coordinator_counter *counter, const struct hr_hot_block *block, hr_ns now)
 {
     struct hr_row row = {.retry_after_ms = counter->row.retry_after_ms};
@@ -51,7 +51,7 @@ static void use_block(struct hr_holds *holds, struct hr_coordinator *coordinator
     note_level(counter, block, now);
 }
 
-/* After a silent owner the request cannot be routed again, which a block that ends too soon would need. */
+/* Uses no blocks after an unanswered call: if one ended early, the request could not be routed again. */
 void hr_coordinator_use_blocks(struct hr_holds *holds, struct hr_coordinator *coordinator, hr_ns now)
 {
     if (holds->config.hot == NULL || coordinator->request.verb != HR_HOLD_TAKE || coordinator->request.cost == 0 ||
@@ -82,7 +82,7 @@ bool hr_coordinator_has_blocks(struct hr_holds *holds, const struct hr_coordinat
     return true;
 }
 
-void hr_coordinator_settle_blocks(struct hr_holds *holds, struct hr_coordinator *coordinator, bool commits, hr_ns now)
+void hr_coordinator_finish_blocks(struct hr_holds *holds, struct hr_coordinator *coordinator, bool commits, hr_ns now)
 {
     uint64_t cost = coordinator->request.cost;
     for (uint32_t i = 0; i < coordinator->counter_count; i++) {
@@ -93,7 +93,7 @@ void hr_coordinator_settle_blocks(struct hr_holds *holds, struct hr_coordinator 
             continue;
         }
         if (counter->block_use == HR_BLOCK_PRESUMED) {
-            if (!commits && (!counter->has_row || counter->row.allowed)) { /* the units are still there */
+            if (!commits && (!counter->has_row || counter->row.allowed)) { /* the owner did not charge them */
                 hr_hot_block_unpresume(block, &counter->touch.limit->rule, cost, now);
             }
             continue;

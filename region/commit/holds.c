@@ -5,29 +5,28 @@
 #include "region/commit/adjustment.h"
 #include "region/commit/holds_state.h"
 
-/* A hold that waits gives up in time for its lead to hear of it. */
+/* A hold waits for at most this fraction of the time left, so that its answer reaches the coordinator in time. */
 #define WAIT_PARTS 2
 
-/* What waits for a partition, or for the store, is looked at again so soon. */
+/* Retry interval of a hold that waits for a partition or for the store. */
 #define AGAIN_NS HR_NS_PER_MS
 
-/* So long a request waits for older ones, too. Mostly they are settled by then; where two wait for each other the
- * younger gives way only then. */
+/* A request waits this long for older ones before it aborts. Most are finished by then, unless there is a deadlock. */
 #define YIELD_NS HR_NS_PER_MS
 
-/* One whose partition moves does not wait longer: the move waits for the holds of the same request at other owners. */
+/* The longest wait for a moving partition. It is short because the move waits for the request's other holds. */
 #define MOVING_NS_MAX (2 * HR_NS_PER_MS)
 
-/* Of what is held for hr_holds_take. */
+/* The coordinator id of a hold that hr_holds_take opened. */
 #define NO_COORDINATOR 0
 
 #define ASK_AGAIN_NS (50 * HR_NS_PER_MS)
 
 /* --- memory --- */
 
-static struct hr_late_charges *init_ledger(const struct hr_holds_config *config, struct hr_bump *bump)
+static struct hr_late_charges *init_late_charges(const struct hr_holds_config *config, struct hr_bump *bump)
 {
-    const struct hr_late_charges_config ledger = {
+    const struct hr_late_charges_config late_charges = {
         .entries_max = config->ledger_max > config->holds_max ? config->ledger_max : config->holds_max,
         .calls_max = config->is_one_process ? 1 : 32 * config->holds_max,
         .self = config->self,
@@ -37,22 +36,22 @@ static struct hr_late_charges *init_ledger(const struct hr_holds_config *config,
         .places = config->places,
         .outbox = config->outbox,
     };
-    return hr_late_charges_init(&ledger, bump);
+    return hr_late_charges_init(&late_charges, bump);
 }
 
 struct hr_holds *hr_holds_init(const struct hr_holds_config *config, struct hr_bump *bump)
 {
     struct hr_holds parts = {.config = *config, .clock = 1, .wake_at = INT64_MAX};
     struct hr_holds *holds = hr_bump_take(bump, 1, sizeof(*holds), 64);
-    hr_blocks_init(&parts.blocks, 2 * config->holds_max, bump);
+    hr_buffer_pool_init(&parts.buffers, 2 * config->holds_max, bump);
     hr_undo_log_init(&parts.undo_log, 4 * config->holds_max + 2 * HR_TOUCHED_MAX, bump);
     uint32_t bucket_count = 64;
     while (bucket_count < config->holds_max) {
         bucket_count *= 2;
     }
-    hr_recent_init(&parts.settled, 2 * bucket_count, bump);
+    hr_recent_init(&parts.finished, 2 * bucket_count, bump);
     hr_recent_init(&parts.tallied, 2 * bucket_count, bump);
-    hr_recent_init(&parts.returned, 4 * bucket_count, bump);
+    hr_recent_init(&parts.aborted, 4 * bucket_count, bump);
     parts.holds = hr_bump_take(bump, config->holds_max, sizeof(struct hr_hold), 64);
     parts.bucket_mask = bucket_count - 1;
     parts.buckets = hr_bump_take(bump, bucket_count, sizeof(uint32_t), 64);
@@ -60,7 +59,7 @@ struct hr_holds *hr_holds_init(const struct hr_holds_config *config, struct hr_b
     parts.due = hr_bump_take(bump, config->holds_max, sizeof(uint32_t), 64);
     parts.coordinators = hr_bump_take(bump, config->coordinators_max, sizeof(struct hr_coordinator), 64);
     parts.active_coordinators.indices = hr_bump_take(bump, config->coordinators_max, sizeof(uint32_t), 64);
-    parts.ledger = init_ledger(config, bump);
+    parts.late_charges = init_late_charges(config, bump);
     hr_standby_grants_init(&parts.grants, config->is_one_process ? 1 : 4 * config->holds_max, bump);
     parts.hold_free = parts.coordinator_free = HR_NO_ENTRY;
     if (holds != NULL) {
@@ -69,7 +68,7 @@ struct hr_holds *hr_holds_init(const struct hr_holds_config *config, struct hr_b
     return holds;
 }
 
-/* Chains hold numbers: an index and 1. */
+/* Buckets and chains contain hold numbers (index + 1). */
 static uint32_t *bucket_of(const struct hr_holds *holds, struct hr_hold_key key)
 {
     return &holds->buckets[hr_plain_hash(&key, sizeof(key), 0) & holds->bucket_mask];
@@ -106,8 +105,8 @@ static void free_hold(struct hr_holds *holds, struct hr_hold *hold)
         link = &holds->holds[*link - 1].chain;
     }
     *link = hold->chain;
-    hr_blocks_free(&holds->blocks, &hold->body);
-    hr_blocks_free(&holds->blocks, &hold->held);
+    hr_buffer_free(&holds->buffers, &hold->body);
+    hr_buffer_free(&holds->buffers, &hold->held);
     holds->waiting_count -= hold->state == HR_HOLD_WAITING;
     hold->state = HR_HOLD_FREE;
     hold->next = holds->hold_free;
@@ -151,14 +150,14 @@ void hr_holds_post(struct hr_holds *holds, uint64_t to, enum hr_peer_message_kin
 {
     const struct hr_peer_message message = {
         .to = to, .channel = HR_CHANNEL_PEER, .kind = kind, .body = {(const char *)body->at, body->used}};
-    (void)hr_outbox_put(holds->config.outbox, &message); /* one that finds no room is lost, as on the way */
+    (void)hr_outbox_put(holds->config.outbox, &message); /* a full outbox is like a lost message */
 }
 
-void hr_holds_post_settle(struct hr_holds *holds, uint64_t to, const struct hr_wire_settle *settle)
+void hr_holds_post_outcome(struct hr_holds *holds, uint64_t to, const struct hr_wire_settle *outcome)
 {
     uint8_t bytes[HR_SETTLE_BYTES];
     struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
-    hr_wire_put_settle(&out, settle);
+    hr_wire_put_settle(&out, outcome);
     hr_holds_post(holds, to, HR_PEER_MESSAGE_SETTLE, &out);
 }
 
@@ -175,10 +174,10 @@ bool hr_holds_of_partition(const struct hr_holds *holds, uint32_t partition)
     return false;
 }
 
-/* --- the owner's part of a request --- */
+/* --- HOLD --- */
 
-/* Tells the lead what stands in holds->held: here, or by a message, whose body is returned. */
-static struct hr_span tell_coordinator(struct hr_holds *holds, struct hr_hold_key key, struct hr_now now)
+/* Delivers holds->held to the coordinator. Returns the message's body, which is empty for a local coordinator. */
+static struct hr_span send_held(struct hr_holds *holds, struct hr_hold_key key, struct hr_now now)
 {
     struct hr_le_writer out = hr_le_writer_of(holds->message, sizeof(holds->message));
     holds->held.serial = key.serial;
@@ -197,23 +196,23 @@ static struct hr_span tell_coordinator(struct hr_holds *holds, struct hr_hold_ke
     return (struct hr_span){(const char *)out.at, out.used};
 }
 
-/* Answers the lead, and is done with the hold unless it is open; then the answer is kept, for it may be asked for
- * again. The lead may settle the hold at once: it is not looked at afterwards. */
+/* Answers the coordinator. An open hold keeps its answer for resending; any other hold is freed. A local coordinator
+ * may finish the hold during this call, so the caller must not use it afterwards. */
 static void answer(struct hr_holds *holds, struct hr_hold *hold, struct hr_now now)
 {
     struct hr_hold_key key = hold->key;
     if (hold->state != HR_HOLD_OPEN) {
         free_hold(holds, hold);
-        (void)tell_coordinator(holds, key, now);
+        (void)send_held(holds, key, now);
     } else if (key.coordinator == hr_holds_self(holds)) {
-        (void)tell_coordinator(holds, key, now);
+        (void)send_held(holds, key, now);
     } else {
-        (void)hr_blocks_keep(&holds->blocks, tell_coordinator(holds, key, now),
-                             &hold->held); /* without room: not again */
+        (void)hr_buffer_store(&holds->buffers, send_held(holds, key, now),
+                              &hold->held); /* without room it is not resent */
     }
 }
 
-/* An answer without rows. Where they would be is left as it is, for there is room for many. */
+/* Starts an answer without rows. The row array is large, so it is not cleared. */
 static void begin_held(struct hr_holds *holds, enum hr_held_result result, enum hr_code code)
 {
     holds->held.result = result;
@@ -222,7 +221,7 @@ static void begin_held(struct hr_holds *holds, enum hr_held_result result, enum 
     holds->held.row_count = 0;
 }
 
-/* As all that follows and tries to answer: true, for it has; false, for the hold has to wait. */
+/* This and the following functions return true if the hold was answered, and false if it has to wait. */
 static bool answer_plainly(struct hr_holds *holds, struct hr_hold *hold, enum hr_held_result result, enum hr_code code,
                            struct hr_now now)
 {
@@ -257,7 +256,7 @@ static void fill_row(const struct hr_row *before, const struct hr_row *after, bo
     }
 }
 
-/* The answer with the numbers before and after; of what was not taken they are the same. */
+/* Answers with each counter's numbers before and after the charge. */
 static bool answer_rows(struct hr_holds *holds, struct hr_hold *hold, enum hr_held_result result,
                         const struct hr_decision *after, struct hr_now now)
 {
@@ -275,9 +274,9 @@ static bool answer_rows(struct hr_holds *holds, struct hr_hold *hold, enum hr_he
 static bool fail(struct hr_holds *holds, struct hr_hold *hold, enum hr_err err, struct hr_now now)
 {
     switch ((int)err) {
-    case HR_E_NOT_FOUND: /* the limits here and there differ for a moment */
+    case HR_E_NOT_FOUND: /* the two nodes' limits differ for a moment */
         return answer_plainly(holds, hold, HR_HELD_MOVED, 0, now);
-    case HR_E_PENDING: /* for the store or a recall: stir will come */
+    case HR_E_PENDING: /* waits for the store or a recall; hr_holds_wake follows */
         return now.steady >= hold->wait_until && answer_plainly(holds, hold, HR_HELD_BUSY, HR_CODE_UNAVAILABLE, now);
     case HR_E_FULL:
     case HR_E_TOO_MANY:
@@ -287,20 +286,19 @@ static bool fail(struct hr_holds *holds, struct hr_hold *hold, enum hr_err err, 
     }
 }
 
-/* Decides the part of the request that stands in holds->wire. */
+/* Decides the counters of holds->wire, into holds->before. */
 static enum hr_err decide(struct hr_holds *holds, struct hr_request *request, struct hr_now now, uint32_t *ret_taken)
 {
     const struct hr_counters part = {holds->wire.counters, holds->wire.counter_count};
     return hr_limiter_take_part(holds->config.limiter, request, part, now, &holds->before, holds->took, ret_taken);
 }
 
-/* Answers a request that is denied, here or by another owner, and decides it once more to count that: in the tally,
- * as a strike, or by count_denied. */
+/* Answers a request that this or another participant denied. Decides it once more to book the denial: in the
+ * statistics, as a strike, or by count_denied. */
 static bool count_denial(struct hr_holds *holds, struct hr_hold *hold, struct hr_request *request, struct hr_now now)
 {
-    bool has_effect = false,
-         may_switch = false; /* also a denied request moves a counter to its override and anchor day */
-    bool any_denies = false; /* in shadow too */
+    bool has_effect = false, may_switch = false; /* a denial also switches override and anchor day */
+    bool any_denies = false;                     /* shadow limits included */
     for (uint32_t i = 0; i < holds->before.row_count; i++) {
         any_denies |= !holds->before.rows[i].allowed;
         has_effect |= hr_limit_counts_denial(holds->before.rows[i].limit);
@@ -319,7 +317,7 @@ static bool count_denial(struct hr_holds *holds, struct hr_hold *hold, struct hr
             return fail(holds, hold, err, now);
         }
         if (has_effect) {
-            hr_recent_add(&holds->settled, hold->key.coordinator, hold->key.serial, HR_COUNTED);
+            hr_recent_add(&holds->finished, hold->key.coordinator, hold->key.serial, HR_COUNTED);
         } else if (any_denies) {
             hr_recent_add(&holds->tallied, hold->key.coordinator, hold->key.serial, 0);
         }
@@ -327,28 +325,30 @@ static bool count_denial(struct hr_holds *holds, struct hr_hold *hold, struct hr
     return answer_rows(holds, hold, result, &holds->before, now);
 }
 
-/* Denied: by another's hold, perhaps. The oldest waits; who must not, does so for a moment, and tries again later. */
+/* Handles a denial that other holds may have caused, by wait-die. */
 static bool deny_or_wait(struct hr_holds *holds, struct hr_hold *hold, struct hr_request *request, struct hr_now now)
 {
-    uint32_t whom = 0, none;
-    if (request->brief) { /* what remains says whether others' holds matter */
+    uint32_t blocker = 0, none;
+    if (request->brief) { /* `remaining` shows whether other holds matter */
         request->brief = false;
         enum hr_err err = decide(holds, request, now, &none);
         if (err != HR_OK) {
             return fail(holds, hold, err, now);
         }
     }
-    enum hr_outbound way = hr_hold_way(holds, hold, &whom);
-    way = way == HR_OUTBOUND_DIE && holds->wire.verb != HR_HOLD_TAKE ? HR_OUTBOUND_WAIT
-                                                                     : way; /* nobody waits for who holds nothing */
-    hr_ns until = way == HR_OUTBOUND_DIE && hold->die_at < hold->wait_until ? hold->die_at : hold->wait_until;
-    if (way != HR_OUTBOUND_FREE && now.steady < until) {
-        hr_hold_wait_for(holds, hold, whom, until);
+    enum hr_conflict conflict = hr_hold_conflict(holds, hold, &blocker);
+    conflict = conflict == HR_CONFLICT_DIE && holds->wire.verb != HR_HOLD_TAKE
+                   ? HR_CONFLICT_WAIT
+                   /* it holds nothing, so it cannot deadlock */
+                   : conflict;
+    hr_ns until = conflict == HR_CONFLICT_DIE && hold->die_at < hold->wait_until ? hold->die_at : hold->wait_until;
+    if (conflict != HR_CONFLICT_NONE && now.steady < until) {
+        hr_hold_wait_for(holds, hold, blocker, until);
         return false;
     }
-    if (way != HR_OUTBOUND_FREE) {
+    if (conflict != HR_CONFLICT_NONE) {
         holds->counts.died++;
-        return answer_plainly(holds, hold, way == HR_OUTBOUND_DIE ? HR_HELD_RETRY : HR_HELD_BUSY, 0, now);
+        return answer_plainly(holds, hold, conflict == HR_CONFLICT_DIE ? HR_HELD_RETRY : HR_HELD_BUSY, 0, now);
     }
     return count_denial(holds, hold, request, now);
 }
@@ -356,16 +356,16 @@ static bool deny_or_wait(struct hr_holds *holds, struct hr_hold *hold, struct hr
 static void open_hold(struct hr_holds *holds, struct hr_hold *hold, uint32_t taken_count, hr_ns now)
 {
     for (uint32_t i = 0; i < taken_count; i++) {
-        (void)hr_undo_log_add(&holds->undo_log, &holds->took[i], &hold->taken); /* there is room: take has looked */
+        (void)hr_undo_log_add(&holds->undo_log, &holds->took[i], &hold->taken); /* the caller has checked for room */
     }
     hr_undo_log_file(&holds->undo_log, hold->taken, (uint32_t)(hold - holds->holds));
     hold->state = HR_HOLD_OPEN;
     holds->waiting_count--;
-    /* The lead is here, and will settle it; or it is as good as here. */
-    bool is_sure = hold->key.coordinator == hr_holds_self(holds) || hold->key.coordinator == NO_COORDINATOR ||
-                   holds->config.is_one_process;
-    hold->ask_at = is_sure ? INT64_MAX : now + HR_HOLD_SILENCE_NS;
-    hold->keep_at = is_sure ? INT64_MAX : now + HR_HOLD_KEPT_NS;
+    /* A coordinator in this process cannot fall silent. */
+    bool is_local = hold->key.coordinator == hr_holds_self(holds) || hold->key.coordinator == NO_COORDINATOR ||
+                    holds->config.is_one_process;
+    hold->ask_at = is_local ? INT64_MAX : now + HR_HOLD_QUERY_NS;
+    hold->keep_at = is_local ? INT64_MAX : now + HR_HOLD_PRESUME_NS;
     hr_holds_wake_by(holds, hold->ask_at);
     hold->opened = ++holds->events;
     holds->open_count++;
@@ -396,7 +396,7 @@ static bool adjust(struct hr_holds *holds, struct hr_hold *hold, struct hr_now n
         return fail(holds, hold, err, now);
     }
     enum hr_held_result result = err == HR_OK ? HR_HELD_CHANGED : HR_HELD_NOTHING;
-    hr_recent_add(&holds->settled, hold->key.coordinator, hold->key.serial, (uint8_t)result);
+    hr_recent_add(&holds->finished, hold->key.coordinator, hold->key.serial, (uint8_t)result);
     return answer_plainly(holds, hold, result, 0, now);
 }
 
@@ -405,7 +405,7 @@ static enum hr_place_kind place_of_all(const struct hr_holds *holds, uint64_t co
     enum hr_place_kind kind = HR_PLACE_HERE;
     for (uint32_t i = 0; i < holds->wire.counter_count; i++) {
         struct hr_place place = hr_place_of(&holds->config.places, holds->wire.counters[i].id, now);
-        /* The lead has just passed the counter on: the word of it is on its way. */
+        /* The coordinator has just handed the counter over, and this node has not learnt of it yet. */
         bool is_passed_on = hr_place_is_at_node_of(&place, coordinator);
         place.kind = is_passed_on ? HR_PLACE_MOVING : place.kind;
         kind = place.kind > kind ? place.kind : kind;
@@ -413,7 +413,7 @@ static enum hr_place_kind place_of_all(const struct hr_holds *holds, uint64_t co
     return kind;
 }
 
-/* Tries to hold what stands in holds->wire. False: it has to wait, and was not answered. */
+/* Tries the HOLD in holds->wire. False: it has to wait, and was not answered. */
 static bool try_hold(struct hr_holds *holds, struct hr_hold *hold, struct hr_now now)
 {
     enum hr_place_kind kind = place_of_all(holds, hold->key.coordinator, now.steady);
@@ -438,14 +438,14 @@ static bool try_hold(struct hr_holds *holds, struct hr_hold *hold, struct hr_now
     if (!holds->before.allowed) {
         return deny_or_wait(holds, hold, &request, now);
     }
-    if (hold->is_counted && holds->wire.verb == HR_HOLD_TAKE) { /* it fits by now, but this attempt may be over */
+    if (hold->is_counted && holds->wire.verb == HR_HOLD_TAKE) { /* it fits now, but this attempt may be over */
         return answer_plainly(holds, hold, HR_HELD_RETRY, 0, now);
     }
     return holds->wire.verb == HR_HOLD_TAKE ? take(holds, hold, &request, now)
                                             : count_denial(holds, hold, &request, now);
 }
 
-/* Tries what stands in holds->wire, and sees to it that it is looked at again where it has to wait. */
+/* Like try_hold, and schedules a retry if the hold has to wait. */
 static bool try_or_wait(struct hr_holds *holds, struct hr_hold *hold, struct hr_now now)
 {
     if (try_hold(holds, hold, now)) {
@@ -459,14 +459,14 @@ static bool try_or_wait(struct hr_holds *holds, struct hr_hold *hold, struct hr_
 
 static void try_again(struct hr_holds *holds, struct hr_hold *hold, struct hr_now now)
 {
-    if (hr_wire_get_hold(hr_blocks_bytes(&holds->blocks, hold->body), &holds->wire) == HR_OK) { /* it was kept so */
+    if (hr_wire_get_hold(hr_buffer_bytes(&holds->buffers, hold->body), &holds->wire) == HR_OK) { /* cannot fail */
         (void)try_or_wait(holds, hold, now);
     }
 }
 
 static void post_again(struct hr_holds *holds, const struct hr_hold *hold)
 {
-    struct hr_span held = hr_blocks_bytes(&holds->blocks, hold->held);
+    struct hr_span held = hr_buffer_bytes(&holds->buffers, hold->held);
     const struct hr_peer_message message = {
         .to = hold->key.coordinator, .channel = HR_CHANNEL_PEER, .kind = HR_PEER_MESSAGE_HELD, .body = held};
     if (held.bytes > 0) {
@@ -474,10 +474,11 @@ static void post_again(struct hr_holds *holds, const struct hr_hold *hold)
     }
 }
 
-/* A HOLD that came before: answered again where there is an answer. A denial is decided again, but not booked again. */
+/* True for a resent HOLD, whose answer is resent if there is one. A booked denial returns false with *ret_is_counted
+ * set: it is decided again but not booked again. */
 static bool is_repeated(struct hr_holds *holds, struct hr_hold_key key, struct hr_now now, bool *ret_is_counted)
 {
-    uint8_t settled;
+    uint8_t finished;
     const struct hr_hold *hold = find_hold(holds, key);
     if (hr_defect(HOLD_TWICE)) {
         return false;
@@ -486,16 +487,16 @@ static bool is_repeated(struct hr_holds *holds, struct hr_hold_key key, struct h
         post_again(holds, hold);
         return true;
     }
-    if (!hr_recent_find(&holds->settled, key.coordinator, key.serial, &settled)) {
+    if (!hr_recent_find(&holds->finished, key.coordinator, key.serial, &finished)) {
         return false;
     }
-    if (settled == HR_COUNTED) {
+    if (finished == HR_COUNTED) {
         *ret_is_counted = true;
         return false;
     }
-    if (settled != HR_SETTLED) {
-        begin_held(holds, (enum hr_held_result)settled, 0);
-        (void)tell_coordinator(holds, key, now);
+    if (finished != HR_FINISHED) {
+        begin_held(holds, (enum hr_held_result)finished, 0);
+        (void)send_held(holds, key, now);
     }
     return true;
 }
@@ -504,10 +505,10 @@ static bool keep_body(struct hr_holds *holds, struct hr_hold *hold)
 {
     struct hr_le_writer out = hr_le_writer_of(holds->message, sizeof(holds->message));
     hr_wire_put_hold(&out, &holds->wire);
-    return hr_blocks_keep(&holds->blocks, (struct hr_span){(const char *)out.at, out.used}, &hold->body);
+    return hr_buffer_store(&holds->buffers, (struct hr_span){(const char *)out.at, out.used}, &hold->body);
 }
 
-void hr_owner_hold(struct hr_holds *holds, uint64_t coordinator, struct hr_now now)
+void hr_participant_hold(struct hr_holds *holds, uint64_t coordinator, struct hr_now now)
 {
     const struct hr_hold_key key = {coordinator, holds->wire.serial};
     bool is_counted = false;
@@ -517,7 +518,7 @@ void hr_owner_hold(struct hr_holds *holds, uint64_t coordinator, struct hr_now n
     struct hr_hold *hold = new_hold(holds, key);
     if (hold == NULL) {
         begin_held(holds, HR_HELD_FAULT, HR_CODE_RESOURCE_EXHAUSTED);
-        (void)tell_coordinator(holds, key, now);
+        (void)send_held(holds, key, now);
         return;
     }
     hold->is_counted = is_counted;
@@ -531,13 +532,13 @@ void hr_owner_hold(struct hr_holds *holds, uint64_t coordinator, struct hr_now n
     }
 }
 
-/* --- settling --- */
+/* --- OUTCOME --- */
 
-/* The hold is over: what waited for it is tried again. */
+/* Frees a finished hold, and makes its waiters due. */
 static void close_hold(struct hr_holds *holds, struct hr_hold *hold, bool is_asked_again)
 {
-    if (is_asked_again) { /* mostly not, and to remember each costs more than to hold it */
-        hr_recent_add(&holds->settled, hold->key.coordinator, hold->key.serial, HR_SETTLED);
+    if (is_asked_again) { /* rare; remembering every hold would cost more than the hold itself */
+        hr_recent_add(&holds->finished, hold->key.coordinator, hold->key.serial, HR_FINISHED);
     }
     if (hold->state == HR_HOLD_OPEN) {
         hr_undo_log_unfile(&holds->undo_log, hold->taken);
@@ -563,42 +564,42 @@ static void give_back(struct hr_holds *holds, uint32_t chain, bool is_denied, st
     }
 }
 
-void hr_owner_settle(struct hr_holds *holds, uint64_t coordinator, const struct hr_wire_settle *settle,
-                     struct hr_now now)
+void hr_participant_finish(struct hr_holds *holds, uint64_t coordinator, const struct hr_wire_settle *outcome,
+                           struct hr_now now)
 {
-    uint8_t settled;
-    const struct hr_hold_key key = {coordinator, settle->serial};
+    uint8_t finished;
+    const struct hr_hold_key key = {coordinator, outcome->serial};
     struct hr_hold *hold = find_hold(holds, key);
     if (hr_defect(SETTLE_LOST)) {
         return;
     }
     if (hold != NULL) {
-        if (settle->verb != HR_SETTLE_COMMIT || hr_defect(COMMIT_GIVES)) {
-            give_back(holds, hold->taken, settle->verb == HR_SETTLE_DENIED, now);
+        if (outcome->verb != HR_SETTLE_COMMIT || hr_defect(COMMIT_GIVES)) {
+            give_back(holds, hold->taken, outcome->verb == HR_SETTLE_DENIED, now);
         }
-        close_hold(holds, hold, settle->is_asked_again);
-    } else if (settle->verb != HR_SETTLE_COMMIT &&
-               !hr_recent_find(&holds->settled, key.coordinator, key.serial, &settled)) {
-        /* Its HOLD is late, or was answered without taking anything: one that is late must not take now. */
-        hr_recent_add(&holds->settled, key.coordinator, key.serial, HR_SETTLED);
+        close_hold(holds, hold, outcome->is_asked_again);
+    } else if (outcome->verb != HR_SETTLE_COMMIT &&
+               !hr_recent_find(&holds->finished, key.coordinator, key.serial, &finished)) {
+        /* The HOLD was answered without a charge, or is late. A late one must not charge any more. */
+        hr_recent_add(&holds->finished, key.coordinator, key.serial, HR_FINISHED);
     }
 }
 
-static void receive_settle(struct hr_holds *holds, uint64_t from, struct hr_span body, struct hr_now now)
+static void receive_outcome(struct hr_holds *holds, uint64_t from, struct hr_span body, struct hr_now now)
 {
-    struct hr_wire_settle settle;
-    if (hr_wire_get_settle(body, &settle) != HR_OK) {
+    struct hr_wire_settle outcome;
+    if (hr_wire_get_settle(body, &outcome) != HR_OK) {
         return;
     }
-    if (settle.verb == HR_SETTLE_ASK) {
-        hr_coordinator_asked(holds, from, settle.serial);
+    if (outcome.verb == HR_SETTLE_ASK) {
+        hr_coordinator_query(holds, from, outcome.serial);
     } else {
-        hr_owner_settle(holds, from, &settle, now);
+        hr_participant_finish(holds, from, &outcome, now);
     }
 }
 
-/* A lead that is silent is asked what became of it. When it has been for too long the charge is kept. */
-static void tend_open(struct hr_holds *holds, struct hr_hold *hold, hr_ns now)
+/* Queries a silent coordinator, and presumes a commit after HR_HOLD_PRESUME_NS. */
+static void tick_open(struct hr_holds *holds, struct hr_hold *hold, hr_ns now)
 {
     if (now < hold->ask_at) {
         return;
@@ -612,12 +613,12 @@ static void tend_open(struct hr_holds *holds, struct hr_hold *hold, hr_ns now)
     hold->has_asked = true;
     hold->ask_at = now + ASK_AGAIN_NS;
     const struct hr_wire_settle ask = {.serial = hold->key.serial, .verb = HR_SETTLE_ASK};
-    hr_holds_post_settle(holds, hold->key.coordinator, &ask);
+    hr_holds_post_outcome(holds, hold->key.coordinator, &ask);
 }
 
-/* --- without a lead --- */
+/* --- holds without a coordinator --- */
 
-/* Its request waits for nobody: so all others may wait for it, as if they were older. */
+/* Its request never waits, so it gets the youngest priority, for which all others may wait. */
 static uint32_t hold_without_coordinator(struct hr_holds *holds, uint32_t taken_count, hr_ns now)
 {
     struct hr_hold *hold = new_hold(holds, (struct hr_hold_key){NO_COORDINATOR, holds->events + 1});
@@ -657,12 +658,12 @@ void hr_holds_settle(struct hr_holds *holds, uint32_t number, bool keeps, struct
         give_back(holds, hold->taken, false, now);
     }
     close_hold(holds, hold, false);
-    hr_owner_try_due(holds, now);
+    hr_participant_try_due(holds, now);
 }
 
 /* --- events --- */
 
-void hr_owner_try_due(struct hr_holds *holds, struct hr_now now)
+void hr_participant_try_due(struct hr_holds *holds, struct hr_now now)
 {
     while (holds->due_count > 0) {
         struct hr_hold *hold = &holds->holds[holds->due[0]];
@@ -677,7 +678,7 @@ void hr_holds_receive(struct hr_holds *holds, uint64_t from, enum hr_peer_messag
     switch ((int)kind) {
     case HR_PEER_MESSAGE_HOLD:
         if (hr_wire_get_hold(body, &holds->wire) == HR_OK) {
-            hr_owner_hold(holds, from, now);
+            hr_participant_hold(holds, from, now);
         }
         break;
     case HR_PEER_MESSAGE_HELD:
@@ -686,7 +687,7 @@ void hr_holds_receive(struct hr_holds *holds, uint64_t from, enum hr_peer_messag
         }
         break;
     case HR_PEER_MESSAGE_SETTLE:
-        receive_settle(holds, from, body, now);
+        receive_outcome(holds, from, body, now);
         break;
     case HR_PEER_MESSAGE_STANDBY_HOLD:
         if (hr_wire_get_hold(body, &holds->wire) == HR_OK) {
@@ -699,12 +700,12 @@ void hr_holds_receive(struct hr_holds *holds, uint64_t from, enum hr_peer_messag
         }
         break;
     case HR_PEER_MESSAGE_LEDGER:
-        hr_late_charges_receive(holds->ledger, from, body, now);
+        hr_late_charges_receive(holds->late_charges, from, body, now);
         break;
     default:
         return;
     }
-    hr_owner_try_due(holds, now);
+    hr_participant_try_due(holds, now);
 }
 
 void hr_holds_stir(struct hr_holds *holds, struct hr_now now)
@@ -720,7 +721,7 @@ void hr_holds_stir(struct hr_holds *holds, struct hr_now now)
             hr_holds_wake_by(holds, hold->again_at);
         }
     }
-    hr_owner_try_due(holds, now);
+    hr_participant_try_due(holds, now);
 }
 
 void hr_holds_tick(struct hr_holds *holds, struct hr_now now)
@@ -729,10 +730,10 @@ void hr_holds_tick(struct hr_holds *holds, struct hr_now now)
         return;
     }
     holds->wake_at = INT64_MAX;
-    for (uint32_t i = holds->active_holds.count; i-- > 0;) { /* backwards: one that goes is replaced by one seen */
+    for (uint32_t i = holds->active_holds.count; i-- > 0;) { /* backwards, so removal skips none */
         struct hr_hold *hold = &holds->holds[holds->active_holds.indices[i]];
         if (hold->state == HR_HOLD_OPEN) {
-            tend_open(holds, hold, now.steady);
+            tick_open(holds, hold, now.steady);
         }
         if (hold->state == HR_HOLD_OPEN) {
             hr_holds_wake_by(holds, hold->ask_at);
@@ -749,7 +750,7 @@ hr_ns hr_holds_deadline(const struct hr_holds *holds)
 
 struct hr_late_charges *hr_holds_ledger(const struct hr_holds *holds)
 {
-    return holds->ledger;
+    return holds->late_charges;
 }
 
 struct hr_holds_counts hr_holds_counts(const struct hr_holds *holds)

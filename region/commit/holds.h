@@ -1,27 +1,26 @@
-/* Holds: one request whose counters belong to several owners, decided all or nothing.
+/* Holds: decides a request whose counters have several owners, all or nothing.
  *
- * One node leads it. It looks at its own counters first, and then asks every other owner at once to hold what the
- * request costs in the owner's counters (HOLD). An owner that has room takes the cost and says so (HELD); what it took
- * is a hold until the lead settles it (SETTLE). When all have held, the caller is answered and all commit; when one
- * cannot, all give back. This is two-phase commit (Gray 1978) that presumes a commit (Mohan and Lindsay 1983):
+ * The method is two-phase commit (Gray 1978) with presumed commit (Mohan and Lindsay 1983). One node is the
+ * coordinator, and each owner is a participant. The coordinator tries its own counters first, then sends HOLD to all
+ * other participants at once. A participant with room charges the cost and answers HELD. That charge is a hold until
+ * the coordinator sends OUTCOME: commit if all participants hold, else abort.
  *
- *  - Whoever holds keeps the charge unless the lead says otherwise. So nobody waits for a word that the others know of
- *    a commit: one round of messages decides, and what settles is not answered.
- *  - An owner whose lead falls silent asks it, and in the end keeps the charge: never too little is counted. A lead
- *    that dies may leave the cost of what it was just deciding charged.
- *  - Where the lead's own counters deny, the others only tell their numbers, and hold nothing.
- *  - A request that does not fit only because of another's hold waits for that hold's outcome, and not for that of
- *    holds that are opened later: where a counter that all requests share is at its limit, some are always open.
- *  - So that no two wait for each other for long, only the older one does (wait-die; Rosenkrantz, Stearns and Lewis
- *    1978): the younger gives back after a moment and tries again, keeping its age.
- *  - A HOLD that is not answered is sent again. It is known by the hold's key; what was settled is remembered where the
- *    lead says that it asked more than once, for a message itself comes at most once (gossip/message/envelope.h).
- *  - An owner that does not answer by the deadline, and a counter that nobody owns, are decided by the limit's
- *    on_unavailable: see unavailable.h.
- *  - A denial may count (a penalty's strike, count_denied). Each owner books that once: another attempt asks only those
- *    that have not.
+ *  - A participant keeps the charge unless it is aborted. So one round trip decides, and OUTCOME is not acknowledged.
+ *  - A participant queries a silent coordinator, and finally keeps the charge, so too little is never counted. A
+ *    coordinator that dies may leave its current requests charged.
+ *  - If the coordinator's own counters deny, the participants only report their numbers and hold nothing.
+ *  - A request that is denied only because of other holds waits for their outcome. It ignores holds that are opened
+ *    later, because a shared counter at its limit always has some open.
+ *  - Wait-die (Rosenkrantz, Stearns and Lewis 1978) prevents deadlock: the older request waits, while the younger
+ *    aborts after a moment and retries with its original priority.
+ *  - An unanswered HOLD is resent under the same key. The transport never duplicates a message
+ *    (gossip/message/envelope.h), so a participant remembers a finished hold only if the coordinator has resent it.
+ *  - The limit's on_unavailable decides a counter that has no owner, or whose owner misses the deadline
+ *    (region/fallback/unavailable.h).
+ *  - A denial may change a counter (a penalty's strike, count_denied). Each participant books it once: a retry asks
+ *    only those that have not.
  *
- * Thread: the owner's. Pure. Memory: handed in. Time: supplied. */
+ * Thread: the worker's. Pure. Memory: handed in. Time: supplied. */
 #ifndef HR_REGION_COMMIT_HOLDS_H
 #define HR_REGION_COMMIT_HOLDS_H
 
@@ -39,108 +38,108 @@
 #include "region/place.h"
 #include "region/routing/call_wire.h"
 
-/* A lead that has not settled a hold for so long is asked about; after as long again the charge is kept. A lead decides
- * within its request's deadline, which is far shorter. */
-#define HR_HOLD_SILENCE_NS (500 * HR_NS_PER_MS)
-#define HR_HOLD_KEPT_NS (1500 * HR_NS_PER_MS)
+/* A participant queries the coordinator about a hold that is open for HR_HOLD_QUERY_NS, and commits it alone after
+ * HR_HOLD_PRESUME_NS. A live coordinator decides within its request's deadline, which is far shorter. */
+#define HR_HOLD_QUERY_NS (500 * HR_NS_PER_MS)
+#define HR_HOLD_PRESUME_NS (1500 * HR_NS_PER_MS)
 
 struct hr_holds_config {
-    uint32_t holds_max;               /* asked of this node and not settled, 1 or more */
-    uint32_t coordinators_max;        /* requests that it leads, 1 or more */
-    uint32_t ledger_max;              /* entries of the ledger; at least holds_max are provided */
-    hr_ns deadline_ns;                /* for a standby's answer */
-    struct hr_limiter *limiter;       /* this and all below is borrowed for the life of the holds */
-    const struct hr_members *members; /* who is there */
+    uint32_t holds_max;         /* waiting or open holds as a participant; 1 or more */
+    uint32_t coordinators_max;  /* requests as a coordinator; 1 or more */
+    uint32_t ledger_max;        /* raised to holds_max if it is less */
+    hr_ns deadline_ns;          /* for a standby's answer */
+    struct hr_limiter *limiter; /* this and all pointers below must outlive the holds */
+    const struct hr_members *members;
     struct hr_places places;
     struct hr_outbox *outbox;
     struct hr_hot *hot;       /* NULL: no counter is hot */
-    uint64_t *request_serial; /* the limiter's: leases are named by it */
-    uint64_t first_serial;    /* random, so that holds of two lives never share a key */
-    uint64_t self;            /* the id to which others write */
-    bool is_one_process;      /* no member falls silent alone, and no message is lost: leads are waited for */
+    uint64_t *request_serial; /* the limiter's, which names slot leases */
+    uint64_t first_serial;    /* random, so that holds of two boots never share a key */
+    uint64_t self;            /* this worker's member id */
+    bool is_one_process;      /* all members are threads of this process: no message is lost, no hold times out */
 };
 
 struct hr_holds;
 
-/* A request to be led. Its params are borrowed until it is done. */
+/* A request to coordinate. Its params are borrowed until it is done. */
 struct hr_coordinator_request {
-    uint64_t job; /* the caller's name for it */
+    uint64_t job; /* the caller's id for the request */
     enum hr_hold_verb verb;
-    bool has_id, detail; /* come back when it is done */
-    bool wants_values;   /* the rows are to be filled in as for detail, for an observer */
-    bool windows;        /* the rows are to have window_ms */
+    bool has_id, detail; /* copied to hr_coordinator_done */
+    bool wants_values;   /* an observer needs the rows' numbers even without `detail` */
+    bool windows;        /* fill in the rows' window_ms */
     uint16_t status;     /* of a report */
     uint64_t cost, age_ms;
-    const struct hr_touches *touches; /* by the limits in force; borrowed for the call */
-    struct hr_span params;            /* of the verb's method, valid */
+    const struct hr_touches *touches; /* under the current limits; borrowed for the call */
+    struct hr_span params;            /* valid params of the verb's method */
     hr_ns deadline;
-    struct hr_unanswered unanswered; /* an earlier call for this request: that node is not asked again */
-    hr_ns expires_at; /* whoever asked may have gone on without an answer: nothing is committed from then on */
+    struct hr_unanswered unanswered; /* an earlier call for this request; that node is not asked again */
+    hr_ns expires_at;                /* the sender may give up at this time, so nothing is committed later */
 };
 
 struct hr_coordinator_done {
     uint64_t job;
     enum hr_hold_verb verb;
-    bool has_id;           /* as it was said */
-    struct hr_span params; /* as they were lent: they may go now */
-    bool is_moving; /* a counter is changing hands all the while, its owner waits for the store, or the limits have
-                       changed; nothing was done, and it may be led again */
-    bool is_fault;  /* code and words say why; else the rest holds */
+    bool has_id;
+    struct hr_span params; /* the borrowed params, which the caller may now free */
+    /* Nothing was done and the request may be retried: a counter is changing owners, its owner waits for the store, or
+     * the limits have changed. */
+    bool is_moving;
+    bool is_fault; /* `code` and `words` give the cause; the fields after them are not valid */
     enum hr_code code;
     const char *words;
-    bool degraded;                      /* the owner of one of its counters could not be asked */
-    bool refunded;                      /* of a refund or another adjustment: it has changed a counter */
-    bool detail;                        /* as the params ask */
-    bool has_values;                    /* the rows are filled in as for detail */
-    struct hr_id128 first_counter;      /* that it touches; 0: none */
-    const struct hr_decision *decision; /* of a check; good until the next call */
+    bool degraded; /* a counter's owner was unreachable */
+    bool refunded; /* a refund or another adjustment has changed a counter */
+    bool detail;
+    bool has_values;                    /* the rows have their numbers */
+    struct hr_id128 first_counter;      /* 0: the request touches none */
+    const struct hr_decision *decision; /* of a check; valid until the next call */
 };
 
 struct hr_holds_counts {
     uint64_t led, admitted, denied, retried, faults, degraded;
-    uint64_t held, waited, died, asked; /* at this node as an owner; asked: whose lead fell silent */
-    uint64_t kept;                      /* ... to the end */
+    uint64_t held, waited, died, asked; /* as a participant; asked: holds whose coordinator was queried */
+    uint64_t kept;                      /* holds committed without an answer to the query */
 };
 
-/* Takes its memory, zero-filled, from the bump; while that only measures, it returns NULL. */
+/* Takes zero-filled memory from the bump. Returns NULL while the bump only measures. */
 struct hr_holds *hr_holds_init(const struct hr_holds_config *config, struct hr_bump *bump);
 
-/* HR_E_FULL: too many requests are led already. */
+/* Starts to coordinate a request. HR_E_FULL: too many are in progress. */
 HR_MUST enum hr_err hr_holds_coordinator(struct hr_holds *holds, const struct hr_coordinator_request *request,
                                          struct hr_now now);
 
-/* Has next_done any? */
 bool hr_holds_has_done(const struct hr_holds *holds);
 
-/* The next request that has come to its end. False: none has. */
+/* Pops the next finished request. False: there is none. */
 bool hr_holds_next_done(struct hr_holds *holds, struct hr_now now, struct hr_coordinator_done *ret_done);
 
-/* A message of kind HOLD, HELD, SETTLE, STANDBY_HOLD, STANDBY_HELD or LEDGER. What cannot be read is ignored. */
+/* Handles a HOLD, HELD, OUTCOME, STANDBY_HOLD, STANDBY_HELD or LATE_CHARGES message. Ignores a malformed one. */
 void hr_holds_receive(struct hr_holds *holds, uint64_t from, enum hr_peer_message_kind kind, struct hr_span body,
                       struct hr_now now);
 
-/* Takes what a request costs in these counters of this node, until the caller settles that, which is soon: others may
- * wait for it. Returns its number, and in the decision what each says now. 0: they have not all room for it, or cannot
- * say so at once; nothing was taken, nor counted as denied. */
+/* Opens a hold on local counters without a coordinator. The caller must call hr_holds_finish soon, because other
+ * requests may wait for it. Returns the hold's number, with the counters' new state in the decision. Returns 0 if the
+ * cost does not fit or cannot be decided at once; nothing is then charged or counted as denied. */
 uint32_t hr_holds_take(struct hr_holds *holds, struct hr_counters part, uint64_t cost, bool detail, struct hr_now now,
                        const struct hr_decision **ret_decision);
 void hr_holds_settle(struct hr_holds *holds, uint32_t number, bool keeps, struct hr_now now);
 
-/* Does anybody hold one of these counters? */
+/* True if an enforced counter of the request has a hold (hr_holds_has). */
 bool hr_holds_are_in_the_way(const struct hr_holds *holds, const struct hr_touches *touches);
 
-/* Does it ask more of each limit that denies it than that ever allows? Then nothing that others give back helps it. */
+/* True if the cost exceeds what each denying limit ever allows, so that no abort can help. */
 bool hr_holds_never_fits(const struct hr_decision *denied);
 
-/* What is known of a request that is denied, from look to look; zero-filled: nothing. */
+/* The state of a denied request between its retries. Zero-filled: not denied yet. */
 struct hr_denial {
-    uint64_t at;                        /* since when, by the count of holds that were opened and given back */
-    uint64_t rows[HR_TOUCHED_MAX / 64]; /* a bit for each that denies it since then */
+    uint64_t at;                        /* when the denial began, as a count of holds opened and undone */
+    uint64_t rows[HR_TOUCHED_MAX / 64]; /* a bit for each row that has denied since then */
 };
 
-/* Would the cost perhaps fit were it not for others' holds, of those that were open when it was first denied? What they
- * keep was spent by then, and who comes later takes nothing from it. Requires: the rows say what remains, and are of
- * these touches. */
+/* True if the cost might fit after holds that were open at the first denial are aborted. Later holds do not matter: if
+ * the earlier ones commit, the denial was right at that time. Requires: the rows have `remaining`, and belong to these
+ * touches. */
 bool hr_holds_may_yet_fit(const struct hr_holds *holds, const struct hr_decision *denied,
                           const struct hr_touches *touches, uint64_t cost, struct hr_denial *denial);
 
@@ -148,24 +147,24 @@ bool hr_holds_may_yet_fit(const struct hr_holds *holds, const struct hr_decision
 uint32_t hr_holds_region_level(struct hr_holds *holds);
 bool hr_holds_has_old_member(struct hr_holds *holds);
 
-/* Is there an unsettled hold on this counter that a denial must wait for? */
+/* True if the counter has an open hold that a denial must wait for. */
 bool hr_holds_has(const struct hr_holds *holds, struct hr_id128 counter);
 
-/* The units of all its unsettled holds. */
+/* The units of all open holds on the counter. */
 uint64_t hr_holds_units(const struct hr_holds *holds, struct hr_id128 counter);
 
-/* Are there unsettled holds on counters of this partition? It is handed over when there are none. */
+/* True if a counter of the partition has an open hold, which delays the partition's hand-over. */
 bool hr_holds_of_partition(const struct hr_holds *holds, uint32_t partition);
 
-/* The store has answered, or partitions have moved: what waits is tried again. */
+/* Retries the waiting holds. Call it after the store has answered or partitions have moved. */
 void hr_holds_stir(struct hr_holds *holds, struct hr_now now);
 void hr_holds_tick(struct hr_holds *holds, struct hr_now now);
-hr_ns hr_holds_deadline(const struct hr_holds *holds); /* it may be too early */
+hr_ns hr_holds_deadline(const struct hr_holds *holds); /* may be early */
 
-/* The caller ticks it. */
+/* The caller must tick the late charges. */
 struct hr_late_charges *hr_holds_ledger(const struct hr_holds *holds);
 
 struct hr_holds_counts hr_holds_counts(const struct hr_holds *holds);
-uint32_t hr_holds_open_count(const struct hr_holds *holds); /* unsettled, at this node as an owner */
+uint32_t hr_holds_open_count(const struct hr_holds *holds); /* as a participant */
 
 #endif

@@ -1,6 +1,6 @@
 #include "region/commit/holds_state.h"
 
-/* --- who waits: for another hold, and to be tried again --- */
+/* --- wait queues --- */
 
 static bool is_older(uint64_t priority, uint64_t coordinator, const struct hr_hold *than)
 {
@@ -13,14 +13,14 @@ static void put_due(struct hr_holds *holds, uint32_t at, uint32_t index)
     holds->holds[index].due_at = at + 1;
 }
 
-/* Is the request of the one hold older than that of the other? Both by index. */
+/* True if the request of hold `one` is older than that of `other`. Both are indices. */
 static bool goes_first(const struct hr_holds *holds, uint32_t one, uint32_t other)
 {
     const struct hr_hold *hold = &holds->holds[one];
     return is_older(hold->priority, hold->key.coordinator, &holds->holds[other]);
 }
 
-/* Puts a hold into the free place `at` of the heap, or where it belongs from there. */
+/* Inserts a hold into the heap, sifting from the empty position `at`. */
 static void sift_due(struct hr_holds *holds, uint32_t at, uint32_t index)
 {
     for (; at > 0 && goes_first(holds, index, holds->due[(at - 1) / 2]); at = (at - 1) / 2) {
@@ -45,8 +45,8 @@ void hr_hold_stop_waiting(struct hr_holds *holds, struct hr_hold *hold)
             sift_due(holds, at, last);
         }
     } else if (hold->waits_for != 0) {
-        struct hr_hold *whom = &holds->holds[hold->waits_for - 1];
-        *(hold->before == 0 ? &whom->waiters : &holds->holds[hold->before - 1].behind) = hold->behind;
+        struct hr_hold *blocker = &holds->holds[hold->waits_for - 1];
+        *(hold->before == 0 ? &blocker->waiters : &holds->holds[hold->before - 1].behind) = hold->behind;
         if (hold->behind != 0) {
             holds->holds[hold->behind - 1].before = hold->before;
         }
@@ -68,10 +68,10 @@ void hr_hold_wait(struct hr_holds *holds, struct hr_hold *hold, hr_ns again_at)
     hr_holds_wake_by(holds, again_at);
 }
 
-void hr_hold_wait_for(struct hr_holds *holds, struct hr_hold *hold, uint32_t whom, hr_ns until)
+void hr_hold_wait_for(struct hr_holds *holds, struct hr_hold *hold, uint32_t blocker, hr_ns until)
 {
-    uint32_t *first = &holds->holds[whom - 1].waiters, number = (uint32_t)(hold - holds->holds) + 1;
-    hold->waits_for = whom;
+    uint32_t *first = &holds->holds[blocker - 1].waiters, number = (uint32_t)(hold - holds->holds) + 1;
+    hold->waits_for = blocker;
     hold->before = 0;
     hold->behind = *first;
     if (*first != 0) {
@@ -82,14 +82,14 @@ void hr_hold_wait_for(struct hr_holds *holds, struct hr_hold *hold, uint32_t who
     holds->counts.waited++;
 }
 
-/* --- whose hold is in whose way --- */
+/* --- conflicts --- */
 
-/* May a request that this counter denies wait for those who held it when it was first denied? Only if it is older than
- * all of them: so waiting goes one way, and never round. *ret_whom: the last of them, by number. */
-static enum hr_outbound way_of(const struct hr_holds *holds, struct hr_id128 counter, const struct hr_hold *hold,
-                               uint32_t *ret_whom)
+/* A request may wait for the holds that this counter had at its first denial only if it is older than all of them, so
+ * waits form no cycle. *ret_blocker is the number of the newest such hold. */
+static enum hr_conflict conflict_on(const struct hr_holds *holds, struct hr_id128 counter, const struct hr_hold *hold,
+                                    uint32_t *ret_blocker)
 {
-    enum hr_outbound way = HR_OUTBOUND_FREE;
+    enum hr_conflict conflict = HR_CONFLICT_NONE;
     uint32_t number = hr_undo_log_of(&holds->undo_log, counter);
     for (; number != 0; number = holds->undo_log.all[number].older) {
         uint32_t owner = holds->undo_log.all[number].owner;
@@ -97,16 +97,16 @@ static enum hr_outbound way_of(const struct hr_holds *holds, struct hr_id128 cou
         if (other->opened > hold->denial.at) {
             continue;
         }
-        *ret_whom = way == HR_OUTBOUND_FREE ? owner + 1 : *ret_whom;
+        *ret_blocker = conflict == HR_CONFLICT_NONE ? owner + 1 : *ret_blocker;
         if (!is_older(hold->priority, hold->key.coordinator, other)) {
-            return HR_OUTBOUND_DIE;
+            return HR_CONFLICT_DIE;
         }
-        way = HR_OUTBOUND_WAIT;
+        conflict = HR_CONFLICT_WAIT;
     }
-    return way;
+    return conflict;
 }
 
-/* Other nodes deny such a bucket's requests without waiting for its holds, and some hold is always open on it. */
+/* Other nodes deny such a bucket's requests without waiting for its holds, and it always has an open hold. */
 static bool is_exhausted_bucket(const struct hr_holds *holds, struct hr_id128 counter)
 {
     return holds->config.hot != NULL && hr_outstanding_is_exhausted_bucket(holds->config.limiter, counter);
@@ -149,8 +149,8 @@ static bool denies(const struct hr_row *row)
     return !row->allowed && hr_row_mode(row) == HR_ENFORCE;
 }
 
-/* Does it deny whatever is given back? A global cap also says never where its share has no income now: that may change.
- */
+/* True if the row denies whatever is undone. A strict cap also says "never" while its share has no income, which may
+ * change. */
 static bool is_above(const struct hr_row *row)
 {
     return row->reason != HR_REASON_NONE || (row->retry_after_ms == HR_NEVER_MS && !hr_limit_is_strict(row->limit));
@@ -165,8 +165,8 @@ bool hr_holds_never_fits(const struct hr_decision *denied)
     return never;
 }
 
-/* Would it fit if all that others hold of this counter were given back? Of a global cap that cannot be told: its row
- * does not say what remains to this share. */
+/* True if the cost would fit after all holds on this counter were aborted. Always true for a strict cap, whose row does
+ * not show what remains of this region's share. */
 static bool is_held(const struct hr_holds *holds, const struct hr_row *row, uint64_t cost)
 {
     if (is_exhausted_bucket(holds, row->counter)) {
@@ -181,7 +181,7 @@ static bool is_held(const struct hr_holds *holds, const struct hr_row *row, uint
     return free >= cost;
 }
 
-/* Does each counter that denies it do so even if all is given back? Then each says so truly. */
+/* True if every denying counter would still deny after all holds were aborted. */
 static bool is_final(const struct hr_holds *holds, const struct hr_decision *denied, const uint64_t *costs)
 {
     bool is = true;
@@ -192,9 +192,9 @@ static bool is_final(const struct hr_holds *holds, const struct hr_decision *den
     return is;
 }
 
-/* It was truly denied at that time, if what was held then is spent in the end. But where a counter has been given back
- * to since, it may have fitted for a moment; and one that denies it only now may do so for a hold that is given back:
- * then it begins anew. */
+/* Records when the denial began. It was right at that time if the holds of that time commit. The record restarts if a
+ * counter has had a charge undone since (the cost may have fitted briefly), or if a further counter denies (perhaps
+ * because of a hold that will abort). */
 static void note_denial(const struct hr_holds *holds, const struct hr_decision *denied, struct hr_denial *denial)
 {
     struct hr_denial now = {.at = holds->events};
@@ -207,7 +207,7 @@ static void note_denial(const struct hr_holds *holds, const struct hr_decision *
     *denial = is_new ? now : *denial;
 }
 
-/* Does anybody hold it who did so at that time? */
+/* True if a hold that was open at `at` is still open on the counter. */
 static bool was_held(const struct hr_holds *holds, struct hr_id128 counter, uint64_t at)
 {
     uint32_t number = hr_undo_log_of(&holds->undo_log, counter);
@@ -236,23 +236,23 @@ bool hr_holds_may_yet_fit(const struct hr_holds *holds, const struct hr_decision
     return false;
 }
 
-enum hr_outbound hr_hold_way(const struct hr_holds *holds, struct hr_hold *hold, uint32_t *ret_whom)
+enum hr_conflict hr_hold_conflict(const struct hr_holds *holds, struct hr_hold *hold, uint32_t *ret_blocker)
 {
-    enum hr_outbound way = HR_OUTBOUND_FREE;
+    enum hr_conflict conflict = HR_CONFLICT_NONE;
     uint64_t costs[HR_TOUCHED_MAX];
     for (uint32_t i = 0; i < holds->before.row_count; i++) {
         costs[i] = hr_terms_cost(&holds->wire.counters[i].terms, holds->wire.cost);
     }
     if (is_final(holds, &holds->before, costs)) {
-        return way;
+        return conflict;
     }
     note_denial(holds, &holds->before, &hold->denial);
-    for (uint32_t i = 0; i < holds->before.row_count && way != HR_OUTBOUND_DIE; i++) {
+    for (uint32_t i = 0; i < holds->before.row_count && conflict != HR_CONFLICT_DIE; i++) {
         const struct hr_row *row = &holds->before.rows[i];
         if (denies(row)) {
-            enum hr_outbound one = way_of(holds, row->counter, hold, ret_whom);
-            way = one > way ? one : way;
+            enum hr_conflict one = conflict_on(holds, row->counter, hold, ret_blocker);
+            conflict = one > conflict ? one : conflict;
         }
     }
-    return way;
+    return conflict;
 }

@@ -12,7 +12,7 @@ void hr_recent_init(struct hr_recent *recent, uint32_t count_max, struct hr_bump
 static uint32_t *bucket_of(const struct hr_recent *recent, uint64_t first, uint64_t second)
 {
     uint64_t mixed = (first ^ first >> 32) * UINT64_C(0x9e3779b97f4a7c15) + second;
-    mixed *= UINT64_C(0xd6e8feb86659fd93); /* odd, and its bits look random: the highest depend on all below */
+    mixed *= UINT64_C(0xd6e8feb86659fd93); /* odd and random-looking, so the high bits depend on all lower ones */
     return &recent->buckets[mixed >> 32 & recent->bucket_mask];
 }
 

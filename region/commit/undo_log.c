@@ -39,9 +39,9 @@ void hr_undo_log_drop(struct hr_undo_log *undo_log, uint32_t *chain)
     }
 }
 
-/* --- by counter --- */
+/* --- index by counter --- */
 
-/* Where the number of the counter's last one stands, or would. */
+/* The link that points to the counter's newest entry, or the null link at the end of its bucket. */
 static uint32_t *place_of(const struct hr_undo_log *undo_log, struct hr_id128 counter)
 {
     uint32_t *place = &undo_log->buckets[counter.lo & undo_log->bucket_mask];
@@ -93,7 +93,7 @@ void hr_undo_log_unfile(struct hr_undo_log *undo_log, uint32_t chain)
     }
 }
 
-/* --- giving back --- */
+/* --- undo --- */
 
 static struct hr_u128 wrapping_add(struct hr_u128 a, struct hr_u128 b)
 {
@@ -105,7 +105,8 @@ static struct hr_u128 wrapping_sub(struct hr_u128 a, struct hr_u128 b)
     return (struct hr_u128){.hi = a.hi - b.hi - (a.lo < b.lo), .lo = a.lo - b.lo};
 }
 
-/* Mostly the oldest goes first. So all move up at once, by the sum, and the few before it are set back. */
+/* The oldest entry is usually undone first. So one addition to the sum adjusts all entries, and the few older ones are
+ * then exempted. */
 void hr_undo_log_give_back(struct hr_undo_log *undo_log, uint32_t number, struct hr_limiter *limiter, struct hr_now now)
 {
     struct hr_undo_entry *one = &undo_log->all[number],

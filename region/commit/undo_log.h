@@ -1,9 +1,8 @@
-/* Undo log: what counters gave to requests that are not over yet, in chains, one for each request; and, for each
- * counter, who has taken from it. A counter that all requests share is held by thousands of them at a time: whether
- * anybody holds it must not take longer for that.
+/* Undo log: the charges of unfinished requests. Each request has a chain of entries, and an index lists the entries of
+ * each counter. A shared counter can have thousands of entries, so lookups must not depend on their number.
  *
- * Thread: the caller's. Pure. Memory: handed in, some 130 bytes for each. Every call takes O(1) for each link that it
- * is about. */
+ * Thread: the caller's. Pure. Memory: handed in, about 130 bytes an entry. Every call is O(1) for each entry that it
+ * affects. */
 #ifndef HR_REGION_COMMIT_UNDO_LOG_H
 #define HR_REGION_COMMIT_UNDO_LOG_H
 
@@ -15,17 +14,17 @@
 
 struct hr_undo_entry {
     struct hr_taken taken;
-    uint32_t next;  /* of the same request; 0: none */
-    uint32_t owner; /* who holds it, where it is filed */
-    /* Filed ones of one counter, the last first; only that one is in the chain of a bucket. */
+    uint32_t next;  /* in the request's chain; 0: none */
+    uint32_t owner; /* as given to hr_undo_log_index */
+    /* Links of the counter's indexed entries. Only the newest is in the hash bucket's chain. */
     uint32_t newer, older, chain;
-    /* Sums of what was given back to the bucket, modulo 2^128: all, which the last filed one keeps; and what of that
-     * has not moved this one up. */
+    /* Running sums of what was given back to a bucket counter, modulo 2^128. `given` is the total, valid in the newest
+     * entry. `given_aside` is the part of it that does not affect this entry. */
     struct hr_u128 given, given_aside;
 };
 
 struct hr_undo_log {
-    struct hr_undo_entry *all; /* [0] is not used */
+    struct hr_undo_entry *all; /* [0] is unused */
     uint32_t count, fresh, free, free_count;
     uint32_t *buckets, bucket_mask;
 };
@@ -37,23 +36,23 @@ static inline bool hr_undo_log_has_room(const struct hr_undo_log *undo_log, uint
     return undo_log->free_count + (undo_log->count - undo_log->fresh) >= count;
 }
 
-/* Puts one more in front of the chain. False: there is no room. */
+/* Prepends an entry to the chain. False: there is no room. */
 bool hr_undo_log_add(struct hr_undo_log *undo_log, const struct hr_taken *taken, uint32_t *chain);
 
-/* Files all of a chain by their counters, in the name of `owner`; and takes them out again. */
+/* Adds all entries of a chain to the index, or removes them. */
 void hr_undo_log_file(struct hr_undo_log *undo_log, uint32_t chain, uint32_t owner);
 void hr_undo_log_unfile(struct hr_undo_log *undo_log, uint32_t chain);
 
-/* The last filed one of a counter, from which `older` leads on; 0: nobody holds it. */
+/* The counter's newest indexed entry, from which `older` links to the rest. 0: there is none. */
 uint32_t hr_undo_log_of(const struct hr_undo_log *undo_log, struct hr_id128 counter);
 
-/* Gives a filed one back to its counter, and moves up those behind it. With more than HR_UNDO_LOG_PASSED_MAX before it,
- * the oldest move up too: they may get less back then, by what drained while they were held. */
+/* Undoes an indexed entry, and adjusts the counter's newer entries for it. Older entries beyond HR_UNDO_LOG_PASSED_MAX
+ * are adjusted too, so their undo may give back too little, by what drained while they were held. */
 #define HR_UNDO_LOG_PASSED_MAX 128
 void hr_undo_log_give_back(struct hr_undo_log *undo_log, uint32_t number, struct hr_limiter *limiter,
                            struct hr_now now);
 
-/* Empties the chain. Requires: none of it is filed. */
+/* Frees the chain's entries. Requires: they are not indexed. */
 void hr_undo_log_drop(struct hr_undo_log *undo_log, uint32_t *chain);
 
 #endif

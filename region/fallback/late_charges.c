@@ -9,21 +9,21 @@
 #include "region/commit/recent.h"
 #include "region/fallback/late_charges_wire.h"
 
-/* A scan visits one message's worth of entries per step, and rests between passes. This paces retransmissions. */
+/* A scan visits one message's worth of entries per step, and pauses between passes. This paces retransmissions. */
 #define STEP_NS (4 * HR_NS_PER_MS)
 #define PASS_NS (20 * HR_NS_PER_MS)
 
-/* A CHARGE that its CLOSE has overtaken finds no receipt. It is recognised among the tickets closed last, and ignored
- * in any case once it is this old. */
+/* A CHARGE that arrives after its CLOSE finds no receipt. It is ignored if its ticket was closed recently, or if the
+ * message is older than MESSAGE_AGE_NS_MAX. */
 #define CLOSED_MAX 8192U
 #define MESSAGE_AGE_NS_MAX (500 * HR_NS_PER_MS)
 
 /* Admitted calls are remembered in sets of one cache line each, the newest first. */
-#define CALL_WAYS 8U
+#define CALLS_PER_SET 8U
 
 enum state { IDLE, CHARGING, CLOSING, DOUBTING };
 
-/* An account, or a doubt. A doubt that is resolved becomes IDLE, and the scan removes it like an empty account. */
+/* An account, or a doubt: the cost of one unanswered call. A resolved doubt becomes IDLE, and the scan removes it. */
 struct entry {
     enum state state;
     struct hr_id128 key; /* in the index; of an account, its counter's id */
@@ -35,7 +35,7 @@ struct entry {
 };
 
 struct outgoing {
-    uint64_t to; /* 0: it has been sent */
+    uint64_t to; /* 0: already sent */
     struct hr_late_charges_item item;
 };
 
@@ -46,7 +46,7 @@ struct hr_late_charges {
     uint32_t count, scan_at;
     hr_ns wake_at;
     uint64_t serial, charged, dropped;
-    bool has_served;         /* an item, as the owner, in this tick */
+    bool has_served;         /* this tick has applied an item to a local counter */
     uint64_t *admitted;      /* tags of admitted calls */
     struct hr_recent closed; /* tickets */
     uint32_t outgoing_count;
@@ -58,48 +58,48 @@ struct hr_late_charges *hr_late_charges_init(const struct hr_late_charges_config
 {
     struct hr_id_index index;
     struct hr_recent closed;
-    struct hr_late_charges *ledger = hr_bump_take(bump, 1, sizeof(*ledger), 64);
+    struct hr_late_charges *charges = hr_bump_take(bump, 1, sizeof(*charges), 64);
     struct entry *entries = hr_bump_take(bump, config->entries_max, sizeof(*entries), 64);
-    uint64_t *admitted = hr_bump_take(bump, config->calls_max + CALL_WAYS, sizeof(*admitted), 64);
+    uint64_t *admitted = hr_bump_take(bump, config->calls_max + CALLS_PER_SET, sizeof(*admitted), 64);
     hr_id_index_init(&index, config->entries_max, bump);
     hr_recent_init(&closed, CLOSED_MAX, bump);
-    if (ledger != NULL) {
-        ledger->config = *config;
-        ledger->entries = entries;
-        ledger->index = index;
-        ledger->wake_at = INT64_MAX;
-        ledger->serial = config->first_serial;
-        ledger->admitted = admitted;
-        ledger->closed = closed;
+    if (charges != NULL) {
+        charges->config = *config;
+        charges->entries = entries;
+        charges->index = index;
+        charges->wake_at = INT64_MAX;
+        charges->serial = config->first_serial;
+        charges->admitted = admitted;
+        charges->closed = closed;
     }
-    return ledger;
+    return charges;
 }
 
 /* --- entries --- */
 
-static struct entry *find(const struct hr_late_charges *ledger, struct hr_id128 key)
+static struct entry *find(const struct hr_late_charges *charges, struct hr_id128 key)
 {
-    uint32_t slot = hr_id_index_find(&ledger->index, key);
-    return slot == HR_SLOT_NONE ? NULL : &ledger->entries[slot];
+    uint32_t slot = hr_id_index_find(&charges->index, key);
+    return slot == HR_SLOT_NONE ? NULL : &charges->entries[slot];
 }
 
-static struct entry *insert(struct hr_late_charges *ledger, struct hr_id128 key, struct hr_counter counter)
+static struct entry *insert(struct hr_late_charges *charges, struct hr_id128 key, struct hr_counter counter)
 {
-    struct entry *entry = &ledger->entries[ledger->count];
+    struct entry *entry = &charges->entries[charges->count];
     *entry = (struct entry){.key = key, .counter = counter};
-    hr_id_index_insert(&ledger->index, key, ledger->count++);
+    hr_id_index_insert(&charges->index, key, charges->count++);
     return entry;
 }
 
-/* The last entry takes its place. */
-static void erase(struct hr_late_charges *ledger, struct entry *entry)
+/* Moves the last entry into the gap. */
+static void erase(struct hr_late_charges *charges, struct entry *entry)
 {
-    const struct entry *last = &ledger->entries[--ledger->count];
-    hr_id_index_erase(&ledger->index, entry->key);
+    const struct entry *last = &charges->entries[--charges->count];
+    hr_id_index_erase(&charges->index, entry->key);
     if (entry != last) {
         *entry = *last;
-        hr_id_index_erase(&ledger->index, entry->key);
-        hr_id_index_insert(&ledger->index, entry->key, (uint32_t)(entry - ledger->entries));
+        hr_id_index_erase(&charges->index, entry->key);
+        hr_id_index_insert(&charges->index, entry->key, (uint32_t)(entry - charges->entries));
     }
 }
 
@@ -109,15 +109,15 @@ static struct hr_id128 doubt_key(struct hr_id128 counter, struct hr_id128 call)
                              hr_plain_hash(&call, sizeof(call), counter.lo)};
 }
 
-/* Doubts leave half of the room to accounts. Without a doubt the cost is simply charged. */
-static void add_doubt(struct hr_late_charges *ledger, struct entry *account, uint64_t cost, struct hr_unanswered call)
+/* Doubts leave half of the entries to accounts. If there is no room for a doubt, its cost is simply charged. */
+static void add_doubt(struct hr_late_charges *charges, struct entry *account, uint64_t cost, struct hr_unanswered call)
 {
     const struct hr_id128 ticket = {call.origin, call.id}, key = doubt_key(account->key, ticket);
-    if (ledger->count >= ledger->config.entries_max / 2 || account->in_doubt > HR_COST_MAX ||
-        hr_id_index_find(&ledger->index, key) != HR_SLOT_NONE) {
+    if (charges->count >= charges->config.entries_max / 2 || account->in_doubt > HR_COST_MAX ||
+        hr_id_index_find(&charges->index, key) != HR_SLOT_NONE) {
         return;
     }
-    struct entry *doubt = insert(ledger, key, account->counter);
+    struct entry *doubt = insert(charges, key, account->counter);
     doubt->state = DOUBTING;
     doubt->ticket = ticket;
     doubt->asked = call.member;
@@ -125,28 +125,28 @@ static void add_doubt(struct hr_late_charges *ledger, struct entry *account, uin
     account->in_doubt += cost;
 }
 
-void hr_late_charges_add(struct hr_late_charges *ledger, struct hr_counter counter, uint64_t cost,
+void hr_late_charges_add(struct hr_late_charges *charges, struct hr_counter counter, uint64_t cost,
                          struct hr_unanswered call, struct hr_now now)
 {
-    uint32_t slot = hr_id_index_find(&ledger->index, counter.id);
-    if (slot == HR_SLOT_NONE && ledger->count == ledger->config.entries_max) {
-        ledger->dropped += cost;
+    uint32_t slot = hr_id_index_find(&charges->index, counter.id);
+    if (slot == HR_SLOT_NONE && charges->count == charges->config.entries_max) {
+        charges->dropped += cost;
         return;
     }
-    ledger->wake_at = ledger->count == 0 ? now.steady + STEP_NS : ledger->wake_at;
-    struct entry *account = slot != HR_SLOT_NONE ? &ledger->entries[slot] : insert(ledger, counter.id, counter);
+    charges->wake_at = charges->count == 0 ? now.steady + STEP_NS : charges->wake_at;
+    struct entry *account = slot != HR_SLOT_NONE ? &charges->entries[slot] : insert(charges, counter.id, counter);
     account->counter = counter; /* the latest terms */
-    hr_limiter_age_charge(ledger->config.limiter, counter, &account->open, now);
+    hr_limiter_age_charge(charges->config.limiter, counter, &account->open, now);
     account->open.units = account->open.units + cost < HR_COST_MAX ? account->open.units + cost : HR_COST_MAX;
     if (call.member != 0) {
-        add_doubt(ledger, account, cost, call);
+        add_doubt(charges, account, cost, call);
     }
 }
 
 /* An account stays while any of it is in doubt. */
-static struct entry *account_of(const struct hr_late_charges *ledger, const struct entry *doubt)
+static struct entry *account_of(const struct hr_late_charges *charges, const struct entry *doubt)
 {
-    struct entry *account = find(ledger, doubt->counter.id);
+    struct entry *account = find(charges, doubt->counter.id);
     assert(account != NULL && account->in_doubt >= doubt->in_doubt);
     return account;
 }
@@ -161,41 +161,41 @@ static void resolve(struct entry *account, struct entry *doubt, bool was_admitte
     doubt->state = IDLE;
 }
 
-/* --- messages out --- */
+/* --- sending --- */
 
-static void queue(struct hr_late_charges *ledger, uint64_t to, const struct hr_late_charges_item *item)
+static void queue(struct hr_late_charges *charges, uint64_t to, const struct hr_late_charges_item *item)
 {
-    assert(ledger->outgoing_count < HR_LATE_CHARGES_ITEMS_MAX);
-    ledger->outgoing[ledger->outgoing_count++] = (struct outgoing){to, *item};
+    assert(charges->outgoing_count < HR_LATE_CHARGES_ITEMS_MAX);
+    charges->outgoing[charges->outgoing_count++] = (struct outgoing){to, *item};
 }
 
-static void send_to(struct hr_late_charges *ledger, uint64_t to, hr_ns now)
+static void send_to(struct hr_late_charges *charges, uint64_t to, hr_ns now)
 {
-    const struct hr_members *members = ledger->config.members;
-    struct hr_le_writer out = hr_le_writer_of(ledger->message, sizeof(ledger->message));
-    hr_wire_begin_calls(&out, hr_wire_age_for(&ledger->config.places, to, now));
-    for (uint32_t i = 0; i < ledger->outgoing_count; i++) {
-        if (ledger->outgoing[i].to == to) {
-            hr_wire_put_ledger_item(&out, &ledger->outgoing[i].item);
-            ledger->outgoing[i].to = 0;
+    const struct hr_members *members = charges->config.members;
+    struct hr_le_writer out = hr_le_writer_of(charges->message, sizeof(charges->message));
+    hr_wire_begin_calls(&out, hr_wire_age_for(&charges->config.places, to, now));
+    for (uint32_t i = 0; i < charges->outgoing_count; i++) {
+        if (charges->outgoing[i].to == to) {
+            hr_wire_put_ledger_item(&out, &charges->outgoing[i].item);
+            charges->outgoing[i].to = 0;
         }
     }
     const struct hr_peer_message message = {
         .to = to, .channel = HR_CHANNEL_PEER, .kind = HR_PEER_MESSAGE_LEDGER, .body = {(const char *)out.at, out.used}};
     uint32_t node = hr_members_find_node(members, to);
     if (node != HR_MEMBER_NONE && hr_member_level(&members->all[node]) >= HR_FALLBACK_LEVEL) {
-        (void)hr_outbox_put(ledger->config.outbox, &message); /* if it is lost, the next pass repeats it */
+        (void)hr_outbox_put(charges->config.outbox, &message); /* if it is lost, the next pass repeats it */
     }
 }
 
-static void flush(struct hr_late_charges *ledger, hr_ns now)
+static void flush(struct hr_late_charges *charges, hr_ns now)
 {
-    for (uint32_t i = 0; i < ledger->outgoing_count; i++) {
-        if (ledger->outgoing[i].to != 0) {
-            send_to(ledger, ledger->outgoing[i].to, now);
+    for (uint32_t i = 0; i < charges->outgoing_count; i++) {
+        if (charges->outgoing[i].to != 0) {
+            send_to(charges, charges->outgoing[i].to, now);
         }
     }
-    ledger->outgoing_count = 0;
+    charges->outgoing_count = 0;
 }
 
 /* --- as the owner --- */
@@ -205,47 +205,47 @@ static uint64_t call_tag(uint64_t origin, uint64_t id)
     return (origin ^ id * UINT64_C(0xff51afd7ed558ccd)) * UINT64_C(0x9e3779b97f4a7c15);
 }
 
-static uint64_t *call_set(const struct hr_late_charges *ledger, uint64_t tag)
+static uint64_t *call_set(const struct hr_late_charges *charges, uint64_t tag)
 {
-    return &ledger->admitted[((tag >> 32) * ledger->config.calls_max >> 32) / CALL_WAYS * CALL_WAYS];
+    return &charges->admitted[((tag >> 32) * charges->config.calls_max >> 32) / CALLS_PER_SET * CALLS_PER_SET];
 }
 
-void hr_late_charges_note_admitted(struct hr_late_charges *ledger, uint64_t origin, uint64_t id)
+void hr_late_charges_note_admitted(struct hr_late_charges *charges, uint64_t origin, uint64_t id)
 {
-    uint64_t tag = call_tag(origin, id), *set = call_set(ledger, tag);
-    memmove(set + 1, set, (CALL_WAYS - 1) * sizeof(*set));
+    uint64_t tag = call_tag(origin, id), *set = call_set(charges, tag);
+    memmove(set + 1, set, (CALLS_PER_SET - 1) * sizeof(*set));
     set[0] = tag;
 }
 
-static bool has_admitted(const struct hr_late_charges *ledger, struct hr_id128 call)
+static bool has_admitted(const struct hr_late_charges *charges, struct hr_id128 call)
 {
-    const uint64_t tag = call_tag(call.hi, call.lo), *set = call_set(ledger, tag);
+    const uint64_t tag = call_tag(call.hi, call.lo), *set = call_set(charges, tag);
     bool has = false;
-    for (uint32_t i = 0; i < CALL_WAYS; i++) {
+    for (uint32_t i = 0; i < CALLS_PER_SET; i++) {
         has |= set[i] == tag;
     }
     return has;
 }
 
-/* Carries out a CHARGE or CLOSE and turns it into its acknowledgement. False: not now, or not here. */
-static bool serve(struct hr_late_charges *ledger, struct hr_late_charges_item *item, struct hr_now now)
+/* Applies a CHARGE or CLOSE and turns the item into its acknowledgement. False: it cannot be applied here now. */
+static bool serve(struct hr_late_charges *charges, struct hr_late_charges_item *item, struct hr_now now)
 {
     uint8_t unused;
-    if (hr_place_of(&ledger->config.places, item->counter.id, now.steady).kind != HR_PLACE_HERE) {
+    if (hr_place_of(&charges->config.places, item->counter.id, now.steady).kind != HR_PLACE_HERE) {
         return false;
     }
-    ledger->has_served = true;
-    bool is_closed = hr_recent_find(&ledger->closed, item->ticket.hi, item->ticket.lo, &unused);
+    charges->has_served = true;
+    bool is_closed = hr_recent_find(&charges->closed, item->ticket.hi, item->ticket.lo, &unused);
     if (item->verb == HR_LATE_CHARGES_CHARGE) {
         const struct hr_late_charge charge = {item->units, hr_clamp_time(now.steady - item->age_ns), item->period};
         item->verb = HR_LATE_CHARGES_CHARGED;
         return !is_closed &&
-               hr_limiter_book_charge(ledger->config.limiter, item->counter, item->ticket, charge, now) == HR_OK;
+               hr_limiter_book_charge(charges->config.limiter, item->counter, item->ticket, charge, now) == HR_OK;
     }
     if (!is_closed) {
-        hr_recent_add(&ledger->closed, item->ticket.hi, item->ticket.lo, 0);
+        hr_recent_add(&charges->closed, item->ticket.hi, item->ticket.lo, 0);
     }
-    hr_limiter_drop_receipt(ledger->config.limiter, item->counter.id, item->ticket, now);
+    hr_limiter_drop_receipt(charges->config.limiter, item->counter.id, item->ticket, now);
     item->verb = HR_LATE_CHARGES_CLOSED;
     return true;
 }
@@ -253,21 +253,21 @@ static bool serve(struct hr_late_charges *ledger, struct hr_late_charges_item *i
 /* --- as the sender --- */
 
 /* Moves what is not in doubt into a new charge. */
-static void begin_charge(struct hr_late_charges *ledger, struct entry *account)
+static void begin_charge(struct hr_late_charges *charges, struct entry *account)
 {
     account->state = CHARGING;
-    account->ticket = (struct hr_id128){ledger->config.self, ++ledger->serial};
+    account->ticket = (struct hr_id128){charges->config.self, ++charges->serial};
     account->sent = account->open;
     account->sent.units -= account->in_doubt;
     account->open.units = account->in_doubt;
 }
 
-/* What the account has to tell its owner. False: nothing. */
-static bool next_item(struct hr_late_charges *ledger, struct entry *account, hr_ns now,
+/* The account's next item for the owner. False: there is none. */
+static bool next_item(struct hr_late_charges *charges, struct entry *account, hr_ns now,
                       struct hr_late_charges_item *ret_item)
 {
     if (account->state == IDLE && account->open.units > account->in_doubt) {
-        begin_charge(ledger, account);
+        begin_charge(charges, account);
     }
     *ret_item = (struct hr_late_charges_item){
         .verb = account->state == CHARGING ? HR_LATE_CHARGES_CHARGE : HR_LATE_CHARGES_CLOSE,
@@ -280,95 +280,96 @@ static bool next_item(struct hr_late_charges *ledger, struct entry *account, hr_
     return account->state != IDLE;
 }
 
-static void acknowledge(struct hr_late_charges *ledger, struct entry *account)
+static void acknowledge(struct hr_late_charges *charges, struct entry *account)
 {
-    ledger->charged += account->state == CHARGING ? account->sent.units : 0;
+    charges->charged += account->state == CHARGING ? account->sent.units : 0;
     account->state = account->state == CHARGING ? CLOSING : IDLE;
 }
 
 /* Queues at most one item. A charge that has aged to nothing needs no CLOSE: its receipt expires too. */
-static void advance_account(struct hr_late_charges *ledger, struct entry *account, struct hr_now now)
+static void step_account(struct hr_late_charges *charges, struct entry *account, struct hr_now now)
 {
     struct hr_late_charges_item item;
-    hr_limiter_age_charge(ledger->config.limiter, account->counter, &account->open, now);
-    hr_limiter_age_charge(ledger->config.limiter, account->counter, &account->sent, now);
+    hr_limiter_age_charge(charges->config.limiter, account->counter, &account->open, now);
+    hr_limiter_age_charge(charges->config.limiter, account->counter, &account->sent, now);
     account->state = account->sent.units == 0 ? IDLE : account->state;
-    const struct hr_place owner = hr_place_of(&ledger->config.places, account->counter.id, now.steady);
-    if (owner.kind == HR_PLACE_AT && next_item(ledger, account, now.steady, &item)) {
-        queue(ledger, owner.member, &item);
+    const struct hr_place owner = hr_place_of(&charges->config.places, account->counter.id, now.steady);
+    if (owner.kind == HR_PLACE_AT && next_item(charges, account, now.steady, &item)) {
+        queue(charges, owner.member, &item);
     }
-    while (owner.kind == HR_PLACE_HERE && next_item(ledger, account, now.steady, &item) && serve(ledger, &item, now)) {
-        acknowledge(ledger, account);
+    while (owner.kind == HR_PLACE_HERE && next_item(charges, account, now.steady, &item) &&
+           serve(charges, &item, now)) {
+        acknowledge(charges, account);
     }
 }
 
-static void advance_doubt(struct hr_late_charges *ledger, struct entry *doubt, hr_ns now)
+static void step_doubt(struct hr_late_charges *charges, struct entry *doubt, hr_ns now)
 {
-    struct entry *account = account_of(ledger, doubt);
-    const struct hr_place owner = hr_place_of(&ledger->config.places, doubt->counter.id, now);
+    struct entry *account = account_of(charges, doubt);
+    const struct hr_place owner = hr_place_of(&charges->config.places, doubt->counter.id, now);
     bool is_same = hr_place_is_at_node_of(&owner, doubt->asked);
     if (account->open.units == 0 || (!is_same && owner.kind != HR_PLACE_NOBODY)) {
         resolve(account, doubt, false);
     } else if (is_same) {
         const struct hr_late_charges_item item = {
             .verb = HR_LATE_CHARGES_VERIFY, .counter = doubt->counter, .ticket = doubt->ticket};
-        queue(ledger, doubt->asked, &item);
+        queue(charges, doubt->asked, &item);
     }
 }
 
 /* --- events --- */
 
-static void receive_verdict(struct hr_late_charges *ledger, const struct hr_late_charges_item *item, struct hr_now now)
+static void receive_verdict(struct hr_late_charges *charges, const struct hr_late_charges_item *item, struct hr_now now)
 {
-    struct entry *doubt = find(ledger, doubt_key(item->counter.id, item->ticket));
+    struct entry *doubt = find(charges, doubt_key(item->counter.id, item->ticket));
     if (doubt == NULL || doubt->state != DOUBTING) {
         return;
     }
-    struct entry *account = account_of(ledger, doubt);
+    struct entry *account = account_of(charges, doubt);
     resolve(account, doubt, item->verb == HR_LATE_CHARGES_ADMITTED);
     if (account->in_doubt == 0 && account->state == IDLE) {
-        advance_account(ledger, account, now);
+        step_account(charges, account, now);
     }
 }
 
-static void receive_acknowledgement(struct hr_late_charges *ledger, const struct hr_late_charges_item *item,
+static void receive_acknowledgement(struct hr_late_charges *charges, const struct hr_late_charges_item *item,
                                     struct hr_now now)
 {
-    struct entry *account = find(ledger, item->counter.id);
+    struct entry *account = find(charges, item->counter.id);
     enum state expected = item->verb == HR_LATE_CHARGES_CHARGED ? CHARGING : CLOSING;
     if (account != NULL && account->state == expected && hr_id128_equal(account->ticket, item->ticket)) {
-        acknowledge(ledger, account);
-        advance_account(ledger, account, now);
+        acknowledge(charges, account);
+        step_account(charges, account, now);
     }
 }
 
 /* Queues at most one item. */
-static void receive_item(struct hr_late_charges *ledger, uint64_t from, struct hr_late_charges_item *item,
+static void receive_item(struct hr_late_charges *charges, uint64_t from, struct hr_late_charges_item *item,
                          struct hr_now now)
 {
     switch (item->verb) {
     case HR_LATE_CHARGES_CHARGE:
     case HR_LATE_CHARGES_CLOSE:
-        if (serve(ledger, item, now)) {
-            queue(ledger, from, item);
+        if (serve(charges, item, now)) {
+            queue(charges, from, item);
         }
         break;
     case HR_LATE_CHARGES_VERIFY:
-        item->verb = has_admitted(ledger, item->ticket) ? HR_LATE_CHARGES_ADMITTED : HR_LATE_CHARGES_NOT_ADMITTED;
-        queue(ledger, from, item);
+        item->verb = has_admitted(charges, item->ticket) ? HR_LATE_CHARGES_ADMITTED : HR_LATE_CHARGES_NOT_ADMITTED;
+        queue(charges, from, item);
         break;
     case HR_LATE_CHARGES_CHARGED:
     case HR_LATE_CHARGES_CLOSED:
-        receive_acknowledgement(ledger, item, now);
+        receive_acknowledgement(charges, item, now);
         break;
     case HR_LATE_CHARGES_ADMITTED:
     case HR_LATE_CHARGES_NOT_ADMITTED:
-        receive_verdict(ledger, item, now);
+        receive_verdict(charges, item, now);
         break;
     }
 }
 
-void hr_late_charges_receive(struct hr_late_charges *ledger, uint64_t from, struct hr_span body, struct hr_now now)
+void hr_late_charges_receive(struct hr_late_charges *charges, uint64_t from, struct hr_span body, struct hr_now now)
 {
     struct hr_le_reader in;
     struct hr_wire_age age;
@@ -381,41 +382,41 @@ void hr_late_charges_receive(struct hr_late_charges *ledger, uint64_t from, stru
         return;
     }
     for (uint32_t i = 0; i < HR_LATE_CHARGES_ITEMS_MAX && hr_wire_get_ledger_item(&in, &item) == HR_OK; i++) {
-        receive_item(ledger, from, &item, now);
+        receive_item(charges, from, &item, now);
     }
-    flush(ledger, now.steady);
+    flush(charges, now.steady);
 }
 
 /* The scan runs backwards, so that it mostly meets doubts before their accounts. */
-bool hr_late_charges_tick(struct hr_late_charges *ledger, struct hr_now now)
+bool hr_late_charges_tick(struct hr_late_charges *charges, struct hr_now now)
 {
-    if (now.steady < ledger->wake_at) {
+    if (now.steady < charges->wake_at) {
         return false;
     }
-    ledger->has_served = false;
-    ledger->scan_at = ledger->scan_at == 0 ? ledger->count : ledger->scan_at;
-    for (uint32_t i = 0; i < HR_LATE_CHARGES_ITEMS_MAX && ledger->scan_at > 0; i++) {
-        struct entry *entry = &ledger->entries[--ledger->scan_at];
+    charges->has_served = false;
+    charges->scan_at = charges->scan_at == 0 ? charges->count : charges->scan_at;
+    for (uint32_t i = 0; i < HR_LATE_CHARGES_ITEMS_MAX && charges->scan_at > 0; i++) {
+        struct entry *entry = &charges->entries[--charges->scan_at];
         if (entry->state == DOUBTING) {
-            advance_doubt(ledger, entry, now.steady);
+            step_doubt(charges, entry, now.steady);
         } else {
-            advance_account(ledger, entry, now);
+            step_account(charges, entry, now);
         }
         if (entry->state == IDLE && entry->open.units == 0 && entry->in_doubt == 0) {
-            erase(ledger, entry);
+            erase(charges, entry);
         }
     }
-    flush(ledger, now.steady);
-    ledger->wake_at = ledger->count == 0 ? INT64_MAX : now.steady + (ledger->scan_at > 0 ? STEP_NS : PASS_NS);
-    return ledger->has_served;
+    flush(charges, now.steady);
+    charges->wake_at = charges->count == 0 ? INT64_MAX : now.steady + (charges->scan_at > 0 ? STEP_NS : PASS_NS);
+    return charges->has_served;
 }
 
-hr_ns hr_late_charges_deadline(const struct hr_late_charges *ledger)
+hr_ns hr_late_charges_deadline(const struct hr_late_charges *charges)
 {
-    return ledger->wake_at;
+    return charges->wake_at;
 }
 
-struct hr_late_charges_counts hr_late_charges_counts(const struct hr_late_charges *ledger)
+struct hr_late_charges_counts hr_late_charges_counts(const struct hr_late_charges *charges)
 {
-    return (struct hr_late_charges_counts){ledger->charged, ledger->dropped, ledger->count};
+    return (struct hr_late_charges_counts){charges->charged, charges->dropped, charges->count};
 }

@@ -1,8 +1,8 @@
-/* Ledger wire: the body of a LEDGER message (ledger.h). Little-endian. It begins as a CALL does (call_wire.h), with a
- * version and its age, followed by 1 to HR_LATE_CHARGES_ITEMS_MAX items:
+/* The body of a LATE_CHARGES message (late_charges.h). Little-endian. Like a CALL (region/routing/call_wire.h) it
+ * begins with a version and its age. 1 to HR_LATE_CHARGES_ITEMS_MAX items follow:
  *
- *   verb u8, counter 16 bytes, ticket 16 bytes; for CHARGE also limit name u64, units u64, age_ns i64, period i64,
- *   terms (terms.h)
+ *   verb u8, counter 16 bytes, ticket 16 bytes
+ *   for CHARGE also: limit name u64, units u64, age_ns i64, period i64, terms (terms.h)
  *
  * Thread: any. Pure. */
 #ifndef HR_REGION_FALLBACK_LATE_CHARGES_WIRE_H
@@ -19,7 +19,7 @@ enum hr_late_charges_verb {
     HR_LATE_CHARGES_CHARGED = 1,
     HR_LATE_CHARGES_CLOSE = 2, /* the ticket will not be sent again: drop its receipt */
     HR_LATE_CHARGES_CLOSED = 3,
-    HR_LATE_CHARGES_VERIFY = 4, /* did you admit the call that the ticket names? */
+    HR_LATE_CHARGES_VERIFY = 4, /* asks whether the call that the ticket names was admitted */
     HR_LATE_CHARGES_ADMITTED = 5,
     HR_LATE_CHARGES_NOT_ADMITTED = 6,
 };
@@ -27,7 +27,7 @@ enum hr_late_charges_verb {
 struct hr_late_charges_item {
     enum hr_late_charges_verb verb;
     struct hr_counter counter;
-    struct hr_id128 ticket; /* a member, not 0, and its serial number for the charge or call */
+    struct hr_id128 ticket; /* a member id (not 0), and that member's serial for the charge or call */
     uint64_t units;
     hr_ns age_ns;
     int64_t period;

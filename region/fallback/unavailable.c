@@ -10,8 +10,8 @@
 #define TRIES 4
 #define TRIES_LONG 16
 
-/* If a standby is silent too, the region is probably overloaded, and more messages would keep it so. For this long,
- * standbys are then asked only about limits with a long period. */
+/* If a standby is silent too, the region is probably overloaded, and more messages would make it worse. Standbys are
+ * then asked only about limits with a long period, for this long. */
 #define BACK_OFF_NS HR_NS_PER_S
 
 static struct hr_place copy_of(const struct hr_holds *holds, struct hr_counter counter, hr_ns now)
@@ -92,7 +92,7 @@ static void remember(struct hr_standby_grants *grants, const struct hr_standby_g
     hr_id_index_insert(&grants->index, grant->key, slot);
 }
 
-/* result NULL: this worker cannot decide it. */
+/* A NULL result means that this worker cannot decide the counter. */
 static void answer(struct hr_holds *holds, uint64_t to, const struct hr_fallback_result *result)
 {
     struct hr_wire_held *held = &holds->held;
@@ -172,7 +172,7 @@ static void post(struct hr_holds *holds, const struct hr_coordinator *coordinato
 
 bool hr_unavailable_ask_again(struct hr_holds *holds, struct hr_coordinator *coordinator, hr_ns now)
 {
-    /* Another node's request leaves half of its remaining time for the answer's way back. */
+    /* Half of a forwarded request's remaining time is left for the answer's trip back. */
     hr_ns wait = holds->config.deadline_ns / TRIES, spare = (coordinator->request.expires_at - now) / 2;
     if (coordinator->standbys_awaited == 0) {
         return false;
@@ -192,7 +192,7 @@ bool hr_unavailable_ask_again(struct hr_holds *holds, struct hr_coordinator *coo
     return true;
 }
 
-/* 0: nobody is to be asked. */
+/* The standby to ask about the counter. 0: none. */
 static uint64_t standby_for(const struct hr_holds *holds, const struct hr_coordinator_counter *counter, hr_ns now)
 {
     if (counter->owner != HR_COORDINATOR_NO_OWNER || counter->is_done ||
@@ -255,7 +255,8 @@ static bool take_here(struct hr_holds *holds, struct hr_coordinator *coordinator
         take(holds, name_of(counter), coordinator->request.cost, is_peek, now, &result) != HR_OK) {
         return false;
     }
-    counter->is_owed = result.is_taken && hr_undo_log_add(&holds->undo_log, &result.taken, &coordinator->shares);
+    counter->is_owed =
+        result.is_taken && hr_undo_log_add(&holds->undo_log, &result.taken, &coordinator->fallback_charges);
     counter->row = row_of(&result);
     coordinator->delay_ms = result.delay_ms > coordinator->delay_ms ? result.delay_ms : coordinator->delay_ms;
     return true;
@@ -306,7 +307,7 @@ bool hr_unavailable_decide(struct hr_holds *holds, struct hr_coordinator *coordi
     return admits;
 }
 
-void hr_unavailable_settle(struct hr_holds *holds, const struct hr_coordinator *coordinator, bool commits,
+void hr_unavailable_finish(struct hr_holds *holds, const struct hr_coordinator *coordinator, bool commits,
                            struct hr_now now)
 {
     for (uint32_t i = 0; i < coordinator->counter_count; i++) {
@@ -315,11 +316,12 @@ void hr_unavailable_settle(struct hr_holds *holds, const struct hr_coordinator *
         if (!commits) {
             cancel(holds, coordinator, i);
         } else if (counter->is_owed && cost > 0 && !counter->row.has_lease) {
-            hr_late_charges_add(holds->ledger, name_of(counter), cost, coordinator->request.unanswered, now);
+            hr_late_charges_add(holds->late_charges, name_of(counter), cost, coordinator->request.unanswered, now);
         }
     }
-    /* These were taken at this very instant, so nothing has drained and no later take needs adjusting. */
-    for (uint32_t link = commits ? 0 : coordinator->shares; link != 0; link = holds->undo_log.all[link].next) {
+    /* These charges were made at this instant, so nothing has drained and no later charge needs adjusting. */
+    for (uint32_t link = commits ? 0 : coordinator->fallback_charges; link != 0;
+         link = holds->undo_log.all[link].next) {
         (void)hr_limiter_give_back(holds->config.limiter, &holds->undo_log.all[link].taken, now);
     }
 }

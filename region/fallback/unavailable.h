@@ -1,12 +1,12 @@
-/* Unavailable: decides the counters of a request whose owners cannot be asked, by each limit's on_unavailable.
+/* Unavailable: decides the counters of a request whose owners are unreachable, by each limit's on_unavailable.
  *
  * For `local`, the worker that has a copy of the counter decides (limiter/fallback/fallback.h), so that the whole
  * region draws on one allowance. The coordinator sends it a STANDBY_HOLD and gets a STANDBY_HELD; their bodies are
- * those of HOLD and HELD (call_wire.h), for one counter. If the request is not admitted in the end, the verb REFUND
- * cancels the grant. Without a copy in reach the coordinator decides alone. What it admits goes into its ledger
- * (ledger.h); a grant never does, so a lost message can waste allowance but cannot charge a customer.
+ * those of HOLD and HELD (call_wire.h), for one counter. If the request is finally not admitted, the verb REFUND
+ * cancels the grant. If no copy is reachable, the coordinator decides alone. Only an admitted request becomes a late
+ * charge (late_charges.h), never a grant, so a lost message can waste allowance but cannot charge a customer.
  *
- * Only the files of holds.h include this. Thread: the worker's. Pure. */
+ * Private to the two-phase commit. Thread: the worker's. Pure. */
 #ifndef HR_REGION_FALLBACK_UNAVAILABLE_H
 #define HR_REGION_FALLBACK_UNAVAILABLE_H
 
@@ -16,7 +16,7 @@
 struct hr_coordinator;
 struct hr_standby_grant;
 
-/* The standby's latest grants, to answer a repeated message and to cancel: a ring. */
+/* A ring of the standby's latest grants, for answering a resent message and for cancelling. */
 struct hr_standby_grants {
     struct hr_standby_grant *all;
     struct hr_id_index index;
@@ -30,7 +30,7 @@ void hr_standby_grants_init(struct hr_standby_grants *grants, uint32_t count_max
 void hr_standby_hold(struct hr_holds *holds, uint64_t from, struct hr_now now);
 
 /* These three return whether the coordinator has to wait for a standby. `admits`: no owner has denied the request.
- * Standbys are asked once per request; ask_again is due at lead->resend_at. */
+ * Standbys are asked once per request; ask_again is due at coordinator->resend_at. */
 bool hr_unavailable_ask(struct hr_holds *holds, struct hr_coordinator *coordinator, bool admits, hr_ns now);
 bool hr_unavailable_ask_again(struct hr_holds *holds, struct hr_coordinator *coordinator, hr_ns now);
 bool hr_unavailable_note_answer(struct hr_coordinator *coordinator, uint64_t from, const struct hr_wire_held *held);
@@ -44,8 +44,8 @@ static inline uint64_t hr_unavailable_coordinator_serial(uint64_t serial)
 /* Decides the counters that still have no answer. Returns whether the request is admitted. */
 bool hr_unavailable_decide(struct hr_holds *holds, struct hr_coordinator *coordinator, bool admits, struct hr_now now);
 
-/* Enters what was taken into the ledger, or gives it back. */
-void hr_unavailable_settle(struct hr_holds *holds, const struct hr_coordinator *coordinator, bool commits,
+/* Turns the fallback's charges into late charges on a commit, or undoes them. */
+void hr_unavailable_finish(struct hr_holds *holds, const struct hr_coordinator *coordinator, bool commits,
                            struct hr_now now);
 
 #endif

@@ -1,7 +1,7 @@
-/* Blocks: bounded room for byte strings that outlive a call: the params and answers of requests on their way. Three
- * sizes, each with its own free list; a string takes the smallest that holds it, or the next where those are all taken.
+/* Buffer pool: bounded storage for the params, answers and messages of requests in flight. Buffers come in three sizes,
+ * each with a free list. A string gets the smallest free buffer that fits it.
  *
- * Thread: the owner's. Pure. Memory: handed in. Every call is O(1), besides copying. */
+ * Thread: the caller's. Pure. Memory: handed in. Every call is O(1), apart from copying. */
 #ifndef HR_REGION_ROUTING_BUFFER_POOL_H
 #define HR_REGION_ROUTING_BUFFER_POOL_H
 
@@ -12,35 +12,35 @@
 #include "base/bump.h"
 #include "region/routing/delta_coding.h"
 
-#define HR_BLOCK_BYTES_MAX 49152U
-#define HR_BLOCK_SIZES 3
+#define HR_BUFFER_BYTES_MAX 49152U
+#define HR_BUFFER_SIZES 3
 
-/* Of `count` small blocks there are a quarter as many middle ones, and a 32nd as many large ones. */
-struct hr_blocks {
+/* A pool has `count` small buffers, count / 4 medium ones and count / 32 large ones. */
+struct hr_buffer_pool {
     struct {
         char *memory;
-        uint32_t *next; /* of each free block; the first is head. Numbers are 1 and up */
+        uint32_t *next; /* the free list, by buffer number; numbers start at 1 */
         uint32_t head, fresh, count;
-    } of_size[HR_BLOCK_SIZES];
+    } of_size[HR_BUFFER_SIZES];
 };
 
-/* A string that is kept; zero-filled is none. */
-struct hr_kept {
+/* A handle to a stored string. Zero-filled: none. */
+struct hr_buffer {
     uint32_t number; /* 0: none */
-    uint32_t size;   /* which of the sizes */
+    uint32_t size;   /* index of its size class */
     uint32_t bytes;
 };
 
-void hr_blocks_init(struct hr_blocks *blocks, uint32_t count, struct hr_bump *bump);
+void hr_buffer_pool_init(struct hr_buffer_pool *pool, uint32_t count, struct hr_bump *bump);
 
-/* Copies the bytes, or the text. False: there is no room, or they are more than HR_BLOCK_BYTES_MAX. */
-bool hr_blocks_keep(struct hr_blocks *blocks, struct hr_span bytes, struct hr_kept *ret_block);
-bool hr_blocks_keep_pieces(struct hr_blocks *blocks, const struct hr_pieces *text, struct hr_kept *ret_block);
+/* Copies a string into the pool. False: there is no room, or it is longer than HR_BUFFER_BYTES_MAX. */
+bool hr_buffer_store(struct hr_buffer_pool *pool, struct hr_span bytes, struct hr_buffer *ret_buffer);
+bool hr_buffer_store_pieces(struct hr_buffer_pool *pool, const struct hr_pieces *text, struct hr_buffer *ret_buffer);
 
-/* Good until it is freed. */
-struct hr_span hr_blocks_bytes(const struct hr_blocks *blocks, struct hr_kept block);
+/* Valid until the buffer is freed. */
+struct hr_span hr_buffer_bytes(const struct hr_buffer_pool *pool, struct hr_buffer buffer);
 
-/* Frees a block and makes it none; none stays none. */
-void hr_blocks_free(struct hr_blocks *blocks, struct hr_kept *block);
+/* Frees the buffer, if any, and clears the handle. */
+void hr_buffer_free(struct hr_buffer_pool *pool, struct hr_buffer *buffer);
 
 #endif

@@ -20,7 +20,7 @@ enum hr_err hr_wire_open(struct hr_span body, struct hr_le_reader *ret_in)
     return open_version(body, HR_CALL_WIRE_VERSION, ret_in);
 }
 
-/* What reading one thing came to: `is_valid` says of each value that it is within its bounds. */
+/* The result of a read. `is_valid`: all values were within their bounds. */
 static enum hr_err verdict(const struct hr_le_reader *in, bool is_valid)
 {
     if (in->failed) {
@@ -29,7 +29,7 @@ static enum hr_err verdict(const struct hr_le_reader *in, bool is_valid)
     return is_valid ? HR_OK : HR_E_CORRUPT;
 }
 
-/* The same for a body that holds one thing: nothing may be left over. */
+/* Like verdict, for a body that must have no bytes left over. */
 static enum hr_err whole_verdict(const struct hr_le_reader *in, bool is_valid)
 {
     return verdict(in, is_valid && in->used == in->bytes);
@@ -64,7 +64,7 @@ enum hr_err hr_wire_open_calls(struct hr_span body, struct hr_le_reader *ret_in,
     return err;
 }
 
-/* Of the byte that says how often a call was sent. */
+/* Flags in the hops byte. */
 #define HOPS_SILENT 0x80U
 #define HOPS_TAKES_COMPACT 0x40U
 
@@ -208,7 +208,7 @@ static bool has_counter(const struct hr_wire_hold *hold, uint32_t count, struct 
     return false;
 }
 
-/* None may be there twice: it would be charged as two. */
+/* Rejects a duplicate counter, which would be charged twice. */
 static bool get_counters(struct hr_le_reader *in, bool has_terms, struct hr_wire_hold *hold)
 {
     hold->counter_count = hr_le_read_u8(in);
@@ -395,27 +395,27 @@ enum hr_err hr_wire_get_held(struct hr_span body, struct hr_wire_held *ret_held)
     return whole_verdict(&in, is_valid);
 }
 
-/* --- settling --- */
+/* --- outcomes --- */
 
 #define VERB_ASKED_AGAIN 0x80U
 
-void hr_wire_put_settle(struct hr_le_writer *out, const struct hr_wire_settle *settle)
+void hr_wire_put_settle(struct hr_le_writer *out, const struct hr_wire_settle *outcome)
 {
     hr_le_write_u8(out, HR_HOLD_WIRE_VERSION);
-    hr_le_write_u64(out, settle->serial);
-    hr_le_write_u8(out, (uint8_t)(settle->verb | (settle->is_asked_again ? VERB_ASKED_AGAIN : 0)));
+    hr_le_write_u64(out, outcome->serial);
+    hr_le_write_u8(out, (uint8_t)(outcome->verb | (outcome->is_asked_again ? VERB_ASKED_AGAIN : 0)));
 }
 
-enum hr_err hr_wire_get_settle(struct hr_span body, struct hr_wire_settle *ret_settle)
+enum hr_err hr_wire_get_settle(struct hr_span body, struct hr_wire_settle *ret_outcome)
 {
     struct hr_le_reader in;
     enum hr_err err = open_version(body, HR_HOLD_WIRE_VERSION, &in);
     if (err != HR_OK) {
         return err;
     }
-    ret_settle->serial = hr_le_read_u64(&in);
+    ret_outcome->serial = hr_le_read_u64(&in);
     uint8_t verb = hr_le_read_u8(&in);
-    ret_settle->verb = (enum hr_settle_verb)(verb & ~VERB_ASKED_AGAIN);
-    ret_settle->is_asked_again = (verb & VERB_ASKED_AGAIN) != 0;
+    ret_outcome->verb = (enum hr_settle_verb)(verb & ~VERB_ASKED_AGAIN);
+    ret_outcome->is_asked_again = (verb & VERB_ASKED_AGAIN) != 0;
     return whole_verdict(&in, (verb & ~VERB_ASKED_AGAIN) <= HR_SETTLE_DENIED);
 }

@@ -1,22 +1,22 @@
-/* Call wire: the bytes of the messages by which nodes of a region decide together (kinds HR_PEER_MESSAGE_CALL to
- * HR_PEER_MESSAGE_SETTLE). Integers are little-endian; each body begins with its version.
+/* Call wire: the formats of the messages that decide requests within a region (HR_PEER_MESSAGE_CALL to
+ * HR_PEER_MESSAGE_OUTCOME). Integers are little-endian.
  *
- *   CALL     version u8, stamp i64, ago_ns i64, then
- *            calls:   id u64, hops u8, method u8, left_us u32, origin u64 if hops > 1, silent u64 if the highest bit of
- *                     hops is set, params (delta_coding.h). The next bit of hops is takes_compact
- *   ANSWER   version u8, then answers: id u64, verdict u8, answer (delta_coding.h)
- *   HOLD     version u8, serial u64, priority u64, left_us u32, verb u8 (its highest bits: detail, has terms, has an
- *            age), cost u64, age_ms u64 if it has one, status u16 for REPORT, counters u8 + (id 16 bytes, name u64,
- *            terms if it has any) each
- *   HELD     version u8, serial u64, result u8, code u8, delay_ms i64, rows u8 + rows:
- *            flags u8, retry_after_ms i64 if it is denied, lease 16 bytes if it has one, four numbers if there are any,
- *            elsewhere u64 if it is shared; if a policy had a part in it, policy u8 and capacity u64 and earned u64 if
- * it has them SETTLE   version u8, serial u64, verb u8 (its highest bit: is_asked_again)
+ *   CALL     version u8, stamp i64, ago_ns i64, then for each call:
+ *            id u64, hops u8 (high bits: has `silent`, takes_compact), method u8, left_us u32,
+ *            origin u64 if hops > 1, silent u64 if flagged, params (delta_coding.h)
+ *   ANSWER   version u8, then for each answer: id u64, verdict u8, answer (delta_coding.h)
+ *   HOLD     version u8, serial u64, priority u64, left_us u32, verb u8 (high bits: detail, has terms, has age),
+ *            cost u64, age_ms u64 if flagged, status u16 for REPORT, count u8, then for each counter:
+ *            id 16 bytes, name u64, terms if flagged
+ *   HELD     version u8, serial u64, result u8, code u8, delay_ms i64, count u8, then for each row:
+ *            flags u8, retry_after_ms i64 if denied, and if flagged: lease 16 bytes, four numbers, elsewhere u64,
+ *            policy u8 (which flags capacity u64 and earned u64)
+ *   OUTCOME  version u8, serial u64, verb u8 (high bit: is_asked_again)
  *
- * Terms, ages, policies, the verbs from HR_HOLD_CHARGE on and HR_SETTLE_DENIED are of protocol level 1;
- * takes_compact is of level 2.
- * A decoder accepts what an encoder writes and nothing else: what it accepts encodes to the same bytes. Versions are
- * never changed in place.
+ * Terms, ages, policies, the verbs from HR_HOLD_CHARGE on and HR_OUTCOME_DENIED need protocol level 1; takes_compact
+ * needs level 2. The encoding is canonical: every accepted body encodes back to the same bytes. A released version
+ * never changes.
+ *
  * Thread: any. Pure. Memory: spans are borrowed from the body. */
 #ifndef HR_REGION_ROUTING_CALL_WIRE_H
 #define HR_REGION_ROUTING_CALL_WIRE_H
@@ -36,26 +36,26 @@
 #include "rpc/api/fault.h"
 #include "rpc/api/method.h"
 
-#define HR_CALL_WIRE_VERSION 3U /* of calls and answers */
-#define HR_HOLD_WIRE_VERSION 2U /* of the others */
+#define HR_CALL_WIRE_VERSION 3U /* of CALL and ANSWER */
+#define HR_HOLD_WIRE_VERSION 2U /* of HOLD, HELD and OUTCOME */
 
-/* Params of one request on its way: 32 attributes at their longest have room. */
+/* The params of one request: enough for 32 attributes of the greatest length. */
 #define HR_CALL_PARAMS_BYTES_MAX 40960U
 #define HR_CALL_ANSWER_BYTES_MAX 49152U
 
-/* A request is sent on at most so often. */
+/* How often a request may be forwarded. */
 #define HR_CALL_HOPS_MAX 2U
 
-/* Nothing waits longer than this for another node. */
+/* The longest wait for another node. */
 #define HR_CALL_LEFT_US_MAX 10000000U
 
-/* How old the calls of a message are, in terms of the receiver's clock: that showed `stamp` at least `ago_ns`, by the
- * sender's, before the message was written. */
+/* Lets the receiver bound a message's age by its own clock. That clock showed `stamp` at least `ago_ns`, by the
+ * sender's clock, before the message was written. */
 struct hr_wire_age {
     hr_ns stamp, ago_ns;
 };
 
-/* Of a message written now. If the receiver's clock is unknown, the receiver will take it for too old. */
+/* The age of a message written now. If the receiver's clock is unknown, the receiver will reject it as too old. */
 static inline struct hr_wire_age hr_wire_age_for(const struct hr_places *places, uint64_t to, hr_ns now)
 {
     struct hr_heard heard = places->heard(places->teller, to, now);
@@ -64,20 +64,20 @@ static inline struct hr_wire_age hr_wire_age_for(const struct hr_places *places,
 }
 
 struct hr_wire_call {
-    uint64_t id;     /* the origin's, never used twice in its life */
-    uint64_t origin; /* member who waits for the answer; 0: who sent it, which is so where hops is 1 */
-    uint64_t silent; /* member who was asked before under this id, and has not answered; 0: none */
-    uint8_t hops;    /* how often it was sent, 1 or more */
+    uint64_t id;     /* unique within one boot of the origin */
+    uint64_t origin; /* the member that waits for the answer; 0 if hops is 1: the sender */
+    uint64_t silent; /* a member that was asked under this id and did not answer; 0: none */
+    uint8_t hops;    /* how often the call has been sent, 1 or more */
     enum hr_method method;
-    uint32_t left_us;   /* until its deadline, when the message was written */
+    uint32_t left_us;   /* time to its deadline when the message was written */
     bool takes_compact; /* the origin can expand a compact decision (rpc/api/compact.h) */
 };
 
 /* On the wire: never renumbered. */
 enum hr_call_verdict {
-    HR_VERDICT_RESULT = 0,  /* bytes are MessagePack, or a compact decision */
-    HR_VERDICT_FAULT = 1,   /* ... are the text `CODE: message` */
-    HR_VERDICT_NOT_NOW = 2, /* none: nothing was done, nor will be for this call; whoever waits may ask again */
+    HR_VERDICT_RESULT = 0,  /* MessagePack, or a compact decision */
+    HR_VERDICT_FAULT = 1,   /* the text `CODE: message` */
+    HR_VERDICT_NOT_NOW = 2, /* no bytes. This call has had and will have no effect; the origin may retry */
 };
 
 struct hr_wire_answer {
@@ -90,29 +90,29 @@ enum hr_hold_verb {
     HR_HOLD_TAKE = 0,
     HR_HOLD_PEEK = 1,
     HR_HOLD_REFUND = 2,
-    HR_HOLD_DENIED = 3, /* a take that another owner has denied: it is decided and counted, and takes nothing */
+    HR_HOLD_DENIED = 3, /* another participant has denied the take: book the denial, hold nothing */
     HR_HOLD_CHARGE = 4,
     HR_HOLD_RESET = 5,
     HR_HOLD_REPORT = 6,
 };
 
-/* Is it carried out at once, without a hold (adjustment.h)? */
+/* True if the verb is applied at once, without a hold (region/commit/adjustment.h). */
 static inline bool hr_hold_verb_adjusts(enum hr_hold_verb verb)
 {
     return verb == HR_HOLD_REFUND || verb >= HR_HOLD_CHARGE;
 }
 
-/* The method that a verb is a part of; and the verb of a method that is routed by its attributes. */
+/* Convert between verbs and the methods that are routed by their attributes. */
 enum hr_method hr_hold_verb_method(enum hr_hold_verb verb);
 enum hr_hold_verb hr_hold_verb_of(enum hr_method method, bool peek);
 
-/* One owner's part of a request. */
+/* One participant's part of a request. */
 struct hr_wire_hold {
-    uint64_t serial;   /* the lead's name for this attempt; the lead is who sent it */
-    uint64_t priority; /* the lower goes first; ties go by lead */
+    uint64_t serial;   /* identifies the attempt at the coordinator, which is the sender */
+    uint64_t priority; /* lower is older; the coordinator's id breaks ties */
     uint32_t left_us;
     enum hr_hold_verb verb;
-    bool detail; /* the rows' numbers are wanted */
+    bool detail; /* the answer must have the rows' numbers */
     uint64_t cost;
     uint64_t age_ms; /* of a refund; else 0 */
     uint16_t status; /* of a report; else 0 */
@@ -122,25 +122,25 @@ struct hr_wire_hold {
 
 /* On the wire: never renumbered. */
 enum hr_held_result {
-    HR_HELD_YES = 0,     /* all fit, and were taken; of a peek, and where another has denied it: would fit */
+    HR_HELD_YES = 0,     /* the cost fits; it was charged if the verb is TAKE */
     HR_HELD_NO = 1,      /* denied */
-    HR_HELD_RETRY = 2,   /* another's hold is in the way, and this one must not wait: give back and try again */
-    HR_HELD_BUSY = 3,    /* another's hold was in the way for too long, or the store: code is UNAVAILABLE then */
-    HR_HELD_MOVED = 4,   /* not, or not all, counters of this owner */
-    HR_HELD_FAULT = 5,   /* could not be carried out: code */
+    HR_HELD_RETRY = 2,   /* an older request holds a counter: abort and retry */
+    HR_HELD_BUSY = 3,    /* timed out waiting for a hold, or for the store (code UNAVAILABLE) */
+    HR_HELD_MOVED = 4,   /* the receiver does not own all of these counters */
+    HR_HELD_FAULT = 5,   /* failed; see `code` */
     HR_HELD_CHANGED = 6, /* an adjustment has changed a counter */
-    HR_HELD_NOTHING = 7  /* ... or found nothing to change */
+    HR_HELD_NOTHING = 7  /* an adjustment found nothing to change */
 };
 
-/* What one counter says, and its numbers before the decision and after the take, or all zero. */
+/* One counter's verdict, with its numbers before and after the charge. The numbers are zero without `detail`. */
 struct hr_held_row {
     struct hr_id128 lease;
     bool allowed, has_lease, wants_share;
     bool is_shared;             /* as in hr_row; never sent to a node of protocol level 0 */
-    bool warning, has_capacity; /* likewise, as are the next two */
+    bool warning, has_capacity; /* likewise, and so are the next three */
     uint8_t reason;
     uint64_t capacity;
-    uint64_t earned; /* by how much the take has raised that: a retry budget's first try */
+    uint64_t earned; /* capacity that the charge has added: a retry budget's first try */
     uint64_t elsewhere;
     uint64_t remaining_before, remaining_after;
     int64_t retry_after_ms, reset_before_ms, reset_after_ms;
@@ -151,35 +151,35 @@ struct hr_wire_held {
     enum hr_held_result result;
     enum hr_code code; /* of HR_HELD_FAULT and HR_HELD_BUSY, else 0 */
     int64_t delay_ms;
-    uint32_t row_count; /* 0, or one for each counter that was asked for, in that order */
+    uint32_t row_count; /* 0, or one for each counter of the HOLD, in its order */
     struct hr_held_row rows[HR_TOUCHED_MAX];
 };
 
-/* On the wire: never renumbered. Who holds asks the lead, which answers by one of the others. */
+/* On the wire: never renumbered. A participant sends QUERY; the coordinator sends the others. */
 enum hr_settle_verb {
     HR_SETTLE_COMMIT = 0,
     HR_SETTLE_GIVE_BACK = 1,
     HR_SETTLE_ASK = 2,
-    HR_SETTLE_DENIED = 3, /* give back, but for what count_denied keeps */
+    HR_SETTLE_DENIED = 3, /* abort, but keep the charges of count_denied limits */
 };
 
 struct hr_wire_settle {
     uint64_t serial;
     enum hr_settle_verb verb;
-    bool is_asked_again; /* another HOLD of that serial may yet come */
+    bool is_asked_again; /* the HOLD was resent, so a copy may still arrive */
 };
 
-/* The largest HOLD, HELD and SETTLE. */
+/* The largest HOLD, HELD and OUTCOME. */
 #define HR_HOLD_BYTES_MAX (48U + (24U + HR_TERMS_BYTES_MAX) * HR_TOUCHED_MAX)
 #define HR_HELD_BYTES_MAX (32U + 90U * HR_TOUCHED_MAX)
 #define HR_SETTLE_BYTES 10U
 
-/* What one call or answer adds to a message at most, besides its params or answer. */
+/* The largest overhead of one call or answer in a message. */
 #define HR_CALL_HEAD_BYTES (30U + HR_TEXT_HEAD_BYTES)
 #define HR_ANSWER_HEAD_BYTES (9U + HR_TEXT_HEAD_BYTES)
 
-/* Writers fail (base/le.h) where there is no room. A message of calls begins with hr_wire_begin_calls, one of answers
- * with hr_wire_begin; `texts` is of one message, written or read. */
+/* A writer fails (base/le.h) when it has no room. A CALL begins with hr_wire_begin_calls, an ANSWER with hr_wire_begin.
+ * `texts` belongs to one message. */
 void hr_wire_begin(struct hr_le_writer *out);
 void hr_wire_begin_calls(struct hr_le_writer *out, struct hr_wire_age age);
 void hr_wire_put_call(struct hr_le_writer *out, struct hr_delta_coding *texts, const struct hr_wire_call *call,
@@ -188,11 +188,10 @@ void hr_wire_put_answer(struct hr_le_writer *out, struct hr_delta_coding *texts,
                         struct hr_span bytes);
 void hr_wire_put_hold(struct hr_le_writer *out, const struct hr_wire_hold *hold);
 void hr_wire_put_held(struct hr_le_writer *out, const struct hr_wire_held *held);
-void hr_wire_put_settle(struct hr_le_writer *out, const struct hr_wire_settle *settle);
+void hr_wire_put_settle(struct hr_le_writer *out, const struct hr_wire_settle *outcome);
 
-/* HR_E_INVALID: another version. HR_E_TRUNCATED: it ends early. HR_E_CORRUPT: a value out of bounds, or bytes left
- * over. get_call and get_answer are called until the reader is at its end (hr_le_is_at_end), after hr_wire_open_calls
- * and hr_wire_open. */
+/* HR_E_INVALID: unknown version. HR_E_TRUNCATED: the body ends early. HR_E_CORRUPT: a value is out of bounds, or bytes
+ * are left over. After hr_wire_open_calls or hr_wire_open, call get_call or get_answer until hr_le_is_at_end. */
 HR_MUST enum hr_err hr_wire_open(struct hr_span body, struct hr_le_reader *ret_in);
 HR_MUST enum hr_err hr_wire_open_calls(struct hr_span body, struct hr_le_reader *ret_in, struct hr_wire_age *ret_age);
 HR_MUST enum hr_err hr_wire_get_call(struct hr_le_reader *in, struct hr_delta_coding *texts,
@@ -201,6 +200,6 @@ HR_MUST enum hr_err hr_wire_get_answer(struct hr_le_reader *in, struct hr_delta_
                                        struct hr_wire_answer *ret_answer, struct hr_pieces *ret_bytes);
 HR_MUST enum hr_err hr_wire_get_hold(struct hr_span body, struct hr_wire_hold *ret_hold);
 HR_MUST enum hr_err hr_wire_get_held(struct hr_span body, struct hr_wire_held *ret_held);
-HR_MUST enum hr_err hr_wire_get_settle(struct hr_span body, struct hr_wire_settle *ret_settle);
+HR_MUST enum hr_err hr_wire_get_settle(struct hr_span body, struct hr_wire_settle *ret_outcome);
 
 #endif

@@ -20,14 +20,14 @@ static void note_first(struct hr_delta_coding *texts, struct hr_span text)
     }
 }
 
-/* How many bytes a text may share with the first. */
+/* The most bytes that a text of this length may share with the first. */
 static uint32_t shared_max(const struct hr_delta_coding *texts, size_t bytes)
 {
     size_t least = texts->first.bytes < bytes ? texts->first.bytes : bytes;
     return bytes <= HR_DELTA_CODING_SHARED_MAX ? (uint32_t)least : 0;
 }
 
-/* How many of the first bytes are the same, of at most so many. */
+/* The length of the common prefix, up to `most`. */
 static uint32_t same_front(const char *a, const char *b, uint32_t most)
 {
     uint32_t same = 0;
@@ -43,7 +43,7 @@ static uint32_t same_front(const char *a, const char *b, uint32_t most)
     return same;
 }
 
-/* And how many of the last ones: both point to the end. */
+/* The length of the common suffix, up to `most`. Both pointers are ends. */
 static uint32_t same_back(const char *a, const char *b, uint32_t most)
 {
     uint32_t same = 0;
@@ -81,8 +81,8 @@ void hr_delta_coding_put(struct hr_delta_coding *texts, struct hr_span text, str
     note_first(texts, text);
 }
 
-/* Would it have been written like this? Where more could be shared, the byte that comes next must differ. */
-static bool is_most(const struct hr_pieces *text, struct hr_span first, uint32_t most)
+/* True if the encoding is canonical: neither the prefix nor the suffix could be longer. */
+static bool is_canonical(const struct hr_pieces *text, struct hr_span first, uint32_t most)
 {
     size_t front = text->front.bytes, back = text->back.bytes;
     const char *next = text->between.bytes > 0 ? text->between.at : text->back.at;
@@ -102,5 +102,5 @@ bool hr_delta_coding_get(struct hr_delta_coding *texts, struct hr_le_reader *in,
     }
     *ret_text = (struct hr_pieces){{first.at, front}, between, {end_of(first) - back, back}};
     note_first(texts, between);
-    return is_most(ret_text, first, most);
+    return is_canonical(ret_text, first, most);
 }

@@ -1,13 +1,13 @@
-/* Delta coding: those of one message, each written by what tells it from the first.
+/* Delta coding: encodes each text of a message as its difference from the message's first text.
  *
- *   text     front u8, back u8, bytes u16, then as many bytes: what lies between the first `front` bytes of the
- * message's first text and its last `back`
+ *   text     front u8, back u8, bytes u16, then that many bytes
  *
- * Requests that go together mostly differ in a few bytes, and so do their answers: what is not written need not be
- * sealed, carried and opened. A text longer than HR_DELTA_CODING_SHARED_MAX shares nothing with any. There is one way
- * to write a text: as much as can be is shared, at the front first; and a reader takes nothing else.
+ * A text consists of the first `front` bytes of the first text, its own bytes, and the last `back` bytes of the first
+ * text. Requests in one batch usually differ in a few bytes, as do their answers, so this saves sealing and sending
+ * most of them. A text longer than HR_DELTA_CODING_SHARED_MAX shares nothing. The encoding is canonical: the writer
+ * shares the longest prefix, then the longest suffix, and the reader rejects anything else.
  *
- * Thread: the owner's. Pure. Memory: the caller's. Every call is O(bytes of the text). */
+ * Thread: the caller's. Pure. Memory: the caller's. Every call is O(bytes of the text). */
 #ifndef HR_REGION_ROUTING_DELTA_CODING_H
 #define HR_REGION_ROUTING_DELTA_CODING_H
 
@@ -20,19 +20,19 @@
 
 #define HR_DELTA_CODING_SHARED_MAX 255U
 
-/* What a text may add to a message, besides its bytes. */
+/* The overhead of one text. */
 #define HR_TEXT_HEAD_BYTES 4U
 
-/* A text in up to three pieces, one behind another. */
+/* A text as the concatenation of three spans. */
 struct hr_pieces {
     struct hr_span front, between, back;
 };
 
-/* What is known of a message. */
+/* The coder's state for one message. */
 struct hr_delta_coding {
     bool has_first;
-    struct hr_span first;                  /* a reader's lies in the message */
-    char copy[HR_DELTA_CODING_SHARED_MAX]; /* a writer's here, where it may be shared */
+    struct hr_span first; /* points into the message when reading, and to `copy` when writing */
+    char copy[HR_DELTA_CODING_SHARED_MAX];
 };
 
 static inline struct hr_pieces hr_pieces_of(struct hr_span whole)
@@ -45,7 +45,7 @@ static inline size_t hr_pieces_bytes(const struct hr_pieces *text)
     return text->front.bytes + text->between.bytes + text->back.bytes;
 }
 
-/* Requires: there is room for all of it. Most texts are the only one of their message, and of one piece. */
+/* Requires: `to` has room for the whole text. Most texts are alone in their message, and so have one piece. */
 static inline void hr_pieces_copy(const struct hr_pieces *text, char *to)
 {
     memcpy(to + text->front.bytes, text->between.at, text->between.bytes);
@@ -55,14 +55,14 @@ static inline void hr_pieces_copy(const struct hr_pieces *text, char *to)
     }
 }
 
-/* Of a message that has no text yet. */
+/* Starts a new message. */
 void hr_delta_coding_begin(struct hr_delta_coding *texts);
 
 /* Requires: the text has at most UINT16_MAX bytes. */
 void hr_delta_coding_put(struct hr_delta_coding *texts, struct hr_span text, struct hr_le_writer *out);
 
-/* False: more than bytes_max, or not what put writes; of a message that ends early the reader has failed, as with
- * base/le.h. The pieces are borrowed from the message. */
+/* False: the text is longer than bytes_max, is not canonical, or is truncated (which also fails the reader). The pieces
+ * point into the message. */
 bool hr_delta_coding_get(struct hr_delta_coding *texts, struct hr_le_reader *in, uint32_t bytes_max,
                          struct hr_pieces *ret_text);
 

@@ -22,7 +22,7 @@ static bool has_capital(struct hr_span name)
     return false;
 }
 
-/* No limit of such a node can name an attribute with a capital message. It wants one attribute at least. */
+/* Level 0 rejects capitals in attribute names, so its limits cannot refer to them. It needs at least one attribute. */
 static void drop_new_names(struct hr_params *params)
 {
     uint32_t kept = 0;
@@ -36,8 +36,8 @@ static void drop_new_names(struct hr_params *params)
     params->attribute_count = kept;
 }
 
-/* As "100 per 60000ms". One that cannot be read is left for the owner to refuse. A fraction's default burst is
- * not the amount that results, so it is spelled out. */
+/* Spells the rate like "100 per 60000ms". An invalid rate is left for the owner to reject. The default burst of a
+ * fractional rate differs from the new amount, so it is made explicit. */
 static void make_rate_plain(struct hr_params *params, struct hr_packer *room)
 {
     struct hr_rate rate;

@@ -8,11 +8,10 @@
 
 #define HR_LEVEL_ZERO_TEXT "an older node of this region does not support this request; upgrade every node first"
 
-/* Does the request mean something that level 0 has a way to say? */
+/* True if the request can be expressed at protocol level 0. */
 bool hr_level_zero_supports(enum hr_method method, const struct hr_params *params);
 
-/* Packs the params of such a request as level 0 reads them. *scratch is overwritten. False: it is malformed or not
- * supported. */
+/* Packs the params as level 0 reads them, overwriting *scratch. False: they are malformed or not supported. */
 HR_MUST bool hr_level_zero_rewrite(enum hr_method method, struct hr_span map, struct hr_params *scratch,
                                    struct hr_packer *out);
 

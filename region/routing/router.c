@@ -1,8 +1,8 @@
 #include "base/defect.h"
 #include "region/routing/router_state.h"
 
-/* So many of a check_many are on their way at a time. All at once, the last would wait for the first: their owners'
- * answers would come too late for no other reason. */
+/* How many parts of a check_many are in flight at a time. If all were sent at once, the last would queue behind the
+ * first and miss their deadlines. */
 #define PARTS_TOGETHER 128
 
 /* --- memory --- */
@@ -13,7 +13,7 @@ struct hr_router *hr_router_init(const struct hr_router_config *config, struct h
     struct hr_router *router = hr_bump_take(bump, 1, sizeof(*router), 64);
     parts.config.deadline_ns = config->deadline_ns > 0 ? config->deadline_ns : HR_CALL_DEADLINE_NS;
     uint32_t gathers_max = config->gathers_max > 0 ? config->gathers_max : HR_ROUTER_GATHERS_MAX;
-    hr_blocks_init(&parts.blocks, 2 * config->jobs_max, bump);
+    hr_buffer_pool_init(&parts.buffers, 2 * config->jobs_max, bump);
     uint32_t recent = 1024;
     while (recent < 2 * config->jobs_max) {
         recent *= 2;
@@ -36,9 +36,9 @@ struct hr_router *hr_router_init(const struct hr_router_config *config, struct h
     return router;
 }
 
-/* --- taking requests --- */
+/* --- client requests --- */
 
-/* False: there is no room for all of it, and none of it was taken. */
+/* False: there is no room for all parts, and none was accepted. */
 static bool take_many(struct hr_router *router, const struct hr_asker *asker, struct hr_span params, hr_ns now)
 {
     struct hr_fault fault;
@@ -57,7 +57,7 @@ static bool take_many(struct hr_router *router, const struct hr_asker *asker, st
                                  .coming = HR_ROUTER_NONE,
                                  .count = count,
                                  .left = count};
-    for (uint32_t i = 0; i < count && hr_unpack_skip(&in, &one) == HR_OK; i++) { /* it has been read: it is whole */
+    for (uint32_t i = 0; i < count && hr_unpack_skip(&in, &one) == HR_OK; i++) { /* already validated */
         const struct hr_pieces text = hr_pieces_of(one);
         struct hr_job *job = hr_job_new(router, HR_METHOD_CHECK, &text);
         if (job == NULL) {
@@ -73,7 +73,7 @@ static bool take_many(struct hr_router *router, const struct hr_asker *asker, st
         gather->last = hr_job_index(router, job);
     }
     gather->coming = gather->first;
-    gather->keep_until = now + router->config.deadline_ns + HR_CALL_KEPT_NS;
+    gather->defer_until = now + router->config.deadline_ns + HR_CALL_KEPT_NS;
     for (uint32_t i = 0; i < PARTS_TOGETHER; i++) {
         hr_gather_begin_part(router, gather);
     }
@@ -103,12 +103,12 @@ bool hr_router_take(struct hr_router *router, const struct hr_asker *asker, stru
 
 /* --- time --- */
 
-static void tend(struct hr_router *router, struct hr_job *job, hr_ns now)
+static void tick_job(struct hr_router *router, struct hr_job *job, hr_ns now)
 {
-    if (job->state == HR_JOB_KEPT && now >= job->resume_at) {
+    if (job->state == HR_JOB_DEFERRED && now >= job->resume_at) {
         hr_job_make_ready(router, job);
     } else if (job->state == HR_JOB_ASKING && job->hops == 0 && now >= job->deadline && !hr_defect(SILENCE_WAITS)) {
-        hr_job_do_without(router, job, now);
+        hr_job_give_up_on_target(router, job, now);
     } else if (job->awaits_store && job->state == HR_JOB_LOCAL && hr_job_is_late(job, now)) {
         hr_job_put_off(router, job);
     }
@@ -117,10 +117,10 @@ static void tend(struct hr_router *router, struct hr_job *job, hr_ns now)
 static hr_ns wake_of(const struct hr_job *job)
 {
     bool has_deadline = job->state == HR_JOB_ASKING || (job->state == HR_JOB_LOCAL && job->awaits_store);
-    return job->state == HR_JOB_KEPT ? job->resume_at : has_deadline ? job->deadline : INT64_MAX;
+    return job->state == HR_JOB_DEFERRED ? job->resume_at : has_deadline ? job->deadline : INT64_MAX;
 }
 
-/* Mostly nothing is due: answers come long before their deadline. */
+/* Usually nothing is due, because answers come long before their deadlines. */
 void hr_router_tick(struct hr_router *router, struct hr_now now)
 {
     if (now.steady < router->wake_at) {
@@ -129,18 +129,18 @@ void hr_router_tick(struct hr_router *router, struct hr_now now)
     router->wake_at = INT64_MAX;
     for (uint32_t i = router->active_count; i-- > 0;) {
         struct hr_job *job = &router->jobs[router->active[i]];
-        tend(router, job, now.steady);
+        tick_job(router, job, now.steady);
         hr_router_wake_by(router, wake_of(job));
     }
 }
 
-/* It may be too early: that of a job that has been answered meanwhile. */
+/* May be early: an answer does not withdraw its job's deadline. */
 hr_ns hr_router_deadline(const struct hr_router *router)
 {
     return router->active_count == 0 ? INT64_MAX : router->wake_at;
 }
 
-/* --- what it holds --- */
+/* --- accessors --- */
 
 bool hr_router_has_ready(const struct hr_router *router)
 {

@@ -1,33 +1,33 @@
-/* Router: takes each request to where it can be decided, and its answer back.
+/* Router: carries each request to the node that can decide it, and its answer back.
  *
- * A request whose counters are all answered for here is decided by the shard alone, at no cost. Else it goes to the
- * owner of the first counter that it touches (CALL), and the answer (ANSWER) comes straight back. That node decides
- * alone, where it owns all the counters, or leads a hold over their owners (holds.h). A request without an id is led by
- * the node that was asked, if any of its counters is here; one with an id must go, so that a retry of it, through
- * whatever node, meets the same memory of earlier answers.
+ * A request whose counters are all local goes straight to the shard. Any other is forwarded (CALL) to the owner of its
+ * first counter, which answers the origin directly (ANSWER). That node decides alone if it owns all counters, and
+ * otherwise coordinates a two-phase commit (region/commit/holds.h). The node that the client asked coordinates a
+ * request itself if it owns one of the counters and the request has no id. A request with an id is always forwarded, so
+ * that its retries meet the same stored answers through any node.
  *
- *  - Hot counters (region/hot/hot.h) do not count for the way: the node that decides spends them from its blocks.
- *  - A call is sent on at most HR_CALL_HOPS_MAX times; a call that came before is not carried out again. A message
- * comes at most once (gossip/message/envelope.h).
- *  - A partition that is just moving keeps its requests for a moment.
- *  - An owner that still waits for its store says so when half of the deadline is gone, and is asked again. So the
- *    deadline is for silence alone, and may be far shorter than what a store takes.
- *  - Where the owner does not answer by the deadline, this node decides itself, with that owner's limits by their
- *    on_unavailable. Nothing is ever sent again that could charge twice at one counter, and no node carries out what
- *    came to it so late that its sender may have decided it: a message says how old its calls are (call_wire.h).
- *  - Of a check_many each request goes its own way, and its time runs from when it sets out: so many at a time. All
- *    calls of one turn to one member leave in one message.
+ *  - Hot counters (region/hot/hot.h) do not affect the route: the deciding node spends them from its hot blocks.
+ *  - A call is sent at most HR_CALL_HOPS_MAX times, and a repeated call is not executed again. The transport never
+ *    duplicates a message (gossip/message/envelope.h).
+ *  - Requests for a moving partition are deferred briefly.
+ *  - An owner that still waits for its store answers NOT_NOW at half of the deadline, and is asked again. So the
+ *    deadline only detects silence, and may be far shorter than a store's latency.
+ *  - If the owner misses the deadline, this node decides that owner's counters by their on_unavailable. No retry can
+ *    charge a counter twice. A message carries its age (call_wire.h), and a node drops a call whose sender may already
+ *    have decided it.
+ *  - Each part of a check_many is routed alone. A limited number are in flight, each with its own deadline. All calls
+ *    of one loop turn to one member share a message.
  *
- * What is READY comes out of next_ready, several at a time, so that the node's core can read them together;
- * hr_router_go then says of each what is to be done on this node, if anything:
+ * hr_router_next_ready returns READY jobs in batches, so that the core can decode them together. hr_router_route then
+ * says what this node has to do for each:
  *
- *   KEPT <---> READY ---> LOCAL (shard, or lead) ---> ANSWERED
- *                |                                        ^
- *                `-------> ASKING (another node) ---------'
+ *   DEFERRED <---> READY ---> LOCAL (shard or coordinator) ---> ANSWERED
+ *                    |                                             ^
+ *                    `------> ASKING (another node) ---------------'
  *
- * Whoever has read a request already says what it knows of it: it is then not read again only to find its way.
+ * A caller that has decoded a request passes hr_known, which saves the router from decoding it again.
  *
- * Thread: the owner's. Pure. Memory: handed in. Time: supplied. */
+ * Thread: the worker's. Pure. Memory: handed in. Time: supplied. */
 #ifndef HR_REGION_ROUTING_ROUTER_H
 #define HR_REGION_ROUTING_ROUTER_H
 
@@ -46,146 +46,142 @@
 
 #define HR_CALL_DEADLINE_NS (20 * HR_NS_PER_MS)
 
-/* By default, the deadline while all nodes' heartbeats arrive: an owner that is late then is busy rather than dead. */
+/* The default deadline while all nodes' heartbeats arrive: a late owner is then busy rather than dead. */
 #define HR_HEALTHY_DEADLINE_NS (100 * HR_NS_PER_MS)
 
-/* The least deadline under a strict cap, where giving up on a busy owner could only deny an honest request. */
+/* The shortest deadline under a strict cap, where giving up on a busy owner could only deny a valid request. */
 #define HR_STRICT_DEADLINE_NS (250 * HR_NS_PER_MS)
 
 #define HR_ROUTER_GATHERS_MAX 64U
 
-/* Beyond its deadline a request is kept for at most so long while a partition of its counters moves, or an owner waits
- * for its store. */
+/* How long past its deadline a request may be deferred, while a partition moves or an owner waits for its store. */
 #define HR_CALL_KEPT_NS (500 * HR_NS_PER_MS)
 
 struct hr_router_config {
-    uint32_t jobs_max;          /* requests on their way; a check_many is as many as it holds */
-    uint32_t gathers_max;       /* check_many on their way; 0: HR_ROUTER_GATHERS_MAX */
+    uint32_t jobs_max;          /* requests in flight; each part of a check_many counts */
+    uint32_t gathers_max;       /* check_many requests in flight; 0: HR_ROUTER_GATHERS_MAX */
     hr_ns deadline_ns;          /* for another node's answer; 0: HR_CALL_DEADLINE_NS */
-    uint64_t first_id;          /* random, so that calls of two lives never share an id */
-    uint64_t self;              /* the id to which answers come */
-    struct hr_limiter *limiter; /* this and all below is borrowed for the life of the router */
+    uint64_t first_id;          /* random, so that calls of two boots never share an id */
+    uint64_t self;              /* this worker's member id */
+    struct hr_limiter *limiter; /* this and all pointers below must outlive the router */
     struct hr_places places;
     struct hr_outbox *outbox;
-    struct hr_holds *holds; /* whose holds may be in a request's way */
-    struct hr_hot *hot;     /* NULL: no counter is hot */
+    struct hr_holds *holds;
+    struct hr_hot *hot; /* NULL: no counter is hot */
 
-    /* The members are: each message arrives, once, and who asked waits. So what came is not looked for among what came
-     * before, and a call for which there is no room is answered, not dropped. */
+    /* All members are threads of this process: each message arrives once, and senders always wait. So calls are not
+     * checked for duplicates, and a call that finds no room gets an error instead of being dropped. */
     bool is_one_process;
 };
 
 struct hr_router;
 
-/* A client's request: whom to answer. */
+/* Where the answer to a client's request goes. */
 struct hr_asker {
     uint64_t connection, msgid;
     enum hr_method method;
 };
 
 enum hr_local_kind {
-    HR_LOCAL_SERVE,       /* let the shard carry it out */
-    HR_LOCAL_COORDINATOR, /* lead a hold over its owners */
+    HR_LOCAL_SERVE,       /* the shard decides it */
+    HR_LOCAL_COORDINATOR, /* it needs a two-phase commit */
 };
 
-/* What is known of a check that has been read. */
+/* What the router needs of a decoded check. */
 struct hr_known {
-    struct hr_prepared counters; /* that it touches; they are known */
+    struct hr_prepared counters; /* resolved: is_known is set */
     uint64_t cost;
     bool has_id, peek, detail, windows;
 };
 
-/* A request whose way is to be found. */
+/* A request that is ready to be routed. */
 struct hr_ready {
     uint64_t job;
     enum hr_method method;
-    struct hr_span params; /* good until the job is done */
-    bool is_known;         /* it need not be read */
+    struct hr_span params; /* valid until the job is done */
+    bool is_known;         /* it need not be decoded */
 };
 
-/* Something to be done here: hr_router_done says what came of it. */
+/* Work for this node. Report its result with hr_router_done. */
 struct hr_local {
     enum hr_local_kind kind;
     uint64_t job;
     enum hr_method method;
-    struct hr_span params;                     /* good until done */
-    struct hr_coordinator_request coordinator; /* of a lead */
-    bool takes_compact;                        /* who waits for it can expand a compact decision */
-    const struct hr_hot_plan *plan;            /* for the shard: as hr_router_plan */
+    struct hr_span params;                     /* valid until the job is done */
+    struct hr_coordinator_request coordinator; /* for HR_LOCAL_COORDINATOR */
+    bool takes_compact;                        /* the origin can expand a compact decision */
+    const struct hr_hot_plan *plan;            /* for HR_LOCAL_SERVE; see hr_router_plan */
 };
 
 struct hr_router_counts {
     uint64_t here;      /* requests that the shard could decide at once */
-    uint64_t sent;      /* calls to other nodes, those sent on included */
-    uint64_t received;  /* calls of other nodes */
-    uint64_t repeated;  /* calls that had come before */
-    uint64_t late;      /* calls that came, or would have been carried out, after their time */
-    uint64_t kept;      /* requests that waited for a partition, or for another's hold */
-    uint64_t led;       /* handed to holds */
+    uint64_t sent;      /* calls sent or passed on to other nodes */
+    uint64_t received;  /* calls from other nodes */
+    uint64_t repeated;  /* duplicate calls */
+    uint64_t late;      /* calls that passed their deadline before they were executed */
+    uint64_t kept;      /* requests deferred for a partition or a hold */
+    uint64_t led;       /* requests passed to the coordinator */
     uint64_t silent;    /* calls without an answer by the deadline */
-    uint64_t refused;   /* requests for which there was no room */
-    uint64_t malformed; /* messages that make no sense */
-    uint64_t messages;  /* of calls and answers, written */
+    uint64_t refused;   /* requests that found no room */
+    uint64_t malformed; /* malformed messages */
+    uint64_t messages;  /* CALL and ANSWER messages written */
 };
 
-/* Takes its memory, zero-filled, from the bump; while that only measures, it returns NULL. */
+/* Takes zero-filled memory from the bump. Returns NULL while the bump only measures. */
 struct hr_router *hr_router_init(const struct hr_router_config *config, struct hr_bump *bump);
 
-/* May the shard decide this request at once? Also where it is not valid: the shard says so. Of a check_many that has
- * begun it goes on with the rest, whatever others hold: what is decided already cannot be decided elsewhere. */
+/* True if the shard can decide the request at once, or has to reject it as invalid. `has_begun`: a check_many is partly
+ * decided and cannot move elsewhere, so holds are ignored. */
 bool hr_router_is_here(struct hr_router *router, enum hr_method method, struct hr_span params, bool has_begun,
                        struct hr_now now);
 
-/* May the shard decide a client's check at once, with blocks for the counters that are not here? NULL: no. Else the
- * plan is for hr_limiter_use_blocks, and good until the next call on the router. */
+/* Returns a plan for hr_limiter_use_blocks if hot blocks can decide all remote counters of a client's check, else NULL.
+ * The plan is valid until the next call on the router. */
 const struct hr_hot_plan *hr_router_plan(struct hr_router *router, const struct hr_known *known, hr_ns now);
 
-/* Takes a client's request on its way. `known`: what is known of it, or NULL. False: there is no room. */
+/* Accepts a client's request for routing. `known` may be NULL. False: there is no room. */
 bool hr_router_take(struct hr_router *router, const struct hr_asker *asker, struct hr_span params,
                     const struct hr_known *known, struct hr_now now);
 
-/* A message of kind CALL or ANSWER. */
+/* Handles a CALL or ANSWER message. */
 void hr_router_receive(struct hr_router *router, uint64_t from, enum hr_peer_message_kind kind, struct hr_span body,
                        struct hr_now now);
 
-/* Has next_ready any? And that or next_answer? And next_message? */
+/* True if the matching next_ function has work. has_answer is also true while jobs are ready. */
 bool hr_router_has_ready(const struct hr_router *router);
 bool hr_router_has_answer(const struct hr_router *router);
 bool hr_router_has_message(const struct hr_router *router);
 
-/* The next requests whose way is to be found; returns how many. Of all or of none it is known what they touch. Each is
- * to be handed to hr_router_go. */
+/* Pops ready requests and returns their count. All have the same is_known. Pass each to hr_router_route. */
 uint32_t hr_router_next_ready(struct hr_router *router, struct hr_ready *ret_ready, uint32_t count_max);
 
-/* Sends the request of that job where it can be decided. `known` as for take; of one that was known it says nothing.
- * True: that is here. */
+/* Routes a ready job. `known` may be NULL, and is not needed if the job was is_known. True: *ret_local is work for this
+ * node. */
 bool hr_router_go(struct hr_router *router, uint64_t id, const struct hr_known *known, struct hr_now now,
                   struct hr_local *ret_local);
 
-/* What came of the job of that id: a result, as MessagePack, or the text of a fault. One that is not known any more is
- * ignored. */
+/* Reports a local job's result: MessagePack, or the text of a fault. Ignores an unknown id. */
 void hr_router_done(struct hr_router *router, uint64_t id, struct hr_span bytes, bool is_fault);
 void hr_router_fail(struct hr_router *router, uint64_t id, enum hr_code code, const char *words);
 
-/* May it still be carried out? Ask before what has waited is. */
+/* True if the job may still be executed. Call it before executing one that has waited. */
 bool hr_router_is_in_time(const struct hr_router *router, uint64_t id, hr_ns now);
 
-/* The job waits for this node's store. If it is another node's, that one is told in time, and may ask again. */
+/* Notes that the job waits for this node's store. A remote origin gets NOT_NOW in time to retry. */
 void hr_router_wait_for_store(struct hr_router *router, uint64_t id);
 
-/* It cannot be done just now: it comes again a little later, until it has been kept for long enough; `why` is what is
- * said then. */
+/* Retries the job a little later. It fails with the message `why` once it has been deferred for too long. */
 void hr_router_keep(struct hr_router *router, uint64_t id, const char *why, struct hr_now now);
 
-/* The next answer to a client, whole. Those to one connection come one after another. False: none is ready. */
+/* Packs the next complete answer to a client. Answers are grouped by connection. False: none is ready. */
 bool hr_router_next_answer(struct hr_router *router, struct hr_packer *out, struct hr_asker *ret_asker);
 
-/* The next message to another member: after each turn, until there is none. Its body is good until the next call on the
- * router. */
+/* Returns the next message to another member; call it after each turn until it returns false. The body is valid until
+ * the next call on the router. */
 bool hr_router_next_message(struct hr_router *router, struct hr_now now, struct hr_peer_message *ret_message);
 
-/* Requests from now on wait at least so long for an owner, while there is room for them. 0: just the deadline. */
-void hr_router_set_patience(struct hr_router *router, hr_ns patience_ns);
+/* Raises the deadline of new requests to at least this, while jobs are plentiful. 0: use the configured one. */
+void hr_router_set_patience(struct hr_router *router, hr_ns min_deadline_ns);
 
 void hr_router_tick(struct hr_router *router, struct hr_now now);
 hr_ns hr_router_deadline(const struct hr_router *router);

@@ -1,5 +1,5 @@
-/* How the router uses hot counters (region/hot/hot.h): which counters of a check need no visit to their owner, and
- * which ones are in such demand that a block is asked for. */
+/* Hot counters (region/hot/hot.h) in the router: finds the counters of a check that a hot block can decide, and
+ * requests blocks for counters in high demand. */
 #include "region/routing/router_state.h"
 
 /* --- blocks --- */
@@ -56,7 +56,7 @@ static bool is_in_flight(struct hr_router *router, uint64_t id)
     return job != NULL && (job->state == HR_JOB_ASKING || job->state == HR_JOB_LOCAL);
 }
 
-/* Counts the job's need for another node's counter. True: that is hot. */
+/* Counts the job's demand for a remote counter. True: the counter is hot. */
 static bool count_demand(struct hr_router *router, const struct hr_job *job, struct hr_id128 counter, uint32_t limit,
                          hr_ns now)
 {

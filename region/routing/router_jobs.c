@@ -14,10 +14,10 @@ uint32_t hr_job_index(const struct hr_router *router, const struct hr_job *job)
 struct hr_job *hr_job_new(struct hr_router *router, enum hr_method method, const struct hr_pieces *params)
 {
     uint32_t index = router->job_free;
-    struct hr_kept kept;
+    struct hr_buffer kept;
     bool is_free = index != HR_ROUTER_NONE || router->job_fresh < router->config.jobs_max;
     if (!is_free || hr_pieces_bytes(params) > HR_CALL_PARAMS_BYTES_MAX ||
-        !hr_blocks_keep_pieces(&router->blocks, params, &kept)) {
+        !hr_buffer_store_pieces(&router->buffers, params, &kept)) {
         router->counts.refused++;
         return NULL;
     }
@@ -39,8 +39,8 @@ struct hr_job *hr_job_new(struct hr_router *router, enum hr_method method, const
 
 void hr_job_free(struct hr_router *router, struct hr_job *job)
 {
-    hr_blocks_free(&router->blocks, &job->params);
-    hr_blocks_free(&router->blocks, &job->answer);
+    hr_buffer_free(&router->buffers, &job->params);
+    hr_buffer_free(&router->buffers, &job->answer);
     if (job->is_out) {
         job->state = HR_JOB_OVER; /* next_message frees it */
         return;
@@ -81,12 +81,12 @@ struct hr_job *hr_job_pop(struct hr_router *router, struct hr_job_list *list)
 
 void hr_job_make_ready(struct hr_router *router, struct hr_job *job)
 {
-    router->kept_count -= job->state == HR_JOB_KEPT;
+    router->deferred_count -= job->state == HR_JOB_DEFERRED;
     job->state = HR_JOB_READY;
     push_job(router, &router->ready, job);
 }
 
-/* Which list, of the lowest bits of a number that tells two apart. */
+/* Hashes a connection or member to a list. */
 static uint32_t list_of(uint64_t number)
 {
     return (uint32_t)(number ^ number >> 32) % HR_JOB_LISTS;
@@ -151,14 +151,14 @@ void hr_job_answer_pieces(struct hr_router *router, struct hr_job *job, const st
                           enum hr_call_verdict verdict)
 {
     static const struct hr_span no_room = {"RESOURCE_EXHAUSTED: no room for an answer", 41};
-    router->kept_count -= job->state == HR_JOB_KEPT;
+    router->deferred_count -= job->state == HR_JOB_DEFERRED;
     job->state = HR_JOB_ANSWERED;
     job->verdict = verdict;
-    hr_blocks_free(&router->blocks, &job->params);
-    hr_blocks_free(&router->blocks, &job->answer);
-    if (!hr_blocks_keep_pieces(&router->blocks, text, &job->answer)) {
+    hr_buffer_free(&router->buffers, &job->params);
+    hr_buffer_free(&router->buffers, &job->answer);
+    if (!hr_buffer_store_pieces(&router->buffers, text, &job->answer)) {
         job->verdict = HR_VERDICT_FAULT;
-        (void)hr_blocks_keep(&router->blocks, no_room, &job->answer); /* the params have just made room */
+        (void)hr_buffer_store(&router->buffers, no_room, &job->answer); /* freeing the params made room */
     }
     if (job->hops > 0) {
         job->target = job->origin;
@@ -202,7 +202,7 @@ void hr_job_put_off(struct hr_router *router, struct hr_job *job)
     hr_job_answer(router, job, HR_SPAN(""), HR_VERDICT_NOT_NOW);
 }
 
-void hr_job_do_without(struct hr_router *router, struct hr_job *job, hr_ns now)
+void hr_job_give_up_on_target(struct hr_router *router, struct hr_job *job, hr_ns now)
 {
     router->counts.silent++;
     if (job->silent != 0) {
@@ -262,10 +262,10 @@ void hr_router_wait_for_store(struct hr_router *router, uint64_t id)
     }
 }
 
-/* Of a job whose result could not be packed: its text `CODE: message` as a fault again. */
+/* Parses a job's answer `CODE: message` back into a fault. Any other answer gives INTERNAL. */
 static void read_fault(const struct hr_router *router, const struct hr_job *job, struct hr_fault *fault)
 {
-    struct hr_span text = hr_blocks_bytes(&router->blocks, job->answer);
+    struct hr_span text = hr_buffer_bytes(&router->buffers, job->answer);
     const char *colon = job->verdict == HR_VERDICT_FAULT && text.bytes > 0 ? memchr(text.at, ':', text.bytes) : NULL;
     size_t name_bytes = colon == NULL ? 0 : (size_t)(colon - text.at);
     enum hr_code code = HR_CODE_INTERNAL;
@@ -277,10 +277,10 @@ static void read_fault(const struct hr_router *router, const struct hr_job *job,
     hr_fault_add_text(fault, (struct hr_span){colon + 2, text.bytes - name_bytes - 2});
 }
 
-/* False, with nothing packed: it has none. */
+/* False: the job has no valid result, and nothing was packed. */
 static bool pack_result(const struct hr_router *router, const struct hr_job *job, struct hr_packer *out)
 {
-    struct hr_span bytes = hr_blocks_bytes(&router->blocks, job->answer);
+    struct hr_span bytes = hr_buffer_bytes(&router->buffers, job->answer);
     if (job->verdict != HR_VERDICT_RESULT) {
         return false;
     }

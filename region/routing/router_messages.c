@@ -1,23 +1,23 @@
 #include "region/routing/router_state.h"
 #include "rpc/api/compact.h"
 
-/* Calls and answers of one message together; one that is longer goes alone. */
+/* The size limit of a batch. A single call or answer that is longer gets its own message. */
 #define MESSAGE_BYTES 65536U
 
-/* Of what is left of a deadline the owner has one part of so many: the rest is for the answer's way. */
-#define WAY_PARTS 2
+/* The owner may use this fraction of the time left; the rest is for the answer's trip back. */
+#define OWNER_TIME_PARTS 2
 
-/* For so long after a call found no room, half of the jobs are kept for calls. */
+/* For this long after a call found no room, half of the jobs are reserved for calls. */
 #define CROWDED_NS HR_NS_PER_S
 
-/* --- in --- */
+/* --- receiving --- */
 
-/* There is no room for a call, nor to keep an answer to it: it is answered at once, in a message of its own. */
+/* Rejects a call that found no room. Its answer cannot be queued either, so it is sent at once. */
 static void refuse_call(struct hr_router *router, uint64_t origin, uint64_t id)
 {
     static const struct hr_span no_room = {"RESOURCE_EXHAUSTED: too many requests are under way on this node", 64};
     const struct hr_wire_answer wire = {id, HR_VERDICT_FAULT};
-    struct hr_delta_coding texts; /* the router's is that of the calls */
+    struct hr_delta_coding texts; /* router->texts is in use for the calls */
     struct hr_le_writer out = hr_le_writer_of(router->message, sizeof(router->message));
     hr_wire_begin(&out);
     hr_delta_coding_begin(&texts);
@@ -26,12 +26,11 @@ static void refuse_call(struct hr_router *router, uint64_t origin, uint64_t id)
                                             .channel = HR_CHANNEL_PEER,
                                             .kind = HR_PEER_MESSAGE_ANSWER,
                                             .body = {(const char *)out.at, out.used}};
-    (void)hr_outbox_put(router->config.outbox, &message); /* one that finds no room is lost, as on the way */
+    (void)hr_outbox_put(router->config.outbox, &message); /* a full outbox is like a lost message */
 }
 
-/* May it have been carried out here already? A message comes at most once (envelope.h), and its origin asks a node
- * itself at most once. What it asks another node then names who was silent. So it is only what was sent on, or is asked
- * again, that can come twice. */
+/* True if the call may have been executed here already. Messages are never duplicated (envelope.h), an origin asks each
+ * node at most once, and its retry names the silent node. So only a call that was passed on or retried can repeat. */
 static bool has_come_before(struct hr_router *router, const struct hr_wire_call *call, uint64_t origin)
 {
     uint8_t seen;
@@ -66,7 +65,7 @@ static void receive_call(struct hr_router *router, uint64_t from, const struct h
         } else {
             router->crowded_until = now.steady + CROWDED_NS;
         }
-        return; /* who waits for it will decide without this node */
+        return; /* the origin will decide without this node */
     }
     job->hops = call->hops;
     job->origin = origin;
@@ -75,24 +74,23 @@ static void receive_call(struct hr_router *router, uint64_t from, const struct h
     job->via = from;
     job->takes_compact = call->takes_compact;
     job->expires_at = now.steady + left;
-    hr_job_start(router, job, NULL, now.steady + left / WAY_PARTS, now.steady);
+    hr_job_start(router, job, NULL, now.steady + left / OWNER_TIME_PARTS, now.steady);
 }
 
-/* The call was not carried out, and will not be: another one, under another id, may be. The longer that takes the more
- * time each has, so that an owner whose store is slow is not asked without end. After a call that was given up it is
- * not known which of the two this is about. */
+/* Retries a call that got NOT_NOW, under a new id. Each retry has a longer deadline, so that an owner with a slow store
+ * can finish. After a silent call the job is not retried, because NOT_NOW could refer to either call. */
 static void ask_again(struct hr_router *router, struct hr_job *job, hr_ns now)
 {
     if (job->silent != 0) {
         return;
     }
     job->id += router->config.jobs_max;
-    if (now >= job->keep_until) {
-        hr_job_do_without(router, job, now);
+    if (now >= job->defer_until) {
+        hr_job_give_up_on_target(router, job, now);
         return;
     }
-    hr_job_keep_moving(router, job, now);
-    job->patience = hr_job_overdue(job, now);
+    hr_job_defer_for_move(router, job, now);
+    job->extra_wait_ns = hr_job_overdue(job, now);
 }
 
 static void receive_answer(struct hr_router *router, const struct hr_wire_answer *wire, const struct hr_pieces *bytes,
@@ -151,7 +149,7 @@ void hr_router_receive(struct hr_router *router, uint64_t from, enum hr_peer_mes
     router->counts.malformed += err != HR_OK;
 }
 
-/* --- out --- */
+/* --- sending --- */
 
 static size_t bytes_of(const struct hr_job *job)
 {
@@ -163,7 +161,7 @@ static void write_job(struct hr_router *router, const struct hr_job *job, hr_ns 
 {
     if (job->state == HR_JOB_ANSWERED) {
         const struct hr_wire_answer wire = {job->origin_id, job->verdict};
-        hr_wire_put_answer(out, &router->texts, &wire, hr_blocks_bytes(&router->blocks, job->answer));
+        hr_wire_put_answer(out, &router->texts, &wire, hr_buffer_bytes(&router->buffers, job->answer));
         return;
     }
     bool is_own = job->hops == 0;
@@ -178,10 +176,10 @@ static void write_job(struct hr_router *router, const struct hr_job *job, hr_ns 
         .takes_compact =
             (is_own || job->takes_compact) && hr_holds_region_level(router->config.holds) >= HR_COMPACT_LEVEL,
     };
-    hr_wire_put_call(out, &router->texts, &call, hr_blocks_bytes(&router->blocks, job->params));
+    hr_wire_put_call(out, &router->texts, &call, hr_buffer_bytes(&router->buffers, job->params));
 }
 
-/* What has been sent for another node is over: that node waits for the answer, not this one. */
+/* Frees another node's job once it is sent: the answer goes to the origin, not through this node. */
 static void sent(struct hr_router *router, struct hr_job *job)
 {
     job->is_out = false;
@@ -190,8 +188,7 @@ static void sent(struct hr_router *router, struct hr_job *job)
     }
 }
 
-/* Takes all that may go with the first of the list into one message: of its kind, to the same member. What is left of
- * the list: what goes elsewhere, or finds no room. */
+/* Writes the jobs with the same kind and target as the list's first into one message. Returns the jobs that remain. */
 static struct hr_job_list fill_message(struct hr_router *router, struct hr_job_list list, hr_ns now,
                                        struct hr_le_writer *out)
 {
@@ -228,7 +225,7 @@ static void begin_message(struct hr_router *router, const struct hr_peer_message
     hr_wire_begin_calls(out, hr_wire_age_for(&router->config.places, message->to, now));
 }
 
-/* False: all that was to go is stale, and no message comes of it. */
+/* False: the jobs were stale, so there is no message. */
 static bool write_message(struct hr_router *router, struct hr_job_list *list, hr_ns now,
                           struct hr_peer_message *ret_message)
 {

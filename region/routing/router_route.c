@@ -2,18 +2,18 @@
 #include "region/routing/level_zero.h"
 #include "region/routing/router_state.h"
 
-/* What is kept is looked at again so soon; or after so great a part of the time that it has waited, if that is more. */
+/* A deferred job is retried after AGAIN_NS, or after this fraction of its overdue time if that is longer. */
 #define AGAIN_NS (HR_NS_PER_MS / 2)
 #define AGAIN_PARTS 16
 
-/* --- which counters, and where --- */
+/* --- locating counters --- */
 
 enum touch { TOUCH_COUNTERS, TOUCH_ONE, TOUCH_NOTHING };
 
-/* What decides where the request goes: touches, or the id of one counter or lease. TOUCH_NOTHING: it is not valid, and
- * the shard will say so. */
-static enum touch look_at(struct hr_router *router, enum hr_method method, const struct hr_params *params,
-                          struct hr_now now, struct hr_id128 *ret_one)
+/* Finds what the request is routed by: router->touches, or the id of one counter or slot lease. TOUCH_NOTHING: the
+ * request is invalid, and the shard will reject it. */
+static enum touch find_counters(struct hr_router *router, enum hr_method method, const struct hr_params *params,
+                                struct hr_now now, struct hr_id128 *ret_one)
 {
     struct hr_request request = hr_params_request(params, 0);
     switch (hr_method_form(method, params->present)->routing) {
@@ -46,7 +46,7 @@ static bool are_here(const struct hr_router *router, hr_ns now)
     return true;
 }
 
-/* Into router->decision, with what remains. */
+/* Peeks at the request, into router->decision. */
 static bool is_denied(struct hr_router *router, const struct hr_params *params, struct hr_now now)
 {
     struct hr_request request = hr_params_request(params, 0);
@@ -55,8 +55,8 @@ static bool is_denied(struct hr_router *router, const struct hr_params *params, 
            !router->decision.allowed;
 }
 
-/* Do others hold what it needs? One check that is admitted is so whatever becomes of that; but of several the first may
- * leave the next too little, and a refund is to find what was spent. */
+/* True if open holds may affect the result. They cannot change a single check that is admitted. But one part of a
+ * check_many may leave too little for the next, and a refund must see what was really spent. */
 static bool may_be_hindered(struct hr_router *router, enum hr_method method, const struct hr_params *params,
                             struct hr_now now)
 {
@@ -69,7 +69,7 @@ static bool is_one_here(struct hr_router *router, enum hr_method method, const s
                         struct hr_now now)
 {
     struct hr_id128 one = {0, 0};
-    switch (look_at(router, method, params, now, &one)) {
+    switch (find_counters(router, method, params, now, &one)) {
     case TOUCH_COUNTERS:
         return are_here(router, now.steady) && (has_begun || !may_be_hindered(router, method, params, now));
     case TOUCH_ONE:
@@ -97,7 +97,7 @@ bool hr_router_is_here(struct hr_router *router, enum hr_method method, struct h
     return is_here;
 }
 
-/* --- what to do with one --- */
+/* --- routing --- */
 
 /* Requests that wait for a dead owner must leave jobs for the others. */
 hr_ns hr_router_wait_ns(const struct hr_router *router, const struct hr_known *known)
@@ -107,44 +107,44 @@ hr_ns hr_router_wait_ns(const struct hr_router *router, const struct hr_known *k
     }
     bool is_strict = known != NULL && router->config.deadline_ns < HR_STRICT_DEADLINE_NS &&
                      hr_limiter_needs_owner(router->config.limiter, &known->counters);
-    hr_ns least = is_strict ? HR_STRICT_DEADLINE_NS : router->patience_ns;
+    hr_ns least = is_strict ? HR_STRICT_DEADLINE_NS : router->min_deadline_ns;
     return least > router->config.deadline_ns ? least : router->config.deadline_ns;
 }
 
-void hr_router_set_patience(struct hr_router *router, hr_ns patience_ns)
+void hr_router_set_patience(struct hr_router *router, hr_ns min_deadline_ns)
 {
-    router->patience_ns = patience_ns;
+    router->min_deadline_ns = min_deadline_ns;
 }
 
 hr_ns hr_job_overdue(const struct hr_job *job, hr_ns now)
 {
-    hr_ns first = job->keep_until - HR_CALL_KEPT_NS;
+    hr_ns first = job->defer_until - HR_CALL_KEPT_NS;
     return now > first ? now - first : 0;
 }
 
-/* What has waited for long waits a little longer, for it is read each time that it is looked at; and what is to be
- * looked at at about one time is looked at together, lest a crowd that waits takes a turn of the node for each. */
-static void keep(struct hr_router *router, struct hr_job *job, hr_ns now)
+/* The delay grows with the time waited, because each retry decodes the request. Retries are rounded to one tick, so
+ * that they are batched. */
+static void defer(struct hr_router *router, struct hr_job *job, hr_ns now)
 {
     hr_ns part = hr_job_overdue(job, now) / AGAIN_PARTS;
     hr_ns wait = part > AGAIN_NS ? part : AGAIN_NS;
-    job->state = HR_JOB_KEPT;
+    job->state = HR_JOB_DEFERRED;
     job->resume_at = (now + wait) / AGAIN_NS * AGAIN_NS;
     hr_router_wake_by(router, job->resume_at);
-    router->kept_count++;
+    router->deferred_count++;
     router->counts.kept++;
 }
 
-/* A client's request is kept, and its time runs anew when its way is looked for again. Another node's is kept there. */
-static void keep_or_return(struct hr_router *router, struct hr_job *job, const char *why, hr_ns now)
+/* Defers a client's request, whose deadline restarts at the retry. Another node's request is returned with NOT_NOW. */
+static void defer_or_return(struct hr_router *router, struct hr_job *job, const char *why, hr_ns now)
 {
     if (job->hops > 0) {
         hr_job_answer(router, job, HR_SPAN(""), HR_VERDICT_NOT_NOW);
-    } else if (now >= job->keep_until) {
+    } else if (now >= job->defer_until) {
         hr_job_fail(router, job, HR_CODE_UNAVAILABLE, why);
     } else {
         job->deadline = 0;
-        keep(router, job, now);
+        defer(router, job, now);
     }
 }
 
@@ -152,29 +152,29 @@ void hr_router_keep(struct hr_router *router, uint64_t id, const char *why, stru
 {
     struct hr_job *job = hr_job_find(router, id);
     if (job != NULL && job->state == HR_JOB_LOCAL) {
-        keep_or_return(router, job, why, now.steady);
+        defer_or_return(router, job, why, now.steady);
     }
 }
 
-void hr_job_keep_moving(struct hr_router *router, struct hr_job *job, hr_ns now)
+void hr_job_defer_for_move(struct hr_router *router, struct hr_job *job, hr_ns now)
 {
-    keep_or_return(router, job, "its counters are being moved, or the nodes' limits differ", now);
+    defer_or_return(router, job, "its counters are being moved, or the nodes' limits differ", now);
 }
 
 /* Level 0 drops a whole message for one unknown method in it. False: the job has failed. */
 static bool rewrite_for_old_member(struct hr_router *router, struct hr_job *job)
 {
     struct hr_packer out = {.at = router->rewritten, .room = sizeof(router->rewritten)};
-    struct hr_kept kept;
-    if (!hr_level_zero_rewrite(job->method, hr_blocks_bytes(&router->blocks, job->params), &router->part, &out)) {
+    struct hr_buffer kept;
+    if (!hr_level_zero_rewrite(job->method, hr_buffer_bytes(&router->buffers, job->params), &router->part, &out)) {
         hr_job_fail(router, job, HR_CODE_UNAVAILABLE, HR_LEVEL_ZERO_TEXT);
         return false;
     }
-    if (!hr_blocks_keep(&router->blocks, hr_packer_bytes(&out), &kept)) {
+    if (!hr_buffer_store(&router->buffers, hr_packer_bytes(&out), &kept)) {
         hr_job_fail(router, job, HR_CODE_RESOURCE_EXHAUSTED, "too many forwarded requests are in flight");
         return false;
     }
-    hr_blocks_free(&router->blocks, &job->params);
+    hr_buffer_free(&router->buffers, &job->params);
     job->params = kept;
     return true;
 }
@@ -205,34 +205,33 @@ static uint64_t self_of(const struct hr_router *router)
     return router->config.self;
 }
 
-/* Where its counters are. */
-struct course {
+/* Where a request's counters are. */
+struct route {
     bool is_moving, is_all_here, is_any_here;
-    bool
-        is_passed_on; /* who sent this here, for its first counter, has just passed that on; word of it is on its way */
-    bool is_first_lost; /* the owner of the first counter, which remembers ids, cannot be asked */
+    bool is_passed_on;  /* the sender has just handed the first counter over, and this node has not learnt of it yet */
+    bool is_first_lost; /* the first counter's owner, which remembers ids, is unreachable */
     uint32_t count;
-    uint64_t first; /* who owns the first that somebody who can be asked owns; this node; or 0: nobody */
+    uint64_t first; /* the first reachable owner, possibly this node; 0: none */
 };
 
-static void add_to_course(struct hr_router *router, const struct hr_job *job, struct hr_id128 id, hr_ns now,
-                          struct course *course)
+static void add_to_route(struct hr_router *router, const struct hr_job *job, struct hr_id128 id, hr_ns now,
+                         struct route *route)
 {
-    bool is_first = course->count++ == 0;
+    bool is_first = route->count++ == 0;
     struct hr_place place = hr_place_of(&router->config.places, id, now);
     bool is_silent = hr_place_is_at_node_of(&place, job->silent);
     bool can_ask = place.kind == HR_PLACE_HERE || (place.kind == HR_PLACE_AT && !is_silent);
-    course->is_moving |= place.kind == HR_PLACE_MOVING;
-    course->is_passed_on |= is_first && hr_place_is_at_node_of(&place, job->via);
-    course->is_first_lost |= is_first && !can_ask;
-    course->is_all_here &= place.kind == HR_PLACE_HERE;
-    course->is_any_here |= place.kind == HR_PLACE_HERE;
-    if (can_ask && course->first == 0) {
-        course->first = place.kind == HR_PLACE_HERE ? self_of(router) : place.member;
+    route->is_moving |= place.kind == HR_PLACE_MOVING;
+    route->is_passed_on |= is_first && hr_place_is_at_node_of(&place, job->via);
+    route->is_first_lost |= is_first && !can_ask;
+    route->is_all_here &= place.kind == HR_PLACE_HERE;
+    route->is_any_here |= place.kind == HR_PLACE_HERE;
+    if (can_ask && route->first == 0) {
+        route->first = place.kind == HR_PLACE_HERE ? self_of(router) : place.member;
     }
 }
 
-/* A request that is denied now, but for another's hold would perhaps fit. */
+/* True if the request is denied now but might fit if other holds abort. */
 static bool is_held_up(struct hr_router *router, struct hr_job *job, struct hr_now now)
 {
     return job->method == HR_METHOD_CHECK && hr_holds_are_in_the_way(router->config.holds, &router->touches) &&
@@ -241,7 +240,7 @@ static bool is_held_up(struct hr_router *router, struct hr_job *job, struct hr_n
                                 &job->denial);
 }
 
-/* False: it comes too late. */
+/* Makes the job local work. False: it is too late. */
 static bool hand_out(struct hr_router *router, struct hr_job *job, enum hr_local_kind kind, hr_ns now,
                      struct hr_local *ret_local)
 {
@@ -255,7 +254,7 @@ static bool hand_out(struct hr_router *router, struct hr_job *job, enum hr_local
         .kind = kind,
         .job = job->id,
         .method = job->method,
-        .params = hr_blocks_bytes(&router->blocks, job->params),
+        .params = hr_buffer_bytes(&router->buffers, job->params),
         .takes_compact = job->takes_compact,
     };
     return true;
@@ -277,15 +276,15 @@ static struct hr_unanswered unanswered_of(const struct hr_router *router, const 
 }
 
 /* Requires: router->touches are the job's. */
-static bool coordinator(struct hr_router *router, struct hr_job *job, const struct hr_known *known, hr_ns now,
-                        struct hr_local *ret_local)
+static bool coordinate(struct hr_router *router, struct hr_job *job, const struct hr_known *known, hr_ns now,
+                       struct hr_local *ret_local)
 {
     if (!hand_out(router, job, HR_LOCAL_COORDINATOR, now, ret_local)) {
         return false;
     }
     router->counts.led++;
     hr_router_note_coordinator(router, job, known, now);
-    bool is_check = job->method == HR_METHOD_CHECK; /* others have just been read */
+    bool is_check = job->method == HR_METHOD_CHECK; /* only other methods are sure to be in router->params */
     ret_local->coordinator = (struct hr_coordinator_request){
         .job = job->id,
         .verb = hr_hold_verb_of(job->method, known->peek),
@@ -304,12 +303,12 @@ static bool coordinator(struct hr_router *router, struct hr_job *job, const stru
     return true;
 }
 
-/* All counters are here: the shard's. */
+/* Passes a request whose counters are all local to the shard, unless it has to wait for a hold. */
 static bool serve(struct hr_router *router, struct hr_job *job, struct hr_now now, struct hr_local *ret_local)
 {
     if (is_held_up(router, job, now)) {
         if (now.steady < job->deadline) {
-            keep(router, job, now.steady);
+            defer(router, job, now.steady);
         } else {
             hr_job_fail(router, job, HR_CODE_UNAVAILABLE, "other requests hold its counters");
         }
@@ -318,17 +317,17 @@ static bool serve(struct hr_router *router, struct hr_job *job, struct hr_now no
     return hand_out(router, job, HR_LOCAL_SERVE, now.steady, ret_local);
 }
 
-/* Another node leads, or decides alone. Once an owner has been silent, a request over several counters is led here if
- * it can be: a call to a second silent node would end in an error instead of on_unavailable. */
-static bool goes_elsewhere(const struct hr_router *router, const struct hr_job *job, const struct course *course,
+/* True if another node is to coordinate or decide the request. After a silent owner, a request with several counters is
+ * coordinated here if possible: a call to a second silent node would end in an error instead of on_unavailable. */
+static bool goes_elsewhere(const struct hr_router *router, const struct hr_job *job, const struct route *route,
                            bool has_id)
 {
-    bool coordinators =
-        course->is_any_here ? !has_id || job->spared != 0 : !has_id && job->silent != 0 && course->count > 1;
-    return !course->is_moving && !coordinators && course->first != 0 && course->first != self_of(router);
+    bool coordinates_here =
+        route->is_any_here ? !has_id || job->spared != 0 : !has_id && job->silent != 0 && route->count > 1;
+    return !route->is_moving && !coordinates_here && route->first != 0 && route->first != self_of(router);
 }
 
-/* Does any hold that is open keep it from being decided? Perhaps not, but then that is to be looked at more closely. */
+/* True if any of the counters has an open hold. is_held_up makes the exact test. */
 static bool may_be_held_up(const struct hr_router *router, const struct hr_prepared *counters)
 {
     for (uint32_t i = 0; i < counters->count; i++) {
@@ -339,92 +338,93 @@ static bool may_be_held_up(const struct hr_router *router, const struct hr_prepa
     return false;
 }
 
-/* Of the counters whose bits are not set in `left_out`. A request without an id that finds one of its counters here may
- * have been sent for that one, because its first is hot. */
-static struct course course_of(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,
-                               uint32_t left_out, hr_ns now)
+/* Locates the counters whose bits are not set in `left_out`. A request without an id may have been sent here for a
+ * later counter, because its first is hot. */
+static struct route route_of(struct hr_router *router, const struct hr_job *job, const struct hr_known *known,
+                             uint32_t left_out, hr_ns now)
 {
-    struct course course = {.is_all_here = true};
+    struct route route = {.is_all_here = true};
     for (uint32_t i = 0; i < known->counters.count; i++) {
         if ((left_out >> i & 1) == 0) {
-            add_to_course(router, job, known->counters.ids[i], now, &course);
+            add_to_route(router, job, known->counters.ids[i], now, &route);
         }
     }
-    course.is_moving |= course.is_passed_on && (known->has_id || !course.is_any_here);
-    return course;
+    route.is_moving |= route.is_passed_on && (known->has_id || !route.is_any_here);
+    return route;
 }
 
-/* What becomes of a request whose counters are known. */
-enum known_way {
-    KNOWN_GONE,  /* it has been sent on, or is kept */
+/* The next step for a request whose counters are known. */
+enum known_step {
+    KNOWN_GONE,  /* it has been forwarded or deferred */
     KNOWN_SERVE, /* the shard decides it, with router->plan */
     KNOWN_COORDINATOR,
-    KNOWN_READ, /* all is here, but a hold may be in the way */
+    KNOWN_READ, /* all counters are local, but it may have to wait for a hold */
 };
 
-/* Only the node that was asked leaves all hot counters out of the way. Nodes may disagree on which are hot, and would
- * send the request back and forth. */
-static enum known_way go_by_known(struct hr_router *router, struct hr_job *job, const struct hr_known *known, hr_ns now)
+/* Only the node that the client asked routes around all hot counters. Nodes may disagree on which are hot, and would
+ * otherwise send the request back and forth. */
+static enum known_step route_by_known(struct hr_router *router, struct hr_job *job, const struct hr_known *known,
+                                      hr_ns now)
 {
     const struct hr_hot_counters found = hr_router_find_hot(router, known, now);
-    struct course course = course_of(router, job, known, found.by_block, now);
-    if (course.is_all_here) {
+    struct route route = route_of(router, job, known, found.by_block, now);
+    if (route.is_all_here) {
         return !may_be_held_up(router, &known->counters) ? KNOWN_SERVE
                : found.by_block != 0                     ? KNOWN_COORDINATOR
                                                          : KNOWN_READ;
     }
-    if (found.hot != found.by_block && job->hops == 0 && job->silent == 0 && !course.is_moving) {
-        course = course_of(router, job, known, found.hot, now);
+    if (found.hot != found.by_block && job->hops == 0 && job->silent == 0 && !route.is_moving) {
+        route = route_of(router, job, known, found.hot, now);
     }
-    if (course.is_moving) {
-        hr_job_keep_moving(router, job, now);
+    if (route.is_moving) {
+        hr_job_defer_for_move(router, job, now);
         return KNOWN_GONE;
     }
-    if (!goes_elsewhere(router, job, &course, known->has_id)) {
+    if (!goes_elsewhere(router, job, &route, known->has_id)) {
         return KNOWN_COORDINATOR;
     }
     hr_router_note_forward(router, job, known, found.hot, now);
-    ask(router, job, course.first, now);
+    ask(router, job, route.first, now);
     return KNOWN_GONE;
 }
 
-/* Reads a request, and finds out where its counters are. */
-static enum touch explore(struct hr_router *router, const struct hr_job *job, struct hr_now now, struct course *course)
+/* Decodes a request and locates its counters. */
+static enum touch locate(struct hr_router *router, const struct hr_job *job, struct hr_now now, struct route *route)
 {
     struct hr_fault fault;
     struct hr_id128 one = {0, 0};
-    struct hr_span params = hr_blocks_bytes(&router->blocks, job->params);
+    struct hr_span params = hr_buffer_bytes(&router->buffers, job->params);
     enum touch touch = hr_params_decode(job->method, params, &router->params, &fault)
-                           ? look_at(router, job->method, &router->params, now, &one)
+                           ? find_counters(router, job->method, &router->params, now, &one)
                            : TOUCH_NOTHING;
     uint32_t count = touch == TOUCH_COUNTERS ? router->touches.count : 0;
     for (uint32_t i = 0; i < count; i++) {
-        add_to_course(router, job, router->touches.at[i].counter, now.steady, course);
+        add_to_route(router, job, router->touches.at[i].counter, now.steady, route);
     }
     if (touch == TOUCH_ONE) {
-        add_to_course(router, job, one, now.steady, course);
+        add_to_route(router, job, one, now.steady, route);
     }
     return touch;
 }
 
-/* True: there is something to be done here. */
-static bool go(struct hr_router *router, struct hr_job *job, struct hr_now now, struct hr_local *ret_local)
+/* Routes a request by its params. True: *ret_local is work for this node. */
+static bool route_by_params(struct hr_router *router, struct hr_job *job, struct hr_now now, struct hr_local *ret_local)
 {
-    struct course course = {.is_all_here = true};
-    enum touch touch = explore(router, job, now, &course);
-    if (course.is_moving || course.is_passed_on) {
-        hr_job_keep_moving(router, job, now.steady);
+    struct route route = {.is_all_here = true};
+    enum touch touch = locate(router, job, now, &route);
+    if (route.is_moving || route.is_passed_on) {
+        hr_job_defer_for_move(router, job, now.steady);
         return false;
     }
-    if (course.is_all_here) {
+    if (route.is_all_here) {
         return serve(router, job, now, ret_local);
     }
-    if (job->method == HR_METHOD_CHARGE && router->params.id.bytes > 0 && course.is_first_lost) {
+    if (job->method == HR_METHOD_CHARGE && router->params.id.bytes > 0 && route.is_first_lost) {
         hr_job_fail(router, job, HR_CODE_UNAVAILABLE, "the node that remembers its id is unreachable; send it again");
         return false;
     }
-    if (goes_elsewhere(router, job, &course, router->params.id.bytes > 0)) {
-        ask(router, job, course.first, now.steady);
+    if (goes_elsewhere(router, job, &route, router->params.id.bytes > 0)) {
+        ask(router, job, route.first, now.steady);
         return false;
     }
     if (touch == TOUCH_ONE) {
@@ -438,10 +438,10 @@ static bool go(struct hr_router *router, struct hr_job *job, struct hr_now now, 
         return false;
     }
     const struct hr_known known = known_of(&router->params);
-    return coordinator(router, job, &known, now.steady, ret_local);
+    return coordinate(router, job, &known, now.steady, ret_local);
 }
 
-/* What was known of it when it came, while the limits are the same. */
+/* The job's stored hr_known, or NULL if it has none or the limits have changed. */
 static const struct hr_known *known_before(const struct hr_router *router, const struct hr_job *job)
 {
     const struct hr_prepared *counters = &job->known.counters;
@@ -458,24 +458,25 @@ bool hr_router_go(struct hr_router *router, uint64_t id, const struct hr_known *
     }
     known = known != NULL ? known : known_before(router, job);
     if (job->deadline == 0) {
-        hr_ns wait = hr_router_wait_ns(router, known), again = router->config.deadline_ns + job->patience;
+        hr_ns wait = hr_router_wait_ns(router, known), again = router->config.deadline_ns + job->extra_wait_ns;
         job->deadline = now.steady + (wait > again ? wait : again);
-        job->keep_until = job->keep_until == 0 ? router->gathers[job->gather].keep_until : job->keep_until;
+        job->defer_until = job->defer_until == 0 ? router->gathers[job->gather].defer_until : job->defer_until;
     }
     if (router->config.hot != NULL && router->active_count > 1) {
         hr_holder_note_concurrency(&router->config.hot->holder, now.steady);
     }
-    enum known_way way = known == NULL ? KNOWN_READ : go_by_known(router, job, known, now.steady);
-    if (way == KNOWN_GONE || (way == KNOWN_SERVE && !hand_out(router, job, HR_LOCAL_SERVE, now.steady, ret_local))) {
+    enum known_step step = known == NULL ? KNOWN_READ : route_by_known(router, job, known, now.steady);
+    if (step == KNOWN_GONE || (step == KNOWN_SERVE && !hand_out(router, job, HR_LOCAL_SERVE, now.steady, ret_local))) {
         return false;
     }
-    if (way == KNOWN_SERVE) {
+    if (step == KNOWN_SERVE) {
         ret_local->plan = router->plan.count > 0 ? &router->plan : NULL;
         return true;
     }
-    bool is_led = way == KNOWN_COORDINATOR &&
-                  hr_limiter_touches_prepared(router->config.limiter, &known->counters, &router->touches);
-    return is_led ? coordinator(router, job, known, now.steady, ret_local) : go(router, job, now, ret_local);
+    bool needs_coordinator = step == KNOWN_COORDINATOR &&
+                             hr_limiter_touches_prepared(router->config.limiter, &known->counters, &router->touches);
+    return needs_coordinator ? coordinate(router, job, known, now.steady, ret_local)
+                             : route_by_params(router, job, now, ret_local);
 }
 
 uint32_t hr_router_next_ready(struct hr_router *router, struct hr_ready *ret_ready, uint32_t count_max)
@@ -488,7 +489,7 @@ uint32_t hr_router_next_ready(struct hr_router *router, struct hr_ready *ret_rea
             break;
         }
         (void)hr_job_pop(router, &router->ready);
-        struct hr_span params = hr_blocks_bytes(&router->blocks, job->params);
+        struct hr_span params = hr_buffer_bytes(&router->buffers, job->params);
         ret_ready[count++] = (struct hr_ready){job->id, job->method, params, is_known};
     }
     return count;
@@ -500,8 +501,8 @@ void hr_job_start(struct hr_router *router, struct hr_job *job, const struct hr_
         job->known = *known;
     }
     job->deadline = deadline;
-    job->keep_until = deadline + HR_CALL_KEPT_NS;
-    if (known == NULL || go_by_known(router, job, known, now) != KNOWN_GONE) {
+    job->defer_until = deadline + HR_CALL_KEPT_NS;
+    if (known == NULL || route_by_known(router, job, known, now) != KNOWN_GONE) {
         hr_job_make_ready(router, job);
     }
 }
