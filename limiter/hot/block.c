@@ -3,7 +3,7 @@
 #include "base/defect.h"
 #include "limiter/limiter_state.h"
 
-/* --- which limits --- */
+/* --- eligible limits --- */
 
 static struct hr_version *version_of(const struct hr_limiter *limiter, uint32_t limit)
 {
@@ -69,7 +69,7 @@ void hr_hot_block_set_level(struct hr_hot_block *block, const struct hr_rule *ru
     block->bucket.arrival = hr_u128_add(hr_u128_mul((uint64_t)update->asked_at, rule->rate), debt);
     block->remaining = update->level.remaining < rule->capacity ? update->level.remaining : rule->capacity;
     block->reset_ms = update->level.reset_ms;
-    block->told_at = update->asked_at;
+    block->level_at = update->asked_at;
     block->lag_ms = hr_ms_ceil(now - update->asked_at);
     lower_level(block, rule, block->spent - update->spent, now);
 }
@@ -115,11 +115,11 @@ void hr_limiter_spend_block(struct hr_limiter *limiter, struct hr_hot_block *blo
 
 static int64_t reset_after_ms(const struct hr_hot_block *block, hr_ns now)
 {
-    int64_t passed_ms = (now - block->told_at) / HR_NS_PER_MS;
+    int64_t passed_ms = (now - block->level_at) / HR_NS_PER_MS;
     return block->reset_ms > passed_ms ? block->reset_ms - passed_ms : 0;
 }
 
-/* One more millisecond covers the drift between the two clocks in a block's life. */
+/* The extra millisecond covers the drift between the two clocks while a block is valid. */
 int64_t hr_limiter_deny_by_block(struct hr_limiter *limiter, struct hr_hot_block *block, uint32_t limit, uint64_t cost,
                                  hr_ns now)
 {
@@ -139,7 +139,7 @@ void hr_hot_block_report(const struct hr_hot_block *block, const struct hr_rule 
     row->reset_after_ms = row->retry_after_ms > row->reset_after_ms ? row->retry_after_ms : row->reset_after_ms;
 }
 
-/* --- a check by blocks and by this node's own counters --- */
+/* --- checks with both hot blocks and local counters --- */
 
 /* A touched counter that a block decides. */
 struct by_block {
@@ -164,7 +164,7 @@ static struct hr_hot_block *block_of(const struct hr_hot_plan *plan, struct hr_i
     return NULL;
 }
 
-/* Leaves this node's own counters in limiter->touched, and returns how many others there are. */
+/* Moves the counters that have a block out of limiter->touched, and returns their count. */
 static uint32_t set_blocks_aside(struct hr_limiter *limiter, struct by_block *ret_aside)
 {
     uint32_t own = 0, count = 0;
@@ -181,8 +181,8 @@ static uint32_t set_blocks_aside(struct hr_limiter *limiter, struct by_block *re
     return count;
 }
 
-static void settle_block(struct hr_limiter *limiter, const struct by_block *aside, const struct hr_request *request,
-                         bool is_admitted, struct hr_row *row)
+static void decide_by_block(struct hr_limiter *limiter, const struct by_block *aside, const struct hr_request *request,
+                            bool is_admitted, struct hr_row *row)
 {
     const struct hr_rule *rule = &aside->limit->rule;
     uint32_t limit = hr_limiter_limit_index(limiter, aside->limit);
@@ -217,9 +217,9 @@ enum hr_err hr_hot_decide(struct hr_limiter *limiter, const struct hr_request *r
     bool is_admitted = ret_decision->allowed && !own_request.is_denied;
     uint32_t own = ret_decision->row_count;
     ret_decision->row_count += count;
-    for (uint32_t row = ret_decision->row_count; count > 0;) { /* merges from the back, into the file's order */
+    for (uint32_t row = ret_decision->row_count; count > 0;) { /* merges from the back, in the limits' order */
         if (aside[count - 1].row == --row) {
-            settle_block(limiter, &aside[--count], request, is_admitted, &ret_decision->rows[row]);
+            decide_by_block(limiter, &aside[--count], request, is_admitted, &ret_decision->rows[row]);
         } else {
             ret_decision->rows[row] = ret_decision->rows[--own];
         }

@@ -1,8 +1,8 @@
-/* Block: units of another node's counter that this node may spend by itself for a short time, and what it knows of the
- * counter's level (docs/adr/0024-hot-counters.md). region/hot/holder.h asks for blocks and returns them.
+/* Hot block: units of another node's counter that this node may spend alone for a short time, with an estimate of the
+ * counter's level (docs/adr/0024-hot-counters.md). region/hot/holder.h requests and returns blocks.
  *
  * A block of an exhausted counter has no units. Its level is then a lower bound of what the counter has spent, so a
- * request that does not fit it can be denied here.
+ * request that does not fit it can be denied locally.
  *
  * Thread: the limiter's. Pure. Memory: the caller's. */
 #ifndef HR_LIMITER_HOT_BLOCK_H
@@ -11,42 +11,43 @@
 #include "limiter/algorithm/gcra.h"
 #include "limiter/limiter.h"
 
-/* A counter's level at one instant, as its owner tells it. */
+/* A counter's level at one instant, as its owner reports it. */
 struct hr_hot_level {
     uint64_t remaining;
     struct hr_u128 debt; /* of a bucket, in the unit of gcra.h */
-    int64_t reset_ms;    /* of the others */
+    int64_t reset_ms;    /* of a window or quota */
 };
 
-/* Zero-filled: it decides nothing. */
+/* A zero-filled block decides nothing. */
 struct hr_hot_block {
     struct hr_id128 counter;
     hr_ns valid_until;
     uint64_t granted, spent; /* since the block was opened */
-    uint64_t promised;       /* to two-phase commits under way, which spend when they commit */
-    uint64_t demanded;       /* units that were asked of it, whatever became of them; the holder clears this */
-    uint64_t largest_cost;   /* and this */
-    bool has_denied;         /* and this */
+    uint64_t promised;       /* to two-phase commits in progress, which spend when they commit */
+    uint64_t demanded;       /* units requested, admitted or not; the holder clears this and the next two */
+    uint64_t largest_cost;
+    bool has_denied;
     bool is_exhausted;
     struct hr_gcra bucket; /* the level of a bucket */
-    uint64_t remaining;    /* the level of the others, */
-    int64_t reset_ms;      /* as of told_at */
-    hr_ns told_at;
-    int64_t lag_ms; /* the owner may have looked so much later than told_at */
+    uint64_t remaining;    /* the level of a window or quota, as of level_at */
+    int64_t reset_ms;
+    hr_ns level_at;
+    int64_t lag_ms; /* the owner may have read the level up to this long after level_at */
 };
 
 enum hr_hot_verdict { HR_HOT_ASK_OWNER, HR_HOT_ADMIT, HR_HOT_DENY };
 
-/* May counters of this limit of the set in force be hot? Plain buckets, windows and quotas may, unless they are strict
- * caps or of durability reserved. The digest of its numbers tells whether two nodes mean the same limit. */
+/* True if counters of this limit (an index into the current set) may be hot: plain buckets, windows and quotas that are
+ * neither strict caps nor of durability `reserved`. Two nodes compare the digest of its numbers to check that they mean
+ * the same limit. */
 bool hr_limiter_may_be_hot(const struct hr_limiter *limiter, uint32_t limit);
 uint64_t hr_limiter_hot_digest(const struct hr_limiter *limiter, uint32_t limit);
 
-/* A limit of the set in force by its index, and the reverse. */
+/* Convert between a limit of the current set and its index. */
 const struct hr_limit *hr_limiter_limit(const struct hr_limiter *limiter, uint32_t limit);
 uint32_t hr_limiter_limit_index(const struct hr_limiter *limiter, const struct hr_limit *limit);
 
-/* The owner has told the level, no earlier than `asked_at`, when it knew of `spent` units of this block. */
+/* A level that the owner read no earlier than `asked_at`, when it knew of `spent` units of this block. */
 struct hr_hot_update {
     struct hr_hot_level level;
     uint64_t spent;
@@ -65,12 +66,12 @@ static inline void hr_hot_block_note_demand(struct hr_hot_block *block, uint64_t
     block->largest_cost = cost > block->largest_cost ? cost : block->largest_cost;
 }
 
-/* Takes the cost off the level alone, for a request that goes to the owner of an exhausted bucket; and the reverse. */
+/* presume lowers only the level, for a request that goes to the owner of an exhausted bucket. unpresume undoes that. */
 void hr_hot_block_presume(struct hr_hot_block *block, const struct hr_rule *rule, uint64_t cost, hr_ns now);
 void hr_hot_block_unpresume(struct hr_hot_block *block, const struct hr_rule *rule, uint64_t cost, hr_ns now);
 
-/* Spend what was judged HR_HOT_ADMIT, or deny what was judged HR_HOT_DENY and return retry_after_ms. Both count in the
- * limit's tally. */
+/* Spend a cost that was judged HR_HOT_ADMIT, or deny one that was judged HR_HOT_DENY and return retry_after_ms. Both
+ * count in the limit's statistics. */
 void hr_limiter_spend_block(struct hr_limiter *limiter, struct hr_hot_block *block, uint32_t limit, uint64_t cost,
                             hr_ns now);
 int64_t hr_limiter_deny_by_block(struct hr_limiter *limiter, struct hr_hot_block *block, uint32_t limit, uint64_t cost,
@@ -85,8 +86,9 @@ struct hr_hot_plan {
     struct hr_hot_block *blocks[HR_PREPARED_TOUCHED_MAX];
 };
 
-/* Until it is called with NULL, hr_limiter_check and hr_limiter_check_prepared decide those counters by their blocks,
- * all or nothing with the request's other counters. For one request that is no peek; the plan is borrowed. */
+/* Makes hr_limiter_check and hr_limiter_check_prepared decide the plan's counters by their blocks, all or nothing with
+ * the request's other counters, until it is called with NULL. The plan is borrowed, for one request that is not a
+ * peek. */
 void hr_limiter_use_blocks(struct hr_limiter *limiter, const struct hr_hot_plan *plan);
 
 /* For check.c: decides limiter->touched under a plan. `decide_own` decides those that have no block. */

@@ -123,7 +123,7 @@ HR_APART void hr_outstanding_hold_refill(const struct hr_limiter *limiter, struc
     }
 }
 
-/* Opens the counter as limiter->touched[0]. NULL: the record is void, or becomes so because its cell was evicted. */
+/* Opens the counter as limiter->touched[0]. NULL: the record is void, or becomes void because its cell was evicted. */
 static struct hr_touched *open_counter(struct hr_limiter *limiter, struct hr_outstanding *record,
                                        struct hr_context *context)
 {
@@ -164,7 +164,7 @@ static struct hr_hot_level level_of(const struct hr_touched *touched, uint64_t u
     level.remaining = hr_state_remaining(&state, rule, context);
     if (hr_algorithm_is_bucket(rule->algorithm)) {
         level.debt = hr_u128_sub_floor(state.gcra.arrival, hr_u128_mul((uint64_t)context->now.steady, rule->rate));
-    } else { /* as it is once the holder has spent something */
+    } else { /* the reset time that applies once the holder has spent something */
         (void)hr_state_book(&state, rule, 1, context);
         level.reset_ms = hr_state_reset_ms(&state, rule, context);
     }
@@ -187,8 +187,7 @@ bool hr_outstanding_view(struct hr_limiter *limiter, struct hr_outstanding *reco
     return true;
 }
 
-bool hr_outstanding_advance(struct hr_limiter *limiter, struct hr_outstanding *record, uint64_t units,
-                            struct hr_now now)
+bool hr_outstanding_grant(struct hr_limiter *limiter, struct hr_outstanding *record, uint64_t units, struct hr_now now)
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
     struct hr_touched *touched = open_counter(limiter, record, &context);
@@ -205,7 +204,7 @@ void hr_outstanding_release(struct hr_limiter *limiter, struct hr_outstanding *r
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
     if (units > 0 && hr_algorithm_is_bucket(limiter->versions.versions[record->version].rule.algorithm)) {
-        (void)open_counter(limiter, record, &context); /* holds the refill until now */
+        (void)open_counter(limiter, record, &context); /* holds back the refill up to now */
     }
     record->units -= units;
 }
@@ -226,9 +225,9 @@ void hr_outstanding_give_back(struct hr_limiter *limiter, const struct hr_outsta
     (void)hr_limiter_give_back(limiter, &taken, now);
 }
 
-/* --- requests that wait --- */
+/* --- requests that need a recall --- */
 
-/* A peek or a cost of 0 is sent for its numbers, so those are to be exact. A trial only precedes a check. */
+/* A peek or a cost of 0 is sent for its numbers, which must therefore be exact. A trial only precedes a check. */
 static bool asks_for_level(const struct hr_request *request, const struct hr_touched *touched)
 {
     return !request->brief && ((request->peek && !request->is_trial) || touched->cost == 0);
@@ -251,7 +250,7 @@ HR_APART bool hr_outstanding_delays_check(struct hr_limiter *limiter, const stru
     return delays;
 }
 
-/* A refund must not give back units that are yet to be spent; of a bucket, the held refill sees to that. */
+/* A refund must not give back units that are still to be spent. For a bucket, the held-back refill ensures that. */
 static bool depends_on(const struct hr_outstanding *record, const struct hr_touched *touched, enum hr_adjust_kind kind,
                        struct hr_context *context)
 {
@@ -280,7 +279,7 @@ HR_APART bool hr_outstanding_delays_adjustment(struct hr_limiter *limiter, enum 
     }
     for (uint32_t i = 0; kind == HR_ADJUST_RESET && !delays && i < limiter->touched_count; i++) {
         struct hr_outstanding *record = hr_outstanding_find(limiter->outstanding, limiter->touched[i].id);
-        if (record != NULL) { /* an overdue return would be taken off what is spent after the reset */
+        if (record != NULL) { /* an overdue return must not reduce what is spent after the reset */
             record->version = 0;
         }
     }

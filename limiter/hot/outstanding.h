@@ -1,14 +1,14 @@
-/* Outstanding units: what a counter's owner has advanced to other nodes, and does not know to be spent yet
+/* Outstanding units: what a counter's owner has granted to other nodes in hot blocks, and does not yet know to be spent
  * (docs/adr/0024-hot-counters.md).
  *
- * Units are charged when they are advanced, so the store, the standby and other regions count them like any others.
- * Two things are special while they are outstanding:
+ * Units are charged when they are granted, so the store, the standby and other regions count them like any others. Two
+ * things are special while they are outstanding:
  *
  *  - A bucket does not refill them: they may be spent at any moment, and refill plus late spending would exceed its
  *    burst. Its debt stays at or above the outstanding units.
  *  - A request whose outcome depends on them gets HR_E_PENDING, and the counter is marked for recall.
  *
- * region/hot/grantor.h knows who holds the units, and carries out the recall.
+ * region/hot/grantor.h tracks which node holds the units, and carries out the recall.
  *
  * Thread: the limiter's. Pure. Memory: handed in. */
 #ifndef HR_LIMITER_HOT_OUTSTANDING_H
@@ -30,12 +30,12 @@ struct hr_outstanding {
     struct hr_counter counter;
     uint64_t units;
     uint64_t digest;     /* of its limit */
-    uint32_t references; /* hr_outstanding_open less hr_outstanding_close */
-    uint32_t holders;    /* nodes that may decide by themselves; the grantor counts them */
-    uint32_t deniers;    /* those of them that were told that the counter is exhausted */
+    uint32_t references; /* hr_outstanding_open calls minus hr_outstanding_close calls */
+    uint32_t holders;    /* nodes that have a valid block; counted by the grantor */
+    uint32_t deniers;    /* holders that may deny, because the counter is exhausted */
     uint32_t next_free;
-    uint16_t version; /* of its limit. 0: void, for the counter was reset or evicted, or its limit is gone */
-    bool is_outdated; /* the limit has changed: units still come back, but none are advanced */
+    uint16_t version; /* of its limit. 0: void, because the counter was reset or evicted, or its limit is gone */
+    bool is_outdated; /* the limit has changed: units still come back, but none are granted */
     bool is_recalled;
 };
 
@@ -46,28 +46,28 @@ struct hr_outstanding_pool {
     bool has_new_recall; /* for the grantor, which clears it */
 };
 
-/* Takes its memory, zero-filled, from the bump. The limiter borrows the pool for its life. */
+/* Takes zero-filled memory from the bump. The pool must outlive the limiter. */
 void hr_outstanding_pool_init(struct hr_outstanding_pool *pool, uint32_t count_max, struct hr_bump *bump);
 void hr_limiter_attach_outstanding(struct hr_limiter *limiter, struct hr_outstanding_pool *pool);
 
 /* NULL: the counter has no record. */
 struct hr_outstanding *hr_outstanding_find(const struct hr_outstanding_pool *pool, struct hr_id128 counter);
 
-/* Finds or makes the record of a counter whose limit has this digest (hr_limiter_hot_digest), and takes a reference.
+/* Finds or creates the record of a counter whose limit has this digest (hr_limiter_hot_digest), and takes a reference.
  * NULL: the limit differs or cannot be hot, or there is no room. */
 struct hr_outstanding *hr_outstanding_open(struct hr_limiter *limiter, struct hr_counter counter, uint64_t digest);
 void hr_outstanding_close(struct hr_limiter *limiter, struct hr_outstanding *record);
 
 void hr_outstanding_recall(struct hr_outstanding_pool *pool, struct hr_outstanding *record);
 
-/* Is it a bucket that other nodes deny by themselves? Requires: the limiter has a pool. */
+/* True for an exhausted bucket whose requests other nodes deny locally. Requires: the limiter has a pool. */
 bool hr_outstanding_is_exhausted_bucket(const struct hr_limiter *limiter, struct hr_id128 counter);
 
-/* After a load: follows each limit to the version in force, and recalls the counters of those that changed. */
+/* After a load: moves each record to its limit's current version, and recalls the counters of changed limits. */
 void hr_outstanding_reload(struct hr_limiter *limiter);
 
-/* The counter's level as if `unspent` of the outstanding units had come back, and for how long its window lasts.
- * False: the record is void or outdated. */
+/* The counter's level as if `unspent` outstanding units had been returned, and the time left in its window. False: the
+ * record is void or outdated. */
 struct hr_outstanding_view {
     struct hr_hot_level level;
     const struct hr_rule *rule;
@@ -78,15 +78,14 @@ bool hr_outstanding_view(struct hr_limiter *limiter, struct hr_outstanding *reco
                          struct hr_outstanding_view *ret_view);
 
 /* Charges units that hr_outstanding_view has just found room for. False: there is no memory for the counter. */
-bool hr_outstanding_advance(struct hr_limiter *limiter, struct hr_outstanding *record, uint64_t units,
-                            struct hr_now now);
+bool hr_outstanding_grant(struct hr_limiter *limiter, struct hr_outstanding *record, uint64_t units, struct hr_now now);
 
-/* These units can no longer be spent later than now. They stay charged, and a bucket starts to refill them. */
+/* Ends the time in which these units can be spent. They stay charged, and a bucket starts to refill them. */
 void hr_outstanding_release(struct hr_limiter *limiter, struct hr_outstanding *record, uint64_t units,
                             struct hr_now now);
 
-/* Units that were released turn out to be unspent. What has refilled since, or whose window is over, is free already.
- */
+/* Released units that turn out to be unspent. Units that have refilled since, or whose window is over, are free
+ * already. */
 struct hr_unspent {
     uint64_t units;
     int64_t window;
@@ -95,14 +94,13 @@ struct hr_unspent {
 void hr_outstanding_give_back(struct hr_limiter *limiter, const struct hr_outstanding *record,
                               const struct hr_unspent *unspent, struct hr_now now);
 
-/* --- for the limiter's own files --- */
+/* --- internal to the limiter --- */
 
-/* Raises a bucket's debt to its outstanding units. Requires: the cell has HR_CELL_OUTSTANDING, and a version in force.
- */
+/* Raises a bucket's debt to its outstanding units. Requires: the cell has HR_CELL_OUTSTANDING and a current version. */
 void hr_outstanding_hold_refill(const struct hr_limiter *limiter, struct hr_cell *cell, hr_ns now);
 
-/* Must the request at hand wait for a recall? It is started then. Requires: hr_limiter_has_outstanding; the touched
- * counters are open, except for a reset, and those of a check are judged. */
+/* True if the current request must wait for a recall, which is then started. Requires: hr_limiter_has_outstanding; the
+ * touched counters are open, except for a reset, and those of a check are judged. */
 bool hr_outstanding_delays_check(struct hr_limiter *limiter, const struct hr_request *request);
 bool hr_outstanding_delays_adjustment(struct hr_limiter *limiter, enum hr_adjust_kind kind, struct hr_context *context);
 

@@ -4,13 +4,13 @@
 #define RESUME_NS (20 * HR_NS_PER_MS)
 #define FORGOTTEN_NS (2 * HR_NS_PER_S)
 
-/* A hot counter has had so many requests, and one in each such gap on average. */
+/* A hot counter has had at least this many requests, at most this far apart on average. */
 #define COUNT_MIN 16U
 #define GAP_NS_MAX (20 * HR_NS_PER_MS)
 #define BUSY_COUNT_MIN 6U
 #define BUSY_GAP_NS_MAX (200 * HR_NS_PER_MS)
 
-/* A busy worker needs other nodes' counters 2,000 times a second. */
+/* A worker is busy if it needs remote counters 2,000 times a second. */
 #define BUSY_SPAN_NS (100 * HR_NS_PER_MS)
 #define BUSY_REQUESTS 200U
 

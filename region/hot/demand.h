@@ -1,7 +1,7 @@
-/* Demand: finds the counters of other nodes that this worker needs so often that a block is worth asking for.
+/* Demand: finds the remote counters that this worker needs often enough to request a hot block.
  *
- * A counter is hot after 200 ms in which its requests came at 50 a second (at 5 a second, if the worker is busy), and
- * two of them were in flight at once. A sequential caller therefore never makes one hot.
+ * A counter is hot after 200 ms in which its requests came at 50 a second (5 a second if the worker is busy), and two
+ * of them were in flight at once. A sequential caller therefore never makes one hot.
  *
  * The table is direct-mapped. Counters that share a slot cancel each other's counts, as in the majority vote of Boyer
  * and Moore (1981), so the many cold ones do not displace a frequent one.
@@ -20,7 +20,7 @@
 struct hr_demand_slot {
     uint64_t tag;
     hr_ns since;
-    uint64_t last_request; /* the caller's name for it */
+    uint64_t last_request; /* the caller's id for it */
     uint32_t count;
     bool has_overlap; /* the caller sets it: a request came while the last one was in flight */
 };
@@ -33,7 +33,7 @@ struct hr_demand {
     bool is_busy;
 };
 
-/* Takes its memory, zero-filled, from the bump. */
+/* Takes zero-filled memory from the bump. */
 void hr_demand_init(struct hr_demand *demand, uint32_t slots_min, struct hr_bump *bump);
 
 /* Counts one request. NULL: a more frequent counter has the slot. */
@@ -41,10 +41,10 @@ struct hr_demand_slot *hr_demand_count(struct hr_demand *demand, struct hr_id128
 
 bool hr_demand_is_hot(const struct hr_demand *demand, const struct hr_demand_slot *slot, hr_ns now);
 
-/* A block has been asked for. If it is refused, the counter has to become hot anew. */
+/* Call it when a block is requested. If the owner refuses, the counter has to become hot again. */
 void hr_demand_forget(struct hr_demand *demand, struct hr_id128 counter);
 
-/* A block in use has been recalled: the counter is hot again after 20 ms, if its requests still overlap. */
+/* Call it when a block in use is recalled. The counter is hot again after 20 ms, if its requests still overlap. */
 void hr_demand_resume(struct hr_demand *demand, struct hr_id128 counter, hr_ns now);
 
 #endif

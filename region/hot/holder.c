@@ -9,7 +9,7 @@
 /* Demand is measured over at least this time. */
 #define MEASURE_NS_MIN (10 * HR_NS_PER_MS)
 
-/* A return is repeated after this time, or after a quarter of the time since the first. */
+/* A RETURN is resent after this time, or after a quarter of the time since the first if that is longer. */
 #define RETURN_AGAIN_NS (10 * HR_NS_PER_MS)
 #define RETURNING_NS_MAX (10 * HR_NS_PER_S)
 
@@ -20,13 +20,13 @@ enum block_state { BLOCK_FREE, BLOCK_OPENING, BLOCK_OPEN, BLOCK_RETURNING };
 
 struct hr_held_block {
     enum block_state state;
-    uint32_t limit;    /* FREE: the next free block */
-    uint64_t renew_at; /* when so many units are spent or promised */
+    uint32_t limit;    /* FREE: link of the free list */
+    uint64_t renew_at; /* renew when this many units are spent or promised */
     hr_ns due_at;
     struct hr_hot_block block;
     uint64_t owner, advance;
     uint64_t wanted, least;
-    hr_ns since; /* it is in this state */
+    hr_ns since; /* when it entered this state */
     hr_ns reported_at, used_at;
 };
 
@@ -56,9 +56,9 @@ static uint64_t greater(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-/* --- ending --- */
+/* --- returning --- */
 
-/* Nothing is spent of it from now on. */
+/* Removes the block from the index, so that nothing more is spent from it. */
 static void withdraw(struct hr_holder *holder, struct hr_held_block *held)
 {
     if (held->state != BLOCK_RETURNING) {
@@ -89,7 +89,7 @@ static void give_back(struct hr_holder *holder, struct hr_held_block *held, hr_n
     post(holder, held, (struct hr_hot_entry){.verb = HR_HOT_RETURN});
 }
 
-/* The counter is still in demand. */
+/* Returns a block whose counter is still in demand. */
 static void interrupt(struct hr_holder *holder, struct hr_held_block *held, hr_ns now)
 {
     hr_demand_resume(&holder->demand, held->block.counter, now);
@@ -105,7 +105,7 @@ void hr_holder_return_all(struct hr_holder *holder, hr_ns now)
     }
 }
 
-/* --- asking --- */
+/* --- requesting --- */
 
 void hr_holder_open(struct hr_holder *holder, const struct hr_touch *touch, uint64_t cost, hr_ns now)
 {
@@ -136,7 +136,7 @@ void hr_holder_open(struct hr_holder *holder, const struct hr_touch *touch, uint
                                .digest = hr_limiter_hot_digest(holder->config.limiter, held->limit)});
 }
 
-/* A block grows at once, and shrinks by half at a time. */
+/* A block grows at once, and shrinks by at most half at a time. */
 static void resize(struct hr_held_block *held, hr_ns now)
 {
     struct hr_hot_block *block = &held->block;
@@ -183,14 +183,14 @@ const struct hr_hot_block *hr_holder_next_valid(const struct hr_holder *holder, 
     return NULL;
 }
 
-/* --- what owners say --- */
+/* --- entries from owners --- */
 
 static void receive_grant(struct hr_holder *holder, struct hr_held_block *held, const struct hr_hot_entry *grant,
                           hr_ns now)
 {
     struct hr_hot_block *block = &held->block;
-    bool has_expired = block->valid_until != 0 && now >= block->valid_until; /* its promises are not kept track of */
-    if (has_expired || grant->stamp < block->told_at || grant->stamp > held->reported_at ||
+    bool has_expired = block->valid_until != 0 && now >= block->valid_until; /* it has lost track of its promises */
+    if (has_expired || grant->stamp < block->level_at || grant->stamp > held->reported_at ||
         grant->spent > block->spent) {
         return;
     }
@@ -202,7 +202,7 @@ static void receive_grant(struct hr_holder *holder, struct hr_held_block *held, 
     if (hr_defect(BLOCK_OUTLIVES)) {
         block->valid_until = INT64_MAX;
     }
-    /* Promised units are not reported, so a renewal for their sake alone would bring nothing. */
+    /* Promised units are not reported, so renewing because of them alone would gain nothing. */
     uint64_t half = grant->spent + (block->granted - grant->spent) / 2;
     held->renew_at = grant->is_exhausted ? UINT64_MAX : greater(half, block->spent + block->promised + 1);
     if (!grant->is_exhausted && block->spent >= half && block->spent > grant->spent) {
@@ -248,14 +248,14 @@ void hr_holder_receive(struct hr_holder *holder, uint64_t from, const struct hr_
 
 /* --- time --- */
 
-/* The level of an exhausted counter is of use only while it denies. */
+/* The block of an exhausted counter is useful only while it denies requests. */
 static bool is_useful(const struct hr_held_block *held, hr_ns now)
 {
     const struct hr_hot_block *block = &held->block;
     return block->is_exhausted ? block->has_denied : block->demanded > 0 || now - held->used_at < IDLE_NS;
 }
 
-static void tend(struct hr_holder *holder, struct hr_held_block *held, hr_ns now)
+static void tick_block(struct hr_holder *holder, struct hr_held_block *held, hr_ns now)
 {
     if (held->state == BLOCK_OPEN && is_useful(held, now)) {
         report(holder, held, now);
@@ -276,7 +276,7 @@ void hr_holder_tick(struct hr_holder *holder, hr_ns now)
         } else if (held->state == BLOCK_OPEN && now >= ends_at) {
             interrupt(holder, held, now);
         } else if (held->state != BLOCK_FREE && now >= held->due_at) {
-            tend(holder, held, now);
+            tick_block(holder, held, now);
         }
     }
 }

@@ -10,7 +10,7 @@ struct hr_hot *hr_hot_init(const struct hr_hot_config *config, struct hr_bump *b
 {
     struct hr_hot *hot = hr_bump_take(bump, 1, sizeof(*hot), 64);
     struct hr_grantor_config granting = config->grantor;
-    granting.advances_max = 2 * config->blocks_max;
+    granting.blocks_max = 2 * config->blocks_max;
     granting.batches = hot == NULL ? NULL : &hot->batches;
     const struct hr_holder_config holding = {config->blocks_max, granting.limiter, granting.places, granting.batches};
     struct hr_grantor grantor;
@@ -36,11 +36,11 @@ bool hr_hot_is_on(struct hr_hot *hot)
     return hot->is_supported && hot->stopped_at == 0;
 }
 
-static bool take_settled(struct hr_hot *hot)
+static bool take_recalled(struct hr_hot *hot)
 {
-    bool has_settled = hot->grantor.has_settled;
-    hot->grantor.has_settled = false;
-    return has_settled;
+    bool has_recalled = hot->grantor.has_recalled;
+    hot->grantor.has_recalled = false;
+    return has_recalled;
 }
 
 bool hr_hot_receive(struct hr_hot *hot, uint64_t from, struct hr_span body, struct hr_now now)
@@ -54,7 +54,7 @@ bool hr_hot_receive(struct hr_hot *hot, uint64_t from, struct hr_span body, stru
             hr_holder_receive(&hot->holder, from, &entry, now.steady);
         }
     }
-    return take_settled(hot);
+    return take_recalled(hot);
 }
 
 hr_ns hr_hot_deadline(const struct hr_hot *hot)
@@ -76,7 +76,7 @@ bool hr_hot_tick(struct hr_hot *hot, struct hr_now now)
     }
     hr_holder_tick(&hot->holder, now.steady);
     hr_grantor_tick(&hot->grantor, now);
-    return take_settled(hot);
+    return take_recalled(hot);
 }
 
 void hr_hot_flush(struct hr_hot *hot)

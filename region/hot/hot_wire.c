@@ -105,7 +105,7 @@ static void send(struct hr_outbox *outbox, struct hr_hot_batch *batch)
                                             .channel = HR_CHANNEL_PEER,
                                             .kind = HR_PEER_MESSAGE_HOT,
                                             .body = {(const char *)batch->bytes, batch->used}};
-    (void)hr_outbox_put(outbox, &message); /* one that finds no room is lost, as on the way */
+    (void)hr_outbox_put(outbox, &message); /* a full outbox is like a lost message */
     batch->used = 0;
 }
 

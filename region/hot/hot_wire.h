@@ -2,12 +2,12 @@
  *
  *     holder                owner
  *     OPEN     ---------->           which counter
- *              <----------  OPENED   the number of a new advance, without units
- *     REPORT   ---------->           units spent so far, and how many the holder wants in hand
+ *              <----------  OPENED   the number of a new block, without units
+ *     REPORT   ---------->           units spent so far, and how many unspent ones the holder wants
  *              <----------  GRANT    units granted so far, for how long, and the counter's level
- *              <----------  RECALL   the holder is to return the block; REFUSE: and not to ask again soon
- *     RETURN   ---------->           units spent in the end
- *              <----------  CLOSED   the advance is not known (any more)
+ *              <----------  RECALL   return the block; REFUSE: the same, and do not ask again soon
+ *     RETURN   ---------->           the final count of units spent
+ *              <----------  CLOSED   the block is unknown, or no longer exists
  *
  * Amounts are totals since OPENED, so entries may be lost, repeated or reordered. Integers are little-endian.
  *
@@ -19,7 +19,7 @@
 #include "gossip/message/outbox.h"
 #include "limiter/hot/block.h"
 
-/* The longest time for which a grant is valid, from when the holder sent its report. */
+/* The longest validity of a grant, from when the holder sent its report. */
 #define HR_HOT_LIFETIME_NS (250 * HR_NS_PER_MS)
 
 /* On the wire: never renumbered. */
@@ -36,13 +36,13 @@ enum hr_hot_verb {
 
 struct hr_hot_entry {
     enum hr_hot_verb verb;
-    uint32_t slot;             /* the holder's name for the block */
-    uint64_t advance;          /* the owner's; 0 in OPEN, and in the CLOSED that refuses it */
+    uint32_t slot;             /* the holder's id for the block */
+    uint64_t advance;          /* the owner's id for it; 0 in OPEN, and in a CLOSED that refuses an OPEN */
     struct hr_id128 counter;   /* OPEN, OPENED */
     uint64_t name, digest;     /* OPEN: of its limit */
     hr_ns stamp;               /* REPORT: the holder's clock. GRANT repeats it */
     uint64_t spent;            /* REPORT, RETURN. GRANT repeats it */
-    uint64_t wanted, least;    /* REPORT: units in hand; fewer than `least` are of no use */
+    uint64_t wanted, least;    /* REPORT: unspent units; fewer than `least` are of no use */
     uint64_t granted;          /* this and the rest: GRANT */
     hr_ns lifetime_ns;         /* at most HR_HOT_LIFETIME_NS */
     bool is_exhausted;         /* the holder may deny by the level */
@@ -53,13 +53,13 @@ struct hr_hot_entry {
 
 void hr_hot_put_entry(struct hr_le_writer *out, const struct hr_hot_entry *entry);
 
-/* False: the entry is truncated or out of range, and nothing behind it can be read. */
+/* False: the entry is truncated or out of range, and the rest of the message cannot be read. */
 bool hr_hot_get_entry(struct hr_le_reader *in, struct hr_hot_entry *ret_entry);
 
 #define HR_HOT_BATCHES 32U
 #define HR_HOT_BATCH_BYTES 4096U
 
-/* Zero-filled but for the outbox: empty. */
+/* Starts zero-filled, except for the outbox. */
 struct hr_hot_batches {
     struct hr_outbox *outbox;
     uint32_t count;

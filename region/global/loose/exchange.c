@@ -10,10 +10,10 @@
 #define HEARTBEAT_NS (250 * HR_NS_PER_MS)
 #define ACK_NS_MIN (200 * HR_NS_PER_MS)
 
-/* After a start, reports wait so long for the first routes: that is quicker than a scan. */
+/* After a start, reports wait this long for the first routes, which is quicker than a later scan. */
 #define FIRST_ROUTES_NS HR_NS_PER_S
 
-/* Presumed usage stays at least so long after a partition, for lost reports to be repeated. */
+/* Presumed usage stays at least this long after a network partition, so that lost reports can be resent. */
 #define HEALING_NS_MIN (500 * HR_NS_PER_MS)
 
 /* Scans pause while more reports are in flight, so they go at the receivers' pace and leave room for fresh usage. */
@@ -22,13 +22,13 @@
 
 #define MESSAGE_BYTES_MAX (64U << 10)
 
-/* Of one batch: one to each peer, and those that were full. */
+/* The most messages of one batch: one to each peer, plus those that were full. */
 #define BATCH_MESSAGES_MAX (2 * HR_MEMBERS_MAX)
 
 struct partition {
-    uint64_t assignment; /* under which this node acquired it last */
+    uint64_t assignment; /* under which this node last acquired it */
     uint8_t claim;
-    uint8_t unsent; /* bit per region for which reports wait; this region's bit: scan it anyway */
+    uint8_t unsent; /* a bit for each region with waiting reports; this region's bit forces a scan */
 };
 
 struct hr_loose {
@@ -37,7 +37,7 @@ struct hr_loose {
     bool has_limits, is_wanted, is_active, is_suspended;
     bool is_healed, has_backlog, has_scans;
     hr_ns started_at, tick_at, step_at;
-    hr_ns drained_at; /* all reports that were due then have been sent */
+    hr_ns drained_at; /* all reports that were due at this time have been sent */
     hr_ns divided_at; /* the last tick that saw a network partition */
     uint64_t message_number;
     uint32_t lazy_round, next_worker, next_scan;
@@ -48,7 +48,7 @@ struct hr_loose {
     struct hr_in_flight flight;
     uint32_t batch_count;
     struct hr_usage_export batch[HR_LOOSE_REPORTS_MAX];
-    uint16_t next_in_batch[HR_LOOSE_REPORTS_MAX]; /* lists by receiver, of positions from 1 */
+    uint16_t next_in_batch[HR_LOOSE_REPORTS_MAX]; /* lists by receiver; positions count from 1 */
     uint8_t message[MESSAGE_BYTES_MAX];
 };
 
@@ -80,7 +80,7 @@ static bool owns(const struct hr_loose *loose, uint32_t partition, hr_ns now)
     return hr_ownership_standing(loose->config.ownership, partition, now, &member) == HR_STANDING_MINE;
 }
 
-/* --- messages out --- */
+/* --- sending --- */
 
 static struct hr_le_writer begin_message(struct hr_loose *loose, struct hr_loose_peer *peer, struct hr_loose_head head,
                                          hr_ns now)
@@ -104,7 +104,7 @@ static void send_message(struct hr_loose *loose, const struct hr_loose_peer *pee
                                             .channel = HR_CHANNEL_GOSSIP,
                                             .kind = HR_PEER_MESSAGE_USAGE,
                                             .body = {(const char *)out->at, out->used}};
-    (void)hr_outbox_put(loose->config.outbox, &message); /* if it is full, the message counts as lost */
+    (void)hr_outbox_put(loose->config.outbox, &message); /* a full outbox is like a lost message */
 }
 
 static void send_heartbeats(struct hr_loose *loose, hr_ns now)
@@ -128,7 +128,7 @@ static struct hr_usage_receipt receipt_of(const struct hr_loose *loose, const st
     return (struct hr_usage_receipt){export->index, (uint8_t)region, (uint8_t)worker, export->report.is_resync};
 }
 
-/* Sends one message of a list of the batch. Returns the rest of the list. */
+/* Sends one message with the first reports of a list. Returns the rest of the list. */
 static uint16_t send_reports(struct hr_loose *loose, struct hr_loose_peer *peer, uint16_t position, hr_ns now)
 {
     hr_ns timeout_ns = hr_min(ACK_NS_MIN + 2 * peer->round_trip_ns, HR_USAGE_ACK_NS_MAX);
@@ -218,7 +218,7 @@ static void want_all_scanned(struct hr_loose *loose)
     }
 }
 
-/* The regions, this one too, for which a scan of the partition is wanted and of use now. */
+/* The reachable regions, this one included, that need a scan of the partition. */
 static uint8_t regions_to_scan_for(const struct hr_loose *loose, uint32_t partition)
 {
     uint32_t wanted =
@@ -230,7 +230,7 @@ static uint8_t regions_to_scan_for(const struct hr_loose *loose, uint32_t partit
     return (uint8_t)(wanted & reachable);
 }
 
-/* Marks about half a batch of counters. */
+/* Marks about half a batch of counters for reporting. */
 static void scan_some(struct hr_loose *loose, struct hr_now now)
 {
     uint32_t cost = 0;
@@ -387,7 +387,7 @@ void hr_loose_members_changed(struct hr_loose *loose)
     hr_loose_peers_sync(&loose->peers);
 }
 
-/* Only from owner to owner: a delayed message of an earlier owner must not overrule its successor. */
+/* Accepts a report only from owner to owner: a delayed message of an earlier owner must not overrule its successor. */
 static bool import(struct hr_loose *loose, uint32_t member, const struct hr_usage_report *report,
                    const struct hr_usage_origin *origin, struct hr_now now)
 {

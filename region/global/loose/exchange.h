@@ -1,10 +1,10 @@
 /* Exchange: carries the usage of loose caps between this node and the owners of its partitions in the other regions
  * (docs/adr/0011). No request waits for it, and it sends nothing until a loose cap is in use somewhere.
  *
- * Each tick sends the reports that are due, in batches. A report that is not acknowledged marks its counter again. One
- * for a region that cannot be reached marks its partition, which is scanned when the region is back.
+ * Each tick sends the reports that are due, in batches. An unacknowledged report marks its counter again. A report for
+ * an unreachable region marks its partition, which is scanned when the region is back.
  *
- * Thread: the first worker's, while all others stand still; hr_loose_deadline at any time. Pure. Memory: handed in,
+ * Thread: the first worker's, while all others are paused; hr_loose_deadline at any time. Pure. Memory: handed in,
  * zero-filled. Time: supplied. */
 #ifndef HR_REGION_GLOBAL_LOOSE_EXCHANGE_H
 #define HR_REGION_GLOBAL_LOOSE_EXCHANGE_H
@@ -15,7 +15,7 @@
 
 #define HR_LOOSE_TICK_NS (100 * HR_NS_PER_MS)
 
-/* All is borrowed for life, the regions' names too. */
+/* Everything here must outlive the exchange, including the regions' names. */
 struct hr_loose_config {
     struct hr_limiter *const *limiters; /* by worker */
     uint32_t worker_count;              /* 1 or more */
@@ -27,14 +27,14 @@ struct hr_loose_config {
 
 struct hr_loose;
 
-/* NULL while measuring. */
+/* Returns NULL while the bump only measures. */
 struct hr_loose *hr_loose_init(const struct hr_loose_config *config, struct hr_bump *bump);
 
 void hr_loose_load(struct hr_loose *loose, const struct hr_limit_set *set);
 bool hr_loose_has_limits(const struct hr_loose *loose); /* loose may be NULL */
 void hr_loose_members_changed(struct hr_loose *loose);
 
-/* A message of the kind USAGE from the member of that index. True: counters may have changed. */
+/* Handles a USAGE message from the member with that index. True: counters may have changed. */
 bool hr_loose_receive(struct hr_loose *loose, uint32_t member, const struct hr_opened *message, struct hr_now now);
 
 hr_ns hr_loose_deadline(const struct hr_loose *loose);
@@ -47,7 +47,7 @@ struct hr_loose_status {
     const struct hr_cap_regions *regions;
     uint8_t in_contact;             /* bit per other region all of whose owners answer */
     hr_ns heard_at[HR_REGIONS_MAX]; /* as in hr_loose_region */
-    uint32_t share_ppm;             /* this side's part of all weights */
+    uint32_t share_ppm;             /* this side's fraction of all weights */
     uint64_t counters, backlog;
     uint64_t sent, received, failed; /* reports */
     uint64_t sent_bytes;             /* of the messages that carried reports, with their envelopes */

@@ -28,7 +28,7 @@ void hr_in_flight_add(struct hr_in_flight *flight, struct hr_usage_receipt recei
     message_of(flight, flight->begun)->count++;
 }
 
-static void settle(struct hr_in_flight *flight, uint32_t position, bool has_failed)
+static void finish_report(struct hr_in_flight *flight, uint32_t position, bool has_failed)
 {
     struct hr_usage_receipt receipt = flight->receipts[position % HR_IN_FLIGHT_REPORTS_MAX];
     hr_usage_settle(hr_usage_pool_of(flight->limiters[receipt.worker]), receipt,
@@ -50,7 +50,7 @@ void hr_in_flight_acknowledge(struct hr_in_flight *flight, uint64_t from, uint64
     }
     uint64_t next = next_rejected(rejected);
     for (uint32_t i = 0; i < message->count; i++) {
-        settle(flight, message->first + i, i >= next);
+        finish_report(flight, message->first + i, i >= next);
         next = i == next ? next_rejected(rejected) : next;
     }
     message->to = 0;
@@ -62,7 +62,7 @@ void hr_in_flight_expire(struct hr_in_flight *flight, hr_ns now)
         struct hr_in_flight_message *message = message_of(flight, ticket);
         if (message->to != 0 && now >= message->deadline) {
             for (uint32_t i = 0; i < message->count; i++) {
-                settle(flight, message->first + i, true);
+                finish_report(flight, message->first + i, true);
             }
             message->to = 0;
         }

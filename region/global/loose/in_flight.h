@@ -1,7 +1,7 @@
-/* In flight: the messages of reports that await their acknowledgement, oldest first. Only receipts are kept: a report
- * that fails is made again from its counter.
+/* In flight: the messages with reports that await their acknowledgement, oldest first. Only receipts are kept: a failed
+ * report is rebuilt from its counter.
  *
- * Thread: the exchange's. Pure. Memory: the caller's, zero-filled but for `limiters`. */
+ * Thread: the exchange's. Pure. Memory: the caller's, zero-filled except for `limiters`. */
 #ifndef HR_REGION_GLOBAL_LOOSE_IN_FLIGHT_H
 #define HR_REGION_GLOBAL_LOOSE_IN_FLIGHT_H
 
@@ -12,15 +12,15 @@
 #define HR_IN_FLIGHT_REPORTS_MAX (1U << 17)
 
 struct hr_in_flight_message {
-    uint64_t to; /* a member's id; 0: settled */
+    uint64_t to; /* a member id; 0: acknowledged or expired */
     hr_ns deadline;
     uint32_t first, count; /* its receipts */
 };
 
 struct hr_in_flight {
     struct hr_limiter *const *limiters; /* by worker */
-    uint64_t begun, ended;              /* messages so far; the ticket of one is its count, from 1 */
-    uint32_t next, used;                /* receipts */
+    uint64_t begun, ended;              /* counts of messages; a message's ticket is its ordinal, from 1 */
+    uint32_t next, used;                /* the ring of receipts: next position, and count */
     uint64_t failed;                    /* reports that were lost or rejected */
     struct hr_in_flight_message messages[HR_IN_FLIGHT_MESSAGES_MAX];
     struct hr_usage_receipt receipts[HR_IN_FLIGHT_REPORTS_MAX];
@@ -28,7 +28,7 @@ struct hr_in_flight {
 
 bool hr_in_flight_has_room(const struct hr_in_flight *flight, uint32_t messages, uint32_t reports);
 
-/* Both require room. begin returns the message's ticket; add adds to the message that was begun last. */
+/* Both require room. begin returns the message's ticket; add appends to the latest message. */
 uint64_t hr_in_flight_begin(struct hr_in_flight *flight, uint64_t to, hr_ns deadline);
 void hr_in_flight_add(struct hr_in_flight *flight, struct hr_usage_receipt receipt);
 
@@ -36,7 +36,7 @@ void hr_in_flight_add(struct hr_in_flight *flight, struct hr_usage_receipt recei
 void hr_in_flight_acknowledge(struct hr_in_flight *flight, uint64_t from, uint64_t ticket,
                               struct hr_le_reader *rejected);
 
-/* Fails the reports of overdue messages, and frees the room of settled ones. */
+/* Fails the reports of overdue messages, and frees finished messages. */
 void hr_in_flight_expire(struct hr_in_flight *flight, hr_ns now);
 
 #endif

@@ -70,7 +70,7 @@ void hr_loose_peers_sync(struct hr_loose_peers *peers)
 
 /* --- routes --- */
 
-/* Of two nodes that claim a partition, the one whose map is newer has taken it over. */
+/* If two nodes claim a partition, the one with the newer map has taken it over. */
 static struct hr_loose_route find_owner(const struct hr_loose_peers *peers, const uint16_t *members, uint32_t count,
                                         uint32_t partition)
 {
@@ -157,7 +157,7 @@ struct hr_usage_origin hr_loose_peers_hear(struct hr_loose_peers *peers, uint32_
     update_routes(peers, peer->region);
     region->heard_at = region->has_owners ? now : region->heard_at;
 
-    /* The message took at most a round trip. What that does not explain of its apparent delay is the clocks'. */
+    /* The message took at most one round trip. The rest of its apparent delay is clock skew. */
     hr_ns delay_ns = now - head->sent_at;
     return (struct hr_usage_origin){
         .region = peer->region,
@@ -187,8 +187,8 @@ static void update_region(struct hr_loose_peers *peers, uint32_t number, hr_ns n
     }
 }
 
-/* Has each region in contact a node that sees the same side? Otherwise sides overlap, and their weights would add up
- * to more than the whole. */
+/* True if each region in contact has a node that sees the same side. Otherwise sides overlap, and their weights would
+ * add up to more than the whole. */
 static bool is_side_agreed(const struct hr_loose_peers *peers)
 {
     uint32_t heard = 0, agreed = 0;

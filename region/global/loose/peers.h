@@ -1,5 +1,5 @@
-/* Peers: the nodes of the other regions, as their heartbeats show them: which are in two-way contact with this node,
- * which owns each partition, and so which regions are on this side of a network partition.
+/* Peers: what heartbeats show of the nodes of the other regions: which are in two-way contact with this node, which
+ * owns each partition, and so which regions are on this side of a network partition.
  *
  * A node's map has a byte for each partition: 0 if it is not the owner, else a number that changes each time that it
  * acquires the partition. A new owner may have lost reports, so it gets a resync: a report of every counter.
@@ -13,37 +13,38 @@
 #include "region/global/strict/keeper/cap_rules.h"
 #include "region/partition.h"
 
-/* A region is silent after so long without contact to any node; or to the owner of some partition, which leaves time
- * for a failover. The second is also how long a node that starts looks for the others. */
+/* A region is silent after HR_LOOSE_SILENCE_NS without contact to any of its nodes, or after HR_LOOSE_OWNERLESS_NS
+ * without an owner for some partition, which leaves time for a failover. A starting node also waits
+ * HR_LOOSE_OWNERLESS_NS for the other regions. */
 #define HR_LOOSE_SILENCE_NS (2 * HR_NS_PER_S)
 #define HR_LOOSE_OWNERLESS_NS (5 * HR_NS_PER_S)
 
-/* Healing takes at most so long. */
+/* The longest healing phase after a network partition. */
 #define HR_LOOSE_HEALING_NS (10 * HR_NS_PER_S)
 
 struct hr_loose_peer {
-    uint64_t id, generation; /* id 0: this member is no peer */
+    uint64_t id, generation; /* id 0: this member is not a peer */
     uint32_t region;
     bool is_up, is_caught_up;
     uint64_t number; /* this and the next three: from its latest message */
     hr_ns stamp;
     uint32_t side, known_map;
     hr_ns heard_at, sent_at;
-    hr_ns contact_at; /* it is known to have heard what this node sent then */
+    hr_ns contact_at; /* when this node sent the latest message that the peer has echoed */
     hr_ns round_trip_ns;
-    uint32_t map_version; /* 0: its map has not come */
+    uint32_t map_version; /* 0: its map has not arrived */
     hr_ns map_at;
 };
 
 struct hr_loose_route {
-    uint16_t member; /* the owner, or the last one */
-    uint8_t claim;   /* its map's byte; 0: there was none, or it has restarted */
+    uint16_t member; /* the current or last owner */
+    uint8_t claim;   /* its byte in that owner's map; 0: there was no owner, or it has restarted */
     bool is_up;
 };
 
 struct hr_loose_region {
-    hr_ns contact_until, owners_until; /* it is silent from the earlier one on */
-    hr_ns heard_at;                    /* of its last message while all routes were up; at first, the start */
+    hr_ns contact_until, owners_until; /* the region is silent after the earlier of the two */
+    hr_ns heard_at;                    /* its last message while all routes were up; initially the start time */
     hr_ns healing_until, silence_ns;   /* of its last silence */
     bool is_stale;                     /* its routes must be computed again */
     bool has_owners;                   /* all routes are up */
@@ -54,25 +55,25 @@ struct hr_loose_peers {
     struct hr_cap_regions config;
     const struct hr_members *members;
     uint64_t view;
-    uint8_t in_contact; /* bit per region, this one too */
+    uint8_t in_contact; /* a bit for each region, this one included */
     uint32_t side_hash;
     struct hr_usage_side side;
-    uint8_t resync[HR_PARTITIONS]; /* bit per region that needs one; the exchange clears them */
+    uint8_t resync[HR_PARTITIONS]; /* a bit for each region that needs a resync; the exchange clears them */
     struct hr_loose_region regions[HR_USAGE_REGIONS_MAX];
-    struct hr_loose_peer all[HR_MEMBERS_MAX]; /* by index of the member */
+    struct hr_loose_peer all[HR_MEMBERS_MAX]; /* by member index */
     uint8_t maps[HR_MEMBERS_MAX][HR_PARTITIONS];
 };
 
-/* The regions as a limiter's sizes name them. */
+/* The regions in the form that a limiter's sizes use. */
 struct hr_usage_regions hr_loose_regions(const struct hr_cap_regions *regions);
 
-/* Heartbeats begin now. Requires: config and members are set. */
+/* Starts the silence timers. Requires: config and members are set. */
 void hr_loose_peers_start(struct hr_loose_peers *peers, hr_ns now);
 
-/* Follows the table of members. */
+/* Updates the peers from the member table. */
 void hr_loose_peers_sync(struct hr_loose_peers *peers);
 
-/* Takes in the head of a peer's message, and says how to book its reports. */
+/* Processes the head of a peer's message. Returns how to book its reports. */
 struct hr_usage_origin hr_loose_peers_hear(struct hr_loose_peers *peers, uint32_t member,
                                            const struct hr_loose_head *head, hr_ns now);
 

@@ -50,7 +50,7 @@ static bool is_same_rule(const struct hr_usage_rule *a, const struct hr_usage_ru
            a->algorithm == b->algorithm && a->keeps_whole == b->keeps_whole;
 }
 
-/* The report's flags with its rule's slot. A new rule takes the place of the oldest. */
+/* Writes the report's flags with its rule's slot, and the rule if it is new. A new rule replaces the oldest. */
 static void write_flags_and_rule(struct hr_le_writer *out, struct hr_loose_rules *rules,
                                  const struct hr_usage_report *report)
 {

@@ -1,4 +1,4 @@
-/* Usage messages (HR_PEER_MESSAGE_USAGE). Every one is a heartbeat; it may carry reports, or acknowledge some.
+/* Usage messages (HR_PEER_MESSAGE_USAGE). Each is a heartbeat, and may also carry or acknowledge reports.
  *
  *     head     flags u8, then as varints: number, sent_at, echo, held_ns, span_ns, side, map_version, known_map,
  *              acked, ticket
@@ -6,10 +6,10 @@
  *     if acked is not 0:  a varint for each rejected report of that message: its position, in rising order
  *     else:               reports
  *
- *     report   flags u8, whose low four bits are a slot for rules; the rule for that slot, if flagged; id 16;
- *              epoch, if flagged, and totals (limiter/loose/codec.h); the receiver's totals, if flagged; then as
- * varints concurrency: ttl_ns    windows, quotas: period    decaying usage: fresh, level, own rule     name u64,
- * algorithm u8, keeps whole u8, then as varints: period, capacity, rate
+ *     report   flags u8, whose low four bits are a rule slot; the rule for that slot, if flagged; id 16 bytes;
+ *              epoch, if flagged, and totals (limiter/loose/codec.h); the receiver's totals, if flagged;
+ *              then as varints: ttl_ns (concurrency), period (windows, quotas), fresh, level, own (decaying usage)
+ *     rule     name u64, algorithm u8, keeps_whole u8, then as varints: period, capacity, rate
  *
  * Thread: any. Pure. */
 #ifndef HR_REGION_GLOBAL_LOOSE_WIRE_H
@@ -25,14 +25,14 @@
 struct hr_loose_head {
     uint64_t number;      /* rises with each message of the sender */
     hr_ns sent_at;        /* by the sender's steady clock */
-    hr_ns echo, held_ns;  /* the receiver's latest sent_at, and for how long the sender has had it; 0: none */
+    hr_ns echo, held_ns;  /* the receiver's latest sent_at (0: none), and how long ago it reached the sender */
     hr_ns span_ns;        /* over which the reports' fresh units were spent */
     uint32_t side;        /* hash of the regions that the sender is in contact with */
-    uint32_t map_version; /* of the sender's map, */
-    uint32_t known_map;   /* ... and of the receiver's as the sender has it */
-    uint64_t acked;       /* ticket of a message of reports */
+    uint32_t map_version; /* of the sender's map */
+    uint32_t known_map;   /* the version of the receiver's map that the sender has */
+    uint64_t acked;       /* the ticket of the message that this one acknowledges */
     uint64_t ticket;      /* of this message, if it has reports */
-    bool is_caught_up;    /* the sender sees no partition and has sent all that had waited */
+    bool is_caught_up;    /* the sender sees no network partition and has no backlog */
     const uint8_t *map;   /* HR_PARTITIONS bytes, or NULL */
 };
 
@@ -46,7 +46,7 @@ void hr_loose_write_head(struct hr_le_writer *out, const struct hr_loose_head *h
 void hr_loose_write_report(struct hr_le_writer *out, struct hr_loose_rules *rules,
                            const struct hr_usage_report *report);
 
-/* False: it is cut off or out of bounds. The map points into the message. */
+/* False: it is truncated or out of bounds. The map points into the message. */
 bool hr_loose_read_head(struct hr_le_reader *in, struct hr_loose_head *head);
 bool hr_loose_read_report(struct hr_le_reader *in, struct hr_loose_rules *rules, struct hr_usage_report *report);
 
