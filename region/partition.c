@@ -4,12 +4,11 @@
 
 #include "base/u128.h"
 
-/* Bits of the logarithm's fraction. The least of many logarithms is what counts, and among 64 candidates it is near
- * 1/64: 24 bits tell two of them apart to one part in 250,000. */
+/* Fraction bits of the logarithm. The smallest logarithm wins, and among 64 candidates it is near 1/64, so 24 bits give
+ * a precision of one part in 250,000. */
 #define LOG_FRACTION_BITS 24
 
-/* -log2((x + 1) / 2^64), rounded, in 1 / 2^LOG_FRACTION_BITS: the base does not matter to an order. The fraction's bits
- * come out one by one, by squaring. */
+/* -log2((x + 1) / 2^64) in fixed point; the base does not affect the order. Each squaring yields one fraction bit. */
 static uint64_t minus_log2(uint64_t x)
 {
     if (x == UINT64_MAX) {
@@ -28,7 +27,7 @@ static uint64_t minus_log2(uint64_t x)
     return ((uint64_t)64 << LOG_FRACTION_BITS) - log;
 }
 
-/* A candidate's rank for one partition: the least of -log(hash) / weight is first. */
+/* A candidate's rank for one partition: the smallest -log(hash) / weight comes first. */
 struct rank {
     uint64_t hash, id;
     uint32_t weight;
@@ -41,11 +40,11 @@ static uint32_t weight_of(const struct hr_candidate *candidate)
 
 static struct rank rank_of(const struct hr_candidate *candidate, uint32_t partition)
 {
-    const uint64_t words[2] = {candidate->id, partition};
-    return (struct rank){hr_plain_hash(words, sizeof(words), 0), candidate->id, weight_of(candidate)};
+    const uint64_t fields[2] = {candidate->id, partition};
+    return (struct rank){hr_plain_hash(fields, sizeof(fields), 0), candidate->id, weight_of(candidate)};
 }
 
-/* Where weights are the same, as they mostly are, the greater hash has the lesser logarithm, and none need be taken. */
+/* With equal weights, the usual case, the greater hash comes first and no logarithm is needed. */
 static bool is_before(const struct rank *a, const struct rank *b)
 {
     if (a->weight == b->weight) {
@@ -60,7 +59,6 @@ static bool shares_host(const struct hr_candidate *a, const struct hr_candidate 
     return a->host != 0 && a->host == b->host;
 }
 
-/* What all steps of a build look at. */
 struct build {
     const struct hr_candidate *candidates;
     uint32_t count;
@@ -68,7 +66,7 @@ struct build {
     uint32_t fair[HR_REGION_NODES_MAX];   /* rounded down */
 };
 
-/* Those that a partition may go to, a bit for each candidate. */
+/* One bit for each candidate. */
 typedef uint64_t candidate_set;
 
 static uint8_t first_of(const struct build *build, uint32_t partition, candidate_set among)
@@ -103,45 +101,45 @@ static void set_fair_shares(struct build *build)
     }
 }
 
-static uint32_t stray_of(const struct build *build, uint32_t candidate)
+static uint32_t tolerance_of(const struct build *build, uint32_t candidate)
 {
     return build->fair[candidate] * HR_SHARE_STRAY_PERCENT / 100 + 1;
 }
 
-/* Those whose share is below what is fair, or below it by more than it may be. */
+/* The candidates below their fair share; with by_too_much, only those outside the tolerance. */
 static candidate_set below(const struct build *build, bool by_too_much)
 {
     candidate_set set = 0;
     for (uint32_t i = 0; i < build->count; i++) {
-        uint32_t slack = by_too_much ? stray_of(build, i) : 0;
+        uint32_t slack = by_too_much ? tolerance_of(build, i) : 0;
         set |= (candidate_set)(build->shares[i] + slack < build->fair[i]) << i;
     }
     return set;
 }
 
-static void pass_on(struct build *build, struct hr_placement *map, uint32_t partition, uint8_t to)
+static void reassign(struct build *build, struct hr_placement *map, uint32_t partition, uint8_t to)
 {
     build->shares[map->owner[partition]]--;
     build->shares[to]++;
     map->owner[partition] = to;
 }
 
-/* Whoever has too much sheds to those below what is fair; whoever has too little is then filled up by those above it.
- * One pass over the partitions is enough for each: as long as one share is off, another is off the other way. */
+/* Moves partitions from candidates above the tolerance, then to candidates below it. One pass is enough for each: while
+ * one share is too large, another is too small. */
 static void trim(struct build *build, struct hr_placement *map)
 {
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         uint8_t owner = map->owner[p];
-        candidate_set poor = below(build, false);
-        if (build->shares[owner] > build->fair[owner] + stray_of(build, owner) && poor != 0) {
-            pass_on(build, map, p, first_of(build, p, poor));
+        candidate_set underloaded = below(build, false);
+        if (build->shares[owner] > build->fair[owner] + tolerance_of(build, owner) && underloaded != 0) {
+            reassign(build, map, p, first_of(build, p, underloaded));
         }
     }
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         uint8_t owner = map->owner[p];
-        candidate_set poor = below(build, true);
-        if (build->shares[owner] > build->fair[owner] && poor != 0) {
-            pass_on(build, map, p, first_of(build, p, poor));
+        candidate_set underloaded = below(build, true);
+        if (build->shares[owner] > build->fair[owner] && underloaded != 0) {
+            reassign(build, map, p, first_of(build, p, underloaded));
         }
     }
 }
@@ -181,7 +179,7 @@ struct hr_candidate hr_partition_candidate(const struct hr_member *member, uint3
     return (struct hr_candidate){member->id, host, member->weight, index};
 }
 
-/* Keeps the list in the order of the ids, and of the last ones none where it is full. */
+/* Inserts in order of id. A full list drops the greatest id. */
 static uint32_t insert(struct hr_candidate *list, uint32_t count, const struct hr_candidate *candidate)
 {
     uint32_t at = count;

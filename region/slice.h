@@ -1,8 +1,7 @@
-/* Slice: which of the shards of a node this is, and what is its own. A node has one for each of its workers.
+/* Slice: the partitions that belong to one shard of a node. A node has one shard for each worker.
  *
- * Partitions that lie side by side are one shard's: the ids of its counters are then one part of the range of all ids,
- * over which its table spreads them evenly (limiter/memory/table.h). Of every so many partitions one, and its counters
- * would stand in heaps with nothing between.
+ * A slice is a contiguous run of partitions, so its ids form one range, which its table spreads evenly
+ * (limiter/memory/table.h). With interleaved partitions the counters would cluster in the table.
  *
  * Thread: any. Pure. */
 #ifndef HR_REGION_SLICE_H
@@ -14,10 +13,10 @@
 #include "region/partition.h"
 
 struct hr_slice {
-    uint32_t number, count; /* count 0: it is the only one */
+    uint32_t number, count; /* count 0: the only slice */
 };
 
-/* The number of the slice, of so many, that a partition is of. */
+/* The number of the slice, out of `count`, that contains the partition. */
 static inline uint32_t hr_slice_of(uint32_t partition, uint32_t count)
 {
     return partition * count / HR_PARTITIONS;
@@ -28,7 +27,7 @@ static inline bool hr_slice_has(struct hr_slice slice, uint32_t partition)
     return slice.count <= 1 || hr_slice_of(partition, slice.count) == slice.number;
 }
 
-/* The first partition of a slice; and the first behind it. */
+/* The first partition of a slice, and the first one after it. */
 static inline uint32_t hr_slice_first(struct hr_slice slice)
 {
     uint32_t count = slice.count > 0 ? slice.count : 1;
@@ -40,14 +39,14 @@ static inline uint32_t hr_slice_beyond(struct hr_slice slice)
     return hr_slice_first((struct hr_slice){slice.number + 1, slice.count});
 }
 
-/* Numbers of segments are of the slice that they are equal to, modulo the count. They go up over all shards and all
- * starts, so that wherever a counter was before, its last word has the greatest number. */
+/* A segment belongs to the slice whose number it equals modulo the count. Segment numbers rise across all shards and
+ * restarts, so a counter's latest record has the greatest number, whichever shard wrote it. */
 static inline bool hr_slice_has_segment(struct hr_slice slice, uint64_t number)
 {
     return slice.count <= 1 || number % slice.count == slice.number;
 }
 
-/* The first number from there on that is of the slice. */
+/* The slice's first segment number at or after `number`. */
 static inline uint64_t hr_slice_segment_from(struct hr_slice slice, uint64_t number)
 {
     return slice.count <= 1 ? number : number + (slice.count + slice.number - number % slice.count) % slice.count;

@@ -3,7 +3,7 @@
 #include "base/le.h"
 
 #define VOTE_VERSION 1
-#define NODE_BITS 8 /* of a number: the low bits say whose it is */
+#define NODE_BITS 8 /* the low bits of a ballot number name its proposer */
 
 size_t hr_vote_encode(const struct hr_vote *vote, uint8_t out[HR_VOTE_BYTES_MAX])
 {
@@ -142,7 +142,7 @@ void hr_ballot_refused(struct hr_ballot *ballot, uint8_t from, uint64_t promised
 {
     see(ballot, promised);
     if (promised > ballot->number && ballot->phase != HR_BALLOT_IDLE) {
-        ballot->phase = HR_BALLOT_IDLE; /* somebody else's turn */
+        ballot->phase = HR_BALLOT_IDLE; /* another proposer has a higher number */
         return;
     }
     ballot->refused |= hr_node_bit(from);

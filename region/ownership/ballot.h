@@ -1,17 +1,17 @@
-/* Ballot: how the nodes of a region agree on their next partition map. Single-decree Paxos (Lamport 2001), one round of
- * it for each version, among the members of the version before.
+/* Ballot: how a region agrees on its next partition map. Single-decree Paxos (Lamport 2001), one instance for each
+ * version, among the members of the previous version.
  *
- * A proposer asks the members to promise that they will take no lesser number; when a majority has, it asks them to
- * vote for its partition map, or for the one of the greatest number that any of them has voted for already. What a
- * majority has voted for is the partition map, whatever happens afterwards. A member says what it has promised or voted
- * for only when its store has it, so that a restart forgets nothing. To that comes one rule of our own (quorum.h): a
- * member votes for a partition map that evicts a node only when its grants to that node have lapsed.
+ * A proposer asks the members to promise to reject lower ballot numbers. With a majority of promises it asks them to
+ * accept its map, or the map with the highest number that any of them has already accepted. A map accepted by a
+ * majority is final. A member replies only after its store has the promise or the vote, so a restart forgets nothing.
+ * One rule is added to Paxos (quorum.h): a member accepts a map that evicts a node only when its grants to that node
+ * have lapsed.
  *
- * A vote that was begun must be ended, or those it concerns would go without lease: whoever leads the region proposes
- * again when members say that they are stuck. A partition map that evicts is then asked for with `is_adopted`: members
- * whose grants have not lapsed stop granting, so that they can vote when they have.
+ * A ballot must finish, or the nodes that it affects stay without an ownership lease. So the leader proposes again when
+ * members report that they are stuck. If it is bound to a map that evicts, it sets `is_adopted`: members whose grants
+ * have not lapsed stop granting, so that they can accept later.
  *
- * Thread: the owner's. Pure. Memory: the struct, some 100 KiB. */
+ * Thread: the owner's. Pure. Memory: the struct, about 100 KiB. */
 #ifndef HR_REGION_OWNERSHIP_BALLOT_H
 #define HR_REGION_OWNERSHIP_BALLOT_H
 
@@ -24,28 +24,28 @@
 #include "base/units.h"
 #include "region/ownership/partition_map.h"
 
-/* A proposer that has no majority by then gives up, and may try again. */
+/* A proposer without a majority gives up after this time, and may try again. */
 #define HR_BALLOT_NS_MAX HR_NS_PER_S
 #define HR_BALLOT_RESEND_NS (50 * HR_NS_PER_MS)
 
 /* On the wire: never renumbered. */
 enum hr_vote_kind {
-    HR_VOTE_PREPARE = 1,       /* promise me this number */
-    HR_VOTE_PROMISE = 2,       /* I do, and here is what I voted for, if anything */
-    HR_VOTE_ACCEPT = 3,        /* vote for this partition map under this number */
-    HR_VOTE_ACCEPTED = 4,      /* I have */
-    HR_VOTE_REFUSED = 5,       /* I have promised a greater number, or grants have not lapsed */
-    HR_VOTE_PARTITION_MAP = 6, /* this partition map was agreed on */
+    HR_VOTE_PREPARE = 1,       /* asks for a promise */
+    HR_VOTE_PROMISE = 2,       /* the promise, with the map accepted earlier, if any */
+    HR_VOTE_ACCEPT = 3,        /* asks to accept a map */
+    HR_VOTE_ACCEPTED = 4,      /* the map was accepted */
+    HR_VOTE_REFUSED = 5,       /* a higher number was promised, or grants have not lapsed */
+    HR_VOTE_PARTITION_MAP = 6, /* announces an agreed map */
 };
 
-/* A message of the kind Ownership. */
+/* The body of an HR_PEER_MESSAGE_OWNERSHIP. */
 struct hr_vote {
     enum hr_vote_kind kind;
-    uint64_t cluster_id, version; /* of the partition map that is voted on; of the one that was agreed on */
-    uint64_t number;              /* of the ballot; promised, where refused; 0 for a partition map */
-    uint64_t accepted;            /* of a promise: the number of the vote before, 0: none */
-    bool is_adopted;              /* of an accept: the proposer is bound to this partition map */
-    struct hr_span map;           /* encoded; empty where the kind has none */
+    uint64_t cluster_id, version; /* of the proposed or announced map */
+    uint64_t number;              /* the ballot number; 0 for an announcement */
+    uint64_t accepted;            /* PROMISE: the number accepted earlier, or 0. REFUSED: the number promised */
+    bool is_adopted;              /* ACCEPT: the proposer is bound to this map by an earlier vote */
+    struct hr_span map;           /* encoded; empty if the kind has none */
 };
 
 /* version 1, kind 1, adopted 1, cluster id 8, version 8, number 8, accepted 8, partition map */
@@ -55,63 +55,61 @@ struct hr_vote {
 /* Requires: the partition map's bytes are within HR_PARTITION_MAP_BYTES_MAX. */
 size_t hr_vote_encode(const struct hr_vote *vote, uint8_t out[HR_VOTE_BYTES_MAX]);
 
-/* HR_E_CORRUPT: too short, a kind that is not known, a partition map where there is to be none. The partition map is
- * not looked into. */
+/* HR_E_CORRUPT: too short, an unknown kind, or a missing or unexpected map. The map itself is not checked. */
 HR_MUST enum hr_err hr_vote_decode(struct hr_span body, struct hr_vote *ret_vote);
 
 enum hr_ballot_phase { HR_BALLOT_IDLE, HR_BALLOT_PREPARING, HR_BALLOT_ACCEPTING };
 
 struct hr_ballot {
-    /* as a member: what must survive */
-    uint64_t promised, accepted;  /* numbers; 0: none */
-    struct hr_partition_map vote; /* where accepted is not 0 */
-    /* as a member: what need not */
-    hr_node_set suspended; /* granted nothing until the ballot is over */
+    /* acceptor, stored */
+    uint64_t promised, accepted;  /* ballot numbers; 0: none */
+    struct hr_partition_map vote; /* the accepted map */
+    /* acceptor, not stored */
+    hr_node_set suspended; /* nodes that get no grants until the ballot is over */
     hr_ns accepted_at;
-    /* as a proposer */
+    /* proposer */
     enum hr_ballot_phase phase;
-    uint64_t number, seen; /* its own number; the greatest it has heard of */
+    uint64_t number, seen; /* its own ballot number; the highest one seen */
     hr_node_set answered, refused;
-    uint64_t best; /* the greatest number of a vote that a promise told of */
+    uint64_t best; /* the highest accepted number in any promise */
     bool is_adopted;
     hr_ns began_at, resend_at;
     struct hr_partition_map proposal;
 };
 
-/* A partition map was agreed on: the next ballot begins with nothing. */
+/* Starts afresh after a map was agreed. */
 void hr_ballot_reset(struct hr_ballot *ballot);
 
-/* --- as a member --- */
+/* --- acceptor --- */
 
-/* True: number is promised, now or before. */
+/* True if the number is promised, by this call or an earlier one. */
 bool hr_ballot_promise(struct hr_ballot *ballot, uint64_t number);
 
-/* Votes for partition map under number. lapsed: members of the partition map in force whose grants have lapsed. False:
- * refused. */
+/* Accepts the map under that number; false if it refuses. lapsed: members of the current map whose grants have
+ * lapsed. */
 bool hr_ballot_accept(struct hr_ballot *ballot, uint64_t number, const struct hr_partition_map *map, bool is_adopted,
                       hr_node_set lapsed, hr_ns now);
 
-/* Those that are to be granted nothing: a vote is under way that concerns them. */
+/* The nodes that must get no grants, because the open ballot affects them. */
 hr_node_set hr_ballot_denied(const struct hr_ballot *ballot);
 
-/* --- as a proposer: node `self` of the partition map `in_force` --- */
+/* --- proposer: node `self` of the map `in_force` --- */
 
-/* Begins with a number above all that were heard of, for ballot->proposal, which the caller has filled in. */
+/* Starts a ballot for ballot->proposal, which the caller has filled in, with a number above all seen. */
 void hr_ballot_begin(struct hr_ballot *ballot, uint8_t self, hr_ns now);
 
-/* A promise, whose partition map, where it tells of one, is in *vote. True: a majority has promised, and votes are
- * asked for from now on. */
+/* Records a promise; *vote is the map that it carries, if any. True if a majority has promised: the accept phase
+ * begins. */
 bool hr_ballot_promised(struct hr_ballot *ballot, const struct hr_partition_map *in_force, uint8_t from,
                         const struct hr_vote *promise, const struct hr_partition_map *vote, hr_node_set gone);
 
-/* A vote under number. True: a majority has voted for ballot->proposal, it is agreed on. */
+/* Records an acceptance. True if a majority has accepted ballot->proposal, which is then agreed. */
 bool hr_ballot_accepted(struct hr_ballot *ballot, const struct hr_partition_map *in_force, uint8_t from,
                         uint64_t number, hr_node_set gone);
 
-/* A refusal. */
 void hr_ballot_refused(struct hr_ballot *ballot, uint8_t from, uint64_t promised);
 
-/* Gives up where it has taken too long; says whether the messages to those that have not answered are due again. */
+/* True if the request must be resent to members that have not answered. Abandons a ballot that has timed out. */
 bool hr_ballot_resend_is_due(struct hr_ballot *ballot, hr_ns now);
 
 #endif

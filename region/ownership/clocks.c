@@ -24,7 +24,7 @@ enum hr_err hr_clock_message_decode(struct hr_span body, struct hr_wall *ret_wal
     return HR_OK;
 }
 
-/* Both lie within HR_TIME_NS_MAX of 0, so their difference may not fit. */
+/* Does not subtract: both values are within HR_TIME_NS_MAX of 0, so their difference could overflow. */
 bool hr_clocks_are_near(int64_t ahead_ns, int64_t other_ahead_ns)
 {
     int64_t less = ahead_ns < other_ahead_ns ? ahead_ns : other_ahead_ns;

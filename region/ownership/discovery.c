@@ -8,7 +8,7 @@
 #define WAIT_NS_MAX (450 * HR_NS_PER_MS)
 #define WAIT_GAP_NS (40 * HR_NS_PER_MS)
 
-/* After an extension not even a complete group founds the region for this long: more than the time between turns. */
+/* After an extension, even a complete group waits this long before founding: longer than the time between turns. */
 #define HOLD_NS (500 * HR_NS_PER_MS)
 
 static hr_ns later(hr_ns a, hr_ns b)
@@ -60,7 +60,7 @@ static bool is_live(const struct hr_ownership *ownership, const struct hr_peer *
 
 struct survey {
     bool has_peer, has_silent_peer, has_discovering_peer;
-    bool is_outranked; /* a peer has a map, or a lesser id */
+    bool is_outranked; /* a peer has a map, or a lower id */
 };
 
 static struct survey survey_peers(const struct hr_ownership *ownership, hr_ns now)

@@ -1,8 +1,8 @@
-/* Discovery: what a node does between its start and knowing its region.
+/* Discovery: what a node does from its start until it knows its region.
  *
- * A node without a partition map waits to be sent one. If none of its peers has one, the one of the least id founds the
- * region: at once when each of them is in contact with all its seeds and all members it knows of, and otherwise after
- * HR_OWNERSHIP_ALONE_NS without finding a new peer. A node without seeds founds a region as it starts.
+ * A node without a partition map waits to be sent one. If no peer has one, the node with the lowest id founds the
+ * region: at once if every node is in contact with all its seeds and known members, and otherwise after
+ * HR_OWNERSHIP_ALONE_NS without a new peer. A node without seeds founds a region as it starts.
  *
  * Thread: the owner's. Pure. */
 #ifndef HR_REGION_OWNERSHIP_DISCOVERY_H
@@ -19,13 +19,13 @@ struct hr_discovery {
     hr_ns extended_at, held_until; /* see hr_ownership_extend_discovery */
     hr_ns wait_from, wait_until;   /* requests wait for an owner during this time, instead of using on_unavailable */
     bool has_silent_seed;
-    bool is_incomplete; /* it has no map, and a seed or a member has not answered; heartbeats say so */
+    bool is_incomplete; /* there is no map, and a seed or a member has not answered; sent in heartbeats */
 };
 
 void hr_discovery_begin(struct hr_ownership *ownership, hr_ns now);
 void hr_discovery_note_peer(struct hr_ownership *ownership, hr_ns now);
 
-/* True: this node is to found the region now. */
+/* True if this node must found the region now. */
 bool hr_discovery_tick(struct hr_ownership *ownership, hr_ns now);
 
 #endif

@@ -8,7 +8,7 @@
 #include "region/ownership/ownership_state.h"
 #include "region/transfer/replication.h"
 
-/* It is ticked at least so often, on the beat. */
+/* The longest time between ticks, which are aligned to multiples of it. */
 #define TICK_NS (25 * HR_NS_PER_MS)
 
 /* --- start --- */
@@ -73,7 +73,7 @@ struct hr_ownership *hr_ownership_init(const struct hr_ownership_config *config,
     return ownership;
 }
 
-/* A node asks for the deadline in each of its turns, and most have nothing to do with this. */
+/* The deadline is cached, because the node reads it in every turn. */
 void hr_ownership_set_deadline(struct hr_ownership *ownership)
 {
     hr_ns deadline = ownership->tick_at;
@@ -89,7 +89,7 @@ void hr_ownership_set_deadline(struct hr_ownership *ownership)
     ownership->deadline = deadline;
 }
 
-/* --- who is there --- */
+/* --- peers --- */
 
 static bool is_of_region(const struct hr_ownership *ownership, uint32_t member)
 {
@@ -97,7 +97,7 @@ static bool is_of_region(const struct hr_ownership *ownership, uint32_t member)
     return member != members->self && strcmp(members->all[member].region, members->all[members->self].region) == 0;
 }
 
-/* Whoever is in no partition map and gone makes way. */
+/* A slot can be reused if its peer is not live and not in the partition map. */
 static bool may_be_replaced(const struct hr_ownership *ownership, const struct hr_peer *peer)
 {
     return peer->id == 0 || (hr_partition_map_find(&ownership->current, peer->id) == HR_NODE_NONE &&
@@ -126,7 +126,7 @@ static void note_member(struct hr_ownership *ownership, uint32_t member, hr_ns n
     const struct hr_member *of = &ownership->config.members->all[member];
     struct hr_peer *peer = slot_for(ownership, of->id);
     if (peer == NULL) {
-        return; /* more nodes than there are slots: the others form the region */
+        return; /* more nodes than slots: the others form the region */
     }
     if (peer->id != of->id) {
         struct hr_stream stream = peer->stream;
@@ -142,8 +142,8 @@ static void note_member(struct hr_ownership *ownership, uint32_t member, hr_ns n
     peer->member = member;
 }
 
-/* Whoever has left votes no more. But it may have voted before, for a partition map that this node has not heard of:
- * where others took this node out meanwhile, and left then, their going must not make it a majority by itself. */
+/* A node that left is no longer counted in majorities, but only if it cannot have voted for a map unknown here.
+ * Otherwise peers could remove this node and then leave, which would make it a majority by itself. */
 static void note_left(const struct hr_ownership *ownership, struct hr_peer *peer, hr_ns now)
 {
     bool has_left = peer->id != 0 && ownership->config.members->all[peer->member].state == HR_MEMBER_LEFT;
@@ -168,7 +168,7 @@ void hr_ownership_members_changed(struct hr_ownership *ownership, hr_ns now)
     for (uint32_t i = 0; i < ownership->peer_count; i++) {
         note_left(ownership, &ownership->peers[i], now);
     }
-    hr_ownership_assignment_peers(ownership);
+    hr_ownership_locate_peers(ownership);
     hr_ownership_renew_lease(ownership);
     hr_ownership_set_deadline(ownership);
 }
@@ -191,7 +191,7 @@ void hr_ownership_send(struct hr_ownership *ownership, const struct hr_peer *pee
 {
     const struct hr_peer_message message = {
         .to = peer->id, .channel = HR_CHANNEL_PEER, .kind = kind, .address = {"", 0}, .body = body};
-    (void)hr_outbox_put(ownership->config.outbox, &message); /* one that has no room is as one that is lost */
+    (void)hr_outbox_put(ownership->config.outbox, &message); /* a full outbox is treated as message loss */
 }
 
 static void send_stream(struct hr_ownership *ownership, struct hr_peer *peer, hr_ns now)
@@ -240,8 +240,9 @@ static void found_region(struct hr_ownership *ownership, hr_ns now)
     }
 }
 
-/* Silence does not tell who is cut off. If it is this node, its standbys will take over from their copies: so it goes
- * on without one only when a majority has answered it since, or when it has ceased to spend. */
+/* True if batches need no longer wait for this standby. Silence does not show which side is cut off. If it is this
+ * node, the standby will take over from its copy. So the wait ends only when a majority has answered since, or when the
+ * ownership lease has expired and spending has stopped. */
 static bool may_do_without(const struct hr_ownership *ownership, const struct hr_peer *peer, hr_ns now)
 {
     bool is_renewed = ownership->lease_until > peer->heard_at + HR_HEARD_NS / 2 + HR_LEASE_NS;
@@ -268,7 +269,7 @@ static void note_lapse(struct hr_ownership *ownership, hr_ns now)
     ownership->had_lease = has_lease;
 }
 
-/* What was restored may have taken long: its time begins when it can hear others. */
+/* Restoring may take long, so the timers start at the first tick, when the node can receive messages. */
 static void begin_time(struct hr_ownership *ownership, hr_ns now)
 {
     if (!ownership->has_begun) {
@@ -287,7 +288,7 @@ void hr_ownership_tick(struct hr_ownership *ownership, struct hr_now now)
     look_for_lost(ownership, now.steady);
     note_lapse(ownership, now.steady);
     hr_ownership_pay_owed(ownership, now.steady);
-    hr_ownership_lead(ownership, now.steady);
+    hr_ownership_run_leader(ownership, now.steady);
     if (now.steady >= ownership->tick_at) {
         hr_handover_tick(ownership, now);
     }
@@ -307,7 +308,7 @@ void hr_ownership_receive(struct hr_ownership *ownership, enum hr_peer_message_k
                                ? peer_of_member(ownership, from)
                                : NULL;
     if (peer == NULL) {
-        return; /* of another region, or not in the table yet: it will come again */
+        return; /* from another region, or not in the table yet: it will be resent */
     }
     if (kind == HR_PEER_MESSAGE_HEARTBEAT) {
         hr_ownership_receive_heartbeat(ownership, peer, body, now.steady);
@@ -328,7 +329,7 @@ hr_ns hr_ownership_deadline(const struct hr_ownership *ownership)
     return ownership->deadline;
 }
 
-/* Out of the partition map; and do so many of the others know that they get on without this node's vote? */
+/* True if a majority knows the current map, which does not contain this node. */
 static bool is_out(struct hr_ownership *ownership, hr_ns now)
 {
     hr_node_set knowing = 0;
@@ -344,7 +345,7 @@ static bool is_out(struct hr_ownership *ownership, hr_ns now)
 static void begin_to_leave(struct hr_ownership *ownership)
 {
     for (uint32_t i = 0; i < ownership->peer_count && !ownership->is_leaving; i++) {
-        ownership->peers[i].heartbeat_at = 0; /* to be told at once */
+        ownership->peers[i].heartbeat_at = 0; /* announce it at once */
     }
     ownership->is_leaving = true;
     hr_ownership_set_deadline(ownership);
@@ -373,7 +374,7 @@ bool hr_ownership_leave(struct hr_ownership *ownership, hr_ns now)
     return is_out(ownership, now);
 }
 
-/* --- the path of a request --- */
+/* --- request path --- */
 
 static uint32_t member_of(const struct hr_ownership *ownership, uint8_t node)
 {
@@ -394,13 +395,13 @@ static inline bool is_reachable(const struct hr_ownership *ownership, uint8_t no
            now - ownership->peers[slot].heard_at <= HR_LEASE_NS;
 }
 
-/* Just started, it does not know yet who can be asked. */
-static enum hr_standing nobody(const struct hr_ownership *ownership, hr_ns now)
+/* Requests wait during discovery, instead of failing. */
+static enum hr_standing no_owner(const struct hr_ownership *ownership, hr_ns now)
 {
     return now < ownership->discovery.wait_until ? HR_STANDING_MOVING : HR_STANDING_NOBODY;
 }
 
-/* It is held here, and not on its way to another node: with a lease this node answers for it. */
+/* True if the partition is held here and is not being handed over. */
 static inline bool is_free(uint8_t part)
 {
     return (part & (HR_PART_HOLDS | HR_PART_FROZEN)) == HR_PART_HOLDS;
@@ -411,19 +412,19 @@ enum hr_standing hr_ownership_standing(const struct hr_ownership *ownership, uin
 {
     uint8_t part = ownership->parts[partition];
     if (part & HR_PART_HOLDS) {
-        return now >= ownership->lease_until ? nobody(ownership, now)
+        return now >= ownership->lease_until ? no_owner(ownership, now)
                : is_free(part)               ? HR_STANDING_MINE
                                              : HR_STANDING_MOVING;
     }
     if (ownership->current.cluster_id == 0) {
-        return nobody(ownership, now);
+        return no_owner(ownership, now);
     }
     uint8_t holder = ownership->holders[partition];
     if (holder == ownership->self) {
-        return HR_STANDING_MOVING; /* a copy is on its way here, and nobody holds it */
+        return HR_STANDING_MOVING; /* a standby's copy is in transit to this node, and no node holds the partition */
     }
     if (!is_reachable(ownership, holder, now)) {
-        return nobody(ownership, now);
+        return no_owner(ownership, now);
     }
     *ret_member = ownership->peers[ownership->peer_of[holder]].member;
     return HR_STANDING_AT;

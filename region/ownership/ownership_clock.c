@@ -1,9 +1,10 @@
 #include "region/ownership/ownership_state.h"
 
-/* A node that has just started waits so long for the others' word. */
+/* How long a node that has just started waits for its peers' clocks. */
 #define AWAITED_NS (10 * HR_NS_PER_S)
 
-/* To one that was met a moment ago with each heartbeat, for any may be the one that brings it a lease. */
+/* A peer that has just appeared gets the clock with each heartbeat, because any of them may bring it its ownership
+ * lease. */
 void hr_ownership_tell_clock(struct hr_ownership *ownership, struct hr_now now)
 {
     uint8_t body[HR_CLOCK_MESSAGE_BYTES];
@@ -31,9 +32,9 @@ void hr_ownership_receive_clock(struct hr_ownership *ownership, struct hr_peer *
     hr_ownership_weigh_clocks(ownership, now);
 }
 
-/* --- what time it is --- */
+/* --- the common wall time --- */
 
-/* The clocks of the region's nodes, this one's first. Whoever is gone, and in the partition map no more, has none. */
+/* The clocks of the region's nodes, this node's first. Nodes that are neither live nor in the map do not count. */
 struct clocks {
     int64_t ahead_ns[HR_REGION_NODES_MAX + 1];
     uint32_t known, all;
@@ -63,13 +64,13 @@ static int64_t earliest_of(const struct clocks *clocks)
     return earliest;
 }
 
-/* What a clock shows, within bounds: so any two may be subtracted. */
+/* The time that a clock shows, clamped so that any two can be subtracted. */
 static int64_t shown_by(int64_t ahead_ns, hr_ns now)
 {
     return ahead_ns > HR_TIME_NS_MAX - now ? HR_TIME_NS_MAX : hr_clamp_time(now + ahead_ns);
 }
 
-/* How far this node's clock is from the one that it goes by; or, without a majority, from any other. */
+/* The distance from this node's clock to the one that it follows or, without a majority, to any that differs. */
 static struct hr_clock_doubt doubt_of(const struct clocks *clocks, const struct hr_common_wall *wall, bool is_agreed,
                                       hr_ns now)
 {
@@ -82,7 +83,8 @@ static struct hr_clock_doubt doubt_of(const struct clocks *clocks, const struct 
     return (struct hr_clock_doubt){is_off ? shown_by(own, now) - shown_by(other, now) : 0, is_overruled};
 }
 
-/* While nobody has told, a node goes by its own clock, and later, if it has run for a while, by what that showed. */
+/* Until a peer reports, a node follows its own clock. If it has run for a while by then, that clock stays the
+ * reference. */
 void hr_ownership_weigh_clocks(struct hr_ownership *ownership, struct hr_now now)
 {
     struct hr_common_wall *wall = &ownership->wall;

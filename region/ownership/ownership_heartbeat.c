@@ -15,7 +15,7 @@ static bool is_heard(const struct hr_peer *peer, hr_ns now)
     return peer->heard_at >= 0 && now - peer->heard_at <= HR_HEARD_NS;
 }
 
-/* Grants by `self` to itself end with a vote that concerns it, as those to others do. */
+/* A node's grants to itself end with a vote that affects it, like its grants to others. */
 void hr_ownership_renew_lease(struct hr_ownership *ownership)
 {
     hr_ns granted[HR_REGION_NODES_MAX];
@@ -31,7 +31,7 @@ void hr_ownership_renew_lease(struct hr_ownership *ownership)
     ownership->lease_until = hr_quorum_lease(&ownership->current, granted, ownership->gone);
 }
 
-/* --- hearing --- */
+/* --- receiving --- */
 
 static bool is_denied(const struct hr_ownership *ownership, const struct hr_peer *peer)
 {
@@ -53,7 +53,7 @@ static void note_contact(struct hr_ownership *ownership, struct hr_peer *peer, c
     }
 }
 
-/* Its grant counts where it knows of no later partition map than this node does. */
+/* A grant counts only if the peer's map is not newer than this node's. */
 static void note_grant(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_heartbeat *heartbeat,
                        hr_ns now)
 {
@@ -65,8 +65,8 @@ static void note_grant(struct hr_ownership *ownership, struct hr_peer *peer, con
     }
 }
 
-/* What was sent by a later partition map than it knew, it left; now it may know it. */
-static void note_words(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_heartbeat *heartbeat)
+/* A peer postpones stream messages sent under a newer map than its own, so they are resent when its map changes. */
+static void note_status(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_heartbeat *heartbeat)
 {
     if (peer->cluster_id != heartbeat->cluster_id || peer->version != heartbeat->version) {
         hr_stream_hurry(&peer->stream);
@@ -90,15 +90,15 @@ static void note_words(struct hr_ownership *ownership, struct hr_peer *peer, con
     }
 }
 
-/* The stamp that was quickest on its way tells most of the peer's clock, and less as time goes on. */
+/* The stamp with the shortest transit bounds the peer's clock best, but loses precision with age. */
 static struct hr_heard quicker(struct hr_heard old, struct hr_heard new)
 {
-    hr_ns old_took = old.at - old.stamp + (new.at - old.at) / HR_CLOCKS_APART; /* or so: clocks differ */
+    hr_ns old_took = old.at - old.stamp + (new.at - old.at) / HR_CLOCKS_APART; /* allowing for drift */
     return old.stamp < 0 || new.at - new.stamp <= old_took ? new : old;
 }
 
-/* A windowed minimum. After a jump of either clock an older stamp may seem quicker than any can be, and the peer would
- * drop every call that is dated by it. */
+/* A windowed minimum. After a jump of either clock an old stamp may seem impossibly quick, and the peer would drop
+ * every call that is dated by it. */
 static void note_clock(struct hr_peer *peer, hr_ns stamp, hr_ns now)
 {
     const struct hr_heard heard = {stamp, now};
@@ -110,7 +110,7 @@ static void note_clock(struct hr_peer *peer, hr_ns stamp, hr_ns now)
     }
 }
 
-/* Whoever was heard a moment ago in another life is met anew all the same. */
+/* A peer that restarted counts as new, however recent its last heartbeat. */
 static void meet(struct hr_ownership *ownership, struct hr_peer *peer, uint64_t boot)
 {
     if (boot > peer->boot) {
@@ -137,17 +137,17 @@ void hr_ownership_receive_heartbeat(struct hr_ownership *ownership, struct hr_pe
     }
     meet(ownership, peer, heartbeat.boot);
     if (heartbeat.stamp <= peer->stamp) {
-        return; /* late, or a second time */
+        return; /* late or duplicate */
     }
     if (!is_heard(peer, now)) {
-        peer->heartbeat_at = 0; /* they meet: neither has to wait for the other's next heartbeat */
+        peer->heartbeat_at = 0; /* first contact: answer at once */
         peer->met_at = now;
     }
     peer->stamp = heartbeat.stamp;
     peer->heard_at = now;
     note_clock(peer, heartbeat.stamp, now);
     peer->is_lost = false;
-    note_words(ownership, peer, &heartbeat);
+    note_status(ownership, peer, &heartbeat);
     if (heartbeat.hears_receiver) {
         note_contact(ownership, peer, &heartbeat, now);
     }
@@ -159,7 +159,7 @@ void hr_ownership_receive_heartbeat(struct hr_ownership *ownership, struct hr_pe
     }
 }
 
-/* --- being heard --- */
+/* --- sending --- */
 
 hr_node_set hr_ownership_heard_nodes(struct hr_ownership *ownership, hr_ns now)
 {
@@ -186,7 +186,7 @@ bool hr_ownership_is_any_moving(struct hr_ownership *ownership)
     return moving->is_any;
 }
 
-/* After a silence the owner copies all again, which takes a while. */
+/* After a silence the owner copies everything again, which takes a while. */
 static bool is_kept_up(struct hr_ownership *ownership, const struct hr_assignment *assignment, hr_ns now)
 {
     const struct hr_peer *owner = hr_ownership_peer_of(ownership, assignment->owner);
@@ -202,8 +202,7 @@ bool hr_ownership_has_awaited(struct hr_ownership *ownership, uint32_t partition
     return (ownership->parts[partition] & HR_PART_HOLDS) != 0;
 }
 
-/* What this node has of what the leader waits for: of some partition it is named the owner, and another the giver or
- * the next standby; or it is the next standby. */
+/* Lists the transfers to this node that are complete, for the leader. False if the map names it in no transfer. */
 static bool list_held(struct hr_ownership *ownership, uint8_t held[HR_PARTITION_SET_BYTES], hr_ns now)
 {
     bool is_awaited = false;

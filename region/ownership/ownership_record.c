@@ -1,10 +1,10 @@
-/* What a node's store keeps of its ownership: two records.
+/* The two ownership records in a node's store, little-endian.
  *
- * "partition map", little-endian: version 1, a bit for each partition 512, the partition map. The bit says of a
- * partition that this node owns that it holds it, and of any other that it has yet to be merged (recovery.h).
+ * Map: version 1, one bit for each partition 512, the partition map. For a partition that this node owns, the bit means
+ * that it holds it; for any other, that it has yet to be merged (recovery.h).
  *
- * "vote": version 1, cluster id 8, version 8 of the partition map that is voted on, promised 8, accepted 8, the
- * partition map that was voted for, where accepted is not 0. */
+ * Vote: version 1, cluster id 8, version 8 of the map being voted on, promised 8, accepted 8, and the accepted map
+ * unless accepted is 0. */
 #include <assert.h>
 
 #include "base/le.h"
@@ -12,7 +12,7 @@
 
 #define RECORD_VERSION 1
 
-/* A store that refuses a record may refuse for long: its disk is full. It is not written to without a pause. */
+/* The pause after a failed write. The cause, such as a full disk, may last long. */
 #define WRITE_AGAIN_NS (100 * HR_NS_PER_MS)
 
 static const struct hr_store_key map_key = {.bytes = 8, .at = {HR_RECORD_OWNERSHIP, 'c', 'h', 'a', 'r', 't', 'e', 'r'}};
@@ -37,7 +37,7 @@ static void write_held(struct hr_le_writer *writer, const struct hr_ownership *o
 static void put(struct hr_store_batch *batch, const struct hr_store_key *key, const uint8_t *payload, size_t bytes)
 {
     enum hr_err err = hr_batch_put(batch, key, (struct hr_span){(const char *)payload, bytes});
-    (void)err; /* there is room */
+    (void)err; /* the caller checked the room */
 }
 
 static void put_map(struct hr_ownership *ownership, struct hr_store_batch *batch)
@@ -84,8 +84,8 @@ bool hr_ownership_is_unsaved(const struct hr_ownership *ownership, hr_ns now)
     return ownership->written_seq < ownership->urgent_seq && now >= ownership->write_at;
 }
 
-/* The counters were put back by whoever loads the store. What this node owned outright it holds again; of what was on
- * its way to it, what it had noted as held. */
+/* The caller restores the counters. The node holds again what it owned outright, and the incoming partitions that it
+ * had recorded as held. */
 static void restore_parts(struct hr_ownership *ownership, const uint8_t *held)
 {
     ownership->dropped_count = ownership->counts.held = ownership->recovery.count = 0;
@@ -116,12 +116,12 @@ static enum hr_err restore_map(struct hr_ownership *ownership, struct hr_span pa
     }
     hr_partition_map_copy(&ownership->current, &ownership->scratch);
     ownership->remade_at = ownership->adopted_at = now;
-    hr_ownership_assignment_peers(ownership);
+    hr_ownership_locate_peers(ownership);
     restore_parts(ownership, (const uint8_t *)held.at);
     return HR_OK;
 }
 
-/* A vote on another partition map than the next one is over. */
+/* A vote on any map but the next is obsolete. */
 static enum hr_err restore_vote(struct hr_ownership *ownership, struct hr_span payload, hr_ns now)
 {
     struct hr_le_reader reader = hr_le_reader_of(payload);

@@ -4,30 +4,23 @@
 #include "base/defect.h"
 #include "region/ownership/ownership_state.h"
 
-/* A node that may have voted in a life that it does not remember keeps silent for so long, or until the next partition
- * map.
- */
+/* A node that may have forgotten a vote abstains for this long, or until the next map. */
 #define FORGETFUL_NS (10 * HR_NS_PER_S)
 
-/* The leader looks at things so often, and waits so long after a partition map before it makes the next, unless it is
- * urgent.
- */
+/* How often the leader plans, and how long it waits after a map before it proposes a change that is not urgent. */
 #define PLAN_NS (100 * HR_NS_PER_MS)
-#define SETTLE_NS (250 * HR_NS_PER_MS)
+#define MAP_INTERVAL_NS (250 * HR_NS_PER_MS)
 
-/* A node that owns nothing is given something after so long a contact. */
+/* A node that owns nothing becomes eligible after this much uninterrupted contact. */
 #define STEADY_NS HR_NS_PER_S
 
-/* A node that a majority hears no more is dead after so long: then grants to it have lapsed, which are made for as long
- * as it is heard. */
+/* A node is dead this long after a majority stopped hearing it. By then the grants to it have lapsed. */
 #define DEAD_NS (HR_LAPSE_NS - HR_HEARD_NS + 30 * HR_NS_PER_MS)
 
-/* A node that the partition map says has what it has not waits so long for the others to take it away. They need
- * some 1.5 s.
- */
+/* How long a node that lost its store waits for the others to reassign its partitions. They need about 1.5 s. */
 #define STORE_LOST_WAIT_NS (5 * HR_NS_PER_S)
 
-/* A partition map is sent to one who lacks it at most so often. */
+/* The shortest interval between sending the map to a peer that lacks it. */
 #define PUSH_NS (100 * HR_NS_PER_MS)
 
 static bool is_node(const struct hr_ownership *ownership)
@@ -40,10 +33,10 @@ static bool is_node(const struct hr_ownership *ownership)
 static void send_vote(struct hr_ownership *ownership, const struct hr_peer *peer, struct hr_vote *vote,
                       const struct hr_partition_map *map)
 {
-    static_assert(sizeof(ownership->message) >= HR_VOTE_BYTES_MAX, "a vote's letter");
+    static_assert(sizeof(ownership->message) >= HR_VOTE_BYTES_MAX, "a vote fits");
     vote->map = (struct hr_span){"", 0};
     size_t bytes = hr_vote_encode(vote, ownership->message);
-    if (map != NULL) { /* behind the head, in place */
+    if (map != NULL) { /* encoded in place, after the header */
         bytes += hr_partition_map_encode(map, ownership->message + bytes);
     }
     hr_ownership_send(ownership, peer, HR_PEER_MESSAGE_OWNERSHIP, (struct hr_span){(char *)ownership->message, bytes});
@@ -71,7 +64,7 @@ static struct hr_vote vote_of(const struct hr_ownership *ownership, enum hr_vote
 
 /* --- adopting a partition map --- */
 
-/* Who has a partition that is not held here. */
+/* The holder of a partition that is not held here. */
 static uint8_t holder_of(const struct hr_ownership *ownership, const struct hr_assignment *assignment)
 {
     bool may_be_source = hr_assignment_is_moving(assignment) && assignment->mode != HR_SOURCE_COPY &&
@@ -89,7 +82,7 @@ void hr_ownership_note_held(struct hr_ownership *ownership, const struct hr_peer
     }
 }
 
-void hr_ownership_assignment_peers(struct hr_ownership *ownership)
+void hr_ownership_locate_peers(struct hr_ownership *ownership)
 {
     const struct hr_partition_map *map = &ownership->current;
     ownership->self = hr_partition_map_find(map, ownership->self_id);
@@ -122,7 +115,7 @@ static uint64_t name_of(const struct hr_partition_map *map, uint8_t node)
     return node == HR_NODE_NONE ? 0 : map->members[node];
 }
 
-/* Has a member the copies that this node made as holder, as standby or as next standby? */
+/* True if this node, as holder, has copied the partition to that member. */
 static bool has_copy(const struct hr_ownership *ownership, uint32_t p, uint64_t member)
 {
     const struct hr_partition_map *map = &ownership->current;
@@ -133,7 +126,7 @@ static bool has_copy(const struct hr_ownership *ownership, uint32_t p, uint64_t 
             ((part & HR_PART_COPIED_TOO) && name_of(map, hr_assignment_next_standby(assignment)) == member));
 }
 
-/* Those of its copies that are of use under the next partition map, where it holds the partition under both. */
+/* The copy flags that stay valid under the next map, for a partition held under both. */
 static uint8_t copies_of(const struct hr_ownership *ownership, const struct hr_partition_map *map, uint8_t self,
                          uint32_t p)
 {
@@ -143,14 +136,14 @@ static uint8_t copies_of(const struct hr_ownership *ownership, const struct hr_p
     return (uint8_t)((has_keeper ? HR_PART_COPIED : 0) | (has_next_standby ? HR_PART_COPIED_TOO : 0));
 }
 
-/* What is this node's part in a partition, given what it was and what the two partition maps say? */
+/* This node's HR_PART flags for a partition under the next map. */
 static uint8_t part_of(const struct hr_ownership *ownership, const struct hr_partition_map *map, uint8_t self,
                        uint32_t p)
 {
     const struct hr_assignment *old = &ownership->current.assignments[p], *assignment = &map->assignments[p];
-    bool is_cluster_id = ownership->current.cluster_id == map->cluster_id;
-    uint8_t part = is_cluster_id ? ownership->parts[p] : 0;
-    bool is_same_right = is_cluster_id && old->epoch == assignment->epoch;
+    bool is_same_cluster = ownership->current.cluster_id == map->cluster_id;
+    uint8_t part = is_same_cluster ? ownership->parts[p] : 0;
+    bool is_same_right = is_same_cluster && old->epoch == assignment->epoch;
     bool is_owner = self != HR_NODE_NONE && assignment->owner == self;
     bool is_source = self != HR_NODE_NONE && assignment->source == self;
     bool is_standby = self != HR_NODE_NONE && assignment->standby == self;
@@ -164,7 +157,7 @@ static uint8_t part_of(const struct hr_ownership *ownership, const struct hr_par
                        name_of(&ownership->current, old->owner) == name_of(map, assignment->owner);
     uint8_t next = holds ? HR_PART_HOLDS : 0;
     next |= holds && is_source ? part & HR_PART_FROZEN : 0;
-    next |= is_cluster_id && holds && held ? copies_of(ownership, map, self, p) : 0;
+    next |= is_same_cluster && holds && held ? copies_of(ownership, map, self, p) : 0;
     next |= stays_next_standby ? part & HR_PART_WHOLE : 0;
     next |= keeps_given ? part & HR_PART_GIVEN : 0;
     next |= !is_owner && !is_source && !is_standby ? HR_PART_DROPPED : 0;
@@ -179,7 +172,7 @@ static void take_parts(struct hr_ownership *ownership, const struct hr_partition
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         uint8_t part = part_of(ownership, map, self, p);
         bool is_new = (part & HR_PART_HOLDS) && !(ownership->parts[p] & HR_PART_HOLDS);
-        if (is_new) { /* by partition map alone: its owner died, or it is the first */
+        if (is_new) { /* without a hand-over: its owner died, or this is the first map */
             hr_limiter_range_take_over(hr_ownership_limiter_of(ownership, p), hr_partition_range(p), now);
             ownership->counts.uncopied += ownership->current.cluster_id != 0 && !ownership->has_copy[p];
             ownership->counts.inherited += ownership->current.cluster_id != 0;
@@ -193,7 +186,8 @@ static void take_parts(struct hr_ownership *ownership, const struct hr_partition
     }
 }
 
-/* Votes in a life that is forgotten may have been cast under any partition map of which this node is no new member. */
+/* A node that receives a map of an unknown cluster may have voted under it before losing its store, unless the
+ * membership has just changed. */
 static void mind_forgotten_votes(struct hr_ownership *ownership, const struct hr_partition_map *map, hr_ns now)
 {
     bool is_stranger = ownership->current.cluster_id != map->cluster_id;
@@ -223,10 +217,10 @@ void hr_ownership_adopt(struct hr_ownership *ownership, const struct hr_partitio
     hr_ballot_reset(&ownership->ballot);
     ownership->owed.is_owed = false;
     ownership->self_granted = INT64_MAX;
-    hr_ownership_assignment_peers(ownership);
+    hr_ownership_locate_peers(ownership);
     begin_support(ownership, is_remade, now);
     for (uint32_t i = 0; i < ownership->peer_count; i++) {
-        ownership->peers[i].has_held = false; /* said under the partition map before */
+        ownership->peers[i].has_held = false; /* it refers to the previous map */
         ownership->peers[i].heartbeat_at = 0;
     }
     hr_handover_review(ownership);
@@ -235,7 +229,7 @@ void hr_ownership_adopt(struct hr_ownership *ownership, const struct hr_partitio
     ownership->map_seq = ownership->change_seq;
 }
 
-/* --- as a member --- */
+/* --- acceptor --- */
 
 bool hr_ownership_may_vote(const struct hr_ownership *ownership, hr_ns now)
 {
@@ -244,7 +238,7 @@ bool hr_ownership_may_vote(const struct hr_ownership *ownership, hr_ns now)
            (ownership->config.saves || now - ownership->started_at > HR_LAPSE_NS);
 }
 
-/* Nodes to which nothing was granted for longer than a lease lasts, by whatever partition map. */
+/* The nodes that have had no grant, under any map, for longer than an ownership lease. */
 static hr_node_set lapsed_nodes(struct hr_ownership *ownership, hr_ns now)
 {
     hr_node_set set = 0;
@@ -263,7 +257,7 @@ static hr_node_set lapsed_nodes(struct hr_ownership *ownership, hr_ns now)
     return set;
 }
 
-/* A word on a vote goes out when the store knows of it. Whoever asks again meanwhile does not put it off. */
+/* Defers a reply until the store has the vote. A repeated request does not delay it further. */
 static void owe(struct hr_ownership *ownership, uint8_t to, enum hr_vote_kind kind, uint64_t number)
 {
     const struct hr_owed *owed = &ownership->owed;
@@ -274,8 +268,8 @@ static void owe(struct hr_ownership *ownership, uint8_t to, enum hr_vote_kind ki
     ownership->owed = (struct hr_owed){true, to, kind, number, ownership->change_seq};
 }
 
-/* A vote that concerns this node ends its grants to itself, too. Where it is its own eviction that it has voted for,
- * not even those before the vote count: they were made until just now. */
+/* A vote that affects this node ends its grants to itself. A vote for its own eviction also voids the earlier ones,
+ * because they have not lapsed. */
 static void note_own_denial(struct hr_ownership *ownership, hr_ns now)
 {
     const struct hr_ballot *ballot = &ownership->ballot;
@@ -288,8 +282,8 @@ static void note_own_denial(struct hr_ownership *ownership, hr_ns now)
     hr_ownership_renew_lease(ownership);
 }
 
-/* A plan of its own is given up when it cannot win any more. One that it is bound to is asked for until it does, or
- * time is up. */
+/* The proposer abandons its own plan when it cannot win. It pursues a map that it is bound to until the ballot times
+ * out. */
 static void take_refusal(struct hr_ownership *ownership, uint8_t from, uint64_t promised)
 {
     struct hr_ballot *ballot = &ownership->ballot;
@@ -337,7 +331,7 @@ static void accept(struct hr_ownership *ownership, uint8_t to, const struct hr_v
     }
 }
 
-/* --- as a proposer --- */
+/* --- proposer --- */
 
 static void agree(struct hr_ownership *ownership, hr_ns now)
 {
@@ -351,7 +345,7 @@ static void agree(struct hr_ownership *ownership, hr_ns now)
     }
 }
 
-/* This node's own vote is the first. */
+/* The proposer accepts first. */
 static void vote_self(struct hr_ownership *ownership, hr_ns now)
 {
     struct hr_vote vote = vote_of(ownership, HR_VOTE_ACCEPT, ownership->ballot.number);
@@ -375,8 +369,8 @@ static void take_accepted(struct hr_ownership *ownership, uint8_t from, uint64_t
     }
 }
 
-/* Asks those that have not answered. Its own promise comes before all others': a number that was used is known to its
- * store, and is never used again. */
+/* Asks the members that have not answered. The proposer's own promise is stored first, so that it never reuses a ballot
+ * number. */
 static void ask(struct hr_ownership *ownership, hr_ns now)
 {
     struct hr_ballot *ballot = &ownership->ballot;
@@ -386,7 +380,7 @@ static void ask(struct hr_ownership *ownership, hr_ns now)
         return;
     }
     if (!has_self && !ownership->owed.is_owed) {
-        vote_self(ownership, now); /* it refused before */
+        vote_self(ownership, now); /* it refused earlier */
     }
     struct hr_vote vote = vote_of(ownership, is_preparing ? HR_VOTE_PREPARE : HR_VOTE_ACCEPT, ballot->number);
     vote.is_adopted = !is_preparing && ballot->is_adopted;
@@ -419,9 +413,9 @@ void hr_ownership_pay_owed(struct hr_ownership *ownership, hr_ns now)
     }
 }
 
-/* --- leading --- */
+/* --- leader --- */
 
-/* Whom each node hears, by what it says. Only words about the same members count. */
+/* The nodes that each node reports hearing. Only reports under the current map count. */
 static void list_heard(struct hr_ownership *ownership, hr_ns now, hr_node_set heard[HR_REGION_NODES_MAX])
 {
     const struct hr_partition_map *current = &ownership->current;
@@ -434,7 +428,7 @@ static void list_heard(struct hr_ownership *ownership, hr_ns now, hr_node_set he
     heard[ownership->self] = hr_ownership_heard_nodes(ownership, now);
 }
 
-/* Does a majority hear a node? */
+/* True if a majority hears the node. */
 static bool is_supported(const struct hr_ownership *ownership, uint8_t node,
                          const hr_node_set heard[HR_REGION_NODES_MAX])
 {
@@ -445,7 +439,7 @@ static bool is_supported(const struct hr_ownership *ownership, uint8_t node,
     return hr_partition_map_is_majority(&ownership->current, hearers, ownership->gone);
 }
 
-/* Mostly all hear all. */
+/* True if every node hears every other, which is the usual case. */
 static bool is_whole(const struct hr_ownership *ownership, const hr_node_set heard[HR_REGION_NODES_MAX])
 {
     hr_node_set all = hr_partition_map_all(&ownership->current), by_all = all;
@@ -480,7 +474,7 @@ static bool is_mute(struct hr_ownership *ownership, uint8_t node)
     return peer != NULL && peer->is_mute;
 }
 
-/* The member of the least id that is heard by a majority, and votes, leads. */
+/* The leader is the voting member with the lowest id that a majority hears. */
 static bool is_leader(struct hr_ownership *ownership, hr_ns now)
 {
     hr_node_set heard[HR_REGION_NODES_MAX];
@@ -520,7 +514,7 @@ static struct hr_plan_node plan_node(struct hr_ownership *ownership, uint8_t nod
         plan.candidate = hr_partition_candidate(&ownership->config.members->all[member], member);
     }
     bool is_leaving = is_self ? ownership->is_leaving : peer != NULL && peer->is_leaving;
-    plan.is_gone = is_leaving || (peer != NULL && peer->has_left); /* or the operator says that it will not return */
+    plan.is_gone = is_leaving || (peer != NULL && peer->has_left); /* left, or forgotten by the operator */
     bool is_sought = ownership->current.count == 2 && (peer == NULL || peer->heard_at < 0) &&
                      now - ownership->started_at < HR_OWNERSHIP_SEEKS_NS;
     plan.is_dead =
@@ -555,7 +549,6 @@ static void add_newcomers(struct hr_ownership *ownership, hr_ns now)
     }
 }
 
-/* What this node itself holds is known without a word. */
 static void list_own_held(struct hr_ownership *ownership, uint8_t held[HR_PARTITION_SET_BYTES], hr_ns now)
 {
     memset(held, 0, HR_PARTITION_SET_BYTES);
@@ -564,7 +557,7 @@ static void list_own_held(struct hr_ownership *ownership, uint8_t held[HR_PARTIT
     }
 }
 
-static bool is_anybody_stuck(const struct hr_ownership *ownership, hr_ns now)
+static bool is_any_stuck(const struct hr_ownership *ownership, hr_ns now)
 {
     bool is_stuck = ownership->ballot.accepted != 0 && now - ownership->ballot.accepted_at > HR_BALLOT_NS_MAX / 4;
     for (uint32_t i = 0; i < ownership->peer_count; i++) {
@@ -585,17 +578,17 @@ static bool make_plan(struct hr_ownership *ownership, hr_ns now)
     for (uint8_t i = 0; i < ownership->current.count; i++) {
         plan->nodes[i] = plan_node(ownership, i, now);
     }
-    if (hr_ownership_is_any_moving(ownership)) { /* else nobody asks */
+    if (hr_ownership_is_any_moving(ownership)) { /* otherwise the plan does not read it */
         list_own_held(ownership, held, now);
         plan->nodes[ownership->self].held = held;
     }
     add_newcomers(ownership, now);
     bool is_changed = hr_plan_next(plan, &ownership->ballot.proposal, &is_urgent);
     plan->nodes[ownership->self].held = NULL;
-    return is_changed && (is_urgent || now - ownership->adopted_at >= SETTLE_NS);
+    return is_changed && (is_urgent || now - ownership->adopted_at >= MAP_INTERVAL_NS);
 }
 
-void hr_ownership_lead(struct hr_ownership *ownership, hr_ns now)
+void hr_ownership_run_leader(struct hr_ownership *ownership, hr_ns now)
 {
     if (ownership->current.cluster_id == 0 || !is_node(ownership)) {
         return;
@@ -609,12 +602,12 @@ void hr_ownership_lead(struct hr_ownership *ownership, hr_ns now)
     if (!is_leader(ownership, now) || !hr_ownership_may_vote(ownership, now)) {
         return;
     }
-    bool is_stuck = is_anybody_stuck(ownership, now);
+    bool is_stuck = is_any_stuck(ownership, now);
     if (!make_plan(ownership, now)) {
         if (!is_stuck) {
             return;
         }
-        hr_partition_map_copy(&ownership->ballot.proposal, &ownership->current); /* as it is, unless a vote was begun */
+        hr_partition_map_copy(&ownership->ballot.proposal, &ownership->current); /* unchanged, to end the open ballot */
         ownership->ballot.proposal.version++;
         ownership->ballot.proposal.evicted = 0;
         ownership->ballot.proposal.has_other_members = false;
@@ -624,10 +617,10 @@ void hr_ownership_lead(struct hr_ownership *ownership, hr_ns now)
     hr_ownership_pay_owed(ownership, now);
 }
 
-/* --- what comes --- */
+/* --- receiving --- */
 
-/* Does the partition map, which this node knows nothing of, say that it holds something? Then its store was lost, and
- * it came back before it was missed. */
+/* True if a map of an unknown cluster says that this node holds something. The node then lost its store, and came back
+ * before it was evicted. */
 static bool has_lost_store(const struct hr_ownership *ownership, const struct hr_partition_map *map)
 {
     uint8_t self = hr_partition_map_find(map, ownership->self_id);
@@ -641,7 +634,7 @@ static bool has_lost_store(const struct hr_ownership *ownership, const struct hr
     return holds && map->cluster_id != ownership->current.cluster_id;
 }
 
-/* As at the start, before there was a partition map: what it made by itself since is void. */
+/* Returns to the state before any map, discarding a region that this node founded meanwhile. */
 static void forget_map(struct hr_ownership *ownership)
 {
     memset(&ownership->current, 0, sizeof(ownership->current));
@@ -651,13 +644,13 @@ static void forget_map(struct hr_ownership *ownership)
     ownership->dropped_count = ownership->counts.held = 0;
     hr_ballot_reset(&ownership->ballot);
     ownership->owed.is_owed = false;
-    hr_ownership_assignment_peers(ownership);
+    hr_ownership_locate_peers(ownership);
     hr_handover_review(ownership);
     hr_ownership_renew_lease(ownership);
 }
 
-/* The standbys have copies of what it held. So it says nothing, as if it were dead, until a partition map comes by
- * which they have taken over; if the others can make one. */
+/* A node that lost its store stays silent, as if dead, until its standbys have taken over with their copies. It does so
+ * only if the others are a majority without it. */
 static bool must_wait(struct hr_ownership *ownership, const struct hr_partition_map *map, hr_ns now)
 {
     hr_node_set others = hr_partition_map_all(map) & ~hr_node_bit(hr_partition_map_find(map, ownership->self_id));
@@ -680,7 +673,7 @@ static void take_map(struct hr_ownership *ownership, const struct hr_partition_m
     }
 }
 
-/* A ballot on the partition map after the one in force, among its members. */
+/* Handles a message of the ballot on the next map, from a member of the current one. */
 static void take_vote(struct hr_ownership *ownership, uint8_t from, const struct hr_vote *vote, hr_ns now)
 {
     const struct hr_partition_map *map = vote->map.bytes > 0 ? &ownership->scratch : NULL;

@@ -29,7 +29,7 @@ bool hr_partition_map_is_majority(const struct hr_partition_map *map, hr_node_se
 {
     hr_node_set counted = hr_partition_map_all(map) & ~gone;
     if ((nodes & counted) == counted) {
-        return counted != 0; /* mostly all are in favour */
+        return counted != 0; /* the usual case: unanimous */
     }
     int all = __builtin_popcountll(counted), in_favour = __builtin_popcountll(nodes & counted);
     if (2 * in_favour != all) {

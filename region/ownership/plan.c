@@ -2,13 +2,13 @@
 
 #include <string.h>
 
-/* One partition at a time: the seat as it is to be, and what of the plan it looks at. */
+/* The assignment being planned for one partition. */
 struct draft {
     struct hr_plan *plan;
     uint32_t partition;
-    uint8_t first, second; /* the owner and the standby by the map */
+    uint8_t first, second; /* the owner and the standby by the placement */
     struct hr_assignment *assignment;
-    uint32_t epoch; /* the new one */
+    uint32_t epoch; /* the next map's version */
 };
 
 static bool is_named(uint8_t node)
@@ -37,7 +37,7 @@ static bool share_host(const struct hr_plan *plan, uint8_t a, uint8_t b)
     return plan->nodes[a].candidate.host != 0 && plan->nodes[a].candidate.host == plan->nodes[b].candidate.host;
 }
 
-/* Who should stand by for an owner. */
+/* The placement's standby for this owner. */
 static uint8_t standby_for(const struct draft *draft, uint8_t owner)
 {
     if (draft->second != owner) {
@@ -46,7 +46,7 @@ static uint8_t standby_for(const struct draft *draft, uint8_t owner)
     return draft->first != owner ? draft->first : HR_NODE_NONE;
 }
 
-static void settle_standby(const struct draft *draft)
+static void choose_standby(const struct draft *draft)
 {
     struct hr_assignment *assignment = draft->assignment;
     uint8_t better = standby_for(draft, assignment->owner);
@@ -63,29 +63,29 @@ static void give_outright(const struct draft *draft, uint8_t owner)
     draft->assignment->source = HR_NODE_NONE;
     draft->assignment->mode = 0;
     draft->assignment->epoch = draft->epoch;
-    settle_standby(draft);
+    choose_standby(draft);
 }
 
 static void end_move(const struct draft *draft)
 {
     draft->assignment->source = HR_NODE_NONE;
     draft->assignment->mode = 0;
-    settle_standby(draft);
+    choose_standby(draft);
 }
 
-/* Who takes a partition over whose owner, and giver if any, are dead: the standby, which has the copy. */
+/* The new owner of a partition whose owner and source are dead: preferably the standby, which has the copy. */
 static uint8_t heir_of(const struct draft *draft)
 {
     return is_alive(draft->plan, draft->assignment->standby) ? draft->assignment->standby : draft->first;
 }
 
-/* While a partition moves nobody stands by who has no copy, however much better a place it has, and even if the one
- * that has it leaves: should the giver die, the standby is asked for the copy, unless the owner has it. */
+/* While a partition moves, its standby must be a node with a copy, even one that is badly placed or leaving. If the
+ * source dies, the standby supplies the copy, unless the owner has it. */
 static void keep_copy(const struct draft *draft)
 {
     struct hr_assignment *assignment = draft->assignment;
     if (assignment->standby == assignment->owner || !is_alive(draft->plan, assignment->standby)) {
-        assignment->standby = assignment->source; /* which has it all */
+        assignment->standby = assignment->source; /* it has everything */
     }
 }
 
@@ -99,7 +99,7 @@ static void begin_move(const struct draft *draft)
     keep_copy(draft);
 }
 
-static void plan_settled(const struct draft *draft)
+static void plan_stationary(const struct draft *draft)
 {
     struct hr_assignment *assignment = draft->assignment;
     if (!is_alive(draft->plan, assignment->owner)) {
@@ -110,12 +110,12 @@ static void plan_settled(const struct draft *draft)
     } else if (is_named(draft->first) && draft->first != assignment->owner) {
         begin_move(draft);
     } else {
-        settle_standby(draft);
+        choose_standby(draft);
     }
 }
 
-/* The giver is dead, and the owner does not say that it holds the partition: it is to have the standby's copy, if it
- * does not hold it after all. */
+/* The source is dead and the owner has not reported holding the partition. The standby sends its copy, which the owner
+ * uses unless it does hold the partition. */
 static void find_other_source(const struct draft *draft)
 {
     struct hr_assignment *assignment = draft->assignment;
@@ -129,7 +129,7 @@ static void find_other_source(const struct draft *draft)
     assignment->mode = HR_SOURCE_COPY;
 }
 
-/* The owner died before it was known to hold the partition, and the giver is alive: either may have held it last. */
+/* The owner died before it was known to hold the partition, and the source is alive: either may have held it last. */
 static void find_other_owner(const struct draft *draft)
 {
     struct hr_assignment *assignment = draft->assignment;
@@ -161,8 +161,8 @@ static void plan_moving(const struct draft *draft)
     }
 }
 
-/* The next standby waits for its copy, unless another change is due. An owner that died leaves its partition
- * to the standby, which surely has all. */
+/* The next standby waits for its copy, unless another change is due. If the owner dies, the partition goes to the
+ * standby, whose copy is known to be complete. */
 static void plan_next_standby(const struct draft *draft)
 {
     struct hr_assignment *assignment = draft->assignment;
@@ -178,7 +178,7 @@ static void plan_next_standby(const struct draft *draft)
     }
     assignment->source = HR_NODE_NONE;
     assignment->mode = 0;
-    plan_settled(draft);
+    plan_stationary(draft);
 }
 
 static bool is_same(const struct hr_assignment *a, const struct hr_assignment *b)
@@ -187,23 +187,23 @@ static bool is_same(const struct hr_assignment *a, const struct hr_assignment *b
            a->epoch == b->epoch;
 }
 
-/* Draws the map of those that may be given partitions, in the plan's own indices. It takes some ms, so it is kept. */
-static uint32_t draw_map(struct hr_plan *plan)
+/* Computes the placement of the eligible nodes, in the plan's indices. It takes a few ms, so it is cached. */
+static uint32_t place_eligible(struct hr_plan *plan)
 {
     struct hr_candidate eligible[HR_REGION_NODES_MAX];
     uint32_t count = 0;
-    memset(eligible, 0, sizeof(eligible)); /* padding and all: it is compared as bytes */
+    memset(eligible, 0, sizeof(eligible)); /* including padding: it is compared as bytes */
     for (uint32_t i = 0; i < plan->count; i++) {
         if (plan->nodes[i].is_eligible) {
             eligible[count] = plan->nodes[i].candidate;
             eligible[count++].member = i;
         }
     }
-    if (count == plan->drawn_count && memcmp(eligible, plan->drawn, sizeof(eligible)) == 0) {
+    if (count == plan->placed_count && memcmp(eligible, plan->placed, sizeof(eligible)) == 0) {
         return count;
     }
-    plan->drawn_count = count;
-    memcpy(plan->drawn, eligible, sizeof(eligible));
+    plan->placed_count = count;
+    memcpy(plan->placed, eligible, sizeof(eligible));
     hr_placement_build(&plan->map, eligible, count);
     for (uint32_t p = 0; p < HR_PARTITIONS && count > 0; p++) {
         uint8_t standby = plan->map.standby[p];
@@ -225,7 +225,7 @@ static bool plan_assignments(struct hr_plan *plan, struct hr_partition_map *next
         } else if (is_named(assignment->source)) {
             plan_moving(&draft);
         } else {
-            plan_settled(&draft);
+            plan_stationary(&draft);
         }
         is_changed |= !is_same(&before, assignment);
         *ret_is_urgent |=
@@ -235,12 +235,12 @@ static bool plan_assignments(struct hr_plan *plan, struct hr_partition_map *next
     return is_changed;
 }
 
-/* Of how many partitions each node is the standby, and would be by the map. */
+/* The number of partitions for which each node is the standby, now and by the placement. */
 struct standbys {
     uint32_t have[HR_REGION_NODES_MAX], fair[HR_REGION_NODES_MAX];
 };
 
-/* False: something is on its way already, or there are no two nodes. */
+/* False if a transfer is in progress, or there is only one node. */
 static bool count_standbys(const struct hr_plan *plan, const struct hr_partition_map *next,
                            struct standbys *ret_standbys)
 {
@@ -256,25 +256,25 @@ static bool count_standbys(const struct hr_plan *plan, const struct hr_partition
     return true;
 }
 
-/* Is it better for the shares if one passes a standby's place on to the other? Where nobody who has too much can pass
- * it to one who has too little, it goes by way of others: each step is one to the map, so they come to an end. */
-static bool is_better(const struct standbys *standbys, uint8_t from, uint8_t to, bool is_by_way)
+/* True if moving a standby role between these nodes improves the balance. If no direct move from a surplus to a deficit
+ * exists, indirect moves are allowed. Each move is towards the placement, so they terminate. */
+static bool is_better(const struct standbys *standbys, uint8_t from, uint8_t to, bool allows_indirect)
 {
     uint32_t have = standbys->have[from], fair = standbys->fair[from];
     uint32_t to_have = standbys->have[to], to_fair = standbys->fair[to];
     bool has_too_much = have > fair + fair * HR_SHARE_STRAY_PERCENT / 100 + 1;
     bool has_too_little = to_have + to_fair * HR_SHARE_STRAY_PERCENT / 100 + 1 < to_fair;
-    return (has_too_much || has_too_little) && (is_by_way || (have > fair && to_have < to_fair));
+    return (has_too_much || has_too_little) && (allows_indirect || (have > fair && to_have < to_fair));
 }
 
 static bool name_next_standbys(const struct hr_plan *plan, struct hr_partition_map *next, struct standbys *standbys,
-                               bool is_by_way)
+                               bool allows_indirect)
 {
     uint32_t count = 0;
     for (uint32_t p = 0; p < HR_PARTITIONS && count < HR_PLAN_NEXT_STANDBYS_MAX; p++) {
         struct hr_assignment *assignment = &next->assignments[p];
         uint8_t from = assignment->standby, to = plan->map.standby[p];
-        if (from != to && to != assignment->owner && is_better(standbys, from, to, is_by_way)) {
+        if (from != to && to != assignment->owner && is_better(standbys, from, to, allows_indirect)) {
             assignment->source = to;
             assignment->mode = HR_SOURCE_ASKED;
             standbys->have[from]--;
@@ -285,7 +285,7 @@ static bool name_next_standbys(const struct hr_plan *plan, struct hr_partition_m
     return count > 0;
 }
 
-/* When all owners are where they should be, and the next standbys before these are standbys. */
+/* Runs only when all owners are in place and all earlier next standbys have been promoted. */
 static bool spread_standbys(const struct hr_plan *plan, struct hr_partition_map *next)
 {
     struct standbys standbys;
@@ -293,7 +293,7 @@ static bool spread_standbys(const struct hr_plan *plan, struct hr_partition_map 
            (name_next_standbys(plan, next, &standbys, false) || name_next_standbys(plan, next, &standbys, true));
 }
 
-/* Whom some seat of a partition map names. */
+/* The nodes that have a role in some assignment. */
 static hr_node_set named_by(const struct hr_partition_map *map, bool with_standbys)
 {
     hr_node_set named = 0;
@@ -310,9 +310,9 @@ static uint8_t moved(const uint8_t *places, uint8_t node)
     return is_named(node) ? places[node] : HR_NODE_NONE;
 }
 
-/* Those that are gone and that nothing names. But who leaves stays a member where the others would be no majority
- * without it, as some of them are silent: they could agree on nothing any more, not even to take it in again. */
-static hr_node_set list_going(const struct hr_plan *plan, const struct hr_partition_map *next)
+/* The departing nodes that have no role left. A live one stays a member while silent nodes would leave the rest without
+ * a majority: they could then agree on nothing, not even on readmitting it. */
+static hr_node_set list_removable(const struct hr_plan *plan, const struct hr_partition_map *next)
 {
     hr_node_set gone = 0, dead = 0, silent = 0;
     for (uint8_t i = 0; i < next->count && i < HR_REGION_NODES_MAX; i++) {
@@ -325,12 +325,12 @@ static hr_node_set list_going(const struct hr_plan *plan, const struct hr_partit
                                                                                                     : going & dead;
 }
 
-/* Takes them out; the others close ranks. */
-static bool take_out_gone(const struct hr_plan *plan, struct hr_partition_map *next)
+/* Removes the departing nodes and renumbers the rest. */
+static bool remove_departed(const struct hr_plan *plan, struct hr_partition_map *next)
 {
     uint8_t places[HR_REGION_NODES_MAX];
     uint8_t count = 0;
-    hr_node_set going = list_going(plan, next);
+    hr_node_set going = list_removable(plan, next);
     for (uint8_t i = 0; i < next->count && i < HR_REGION_NODES_MAX; i++) {
         places[i] = count;
         next->members[count] = next->members[i];
@@ -356,40 +356,40 @@ static bool is_same_node(const struct hr_plan_node *a, const struct hr_plan_node
            a->is_gone == b->is_gone && a->is_silent == b->is_silent;
 }
 
-/* Mostly nothing has changed since the last plan, which was to leave all as it is. */
-static bool is_settled(const struct hr_plan *plan)
+/* True if nothing has changed since the last plan that found nothing to do, which is the usual case. */
+static bool is_stable(const struct hr_plan *plan)
 {
-    bool is_same = plan->settled_cluster_id == plan->current->cluster_id &&
-                   plan->settled_version == plan->current->version && plan->settled_count == plan->count;
+    bool is_same = plan->stable_cluster_id == plan->current->cluster_id &&
+                   plan->stable_version == plan->current->version && plan->stable_count == plan->count;
     for (uint32_t i = 0; i < plan->count && is_same; i++) {
-        is_same = is_same_node(&plan->nodes[i], &plan->settled[i]);
+        is_same = is_same_node(&plan->nodes[i], &plan->stable[i]);
     }
     return is_same;
 }
 
-/* Where a partition moves, the next plan depends on what its nodes say that they hold. */
-static void note_settled(struct hr_plan *plan)
+/* Not cached while a partition moves, because the plan then depends on what the nodes report holding. */
+static void note_stable(struct hr_plan *plan)
 {
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         if (plan->current->assignments[p].source != HR_NODE_NONE) {
             return;
         }
     }
-    plan->settled_cluster_id = plan->current->cluster_id;
-    plan->settled_version = plan->current->version;
-    plan->settled_count = plan->count;
-    memcpy(plan->settled, plan->nodes, plan->count * sizeof(plan->nodes[0]));
+    plan->stable_cluster_id = plan->current->cluster_id;
+    plan->stable_version = plan->current->version;
+    plan->stable_count = plan->count;
+    memcpy(plan->stable, plan->nodes, plan->count * sizeof(plan->nodes[0]));
 }
 
 bool hr_plan_next(struct hr_plan *plan, struct hr_partition_map *ret_next, bool *ret_is_urgent)
 {
     const struct hr_partition_map *current = plan->current;
     *ret_is_urgent = false;
-    if (is_settled(plan)) {
+    if (is_stable(plan)) {
         return false;
     }
     hr_partition_map_copy(ret_next, current);
-    if (draw_map(plan) == 0) {
+    if (place_eligible(plan) == 0) {
         return false;
     }
     ret_next->version = current->version + 1;
@@ -404,12 +404,12 @@ bool hr_plan_next(struct hr_plan *plan, struct hr_partition_map *ret_next, bool 
         dead |= plan->nodes[i].is_dead ? hr_node_bit(i) : 0;
     }
     ret_next->evicted = dead & named_by(current, false);
-    bool is_smaller = take_out_gone(plan, ret_next);
+    bool is_smaller = remove_departed(plan, ret_next);
     ret_next->has_other_members = is_smaller || plan->count > current->count;
     *ret_is_urgent |= is_smaller;
     is_changed |= ret_next->has_other_members;
     if (!is_changed) {
-        note_settled(plan);
+        note_stable(plan);
     }
     return is_changed;
 }

@@ -1,9 +1,8 @@
-/* Plan: what the next partition map should say, in the eyes of the node that leads the region.
+/* Plan: the leader's choice of the next partition map.
  *
- * Rights are taken from the dead at once, and go to the standby, which has the copy. All else moves by hand-over, from
- * one that is alive to one that should own it by the map. A standby stays as long as it may, for a new one has no copy
- * at first. But where nodes' shares of the standbys are too far off the map's, some of those are to be where the map
- * has them, a few at a time: the new one is the standby's next standby until it has a copy.
+ * Partitions of dead nodes go at once to their standbys, which have copies. All others move by hand-over to their owner
+ * by the placement (partition.h). A standby stays as long as possible, because a new one starts without a copy. If the
+ * standby shares are too uneven, a few at a time are moved: the new node is the next standby until it has a copy.
  *
  * Thread: the owner's. Pure. */
 #ifndef HR_REGION_OWNERSHIP_PLAN_H
@@ -15,34 +14,35 @@
 #include "region/ownership/partition_map.h"
 #include "region/partition.h"
 
-/* Partitions that may have a next standby at a time: their counters are kept by three nodes meanwhile. */
+/* Partitions that may have a next standby at once; three nodes keep their counters meanwhile. */
 #define HR_PLAN_NEXT_STANDBYS_MAX (HR_PARTITIONS / 16)
 
 struct hr_plan_node {
     struct hr_candidate candidate; /* its id, host and weight */
     bool is_eligible;              /* may be given partitions */
-    bool is_dead;                  /* a majority has not heard it for longer than a lease lasts: its rights end */
+    bool is_dead;                  /* unheard by a majority for longer than an ownership lease: it loses its roles */
     bool is_silent;                /* the leader has no contact with it, whether or not it counts as dead yet */
-    bool is_gone;                  /* leaves, or has left: it goes when nothing names it any more */
-    const uint8_t *held; /* HR_PARTITION_SET_BYTES: what it says that it holds, under this very partition map; or
-                            NULL: it has not said. As next standby: of what it has a whole copy */
+    bool is_gone;                  /* leaving or left: it is removed once it has no role */
+    /* HR_PARTITION_SET_BYTES: what it reports holding under the current map (as next standby: having a full copy of);
+     * NULL: no report */
+    const uint8_t *held;
 };
 
 struct hr_plan {
     const struct hr_partition_map *current;
-    uint32_t count; /* members of the partition map, in its order, then newcomers */
+    uint32_t count; /* the map's members, in its order, then newcomers */
     struct hr_plan_node nodes[HR_REGION_NODES_MAX];
-    struct hr_placement map; /* of those that are eligible, as they were at the last plan */
-    uint32_t drawn_count;
-    struct hr_candidate drawn[HR_REGION_NODES_MAX];
-    /* The partition map and the nodes under which nothing was to be done, nor on its way; cluster id 0: none yet. */
-    uint64_t settled_cluster_id, settled_version;
-    uint32_t settled_count;
-    struct hr_plan_node settled[HR_REGION_NODES_MAX];
+    struct hr_placement map; /* cached placement of the eligible nodes */
+    uint32_t placed_count;
+    struct hr_candidate placed[HR_REGION_NODES_MAX];
+    /* The last map and nodes for which there was nothing to do and nothing moving; cluster id 0: none yet. */
+    uint64_t stable_cluster_id, stable_version;
+    uint32_t stable_count;
+    struct hr_plan_node stable[HR_REGION_NODES_MAX];
 };
 
-/* Writes the partition map that should follow. False: the one in force is as it should be. *ret_is_urgent: it takes
- * rights from the dead, or somebody waits for it. */
+/* Writes the next map; false if the current one needs no change. *ret_is_urgent: it evicts a dead node, or removes one
+ * that is waiting to leave. */
 bool hr_plan_next(struct hr_plan *plan, struct hr_partition_map *ret_next, bool *ret_is_urgent);
 
 #endif

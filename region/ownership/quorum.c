@@ -83,7 +83,7 @@ static hr_node_set granters(const struct hr_partition_map *map, const hr_ns *gra
     return set;
 }
 
-/* The latest stamp that makes a majority with all that are as late. */
+/* Finds the latest stamp such that a majority has granted it or a later one. */
 hr_ns hr_quorum_lease(const struct hr_partition_map *map, const hr_ns granted[HR_REGION_NODES_MAX], hr_node_set gone)
 {
     hr_ns best = hr_defect(LEASE_ALONE) ? INT64_MAX : -1;

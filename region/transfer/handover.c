@@ -3,7 +3,7 @@
 #include "region/transfer/migration.h"
 #include "region/transfer/replication.h"
 
-/* Requests wait during background work, so a tick walks at most so many cells and drops at most so many partitions. */
+/* Requests wait during background work, so these bound the cells walked and the partitions dropped in one tick. */
 #define CELLS_PER_TICK (16U << 10)
 #define DROPS_MAX 64
 

@@ -20,7 +20,7 @@
  *     CAP              the payload of an HR_RECORD_CAP
  *     REPLIES          the payload of an HR_RECORD_REPLY, cut down to the receiver's partitions
  *
- * Times are durations from the moment of sending. Transit counts as no time, so no debt shrinks on the way.
+ * Times are durations from the moment of sending. Transit counts as no time, so no debt shrinks in transit.
  *
  * Thread: the owner's. Pure. */
 #ifndef HR_REGION_TRANSFER_HANDOVER_H
@@ -51,35 +51,35 @@ enum hr_hand_kind {
 enum hr_hand_lease { HR_HAND_LEASE_PUT = 1, HR_HAND_LEASE_END = 2, HR_HAND_LEASE_NONE = 3, HR_HAND_LEASE_PUT_AGED = 4 };
 
 #define HR_HAND_HEAD_BYTES 24
-#define HR_HAND_GIVES 1U /* it passes the partition on; else it is a copy */
+#define HR_HAND_GIVES 1U /* the partition is handed over; otherwise it is copied */
 #define HR_HAND_EMPTY 2U /* there is nothing to add to what the receiver has */
 
-/* A partition on its way out. */
+/* An outgoing transfer. */
 struct hr_departure {
     bool is_active, is_begun, is_give, is_empty;
-    bool has_snapshots; /* all of them are on their way */
+    bool has_snapshots; /* all snapshots are queued */
     uint32_t partition, epoch;
     struct hr_range_cursor cursor;
-    struct hr_id128 lease_counter; /* whose leases came last */
+    struct hr_id128 lease_counter; /* the counter whose slot leases were sent last */
     uint64_t reply_cursor;
-    size_t bytes;               /* of its snapshots so far */
-    uint32_t scan;              /* where to look for the next one */
-    bool has_given, has_copied; /* there is none left to be given, or copied */
+    size_t bytes;               /* of snapshots queued so far */
+    uint32_t scan;              /* where the search for the next partition starts */
+    bool has_given, has_copied; /* no partition is left to hand over, or to copy */
 };
 
-/* A partition on its way in. */
+/* An incoming transfer. */
 struct hr_arrival {
     bool is_active, is_wanted;
-    bool is_short;  /* something of it found no room */
-    bool is_merged; /* with what is here, instead of replacing that (recovery.h) */
+    bool is_short;  /* part of it was dropped for lack of room */
+    bool is_merged; /* merged with the local counters instead of replacing them (recovery.h) */
     uint8_t flags;
     uint32_t partition, epoch;
 };
 
-/* Messages that a stream must have room for, before part of a batch is put into it. */
+/* A stream needs room for this many messages before an operation of a batch is queued. */
 #define HR_COPY_MESSAGES 3
 
-/* A message in the making. */
+/* Buffers for building and reading a message. */
 #define HR_HAND_LEASE_BYTES_MAX (8U << 10)
 struct hr_handover_scratch {
     struct hr_segment_writer segment;
@@ -91,16 +91,16 @@ struct hr_handover_scratch {
     struct hr_segment_reader reader;
 };
 
-/* Puts into the streams what is to go and has room there. */
+/* Queues whatever is due and fits into the streams. */
 void hr_handover_pump(struct hr_ownership *ownership, struct hr_now now);
 
-/* Carries one message out. False: it is by a partition map that is not known here yet, and is to come again. */
+/* Applies one message. False: it was sent under a map not yet known here, and must be resent. */
 bool hr_handover_take(struct hr_ownership *ownership, struct hr_peer *peer, struct hr_span message, struct hr_now now);
 
-/* Another partition map is in force: stops what it does not call for any more. */
+/* After a new map: aborts the transfers that it does not call for. */
 void hr_handover_review(struct hr_ownership *ownership);
 
-/* The peer is in another life: what was on its way is to go again. */
+/* The peer restarted: transfers to it start again. */
 void hr_handover_restart(struct hr_ownership *ownership, struct hr_peer *peer);
 
 /* Background work, once a tick: drops some partitions in which this node has no role, and paces recovery. */

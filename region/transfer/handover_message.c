@@ -8,14 +8,14 @@
 
 #define QUEUE_BYTES_MAX (64U << 10)
 
-/* Counters whose memory is asked for before the first of them is applied. */
+/* Counters that are prefetched together. */
 #define FETCHED_TOGETHER 16U
 
 #define LEASE_PUT_BYTES (1 + 16 + HR_LEASE_BYTES_MAX)
 #define LEASE_ID_BYTES (1 + 16)
 
 static_assert(HR_HAND_HEAD_BYTES + 4 + HR_SEGMENT_BYTES_MAX + HR_HAND_LEASE_BYTES_MAX <= HR_STREAM_MESSAGE_BYTES_MAX,
-              "a message of images");
+              "a message of snapshots");
 static_assert(HR_HAND_HEAD_BYTES + HR_SEGMENT_BYTES_MAX <= HR_STREAM_MESSAGE_BYTES_MAX, "a message of replies");
 static_assert(HR_HAND_HEAD_BYTES + HR_OWNERSHIP_REPLY_BYTES_MAX <= HR_STREAM_MESSAGE_BYTES_MAX, "a message of a reply");
 
@@ -125,7 +125,7 @@ bool hr_hand_is_copy_from(const struct hr_ownership *ownership, const struct hr_
            hr_hand_is_wanted(ownership, peer, partition, hr_ownership_assignment(ownership, partition)->epoch, false);
 }
 
-/* Is this id's partition one that the message may speak of? */
+/* True if the message may change this id's partition. */
 static bool may_apply(const struct hr_ownership *ownership, const struct hr_peer *peer, const struct hr_hand_head *head,
                       struct hr_id128 id)
 {
@@ -140,11 +140,10 @@ static struct hr_limiter *limiter_of(const struct hr_ownership *ownership, struc
 
 static void note_applied(struct hr_ownership *ownership, enum hr_err err)
 {
-    ownership->counts.left_out += err != HR_OK && err != HR_E_NOT_FOUND; /* without a limit it decides nothing */
+    ownership->counts.left_out += err != HR_OK && err != HR_E_NOT_FOUND; /* a counter without a limit is irrelevant */
 }
 
-/* What is a copy goes to this node's store, too: after a restart it is to be there, where the holder is out of reach.
- */
+/* Copies are stored too, so that they survive a restart while the holder is unreachable. */
 static void apply_counter(struct hr_ownership *ownership, const struct hr_peer *peer, const struct hr_hand_head *head,
                           struct hr_now now)
 {
@@ -152,14 +151,14 @@ static void apply_counter(struct hr_ownership *ownership, const struct hr_peer *
     struct hr_limiter *limiter = limiter_of(ownership, counter->id);
     if (head->kind == HR_HAND_COPY) {
         note_applied(ownership, hr_limiter_apply_and_save(limiter, counter, now));
-    } else if (head->kind == HR_HAND_SNAPSHOTS && peer->in.is_merged) { /* these are saved when the range is whole */
+    } else if (head->kind == HR_HAND_SNAPSHOTS && peer->in.is_merged) { /* saved when the transfer ends */
         note_applied(ownership, hr_limiter_merge_or_apply(limiter, counter, now));
     } else {
         note_applied(ownership, hr_limiter_apply(limiter, counter, 0, now));
     }
 }
 
-/* Asks for the memory of the next counters of a segment. */
+/* Prefetches the cells of the segment's next counters. */
 static void fetch_counters(const struct hr_ownership *ownership, struct hr_segment_reader *ahead)
 {
     struct hr_id128 id;

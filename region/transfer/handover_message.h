@@ -7,7 +7,7 @@
 #include "base/le.h"
 #include "region/ownership/ownership_state.h"
 
-/* A message of snapshots holds about this much. */
+/* The approximate size of a snapshot message. */
 #define HR_HAND_CHUNK_BYTES (16U << 10)
 
 struct hr_hand_head {
@@ -28,7 +28,7 @@ uint64_t hr_hand_put(struct hr_ownership *ownership, struct hr_peer *peer, const
 /* A writer over the node's one message buffer. */
 struct hr_le_writer hr_hand_begin(struct hr_ownership *ownership);
 
-/* Is so little queued that another partition would not have to wait for room? */
+/* True if so little is queued that another partition would not wait for room. */
 bool hr_hand_is_queue_short(const struct hr_stream *stream);
 
 void hr_hand_clear_snapshots(struct hr_handover_scratch *hand);
@@ -43,11 +43,11 @@ void hr_hand_add_lease_id(struct hr_handover_scratch *hand, enum hr_hand_lease k
 
 void hr_hand_add_lease(struct hr_handover_scratch *hand, const struct hr_lease_snapshot *lease);
 
-/* Does the partition map let the peer hand over (is_give) or copy this partition to this node? */
+/* True if the map lets the peer hand over (is_give) or copy this partition to this node. */
 bool hr_hand_is_wanted(const struct hr_ownership *ownership, const struct hr_peer *peer, uint32_t partition,
                        uint32_t epoch, bool is_give);
 
-/* May the peer replicate changes of this partition to this node? */
+/* True if the peer may replicate changes of this partition to this node. */
 bool hr_hand_is_copy_from(const struct hr_ownership *ownership, const struct hr_peer *peer, uint32_t partition);
 
 void hr_hand_apply_snapshots(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_hand_head *head,

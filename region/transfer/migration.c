@@ -5,8 +5,8 @@
 /* Sent at full speed, a million counters leave neither node any time for requests. So each byte earns a pause of
  * several times its cost, but a partition at most 1 ms, which is 4 s for all. Pauses are taken once they add up to the
  * timer's resolution. Hand-overs and full copies are paced separately, so that neither starves the other. */
-#define REST_NS_PER_BYTE 150
-#define REST_NS_MAX HR_NS_PER_MS
+#define PAUSE_NS_PER_BYTE 150
+#define PAUSE_NS_MAX HR_NS_PER_MS
 
 /* --- sending --- */
 
@@ -27,7 +27,7 @@ static bool is_to_be_given(const struct hr_ownership *ownership, const struct hr
            hr_assignment_is_moving(assignment) && !(ownership->parts[p] & HR_PART_GIVEN);
 }
 
-/* An owner that is yet to take over gets no whole copy beside what it is given. */
+/* An incoming owner gets no full copy besides the hand-over. */
 static bool may_be_copied(const struct hr_ownership *ownership, const struct hr_peer *peer, uint32_t p)
 {
     const struct hr_assignment *assignment = hr_ownership_assignment(ownership, p);
@@ -62,7 +62,7 @@ static void depart(struct hr_ownership *ownership, struct hr_peer *peer, uint32_
     ownership->parts[p] |= is_give ? 0 : hr_ownership_copy_flag(ownership, peer, p);
 }
 
-/* The next partition that is to go to a peer, from where the last one was. */
+/* Starts the next transfer to the peer, searching on from the previous partition. False: there is none. */
 static bool find(struct hr_ownership *ownership, struct hr_peer *peer, bool is_give, hr_ns now)
 {
     for (uint32_t i = 0; i < HR_PARTITIONS; i++) {
@@ -78,8 +78,8 @@ static bool find(struct hr_ownership *ownership, struct hr_peer *peer, bool is_g
     return false;
 }
 
-/* A newcomer has no lease until others have granted it one by the new partition map: what it was given before that,
- * nobody could answer for. */
+/* A newcomer has no ownership lease until the others have the new map. A partition handed to it earlier would be
+ * unavailable. */
 static bool can_answer(const struct hr_ownership *ownership, const struct hr_peer *peer)
 {
     return peer->has_lease && peer->cluster_id == ownership->current.cluster_id &&
@@ -88,15 +88,15 @@ static bool can_answer(const struct hr_ownership *ownership, const struct hr_pee
 
 static bool must_pause(struct hr_peer *peer, hr_ns until, hr_ns now)
 {
-    bool must = until - now > REST_NS_MAX;
+    bool must = until - now > PAUSE_NS_MAX;
     if (must && (peer->resume_at == 0 || until < peer->resume_at)) {
         peer->resume_at = until;
     }
     return must;
 }
 
-/* Those to be given go before those to be copied. What is given must be known to the own store, lest a restart took it
- * for its own again. */
+/* Hand-overs go before copies. They wait until the map is stored, or a restart would make this node hold the partition
+ * again. */
 static bool find_departure(struct hr_ownership *ownership, struct hr_peer *peer, hr_ns now)
 {
     struct hr_departure *out = &peer->out;
@@ -129,7 +129,7 @@ bool hr_migration_is_valid(const struct hr_ownership *ownership, const struct hr
 void hr_migration_abort(struct hr_ownership *ownership, struct hr_peer *peer)
 {
     struct hr_departure *out = &peer->out;
-    if (out->is_active) { /* what it was is to go again, if it is to go at all */
+    if (out->is_active) { /* it restarts if the map still calls for it */
         uint8_t gone =
             out->is_give ? HR_PART_COPIED | HR_PART_FROZEN : hr_ownership_copy_flag(ownership, peer, out->partition);
         ownership->parts[out->partition] &= (uint8_t)~gone;
@@ -145,7 +145,7 @@ static bool is_busy(const struct hr_ownership *ownership, uint32_t partition)
            replies->is_busy(replies->user, partition);
 }
 
-/* As many snapshots as go into one message. */
+/* Queues one message of snapshots. */
 static void send_snapshots(struct hr_ownership *ownership, struct hr_peer *peer, struct hr_now now)
 {
     struct hr_handover_scratch *hand = &ownership->hand;
@@ -168,7 +168,7 @@ static void send_snapshots(struct hr_ownership *ownership, struct hr_peer *peer,
         }
         if (!hr_id128_equal(hand->lease.counter, out->lease_counter)) {
             out->lease_counter = hand->lease.counter;
-            hr_hand_add_lease_id(hand, HR_HAND_LEASE_NONE, hand->lease.counter); /* but those that follow */
+            hr_hand_add_lease_id(hand, HR_HAND_LEASE_NONE, hand->lease.counter); /* replaced by those that follow */
         }
         hr_hand_add_lease(hand, &hand->lease);
     }
@@ -191,7 +191,7 @@ static bool send_reply(struct hr_ownership *ownership, struct hr_peer *peer)
     return true;
 }
 
-/* With the END of a give the partition is the other's: this node has ceased before the message can leave. */
+/* END passes the partition on. This node stops holding it before the message can leave. */
 static void end_departure(struct hr_ownership *ownership, struct hr_peer *peer)
 {
     struct hr_departure *out = &peer->out;
@@ -207,16 +207,16 @@ static void end_departure(struct hr_ownership *ownership, struct hr_peer *peer)
     out->is_active = false;
 }
 
-/* A partition whose owner has died earns none: nobody answers for it until it has arrived. */
-static void earn_rest(const struct hr_ownership *ownership, struct hr_peer *peer, hr_ns now)
+/* No pause is earned for a partition whose owner died: it is unavailable until it has arrived. */
+static void earn_pause(const struct hr_ownership *ownership, struct hr_peer *peer, hr_ns now)
 {
     hr_ns *until = peer->out.is_give ? &peer->give_at : &peer->copy_at;
-    hr_ns rest = hr_ownership_holds(ownership, peer->out.partition) ? (hr_ns)peer->out.bytes * REST_NS_PER_BYTE : 0;
-    *until = (*until > now ? *until : now) + (rest < REST_NS_MAX ? rest : REST_NS_MAX);
+    hr_ns rest = hr_ownership_holds(ownership, peer->out.partition) ? (hr_ns)peer->out.bytes * PAUSE_NS_PER_BYTE : 0;
+    *until = (*until > now ? *until : now) + (rest < PAUSE_NS_MAX ? rest : PAUSE_NS_MAX);
 }
 
-/* One message of the partition on its way. False: it has to wait. */
-static bool go_on(struct hr_ownership *ownership, struct hr_peer *peer, struct hr_now now)
+/* Queues the next message of the outgoing transfer. False: it must wait. */
+static bool send_next(struct hr_ownership *ownership, struct hr_peer *peer, struct hr_now now)
 {
     struct hr_departure *out = &peer->out;
     if (!hr_migration_is_valid(ownership, peer)) {
@@ -237,24 +237,24 @@ static bool go_on(struct hr_ownership *ownership, struct hr_peer *peer, struct h
         return true;
     }
     if (out->is_empty || !send_reply(ownership, peer)) {
-        earn_rest(ownership, peer, now.steady);
+        earn_pause(ownership, peer, now.steady);
         end_departure(ownership, peer);
     }
     return true;
 }
 
-/* May there be a partition for the peer? */
-static bool has_whole(const struct hr_peer *peer)
+/* True if there may be a partition to send to the peer. */
+static bool has_work(const struct hr_peer *peer)
 {
     return peer->out.is_active || !(peer->out.has_given && peer->out.has_copied);
 }
 
 void hr_migration_pump(struct hr_ownership *ownership, struct hr_peer *peer, struct hr_now now)
 {
-    while (has_whole(peer) && hr_stream_room(&peer->stream) == HR_STREAM_MESSAGE_BYTES_MAX) {
+    while (has_work(peer) && hr_stream_room(&peer->stream) == HR_STREAM_MESSAGE_BYTES_MAX) {
         bool has_one = peer->out.is_active || (!peer->is_lost && hr_hand_is_queue_short(&peer->stream) &&
                                                find_departure(ownership, peer, now.steady));
-        if (!has_one || !go_on(ownership, peer, now)) {
+        if (!has_one || !send_next(ownership, peer, now)) {
             return;
         }
     }
@@ -262,7 +262,8 @@ void hr_migration_pump(struct hr_ownership *ownership, struct hr_peer *peer, str
 
 /* --- receiving --- */
 
-static bool goes_on(const struct hr_ownership *ownership, const struct hr_peer *peer, const struct hr_hand_head *head)
+static bool is_expected(const struct hr_ownership *ownership, const struct hr_peer *peer,
+                        const struct hr_hand_head *head)
 {
     const struct hr_arrival *in = &peer->in;
     return in->is_active && in->is_wanted && in->partition == head->partition && in->epoch == head->epoch &&
@@ -291,7 +292,7 @@ static void begin_arrival(struct hr_ownership *ownership, struct hr_peer *peer, 
     }
 }
 
-/* From here on the partition is this node's. Its standby gets a copy of what came. */
+/* Starts holding the partition. Its standby then gets a full copy. */
 static void hold(struct hr_ownership *ownership, uint32_t partition, bool is_from_own_copy, hr_ns now)
 {
     struct hr_limiter *limiter = hr_ownership_limiter_of(ownership, partition);
@@ -308,7 +309,7 @@ static void hold(struct hr_ownership *ownership, uint32_t partition, bool is_fro
     hr_ownership_note_change(ownership, false);
     for (uint32_t i = 0; i < ownership->peer_count; i++) {
         hr_migration_wake(&ownership->peers[i]);
-        ownership->peers[i].heartbeat_at = 0; /* so that the leader learns of it, and whoever has a request for it */
+        ownership->peers[i].heartbeat_at = 0; /* inform the leader and the routing nodes at once */
     }
 }
 
@@ -316,12 +317,13 @@ static void end_arrival(struct hr_ownership *ownership, struct hr_peer *peer, co
                         struct hr_le_reader *reader, struct hr_now now)
 {
     struct hr_limiter *limiter = hr_ownership_limiter_of(ownership, head->partition);
-    bool is_done = goes_on(ownership, peer, head);
+    bool is_done = is_expected(ownership, peer, head);
     peer->in.is_active = false;
     if (!is_done) {
         return;
     }
-    if (!(head->flags & HR_HAND_EMPTY) && !peer->in.is_merged) { /* what cannot go just now says too much at worst */
+    if (!(head->flags & HR_HAND_EMPTY) &&
+        !peer->in.is_merged) { /* a counter that cannot be dropped yet at worst overstates usage */
         (void)hr_limiter_range_end(limiter, hr_partition_range(head->partition), now);
     }
     if (head->flags & HR_HAND_GIVES) {
@@ -341,9 +343,9 @@ void hr_migration_receive(struct hr_ownership *ownership, struct hr_peer *peer, 
         begin_arrival(ownership, peer, head);
     } else if (head->kind == HR_HAND_END) {
         end_arrival(ownership, peer, head, reader, now);
-    } else if (head->kind == HR_HAND_SNAPSHOTS && goes_on(ownership, peer, head)) {
+    } else if (head->kind == HR_HAND_SNAPSHOTS && is_expected(ownership, peer, head)) {
         hr_hand_apply_snapshots(ownership, peer, head, reader, now);
-    } else if (head->kind == HR_HAND_REPLY && goes_on(ownership, peer, head)) {
+    } else if (head->kind == HR_HAND_REPLY && is_expected(ownership, peer, head)) {
         hr_hand_apply_reply(ownership, head, reader, now.steady);
     }
 }

@@ -9,7 +9,7 @@
 /* Makes the next pump look again for partitions to send. */
 void hr_migration_wake(struct hr_peer *peer);
 
-/* Does the partition map still call for the outgoing transfer? */
+/* True if the partition map still calls for the outgoing transfer. */
 bool hr_migration_is_valid(const struct hr_ownership *ownership, const struct hr_peer *peer);
 
 /* Abandons the outgoing transfer. It starts again if the partition map still calls for it. */

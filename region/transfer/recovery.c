@@ -78,7 +78,8 @@ void hr_recovery_review(struct hr_ownership *ownership, const struct hr_partitio
 
 /* --- sending --- */
 
-/* Who holds the partition for as long as this map is in force; NULL: it is moving. A move to this node waits. */
+/* The partition's holder for as long as this map is current; NULL if it is moving. A move to this node waits for the
+ * merge. */
 static struct hr_peer *holder_of(struct hr_ownership *ownership, uint32_t partition)
 {
     const struct hr_assignment *assignment = hr_ownership_assignment(ownership, partition);

@@ -26,22 +26,23 @@ struct hr_recovery {
     uint8_t states[HR_PARTITIONS];         /* enum hr_recovery_state */
     uint32_t held_epochs[HR_PARTITIONS];   /* as sender: the epoch in which it lost the partition; 0: unknown */
     uint32_t failed_epochs[HR_PARTITIONS]; /* as receiver: the last epoch known to have ended in a failover; 0: none */
-    bool may_have_held[HR_PARTITIONS];     /* on its way here at start: it may have arrived, and been used, before */
-    uint32_t count;                        /* states other than NONE */
-    uint32_t partition;                    /* being sent, or to be looked at next */
-    bool is_begun;                         /* some of it is queued, and the cursor is in it */
+    bool may_have_held[HR_PARTITIONS]; /* incoming at start: it may have arrived, and been used, before the restart */
+    uint32_t count;                    /* states other than NONE */
+    uint32_t partition;                /* being sent, or the next to examine */
+    bool is_begun;                     /* some of it is queued, and the cursor is in it */
     struct hr_range_cursor cursor;
     uint64_t budget; /* partitions that may be sent before the next tick */
     hr_ns progress_at;
 };
 
-/* Must the partition's counters stay as they are? */
+/* True if the partition's counters must be kept for a merge. */
 static inline bool hr_recovery_keeps(const struct hr_recovery *recovery, uint32_t partition)
 {
     return recovery->states[partition] != HR_RECOVERY_NONE;
 }
 
-/* Should the node be sent nothing yet? False after 5 s without progress, so that it cannot stay out for ever. */
+/* True if the node should be sent nothing yet. False after 5 s without progress, so that it cannot stay out for
+ * ever. */
 bool hr_recovery_is_active(const struct hr_ownership *ownership, hr_ns now);
 
 /* For each partition, just before `next` replaces the map in force. will_hold: this node holds it under `next`. */
@@ -54,7 +55,7 @@ void hr_recovery_end(struct hr_ownership *ownership, uint32_t partition);
 /* The peer has restarted, and may have lost what it was sent. */
 void hr_recovery_resend(struct hr_ownership *ownership, struct hr_peer *peer);
 
-/* Ends what is confirmed, and lets the pump send `budget` partitions. */
+/* Ends the confirmed merges, and lets the pump send `budget` partitions. */
 void hr_recovery_tick(struct hr_ownership *ownership, uint64_t budget, hr_ns now);
 void hr_recovery_pump(struct hr_ownership *ownership, struct hr_now now);
 

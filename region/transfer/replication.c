@@ -11,8 +11,8 @@
 static bool goes_to(const struct hr_ownership *ownership, const struct hr_peer *peer, uint32_t p)
 {
     const struct hr_departure *out = &peer->out;
-    bool is_on_its_way = out->is_active && out->is_give && out->is_begun && out->partition == p;
-    return hr_ownership_holds(ownership, p) && hr_ownership_copy_flag(ownership, peer, p) != 0 && !is_on_its_way &&
+    bool is_in_transfer = out->is_active && out->is_give && out->is_begun && out->partition == p;
+    return hr_ownership_holds(ownership, p) && hr_ownership_copy_flag(ownership, peer, p) != 0 && !is_in_transfer &&
            !hr_defect(COPY_DROPPED);
 }
 
@@ -37,14 +37,15 @@ static bool counter_goes_to(const void *user, struct hr_id128 counter)
 static void copy_segment(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_record *record)
 {
     struct hr_handover_scratch *hand = &ownership->hand;
-    flush_copy(ownership, peer); /* of one segment all were saved at one time */
+    flush_copy(ownership, peer); /* a segment has a single save time, so segments are not mixed */
     if (hr_segment_open(record, &hand->reader) == HR_OK) {
         hr_segment_filter(&hand->reader, counter_goes_to, &(struct recipient){ownership, peer}, &hand->segment);
         flush_copy(ownership, peer);
     }
 }
 
-/* Records of caps go by the id of their counter, behind one byte; others of that kind are the node's own affair. */
+/* A cap record's key is two bytes and the counter's id. Records of that kind with shorter keys are local to the
+ * node. */
 static void copy_cap(struct hr_ownership *ownership, struct hr_peer *peer, const struct hr_record *record)
 {
     struct hr_le_reader reader = hr_le_reader_of(record->key);
@@ -91,7 +92,7 @@ static void copy_op(struct hr_ownership *ownership, struct hr_peer *peer, const 
     struct hr_record record = {.key = {"", 0}};
     struct hr_id128 id;
     if (op->is_put && hr_record_read(op->key, op->value, &record) != HR_OK) {
-        return; /* not of this program */
+        return; /* not a known record */
     }
     if (op->is_put && record.kind == HR_RECORD_COUNTER) {
         copy_segment(ownership, peer, &record);
@@ -127,7 +128,7 @@ static bool has_all(const struct hr_ownership *ownership, const struct hr_peer *
            peer->copying[worker].offset >= ownership->lent[worker].batch->bytes;
 }
 
-/* One operation may come to a segment, in two messages at worst, and leases before and after it. */
+/* One operation may produce a segment, in two messages at worst, with slot leases before and after it. */
 static bool has_copy_room(const struct hr_stream *stream)
 {
     return hr_stream_room(stream) > 0 &&
@@ -149,7 +150,7 @@ void hr_replication_pump(struct hr_ownership *ownership, struct hr_peer *peer, u
     copying->number = peer->copy_number;
 }
 
-/* Has every standby that is not lost got the worker's batch? */
+/* True if every standby that is not lost has acknowledged the worker's batch. */
 static bool is_copied(const struct hr_ownership *ownership, uint32_t worker)
 {
     for (uint32_t i = 0; i < ownership->peer_count; i++) {
@@ -182,7 +183,7 @@ void hr_replication_skip_batches(struct hr_peer *peer)
 
 /* --- receiving --- */
 
-/* Of a copy's age nothing is said: its answers are kept for the whole time from now. */
+/* The age of copied replies is ignored: they are kept for their full time from now. */
 static void take_replies(struct hr_ownership *ownership, const struct hr_peer *peer, struct hr_span payload, hr_ns now)
 {
     const struct hr_ownership_replies *replies = &ownership->config.replies;

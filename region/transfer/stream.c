@@ -79,7 +79,7 @@ static void write_message(struct hr_stream *stream, uint64_t number, struct hr_l
     hr_le_write_bytes(writer, stream->ring, bytes - first);
 }
 
-/* A packet with the next messages that were not sent, if there are any. */
+/* Writes a packet with the next unsent messages, if any. */
 static size_t write_packet(struct hr_stream *stream, uint8_t *out)
 {
     struct hr_le_writer writer = hr_le_writer_of(out, HR_STREAM_PACKET_BYTES_MAX);
@@ -95,7 +95,7 @@ static size_t write_packet(struct hr_stream *stream, uint8_t *out)
     return writer.used;
 }
 
-/* Not acknowledged for too long: all again, and more patiently. */
+/* After a timeout, resends everything unacknowledged and doubles the timeout. */
 static void go_back(struct hr_stream *stream, hr_ns now)
 {
     if (now < stream->resend_at || stream->first == stream->unsent) {
@@ -140,7 +140,8 @@ static void acknowledge(struct hr_stream *stream, uint64_t awaited, hr_ns now)
 {
     if (awaited == stream->first && stream->first < stream->unsent) {
         stream->repeats++;
-        if (stream->repeats == HR_STREAM_REPEATS) { /* something was lost, and what came behind it with it */
+        if (stream->repeats ==
+            HR_STREAM_REPEATS) { /* fast retransmit: a message was lost, and the receiver dropped those after it */
             stream->unsent = stream->first;
             stream->resend_at = INT64_MAX;
         }
@@ -152,7 +153,7 @@ static void acknowledge(struct hr_stream *stream, uint64_t awaited, hr_ns now)
     stream->begin = *end_of(stream, awaited - 1);
     stream->first = awaited;
     if (stream->unsent < awaited) {
-        stream->unsent = awaited; /* went back, and need not have */
+        stream->unsent = awaited; /* the retransmission was unnecessary */
     }
     stream->resend_after = HR_STREAM_RESEND_NS_MIN;
     stream->resend_at = stream->first == stream->unsent ? INT64_MAX : now + stream->resend_after;
@@ -165,7 +166,7 @@ uint64_t hr_stream_peer_boot(struct hr_span body)
     return body.bytes < HR_STREAM_HEAD_BYTES || body.bytes > HR_STREAM_PACKET_BYTES_MAX ? 0 : boot;
 }
 
-/* Steps over the messages that came before. False: the next one awaited is not among them. */
+/* Skips the messages already received. False if the awaited one is not in the packet. */
 static bool skip_to(struct hr_stream_packet *packet, uint64_t number, uint64_t awaited)
 {
     struct hr_span message;
@@ -187,12 +188,12 @@ enum hr_err hr_stream_receive(struct hr_stream *stream, struct hr_span body, hr_
     if (stream->peer_boot == 0 || sender_boot != stream->peer_boot || receiver_boot != stream->own_boot) {
         return HR_E_NOT_FOUND;
     }
-    if (number == 0 || awaited > stream->first) { /* one with a message repeats the number for its own reasons */
+    if (number == 0 || awaited > stream->first) { /* only bare acknowledgements count as duplicates */
         acknowledge(stream, awaited, now);
     }
     *ret_packet = (struct hr_stream_packet){body.at, number == 0 ? reader.used : body.bytes, reader.used};
     if (number != 0 && !skip_to(ret_packet, number, stream->awaited)) {
-        stream->owes_ack = true; /* one was lost before it, or all came before */
+        stream->owes_ack = true; /* a gap, or only duplicates */
         ret_packet->used = ret_packet->bytes;
     }
     return HR_OK;
