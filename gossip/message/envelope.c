@@ -9,7 +9,7 @@
 #define SLOTS (2 * HR_ENVELOPE_PEERS_MAX)
 #define WINDOW_BITS 64
 
-/* Where the head has what (envelope.h). */
+/* Header offsets (envelope.h). */
 enum {
     CLUSTER_AT = 4,
     FROM_AT = 12,
@@ -35,7 +35,7 @@ const char *hr_refusal_text(enum hr_refusal refusal)
     return (unsigned)refusal < HR_REFUSALS ? texts[refusal] : "unknown refusal";
 }
 
-static struct hr_envelope_direction make_way(const struct hr_envelope *envelope, uint64_t to, uint64_t to_boot)
+static struct hr_envelope_direction make_direction(const struct hr_envelope *envelope, uint64_t to, uint64_t to_boot)
 {
     struct hr_envelope_direction direction;
     struct hr_le_writer writer = hr_le_writer_of(direction.head, sizeof(direction.head));
@@ -62,10 +62,10 @@ void hr_envelope_init(struct hr_envelope *envelope, const struct hr_envelope_con
         .boot = config->boot,
         .slots = slots,
     };
-    envelope->to_anyone = make_way(envelope, 0, 0);
+    envelope->to_anyone = make_direction(envelope, 0, 0);
 }
 
-/* The peer's slot, or a free one where it has none. */
+/* The peer's slot, or a free one if it has none. */
 static struct hr_envelope_peer *slot_of(const struct hr_envelope *envelope, uint64_t id)
 {
     uint32_t slot = (uint32_t)(id ^ id >> 32) & (SLOTS - 1);
@@ -75,7 +75,7 @@ static struct hr_envelope_peer *slot_of(const struct hr_envelope *envelope, uint
     return &envelope->slots[slot];
 }
 
-/* Takes the slot for the peer, where it is free. NULL: there are too many. */
+/* Assigns the slot to the peer if it is free. NULL: there are too many peers. */
 static struct hr_envelope_peer *claim(struct hr_envelope *envelope, struct hr_envelope_peer *peer, uint64_t id)
 {
     if (peer->id == 0) {
@@ -88,18 +88,18 @@ static struct hr_envelope_peer *claim(struct hr_envelope *envelope, struct hr_en
     return peer;
 }
 
-/* The way to a peer in that life; 0: in any. */
-static const struct hr_envelope_direction *way_to(const struct hr_envelope *envelope, struct hr_envelope_peer *peer,
-                                                  uint64_t boot)
+/* The direction to that boot of the peer; 0: to any boot. */
+static const struct hr_envelope_direction *direction_to(const struct hr_envelope *envelope,
+                                                        struct hr_envelope_peer *peer, uint64_t boot)
 {
     struct hr_envelope_direction *direction = &peer->to[boot == 0];
     if (direction->head[0] == 0 || hr_load64(direction->head + TO_BOOT_AT) != boot) {
-        *direction = make_way(envelope, peer->id, boot);
+        *direction = make_direction(envelope, peer->id, boot);
     }
     return direction;
 }
 
-/* By which way a message goes, and its number there. NULL: it can go to nobody. */
+/* The message's direction and sequence number. NULL: it has no valid receiver. */
 static const struct hr_envelope_direction *address(struct hr_envelope *envelope, const struct hr_peer_message *message,
                                                    const struct hr_members *members, uint64_t *ret_sequence)
 {
@@ -115,7 +115,10 @@ static const struct hr_envelope_direction *address(struct hr_envelope *envelope,
     peer->member = index;
     uint64_t boot = hr_generation_of(members->all[index].incarnation);
     *ret_sequence = ++peer->sent[message->channel];
-    return way_to(envelope, peer, message->kind == HR_PEER_MESSAGE_SWIM ? 0 : boot > peer->boot ? boot : peer->boot);
+    return direction_to(envelope, peer,
+                        message->kind == HR_PEER_MESSAGE_SWIM ? 0
+                        : boot > peer->boot                   ? boot
+                                                              : peer->boot);
 }
 
 bool hr_envelope_peek(struct hr_span packet, uint64_t *ret_to, enum hr_peer_message_kind *ret_kind)
@@ -128,7 +131,7 @@ bool hr_envelope_peek(struct hr_span packet, uint64_t *ret_to, enum hr_peer_mess
     return true;
 }
 
-/* Of the packet up to its MAC. */
+/* `bytes` is the packet's length without the MAC. */
 static struct hr_id128 mac_of(const struct hr_hash_key *key, const void *packet, size_t bytes)
 {
     return hr_keyed_hash(key, (const char *)packet + SEQUENCE_AT, bytes - SEQUENCE_AT);
@@ -173,8 +176,8 @@ static struct head read_head(const char *packet)
     };
 }
 
-/* Does it hold against this secret? Then the key of its way is kept, where its sender is known. */
-static bool holds(const struct hr_envelope *envelope, const struct head *head, struct hr_span packet)
+/* Verifies the MAC. If it is valid and the sender is known, caches the direction's key. */
+static bool is_authentic(const struct hr_envelope *envelope, const struct head *head, struct hr_span packet)
 {
     struct hr_envelope_peer *peer = slot_of(envelope, head->from);
     struct hr_envelope_direction *direction = &peer->from[head->to_boot == 0];
@@ -184,7 +187,7 @@ static bool holds(const struct hr_envelope *envelope, const struct head *head, s
     const size_t sealed = packet.bytes - HR_ENVELOPE_MAC_BYTES;
     const struct hr_id128 mac = {hr_load64(packet.at + sealed), hr_load64(packet.at + sealed + 8)};
     const struct hr_id128 wanted = mac_of(&key, packet.at, sealed);
-    if (((mac.hi ^ wanted.hi) | (mac.lo ^ wanted.lo)) != 0) { /* one branch: no byte of it shows in the time */
+    if (((mac.hi ^ wanted.hi) | (mac.lo ^ wanted.lo)) != 0) { /* one branch, so timing reveals no byte */
         return false;
     }
     if (!is_known && peer->id != 0) {
@@ -194,7 +197,7 @@ static bool holds(const struct hr_envelope *envelope, const struct head *head, s
     return true;
 }
 
-/* Is it of this protocol, this cluster and this secret? Then *ret_head is what was sealed. */
+/* Checks the protocol, the cluster and the MAC, and yields the authenticated header. */
 static enum hr_refusal unseal(const struct hr_envelope *envelope, struct hr_span packet, struct head *ret_head)
 {
     if (packet.bytes < HR_ENVELOPE_BYTES) {
@@ -213,7 +216,7 @@ static enum hr_refusal unseal(const struct hr_envelope *envelope, struct hr_span
     if (head.cluster != envelope->cluster) {
         return HR_REFUSED_CLUSTER;
     }
-    if (!holds(envelope, &head, packet)) {
+    if (!is_authentic(envelope, &head, packet)) {
         return HR_REFUSED_SECRET;
     }
     if (head.kind == 0 || head.kind > HR_PEER_MESSAGE_KIND_MAX || head.channel > HR_CHANNEL_PEER || head.from == 0 ||
@@ -239,7 +242,7 @@ static enum hr_refusal check_receiver(const struct hr_envelope *envelope, const 
     return HR_REFUSED_NOT;
 }
 
-/* False: seen before, or too old to tell. */
+/* False for a duplicate, or a number that is too old for the window. */
 static bool admit(struct hr_replay_window *window, uint64_t sequence)
 {
     if (sequence > window->newest) {
@@ -263,8 +266,7 @@ static enum hr_refusal check_sender(struct hr_envelope *envelope, const struct h
         return HR_REFUSED_TOO_MANY;
     }
     if (head->from_boot < peer->boot) {
-        /* To whoever is there a node of an older life may write, so that it can be told; hr_swim_receive bounds that.
-         */
+        /* An outdated boot may write to receiver 0, so that it can be notified; hr_swim_receive bounds that. */
         return head->to == 0 ? HR_REFUSED_NOT : HR_REFUSED_OLD_BOOT;
     }
     if (head->from_boot > peer->boot) {

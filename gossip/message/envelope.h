@@ -1,29 +1,29 @@
-/* Envelope: every byte between two nodes lies in one, sealed by the cluster's secret.
+/* Envelope: wraps every message between nodes, and authenticates it with the cluster's secret. Little-endian:
  *
  *      0  magic           "HRE" and HR_ENVELOPE_VERSION
  *      4  cluster         u64  plain hash of the cluster's name
  *     12  sender          u64  its member id, or that of one of its workers (member.h)
- *     20  sender's life   u64  generation.h
- *     28  receiver        u64  likewise; 0: whoever is there, for HR_PEER_MESSAGE_SWIM only
- *     36  receiver's life u64  as the sender knows it; 0: any, for HR_PEER_MESSAGE_SWIM only
+ *     20  sender's boot   u64  generation.h
+ *     28  receiver        u64  likewise; 0: any node, for HR_PEER_MESSAGE_SWIM only
+ *     36  receiver's boot u64  as the sender knows it; 0: any, for HR_PEER_MESSAGE_SWIM only
  *     44  sequence        u64  rises by one for each message to this receiver on this channel
  *     52  kind            u8   enum hr_peer_message_kind
- *     53  channel            u8   enum hr_peer_channel
+ *     53  channel         u8   enum hr_peer_channel
  *     54  body
- *   last  MAC             16 bytes, hr_keyed_hash of all from the sequence on, under the key of the message's way
+ *   last  MAC             16 bytes, hr_keyed_hash from the sequence on, under the direction's key
  *
- * in little-endian. What opens was written by a holder of the secret, for this node in this life, and is seen for the
- * first time: each sender's life has a window of 64 sequence numbers for each channel, and one for messages to whoever
- * is there (the window of RFC 4303, section 3.4.3). SWIM's messages are good for any life of the receiver, since a node
- * that restarted has to hear from those who knew it before; and those to whoever is there for any life of the sender,
- * since a node that is out of date has to be told. An old message of these kinds is harmless by SWIM's own rules.
+ * A packet that opens was written by a holder of the secret, for this boot of this node, and is not a replay. Each
+ * sender's boot has a window of 64 sequence numbers for each channel, and one for receiver 0 (RFC 4303, section 3.4.3).
+ * SWIM messages are valid for any boot of the receiver, because a restarted node must hear from its old peers. Those to
+ * receiver 0 are also valid for any boot of the sender, because an outdated node must be notified. SWIM's own rules
+ * make such old messages harmless.
  *
- * The first 44 bytes are the same for all messages from one life of a node to one of another: their way. Its key is
- * hr_hash_subkey of them, under a subkey of the secret, and so a MAC binds them without hashing them again. A key is
- * made once and kept with the peer; of a packet that does not hold nothing is kept.
+ * The first 44 bytes, the direction, are the same for all messages between two boots. The direction's key is their
+ * hr_hash_subkey under a subkey of the secret, so the MAC covers them without hashing them again. The key is cached
+ * with the peer; nothing is cached from a packet that fails authentication.
  *
- * The body is not hidden: where the path is not trusted, gossip goes over TLS. The cluster's name is hashed without the
- * key, so that a wrong secret and a wrong cluster can be told apart; it proves nothing.
+ * The body is not encrypted: use TLS on untrusted networks. The cluster's name is hashed without the key, only so that
+ * a wrong secret can be distinguished from a wrong cluster.
  *
  * Thread: the owner's. Pure. Memory: handed in. */
 #ifndef HR_GOSSIP_MESSAGE_ENVELOPE_H
@@ -43,11 +43,10 @@
 #define HR_ENVELOPE_DIRECTION_BYTES 44
 #define HR_ENVELOPE_HEAD_BYTES 54
 #define HR_ENVELOPE_MAC_BYTES 16
-#define HR_ENVELOPE_BYTES (HR_ENVELOPE_HEAD_BYTES + HR_ENVELOPE_MAC_BYTES) /* what it adds to a body */
+#define HR_ENVELOPE_BYTES (HR_ENVELOPE_HEAD_BYTES + HR_ENVELOPE_MAC_BYTES) /* overhead */
 #define HR_PACKET_BYTES_MAX (HR_ENVELOPE_BYTES + HR_PEER_MESSAGE_BYTES_MAX)
 
-/* Ids that may ever write to this one, or be written to, in its life: those of nodes, and of the workers of those of
- * its own region. */
+/* Distinct ids that one boot can exchange messages with: nodes, and the workers of nodes in its own region. */
 #define HR_ENVELOPE_PEERS_MAX (8 * HR_MEMBERS_MAX)
 
 /* name, text for the operator */
@@ -77,28 +76,28 @@ enum hr_refusal {
 
 const char *hr_refusal_text(enum hr_refusal refusal);
 
-/* By the messages' channel, and for messages to whoever is there. */
+/* One replay window for each channel, and one for messages to receiver 0. */
 enum { HR_WINDOW_ANYONE = HR_CHANNEL_PEER + 1, HR_WINDOWS };
 
-/* Which sequence numbers were seen: the newest, and those up to 63 before it. */
+/* The sequence numbers seen: the newest, and the 63 before it. */
 struct hr_replay_window {
     uint64_t newest;
     uint64_t seen; /* bit i: newest - i */
 };
 
-/* What all messages from one life to another have in common. */
+/* What all messages between two boots have in common. */
 struct hr_envelope_direction {
-    uint8_t head[HR_ENVELOPE_DIRECTION_BYTES]; /* of their packets; all 0: there is no key yet */
+    uint8_t head[HR_ENVELOPE_DIRECTION_BYTES]; /* all 0: there is no key yet */
     struct hr_hash_key key;
 };
 
 struct hr_envelope_peer {
     uint64_t id; /* 0: the slot is free */
     uint64_t boot;
-    uint32_t member;           /* where it was found among the members */
+    uint32_t member;           /* cached index in the member table */
     uint64_t sent[HR_WINDOWS]; /* the last sequence number to this peer */
     struct hr_replay_window windows[HR_WINDOWS];
-    struct hr_envelope_direction to[2], from[2]; /* [1]: for any life of the receiver */
+    struct hr_envelope_direction to[2], from[2]; /* [1]: for any boot of the receiver */
 };
 
 struct hr_envelope {
@@ -108,7 +107,7 @@ struct hr_envelope {
     struct hr_envelope_direction to_anyone;
     struct hr_envelope_peer *slots; /* open addressing by id; never more than half full */
     uint32_t peers;
-    uint64_t refused[HR_REFUSALS]; /* how often, by reason */
+    uint64_t refused[HR_REFUSALS]; /* counts by reason */
 };
 
 struct hr_envelope_config {
@@ -121,13 +120,13 @@ struct hr_envelope_config {
 /* Takes its memory, zero-filled, from the bump. */
 void hr_envelope_init(struct hr_envelope *envelope, const struct hr_envelope_config *config, struct hr_bump *bump);
 
-/* Writes the packet of a message at `out`, which has room for HR_ENVELOPE_BYTES and the body, and does not overlap it.
- * `members` knows the receiver's life. Returns its bytes; 0: the body is too long, or the receiver is no member (only a
- * message of SWIM goes to id 0), or there were too many receivers. */
+/* Writes a message's packet to `out`, which has room for HR_ENVELOPE_BYTES and the body, and does not overlap the body.
+ * `members` supplies the receiver's boot. Returns the length, or 0 if the body is too long, the receiver is not a
+ * member (only SWIM may send to id 0), or there are too many receivers. */
 size_t hr_envelope_seal(struct hr_envelope *envelope, const struct hr_peer_message *message,
                         const struct hr_members *members, uint8_t *out);
 
-/* For whom a packet says that it is, and its kind, for nobody has vouched for it yet. False: it is none. */
+/* Reads a packet's receiver and kind without authenticating them. False: it is too short. */
 bool hr_envelope_peek(struct hr_span packet, uint64_t *ret_to, enum hr_peer_message_kind *ret_kind);
 
 struct hr_opened {
@@ -135,11 +134,11 @@ struct hr_opened {
     uint64_t from_boot;
     enum hr_peer_channel channel;
     enum hr_peer_message_kind kind;
-    struct hr_span body; /* lies in the packet */
+    struct hr_span body; /* points into the packet */
 };
 
-/* Where it is refused *ret_opened is not written. Each reason is counted; refused[HR_REFUSED_NOT] are those that
- * opened. O(packet). */
+/* Writes *ret_opened unless the packet is refused. Counts each result; refused[HR_REFUSED_NOT] counts successes.
+ * O(packet). */
 enum hr_refusal hr_envelope_open(struct hr_envelope *envelope, struct hr_span packet, struct hr_opened *ret_opened);
 
 #endif

@@ -5,8 +5,8 @@
 
 #include "gossip/swim/member.h"
 
-/* A message in the ring is this head, its address and its body, padded to a multiple of 8. It never wraps: where the
- * rest of the ring is too short it is skipped, which a head of kind 0 says, or a rest that is shorter than a head. */
+/* A message in the ring is this header, its address and its body, padded to a multiple of 8. It never wraps: a tail
+ * that is too short is skipped, and marked by a header of kind 0 if one fits. */
 struct head {
     uint64_t to;
     uint32_t body_bytes;
@@ -30,12 +30,12 @@ static size_t message_bytes(size_t address_bytes, size_t body_bytes)
     return (sizeof(struct head) + address_bytes + body_bytes + 7) & ~(size_t)7;
 }
 
-/* How many bytes at the ring's end must be skipped to place `need` bytes; more than the ring has: there is no room. */
+/* The bytes to skip at the end of the ring before placing `need` bytes. */
 static size_t skip_of(const struct hr_outbox *outbox, size_t need)
 {
     size_t end = outbox->first + outbox->used;
     if (end >= outbox->bytes_max) {
-        return 0; /* the free part lies in one piece, below first */
+        return 0; /* the free space is contiguous, below `first` */
     }
     size_t rest = outbox->bytes_max - end;
     return rest >= need ? 0 : rest;
@@ -101,7 +101,7 @@ static void release(struct hr_outbox *outbox, size_t bytes)
     }
 }
 
-/* The head of the oldest message, past what was skipped. Requires: there is a message. */
+/* The header of the oldest message, after any skipped tail. Requires: there is a message. */
 static struct head oldest(struct hr_outbox *outbox)
 {
     struct head head = {0};

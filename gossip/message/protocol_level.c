@@ -6,14 +6,14 @@
 
 uint64_t hr_first_incarnation(uint64_t generation, uint32_t level)
 {
-    const uint64_t end = UINT64_C(1) << HR_GENERATION_WORD_BITS;
+    const uint64_t end = UINT64_C(1) << HR_REFUTATION_BITS;
     return hr_generation_begin(generation) + end - (end >> level);
 }
 
 uint32_t hr_incarnation_level(uint64_t incarnation)
 {
     uint32_t level = 0;
-    while (level < HR_GENERATION_WORD_BITS && (incarnation >> (HR_GENERATION_WORD_BITS - 1 - level) & 1) != 0) {
+    while (level < HR_REFUTATION_BITS && (incarnation >> (HR_REFUTATION_BITS - 1 - level) & 1) != 0) {
         level++;
     }
     return level;

@@ -4,7 +4,7 @@
 
 uint64_t hr_member_id(struct hr_span region, struct hr_span name)
 {
-    /* The region's hash is the seed of the name's, so that no message can move from one to the other unnoticed. */
+    /* The region's hash seeds the name's, so that moving characters from one to the other changes the id. */
     uint64_t id = hr_plain_hash(name.at, name.bytes, hr_plain_hash(region.at, region.bytes, region.bytes));
     return id == 0 ? 1 : id;
 }

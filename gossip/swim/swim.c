@@ -8,7 +8,7 @@
 #include "gossip/message/protocol_level.h"
 #include "gossip/swim/swim_state.h"
 
-#define FAREWELLS_MAX 16 /* members that are told at once that this node leaves */
+#define LEAVE_NOTICES_MAX 16 /* members notified directly when this node leaves */
 
 static const struct hr_swim_timings defaults = {
     .near = {200 * HR_NS_PER_MS, 100 * HR_NS_PER_MS, 800 * HR_NS_PER_MS},
@@ -17,12 +17,12 @@ static const struct hr_swim_timings defaults = {
     .exchange_interval_ns = 30 * HR_NS_PER_S,
 };
 
-/* A table's rumor must fit into a message, a few into a probe's. */
+/* A rumor must fit into a probe, and a part of the table into a message. */
 static_assert(HR_SWIM_PROBE_BYTES_MAX > 32 + 3 * HR_MEMBER_NAME_BYTES_MAX + 2 * HR_MEMBER_ADDRESS_BYTES_MAX,
               "one fits");
-static_assert(HR_SWIM_TABLE_BYTES_MAX <= HR_PEER_MESSAGE_BYTES_MAX, "a part of a table is a letter");
+static_assert(HR_SWIM_TABLE_BYTES_MAX <= HR_PEER_MESSAGE_BYTES_MAX, "a part of a table fits a message");
 
-/* Start. */
+/* --- start --- */
 
 static void choose_ns(hr_ns *ns, hr_ns fallback_ns)
 {
@@ -85,7 +85,7 @@ size_t hr_swim_bytes(const struct hr_swim_config *config)
     return bump.taken;
 }
 
-/* A text of a struct in which whoever filled it may have left no room for its end. */
+/* The text may lack its terminator. */
 static bool text_is_valid(const char *text, size_t bytes_min, size_t bytes_max)
 {
     size_t bytes = strnlen(text, bytes_max + 1);
@@ -175,7 +175,7 @@ struct hr_swim *hr_swim_init(const struct hr_swim_config *config, struct hr_outb
     return swim;
 }
 
-/* Time. */
+/* --- time --- */
 
 static hr_ns earlier(hr_ns a, hr_ns b)
 {
@@ -198,9 +198,9 @@ static hr_ns next_deadline(const struct hr_swim *swim)
     return deadline;
 }
 
-/* A node that stood still heard nothing meanwhile, so nobody's silence proves anything: all waits begin where they
- * stood. */
-static void forgive_delay(struct hr_swim *swim, hr_ns now)
+/* A node that was paused could not receive, so its peers' silence proves nothing: all timeouts are extended by the
+ * pause. */
+static void compensate_pause(struct hr_swim *swim, hr_ns now)
 {
     hr_ns late_ns = now - swim->deadline;
     if (late_ns <= swim->near.pace.timeout_ns) {
@@ -210,7 +210,7 @@ static void forgive_delay(struct hr_swim *swim, hr_ns now)
     for (uint32_t i = 0; i < swim->members.count; i++) {
         swim->peers[i].suspected_at += late_ns;
     }
-    hr_swim_worsen(swim, 1);
+    hr_swim_lower_health(swim, 1);
 }
 
 static void begin(struct hr_swim *swim, hr_ns now)
@@ -231,7 +231,7 @@ void hr_swim_tick(struct hr_swim *swim, hr_ns now)
     if (!swim->has_begun) {
         begin(swim, now);
     }
-    forgive_delay(swim, now);
+    compensate_pause(swim, now);
     hr_swim_expire_suspicions(swim, now);
     hr_swim_step_probes(swim, now);
     hr_swim_step_exchange(swim, now);
@@ -240,14 +240,14 @@ void hr_swim_tick(struct hr_swim *swim, hr_ns now)
 
 hr_ns hr_swim_deadline(const struct hr_swim *swim)
 {
-    return swim->deadline; /* 0, which has passed, before the first tick */
+    return swim->deadline; /* 0 before the first tick, which is thus due */
 }
 
-/* Messages. */
+/* --- messages --- */
 
-/* False: the sender speaks of itself in a life that is over. It is a namesake, or lost the number of its life; it is
- * told, and its message counts for nothing. */
-static bool hear_all(struct hr_swim *swim, uint64_t from, struct hr_le_reader *reader, uint16_t count, hr_ns now)
+/* Merges a message's rumors. False if the sender describes itself with an outdated boot generation, because it is a
+ * namesake or lost its generation. It is then notified, and its message is ignored. */
+static bool merge_all(struct hr_swim *swim, uint64_t from, struct hr_le_reader *reader, uint16_t count, hr_ns now)
 {
     struct hr_rumor rumor;
     for (uint16_t i = 0; i < count; i++) {
@@ -255,10 +255,10 @@ static bool hear_all(struct hr_swim *swim, uint64_t from, struct hr_le_reader *r
             swim->counts.malformed++;
             break;
         }
-        if (rumor.id == from && hr_swim_tell_outlived(swim, &rumor)) {
+        if (rumor.id == from && hr_swim_notify_outlived(swim, &rumor)) {
             return false;
         }
-        hr_swim_hear(swim, &rumor, now);
+        hr_swim_merge(swim, &rumor, now);
     }
     return true;
 }
@@ -308,15 +308,15 @@ void hr_swim_receive(struct hr_swim *swim, uint64_t from, struct hr_span body, h
         swim->counts.malformed++;
         return;
     }
-    bool counts = hear_all(swim, from, &reader, count, now);
-    uint32_t index = hr_members_find(&swim->members, from); /* who is not known by now cannot be answered */
+    bool counts = merge_all(swim, from, &reader, count, now);
+    uint32_t index = hr_members_find(&swim->members, from); /* a sender still unknown cannot be answered */
     if (counts && index != HR_MEMBER_NONE && index != swim->members.self && !swim->is_usurped) {
         dispatch(swim, index, &head, now);
     }
     swim->deadline = next_deadline(swim);
 }
 
-/* The operator. */
+/* --- operator commands --- */
 
 void hr_swim_leave(struct hr_swim *swim, hr_ns now)
 {
@@ -326,15 +326,15 @@ void hr_swim_leave(struct hr_swim *swim, hr_ns now)
     }
     self->state = HR_MEMBER_LEFT;
     swim->members.view++;
-    hr_swim_tell(swim, swim->members.self);
-    swim->deadline = now; /* what it waited for has changed */
+    hr_swim_spread(swim, swim->members.self);
+    swim->deadline = now; /* the timers have changed */
     struct hr_swim_head head = {.type = HR_SWIM_NEWS};
-    uint32_t first = (uint32_t)hr_rng_below(&swim->rng, swim->members.count), told = 0;
-    for (uint32_t i = 0; i < swim->members.count && told < FAREWELLS_MAX; i++) {
+    uint32_t first = (uint32_t)hr_rng_below(&swim->rng, swim->members.count), notified = 0;
+    for (uint32_t i = 0; i < swim->members.count && notified < LEAVE_NOTICES_MAX; i++) {
         uint32_t index = (first + i) % swim->members.count;
         if (index != swim->members.self && hr_member_is_live(&swim->members.all[index])) {
             hr_swim_send(swim, index, &head, swim->members.self);
-            told++;
+            notified++;
         }
     }
 }
@@ -361,11 +361,11 @@ enum hr_err hr_swim_forget(struct hr_swim *swim, struct hr_span region, struct h
         return HR_E_INVALID;
     }
     struct hr_rumor rumor = {.id = member->id, .incarnation = member->incarnation, .state = HR_MEMBER_LEFT};
-    hr_swim_hear(swim, &rumor, now);
+    hr_swim_merge(swim, &rumor, now);
     return HR_OK;
 }
 
-/* What happened. */
+/* --- events and status --- */
 
 void hr_swim_report(struct hr_swim *swim, enum hr_swim_event_kind kind, uint32_t member, uint64_t boot)
 {

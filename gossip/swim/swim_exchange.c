@@ -1,21 +1,21 @@
-/* Whole tables, and contact with who is not there. A HELLO carries a sum over the sender's table: only where the
- * receiver's differs are tables sent, each way, so that a HELLO to a node that knows all costs next to nothing. */
+/* Anti-entropy, and contact with seeds and dead members. A HELLO carries a digest of the sender's table. Tables are
+ * exchanged only if the digests differ, so a HELLO between nodes that agree is cheap. */
 #include "base/hash.h"
 #include "gossip/swim/swim_state.h"
 
-#define JOIN_INTERVAL_NS (500 * HR_NS_PER_MS) /* between tries, as long as nobody has answered */
-#define EXCHANGE_FIRST_NS HR_NS_PER_S         /* after somebody was met; from then on it doubles */
+#define JOIN_INTERVAL_NS (500 * HR_NS_PER_MS) /* between attempts, until a node has answered */
+#define EXCHANGE_FIRST_NS HR_NS_PER_S         /* after a new member; then it doubles */
 #define DEAD_TRIED_MAX 4                      /* dead members tried in one round */
 
-/* The same for equal tables in any order. Whether a member is suspected does not count: that comes and goes. */
+/* Independent of the table's order. Suspicion is transient, so it is left out. */
 uint64_t hr_swim_digest(const struct hr_swim *swim)
 {
     uint64_t digest = 0;
     for (uint32_t i = 0; i < swim->members.count; i++) {
         const struct hr_member *member = &swim->members.all[i];
         enum hr_member_state state = hr_member_is_live(member) ? HR_MEMBER_ALIVE : member->state;
-        uint64_t words[] = {member->id, member->incarnation, state};
-        digest += hr_plain_hash(words, sizeof(words), 0);
+        uint64_t fields[] = {member->id, member->incarnation, state};
+        digest += hr_plain_hash(fields, sizeof(fields), 0);
     }
     return digest;
 }
@@ -49,7 +49,7 @@ static size_t write_part(struct hr_swim *swim, uint32_t *next, bool asks)
 static void send_table(struct hr_swim *swim, uint32_t to, bool asks)
 {
     if (swim->answers_left == 0) {
-        return; /* who is left out asks again */
+        return; /* the peer will ask again */
     }
     swim->answers_left--;
     swim->counts.tables++;
@@ -69,8 +69,8 @@ void hr_swim_take_hello(struct hr_swim *swim, uint32_t from, uint64_t digest)
     hr_swim_send(swim, from, &head, HR_MEMBER_NONE);
 }
 
-/* The sender's sum is of what it knew; this node's, now, of what both knew. Where they are equal it has nothing to add.
- */
+/* The sender's digest covers its own table; this node's now covers both. If they are equal, there is nothing to send
+ * back. */
 void hr_swim_take_table(struct hr_swim *swim, uint32_t from, const struct hr_swim_head *head)
 {
     if ((head->flags & HR_SWIM_TABLE_LAST) == 0) {
@@ -113,7 +113,7 @@ static void try_seeds(struct hr_swim *swim)
 {
     for (uint32_t i = 0; i < swim->seed_count; i++) {
         struct hr_span address = hr_span_of(swim->seeds[i]);
-        if (!is_live_at(swim, address)) { /* the own address is that of a live member, too */
+        if (!is_live_at(swim, address)) { /* this also skips the node's own address */
             send_hello(swim, address, swim->members.self);
         }
     }
@@ -126,7 +126,7 @@ static void try_dead(struct hr_swim *swim)
         uint32_t index = swim->retry_cursor++ % swim->members.count;
         const struct hr_member *member = &swim->members.all[index];
         if (member->state == HR_MEMBER_DEAD) {
-            send_hello(swim, hr_span_of(member->gossip), index); /* which may have to learn what is said of it */
+            send_hello(swim, hr_span_of(member->gossip), index); /* it may need to refute its death */
             tried++;
         }
     }
@@ -141,15 +141,14 @@ static void exchange(struct hr_swim *swim)
     }
 }
 
-/* Between half of the wait and one and a half, so that nodes do not fall into step. */
+/* Jitter of 0.5 to 1.5 times the wait keeps nodes from synchronizing. */
 static void schedule_exchange(struct hr_swim *swim, hr_ns now)
 {
     hr_ns wait_ns = swim->exchange_wait_ns;
     swim->exchange_at = now + wait_ns / 2 + (hr_ns)hr_rng_below(&swim->rng, (uint64_t)wait_ns);
 }
 
-/* Where one is met there may be many, more than news can tell of: tables are compared soon, and then ever less often.
- */
+/* One new member may mean more than rumors can carry, so tables are compared soon, with exponential backoff. */
 void hr_swim_exchange_soon(struct hr_swim *swim, hr_ns now)
 {
     if (swim->exchange_wait_ns > EXCHANGE_FIRST_NS) {
@@ -170,7 +169,7 @@ void hr_swim_step_exchange(struct hr_swim *swim, hr_ns now)
         try_seeds(swim);
         try_dead(swim);
         if (!swim->has_contact) {
-            exchange(swim); /* somebody wrote first, as to a node that restarted */
+            exchange(swim); /* a peer may have written first, as after a restart */
         }
         swim->retry_at = now + (swim->has_contact || retry_ns < JOIN_INTERVAL_NS ? retry_ns : JOIN_INTERVAL_NS);
     }

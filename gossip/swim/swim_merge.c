@@ -1,4 +1,4 @@
-/* What is believed: a rumor against what is known. The greater of the two holds, by incarnation, then by state. */
+/* Merges rumors into the member table. The greater wins, by incarnation and then by state. */
 #include <string.h>
 
 #include "base/defect.h"
@@ -6,8 +6,8 @@
 #include "gossip/message/protocol_level.h"
 #include "gossip/swim/swim_state.h"
 
-/* Of log(1 + confirmations) / log(1 + confirmations wanted), in thousandths: how far suspicion has shrunk towards its
- * shortest time (Lifeguard, section IV-B). Row: how many are wanted, column: how many there are. */
+/* log(1 + confirmations) / log(1 + confirmations wanted), in thousandths: how far the suspicion timeout has shrunk
+ * towards its minimum (Lifeguard, section IV-B). Row: confirmations wanted. Column: confirmations received. */
 static const uint16_t shrunk_milli[HR_SWIM_ACCUSERS_MAX][HR_SWIM_ACCUSERS_MAX] = {
     {1000, 1000, 1000, 1000},
     {0, 1000, 1000, 1000},
@@ -53,8 +53,8 @@ static bool comes_before(struct hr_span a, struct hr_span b)
     return order < 0 || (order == 0 && a.bytes < b.bytes);
 }
 
-/* Is it a life that the one that is known must give way to? Lives of one number are two nodes of one name: one of the
- * two has to yield, and all must see it alike, so the address decides. Only meta can tell. */
+/* True if the rumor's boot supersedes the known one. Two namesakes may have the same generation; the gossip address
+ * then breaks the tie identically on all nodes, which needs a rumor with metadata. */
 static bool is_later_boot(const struct hr_rumor *rumor, const struct hr_member *member)
 {
     uint64_t boot = hr_generation_of(rumor->incarnation), known_boot = hr_generation_of(member->incarnation);
@@ -64,7 +64,7 @@ static bool is_later_boot(const struct hr_rumor *rumor, const struct hr_member *
     return rumor->has_meta && comes_before(hr_span_of(member->gossip), rumor->gossip);
 }
 
-/* Suspicion. */
+/* --- suspicion --- */
 
 static void begin_suspicion(struct hr_swim *swim, uint32_t index, uint64_t accuser, hr_ns now)
 {
@@ -83,7 +83,7 @@ static void end_suspicion(struct hr_swim *swim, uint32_t index)
     swim->suspect_count--;
 }
 
-/* One more who suspects it: the time shrinks, and others are to know. */
+/* Records another accuser, which shortens the timeout, and spreads it. */
 static void confirm(struct hr_swim *swim, uint32_t index, uint64_t accuser, hr_ns now)
 {
     struct hr_swim_peer *peer = &swim->peers[index];
@@ -100,7 +100,7 @@ static void confirm(struct hr_swim *swim, uint32_t index, uint64_t accuser, hr_n
         }
     }
     peer->accusers[peer->accuser_count++] = accuser;
-    hr_swim_tell(swim, index);
+    hr_swim_spread(swim, index);
 }
 
 static uint32_t log2_floor(uint32_t n)
@@ -113,8 +113,8 @@ static uint32_t log2_floor(uint32_t n)
     return bits;
 }
 
-/* A denial takes the time of a rumor to come round, which grows with the logarithm of how many there are: from 32 on
- * suspicion lasts longer. Of a near member only near ones matter: others probe too slowly to confirm anything. */
+/* A refutation spreads in time logarithmic in the member count, so the timeout grows from 32 members on. For a near
+ * suspect only near members count: far ones probe too slowly to confirm. */
 hr_ns hr_swim_suspicion_end(const struct hr_swim *swim, uint32_t index)
 {
     const struct hr_swim_peer *peer = &swim->peers[index];
@@ -135,12 +135,12 @@ void hr_swim_expire_suspicions(struct hr_swim *swim, hr_ns now)
         if (member->state == HR_MEMBER_SUSPECT && now >= hr_swim_suspicion_end(swim, i)) {
             struct hr_rumor rumor = {.id = member->id, .incarnation = member->incarnation, .state = HR_MEMBER_DEAD};
             swim->counts.deaths++;
-            hr_swim_hear(swim, &rumor, now);
+            hr_swim_merge(swim, &rumor, now);
         }
     }
 }
 
-/* Others. */
+/* --- rumors about other members --- */
 
 uint32_t hr_swim_add(struct hr_swim *swim, const struct hr_rumor *rumor)
 {
@@ -161,7 +161,7 @@ uint32_t hr_swim_add(struct hr_swim *swim, const struct hr_rumor *rumor)
     return index;
 }
 
-/* A new place in the rotation is a random one, so that not all nodes probe the newcomer at once. */
+/* The position is random, so that not all nodes probe a newcomer at once. */
 static void enter_rotation(struct hr_swim *swim, uint32_t index)
 {
     struct hr_swim_rotation *rotation = swim->peers[index].is_near ? &swim->near : &swim->far;
@@ -189,7 +189,7 @@ static void note_stranger(struct hr_swim *swim, const struct hr_rumor *rumor)
     copy_text(stranger->region, rumor->region);
 }
 
-static void meet(struct hr_swim *swim, const struct hr_rumor *rumor, hr_ns now)
+static void admit(struct hr_swim *swim, const struct hr_rumor *rumor, hr_ns now)
 {
     if (!is_of_known_region(swim, rumor->region)) {
         note_stranger(swim, rumor);
@@ -207,7 +207,7 @@ static void meet(struct hr_swim *swim, const struct hr_rumor *rumor, hr_ns now)
     if (hr_member_is_live(&swim->members.all[index])) {
         hr_swim_report(swim, HR_SWIM_JOINED, index, hr_generation_of(rumor->incarnation));
     }
-    hr_swim_tell(swim, index);
+    hr_swim_spread(swim, index);
     hr_swim_exchange_soon(swim, now);
 }
 
@@ -226,7 +226,7 @@ static enum hr_swim_event_kind event_of(const struct hr_rumor *rumor, bool is_ne
     return HR_SWIM_LEFT;
 }
 
-/* Tells a process that takes itself for this member who the member is. */
+/* Sends the member's entry to a process that wrongly claims to be that member. */
 static void notify(struct hr_swim *swim, struct hr_span address, uint32_t index)
 {
     if (swim->answers_left == 0) {
@@ -237,7 +237,7 @@ static void notify(struct hr_swim *swim, struct hr_span address, uint32_t index)
     hr_swim_send_to_address(swim, address, &head, index);
 }
 
-/* Where it was reached before there may still be a process that takes itself for this member: it is told. */
+/* Applies a new boot. A process at the old address may still claim to be this member, so it is notified. */
 static void move(struct hr_swim *swim, uint32_t index, const struct hr_rumor *rumor)
 {
     struct hr_member *member = &swim->members.all[index];
@@ -252,7 +252,7 @@ static void move(struct hr_swim *swim, uint32_t index, const struct hr_rumor *ru
     }
 }
 
-static void believe(struct hr_swim *swim, uint32_t index, const struct hr_rumor *rumor, hr_ns now)
+static void apply(struct hr_swim *swim, uint32_t index, const struct hr_rumor *rumor, hr_ns now)
 {
     struct hr_member *member = &swim->members.all[index];
     bool is_new_boot = is_later_boot(rumor, member);
@@ -273,7 +273,7 @@ static void believe(struct hr_swim *swim, uint32_t index, const struct hr_rumor 
         swim->members.view++;
         hr_swim_report(swim, event, index, hr_generation_of(rumor->incarnation));
     }
-    hr_swim_tell(swim, index);
+    hr_swim_spread(swim, index);
     if (rumor->state == HR_MEMBER_SUSPECT) {
         hr_swim_question(swim, index, now);
     }
@@ -288,7 +288,7 @@ static void report_conflict(struct hr_swim *swim, uint32_t index, const struct h
     }
 }
 
-bool hr_swim_tell_outlived(struct hr_swim *swim, const struct hr_rumor *rumor)
+bool hr_swim_notify_outlived(struct hr_swim *swim, const struct hr_rumor *rumor)
 {
     uint32_t index = hr_members_find(&swim->members, rumor->id);
     if (index == HR_MEMBER_NONE || index == swim->members.self || !rumor->has_meta ||
@@ -299,12 +299,12 @@ bool hr_swim_tell_outlived(struct hr_swim *swim, const struct hr_rumor *rumor)
     return true;
 }
 
-static void hear_of_other(struct hr_swim *swim, uint32_t index, const struct hr_rumor *rumor, hr_ns now)
+static void merge_other(struct hr_swim *swim, uint32_t index, const struct hr_rumor *rumor, hr_ns now)
 {
     const struct hr_member *member = &swim->members.all[index];
     uint64_t boot = hr_generation_of(rumor->incarnation), known_boot = hr_generation_of(member->incarnation);
     if (boot > known_boot && !rumor->has_meta) {
-        return; /* where it is reached in that life, a rumor with meta will tell */
+        return; /* wait for a rumor with the new boot's addresses */
     }
     if (boot == known_boot && rumor->has_meta && !is_at(rumor, member)) {
         report_conflict(swim, index, rumor);
@@ -315,15 +315,15 @@ static void hear_of_other(struct hr_swim *swim, uint32_t index, const struct hr_
     }
     int order = compare(rumor, member);
     if (order > 0 || is_later_boot(rumor, member)) {
-        believe(swim, index, rumor, now);
+        apply(swim, index, rumor, now);
     } else if (order == 0 && rumor->state == HR_MEMBER_SUSPECT) {
         confirm(swim, index, rumor->accuser, now);
     }
 }
 
-/* Itself. */
+/* --- rumors about this node --- */
 
-/* Only this node raises its incarnation, so a greater rumor is wrong about it, and is overruled. */
+/* Only this node raises its incarnation, so a greater rumor about it is false. */
 static void refute(struct hr_swim *swim, const struct hr_rumor *rumor)
 {
     struct hr_member *self = hr_swim_self(swim);
@@ -334,9 +334,9 @@ static void refute(struct hr_swim *swim, const struct hr_rumor *rumor)
     }
     self->incarnation = incarnation;
     swim->counts.refutations++;
-    hr_swim_worsen(swim, 1);
+    hr_swim_lower_health(swim, 1);
     hr_swim_report(swim, HR_SWIM_REFUTED, swim->members.self, hr_generation_of(incarnation));
-    hr_swim_tell(swim, swim->members.self);
+    hr_swim_spread(swim, swim->members.self);
 }
 
 static void yield_name(struct hr_swim *swim, const struct hr_rumor *rumor)
@@ -346,8 +346,9 @@ static void yield_name(struct hr_swim *swim, const struct hr_rumor *rumor)
     hr_swim_report(swim, HR_SWIM_USURPED, swim->members.self, hr_generation_of(rumor->incarnation));
 }
 
-/* A later life of this node's name. At this node's address it is its own, forgotten past; elsewhere it is another. */
-static void hear_of_later_boot(struct hr_swim *swim, const struct hr_rumor *rumor, uint64_t boot)
+/* A later boot under this node's name. At this node's address it is its own forgotten past; elsewhere it is a
+ * namesake. */
+static void merge_later_boot(struct hr_swim *swim, const struct hr_rumor *rumor, uint64_t boot)
 {
     bool is_live = rumor->state == HR_MEMBER_ALIVE || rumor->state == HR_MEMBER_SUSPECT;
     if (!rumor->has_meta) {
@@ -363,12 +364,12 @@ static void hear_of_later_boot(struct hr_swim *swim, const struct hr_rumor *rumo
     }
 }
 
-static void hear_of_self(struct hr_swim *swim, const struct hr_rumor *rumor)
+static void merge_self(struct hr_swim *swim, const struct hr_rumor *rumor)
 {
     const struct hr_member *self = hr_swim_self(swim);
     uint64_t boot = hr_generation_of(rumor->incarnation), own_boot = hr_generation_of(self->incarnation);
     if (boot > own_boot) {
-        hear_of_later_boot(swim, rumor, boot);
+        merge_later_boot(swim, rumor, boot);
         return;
     }
     if (boot == own_boot && rumor->has_meta && !is_at(rumor, self)) {
@@ -384,16 +385,16 @@ static void hear_of_self(struct hr_swim *swim, const struct hr_rumor *rumor)
     }
 }
 
-void hr_swim_hear(struct hr_swim *swim, const struct hr_rumor *rumor, hr_ns now)
+void hr_swim_merge(struct hr_swim *swim, const struct hr_rumor *rumor, hr_ns now)
 {
     uint32_t index = hr_members_find(&swim->members, rumor->id);
     if (index == HR_MEMBER_NONE) {
         if (rumor->has_meta) {
-            meet(swim, rumor, now);
+            admit(swim, rumor, now);
         }
     } else if (index == swim->members.self) {
-        hear_of_self(swim, rumor);
+        merge_self(swim, rumor);
     } else {
-        hear_of_other(swim, index, rumor, now);
+        merge_other(swim, index, rumor, now);
     }
 }

@@ -1,14 +1,15 @@
-/* What is told: news ride on the messages that are sent anyway, the least told first, each a bounded number of times.
+/* Dissemination. Changes (news) are piggybacked on other messages, the least sent first, each a bounded number of
+ * times.
  *
- * Near and far members are told separately. A node writes to near ones far more often, and would else have told them
- * all that it may before a far one hears of it. */
+ * Sends to near and far members are counted separately. Messages to near members are far more frequent, and would
+ * otherwise use up the bound before any far member got the news. */
 #include <string.h>
 
 #include "gossip/swim/swim_state.h"
 
-#define RUMORS_MAX 8 /* of news in one message */
+#define RUMORS_MAX 8 /* piggybacked on one message */
 
-void hr_swim_tell(struct hr_swim *swim, uint32_t index)
+void hr_swim_spread(struct hr_swim *swim, uint32_t index)
 {
     struct hr_swim_peer *peer = &swim->peers[index];
     for (unsigned near = 0; near < 2; near++) {
@@ -28,8 +29,7 @@ uint32_t hr_swim_live_count(const struct hr_swim *swim, bool near_only)
     return live;
 }
 
-/* A rumor that each told it to one other reaches all in log2 n rounds; three times that leaves hardly anyone out (SWIM,
- * section 4.1). */
+/* A rumor reaches all members in about log2 n rounds; three times that misses almost none (SWIM, section 4.1). */
 static uint8_t sends_max(const struct hr_swim *swim)
 {
     uint8_t bits = 1;
@@ -39,7 +39,7 @@ static uint8_t sends_max(const struct hr_swim *swim)
     return (uint8_t)(3 * bits);
 }
 
-/* The news for near (1) or far (0) members that were told least, up to RUMORS_MAX, in the order of how often. */
+/* Selects up to RUMORS_MAX news for near (1) or far (0) members, the least sent first. */
 static uint32_t choose(const struct hr_swim *swim, unsigned near, uint32_t but, uint32_t chosen[RUMORS_MAX])
 {
     uint32_t count = 0, left = swim->news_count[near];
@@ -62,7 +62,7 @@ static uint32_t choose(const struct hr_swim *swim, unsigned near, uint32_t but, 
     return count;
 }
 
-/* False: there is no room for it; the writer stands as before. */
+/* False if it does not fit; the writer is then unchanged. */
 static bool write_rumor(struct hr_swim *swim, struct hr_le_writer *writer, uint32_t index, bool with_meta)
 {
     const struct hr_member *member = &swim->members.all[index];
@@ -79,7 +79,7 @@ static bool write_rumor(struct hr_swim *swim, struct hr_le_writer *writer, uint3
     return true;
 }
 
-static void note_told(struct hr_swim *swim, unsigned near, uint32_t index)
+static void note_sent(struct hr_swim *swim, unsigned near, uint32_t index)
 {
     struct hr_swim_peer *peer = &swim->peers[index];
     if (peer->is_news[near] && ++peer->sends[near] >= sends_max(swim)) {
@@ -96,14 +96,14 @@ static void write_news(struct hr_swim *swim, struct hr_le_writer *writer, unsign
     uint16_t count = 0;
     hr_le_write_u16(writer, 0);
     if (about != HR_MEMBER_NONE && write_rumor(swim, writer, about, true)) {
-        note_told(swim, near, about);
+        note_sent(swim, near, about);
         count++;
     }
     if (about != HR_MEMBER_NONE && about != swim->members.self && write_rumor(swim, writer, swim->members.self, true)) {
-        count++; /* it may have restarted, and know nobody */
+        count++; /* the receiver may have restarted, and not know this node */
     }
     for (uint32_t i = 0; i < chosen_count && write_rumor(swim, writer, chosen[i], false); i++) {
-        note_told(swim, near, chosen[i]);
+        note_sent(swim, near, chosen[i]);
         count++;
     }
     hr_le_write_u16(&count_writer, count);
@@ -118,7 +118,7 @@ static void put(struct hr_swim *swim, uint64_t to, struct hr_span address, enum 
         .address = address,
         .body = {(const char *)swim->message, bytes},
     };
-    (void)hr_outbox_put(swim->outbox, &message); /* it counts what it drops, and any message may be lost */
+    (void)hr_outbox_put(swim->outbox, &message); /* a full outbox is treated as message loss */
 }
 
 void hr_swim_put(struct hr_swim *swim, uint64_t to, struct hr_span address, size_t bytes)

@@ -10,15 +10,15 @@
 #define WAIT_US_MIN 1000U
 #define WAIT_US_MAX 10000000U
 
-/* Health: Lifeguard's local health multiplier. Whoever gets no answers, or is suspected itself, doubts itself first. */
+/* Lifeguard's local health multiplier: a node that gets no answers, or is suspected, lengthens its own timeouts. */
 
-void hr_swim_worsen(struct hr_swim *swim, uint32_t by)
+void hr_swim_lower_health(struct hr_swim *swim, uint32_t by)
 {
     uint32_t health = swim->counts.health + by;
     swim->counts.health = health < HR_SWIM_HEALTH_MAX ? health : HR_SWIM_HEALTH_MAX;
 }
 
-static void improve(struct hr_swim *swim)
+static void raise_health(struct hr_swim *swim)
 {
     swim->counts.health -= swim->counts.health > 0 ? 1 : 0;
 }
@@ -32,10 +32,10 @@ void hr_swim_ping(struct hr_swim *swim, uint32_t to, uint32_t seq)
 {
     struct hr_swim_head head = {.type = HR_SWIM_PING, .seq = seq};
     bool is_live_and_well = swim->members.all[to].state == HR_MEMBER_ALIVE;
-    hr_swim_send(swim, to, &head, is_live_and_well ? HR_MEMBER_NONE : to); /* a suspect is told first */
+    hr_swim_send(swim, to, &head, is_live_and_well ? HR_MEMBER_NONE : to); /* a suspect is notified first */
 }
 
-/* Never 0: that is a ping whose answer nobody waits for. */
+/* Never 0, which marks a ping whose answer is not awaited. */
 static uint32_t next_seq(struct hr_swim *swim)
 {
     swim->seq += swim->seq == UINT32_MAX ? 2 : 1;
@@ -57,10 +57,10 @@ uint32_t hr_swim_pick_live(struct hr_swim *swim, bool near_only, uint32_t but)
     return picked;
 }
 
-/* Probes of this node's own. */
+/* --- this node's probes --- */
 
-/* The order stays: so each member is asked once in a round of each prober, and the probers' rounds, which began at
- * random, spread over time. Drawing a new order for each round would leave gaps of nearly two. */
+/* The order is fixed, so each member is probed once a round, and the nodes' rounds have random phases. Reshuffling for
+ * each round would leave gaps of almost two rounds. */
 static uint32_t next_target(const struct hr_swim *swim, struct hr_swim_rotation *rotation)
 {
     uint32_t urgent = rotation->urgent;
@@ -77,8 +77,8 @@ static uint32_t next_target(const struct hr_swim *swim, struct hr_swim_rotation 
     return HR_MEMBER_NONE;
 }
 
-/* A suspect that is near, or that this node itself suspects, is asked again and again, twice in a period, however long
- * periods are stretched now: it knows early, and one lost denial is not the end. */
+/* A suspect that is near, or that this node suspects, is pinged twice a period regardless of local health. It thus
+ * learns of the suspicion early, and one lost refutation does not kill it. */
 static bool is_questioned(const struct hr_swim *swim, uint32_t index)
 {
     const struct hr_swim_peer *peer = &swim->peers[index];
@@ -140,11 +140,11 @@ static void ask_one(struct hr_swim *swim, struct hr_swim_rotation *rotation, uin
     rotation->asked++;
 }
 
-/* Draws one helper more than those there are. HR_MEMBER_NONE: this draw found nobody new. */
+/* Draws one more helper. HR_MEMBER_NONE: the draw found no new one. */
 static uint32_t draw_helper(struct hr_swim *swim, const struct hr_swim_rotation *rotation, const uint32_t *helpers,
                             uint32_t count)
 {
-    /* Those of the own region ask for a near member: others could hardly answer in time. */
+    /* Helpers for a near member must be near: far ones could not answer in time. */
     uint32_t helper = hr_swim_pick_live(swim, rotation == &swim->near, rotation->target);
     for (uint32_t i = 0; i < count; i++) {
         if (helpers[i] == helper) {
@@ -160,7 +160,7 @@ static void ask_others(struct hr_swim *swim, struct hr_swim_rotation *rotation, 
     hr_ns wait_ns = stretched(swim, rotation->pace.period_ns - rotation->pace.timeout_ns);
     uint32_t wait_us = (uint32_t)(wait_ns / HR_NS_PER_US);
     if (rotation->period_at < now + wait_ns) {
-        rotation->period_at = now + wait_ns; /* this node comes late to it: its helpers get their time all the same */
+        rotation->period_at = now + wait_ns; /* this node is late: the helpers still get their full time */
     }
     rotation->stage = HR_SWIM_INDIRECT;
     swim->counts.indirect++;
@@ -172,21 +172,21 @@ static void ask_others(struct hr_swim *swim, struct hr_swim_rotation *rotation, 
         }
     }
     if (count == 0) {
-        hr_swim_ping(swim, rotation->target, rotation->seq); /* nobody else: a second try is the next best */
+        hr_swim_ping(swim, rotation->target, rotation->seq); /* no helpers: try directly again */
     }
 }
 
-/* Helpers that were asked and said nothing at all put this node's own hearing in doubt. */
+/* Ends an unanswered probe. Each helper that sent no NACK counts against this node's own health. */
 static void fail(struct hr_swim *swim, struct hr_swim_rotation *rotation, hr_ns now)
 {
     const struct hr_member *member = &swim->members.all[rotation->target];
     rotation->stage = HR_SWIM_IDLE;
     swim->counts.failed++;
     if (!hr_member_is_live(member)) {
-        return; /* others knew before */
+        return; /* already known */
     }
-    if (member->state == HR_MEMBER_ALIVE) { /* that a suspect says nothing is no surprise */
-        hr_swim_worsen(swim, rotation->asked == 0 ? 1 : rotation->asked - rotation->nacks);
+    if (member->state == HR_MEMBER_ALIVE) { /* a suspect's silence is expected */
+        hr_swim_lower_health(swim, rotation->asked == 0 ? 1 : rotation->asked - rotation->nacks);
     }
     struct hr_rumor rumor = {
         .id = member->id,
@@ -195,7 +195,7 @@ static void fail(struct hr_swim *swim, struct hr_swim_rotation *rotation, hr_ns 
         .accuser = hr_swim_self(swim)->id,
     };
     swim->counts.suspicions += member->state == HR_MEMBER_ALIVE ? 1 : 0;
-    hr_swim_hear(swim, &rumor, now);
+    hr_swim_merge(swim, &rumor, now);
 }
 
 static void step(struct hr_swim *swim, struct hr_swim_rotation *rotation, hr_ns now)
@@ -218,7 +218,7 @@ static void step(struct hr_swim *swim, struct hr_swim_rotation *rotation, hr_ns 
     }
 }
 
-/* Pings in others' place. */
+/* --- indirect probes for other members --- */
 
 static struct hr_swim_relay *free_relay(struct hr_swim *swim)
 {
@@ -231,7 +231,7 @@ static struct hr_swim_relay *free_relay(struct hr_swim *swim)
     return NULL;
 }
 
-/* Where there is no room the asker gets neither answer, as if the message were lost. */
+/* Without a free relay the request is dropped, as if it were lost. */
 void hr_swim_take_ping_req(struct hr_swim *swim, uint32_t from, const struct hr_swim_head *head, hr_ns now)
 {
     uint32_t target = hr_members_find(&swim->members, head->target);
@@ -283,7 +283,7 @@ static bool take_own_ack(struct hr_swim *swim, struct hr_swim_rotation *rotation
         return false;
     }
     rotation->stage = HR_SWIM_IDLE;
-    improve(swim);
+    raise_health(swim);
     return true;
 }
 
@@ -312,7 +312,7 @@ void hr_swim_take_nack(struct hr_swim *swim, uint32_t seq)
     }
 }
 
-/* Both. */
+/* --- time --- */
 
 /* The first periods begin at random, so that nodes that started together do not probe in step. */
 void hr_swim_begin_probes(struct hr_swim *swim, hr_ns now)
@@ -335,7 +335,7 @@ void hr_swim_postpone_probes(struct hr_swim *swim, hr_ns late_ns)
     swim->far.ask_at += late_ns;
     swim->far.period_at += late_ns;
     for (uint32_t i = 0; i < swim->relay_end; i++) {
-        swim->relays[i].asker = 0; /* who asked has long given up */
+        swim->relays[i].asker = 0; /* the requester has long given up */
     }
 }
 

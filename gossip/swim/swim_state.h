@@ -1,4 +1,4 @@
-/* SWIM's inside, for gossip/swim*.c alone: what they share, and what each of them does for the others. */
+/* The state and functions shared by the files that implement swim.h. */
 #ifndef HR_GOSSIP_SWIM_SWIM_STATE_H
 #define HR_GOSSIP_SWIM_SWIM_STATE_H
 
@@ -9,42 +9,42 @@
 #include "gossip/swim/swim_wire.h"
 
 #define HR_SWIM_HELPERS_MAX 3  /* asked when a direct ping is not answered */
-#define HR_SWIM_ACCUSERS_MAX 4 /* the first, and three who confirm */
+#define HR_SWIM_ACCUSERS_MAX 4 /* the first, and three confirmations */
 #define HR_SWIM_HEALTH_MAX 4   /* timeouts at most five times as long */
-#define HR_SWIM_RELAYS_MAX 64  /* pings in others' place at one time */
+#define HR_SWIM_RELAYS_MAX 64  /* concurrent indirect probes for other members */
 #define HR_SWIM_EVENTS_MAX 64
 #define HR_SWIM_ANSWERS_MAX 16        /* whole tables, and notices to namesakes, sent in one near period */
-#define HR_SWIM_PROBE_BYTES_MAX 1400  /* with its envelope one frame of an Ethernet, nearly always */
+#define HR_SWIM_PROBE_BYTES_MAX 1400  /* with its envelope, almost always one Ethernet frame */
 #define HR_SWIM_TABLE_BYTES_MAX 16384 /* one part of a table */
 
-/* What this node keeps of a member beside the table. */
+/* Local state for a member, besides its table entry. */
 struct hr_swim_peer {
-    bool is_near;     /* of the own region, as this node itself is */
-    bool is_news[2];  /* is to be told: to far members (0), to near ones (1) */
+    bool is_near;     /* in this node's region */
+    bool is_news[2];  /* its state is still to be spread: to far members (0), to near ones (1) */
     bool is_mine;     /* this node itself suspects it */
-    uint8_t sends[2]; /* how often it was */
+    uint8_t sends[2]; /* how often it was sent */
     uint8_t accuser_count;
     uint64_t accusers[HR_SWIM_ACCUSERS_MAX];
     hr_ns suspected_at;
-    uint64_t conflict_boot; /* the life for which a conflict of names was reported */
+    uint64_t conflict_boot; /* the boot for which a name conflict was reported */
 };
 
 enum hr_swim_stage {
-    HR_SWIM_IDLE,     /* nobody is asked, or it has answered */
+    HR_SWIM_IDLE,     /* no probe is open */
     HR_SWIM_DIRECT,   /* pinged */
-    HR_SWIM_INDIRECT, /* others were asked to ping it */
+    HR_SWIM_INDIRECT, /* helpers were asked to ping it */
 };
 
 struct hr_swim_rotation {
     struct hr_swim_pace pace;
     uint32_t *order; /* members by index, in random order */
     uint32_t count, next;
-    uint32_t urgent; /* the next target, out of turn: it is suspected, which this node is to confirm or to refute */
+    uint32_t urgent; /* a suspect to probe next, out of turn */
     enum hr_swim_stage stage;
     uint32_t target, seq;
     uint32_t asked, nacks;
-    hr_ns ask_at, period_at; /* when others are asked; when the period ends */
-    hr_ns question_at;       /* when suspects are asked again; INT64_MAX: there is none */
+    hr_ns ask_at, period_at; /* when helpers are asked; when the period ends */
+    hr_ns question_at;       /* when suspects are pinged again; INT64_MAX: there are none */
 };
 
 struct hr_swim_relay {
@@ -57,12 +57,12 @@ struct hr_swim_relay {
 
 struct hr_swim {
     struct hr_members members;
-    struct hr_swim_peer *peers; /* as members.all */
+    struct hr_swim_peer *peers; /* parallel to members.all */
     struct hr_outbox *outbox;
     struct hr_swim_timings timings;
     struct hr_swim_rotation near, far;
     struct hr_swim_relay relays[HR_SWIM_RELAYS_MAX];
-    uint32_t relay_end; /* behind the last that may be in use: mostly none is */
+    uint32_t relay_end; /* past the last relay that may be in use; usually 0 */
     struct hr_rng rng;
     uint32_t seq;
     uint32_t news_count[2]; /* for far members, for near ones */
@@ -80,7 +80,7 @@ struct hr_swim {
     uint32_t region_count;
     char regions[HR_SWIM_REGIONS_MAX][HR_MEMBER_NAME_BYTES_MAX + 1];
     struct hr_swim_stranger stranger;
-    uint8_t *message; /* room to write one */
+    uint8_t *message; /* buffer for one outgoing message */
 };
 
 static inline struct hr_member *hr_swim_self(struct hr_swim *swim)
@@ -90,48 +90,47 @@ static inline struct hr_member *hr_swim_self(struct hr_swim *swim)
 
 void hr_swim_report(struct hr_swim *swim, enum hr_swim_event_kind kind, uint32_t member, uint64_t boot);
 
-/* swim_merge.c: what is believed. */
-void hr_swim_hear(struct hr_swim *swim, const struct hr_rumor *rumor, hr_ns now);
-bool hr_swim_tell_outlived(struct hr_swim *swim, const struct hr_rumor *rumor); /* False: it is not */
-uint32_t hr_swim_add(struct hr_swim *swim, const struct hr_rumor *rumor);       /* HR_MEMBER_NONE: no place */
+/* swim_merge.c */
+void hr_swim_merge(struct hr_swim *swim, const struct hr_rumor *rumor, hr_ns now);
+bool hr_swim_notify_outlived(struct hr_swim *swim, const struct hr_rumor *rumor); /* False: its boot is not outdated */
+uint32_t hr_swim_add(struct hr_swim *swim, const struct hr_rumor *rumor);         /* HR_MEMBER_NONE: no room */
 hr_ns hr_swim_suspicion_end(const struct hr_swim *swim, uint32_t index);
 void hr_swim_expire_suspicions(struct hr_swim *swim, hr_ns now);
 
-/* swim_news.c: what is told. */
-void hr_swim_tell(struct hr_swim *swim, uint32_t index);
+/* swim_news.c */
+void hr_swim_spread(struct hr_swim *swim, uint32_t index);
 
-/* Live members, this node too. */
+/* Includes this node. */
 uint32_t hr_swim_live_count(const struct hr_swim *swim, bool near_only);
 
-/* Sends a message with what news it has room for. `about` (an index, or HR_MEMBER_NONE) is told in any case,
- * first, with its meta, and this node itself behind it. */
+/* Sends a message with as much news as fits. If `about` is not HR_MEMBER_NONE, that member and this node come first,
+ * with their metadata. */
 void hr_swim_send(struct hr_swim *swim, uint32_t to, const struct hr_swim_head *head, uint32_t about);
 
-/* The same for whoever is there: nobody who is known, or not known to be there. */
+/* The same, to whichever node is at the address. */
 void hr_swim_send_to_address(struct hr_swim *swim, struct hr_span address, const struct hr_swim_head *head,
                              uint32_t about);
 void hr_swim_put(struct hr_swim *swim, uint64_t to, struct hr_span address, size_t bytes);
 
-/* ... to a member, by both channels where it is near. A node that was away for a moment waits for it, and the one
- * channel may not have found it again before the other. */
+/* Sends to a member, on both channels if it is near: after a short outage either channel may reconnect first. */
 void hr_swim_put_both(struct hr_swim *swim, uint32_t to, size_t bytes);
 
-/* swim_probe.c: who is asked. */
+/* swim_probe.c */
 void hr_swim_begin_probes(struct hr_swim *swim, hr_ns now);
 void hr_swim_step_probes(struct hr_swim *swim, hr_ns now);
 void hr_swim_postpone_probes(struct hr_swim *swim, hr_ns late_ns);
 hr_ns hr_swim_probes_deadline(const struct hr_swim *swim);
-void hr_swim_question(struct hr_swim *swim, uint32_t index, hr_ns now); /* a suspect, from now on */
+void hr_swim_question(struct hr_swim *swim, uint32_t index, hr_ns now); /* starts pinging a suspect */
 void hr_swim_ping(struct hr_swim *swim, uint32_t to, uint32_t seq);
 void hr_swim_take_ping_req(struct hr_swim *swim, uint32_t from, const struct hr_swim_head *head, hr_ns now);
 void hr_swim_take_ack(struct hr_swim *swim, uint32_t seq);
 void hr_swim_take_nack(struct hr_swim *swim, uint32_t seq);
-void hr_swim_worsen(struct hr_swim *swim, uint32_t by);
+void hr_swim_lower_health(struct hr_swim *swim, uint32_t by);
 
-/* A live member but this node and one other, each alike likely. HR_MEMBER_NONE: there is none. */
+/* A uniformly random live member other than this node and `but`. HR_MEMBER_NONE: there is none. */
 uint32_t hr_swim_pick_live(struct hr_swim *swim, bool near_only, uint32_t but);
 
-/* swim_exchange.c: whole tables, and contact with who is not there. */
+/* swim_exchange.c */
 void hr_swim_step_exchange(struct hr_swim *swim, hr_ns now);
 void hr_swim_exchange_soon(struct hr_swim *swim, hr_ns now);
 void hr_swim_take_hello(struct hr_swim *swim, uint32_t from, uint64_t digest);

@@ -35,7 +35,7 @@ void hr_swim_write_head(struct hr_le_writer *writer, const struct hr_swim_head *
     }
 }
 
-/* False: no type of a message. */
+/* False for an unknown type or flag. */
 static bool read_of_type(struct hr_le_reader *reader, struct hr_swim_head *head)
 {
     switch (head->type) {

@@ -15,7 +15,7 @@ enum message_type { SUM = 1, DIGEST = 2, DIGEST_REPLY = 3, EDITS = 4 };
 #define MESSAGE_BYTES (1 + 1024 * HR_LIST_EDIT_BYTES)
 #define DIGEST_BYTES ((size_t)HR_LIST_SEGMENTS * 8)
 
-/* For one digest, so that a repair leaves room for the other protocols. The next comparison goes on. */
+/* The most edits sent for one digest, to leave room for other protocols. The next comparison continues the repair. */
 #define REPAIR_EDITS_MAX 8192
 
 void hr_list_exchange_init(struct hr_list_exchange *exchange, struct hr_list_edits *edits, struct hr_outbox *outbox,
@@ -33,7 +33,7 @@ static bool is_peer(const struct hr_members *members, uint32_t index)
     return index != members->self && hr_member_is_live(member) && hr_member_level(member) >= LEVEL;
 }
 
-/* A message that is being written, for one member, or for all peers among `members`. */
+/* A message being written, for one member or for all peers among `members`. */
 struct draft {
     struct hr_list_exchange *exchange;
     uint64_t to;
@@ -55,10 +55,10 @@ static void send_to(const struct draft *draft, uint64_t to)
                                             .kind = HR_PEER_MESSAGE_LISTS,
                                             .address = {"", 0},
                                             .body = {(const char *)draft->out.at, draft->out.used}};
-    (void)hr_outbox_put(draft->exchange->outbox, &message); /* what is dropped, a comparison finds */
+    (void)hr_outbox_put(draft->exchange->outbox, &message); /* anti-entropy repairs a loss */
 }
 
-/* Sends what follows the type, if anything does, and goes on with a message of the same type. */
+/* Sends the message unless it is empty, and starts another of the same type. */
 static void flush(struct draft *draft)
 {
     if (draft->out.used > 1 && draft->members == NULL) {
@@ -121,7 +121,7 @@ static void send_digest(struct hr_list_exchange *exchange, enum message_type typ
     flush(&draft);
 }
 
-/* Begins at a random segment, so that none is left out time after time. */
+/* Starts at a random segment, so that none is starved. */
 static void send_differences(struct hr_list_exchange *exchange, uint64_t to, struct hr_span digest)
 {
     struct draft draft = begin(exchange, EDITS, to);

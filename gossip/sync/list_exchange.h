@@ -23,9 +23,9 @@
 struct hr_list_exchange {
     struct hr_list_edits *edits;
     struct hr_outbox *outbox;
-    uint8_t *message; /* room to write one */
+    uint8_t *message; /* buffer for one outgoing message */
     struct hr_rng rng;
-    bool has_lists;        /* the policy has; its owner sets this */
+    bool has_lists;        /* the policy has lists; set by the caller */
     uint64_t sent_version; /* this node's edits up to this one were sent */
     hr_ns compare_at;
     uint64_t malformed; /* messages */
@@ -37,7 +37,7 @@ void hr_list_exchange_init(struct hr_list_exchange *exchange, struct hr_list_edi
 void hr_list_exchange_receive(struct hr_list_exchange *exchange, uint64_t from, struct hr_span body,
                               struct hr_wall now);
 
-/* Sends this node's new edits; once a second it also drops those that are over, and compares. */
+/* Sends this node's new edits. Once a second it also drops expired edits, and compares with a peer. */
 void hr_list_exchange_tick(struct hr_list_exchange *exchange, const struct hr_members *members, struct hr_now now);
 
 #endif

@@ -7,7 +7,7 @@
 #define ASK_NS (100 * HR_NS_PER_MS)
 #define MESSAGE_BYTES 9
 
-static void tell(struct hr_outbox *outbox, const struct hr_member *member, bool is_question, uint64_t digest)
+static void send_digest(struct hr_outbox *outbox, const struct hr_member *member, bool is_question, uint64_t digest)
 {
     uint8_t body[MESSAGE_BYTES];
     struct hr_le_writer writer = hr_le_writer_of(body, sizeof(body));
@@ -50,7 +50,7 @@ const struct hr_member *hr_reload_barrier_poll(struct hr_reload_barrier *barrier
         }
         awaited = &members->all[i];
         if (is_due) {
-            tell(outbox, awaited, true, barrier->digest);
+            send_digest(outbox, awaited, true, barrier->digest);
         }
     }
     return awaited;
@@ -67,6 +67,6 @@ void hr_reload_barrier_receive(struct hr_reload_barrier *barrier, const struct h
     }
     barrier->has_it[from] = digest == barrier->digest;
     if (is_question) {
-        tell(outbox, &members->all[from], false, barrier->is_watching ? barrier->digest : digest);
+        send_digest(outbox, &members->all[from], false, barrier->is_watching ? barrier->digest : digest);
     }
 }

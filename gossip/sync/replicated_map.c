@@ -8,10 +8,10 @@
 
 /* Bodies, little-endian. Each begins with its type.
  *
- *   SUM     sum 8                                 a sum over all facts: equal sums, nothing to do
- *   RANGE   first 8, last 8, { hash 8, time 8, writer 8 }...   all facts whose hash lies in [first, last]
- *   WANT    { hash 8 }...                         send these
- *   FACT    time 8, writer 8, name bytes 1, value bytes 4, name, value */
+ *   SUM        sum 8                       a checksum of all entries
+ *   RANGE      first 8, last 8, { hash 8, time 8, writer 8 }...   all entries with a hash in [first, last]
+ *   WANT       { hash 8 }...               asks for these entries
+ *   MAP_ENTRY  time 8, writer 8, name bytes 1, value bytes 4, name, value */
 enum message_type { SUM = 1, RANGE = 2, WANT = 3, MAP_ENTRY = 4 };
 
 #define RANGE_HEAD_BYTES (1 + 16)
@@ -21,8 +21,8 @@ enum message_type { SUM = 1, RANGE = 2, WANT = 3, MAP_ENTRY = 4 };
 #define MESSAGE_BYTES (MAP_ENTRY_HEAD_BYTES + HR_REPLICATED_ENTRY_NAME_BYTES_MAX + HR_REPLICATED_ENTRY_VALUE_BYTES_MAX)
 #define TIME_SHIFT 16
 
-_Static_assert(RANGE_HEAD_BYTES + RANGE_ENTRIES_MAX * RANGE_ENTRY_BYTES <= MESSAGE_BYTES, "a range is one letter");
-_Static_assert(MESSAGE_BYTES <= HR_PEER_MESSAGE_BYTES_MAX, "a fact is one letter");
+_Static_assert(RANGE_HEAD_BYTES + RANGE_ENTRIES_MAX * RANGE_ENTRY_BYTES <= MESSAGE_BYTES, "a range fits one message");
+_Static_assert(MESSAGE_BYTES <= HR_PEER_MESSAGE_BYTES_MAX, "an entry fits one message");
 
 void hr_replicated_map_init(struct hr_replicated_map *map, uint32_t count_max, size_t arena_bytes, uint64_t self,
                             uint64_t rng_seed, struct hr_bump *bump)
@@ -64,7 +64,7 @@ static struct hr_span value_of(const struct hr_replicated_map *map, const struct
     return (struct hr_span){(const char *)map->arena + entry->at + entry->name_bytes, entry->value_bytes};
 }
 
-/* The first fact at or behind hash. */
+/* The first entry whose hash is not less than `hash`. */
 static uint32_t lower_bound(const struct hr_replicated_map *map, uint64_t hash)
 {
     uint32_t low = 0, high = map->count;
@@ -101,8 +101,8 @@ bool hr_replicated_map_have_room(const struct hr_replicated_map *map, struct hr_
     return has_place && name.bytes + value_bytes <= map->arena_bytes - map->arena_live;
 }
 
-/* Moves all facts' bytes together, lowest first, so that no byte is overwritten before it has moved. Each pass finds
- * the lowest that has not moved: it is rare, and the facts are few. */
+/* Compacts the arena, lowest offset first, so that no byte is overwritten before it has moved. Quadratic, but it runs
+ * rarely and entries are few. */
 static void compact(struct hr_replicated_map *map)
 {
     size_t to = 0;
@@ -126,7 +126,7 @@ static void compact(struct hr_replicated_map *map)
     map->arena_used = to;
 }
 
-/* Room for so many bytes behind what is used, where there is any to be had. */
+/* True if `bytes` fit at the end of the arena, after compacting it if that helps. */
 static bool make_room(struct hr_replicated_map *map, size_t bytes)
 {
     if (bytes > map->arena_bytes - map->arena_used && bytes <= map->arena_bytes - map->arena_live) {
@@ -144,7 +144,7 @@ static struct hr_replicated_entry *insert(struct hr_replicated_map *map, uint64_
     return &map->all[i];
 }
 
-/* Puts a fact over the older one of its name, if there is one. HR_E_INVALID: what is there is newer, or the same. */
+/* Inserts or replaces an entry. HR_E_INVALID: the existing one is not older. */
 static enum hr_err put(struct hr_replicated_map *map, struct hr_span name, struct hr_span value,
                        struct hr_replicated_entry_version version, bool is_foreign)
 {
@@ -190,7 +190,7 @@ static void send(struct hr_outbox *outbox, uint64_t to, const struct hr_le_write
                                             .channel = HR_CHANNEL_GOSSIP,
                                             .kind = HR_PEER_MESSAGE_CATALOG,
                                             .body = {(const char *)writer->at, writer->used}};
-    (void)hr_outbox_put(outbox, &message); /* what is dropped, the next comparison finds */
+    (void)hr_outbox_put(outbox, &message); /* the next comparison repairs a loss */
 }
 
 static struct hr_le_writer begin(struct hr_replicated_map *map, enum message_type type)
@@ -218,13 +218,13 @@ static uint64_t sum_of(const struct hr_replicated_map *map)
     uint64_t sum = map->count;
     for (uint32_t i = 0; i < map->count; i++) {
         const struct hr_replicated_entry *entry = &map->all[i];
-        const uint64_t words[3] = {entry->hash, entry->version.time, entry->version.writer};
-        sum += hr_plain_hash(words, sizeof(words), 1);
+        const uint64_t fields[3] = {entry->hash, entry->version.time, entry->version.writer};
+        sum += hr_plain_hash(fields, sizeof(fields), 1);
     }
     return sum;
 }
 
-/* All versions, in as many messages as they take; together their ranges cover every hash. */
+/* Sends all versions, in as many messages as needed; together their ranges cover every hash. */
 static void send_ranges(struct hr_replicated_map *map, uint64_t to, struct hr_outbox *outbox)
 {
     uint64_t first = 0;
@@ -259,7 +259,8 @@ static void take_sum(struct hr_replicated_map *map, uint64_t from, struct hr_le_
     }
 }
 
-/* Sends what the other lacks of the range, and asks for what is newer there. Both sides are sorted. */
+/* Sends the entries of the range that the peer lacks, and asks for those that are newer there. Both lists are
+ * sorted. */
 static void take_range(struct hr_replicated_map *map, uint64_t from, struct hr_le_reader *reader,
                        struct hr_outbox *outbox)
 {
@@ -347,7 +348,7 @@ void hr_replicated_map_receive(struct hr_replicated_map *map, uint64_t from, str
     }
 }
 
-/* --- writes, and time --- */
+/* --- writes and time --- */
 
 struct hr_replicated_entry_version hr_replicated_map_next_version(const struct hr_replicated_map *map,
                                                                   struct hr_now now)
@@ -382,7 +383,7 @@ enum hr_err hr_replicated_map_restore(struct hr_replicated_map *map, struct hr_s
     return is_in_bounds(name, value) ? put(map, name, value, version, false) : HR_E_RANGE;
 }
 
-/* A live member but this one, drawn at random; HR_MEMBER_NONE: there is none. */
+/* A random live member other than this node; HR_MEMBER_NONE: there is none. */
 static uint32_t draw_member(struct hr_replicated_map *map, const struct hr_members *members)
 {
     uint32_t chosen = HR_MEMBER_NONE, seen = 0;

@@ -1,13 +1,12 @@
-/* Replicated map: a small map from names to bytes that every node of the cluster comes to hold: limits put at run time.
+/* Replicated map: a small last-writer-wins map from names to bytes, on every node. It holds the limits put at run time.
  *
- * Each fact has a version, made of its writer's wall clock, the versions it had seen, and the writer's id; the greater
- * one wins everywhere, so the order in which facts arrive does not matter (a last-writer-wins map). A deletion is a
- * fact without bytes. A write is told to every live member at once. What that misses is found by comparing, each
- * second, with one member: first a sum over all facts, and only where the sums differ the versions, in ranges of the
- * names' hashes.
+ * An entry's version consists of its writer's wall clock, raised above all versions seen, and the writer's id. The
+ * greater version wins, so the order of arrival does not matter. A deletion is an entry with an empty value. A write is
+ * sent to every live member at once. Anti-entropy repairs losses: each second a node compares a checksum with one
+ * member and, if it differs, the versions, in ranges of the names' hashes.
  *
  * Messages: HR_PEER_MESSAGE_CATALOG on the gossip channel; bodies as in replicated_map.c. Thread: the owner's. Pure.
- * Memory: handed in; bytes of facts that were replaced are won back when room is short. */
+ * Memory: handed in; the bytes of replaced entries are reclaimed when room is short. */
 #ifndef HR_GOSSIP_SYNC_REPLICATED_MAP_H
 #define HR_GOSSIP_SYNC_REPLICATED_MAP_H
 
@@ -29,7 +28,7 @@
 
 /* Greater wins: first by time, then by writer. */
 struct hr_replicated_entry_version {
-    uint64_t time; /* milliseconds of Unix time, shifted by 16, and a counter below */
+    uint64_t time; /* Unix time in milliseconds, shifted left by 16, plus a counter */
     uint64_t writer;
 };
 
@@ -38,7 +37,7 @@ struct hr_replicated_entry {
     struct hr_replicated_entry_version version;
     uint32_t value_bytes; /* 0: deleted */
     uint8_t name_bytes;
-    bool is_changed; /* by another node, and not taken out by next_change yet */
+    bool is_changed; /* by another node, and not yet returned by next_change */
     size_t at;       /* name, then value, in the arena */
 };
 
@@ -47,54 +46,52 @@ struct hr_replicated_map {
     uint32_t count, count_max;
     uint8_t *arena;
     size_t arena_bytes, arena_used, arena_live;
-    uint8_t *message;      /* room to write one */
+    uint8_t *message;      /* buffer for one outgoing message */
     uint64_t self, latest; /* the writer's id, and the greatest time of a version so far */
     uint32_t changed_count;
     struct hr_rng rng;
     hr_ns compare_at;
-    uint64_t refused; /* messages that made no sense, and facts for which there was no room */
+    uint64_t refused; /* malformed messages, and entries that did not fit */
 };
 
 void hr_replicated_map_init(struct hr_replicated_map *map, uint32_t count_max, size_t arena_bytes, uint64_t self,
                             uint64_t rng_seed, struct hr_bump *bump);
 
-/* The version that a write of this node now is to have. */
+/* The version for a local write at this time. */
 struct hr_replicated_entry_version hr_replicated_map_next_version(const struct hr_replicated_map *map,
                                                                   struct hr_now now);
 
-/* A write of this node's own, which is told to all live members; members NULL: there are none. An empty value deletes.
- * HR_E_RANGE: name or value is too long, or the name empty. HR_E_FULL: no room. HR_E_INVALID: there is a newer one. */
+/* Writes an entry and sends it to all live members (members may be NULL). An empty value deletes. HR_E_RANGE: the name
+ * or value is too long, or the name is empty. HR_E_FULL: no room. HR_E_INVALID: a newer entry exists. */
 HR_MUST enum hr_err hr_replicated_map_write(struct hr_replicated_map *map, struct hr_span name, struct hr_span value,
                                             struct hr_replicated_entry_version version,
                                             const struct hr_members *members, struct hr_outbox *outbox);
 
-/* Would a write of so much find room? Deleted names take theirs for good: else a node that was away would bring them
+/* True if such a write would fit. Deleted names keep their room for ever, or a node that was away would bring them
  * back. */
 bool hr_replicated_map_have_room(const struct hr_replicated_map *map, struct hr_span name, size_t value_bytes);
 
-/* The fact of that name; false: there is none. The span is good until the next call on the facts. */
+/* False: there is no such entry. The span is valid until the next call on the map. */
 bool hr_replicated_map_find(const struct hr_replicated_map *map, struct hr_span name, struct hr_span *ret_value);
 
-/* At start: a fact as it was kept. */
+/* Restores a stored entry at start. */
 HR_MUST enum hr_err hr_replicated_map_restore(struct hr_replicated_map *map, struct hr_span name, struct hr_span value,
                                               struct hr_replicated_entry_version version);
 
-/* A message of another member. */
 void hr_replicated_map_receive(struct hr_replicated_map *map, uint64_t from, struct hr_span body,
                                struct hr_outbox *outbox);
 
-/* Compares with one live member, if it is time. */
+/* Compares with one live member, if that is due. */
 void hr_replicated_map_tick(struct hr_replicated_map *map, const struct hr_members *members, struct hr_outbox *outbox,
                             hr_ns now);
 
-/* Has next_change any? */
 static inline bool hr_replicated_map_have_change(const struct hr_replicated_map *map)
 {
     return map->changed_count > 0;
 }
 
-/* The next fact that another node wrote, to be put in force and kept; the spans are good until the next call on the
- * facts. False: there is none. */
+/* The next entry written by another node, for the caller to apply and store. The spans are valid until the next call on
+ * the map. False: there is none. */
 bool hr_replicated_map_next_change(struct hr_replicated_map *map, struct hr_span *ret_name, struct hr_span *ret_value,
                                    struct hr_replicated_entry_version *ret_version);
 

@@ -18,7 +18,7 @@ struct tally {
     uint64_t reports;
 };
 
-/* What a worker or a node has said last. */
+/* The latest report of a worker or a node. */
 struct hr_signal_source {
     uint64_t id;
     hr_ns expires_at;
@@ -52,7 +52,7 @@ static bool is_own_worker(const struct hr_signal_exchange *exchange, uint64_t id
 
 /* --- receiving --- */
 
-/* The sender's place, or that of one that has gone silent, or a new one. NULL: there is no room. */
+/* The sender's slot, or an expired one, or a new one. NULL: there is no room. */
 static struct hr_signal_source *source_of(struct hr_signal_exchange *exchange, uint64_t from, hr_ns now)
 {
     struct hr_signal_source *vacant = NULL;
@@ -71,7 +71,7 @@ static struct hr_signal_source *source_of(struct hr_signal_exchange *exchange, u
 void hr_signal_exchange_receive(struct hr_signal_exchange *exchange, uint64_t from, struct hr_span body, hr_ns now)
 {
     struct hr_signal_states *signals = exchange->config.signals;
-    struct hr_signal_source said = {.id = from, .expires_at = now + HR_SIGNAL_SILENCE_NS};
+    struct hr_signal_source latest = {.id = from, .expires_at = now + HR_SIGNAL_SILENCE_NS};
     struct hr_le_reader in = hr_le_reader_of(body);
     bool had_changes = signals->has_changes;
     signals->has_changes = false;
@@ -84,17 +84,17 @@ void hr_signal_exchange_receive(struct hr_signal_exchange *exchange, uint64_t fr
         tally.reports = hr_le_read_u64(&in);
         in.failed |= tally.counts.requests > COUNT_MAX || tally.counts.errors > tally.counts.requests;
         if (signal != HR_SIGNAL_NONE && !in.failed) {
-            said.tallies[signal] = tally;
+            latest.tallies[signal] = tally;
             signals->has_reports |= is_first(exchange) && tally.counts.requests > 0;
         }
     }
-    /* A node has told all other nodes itself, and the first worker all other workers. */
+    /* A node sends its changes to all other nodes itself, and the first worker to all other workers. */
     exchange->has_news |= signals->has_changes && is_first(exchange);
     signals->has_changes = had_changes || (signals->has_changes && is_first(exchange) && is_own_worker(exchange, from));
     exchange->malformed += in.failed;
     struct hr_signal_source *source = in.failed || !is_first(exchange) ? NULL : source_of(exchange, from, now);
     if (source != NULL) {
-        *source = said;
+        *source = latest;
     }
 }
 
@@ -128,7 +128,7 @@ struct hr_report_counts hr_signal_exchange_counts(const struct hr_signal_exchang
     return add_up(exchange, breaker, true, now).counts;
 }
 
-/* As on a single worker, it takes a report to open a breaker: successes that leave the window do not. */
+/* As on a single worker, only a new report can open a breaker; successes that leave the window cannot. */
 static void judge(struct hr_signal_exchange *exchange, uint32_t signal, hr_ns now)
 {
     const struct hr_signal *spec = exchange->config.signals->all[signal].spec;
@@ -194,7 +194,7 @@ static void send_down(const struct hr_signal_exchange *exchange, struct hr_span 
     }
 }
 
-/* Leaves out signals of which there is nothing to say. Returns a hash of the counts. */
+/* Omits signals without changes or reports. Returns a hash of the counts. */
 static uint64_t write_state(const struct hr_signal_exchange *exchange, struct hr_le_writer *out, hr_ns now)
 {
     const struct hr_signal_states *signals = exchange->config.signals;
@@ -208,8 +208,8 @@ static uint64_t write_state(const struct hr_signal_exchange *exchange, struct hr
         hr_le_write_u64(out, sum.counts.requests);
         hr_le_write_u64(out, sum.counts.errors);
         hr_le_write_u64(out, sum.reports);
-        const uint64_t words[] = {sum.counts.requests, sum.counts.errors, sum.reports};
-        hash = hr_plain_hash(words, sizeof(words), hash);
+        const uint64_t fields[] = {sum.counts.requests, sum.counts.errors, sum.reports};
+        hash = hr_plain_hash(fields, sizeof(fields), hash);
     }
     return hash;
 }

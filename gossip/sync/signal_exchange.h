@@ -1,10 +1,10 @@
 /* Signal exchange: makes the workers and nodes of a region agree on their signals (limiter/signal/signals.h).
  *
- * Each worker tells its node's first worker, and that one tells the other nodes, how many reports and errors are in
- * its windows. Every first worker adds them up, and opens a breaker whose sum is still failing a moment later: by then
- * it has heard of the successes that others took at the same time. Changes (a breaker opens or closes, a gauge is set)
- * are sent at once. Every message holds the sender's whole state and is repeated, so one that is lost does no harm, and
- * a node that starts learns all from the first that it gets.
+ * Each worker sends the report and error counts of its windows to its node's first worker, which sends the node's sums
+ * to the other nodes. Every first worker adds them up, and opens a breaker whose total is still failing a moment later,
+ * when concurrent successes on other nodes have arrived. Changes (a breaker opens or closes, a gauge is set) are sent
+ * at once. Every message holds the sender's whole state and is repeated, so a loss is harmless, and a starting node
+ * learns everything from the first message.
  *
  * A message is HR_PEER_MESSAGE_SIGNALS: for each signal its change (live_codec.h), then requests 8, errors 8, and the
  * number of reports so far 8. A policy without signals sends nothing.
@@ -41,10 +41,10 @@ struct hr_signal_exchange {
     struct hr_signal_source *sources; /* the first worker's: the other workers, then other nodes */
     uint32_t source_count;
     bool is_counting; /* some window holds reports */
-    bool has_news;    /* of other nodes, for this node's workers */
+    bool has_news;    /* changes to pass on to this node's workers */
     hr_ns ticked_at, repeat_at;
     hr_ns informed_at;    /* after a reset, all others have repeated their counts by then; 0: no tick since */
-    uint64_t sent_counts; /* a hash of them */
+    uint64_t sent_counts; /* a hash of the counts last sent */
     uint64_t malformed;   /* messages */
     struct {
         uint64_t reports;
@@ -66,7 +66,7 @@ hr_ns hr_signal_exchange_deadline(const struct hr_signal_exchange *exchange);
 /* Does nothing before the deadline. */
 void hr_signal_exchange_tick(struct hr_signal_exchange *exchange, hr_ns now);
 
-/* The reports in a breaker's window, of all whom this worker hears from, and its own. */
+/* The reports in a breaker's window: this worker's, plus all that it has received. */
 struct hr_report_counts hr_signal_exchange_counts(const struct hr_signal_exchange *exchange, uint32_t breaker,
                                                   hr_ns now);
 

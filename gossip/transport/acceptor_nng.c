@@ -32,7 +32,7 @@ struct hr_acceptor {
     int port;
     char greeting[HR_FRAME_HEAD_BYTES];
     atomic_uint_least64_t received, turned_away;
-    pthread_mutex_t lock; /* of the rest */
+    pthread_mutex_t lock; /* guards the fields below */
     bool is_stopped;
     struct hr_inbound inbound; /* an id is the slot's index plus 1 */
     struct connection slots[SLOTS];
@@ -56,7 +56,7 @@ static void start_transfer(struct connection *connection)
     if (is_answering(connection)) {
         iov.iov_buf = connection->acceptor->greeting + connection->greeting_sent;
         iov.iov_len = HR_FRAME_HEAD_BYTES - connection->greeting_sent;
-        (void)nng_aio_set_iov(connection->aio, 1, &iov); /* fails only for more than four */
+        (void)nng_aio_set_iov(connection->aio, 1, &iov); /* fails only for more than four buffers */
         nng_stream_send(connection->stream, connection->aio);
     } else {
         iov.iov_buf = hr_frame_space(&connection->reader, &iov.iov_len);
@@ -110,7 +110,7 @@ static void on_transfer(void *user)
     (void)pthread_mutex_unlock(&acceptor->lock);
 }
 
-/* Its pending operation fails, which releases it. */
+/* Closing fails the pending operation, whose callback releases the connection. */
 static void evict(struct connection *connection)
 {
     if (!connection->is_evicted) {

@@ -36,7 +36,7 @@ static bool refuse(struct hr_gossip_problem *problem, const char *path, const ch
     return false;
 }
 
-/* The text of a file, to be freed. NULL: *ret_why says why not. */
+/* Returns the file's text, which the caller frees, or NULL and the reason. */
 static char *read_pem(const char *path, const char **ret_why)
 {
     FILE *file = fopen(path, "re");

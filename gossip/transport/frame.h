@@ -27,8 +27,8 @@ struct hr_frame_reader {
 /* Where the next bytes go, and how many at most; never 0. */
 char *hr_frame_space(struct hr_frame_reader *reader, size_t *ret_bytes);
 
-/* That many bytes were put there. *ret_packet is a complete packet, valid until the next call, or empty. False: a wrong
- * greeting, a packet that is too long, or no memory; the connection must be closed. */
+/* Reports that `bytes` were written there. *ret_packet is a complete packet, valid until the next call, or empty.
+ * False: a wrong greeting, a packet that is too long, or no memory; the connection must be closed. */
 bool hr_frame_advance(struct hr_frame_reader *reader, size_t bytes, struct hr_span *ret_packet);
 
 /* Frees its memory and returns to the start of a stream. */

@@ -15,10 +15,10 @@
 #define PLAIN "tcp://"
 #define SECURE "tls+tcp://"
 
-/* One address that is written to. */
+/* One destination address. */
 struct peer {
     uint64_t hash; /* of the address; 0: the slot is free */
-    uint64_t used; /* by the count of sends */
+    uint64_t used; /* the value of `sends` at its last use */
     struct hr_outbound *outbound;
 };
 
@@ -29,12 +29,12 @@ struct hr_gossip {
     nng_tls_config *server, *client; /* NULL over plain TCP */
     uint64_t sends;
     struct hr_gossip_counts counts; /* of sending */
-    struct hr_gossip *next_left;
+    struct hr_gossip *next_abandoned;
     struct peer peers[HR_GOSSIP_PEERS_MAX];
 };
 
-static pthread_mutex_t left_lock = PTHREAD_MUTEX_INITIALIZER;
-static struct hr_gossip *first_left; /* nng's threads may look at what was left to the system until the very end */
+static pthread_mutex_t abandoned_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct hr_gossip *first_abandoned; /* keeps abandoned transports reachable: nng's threads use them until exit */
 
 static bool fail(struct hr_gossip_problem *problem, const char *what, const char *of, const char *why)
 {
@@ -42,14 +42,14 @@ static bool fail(struct hr_gossip_problem *problem, const char *what, const char
     return false;
 }
 
-/* Addresses. */
+/* --- addresses --- */
 
 static bool begins_with(struct hr_span text, struct hr_span with)
 {
     return text.bytes > with.bytes && memcmp(text.at, with.at, with.bytes) == 0;
 }
 
-/* The scheme of an address that nodes may be reached at; empty: it is none. */
+/* The address's scheme; empty if it is not supported. */
 static struct hr_span scheme_of(struct hr_span address)
 {
     if (begins_with(address, HR_SPAN(SECURE))) {
@@ -58,7 +58,7 @@ static struct hr_span scheme_of(struct hr_span address)
     return begins_with(address, HR_SPAN(PLAIN)) ? HR_SPAN(PLAIN) : HR_SPAN("");
 }
 
-/* Takes "tcp://HOST:PORT" or "tcp://[HOST]:PORT" apart. */
+/* Splits "tcp://HOST:PORT" or "tcp://[HOST]:PORT". */
 static bool split(struct hr_span address, char host[HR_MEMBER_ADDRESS_BYTES_MAX + 1], char port[6])
 {
     char text[HR_MEMBER_ADDRESS_BYTES_MAX + 1];
@@ -82,7 +82,7 @@ static bool split(struct hr_span address, char host[HR_MEMBER_ADDRESS_BYTES_MAX 
     return host[0] != '\0' && port[0] != '\0' && strspn(port, "0123456789") == strlen(port);
 }
 
-/* TLS. */
+/* --- TLS --- */
 
 /* Mbed TLS 3.6 fails a client that requires verification but has no server name, and nodes' certificates need no
  * particular name. So a client checks the result of the verification itself (outbound_nng.c). */
@@ -107,14 +107,14 @@ static bool load_tls(struct hr_gossip *gossip, const struct hr_gossip_config *co
     return rc == 0 || fail(problem, "cannot use", config->certificate, nng_strerror(rc));
 }
 
-/* Sending. */
+/* --- sending --- */
 
 static uint64_t hash_of(struct hr_span address)
 {
     return hr_plain_hash(address.at, address.bytes, 1) | 1;
 }
 
-/* The peer of that hash, else a free place, else the place of the one not written to longest. */
+/* The peer with that hash, or else a free slot, or else the least recently used one. */
 static struct peer *find_peer(struct hr_gossip *gossip, uint64_t hash)
 {
     struct peer *oldest = &gossip->peers[0];
@@ -123,7 +123,7 @@ static struct peer *find_peer(struct hr_gossip *gossip, uint64_t hash)
         if (peer->hash == hash) {
             return peer;
         }
-        oldest = peer->used < oldest->used ? peer : oldest; /* a free one was never used */
+        oldest = peer->used < oldest->used ? peer : oldest; /* 0 for a free slot */
     }
     return oldest;
 }
@@ -138,7 +138,7 @@ static struct peer *peer_of(struct hr_gossip *gossip, struct hr_span address)
     bool is_secure = scheme_of(address).bytes == sizeof(SECURE) - 1;
     struct hr_outbound_config config = {.own_host = gossip->own_host, .tls = gossip->client};
     if (!split(address, config.host, config.port) || is_secure != gossip->is_secure) {
-        return NULL; /* a member may say any address of itself: only these two kinds are ever dialled */
+        return NULL; /* a member may advertise any address; only this node's scheme is dialled */
     }
     hr_outbound_close(peer->outbound);
     *peer = (struct peer){.hash = 0};
@@ -181,7 +181,7 @@ void hr_gossip_renew(struct hr_gossip *gossip)
     }
 }
 
-/* Open and close. */
+/* --- opening and closing --- */
 
 static bool start(struct hr_gossip *gossip, const struct hr_gossip_config *config, struct hr_gossip_problem *problem)
 {
@@ -254,8 +254,8 @@ void hr_gossip_leave(struct hr_gossip *gossip)
         return;
     }
     hr_acceptor_stop(gossip->acceptor);
-    (void)pthread_mutex_lock(&left_lock);
-    gossip->next_left = first_left;
-    first_left = gossip;
-    (void)pthread_mutex_unlock(&left_lock);
+    (void)pthread_mutex_lock(&abandoned_lock);
+    gossip->next_abandoned = first_abandoned;
+    first_abandoned = gossip;
+    (void)pthread_mutex_unlock(&abandoned_lock);
 }

@@ -1,6 +1,6 @@
-/* Inbound: the connections that others made to this node. So many may stay; when one more comes, the one that was
- * silent longest gives way. So those that say nothing keep nobody out, and a node that was sent away while it had
- * nothing to say comes back with its next packet.
+/* Inbound: bounds the connections that others have opened to this node. At the bound, a new one evicts the one that has
+ * been silent longest. Idle connections thus cannot lock others out, and an evicted node reconnects with its next
+ * packet.
  *
  * Thread: one at a time. Pure. Memory: the struct; all zero is empty. */
 #ifndef HR_GOSSIP_TRANSPORT_INBOUND_H
@@ -11,7 +11,7 @@
 #define HR_INBOUND_MAX 2048
 
 struct hr_inbound_connection {
-    uint64_t heard; /* when it came or last said something, by a count of both */
+    uint64_t heard; /* logical time of its arrival or last packet */
     uint32_t id;
 };
 
@@ -21,13 +21,13 @@ struct hr_inbound {
     struct hr_inbound_connection all[HR_INBOUND_MAX];
 };
 
-/* Takes in a new one, of an id above 0. Returns the id of who is to leave for it; 0: nobody. */
+/* Adds a connection with an id above 0. Returns the id to evict for it, or 0. */
 uint32_t hr_inbound_enter(struct hr_inbound *inbound, uint32_t id);
 
-/* It said something. Of who is not there, as one that was just sent away, nothing is noted. */
+/* Records a packet. An unknown id, such as one just evicted, is ignored. */
 void hr_inbound_hear(struct hr_inbound *inbound, uint32_t id);
 
-/* It is gone, if it was there. */
+/* Removes the connection, if present. */
 void hr_inbound_leave(struct hr_inbound *inbound, uint32_t id);
 
 #endif

@@ -13,7 +13,7 @@
 
 enum state { IDLE, DIALING, OPEN, BROKEN, PAUSED };
 
-/* As it goes over the connection. */
+/* Includes the length prefix. */
 struct packet {
     uint8_t *at;
     size_t bytes;
@@ -24,26 +24,26 @@ struct hr_outbound {
     pthread_mutex_t lock; /* recursive: nng may call back at once */
     struct hr_outbound_config config;
     uint32_t attempt; /* selects among the host's addresses */
-    bool was_heard;   /* while the last connection was open: its address is tried first */
+    bool was_heard;   /* the peer was heard during the last connection: its address is tried first */
     char dialled[HR_RESOLVER_ADDRESS_BYTES];
     nng_stream_dialer *dialer; /* for that address; NULL before the first attempt */
     nng_stream *stream;        /* OPEN, BROKEN */
     nng_aio *dial, *sent, *receive;
-    nng_aio *pause; /* of its own: after a sleep nng takes an operation that timed out for one that was done */
+    nng_aio *pause; /* separate: after a sleep, nng reports an aio's timeout as success */
     enum state state;
     bool is_closed, is_sending, is_receiving;
     bool has_greeted;
     uint8_t greeting[HR_FRAME_HEAD_BYTES];
-    size_t done; /* of what is being sent */
+    size_t done; /* bytes sent of the current greeting or packet */
     nng_duration pause_ms;
     nng_time opened_at;
-    nng_time unheard_since; /* the first packet put since somebody was heard; 0: none was */
-    uint8_t unread[64];     /* what the other side says is thrown away */
+    nng_time unheard_since; /* the first packet queued since the peer was heard; 0: none */
+    uint8_t unread[64];     /* received bytes are discarded */
     uint32_t first, count;
     struct packet waiting[HR_GOSSIP_QUEUE_MAX];
 };
 
-/* --- what waits --- */
+/* --- the queue --- */
 
 static void drop_first(struct hr_outbound *outbound)
 {
@@ -82,7 +82,7 @@ static bool parse_loopback(const char *host, struct in_addr *ret_address)
     return inet_pton(AF_INET, host, ret_address) == 1 && ntohl(ret_address->s_addr) >> 24 == IN_LOOPBACKNET;
 }
 
-/* On loopback a node dials from the address that it listens on, so that relays can tell nodes apart. */
+/* On loopback a node dials from the address that it listens on, so that relays can distinguish nodes. */
 static int set_options(nng_stream_dialer *dialer, const struct hr_outbound_config *config, const char *address)
 {
     struct in_addr own, other;
@@ -133,7 +133,7 @@ static bool choose_address(struct hr_outbound *outbound)
 
 /* --- a connection --- */
 
-/* The rest of the greeting, or of the first packet that waits. */
+/* Sends the rest of the greeting, or of the first queued packet. */
 static void start_sending(struct hr_outbound *outbound)
 {
     const struct packet *packet = &outbound->waiting[outbound->first];
@@ -144,11 +144,11 @@ static void start_sending(struct hr_outbound *outbound)
     iov.iov_buf = (uint8_t *)iov.iov_buf + outbound->done;
     iov.iov_len -= outbound->done;
     outbound->is_sending = true;
-    (void)nng_aio_set_iov(outbound->sent, 1, &iov); /* fails only for more than four */
+    (void)nng_aio_set_iov(outbound->sent, 1, &iov); /* fails only for more than four buffers */
     nng_stream_send(outbound->stream, outbound->sent);
 }
 
-/* Its end is noticed by that. */
+/* Receives only to notice when the connection ends. */
 static void start_receiving(struct hr_outbound *outbound)
 {
     nng_iov iov = {outbound->unread, sizeof(outbound->unread)};
@@ -177,7 +177,7 @@ static void start_dialling(struct hr_outbound *outbound)
     nng_stream_dialer_dial(outbound->dialer, outbound->dial);
 }
 
-/* What was begun to be sent goes once more, over the next one: nobody has the whole of it. */
+/* A partly sent packet is sent again in full on the next connection. */
 static void break_off(struct hr_outbound *outbound)
 {
     if (outbound->state == OPEN) {
@@ -189,15 +189,15 @@ static void break_off(struct hr_outbound *outbound)
 static void end_broken(struct hr_outbound *outbound)
 {
     if (outbound->is_sending || outbound->is_receiving) {
-        return; /* nng has not let go of it */
+        return; /* nng is still using the stream */
     }
     nng_stream_free(outbound->stream);
     outbound->stream = NULL;
     start_pause(outbound);
 }
 
-/* Starts what is to be done next, if anything is. */
-static void tend(struct hr_outbound *outbound)
+/* Starts the next operation, if one is due. */
+static void start_next(struct hr_outbound *outbound)
 {
     if (outbound->is_closed) {
         return;
@@ -211,7 +211,7 @@ static void tend(struct hr_outbound *outbound)
     }
 }
 
-/* --- what nng has done --- */
+/* --- nng's callbacks --- */
 
 static void take_stream(struct hr_outbound *outbound)
 {
@@ -232,7 +232,7 @@ static void on_dialled(void *user)
     } else if (!outbound->is_closed) {
         start_pause(outbound);
     }
-    tend(outbound);
+    start_next(outbound);
     (void)pthread_mutex_unlock(&outbound->lock);
 }
 
@@ -241,7 +241,7 @@ static void on_paused(void *user)
     struct hr_outbound *outbound = user;
     (void)pthread_mutex_lock(&outbound->lock);
     outbound->state = IDLE;
-    tend(outbound);
+    start_next(outbound);
     (void)pthread_mutex_unlock(&outbound->lock);
 }
 
@@ -280,7 +280,7 @@ static void on_sent(void *user)
     } else if (outbound->state == OPEN) {
         note_sent(outbound, nng_aio_count(outbound->sent));
     }
-    tend(outbound);
+    start_next(outbound);
     (void)pthread_mutex_unlock(&outbound->lock);
 }
 
@@ -294,11 +294,11 @@ static void on_received(void *user)
     } else if (outbound->state == OPEN) {
         start_receiving(outbound);
     }
-    tend(outbound);
+    start_next(outbound);
     (void)pthread_mutex_unlock(&outbound->lock);
 }
 
-/* --- for the caller --- */
+/* --- interface --- */
 
 bool hr_outbound_put(struct hr_outbound *outbound, struct hr_span packet)
 {
@@ -310,7 +310,7 @@ bool hr_outbound_put(struct hr_outbound *outbound, struct hr_span packet)
     }
     outbound->unheard_since = outbound->unheard_since == 0 ? now : outbound->unheard_since;
     bool is_queued = queue(outbound, packet, now);
-    tend(outbound);
+    start_next(outbound);
     (void)pthread_mutex_unlock(&outbound->lock);
     return is_queued;
 }
@@ -328,7 +328,7 @@ void hr_outbound_renew(struct hr_outbound *outbound)
     (void)pthread_mutex_lock(&outbound->lock);
     if (outbound->state == OPEN && nng_clock() - outbound->opened_at > HR_OUTBOUND_SILENT_MS) {
         break_off(outbound);
-        tend(outbound);
+        start_next(outbound);
     }
     (void)pthread_mutex_unlock(&outbound->lock);
 }
@@ -339,7 +339,7 @@ static bool make_lock(pthread_mutex_t *lock)
     if (pthread_mutexattr_init(&kind) != 0) {
         return false;
     }
-    (void)pthread_mutexattr_settype(&kind, PTHREAD_MUTEX_RECURSIVE); /* a kind that there is */
+    (void)pthread_mutexattr_settype(&kind, PTHREAD_MUTEX_RECURSIVE); /* cannot fail for this type */
     bool is_made = pthread_mutex_init(lock, &kind) == 0;
     (void)pthread_mutexattr_destroy(&kind);
     return is_made;

@@ -1,18 +1,17 @@
-/* Outbound: gossip's packets to one address, over a connection of nng's that is made again whenever it fails.
+/* Outbound: sends gossip packets to one address, and reconnects whenever the connection fails.
  *
- * nng's own sockets connect again by themselves, but as TCP does it: behind a cut that drops packets they try ever more
- * seldom, up to two minutes apart, also when it has healed. Here a connection is given up where it takes longer than
- * HR_OUTBOUND_DIAL_MS to make, or where for HR_OUTBOUND_SILENT_MS nothing is heard of who is written to; the next one
- * begins with a first try. A host name is resolved for each attempt (resolver.h), and its addresses are tried in turn.
- * nng only gets numeric addresses: its four resolver threads serve all dials.
+ * nng's sockets reconnect with TCP's backoff: after a cut that drops packets, attempts may be two minutes apart, even
+ * once it has healed. Here a connection is abandoned if dialling takes longer than HR_OUTBOUND_DIAL_MS, or the peer is
+ * not heard for HR_OUTBOUND_SILENT_MS; the next one starts without that backoff. A host name is resolved for each
+ * attempt (resolver.h), and its addresses are tried in turn. nng only gets numeric addresses, because its four resolver
+ * threads serve all dials.
  *
- *   IDLE -> DIALING -> OPEN -> BROKEN -> PAUSED -> IDLE; a dial that failed is PAUSED at once
+ *   IDLE -> DIALING -> OPEN -> BROKEN -> PAUSED -> IDLE; a failed dial goes straight to PAUSED
  *
- * A connection that has nothing to send is left as it is. What has waited for HR_OUTBOUND_WAIT_MS when no connection
- * could be made is dropped: gossip is of no use later.
+ * An idle connection is left open. When connecting fails, packets older than HR_OUTBOUND_WAIT_MS are dropped as stale.
  *
- * Thread: all functions from any, one at a time for each one; what nng has done comes on its own threads. Memory: the
- * heap's, at most HR_GOSSIP_QUEUE_MAX packets. */
+ * Thread: any, one caller at a time for each connection; callbacks run on nng's threads. Memory: the heap, for at most
+ * HR_GOSSIP_QUEUE_MAX packets. */
 #ifndef HR_GOSSIP_TRANSPORT_OUTBOUND_NNG_H
 #define HR_GOSSIP_TRANSPORT_OUTBOUND_NNG_H
 
@@ -40,17 +39,17 @@ struct hr_outbound_config {
 /* NULL: no memory. Nothing is dialled yet. */
 struct hr_outbound *hr_outbound_open(const struct hr_outbound_config *config);
 
-/* Copies the packet. False: it is dropped, for as many wait as may. */
+/* Copies the packet. False: the queue is full, and it is dropped. */
 bool hr_outbound_put(struct hr_outbound *outbound, struct hr_span packet);
 
-/* Somebody at that address was heard: it can be reached, as far as is known. */
+/* Reports a packet from that address, which is taken as a sign that the connection works. */
 void hr_outbound_heard(struct hr_outbound *outbound);
 
-/* Who is written to there does not hear it, by what others say: begins anew, unless it has just done so. */
+/* Reconnects, unless the connection is recent. Call it when the peer reportedly does not hear this node. */
 void hr_outbound_renew(struct hr_outbound *outbound);
 
-/* What waits is lost. When it returns no callback runs, and no descriptor is left but what nng is closing. NULL is
- * fine. */
+/* Drops the queue. Afterwards no callback runs, and the only descriptors left are those that nng is closing. Accepts
+ * NULL. */
 void hr_outbound_close(struct hr_outbound *outbound);
 
 #endif
