@@ -2,7 +2,7 @@
 
 #include <stddef.h>
 
-/* Asked again after this, where nothing here says when another region may help. */
+/* The retry time when no better estimate exists. */
 #define RETRY_MS 1000
 
 void hr_allocation_pool_init(struct hr_allocation_pool *pool, uint32_t allocations_max, struct hr_bump *bump)
@@ -45,7 +45,7 @@ void hr_allocation_prefetch(const struct hr_allocation_pool *pool, struct hr_id1
     __builtin_prefetch(head_of(pool, id));
 }
 
-/* Index 0: none is free. */
+/* Returns 0 if the pool is full. */
 static uint32_t take_free(struct hr_allocation_pool *pool)
 {
     uint32_t index = pool->free_head;
@@ -79,14 +79,14 @@ struct hr_allocation *hr_allocation_get(struct hr_allocation_pool *pool, struct 
 
 void hr_allocation_reset(struct hr_allocation *allocation, hr_ns now)
 {
-    allocation->is_priced = allocation->is_admitted = false;
+    allocation->is_sized = allocation->is_admitted = false;
     if (allocation->kind == HR_ALLOCATION_SHARE) {
         hr_share_init(&allocation->share, now);
         return;
     }
     allocation->escrow = (struct hr_escrow){.label = INT64_MIN, .wants_notice = true};
     if (allocation->kind == HR_ALLOCATION_GUARD) {
-        hr_escrow_enter(&allocation->escrow, 0); /* the one window that it has */
+        hr_escrow_enter(&allocation->escrow, 0); /* its only window */
     }
 }
 
@@ -108,7 +108,7 @@ struct hr_allocation_window hr_allocation_window_of(const struct hr_rule *rule, 
     return window;
 }
 
-/* A window that slides holds what of the one before still weighs; what is left tells, rounded the safe way. */
+/* A sliding window's usage includes part of the previous window. Deriving it from `remaining` rounds it up. */
 uint64_t hr_allocation_used_of(const union hr_state *state, const struct hr_rule *rule, hr_ns now)
 {
     if (rule->algorithm == HR_CONCURRENCY) {
@@ -118,37 +118,37 @@ uint64_t hr_allocation_used_of(const union hr_state *state, const struct hr_rule
     return remaining > 0 ? rule->capacity - remaining : state->sliding_window.previous + state->sliding_window.current;
 }
 
-void hr_staked_advance(const struct hr_staked *staked)
+void hr_capped_advance(const struct hr_staked *capped)
 {
-    const struct hr_now now = staked->context->now;
-    struct hr_allocation *allocation = staked->allocation;
-    switch (staked->cap->kind) {
+    const struct hr_now now = capped->context->now;
+    struct hr_allocation *allocation = capped->allocation;
+    switch (capped->cap->kind) {
     case HR_ALLOCATION_SHARE:
-        hr_share_advance(&allocation->share, &staked->cap->scale, now.steady);
+        hr_share_advance(&allocation->share, &capped->cap->scale, now.steady);
         return;
     case HR_ALLOCATION_ESCROW:
         hr_escrow_enter(&allocation->escrow,
-                        hr_allocation_window_of(staked->rule, staked->context->clock, now.wall).label);
+                        hr_allocation_window_of(capped->rule, capped->context->clock, now.wall).label);
         return;
     case HR_ALLOCATION_GUARD:
-        allocation->escrow.used = hr_allocation_used_of(staked->state, staked->rule, now.steady);
+        allocation->escrow.used = hr_allocation_used_of(capped->state, capped->rule, now.steady);
         return;
     case HR_ALLOCATION_NONE:
         return;
     }
 }
 
-/* A window that has just begun has no price yet. */
-static bool is_unpriced_window(const struct hr_allocation *allocation)
+/* True for a window that has just begun. */
+static bool is_new_window(const struct hr_allocation *allocation)
 {
     return allocation->kind != HR_ALLOCATION_SHARE && allocation->escrow.permission == 0 &&
            allocation->escrow.wants_notice;
 }
 
-bool hr_staked_wants_price(const struct hr_allocation_pool *pool, const struct hr_staked *staked)
+bool hr_capped_needs_size(const struct hr_allocation_pool *pool, const struct hr_staked *capped)
 {
-    const struct hr_allocation *allocation = staked->allocation;
-    return !hr_allocation_is_priced(pool, allocation) || is_unpriced_window(allocation);
+    const struct hr_allocation *allocation = capped->allocation;
+    return !hr_allocation_is_priced(pool, allocation) || is_new_window(allocation);
 }
 
 static void note(struct hr_allocation_pool *pool, struct hr_allocation *allocation)
@@ -161,87 +161,87 @@ static void note(struct hr_allocation_pool *pool, struct hr_allocation *allocati
     pool->noted_count++;
 }
 
-void hr_staked_ask(struct hr_allocation_pool *pool, const struct hr_staked *staked, uint64_t cost)
+void hr_capped_ask(struct hr_allocation_pool *pool, const struct hr_staked *capped, uint64_t cost)
 {
-    struct hr_allocation *allocation = staked->allocation;
-    if (cost > staked->rule->capacity) { /* no share would help */
+    struct hr_allocation *allocation = capped->allocation;
+    if (cost > capped->rule->capacity) { /* no share would help */
         return;
     }
-    if (staked->cap->kind == HR_ALLOCATION_SHARE) {
-        hr_share_ask(&allocation->share, &staked->cap->scale, cost);
+    if (capped->cap->kind == HR_ALLOCATION_SHARE) {
+        hr_share_ask(&allocation->share, &capped->cap->scale, cost);
     } else {
         hr_escrow_ask(&allocation->escrow, cost);
     }
     bool wants_notice =
-        staked->cap->kind == HR_ALLOCATION_SHARE ? allocation->share.wants_notice : allocation->escrow.wants_notice;
+        capped->cap->kind == HR_ALLOCATION_SHARE ? allocation->share.wants_notice : allocation->escrow.wants_notice;
     if (wants_notice) {
         note(pool, allocation);
     }
 }
 
-bool hr_staked_fits(const struct hr_staked *staked, uint64_t cost)
+bool hr_capped_fits(const struct hr_staked *capped, uint64_t cost)
 {
-    const struct hr_allocation *allocation = staked->allocation;
+    const struct hr_allocation *allocation = capped->allocation;
     if (cost == 0) {
         return true;
     }
-    if (staked->cap->kind == HR_ALLOCATION_SHARE) {
-        return hr_share_fits(&allocation->share, &staked->cap->scale, cost);
+    if (capped->cap->kind == HR_ALLOCATION_SHARE) {
+        return hr_share_fits(&allocation->share, &capped->cap->scale, cost);
     }
     return cost <= hr_escrow_remaining(&allocation->escrow);
 }
 
-bool hr_staked_waits(const struct hr_staked *staked, uint64_t cost)
+bool hr_capped_waits(const struct hr_staked *capped, uint64_t cost)
 {
-    if (staked->cap->kind == HR_ALLOCATION_SHARE) {
-        return hr_share_waits(&staked->allocation->share, &staked->cap->scale, cost);
+    if (capped->cap->kind == HR_ALLOCATION_SHARE) {
+        return hr_share_waits(&capped->allocation->share, &capped->cap->scale, cost);
     }
-    return staked->cap->kind == HR_ALLOCATION_ESCROW && hr_escrow_waits(&staked->allocation->escrow, cost);
+    return capped->cap->kind == HR_ALLOCATION_ESCROW && hr_escrow_waits(&capped->allocation->escrow, cost);
 }
 
-void hr_staked_take(const struct hr_staked *staked, uint64_t cost)
+void hr_capped_take(const struct hr_staked *capped, uint64_t cost)
 {
-    if (staked->cap->kind == HR_ALLOCATION_SHARE) {
-        hr_share_take(&staked->allocation->share, &staked->cap->scale, cost);
+    if (capped->cap->kind == HR_ALLOCATION_SHARE) {
+        hr_share_take(&capped->allocation->share, &capped->cap->scale, cost);
     } else {
-        hr_escrow_take(&staked->allocation->escrow, cost);
+        hr_escrow_take(&capped->allocation->escrow, cost);
     }
 }
 
-void hr_staked_give_back(const struct hr_staked *staked, uint64_t cost)
+void hr_capped_give_back(const struct hr_staked *capped, uint64_t cost)
 {
-    if (staked->cap->kind == HR_ALLOCATION_SHARE) {
-        hr_share_give_back(&staked->allocation->share, &staked->cap->scale, cost);
+    if (capped->cap->kind == HR_ALLOCATION_SHARE) {
+        hr_share_give_back(&capped->allocation->share, &capped->cap->scale, cost);
     } else {
-        hr_escrow_give_back(&staked->allocation->escrow, cost);
+        hr_escrow_give_back(&capped->allocation->escrow, cost);
     }
 }
 
-bool hr_staked_is_short(const struct hr_staked *staked)
+bool hr_capped_is_short(const struct hr_staked *capped)
 {
-    const struct hr_rule *rule = staked->rule;
-    if (staked->cap->kind != HR_ALLOCATION_SHARE) {
-        return staked->allocation->escrow.permission < rule->capacity;
+    const struct hr_rule *rule = capped->rule;
+    if (capped->cap->kind != HR_ALLOCATION_SHARE) {
+        return capped->allocation->escrow.permission < rule->capacity;
     }
-    const struct hr_price *price = &staked->allocation->share.price;
-    uint32_t shift = staked->cap->scale.shift;
+    const struct hr_price *price = &capped->allocation->share.price;
+    uint32_t shift = capped->cap->scale.shift;
     return price->mint < (int64_t)(rule->rate << shift) || price->cap < (int64_t)(rule->capacity << shift);
 }
 
-uint64_t hr_staked_remaining(const struct hr_staked *staked)
+uint64_t hr_capped_remaining(const struct hr_staked *capped)
 {
-    if (staked->cap->kind == HR_ALLOCATION_SHARE) {
-        return hr_share_remaining(&staked->allocation->share, &staked->cap->scale);
+    if (capped->cap->kind == HR_ALLOCATION_SHARE) {
+        return hr_share_remaining(&capped->allocation->share, &capped->cap->scale);
     }
-    uint64_t left = hr_escrow_remaining(&staked->allocation->escrow);
-    if (staked->cap->kind == HR_ALLOCATION_ESCROW) {
+    uint64_t left = hr_escrow_remaining(&capped->allocation->escrow);
+    if (capped->cap->kind == HR_ALLOCATION_ESCROW) {
         return left;
     }
-    uint64_t own = hr_state_remaining(staked->state, staked->rule, staked->context);
+    uint64_t own = hr_state_remaining(capped->state, capped->rule, capped->context);
     return own < left ? own : left;
 }
 
-/* Units that the other regions are believed to hold. */
+/* Estimated units that the other regions hold. */
 static int64_t units_elsewhere(const struct hr_allocation *allocation, const struct hr_cap *cap,
                                const struct hr_rule *rule)
 {
@@ -267,88 +267,88 @@ uint64_t hr_allocation_elsewhere(const struct hr_allocation *allocation, const s
            hr_share_remaining(&allocation->share, &cap->scale);
 }
 
-/* How long a loan takes that would make cost fit; 0: the other regions cannot lend that much. */
-static int64_t loan_ms(const struct hr_staked *staked, uint64_t cost)
+/* The time for a loan that would make the cost fit; 0 if the other regions cannot lend that much. */
+static int64_t loan_ms(const struct hr_staked *capped, uint64_t cost)
 {
-    const struct hr_allocation *allocation = staked->allocation;
-    bool is_bucket = staked->cap->kind == HR_ALLOCATION_SHARE;
+    const struct hr_allocation *allocation = capped->allocation;
+    bool is_bucket = capped->cap->kind == HR_ALLOCATION_SHARE;
     const struct hr_elsewhere *elsewhere = is_bucket ? &allocation->share.elsewhere : &allocation->escrow.elsewhere;
-    int64_t missing = is_bucket ? (int64_t)(cost << staked->cap->scale.shift) - allocation->share.level
+    int64_t missing = is_bucket ? (int64_t)(cost << capped->cap->scale.shift) - allocation->share.level
                                 : (int64_t)cost - (int64_t)hr_escrow_remaining(&allocation->escrow);
-    return missing <= units_elsewhere(allocation, staked->cap, staked->rule) - elsewhere->kept ? elsewhere->loan_ms : 0;
+    return missing <= units_elsewhere(allocation, capped->cap, capped->rule) - elsewhere->kept ? elsewhere->loan_ms : 0;
 }
 
-static int64_t end_ms(const struct hr_staked *staked)
+static int64_t end_ms(const struct hr_staked *capped)
 {
-    struct hr_wall wall = staked->context->now.wall;
-    struct hr_allocation_window window = hr_allocation_window_of(staked->rule, staked->context->clock, wall);
+    struct hr_wall wall = capped->context->now.wall;
+    struct hr_allocation_window window = hr_allocation_window_of(capped->rule, capped->context->clock, wall);
     return window.end_ns > wall.ns ? hr_ms_ceil(window.end_ns - wall.ns) : 0;
 }
 
-/* As if all that the region lacks of the cap were in use here. */
-static int64_t guard_retry_ms(const struct hr_staked *staked, uint64_t cost)
+/* Treats the part of the cap that the region does not hold as in use here. */
+static int64_t guard_retry_ms(const struct hr_staked *capped, uint64_t cost)
 {
-    uint64_t permission = staked->allocation->escrow.permission, capacity = staked->rule->capacity;
+    uint64_t permission = capped->allocation->escrow.permission, capacity = capped->rule->capacity;
     uint64_t lacking = permission < capacity ? capacity - permission : 0;
     if (cost > capacity - lacking) {
         return RETRY_MS;
     }
-    int64_t retry_ms = hr_state_retry_ms(staked->state, staked->rule, cost + lacking, staked->context);
+    int64_t retry_ms = hr_state_retry_ms(capped->state, capped->rule, cost + lacking, capped->context);
     return retry_ms > 0 ? retry_ms : RETRY_MS;
 }
 
-/* For a cost above the region's bucket: the time in which the whole cap yields as much. */
-static int64_t local_retry_ms(const struct hr_staked *staked, uint64_t cost)
+/* For a cost above the region's depth, returns the time in which the whole cap refills that much. */
+static int64_t local_retry_ms(const struct hr_staked *capped, uint64_t cost)
 {
-    const struct hr_rule *rule = staked->rule;
-    if (staked->cap->kind == HR_ALLOCATION_ESCROW) {
-        return end_ms(staked);
+    const struct hr_rule *rule = capped->rule;
+    if (capped->cap->kind == HR_ALLOCATION_ESCROW) {
+        return end_ms(capped);
     }
-    if (staked->cap->kind == HR_ALLOCATION_GUARD) {
-        return guard_retry_ms(staked, cost);
+    if (capped->cap->kind == HR_ALLOCATION_GUARD) {
+        return guard_retry_ms(capped, cost);
     }
-    int64_t retry_ms = hr_share_retry_ms(&staked->allocation->share, &staked->cap->scale, cost);
+    int64_t retry_ms = hr_share_retry_ms(&capped->allocation->share, &capped->cap->scale, cost);
     if (retry_ms != HR_NEVER_MS) {
         return retry_ms;
     }
-    struct hr_gcra spent = {.arrival = hr_u128_mul((uint64_t)staked->context->now.steady, rule->rate)};
+    struct hr_gcra spent = {.arrival = hr_u128_mul((uint64_t)capped->context->now.steady, rule->rate)};
     spent.arrival = hr_u128_add(spent.arrival, hr_u128_mul(cost, rule->period_ns));
-    int64_t whole_ms = hr_gcra_reset_ms(&spent, rule, staked->context->now.steady);
+    int64_t whole_ms = hr_gcra_reset_ms(&spent, rule, capped->context->now.steady);
     return whole_ms > 0 ? whole_ms : 1;
 }
 
-int64_t hr_staked_retry_ms(const struct hr_staked *staked, uint64_t cost)
+int64_t hr_staked_retry_ms(const struct hr_staked *capped, uint64_t cost)
 {
-    if (cost > staked->rule->capacity) {
+    if (cost > capped->rule->capacity) {
         return HR_NEVER_MS;
     }
-    if (!staked->allocation->is_priced) { /* its limit is still waiting for an epoch */
+    if (!capped->allocation->is_sized) { /* its limit is still waiting for an epoch */
         return RETRY_MS;
     }
-    int64_t local = local_retry_ms(staked, cost), loan = loan_ms(staked, cost);
+    int64_t local = local_retry_ms(capped, cost), loan = loan_ms(capped, cost);
     return loan > 0 && loan < local ? loan : local;
 }
 
-int64_t hr_staked_reset_ms(const struct hr_staked *staked)
+int64_t hr_capped_reset_ms(const struct hr_staked *capped)
 {
-    switch (staked->cap->kind) {
+    switch (capped->cap->kind) {
     case HR_ALLOCATION_SHARE: {
-        int64_t reset_ms = hr_share_reset_ms(&staked->allocation->share, &staked->cap->scale);
+        int64_t reset_ms = hr_share_reset_ms(&capped->allocation->share, &capped->cap->scale);
         return reset_ms == HR_NEVER_MS ? 0 : reset_ms;
     }
     case HR_ALLOCATION_ESCROW:
-        return staked->allocation->escrow.used == 0 ? 0 : end_ms(staked);
+        return capped->allocation->escrow.used == 0 ? 0 : end_ms(capped);
     case HR_ALLOCATION_GUARD:
-        return hr_state_reset_ms(staked->state, staked->rule, staked->context);
+        return hr_state_reset_ms(capped->state, capped->rule, capped->context);
     case HR_ALLOCATION_NONE:
         break;
     }
     return 0;
 }
 
-int64_t hr_staked_delay_ms(const struct hr_staked *staked)
+int64_t hr_staked_delay_ms(const struct hr_staked *capped)
 {
-    return staked->rule->algorithm == HR_LEAKY_BUCKET ? hr_staked_reset_ms(staked) : 0;
+    return capped->rule->algorithm == HR_LEAKY_BUCKET ? hr_capped_reset_ms(capped) : 0;
 }
 
 bool hr_allocation_next_noted(struct hr_allocation_pool *pool, struct hr_id128 *ret_id, uint32_t *ret_number)

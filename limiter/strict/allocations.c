@@ -4,9 +4,9 @@
 
 #include "limiter/limiter_state.h"
 
-void hr_limiter_set_pricer(struct hr_limiter *limiter, struct hr_pricer pricer)
+void hr_limiter_set_pricer(struct hr_limiter *limiter, struct hr_pricer backend)
 {
-    limiter->allocations.pricer = pricer;
+    limiter->allocations.backend = backend;
 }
 
 void hr_limiter_reprice_allocations(struct hr_limiter *limiter)
@@ -14,7 +14,7 @@ void hr_limiter_reprice_allocations(struct hr_limiter *limiter)
     limiter->allocations.generation++;
 }
 
-/* O(limits): off the path of a request that comes often. */
+/* O(limits), so not for the hot path. */
 static struct hr_version *version_of(struct hr_limiter *limiter, uint32_t number)
 {
     for (uint32_t i = 0; limiter->set != NULL && i < limiter->set->limit_count; i++) {
@@ -26,7 +26,7 @@ static struct hr_version *version_of(struct hr_limiter *limiter, uint32_t number
     return NULL;
 }
 
-/* The version that an allocation was last used under, or the one that is in force now. */
+/* The allocation's last version if that is still in force, else the current one. */
 static struct hr_version *version_of_allocation(struct hr_limiter *limiter, struct hr_allocation *allocation)
 {
     struct hr_version *version = &limiter->versions.versions[allocation->version];
@@ -53,7 +53,7 @@ struct hr_allocation *hr_limiter_allocation(struct hr_limiter *limiter, struct h
         allocation = version == NULL ? NULL : hr_allocation_get(&limiter->allocations, id, &version->cap, now.steady);
     }
     if (allocation != NULL) {
-        allocation->is_priced = true;
+        allocation->is_sized = true;
         allocation->generation = limiter->allocations.generation;
     }
     return allocation;
@@ -112,7 +112,7 @@ bool hr_limiter_next_allocation(const struct hr_limiter *limiter, uint32_t numbe
 {
     for (uint32_t i = *cursor + 1; i < limiter->allocations.fresh; i++) {
         const struct hr_allocation *allocation = &limiter->allocations.allocations[i];
-        if (allocation->number == number && hr_allocation_is_held(allocation)) {
+        if (allocation->number == number && hr_allocation_is_promoted(allocation)) {
             *cursor = i;
             *ret_id = allocation->id;
             return true;
@@ -126,7 +126,7 @@ const struct hr_cap *hr_limiter_cap(const struct hr_limiter *limiter, uint32_t l
     return &limiter->versions.versions[limiter->versions.of_limit[limit]].cap;
 }
 
-/* Has it spent nothing that still counts? */
+/* True if none of its usage still counts. */
 static bool is_idle(struct hr_limiter *limiter, struct hr_allocation *allocation, struct hr_now now)
 {
     struct hr_context context = hr_limiter_context(limiter, now);
@@ -143,22 +143,22 @@ static bool is_idle(struct hr_limiter *limiter, struct hr_allocation *allocation
            allocation->escrow.label < hr_allocation_window_of(&version->rule, context.clock, now.wall).label;
 }
 
-/* Moves the clock hand. NULL: that allocation must stay, or was used recently and gets a second chance. */
+/* Moves the clock hand. NULL if that allocation must stay, or was used recently and gets a second chance. */
 static struct hr_allocation *next_candidate(struct hr_allocation_pool *pool)
 {
     pool->sweep_at = pool->sweep_at + 1 >= pool->fresh ? 1 : pool->sweep_at + 1;
     struct hr_allocation *allocation = &pool->allocations[pool->sweep_at];
     bool stays = allocation->kind == HR_ALLOCATION_NONE || allocation->is_recent || allocation->is_noted ||
-                 hr_allocation_is_held(allocation);
+                 hr_allocation_is_promoted(allocation);
     allocation->is_recent = false;
     return stays ? NULL : allocation;
 }
 
 static bool evict(struct hr_limiter *limiter, struct hr_allocation *allocation, struct hr_now now)
 {
-    const struct hr_pricer *pricer = &limiter->allocations.pricer;
+    const struct hr_pricer *backend = &limiter->allocations.backend;
     bool is_untouched = is_idle(limiter, allocation, now);
-    bool may_go = pricer->evict == NULL ? is_untouched : pricer->evict(pricer->context, allocation, now);
+    bool may_go = backend->evict == NULL ? is_untouched : backend->evict(backend->context, allocation, now);
     if (may_go) {
         hr_allocation_free(&limiter->allocations, allocation);
     }
@@ -186,7 +186,7 @@ void hr_limiter_sweep_allocations(struct hr_limiter *limiter, uint32_t allocatio
         if (allocation != NULL && is_idle(limiter, allocation, now)) {
             (void)evict(limiter, allocation, now);
         } else if (allocation != NULL && allocation->kind != HR_ALLOCATION_SHARE) {
-            allocation->escrow.asked /= 2; /* less is reserved ahead for a counter that has calmed down */
+            allocation->escrow.asked /= 2; /* reserve less for a counter whose demand has dropped */
         }
     }
 }

@@ -1,6 +1,6 @@
-/* Allocations: the allocations of a limiter (allocation.h), for whoever moves shares between regions.
+/* Allocations: access to a limiter's allocations (allocation.h) for the code that moves shares between regions.
  *
- * Thread: the limiter's. Pure. `number` is that of a hr_cap. */
+ * Thread: the limiter's. Pure. `number` is hr_cap.number. */
 #ifndef HR_LIMITER_STRICT_ALLOCATIONS_H
 #define HR_LIMITER_STRICT_ALLOCATIONS_H
 
@@ -12,46 +12,44 @@
 #include "limiter/limiter.h"
 #include "limiter/strict/allocation.h"
 
-/* Called within a decision for an allocation that has no price, or one of an earlier generation. It may call nothing of
- * the limiter but what stands here. */
-void hr_limiter_set_pricer(struct hr_limiter *limiter, struct hr_pricer pricer);
+/* The backend is called within decisions. Of the limiter's functions it may call only those in this header. */
+void hr_limiter_set_pricer(struct hr_limiter *limiter, struct hr_pricer backend);
 
-/* Allocations priced before this call are priced anew before they are spent. */
+/* Marks all allocations as outdated: each is sized again before it is spent. */
 void hr_limiter_reprice_allocations(struct hr_limiter *limiter);
 
-/* A counter's allocation, made if there is none, which counts as priced from here on. It stays where it is as long as
- * is_held is set. NULL: no limit of that number in force has such an allocation, or there is no room. */
+/* Find or create a counter's allocation and mark it as sized. The pointer is valid while is_promoted is set. NULL if no
+ * loaded limit of that number has this kind of allocation, or the pool is full. */
 struct hr_share *hr_limiter_share(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number, struct hr_now now);
 struct hr_escrow *hr_limiter_escrow(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number, struct hr_now now);
 
-/* Where the clock of a limit stands; all 0: it has no windows, or there is no such limit. */
+/* The current window of a limit. All 0 if it has no windows or does not exist. */
 struct hr_allocation_window hr_limiter_window(struct hr_limiter *limiter, uint32_t number, struct hr_now now);
 
-/* Brings what a guard's escrow says of the counter's own use up to date. */
+/* Updates a guard's escrow with the usage of its counter. */
 void hr_limiter_update_guard(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number, struct hr_now now);
 
-/* The next counter that wants help from other regions. False: none does. */
+/* Pops the notice queue. False if it is empty. */
 bool hr_limiter_next_notice(struct hr_limiter *limiter, struct hr_id128 *ret_id, uint32_t *ret_number);
 
-/* A counter's allocation if it is cached, else NULL; and the same, made if need be as by hr_limiter_share. */
+/* The first returns NULL if the allocation is not cached. The second creates it, as hr_limiter_share does. */
 struct hr_allocation *hr_limiter_find_allocation(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number);
 struct hr_allocation *hr_limiter_allocation(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number,
                                             struct hr_now now);
 
-/* The allocations of a group, one after another. NULL stands for "the first" and "no more". */
+/* Iterates over a group. Pass NULL to start; returns NULL at the end. */
 struct hr_allocation *hr_limiter_next_in_group(struct hr_limiter *limiter, uint32_t group,
                                                const struct hr_allocation *after);
 
-/* Evicts allocations until `count` places are free, as far as the pricer can save them. Not to be called by the pricer.
- */
+/* Evicts allocations until `count` slots are free, as far as the backend can save them. The backend must not call
+ * this. */
 void hr_limiter_evict_allocations(struct hr_limiter *limiter, uint32_t count, struct hr_now now);
 
-/* The counters of a number that somebody looks after, one after another, from *cursor (0 at first) on; pointers to
- * allocations are not touched. False: no more. O(allocations). */
+/* Iterates over the promoted counters of a limit; *cursor starts at 0. False at the end. O(allocations). */
 bool hr_limiter_next_allocation(const struct hr_limiter *limiter, uint32_t number, uint32_t *cursor,
                                 struct hr_id128 *ret_id);
 
-/* The cap of a limit of the set in force; number 0: its counters have no allocations. */
+/* The cap of a loaded limit. Its number is 0 if the limit has no allocations. */
 const struct hr_cap *hr_limiter_cap(const struct hr_limiter *limiter, uint32_t limit);
 
 #endif

@@ -1,7 +1,7 @@
 /* Cap alias: the number that a strict global quota with a time zone keeps from protocol level 0.
  *
- * Messages and records name a global limit by a hash of its definition. That covers the name of its time zone; at level
- * 0 it covered the zone file's bytes. An alias maps the first number to the second, so that spending survives the
+ * Messages and records identify a global limit by a hash of its definition. The hash covers the name of the time zone;
+ * at level 0 it covers the zone file's bytes. An alias maps the first number to the second, so that usage survives the
  * upgrade (docs/adr/0016). Merging tables is commutative and idempotent.
  *
  * Thread: one at a time. Pure. Memory: the struct; all zero is empty. */
@@ -31,17 +31,17 @@ struct hr_cap_aliases {
     struct hr_cap_alias at[HR_CAP_ALIASES_MAX]; /* sorted by from */
 };
 
-/* The number itself if it has no alias. aliases may be NULL. */
+/* Returns the number itself if it has no alias. aliases may be NULL. */
 uint32_t hr_cap_alias_resolve(const struct hr_cap_aliases *aliases, uint32_t number);
 
-/* Both return whether the table changed. Invalid entries are ignored, and a full table keeps the lowest. */
+/* Both return true if the table changed. Invalid entries are ignored. A full table keeps the lowest numbers. */
 bool hr_cap_alias_add(struct hr_cap_aliases *aliases, struct hr_cap_alias alias);
 bool hr_cap_alias_merge(struct hr_cap_aliases *aliases, struct hr_span encoded);
 
 struct hr_span hr_cap_alias_encode(const struct hr_cap_aliases *aliases,
                                    uint8_t out[HR_CAP_ALIASES_MAX * HR_CAP_ALIAS_BYTES]);
 
-/* A limit's two numbers by this node's zone file: equal without a time zone, and 0 unless it is strict and global. */
+/* A limit's two numbers under this node's zone file: equal without a time zone, and 0 unless it is a strict cap. */
 struct hr_cap_alias hr_cap_alias_assume(const struct hr_limiter *limiter, const struct hr_limit *limit);
 
 /* The table is borrowed, and read whenever limits are loaded. */

@@ -26,35 +26,35 @@ static void clamp(struct hr_share *share)
     }
 }
 
-static void mint_until(struct hr_share *share, const struct hr_share_scale *scale, hr_ns until)
+static void refill_until(struct hr_share *share, const struct hr_share_scale *scale, hr_ns until)
 {
     if (until <= share->at) {
         return;
     }
     struct hr_u128 due = hr_u128_mul((uint64_t)share->price.mint, (uint64_t)(until - share->at));
     due = hr_u128_add(due, (struct hr_u128){0, (uint64_t)share->rest});
-    struct hr_u128 minted = hr_u128_div(due, scale->period_ns);
+    struct hr_u128 refilled = hr_u128_div(due, scale->period_ns);
     int64_t room = share->price.cap - share->level;
     share->at = until;
-    if (!hr_u128_le(minted, (struct hr_u128){0, (uint64_t)room})) {
+    if (!hr_u128_le(refilled, (struct hr_u128){0, (uint64_t)room})) {
         share->level = share->price.cap;
         share->rest = 0;
         return;
     }
-    share->level += (int64_t)minted.lo;
-    share->rest = (int64_t)hr_u128_sub_floor(due, hr_u128_mul(minted.lo, scale->period_ns)).lo;
+    share->level += (int64_t)refilled.lo;
+    share->rest = (int64_t)hr_u128_sub_floor(due, hr_u128_mul(refilled.lo, scale->period_ns)).lo;
     clamp(share);
 }
 
 void hr_share_advance(struct hr_share *share, const struct hr_share_scale *scale, hr_ns now)
 {
     if (now >= share->lapse_at) {
-        mint_until(share, scale, share->lapse_at);
+        refill_until(share, scale, share->lapse_at);
         share->price = share->lapsed;
         share->lapse_at = INT64_MAX;
         clamp(share);
     }
-    mint_until(share, scale, now);
+    refill_until(share, scale, now);
 }
 
 void hr_share_set_price(struct hr_share *share, struct hr_price price, struct hr_price lapsed, hr_ns lapse_at)
@@ -72,7 +72,7 @@ void hr_share_add(struct hr_share *share, int64_t units)
     share->level = share->level + added < 0 ? 0 : share->level + added;
 }
 
-/* A cost in units; one that no bucket can hold as more than any holds. */
+/* Converts a cost to units; INT64_MAX if no bucket can hold it. */
 static int64_t units_of(const struct hr_share_scale *scale, uint64_t cost)
 {
     return cost > (uint64_t)HR_SHARE_UNITS_MAX >> scale->shift ? INT64_MAX : (int64_t)(cost << scale->shift);
@@ -170,7 +170,7 @@ void hr_escrow_enter(struct hr_escrow *escrow, int64_t label)
 {
     if (label > escrow->label) {
         *escrow = (struct hr_escrow){
-            .label = label, .asked = escrow->asked, .is_held = escrow->is_held, .wants_notice = true};
+            .label = label, .asked = escrow->asked, .is_promoted = escrow->is_promoted, .wants_notice = true};
     }
 }
 

@@ -3,7 +3,7 @@
 #include "base/inline.h"
 #include "limiter/strict/allocations.h"
 
-/* False: there is no room for one more. */
+/* False if the pool is full. */
 static bool get_allocations(struct hr_limiter *limiter, hr_ns now)
 {
     for (uint32_t i = 0; i < limiter->touched_count; i++) {
@@ -32,41 +32,42 @@ enum hr_err hr_strict_find(struct hr_limiter *limiter, struct hr_now now)
 HR_APART void hr_strict_judge(struct hr_limiter *limiter, struct hr_touched *touched, uint64_t cost, bool asks,
                               const struct hr_context *context)
 {
-    const struct hr_staked staked = hr_limiter_staked(touched, context);
+    const struct hr_staked capped = hr_limiter_staked(touched, context);
     struct hr_allocation_pool *allocations = &limiter->allocations;
-    hr_staked_advance(&staked);
-    if (allocations->pricer.price != NULL && hr_staked_wants_price(allocations, &staked)) {
-        allocations->pricer.price(allocations->pricer.context, touched->id, touched->version->cap.number, context->now);
+    hr_capped_advance(&capped);
+    if (allocations->backend.price != NULL && hr_capped_needs_size(allocations, &capped)) {
+        allocations->backend.price(allocations->backend.context, touched->id, touched->version->cap.number,
+                                   context->now);
     }
     if (asks && cost > 0) {
-        hr_staked_ask(allocations, &staked, cost);
+        hr_capped_ask(allocations, &capped, cost);
     }
-    touched->fits &= hr_staked_fits(&staked, cost);
+    touched->fits &= hr_capped_fits(&capped, cost);
 }
 
 bool hr_strict_wants_share(const struct hr_touched *touched, uint64_t cost, const struct hr_context *context)
 {
-    const struct hr_staked staked = hr_limiter_staked(touched, context);
-    return touched->allocation != NULL && !touched->fits && hr_state_fits(touched->state, staked.rule, cost, context) &&
-           hr_staked_is_short(&staked);
+    const struct hr_staked capped = hr_limiter_staked(touched, context);
+    return touched->allocation != NULL && !touched->fits && hr_state_fits(touched->state, capped.rule, cost, context) &&
+           hr_capped_is_short(&capped);
 }
 
-static enum hr_err await_log(const struct hr_pricer *pricer, const struct hr_touched *touched,
+static enum hr_err await_log(const struct hr_pricer *backend, const struct hr_touched *touched,
                              const struct hr_context *context)
 {
-    const struct hr_staked staked = hr_limiter_staked(touched, context);
+    const struct hr_staked capped = hr_limiter_staked(touched, context);
     struct hr_allocation *allocation = touched->allocation;
     allocation->is_admitted =
-        allocation->is_admitted || pricer->admit == NULL || pricer->admit(pricer->context, allocation, context->now);
+        allocation->is_admitted || backend->admit == NULL || backend->admit(backend->context, allocation, context->now);
     if (!allocation->is_admitted) {
-        allocation->is_priced = false; /* which keeps it off the fast path */
+        allocation->is_sized = false; /* keeps it off the fast path */
         return HR_E_FULL;
     }
-    if (!hr_staked_waits(&staked, touched->cost)) {
+    if (!hr_capped_waits(&capped, touched->cost)) {
         return HR_OK;
     }
     bool has_room =
-        pricer->reserve == NULL || pricer->reserve(pricer->context, allocation, touched->cost, context->now);
+        backend->reserve == NULL || backend->reserve(backend->context, allocation, touched->cost, context->now);
     return has_room ? HR_E_PENDING : HR_E_FULL;
 }
 
@@ -76,7 +77,7 @@ HR_APART enum hr_err hr_strict_await_logs(struct hr_limiter *limiter, const stru
     for (uint32_t i = 0; i < limiter->touched_count; i++) {
         struct hr_touched *touched = &limiter->touched[i];
         bool is_strict = touched->is_charged && touched->allocation != NULL;
-        enum hr_err err = is_strict ? await_log(&limiter->allocations.pricer, touched, context) : HR_OK;
+        enum hr_err err = is_strict ? await_log(&limiter->allocations.backend, touched, context) : HR_OK;
         waits |= err == HR_E_PENDING;
         if (err != HR_E_FULL) {
             continue;
@@ -94,26 +95,26 @@ HR_APART enum hr_err hr_strict_await_logs(struct hr_limiter *limiter, const stru
 
 HR_APART void hr_strict_charge(const struct hr_touched *touched, uint64_t cost, const struct hr_context *context)
 {
-    const struct hr_staked staked = hr_limiter_staked(touched, context);
-    hr_staked_take(&staked, cost);
+    const struct hr_staked capped = hr_limiter_staked(touched, context);
+    hr_capped_take(&capped, cost);
 }
 
 HR_APART void hr_strict_report(const struct hr_touched *touched, const struct hr_context *context, struct hr_row *row)
 {
-    const struct hr_staked staked = hr_limiter_staked(touched, context);
+    const struct hr_staked capped = hr_limiter_staked(touched, context);
     row->is_shared = true;
-    row->elsewhere = hr_allocation_elsewhere(staked.allocation, staked.cap, staked.rule);
-    row->remaining = hr_staked_remaining(&staked) + row->elsewhere;
-    row->reset_after_ms = hr_staked_reset_ms(&staked);
+    row->elsewhere = hr_allocation_elsewhere(capped.allocation, capped.cap, capped.rule);
+    row->remaining = hr_capped_remaining(&capped) + row->elsewhere;
+    row->reset_after_ms = hr_capped_reset_ms(&capped);
 }
 
 bool hr_strict_refund(const struct hr_touched *touched, uint64_t cost, const struct hr_context *context)
 {
-    const struct hr_staked staked = hr_limiter_staked(touched, context);
+    const struct hr_staked capped = hr_limiter_staked(touched, context);
     bool is_given =
-        touched->allocation != NULL && hr_limiter_has_no_cell(touched->version) && hr_staked_reset_ms(&staked) > 0;
+        touched->allocation != NULL && hr_limiter_has_no_cell(touched->version) && hr_capped_reset_ms(&capped) > 0;
     if (is_given) {
-        hr_staked_give_back(&staked, cost);
+        hr_capped_give_back(&capped, cost);
     }
     return is_given;
 }

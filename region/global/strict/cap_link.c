@@ -2,7 +2,7 @@
 
 #include "region/global/strict/cap_mutant.h"
 
-/* A link of which more than such a part of the messages is missing loses much. */
+/* A link is lossy if more than one message in this many is missing. */
 #define LOSSY_PART 12U
 
 #define HEARD_BITS 64U
@@ -30,7 +30,7 @@ static void forget_peer(struct hr_cap_link *link)
     link->in_number = link->out_number = 0;
     link->in_bits = link->out_bits = 0;
     link->peer_epoch = link->peer_low = 0;
-    link->peer_is_settled = link->is_wanted_there = false;
+    link->peer_is_established = link->is_wanted_there = false;
 }
 
 void hr_cap_link_init(struct hr_cap_link *link, uint64_t incarnation)
@@ -94,12 +94,12 @@ static void note_number(struct hr_cap_link *link, uint32_t number)
 static void note_round(struct hr_cap_link *link, const struct hr_cap_times *times, hr_ns took)
 {
     hr_ns faded = link->round - link->round / 8;
-    if (took < times->lease) { /* else it was kept */
+    if (took < times->lease) { /* otherwise the echo was held back */
         link->round = took > faded ? took : faded;
     }
 }
 
-/* What has arrived there, as far as the newest word says; an older word says nothing new. */
+/* Takes the acknowledgements of the newest header. Older headers add nothing. */
 static void note_arrived(struct hr_cap_link *link, const struct hr_cap_header *header)
 {
     if (header->heard >= link->out_number && header->heard <= link->number) {
@@ -110,7 +110,7 @@ static void note_arrived(struct hr_cap_link *link, const struct hr_cap_header *h
 
 static void adopt_session(struct hr_cap_link *link, const struct hr_cap_header *header, hr_ns until, hr_ns now)
 {
-    if (header->session > link->peer_session) { /* what was held of the session before is gone */
+    if (header->session > link->peer_session) { /* the loans of the previous session are gone */
         link->peer_session = header->session;
         link->lease_until = until > link->lease_until ? until : link->lease_until;
         link->is_lapsed = link->lease_until <= now;
@@ -138,13 +138,14 @@ enum hr_cap_heard hr_cap_link_receive(struct hr_cap_link *link, const struct hr_
     if (header->stamp > link->stamp) {
         link->stamp = header->stamp;
         link->stamp_at = now;
-        link->peer_is_settled = header->is_settled;
+        link->peer_is_established = header->is_settled;
         link->is_wanted_there = header->is_wanted;
     }
     link->peer_epoch = header->epoch > link->peer_epoch ? header->epoch : link->peer_epoch;
     link->peer_low = header->low > link->peer_low ? header->low : link->peer_low;
-    link->owes_word |= header->is_wanted && header->known != link->incarnation;
-    if (header->known != link->incarnation || header->echo > now) { /* no clock of mine has shown a later time yet */
+    link->owes_ack |= header->is_wanted && header->known != link->incarnation;
+    if (header->known != link->incarnation ||
+        header->echo > now) { /* an echo from the future is not of this node's clock */
         return HR_CAP_HEARD_HEADER;
     }
     if (header->echo > link->heard_at) {
@@ -156,19 +157,19 @@ enum hr_cap_heard hr_cap_link_receive(struct hr_cap_link *link, const struct hr_
     if (now - header->echo >= times->lease) {
         return HR_CAP_HEARD_HEADER;
     }
-    note_number(link, header->number); /* only now: what is not used has not arrived, and is to come again */
+    note_number(link, header->number); /* last: unused records must not be acknowledged, so that they are resent */
     return HR_CAP_HEARD_ALL;
 }
 
 struct hr_cap_header hr_cap_link_send(struct hr_cap_link *link, const struct hr_cap_times *times, hr_ns now)
 {
     bool renews = hr_cap_link_is_up(link, times, now) && !link->is_stuck;
-    if (!link->is_unseated && (renews || !link->lends)) {
+    if (!link->lacks_ownership_lease && (renews || !link->lends)) {
         link->echoed = link->stamp;
         link->echoed_at = link->stamp_at;
     }
     link->sent_at = now;
-    link->owes_word = false;
+    link->owes_ack = false;
     bool lacks = link->lacks;
     link->lacks = false;
     return (struct hr_cap_header){

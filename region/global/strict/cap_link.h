@@ -1,16 +1,17 @@
-/* Cap link: what two nodes of different regions know about each other, for the sake of all global caps that they share.
+/* Cap link: the state between two nodes of different regions, shared by all their global caps.
  *
- * Every message carries a header: who lives (incarnation), that what was lent may be used for a while longer (the
- * lease), and which messages have arrived, so that no record needs an answer of its own.
+ * The header of every message carries the sender's incarnation, renews the loan lease, and acknowledges messages, so
+ * records need no acknowledgement of their own.
  *
- *   lease      j may use what i lent it until T after j sent the newest stamp that i has echoed: a duration on j's own
- *              clock. i takes it for granted that j's use has ended T_void after that stamp came: on i's own clock.
- *   session    all loans of one lender on one link. One that has lapsed at the borrower is never revived: it says so,
- * and the lender opens the next. A session that went unechoed for T_void is over at the lender. life       an
- * incarnation of the peer. A new one holds nothing of what was lent to the former one, which may go on using that until
- * its lease lapses; the counters keep it aside until then (lend.h).
+ *    lease     The borrower may use its loans until T after it sent the newest stamp that the lender has echoed, by the
+ *              borrower's clock. The lender takes the loans to have ended T_void after that stamp arrived, by its
+ *              clock.
+ *    session   All loans of one lender on one link. A session that has lapsed at the borrower is never revived: the
+ *              borrower reports it, and the lender opens the next. The lender ends a session after T_void without echo.
+ *    boot      One incarnation of the peer. A new boot holds no loans of the previous one, which may go on using them
+ *              until its lease lapses. The counters set those loans aside until then (lend.h).
  *
- * A link is up only if it works both ways. Thread: the owner's. Pure. Instants are this node's steady clock. */
+ * A link is up only if it works in both directions. Thread: the owner's. Pure. Instants: this node's steady clock. */
 #ifndef HR_REGION_GLOBAL_STRICT_CAP_LINK_H
 #define HR_REGION_GLOBAL_STRICT_CAP_LINK_H
 
@@ -19,108 +20,107 @@
 
 #include "base/units.h"
 
-/* Long before any instant, with room below every difference. */
+/* Earlier than any instant, and safe to subtract from one. */
 #define HR_CAP_LONG_AGO (-(INT64_C(1) << 57))
 
 struct hr_cap_times {
     hr_ns tick;       /* G: how often messages are sent */
-    hr_ns gap;        /* between messages that are sent at once */
-    hr_ns lease;      /* T: at least 6 G and twice the longest way */
+    hr_ns gap;        /* minimum time between urgent messages */
+    hr_ns lease;      /* T: at least 6 G and twice the longest one-way delay */
     hr_ns lease_void; /* T + T / 250 + 1 ms: covers clocks whose rates differ by 2 x 1000 ppm */
-    hr_ns retry;      /* a record that has not arrived is sent again after this */
-    hr_ns grace;      /* a loan that is too large is recalled after this, if it was not given back by then */
+    hr_ns retry;      /* retransmission timeout of a record */
+    hr_ns grace;      /* time for a borrower to return an oversized loan before it is recalled */
     hr_ns quiet;      /* a link in use sends a bare header this often */
 };
 
-/* The times that follow from a tick and a lease. Requires: both lie in 1 ms to a day. */
+/* Derives the other times. Requires: tick and lease lie in 1 ms to a day. */
 struct hr_cap_times hr_cap_times_of(hr_ns tick, hr_ns lease);
 
 struct hr_cap_header {
     uint64_t incarnation; /* the sender's */
-    uint64_t known;       /* the newest incarnation of the receiver that the sender has seen; 0: none */
-    hr_ns stamp;          /* the sender's clock, of no meaning to the receiver */
-    hr_ns echo;           /* a stamp of the receiver's: renews what it lent to the receiver */
-    uint32_t number;      /* of this message, 1 and up in each life */
-    uint32_t heard;       /* the greatest number that has come; 0: none */
-    uint64_t heard_bits;  /* of the 64 before that, the one before first */
+    uint64_t known;       /* the receiver's newest incarnation that the sender has seen; 0: none */
+    hr_ns stamp;          /* the sender's clock; opaque to the receiver */
+    hr_ns echo;           /* a stamp of the receiver; renews the loans to the receiver */
+    uint32_t number;      /* of this message, from 1 in each boot */
+    uint32_t heard;       /* the highest message number received; 0: none */
+    uint64_t heard_bits;  /* bit i is set if message heard - 1 - i was received */
     uint32_t session;     /* the sender's, as a lender */
     uint32_t lapsed;      /* the receiver's session that has lapsed at the sender; 0: none */
-    uint32_t epoch;       /* config that the sender knows */
-    uint32_t low;         /* ... and that it has come down to */
-    bool is_settled;      /* alive for longer than any lease, or sole */
-    bool is_sole;         /* the sender's former life is known to be gone */
-    bool is_wanted;       /* the sender has a hot counter on this link: answer, now and then */
-    bool lacks;           /* a record came of a counter that the sender does not know: introduce them again */
+    uint32_t epoch;       /* the newest epoch that the sender knows */
+    uint32_t low;         /* the epoch to whose shares it has lowered its own */
+    bool is_settled;      /* running for longer than any lease, or is_sole */
+    bool is_sole;         /* the sender's previous boot is known to have stopped */
+    bool is_wanted;       /* the sender has an active counter on this link, and wants regular headers */
+    bool lacks;           /* the sender got a record of an unknown counter: introduce all again */
 };
 
 struct hr_cap_link {
-    uint64_t incarnation;           /* mine */
-    uint64_t peer;                  /* the newest of the peer; 0: never heard */
-    uint32_t boots;                 /* of the peer, counted */
-    hr_ns stale_until;              /* its former lives may use what they hold until then; LONG_AGO: not at all */
-    hr_ns stamp, stamp_at;          /* the peer's newest, and when it came */
-    hr_ns echoed, echoed_at;        /* what was echoed last, and when that had come */
-    hr_ns heard_at;                 /* the newest own stamp that the peer has echoed */
-    hr_ns round;                    /* how long such a stamp is on its way there and back: nearly the longest of late */
+    uint64_t incarnation;           /* this node's */
+    uint64_t peer;                  /* the peer's newest incarnation; 0: no contact yet */
+    uint32_t boots;                 /* how many boots of the peer were seen */
+    hr_ns stale_until;              /* earlier boots may use their loans until then; LONG_AGO: none can */
+    hr_ns stamp, stamp_at;          /* the peer's newest stamp, and when it arrived */
+    hr_ns echoed, echoed_at;        /* the stamp echoed last, and when it had arrived */
+    hr_ns heard_at;                 /* this node's newest stamp that the peer has echoed */
+    hr_ns round;                    /* round-trip time: a decaying maximum */
     uint32_t number;                /* of the last message sent */
-    uint32_t in_number, out_number; /* the greatest received, and the greatest that the peer has received */
-    uint64_t in_bits, out_bits;     /* ... and of the 64 before */
-    uint32_t session;               /* mine, as a lender */
+    uint32_t in_number, out_number; /* the highest message number received, and the highest acknowledged */
+    uint64_t in_bits, out_bits;     /* bitmaps of the 64 numbers before those */
+    uint32_t session;               /* this node's, as a lender */
     uint32_t peer_session;          /* the peer's; 0: none seen */
-    bool is_lapsed;                 /* that one, here */
-    hr_ns lease_until;              /* what the peer lent in it may be used until then */
-    bool lends;                     /* something is lent in the session: the owner's word */
-    bool is_stuck;                  /* a recall has long been unanswered: renew nothing. The owner's word */
-    bool is_unseated;               /* another node may be the owner by now: renew nothing. The owner's word */
-    bool owes_word;                 /* something came that the peer does not yet know to have arrived */
-    bool is_wanted_there;           /* the peer has a hot counter on this link */
-    bool lacks;                     /* a record came of a counter that is not known here: the owner's word */
+    bool is_lapsed;                 /* peer_session has lapsed here */
+    hr_ns lease_until;              /* end of the lease on the peer's loans */
+    bool lends;                     /* the session has a loan; set by the caller */
+    bool is_stuck;                  /* a recall is overdue: renew nothing; set by the caller */
+    bool lacks_ownership_lease;     /* another node may be the owner: renew nothing; set by the caller */
+    bool owes_ack;                  /* received records are not acknowledged yet */
+    bool is_wanted_there;           /* the peer has an active counter on this link */
+    bool lacks;                     /* a record of an unknown counter arrived; set by the caller */
     uint32_t peer_epoch, peer_low;
-    bool peer_is_settled;
+    bool peer_is_established;
     hr_ns sent_at;
 };
 
-/* What a header was good for. */
+/* How much of a message may be used. */
 enum hr_cap_heard {
-    HR_CAP_HEARD_OLD,      /* of a dead life: ignore all */
-    HR_CAP_HEARD_HEADER,   /* its records are not to be used: it does not know my life, or its echo is too old */
-    HR_CAP_HEARD_ALL,      /* use the records */
-    HR_CAP_HEARD_OUTLIVED, /* it knows a later life of mine: this node must take a later incarnation still */
+    HR_CAP_HEARD_OLD,      /* nothing: it is from an earlier boot of the peer */
+    HR_CAP_HEARD_HEADER,   /* only the header: the peer does not know this boot, or its echo is too old */
+    HR_CAP_HEARD_ALL,      /* the records too */
+    HR_CAP_HEARD_OUTLIVED, /* the peer knows a later incarnation of this node, which must take a higher one */
 };
 
 void hr_cap_link_init(struct hr_cap_link *link, uint64_t incarnation);
 
-/* Ends all that is lent on the link, at once and without asking: the peer may go on using it until its lease lapses,
- * which is not renewed any more (stale_until). */
+/* Ends all loans on the link at once. The peer may use them until its lease lapses (stale_until); the lease is not
+ * renewed. */
 void hr_cap_link_cut(struct hr_cap_link *link, const struct hr_cap_times *times);
 
-/* Lets lapse what has lapsed: the lease that is borrowed, and the session that was not echoed. */
+/* Expires the borrowed lease, and this node's session if it has not been echoed. */
 void hr_cap_link_advance(struct hr_cap_link *link, const struct hr_cap_times *times, hr_ns now);
 
-/* Takes a header in, at an advanced now. Header fields are not trusted to be in order, only to be in range. */
+/* Processes a header, after hr_cap_link_advance. Its fields must be in range, but headers may arrive in any order. */
 enum hr_cap_heard hr_cap_link_receive(struct hr_cap_link *link, const struct hr_cap_times *times,
                                       const struct hr_cap_header *header, hr_ns now);
 
-/* The header of the message that is sent now; epoch, low, is_settled and is_sole are the caller's to fill in. */
+/* The header of the next message. The caller fills in epoch, low, is_established and is_sole. */
 struct hr_cap_header hr_cap_link_send(struct hr_cap_link *link, const struct hr_cap_times *times, hr_ns now);
 
-/* Has the message of this number arrived? False also where that is forgotten. */
+/* True if the message was acknowledged. False also if it is too old to know. */
 bool hr_cap_link_has_arrived(const struct hr_cap_link *link, uint32_t number);
 
-/* After how long a record that is not known to have arrived is to be sent again: not before word of it can have come.
- */
+/* The retransmission timeout: longer than a round trip. */
 hr_ns hr_cap_link_retry(const struct hr_cap_link *link, const struct hr_cap_times *times);
 
-/* Have many of the last messages not arrived? */
+/* True if many recent messages were lost. */
 bool hr_cap_link_is_lossy(const struct hr_cap_link *link);
 
-/* Both heard each other within the lease. */
+/* True if each side has received a message of the other within the lease time. */
 static inline bool hr_cap_link_is_up(const struct hr_cap_link *link, const struct hr_cap_times *times, hr_ns now)
 {
     return link->peer != 0 && now - link->stamp_at < times->lease && now - link->heard_at < times->lease;
 }
 
-/* May what the peer lent in its session be used? */
+/* True if the loans of the peer's session may be used. */
 static inline bool hr_cap_link_may_use(const struct hr_cap_link *link, hr_ns now)
 {
     return link->peer_session != 0 && !link->is_lapsed && now < link->lease_until;

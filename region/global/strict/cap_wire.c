@@ -3,13 +3,13 @@
 #define VERSION 3U
 #define COUNT_AT (HR_CAP_HEADER_BYTES - 2)
 
-enum { HEADER_SETTLED = 1, HEADER_SOLE = 2, HEADER_WANTED = 4, HEADER_LACKS = 8, HEADER_FLAGS = 15 };
-/* Of a record: what it is, and then what it has. */
+enum { HEADER_ESTABLISHED = 1, HEADER_SOLE = 2, HEADER_WANTED = 4, HEADER_LACKS = 8, HEADER_FLAGS = 15 };
+/* Flags of a record: the common ones, then those of each kind. */
 enum { RECORD_COVER = 1, RECORD_INTRODUCES = 2, RECORD_FLAGS = 3 };
 enum { LEND_ASKS = 4, LEND_GRANT = 8, LEND_ANSWER = 16, LEND_FULL = 32, LEND_WANTS = 64, LEND_FLAGS = 124 };
 enum { COVER_DOWN = 4, COVER_ASKS = 8, COVER_FLAGS = 12 };
 
-/* No number between regions is greater: whoever adds a few of them up stays within 63 bits. */
+/* The largest number on the wire. Sums of a few of them fit in 63 bits. */
 #define NUMBER_MAX (INT64_C(1) << 58)
 
 static void write_number(struct hr_le_writer *writer, uint64_t number)
@@ -40,8 +40,7 @@ static uint64_t read_number(struct hr_le_reader *reader)
     return 0;
 }
 
-/* Amounts are round mostly (region/global/strict/lend.h): the zeros at their end are counted, four at a time. The first
- * byte has that count and the lowest three bits of what is left. */
+/* Most amounts are round (see round_down in lend_move.c), so trailing hexadecimal zeros are stored as a count. */
 static void write_sum(struct hr_le_writer *writer, uint64_t sum)
 {
     uint8_t zeros = 0;
@@ -90,7 +89,7 @@ static uint32_t read_u32(struct hr_le_reader *reader)
     return (uint32_t)number;
 }
 
-/* Signed numbers as even and odd ones. */
+/* Zigzag encoding. */
 static void write_signed(struct hr_le_writer *writer, int64_t number)
 {
     write_number(writer, number < 0 ? (uint64_t)(-(number + 1)) * 2 + 1 : (uint64_t)number * 2);
@@ -112,7 +111,7 @@ void hr_cap_write_header(struct hr_cap_writer *writer, uint8_t *memory, const st
     writer->count = 0;
     struct hr_le_writer *out = &writer->bytes;
     hr_le_write_u8(out, VERSION);
-    hr_le_write_u8(out, (uint8_t)((header->is_settled ? HEADER_SETTLED : 0) | (header->is_sole ? HEADER_SOLE : 0) |
+    hr_le_write_u8(out, (uint8_t)((header->is_settled ? HEADER_ESTABLISHED : 0) | (header->is_sole ? HEADER_SOLE : 0) |
                                   (header->is_wanted ? HEADER_WANTED : 0) | (header->lacks ? HEADER_LACKS : 0)));
     hr_le_write_u64(out, header->incarnation);
     hr_le_write_u64(out, header->known);
@@ -125,7 +124,7 @@ void hr_cap_write_header(struct hr_cap_writer *writer, uint8_t *memory, const st
     hr_le_write_u32(out, header->lapsed);
     hr_le_write_u32(out, header->epoch);
     hr_le_write_u32(out, header->low);
-    hr_le_write_u16(out, 0); /* how many records: known at the end */
+    hr_le_write_u16(out, 0); /* record count: set by hr_cap_write_end */
 }
 
 static void write_lend(struct hr_le_writer *out, const struct hr_lend_record *record)
@@ -288,7 +287,7 @@ static void read_fields(struct hr_le_reader *in, struct hr_cap_header *header)
     header->low = hr_le_read_u32(in);
 }
 
-/* Are there `count` records, and nothing after them? */
+/* Checks that exactly `count` valid records follow. */
 static enum hr_err check_records(struct hr_le_reader in, uint32_t count)
 {
     struct hr_cap_record record;
@@ -312,7 +311,7 @@ enum hr_err hr_cap_read_header(struct hr_span message, struct hr_cap_reader *ret
     uint8_t version = hr_le_read_u8(&in), flags = hr_le_read_u8(&in);
     read_fields(&in, &header);
     uint32_t count = hr_le_read_u16(&in);
-    header.is_settled = (flags & HEADER_SETTLED) != 0;
+    header.is_settled = (flags & HEADER_ESTABLISHED) != 0;
     header.is_sole = (flags & HEADER_SOLE) != 0;
     header.is_wanted = (flags & HEADER_WANTED) != 0;
     header.lacks = (flags & HEADER_LACKS) != 0;

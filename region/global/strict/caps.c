@@ -5,7 +5,7 @@
 #include "region/global/strict/caps_state.h"
 #include "region/partition.h"
 
-/* Four chains for each counter: where a region has many nodes, each has the counters of few partitions. */
+/* Four chains for each counter, since in a large region a node's counters fall into few partitions. */
 static uint32_t head_bits_for(uint32_t counters_max)
 {
     uint32_t bits = 4;
@@ -21,7 +21,7 @@ static void lay_out(struct hr_caps *caps, const struct hr_caps_config *config, s
     parts.limits = hr_bump_take(bump, config->limits_max, sizeof parts.limits[0], 8);
     parts.partners = hr_bump_take(bump, config->links_max, sizeof parts.partners[0], 8);
     parts.counters = hr_bump_take(bump, config->counters_max, sizeof parts.counters[0], 8);
-    parts.looked = hr_bump_take(bump, config->counters_max, sizeof parts.looked[0], 4);
+    parts.visited = hr_bump_take(bump, config->counters_max, sizeof parts.visited[0], 4);
     parts.head_bits = head_bits_for(config->counters_max);
     parts.heads = hr_bump_take(bump, (size_t)1 << parts.head_bits, sizeof parts.heads[0], 4);
     struct hr_bits *const all[] = {&parts.used, &parts.awake, &parts.high, &parts.unsaved, &parts.due, &parts.turn};
@@ -52,7 +52,7 @@ struct hr_caps *hr_caps_init(const struct hr_caps_config *config, const struct h
     caps->push_at = INT64_MAX;
     caps->sent_at = HR_CAP_LONG_AGO;
     caps->free_head = HR_CAPS_NONE;
-    caps->is_adopted = caps->is_seated = true;
+    caps->is_adopted = caps->has_ownership_lease = true;
     caps->rng.state = config->incarnation;
     memset(caps->owners, 0, sizeof caps->owners[0] * HR_REGIONS_MAX * HR_PARTITIONS);
     memset(caps->heads, 0xff, sizeof caps->heads[0] << caps->head_bits);
@@ -125,7 +125,7 @@ struct hr_caps_limit *hr_caps_find_limit(const struct hr_caps *caps, uint32_t nu
 static void demote_cover(struct hr_caps *caps, struct hr_caps_counter *counter)
 {
     struct hr_cover_snapshot snapshot;
-    counter->cover.escrow->is_held = false;
+    counter->cover.escrow->is_promoted = false;
     for (uint32_t place = 0; hr_caps_host_keeps(caps) && place < HR_COVER_WINDOWS; place++) {
         if (hr_cover_export(&counter->cover, place, &snapshot)) {
             caps->host.keep_window(caps->host.context, counter->id, counter->number, &snapshot);
@@ -135,7 +135,7 @@ static void demote_cover(struct hr_caps *caps, struct hr_caps_counter *counter)
 
 static void demote_lend(struct hr_caps *caps, struct hr_caps_counter *counter)
 {
-    counter->lend.share->is_held = false;
+    counter->lend.share->is_promoted = false;
     for (uint32_t k = 0; k < caps->config.region_count; k++) {
         caps->grants_before = (uint32_t)hr_max(caps->grants_before, counter->lend.loans[k].grant.number);
     }
@@ -146,7 +146,7 @@ static void demote_lend(struct hr_caps *caps, struct hr_caps_counter *counter)
     }
 }
 
-void hr_caps_let_go(struct hr_caps *caps, struct hr_caps_counter *counter)
+void hr_caps_demote(struct hr_caps *caps, struct hr_caps_counter *counter)
 {
     struct hr_bits *const all[] = {&caps->used, &caps->awake, &caps->high, &caps->unsaved, &caps->due, &caps->turn};
     uint32_t at = hr_caps_place(caps, counter), *place = &caps->heads[chain_of(caps, counter->id.hi)];
@@ -167,7 +167,7 @@ void hr_caps_let_go(struct hr_caps *caps, struct hr_caps_counter *counter)
     caps->counter_count--;
 }
 
-/* Loans of a former life here, or of the node that had the partition before, may be in force until then. */
+/* The time until which loans of an earlier boot, or of the partition's previous owner, may be in force. */
 static hr_ns quarantine_of(const struct hr_caps *caps, const struct hr_caps_ownership *ownership,
                            const struct hr_share *share, hr_ns now)
 {
@@ -175,8 +175,7 @@ static hr_ns quarantine_of(const struct hr_caps *caps, const struct hr_caps_owne
     return until <= now ? HR_CAP_LONG_AGO : until;
 }
 
-/* A bucket that is new here begins full if nobody had it before; else with what would have come in since somebody may
- * have left it empty. */
+/* A new bucket starts full if its partition was never used. Otherwise it is assumed empty at known_since. */
 static void fill_fresh(struct hr_share *share, const struct hr_lend *lend, const struct hr_caps_ownership *ownership,
                        hr_ns now)
 {
@@ -217,18 +216,18 @@ static bool begin_lend(struct hr_caps *caps, struct hr_caps_counter *counter, co
         .grants_before = caps->grants_before,
     };
     hr_lend_init(&counter->lend, &begin, &at.lend);
-    hr_share_advance(share, &rule->scale, now); /* at the new price: the one before may be of a config that is past */
+    hr_share_advance(share, &rule->scale, now); /* at the new size: the previous one may be of an old epoch */
     if (share->is_fresh) {
         fill_fresh(share, &counter->lend, ownership, now);
     }
     share->generation = caps->generation;
-    share->is_held = true;
+    share->is_promoted = true;
     return true;
 }
 
-/* The last window in which a former life may have spent or given units: the one in which it ended, and where windows
- * are prepared the next. Before the one at hand there is none of interest. */
-static int64_t last_of_former_boot(hr_ns since, const struct hr_cover_when *when, hr_ns now)
+/* The last window in which an earlier boot may have spent or transferred units: the one in which it ended, or the next
+ * if windows are prepared. HR_COVER_NO_LABEL if that is before the current window. */
+static int64_t last_window_of_earlier_boot(hr_ns since, const struct hr_cover_when *when, hr_ns now)
 {
     hr_ns began = now - when->age_ns;
     bool is_prepared = when->length_ns > 0 && when->length_ns <= HR_COVER_PREPARED_NS;
@@ -241,10 +240,10 @@ static int64_t last_of_former_boot(hr_ns since, const struct hr_cover_when *when
 int64_t hr_caps_forfeits_until(const struct hr_caps_ownership *ownership, bool has_log,
                                const struct hr_cover_when *when, hr_ns now)
 {
-    if (ownership->is_new || (has_log && !ownership->is_forgetful)) {
+    if (ownership->is_new || (has_log && !ownership->has_lost_log)) {
         return HR_COVER_NO_LABEL;
     }
-    return last_of_former_boot(has_log ? ownership->forgot_at : ownership->since, when, now);
+    return last_window_of_earlier_boot(has_log ? ownership->lost_at : ownership->since, when, now);
 }
 
 static bool begin_cover(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_cover_rule *rule,
@@ -279,11 +278,11 @@ static bool begin_cover(struct hr_caps *caps, struct hr_caps_counter *counter, c
             hr_cover_restore(&counter->cover, &snapshot, &at.cover);
         }
     }
-    escrow->is_held = true;
+    escrow->is_promoted = true;
     return true;
 }
 
-/* Makes one that nobody looks after yet: it knows its limit, and has told nobody anything. */
+/* Initializes a counter that has sent nothing yet. */
 static void prepare(const struct hr_caps *caps, struct hr_caps_counter *counter, struct hr_id128 id,
                     const struct hr_caps_limit *limit, hr_ns now)
 {
@@ -301,7 +300,8 @@ static void prepare(const struct hr_caps *caps, struct hr_caps_counter *counter,
     }
 }
 
-struct hr_caps_counter *hr_caps_attach(struct hr_caps *caps, struct hr_id128 id, struct hr_caps_limit *limit, hr_ns now)
+struct hr_caps_counter *hr_caps_promote(struct hr_caps *caps, struct hr_id128 id, struct hr_caps_limit *limit,
+                                        hr_ns now)
 {
     const struct hr_cap_limit *rules = &limit->banks[caps->bank];
     if (caps->counter_count == caps->config.counters_max) {
@@ -327,7 +327,7 @@ struct hr_caps_counter *hr_caps_attach(struct hr_caps *caps, struct hr_id128 id,
     hr_bits_add(&caps->used, at);
     hr_bits_add(&caps->awake, at);
     hr_bits_add(&caps->high, at);
-    hr_caps_note_height(caps, counter);
+    hr_caps_note_lowered(caps, counter);
     return counter;
 }
 
@@ -358,14 +358,14 @@ void hr_caps_advance_links(struct hr_caps *caps, hr_ns now)
     }
 }
 
-/* Prices a share that cannot be looked after: its home, and nothing from others. */
-static void price_alone(struct hr_caps *caps, struct hr_id128 id, const struct hr_caps_limit *limit, hr_ns now)
+/* Sizes a share that cannot be promoted: it gets its base share and no loans. */
+static void size_unpromoted(struct hr_caps *caps, struct hr_id128 id, const struct hr_caps_limit *limit, hr_ns now)
 {
     const struct hr_cap_limit *rules = &limit->banks[caps->bank];
     struct hr_caps_counter alone = {
         .id = id, .limit = (uint32_t)(limit - caps->limits), .number = rules->number, .epoch = caps->epoch};
     if (!rules->is_cover && !hr_caps_host_keeps(caps) && begin_lend(caps, &alone, &rules->lend, now)) {
-        alone.lend.share->is_held = alone.lend.share->wants_notice = false;
+        alone.lend.share->is_promoted = alone.lend.share->wants_notice = false;
     }
 }
 
@@ -378,10 +378,10 @@ enum hr_err hr_caps_touch(struct hr_caps *caps, struct hr_id128 id, uint32_t lim
     hr_caps_advance_links(caps, now);
     struct hr_caps_counter *counter = hr_caps_find(caps, id.hi);
     if (counter == NULL) {
-        counter = hr_caps_attach(caps, id, found, now);
+        counter = hr_caps_promote(caps, id, found, now);
     }
     if (counter == NULL) {
-        price_alone(caps, id, found, now);
+        size_unpromoted(caps, id, found, now);
         return HR_E_FULL;
     }
     counter->seen_at = now;
@@ -402,7 +402,7 @@ void hr_caps_own(struct hr_caps *caps, uint32_t partition, hr_ns since, bool is_
 {
     caps->ownerships[partition] = (struct hr_caps_ownership){
         .since = since, .is_new = is_new, .known_since = is_new ? HR_CAP_LONG_AGO : since, .log = log};
-    caps->generation++; /* shares that are known here from earlier are priced anew */
+    caps->generation++; /* cached shares of the partition must be sized again */
 }
 
 void hr_caps_inherit(struct hr_caps *caps, uint32_t partition, hr_ns known_since)
@@ -415,13 +415,13 @@ hr_ns hr_caps_known_since(const struct hr_caps *caps, uint32_t partition)
     return caps->ownerships[partition].known_since;
 }
 
-void hr_caps_forfeit(struct hr_caps *caps, uint32_t partition, hr_ns forgot_at)
+void hr_caps_forfeit(struct hr_caps *caps, uint32_t partition, hr_ns lost_at)
 {
-    caps->ownerships[partition].is_forgetful = true;
-    caps->ownerships[partition].forgot_at = forgot_at;
+    caps->ownerships[partition].has_lost_log = true;
+    caps->ownerships[partition].lost_at = lost_at;
 }
 
-/* Stops lending on the links of a counter that is about to leave: the partners drop what they hold of it. */
+/* Cuts the links on which a departing counter has loans, so that the partners drop them. */
 static void cut_links(struct hr_caps *caps, const struct hr_caps_counter *counter)
 {
     for (uint32_t k = 0; k < caps->config.region_count && !counter->is_cover; k++) {
@@ -438,13 +438,13 @@ void hr_caps_disown(struct hr_caps *caps, uint32_t partition)
     struct hr_caps_counter *counter;
     while ((counter = hr_caps_next_of(caps, partition, NULL)) != NULL) {
         cut_links(caps, counter);
-        hr_caps_let_go(caps, counter);
+        hr_caps_demote(caps, counter);
     }
 }
 
-void hr_caps_set_seated(struct hr_caps *caps, bool is_seated)
+void hr_caps_set_seated(struct hr_caps *caps, bool has_ownership_lease)
 {
-    caps->is_seated = is_seated;
+    caps->has_ownership_lease = has_ownership_lease;
 }
 
 static struct hr_caps_partner *find_partner(struct hr_caps *caps, uint64_t member)
@@ -457,8 +457,8 @@ static struct hr_caps_partner *find_partner(struct hr_caps *caps, uint64_t membe
     return NULL;
 }
 
-/* The counters of a partition leave the partner that they had in a region. Nobody may be using what it was lent, or the
- * link is cut and that is charged until it has lapsed. */
+/* Moves a partition's counters to a new partner in a region. If the old partner has a loan, its link is cut and the
+ * loan stays charged until it has lapsed. */
 static void leave_partner(struct hr_caps *caps, uint32_t region, uint32_t partition, struct hr_caps_partner *to,
                           hr_ns now)
 {
@@ -486,7 +486,7 @@ enum hr_err hr_caps_set_owner(struct hr_caps *caps, uint32_t region, uint32_t pa
     uint16_t *owner = &caps->owners[region * HR_PARTITIONS + partition];
     struct hr_caps_partner *partner = find_partner(caps, member);
     if (member == 0) {
-        return HR_OK; /* the last one known stays the partner: what it was lent is still its own */
+        return HR_OK; /* keep the last known partner: it may still use its loans */
     }
     if (partner == NULL) {
         if (caps->partner_count == caps->config.links_max) {

@@ -39,7 +39,7 @@ static struct hr_caps_limit *free_place(struct hr_caps *caps)
     return caps->limit_count == caps->config.limits_max ? NULL : &caps->limits[caps->limit_count++];
 }
 
-/* Puts the limits into the other bank: those that are known in their places. */
+/* Puts the limits into the given bank. Known limits keep their slots. */
 static enum hr_err fill_bank(struct hr_caps *caps, uint32_t bank, const struct hr_cap_limit *limits, uint32_t count)
 {
     for (uint32_t i = 0; i < caps->limit_count; i++) {
@@ -62,7 +62,7 @@ void hr_caps_follow_epoch(struct hr_caps *caps, struct hr_caps_counter *counter,
     const struct hr_caps_limit *limit = &caps->limits[counter->limit];
     struct hr_lend *lend = &counter->lend;
     if (!limit->is_in[caps->bank]) {
-        return; /* by its old rules until it is let go */
+        return; /* it keeps its old rules until it is demoted */
     }
     bool is_new = counter->epoch != caps->epoch;
     counter->epoch = caps->epoch;
@@ -73,14 +73,14 @@ void hr_caps_follow_epoch(struct hr_caps *caps, struct hr_caps_counter *counter,
         return;
     }
     if (is_new) {
-        lend->epoch_done = lend->epoch; /* or there would be no next one yet */
+        lend->epoch_done = lend->epoch; /* a new epoch begins only after the last was adopted */
         hr_lend_adopt(lend, &limit->banks[caps->bank].lend, caps->epoch, counter->id.lo, &at->lend);
     }
     lend->epoch_done = caps->is_adopted ? lend->epoch : lend->epoch_done;
     lend->share->generation = caps->generation;
 }
 
-void hr_caps_note_height(struct hr_caps *caps, const struct hr_caps_counter *counter)
+void hr_caps_note_lowered(struct hr_caps *caps, const struct hr_caps_counter *counter)
 {
     bool is_low = counter->is_cover ? hr_cover_is_low(&counter->cover) : hr_lend_is_low(&counter->lend);
     if (is_low && counter->epoch == caps->epoch) {
@@ -104,7 +104,7 @@ enum hr_err hr_caps_configure(struct hr_caps *caps, uint32_t epoch, const struct
     caps->epoch = epoch;
     caps->generation++;
     caps->is_adopted = is_first;
-    hr_bits_add_all(&caps->high, &caps->used); /* until each has been looked at */
+    hr_bits_add_all(&caps->high, &caps->used); /* until each has been visited */
     hr_bits_add_all(&caps->awake, &caps->used);
     hr_bits_add_all(&caps->turn, &caps->used);
     caps->turn_size = caps->turn.count;

@@ -22,7 +22,7 @@ uint32_t hr_caps_loan_ms(const struct hr_caps *caps, uint32_t partition, hr_ns n
     return (uint32_t)hr_ms_ceil(best);
 }
 
-/* Keeps the links up while counters are in use, so that a loan does not wait for a handshake. Returns its time. */
+/* Keeps the links up while counters are in use, so that a loan needs no handshake. Returns the time a loan takes. */
 static uint32_t prepare_loan(struct hr_caps *caps, struct hr_id128 id, hr_ns now)
 {
     for (uint32_t k = 0; k < caps->config.region_count; k++) {
@@ -35,8 +35,8 @@ static uint32_t prepare_loan(struct hr_caps *caps, struct hr_id128 id, hr_ns now
     return is_full ? (uint32_t)hr_ms_ceil(caps->times.lease) : hr_caps_loan_ms(caps, hr_partition_of(id), now);
 }
 
-void hr_caps_price_bucket(struct hr_caps *caps, struct hr_id128 id, const struct hr_cap_limit *limit,
-                          struct hr_share *share, hr_ns now)
+void hr_caps_size_bucket(struct hr_caps *caps, struct hr_id128 id, const struct hr_cap_limit *limit,
+                         struct hr_share *share, hr_ns now)
 {
     const struct hr_lend_rule *rule = &limit->lend;
     uint32_t self = caps->config.self;
@@ -48,7 +48,7 @@ void hr_caps_price_bucket(struct hr_caps *caps, struct hr_id128 id, const struct
     }
     const struct hr_price base_share = {hr_min(base_shares.rate[self], before.rate[self]),
                                         hr_min(base_shares.depth[self], before.depth[self])};
-    if (share->lent_until > share->at) { /* the tokens that are here were not lent, and neither was their depth */
+    if (share->lent_until > share->at) { /* the tokens present were not lent, and neither was their depth */
         const struct hr_price reserve = {
             hr_mul_div(base_share.mint, rule->reserve_permille, 1000),
             hr_max(hr_lend_kept_of(rule, base_share.cap), hr_min(base_share.cap, share->level))};
@@ -66,7 +66,7 @@ void hr_caps_price_bucket(struct hr_caps *caps, struct hr_id128 id, const struct
     }
 }
 
-/* Units received less units given. */
+/* Units received minus units sent. */
 static int64_t balance_of(const struct hr_cover_snapshot *snapshot)
 {
     int64_t units = 0;
@@ -77,8 +77,8 @@ static int64_t balance_of(const struct hr_cover_snapshot *snapshot)
     return units;
 }
 
-void hr_caps_price_count(struct hr_caps *caps, struct hr_id128 id, const struct hr_cap_limit *limit,
-                         const struct hr_cover_snapshot *snapshot, struct hr_escrow *escrow, hr_ns now)
+void hr_caps_size_count(struct hr_caps *caps, struct hr_id128 id, const struct hr_cap_limit *limit,
+                        const struct hr_cover_snapshot *snapshot, struct hr_escrow *escrow, hr_ns now)
 {
     const struct hr_cover_rule *rule = &limit->cover;
     const struct hr_caps_ownership *ownership = &caps->ownerships[hr_partition_of(id)];

@@ -4,41 +4,41 @@
 #include "region/global/strict/caps_state.h"
 #include "region/partition.h"
 
-/* Nothing has come or gone for so long: then a counter may be let go. A record that comes later than half of this after
- * the one before introduces its counter again, so nobody is ever told of a counter that it has let go. */
+/* A counter may be demoted after this long without activity. Introductions expire after half of it, so a peer never
+ * gets a bare key of a counter that it has demoted. */
 #define KEEP_NS (20 * HR_NS_PER_S)
 
-/* Without a request for so long a counter has no demand, whatever its average says. A count is then demoted once its
- * peers have been silent for as long, which is after its introductions have expired. */
+/* After this long without a request a counter has no demand, whatever its average. A count is demoted once its peers
+ * have been silent for as long, by when its introductions have expired. */
 #define IDLE_NS (KEEP_NS / 2 + HR_NS_PER_S)
 
-/* After a counter was hot its links are kept warm for so long: the next burst is not to wait for them. */
+/* Links stay up this long after a counter was active, so that the next burst does not wait for a handshake. */
 #define WARM_NS (30 * HR_NS_PER_S)
 
-/* A counter with which nothing went on for so long rests: it is looked at only once in so many ticks. Whatever comes
- * for it wakes it; the rare looks let it go when it is cold, and notice a demand that has grown without a denial. */
+/* After AWAKE_NS without activity a counter rests: it is visited only once in REST_TICKS. A request or record wakes it.
+ * The rare visits demote it when it is cold, and notice demand that has grown without a denial. */
 #define AWAKE_NS (3 * HR_NS_PER_S)
 #define REST_TICKS 64U
-#define REST_LOOKS 16U
+#define REST_VISITS 16U
 
-/* So many are looked at in one go, or a part of all that are to be: no request is answered meanwhile, and there are
- * other goes soon. In fewer goes than there are messages of which a link knows whether they have arrived. */
-#define LOOKS 512U
-#define GOES 32U
+/* A tick visits BATCH_COUNTERS counters, or 1/BATCHES_MAX of those waiting if that is more, since it blocks requests.
+ * BATCHES_MAX is below the number of messages for which a link keeps acknowledgements. */
+#define BATCH_COUNTERS 512U
+#define BATCHES_MAX 32U
 
-/* In one message: as many as are read in one go. */
-#define RECORDS LOOKS
+/* Records in one message: as many as one tick visits. */
+#define RECORDS BATCH_COUNTERS
 
-/* Is this partner's node the one that has the counter in its region? */
+/* True if the partner owns the counter in its region. */
 static bool concerns(const struct hr_caps *caps, const struct hr_caps_partner *partner,
                      const struct hr_caps_counter *counter)
 {
     return hr_caps_partner_of(caps, partner->region, hr_partition_of(counter->id)) == partner;
 }
 
-/* ---- messages out ---- */
+/* ---- sending ---- */
 
-/* What one counter says about the links: who is wanted, who was lent something. */
+/* Adds a counter's activity and loans to the flags of its partners. */
 static void mark_partners_of(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_caps_at *at,
                              hr_ns now)
 {
@@ -49,28 +49,28 @@ static void mark_partners_of(struct hr_caps *caps, struct hr_caps_counter *count
         }
         partner->hot_at = counter->is_hot ? now : partner->hot_at;
         if (!counter->is_cover) {
-            partner->next_word.is_lending |= hr_lend_has_loan(&counter->lend, k);
-            partner->next_word.is_stuck |= hr_lend_is_stuck(&counter->lend, k, &at->lend);
+            partner->next_flags.is_lending |= hr_lend_has_loan(&counter->lend, k);
+            partner->next_flags.is_stuck |= hr_lend_is_stuck(&counter->lend, k, &at->lend);
         }
     }
 }
 
-/* A word that ends holds until all have been looked at. */
-static void tell_links(struct hr_caps *caps)
+/* A flag is set at once, but cleared only after a complete turn. */
+static void update_link_flags(struct hr_caps *caps)
 {
     bool is_whole = caps->turn.count == 0;
     for (uint32_t i = 0; i < caps->partner_count; i++) {
         struct hr_caps_partner *partner = &caps->partners[i];
-        const struct hr_caps_word *next = &partner->next_word;
-        partner->word.is_lending = next->is_lending || (partner->word.is_lending && !is_whole);
-        partner->word.is_stuck = next->is_stuck || (partner->word.is_stuck && !is_whole);
-        partner->link.lends = partner->word.is_lending;
-        partner->link.is_stuck = partner->word.is_stuck;
-        partner->link.is_unseated = !caps->is_seated;
+        const struct hr_caps_loan_flags *next = &partner->next_flags;
+        partner->flags.is_lending = next->is_lending || (partner->flags.is_lending && !is_whole);
+        partner->flags.is_stuck = next->is_stuck || (partner->flags.is_stuck && !is_whole);
+        partner->link.lends = partner->flags.is_lending;
+        partner->link.is_stuck = partner->flags.is_stuck;
+        partner->link.lacks_ownership_lease = !caps->has_ownership_lease;
     }
 }
 
-/* Does the partner know what the counter is? Only where an introduction is known to have arrived, and not long ago. */
+/* True if a recent introduction has been acknowledged. */
 static bool is_introduced(struct hr_caps_introduction *last, const struct hr_cap_link *link, hr_ns now)
 {
     if (last->boots != link->boots || now - last->at > KEEP_NS / 2) {
@@ -80,7 +80,7 @@ static bool is_introduced(struct hr_caps_introduction *last, const struct hr_cap
     return last->has_arrived;
 }
 
-/* Notes an introduction in the message that is being written. One of which word may still come stays noted instead. */
+/* Records an introduction in the current message, unless an earlier one may still be acknowledged. */
 static void note_introduction(struct hr_caps_introduction *last, const struct hr_cap_link *link,
                               const struct hr_cap_times *times, hr_ns now)
 {
@@ -108,31 +108,31 @@ static void write_one(struct hr_caps *caps, struct hr_cap_writer *writer, struct
     caps->counts.record_bytes_out += writer->bytes.used - before;
 }
 
-static void tell_lend(struct hr_caps *caps, struct hr_cap_writer *writer, struct hr_caps_counter *counter,
-                      const struct hr_caps_at *at, const struct hr_caps_partner *partner)
+static void write_lend_record(struct hr_caps *caps, struct hr_cap_writer *writer, struct hr_caps_counter *counter,
+                              const struct hr_caps_at *at, const struct hr_caps_partner *partner)
 {
     struct hr_cap_record record = {0};
     uint32_t message = partner->link.number + 1;
-    if (hr_lend_tell(&counter->lend, partner->region, message, &at->lend, &record.lend)) {
+    if (hr_lend_next_record(&counter->lend, partner->region, message, &at->lend, &record.lend)) {
         write_one(caps, writer, counter, partner, &record);
     }
 }
 
-static void tell_cover(struct hr_caps *caps, struct hr_cap_writer *writer, struct hr_caps_counter *counter,
-                       const struct hr_caps_at *at, const struct hr_caps_partner *partner)
+static void write_cover_records(struct hr_caps *caps, struct hr_cap_writer *writer, struct hr_caps_counter *counter,
+                                const struct hr_caps_at *at, const struct hr_caps_partner *partner)
 {
     uint32_t message = partner->link.number + 1;
     for (uint32_t w = 0; w < HR_COVER_WINDOWS; w++) {
         struct hr_cap_record record = {0};
-        if (hr_cover_tell(&counter->cover, w, partner->region, message, &at->cover, &record.cover)) {
+        if (hr_cover_next_record(&counter->cover, w, partner->region, message, &at->cover, &record.cover)) {
             write_one(caps, writer, counter, partner, &record);
         }
     }
 }
 
-/* What finds no room is told by the next message. */
-static void tell(struct hr_caps *caps, struct hr_cap_writer *writer, const struct hr_caps_partner *partner,
-                 struct hr_caps_counter *counter)
+/* Records that do not fit go in the next message. */
+static void write_records(struct hr_caps *caps, struct hr_cap_writer *writer, const struct hr_caps_partner *partner,
+                          struct hr_caps_counter *counter)
 {
     struct hr_caps_at at;
     if (!concerns(caps, partner, counter)) {
@@ -144,9 +144,9 @@ static void tell(struct hr_caps *caps, struct hr_cap_writer *writer, const struc
     }
     hr_caps_at(caps, counter, caps->sent_at, &at);
     if (counter->is_cover) {
-        tell_cover(caps, writer, counter, &at, partner);
+        write_cover_records(caps, writer, counter, &at, partner);
     } else {
-        tell_lend(caps, writer, counter, &at, partner);
+        write_lend_record(caps, writer, counter, &at, partner);
     }
 }
 
@@ -155,17 +155,17 @@ static bool is_wanted(const struct hr_caps *caps, const struct hr_caps_partner *
     return !caps->is_adopted || now - partner->hot_at < WARM_NS;
 }
 
-/* Does the link want a word though there is no record? Whoever told something is to know that it has come, or would
- * tell it for ever; links that are wanted are kept warm; one that is not up knocks. */
+/* True if a header should be sent without records: to acknowledge records, which would otherwise be resent forever; to
+ * keep a wanted link up; or to bring it up. */
 static bool wants_header(const struct hr_caps *caps, const struct hr_caps_partner *partner, hr_ns now)
 {
     const struct hr_cap_link *link = &partner->link;
     bool is_heard = link->is_wanted_there && now - link->stamp_at < caps->times.lease;
     if (!is_wanted(caps, partner, now) && !is_heard) {
-        return link->owes_word;
+        return link->owes_ack;
     }
     bool is_up = hr_cap_link_is_up(link, &caps->times, now);
-    return link->owes_word || now - link->sent_at >= (is_up ? caps->times.quiet : caps->times.tick);
+    return link->owes_ack || now - link->sent_at >= (is_up ? caps->times.quiet : caps->times.tick);
 }
 
 static void fill_header(const struct hr_caps *caps, const struct hr_caps_partner *partner, struct hr_cap_header *header,
@@ -184,9 +184,9 @@ static void write_message(struct hr_caps *caps, struct hr_caps_partner *partner,
     struct hr_cap_writer writer;
     struct hr_cap_header blank = {0};
     hr_ns now = caps->sent_at;
-    hr_cap_write_header(&writer, caps->message, &blank); /* its place: what it says is known when the records are */
-    for (uint32_t i = 0; caps->is_seated && i < caps->looked_count; i++) {
-        tell(caps, &writer, partner, &caps->counters[caps->looked[i]]);
+    hr_cap_write_header(&writer, caps->message, &blank); /* a placeholder, filled in after the records */
+    for (uint32_t i = 0; caps->has_ownership_lease && i < caps->visited_count; i++) {
+        write_records(caps, &writer, partner, &caps->counters[caps->visited[i]]);
     }
     if (writer.count == 0 && !(is_regular && wants_header(caps, partner, now))) {
         return;
@@ -203,12 +203,12 @@ static void write_message(struct hr_caps *caps, struct hr_caps_partner *partner,
     };
     caps->counts.messages_out++;
     caps->counts.bytes_out += message.body.bytes;
-    (void)hr_outbox_put(outbox, &message); /* one that finds no room is lost, as any may be */
+    (void)hr_outbox_put(outbox, &message); /* a full outbox is like any other loss */
 }
 
-/* ---- work ---- */
+/* ---- ticks ---- */
 
-/* Has the region a part in any limit, in this epoch or the one before? */
+/* True if the region has a weight in any limit of this epoch or the previous one. */
 static bool is_member(const struct hr_caps *caps, uint32_t region)
 {
     for (uint32_t i = 0; i < caps->limit_count; i++) {
@@ -223,7 +223,7 @@ static bool is_member(const struct hr_caps *caps, uint32_t region)
     return false;
 }
 
-/* Have all nodes of the region come down? Of a member of which no node is known nobody can say so. */
+/* True if all nodes of the region have lowered their shares. False for a member region with no known node. */
 static bool is_region_low(const struct hr_caps *caps, uint32_t region)
 {
     bool is_known = false;
@@ -237,7 +237,8 @@ static bool is_region_low(const struct hr_caps *caps, uint32_t region)
     return is_known || !is_member(caps, region);
 }
 
-/* Is everybody at this epoch, here and in every region? A node that has just begun does not know them all yet. */
+/* Adopts the epoch once this node and all other regions have lowered. A node that has just started does not know all
+ * members yet, so it waits. */
 static void consider_adoption(struct hr_caps *caps, hr_ns now)
 {
     if (caps->is_adopted || caps->high.count > 0 || caps->is_checking ||
@@ -254,7 +255,7 @@ static void consider_adoption(struct hr_caps *caps, hr_ns now)
     caps->generation++;
 }
 
-/* Ticks are spread by a twentieth, so that regions do not march in step. */
+/* Adds 5 % of jitter, so that regions do not tick in step. */
 static hr_ns next_tick(struct hr_caps *caps, hr_ns now)
 {
     hr_ns tick = caps->times.tick;
@@ -266,11 +267,11 @@ hr_ns hr_caps_deadline(const struct hr_caps *caps)
     return hr_min(caps->tick_at, caps->push_at);
 }
 
-/* All is told again, for the partner may have read of it without knowing what it was about. */
+/* Resends the full state, since the partner may have dropped records of a counter that it did not know. */
 static void introduce_again(struct hr_caps_counter *counter, uint32_t to)
 {
     if (counter->introductions[to].at == HR_CAP_LONG_AGO) {
-        return; /* it was told nothing */
+        return; /* nothing was sent */
     }
     counter->introductions[to].at = HR_CAP_LONG_AGO;
     for (uint32_t w = 0; w < HR_COVER_WINDOWS && counter->is_cover; w++) {
@@ -278,7 +279,7 @@ static void introduce_again(struct hr_caps_counter *counter, uint32_t to)
         row->is_owed |= row->message != 0;
     }
     if (!counter->is_cover) {
-        hr_lend_tell_again(&counter->lend, to);
+        hr_lend_resend(&counter->lend, to);
     }
 }
 
@@ -302,7 +303,7 @@ static void move_cover(struct hr_caps *caps, struct hr_caps_counter *counter, co
 {
     struct hr_cover *cover = &counter->cover;
     bool has_units = hr_cover_estimate(cover) || hr_escrow_remaining(cover->escrow) > 0;
-    /* Requests for a count that is spent everywhere do not keep a place that others need. */
+    /* Requests for a count that is exhausted everywhere do not hold a slot that others need. */
     if (cover->escrow->asked > 0 && (has_units || !hr_caps_is_crowded(caps))) {
         counter->asked_at = context->now;
     }
@@ -324,19 +325,19 @@ static void move_lend(struct hr_caps *caps, struct hr_caps_counter *counter, con
     hr_lend_move(lend, context);
     counter->is_hot = hr_lend_is_hot(lend, context);
     lend->share->elsewhere.loan_ms = hr_caps_loan_ms(caps, hr_partition_of(counter->id), context->now);
-    if (counter->is_hot) { /* else no reports come, and the last estimate ages by itself */
+    if (counter->is_hot) { /* otherwise no reports arrive, and the last estimate decays by itself */
         hr_lend_estimate(lend);
     }
 }
 
-/* Brings a counter up to date, moves what should move, and what it says about the links. */
-static void look(struct hr_caps *caps, uint32_t place, hr_ns now)
+/* Advances a counter, moves its shares, and updates the flags of its partners. */
+static void visit(struct hr_caps *caps, uint32_t place, hr_ns now)
 {
     struct hr_caps_counter *counter = &caps->counters[place];
     struct hr_caps_at at;
     hr_bits_remove(&caps->due, place);
     hr_bits_remove(&caps->turn, place);
-    caps->looked[caps->looked_count++] = place;
+    caps->visited[caps->visited_count++] = place;
     hr_caps_advance(caps, counter, now);
     follow_lacks(caps, counter);
     hr_caps_at(caps, counter, now, &at);
@@ -345,14 +346,14 @@ static void look(struct hr_caps *caps, uint32_t place, hr_ns now)
     } else {
         move_lend(caps, counter, &at.lend);
     }
-    hr_caps_note_height(caps, counter);
+    hr_caps_note_lowered(caps, counter);
     mark_partners_of(caps, counter, &at, now);
 }
 
-/* Has some of those looked at that rest, so that all are within REST_TICKS. */
+/* Schedules some resting counters, so that each is visited within REST_TICKS. */
 static void visit_resting(struct hr_caps *caps)
 {
-    uint32_t count = REST_LOOKS + caps->fresh / REST_TICKS;
+    uint32_t count = REST_VISITS + caps->fresh / REST_TICKS;
     for (uint32_t i = 0; i < count && i < caps->fresh; i++) {
         caps->rest_at = caps->rest_at + 1 < caps->fresh ? caps->rest_at + 1 : 0;
         if (hr_bits_has(&caps->used, caps->rest_at) && !hr_bits_has(&caps->awake, caps->rest_at)) {
@@ -366,18 +367,19 @@ static void begin_turn(struct hr_caps *caps)
     hr_bits_add_all(&caps->turn, &caps->awake);
     caps->turn_size = caps->turn.count;
     for (uint32_t i = 0; i < caps->partner_count; i++) {
-        caps->partners[i].next_word = (struct hr_caps_word){0};
+        caps->partners[i].next_flags = (struct hr_caps_loan_flags){0};
     }
 }
 
-static void look_at_some(struct hr_caps *caps, struct hr_bits *places, uint32_t all, hr_ns now)
+static void visit_some(struct hr_caps *caps, struct hr_bits *places, uint32_t all, hr_ns now)
 {
-    for (uint32_t left = all / GOES > LOOKS ? all / GOES : LOOKS; left > 0 && places->count > 0; left--) {
-        look(caps, hr_bits_next(places), now);
+    for (uint32_t left = all / BATCHES_MAX > BATCH_COUNTERS ? all / BATCHES_MAX : BATCH_COUNTERS;
+         left > 0 && places->count > 0; left--) {
+        visit(caps, hr_bits_next(places), now);
     }
 }
 
-/* Is there nothing that it has to say, or to hear? */
+/* True if the counter has nothing to send and expects nothing. */
 static bool is_dormant(struct hr_caps *caps, const struct hr_caps_counter *counter, hr_ns now)
 {
     struct hr_caps_at at;
@@ -388,8 +390,8 @@ static bool is_dormant(struct hr_caps *caps, const struct hr_caps_counter *count
     return counter->is_cover ? hr_cover_is_idle(&counter->cover, &at.cover) : hr_lend_is_idle(&counter->lend, &at.lend);
 }
 
-/* Transfers of a count are cumulative and kept by the host, so it can be demoted in any state; but not while it owes
- * units that a new epoch is about to give to another region. */
+/* A count's transfers are cumulative and stored by the host, so it can be demoted in any state, except while it owes
+ * units that a new epoch gives to another region. */
 static bool is_cold(const struct hr_caps *caps, const struct hr_caps_counter *counter, hr_ns now)
 {
     const struct hr_cover *cover = &counter->cover;
@@ -401,21 +403,21 @@ static bool is_cold(const struct hr_caps *caps, const struct hr_caps_counter *co
             !hr_caps_raises_others(caps, cover->base_shares_before, cover->base_shares));
 }
 
-/* What becomes of those that were looked at: cold ones are let go, and those of limits that are gone. */
-static void settle(struct hr_caps *caps, hr_ns now)
+/* Demotes the visited counters that are cold or whose limit is gone, and lets the dormant ones rest. */
+static void review_visited(struct hr_caps *caps, hr_ns now)
 {
-    for (uint32_t i = 0; i < caps->looked_count; i++) {
-        uint32_t place = caps->looked[i];
+    for (uint32_t i = 0; i < caps->visited_count; i++) {
+        uint32_t place = caps->visited[i];
         struct hr_caps_counter *counter = &caps->counters[place];
         if (is_cold(caps, counter, now) || !caps->limits[counter->limit].is_in[caps->bank]) {
-            hr_caps_let_go(caps, counter);
+            hr_caps_demote(caps, counter);
         } else if (is_dormant(caps, counter, now)) {
             hr_bits_remove(&caps->awake, place);
         } else {
             hr_bits_add(&caps->awake, place);
         }
     }
-    caps->looked_count = 0;
+    caps->visited_count = 0;
 }
 
 void hr_caps_tick(struct hr_caps *caps, hr_ns now, struct hr_outbox *outbox)
@@ -432,35 +434,35 @@ void hr_caps_tick(struct hr_caps *caps, hr_ns now, struct hr_outbox *outbox)
     if (is_regular && caps->turn.count == 0) {
         begin_turn(caps);
     }
-    look_at_some(caps, &caps->due, caps->due.count, now);
-    look_at_some(caps, &caps->turn, caps->turn_size, now);
+    visit_some(caps, &caps->due, caps->due.count, now);
+    visit_some(caps, &caps->turn, caps->turn_size, now);
     caps->sent_at = now;
-    tell_links(caps);
+    update_link_flags(caps);
     for (uint32_t i = 0; i < caps->partner_count; i++) {
         write_message(caps, &caps->partners[i], is_regular, outbox);
     }
-    settle(caps, now);
+    review_visited(caps, now);
     caps->push_at = caps->due.count + caps->turn.count > 0 ? now + caps->times.gap : INT64_MAX;
     caps->tick_at = is_regular ? next_tick(caps, now) : caps->tick_at;
 }
 
-/* ---- messages in ---- */
+/* ---- receiving ---- */
 
-/* Somebody knows a later life of this node: its clock was ahead then. All loans begin again under a later one still.
- * What was counted stays: rows go by the life of the log, or by the incarnation in which they began. */
-static void begin_again(struct hr_caps *caps, uint64_t known, hr_ns now)
+/* A peer knows a later incarnation of this node, from a boot whose clock was ahead. Restarts all loans under a higher
+ * one. Counts are kept: their rows belong to the log's identity, or to the incarnation in which they began. */
+static void take_new_incarnation(struct hr_caps *caps, uint64_t known, hr_ns now)
 {
     caps->incarnation = known + 1;
     caps->started_at = now;
     for (uint32_t i = 0; i < caps->fresh; i++) {
         if (hr_bits_has(&caps->used, i) && !caps->counters[i].is_cover) {
-            hr_caps_let_go(caps, &caps->counters[i]);
+            hr_caps_demote(caps, &caps->counters[i]);
         }
     }
     for (uint32_t i = 0; i < caps->partner_count; i++) {
         uint32_t boots = caps->partners[i].link.boots;
         hr_cap_link_init(&caps->partners[i].link, caps->incarnation);
-        caps->partners[i].link.boots = boots + 1; /* so that counters tell all anew */
+        caps->partners[i].link.boots = boots + 1; /* makes counters resend their state */
     }
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         struct hr_caps_ownership *ownership = &caps->ownerships[p];
@@ -472,7 +474,7 @@ static void begin_again(struct hr_caps *caps, uint64_t known, hr_ns now)
     caps->generation++;
 }
 
-/* Is the record one for this node, from the one that has the counter in its region? */
+/* True if this node owns the record's counter here, and the sender owns it in its region. */
 static bool is_between(const struct hr_caps *caps, const struct hr_caps_partner *from,
                        const struct hr_cap_record *record)
 {
@@ -481,14 +483,14 @@ static bool is_between(const struct hr_caps *caps, const struct hr_caps_partner 
            hr_caps_partner_of(caps, from->region, partition) == from;
 }
 
-/* Would it be taken in, if it introduced its counter? */
+/* True if the record would be accepted if it introduced its counter. */
 static bool has_room_for(const struct hr_caps *caps, const struct hr_caps_partner *from,
                          const struct hr_cap_record *record)
 {
     return is_between(caps, from, record) && caps->counter_count < caps->config.counters_max;
 }
 
-/* The counter that a record is about, made if it is introduced. NULL: it is not for this node, or not known. */
+/* Finds the record's counter, or promotes it if the record introduces it. NULL if it is unknown or not this node's. */
 static struct hr_caps_counter *counter_of(struct hr_caps *caps, const struct hr_caps_partner *from,
                                           const struct hr_cap_record *record, hr_ns now)
 {
@@ -499,7 +501,7 @@ static struct hr_caps_counter *counter_of(struct hr_caps *caps, const struct hr_
     if (counter == NULL && record->introduces) {
         struct hr_caps_limit *limit = hr_caps_find_limit(caps, record->limit);
         bool is_kind = limit != NULL && limit->banks[caps->bank].is_cover == record->is_cover;
-        counter = is_kind ? hr_caps_attach(caps, record->id, limit, now) : NULL;
+        counter = is_kind ? hr_caps_promote(caps, record->id, limit, now) : NULL;
     }
     return counter != NULL && counter->is_cover == record->is_cover ? counter : NULL;
 }
@@ -551,15 +553,15 @@ enum hr_err hr_caps_receive(struct hr_caps *caps, uint64_t from, struct hr_span 
     hr_caps_advance_links(caps, now);
     enum hr_cap_heard heard = hr_cap_link_receive(&partner->link, &caps->times, &header, now);
     if (heard == HR_CAP_HEARD_OUTLIVED) {
-        begin_again(caps, header.known, now);
+        take_new_incarnation(caps, header.known, now);
     }
     partner->lacks += header.lacks;
     caps->counts.messages_old += heard != HR_CAP_HEARD_ALL;
     if (heard == HR_CAP_HEARD_HEADER && hr_cap_read_record(&reader, &record)) {
-        partner->link.owes_word = true; /* with a fresh stamp the record can come again, and be used */
+        partner->link.owes_ack = true; /* gives the peer a fresh stamp, so that its retry is accepted */
     }
     while (heard == HR_CAP_HEARD_ALL && hr_cap_read_record(&reader, &record)) {
-        partner->link.owes_word = true;
+        partner->link.owes_ack = true;
         take_record(caps, partner, &record, &header, now);
     }
     return HR_OK;
@@ -607,7 +609,7 @@ enum hr_err hr_caps_restore(struct hr_caps *caps, const struct hr_caps_write *wr
         return HR_E_NOT_FOUND;
     }
     if (counter == NULL) {
-        counter = hr_caps_attach(caps, write->id, limit, now);
+        counter = hr_caps_promote(caps, write->id, limit, now);
     }
     if (counter == NULL) {
         return HR_E_FULL;
@@ -615,6 +617,6 @@ enum hr_err hr_caps_restore(struct hr_caps *caps, const struct hr_caps_write *wr
     hr_caps_at(caps, counter, now, &at);
     hr_cover_restore(&counter->cover, &write->snapshot, &at.cover);
     hr_bits_add(&caps->unsaved, hr_caps_place(caps, counter));
-    hr_caps_note_height(caps, counter);
+    hr_caps_note_lowered(caps, counter);
     return HR_OK;
 }

@@ -1,4 +1,4 @@
-/* Caps state: what the files of the caps share. Nobody else includes this. */
+/* Caps state: private to the files that implement caps.h. */
 #ifndef HR_REGION_GLOBAL_STRICT_CAPS_STATE_H
 #define HR_REGION_GLOBAL_STRICT_CAPS_STATE_H
 
@@ -8,44 +8,44 @@
 
 #define HR_CAPS_NONE HR_BITS_NONE
 
-/* A partner: a node of another region that owns something there which this node owns here. */
+/* A node of another region that owns at least one of the partitions there. */
 struct hr_caps_partner {
     uint64_t member;
     uint32_t region;
     struct hr_cap_link link;
-    hr_ns hot_at;         /* when a counter on it was hot last */
-    struct hr_caps_word { /* what the counters on it say */
-        bool is_lending;  /* one has lent something */
-        bool is_stuck;    /* ... which it has recalled in vain */
-    } word, next_word;    /* in force; and of those that were looked at in this turn */
-    uint32_t lacks;       /* how often it has said that it does not know a counter */
+    hr_ns hot_at;               /* when a counter on this link was last active */
+    struct hr_caps_loan_flags { /* aggregated over the link's counters */
+        bool is_lending;        /* one has a loan */
+        bool is_stuck;          /* one has an overdue recall */
+    } flags, next_flags;        /* in force, and collected so far in this turn */
+    uint32_t lacks;             /* how often it has reported an unknown counter */
 };
 
 struct hr_caps_limit {
-    struct hr_cap_limit banks[2]; /* the one in force is caps->bank */
+    struct hr_cap_limit banks[2]; /* caps->bank is the one in force */
     bool is_in[2];
 };
 
-/* The last word by which a region was told what the counter is; later ones name it only. */
+/* The last record that gave a region the counter's full identity. Later records carry only its key. */
 struct hr_caps_introduction {
-    hr_ns at; /* HR_CAP_LONG_AGO: never to this life of the partner */
+    hr_ns at; /* HR_CAP_LONG_AGO: never, to this boot of the partner */
     uint32_t message, boots;
     bool has_arrived;
 };
 
 struct hr_caps_counter {
     struct hr_id128 id;
-    uint32_t limit;  /* place in caps->limits */
-    uint32_t number; /* ... and its name */
-    uint32_t epoch;  /* by whose rules it goes */
+    uint32_t limit;  /* index in caps->limits */
+    uint32_t number; /* the limit's number */
+    uint32_t epoch;  /* whose rules it follows */
     bool is_cover;
-    bool is_hot;    /* when it was looked at last */
-    hr_ns seen_at;  /* when anything came or went for it */
-    hr_ns asked_at; /* when a request last came that lending could help */
-    hr_ns heard_at; /* when a peer last told of it */
-    uint32_t next;  /* of its chain, or of the free places */
+    bool is_hot;    /* active at its last visit */
+    hr_ns seen_at;  /* time of the last request or record, in or out */
+    hr_ns asked_at; /* time of the last request that a loan could help */
+    hr_ns heard_at; /* time of the last record from a peer */
+    uint32_t next;  /* in its hash chain or the free list */
     struct hr_caps_introduction introductions[HR_REGIONS_MAX];
-    uint32_t lacks[HR_REGIONS_MAX]; /* of its partners, as far as it has told them all again */
+    uint32_t lacks[HR_REGIONS_MAX]; /* each partner's `lacks` when the counter last resent its state */
     union {
         struct hr_lend lend;
         struct hr_cover cover;
@@ -53,10 +53,10 @@ struct hr_caps_counter {
 };
 
 struct hr_caps_ownership {
-    hr_ns since; /* HR_CAP_LONG_AGO: not this node's */
-    bool is_new, is_forgetful;
-    hr_ns known_since; /* a bucket that is not known here may have been spent or lent then; HR_CAP_LONG_AGO: never */
-    hr_ns forgot_at;   /* where it is forgetful */
+    hr_ns since; /* HR_CAP_LONG_AGO: not owned */
+    bool is_new, has_lost_log;
+    hr_ns known_since; /* an unknown bucket may have been spent or lent until then; HR_CAP_LONG_AGO: never */
+    hr_ns lost_at;     /* valid if has_lost_log */
     uint64_t log;
 };
 
@@ -67,7 +67,7 @@ struct hr_caps {
     uint64_t incarnation;
     hr_ns started_at, tick_at, push_at, sent_at;
     uint32_t epoch, generation, bank;
-    bool is_adopted, is_seated, is_checking;
+    bool is_adopted, has_ownership_lease, is_checking;
     uint32_t grants_before; /* the highest grant number of any demoted counter */
     uint32_t stopped;       /* a bit for each region that an operator has declared stopped */
     struct hr_rng rng;
@@ -75,27 +75,27 @@ struct hr_caps {
     uint32_t limit_count;
     struct hr_caps_partner *partners;
     uint32_t partner_count;
-    struct hr_caps_counter *counters; /* each stays in its place */
+    struct hr_caps_counter *counters; /* they never move */
     uint32_t counter_count;
-    uint32_t fresh, free_head;      /* places from `fresh` on were never taken */
-    struct hr_bits used;            /* the places of all; and among them of those ... */
-    struct hr_bits awake;           /* with which something goes on: looked at in each turn */
-    struct hr_bits high;            /* that have not yet come down to the epoch's smaller home */
-    struct hr_bits unsaved;         /* that may have something for the log */
-    struct hr_bits due;             /* that are to be looked at soon */
-    struct hr_bits turn;            /* that are still to be looked at in this turn */
-    uint32_t turn_size;             /* how many were */
-    uint32_t rest_at;               /* the place that is next among those which rest */
-    uint32_t *looked, looked_count; /* places of those that are looked at now */
-    uint32_t *heads;                /* of chains, by the first bits of the id: a partition's stand together */
+    uint32_t fresh, free_head;        /* slots from `fresh` on were never used */
+    struct hr_bits used;              /* slots in use; the following are subsets */
+    struct hr_bits awake;             /* active: visited in each turn */
+    struct hr_bits high;              /* not yet lowered to the epoch's smaller base share */
+    struct hr_bits unsaved;           /* may have something to write to the log */
+    struct hr_bits due;               /* to be visited soon */
+    struct hr_bits turn;              /* still to be visited in this turn */
+    uint32_t turn_size;               /* size of `turn` when it began */
+    uint32_t rest_at;                 /* cursor over the resting counters */
+    uint32_t *visited, visited_count; /* slots visited in this tick */
+    uint32_t *heads;                  /* hash chains, by the top bits of the id, so a partition's are adjacent */
     uint32_t head_bits;
-    uint16_t *owners; /* by region and partition: place in partners + 1; 0: nobody is known */
+    uint16_t *owners; /* by region and partition: index in partners + 1; 0: unknown */
     struct hr_caps_ownership *ownerships;
-    uint8_t *message; /* being written */
+    uint8_t *message; /* buffer of the message being written */
     struct hr_caps_counts counts;
 };
 
-/* Everything about one counter at one instant. */
+/* The links and contexts of one counter at one instant. */
 struct hr_caps_at {
     struct hr_cap_link *links[HR_REGIONS_MAX];
     struct hr_lend_context lend;
@@ -107,26 +107,26 @@ struct hr_caps_partner *hr_caps_partner_of(const struct hr_caps *caps, uint32_t 
 struct hr_caps_counter *hr_caps_find(const struct hr_caps *caps, uint64_t id_hi);
 struct hr_caps_limit *hr_caps_find_limit(const struct hr_caps *caps, uint32_t number);
 
-/* The counters of a partition, one after another; NULL: the first, or no more. O(those). */
+/* Iterates over a partition's counters. Pass NULL to start; returns NULL at the end. O(those counters). */
 struct hr_caps_counter *hr_caps_next_of(const struct hr_caps *caps, uint32_t partition,
                                         const struct hr_caps_counter *after);
 
-/* Begins to look after a counter. NULL: no room, or the host has no share. */
-struct hr_caps_counter *hr_caps_attach(struct hr_caps *caps, struct hr_id128 id, struct hr_caps_limit *limit,
-                                       hr_ns now);
-void hr_caps_let_go(struct hr_caps *caps, struct hr_caps_counter *counter);
+/* NULL if there is no room, or the host has no share. */
+struct hr_caps_counter *hr_caps_promote(struct hr_caps *caps, struct hr_id128 id, struct hr_caps_limit *limit,
+                                        hr_ns now);
+void hr_caps_demote(struct hr_caps *caps, struct hr_caps_counter *counter);
 
-/* The limit as it was in the epoch before while that still matters, else as it is. */
+/* The limit's rules in the previous epoch while the current one is being adopted; else its current rules. */
 const struct hr_cap_limit *hr_caps_rules_before(const struct hr_caps *caps, const struct hr_caps_limit *limit);
 
-/* The last window of which it is not known here what was spent; HR_COVER_NO_LABEL: none. */
+/* The last window whose usage is unknown here; HR_COVER_NO_LABEL if there is none. */
 int64_t hr_caps_forfeits_until(const struct hr_caps_ownership *ownership, bool has_log,
                                const struct hr_cover_when *when, hr_ns now);
 
-/* caps_home.c: how long a loan takes for a counter of the partition. */
+/* caps_base.c: how long a loan takes for a counter of the partition. */
 uint32_t hr_caps_loan_ms(const struct hr_caps *caps, uint32_t partition, hr_ns now);
 
-/* ... and whether a new epoch raises another region's home. */
+/* True if the new epoch raises another region's base share. */
 bool hr_caps_raises_others(const struct hr_caps *caps, const int64_t *base_shares_before, const int64_t *base_shares);
 
 static inline bool hr_caps_host_keeps(const struct hr_caps *caps)
@@ -134,18 +134,18 @@ static inline bool hr_caps_host_keeps(const struct hr_caps *caps)
     return caps->host.keep_window != NULL;
 }
 
-/* Brings links and a counter to now, and to the epoch in force. */
+/* Advance the links, or a counter, to now and to the epoch in force. */
 void hr_caps_advance_links(struct hr_caps *caps, hr_ns now);
 void hr_caps_advance(struct hr_caps *caps, struct hr_caps_counter *counter, hr_ns now);
 
-/* The counter moves, and tells, at the next turn. */
+/* Has the counter visited, and its records sent, as soon as possible. */
 void hr_caps_make_due(struct hr_caps *caps, const struct hr_caps_counter *counter, hr_ns now);
 
-/* caps_config.c: another epoch has begun since the counter was looked at, or all have gone on to this one. */
+/* caps_config.c: updates a counter after a new epoch has begun or been adopted. */
 void hr_caps_follow_epoch(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_caps_at *at);
 
-/* ... and whether it has come down to it. Whoever has goes on as it likes: all that it does is within that. */
-void hr_caps_note_height(struct hr_caps *caps, const struct hr_caps_counter *counter);
+/* Removes the counter from `high` once it has lowered its share. It never exceeds that share again. */
+void hr_caps_note_lowered(struct hr_caps *caps, const struct hr_caps_counter *counter);
 
 static inline uint32_t hr_caps_place(const struct hr_caps *caps, const struct hr_caps_counter *counter)
 {

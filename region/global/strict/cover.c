@@ -6,9 +6,9 @@
 #include "region/global/strict/cap_mutant.h"
 #include "region/global/strict/cover_state.h"
 
-/* What one write to the log covers beyond what is spent: a thousandth of all, the demand of a two-hundredth of the
- * horizon (a tenth of a second, mostly), and what was asked for since demand was last looked at, up to a fiftieth of
- * all: a demand that begins is not known yet. A unit at least. */
+/* A log write reserves chunks beyond the usage. A chunk is the largest of: one unit; 1/1000 of the total; the demand of
+ * 1/200 of the horizon (usually 0.1 s); and, because new demand is not measured yet, the units requested since the last
+ * sample, up to 1/50 of the total. */
 #define CHUNKS 1000
 #define ASKED_PART 50
 #define DEMAND_CHUNKS (200 * 1024)
@@ -27,7 +27,7 @@ int64_t hr_cover_base_share(const struct hr_cover *cover, const struct hr_cover_
     return window->epoch_done == cover->epoch ? now : hr_min(now, cover->base_shares_before[region]);
 }
 
-/* All units of the window that are this region's: spent ones included. */
+/* The units of the window that this region owns, including spent ones. */
 static int64_t owned(const struct hr_cover *cover, const struct hr_cover_window *window)
 {
     int64_t units = hr_cover_base_share(cover, window, cover->self) - window->lost;
@@ -43,7 +43,7 @@ int64_t hr_cover_rights(const struct hr_cover *cover, const struct hr_cover_wind
     return owned(cover, window) - window->used;
 }
 
-/* What the region must keep so that its reserve can always be spent. Borrowed units are never a reserve. */
+/* The units to keep so that the reserve can always be spent. Borrowed units are never a reserve. */
 int64_t hr_cover_keep(const struct hr_cover *cover, const struct hr_cover_window *window)
 {
     int64_t base_share = hr_cover_base_share(cover, window, cover->self);
@@ -65,7 +65,7 @@ bool hr_cover_is_down(const struct hr_cover *cover, const struct hr_cover_window
     return hr_cover_rights(cover, window) >= hr_min(unspent, hr_cover_keep(cover, window));
 }
 
-/* What it could give away. Negative only where it owes, after a config cut. */
+/* The units that the region could transfer. Negative only if it owes units after its base share was cut. */
 int64_t hr_cover_spare(const struct hr_cover *cover, const struct hr_cover_window *window)
 {
     int64_t keep = hr_cover_keep(cover, window), spare = hr_cover_rights(cover, window) - keep;
@@ -78,10 +78,10 @@ int64_t hr_cover_spare(const struct hr_cover *cover, const struct hr_cover_windo
 static void open_window(struct hr_cover *cover, int64_t label)
 {
     struct hr_cover_window *window = &cover->windows[hr_cover_place(label)];
-    *window = (struct hr_cover_window){.label = label, .boot = cover->boot, .epoch_done = cover->epoch_settled};
+    *window = (struct hr_cover_window){.label = label, .boot = cover->boot, .epoch_done = cover->epoch_adopted};
     for (uint32_t k = 0; k < cover->rule->count; k++) {
         window->rows[k].demand = -1;
-        window->rows[k].short_since = window->rows[k].told_at = HR_CAP_LONG_AGO;
+        window->rows[k].short_since = window->rows[k].sent_at = HR_CAP_LONG_AGO;
     }
     if (label <= cover->forfeits_until) {
         window->lost = hr_max(cover->base_shares[cover->self], cover->base_shares_before[cover->self]);
@@ -91,7 +91,7 @@ static void open_window(struct hr_cover *cover, int64_t label)
     }
 }
 
-/* The window of a label that may still matter: not before the last, not after the next. */
+/* NULL unless the window is kept already, or is the previous, current or next one. */
 static struct hr_cover_window *find_or_open(struct hr_cover *cover, int64_t label)
 {
     struct hr_cover_window *window = hr_cover_window(cover, label);
@@ -104,7 +104,7 @@ static struct hr_cover_window *find_or_open(struct hr_cover *cover, int64_t labe
     return window;
 }
 
-/* Where charges are written ahead: as much as is spent and a chunk or two, but no more than there is. */
+/* Asks the log to cover the usage and one or two chunks, up to what the region owns. */
 static void charge_ahead(const struct hr_cover *cover, struct hr_cover_window *window)
 {
     int64_t chunk = hr_max(1, hr_max(cover->rule->total / CHUNKS, cover->demand / DEMAND_CHUNKS));
@@ -120,7 +120,7 @@ static void charge_ahead(const struct hr_cover *cover, struct hr_cover_window *w
     }
 }
 
-void hr_cover_expose(struct hr_cover *cover)
+void hr_cover_sync_escrow(struct hr_cover *cover)
 {
     struct hr_cover_window *window = hr_cover_window(cover, cover->when.label);
     struct hr_escrow *escrow = cover->escrow;
@@ -170,7 +170,7 @@ void hr_cover_init(struct hr_cover *cover, const struct hr_cover_begin *begin, c
         .before = begin->before,
         .rule = begin->rule,
         .epoch = begin->epoch,
-        .epoch_settled = begin->is_adopted ? begin->epoch : begin->epoch - 1,
+        .epoch_adopted = begin->is_adopted ? begin->epoch : begin->epoch - 1,
         .self = begin->self,
         .hash = begin->hash,
         .boot = begin->boot,
@@ -198,18 +198,17 @@ void hr_cover_adopt(struct hr_cover *cover, const struct hr_cover_rule *rule, ui
     cover->epoch = epoch;
     memcpy(cover->base_shares_before, cover->base_shares, sizeof cover->base_shares);
     hr_cover_base_shares_of(rule, cover->hash, cover->base_shares);
-    hr_cover_expose(cover);
+    hr_cover_sync_escrow(cover);
 }
 
-/* Messages are counted from 1 again, and nothing that was told before is known to have arrived. A row of which nothing
- * was told is owed to nobody. */
+/* Message numbers restart, so earlier acknowledgements are void. A row that was sent before is sent again. */
 static void follow_link(struct hr_cover_row *row, const struct hr_cap_link *link)
 {
     row->is_owed |= row->message != 0;
     row->boots = link->boots;
     row->report = row->message = 0;
     row->has_arrived = false;
-    row->told_at = HR_CAP_LONG_AGO;
+    row->sent_at = HR_CAP_LONG_AGO;
 }
 
 void hr_cover_switch(struct hr_cover *cover, uint32_t region, const struct hr_cap_link *to)
@@ -222,11 +221,11 @@ void hr_cover_switch(struct hr_cover *cover, uint32_t region, const struct hr_ca
 void hr_cover_advance(struct hr_cover *cover, struct hr_cover_when when, const struct hr_cover_context *context)
 {
     struct hr_escrow *escrow = cover->escrow;
-    hr_cover_expose(cover); /* what was spent in the window that may end here */
+    hr_cover_sync_escrow(cover); /* read the usage of a window that may end here */
     if (when.label >= cover->when.label) {
         cover->when = when;
     }
-    if (escrow->label > cover->when.label) { /* the hot path was there already */
+    if (escrow->label > cover->when.label) { /* the hot path has entered it already */
         cover->when.label = escrow->label;
         cover->when.age_ns = 0;
     }
@@ -244,10 +243,10 @@ void hr_cover_advance(struct hr_cover *cover, struct hr_cover_when when, const s
             }
         }
     }
-    hr_cover_expose(cover);
+    hr_cover_sync_escrow(cover);
 }
 
-/* Rows of a new life begin at 0. What came from the former one stays, what went to it is gone. */
+/* Rows of a new boot start at 0. Units received from the previous boot are kept; units sent to it are gone. */
 static bool follow_boot(struct hr_cover_row *row, uint64_t boot)
 {
     if (boot < row->boot && !HR_IS_MUTANT(HR_MUTANT_OLD_BOOT)) {
@@ -264,11 +263,11 @@ static bool follow_boot(struct hr_cover_row *row, uint64_t boot)
     return true;
 }
 
-/* Takes rows in, by the largest. True: units came. */
+/* Merges the rows by maximum. True if units arrived. */
 static bool take_rows(struct hr_cover_window *window, struct hr_cover_row *row, const struct hr_cover_record *record)
 {
     if (record->known_boot != window->boot && !HR_IS_MUTANT(HR_MUTANT_OLD_BOOT)) {
-        return false; /* meant for a former life of mine */
+        return false; /* meant for an earlier boot of this node */
     }
     int64_t before = row->in;
     row->in = hr_max(row->in, record->out);
@@ -284,8 +283,8 @@ static bool is_member(const struct hr_cover *cover, uint32_t k)
     return k != cover->self && (cover->rule->weights[k] > 0 || cover->before->weights[k] > 0);
 }
 
-/* Goes up to the new epoch once every member of either has come down in this window. */
-static void settle_window(const struct hr_cover *cover, struct hr_cover_window *window)
+/* Adopts the new epoch in this window once all members of both epochs have lowered their shares in it. */
+static void adopt_in_window(const struct hr_cover *cover, struct hr_cover_window *window)
 {
     bool is_down = hr_cover_is_down(cover, window);
     for (uint32_t k = 0; k < cover->rule->count && is_down; k++) {
@@ -294,17 +293,16 @@ static void settle_window(const struct hr_cover *cover, struct hr_cover_window *
     window->epoch_done = is_down ? cover->epoch : window->epoch_done;
 }
 
-/* Windows that begin from now on are of the new epoch once every member has come down in all windows that it had begun
- * or prepared. In which window its clock stands plays no part: those that it begins later are of the smaller of both.
- */
-static void settle_epoch(struct hr_cover *cover)
+/* New windows use the new epoch once every member has lowered in all windows that it had begun or prepared. A member's
+ * clock does not matter: windows that it begins later use the smaller base share. */
+static void adopt_in_new_windows(struct hr_cover *cover)
 {
     for (uint32_t k = 0; k < cover->rule->count; k++) {
         if (is_member(cover, k) && cover->low_inside[k] < cover->epoch) {
             return;
         }
     }
-    cover->epoch_settled = cover->epoch;
+    cover->epoch_adopted = cover->epoch;
 }
 
 static bool is_in_range(const struct hr_cover *cover, const struct hr_cover_record *record)
@@ -339,9 +337,9 @@ bool hr_cover_receive(struct hr_cover *cover, uint32_t from, const struct hr_cov
     if (record->is_down && record->low > cover->low_inside[from]) {
         cover->low_inside[from] = record->low;
     }
-    settle_window(cover, window);
-    settle_epoch(cover);
-    hr_cover_expose(cover);
+    adopt_in_window(cover, window);
+    adopt_in_new_windows(cover);
+    hr_cover_sync_escrow(cover);
     (void)context;
     return is_richer || record->spare < record->demand / 2048;
 }
@@ -358,7 +356,7 @@ bool hr_cover_estimate(struct hr_cover *cover)
         int64_t reserve = hr_cover_reserve_of(cover->rule, base_share, &cover->when);
         int64_t rights =
             hr_max(0, base_share + row->out + row->out_base - row->in - row->in_base); /* if it spent nothing */
-        if (row->demand >= 0) { /* with nothing to spare, it has its reserve only if it gave all the rest to us */
+        if (row->demand >= 0) { /* with nothing to spare, it has its reserve only if it sent us all the rest */
             reserve = row->spare < rights - base_share ? 0 : reserve; /* it has begun to spend what it borrowed */
             bool has_reserve = row->spare > 0 || rights <= reserve + 1;
             rights = has_reserve ? hr_max(0, row->spare + reserve) : 0;
@@ -401,7 +399,7 @@ bool hr_cover_export(struct hr_cover *cover, uint32_t place, struct hr_cover_sna
         return false;
     }
     take_snapshot(cover, window, ret_snapshot);
-    if (cover->rule->has_windows) { /* the last requests of a window that has ended are only known by its charge */
+    if (cover->rule->has_windows) { /* for a window that has ended, only the charge covers the last requests */
         bool is_current = window->label == cover->escrow->label;
         ret_snapshot->charged =
             is_current ? (int64_t)cover->escrow->used : hr_max(window->used, window->charged_wanted);
@@ -442,7 +440,7 @@ void hr_cover_written(struct hr_cover *cover, uint32_t place, int64_t label, boo
         window->rows[k].out_durable = hr_max(window->rows[k].out_durable, window->rows[k].out_writing);
     }
     window->charged = hr_max(window->charged, window->charged_writing);
-    hr_cover_expose(cover);
+    hr_cover_sync_escrow(cover);
 }
 
 void hr_cover_restore(struct hr_cover *cover, const struct hr_cover_snapshot *snapshot,
@@ -475,10 +473,10 @@ void hr_cover_restore(struct hr_cover *cover, const struct hr_cover_snapshot *sn
     if (cover->escrow->label == window->label && cover->rule->has_windows) {
         cover->escrow->used = (uint64_t)window->used;
     }
-    hr_cover_expose(cover);
+    hr_cover_sync_escrow(cover);
 }
 
-/* In the current window, and in the next where units have moved there already. */
+/* Checks the current window, and the next if it is open. */
 bool hr_cover_is_low(const struct hr_cover *cover)
 {
     for (uint32_t i = 0; i < HR_COVER_WINDOWS; i++) {

@@ -1,17 +1,17 @@
-/* COVER: one count over all regions (a quota, a fixed window, or what is held at once), so that every decision is local
- * and the sum never passes Q. One struct for each hot counter in each region.
+/* COVER: shares one count (a quota, a fixed window, or concurrent usage) among regions, so that every decision is local
+ * and the sum never exceeds Q. Each region has one struct for each promoted counter.
  *
  * Every unit of a window is owned by one region. Units move by cumulative counters, one for each pair of regions and
- * each direction, merged by the largest: a message that is lost, doubled or late changes nothing. The giver subtracts
- * first, and where there is a log makes that durable, and only then tells. In the background regions even out for how
- * long what they own will last at their demand.
+ * direction, merged by maximum, so lost, duplicated or late messages do no harm. The sender subtracts the units, makes
+ * that durable if there is a log, and only then reports them. In the background, regions rebalance so that their units
+ * last equally long at their demand.
  *
- *   window  a calendar period or a fixed window, by its number: each region computes it from its own clock. The last,
- *           the current and the next are kept. What is held at once (slots, a sliding window) has the one window 0:
- *           there `used` comes from the algorithm and may fall, and the same permission moves for ever.
- *   life    of a region's rows for a window: the identity of its log, or where there is none its incarnation. Rows of a
- *           new life begin at 0; what was exchanged with the former one is folded away.
- *   charged what the log says was spent: never less than was. After a crash all of it counts as spent.
+ *    window   A calendar period or fixed window, by its number, which each region computes from its own clock. The
+ *             previous, current and next are kept. Concurrent usage (slots, a sliding window) has only window 0: its
+ *             `used` comes from the algorithm and may fall, and its units never expire.
+ *    boot     The generation of a region's rows for a window: the identity of its log or, without one, its incarnation.
+ *             Rows of a new boot start at 0; the totals exchanged with the previous one move to out_base and in_base.
+ *    charged  The usage in the log: never less than the real usage. After a crash all of it counts as spent.
  *
  * Thread: the owner's. Pure. Memory: in place. Units: those of the limit. */
 #ifndef HR_REGION_GLOBAL_STRICT_COVER_H
@@ -28,97 +28,97 @@
 #define HR_COVER_WINDOWS 3U
 #define HR_COVER_NO_LABEL INT64_MIN
 
-/* Which of those places a window has. */
+/* The slot of a window. */
 static inline uint32_t hr_cover_place(int64_t label)
 {
     int64_t rest = label % (int64_t)HR_COVER_WINDOWS;
     return (uint32_t)(rest < 0 ? rest + (int64_t)HR_COVER_WINDOWS : rest);
 }
 
-/* Windows as short as this are evened out before they begin: there would be little time within them. */
+/* Windows up to this length are rebalanced before they begin, since there is little time within them. */
 #define HR_COVER_PREPARED_NS (60 * HR_NS_PER_S)
 
 /* One limit, in one config epoch. */
 struct hr_cover_rule {
     int64_t total; /* Q */
     uint32_t reserve_permille;
-    bool reserve_decays; /* the reserve shrinks with what is left of the window */
+    bool reserve_decays; /* the reserve shrinks with the time left in the window */
     bool has_windows;    /* else only window 0 */
-    bool has_log;        /* rows and charges are made durable */
-    bool is_spread;      /* each region is home to a unit at least, however small its weight */
+    bool has_log;        /* rows and charges are durable */
+    bool is_spread;      /* each region's base share is at least one unit, whatever its weight */
     uint32_t count;      /* regions */
     int64_t weights[HR_REGIONS_MAX];
 };
 
-/* Gives each region a unit. False: their weights do that anyway, or there are too few units. */
+/* Gives each region a unit. False if the weights do that anyway, or there are too few units. */
 bool hr_cover_rule_spread(struct hr_cover_rule *rule);
 
-/* A counter's homes under a rule, HR_REGIONS_MAX of them: the odd units go round by its hash. */
+/* Computes a counter's HR_REGIONS_MAX base shares. The hash decides which regions get the remainder. */
 void hr_cover_base_shares_of(const struct hr_cover_rule *rule, uint64_t hash, int64_t *ret_base_shares);
 
-/* Where the region's own clock stands in the current window. length_ns 0: it has none. */
+/* The position of the region's clock in the current window. length_ns is 0 without windows. */
 struct hr_cover_when {
     int64_t label;
     int64_t age_ns, length_ns;
 };
 
-/* What a region that has spent nothing keeps of its home at that time. */
+/* The reserve, at that time, of a region that has spent nothing. */
 int64_t hr_cover_reserve_of(const struct hr_cover_rule *rule, int64_t base_share, const struct hr_cover_when *when);
 
 struct hr_cover_record {
     int64_t label;
-    uint64_t boot, known_boot; /* of the sender's rows; and of the receiver's as the sender knows it */
-    int64_t spare, demand;     /* demand: units x 1024 in the horizon */
-    int64_t out, received;     /* given to the receiver, and received from it, all in all */
+    uint64_t boot, known_boot; /* of the sender's rows, and of the receiver's as the sender knows it */
+    int64_t spare, demand;     /* demand: units x 1024 per horizon */
+    int64_t out, received;     /* totals sent to the receiver, and received from it */
     uint32_t epoch, low;
-    bool is_down; /* the sender has come down in its current window too, and in those that it has prepared */
-    bool asks;    /* the sender has begun anew: tell it your rows */
+    bool is_down; /* the sender has also lowered its share in its current and prepared windows */
+    bool asks;    /* the sender lacks the receiver's rows, and requests them */
 };
 
 struct hr_cover_row {
-    uint64_t boot; /* the peer's; 0: not heard */
+    uint64_t boot; /* the peer's; 0: no record yet */
     int64_t out, out_base, in, in_base;
-    int64_t out_durable; /* of out: may be told */
+    int64_t out_durable; /* the part of `out` that is logged and may be reported */
     int64_t out_writing;
-    int64_t received;      /* of out_durable, as the peer says */
-    int64_t spare, demand; /* reported; demand -1: nothing yet */
-    uint32_t report;       /* number of the message */
-    uint32_t low;          /* the epoch to which the peer has come down in this window */
-    hr_ns short_since;     /* HR_CAP_LONG_AGO: it is not */
-    struct hr_cover_record told;
-    uint32_t message; /* that told it; 0: none */
-    bool has_arrived; /* it has: links forget that after a while */
-    uint32_t boots;   /* of the link, then */
-    hr_ns told_at;
+    int64_t received;      /* the part of out_durable that the peer has confirmed */
+    int64_t spare, demand; /* as reported; demand -1: no report yet */
+    uint32_t report;       /* message number of that report */
+    uint32_t low;          /* the epoch to which the peer has lowered its share in this window */
+    hr_ns short_since;     /* HR_CAP_LONG_AGO: the peer is not short */
+    struct hr_cover_record sent;
+    uint32_t message; /* the number of the message that carried `sent`; 0: none */
+    bool has_arrived; /* cached, since links forget acknowledgements */
+    uint32_t boots;   /* the link's count at that time */
+    hr_ns sent_at;
     bool is_owed;
 };
 
 struct hr_cover_window {
-    int64_t label; /* HR_COVER_NO_LABEL: none */
+    int64_t label; /* HR_COVER_NO_LABEL: unused */
     uint64_t boot;
-    int64_t lost; /* of the home: forfeited by a crash without a log */
+    int64_t lost; /* part of the base share forfeited by a crash without a log */
     int64_t used;
     int64_t charged, charged_writing, charged_wanted;
     uint32_t epoch_done;
-    bool is_dirty, is_writing; /* it differs from what the log knows; a write is on its way */
+    bool is_dirty, is_writing; /* differs from the log; a write is in flight */
     struct hr_cover_row rows[HR_REGIONS_MAX];
 };
 
 struct hr_cover {
     const struct hr_cover_rule *before, *rule;
-    uint32_t epoch, epoch_settled; /* known; in force in every window that begins */
+    uint32_t epoch, epoch_adopted; /* the newest known; the one in force in new windows */
     uint32_t self;
     uint64_t hash, boot;
-    int64_t forfeits_until; /* windows up to this label belong to a former life, of which nothing is known here */
+    int64_t forfeits_until; /* windows up to this label belong to an earlier boot, whose usage is unknown */
     struct hr_escrow *escrow;
     struct hr_cover_when when;
-    int64_t demand; /* units x 1024 in the horizon */
+    int64_t demand; /* units x 1024 per horizon */
     hr_ns demand_at, moved_at;
-    int64_t need; /* the cost of a request that was denied; 0: none, or it would be admitted now */
+    int64_t need; /* the cost of a denied request; 0 if none, or if it fits by now */
     hr_ns need_ends_at;
     hr_ns ask_again_at, back_off;
-    bool is_asking;                      /* a denial, or low: everybody is told now */
-    uint32_t low_inside[HR_REGIONS_MAX]; /* the epoch to which each has come down from its current window on */
+    bool is_asking;                      /* denied or low: send to all regions now */
+    uint32_t low_inside[HR_REGIONS_MAX]; /* the epoch to which each region has lowered from its current window on */
     int64_t base_shares_before[HR_REGIONS_MAX], base_shares[HR_REGIONS_MAX];
     struct hr_cover_window windows[HR_COVER_WINDOWS];
 };
@@ -135,7 +135,7 @@ struct hr_cover_begin {
     uint32_t self, epoch;
     bool is_adopted;
     uint64_t hash, boot;
-    int64_t forfeits_until; /* HR_COVER_NO_LABEL: there was no former life, or the log tells of it */
+    int64_t forfeits_until; /* HR_COVER_NO_LABEL: there was no earlier boot, or the log covers it */
     struct hr_escrow *escrow;
     struct hr_cover_when when;
 };
@@ -144,25 +144,25 @@ void hr_cover_init(struct hr_cover *cover, const struct hr_cover_begin *begin, c
 void hr_cover_adopt(struct hr_cover *cover, const struct hr_cover_rule *rule, uint32_t epoch,
                     const struct hr_cover_context *context);
 
-/* Moves to the window in which the clock stands (never back), takes in what was spent, and says what may be. Comes
- * before what follows. */
+/* Moves to the clock's window (never back), reads the escrow's usage and sets its permission. Call it before the
+ * functions below. */
 void hr_cover_advance(struct hr_cover *cover, struct hr_cover_when when, const struct hr_cover_context *context);
 
-/* Another node has the counter in that region now. */
+/* The counter has a new owner in that region. */
 void hr_cover_switch(struct hr_cover *cover, uint32_t region, const struct hr_cap_link *to);
 
-/* True: the caller should move and send soon. */
+/* Returns true if the caller should move and send soon. */
 bool hr_cover_receive(struct hr_cover *cover, uint32_t from, const struct hr_cover_record *record, uint32_t message,
                       const struct hr_cover_context *context);
 
-/* Gives units to those that are short, as far as this region alone may. */
+/* Transfers units to regions that are short. */
 void hr_cover_move(struct hr_cover *cover, const struct hr_cover_context *context);
 
-/* Is there something to tell the region about a window (0 to HR_COVER_WINDOWS - 1)? */
-bool hr_cover_tell(struct hr_cover *cover, uint32_t window, uint32_t to, uint32_t message,
-                   const struct hr_cover_context *context, struct hr_cover_record *ret_record);
+/* Fills the record to send about a window slot (0 to HR_COVER_WINDOWS - 1). False if there is nothing to send. */
+bool hr_cover_next_record(struct hr_cover *cover, uint32_t window, uint32_t to, uint32_t message,
+                          const struct hr_cover_context *context, struct hr_cover_record *ret_record);
 
-/* What a log keeps of a window. */
+/* A window as the log stores it. */
 struct hr_cover_snapshot {
     int64_t label;
     uint64_t boot; /* 0: nothing has moved or was lost, and only label and charged are set */
@@ -173,31 +173,29 @@ struct hr_cover_snapshot {
     struct hr_cover_snapshot_row {
         uint64_t boot;
         int64_t out, out_base, in_base;
-        int64_t in; /* may be too low: the giver tells it again */
+        int64_t in; /* may be too low: the sender reports it again */
     } rows[HR_REGIONS_MAX];
 };
 
-/* Has the window changed since the log was told, and is no write of it on its way? Then what to write. */
+/* Fills the snapshot to write. False if the window is unchanged, or a write of it is in flight. */
 bool hr_cover_next_write(struct hr_cover *cover, uint32_t window, struct hr_cover_snapshot *ret_snapshot);
 
-/* A window as it stands, with exactly what was spent as its charge, for when the struct is dropped. False: no window is
- * in that place. */
+/* For demotion: the window with its exact usage as the charge. False if the slot is unused. */
 bool hr_cover_export(struct hr_cover *cover, uint32_t place, struct hr_cover_snapshot *ret_snapshot);
 
-/* Estimates from their reports what the other regions have spent and will keep, into the escrow. True: they seem to
- * have something to give. */
+/* Estimates from their reports what the other regions have spent and will keep, and stores that in the escrow. True if
+ * they seem to have units to spare. */
 bool hr_cover_estimate(struct hr_cover *cover);
 
-/* That write has ended. */
+/* Completes the write from hr_cover_next_write. */
 void hr_cover_written(struct hr_cover *cover, uint32_t place, int64_t label, bool is_durable,
                       const struct hr_cover_context *context);
 
-/* At start, once for each snapshot. Windows without one have not been touched: all that is spent is in the log before.
- */
+/* At start, once for each snapshot. Windows without one are untouched, since usage is logged before it is spent. */
 void hr_cover_restore(struct hr_cover *cover, const struct hr_cover_snapshot *snapshot,
                       const struct hr_cover_context *context);
 
-/* May be forgotten when it is not. */
+/* True while the counter is active. Otherwise it may be demoted. */
 bool hr_cover_is_hot(const struct hr_cover *cover, const struct hr_cover_context *context);
 
 /* As in lend.h. */

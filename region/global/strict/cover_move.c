@@ -4,17 +4,17 @@
 #include "region/global/strict/cap_mutant.h"
 #include "region/global/strict/cover_state.h"
 
-/* A transfer should cover the receiver's demand for so long; and demand is averaged over at least so long. Both are
- * less in short windows. */
+/* A transfer should cover the receiver's demand for the horizon. Demand is averaged over at least AVERAGE_NS. Both are
+ * shorter in short windows. */
 #define HORIZON_NS (20 * HR_NS_PER_S)
 #define AVERAGE_NS (2 * HR_NS_PER_S)
-#define LOOK_NS (50 * HR_NS_PER_MS)
+#define SAMPLE_NS (50 * HR_NS_PER_MS)
 
-/* Demands count units x 1024; the least that is a demand at all is half a unit in the horizon. */
+/* Demands are in units x 1024. Less than half a unit per horizon counts as no demand. */
 #define DEMAND_UNIT INT64_C(1024)
 #define DEMAND_MAX (INT64_C(1) << 54)
 
-/* In a longer window a customer's demand over the horizon rounds to nothing, and units are asked for in bulk. */
+/* In longer windows a customer's demand per horizon rounds to 0, so units are requested in bulk. */
 #define LONG_WINDOW_NS (600 * HR_NS_PER_S)
 
 /* With fewer units left than this a region asks for more, whatever its demand. */
@@ -38,17 +38,17 @@ static hr_ns average_ns(const struct hr_cover *cover)
     return hr_max(hr_max(HR_NS_PER_MS, hr_min(AVERAGE_NS, length / 8)), hr_mul_div(4, length, cover->rule->total));
 }
 
-/* How often units are evened out without a cause. */
+/* The interval of routine rebalancing. */
 static hr_ns period_ns(const struct hr_cover *cover, const struct hr_cap_times *times)
 {
     return hr_max(times->tick, hr_min(HR_NS_PER_S, horizon_ns(cover) / 2));
 }
 
-static void look_at_demand(struct hr_cover *cover, hr_ns now)
+static void sample_demand(struct hr_cover *cover, hr_ns now)
 {
     struct hr_escrow *escrow = cover->escrow;
     hr_ns dt = now - cover->demand_at, average = average_ns(cover);
-    if (dt < LOOK_NS) {
+    if (dt < SAMPLE_NS) {
         return;
     }
     uint64_t asked = escrow->asked < (UINT64_C(1) << 53) ? escrow->asked * (uint64_t)DEMAND_UNIT : UINT64_C(1) << 63;
@@ -59,14 +59,14 @@ static void look_at_demand(struct hr_cover *cover, hr_ns now)
     escrow->asked = 0;
 }
 
-/* Where units are few one request may want more than all demand does. As much again is said, less one: below half of
- * what it wants a region lacks something. */
+/* With few units, one request may need more than the measured demand. Reports twice that need minus one, since a region
+ * counts as short only below half of its demand. */
 static int64_t demand_of(const struct hr_cover *cover)
 {
     return hr_max(cover->demand, hr_min(2 * cover->need - 1, DEMAND_MAX / DEMAND_UNIT) * DEMAND_UNIT);
 }
 
-/* What every region has over or lacks, as one region sees it. */
+/* Each region's surplus or deficit, as this region sees it. */
 struct balance {
     int64_t over[HR_REGIONS_MAX], lacks[HR_REGIONS_MAX];
     int64_t all_over, all_lacks;
@@ -94,7 +94,7 @@ static void weigh_one(int64_t spare, int64_t demand, int64_t pool, int64_t all_d
     bool is_demand = demand >= DEMAND_UNIT / 2;
     int64_t want = is_demand ? hr_min(target_up, demand / DEMAND_UNIT + 1) : 0;
     *ret_lacks = demand > 0 && spare < (want + 1) / 2 ? want - spare : 0;
-    *ret_lacks = spare < 0 ? hr_max(*ret_lacks, -spare) : *ret_lacks; /* a debt after a config cut */
+    *ret_lacks = spare < 0 ? hr_max(*ret_lacks, -spare) : *ret_lacks; /* a debt after the base share was cut */
     *ret_over = *ret_lacks == 0 ? hr_max(0, spare - hr_max(target, is_demand)) : 0;
 }
 
@@ -118,7 +118,7 @@ static void weigh(const struct hr_cover *cover, const struct hr_cover_window *wi
     }
 }
 
-/* Who gives the odd unit: the region with most over. */
+/* The region with the largest surplus sends the unit that rounding leaves. */
 static uint32_t richest(const struct hr_cover *cover, const struct balance *balance)
 {
     uint32_t best = 0;
@@ -128,20 +128,20 @@ static uint32_t richest(const struct hr_cover *cover, const struct balance *bala
     return best;
 }
 
-static int64_t gift(const struct hr_cover *cover, struct hr_cover_row *row, const struct balance *balance, uint32_t k,
-                    const struct hr_cover_context *context)
+static int64_t transfer_size(const struct hr_cover *cover, struct hr_cover_row *row, const struct balance *balance,
+                             uint32_t k, const struct hr_cover_context *context)
 {
     int64_t lacks = balance->lacks[k];
     int64_t units = hr_mul_div(balance->over[cover->self], lacks, hr_max(balance->all_over, balance->all_lacks));
     row->short_since = row->short_since == HR_CAP_LONG_AGO ? context->now : row->short_since;
-    bool nobody_gave = context->now - row->short_since > 3 * period_ns(cover, context->times);
-    if (units < lacks && (cover->self == richest(cover, balance) || nobody_gave)) {
+    bool is_overdue = context->now - row->short_since > 3 * period_ns(cover, context->times);
+    if (units < lacks && (cover->self == richest(cover, balance) || is_overdue)) {
         units = hr_max(units, 1);
     }
     return hr_min(units, lacks);
 }
 
-static void even_out(struct hr_cover *cover, struct hr_cover_window *window, const struct hr_cover_context *context)
+static void rebalance(struct hr_cover *cover, struct hr_cover_window *window, const struct hr_cover_context *context)
 {
     struct balance balance;
     weigh(cover, window, context, &balance);
@@ -151,11 +151,11 @@ static void even_out(struct hr_cover *cover, struct hr_cover_window *window, con
         if (balance.lacks[k] <= 0) {
             row->short_since = HR_CAP_LONG_AGO;
         }
-        bool is_pending = row->out != row->received; /* one gift to each at a time */
+        bool is_pending = row->out != row->received; /* one transfer in flight to each region */
         if (k == cover->self || balance.lacks[k] <= 0 || is_pending || left <= 0) {
             continue;
         }
-        int64_t units = hr_min(gift(cover, row, &balance, k, context), left);
+        int64_t units = hr_min(transfer_size(cover, row, &balance, k, context), left);
         if (units > 0) {
             row->out += units;
             row->short_since = HR_CAP_LONG_AGO;
@@ -168,7 +168,7 @@ static void even_out(struct hr_cover *cover, struct hr_cover_window *window, con
     }
 }
 
-/* Is the next window to be evened out already? */
+/* True if the next window is being rebalanced already. */
 static bool is_prepared(const struct hr_cover *cover)
 {
     const struct hr_cover_when *when = &cover->when;
@@ -176,8 +176,8 @@ static bool is_prepared(const struct hr_cover *cover)
            when->age_ns > when->length_ns / 2;
 }
 
-/* Asks aloud after a denial, or when what is left will not last until help could come; ever more rarely while none
- * comes. */
+/* Asks all regions after a denial, or when the remaining units will not last until a transfer arrives. Backs off while
+ * none does. */
 static void consider_asking(struct hr_cover *cover, const struct hr_cover_context *context)
 {
     struct hr_escrow *escrow = cover->escrow;
@@ -185,7 +185,7 @@ static void consider_asking(struct hr_cover *cover, const struct hr_cover_contex
     if (!escrow->wants_notice || context->now < cover->ask_again_at) {
         return;
     }
-    if (escrow->denied == 0 && hr_escrow_remaining(escrow) >= escrow->low) { /* a window has begun, no more */
+    if (escrow->denied == 0 && hr_escrow_remaining(escrow) >= escrow->low) { /* only a new window */
         escrow->wants_notice = false;
         return;
     }
@@ -194,7 +194,7 @@ static void consider_asking(struct hr_cover *cover, const struct hr_cover_contex
     cover->back_off = hr_min(hr_max(2 * cover->back_off, context->times->tick), 16 * period);
     cover->ask_again_at = context->now + cover->back_off;
     int64_t bulk = (int64_t)hr_escrow_remaining(escrow) < low_mark(cover) ? 2 * low_mark(cover) : 0;
-    if (escrow->denied > 0 || bulk > 0) { /* even a key that is too slow to have a demand has one now */
+    if (escrow->denied > 0 || bulk > 0) { /* even a key too slow for a measurable demand has one now */
         cover->demand = hr_max(cover->demand, DEMAND_UNIT);
         cover->need = hr_min(hr_max((int64_t)escrow->denied, bulk), cover->rule->total);
         cover->need_ends_at = context->now + horizon_ns(cover);
@@ -205,24 +205,24 @@ static void consider_asking(struct hr_cover *cover, const struct hr_cover_contex
 
 void hr_cover_move(struct hr_cover *cover, const struct hr_cover_context *context)
 {
-    look_at_demand(cover, context->now);
+    sample_demand(cover, context->now);
     if (context->now >= cover->need_ends_at || hr_escrow_remaining(cover->escrow) >= (uint64_t)cover->need) {
         cover->need = 0;
     }
     consider_asking(cover, context);
     struct hr_cover_window *window = hr_cover_window(cover, cover->when.label);
     if (window != NULL) {
-        even_out(cover, window, context);
+        rebalance(cover, window, context);
     }
     struct hr_cover_window *next = is_prepared(cover) ? hr_cover_window(cover, cover->when.label + 1) : NULL;
     if (next != NULL) {
-        even_out(cover, next, context);
+        rebalance(cover, next, context);
     }
     hr_ns help_ns = 2 * context->times->tick + context->times->retry;
     cover->escrow->low =
         (uint64_t)hr_max(low_mark(cover), hr_mul_div(cover->demand, help_ns, horizon_ns(cover)) / DEMAND_UNIT);
     cover->moved_at = context->now;
-    hr_cover_expose(cover);
+    hr_cover_sync_escrow(cover);
 }
 
 static void fill(const struct hr_cover *cover, const struct hr_cover_window *window, uint32_t to,
@@ -251,16 +251,16 @@ static int64_t distance(int64_t a, int64_t b)
     return a > b ? a - b : b - a;
 }
 
-/* Rows are told at once; reports when they have changed by a quarter, or every unit where there are few. */
+/* Rows are sent at once. Reports are sent when they change by a quarter, or by one unit if there are few. */
 static bool has_changed(const struct hr_cover *cover, const struct hr_cover_record *now,
-                        const struct hr_cover_record *told)
+                        const struct hr_cover_record *sent)
 {
-    bool rows = now->out != told->out || now->received != told->received || now->low != told->low ||
-                now->epoch != told->epoch || now->known_boot != told->known_boot;
+    bool rows = now->out != sent->out || now->received != sent->received || now->low != sent->low ||
+                now->epoch != sent->epoch || now->known_boot != sent->known_boot;
     int64_t slack = hr_mul_div(cover->rule->total, DEMAND_UNIT, 8 * (int64_t)cover->rule->count * 100);
-    bool demand = distance(now->demand, told->demand) * 4 > told->demand + slack;
-    int64_t spare_told = told->spare < 0 ? -told->spare : told->spare;
-    bool spare = distance(now->spare, told->spare) * 4 > spare_told || (now->spare < 16 && now->spare != told->spare);
+    bool demand = distance(now->demand, sent->demand) * 4 > sent->demand + slack;
+    int64_t spare_sent = sent->spare < 0 ? -sent->spare : sent->spare;
+    bool spare = distance(now->spare, sent->spare) * 4 > spare_sent || (now->spare < 16 && now->spare != sent->spare);
     return rows || demand || spare;
 }
 
@@ -275,7 +275,7 @@ static bool is_in_use(const struct hr_cover_window *window, uint32_t count)
     return false;
 }
 
-/* A demand that the home would not last for, somewhere, or units that have moved. */
+/* Active: some region's demand may exhaust its units, or units have moved. */
 bool hr_cover_is_hot(const struct hr_cover *cover, const struct hr_cover_context *context)
 {
     for (uint32_t i = 0; i < HR_COVER_WINDOWS; i++) {
@@ -295,10 +295,10 @@ bool hr_cover_is_hot(const struct hr_cover *cover, const struct hr_cover_context
             }
         }
     }
-    return cover->epoch != cover->epoch_settled;
+    return cover->epoch != cover->epoch_adopted;
 }
 
-/* While there is any demand it is told now and then. */
+/* Any demand is reported periodically. */
 bool hr_cover_is_idle(const struct hr_cover *cover, const struct hr_cover_context *context)
 {
     if (demand_of(cover) > 0) {
@@ -317,8 +317,7 @@ bool hr_cover_is_idle(const struct hr_cover *cover, const struct hr_cover_contex
     return true;
 }
 
-/* Is the window worth a first word? Where nobody asks for anything each has its home, and windows come and go in
- * silence. */
+/* True if the window needs a first record. Without demand each region keeps its base share and sends nothing. */
 static bool is_of_interest(const struct hr_cover *cover, const struct hr_cover_window *window)
 {
     bool is_asked = cover->demand >= DEMAND_UNIT / 2 || cover->is_asking;
@@ -328,12 +327,12 @@ static bool is_of_interest(const struct hr_cover *cover, const struct hr_cover_w
             is_asked |= is_open && cover->windows[i].rows[k].demand >= DEMAND_UNIT / 2;
         }
     }
-    return is_asked || window->lost > 0 || cover->epoch != cover->epoch_settled ||
+    return is_asked || window->lost > 0 || cover->epoch != cover->epoch_adopted ||
            is_in_use(window, cover->rule->count);
 }
 
-bool hr_cover_tell(struct hr_cover *cover, uint32_t place, uint32_t to, uint32_t message,
-                   const struct hr_cover_context *context, struct hr_cover_record *ret_record)
+bool hr_cover_next_record(struct hr_cover *cover, uint32_t place, uint32_t to, uint32_t message,
+                          const struct hr_cover_context *context, struct hr_cover_record *ret_record)
 {
     struct hr_cover_window *window = &cover->windows[place];
     if (window->label == HR_COVER_NO_LABEL) {
@@ -346,22 +345,22 @@ bool hr_cover_tell(struct hr_cover *cover, uint32_t place, uint32_t to, uint32_t
     if (is_next && !is_prepared(cover) && !is_in_use(window, cover->rule->count)) {
         return false;
     }
-    hr_ns since = context->now - row->told_at;
+    hr_ns since = context->now - row->sent_at;
     row->has_arrived |= row->message != 0 && hr_cap_link_has_arrived(context->links[to], row->message);
-    bool is_new = row->message == 0 ? is_of_interest(cover, window) : has_changed(cover, &record, &row->told);
+    bool is_new = row->message == 0 ? is_of_interest(cover, window) : has_changed(cover, &record, &row->sent);
     bool is_lost =
         row->message != 0 && !row->has_arrived && since > hr_cap_link_retry(context->links[to], context->times);
     bool is_old = record.demand > 0 && since > 30 * period_ns(cover, context->times);
     bool asks = cover->is_asking && window->label == cover->when.label;
-    bool is_due = is_new && (since >= period_ns(cover, context->times) / 2 || record.out != row->told.out ||
-                             record.received != row->told.received || record.low != row->told.low);
+    bool is_due = is_new && (since >= period_ns(cover, context->times) / 2 || record.out != row->sent.out ||
+                             record.received != row->sent.received || record.low != row->sent.low);
     if (!is_due && !is_lost && !is_old && !asks && !row->is_owed) {
         return false;
     }
-    row->told = record;
+    row->sent = record;
     row->message = message;
     row->has_arrived = false;
-    row->told_at = context->now;
+    row->sent_at = context->now;
     row->is_owed = false;
     *ret_record = record;
     return true;

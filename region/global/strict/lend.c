@@ -6,8 +6,8 @@
 #include "region/global/strict/cap_mutant.h"
 #include "region/global/strict/lend_state.h"
 
-/* A pooled burst that takes this long to come in, and is of so many tokens, is dealt out token by token. A slot is away
- * from home until its token is spent, and for two messages' time: of few, or fast ones, too many would be. */
+/* A pooled burst that takes SLOW_NS to fill and has at least SLOW_TOKENS is lent token by token. A slot is away until
+ * its token is spent plus a round trip, which would tie up too much of a smaller or faster burst. */
 #define SLOW_NS HR_NS_PER_S
 #define SLOW_TOKENS 4
 
@@ -52,8 +52,8 @@ bool hr_lend_rule_spread(struct hr_lend_rule *rule)
     return rule->is_spread;
 }
 
-/* The region that is at home with everything: by the hash, in proportion to the weights. */
-static uint32_t pool_base_share(const struct hr_lend_rule *rule, uint64_t hash)
+/* The region that holds a pooled burst: chosen by the hash, in proportion to the weights. */
+static uint32_t pool_region(const struct hr_lend_rule *rule, uint64_t hash)
 {
     uint64_t sum = 0;
     for (uint32_t k = 0; k < rule->count; k++) {
@@ -79,9 +79,9 @@ void hr_lend_base_shares_of(const struct hr_lend_rule *rule, uint64_t hash, stru
         return;
     }
     if (rule->is_pooled) {
-        uint32_t base_share = pool_base_share(rule, hash);
-        ret_base_shares->rate[base_share] = rule->rate;
-        ret_base_shares->depth[base_share] = rule->depth;
+        uint32_t region = pool_region(rule, hash);
+        ret_base_shares->rate[region] = rule->rate;
+        ret_base_shares->depth[region] = rule->depth;
         return;
     }
     hr_split(rule->count, rule->weights, rule->rate, hash, ret_base_shares->rate);
@@ -107,7 +107,7 @@ int64_t hr_lend_reserve(const struct hr_lend *lend)
     return hr_mul_div(hr_lend_base_rate(lend, lend->self), lend->rule->reserve_permille, 1000);
 }
 
-/* Depth, and the tokens in it, that is never given away: a request's worth at least. */
+/* The depth, with its tokens, that is never lent: at least one token. */
 int64_t hr_lend_kept_of(const struct hr_lend_rule *rule, int64_t base_share)
 {
     if (rule->is_pooled) {
@@ -122,8 +122,7 @@ int64_t hr_lend_kept(const struct hr_lend *lend)
     return hr_lend_kept_of(lend->rule, hr_lend_base_depth(lend));
 }
 
-/* Depth that is not lent with rate, but stands for parcels until they have arrived: about a second of what overflows.
- */
+/* Depth that is kept out of loans to back transfers in flight: about one second of overflow. */
 int64_t hr_lend_room(const struct hr_lend *lend, const struct hr_cap_times *times)
 {
     if (lend->rule->is_pooled) {
@@ -153,24 +152,24 @@ struct hr_price hr_lend_lent(const struct hr_lend *lend)
     return lent;
 }
 
-/* What the region has of its own home: what nobody else may be using. */
-static struct hr_price own_price(const struct hr_lend *lend)
+/* The part of the base share that no other region may be using. */
+static struct hr_price own_size(const struct hr_lend *lend)
 {
     struct hr_price lent = hr_lend_lent(lend);
-    int64_t mint = hr_lend_base_rate(lend, lend->self) - lent.mint;
+    int64_t rate = hr_lend_base_rate(lend, lend->self) - lent.mint;
     int64_t cap = hr_lend_base_depth(lend) - lent.cap;
     if (lend->quarantine_until != HR_CAP_LONG_AGO) {
-        mint = hr_min(mint, hr_lend_reserve(lend));
+        rate = hr_min(rate, hr_lend_reserve(lend));
         cap = hr_min(cap, hr_max(hr_lend_kept(lend), lend->quarantine_depth));
     }
-    return (struct hr_price){hr_max(0, mint), hr_max(0, cap)};
+    return (struct hr_price){hr_max(0, rate), hr_max(0, cap)};
 }
 
-/* Sets the bucket's price by what is in force. Where a lease ends the share falls back to the home alone, until this is
- * called again: less than it may have, never more. */
-void hr_lend_reprice(struct hr_lend *lend, const struct hr_lend_context *context)
+/* Sizes the bucket from the loans in force. When the first lease ends, the bucket falls back to its own part until the
+ * next call, which errs on the low side. */
+void hr_lend_resize(struct hr_lend *lend, const struct hr_lend_context *context)
 {
-    struct hr_price own = own_price(lend), price = own;
+    struct hr_price own = own_size(lend), price = own;
     hr_ns lapse_at = INT64_MAX;
     for (uint32_t k = 0; k < lend->rule->count; k++) {
         const struct hr_lend_debt *debt = &lend->debts[k];
@@ -203,13 +202,13 @@ void hr_lend_init(struct hr_lend *lend, const struct hr_lend_begin *begin, const
     for (uint32_t k = 0; k < begin->rule->count; k++) {
         struct hr_lend_loan *loan = &lend->loans[k];
         loan->stale_until = loan->large_since = loan->recalled_at = loan->changed_at = HR_CAP_LONG_AGO;
-        lend->told[k].at = HR_CAP_LONG_AGO;
+        lend->sent[k].at = HR_CAP_LONG_AGO;
         if (context->links[k] != NULL) {
             loan->boots = context->links[k]->boots;
             loan->session = context->links[k]->session;
         }
     }
-    hr_lend_reprice(lend, context);
+    hr_lend_resize(lend, context);
 }
 
 void hr_lend_adopt(struct hr_lend *lend, const struct hr_lend_rule *rule, uint32_t epoch, uint64_t hash,
@@ -221,11 +220,10 @@ void hr_lend_adopt(struct hr_lend *lend, const struct hr_lend_rule *rule, uint32
     lend->epoch = epoch;
     hr_lend_base_shares_of(rule, hash, &lend->base_shares);
     hr_lend_advance(lend, context);
-    hr_lend_reprice(lend, context);
+    hr_lend_resize(lend, context);
 }
 
-/* All that was lent in the session is over; what may still be in use there stays charged until that has surely lapsed.
- */
+/* Ends the session's loan. What the borrower may still be using stays charged until it has certainly lapsed. */
 static void end_loan(struct hr_lend_loan *loan, const struct hr_cap_link *link, hr_ns now)
 {
     if (link->stale_until >= now && !HR_IS_MUTANT(HR_MUTANT_NO_STALE)) {
@@ -239,21 +237,21 @@ static void end_loan(struct hr_lend_loan *loan, const struct hr_cap_link *link, 
     loan->large_since = loan->recalled_at = HR_CAP_LONG_AGO;
 }
 
-/* The peer lives anew: it holds nothing, and knows nothing. */
-static void meet_new_boot(struct hr_lend *lend, uint32_t k, const struct hr_cap_link *link)
+/* A new boot of the peer holds no loans and knows no earlier records. */
+static void reset_for_new_boot(struct hr_lend *lend, uint32_t k, const struct hr_cap_link *link)
 {
     lend->loans[k].boots = link->boots;
     lend->debts[k] = (struct hr_lend_debt){0};
-    lend->told[k] = (struct hr_lend_told){.at = HR_CAP_LONG_AGO};
+    lend->sent[k] = (struct hr_lend_sent){.at = HR_CAP_LONG_AGO};
 }
 
 void hr_lend_switch(struct hr_lend *lend, uint32_t k, const struct hr_cap_link *to, hr_ns now)
 {
     end_loan(&lend->loans[k], to, now);
-    meet_new_boot(lend, k, to);
+    reset_for_new_boot(lend, k, to);
 }
 
-/* Follows what has become of the link. */
+/* Applies changes of the link's session, boot and lease. */
 static void follow(struct hr_lend *lend, uint32_t k, const struct hr_cap_link *link, hr_ns now)
 {
     struct hr_lend_loan *loan = &lend->loans[k];
@@ -262,7 +260,7 @@ static void follow(struct hr_lend *lend, uint32_t k, const struct hr_cap_link *l
         end_loan(loan, link, now);
     }
     if (link->boots != loan->boots) {
-        meet_new_boot(lend, k, link);
+        reset_for_new_boot(lend, k, link);
     }
     if (loan->stale_until != HR_CAP_LONG_AGO && now > loan->stale_until) {
         loan->stale_rate = loan->stale_depth = 0;
@@ -289,7 +287,7 @@ void hr_lend_advance(struct hr_lend *lend, const struct hr_lend_context *context
     if (lend->quarantine_until != HR_CAP_LONG_AGO && context->now >= lend->quarantine_until) {
         lend->quarantine_until = HR_CAP_LONG_AGO;
     }
-    hr_lend_reprice(lend, context);
+    hr_lend_resize(lend, context);
 }
 
 static bool is_in_range(const struct hr_lend *lend, const struct hr_lend_record *record)
@@ -301,8 +299,8 @@ static bool is_in_range(const struct hr_lend *lend, const struct hr_lend_record 
            answer->rate <= rate && answer->depth <= depth && answer->tokens <= depth;
 }
 
-/* A grant that wants no answer is accepted as it is, and the lender knows that as soon as it knows that it has arrived.
- * Only what this region does with it later is news. */
+/* A grant that wants no answer is accepted in full, which the lender learns from the link's acknowledgement. Records
+ * that implicit answer as sent, so that only later changes cause a record. */
 static void accept_silently(const struct hr_lend_debt *debt, const struct hr_lend_grant *grant,
                             struct hr_lend_answer *known)
 {
@@ -318,7 +316,7 @@ static void accept_silently(const struct hr_lend_debt *debt, const struct hr_len
     };
 }
 
-/* As a borrower. */
+/* The borrower's side. */
 static void accept_grant(struct hr_lend *lend, uint32_t from, const struct hr_lend_grant *grant,
                          const struct hr_lend_context *context)
 {
@@ -330,17 +328,17 @@ static void accept_grant(struct hr_lend *lend, uint32_t from, const struct hr_le
         debt->rate = grant->rate;
         debt->depth = grant->depth;
         debt->returned = 0;
-        hr_lend_reprice(lend, context);
+        hr_lend_resize(lend, context);
         hr_share_add(lend->share, is_newer ? grant->tokens : 0);
         hr_share_add(lend->share, HR_IS_MUTANT(HR_MUTANT_FULL_DEPTH) && deeper > 0 ? deeper : 0);
     }
-    /* One side has forgotten an earlier state of this counter: parcels are counted from what the lender knows. */
+    /* If one side has lost the counter's earlier state, count transfers from what the lender has confirmed. */
     if (!debt->has_transfers || (is_newer && (int64_t)(grant->transfers - debt->transfers) < 0)) {
         debt->has_transfers = true;
         debt->transfers = grant->transfers_known;
     }
     if (is_newer) {
-        accept_silently(debt, grant, &lend->told[from].record.answer);
+        accept_silently(debt, grant, &lend->sent[from].record.answer);
     }
     int64_t transfer = (int64_t)(grant->transfers - debt->transfers);
     if (transfer > 0) {
@@ -351,7 +349,7 @@ static void accept_grant(struct hr_lend *lend, uint32_t from, const struct hr_le
     }
 }
 
-/* As a lender: what the peer says that it may use. */
+/* The lender's side: the answer says what the borrower may still use. */
 static void accept_answer(struct hr_lend *lend, struct hr_lend_loan *loan, const struct hr_lend_answer *answer,
                           const struct hr_lend_context *context)
 {
@@ -367,30 +365,30 @@ static void accept_answer(struct hr_lend *lend, struct hr_lend_loan *loan, const
         grant->depth = hr_min(grant->depth, answer->depth);
         grant->tokens = 0;
     }
-    hr_lend_reprice(lend, context);
+    hr_lend_resize(lend, context);
     if (answer->number == grant->number && answer->tokens > loan->returned) {
         hr_share_add(lend->share, answer->tokens - loan->returned);
         loan->returned = answer->tokens;
     }
 }
 
-/* A region that answers this life holds nothing from the life before; if it is settled, no former life of its own does.
- */
+/* A peer that answers this boot holds no loan of the previous one. If it is established, no earlier boot of the peer
+ * holds one either. */
 static void end_quarantine(struct hr_lend *lend, uint32_t from, const struct hr_lend_context *context)
 {
     if (lend->quarantine_until == HR_CAP_LONG_AGO) {
         return;
     }
-    if (context->links[from]->peer_is_settled || HR_IS_MUTANT(HR_MUTANT_UNSETTLED)) {
-        lend->heard |= 1U << from;
+    if (context->links[from]->peer_is_established || HR_IS_MUTANT(HR_MUTANT_FRESH_PEER)) {
+        lend->cleared |= 1U << from;
     }
     for (uint32_t k = 0; k < lend->rule->count; k++) {
-        if (k != lend->self && (lend->heard >> k & 1) == 0) { /* guests too: they may have borrowed */
+        if (k != lend->self && (lend->cleared >> k & 1) == 0) { /* regions of weight 0 too: they may have borrowed */
             return;
         }
     }
     lend->quarantine_until = HR_CAP_LONG_AGO;
-    hr_lend_reprice(lend, context);
+    hr_lend_resize(lend, context);
 }
 
 bool hr_lend_receive(struct hr_lend *lend, uint32_t from, const struct hr_lend_record *record, uint32_t message,
@@ -414,17 +412,17 @@ bool hr_lend_receive(struct hr_lend *lend, uint32_t from, const struct hr_lend_r
     if (record->has_answer && record->answer.session == loan->session) {
         accept_answer(lend, loan, &record->answer, context);
     }
-    lend->told[from].is_owed |= record->asks;
+    lend->sent[from].is_owed |= record->asks;
     end_quarantine(lend, from, context);
     return is_news;
 }
 
-void hr_lend_tell_again(struct hr_lend *lend, uint32_t to)
+void hr_lend_resend(struct hr_lend *lend, uint32_t to)
 {
-    lend->told[to] = (struct hr_lend_told){.at = HR_CAP_LONG_AGO, .is_owed = true};
+    lend->sent[to] = (struct hr_lend_sent){.at = HR_CAP_LONG_AGO, .is_owed = true};
 }
 
-/* Regions report their demand and whether their bucket is full, but not its level. */
+/* Estimates a region's level from its demand and is_full, since levels are not reported. */
 static int64_t level_at(const struct hr_lend *lend, uint32_t k, int64_t depth, int64_t kept)
 {
     const struct hr_lend_debt *debt = &lend->debts[k];

@@ -1,21 +1,21 @@
-/* LEND: one rate over all regions, so that every decision is local and what all admit together stays within the bound
- * of one central bucket. One struct for each hot counter in each region.
+/* LEND: shares one rate among regions, so that every decision is local and together they admit no more than one central
+ * bucket. Each region has one struct for each promoted counter.
  *
- * Each region is at home with a fixed part of the rate and of the burst. What it does not need of its part it lends, to
- * whoever is short; a loan is a rate, a slice of depth, and the tokens that stand in that slice. It ends when the
- * borrower says that it let go, or when the lease of the link has surely lapsed (cap_link.h). Tokens that would
- * overflow an idle bucket are handed over in parcels. A part of every home, the reserve, is never lent.
+ * Each region has a fixed base share of the rate and the burst, and lends what it does not need to regions that are
+ * short. A loan is a rate, a slice of depth, and the tokens in that slice. It ends when the borrower releases it, or
+ * when the link's lease has certainly lapsed (cap_link.h). Tokens that would overflow an idle bucket are transferred.
+ * The reserve, a part of each base share, is never lent.
  *
- *   rates   own + what others may use of a home <= home, at every instant; so all regions mint R at most
- *   tokens  level <= cap; tokens leave a bucket before they are told of, and are credited once; so all buckets and all
- * that is on its way hold B at most hence   admitted in any interval of length t <= R t + B, whatever is lost, late,
- * doubled, cut off or restarted
+ *    rates    own rate + rate that others may use <= base share, at every instant; so all regions refill at most R
+ *    tokens   level <= depth; tokens leave a bucket before they are sent, and are credited once; so all buckets and
+ *             all transfers in flight hold at most B
+ *    hence    admitted in any interval of length t <= R t + B, despite loss, delay, duplicates, partitions or restarts
  *
- * Where the burst is too small to give each region two requests' worth (pooled), one region, chosen by the counter's
- * hash, is home to all of it and keeps no reserve; depth is lent in whole tokens to those who ask most. The bound is B
- * there too; what cannot be promised is a reserve. Where tokens come slowly too, parts of them in several buckets would
- * be of use to nobody: the home mints alone, deals whole tokens out in turn, and gets each slot back when it is spent.
- * A pooled burst with a token for each region can be spread: every region is then home to some whole tokens.
+ * A burst too small to give each region two tokens is pooled: one region, chosen by the counter's hash, has all of it
+ * as its base share, and lends depth in whole tokens to the regions with the most demand. The bound holds, but there is
+ * no reserve. If tokens are also slow, fractions of them in several buckets would be useless: that region alone
+ * refills, lends whole tokens in turn, and gets each slot back when its token is spent. A pooled burst with a token for
+ * each region can be spread: each region's base share is then some whole tokens.
  *
  * Thread: the owner's. Pure. Memory: in place. Units: limiter/strict/share.h. */
 #ifndef HR_REGION_GLOBAL_STRICT_LEND_H
@@ -35,110 +35,110 @@
 struct hr_lend_rule {
     struct hr_share_scale scale;
     int64_t rate, depth; /* R and B */
-    int64_t token;       /* one token: the cost that every bucket should hold */
+    int64_t token;       /* units in one token */
     uint32_t reserve_permille;
     uint32_t count;                  /* regions */
     int64_t weights[HR_REGIONS_MAX]; /* 0: not a member in this epoch */
     bool is_pooled;
-    bool mints_at_base_share; /* pooled, and slow: the rate stays at home, and tokens are lent one by one */
-    bool is_spread;           /* pooled, and each region is home to a token at least */
+    bool mints_at_base_share; /* pooled and slow: no rate is lent, only whole tokens */
+    bool is_spread;           /* pooled, and each region's base share is at least one token */
     bool is_slow;             /* an empty bucket takes longer than HR_LEND_SLOW_NS to fill */
 };
 
-/* The parts of one counter under a rule. */
+/* The base shares of one counter. */
 struct hr_lend_base_shares {
     int64_t rate[HR_REGIONS_MAX], depth[HR_REGIONS_MAX];
 };
 
-/* What the record of a counter says, in one direction of a link. */
-struct hr_lend_grant { /* the sender lends */
+/* The parts of a counter's record, in one direction of a link. */
+struct hr_lend_grant { /* from the lender */
     uint32_t number;   /* of the grant; 0: none yet */
     int64_t rate, depth;
-    int64_t tokens;           /* that stood in the depth: credited once for each number */
-    uint64_t transfers;       /* tokens given in this session, all in all (modulo 2^64) */
-    uint64_t transfers_known; /* ... that the receiver is known to have */
-    bool wants_answer;        /* more may be in use there than is granted. A raise needs none: it has arrived or not */
+    int64_t tokens;           /* that were in the slice; credited once for each number */
+    uint64_t transfers;       /* total tokens transferred in this session, modulo 2^64 */
+    uint64_t transfers_known; /* the part that the borrower has confirmed */
+    bool wants_answer;        /* more may be in use than is granted; a raise needs only the link's ack */
 };
-struct hr_lend_answer {       /* the sender borrows */
-    uint32_t session, number; /* what it answers */
+struct hr_lend_answer {       /* from the borrower */
+    uint32_t session, number; /* the grant that it answers */
     int64_t rate, depth;      /* in use: at most what was granted */
-    int64_t tokens;           /* that came back with returned depth, under this number */
+    int64_t tokens;           /* returned with depth, in total under this number */
     uint64_t transfers;       /* credited so far */
 };
 struct hr_lend_record {
     int64_t demand;
-    bool asks;    /* the sender is in quarantine: answer, whatever you hold */
-    bool is_full; /* its bucket: more rate would be lost there now */
+    bool asks;    /* the sender is in quarantine and needs an answer, even without a loan */
+    bool is_full; /* the sender's bucket is full, so more rate would be wasted */
     bool has_grant, has_answer;
     struct hr_lend_grant grant;
     struct hr_lend_answer answer;
 };
 
-/* What is lent to one region. */
+/* The loan to one region. */
 struct hr_lend_loan {
     uint32_t boots, session;
-    struct hr_lend_grant grant;      /* as last granted */
-    int64_t rate_top, depth_top;     /* the most that may be in force there */
-    int64_t returned;                /* tokens that came back under the number of the grant */
-    int64_t stale_rate, stale_depth; /* what its dead lives may be using */
+    struct hr_lend_grant grant;      /* the latest */
+    int64_t rate_top, depth_top;     /* the most that the borrower may be using */
+    int64_t returned;                /* tokens returned under the grant's number */
+    int64_t stale_rate, stale_depth; /* what its earlier boots may be using */
     hr_ns stale_until;
-    hr_ns large_since, recalled_at, changed_at; /* HR_CAP_LONG_AGO: not */
+    hr_ns large_since, recalled_at, changed_at; /* HR_CAP_LONG_AGO: not set */
 };
 
-/* What is borrowed from one region, and what it reported. */
+/* The loan from one region, and its last report. */
 struct hr_lend_debt {
     uint32_t session, number;
     int64_t rate, depth;
     int64_t returned;
     uint64_t transfers;
-    bool has_transfers; /* the count has been taken up */
+    bool has_transfers; /* `transfers` is initialized */
     int64_t demand;
     bool is_full;
-    uint32_t report; /* number of the message they came in */
+    uint32_t report; /* message number of that report */
 };
 
-/* What the region was told last. */
-struct hr_lend_told {
+/* The last record sent to a region. */
+struct hr_lend_sent {
     struct hr_lend_record record;
-    uint32_t message; /* its number; 0: nothing was told to this life */
-    bool has_arrived; /* it has: links forget that after a while */
+    uint32_t message; /* its number; 0: nothing was sent to this boot of the peer */
+    bool has_arrived; /* cached, since links forget acknowledgements */
     bool is_repeated;
-    bool owes_grant, owes_answer; /* it carried them, and before it has arrived the next one does */
-    uint32_t session;             /* in which the grant was */
+    bool owes_grant, owes_answer; /* it carried them; later records do too until one is acknowledged */
+    uint32_t session;             /* of the grant */
     hr_ns at;
-    bool is_owed; /* it asked for an answer */
+    bool is_owed; /* the peer asked for an answer */
 };
 
 struct hr_lend {
-    const struct hr_lend_rule *before, *rule; /* of the epoch before and of this one: the same at rest */
+    const struct hr_lend_rule *before, *rule; /* of the previous epoch and this one; the same once it is adopted */
     uint32_t epoch, epoch_done;
     uint32_t self;
     struct hr_share *share;
     struct hr_lend_base_shares base_shares_before, base_shares;
     int64_t demand;
     hr_ns demand_at;
-    hr_ns needs_depth_until;  /* a request cost more than the whole bucket holds */
-    hr_ns quarantine_until;   /* what former lives here have lent may be in force until then; LONG_AGO: no quarantine */
+    hr_ns needs_depth_until;  /* a request cost more than the bucket's depth */
+    hr_ns quarantine_until;   /* loans of earlier boots may be in force until then; LONG_AGO: none */
     int64_t quarantine_depth; /* depth that is known not to be part of those loans */
     uint32_t grants_before;   /* new grants are numbered above this */
-    uint32_t heard;           /* a bit for each region that has ended it for its part */
+    uint32_t cleared;         /* a bit for each region that is known to hold none of those loans */
     struct hr_lend_loan loans[HR_REGIONS_MAX];
     struct hr_lend_debt debts[HR_REGIONS_MAX];
-    struct hr_lend_told told[HR_REGIONS_MAX];
-    int64_t turns[HR_REGIONS_MAX]; /* of a counter that mints at home: who has waited, in parts of a token */
-    int64_t own_tokens;            /* ... and how many of those that are here are for this region */
+    struct hr_lend_sent sent[HR_REGIONS_MAX];
+    int64_t turns[HR_REGIONS_MAX]; /* lends_single_tokens: each region's round-robin credit */
+    int64_t own_tokens;            /* lends_single_tokens: tokens here that are assigned to this region */
 };
 
-/* All that a call needs to know beside the counter: links to the owners in the other regions (NULL: none is known). */
+/* The surroundings of a call. `links` has the link to the counter's owner in each region, or NULL if it is unknown. */
 struct hr_lend_context {
     const struct hr_cap_times *times;
     struct hr_cap_link *const *links;
     hr_ns now;
 };
 
-/* Fills in a rule: rate N per period and burst as in limiter/policy/limit.h, slack: by how much more than the burst all
- * buckets may hold, in permille (0: exact). Requires: the rule's numbers are valid, reserve at most 1000, count at most
- * HR_REGIONS_MAX, weights at most 2^31 each and one of them above 0. */
+/* `rate` per period and `burst` are as in limiter/policy/limit.h. `slack_permille` is how much all buckets may hold
+ * above the burst. Requires: the rule's numbers are valid, reserve at most 1000, count at most HR_REGIONS_MAX, weights
+ * at most 2^31 each and one of them above 0. */
 struct hr_lend_numbers {
     uint64_t rate, period_ns, burst;
     uint32_t reserve_permille, slack_permille;
@@ -146,79 +146,79 @@ struct hr_lend_numbers {
 void hr_lend_rule_init(struct hr_lend_rule *rule, const struct hr_lend_numbers *numbers, uint32_t count,
                        const uint32_t *weights);
 
-/* Spreads a pooled burst over all regions. That loses some rate under full load, for a full bucket cannot take it.
- * False: it is not pooled, or has fewer tokens than there are regions. */
+/* Spreads a pooled burst over all regions. This wastes some rate under full load, whenever a bucket is full. False if
+ * it is not pooled, or has fewer tokens than regions. */
 bool hr_lend_rule_spread(struct hr_lend_rule *rule);
 
 /* How long an empty bucket takes to fill. */
 hr_ns hr_lend_fill_ns(const struct hr_lend_rule *rule);
 
-/* The depth that a region with this home never lends. */
+/* The depth that a region with this base share never lends. */
 int64_t hr_lend_kept_of(const struct hr_lend_rule *rule, int64_t base_share);
 
-/* A counter's parts under a rule: the odd units go round by its hash. */
+/* Computes a counter's base shares. The hash decides which regions get the remainder. */
 void hr_lend_base_shares_of(const struct hr_lend_rule *rule, uint64_t hash,
                             struct hr_lend_base_shares *ret_base_shares);
 
 struct hr_lend_begin {
-    const struct hr_lend_rule *before, *rule; /* of the epoch before, and of this one */
+    const struct hr_lend_rule *before, *rule; /* of the previous epoch, and of this one */
     uint32_t self, epoch;
-    bool is_adopted; /* all regions have gone on to this epoch */
+    bool is_adopted; /* all regions have adopted this epoch */
     uint64_t hash;
-    struct hr_share *share; /* borrowed for the counter's life; its level is kept as far as there is room */
+    struct hr_share *share; /* borrowed until demotion; its level is kept as far as it fits */
     hr_ns quarantine_until; /* HR_CAP_LONG_AGO: none */
     int64_t quarantine_depth;
     uint32_t grants_before; /* the highest grant number that a peer may remember of this counter */
 };
 void hr_lend_init(struct hr_lend *lend, const struct hr_lend_begin *begin, const struct hr_lend_context *context);
 
-/* A new epoch is known: until all have come down to the smaller of both, nobody goes up. Requires: the last one is
- * done, and the scale is the same. */
+/* Starts a new epoch. The smaller of both base shares applies until all regions have lowered theirs. Requires: the
+ * previous epoch is done, and the scale is the same. */
 void hr_lend_adopt(struct hr_lend *lend, const struct hr_lend_rule *rule, uint32_t epoch, uint64_t hash,
                    const struct hr_lend_context *context);
 
-/* Brings the bucket, leases, loans and the quarantine to now. Comes before all that follows; links are advanced. */
+/* Advances the bucket, loans and quarantine to now. Call it after advancing the links, and before the functions
+ * below. */
 void hr_lend_advance(struct hr_lend *lend, const struct hr_lend_context *context);
 
-/* Another node has the counter in that region now. Comes after the link to the former one was cut and followed
- * (advance); `to` is the link to the new one. */
+/* The counter has a new owner in region k, reached by `to`. Cut the old link and call hr_lend_advance first. */
 void hr_lend_switch(struct hr_lend *lend, uint32_t k, const struct hr_cap_link *to, hr_ns now);
 
-/* Takes in the record that came in a message of that number and lending session. True: the caller should move and send
- * soon. A record whose numbers are out of this counter's range is ignored. */
+/* Processes a record, given the number and lending session of its message. A record out of this counter's range is
+ * ignored. Returns true if the caller should move and send soon. */
 bool hr_lend_receive(struct hr_lend *lend, uint32_t from, const struct hr_lend_record *record, uint32_t message,
                      uint32_t session, const struct hr_lend_context *context);
 
-/* Decides what should move, and moves it as far as this region alone may: grants, recalls, returns, parcels. */
+/* Makes the grants, recalls, returns and transfers that the current demands call for. */
 void hr_lend_move(struct hr_lend *lend, const struct hr_lend_context *context);
 
-/* The region does not know what it was told last: it is to be told all again. */
-void hr_lend_tell_again(struct hr_lend *lend, uint32_t to);
+/* Has the full state sent to the region again. */
+void hr_lend_resend(struct hr_lend *lend, uint32_t to);
 
-/* Is there something to tell the region? Then the record to send in the message of that number. */
-bool hr_lend_tell(struct hr_lend *lend, uint32_t to, uint32_t message, const struct hr_lend_context *context,
-                  struct hr_lend_record *ret_record);
+/* Fills the record to send in the message of that number. False if there is nothing to send. */
+bool hr_lend_next_record(struct hr_lend *lend, uint32_t to, uint32_t message, const struct hr_lend_context *context,
+                         struct hr_lend_record *ret_record);
 
-/* Does anything go on with this counter between regions? If not it may be forgotten: the share alone does. */
+/* True while the counter is active between regions. Otherwise its share is enough, and it may be demoted. */
 bool hr_lend_is_hot(const struct hr_lend *lend, const struct hr_lend_context *context);
 
-/* Of one that is not hot: is there nothing to tell, and has all arrived that was told? */
+/* For an inactive counter: true if there is nothing to send and all that was sent is acknowledged. */
 bool hr_lend_is_idle(const struct hr_lend *lend, const struct hr_lend_context *context);
 
-/* Estimates from their reports what the other regions have spent and will keep, into the share. */
+/* Estimates from their reports what the other regions have spent and will keep, and stores that in the share. */
 void hr_lend_estimate(const struct hr_lend *lend);
 
-/* Has it come down to its epoch's smaller home, reserve and all? */
+/* True if its loans leave the reserve intact under the epoch's smaller base share. */
 bool hr_lend_is_low(const struct hr_lend *lend);
 
-/* Is something of this home lent on the link, and has a recall been unanswered for too long? For the link's flags. */
+/* For the link's flags: true if the region has a loan, and if a recall of it is overdue. */
 bool hr_lend_has_loan(const struct hr_lend *lend, uint32_t to);
 bool hr_lend_is_stuck(const struct hr_lend *lend, uint32_t to, const struct hr_lend_context *context);
 
-/* Numbers for people, and for the tester. */
+/* For status and the simulator. */
 struct hr_lend_state {
     int64_t base_rate, base_depth, reserve_rate, reserve_depth;
-    int64_t lent_rate, lent_depth; /* that may be in force elsewhere; depth with parcels on their way */
+    int64_t lent_rate, lent_depth; /* that may be in use elsewhere; depth includes transfers in flight */
     int64_t borrowed_rate, borrowed_depth;
     bool is_quarantined;
 };

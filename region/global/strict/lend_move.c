@@ -5,11 +5,11 @@
 #include "region/global/strict/lend_plan.h"
 #include "region/global/strict/lend_state.h"
 
-/* Demand is averaged over this long: 150 ms, or four tokens' time where tokens are rarer. */
+/* Demand is averaged over 150 ms, or over the time of four tokens if that is longer. */
 #define AVERAGE_NS (150 * HR_NS_PER_MS)
 
-/* Looks that are closer together than this say nothing. */
-#define LOOK_NS (10 * HR_NS_PER_MS)
+/* The minimum interval between samples of demand. */
+#define SAMPLE_NS (10 * HR_NS_PER_MS)
 
 hr_ns hr_lend_average_ns(const struct hr_lend *lend)
 {
@@ -17,8 +17,8 @@ hr_ns hr_lend_average_ns(const struct hr_lend *lend)
     return hr_max(AVERAGE_NS, hr_mul_div((int64_t)rule->scale.period_ns, 4 * rule->token, rule->rate));
 }
 
-/* A count of n tokens in twice the average's time has a deviation of sqrt(n); two of them, as a rate:
- * 2 sqrt(rate x token x P / (2 x average)) / P x P = 2 sqrt(rate) sqrt(token) sqrt(P / (2 x average)). */
+/* A count of n tokens in twice the averaging time has a standard deviation of sqrt(n). Two deviations, as a rate:
+ * 2 sqrt(rate x token x P / (2 x average)) = 2 sqrt(rate) sqrt(token) sqrt(P / (2 x average)). */
 int64_t hr_lend_noise(const struct hr_lend *lend, int64_t rate)
 {
     int64_t average = 2 * hr_lend_average_ns(lend);
@@ -27,7 +27,7 @@ int64_t hr_lend_noise(const struct hr_lend *lend, int64_t rate)
     return hr_mul_div((int64_t)hr_isqrt((uint64_t)rate), 2 * scale_q8, 1 << 8);
 }
 
-/* Down to round numbers, which take fewer bytes to tell: to less than a two-thousandth of what there is. */
+/* Rounds down by less than 1/2048 of the limit, since round numbers encode in fewer bytes. */
 static int64_t round_down(const struct hr_lend *lend, int64_t amount)
 {
     int64_t grain = 1, least = hr_min(lend->rule->rate, lend->rule->depth) / 2048;
@@ -40,21 +40,20 @@ static int64_t round_down(const struct hr_lend *lend, int64_t amount)
 bool hr_lend_is_full(const struct hr_lend *lend)
 {
     const struct hr_share *share = lend->share;
-    int64_t slack = lend->rule->is_pooled ? 0 : share->price.cap / 8; /* of few tokens the last one counts */
+    int64_t slack = lend->rule->is_pooled ? 0 : share->price.cap / 8; /* with few tokens the last one counts */
     return share->price.cap >= lend->rule->token && share->level >= share->price.cap - slack;
 }
 
-/* So long depth is wanted for a request that cost more than a full bucket holds: until it comes again, mostly. */
+/* After a request that exceeds a full bucket, more depth is wanted for this long: usually until its retry. */
 #define DEPTH_NEEDED_NS (3 * HR_NS_PER_S)
 
-/* demand = (demand x average + what was asked in dt) / (average + dt). No more than the whole rate can be of use; and a
- * bucket that is nearly full proves that its rate suffices, unless what is asked for is more than it holds: depth comes
- * with rate. */
-static void look_at_demand(struct hr_lend *lend, hr_ns now)
+/* demand = (demand x average + units requested in dt) / (average + dt), at most the whole rate. A nearly full bucket
+ * shows that its rate suffices, unless a request exceeded its depth, which only comes with rate. */
+static void sample_demand(struct hr_lend *lend, hr_ns now)
 {
     struct hr_share *share = lend->share;
     hr_ns dt = now - lend->demand_at, average = hr_lend_average_ns(lend);
-    if (dt < LOOK_NS) {
+    if (dt < SAMPLE_NS) {
         return;
     }
     struct hr_u128 sum = hr_u128_mul((uint64_t)lend->demand, (uint64_t)average);
@@ -103,39 +102,39 @@ static void view_of(const struct hr_lend *lend, const struct hr_lend_context *co
     }
 }
 
-/* Depth goes with rate: of what may be lent of the one, the same part as of the other. */
-static void wish_depth(const struct hr_lend *lend, const struct hr_cap_times *times, struct hr_lend_wish *wish)
+/* Lends the same fraction of the lendable depth as of the lendable rate. */
+static void target_depth(const struct hr_lend *lend, const struct hr_cap_times *times, struct hr_lend_target *target)
 {
     int64_t rate_max = hr_lend_base_rate(lend, lend->self) - hr_lend_reserve(lend), sum = 0;
     int64_t depth_max = hr_lend_base_depth(lend) - hr_lend_kept(lend) - hr_lend_room(lend, times);
     for (uint32_t k = 0; k < lend->rule->count; k++) {
-        sum += wish->rate[k];
+        sum += target->rate[k];
     }
     for (uint32_t k = 0; k < lend->rule->count; k++) {
-        wish->rate[k] = sum > rate_max ? hr_mul_div(wish->rate[k], hr_max(0, rate_max), sum) : wish->rate[k];
-        wish->depth[k] = rate_max > 0 ? hr_mul_div(wish->rate[k], hr_max(0, depth_max), rate_max) : 0;
+        target->rate[k] = sum > rate_max ? hr_mul_div(target->rate[k], hr_max(0, rate_max), sum) : target->rate[k];
+        target->depth[k] = rate_max > 0 ? hr_mul_div(target->rate[k], hr_max(0, depth_max), rate_max) : 0;
     }
 }
 
-void hr_lend_wish(struct hr_lend *lend, const struct hr_lend_context *context, struct hr_lend_wish *ret_wish)
+void hr_lend_target(struct hr_lend *lend, const struct hr_lend_context *context, struct hr_lend_target *ret_target)
 {
     struct hr_lend_view view;
     struct hr_lend_plan plan;
     view_of(lend, context, &view);
     hr_lend_plan(&view, &plan);
-    memset(ret_wish, 0, sizeof *ret_wish);
-    memcpy(ret_wish->rate, plan.gives, sizeof plan.gives);
-    memcpy(ret_wish->gets, plan.gets, sizeof plan.gets);
-    memcpy(ret_wish->shortage, plan.shortage, sizeof plan.shortage);
+    memset(ret_target, 0, sizeof *ret_target);
+    memcpy(ret_target->rate, plan.gives, sizeof plan.gives);
+    memcpy(ret_target->gets, plan.gets, sizeof plan.gets);
+    memcpy(ret_target->shortage, plan.shortage, sizeof plan.shortage);
     if (lend->rule->is_pooled) {
-        hr_lend_wish_pooled(lend, plan.fair, ret_wish);
+        hr_lend_target_pooled(lend, plan.fair, ret_target);
     } else {
-        wish_depth(lend, context->times, ret_wish);
+        target_depth(lend, context->times, ret_target);
     }
 }
 
-/* A change of a loan that is worth a message: at once if it is large, else once in a while. */
-static bool is_settled(const struct hr_lend *lend, const struct hr_lend_loan *loan, hr_ns now)
+/* True if the loan has not changed lately. Small changes wait for that; large ones are made at once. */
+static bool is_stable(const struct hr_lend *lend, const struct hr_lend_loan *loan, hr_ns now)
 {
     hr_ns token_ns = hr_mul_div((int64_t)lend->rule->scale.period_ns, 2 * lend->rule->token, lend->rule->rate);
     return now - loan->changed_at > hr_max(HR_NS_PER_S, token_ns);
@@ -152,21 +151,21 @@ static bool is_too_large(const struct hr_lend *lend, const struct hr_lend_loan *
 {
     int64_t base_share = hr_lend_base_rate(lend, lend->self), rate = loan->grant.rate;
     if (lend->rule->is_pooled) {
-        bool is_uneven = is_settled(lend, loan, now) && want + base_share / 16 < rate;
+        bool is_uneven = is_stable(lend, loan, now) && want + base_share / 16 < rate;
         return want_depth < loan->grant.depth || (want == 0 && rate > 0) || is_uneven;
     }
     int64_t band =
-        is_settled(lend, loan, now) ? hr_max(base_share / 50, rate / 32) : hr_max(large_change(lend), rate / 16);
+        is_stable(lend, loan, now) ? hr_max(base_share / 50, rate / 32) : hr_max(large_change(lend), rate / 16);
     return want + band < rate || (want == 0 && rate > 0);
 }
 
-/* Recalls what is too large. Mostly the borrower has given it back by itself within the grace. */
-static void lower(struct hr_lend *lend, const struct hr_lend_wish *wish, const struct hr_lend_context *context)
+/* Recalls loans that are too large. Usually the borrower returns them by itself within the grace period. */
+static void lower(struct hr_lend *lend, const struct hr_lend_target *target, const struct hr_lend_context *context)
 {
     hr_ns now = context->now, grace = lend->rule->is_pooled ? 0 : context->times->grace;
     for (uint32_t k = 0; k < lend->rule->count; k++) {
         struct hr_lend_loan *loan = &lend->loans[k];
-        if (!is_too_large(lend, loan, wish->rate[k], wish->depth[k], now)) {
+        if (!is_too_large(lend, loan, target->rate[k], target->depth[k], now)) {
             loan->large_since = HR_CAP_LONG_AGO;
             continue;
         }
@@ -176,8 +175,8 @@ static void lower(struct hr_lend *lend, const struct hr_lend_wish *wish, const s
         }
         loan->recalled_at = loan->rate_top == loan->grant.rate ? now : loan->recalled_at;
         loan->large_since = HR_CAP_LONG_AGO;
-        loan->grant.rate = hr_min(loan->grant.rate, round_down(lend, wish->rate[k]));
-        loan->grant.depth = hr_min(loan->grant.depth, round_down(lend, wish->depth[k]));
+        loan->grant.rate = hr_min(loan->grant.rate, round_down(lend, target->rate[k]));
+        loan->grant.depth = hr_min(loan->grant.depth, round_down(lend, target->depth[k]));
         loan->grant.number++;
         loan->grant.tokens = loan->returned = 0;
         loan->changed_at = now;
@@ -188,7 +187,7 @@ static void lower(struct hr_lend *lend, const struct hr_lend_wish *wish, const s
     }
 }
 
-/* How much of a wish for more there is room for. */
+/* Scales a raise down if all raises together exceed the room. */
 static int64_t part_of(int64_t more, int64_t all_more, int64_t room)
 {
     if (more <= 0 || room <= 0) {
@@ -197,7 +196,7 @@ static int64_t part_of(int64_t more, int64_t all_more, int64_t room)
     return all_more > room ? hr_mul_div(more, room, all_more) : more;
 }
 
-/* Tokens that go with a slice: the part of those above the kept that the slice is of the depth above it. */
+/* The tokens that go with a slice: the same fraction of the level above the reserve as the slice is of the depth. */
 static int64_t tokens_in(const struct hr_lend *lend, int64_t slice)
 {
     int64_t kept = hr_lend_kept(lend), level = lend->share->level, cap = lend->share->price.cap;
@@ -214,7 +213,7 @@ static void raise_one(struct hr_lend *lend, uint32_t k, int64_t rate_more, int64
     int64_t depth = depth_more > 0 ? loan->depth_top + depth_more : loan->grant.depth;
     int64_t slice = hr_max(0, depth - loan->depth_top);
     int64_t tokens = lend->rule->mints_at_base_share ? hr_min(slice, lend->share->level) : tokens_in(lend, slice);
-    lend->share->level -= tokens; /* out of here before it is told */
+    lend->share->level -= tokens; /* subtracted before they are sent */
     loan->grant.rate = rate;
     loan->grant.depth = depth;
     loan->rate_top = hr_max(loan->rate_top, rate);
@@ -225,7 +224,7 @@ static void raise_one(struct hr_lend *lend, uint32_t k, int64_t rate_more, int64
     loan->changed_at = now;
 }
 
-/* Is a raise of this size worth telling, and in order? While a lowering is pending there is none. */
+/* True if the raise is large enough to be worth a message. */
 static bool is_worth_raising(const struct hr_lend *lend, const struct hr_lend_loan *loan, int64_t rate_more,
                              int64_t depth_more, hr_ns now)
 {
@@ -235,11 +234,11 @@ static bool is_worth_raising(const struct hr_lend *lend, const struct hr_lend_lo
     }
     int64_t rate = loan->rate_top + rate_more;
     return rate_more > 0 &&
-           rate > loan->grant.rate + (is_settled(lend, loan, now) ? base_share / 100 : large_change(lend));
+           rate > loan->grant.rate + (is_stable(lend, loan, now) ? base_share / 100 : large_change(lend));
 }
 
-/* Lends more: only out of what nobody may be using. */
-static void raise(struct hr_lend *lend, const struct hr_lend_wish *wish, const struct hr_lend_context *context)
+/* Raises loans, using only what no region may be using. */
+static void raise(struct hr_lend *lend, const struct hr_lend_target *target, const struct hr_lend_context *context)
 {
     struct hr_price lent = hr_lend_lent(lend);
     int64_t rate_room = hr_lend_base_rate(lend, lend->self) - hr_lend_reserve(lend) - lent.mint;
@@ -247,63 +246,64 @@ static void raise(struct hr_lend *lend, const struct hr_lend_wish *wish, const s
     int64_t all_rate = 0, all_depth = 0;
     depth_room -= hr_max(0, hr_lend_room(lend, context->times));
     for (uint32_t k = 0; k < lend->rule->count; k++) {
-        all_rate += hr_max(0, wish->rate[k] - lend->loans[k].rate_top);
-        all_depth += hr_max(0, wish->depth[k] - lend->loans[k].depth_top);
+        all_rate += hr_max(0, target->rate[k] - lend->loans[k].rate_top);
+        all_depth += hr_max(0, target->depth[k] - lend->loans[k].depth_top);
     }
     for (uint32_t k = 0; k < lend->rule->count; k++) {
         const struct hr_lend_loan *loan = &lend->loans[k];
         if (!is_in_reach(lend, k, context)) {
             continue;
         }
-        int64_t rate_more = round_down(lend, part_of(wish->rate[k] - loan->rate_top, all_rate, rate_room));
-        int64_t depth_more = round_down(lend, part_of(wish->depth[k] - loan->depth_top, all_depth, depth_room));
+        int64_t rate_more = round_down(lend, part_of(target->rate[k] - loan->rate_top, all_rate, rate_room));
+        int64_t depth_more = round_down(lend, part_of(target->depth[k] - loan->depth_top, all_depth, depth_room));
         if (lend->rule->is_pooled) {
             depth_more -= depth_more % lend->rule->token;
         }
         if (is_worth_raising(lend, loan, rate_more, depth_more, context->now)) {
             raise_one(lend, k, rate_more, depth_more, context->now);
-            hr_lend_reprice(lend, context);
+            hr_lend_resize(lend, context);
         }
     }
 }
 
-/* What stands above the kept tokens of a region that is not short would overflow. It goes to those who are short; the
- * room that it takes stays taken until they have it. */
-static void give_transfers(struct hr_lend *lend, const struct hr_lend_wish *wish, const struct hr_lend_context *context)
+/* Tokens above the reserve of a region that is not short would overflow, so they go to regions that are. Their depth
+ * stays reserved until the transfer is confirmed. */
+static void send_transfers(struct hr_lend *lend, const struct hr_lend_target *target,
+                           const struct hr_lend_context *context)
 {
     struct hr_share *share = lend->share;
-    int64_t kept = hr_lend_kept(lend), room = hr_lend_room(lend, context->times), on_its_way = 0, short_of = 0;
+    int64_t kept = hr_lend_kept(lend), room = hr_lend_room(lend, context->times), in_flight = 0, short_of = 0;
     for (uint32_t k = 0; k < lend->rule->count; k++) {
-        on_its_way += hr_lend_on_its_way(&lend->loans[k]);
-        short_of += is_in_reach(lend, k, context) ? wish->shortage[k] : 0;
+        in_flight += hr_lend_on_its_way(&lend->loans[k]);
+        short_of += is_in_reach(lend, k, context) ? target->shortage[k] : 0;
     }
     int64_t depth_left = hr_lend_base_depth(lend) - kept - hr_lend_lent(lend).cap;
-    int64_t give = hr_min(hr_min(share->level - kept, room - on_its_way), depth_left);
+    int64_t give = hr_min(hr_min(share->level - kept, room - in_flight), depth_left);
     bool is_worth_it = give > 0 && give >= hr_max(room / 3, hr_min(room, lend->rule->token));
     if (short_of <= 0 || lend->demand >= share->price.mint || !is_worth_it) {
         return;
     }
     for (uint32_t k = 0; k < lend->rule->count; k++) {
         if (is_in_reach(lend, k, context)) {
-            int64_t transfer = round_down(lend, hr_mul_div(give, wish->shortage[k], short_of));
+            int64_t transfer = round_down(lend, hr_mul_div(give, target->shortage[k], short_of));
             share->level -= transfer;
             lend->loans[k].grant.transfers += (uint64_t)transfer;
         }
     }
-    hr_lend_reprice(lend, context);
+    hr_lend_resize(lend, context);
 }
 
-/* What a region should go on using of a debt. */
-static struct hr_price keep_part(const struct hr_lend *lend, const struct hr_lend_debt *debt, int64_t wish)
+/* The part of a debt that the region should keep. */
+static struct hr_price keep_part(const struct hr_lend *lend, const struct hr_lend_debt *debt, int64_t target)
 {
-    int64_t rate = hr_min(debt->rate, round_down(lend, wish + wish / 16));
+    int64_t rate = hr_min(debt->rate, round_down(lend, target + target / 16));
     if (rate >= debt->rate - debt->rate / 32) {
         return (struct hr_price){debt->rate, debt->depth};
     }
     return (struct hr_price){rate, round_down(lend, hr_mul_div(debt->depth, rate, debt->rate))};
 }
 
-/* Tokens that go back with a slice; where only whole tokens are of use, what has no room in the slots that stay. */
+/* The tokens to return with a slice. Where only whole tokens are useful, those that no longer fit. */
 static int64_t tokens_back(const struct hr_lend *lend, int64_t slice)
 {
     if (lend->rule->mints_at_base_share || lend->rule->is_spread) {
@@ -312,13 +312,13 @@ static int64_t tokens_back(const struct hr_lend *lend, int64_t slice)
     return tokens_in(lend, slice);
 }
 
-/* Gives back unasked what this region should have no longer, tokens and all. */
-static void give_back(struct hr_lend *lend, const struct hr_lend_wish *wish, const struct hr_lend_context *context)
+/* Returns the borrowed rate, depth and tokens that the region no longer needs. */
+static void give_back(struct hr_lend *lend, const struct hr_lend_target *target, const struct hr_lend_context *context)
 {
     for (uint32_t k = 0; k < lend->rule->count; k++) {
         struct hr_lend_debt *debt = &lend->debts[k];
         struct hr_price keep =
-            lend->rule->is_pooled ? hr_lend_keep_pooled(lend, debt) : keep_part(lend, debt, wish->gets[k]);
+            lend->rule->is_pooled ? hr_lend_keep_pooled(lend, debt) : keep_part(lend, debt, target->gets[k]);
         if (keep.mint >= debt->rate - debt->rate / 32 && keep.cap >= debt->depth) {
             continue;
         }
@@ -327,35 +327,35 @@ static void give_back(struct hr_lend *lend, const struct hr_lend_wish *wish, con
         debt->returned += tokens;
         debt->depth = keep.cap;
         debt->rate = keep.mint;
-        hr_lend_reprice(lend, context);
+        hr_lend_resize(lend, context);
     }
 }
 
 void hr_lend_move(struct hr_lend *lend, const struct hr_lend_context *context)
 {
-    struct hr_lend_wish wish;
-    look_at_demand(lend, context->now);
+    struct hr_lend_target target;
+    sample_demand(lend, context->now);
     if (lend->share->floor_until != INT64_MAX) {
-        return; /* the log does not say yet that tokens may leave this bucket */
+        return; /* the log does not allow tokens to leave this bucket yet */
     }
-    hr_lend_wish(lend, context, &wish);
+    hr_lend_target(lend, context, &target);
     if (lend->quarantine_until == HR_CAP_LONG_AGO) {
-        lower(lend, &wish, context);
-        hr_lend_reprice(lend, context);
-        raise(lend, &wish, context);
-        give_transfers(lend, &wish, context);
+        lower(lend, &target, context);
+        hr_lend_resize(lend, context);
+        raise(lend, &target, context);
+        send_transfers(lend, &target, context);
     }
-    give_back(lend, &wish, context);
+    give_back(lend, &target, context);
 }
 
-/* A demand above this nears the region's home. */
-static int64_t warmth(const struct hr_lend *lend, uint32_t k)
+/* A demand above this is close to the region's base share. */
+static int64_t active_threshold(const struct hr_lend *lend, uint32_t k)
 {
     int64_t base_share = lend->base_shares.rate[k];
     return base_share - base_share / 10 + lend->rule->rate / 256;
 }
 
-/* Somebody's demand nears its home, or something is lent or borrowed. */
+/* Active: some region's demand is close to its base share, or there is a loan. */
 bool hr_lend_is_hot(const struct hr_lend *lend, const struct hr_lend_context *context)
 {
     if (lend->quarantine_until != HR_CAP_LONG_AGO || lend->epoch != lend->epoch_done) {
@@ -364,8 +364,8 @@ bool hr_lend_is_hot(const struct hr_lend *lend, const struct hr_lend_context *co
     for (uint32_t k = 0; k < lend->rule->count; k++) {
         int64_t demand = k == lend->self ? lend->demand : lend->debts[k].demand;
         bool is_reported = k == lend->self || is_in_reach(lend, k, context);
-        if ((is_reported && demand > warmth(lend, k)) || lend->debts[k].rate > 0 || lend->debts[k].depth > 0 ||
-            lend->loans[k].stale_rate > 0 || hr_lend_has_loan(lend, k)) {
+        if ((is_reported && demand > active_threshold(lend, k)) || lend->debts[k].rate > 0 ||
+            lend->debts[k].depth > 0 || lend->loans[k].stale_rate > 0 || hr_lend_has_loan(lend, k)) {
             return true;
         }
     }
@@ -379,7 +379,7 @@ static void fill(const struct hr_lend *lend, uint32_t to, struct hr_lend_record 
     *record = (struct hr_lend_record){
         .demand = round_down(lend, lend->demand),
         .is_full = hr_lend_is_full(lend),
-        .asks = lend->quarantine_until != HR_CAP_LONG_AGO && (lend->heard >> to & 1) == 0,
+        .asks = lend->quarantine_until != HR_CAP_LONG_AGO && (lend->cleared >> to & 1) == 0,
         .has_grant = loan->grant.number != 0 || loan->grant.transfers != 0,
         .has_answer = debt->number != 0 || debt->transfers != 0,
         .grant = loan->grant,
@@ -394,19 +394,19 @@ static void fill(const struct hr_lend *lend, uint32_t to, struct hr_lend_record 
     }
 }
 
-/* Does the record say something about loans that the last one did not? */
-static bool has_new_grant(const struct hr_lend_told *told, const struct hr_lend_record *record, uint32_t session)
+/* True if the grant differs from the one sent last. */
+static bool has_new_grant(const struct hr_lend_sent *sent, const struct hr_lend_record *record, uint32_t session)
 {
-    const struct hr_lend_grant *grant = &record->grant, *old = &told->record.grant;
-    if (told->session != session) {
+    const struct hr_lend_grant *grant = &record->grant, *old = &sent->record.grant;
+    if (sent->session != session) {
         return record->has_grant;
     }
     return grant->number != old->number || grant->transfers != old->transfers;
 }
 
-static bool has_new_answer(const struct hr_lend_told *told, const struct hr_lend_record *record)
+static bool has_new_answer(const struct hr_lend_sent *sent, const struct hr_lend_record *record)
 {
-    const struct hr_lend_answer *answer = &record->answer, *old = &told->record.answer;
+    const struct hr_lend_answer *answer = &record->answer, *old = &sent->record.answer;
     if (answer->session != old->session) {
         return record->has_answer;
     }
@@ -414,19 +414,19 @@ static bool has_new_answer(const struct hr_lend_told *told, const struct hr_lend
            answer->transfers != old->transfers;
 }
 
-/* Others take a counter for hot until they are told that its demand is gone. */
+/* Peers treat a counter as active until they get a record that shows its demand has gone. */
 bool hr_lend_is_idle(const struct hr_lend *lend, const struct hr_lend_context *context)
 {
     for (uint32_t k = 0; k < lend->rule->count; k++) {
-        const struct hr_lend_told *told = &lend->told[k];
+        const struct hr_lend_sent *sent = &lend->sent[k];
         struct hr_lend_record record;
         if (k == lend->self || context->links[k] == NULL) {
             continue;
         }
         fill(lend, k, &record);
-        if (told->is_owed || (told->message != 0 && !told->has_arrived) ||
-            told->record.demand > warmth(lend, lend->self) || has_new_answer(told, &record) ||
-            has_new_grant(told, &record, context->links[k]->session)) {
+        if (sent->is_owed || (sent->message != 0 && !sent->has_arrived) ||
+            sent->record.demand > active_threshold(lend, lend->self) || has_new_answer(sent, &record) ||
+            has_new_grant(sent, &record, context->links[k]->session)) {
             return false;
         }
     }
@@ -438,24 +438,24 @@ static int64_t distance(int64_t a, int64_t b)
     return a > b ? a - b : b - a;
 }
 
-/* Is the demand, or what became of it, worth a message? */
-static bool has_moved(const struct hr_lend *lend, const struct hr_lend_told *told, const struct hr_lend_record *record,
+/* True if the demand has changed enough to be worth a message. */
+static bool has_moved(const struct hr_lend *lend, const struct hr_lend_sent *sent, const struct hr_lend_record *record,
                       const struct hr_lend_context *context)
 {
-    int64_t before = told->record.demand, warm = warmth(lend, lend->self);
+    int64_t before = sent->record.demand, warm = active_threshold(lend, lend->self);
     if (before > warm && record->demand <= warm / 2) {
-        return true; /* or others would take the counter for hot for ever */
+        return true; /* or peers would treat the counter as active forever */
     }
     if (!hr_lend_is_hot(lend, context)) {
         return false;
     }
     int64_t band = hr_max(hr_max(lend->rule->rate / 64, before / 8), hr_lend_noise(lend, before));
     bool has_turned =
-        lend->rule->is_pooled && !lend->rule->mints_at_base_share && record->is_full != told->record.is_full;
-    return has_turned || distance(record->demand, before) > band || context->now - told->at > 10 * HR_NS_PER_S;
+        lend->rule->is_pooled && !lend->rule->mints_at_base_share && record->is_full != sent->record.is_full;
+    return has_turned || distance(record->demand, before) > band || context->now - sent->at > 10 * HR_NS_PER_S;
 }
 
-/* A slow limit is not worth a message at each tick: two records in the time of a token will do. */
+/* A low rate does not need a message in every tick: two records in the time of one token are enough. */
 static bool is_too_soon(const struct hr_lend *lend, hr_ns since, const struct hr_cap_times *times)
 {
     hr_ns token_ns = hr_mul_div((int64_t)lend->rule->scale.period_ns, lend->rule->token, lend->rule->rate);
@@ -463,37 +463,37 @@ static bool is_too_soon(const struct hr_lend *lend, hr_ns since, const struct hr
     return !lend->rule->mints_at_base_share && !lend->rule->is_slow && token_ns > 10 * HR_NS_PER_MS && since < pause;
 }
 
-bool hr_lend_tell(struct hr_lend *lend, uint32_t to, uint32_t message, const struct hr_lend_context *context,
-                  struct hr_lend_record *ret_record)
+bool hr_lend_next_record(struct hr_lend *lend, uint32_t to, uint32_t message, const struct hr_lend_context *context,
+                         struct hr_lend_record *ret_record)
 {
-    struct hr_lend_told *told = &lend->told[to];
+    struct hr_lend_sent *sent = &lend->sent[to];
     struct hr_lend_record record;
     const struct hr_cap_link *link = context->links[to];
-    hr_ns since = context->now - told->at;
-    bool is_urgent = !told->is_repeated && hr_cap_link_is_lossy(link);
+    hr_ns since = context->now - sent->at;
+    bool is_urgent = !sent->is_repeated && hr_cap_link_is_lossy(link);
     hr_ns retry = is_urgent ? context->times->tick : hr_cap_link_retry(link, context->times);
     fill(lend, to, &record);
-    told->has_arrived |= told->message != 0 && hr_cap_link_has_arrived(link, told->message);
-    bool is_lost = told->message != 0 && !told->has_arrived && since > retry;
+    sent->has_arrived |= sent->message != 0 && hr_cap_link_has_arrived(link, sent->message);
+    bool is_lost = sent->message != 0 && !sent->has_arrived && since > retry;
     bool is_asking = record.asks && since > retry;
-    bool says_grant = has_new_grant(told, &record, link->session) || (told->owes_grant && !told->has_arrived);
-    bool says_answer = has_new_answer(told, &record) || (told->owes_answer && !told->has_arrived);
-    bool is_new = has_new_grant(told, &record, link->session) || has_new_answer(told, &record);
-    if (!is_new && !is_lost && !is_asking && !told->is_owed && !has_moved(lend, told, &record, context)) {
+    bool says_grant = has_new_grant(sent, &record, link->session) || (sent->owes_grant && !sent->has_arrived);
+    bool says_answer = has_new_answer(sent, &record) || (sent->owes_answer && !sent->has_arrived);
+    bool is_new = has_new_grant(sent, &record, link->session) || has_new_answer(sent, &record);
+    if (!is_new && !is_lost && !is_asking && !sent->is_owed && !has_moved(lend, sent, &record, context)) {
         return false;
     }
-    if (is_too_soon(lend, since, context->times) && !told->is_owed) {
+    if (is_too_soon(lend, since, context->times) && !sent->is_owed) {
         return false;
     }
-    *told = (struct hr_lend_told){.record = record,
+    *sent = (struct hr_lend_sent){.record = record,
                                   .message = message,
                                   .is_repeated = is_lost && !is_new,
                                   .session = link->session,
                                   .at = context->now};
     record.has_grant = record.has_grant && says_grant;
     record.has_answer = record.has_answer && says_answer;
-    told->owes_grant = record.has_grant;
-    told->owes_answer = record.has_answer;
+    sent->owes_grant = record.has_grant;
+    sent->owes_answer = record.has_answer;
     *ret_record = record;
     return true;
 }

@@ -11,8 +11,7 @@ static int64_t sum_of(uint32_t count, const int64_t *numbers)
     return sum;
 }
 
-/* Where not all of the rate is asked for, everybody who asks gets a quarter more, so that it need not ask at once
- * again. */
+/* If rate is left over, raises each demand by up to a quarter, so that the region need not ask again at once. */
 static void add_headroom(const struct hr_lend_view *view, int64_t left, int64_t *needs)
 {
     int64_t wants[HR_REGIONS_MAX], weights[HR_REGIONS_MAX], added[HR_REGIONS_MAX];
@@ -26,7 +25,7 @@ static void add_headroom(const struct hr_lend_view *view, int64_t left, int64_t 
     }
 }
 
-/* A region that joins is at home with nothing yet, but may borrow. */
+/* A joining region has weight 0, but may borrow. */
 static void weigh(const struct hr_lend_view *view, int64_t whole, int64_t *ret_weights)
 {
     for (uint32_t k = 0; k < view->count; k++) {

@@ -1,4 +1,4 @@
-/* Of counters that have too few tokens to be split: who should hold them. */
+/* Pooled buckets, which have too few tokens to split: decides which regions hold the tokens. */
 #include <string.h>
 
 #include "region/global/strict/lend_state.h"
@@ -8,16 +8,16 @@ int64_t hr_lend_least_claim(const struct hr_lend *lend)
     return lend->rule->rate / 16;
 }
 
-/* May there be several holders? */
+/* True if several regions can hold tokens. */
 static bool is_dealt_out(const struct hr_lend *lend)
 {
     return lend->rule->depth >= 2 * lend->rule->token;
 }
 
-/* ---- fast ones: rate goes to where depth is ---- */
+/* ---- fast buckets: rate follows depth ---- */
 
-/* Deals depth out in whole tokens: one to each who asks, those who ask most first, and what is left by their parts. Who
- * holds one already counts half as much again, so that a token does not go to and fro. */
+/* Assigns depth in whole tokens: one to each region with demand, the largest first, and the rest in proportion. A
+ * current holder's claim counts 1.5 times, so that tokens do not oscillate. */
 static void deal_depth(const struct hr_lend *lend, const int64_t *fair, int64_t *ret_tokens)
 {
     const struct hr_lend_rule *rule = lend->rule;
@@ -48,10 +48,9 @@ static void deal_depth(const struct hr_lend *lend, const int64_t *fair, int64_t 
     }
 }
 
-/* Rate goes to those who hold depth and have room in it, by their fair parts; a full bucket would only overflow. With
- * one holder there is nobody else. */
-static void wish_rates(const struct hr_lend *lend, const int64_t *fair, const int64_t *tokens,
-                       struct hr_lend_wish *wish)
+/* Splits the rate among the holders whose buckets are not full. The holder of a single token gets it even when full. */
+static void target_rates(const struct hr_lend *lend, const int64_t *fair, const int64_t *tokens,
+                         struct hr_lend_target *target)
 {
     int64_t holders[HR_REGIONS_MAX];
     bool any = false;
@@ -63,12 +62,12 @@ static void wish_rates(const struct hr_lend *lend, const int64_t *fair, const in
     for (uint32_t k = 0; k < lend->rule->count && !any && !is_dealt_out(lend); k++) {
         holders[k] = tokens[k] > 0 ? fair[k] : 0;
     }
-    hr_split(lend->rule->count, holders, hr_lend_base_rate(lend, lend->self), 0, wish->rate);
+    hr_split(lend->rule->count, holders, hr_lend_base_rate(lend, lend->self), 0, target->rate);
 }
 
-/* ---- slow ones: the home alone mints, and deals out what has come in ---- */
+/* ---- slow buckets: one region refills, and lends whole tokens ---- */
 
-/* Whose turn it is among those who claim: each comes as often as its claim is large. None: HR_REGIONS_MAX. */
+/* Weighted round robin over the claims. HR_REGIONS_MAX if there are none. */
 static uint32_t next_in_turn(struct hr_lend *lend, const int64_t *claims)
 {
     uint32_t best = HR_REGIONS_MAX;
@@ -86,7 +85,7 @@ static uint32_t next_in_turn(struct hr_lend *lend, const int64_t *claims)
     return best;
 }
 
-/* What a region claims of the next token: nothing where it holds its part of the burst, or one at least, already. */
+/* Each region's claim on the next token: 0 if it holds its part of the burst already, and at least one token. */
 static void claims_of(const struct hr_lend *lend, const int64_t *fair, const int64_t *tokens, int64_t *ret_claims)
 {
     int64_t all = 0, depth = hr_lend_base_depth(lend) / lend->rule->token;
@@ -100,7 +99,7 @@ static void claims_of(const struct hr_lend *lend, const int64_t *fair, const int
     }
 }
 
-/* Nobody is asked to give back what it holds, but where the whole has become less. */
+/* Regions keep the tokens that they hold, unless the burst has shrunk. Returns the number of free slots. */
 static int64_t keep_held(struct hr_lend *lend, int64_t *ret_tokens)
 {
     int64_t token = lend->rule->token, left = hr_lend_base_depth(lend) / token;
@@ -128,39 +127,39 @@ static void deal_tokens(struct hr_lend *lend, const int64_t *fair, int64_t *ret_
     lend->own_tokens = ret_tokens[lend->self];
 }
 
-/* ---- spread ones: every region is home to some tokens ---- */
+/* ---- spread buckets: every base share has some tokens ---- */
 
-/* A region keeps its home unless it asks for less than a quarter of it. Then it lends all of it, each token with its
- * rate, to those that ask for more than theirs. */
+/* A region keeps its base share unless its demand is at most a quarter of it. Then it lends all of it, each token with
+ * its rate, to the regions whose demand exceeds theirs. */
 static void lend_base_share(const struct hr_lend *lend, const int64_t *fair, int64_t *ret_tokens,
-                            struct hr_lend_wish *wish)
+                            struct hr_lend_target *target)
 {
     uint32_t count = lend->rule->count;
     int64_t lacks[HR_REGIONS_MAX] = {0}, base_share = hr_lend_base_rate(lend, lend->self);
     for (uint32_t k = 0; k < count && lend->demand <= base_share / 4; k++) {
         bool asks_more = k != lend->self && lend->debts[k].demand > lend->base_shares.rate[k];
         lacks[k] = asks_more ? hr_max(0, fair[k] - lend->base_shares.rate[k]) : 0;
-        lacks[k] += lend->loans[k].depth_top > 0 ? lacks[k] / 2 : 0; /* so that a token does not go to and fro */
+        lacks[k] += lend->loans[k].depth_top > 0 ? lacks[k] / 2 : 0; /* so that tokens do not oscillate */
     }
     hr_split(count, lacks, hr_lend_base_depth(lend) / lend->rule->token, lend->self, ret_tokens);
-    hr_split(count, ret_tokens, base_share, 0, wish->rate);
+    hr_split(count, ret_tokens, base_share, 0, target->rate);
 }
 
-void hr_lend_wish_pooled(struct hr_lend *lend, const int64_t *fair, struct hr_lend_wish *wish)
+void hr_lend_target_pooled(struct hr_lend *lend, const int64_t *fair, struct hr_lend_target *target)
 {
     int64_t tokens[HR_REGIONS_MAX];
-    memset(wish->rate, 0, sizeof wish->rate);
+    memset(target->rate, 0, sizeof target->rate);
     if (lend->rule->is_spread) {
-        lend_base_share(lend, fair, tokens, wish);
+        lend_base_share(lend, fair, tokens, target);
     } else if (lend->rule->mints_at_base_share) {
         deal_tokens(lend, fair, tokens);
     } else {
         deal_depth(lend, fair, tokens);
-        wish_rates(lend, fair, tokens, wish);
+        target_rates(lend, fair, tokens, target);
     }
-    wish->rate[lend->self] = 0;
+    target->rate[lend->self] = 0;
     for (uint32_t k = 0; k < lend->rule->count; k++) {
-        wish->depth[k] = k == lend->self ? 0 : tokens[k] * lend->rule->token;
+        target->depth[k] = k == lend->self ? 0 : tokens[k] * lend->rule->token;
     }
 }
 
@@ -170,7 +169,7 @@ struct hr_price hr_lend_keep_pooled(const struct hr_lend *lend, const struct hr_
     if (lend->demand <= hr_lend_least_claim(lend)) {
         return (struct hr_price){0, 0};
     }
-    if (lend->rule->mints_at_base_share) { /* a slot without a token is of use at home only */
+    if (lend->rule->mints_at_base_share) { /* an empty slot is useful only to the lender */
         return (struct hr_price){0, hr_min(debt->depth, lend->share->level / token * token)};
     }
     bool others_need_rate = is_dealt_out(lend) && !lend->rule->is_spread;

@@ -25,23 +25,23 @@ static int64_t sum_of(uint32_t count, const int64_t *numbers, const bool *is_lef
 
 void hr_waterfill(uint32_t count, const int64_t *needs, const int64_t *weights, int64_t whole, int64_t *ret_parts)
 {
-    bool is_settled[HR_REGIONS_MAX] = {false};
+    bool is_done[HR_REGIONS_MAX] = {false};
     for (uint32_t k = 0; k < count; k++) {
         ret_parts[k] = 0;
-        is_settled[k] = weights[k] <= 0;
+        is_done[k] = weights[k] <= 0;
     }
     for (;;) {
-        int64_t weight = sum_of(count, weights, is_settled), used = 0;
+        int64_t weight = sum_of(count, weights, is_done), used = 0;
         bool any = false;
         if (weight <= 0 || whole <= 0) {
             return;
         }
         for (uint32_t k = 0; k < count; k++) {
-            int64_t part = is_settled[k] ? 0 : hr_mul_div(whole, weights[k], weight);
-            if (!is_settled[k] && needs[k] <= part) { /* satisfied: what is over goes to the rest */
+            int64_t part = is_done[k] ? 0 : hr_mul_div(whole, weights[k], weight);
+            if (!is_done[k] && needs[k] <= part) { /* satisfied: its surplus goes to the others */
                 ret_parts[k] = needs[k];
                 used += needs[k];
-                is_settled[k] = any = true;
+                is_done[k] = any = true;
             }
         }
         if (any) {
@@ -49,13 +49,13 @@ void hr_waterfill(uint32_t count, const int64_t *needs, const int64_t *weights, 
             continue;
         }
         for (uint32_t k = 0; k < count; k++) {
-            ret_parts[k] = is_settled[k] ? ret_parts[k] : hr_mul_div(whole, weights[k], weight);
+            ret_parts[k] = is_done[k] ? ret_parts[k] : hr_mul_div(whole, weights[k], weight);
         }
         return;
     }
 }
 
-/* What the division of whole x weight by the sum of weights leaves. */
+/* The remainder of whole x weight / sum. */
 static uint64_t remainder_of(int64_t whole, int64_t weight, int64_t sum, int64_t part)
 {
     struct hr_u128 product = hr_u128_mul((uint64_t)whole, (uint64_t)weight);

@@ -1,5 +1,5 @@
-/* Water filling: weighted max-min fair parts of a whole, and the exact split of a whole by weights. In integers, with
- * the same result in every region that puts in the same numbers.
+/* Water filling: weighted max-min fair shares, and the exact split of a total by weights. All arithmetic is in
+ * integers, so every region gets the same result from the same input.
  *
  * Thread: the caller's. Pure. All numbers lie in 0 to 2^62. */
 #ifndef HR_REGION_GLOBAL_STRICT_WATERFILL_H
@@ -31,13 +31,13 @@ static inline int64_t hr_max(int64_t a, int64_t b)
 /* floor(sqrt(n)). */
 uint64_t hr_isqrt(uint64_t n);
 
-/* Nobody gets more than its need; those who get less than that get alike, by weight. A weight of 0 gets nothing.
- * Rounded down, so the sum never passes `whole`. At most count rounds. Requires: sums of weights and of needs stay
- * below 2^63; count is at most HR_REGIONS_MAX. */
+/* No part exceeds its need, and the parts below their needs are in proportion to the weights. Weight 0 gets nothing.
+ * Parts are rounded down, so their sum never exceeds `whole`. Takes at most `count` rounds. Requires: the sums of
+ * weights and of needs are below 2^63; count is at most HR_REGIONS_MAX. */
 void hr_waterfill(uint32_t count, const int64_t *needs, const int64_t *weights, int64_t whole, int64_t *ret_parts);
 
-/* Splits whole by weights so that the parts add up to exactly that (largest remainder). Who gets the odd units among
- * equals begins at place `turn` modulo count. All weights 0: nobody gets anything. */
+/* Splits `whole` exactly, by the largest remainder method. Ties are broken from index `turn` modulo count on. If all
+ * weights are 0, all parts are. */
 void hr_split(uint32_t count, const int64_t *weights, int64_t whole, uint64_t turn, int64_t *ret_parts);
 
 /* How many weights are above 0. */

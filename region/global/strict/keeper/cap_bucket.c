@@ -1,8 +1,8 @@
-/* A bucket between the limiter's cache and the ledger. */
+/* Moves a bucket between the limiter's cache and the ledger. */
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
-/* A floor lies this part of the bucket below the level, and holds for half the time that the bucket takes to fill.
- * That is what a crash can cost a customer who was spending. */
+/* A floor lies this fraction of the depth below the level, and holds for half the bucket's fill time. That bounds what
+ * a crash costs an active customer. */
 #define AHEAD_PART 8
 #define FLOOR_NS_MAX (3600 * HR_NS_PER_S)
 
@@ -26,13 +26,13 @@ void hr_cap_bucket_saved(const struct hr_cap_entry *entry, const struct hr_lend_
 {
     share->floor = entry->bucket.floor.level;
     share->floor_until = entry->bucket.floor.at;
-    /* Renewed halfway down, unless it covers little more than the request that waits. */
+    /* Renew halfway down to the floor, unless it covers little more than the waiting request. */
     int64_t ahead = share->level - share->floor;
     bool renews = share->floor > 0 && ahead > share->price.cap / AHEAD_PART / 2;
     share->renew_level = share->floor + (renews ? whole_tokens(rule, ahead / 2) : 0);
 }
 
-/* Until the burst was spread one region was home to all of it, and may have spent what is this region's now. */
+/* Before the burst was spread, one region held all of it and may have spent what is now this region's base share. */
 static hr_ns base_share_since(const struct hr_cap_keeper *keeper, struct hr_id128 id, const struct hr_lend_rule *rule)
 {
     if (!rule->is_spread || keeper->spread_at == HR_CAP_LONG_AGO) {
@@ -45,7 +45,7 @@ static hr_ns base_share_since(const struct hr_cap_keeper *keeper, struct hr_id12
     return base_shares.depth[keeper->config.regions.self] > 0 ? HR_CAP_LONG_AGO : keeper->spread_at;
 }
 
-/* A bucket without an entry has not been spent since its partition last lost track. */
+/* A bucket without an entry has not been spent since its partition's records were last incomplete. */
 static void load(const struct hr_cap_keeper *keeper, struct hr_allocation *allocation, const struct hr_lend_rule *rule,
                  bool is_logged)
 {
@@ -57,7 +57,7 @@ static void load(const struct hr_cap_keeper *keeper, struct hr_allocation *alloc
     known.at = hr_max(known.at, base_share_since(keeper, allocation->id, rule));
     share->is_fresh = share->wants_notice = false;
     if (known.at == HR_CAP_LONG_AGO) {
-        share->level = rule->depth; /* its price cuts that down to the home */
+        share->level = rule->depth; /* sizing cuts this down to the base share */
         return;
     }
     share->level = known.level;
@@ -72,8 +72,8 @@ static void load(const struct hr_cap_keeper *keeper, struct hr_allocation *alloc
     }
 }
 
-void hr_cap_bucket_price(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
-                         const struct hr_cap_limit *limit)
+void hr_cap_bucket_refresh(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                           const struct hr_cap_limit *limit)
 {
     struct hr_share *share = &allocation->share;
     bool is_logged = hr_cap_bucket_is_logged(keeper, allocation->number);
@@ -84,7 +84,7 @@ void hr_cap_bucket_price(struct hr_cap_keeper *keeper, struct hr_allocation *all
         share->floor = share->renew_level = 0;
         share->floor_until = is_logged ? 0 : INT64_MAX;
     }
-    hr_caps_price_bucket(keeper->caps, allocation->id, limit, share, keeper->now.steady);
+    hr_caps_size_bucket(keeper->caps, allocation->id, limit, share, keeper->now.steady);
 }
 
 static void note_exact(struct hr_cap_entry *entry, const struct hr_lend_rule *rule, const struct hr_share *share)
@@ -126,14 +126,14 @@ bool hr_cap_bucket_keep(struct hr_cap_keeper *keeper, struct hr_allocation *allo
     const struct hr_share *share = &allocation->share;
     bool is_full = share->level == share->price.cap && share->lent_until <= share->at;
     bool is_unspent =
-        !allocation->is_admitted && share->floor_until != INT64_MAX; /* it would have waited for the log */
+        !allocation->is_admitted && share->floor_until != INT64_MAX; /* spending would have waited for the log */
     if (share->is_fresh || ((is_full || is_unspent) && entry_of(keeper, allocation) == NULL)) {
         return true;
     }
     return hr_cap_bucket_open(keeper, allocation, rule);
 }
 
-/* Until the write has ended the log may hold either floor, so the higher one binds. */
+/* Until the write completes the log may hold either floor, so the higher one applies. */
 static bool write_floor(struct hr_cap_keeper *keeper, struct hr_allocation *allocation, const struct hr_lend_rule *rule,
                         struct hr_cap_level floor)
 {
@@ -163,7 +163,7 @@ bool hr_cap_bucket_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *a
     bool is_covered =
         entry != NULL && entry->is_queued && entry->is_unsaved && entry->bucket.floor.level <= level_after;
     if (is_covered || (entry != NULL && entry->is_writing)) {
-        return true; /* whoever still waits after that write asks again */
+        return true; /* requests that still wait after that write reserve again */
     }
     int64_t ahead = entry == NULL ? 0 : whole_tokens(rule, share->price.cap / AHEAD_PART);
     struct hr_cap_level floor = {hr_max(0, level_after - ahead),
@@ -172,14 +172,14 @@ bool hr_cap_bucket_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *a
     return write_floor(keeper, allocation, rule, floor);
 }
 
-/* For as long as it may lend, the log says that it is empty and lent. */
+/* While the bucket may lend, the log records it as empty and lent. */
 bool hr_cap_bucket_promote(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
                            const struct hr_lend_rule *rule)
 {
     struct hr_share *share = &allocation->share;
     bool is_short = share->was_denied || share->level < share->low;
     share->asked =
-        is_short ? hr_min(share->asked, hr_max(share->price.cap, rule->token)) : 0; /* the rest is long past */
+        is_short ? hr_min(share->asked, hr_max(share->price.cap, rule->token)) : 0; /* older demand is stale */
     return !hr_cap_bucket_is_logged(keeper, allocation->number) ||
            write_floor(keeper, allocation, rule, (struct hr_cap_level){0, INT64_MAX});
 }
@@ -189,7 +189,7 @@ bool hr_cap_bucket_demote(struct hr_cap_keeper *keeper, struct hr_allocation *al
 {
     struct hr_share *share = &allocation->share;
     hr_share_advance(share, &rule->scale, keeper->now.steady);
-    hr_share_set_price(share, share->lapsed, share->lapsed, INT64_MAX); /* without what it has borrowed */
+    hr_share_set_price(share, share->lapsed, share->lapsed, INT64_MAX); /* drop what it has borrowed */
     share->lent_until = may_be_lent ? share->at + keeper->lease_void : share->at;
     share->floor_until = 0;
     bool is_kept = hr_cap_bucket_keep(keeper, allocation, rule);

@@ -1,12 +1,12 @@
-/* A limit that changes between `cap: strict` and `cap: loose` keeps what its counters have spent
+/* A limit that changes between `cap: strict` and `cap: loose` keeps the usage of its counters
  * (limiter/loose/convert.h). To loose, every counter is converted soon after the load, or when its partition arrives.
- * To strict, each is converted when it is priced. */
+ * To strict, each is converted when it is sized. */
 #include "limiter/loose/convert.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
 #define ENTRIES_PER_TICK 4096U
 
-/* A standby keeps its entries so long, in case their owner fails before it has converted them. */
+/* A standby keeps its entries this long, in case the owner fails before it has converted them. */
 #define COPY_KEPT_NS (60 * HR_NS_PER_S)
 
 static struct hr_base_shares base_shares(const struct hr_cap_keeper *keeper, struct hr_id128 id,
@@ -50,7 +50,7 @@ void hr_cap_convert_from_loose(struct hr_cap_keeper *keeper, struct hr_allocatio
 
 /* --- to loose --- */
 
-/* What is missing of the region's base share, to the nearest token. Tokens that were lent count at the lender. */
+/* The tokens missing from the region's base share, rounded to the nearest. Lent tokens count at the lender. */
 static uint64_t spent_of_bucket(const struct hr_cap_keeper *keeper, struct hr_id128 id, const struct hr_lend_rule *rule,
                                 struct hr_cap_level known)
 {
@@ -66,7 +66,7 @@ static uint64_t spent_of_bucket(const struct hr_cap_keeper *keeper, struct hr_id
     return (uint64_t)((price.cap - share.level + rule->token / 2) / rule->token);
 }
 
-/* False: there is no room for it yet. Counters of what is held at once are in the table already. */
+/* False if there is no room yet. Counters of concurrent usage are in the table already. */
 static bool convert_entry(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry)
 {
     const struct hr_cap_conversion *conversion = &keeper->conversion;
@@ -88,7 +88,7 @@ static bool convert_entry(struct hr_cap_keeper *keeper, const struct hr_cap_entr
     return hr_usage_from_strict(hr_cap_limiter_of(keeper, hr_partition_of(entry->id)), &usage, &shares, keeper->now);
 }
 
-/* The cache is newer than the ledger, and does not outlast the next epoch. */
+/* The cache is newer than the ledger, and is lost at the next epoch. */
 static void convert_cached(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     const struct hr_allocation *allocation = NULL;
@@ -99,13 +99,13 @@ static void convert_cached(struct hr_cap_keeper *keeper, uint32_t partition)
             entry.slot = HR_CAP_SLOT_BUCKET;
             entry.bucket.exact = (struct hr_cap_level){allocation->share.level, allocation->share.at};
         } else if (allocation->kind == HR_ALLOCATION_ESCROW &&
-                   (allocation->escrow.is_loaded || allocation->escrow.is_held)) {
+                   (allocation->escrow.is_loaded || allocation->escrow.is_promoted)) {
             entry.window.label = allocation->escrow.label;
             entry.window.used = (int64_t)allocation->escrow.used;
         } else {
             continue;
         }
-        (void)convert_entry(keeper, &entry); /* without room, its entry in the ledger is tried later */
+        (void)convert_entry(keeper, &entry); /* without room, its ledger entry is tried later */
     }
 }
 
@@ -120,7 +120,7 @@ static void add_rule(struct hr_cap_conversion *conversion, const struct hr_cap_r
     conversion->limits[at] = limit;
 }
 
-/* Finds the last strict rules of the limits that are loose now. True: some have just become so. */
+/* Finds the last strict rules of the limits that are loose. True if some have just changed. */
 static bool find_rules(struct hr_cap_keeper *keeper)
 {
     struct hr_cap_conversion *conversion = &keeper->conversion;

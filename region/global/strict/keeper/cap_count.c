@@ -1,8 +1,8 @@
-/* A count (a quota, a fixed window, or what is held at once) between the limiter's cache and the ledger. */
+/* Moves a count (a quota, a fixed window, or concurrent usage) between the limiter's cache and the ledger. */
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
-/* A write covers what was asked for lately, up to this part of the whole; and after the first request that part more.
- * That is what a crash can cost a customer who was spending. */
+/* A write reserves the recent demand, up to 1/ASKED_PART of the total, and after the first request 1/AHEAD_PART more.
+ * That bounds what a crash costs an active customer. */
 #define ASKED_PART 25
 #define AHEAD_PART 500
 
@@ -14,7 +14,7 @@ static struct hr_cap_entry *entry_of(const struct hr_cap_keeper *keeper, const s
     return entry != NULL && entry->window.label == label ? entry : NULL;
 }
 
-/* The entry of the escrow's window, made if need be. NULL: no room. */
+/* Finds or creates the entry of the escrow's window. NULL if there is no room. */
 static struct hr_cap_entry *open_entry(struct hr_cap_keeper *keeper, const struct hr_allocation *allocation,
                                        const struct hr_cover_rule *rule)
 {
@@ -36,7 +36,8 @@ bool hr_cap_count_open(struct hr_cap_keeper *keeper, struct hr_allocation *alloc
 
 void hr_cap_count_saved(const struct hr_cap_entry *entry, struct hr_escrow *escrow)
 {
-    if (escrow->is_loaded && !escrow->is_held && escrow->label == entry->window.label && escrow->charged != INT64_MAX) {
+    if (escrow->is_loaded && !escrow->is_promoted && escrow->label == entry->window.label &&
+        escrow->charged != INT64_MAX) {
         int64_t ahead = hr_max(0, entry->window.charged - (int64_t)(escrow->used + escrow->waiting));
         escrow->charged = (uint64_t)entry->window.charged;
         escrow->renew_used = ahead == 0 ? 0 : (uint64_t)(entry->window.charged - (ahead + 1) / 2);
@@ -47,7 +48,8 @@ static void load(struct hr_cap_keeper *keeper, struct hr_allocation *allocation)
 {
     struct hr_escrow *escrow = &allocation->escrow;
     const struct hr_cap_entry *next = entry_of(keeper, allocation, escrow->label + 1);
-    if (next != NULL && next->window.charged > 0) { /* a clock that was ahead has entered it: there is no way back */
+    if (next != NULL &&
+        next->window.charged > 0) { /* a clock that was ahead has entered it, and windows never go back */
         hr_escrow_enter(escrow, next->window.label);
     }
     struct hr_cap_entry *entry = entry_of(keeper, allocation, escrow->label);
@@ -62,8 +64,8 @@ static void load(struct hr_cap_keeper *keeper, struct hr_allocation *allocation)
     }
 }
 
-void hr_cap_count_price(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
-                        const struct hr_cap_limit *limit)
+void hr_cap_count_refresh(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                          const struct hr_cap_limit *limit)
 {
     struct hr_escrow *escrow = &allocation->escrow;
     struct hr_cover_snapshot snapshot = {0};
@@ -81,7 +83,7 @@ void hr_cap_count_price(struct hr_cap_keeper *keeper, struct hr_allocation *allo
     if (entry != NULL) {
         hr_cap_ledger_read_window(&keeper->ledger, entry, &snapshot);
     }
-    hr_caps_price_count(keeper->caps, allocation->id, limit, &snapshot, escrow, keeper->now.steady);
+    hr_caps_size_count(keeper->caps, allocation->id, limit, &snapshot, escrow, keeper->now.steady);
 }
 
 bool hr_cap_count_keep(struct hr_cap_keeper *keeper, struct hr_allocation *allocation, const struct hr_cover_rule *rule)
@@ -110,7 +112,7 @@ bool hr_cap_count_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *al
     bool is_covered = entry != NULL && entry->is_queued && entry->is_unsaved &&
                       (uint64_t)entry->window.charged >= escrow->used + cost;
     if (entry == NULL || entry->is_writing || is_covered) {
-        return entry != NULL; /* whoever still waits after that write asks again */
+        return entry != NULL; /* requests that still wait after that write reserve again */
     }
     uint64_t most = (uint64_t)rule->total / ASKED_PART, asked = escrow->asked < most ? escrow->asked : most;
     int64_t ahead = (int64_t)asked + (escrow->used > 0 ? rule->total / AHEAD_PART : 0);
@@ -130,7 +132,7 @@ bool hr_cap_count_promote(struct hr_cap_keeper *keeper, struct hr_allocation *al
     if (!(has_rows || hr_cap_ledger_admits_rows(&keeper->ledger)) || !hr_cap_count_keep(keeper, allocation, rule)) {
         return false;
     }
-    escrow->is_loaded = false; /* the lending state has the count now, and gives it back through the ledger */
+    escrow->is_loaded = false; /* the lending state holds the count, and returns it through the ledger */
     escrow->renew_used = 0;
     return true;
 }

@@ -1,8 +1,8 @@
-/* What the limiter and the lending protocol ask about one counter: its price, a reservation, eviction, promotion and
+/* The callbacks of the limiter and the lending protocol for one counter: sizing, reservation, eviction, promotion and
  * demotion. cap_bucket.c and cap_count.c do the work for the two kinds. */
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
-/* The lowest bit of a number says something to the regions alone (cap_rules.h). */
+/* The lowest bit of a number is used only between regions (cap_rules.h). */
 static uint32_t limit_of(uint32_t number)
 {
     return number & ~UINT32_C(1);
@@ -34,13 +34,13 @@ bool hr_cap_limit_in_force(const struct hr_cap_keeper *keeper, uint32_t number, 
     return true;
 }
 
-static void price_at_base_share(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
-                                const struct hr_cap_limit *limit)
+static void size_at_base_share(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
+                               const struct hr_cap_limit *limit)
 {
     if (limit->is_cover) {
-        hr_cap_count_price(keeper, allocation, limit);
+        hr_cap_count_refresh(keeper, allocation, limit);
     } else {
-        hr_cap_bucket_price(keeper, allocation, limit);
+        hr_cap_bucket_refresh(keeper, allocation, limit);
     }
     hr_cap_convert_from_loose(keeper, allocation, limit);
 }
@@ -70,9 +70,9 @@ void hr_cap_counter_saved(struct hr_cap_keeper *keeper, const struct hr_cap_entr
     }
 }
 
-/* --- for the lending protocol --- */
+/* --- callbacks of the lending protocol --- */
 
-/* NULL: there is no room. */
+/* NULL if there is no room. */
 static struct hr_allocation *promote(struct hr_cap_keeper *keeper, struct hr_id128 id, uint32_t number)
 {
     struct hr_cap_limit limit;
@@ -84,7 +84,7 @@ static struct hr_allocation *promote(struct hr_cap_keeper *keeper, struct hr_id1
     if (allocation == NULL) {
         return NULL;
     }
-    price_at_base_share(keeper, allocation, &limit);
+    size_at_base_share(keeper, allocation, &limit);
     allocation->is_admitted = true;
     bool is_ready = limit.is_cover ? hr_cap_count_promote(keeper, allocation, &limit.cover)
                                    : hr_cap_bucket_promote(keeper, allocation, &limit.lend);
@@ -129,11 +129,11 @@ static bool load_window(void *context, struct hr_id128 id, uint32_t number, uint
     return true;
 }
 
-/* A promoted counter is always cached. It is priced again before it spends. */
+/* A promoted counter is always cached. It is sized again before it spends. */
 static struct hr_allocation *demote(struct hr_cap_keeper *keeper, struct hr_id128 id, uint32_t number)
 {
     struct hr_allocation *allocation = hr_limiter_find_allocation(limiter_of(keeper, id), id, limit_of(number));
-    allocation->is_priced = false;
+    allocation->is_sized = false;
     return allocation;
 }
 
@@ -171,17 +171,17 @@ struct hr_caps_host hr_cap_counter_host(struct hr_cap_keeper *keeper)
     return (struct hr_caps_host){keeper, host_share, host_escrow, host_when, load_window, keep_window, keep_bucket};
 }
 
-/* --- for the limiter: these never wait --- */
+/* --- callbacks of the limiter; they never wait --- */
 
-/* Promotes the counter if there is room, and has the protocol look at it. True: it is promoted. */
+/* Promotes the counter if there is room, and schedules a visit. True if it is promoted. */
 static bool touch(struct hr_cap_keeper *keeper, struct hr_allocation *allocation, const struct hr_cap_limit *limit)
 {
     keeper->may_write = true;
     return hr_caps_touch(keeper->caps, allocation->id, limit->number, keeper->now.steady) == HR_OK &&
-           hr_allocation_is_held(allocation);
+           hr_allocation_is_promoted(allocation);
 }
 
-static void price(void *context, struct hr_id128 id, uint32_t number, struct hr_now now)
+static void size_allocation(void *context, struct hr_id128 id, uint32_t number, struct hr_now now)
 {
     struct hr_cap_keeper *keeper = context;
     struct hr_cap_limit limit;
@@ -192,17 +192,17 @@ static void price(void *context, struct hr_id128 id, uint32_t number, struct hr_
     }
     if (is_own(keeper, id) && hr_cap_limit_in_force(keeper, number, &limit)) {
         struct hr_allocation *allocation = hr_limiter_allocation(limiter_of(keeper, id), id, number, now);
-        if (hr_allocation_is_held(allocation)) {
+        if (hr_allocation_is_promoted(allocation)) {
             (void)touch(keeper, allocation, &limit);
         } else {
-            price_at_base_share(keeper, allocation, &limit);
+            size_at_base_share(keeper, allocation, &limit);
         }
     }
     hr_cap_unlock(keeper);
 }
 
-/* Counts the counter from its first charge on. What is held at once is counted in the limiter's table, and a logged
- * bucket gets its entry with its first floor. */
+/* Counts the counter from its first charge on. Concurrent usage is counted in the limiter's table, and a logged bucket
+ * gets its entry with its first floor. */
 static bool admit(void *context, struct hr_allocation *allocation, struct hr_now now)
 {
     struct hr_cap_keeper *keeper = context;
@@ -210,7 +210,7 @@ static bool admit(void *context, struct hr_allocation *allocation, struct hr_now
     bool has_room = true;
     hr_cap_lock(keeper);
     keeper->now = now;
-    if (allocation->kind != HR_ALLOCATION_GUARD && allocation->is_priced &&
+    if (allocation->kind != HR_ALLOCATION_GUARD && allocation->is_sized &&
         hr_cap_limit_in_force(keeper, allocation->number, &limit)) {
         has_room = hr_cap_ledger_admits(&keeper->ledger, &keeper->local, allocation->id, allocation->number) &&
                    (limit.is_cover ? hr_cap_count_open(keeper, allocation, &limit.cover)
@@ -230,7 +230,7 @@ static bool reserve_locked(struct hr_cap_keeper *keeper, struct hr_allocation *a
     if (limit.is_cover && allocation->escrow.waiting < cost) {
         allocation->escrow.waiting = cost;
     }
-    if (hr_allocation_is_held(allocation)) {
+    if (hr_allocation_is_promoted(allocation)) {
         (void)touch(keeper, allocation, &limit);
         return true;
     }
@@ -260,17 +260,17 @@ static bool evict(void *context, struct hr_allocation *allocation, struct hr_now
 
 void hr_cap_keeper_join(struct hr_cap_keeper *keeper, struct hr_limiter *limiter)
 {
-    hr_limiter_set_pricer(limiter, (struct hr_pricer){price, admit, reserve, evict, keeper});
+    hr_limiter_set_pricer(limiter, (struct hr_pricer){size_allocation, admit, reserve, evict, keeper});
 }
 
-/* --- counters that want notice --- */
+/* --- the notice queue --- */
 
 static void notice_bucket(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
                           const struct hr_cap_limit *limit)
 {
     struct hr_share *share = &allocation->share;
     bool is_low = share->level < share->low && !hr_caps_is_crowded(keeper->caps);
-    if ((share->is_held || share->was_denied || is_low) && touch(keeper, allocation, limit)) {
+    if ((share->is_promoted || share->was_denied || is_low) && touch(keeper, allocation, limit)) {
         return;
     }
     share->wants_notice = share->was_denied = share->was_exceeded = false;
@@ -288,7 +288,7 @@ static void notice_count(struct hr_cap_keeper *keeper, struct hr_allocation *all
         limit->cover.total - (int64_t)escrow->permission - escrow->elsewhere.spent - escrow->elsewhere.kept;
     bool is_short = escrow->denied > 0 || hr_escrow_remaining(escrow) < escrow->low;
     bool wants_loan = hr_caps_is_crowded(keeper->caps) ? escrow->denied > 0 && lendable > 0 : is_short;
-    if ((escrow->is_held || wants_loan) && touch(keeper, allocation, limit)) {
+    if ((escrow->is_promoted || wants_loan) && touch(keeper, allocation, limit)) {
         return;
     }
     escrow->wants_notice = false;
@@ -301,7 +301,7 @@ static void notice_count(struct hr_cap_keeper *keeper, struct hr_allocation *all
 static void notice(struct hr_cap_keeper *keeper, struct hr_allocation *allocation)
 {
     struct hr_cap_limit limit;
-    if (!allocation->is_priced || !is_own(keeper, allocation->id) ||
+    if (!allocation->is_sized || !is_own(keeper, allocation->id) ||
         !hr_cap_limit_in_force(keeper, allocation->number, &limit)) {
         return;
     }

@@ -6,7 +6,7 @@
 
 #define MAP_ENTRY_EPOCH HR_SPAN(".caps")
 
-/* The protocol level from which nodes can spread a small limit; and how long a new node looks for older ones. */
+/* The protocol level from which nodes can spread a small limit, and how long a new node looks for older ones. */
 #define SPREAD_LEVEL 1
 #define LOOK_NS (3 * HR_NS_PER_S)
 
@@ -16,7 +16,7 @@ static uint32_t number_after(uint32_t epoch, uint64_t hash)
     return ((epoch >> HR_CAP_EPOCH_HASH_BITS) + 1) << HR_CAP_EPOCH_HASH_BITS | ((uint32_t)hash & mask);
 }
 
-/* The epoch as the cluster has it; number 0: nobody has said anything yet, or what makes no sense. */
+/* The cluster's epoch number; 0 if the entry is missing or invalid. */
 static uint32_t read_map_entry(const struct hr_cap_keeper *keeper, uint64_t *ret_hash)
 {
     struct hr_span value;
@@ -41,8 +41,8 @@ static bool knows_all_regions(const struct hr_cap_keeper *keeper)
     return knows;
 }
 
-/* Spreading moves homes, so all regions must agree on it as on any other rule. A cluster that runs without it changes
- * over in an epoch, once it is sure that no older node is left. */
+/* Spreading moves base shares, so all regions must agree on it as on any other rule. A cluster that runs without it
+ * switches in an epoch, once no older node is left. */
 static bool should_spread(const struct hr_cap_keeper *keeper)
 {
     const struct hr_cap_rules *rules = &keeper->current.rules;
@@ -80,7 +80,7 @@ static void review_spreading(struct hr_cap_keeper *keeper)
 
 void hr_cap_epoch_load(struct hr_cap_keeper *keeper, const struct hr_limit_set *set)
 {
-    /* Limits beyond the most there may be have no share anywhere, which is safe; config check says so. */
+    /* Limits beyond the maximum have no share in any region, which is safe. The config check reports them. */
     (void)hr_cap_rules_of(keeper->config.limiters[0], set, &keeper->config.regions, keeper->config.saves,
                           &keeper->local);
     uint64_t hash = hr_cap_rules_hash(&keeper->local);
@@ -92,7 +92,7 @@ void hr_cap_epoch_load(struct hr_cap_keeper *keeper, const struct hr_limit_set *
     keeper->is_loaded = true;
 }
 
-/* Does the epoch being adopted turn spreading on or off for a limit that is otherwise the same? */
+/* True if the epoch being adopted turns spreading on or off for an otherwise unchanged limit. */
 static bool changes_spreading(const struct hr_cap_keeper *keeper)
 {
     for (uint32_t i = 0; i < keeper->current.rules.count; i++) {
@@ -126,7 +126,7 @@ static void write_map_entry(struct hr_cap_keeper *keeper)
     enum hr_err err = hr_replicated_map_write(
         replicated_map, MAP_ENTRY_EPOCH, (struct hr_span){(const char *)bytes, writer.used},
         hr_replicated_map_next_version(replicated_map, keeper->now), keeper->config.members, keeper->config.outbox);
-    (void)err; /* without room it is tried again at the next tick */
+    (void)err; /* if the map is full, the next tick retries */
 }
 
 static bool configure(struct hr_cap_keeper *keeper, const struct hr_cap_epoch *epoch)
@@ -148,8 +148,7 @@ void hr_cap_epoch_written(struct hr_cap_keeper *keeper)
     keeper->next.number = 0;
 }
 
-/* Nobody is told of an epoch before the store knows of it: after a crash this node must come back no higher than it has
- * said that it came down to. */
+/* An epoch is stored before it is announced: after a crash this node must not use more than it has reported. */
 static void begin(struct hr_cap_keeper *keeper, uint32_t number)
 {
     keeper->next.number = number;
@@ -162,12 +161,12 @@ static void begin(struct hr_cap_keeper *keeper, uint32_t number)
     }
 }
 
-/* At start: what the store tells of, in both steps; or an epoch of its own, the first of all, if there is nothing. Its
- * number is the same at all nodes with the same limits. */
+/* At start: configures the stored epochs, adopted and then current. With none stored, begins a first epoch, whose
+ * number is the same on all nodes with the same limits. */
 static void begin_all(struct hr_cap_keeper *keeper)
 {
     keeper->is_begun = true;
-    if (keeper->adopted.number == 0) { /* the first of all is adopted as it begins */
+    if (keeper->adopted.number == 0) { /* the first epoch is adopted at once */
         keeper->adopted = keeper->current;
     }
     if (keeper->adopted.number != 0) {
@@ -183,8 +182,8 @@ static void begin_all(struct hr_cap_keeper *keeper)
     begin(keeper, number_after(0, keeper->local_hash));
 }
 
-/* Says what is agreed on, or follows it, or proposes what this node's limits have become. One step at a time: the next
- * epoch waits until all regions have adopted the one before. */
+/* Publishes this node's epoch, follows the cluster's, or proposes this node's changed limits. The next epoch waits
+ * until all regions have adopted the current one. */
 static void follow(struct hr_cap_keeper *keeper)
 {
     uint64_t hash;
@@ -221,7 +220,7 @@ void hr_cap_epoch_tick(struct hr_cap_keeper *keeper)
         begin_all(keeper);
     }
     if (!keeper->is_begun || keeper->next.number != 0 || keeper->current.number == 0) {
-        return; /* the store is being told */
+        return; /* the epoch is being stored */
     }
     if (keeper->adopted.number != 0 && keeper->adopted.number != keeper->current.number && changes_spreading(keeper)) {
         keeper->spread_at = keeper->now.steady;

@@ -8,13 +8,13 @@
 #define MAP_ENTRY_BEGUN ".begun."
 #define MAP_ENTRY_STOPPED ".stopped."
 
-/* Partitions are looked at this often, and when somebody asks for one that is not known. */
+/* Partitions are synchronized this often, and at a request for one that is not known to be owned. */
 #define SYNC_NS (10 * HR_NS_PER_MS)
 
-/* While none comes or goes, only this often: to notice a hand-over that was called off. */
+/* While ownership is unchanged, all are scanned only this often, to notice a cancelled handover. */
 #define WALK_NS (500 * HR_NS_PER_MS)
 
-/* So long after a node of another region was first seen, facts of the past would have come. */
+/* This long after first contact with another region, any existing map entries would have arrived. */
 #define ORIGIN_NS (3 * HR_NS_PER_S)
 
 #define LINKS_MAX ((HR_REGIONS_MAX - 1) * HR_REGION_NODES_MAX)
@@ -31,7 +31,7 @@ static void make_room(struct hr_cap_keeper *keeper)
     }
 }
 
-static void reprice(const struct hr_cap_keeper *keeper)
+static void invalidate_allocations(const struct hr_cap_keeper *keeper)
 {
     for (uint32_t worker = 0; worker < keeper->config.worker_count; worker++) {
         hr_limiter_reprice_allocations(keeper->config.limiters[worker]);
@@ -43,13 +43,13 @@ static void note_generation(struct hr_cap_keeper *keeper)
     uint32_t generation = hr_caps_generation(keeper->caps);
     if (generation != keeper->generation) {
         keeper->generation = generation;
-        reprice(keeper);
+        invalidate_allocations(keeper);
     }
 }
 
 /* --- partitions of this node --- */
 
-/* A copy may be believed only while this node is the standby, is becoming it, or has to pass the copy on. */
+/* A copy is trusted only while this node is the standby, is becoming it, or has to pass the copy on. */
 static void review_copy(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     struct hr_cap_mark *mark = &keeper->marks[partition];
@@ -88,13 +88,13 @@ void hr_cap_keeper_sync_partition(struct hr_cap_keeper *keeper, uint32_t partiti
     struct hr_cap_mark *mark = &keeper->marks[partition];
     if (holding == keeper->holding[partition]) {
         if (holding == HR_HOLDING && mark->epoch != hr_ownership_epoch(ownership, partition)) {
-            mark->epoch = hr_ownership_epoch(ownership, partition); /* it stays here all the same */
+            mark->epoch = hr_ownership_epoch(ownership, partition); /* reassigned to this node */
             keeper->marks_are_unsaved = true;
         }
         return;
     }
     if (holding == HR_HOLDING) {
-        if (keeper->holding[partition] == HR_HOLDING_GIVING) { /* it was not given after all */
+        if (keeper->holding[partition] == HR_HOLDING_GIVING) { /* the handover was cancelled */
             mark->epoch = mark->buckets_epoch = hr_ownership_epoch(ownership, partition);
         }
         hr_cap_log_own(keeper, partition);
@@ -107,8 +107,8 @@ void hr_cap_keeper_sync_partition(struct hr_cap_keeper *keeper, uint32_t partiti
 static void sync_partitions(struct hr_cap_keeper *keeper)
 {
     const struct hr_ownership_counts counts = hr_ownership_counts(keeper->config.ownership, keeper->now.steady);
-    const uint64_t words[] = {counts.version, counts.held, counts.given, counts.taken};
-    uint64_t hash = hr_plain_hash(words, sizeof(words), hr_ownership_cluster_id(keeper->config.ownership));
+    const uint64_t values[] = {counts.version, counts.held, counts.given, counts.taken};
+    uint64_t hash = hr_plain_hash(values, sizeof(values), hr_ownership_cluster_id(keeper->config.ownership));
     if (hash == keeper->ownership_hash && keeper->now.steady < keeper->walk_at) {
         return;
     }
@@ -128,8 +128,8 @@ static uint64_t hash_candidates(const struct hr_candidate *candidates, uint32_t 
 {
     uint64_t hash = 1;
     for (uint32_t i = 0; i < count; i++) {
-        const uint64_t words[] = {candidates[i].id, candidates[i].host, candidates[i].weight};
-        hash = hr_plain_hash(words, sizeof(words), hash);
+        const uint64_t values[] = {candidates[i].id, candidates[i].host, candidates[i].weight};
+        hash = hr_plain_hash(values, sizeof(values), hash);
     }
     return hash;
 }
@@ -140,7 +140,7 @@ static void set_owners(struct hr_cap_keeper *keeper, uint32_t region, const stru
         uint8_t owner = keeper->map.owner[p];
         uint64_t member = owner == HR_CANDIDATE_NONE ? 0 : candidates[owner].id;
         enum hr_err err = hr_caps_set_owner(keeper->caps, region, p, member);
-        (void)err; /* with more partners than a region may have nodes: the one before stays */
+        (void)err; /* with too many partners, the previous one stays */
     }
 }
 
@@ -153,7 +153,7 @@ static void follow_region(struct hr_cap_keeper *keeper, uint32_t region)
     uint32_t count = hr_partition_candidates(keeper->config.members, text, candidates);
     uint64_t hash = hash_candidates(candidates, count);
     if (count == 0 || hash == keeper->candidates_hash[region]) {
-        return; /* whoever was there last stays the partner: what it was lent is still its own */
+        return; /* keep the last partners: they may still use their loans */
     }
     keeper->candidates_hash[region] = hash;
     if (keeper->contact_at < 0) {
@@ -176,9 +176,9 @@ static void follow_members(struct hr_cap_keeper *keeper)
     }
 }
 
-/* --- facts about regions --- */
+/* --- map entries about regions --- */
 
-/* A fact's name: its kind and the region's name. False: too long for one. */
+/* Builds an entry's name from its kind and the region's name. False if it is too long. */
 static bool map_entry_name(const char *kind, struct hr_span region, char *text, struct hr_span *ret_name)
 {
     size_t bytes = strlen(kind);
@@ -216,9 +216,7 @@ static enum hr_err write_map_entry(struct hr_cap_keeper *keeper, const char *kin
                                    keeper->config.outbox);
 }
 
-/* The fact names the cluster id of the region's first partition map: of a region that was lost and founded anew it is
- * another.
- */
+/* The entry holds the cluster id of the region's first partition map. A region that lost its stores has another id. */
 static void learn_origin(struct hr_cap_keeper *keeper)
 {
     uint32_t self = keeper->config.regions.self;
@@ -228,13 +226,13 @@ static void learn_origin(struct hr_cap_keeper *keeper)
     if (cluster_id == 0 || (keeper->origin != HR_CAP_ORIGIN_UNKNOWN && has_map_entry)) {
         return;
     }
-    if (keeper->origin != HR_CAP_ORIGIN_UNKNOWN) { /* nobody knows any more: this node does */
+    if (keeper->origin != HR_CAP_ORIGIN_UNKNOWN) { /* the entry was lost: restore it */
         (void)write_map_entry(keeper, MAP_ENTRY_BEGUN, self, cluster_id);
         return;
     }
     struct hr_le_reader reader = hr_le_reader_of(value);
-    bool is_settled = has_map_entry || (keeper->contact_at >= 0 && keeper->now.steady - keeper->contact_at > ORIGIN_NS);
-    if (!is_settled) {
+    bool is_known = has_map_entry || (keeper->contact_at >= 0 && keeper->now.steady - keeper->contact_at > ORIGIN_NS);
+    if (!is_known) {
         return;
     }
     bool is_new = !has_map_entry || hr_le_read_u64(&reader) == cluster_id;
@@ -242,7 +240,7 @@ static void learn_origin(struct hr_cap_keeper *keeper)
     if (!has_map_entry) {
         (void)write_map_entry(keeper, MAP_ENTRY_BEGUN, self, cluster_id);
     }
-    hr_cap_log_settle_origin(keeper);
+    hr_cap_log_resolve_origin(keeper);
 }
 
 static void learn_stopped(struct hr_cap_keeper *keeper)
@@ -278,7 +276,7 @@ enum hr_err hr_cap_keeper_remove_region(struct hr_cap_keeper *keeper, struct hr_
     return HR_E_NOT_FOUND;
 }
 
-/* --- the keeper --- */
+/* --- entry points --- */
 
 static struct hr_caps_config caps_config(const struct hr_cap_keeper_config *config)
 {
@@ -292,7 +290,7 @@ static struct hr_caps_config caps_config(const struct hr_cap_keeper_config *conf
         .lease = HR_CAP_LEASE_NS,
         .incarnation = config->incarnation,
         .log = config->saves,
-        .is_sole = config->saves, /* whoever has opened the store has it alone */
+        .is_sole = config->saves, /* the store's lock excludes an earlier process */
     };
 }
 
@@ -365,11 +363,11 @@ void hr_cap_keeper_receive(struct hr_cap_keeper *keeper, uint64_t from, struct h
     make_room(keeper);
     uint32_t hot = hr_caps_hot_count(keeper->caps), generation = hr_caps_generation(keeper->caps);
     enum hr_err err = hr_caps_receive(keeper->caps, from, body, now.steady);
-    (void)err; /* counted there */
+    (void)err; /* counted in hr_caps_counts */
     keeper->may_write = true;
-    bool has_begun_anew =
+    bool has_new_incarnation =
         hot > 0 && hr_caps_hot_count(keeper->caps) < hot && hr_caps_generation(keeper->caps) != generation;
-    if (has_begun_anew) {
+    if (has_new_incarnation) {
         restore_again(keeper);
     }
     note_generation(keeper);
@@ -383,9 +381,9 @@ hr_ns hr_cap_keeper_deadline(const struct hr_cap_keeper *keeper)
     return deadline;
 }
 
-/* A node without a lease may have been replaced without knowing, so it speaks for no partition; and when it has one
- * again, what was taken from it meanwhile goes first. */
-static void tell_regions(struct hr_cap_keeper *keeper)
+/* A node without an ownership lease may have been replaced, so it sends no records. When the lease is back, partitions
+ * that it has lost are dropped first. */
+static void tick_caps(struct hr_cap_keeper *keeper)
 {
     hr_ns now = keeper->now.steady;
     sync_partitions(keeper);
@@ -397,7 +395,7 @@ static void tell_regions(struct hr_cap_keeper *keeper)
 void hr_cap_keeper_tick(struct hr_cap_keeper *keeper, struct hr_now now)
 {
     keeper->now = now;
-    /* A region's first partition map must not go unseen: only under that one do partitions begin without a past. */
+    /* A region's first partition map must not be missed: only under that map do partitions start without history. */
     uint64_t version = hr_ownership_counts(keeper->config.ownership, now.steady).version;
     bool is_due = now.steady >= keeper->sync_at || version != keeper->map_version;
     keeper->map_version = version;
@@ -416,12 +414,12 @@ void hr_cap_keeper_tick(struct hr_cap_keeper *keeper, struct hr_now now)
         hr_cap_keeper_serve(keeper, keeper->config.limiters[worker], now);
     }
     if (now.steady >= hr_caps_deadline(keeper->caps)) {
-        tell_regions(keeper);
+        tick_caps(keeper);
     }
     note_generation(keeper);
 }
 
-/* --- for status --- */
+/* --- status --- */
 
 void hr_cap_keeper_status(const struct hr_cap_keeper *keeper, hr_ns now, struct hr_cap_status *ret_status)
 {
@@ -456,7 +454,7 @@ void hr_cap_keeper_status(const struct hr_cap_keeper *keeper, hr_ns now, struct 
     hr_cap_unlock(keeper);
 }
 
-/* Units of a bucket as tokens. */
+/* Converts units to tokens. */
 static uint64_t tokens(const struct hr_cap *cap, int64_t units)
 {
     return (uint64_t)hr_max(0, units) >> cap->scale.shift;
@@ -490,7 +488,7 @@ static void add_counters(const struct hr_cap_keeper *keeper, const struct hr_lim
     }
 }
 
-/* All but the sums over counters. */
+/* Fills in everything but the sums over counters. */
 static void describe_cap(const struct hr_cap_keeper *keeper, const struct hr_cap *cap,
                          struct hr_cap_limit_status *ret_status)
 {

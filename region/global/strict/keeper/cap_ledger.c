@@ -4,13 +4,13 @@
 #include <stddef.h>
 #include <string.h>
 
-/* The last window and the current one; and twice that, for the partitions of nodes that leave. */
+/* The previous window and the current one, doubled for the partitions of nodes that leave. */
 #define ENTRIES_PER_COUNTER 4U
 
 static_assert(sizeof(struct hr_cap_entry) == 64, "an entry is one cache line");
 
 struct rows {
-    uint64_t boot; /* or the next free one */
+    uint64_t boot; /* or the next index in the free list */
     int64_t lost, spent_elsewhere, kept_elsewhere;
     struct hr_cover_snapshot_row at[];
 };
@@ -44,7 +44,7 @@ void hr_cap_ledger_init(struct hr_cap_ledger *ledger, struct hr_cap_ledger_sizes
     ledger->account_limits = hr_bump_take(bump, ledger->budget.account_count_max, sizeof(uint32_t), 8);
 }
 
-/* next_free: what follows the head of the free list. Requires: the pool has room. */
+/* next_free is the successor of the free list's head. Requires: the pool has room. */
 static uint32_t take(struct hr_cap_ledger_pool *pool, uint32_t next_free)
 {
     uint32_t index = pool->free_head != 0 ? pool->free_head : ++pool->fresh;
@@ -53,7 +53,7 @@ static uint32_t take(struct hr_cap_ledger_pool *pool, uint32_t next_free)
     return index;
 }
 
-/* Returns what follows it in the free list. */
+/* Returns its successor in the free list. */
 static uint32_t give_back(struct hr_cap_ledger_pool *pool, uint32_t index)
 {
     uint32_t next_free = pool->free_head;
@@ -88,7 +88,7 @@ struct hr_cap_entry *hr_cap_ledger_find(const struct hr_cap_ledger *ledger, stru
     return entry == NULL || entry->is_over ? NULL : entry;
 }
 
-/* An account lasts for as long as it holds something. 0: none is free. */
+/* An account lasts while it holds something. Returns 0 if none is free. */
 static uint16_t account_of(struct hr_cap_ledger *ledger, uint32_t limit)
 {
     uint32_t from = 0;
@@ -190,7 +190,7 @@ static void put_rows(struct hr_cap_ledger *ledger, struct hr_cap_entry *entry, c
     for (uint32_t k = 0; k < snapshot->count; k++) {
         if (k < ledger->sizes.region_count) {
             rows->at[k] = snapshot->rows[k];
-        } else { /* given to a region that is no longer there */
+        } else { /* sent to a region that has been removed */
             rows->lost += snapshot->rows[k].out + snapshot->rows[k].out_base;
         }
     }

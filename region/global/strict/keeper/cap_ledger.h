@@ -1,8 +1,8 @@
-/* Cap ledger: what every counter of a strict cap has spent in this region, in 64 bytes each. It holds the partitions
- * that this node owns and those that it is the standby of. The store and hand-overs read from it; the limiter's
- * allocations are a cache in front of it (docs/adr/0012).
+/* Cap ledger: the usage of every strict counter in this region, in 64 bytes each. It holds the partitions of which this
+ * node is the owner or the standby. The store and handovers read from it, and the limiter's allocations are a cache in
+ * front of it (docs/adr/0012).
  *
- * A bucket has one entry, a count one for each window. Only a window whose units have moved between regions has
+ * A bucket has one entry, and a count has one for each window. Only a window whose units have moved between regions has
  * transfer rows as well.
  *
  * Thread: the keeper's. Pure. Memory: handed in, zero-filled, and touched only as it is used. */
@@ -19,13 +19,13 @@
 #include "region/global/strict/keeper/cap_rules.h"
 #include "region/partition.h"
 
-/* The slots of a count are the places of its windows; a bucket has this one. */
+/* A count uses the slots of its windows; a bucket uses this one. */
 #define HR_CAP_SLOT_BUCKET HR_COVER_WINDOWS
 
-/* Entries that are saved ahead of the backlog. */
+/* Size of the queue of entries that are saved before the backlog. */
 #define HR_CAP_QUEUE_MAX 16384U
 
-/* A bucket held at least `level` up to the instant `at`, and has refilled since. INT64_MAX: up to now. */
+/* A bucket held at least `level` until `at` (INT64_MAX: until now), and has refilled since. */
 struct hr_cap_level {
     int64_t level;
     hr_ns at;
@@ -37,21 +37,21 @@ struct hr_cap_entry {
     uint32_t next, sibling;   /* in its hash chain or the free list; in its partition */
     uint16_t spent_elsewhere; /* of a bucket at exact.at, in 65,535ths of the burst */
     unsigned slot : 2;
-    bool is_local : 1; /* of a limit without a log: never stored, never copied to a standby */
+    bool is_local : 1; /* its limit has no log: never stored, never copied to a standby */
     bool is_unsaved : 1, is_queued : 1, is_writing : 1;
-    bool is_stored : 1, has_stored_receipts : 1; /* which records of it the store may have */
-    bool is_over : 1;                            /* only its records are left, to be deleted */
-    bool is_exact_lent : 1, is_floor_lent : 1;   /* loans may be in force for a lease after that level's instant */
+    bool is_stored : 1, has_stored_receipts : 1; /* which of its records the store may have */
+    bool is_over : 1;                            /* ended; kept only until its records are deleted */
+    bool is_exact_lent : 1, is_floor_lent : 1; /* loans may be in force for one lease time after that level's instant */
     union {
         struct {
             int64_t label;
-            int64_t charged; /* what the log is told: never less than was spent */
-            int64_t used;    /* exact while the counter is not cached; else as `charged` */
+            int64_t charged; /* the logged usage: never less than the real one */
+            int64_t used;    /* exact while the counter is not cached; otherwise `charged` */
             uint32_t rows;   /* 0: none */
         } window;
         struct {
             struct hr_cap_level exact; /* outdated while the counter is cached */
-            struct hr_cap_level floor; /* what the log is told: never more than the bucket holds */
+            struct hr_cap_level floor; /* the logged level: never more than the real one */
         } bucket;
     };
 };
@@ -65,14 +65,14 @@ struct hr_cap_ledger {
     uint32_t counter_count;
     struct hr_budget budget;      /* counters by limit, as HR_POOL_COUNTERS */
     uint32_t *account_limits;     /* the limit of each account */
-    struct hr_cap_entry *entries; /* [0] is not used */
-    unsigned char *rows;          /* likewise */
+    struct hr_cap_entry *entries; /* [0] is unused */
+    unsigned char *rows;          /* [0] is unused */
     struct hr_cap_ledger_pool {
         uint32_t max, used, fresh, free_head;
     } entry_pool, row_pool;
     uint32_t *heads;
     uint32_t head_mask;
-    uint32_t *queue; /* a ring */
+    uint32_t *queue; /* ring buffer */
     uint32_t queue_first, queue_count;
     uint32_t backlog_count;
     struct hr_cap_ledger_partition {
@@ -85,32 +85,32 @@ struct hr_cap_ledger {
 /* Requires: counters_max is at most 2^30 - 2. */
 void hr_cap_ledger_init(struct hr_cap_ledger *ledger, struct hr_cap_ledger_sizes sizes, struct hr_bump *bump);
 
-/* NULL: there is none. */
+/* NULL if there is none. */
 struct hr_cap_entry *hr_cap_ledger_find(const struct hr_cap_ledger *ledger, struct hr_id128 id, uint32_t limit,
                                         uint32_t slot);
 
-/* May a request add this counter, or a window to it? A flooded limit must leave room for the others, and limits in
- * shadow or not among the rules take none from those that are enforced. The ledger has room beyond that for what it
- * cannot refuse: copies, partitions that are handed over, and counters that leave the cache. */
+/* True if a request may add this counter, or a window to it. A flooded limit must leave room for the others, and shadow
+ * or unknown limits take no room from enforced ones. The ledger has extra room for what it cannot refuse: standby
+ * copies, handovers, and counters evicted from the cache. */
 bool hr_cap_ledger_admits(struct hr_cap_ledger *ledger, const struct hr_cap_rules *rules, struct hr_id128 id,
                           uint32_t limit);
 
-/* May a count that has no transfer rows get some? */
+/* True if a count without transfer rows may get some. */
 bool hr_cap_ledger_admits_rows(const struct hr_cap_ledger *ledger);
 
-/* As find, but adds a zero-filled entry if there is none. NULL: no room. */
+/* Finds the entry, or adds a zero-filled one. NULL if there is no room. */
 struct hr_cap_entry *hr_cap_ledger_get(struct hr_cap_ledger *ledger, struct hr_id128 id, uint32_t limit, uint32_t slot);
 
-/* Replaces the window in the snapshot's slot. NULL: no room, and nothing has changed. */
+/* Replaces the window in the snapshot's slot. NULL if there is no room; nothing changes then. */
 struct hr_cap_entry *hr_cap_ledger_put_window(struct hr_cap_ledger *ledger, struct hr_id128 id, uint32_t limit,
                                               const struct hr_cover_snapshot *snapshot);
 void hr_cap_ledger_read_window(const struct hr_cap_ledger *ledger, const struct hr_cap_entry *entry,
                                struct hr_cover_snapshot *ret_snapshot);
 
-/* Does the snapshot say more than its charge? */
+/* True if the snapshot holds more than a charge. */
 bool hr_cap_needs_rows(const struct hr_cover_snapshot *snapshot);
 
-/* The entries of a partition, those that are over included. NULL stands for "the first" and "no more". */
+/* Iterates over a partition's entries, including ended ones. Pass NULL to start; returns NULL at the end. */
 static inline struct hr_cap_entry *hr_cap_ledger_next(const struct hr_cap_ledger *ledger, uint32_t partition,
                                                       const struct hr_cap_entry *after)
 {
@@ -118,12 +118,12 @@ static inline struct hr_cap_entry *hr_cap_ledger_next(const struct hr_cap_ledger
     return index == 0 ? NULL : &ledger->entries[index];
 }
 
-/* The entry has changed, and is to be saved soon. A write of it that is on its way no longer counts. */
+/* Queues a changed entry to be saved. A write of it that is in flight no longer counts. */
 void hr_cap_ledger_save(struct hr_cap_ledger *ledger, struct hr_cap_entry *entry);
 struct hr_cap_entry *hr_cap_ledger_next_queued(struct hr_cap_ledger *ledger);
 void hr_cap_ledger_set_backlog(struct hr_cap_ledger *ledger, uint32_t partition, bool has_backlog);
 
-/* Ends an entry. Reaping frees those of a partition that are over and have no record left in the store. */
+/* end marks an entry as over. reap frees a partition's ended entries that have no record left in the store. */
 void hr_cap_ledger_end(struct hr_cap_ledger *ledger, struct hr_cap_entry *entry);
 void hr_cap_ledger_reap(struct hr_cap_ledger *ledger, uint32_t partition);
 void hr_cap_ledger_end_partition(struct hr_cap_ledger *ledger, uint32_t partition);

@@ -1,16 +1,17 @@
-/* What is known of a partition as it comes to this node and leaves it, and which entries expire. */
+/* Taking over and giving up a partition's entries, and their expiry. */
 #include <assert.h>
 
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
 static_assert(HR_ALLOCATION_GROUP_BITS == HR_PARTITION_BITS, "a group of allocations is a partition");
 
-/* One sweep looks at so many partitions, or stops after so many entries; at more when it is in a hurry. */
+/* One sweep covers this many partitions or entries. It covers more entries when the ledger is nearly full or
+ * checked. */
 #define SWEEP_PARTITIONS 32U
 #define SWEEP_ENTRIES 128U
 #define SWEEP_ENTRIES_HURRIED 1024U
 
-/* Lives go up with the clock, as incarnations do, whichever node of the region begins them. */
+/* Log identities rise with the clock, as incarnations do, whichever node of the region creates them. */
 static uint64_t next_log(const struct hr_cap_keeper *keeper)
 {
     uint64_t since = (uint64_t)hr_max(0, keeper->now.steady - keeper->started_at);
@@ -22,8 +23,8 @@ static bool is_trusted(const struct hr_cap_mark *mark, uint32_t epoch)
     return mark->trust == HR_CAP_TRUST_COPY || (mark->trust == HR_CAP_TRUST_OWN && mark->epoch == epoch);
 }
 
-/* Whoever founds a region's first partition map has all of it, and knows of nothing before. A region of one node keeps
- * that partition map, so a mark from an earlier start shows that there was something. */
+/* The node that creates a region's first partition map owns all partitions, without history. A region of one node keeps
+ * that map, so there a mark from an earlier start shows that history exists. */
 static struct hr_cap_mark fresh_mark(const struct hr_cap_keeper *keeper, const struct hr_cap_mark *old)
 {
     bool has_past = old->log != 0 && keeper->origin != HR_CAP_ORIGIN_UNKNOWN;
@@ -37,7 +38,7 @@ static struct hr_cap_mark fresh_mark(const struct hr_cap_keeper *keeper, const s
     };
 }
 
-/* No earlier owner spends any more, so its floors end now. Buckets without a log are outdated unless it handed them
+/* No earlier owner is spending, so its floors end now. Buckets without a log are outdated unless it handed them
  * over. */
 static void take_over_bucket(struct hr_cap_keeper *keeper, struct hr_cap_entry *entry, bool is_handed_over)
 {
@@ -64,8 +65,8 @@ static void take_over_entries(struct hr_cap_keeper *keeper, uint32_t partition, 
     }
 }
 
-/* The region turns out to be new. A counter that was asked for before that was known has lost nothing: a bucket can
- * only have spent or lent what came in since. */
+/* The region turns out to be new, so a counter that was used before that was known has lost nothing. A bucket can only
+ * have spent or lent what was refilled since. */
 static void refund_entry(struct hr_cap_keeper *keeper, struct hr_cap_entry *entry, hr_ns doubt_ns)
 {
     struct hr_cap_limit limit;
@@ -85,7 +86,7 @@ static void refund_entry(struct hr_cap_keeper *keeper, struct hr_cap_entry *entr
     entry->is_unsaved = true;
 }
 
-static void settle_virgin(struct hr_cap_keeper *keeper, uint32_t partition)
+static void resolve_origin(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     struct hr_cap_mark *mark = &keeper->marks[partition];
     struct hr_cap_entry *entry = NULL;
@@ -93,7 +94,7 @@ static void settle_virgin(struct hr_cap_keeper *keeper, uint32_t partition)
     if (keeper->origin != HR_CAP_ORIGIN_NEW) {
         return;
     }
-    /* A standby's entries are its owner's to change. */
+    /* Only the owner changes entries, not a standby. */
     while (mark->trust == HR_CAP_TRUST_OWN && (entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL) {
         if (!entry->is_over) {
             refund_entry(keeper, entry, hr_max(0, keeper->now.wall.ns - mark->forgot_at_ns));
@@ -103,8 +104,8 @@ static void settle_virgin(struct hr_cap_keeper *keeper, uint32_t partition)
     mark->logged_since = mark->logged_since == INT64_MAX ? INT64_MAX : HR_CAP_LONG_AGO;
 }
 
-/* True: all buckets without a log are here. */
-static bool tell_caps(struct hr_cap_keeper *keeper, uint32_t partition)
+/* Returns true if all buckets without a log are here. */
+static bool own_in_caps(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     struct hr_cap_mark *mark = &keeper->marks[partition];
     hr_ns now = keeper->now.steady;
@@ -115,7 +116,7 @@ static bool tell_caps(struct hr_cap_keeper *keeper, uint32_t partition)
         hr_caps_inherit(keeper->caps, partition, mark->buckets_since);
     }
     mark->buckets_epoch = 0;
-    mark->is_founded &= !is_new; /* it is new but once */
+    mark->is_founded &= !is_new; /* it is new only once */
     if (!is_new && mark->forgot_at_ns != 0) {
         hr_caps_forfeit(keeper->caps, partition, now - hr_max(0, keeper->now.wall.ns - mark->forgot_at_ns));
     }
@@ -134,10 +135,10 @@ void hr_cap_log_own(struct hr_cap_keeper *keeper, uint32_t partition)
     mark->trust = HR_CAP_TRUST_OWN;
     mark->epoch = epoch;
     if (mark->is_virgin && keeper->origin != HR_CAP_ORIGIN_UNKNOWN) {
-        settle_virgin(keeper, partition);
+        resolve_origin(keeper, partition);
     }
     mark->logged_since = hr_min(mark->logged_since, keeper->now.steady);
-    take_over_entries(keeper, partition, !was_own, tell_caps(keeper, partition));
+    take_over_entries(keeper, partition, !was_own, own_in_caps(keeper, partition));
     mark->is_storing |= !was_own && keeper->ledger.partitions[partition].has_backlog;
     keeper->marks_are_unsaved = true;
     hr_cap_epoch_check_counts(keeper);
@@ -156,7 +157,7 @@ static void flush_cache(struct hr_cap_keeper *keeper, uint32_t partition)
     struct hr_allocation *allocation = NULL;
     while ((allocation = hr_limiter_next_in_group(hr_cap_limiter_of(keeper, partition), partition, allocation)) !=
            NULL) {
-        if (hr_allocation_is_held(allocation)) {
+        if (hr_allocation_is_promoted(allocation)) {
             continue;
         }
         if (!hr_cap_counter_keep(keeper, allocation)) {
@@ -166,7 +167,7 @@ static void flush_cache(struct hr_cap_keeper *keeper, uint32_t partition)
     }
 }
 
-/* Gives up what is reserved ahead. True: the entry has changed. */
+/* Releases the reserved units. True if the entry changed. */
 static bool trim(struct hr_cap_entry *entry)
 {
     if (entry->slot == HR_CAP_SLOT_BUCKET) {
@@ -186,29 +187,29 @@ void hr_cap_log_disown(struct hr_cap_keeper *keeper, uint32_t partition)
     hr_caps_disown(keeper->caps, partition);
     flush_cache(keeper, partition);
     while ((entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL) {
-        if (trim(entry) && !entry->is_local) { /* saved only if the partition stays here after all */
+        if (trim(entry) && !entry->is_local) { /* saved only if the handover is cancelled */
             entry->is_unsaved = true;
             entry->is_writing = false;
         }
     }
 }
 
-void hr_cap_log_settle_origin(struct hr_cap_keeper *keeper)
+void hr_cap_log_resolve_origin(struct hr_cap_keeper *keeper)
 {
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         if (keeper->marks[p].is_virgin && keeper->holding[p] == HR_HOLDING) {
             hr_cap_log_disown(keeper, p);
             hr_cap_log_own(keeper, p);
         } else if (keeper->marks[p].is_virgin) {
-            settle_virgin(keeper, p);
+            resolve_origin(keeper, p);
         }
     }
     keeper->marks_are_unsaved = true;
 }
 
-/* --- the sweep --- */
+/* --- expiry --- */
 
-/* What the sweep needs to know of the limit that it saw last. */
+/* Caches the limit of the previous entry. */
 struct swept_limit {
     uint32_t number;
     bool is_gone, is_in_force;
@@ -227,7 +228,7 @@ static void look_up_limit(struct hr_cap_keeper *keeper, uint32_t number, struct 
     }
 }
 
-/* The last window stays, for clocks that are behind. Slots that have moved between regions are never forgotten. */
+/* The previous window stays, for clocks that are behind. Slots that have moved between regions never expire. */
 static bool has_expired(const struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry,
                         const struct swept_limit *limit)
 {
@@ -241,7 +242,7 @@ static bool has_expired(const struct hr_cap_keeper *keeper, const struct hr_cap_
     return limit->rules.cover.has_windows ? entry->window.label < limit->label - 1 : entry->window.rows == 0;
 }
 
-/* False: it is overdrawn, and there is no room to promote it yet. */
+/* False if the count is overdrawn and there is no room to promote it yet. */
 static bool check_count(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry, const struct swept_limit *limit)
 {
     struct hr_cover_snapshot snapshot;

@@ -39,7 +39,7 @@ static struct hr_cap_rule rule_of(const struct hr_limit *limit, const struct hr_
     };
 }
 
-/* Keeps them sorted, so that the order of a file plays no part. */
+/* Keeps the rules sorted, so that their order in the file does not matter. */
 static void insert(struct hr_cap_rules *rules, const struct hr_cap_rule *rule)
 {
     uint32_t at = rules->count++;
@@ -107,7 +107,7 @@ static void fill_lend(const struct hr_cap_rules *rules, const struct hr_cap_rule
     limit->number |= limit->lend.is_pooled;
 }
 
-/* How much more than a whole the regions may hold has a meaning for bursts alone: a count is exact. */
+/* Slack applies only to bursts: a count is exact. */
 static void fill_cover(const struct hr_cap_rules *rules, const struct hr_cap_rule *rule, struct hr_cap_limit *limit)
 {
     limit->is_cover = true;

@@ -1,7 +1,7 @@
-/* Cap rules: what all regions must agree on about the global limits of a limits file, as numbers alone: it is compared
- * by a hash, kept in the store as bytes, and put in force by region/global/strict/caps.h.
+/* Cap rules: the numbers of the global limits that all regions must agree on. They are compared by hash, kept in the
+ * store, and put in force by region/global/strict/caps.h.
  *
- * Thread: any. Pure. Memory: the caller's; some 40 KiB. */
+ * Thread: any. Pure. Memory: the caller's; about 40 KiB. */
 #ifndef HR_REGION_GLOBAL_STRICT_KEEPER_CAP_RULES_H
 #define HR_REGION_GLOBAL_STRICT_KEEPER_CAP_RULES_H
 
@@ -13,11 +13,11 @@
 #include "limiter/limiter.h"
 #include "region/global/strict/caps.h"
 
-/* Global limits of a set. */
+/* The most global limits in a set. */
 #define HR_CAP_RULES_MAX 512U
 
 struct hr_cap_regions {
-    uint32_t count, self; /* places, in the order of the names */
+    uint32_t count, self; /* regions are numbered in the order of their names */
     struct hr_span names[HR_REGIONS_MAX];
     uint32_t weights[HR_REGIONS_MAX];
 };
@@ -27,14 +27,14 @@ enum hr_cap_kind { HR_CAP_LEND = 0, HR_CAP_COVER_WINDOWS = 1, HR_CAP_COVER_HELD 
 struct hr_cap_rule {
     uint32_t number; /* of the limit: hr_cap.number */
     uint8_t kind;    /* enum hr_cap_kind */
-    bool decays;     /* windows: the reserve shrinks with what is left of them */
+    bool decays;     /* the reserve shrinks with the time left in the window */
     bool has_log;
-    bool spreads;    /* a small limit gives each region a unit. Nodes of protocol level 0 cannot */
-    bool logs_level; /* of a slow bucket. Each node decides that alone: it is in neither the bytes nor the hash */
-    bool is_shadow;  /* likewise */
+    bool spreads;    /* a small limit gives each region a unit; not at protocol level 0 */
+    bool logs_level; /* of a slow bucket; local to the node: neither encoded nor hashed */
+    bool is_shadow;  /* local too */
     uint32_t reserve_permille, slack_permille;
     uint64_t rate, period_ns; /* LEND */
-    uint64_t total;           /* the burst, the units of a window, or what may be held at once */
+    uint64_t total;           /* the burst, the units of a window, or the concurrent usage */
 };
 
 struct hr_cap_rules {
@@ -42,28 +42,28 @@ struct hr_cap_rules {
     uint32_t region_count;
     uint32_t weights[HR_REGIONS_MAX];
     uint32_t count;
-    struct hr_cap_rule at[HR_CAP_RULES_MAX]; /* by number, the least first */
+    struct hr_cap_rule at[HR_CAP_RULES_MAX]; /* sorted by number */
 };
 
-/* The rules of the set that the limiter has in force. Shadows keep no log, for they must never make an answer wait.
- * False: there are too many global limits; those that found no room have no share anywhere. */
+/* Extracts the rules of the limiter's loaded set. Shadow limits keep no log, since they must never delay an answer.
+ * False if there are too many global limits; the excess ones have no share in any region. */
 bool hr_cap_rules_of(const struct hr_limiter *limiter, const struct hr_limit_set *set,
                      const struct hr_cap_regions *regions, bool saves, struct hr_cap_rules *ret_rules);
 
-/* Turns spreading on or off for the rules that are small enough for it to matter. A limit without a reserve promises no
- * region anything, and stays pooled. */
+/* Turns spreading on or off for the rules that are small enough for it. A limit without a reserve guarantees no region
+ * anything, and stays pooled. */
 void hr_cap_rules_spread(struct hr_cap_rules *rules, bool spreads);
 bool hr_cap_rule_can_spread(const struct hr_cap_rules *rules, const struct hr_cap_rule *rule);
 
-/* Which regions there are, in order; and all of the rules. */
+/* Hashes of the ordered region names, and of all rules. */
 uint64_t hr_cap_names_hash(const struct hr_cap_regions *regions);
 uint64_t hr_cap_rules_hash(const struct hr_cap_rules *rules);
 
-/* A limit's rule by its number; NULL: there is none. */
+/* NULL if no rule has that number. */
 const struct hr_cap_rule *hr_cap_rules_find(const struct hr_cap_rules *rules, uint32_t number);
 
-/* As region/global/strict/caps.h takes it. Its number has the lowest bit set where the cap is pooled
- * (region/global/strict/lend.h): a limit that becomes so, or ceases to be, is another one for the regions. */
+/* Converts a rule for region/global/strict/caps.h. The lowest bit of the number is set if the bucket is pooled
+ * (lend.h), so the regions treat a change to or from pooled as a different limit. */
 void hr_cap_rule_fill(const struct hr_cap_rules *rules, const struct hr_cap_rule *rule, struct hr_cap_limit *ret_limit);
 
 /* Bytes, little-endian: names 8, regions 1, weights 4 each, count 2, then for each rule number 4, kind 1, flags 1,
@@ -72,7 +72,7 @@ void hr_cap_rule_fill(const struct hr_cap_rules *rules, const struct hr_cap_rule
 #define HR_CAP_RULES_BYTES_MAX (11U + 4U * HR_REGIONS_MAX + HR_CAP_RULE_BYTES * HR_CAP_RULES_MAX)
 size_t hr_cap_rules_encode(const struct hr_cap_rules *rules, uint8_t out[HR_CAP_RULES_BYTES_MAX]);
 
-/* HR_E_CORRUPT: too short or too long, or a number is out of its range. *ret_rules may have been written in part. */
+/* HR_E_CORRUPT if the size is wrong or a number is out of range. *ret_rules may then be partly written. */
 HR_MUST enum hr_err hr_cap_rules_decode(struct hr_span bytes, struct hr_cap_rules *ret_rules);
 
 #endif

@@ -34,7 +34,7 @@ static bool is_units(int64_t units)
     return units >= 0 && units <= UNITS_MAX;
 }
 
-/* Windows without a charge say so by the greatest number there is. */
+/* Checks the fields that snapshots and receipts share. */
 static bool is_sound(const struct hr_caps_write *write)
 {
     const struct hr_cover_snapshot *snapshot = &write->snapshot;
@@ -175,7 +175,7 @@ size_t hr_cap_share_encode(const struct hr_share_snapshot *share, uint8_t out[HR
     return writer.used;
 }
 
-/* With the greatest slack a bucket holds twice its burst. */
+/* With the largest slack a bucket holds twice its burst. */
 static bool is_bucket(const struct hr_share_snapshot *share)
 {
     return share->price.mint >= 0 && share->price.mint <= HR_SHARE_UNITS_MAX && share->level >= 0 &&

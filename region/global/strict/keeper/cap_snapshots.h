@@ -1,5 +1,5 @@
-/* Cap snapshots: the entries of the ledger (cap_ledger.h) as bytes, the same for the store, for a standby and for a
- * hand-over. Each begins with a tag. Nodes of protocol level 0 know snapshots and shares, and skip other tags.
+/* Cap snapshots: the encoding of ledger entries (cap_ledger.h) for the store, standbys and handovers. Each begins with
+ * a tag. Nodes of protocol level 0 know snapshots and shares, and skip other tags.
  *
  * Thread: any. Pure. */
 #ifndef HR_REGION_GLOBAL_STRICT_KEEPER_CAP_SNAPSHOTS_H
@@ -15,23 +15,23 @@
 #include "region/global/strict/keeper/cap_ledger.h"
 #include "region/partition.h"
 
-/* Bytes of a snapshot, little-endian: HR_CAP_SNAPSHOT_TAG 1, id 16, limit 4, window 1, label 8, life 8, lost 8, charged
- * 8, count 1, then for each region life 8, out 8, out_base 8, in_base 8. */
+/* A snapshot, little-endian: HR_CAP_SNAPSHOT_TAG 1, id 16, limit 4, window 1, label 8, boot 8, lost 8, charged 8, count
+ * 1; then for each region boot 8, out 8, out_base 8, in_base 8. */
 #define HR_CAP_SNAPSHOT_TAG 'I'
 #define HR_CAP_SNAPSHOT_BYTES_MAX (55U + 32U * HR_REGIONS_MAX)
 size_t hr_cap_snapshot_encode(const struct hr_caps_write *write, uint8_t out[HR_CAP_SNAPSHOT_BYTES_MAX]);
 
-/* HR_E_CORRUPT: too short or too long, or a number is out of its range. */
+/* HR_E_CORRUPT if the size is wrong or a number is out of range. */
 HR_MUST enum hr_err hr_cap_snapshot_decode(struct hr_span bytes, struct hr_caps_write *ret_write);
 
-/* Receipts follow the snapshot of a window whose units have moved: HR_CAP_RECEIPTS_TAG 1, id 16, limit 4, label 8, life
- * 8, spent elsewhere 8, kept elsewhere 8, count 1, then for each region life 8, in 8. Errors as above. */
+/* Receipts follow the snapshot of a window whose units have moved: HR_CAP_RECEIPTS_TAG 1, id 16, limit 4, label 8, boot
+ * 8, spent elsewhere 8, kept elsewhere 8, count 1; then for each region boot 8, in 8. Errors as above. */
 #define HR_CAP_RECEIPTS_TAG 'J'
 size_t hr_cap_receipts_encode(const struct hr_caps_write *write, uint8_t out[HR_CAP_SNAPSHOT_BYTES_MAX]);
 HR_MUST enum hr_err hr_cap_receipts_decode(struct hr_span bytes, struct hr_caps_write *ret_write);
 
-/* Instants travel as offsets from the writer's now. INT64_MAX and HR_CAP_LONG_AGO stand for themselves; any other
- * offset is cut to two years. */
+/* Instants are encoded as offsets from the writer's now, clamped to two years. INT64_MAX and HR_CAP_LONG_AGO are
+ * kept. */
 int64_t hr_cap_offset_of(hr_ns instant, hr_ns now);
 hr_ns hr_cap_instant_of(int64_t offset, hr_ns now);
 
@@ -49,15 +49,15 @@ struct hr_cap_floor_snapshot {
 size_t hr_cap_floor_encode(const struct hr_cap_floor_snapshot *floor, uint8_t out[HR_CAP_FLOOR_BYTES]);
 HR_MUST enum hr_err hr_cap_floor_decode(struct hr_span bytes, struct hr_cap_floor_snapshot *ret_floor);
 
-/* A bucket as nodes of protocol level 0 hand it over: without what other regions lent it. */
+/* A bucket as nodes of protocol level 0 hand it over, without what it has borrowed. */
 struct hr_share_snapshot {
     struct hr_id128 id;
     uint32_t number;
-    int64_t level; /* at most price.cap */
+    int64_t level; /* at most the depth */
     struct hr_price price;
 };
 
-/* Bytes of a share, little-endian: HR_CAP_SHARE_TAG 1, id 16, number 4, level 8, mint 8, cap 8. Errors as above. */
+/* A share, little-endian: HR_CAP_SHARE_TAG 1, id 16, number 4, level 8, rate 8, depth 8. Errors as above. */
 #define HR_CAP_SHARE_TAG 'S'
 #define HR_CAP_SHARE_BYTES 45U
 size_t hr_cap_share_encode(const struct hr_share_snapshot *share, uint8_t out[HR_CAP_SHARE_BYTES]);

@@ -4,7 +4,7 @@
 #include "base/le.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
-/* Keys, behind the kind. Records are read in this order, and each may depend on those before it. */
+/* The key's byte after the kind. Records are read in this order, and each may depend on earlier ones. */
 #define KEY_MARKS 'a'
 #define KEY_UPTIME 'c' /* hr_cap_uptime_ns of the last batch */
 #define KEY_SINCE 'd'  /* uptime 8, then each partition's logged_since as an offset 8 */
@@ -15,16 +15,16 @@
 #define MARK_HALVES 2U
 #define MARKS_PER_RECORD (HR_PARTITIONS / MARK_HALVES)
 #define MARK_OWN 1U
-#define MARK_VIRGIN 2U
+#define MARK_ORIGIN_PENDING 2U
 #define MARK_FLOORS 4U /* slow buckets are logged */
 
 /* Room for an entry's two records, and for the uptime at the end of the batch. */
 #define ENTRY_ROOM_BYTES (2 * HR_CAP_SNAPSHOT_BYTES_MAX + 512)
 
-/* A node that stops spends at most this long on saving exact counts in place of upper bounds. */
+/* A stopping node spends at most this long on replacing upper bounds with exact counts. */
 #define DRAIN_NS HR_NS_PER_S
 
-/* Between attempts while the store fails. */
+/* The delay after a failed batch. */
 #define RETRY_NS (50 * HR_NS_PER_MS)
 
 static struct hr_store_key key_of_part(char what, uint8_t part)
@@ -32,7 +32,7 @@ static struct hr_store_key key_of_part(char what, uint8_t part)
     return (struct hr_store_key){.bytes = 3, .at = {HR_RECORD_CAP, (uint8_t)what, part}};
 }
 
-/* The id is big-endian here, so that a partition's records stand together, and its number at a known place. */
+/* The id is big-endian, so that a partition's records are adjacent and its number is at a fixed offset. */
 static struct hr_store_key key_of_entry(const struct hr_cap_entry *entry, bool is_receipts)
 {
     struct hr_store_key key = {.bytes = is_receipts ? ENTRY_KEY_BYTES + 1 : ENTRY_KEY_BYTES,
@@ -48,7 +48,7 @@ static struct hr_store_key key_of_entry(const struct hr_cap_entry *entry, bool i
     return key;
 }
 
-/* --- into the store --- */
+/* --- writing --- */
 
 static bool put(struct hr_store_batch *batch, const struct hr_store_key *key, const uint8_t *bytes, size_t count)
 {
@@ -75,7 +75,7 @@ static void put_entry(struct hr_cap_keeper *keeper, struct hr_store_batch *batch
     keeper->writing[keeper->writing_count++] = entry;
 }
 
-/* If the batch fails the records stay until the next start, and say too much at worst. */
+/* If the batch fails, the records stay until the next start. At worst they overstate the usage. */
 static void delete_entry(struct hr_store_batch *batch, struct hr_cap_entry *entry)
 {
     const struct hr_store_key key = key_of_entry(entry, false), receipts = key_of_entry(entry, true);
@@ -93,7 +93,7 @@ static void put_promoted(struct hr_cap_keeper *keeper, struct hr_store_batch *ba
         }
         struct hr_cap_entry *entry =
             hr_cap_ledger_put_window(&keeper->ledger, write->id, write->limit, &write->snapshot);
-        if (entry == NULL) { /* what cannot be kept is neither spent nor given */
+        if (entry == NULL) { /* units that cannot be logged are neither spent nor sent */
             hr_caps_written(keeper->caps, write, false, keeper->now.steady);
             return;
         }
@@ -110,7 +110,7 @@ static void put_queued(struct hr_cap_keeper *keeper, struct hr_store_batch *batc
     }
 }
 
-/* False: the batch is full. */
+/* False if the batch is full. */
 static bool put_partition(struct hr_cap_keeper *keeper, struct hr_store_batch *batch, uint32_t partition)
 {
     struct hr_cap_entry *entry = NULL;
@@ -150,7 +150,8 @@ static size_t encode_marks(const struct hr_cap_keeper *keeper, uint32_t half, ui
     for (uint32_t p = half * MARKS_PER_RECORD; p < (half + 1) * MARKS_PER_RECORD; p++) {
         const struct hr_cap_mark *mark = &keeper->marks[p];
         bool is_own = mark->trust == HR_CAP_TRUST_OWN && !mark->is_storing;
-        hr_le_write_u8(&writer, (uint8_t)((is_own ? MARK_OWN | MARK_FLOORS : 0) | (mark->is_virgin ? MARK_VIRGIN : 0)));
+        hr_le_write_u8(&writer,
+                       (uint8_t)((is_own ? MARK_OWN | MARK_FLOORS : 0) | (mark->is_virgin ? MARK_ORIGIN_PENDING : 0)));
         hr_le_write_u32(&writer, mark->epoch);
         hr_le_write_u64(&writer, mark->log);
         hr_le_write_i64(&writer, mark->forgot_at_ns);
@@ -185,7 +186,7 @@ static void put_uptime(struct hr_cap_keeper *keeper, struct hr_store_batch *batc
     const struct hr_store_key key = key_of_part(KEY_UPTIME, 0);
     struct hr_le_writer writer = hr_le_writer_of(keeper->bytes, 8);
     hr_le_write_i64(&writer, hr_cap_uptime_ns(keeper));
-    (void)put(batch, &key, keeper->bytes, writer.used); /* with an older one, buckets refill a little less */
+    (void)put(batch, &key, keeper->bytes, writer.used); /* with an older uptime, buckets refill a little less */
 }
 
 static bool put_epoch(struct hr_cap_keeper *keeper, uint8_t slot, const struct hr_cap_epoch *epoch,
@@ -212,7 +213,8 @@ bool hr_cap_keeper_next_batch(struct hr_cap_keeper *keeper, struct hr_store_batc
         keeper->adopted_is_unsaved = false;
         keeper->adopted_is_writing = true;
     }
-    if (keeper->marks_are_unsaved) { /* no record is deleted while a stored mark still calls its partition complete */
+    if (keeper->marks_are_unsaved) { /* first: no record may be deleted while a stored mark says its partition is
+                                        complete */
         put_marks(keeper, batch);
     }
     put_promoted(keeper, batch);
@@ -224,7 +226,7 @@ bool hr_cap_keeper_next_batch(struct hr_cap_keeper *keeper, struct hr_store_batc
     return batch->count > 0;
 }
 
-static void settle_entries(struct hr_cap_keeper *keeper, bool is_durable)
+static void finish_entry_writes(struct hr_cap_keeper *keeper, bool is_durable)
 {
     for (uint32_t i = 0; i < keeper->writing_count; i++) {
         struct hr_cap_entry *entry = keeper->writing[i];
@@ -254,7 +256,7 @@ void hr_cap_keeper_persisted(struct hr_cap_keeper *keeper, bool is_durable, stru
     }
     keeper->may_write |= keeper->write_count > 0;
     keeper->write_count = 0;
-    settle_entries(keeper, is_durable);
+    finish_entry_writes(keeper, is_durable);
     if (!is_durable) {
         keeper->retry_at = now.steady + RETRY_NS;
         keeper->next_is_unsaved |= keeper->next_is_writing;
@@ -266,7 +268,7 @@ void hr_cap_keeper_persisted(struct hr_cap_keeper *keeper, bool is_durable, stru
     keeper->next_is_writing = keeper->adopted_is_writing = keeper->marks_are_writing = false;
 }
 
-/* --- out of the store --- */
+/* --- restoring --- */
 
 static enum hr_err restore_marks(struct hr_cap_keeper *keeper, uint32_t half, struct hr_le_reader *reader)
 {
@@ -279,7 +281,7 @@ static enum hr_err restore_marks(struct hr_cap_keeper *keeper, uint32_t half, st
         struct hr_cap_mark *mark = &keeper->marks[p];
         uint8_t flags = hr_le_read_u8(reader);
         mark->trust = flags & MARK_OWN ? HR_CAP_TRUST_OWN : HR_CAP_TRUST_NONE;
-        mark->is_virgin = (flags & MARK_VIRGIN) != 0;
+        mark->is_virgin = (flags & MARK_ORIGIN_PENDING) != 0;
         mark->has_floors = (flags & MARK_FLOORS) != 0;
         mark->logged_since = INT64_MAX;
         mark->epoch = hr_le_read_u32(reader);
@@ -305,7 +307,7 @@ static enum hr_err restore_epoch(struct hr_cap_keeper *keeper, uint32_t slot, st
         epoch->rules.names != hr_cap_names_hash(&keeper->config.regions)) {
         epoch->number = 0;
         keeper->has_changed = true;
-        return reader.failed || slot > 1 ? HR_E_CORRUPT : HR_OK; /* of other regions: it holds no longer */
+        return reader.failed || slot > 1 ? HR_E_CORRUPT : HR_OK; /* rules for other regions are dropped */
     }
     epoch->number = number;
     epoch->hash = hr_cap_rules_hash(&epoch->rules);
@@ -348,7 +350,8 @@ static enum hr_err restore_entry(struct hr_cap_keeper *keeper, const struct hr_r
         hr_cap_log_distrust(keeper, partition);
     }
     if (err == HR_OK && (mark->trust != HR_CAP_TRUST_OWN || (entry->slot == HR_CAP_SLOT_BUCKET && !mark->has_floors))) {
-        entry->has_stored_receipts = entry->slot != HR_CAP_SLOT_BUCKET; /* they would follow, and not find it */
+        /* receipts that follow will not find the ended entry */
+        entry->has_stored_receipts = entry->slot != HR_CAP_SLOT_BUCKET;
         hr_cap_ledger_end(&keeper->ledger, entry);
     }
     return err == HR_E_CORRUPT ? err : HR_OK;

@@ -1,9 +1,9 @@
-/* What goes with a partition to its next owner, or to its standby:
+/* The messages that carry a partition to its next owner or to its standby:
  *
- *   begin    TAG_BEGIN 1, flags 1, log 8, how long ago counts were lost 8, and buckets 8 (-1: never)
- *   floors   TAG_FLOORS 1, logged_since 8 and buckets_since 8 as offsets: buckets follow as floors
- *   entries  cap_snapshots.h; later also each that is saved
- *   end      TAG_END 1: those were all
+ *    begin    TAG_BEGIN 1, flags 1, log 8, time since counts were lost 8, and since buckets were 8 (-1: never)
+ *    floors   TAG_FLOORS 1, logged_since 8 and buckets_since 8 as offsets; buckets follow as floors
+ *    entries  see cap_snapshots.h; later also each entry that is saved
+ *    end      TAG_END 1: the copy is complete
  *
  * Nodes of protocol level 0 neither send nor read floors; buckets go to and from them as shares. */
 #include <string.h>
@@ -16,10 +16,10 @@
 #define TAG_FLOORS 'L'
 #define TAG_END 'E'
 
-#define BEGIN_VIRGIN 1U
-#define BEGIN_BUCKETS 2U /* all buckets come, not only the logged ones */
+#define BEGIN_ORIGIN_PENDING 1U
+#define BEGIN_BUCKETS 2U /* all buckets follow, not only the logged ones */
 
-/* --- one entry --- */
+/* --- entries --- */
 
 static void write_of(const struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry,
                      struct hr_caps_write *ret_write)
@@ -77,7 +77,7 @@ static struct hr_cap_entry *put_floor(struct hr_cap_keeper *keeper, const struct
     return entry;
 }
 
-/* Receipts may be older than the snapshot. They count only between the same two lives. */
+/* Receipts may be older than the snapshot. They apply only if both boots match. */
 static void add_receipts(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry,
                          const struct hr_cover_snapshot *receipts)
 {
@@ -97,7 +97,7 @@ static void add_receipts(struct hr_cap_keeper *keeper, const struct hr_cap_entry
     snapshot->spent_elsewhere = receipts->spent_elsewhere;
     snapshot->kept_elsewhere = receipts->kept_elsewhere;
     (void)hr_cap_ledger_put_window(&keeper->ledger, write.id, write.limit,
-                                   snapshot); /* else the givers tell it again */
+                                   snapshot); /* without room, the senders report them again */
 }
 
 enum hr_err hr_cap_entry_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span bytes, bool is_stored,
@@ -129,15 +129,15 @@ enum hr_err hr_cap_entry_apply(struct hr_cap_keeper *keeper, uint32_t partition,
     return HR_OK;
 }
 
-/* --- out --- */
+/* --- sending --- */
 
-/* Buckets without a log go with the partition itself, and not with a copy: its owner may spend them at any time. */
+/* Buckets without a log are sent in a handover but not in a copy, since the owner may spend them at any time. */
 static bool gives_buckets(const struct hr_cap_keeper *keeper, uint32_t partition)
 {
     return keeper->holding[partition] == HR_HOLDING_GIVING && keeper->marks[partition].buckets_epoch != 0;
 }
 
-/* A share cannot say that it has lent something, so that is said of the whole partition. */
+/* A share record cannot express a loan, so the time applies to the whole partition. */
 static hr_ns shares_since(const struct hr_cap_keeper *keeper, uint32_t partition)
 {
     const struct hr_cap_entry *entry = NULL;
@@ -157,7 +157,8 @@ static size_t write_begin(const struct hr_cap_keeper *keeper, uint32_t partition
     hr_ns since = has_buckets ? shares_since(keeper, partition) : keeper->now.steady;
     struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_MESSAGE_BYTES_MAX);
     hr_le_write_u8(&writer, TAG_BEGIN);
-    hr_le_write_u8(&writer, (uint8_t)((mark->is_virgin ? BEGIN_VIRGIN : 0) | (has_buckets ? BEGIN_BUCKETS : 0)));
+    hr_le_write_u8(&writer,
+                   (uint8_t)((mark->is_virgin ? BEGIN_ORIGIN_PENDING : 0) | (has_buckets ? BEGIN_BUCKETS : 0)));
     hr_le_write_u64(&writer, mark->log);
     hr_le_write_i64(&writer, mark->forgot_at_ns == 0 ? -1 : hr_max(0, keeper->now.wall.ns - mark->forgot_at_ns));
     hr_le_write_i64(&writer, since == HR_CAP_LONG_AGO ? -1 : hr_max(0, keeper->now.steady - since));
@@ -181,7 +182,7 @@ static size_t write_share(struct hr_cap_keeper *keeper, const struct hr_cap_entr
     if (!hr_cap_limit_in_force(keeper, entry->limit, &limit) || limit.is_cover) {
         return 0;
     }
-    hr_cap_bucket_price(keeper, &allocation, &limit);
+    hr_cap_bucket_refresh(keeper, &allocation, &limit);
     return hr_cap_share_encode(
         &(struct hr_share_snapshot){entry->id, entry->limit, allocation.share.level, allocation.share.price}, out);
 }
@@ -195,7 +196,7 @@ struct cursor {
     bool writes_shares;
 };
 
-/* An entry and then its receipts or its share. 0: nothing is to be said in this step. */
+/* Writes an entry, then its receipts or its share. Returns 0 if this step has no message. */
 static size_t write_entry(struct hr_cap_keeper *keeper, uint32_t partition, struct cursor *at, uint8_t *out)
 {
     const struct hr_cap_entry *entry = &keeper->ledger.entries[at->entry];
@@ -218,13 +219,13 @@ static size_t write_step(struct hr_cap_keeper *keeper, uint32_t partition, struc
 {
     const struct hr_cap_ledger_partition *list = &keeper->ledger.partitions[partition];
     if (at->step == STEP_BEGIN) {
-        hr_cap_keeper_sync_partition(keeper, partition); /* one that is about to go stops spending here */
+        hr_cap_keeper_sync_partition(keeper, partition); /* a partition that is being handed over stops spending here */
         at->step = STEP_FLOORS;
         at->writes_shares = gives_buckets(keeper, partition) && hr_region_level(keeper->config.members) == 0;
         return write_begin(keeper, partition, out);
     }
     if (keeper->marks[partition].trust == HR_CAP_TRUST_NONE) {
-        at->step = STEP_DONE; /* without an end nothing is believed */
+        at->step = STEP_DONE; /* without TAG_END the receiver trusts nothing */
         return 0;
     }
     if (at->step == STEP_FLOORS || at->removals != list->removals) { /* its entry may be gone: start over */
@@ -252,7 +253,7 @@ size_t hr_cap_keeper_next_message(struct hr_cap_keeper *keeper, uint32_t partiti
     return bytes;
 }
 
-/* --- in --- */
+/* --- receiving --- */
 
 bool hr_cap_keeper_is_message(struct hr_span bytes)
 {
@@ -267,14 +268,14 @@ static void take_begin(struct hr_cap_keeper *keeper, uint32_t partition, struct 
     uint8_t flags = hr_le_read_u8(reader);
     uint64_t log = hr_le_read_u64(reader);
     int64_t ago_ns = hr_le_read_i64(reader), buckets_ago_ns = hr_le_read_i64(reader);
-    bool is_virgin = (flags & BEGIN_VIRGIN) != 0, has_buckets = (flags & BEGIN_BUCKETS) != 0;
+    bool is_virgin = (flags & BEGIN_ORIGIN_PENDING) != 0, has_buckets = (flags & BEGIN_BUCKETS) != 0;
     hr_ns since = buckets_ago_ns < 0 ? HR_CAP_LONG_AGO : hr_cap_instant_of(-buckets_ago_ns, keeper->now.steady);
     hr_cap_ledger_end_partition(&keeper->ledger, partition);
     keeper->marks_are_unsaved |= mark->trust == HR_CAP_TRUST_OWN;
     *mark = (struct hr_cap_mark){
         .is_coming = hr_le_is_at_end(reader) && log != 0,
         .is_virgin = is_virgin,
-        .is_founded = is_virgin && has_buckets, /* as it was to the node that gives it */
+        .is_founded = is_virgin && has_buckets, /* as on the sending node */
         .log = log,
         .forgot_at_ns = ago_ns < 0 ? 0 : hr_max(1, keeper->now.wall.ns - hr_clamp_time(ago_ns)),
         .logged_since = has_buckets ? since : INT64_MAX,
@@ -307,7 +308,7 @@ static bool take_share(struct hr_cap_keeper *keeper, uint32_t partition, struct 
     return put_floor(keeper, &floor, keeper->now.steady) != NULL;
 }
 
-/* False: something is missing now. */
+/* False if the copy is now incomplete. */
 static bool take(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message)
 {
     struct hr_cap_mark *mark = &keeper->marks[partition];
@@ -336,7 +337,7 @@ void hr_cap_keeper_apply(struct hr_cap_keeper *keeper, uint32_t partition, struc
 {
     keeper->now = now;
     hr_cap_keeper_sync_partition(keeper, partition);
-    /* What others say of a partition that is this node's own is of the past. */
+    /* Messages about a partition that this node holds are outdated. */
     if (keeper->holding[partition] == HR_HOLDING_NOT && !take(keeper, partition, message)) {
         hr_cap_log_distrust(keeper, partition);
     }
