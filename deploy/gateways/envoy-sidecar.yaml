@@ -95,6 +95,8 @@ static_resources:
         envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
           "@type": type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions
           explicit_http_config: {http2_protocol_options: {}}
+          # Envoy resets its call when a client leaves, and a node closes a connection after 2,000 resets.
+          common_http_protocol_options: {max_requests_per_connection: 1000}
       circuit_breakers: # beyond a threshold Envoy does not ask, and the request passes
         thresholds: [{max_requests: 65536, max_pending_requests: 65536, max_retries: 65536}]
       health_checks:

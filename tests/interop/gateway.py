@@ -1,5 +1,6 @@
 """What the tests of gateways share: a real upstream, a region of three nodes, and the checks that every recipe in
 deploy/gateways/ must pass. All of it is on loopback. Clients differ by their source addresses."""
+import base64
 import collections
 import contextlib
 import hashlib
@@ -21,6 +22,8 @@ import cluster  # noqa: E402  its folder is known only now
 RECIPES = HERE.parent.parent / "deploy" / "gateways"
 DOCS = HERE.parent.parent / "docs"
 TOKEN = "a-token-for-this-test"
+PASSWORD = [("Authorization", "Basic " + base64.b64encode(b"ann:secret").decode())]
+WRONG_PASSWORD = [("Authorization", "Basic " + base64.b64encode(b"ann:wrong").decode())]
 LIMIT = 5
 LIMITS = f"""limits:
   - {{name: per-key, key: [api_key], algorithm: sliding_log, rate: {LIMIT}/h, when: {{path: "/keyed*"}}}}

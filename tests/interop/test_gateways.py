@@ -3,7 +3,6 @@
     python3 test_gateways.py BUILD [CLASS[.TEST]...]
 
 The classes are Nginx, NginxLua, Caddy (Debian's), CaddyCurrent, HAProxy and Traefik."""
-import base64
 import concurrent.futures
 import pathlib
 import re
@@ -13,7 +12,7 @@ import unittest
 
 import gateway
 import programs
-from gateway import Gateway, cluster, copy_recipe, expect, new_key
+from gateway import PASSWORD, WRONG_PASSWORD, Gateway, cluster, copy_recipe, expect, new_key
 
 BUILD = sys.argv.pop(1)
 PACKAGES = ["nginx", "libnginx-mod-http-lua", "libnginx-mod-http-ndk", "caddy", "haproxy"]
@@ -24,8 +23,6 @@ LIMITS = gateway.LIMITS + """\
 rules:
   - {name: closed, when: {path: /closed, method: POST}, action: deny}
 """
-PASSWORD = [("Authorization", "Basic " + base64.b64encode(b"ann:secret").decode())]
-WRONG_PASSWORD = [("Authorization", "Basic " + base64.b64encode(b"ann:wrong").decode())]
 BCRYPT = "$2b$04$FjyPOX0hcKoVLnSw7qfScuvmC7D1Edy66WOdBKV3JeDXbYAM7vVzy"  # of "secret"
 
 
@@ -157,6 +154,12 @@ class Recipe:
             self.assertEqual(expect(proxy, 200, "/keyed", key, method="POST", body=b"data").body, b"upstreamdata")
         self.assertIn(closed.ask("/free").status, (500, 502, 503))
 
+    def check_hanging_node_is_an_outage(self, short_timeout):
+        with gateway.Region(BUILD, self.new_folder(), LIMITS, size=1) as region:
+            proxy = self.limiting(short_timeout, region.start())
+            region.nodes[0].pause()
+            expect(proxy, 200, "/closed", method="POST", body=b"data")
+
     def test_tls(self):
         """HAProxy and nginx count the handshake as connecting, which can take long on a busy machine."""
         folder, patient = self.new_folder(), {**self.CLOSED, "250ms": "15s"}
@@ -183,6 +186,7 @@ def before(line, more):
 
 class Nginx(Recipe, unittest.TestCase):
     RECIPE, MODULES = "nginx.conf", ()
+    SATISFY_ANY = "satisfy any; auth_request off;"  # as the recipe demands
     CLOSED = {"error_page 500 502 503 504 = @headroom_down;": ""}
     PROTECTED = before("    location / {", """
         location /admin { auth_basic site; auth_basic_user_file users; proxy_pass http://app; }
@@ -199,9 +203,17 @@ class Nginx(Recipe, unittest.TestCase):
             f"upstream app {{ server {self.upstream.address}; }} include {site.copy(self.RECIPE)}; }}")
         return site.run(site.root / "usr/sbin/nginx", "-p", site.folder, "-e", "stderr", "-c", "main.conf")
 
+    def test_satisfy_any_of_the_http_block_opens_nothing(self):
+        self.check_protected_in_outage_too(self.PROTECTED | before("\nserver {", "\nsatisfy any;"))
+
+    def test_satisfy_any_of_a_location_opens_nothing(self):
+        self.check_protected_in_outage_too(
+            {line: text.replace("{ ", f"{{ {self.SATISFY_ANY} ") for line, text in self.PROTECTED.items()})
+
 
 class NginxLua(Nginx):
     RECIPE, MODULES = "nginx-lua.conf", ("ndk_http", "ngx_http_lua")
+    SATISFY_ANY = "satisfy any;"
     CLOSED = {"fail_open = true": "fail_open = false"}
 
     def test_slots(self):
@@ -233,6 +245,9 @@ class Caddy(Recipe, unittest.TestCase):
         """There, the limits also count wrong passwords."""
         self.check_protected_in_outage_too(before("\t\t@limited vars_regexp", self.GUARDS))
 
+    def test_hanging_node_is_an_outage(self):
+        self.check_hanging_node_is_an_outage({"response_header_timeout 6s": "response_header_timeout 200ms"})
+
 
 class CaddyCurrent(Caddy):
     def program(self, site):
@@ -240,6 +255,7 @@ class CaddyCurrent(Caddy):
 
 
 class HAProxy(Recipe, unittest.TestCase):
+    MAXCONN = 200
     CLOSED = {"# http-request deny": "http-request deny"}
     PROTECTED = before("    server app", """
         http-request auth if { path_beg /admin } !{ http_auth(users) }
@@ -248,8 +264,31 @@ class HAProxy(Recipe, unittest.TestCase):
 
     def start(self, site):
         users = "userlist users\n user ann insecure-password secret\n"
-        (site.folder / "main.cfg").write_text(f"global\n maxconn 200\n{users}")
+        (site.folder / "main.cfg").write_text(f"global\n maxconn {self.MAXCONN}\n{users}")
         return site.run(site.root / "usr/sbin/haproxy", "-db", "-f", "main.cfg", "-f", site.copy("haproxy.cfg"))
+
+    def test_abortonclose_lets_nothing_pass(self):
+        """With this option, HAProxy ends a Lua action when the client closes, and goes on to the next rule."""
+        proxy = self.limiting(before("    mode http\n", "    option abortonclose\n"))
+        gateway.check_hostile_requests(proxy, self.upstream, gateway.broken_bodies)
+
+    def test_clients_that_take_all_connections_are_no_outage(self):
+        """The call to `listen headroom` needs a connection too, and times out without one."""
+        proxy, source = self.limiting(self.short_timeouts()), gateway.new_source()
+        gateway.spend(proxy, "/login", source=source)
+        connections = [self.enterContext(gateway.connect(proxy, source)) for _ in range(self.MAXCONN)]
+        for connection in connections[:20]:
+            connection.sendall(gateway.raw_request(b"/login"))
+        statuses = {connection.recv(12)[9:] for connection in connections[:20]}
+        self.assertLessEqual(statuses, {b"429", b"503"})
+
+    def test_hanging_node_is_an_outage(self):
+        self.check_hanging_node_is_an_outage({"timeout server 6s": "timeout server 500ms"})
+
+    def short_timeouts(self):
+        script, text = self.new_folder() / "haproxy.lua", (gateway.RECIPES / "lua/haproxy.lua").read_text()
+        script.write_text(re.sub(r"TIMEOUT_MS = \d+", "TIMEOUT_MS = 500", text))
+        return {"/etc/headroom/lua/haproxy.lua": str(script)}
 
 
 class Traefik(Recipe, unittest.TestCase):

@@ -1,7 +1,8 @@
 -- The HAProxy action `http-request lua.headroom ADDRESS HEADER[,HEADER...]`: asks Headroom's forward auth, and answers
 -- a request that is denied. For one that is admitted it sets txn.headroom_passed, txn.ratelimit and
--- txn.ratelimit_policy; if Headroom does not answer, it does nothing.
-local TIMEOUT_MS = 6000 -- longer than the nodes' api.max_delay
+-- txn.ratelimit_policy. If the balancer at ADDRESS reports that no node has decided, it sets txn.headroom_down. If the
+-- call does not even reach the balancer, which clients can bring about, it sets nothing.
+local TIMEOUT_MS = 8000 -- longer than the balancer's own timeouts
 
 local SHOWN = {"content-type", "retry-after", "ratelimit", "ratelimit-policy", "x-ratelimit-limit",
                "x-ratelimit-remaining", "x-ratelimit-reset"}
@@ -42,11 +43,15 @@ end
 core.register_action("headroom", {"http-req"}, function(txn, address, names)
     local response = core.httpclient():get{
         url = "http://" .. address .. "/v1/auth", headers = headers_for(txn, names), timeout = TIMEOUT_MS}
-    if not response or not response.status or response.status < 200 or response.status >= 500 then
+    if not response or not response.status or response.status < 200 then
         return
     end
     local function header(name)
         return lines_of(response.headers[name])[1]
+    end
+    if response.status >= 500 then
+        txn:set_var("txn.headroom_down", header("x-headroom-reached") ~= nil)
+        return
     end
     if response.status == 200 then
         txn:set_var("txn.headroom_passed", true)
