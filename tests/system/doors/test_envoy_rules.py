@@ -3,7 +3,7 @@ import contextlib
 import time
 import unittest
 
-from envoy_nodes import brief, build_folder, connect, descriptor, fetch, post_json, request, running
+from envoy_nodes import brief, build_folder, connect, descriptor, fetch, post_json, request, running, timeless
 
 BUILD = build_folder()
 
@@ -34,6 +34,40 @@ descriptors:
   - {key: loose, rate_limit: {unit: hour, requests_per_unit: 2, scope: global, cap: loose}}
   - {key: strict, rate_limit: {unit: hour, requests_per_unit: 2, scope: global}}
   - {key: durable, rate_limit: {unit: hour, requests_per_unit: 2, durability: reserved}}
+  - key: fleet
+    rate_limit: {unit: day, requests_per_unit: 60}
+    descriptors:
+      - {key: depot, rate_limit: {unit: day, requests_per_unit: 50}}
+      - key: depot
+        value: north
+        rate_limit: {unit: day, requests_per_unit: 40}
+        descriptors: [{key: depot, rate_limit: {unit: day, requests_per_unit: 30}}]
+  - key: canary
+    shadow_mode: true
+    rate_limit: {unit: hour, requests_per_unit: 4}
+    descriptors: [{key: bird, rate_limit: {unit: hour}}]
+  - {key: canary, value: silent, shadow_mode: true, rate_limit: {unit: hour}}
+  - {key: visitor, rate_limit: {unit: hour, requests_per_unit: 11, name: guests}}
+  - {key: staff, rate_limit: {unlimited: true, replaces: [{name: absent}, {name: guests}]}}
+  - {key: sku, value: "no*on", rate_limit: {unit: hour, requests_per_unit: 12}}
+  - {key: sku, value: "toot*toot", rate_limit: {unit: hour, requests_per_unit: 13}}
+  - {key: sku, value: "eu-*-size-*!", rate_limit: {unit: hour, requests_per_unit: 14}}
+  - {key: sku, value: "[0-9]?", rate_limit: {unit: hour, requests_per_unit: 15}}
+  - {key: code, value: 0x1F, rate_limit: {unit: hour, requests_per_unit: 16}}
+  - {key: code, value: off, rate_limit: {unit: hour, requests_per_unit: 17}}
+  - {key: code, value: +12, rate_limit: {unit: hour, requests_per_unit: 18}}
+  - {key: code, value: "", rate_limit: {unit: hour, requests_per_unit: 19}}
+  - {key: ":Größe / Art", value: 10.0.0.0/8, rate_limit: {unit: hour, requests_per_unit: 20}}
+  - {key: span, value: d, rate_limit: {unit: DAY, requests_per_unit: 21}}
+  - {key: span, value: w, rate_limit: {unit: Week, requests_per_unit: 21}}
+  - {key: span, value: m, rate_limit: {unit: mOnTh, requests_per_unit: 21}}
+  - {key: span, value: y, rate_limit: {unit: year, requests_per_unit: 21}}
+  - {key: vast, rate_limit: {unit: day, requests_per_unit: 4294967295}}
+  - key: probe
+    detailed_metric: true
+    value_to_metric: true
+    metadata: {cost_center: {id: 7, sites: [lab]}}
+    rate_limit: {unit: hour, requests_per_unit: 22, name: All probes}
 """
 
 LIMITS = """
@@ -48,6 +82,7 @@ limits:
 def setUpModule():
     global doors
     files = {f"{name}.yaml": CONFIG.replace("DOMAIN", name) for name in ("grpc", "json")}
+    files["empty.yaml"] = "domain: No rules/v2\ndescriptors: []\n"
     doors = unittest.enterModuleContext(running(BUILD, files, limits=LIMITS, size=3, workers=2,
                                                 envoy="native_domains: [native-grpc, native-json]"))
 
@@ -78,6 +113,82 @@ class Rules:
                     "guest=nobody")
         self.expect("OK: 3/4 - -", descriptor("page=docs/", "verb=PUT"), descriptor("page=docs/index", "verb=PUT"),
                     descriptor("page=docs/x", "verb=PUT", "more=1"))
+
+    def test_only_the_node_of_the_last_entry_is_charged(self):
+        self.expect("OK: 29/30", descriptor("fleet=vans", "depot=north", "depot=gate"))
+        self.expect("OK: 39/40 49/50 49/50", descriptor("fleet=vans", "depot=north"),
+                    descriptor("fleet=vans", "depot=south"), descriptor("fleet=cars", "depot=south"))
+        self.expect("OK: 59/60", "fleet=vans")
+
+    def test_entries_match_in_order_and_to_their_full_depth(self):
+        self.expect("OK: - - - - -", descriptor("depot=north", "fleet=bikes"), "depot=north", "team=ops-c",
+                    descriptor("fleet=bikes", "lane=1", "depot=north"), descriptor("bulk=deep", "lane=1"))
+        self.expect("OK: - - 499/500", descriptor(), "=deep", "bulk=deep")
+
+    def test_a_star_is_the_only_wildcard_and_its_neighbours_do_not_overlap(self):
+        self.expect("OK: 11/12 11/12 - - -", "sku=noon", "sku=no/moon", "sku=non", "sku=noons", "sku=NOON")
+        self.expect("OK: 12/13 - -", "sku=toottoot", "sku=tootoot", "sku=toot")
+        self.expect("OK: 13/14 13/14 -", "sku=eu-hat-size-9!", "sku=eu--size-!", "sku=eu-hat-9!")
+        self.expect("OK: 14/15 -", "sku=[0-9]?", "sku=42")
+
+    def test_keys_and_values_are_compared_as_written(self):
+        self.expect("OK: 15/16 16/17 17/18", "code=0x1F", "code=off", "code=+12")
+        self.expect("OK: 18/19 18/19 18/19 -", "code=31", "code=false", "code=12", "Code=off")
+        self.expect("OK: 19/20 -", ":Größe / Art=10.0.0.0/8", ":Größe / Art=10.1.2.3")
+
+    def test_a_missing_value_is_the_empty_one(self):
+        self.expect("OK: 499/500 498/500", "bulk=", {"entries": [{"key": "bulk"}]})
+
+    def test_domains_have_their_own_rules_and_counters(self):
+        own = descriptor(f"bulk=in-{self.domain}", limit={"requestsPerUnit": 6, "unit": "DAY"})
+        self.expect("OK: 5/6", own)
+        self.expect("OK: 5/6 -", own, "guest=barred", domain="No rules/v2")
+        self.expect("OK: - -", own, "guest=barred", domain="unknown")
+
+    def test_the_cost_of_a_request_is_charged_to_each_descriptor_and_zero_means_one(self):
+        self.expect("OK: 475/500 35/60 498/500", "bulk=cost", "fleet=cost", descriptor("bulk=cheap", hitsAddend=2),
+                    hitsAddend=25)
+        self.expect("OK: 474/500", "bulk=cost", hitsAddend=0)
+
+    def test_a_denied_cost_uses_up_what_was_left(self):
+        self.expect("OVER_LIMIT: over/60", "fleet=greedy", hitsAddend=70)
+        self.expect("OVER_LIMIT: over/60", "fleet=greedy")
+        self.expect("OK: 28/100", descriptor("fleet=greedy", limit={"requestsPerUnit": 100, "unit": "DAY"}))
+
+    def test_a_shadow_limit_counts_and_admits_and_is_not_inherited(self):
+        self.expect("OVER_LIMIT: 3/4 over/0", "canary=a", descriptor("canary=a", "bird=finch"))
+        self.expect("OK: 0/4 0/0", "canary=a", "canary=silent", hitsAddend=9)
+        self.expect("OK: 0/4", "canary=a")
+
+    def test_an_override_is_enforced_on_unlimited_and_shadow_descriptors(self):
+        for entry in ("staff=ivy", "canary=ivy"):
+            limited = descriptor(entry, limit={"requestsPerUnit": 5, "unit": "MONTH"})
+            self.expect("OK: 0/5", limited, hitsAddend=5)
+            self.expect("OVER_LIMIT: over/5", limited)
+        self.expect("OVER_LIMIT: over/0", descriptor("bulk=ivy", limit={"unit": "YEAR"}))
+
+    def test_replaces_switches_off_every_limit_of_that_name_for_one_request(self):
+        self.expect("OK: - unlimited -", "guest=jo", "staff=jo", "visitor=jo", hitsAddend=1000)
+        self.expect("OK: 2/3 10/11", "guest=jo", "visitor=jo")
+
+    def test_units_load_in_any_letter_case(self):
+        statuses = self.ask("span=d", "span=w", "span=m", "span=y")["statuses"]
+        self.assertEqual([(status["currentLimit"], status["limitRemaining"]) for status in statuses],
+                         [({"requestsPerUnit": 21, "unit": unit}, 20) for unit in ("DAY", "WEEK", "MONTH", "YEAR")])
+
+    def test_the_largest_limit_is_not_unlimited(self):
+        self.expect(f"OK: {2**32 - 4}/{2**32 - 1}", "vast=a", hitsAddend=3)
+
+    def test_metric_options_change_no_answer_and_zeros_are_left_out(self):
+        limit = {"name": "All probes", "requestsPerUnit": 22, "unit": "HOUR"}
+        answer = self.ask("probe=a", descriptor("probe=b", hitsAddend=22), descriptor("canary=b", "bird=wren"),
+                          "guest=owner", "none=a")
+        self.assertEqual(timeless(answer), {"overallCode": "OVER_LIMIT", "statuses": [
+            {"code": "OK", "currentLimit": limit, "limitRemaining": 21},
+            {"code": "OK", "currentLimit": limit},
+            {"code": "OVER_LIMIT", "currentLimit": {"unit": "HOUR"}},
+            {"code": "OK", "limitRemaining": 2**32 - 1},
+            {"code": "OK"}]})
 
     def test_share_threshold_merges_only_its_level(self):
         self.expect("OK: 7/8 6/8 7/8", descriptor("team=ops-a", "job=x"), descriptor("team=ops-b", "job=x"),
@@ -221,6 +332,9 @@ class OverJson(Rules, unittest.TestCase):
                             (head + '[{"hitsAddend": 1.5}]}', "hits_addend must be a whole number"),
                             (head + '[{"hitsAddend": 1, "hits_addend": 1}]}', "repeated field"),
                             (head + '[{"limit": {"unit": "hour"}}]}', "unit must be"),
+                            (head + '[{}], "hitsAddend": -3}', "hits_addend must be a whole number"),
+                            (head + '[{}], "priority": 2}', 'unknown field "priority"'),
+                            ('{"domain": "json"}', "no descriptors"), ('{"descriptors": [{}]}', "domain"),
                             (head + '[{}], "hitsAddend": 4294967296}', "hits_addend must be a whole number")]:
             status, _, text = fetch(doors.nodes[0], "POST", "/json", body)
             self.assertEqual(status, 400, body)

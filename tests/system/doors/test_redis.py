@@ -68,6 +68,24 @@ class Redis(unittest.TestCase):
         self.assertEqual(self.connect(1).ask("DEL", "ann", "nobody", "ann"), 1)
         self.assertEqual(self.remaining("ann", burst=1), 1)
 
+    def test_a_reply_has_the_seconds_until_the_cost_fits_and_until_the_bucket_is_full(self):
+        """The bucket holds max_burst + 1 = 8 units, and one returns every 900 s."""
+        for quantity, expected in [(0, [0, 8, 8, -1, 0]), (9, [1, 8, 8, -1, 0]), (6, [0, 8, 2, -1, 5400]),
+                                   (5, [1, 8, 2, 2700, 5400]), (9, [1, 8, 2, -1, 5400]), (-2, [0, 8, 4, -1, 3600]),
+                                   (4, [0, 8, 0, -1, 7200]), (0, [0, 8, 0, -1, 7200])]:
+            reply = self.client.ask("CL.THROTTLE", "seconds", 7, 4, HOUR, quantity)
+            self.assertEqual(reply[:3], expected[:3], quantity)
+            for seconds, at_most in zip(reply[3:], expected[3:], strict=True):
+                passed = cluster.ANSWER_S_MAX if at_most > 0 else 0
+                self.assertTrue(at_most - passed <= seconds <= at_most, (quantity, reply))
+
+    def test_the_quantity_is_one_by_default_and_may_take_a_whole_bucket(self):
+        self.assertEqual(self.client.ask("CL.THROTTLE", "default", 0, 7, HOUR), [0, 1, 0, -1, 515])
+        self.assertEqual(self.client.ask("CL.THROTTLE", "whole", 11, 6, HOUR, 12), [0, 12, 0, -1, 2 * HOUR])
+
+    def test_a_max_burst_of_minus_one_denies_all(self):
+        self.assertEqual(self.client.ask("CL.THROTTLE", "closed", -1, 9, 60), [1, 0, 0, -1, 0])
+
     def test_times_are_cut_to_milliseconds_and_then_rounded_up(self):
         for count, reset in (999, 1), (1000, 1), (1001, 0):
             self.assertEqual(self.client.ask("CL.THROTTLE", f"fast {count}", 5, count, 1), [0, 6, 5, -1, reset])
@@ -131,6 +149,9 @@ class Redis(unittest.TestCase):
             ("wrong number of arguments", "CL.THROTTLE", "k", 1),
             ("max_burst", "CL.THROTTLE", "k", -2, 1, 1),
             ("count", "CL.THROTTLE", "k", 1, 2**63, 1),
+            ("count", "CL.THROTTLE", "k", 3, 0, 60),
+            ("period", "CL.THROTTLE", "k", 3, 2, 0),
+            ("period", "CL.THROTTLE", "k", 3, 2, "0.25"),
             ("366 days", "CL.THROTTLE", "k", 1, 1, 367 * 24 * HOUR),
             ("quantity", "CL.THROTTLE", "k", 1, 1, 1, "x"),
             ("no value", "HR.CHECK", 1, "user", "a", "plan"),
