@@ -25,6 +25,7 @@ target_link_libraries(route_sim PUBLIC hr_region hr_world headroom_cmocka)
 add_library(region_sim STATIC lib/region_sim.c)
 target_link_libraries(region_sim PUBLIC hr_region hr_world limiter_fixture)
 
+add_custom_target(units) # all unit tests
 headroom_tests(unit/clients USES hr_libheadroom)
 headroom_tests(unit/base USES hr_base)
 headroom_tests(unit/limiter USES limiter_fixture)
