@@ -48,8 +48,8 @@ static void lay_out(struct hr_limit_set *set, struct hr_bump *bump)
     set->value_mask = value_slots - 1;
     set->names = hr_bump_take(bump, name_slots, sizeof(struct hr_set_entry), alignof(struct hr_set_entry));
     set->values = hr_bump_take(bump, value_slots, sizeof(struct hr_set_entry), alignof(struct hr_set_entry));
-    set->postings = hr_bump_take(bump, (size_t)values + set->limit_count, sizeof(struct hr_candidate),
-                                 alignof(struct hr_candidate));
+    set->postings = hr_bump_take(bump, (size_t)values + set->limit_count, sizeof(struct hr_limit_candidate),
+                                 alignof(struct hr_limit_candidate));
     set->attributes = hr_bump_take(bump, attributes, sizeof(uint32_t), alignof(uint32_t));
     set->attribute_from = hr_bump_take(bump, set->limit_count, sizeof(uint32_t), alignof(uint32_t));
 }
@@ -227,10 +227,10 @@ static bool always_applies(const struct index_key *index_key, const struct hr_li
 
 /* Appends the limit to the posting list, or only counts it if count_only. A value that a condition lists twice is
  * counted twice but written once. */
-static void add_to_posting(struct hr_limit_set *set, struct hr_posting *posting, struct hr_candidate candidate,
+static void add_to_posting(struct hr_limit_set *set, struct hr_posting *posting, struct hr_limit_candidate candidate,
                            bool count_only)
 {
-    struct hr_candidate *list = set->postings + posting->first;
+    struct hr_limit_candidate *list = set->postings + posting->first;
     if (!count_only && posting->count > 0 && list[posting->count - 1].limit == candidate.limit) {
         return;
     }
@@ -243,7 +243,8 @@ static void add_to_posting(struct hr_limit_set *set, struct hr_posting *posting,
 static void index_limit(struct hr_limit_set *set, uint32_t index, bool count_only)
 {
     struct index_key index_key = choose_index(set, &set->limits[index]);
-    struct hr_candidate candidate = {.limit = index, .always_applies = always_applies(&index_key, &set->limits[index])};
+    struct hr_limit_candidate candidate = {.limit = index,
+                                           .always_applies = always_applies(&index_key, &set->limits[index])};
     if (index_key.values == NULL) {
         add_to_posting(set, index_key.name == NULL ? &set->always : &index_key.name->posting, candidate, count_only);
         return;
@@ -366,8 +367,8 @@ static void add_touched(struct hr_match *match, uint32_t index)
 static inline bool add_candidates(const struct hr_limit_set *set, const struct hr_posting *candidates,
                                   struct hr_match *match)
 {
-    const struct hr_candidate *candidate = set->postings + candidates->first;
-    for (const struct hr_candidate *end = candidate + candidates->count; candidate < end; candidate++) {
+    const struct hr_limit_candidate *candidate = set->postings + candidates->first;
+    for (const struct hr_limit_candidate *end = candidate + candidates->count; candidate < end; candidate++) {
         if (!candidate->always_applies && !applies(set, match, candidate->limit)) {
             continue;
         }

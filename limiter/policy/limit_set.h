@@ -18,7 +18,7 @@
 #include "limiter/policy/stage.h"
 
 /* One element of a posting list. */
-struct hr_candidate {
+struct hr_limit_candidate {
     uint32_t limit;
     bool always_applies; /* the limit has no requirement besides the one that it is indexed under */
 };
@@ -46,9 +46,9 @@ struct hr_limit_set {
     uint32_t attribute_count;
     uint32_t name_mask, value_mask; /* sizes of the two hash tables, minus one */
     struct hr_set_entry *names, *values;
-    struct hr_candidate *postings; /* each posting list is sorted by limit */
-    uint32_t *attributes;          /* for each limit: the attribute numbers of its key, conditions and shard_by */
-    uint32_t *attribute_from;      /* for each limit: its first index in `attributes` */
+    struct hr_limit_candidate *postings; /* each posting list is sorted by limit */
+    uint32_t *attributes;                /* for each limit: the attribute numbers of its key, conditions and shard_by */
+    uint32_t *attribute_from;            /* for each limit: its first index in `attributes` */
     struct hr_posting always;
     const struct hr_policy *policy; /* NULL after hr_limit_set_build; the caller sets it if the file has a policy */
 };
