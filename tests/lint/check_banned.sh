@@ -2,7 +2,7 @@
 # check_banned.sh ROOT: the habits that a compiler does not check.
 #
 #   in C      no banned call, no // comment, no function over 70 lines, no __int128 outside base/u128.h; in a folder
-#             that is declared PURE no floating point
+#             that is declared PURE no floating point; no retired word in a name or comment
 #   in code   no line over 120 columns
 #   anywhere  no note of unfinished work, no path of one machine
 #
@@ -14,6 +14,13 @@ export LC_ALL=C.UTF-8
 
 # Each has a bounded, reentrant or exact replacement: snprintf, memcpy, strtok_r, strtoull, hr_rng, a `now` parameter.
 banned='strcpy|strcat|sprintf|vsprintf|strncpy|strtok|gets|atoi|rand|time|localtime|gmtime|alloca'
+
+# Words that the glossary of docs/ARCHITECTURE.md replaces. The second list has ordinary meanings too, so it is banned
+# only in the folders of the protocols. Released names keep these words, in strings and in `backquotes`.
+retired='tenure|charter|seat|lineage|pulse|stake|crew|errand|takings|stencil|image|spot|lane|(?<!half.)life|lives'
+retired="$retired|fact|units.ahead|giver|parcel|zombie|relief|bereft|restless|pricer|virgin"
+retired_in_protocols='letter|lead|home|way|word|settle|price|course|peace'
+protocols='^(gossip|region|limiter/(hot|strict|loose)|node/(core|shard|worker))/'
 
 # In halves, so that these lines are no findings themselves.
 unfinished='TO''DO|FIX''ME|XX''X'
@@ -31,6 +38,12 @@ grep_files() {
     what=$1
     shift
     xargs grep -HnI "$@" /dev/null | sed -E "s/^([^:]*:[0-9]+):.*/\\1: $what/" || true
+}
+
+# grep_words WORDS: reports these words and their plurals, also as parts of a name.
+grep_words() {
+    quoted='"(\\.|[^"\\])*"|`[^`]*`'
+    grep_files 'a retired word: see the glossary' -iP "($quoted)(*SKIP)(*FAIL)|(?<![a-z])($1)s?(?![a-z])"
 }
 
 is_pure() {
@@ -75,6 +88,8 @@ find_violations() {
     find_files -name '*.[ch]' | while read -r file; do
         check_c_file "$file"
     done
+    find_files -name '*.[ch]' | grep_words "$retired"
+    find_files -name '*.[ch]' | grep -E "$protocols" | grep_words "$retired_in_protocols"
     find_files -name '*.[ch]' -o -name '*.sh' -o -name '*.awk' -o -name '*.py' -o -name '*.cmake' \
         -o -name CMakeLists.txt -o -path './.ci/*' |
         grep_files 'over 120 columns' -E '^.{121}'

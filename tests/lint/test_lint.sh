@@ -24,8 +24,8 @@ make_clean_tree() {
 #include <string.h>
 
 /* A double // slash, strcpy(a, b) and
- * a float in comments are words. */
-static const char *const texts[] = {"strcpy(", "// \" double", "'"};
+ * a float in comments are words. So are half-life, a letter, a factor and the key `charter`. */
+static const char *const texts[] = {"strcpy(charter", "// \" double", "'"};
 
 const char *hr_a(unsigned index)
 {
@@ -121,6 +121,9 @@ for call in strcpy strcat sprintf vsprintf strncpy strtok gets atoi rand time lo
     plant check_banned.sh node/core/n.h "#define N $call(0)\n" "banned call of $call"
 done
 plant check_banned.sh node/core/n.h 'int hr_n; // why\n' 'a // comment'
+plant check_banned.sh base/a.h 'int hr_next_tenure(void);\n' 'a retired word'
+plant check_banned.sh base/a.h '/* Of two Charters. */\n' 'a retired word'
+plant check_banned.sh node/core/n.h '#define HR_LETTER_BYTES 1\n' 'a retired word'
 plant check_banned.sh base/a.h 'float hr_share(void);\n' 'floating point'
 plant check_banned.sh base/a.h 'int hr_share(double of);\n' 'floating point'
 plant check_banned.sh base/a.h 'typedef __int128 hr_wide;\n' '__int128'
@@ -158,6 +161,25 @@ plant_impure 'static long calls; n = ++calls;' 'holds the static calls'
 make_clean_tree
 : >"$tree/build/pure_layers.txt"
 expect_report check_purity.sh "$tree/build" 'names no library'
+
+# make_ring FILES: a build in which that many files call each other in a ring.
+make_ring() {
+    make_clean_tree
+    objects=base/CMakeFiles/hr_base.dir
+    mkdir -p "$tree/build/$objects"
+    for i in $(seq "$1"); do
+        echo "void f$((i % $1 + 1))(void); void f$i(void) { f$((i % $1 + 1))(); }" |
+            "${CC:-cc}" -x c -c - -o "$tree/build/$objects/f$i.c.o"
+        echo "{\"command\": \"cc -o $objects/f$i.c.o\"}"
+    done | paste -sd, | sed 's/.*/[&]/' >"$tree/build/compile_commands.json"
+}
+
+make_ring 4
+python3 "$lint/check_cycles.py" "$tree/build" || fail 'check_cycles.py on a cycle of four files'
+make_ring 5
+if out=$(python3 "$lint/check_cycles.py" "$tree/build") || [ "${out#a call cycle of 5 files}" = "$out" ]; then
+    fail "check_cycles.py on a cycle of five files: $out"
+fi
 
 if [ "$failures" -gt 0 ]; then
     echo "$failures failed"
