@@ -31,7 +31,7 @@
     X(STANDBY_SPARED, "standby-spared", "an owner that is cut off goes on without its standby")        \
     X(HOLD_TWICE, "hold-twice", "a hold that is asked for again is taken again")                       \
     X(COMMIT_GIVES, "commit-gives", "a hold that is committed is given back")                          \
-    X(SETTLE_LOST, "settle-lost", "a hold is said to be settled, and is not")                          \
+    X(OUTCOME_LOST, "settle-lost", "a hold is said to be settled, and is not")                         \
     X(SILENCE_WAITS, "silence-waits", "a node that does not answer is waited for without end")         \
     X(SHARE_FREE, "share-free", "what a node decides alone charges nothing")                           \
     X(FALLBACK_BLIND, "fallback-blind", "the fallback ignores what the standby's copy has spent")      \

@@ -112,7 +112,7 @@ static void save(struct subject *subject, struct hr_store *store, bool force)
     while ((batch = hr_shard_next_batch(subject->shard, subject->now, force, &ticket)) != NULL) {
         committed = HR_E_IO;
         if (hr_store_commit(store, ticket, batch) == HR_OK) {
-            hr_store_settle(store);
+            hr_store_drain(store);
         }
         if (committed != HR_OK) {
             fail("the store does not take what there is");

@@ -86,7 +86,7 @@ struct hr_live *hr_limiter_live(struct hr_limiter *limiter)
 
 void hr_limiter_advance(struct hr_limiter *limiter, struct hr_now now)
 {
-    (void)hr_limiter_settle_now(limiter, now);
+    (void)hr_limiter_set_time(limiter, now);
 }
 
 const char *hr_limiter_fault(const struct hr_limiter *limiter)
@@ -106,7 +106,7 @@ struct hr_wall hr_limiter_wall(const struct hr_limiter *limiter, struct hr_now n
     return (struct hr_wall){is_apart ? common : wall};
 }
 
-struct hr_now hr_limiter_settle_now(struct hr_limiter *limiter, struct hr_now now)
+struct hr_now hr_limiter_set_time(struct hr_limiter *limiter, struct hr_now now)
 {
     hr_ns steady = hr_clamp_time(hr_defect(WALL_RATES) ? now.wall.ns : now.steady);
     limiter->steady = steady > limiter->steady ? steady : limiter->steady;
@@ -132,7 +132,7 @@ void hr_limiter_note_lowered(struct hr_cell *cell, const struct hr_version *old,
     if (version->rule.capacity >= old->rule.capacity || old->base != 0) {
         return;
     }
-    hr_limiter_face(&context, version);
+    hr_context_select(&context, version);
     if (!hr_limiter_moves_when_charged(version)) {
         hr_state_advance(&cell->state, &version->rule, &context);
     }
@@ -225,7 +225,7 @@ static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
         return forget(limiter, cell, &limiter->versions.versions[cell->version], context);
     }
     if (hr_state_is_untouched(&cell->state, &version->rule, context) && !may_be_current(limiter, cell, version) &&
-        !hr_merge_needs(cell, version) && !hr_usage_is_needed(cell, version, context) &&
+        !hr_merge_needs_untouched(cell, version) && !hr_usage_is_needed(cell, version, context) &&
         !is_worth_keeping(limiter, cell, version, context->now.steady) && forget(limiter, cell, version, context)) {
         return true;
     }
@@ -258,7 +258,7 @@ HR_APART void hr_limiter_sweep_cells(struct hr_limiter *limiter, uint64_t cells,
 
 void hr_limiter_sweep(struct hr_limiter *limiter, uint32_t cells, struct hr_now now)
 {
-    now = hr_limiter_settle_now(limiter, now);
+    now = hr_limiter_set_time(limiter, now);
     hr_limiter_sweep_cells(limiter, cells, now);
     hr_limiter_sweep_allocations(limiter, cells / 16 + 1, now);
 }
@@ -268,7 +268,7 @@ enum hr_err hr_limiter_load(struct hr_limiter *limiter, const struct hr_limit_se
     if (set->limit_count > limiter->sizes.limits_max) {
         return HR_E_TOO_MANY;
     }
-    now = hr_limiter_settle_now(limiter, now);
+    now = hr_limiter_set_time(limiter, now);
     hr_limiter_spill_notes(limiter); /* their versions may retire */
     enum hr_err err = hr_versions_load(&limiter->versions, set, &limiter->counter_secret, now, limiter->sweep_pass);
     if (err == HR_E_FULL) { /* loads have outrun the sweep: run two full passes to free retired versions */
@@ -315,7 +315,7 @@ static struct hr_cell *cell_of_lease(struct hr_limiter *limiter, struct hr_id128
 
 bool hr_limiter_release(struct hr_limiter *limiter, struct hr_id128 lease, struct hr_now now)
 {
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell = cell_of_lease(limiter, lease, &context);
     if (cell == NULL) {
         return false;
@@ -327,7 +327,7 @@ bool hr_limiter_release(struct hr_limiter *limiter, struct hr_id128 lease, struc
 
 bool hr_limiter_renew(struct hr_limiter *limiter, struct hr_id128 lease, struct hr_now now, int64_t *ret_ttl_ms)
 {
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell = cell_of_lease(limiter, lease, &context);
     if (cell == NULL) {
         return false;
@@ -359,7 +359,7 @@ bool hr_limiter_release_serial(struct hr_limiter *limiter, uint64_t serial, stru
 {
     bool any = false;
     struct hr_id128 lease;
-    now = hr_limiter_settle_now(limiter, now);
+    now = hr_limiter_set_time(limiter, now);
     for (uint32_t i = 0; i < limiter->versions.limit_count; i++) {
         any |= find_serial(limiter, serial, i, &lease) && hr_limiter_release(limiter, lease, now);
     }

@@ -105,7 +105,7 @@ bool hr_limiter_admit_prepared(struct hr_limiter *limiter, const struct hr_prepa
 
 /* True if only enforced limits without a strict cap apply, and they can only admit or deny. That excludes leaky
  * buckets, which may delay, and concurrency limits, which grant slot leases. */
-bool hr_limiter_is_yes_or_no(const struct hr_limiter *limiter, const struct hr_prepared *prepared);
+bool hr_limiter_is_plain(const struct hr_limiter *limiter, const struct hr_prepared *prepared);
 
 /* True if the request has no fallback and is denied while an owner is unreachable: it touches a strict cap, or matches
  * a require_limit rule. */

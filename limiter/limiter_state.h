@@ -40,7 +40,7 @@ struct hr_touched {
     uint64_t cost;                    /* what the request costs this counter */
     struct hr_allocation *allocation; /* of a strict cap; otherwise NULL */
     uint64_t twin_spent;              /* of a retry budget's other counter (retry_row.h) */
-    struct hr_penalty_effect standing;
+    struct hr_penalty_effect penalty;
     enum hr_mode mode;
     uint16_t slowed_from; /* once charged: as in hr_taken */
     bool is_closed;       /* its amount is 0 */
@@ -51,7 +51,7 @@ struct hr_touched {
 /* True if the request is denied regardless of the counter's level. */
 static inline bool hr_touched_is_barred(const struct hr_touched *touched)
 {
-    return touched->is_closed || touched->standing.reason != HR_REASON_NONE;
+    return touched->is_closed || touched->penalty.reason != HR_REASON_NONE;
 }
 
 /* Cells that one check sweeps when memory is short: enough to find untouched counters, and a bound on its latency. */
@@ -118,7 +118,7 @@ static inline bool hr_limiter_has_outstanding(const struct hr_limiter *limiter)
 }
 
 /* Sets the limiter's clocks and returns them: clamped, the steady one monotonic, the wall one as by hr_limiter_wall. */
-struct hr_now hr_limiter_settle_now(struct hr_limiter *limiter, struct hr_now now);
+struct hr_now hr_limiter_set_time(struct hr_limiter *limiter, struct hr_now now);
 
 static inline struct hr_context hr_limiter_context(struct hr_limiter *limiter, struct hr_now now)
 {
@@ -127,7 +127,7 @@ static inline struct hr_context hr_limiter_context(struct hr_limiter *limiter, s
 }
 
 /* Selects a version in the context: its calendar clock and its account. */
-static inline void hr_limiter_face(struct hr_context *context, struct hr_version *version)
+static inline void hr_context_select(struct hr_context *context, struct hr_version *version)
 {
     if (version->rule.algorithm == HR_QUOTA) {
         hr_quota_clock_set(&version->clock, &version->rule, context->now.wall);
@@ -180,7 +180,7 @@ static inline struct hr_version *hr_limiter_bring_up_to_date(struct hr_limiter *
             return NULL;
         }
     }
-    hr_limiter_face(context, version);
+    hr_context_select(context, version);
     if (!hr_limiter_moves_when_charged(version)) {
         hr_state_advance(&cell->state, &version->rule, context);
     }
@@ -237,7 +237,7 @@ void hr_limiter_spill_notes(struct hr_limiter *limiter);
 /* Cancels the journal entry of a cell that is being erased or replaced. True if it had one. */
 static inline bool hr_limiter_drop_note(struct hr_limiter *limiter, const struct hr_cell *cell)
 {
-    struct hr_noted *noted = hr_journal_find(&limiter->journal, cell);
+    struct hr_journal_entry *noted = hr_journal_find(&limiter->journal, cell);
     if (noted != NULL) {
         noted->version = 0;
     }
@@ -279,8 +279,8 @@ void hr_limiter_decode_snapshot(const struct hr_counter_snapshot *snapshot, stru
 
 /* Charges reserved units that may have been spent, up to what remains, to a cell of the version in force. A log that
  * cannot get a block stays unchanged. */
-void hr_limiter_charge_ahead(struct hr_cell *cell, struct hr_version *version, uint64_t units,
-                             struct hr_context *context);
+void hr_limiter_charge_reserved(struct hr_cell *cell, struct hr_version *version, uint64_t units,
+                                struct hr_context *context);
 
 /* Visits the next allocations, and frees the idle ones. */
 void hr_limiter_sweep_allocations(struct hr_limiter *limiter, uint32_t allocations, struct hr_now now);
@@ -307,9 +307,9 @@ static inline void hr_limiter_erase_cell(struct hr_limiter *limiter, struct hr_c
 void hr_limiter_sweep_cells(struct hr_limiter *limiter, uint64_t cells, struct hr_now now);
 
 /* A touched counter with its allocation. */
-static inline struct hr_staked hr_limiter_staked(const struct hr_touched *touched, const struct hr_context *context)
+static inline struct hr_capped hr_touched_strict(const struct hr_touched *touched, const struct hr_context *context)
 {
-    return (struct hr_staked){touched->allocation, &touched->version->cap, &touched->version->rule, touched->state,
+    return (struct hr_capped){touched->allocation, &touched->version->cap, &touched->version->rule, touched->state,
                               context};
 }
 

@@ -55,16 +55,16 @@ static inline hr_ns hr_heard_age(hr_ns stamp, hr_ns ago_ns, hr_ns now)
 
 /* The source of places. `of` is called for every request and must be cheap; `heard` is called for every message. */
 struct hr_places {
-    struct hr_place (*of)(const void *teller, uint32_t partition, hr_ns now);
-    struct hr_heard (*heard)(const void *teller, uint64_t member, hr_ns now);
-    const void *teller;
+    struct hr_place (*of)(const void *context, uint32_t partition, hr_ns now);
+    struct hr_heard (*heard)(const void *context, uint64_t member, hr_ns now);
+    const void *context;
     /* Where the partition's standby copy is: HERE, AT or NOBODY. NULL: there are no copies. */
-    struct hr_place (*copy)(const void *teller, uint32_t partition, hr_ns now);
+    struct hr_place (*copy)(const void *context, uint32_t partition, hr_ns now);
 };
 
 static inline struct hr_place hr_place_of(const struct hr_places *places, struct hr_id128 id, hr_ns now)
 {
-    return places->of(places->teller, hr_place_partition(id), now);
+    return places->of(places->context, hr_place_partition(id), now);
 }
 
 #endif

@@ -15,7 +15,7 @@ enum hr_err hr_store_load(struct hr_store *store, enum hr_record_kind kind, hr_s
     return store->ops->load(store, kind, visit, user, ret_loaded);
 }
 
-void hr_store_settle(struct hr_store *store)
+void hr_store_drain(struct hr_store *store)
 {
     store->ops->settle(store);
 }

@@ -65,7 +65,7 @@ HR_MUST enum hr_err hr_store_load(struct hr_store *store, enum hr_record_kind ki
                                   struct hr_store_loaded *ret_loaded);
 
 /* Returns when every ticket given so far has its result. */
-void hr_store_settle(struct hr_store *store);
+void hr_store_drain(struct hr_store *store);
 
 /* Settles, then frees the store. NULL is fine. */
 void hr_store_close(struct hr_store *store);

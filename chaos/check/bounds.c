@@ -934,7 +934,7 @@ static uint64_t hot_excess(const struct hr_bounds *bounds, uint32_t index, const
 {
     const struct hr_bounds_hot hot = bounds->config.hot(bounds->config.user, index);
     const struct hr_rule *rule = &limit->rule;
-    if (hot.advanced == 0 || rule->capacity < HR_BOUNDS_HOT_CAPACITY_MIN || limit->durability == HR_RESERVED) {
+    if (hot.issued == 0 || rule->capacity < HR_BOUNDS_HOT_CAPACITY_MIN || limit->durability == HR_RESERVED) {
         return 0;
     }
     uint64_t most = is_bucket(rule) ? rule->capacity / HR_BOUNDS_HOT_PARTS : 0, late = drained(rule, HOT_REPORTED_NS);

@@ -62,7 +62,7 @@ struct hr_bounds_marks {
 
 /* Units of hot counters in a region: all that were advanced, and those whose holder or owner was lost. */
 struct hr_bounds_hot {
-    uint64_t advanced, lost;
+    uint64_t issued, lost;
 };
 
 struct hr_bounds_config {

@@ -342,7 +342,7 @@ static uint64_t hot_excess(const struct hr_loose_checker *loose, const struct hr
 {
     const struct hr_bounds_hot hot = loose->condition.hot;
     bool may_be_hot = limit->rule.capacity >= HR_BOUNDS_HOT_CAPACITY_MIN && limit->durability != HR_RESERVED;
-    return may_be_hot ? min(hot.advanced, limit->rule.capacity / HR_BOUNDS_HOT_PARTS) + hot.lost : 0;
+    return may_be_hot ? min(hot.issued, limit->rule.capacity / HR_BOUNDS_HOT_PARTS) + hot.lost : 0;
 }
 
 /* The region had no room for `units`. */

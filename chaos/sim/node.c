@@ -253,7 +253,7 @@ enum hr_err hr_sim_node_start(struct hr_sim_node *node, const struct hr_sim_disk
 
 static void add_hot(struct hr_grantor_counts *sum, struct hr_grantor_counts counts)
 {
-    sum->advanced += counts.advanced;
+    sum->issued += counts.issued;
     sum->spent += counts.spent;
     sum->returned += counts.returned;
     sum->lost += counts.lost;
@@ -272,7 +272,7 @@ void hr_sim_node_stop(struct hr_sim_node *node)
 {
     struct hr_grantor_counts hot = {0};
     hr_sim_node_add_hot(node, &hot);
-    hot.lost = hot.advanced - hot.spent - hot.returned; /* what is outstanding stays charged */
+    hot.lost = hot.issued - hot.spent - hot.returned; /* what is outstanding stays charged */
     node->hot = hot;
     for (uint32_t i = 0; i <= node->config.workers; i++) {
         if (node->memory[i].at != NULL) {

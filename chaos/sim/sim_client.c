@@ -19,7 +19,7 @@
 #define WAITS_NS_MAX (HR_WAITING_NS_MAX + 200 * HR_NS_PER_MS)
 
 /* In a cluster: for a partition that moves, for another node, for the store, and for another's hold. */
-#define WAITS_CLUSTER_NS_MAX (2 * HR_WAITING_NS_MAX + 2 * HR_CALL_KEPT_NS)
+#define WAITS_CLUSTER_NS_MAX (2 * HR_WAITING_NS_MAX + 2 * HR_CALL_DEFER_NS)
 
 /* Answers to requests with an id are kept for 60 s. Clients give up well before, so that no answer is ever in doubt. */
 #define GIVES_UP_NS (30 * HR_NS_PER_S)

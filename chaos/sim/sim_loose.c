@@ -87,7 +87,7 @@ static void watch_hot(struct hr_sim *sim)
     condition->hot = (struct hr_bounds_hot){0};
     for (uint32_t i = 0; i < sim->options->shape.regions; i++) {
         const struct hr_bounds_hot hot = hr_sim_hot(sim, i);
-        condition->hot.advanced += hot.advanced;
+        condition->hot.issued += hot.issued;
         condition->hot.lost += hot.lost;
     }
 }

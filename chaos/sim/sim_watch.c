@@ -58,7 +58,7 @@ struct hr_bounds_hot hr_sim_hot(void *user, uint32_t region)
     for (uint32_t i = region * nodes; i < (region + 1) * nodes; i++) {
         hr_sim_node_add_hot(&sim->members[i].node, &sum);
     }
-    return (struct hr_bounds_hot){sum.advanced, sum.lost};
+    return (struct hr_bounds_hot){sum.issued, sum.lost};
 }
 
 /* Until when all that this node has spent is on its disk and at its standby, in true time and rather too early. */

@@ -9,7 +9,7 @@
 struct view {
     hr_ns now;
     const struct hr_lend *lend; /* NULL: its share goes alone */
-    struct hr_price price, own;
+    struct hr_bucket_size size, own;
     int64_t level;
 };
 
@@ -24,11 +24,11 @@ static void look(struct cap_world *world, uint32_t k, struct view *ret_view)
     } else {
         hr_share_advance(&region->share, &world->limits[0].lend.scale, now);
     }
-    *ret_view = (struct view){.now = now, .price = region->share.price, .level = region->share.level};
+    *ret_view = (struct view){.now = now, .size = region->share.size, .level = region->share.level};
     ret_view->lend = counter == NULL ? NULL : &counter->lend;
-    ret_view->own = ret_view->price;
+    ret_view->own = ret_view->size;
     for (uint32_t j = 0; j < world->scenario->regions && counter != NULL; j++) {
-        ret_view->own.mint -= counter->lend.debts[j].rate;
+        ret_view->own.refill -= counter->lend.debts[j].rate;
         ret_view->own.cap -= counter->lend.debts[j].depth;
     }
 }
@@ -36,32 +36,32 @@ static void look(struct cap_world *world, uint32_t k, struct view *ret_view)
 /* I0, I3, and that nothing is negative. */
 static void check_alone(struct cap_world *world, uint32_t k, const struct view *view)
 {
-    cap_world_fail(world, "I3 level above depth", view->level - view->price.cap);
+    cap_world_fail(world, "I3 level above depth", view->level - view->size.cap);
     cap_world_fail(world, "I3 level below nothing", -view->level);
-    cap_world_fail(world, "I1 own rate below nothing", -view->own.mint);
+    cap_world_fail(world, "I1 own rate below nothing", -view->own.refill);
     for (uint32_t j = 0; j < world->scenario->regions && view->lend != NULL; j++) {
         const struct hr_lend_loan *loan = &view->lend->loans[j];
         const struct hr_lend_debt *debt = &view->lend->debts[j];
         cap_world_fail(world, "I0 granted above the top", loan->grant.rate - loan->rate_top);
         cap_world_fail(world, "I0 slice above the top", loan->grant.depth - loan->depth_top);
-        cap_world_fail(world, "I0 transfers known before they were given", -hr_lend_on_its_way(loan));
+        cap_world_fail(world, "I0 transfers known before they were given", -hr_lend_in_flight(loan));
         cap_world_fail(world, "I0 negative loan", -hr_min(debt->rate, debt->depth));
     }
     (void)k;
 }
 
 /* The part of a base share that other regions can use now, by their own clocks, including crashed boots. */
-static struct hr_price used_of(struct cap_world *world, uint32_t base_share, const struct view *views)
+static struct hr_bucket_size used_of(struct cap_world *world, uint32_t base_share, const struct view *views)
 {
-    struct hr_price used = {0, 0};
+    struct hr_bucket_size used = {0, 0};
     for (uint32_t j = 0; j < world->scenario->regions; j++) {
         const struct cap_region *region = &world->regions[j];
         if (region->is_up && views[j].lend != NULL && j != base_share) {
-            used.mint += views[j].lend->debts[base_share].rate;
+            used.refill += views[j].lend->debts[base_share].rate;
             used.cap += views[j].lend->debts[base_share].depth;
         }
         if (region->stale_loans[base_share].until > world->now) {
-            used.mint += region->stale_loans[base_share].rate;
+            used.refill += region->stale_loans[base_share].rate;
             used.cap += region->stale_loans[base_share].depth;
         }
     }
@@ -71,13 +71,13 @@ static struct hr_price used_of(struct cap_world *world, uint32_t base_share, con
 static void check_base_share(struct cap_world *world, uint32_t k, const struct view *views)
 {
     const struct hr_lend_base_shares *base_shares = world->base_shares;
-    struct hr_price used = used_of(world, k, views);
+    struct hr_bucket_size used = used_of(world, k, views);
     if (world->regions[k].is_up) {
-        used.mint += views[k].own.mint;
+        used.refill += views[k].own.refill;
         used.cap += views[k].own.cap;
     }
     cap_world_fail(world, "I1 home rate lent twice",
-                   used.mint - hr_max(base_shares[0].rate[k], base_shares[1].rate[k]));
+                   used.refill - hr_max(base_shares[0].rate[k], base_shares[1].rate[k]));
     cap_world_fail(world, "I2 home depth lent twice",
                    used.cap - hr_max(base_shares[0].depth[k], base_shares[1].depth[k]));
 }
@@ -109,7 +109,7 @@ static int64_t in_flight(struct cap_world *world, uint32_t i, uint32_t j, const 
 
 static void check_sums(struct cap_world *world, const struct view *views)
 {
-    struct hr_price sum = {0, 0};
+    struct hr_bucket_size sum = {0, 0};
     int64_t tokens = 0;
     bool all_new = true;
     for (uint32_t k = 0; k < world->scenario->regions; k++) {
@@ -119,15 +119,15 @@ static void check_sums(struct cap_world *world, const struct view *views)
             tokens += j != k && world->regions[j].is_up ? in_flight(world, k, j, views) : 0;
         }
         if (region->is_up) {
-            sum.mint += views[k].price.mint;
-            sum.cap += views[k].price.cap;
+            sum.refill += views[k].size.refill;
+            sum.cap += views[k].size.cap;
             tokens += views[k].level;
         }
     }
     const struct hr_lend_rule *before = &world->limits[0].lend, *now = &world->limits[1].lend;
     int64_t rate = all_new ? now->rate : hr_max(before->rate, now->rate);
     int64_t depth = all_new ? now->depth : hr_max(before->depth, now->depth);
-    cap_world_fail(world, "I4 all regions together mint more than the rate", sum.mint - rate);
+    cap_world_fail(world, "I4 all regions together mint more than the rate", sum.refill - rate);
     cap_world_fail(world, "I5 all depths together above the burst", sum.cap - depth);
     cap_world_fail(world, "I6 tokens in buckets and on their way above the burst", tokens - depth);
 }

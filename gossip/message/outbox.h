@@ -30,7 +30,7 @@ enum hr_peer_message_kind {
     HR_PEER_MESSAGE_ANSWER = 6,       /* ... and its answer */
     HR_PEER_MESSAGE_HOLD = 7,         /* region/commit/holds.h: one owner's part of a request with several owners */
     HR_PEER_MESSAGE_HELD = 8,         /* ... and its result */
-    HR_PEER_MESSAGE_SETTLE = 9,       /* ... commit or abort */
+    HR_PEER_MESSAGE_OUTCOME = 9,      /* ... commit or abort */
     HR_PEER_MESSAGE_CLOCK = 10,       /* region/ownership/clocks.h: wall clock; older nodes ignore it */
     HR_PEER_MESSAGE_CATALOG = 11,     /* gossip/sync/replicated_map.h: limits put at run time */
     HR_PEER_MESSAGE_OWNERSHIP = 12,   /* region/ownership/ballot.h: votes on the partition map */
@@ -40,7 +40,7 @@ enum hr_peer_message_kind {
     HR_PEER_MESSAGE_USAGE = 16,        /* usage of loose caps. This and later kinds need protocol level 1 */
     HR_PEER_MESSAGE_STANDBY_HOLD = 17, /* region/fallback/unavailable.h: a request for a silent owner's standby */
     HR_PEER_MESSAGE_STANDBY_HELD = 18, /* ... and its answer */
-    HR_PEER_MESSAGE_LEDGER = 19,       /* region/fallback/late_charges.h */
+    HR_PEER_MESSAGE_LATE_CHARGES = 19, /* region/fallback/late_charges.h */
     HR_PEER_MESSAGE_SIGNALS = 20,      /* gossip/sync/signal_exchange.h */
     HR_PEER_MESSAGE_LISTS = 21,        /* gossip/sync/list_exchange.h */
     HR_PEER_MESSAGE_ACTIVITY = 22,     /* node/admin/dashboard/exchange.h. From here on: protocol level 2 */

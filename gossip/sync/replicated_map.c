@@ -95,7 +95,7 @@ bool hr_replicated_map_find(const struct hr_replicated_map *map, struct hr_span 
     return true;
 }
 
-bool hr_replicated_map_have_room(const struct hr_replicated_map *map, struct hr_span name, size_t value_bytes)
+bool hr_replicated_map_has_room(const struct hr_replicated_map *map, struct hr_span name, size_t value_bytes)
 {
     bool has_place = map->count < map->count_max || find(map, hash_of(name)) != NULL;
     return has_place && name.bytes + value_bytes <= map->arena_bytes - map->arena_live;

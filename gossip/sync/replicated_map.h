@@ -69,7 +69,7 @@ HR_MUST enum hr_err hr_replicated_map_write(struct hr_replicated_map *map, struc
 
 /* True if such a write would fit. Deleted names keep their room for ever, or a node that was away would bring them
  * back. */
-bool hr_replicated_map_have_room(const struct hr_replicated_map *map, struct hr_span name, size_t value_bytes);
+bool hr_replicated_map_has_room(const struct hr_replicated_map *map, struct hr_span name, size_t value_bytes);
 
 /* False: there is no such entry. The span is valid until the next call on the map. */
 bool hr_replicated_map_find(const struct hr_replicated_map *map, struct hr_span name, struct hr_span *ret_value);
@@ -85,7 +85,7 @@ void hr_replicated_map_receive(struct hr_replicated_map *map, uint64_t from, str
 void hr_replicated_map_tick(struct hr_replicated_map *map, const struct hr_members *members, struct hr_outbox *outbox,
                             hr_ns now);
 
-static inline bool hr_replicated_map_have_change(const struct hr_replicated_map *map)
+static inline bool hr_replicated_map_has_change(const struct hr_replicated_map *map)
 {
     return map->changed_count > 0;
 }

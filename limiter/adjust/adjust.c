@@ -121,7 +121,7 @@ static enum hr_err refund(struct hr_limiter *limiter, const struct hr_request *r
     for (uint32_t i = 0; err == HR_OK && i < limiter->touched_count; i++) {
         struct hr_touched *touched = &limiter->touched[i];
         if (counts_cost(touched->limit)) {
-            hr_limiter_face(context, touched->version);
+            hr_context_select(context, touched->version);
             any |= hr_refund_counter(limiter, touched, age_ns, context);
         }
     }
@@ -211,7 +211,7 @@ static enum hr_err report(struct hr_limiter *limiter, uint16_t status, struct hr
 static enum hr_err adjust_touched(struct hr_limiter *limiter, const struct hr_request *request,
                                   struct hr_adjustment adjustment, struct hr_now now)
 {
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     enum hr_err err = narrow_touched(limiter, adjustment);
     if (err != HR_OK) {
         return err;
@@ -268,7 +268,7 @@ void hr_limiter_report_signals(struct hr_limiter *limiter, const struct hr_reque
                                struct hr_now now)
 {
     if (limiter->live.signals.count > 0) {
-        hr_stage_run(limiter->set->policy, request, &limiter->live, hr_limiter_settle_now(limiter, now),
+        hr_stage_run(limiter->set->policy, request, &limiter->live, hr_limiter_set_time(limiter, now),
                      &limiter->staged);
         hr_signals_report(&limiter->live.signals, &limiter->staged, status);
     }
@@ -285,7 +285,7 @@ enum hr_err hr_limiter_refund_key(struct hr_limiter *limiter, const struct hr_li
 /* A key has one counter for each period and algorithm, so try those of all inline rules in use. */
 enum hr_err hr_limiter_reset_key(struct hr_limiter *limiter, struct hr_span key, struct hr_now now)
 {
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     const struct hr_versions *versions = &limiter->versions;
     const struct hr_id128 key_id = hr_limiter_inline_counter(limiter, key);
     const struct hr_rule *last = NULL;

@@ -63,7 +63,7 @@ static enum hr_err charge_all(struct hr_limiter *limiter, const struct hr_reques
         return HR_OK;
     }
     enum hr_err err = hr_counter_prepare_charges(limiter, context);
-    if (err != HR_OK || request->is_ahead) {
+    if (err != HR_OK || request->only_reserves) {
         return err;
     }
     for (uint32_t i = 0; i < limiter->touched_count; i++) {
@@ -115,7 +115,7 @@ HR_APART static void strike_denied(struct hr_limiter *limiter, struct hr_context
 {
     for (uint32_t i = 0; i < limiter->touched_count; i++) {
         const struct hr_touched *touched = &limiter->touched[i];
-        if (!touched->fits && touched->standing.reason != HR_REASON_BLOCK && !touched->version->is_share) {
+        if (!touched->fits && touched->penalty.reason != HR_REASON_BLOCK && !touched->version->is_share) {
             (void)hr_penalty_strike(limiter, touched, context);
         }
     }
@@ -168,7 +168,7 @@ HR_APART HR_FLAT static enum hr_err decide_any(struct hr_limiter *limiter, const
     if (err != HR_OK) {
         return err;
     }
-    bool counts = !request->peek && !request->is_ahead && (is_admitted || !request->is_trial);
+    bool counts = !request->peek && !request->only_reserves && (is_admitted || !request->is_trial);
     if (counts && !(is_admitted && all_fit)) {
         book_denied(limiter, is_admitted, &context, decision);
     }
@@ -215,7 +215,7 @@ static enum hr_err decide_plain(struct hr_limiter *limiter, const struct hr_requ
 enum hr_err hr_limiter_check(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now,
                              struct hr_decision *ret_decision)
 {
-    now = hr_limiter_settle_now(limiter, now);
+    now = hr_limiter_set_time(limiter, now);
     enum hr_err err = hr_limiter_touch(limiter, request);
     if (err == HR_OK && limiter->rule != NULL && limiter->touched_count == 0) {
         bool allowed = limiter->rule->action == HR_ACCESS_ALLOW;
@@ -236,7 +236,7 @@ enum hr_err hr_limiter_check_prepared(struct hr_limiter *limiter, const struct h
     if (!hr_resolve_prepared(limiter, prepared)) {
         return hr_limiter_check(limiter, request, now, ret_decision);
     }
-    now = hr_limiter_settle_now(limiter, now);
+    now = hr_limiter_set_time(limiter, now);
     return limiter->plan != NULL ? hr_hot_decide(limiter, request, now, decide_plain, ret_decision)
                                  : decide_plain(limiter, request, now, ret_decision);
 }
@@ -244,7 +244,7 @@ enum hr_err hr_limiter_check_prepared(struct hr_limiter *limiter, const struct h
 enum hr_err hr_limiter_throttle(struct hr_limiter *limiter, const struct hr_limit *limit, struct hr_span key,
                                 const struct hr_request *request, struct hr_now now, struct hr_decision *ret_decision)
 {
-    now = hr_limiter_settle_now(limiter, now);
+    now = hr_limiter_set_time(limiter, now);
     enum hr_err err = hr_limiter_touch_key(limiter, limit, key);
     return err != HR_OK ? err : decide(limiter, request, now, ret_decision);
 }
@@ -253,7 +253,7 @@ enum hr_err hr_limiter_throttle(struct hr_limiter *limiter, const struct hr_limi
 enum hr_err hr_limiter_decide_touched(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now,
                                       struct hr_decision *ret_decision)
 {
-    return decide_any(limiter, request, hr_limiter_settle_now(limiter, now), ret_decision);
+    return decide_any(limiter, request, hr_limiter_set_time(limiter, now), ret_decision);
 }
 
 enum hr_err hr_limiter_refund(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now)

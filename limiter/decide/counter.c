@@ -57,8 +57,8 @@ HR_APART static enum hr_err choose_variant(struct hr_limiter *limiter, struct hr
         if (!hr_penalty_has_room(limiter)) {
             return HR_E_FULL;
         }
-        touched->standing = hr_penalty_standing(limiter, touched, context);
-        rule = touched->standing.to_ppm != 0 ? hr_rule_scale(&rule, touched->standing.to_ppm) : rule;
+        touched->penalty = hr_penalty_effect_of(limiter, touched, context);
+        rule = touched->penalty.to_ppm != 0 ? hr_rule_scale(&rule, touched->penalty.to_ppm) : rule;
     }
     touched->version = hr_versions_variant(&limiter->versions, base, &rule, limiter->sweep_pass);
     return touched->version != NULL ? HR_OK : HR_E_TOO_MANY;
@@ -72,7 +72,7 @@ static enum hr_err apply_terms(struct hr_limiter *limiter, struct hr_touched *to
     touched->mode = hr_terms_mode(&touched->terms, limit);
     touched->is_closed = limit->denies_all && !touched->version->is_share;
     touched->is_charged = false;
-    touched->standing = (struct hr_penalty_effect){0};
+    touched->penalty = (struct hr_penalty_effect){0};
     bool may_vary = hr_limit_has_variants(limit) && !touched->version->is_share;
     return may_vary ? choose_variant(limiter, touched, context) : HR_OK;
 }
@@ -89,7 +89,7 @@ HR_APART void hr_counter_switch(struct hr_limiter *limiter, struct hr_cell *cell
     hr_state_adopt(&cell->state, &old->rule, &version->rule, HR_PERIOD_SAME, context);
     hr_limiter_set_version(limiter, cell, version);
     hr_limiter_note_imported(limiter, cell, version);
-    hr_limiter_face(context, version);
+    hr_context_select(context, version);
 }
 
 HR_APART void hr_counter_move_anchor(struct hr_limiter *limiter, struct hr_cell *cell, uint8_t day,
@@ -144,7 +144,7 @@ static void open_copy(struct hr_touched *touched, const struct hr_version *writt
     const struct hr_rule *rule = &touched->version->rule;
     touched->fresh = touched->cell != NULL ? touched->cell->state : (union hr_state){0};
     touched->state = &touched->fresh;
-    hr_limiter_face(context, touched->version);
+    hr_context_select(context, touched->version);
     if (written_under != touched->version) {
         hr_state_adopt(&touched->fresh, &written_under->rule, rule, HR_PERIOD_SAME, context);
     }
@@ -252,7 +252,7 @@ enum hr_err hr_counter_book(struct hr_limiter *limiter, struct hr_touched *touch
                             struct hr_context *context)
 {
     struct hr_version *version = touched->version;
-    hr_limiter_face(context, version);
+    hr_context_select(context, version);
     if (!hr_room_make_one(limiter, touched, context)) {
         return HR_E_FULL;
     }
@@ -260,7 +260,7 @@ enum hr_err hr_counter_book(struct hr_limiter *limiter, struct hr_touched *touch
     bool has_kept_rate = cell->version != hr_limiter_version_number(limiter, version);
     if (has_kept_rate) {
         version = &limiter->versions.versions[cell->version];
-        hr_limiter_face(context, version);
+        hr_context_select(context, version);
     } else {
         hr_counter_write_back(touched);
     }

@@ -36,7 +36,7 @@ static inline enum reach judge_strict(struct hr_limiter *limiter, struct hr_touc
     struct hr_allocation *allocation = touched->allocation =
         is_quota(touched) ? NULL : hr_allocation_find(&limiter->allocations, touched->id, version->cap.number);
     if (allocation == NULL || allocation->version != hr_limiter_version_number(limiter, version) ||
-        !hr_allocation_is_priced(&limiter->allocations, allocation)) {
+        !hr_allocation_is_current(&limiter->allocations, allocation)) {
         return REACH_NONE;
     }
     hr_share_advance(&allocation->share, &version->cap.scale, now);
@@ -121,7 +121,7 @@ static inline void take_from_cell(struct hr_limiter *limiter, const struct hr_to
     struct hr_cell *cell = touched->cell;
     if (version->is_loose) {
         struct hr_context context = hr_limiter_context(limiter, (struct hr_now){now, limiter->wall});
-        hr_limiter_face(&context, version);
+        hr_context_select(&context, version);
         hr_usage_note_take(cell, version, cost, &context);
     }
     if (is_quota(touched)) {
@@ -161,7 +161,7 @@ static inline bool admit(struct hr_limiter *limiter, struct hr_touched *touched,
 HR_FLAT bool hr_limiter_admit_prepared(struct hr_limiter *limiter, const struct hr_prepared *prepared, uint64_t cost,
                                        struct hr_now now)
 {
-    hr_ns steady = hr_limiter_settle_now(limiter, now).steady;
+    hr_ns steady = hr_limiter_set_time(limiter, now).steady;
     if (prepared->count == 1 && hr_resolve_is_current(limiter, prepared)) {
         struct hr_touched one = {.id = prepared->ids[0]};
         hr_resolve_limit(limiter, &one, prepared->limits[0]);
@@ -222,7 +222,7 @@ static void fill_row(const struct hr_touched *touched, const struct hr_request *
 HR_FLAT bool hr_fast_path_decide(struct hr_limiter *limiter, const struct hr_request *request, hr_ns now,
                                  struct hr_decision *decision)
 {
-    if (request->is_ahead) {
+    if (request->only_reserves) {
         return false;
     }
     const struct verdict verdict = judge_all(limiter, limiter->touched, limiter->touched_count, request->cost, now);

@@ -170,7 +170,7 @@ static void give_share(struct hr_share *share, const struct hr_share_scale *scal
                        hr_ns now)
 {
     hr_share_advance(share, scale, now);
-    struct hr_u128 minted = hr_u128_mul((uint64_t)share->price.mint, (uint64_t)(now - taken->mark));
+    struct hr_u128 minted = hr_u128_mul((uint64_t)share->size.refill, (uint64_t)(now - taken->mark));
     uint64_t units = hr_u128_saturate(hr_u128_div_ceil(minted, scale->period_ns), INT64_MAX);
     uint64_t taken_units = taken->cost << scale->shift;
     if (units < taken_units) {
@@ -236,7 +236,7 @@ void hr_limiter_keep_denied(struct hr_limiter *limiter, const struct hr_taken *t
 {
     struct hr_cell *cell = taken->slowed_from == 0 ? NULL : hr_table_find(&limiter->table, taken->counter);
     if (cell != NULL) {
-        struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+        struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
         restore_rate(limiter, cell, version_before(limiter, cell, taken), &context);
     }
 }
@@ -245,11 +245,11 @@ struct hr_u128 hr_limiter_give_back(struct hr_limiter *limiter, const struct hr_
 {
     struct hr_u128 moved = {0};
     if (taken->number != 0) {
-        (void)hr_limiter_settle_now(limiter, now);
+        (void)hr_limiter_set_time(limiter, now);
         give_allocation(limiter, taken);
         return moved;
     }
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell = hr_table_find(&limiter->table, taken->counter);
     if (cell == NULL) {
         return moved; /* the counter had refilled, and was swept */

@@ -30,8 +30,8 @@ static uint32_t reduction_ppm(const struct hr_penalty *penalty, uint8_t step)
     return to_ppm;
 }
 
-struct hr_penalty_effect hr_penalty_standing(struct hr_limiter *limiter, const struct hr_touched *touched,
-                                             struct hr_context *context)
+struct hr_penalty_effect hr_penalty_effect_of(struct hr_limiter *limiter, const struct hr_touched *touched,
+                                              struct hr_context *context)
 {
     const struct hr_cell *cell = find(limiter, touched, context);
     if (cell == NULL) {
@@ -84,7 +84,7 @@ static struct hr_cell *open_for_strike(struct hr_limiter *limiter, const struct 
         hr_state_clear(&cell->state, &limiter->versions.versions[cell->version].rule, context);
         hr_usage_forget(&limiter->usage, cell);
         hr_limiter_set_version(limiter, cell, version);
-        hr_limiter_face(context, version);
+        hr_context_select(context, version);
     }
     return hr_room_for_booking(limiter, cell, context);
 }

@@ -9,8 +9,8 @@
 #include "limiter/limiter_state.h"
 
 /* The touched limit must have a penalty. */
-struct hr_penalty_effect hr_penalty_standing(struct hr_limiter *limiter, const struct hr_touched *touched,
-                                             struct hr_context *context);
+struct hr_penalty_effect hr_penalty_effect_of(struct hr_limiter *limiter, const struct hr_touched *touched,
+                                              struct hr_context *context);
 
 /* False if the limiter never evicts, and a strike might be lost for lack of memory. */
 bool hr_penalty_has_room(const struct hr_limiter *limiter);

@@ -380,7 +380,7 @@ bool hr_resolve_prepared(struct hr_limiter *limiter, const struct hr_prepared *p
     return true;
 }
 
-bool hr_limiter_is_yes_or_no(const struct hr_limiter *limiter, const struct hr_prepared *prepared)
+bool hr_limiter_is_plain(const struct hr_limiter *limiter, const struct hr_prepared *prepared)
 {
     bool is = hr_resolve_is_current(limiter, prepared) && prepared->count > 0;
     for (uint32_t i = 0; is && i < prepared->count; i++) {

@@ -20,7 +20,7 @@ static bool has_room(const struct hr_touched *touched, const struct hr_rule *rul
 
 static int64_t sanction_ms(const struct hr_touched *touched, const struct hr_context *context)
 {
-    return hr_ms_ceil(touched->standing.ends_at - context->now.steady);
+    return hr_ms_ceil(touched->penalty.ends_at - context->now.steady);
 }
 
 /* The whole capacity returns when a `reduce` step ends, which may be sooner than the reduced limit has room. */
@@ -44,11 +44,11 @@ static int64_t level_retry_ms(const struct hr_touched *touched, const struct hr_
         return hr_retry_row_retry_ms(touched, context);
     }
     if (touched->allocation != NULL && has_room(touched, rule, context)) {
-        const struct hr_staked strict = hr_limiter_staked(touched, context);
-        return hr_staked_retry_ms(&strict, touched->cost);
+        const struct hr_capped strict = hr_touched_strict(touched, context);
+        return hr_capped_retry_ms(&strict, touched->cost);
     }
     int64_t wait_ms = hr_state_retry_ms(touched->state, rule, touched->cost, context);
-    return touched->standing.to_ppm != 0 ? reduced_retry_ms(touched, wait_ms, context) : wait_ms;
+    return touched->penalty.to_ppm != 0 ? reduced_retry_ms(touched, wait_ms, context) : wait_ms;
 }
 
 /* The tally spreads requests that one counter denies at the same instant. */
@@ -105,9 +105,9 @@ HR_APART static bool warns(const struct hr_touched *touched, struct hr_context *
 
 static int64_t delay_ms(const struct hr_touched *touched, const struct hr_context *context)
 {
-    const struct hr_staked strict = hr_limiter_staked(touched, context);
+    const struct hr_capped strict = hr_touched_strict(touched, context);
     return touched->allocation == NULL ? hr_state_delay_ms(touched->state, strict.rule, context)
-                                       : hr_staked_delay_ms(&strict);
+                                       : hr_capped_delay_ms(&strict);
 }
 
 int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_request *request,
@@ -121,11 +121,12 @@ int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, con
     }
     touched->fits = !is_barred && (hr_limiter_has_no_cell(touched->version) || has_room(touched, rule, context));
     if (touched->allocation != NULL) { /* the cost counts as demand for a loan */
-        hr_strict_judge(limiter, touched, touched->cost, !request->peek && !request->is_ahead && !is_barred, context);
+        hr_strict_judge(limiter, touched, touched->cost, !request->peek && !request->only_reserves && !is_barred,
+                        context);
     }
     hr_row_init(ret_row, touched->limit, touched->id, touched->fits);
     ret_row->is_shadow = touched->terms.is_shadow;
-    ret_row->reason = touched->is_closed ? HR_REASON_NONE : (uint8_t)touched->standing.reason;
+    ret_row->reason = touched->is_closed ? HR_REASON_NONE : (uint8_t)touched->penalty.reason;
     ret_row->has_capacity = touched->is_closed || touched->version->base != 0;
     ret_row->capacity = touched->is_closed ? 0 : rule->capacity;
     if (!touched->fits) {

@@ -47,7 +47,7 @@ enum hr_err hr_limiter_throttle_key(struct hr_limiter *limiter, const struct hr_
                                     struct hr_throttle_key key, const struct hr_request *request, struct hr_now now,
                                     struct hr_decision *ret_decision)
 {
-    now = hr_limiter_settle_now(limiter, now);
+    now = hr_limiter_set_time(limiter, now);
     enum hr_err err = hr_throttle_touch(limiter, limit, key);
     if (err != HR_OK || hr_fast_path_decide(limiter, request, now.steady, ret_decision)) {
         return err;

@@ -70,7 +70,7 @@ static enum hr_err look_up(struct hr_limiter *limiter, struct hr_counter counter
                            struct hr_now now, struct known *ret_known)
 {
     const struct hr_request peek = {.peek = true, .cost = request_cost};
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     counter.id.lo ^= hr_defect(FALLBACK_BLIND);
     enum hr_err err = hr_limiter_touch_part(limiter, (struct hr_counters){&counter, 1});
     err = err != HR_OK ? err : hr_counter_open_all(limiter, &peek, &context);

@@ -45,14 +45,14 @@ static const struct hr_rule *rule_of(const struct hr_limiter *limiter, const str
 void hr_limiter_age_charge(struct hr_limiter *limiter, struct hr_counter counter, struct hr_late_charge *charge,
                            struct hr_now now)
 {
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_version *version = hr_limiter_fallback_version(limiter, counter.name);
     hr_ns steady = context.now.steady;
     if (version == NULL) {
         charge->units = 0;
         return;
     }
-    hr_limiter_face(&context, version);
+    hr_context_select(&context, version);
     if (hr_algorithm_is_bucket(version->rule.algorithm) && steady > charge->since) {
         drain(charge, rule_of(limiter, version, counter.terms), (uint64_t)(steady - charge->since));
     }
@@ -85,7 +85,7 @@ static void start_under_terms(struct hr_limiter *limiter, struct hr_cell *cell, 
                               struct hr_context *context)
 {
     struct hr_version *version = &limiter->versions.versions[cell->version], *base = hr_limiter_base(limiter, version);
-    hr_limiter_face(context, version);
+    hr_context_select(context, version);
     if (hr_terms_are_plain(&terms) || !hr_state_is_untouched(&cell->state, &version->rule, context)) {
         return;
     }
@@ -128,7 +128,7 @@ enum hr_err hr_limiter_book_charge(struct hr_limiter *limiter, struct hr_counter
     }
     const struct hr_rule *rule = &version->rule;
     const struct hr_id128 receipt_id = hr_limiter_sibling_id(limiter, counter.id, ticket);
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     bool has_room = (!hr_algorithm(rule->algorithm)->has_log ||
                      hr_room_claim(limiter, counter.id, version, HR_POOL_LOG_BLOCKS, 2)) &&
                     open_cell(limiter, version, counter.id, &context) != NULL;

@@ -137,7 +137,7 @@ static struct hr_touched *open_counter(struct hr_limiter *limiter, struct hr_out
         record->version = 0;
         return NULL;
     }
-    hr_limiter_face(context, touched->version);
+    hr_context_select(context, touched->version);
     return touched;
 }
 
@@ -174,7 +174,7 @@ static struct hr_hot_level level_of(const struct hr_touched *touched, uint64_t u
 bool hr_outstanding_view(struct hr_limiter *limiter, struct hr_outstanding *record, uint64_t unspent, struct hr_now now,
                          struct hr_outstanding_view *ret_view)
 {
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     const struct hr_touched *touched = record->is_outdated ? NULL : open_counter(limiter, record, &context);
     if (touched == NULL) {
         return false;
@@ -189,7 +189,7 @@ bool hr_outstanding_view(struct hr_limiter *limiter, struct hr_outstanding *reco
 
 bool hr_outstanding_grant(struct hr_limiter *limiter, struct hr_outstanding *record, uint64_t units, struct hr_now now)
 {
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_touched *touched = open_counter(limiter, record, &context);
     if (touched == NULL || hr_counter_book(limiter, touched, units, &context) != HR_OK) {
         return false;
@@ -202,7 +202,7 @@ bool hr_outstanding_grant(struct hr_limiter *limiter, struct hr_outstanding *rec
 void hr_outstanding_release(struct hr_limiter *limiter, struct hr_outstanding *record, uint64_t units,
                             struct hr_now now)
 {
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     if (units > 0 && hr_algorithm_is_bucket(limiter->versions.versions[record->version].rule.algorithm)) {
         (void)open_counter(limiter, record, &context); /* holds back the refill up to now */
     }
@@ -258,7 +258,7 @@ static bool depends_on(const struct hr_outstanding *record, const struct hr_touc
         return record->holders > 0;
     }
     const struct hr_rule *rule = &touched->version->rule;
-    hr_limiter_face(context, touched->version);
+    hr_context_select(context, touched->version);
     if (kind == HR_ADJUST_CHARGE) {
         return record->units > 0 && !hr_state_fits(touched->state, rule, touched->cost, context);
     }

@@ -34,7 +34,7 @@ uint32_t hr_usage_strict_number(const struct hr_limiter *limiter, uint32_t limit
 
 static bool is_current(const struct hr_strict_usage *usage, struct hr_version *version, struct hr_context *context)
 {
-    hr_limiter_face(context, version);
+    hr_context_select(context, version);
     return hr_algorithm_is_bucket(version->rule.algorithm) ||
            usage->period == hr_allocation_window_of(&version->rule, &version->clock, context->now.wall).label;
 }
@@ -42,7 +42,7 @@ static bool is_current(const struct hr_strict_usage *usage, struct hr_version *v
 bool hr_usage_from_strict(struct hr_limiter *limiter, const struct hr_strict_usage *usage,
                           const struct hr_base_shares *shares, struct hr_now now)
 {
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_version *version = &limiter->versions.versions[limiter->versions.of_limit[usage->limit]];
     if (usage->units == 0 || !is_current(usage, version, &context)) {
         return true;
@@ -76,7 +76,7 @@ bool hr_usage_was_loose(struct hr_limiter *limiter, struct hr_id128 id)
 uint64_t hr_usage_to_strict(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_base_shares *shares,
                             struct hr_now now)
 {
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell = hr_table_find(&limiter->table, id);
     const struct hr_version *version = hr_limiter_bring_up_to_date(limiter, cell, &context);
     if (version == NULL || version->cap.number == 0 || (cell->flags & HR_CELL_USAGE) == 0) {

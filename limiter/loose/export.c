@@ -70,7 +70,7 @@ static void export_totals(const struct hr_usage_counter *counter, struct hr_usag
 
 bool hr_usage_export(struct hr_limiter *limiter, struct hr_now now, struct hr_usage_export *ret_export)
 {
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     uint32_t index;
     while ((index = hr_usage_next_urgent(&limiter->usage)) != 0) {
         struct hr_cell *cell = hr_table_find(&limiter->table, hr_usage_at(&limiter->usage, index)->id);
@@ -104,7 +104,7 @@ const struct hr_usage_report *hr_usage_address(struct hr_usage_export *export, u
     return &export->report;
 }
 
-void hr_usage_settle(struct hr_usage_pool *pool, struct hr_usage_receipt receipt, enum hr_usage_outcome outcome)
+void hr_usage_note_outcome(struct hr_usage_pool *pool, struct hr_usage_receipt receipt, enum hr_usage_outcome outcome)
 {
     struct hr_usage *record = hr_usage_at(pool, receipt.index);
     uint8_t region = (uint8_t)(1U << receipt.region);
@@ -155,7 +155,7 @@ static void scan_counter(struct hr_limiter *limiter, struct hr_usage_counter *co
 
 uint32_t hr_usage_scan(struct hr_limiter *limiter, struct hr_range range, struct hr_usage_scan scan, struct hr_now now)
 {
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     const struct hr_table *table = &limiter->table;
     const struct hr_table_range ids = {range.first, range.last};
     struct hr_table_walk walk;

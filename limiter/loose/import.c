@@ -316,7 +316,7 @@ static void note_overshoot(struct hr_limiter *limiter, const struct hr_usage_cou
 bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *report,
                      const struct hr_usage_origin *origin, struct hr_now now)
 {
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell = cell_for(limiter, report, &context);
     if (cell == NULL) {
         return false;

@@ -63,7 +63,7 @@ struct hr_usage_receipt {
     bool is_resync;
 };
 
-void hr_usage_settle(struct hr_usage_pool *pool, struct hr_usage_receipt receipt, enum hr_usage_outcome outcome);
+void hr_usage_note_outcome(struct hr_usage_pool *pool, struct hr_usage_receipt receipt, enum hr_usage_outcome outcome);
 
 struct hr_usage_scan {
     uint8_t resync; /* bit per region that gets a report of every counter */

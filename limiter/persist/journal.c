@@ -16,10 +16,10 @@ void hr_journal_init(struct hr_journal *journal, uint32_t counters_max, struct h
     journal->round = 1;
 }
 
-struct hr_noted *hr_journal_next(struct hr_journal *journal)
+struct hr_journal_entry *hr_journal_next(struct hr_journal *journal)
 {
     while (journal->taken < journal->count) {
-        struct hr_noted *entry = &journal->entries[journal->taken++];
+        struct hr_journal_entry *entry = &journal->entries[journal->taken++];
         if (entry->version != 0) {
             return entry;
         }

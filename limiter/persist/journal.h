@@ -22,14 +22,14 @@
 #define HR_JOURNAL_ENTRIES_MIN 16384U
 #define HR_JOURNAL_ENTRIES_MAX 131072U
 
-struct hr_noted {
+struct hr_journal_entry {
     struct hr_id128 id;
     struct hr_gcra gcra;
     uint16_t version; /* 0: cancelled */
 };
 
 struct hr_journal {
-    struct hr_noted *entries; /* [taken, count) are pending */
+    struct hr_journal_entry *entries; /* [taken, count) are pending */
     uint32_t taken, count, count_max;
     uint32_t round; /* starts at 1, and increases each time the journal is drained */
 };
@@ -38,19 +38,19 @@ struct hr_journal {
 void hr_journal_init(struct hr_journal *journal, uint32_t counters_max, struct hr_bump *bump);
 
 /* The cell's pending entry, or NULL. */
-static inline struct hr_noted *hr_journal_find(const struct hr_journal *journal, const struct hr_cell *cell)
+static inline struct hr_journal_entry *hr_journal_find(const struct hr_journal *journal, const struct hr_cell *cell)
 {
     const struct hr_bucket *bucket = &cell->state.bucket;
     bool is_pending =
         bucket->round == journal->round && bucket->place >= journal->taken && bucket->place < journal->count;
-    struct hr_noted *entry = is_pending ? &journal->entries[bucket->place] : NULL;
+    struct hr_journal_entry *entry = is_pending ? &journal->entries[bucket->place] : NULL;
     return entry != NULL && hr_id128_equal(entry->id, cell->id) ? entry : NULL;
 }
 
 /* Records the state of a bucket. Returns false if the journal is full. */
 static inline bool hr_journal_note(struct hr_journal *journal, struct hr_cell *cell)
 {
-    struct hr_noted *entry = hr_journal_find(journal, cell);
+    struct hr_journal_entry *entry = hr_journal_find(journal, cell);
     if (entry == NULL) {
         if (journal->count == journal->count_max) {
             return false;
@@ -74,7 +74,7 @@ static inline bool hr_journal_is_filling(const struct hr_journal *journal)
 }
 
 /* Consumes the next pending entry; NULL if there is none. The entry is valid until the next hr_journal_note. */
-struct hr_noted *hr_journal_next(struct hr_journal *journal);
+struct hr_journal_entry *hr_journal_next(struct hr_journal *journal);
 
 /* Undoes the last hr_journal_next. */
 static inline void hr_journal_put_back(struct hr_journal *journal)

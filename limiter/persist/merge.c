@@ -27,7 +27,7 @@ bool hr_merge_is_worthwhile(const struct hr_limiter *limiter, const struct hr_ce
            (is_sanctioned || hr_state_reset_ms(&cell->state, &version->rule, context) >= HR_MERGE_RESET_MS_MIN);
 }
 
-bool hr_merge_needs(const struct hr_cell *cell, const struct hr_version *version)
+bool hr_merge_needs_untouched(const struct hr_cell *cell, const struct hr_version *version)
 {
     return is_quota(version) && cell->state.quota.recent < 0 &&
            (cell->state.quota.period == version->clock.current.number ||
@@ -109,7 +109,7 @@ static struct hr_cell *claim_cell(struct hr_limiter *limiter, const struct hr_co
 enum hr_err hr_limiter_merge(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                              bool predates_failover, struct hr_now now)
 {
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_version *version = NULL;
     enum hr_err err = hr_limiter_check_snapshot(limiter, snapshot, &version);
     if (err != HR_OK) {

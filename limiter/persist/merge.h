@@ -33,7 +33,7 @@ bool hr_merge_is_worthwhile(const struct hr_limiter *limiter, const struct hr_ce
                             const struct hr_version *version, const struct hr_context *context);
 
 /* True if an untouched counter must be kept, because a merge would otherwise undo the refund that emptied it. */
-bool hr_merge_needs(const struct hr_cell *cell, const struct hr_version *version);
+bool hr_merge_needs_untouched(const struct hr_cell *cell, const struct hr_version *version);
 
 void hr_merge_note_failover(struct hr_cell *cell, const struct hr_version *version);
 void hr_merge_save_recent(const struct hr_cell *cell, const struct hr_version *version,

@@ -94,7 +94,7 @@ static void charge_copy(struct hr_limiter *limiter, struct hr_cell *cell, struct
     struct hr_version *version = hr_limiter_bring_up_to_date(limiter, cell, context);
     uint64_t units = hr_reserve_own(&limiter->reserves, cell->reserve);
     if (version != NULL) {
-        hr_limiter_charge_ahead(cell, version, units, context);
+        hr_limiter_charge_reserved(cell, version, units, context);
     }
 }
 
@@ -108,14 +108,14 @@ static bool export_counter(struct hr_limiter *limiter, struct hr_cell *cell, enu
         return false;
     }
     const struct hr_version *version = &limiter->versions.versions[cell->version];
-    ret_counter->ahead = purpose == HR_RANGE_UPPER_BOUND ? reserved_units_of(limiter, cell) : 0;
+    ret_counter->reserved_units = purpose == HR_RANGE_UPPER_BOUND ? reserved_units_of(limiter, cell) : 0;
     if (purpose == HR_RANGE_MERGE) {
         return hr_merge_is_worthwhile(limiter, cell, version, context);
     }
     if (purpose == HR_RANGE_EXACT) {
         hr_merge_save_recent(cell, version, ret_counter);
     }
-    return ret_counter->ahead > 0 || hr_merge_needs(cell, version) ||
+    return ret_counter->reserved_units > 0 || hr_merge_needs_untouched(cell, version) ||
            !hr_state_is_untouched(&cell->state, &version->rule, context);
 }
 
@@ -134,7 +134,7 @@ enum hr_range_kind hr_limiter_range_next(struct hr_limiter *limiter, struct hr_r
                                          enum hr_range_purpose purpose, struct hr_now now,
                                          struct hr_counter_snapshot *ret_counter, struct hr_lease_snapshot *ret_lease)
 {
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     while (true) {
         if (cursor->is_in_leases && purpose != HR_RANGE_MERGE &&
             export_next_lease(limiter, cursor, &context, ret_lease)) {
@@ -168,20 +168,20 @@ static void keep_reserved(struct hr_limiter *limiter, struct hr_cell *cell, uint
     if (cell->reserve != 0) {
         hr_reserve_copy(&limiter->reserves, cell->reserve, units);
     } else {
-        hr_limiter_charge_ahead(cell, &limiter->versions.versions[cell->version], units, context);
+        hr_limiter_charge_reserved(cell, &limiter->versions.versions[cell->version], units, context);
     }
 }
 
 enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot, int64_t elapsed_ns,
                              struct hr_now now)
 {
-    hr_room_sweep_due(limiter, hr_limiter_settle_now(limiter, now));
+    hr_room_sweep_due(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *old = hr_table_find(&limiter->table, snapshot->id);
     if (old != NULL && hr_limiter_drop_note(limiter, old)) {
         hr_table_mark_dirty(&limiter->table, old); /* so that the new state is saved instead of the journal's */
     }
     uint16_t flags = old == NULL ? 0 : old->flags;
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell;
     enum hr_err err = hr_limiter_restore_state(limiter, snapshot, elapsed_ns, &context, &cell);
     if (err != HR_OK) {
@@ -189,7 +189,7 @@ enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter
     }
     cell->flags = (uint16_t)((flags & ~HR_CELL_USAGE) | (cell->flags & HR_CELL_USAGE) | HR_CELL_APPLIED);
     hr_merge_restore_recent(cell, &limiter->versions.versions[cell->version], snapshot);
-    keep_reserved(limiter, cell, snapshot->ahead, &context);
+    keep_reserved(limiter, cell, snapshot->reserved_units, &context);
     return HR_OK;
 }
 
@@ -199,7 +199,7 @@ static bool is_new_debt(const struct hr_limiter *limiter, const struct hr_cell *
 {
     const struct hr_version *version = &limiter->versions.versions[cell->version];
     const struct hr_rule *rule = &version->rule;
-    bool has_only_debt = snapshot->words[0] == 0 && snapshot->ahead == 0 && snapshot->usage_bytes == 0 &&
+    bool has_only_debt = snapshot->words[0] == 0 && snapshot->reserved_units == 0 && snapshot->usage_bytes == 0 &&
                          cell->reserve == 0 && (cell->flags & HR_CELL_USAGE) == 0;
     bool has_same_rule = !version->is_retired && version->base == 0 &&
                          hr_id128_equal(snapshot->limit, version->limit_id) && snapshot->algorithm == rule->algorithm &&
@@ -221,7 +221,7 @@ enum hr_err hr_limiter_apply_and_save(struct hr_limiter *limiter, const struct h
         return err;
     }
     const struct hr_version *version = &limiter->versions.versions[cell->version];
-    struct hr_u128 untouched = hr_u128_mul((uint64_t)hr_limiter_settle_now(limiter, now).steady, version->rule.rate);
+    struct hr_u128 untouched = hr_u128_mul((uint64_t)hr_limiter_set_time(limiter, now).steady, version->rule.rate);
     if (!hr_defect(COPY_STALE)) {
         cell->state.gcra.arrival = hr_u128_add(untouched, (struct hr_u128){0, snapshot->words[1]});
     }
@@ -284,7 +284,7 @@ static bool drop(struct hr_limiter *limiter, struct hr_cell *cell, const struct 
 
 void hr_limiter_apply_forgotten(struct hr_limiter *limiter, struct hr_id128 counter, struct hr_now now)
 {
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell = hr_table_find(&limiter->table, counter);
     if (cell != NULL) {
         (void)drop(limiter, cell, &context); /* if it stays, it overstates spending until the sweep drops it */
@@ -331,7 +331,7 @@ void hr_limiter_range_own(struct hr_limiter *limiter, struct hr_range range)
 static void take_ownership(struct hr_limiter *limiter, struct hr_range range, bool is_failover, hr_ns now)
 {
     struct hr_now both_clocks = {now, limiter->wall};
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, both_clocks));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, both_clocks));
     struct hr_table_walk walk;
     struct hr_cell *cell = first_of(limiter, range, &walk);
     for (; cell != NULL; cell = hr_table_walk_on(&limiter->table, &walk, cell + 1)) {
@@ -356,7 +356,7 @@ void hr_limiter_range_accept(struct hr_limiter *limiter, struct hr_range range, 
 /* Drops the cells of a range, except those with `flag`. */
 static bool drop_all_but(struct hr_limiter *limiter, struct hr_range range, uint16_t flag, struct hr_now now)
 {
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_table_walk walk;
     struct hr_cell *cell = first_of(limiter, range, &walk);
     bool is_clean = true;

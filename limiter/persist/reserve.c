@@ -184,7 +184,7 @@ static void finish_raise(struct hr_reserve_pool *pool, uint32_t index, bool is_s
     }
 }
 
-void hr_reserve_settle(struct hr_reserve_pool *pool, bool is_stored, hr_ns now)
+void hr_reserve_finish_raises(struct hr_reserve_pool *pool, bool is_stored, hr_ns now)
 {
     uint32_t index = pool->asked_head;
     pool->asked_head = 0;

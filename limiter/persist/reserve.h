@@ -117,6 +117,6 @@ uint32_t hr_reserve_next_wanted(struct hr_reserve_pool *pool);
 uint64_t hr_reserve_raise(struct hr_reserve_pool *pool, uint32_t index, uint64_t capacity, hr_ns now);
 
 /* Completes all raises in flight. is_stored says whether their records were written. O(raises). */
-void hr_reserve_settle(struct hr_reserve_pool *pool, bool is_stored, hr_ns now);
+void hr_reserve_finish_raises(struct hr_reserve_pool *pool, bool is_stored, hr_ns now);
 
 #endif

@@ -53,7 +53,7 @@ bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, st
     snapshot->id = cell->id;
     snapshot->limit = hr_version_stored_id(version);
     snapshot->saved_at = context->now.steady;
-    snapshot->ahead = 0;
+    snapshot->reserved_units = 0;
     snapshot->words[0] = snapshot->words[1] = snapshot->words[2] = 0;
     snapshot->entry_count = 0; /* the array is not cleared, for speed: most counters have no entries */
     save_rule(&version->rule, snapshot);
@@ -77,7 +77,7 @@ static bool save_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct h
 
 bool hr_limiter_next_raise(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_snapshot *ret_snapshot)
 {
-    now = hr_limiter_settle_now(limiter, now);
+    now = hr_limiter_set_time(limiter, now);
     struct hr_context context = hr_limiter_context(limiter, now);
     uint32_t index;
     while ((index = hr_reserve_first_wanted(&limiter->reserves)) != 0) {
@@ -88,7 +88,7 @@ bool hr_limiter_next_raise(struct hr_limiter *limiter, struct hr_now now, struct
         (void)hr_reserve_next_wanted(&limiter->reserves);
         if (is_saved) {
             uint64_t capacity = limiter->versions.versions[cell->version].rule.capacity;
-            ret_snapshot->ahead = hr_reserve_raise(&limiter->reserves, index, capacity, now.steady);
+            ret_snapshot->reserved_units = hr_reserve_raise(&limiter->reserves, index, capacity, now.steady);
             return true;
         }
     }
@@ -97,7 +97,7 @@ bool hr_limiter_next_raise(struct hr_limiter *limiter, struct hr_now now, struct
 
 /* The entry's version, and its debt in *ret_debt. NULL if the debt exceeds 64 bits; the counter then needs a
  * snapshot. */
-static const struct hr_version *version_of_debt(struct hr_limiter *limiter, const struct hr_noted *entry,
+static const struct hr_version *version_of_debt(struct hr_limiter *limiter, const struct hr_journal_entry *entry,
                                                 hr_ns saved_at, uint64_t *ret_debt)
 {
     const struct hr_version *version = &limiter->versions.versions[entry->version];
@@ -109,9 +109,9 @@ static const struct hr_version *version_of_debt(struct hr_limiter *limiter, cons
 uint32_t hr_limiter_next_debts(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_snapshot *ret_shared,
                                struct hr_debt ret_debts[HR_DEBTS_MAX])
 {
-    hr_ns saved_at = hr_limiter_settle_now(limiter, now).steady;
+    hr_ns saved_at = hr_limiter_set_time(limiter, now).steady;
     const struct hr_version *shared = NULL;
-    struct hr_noted *entry;
+    struct hr_journal_entry *entry;
     uint32_t count = 0;
     while (count < HR_DEBTS_MAX && (entry = hr_journal_next(&limiter->journal)) != NULL) {
         const struct hr_version *version = version_of_debt(limiter, entry, saved_at, &ret_debts[count].debt);
@@ -148,7 +148,7 @@ static uint64_t reserved_units_of(const struct hr_limiter *limiter, const struct
 
 void hr_limiter_spill_notes(struct hr_limiter *limiter)
 {
-    const struct hr_noted *entry;
+    const struct hr_journal_entry *entry;
     while ((entry = hr_journal_next(&limiter->journal)) != NULL) {
         hr_limiter_save_again(limiter, entry->id);
     }
@@ -157,7 +157,7 @@ void hr_limiter_spill_notes(struct hr_limiter *limiter)
 bool hr_limiter_next_changed(struct hr_limiter *limiter, struct hr_now now, struct hr_counter_snapshot *ret_snapshot)
 {
     hr_limiter_spill_notes(limiter);
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell;
     while ((cell = hr_table_next_dirty(&limiter->table)) != NULL) {
         if (cell->flags & HR_CELL_USAGE) {
@@ -166,7 +166,7 @@ bool hr_limiter_next_changed(struct hr_limiter *limiter, struct hr_now now, stru
         bool is_saved = save_cell(limiter, cell, &context, ret_snapshot);
         cell->flags &= (uint16_t)~HR_CELL_DIRTY; /* after saving, which may convert the counter and mark it dirty */
         if (is_saved) {
-            ret_snapshot->ahead = reserved_units_of(limiter, cell);
+            ret_snapshot->reserved_units = reserved_units_of(limiter, cell);
             return true;
         }
     }
@@ -191,7 +191,7 @@ void hr_limiter_end_reserves(struct hr_limiter *limiter)
 bool hr_limiter_next_lease(struct hr_limiter *limiter, struct hr_now now, struct hr_lease_snapshot *ret_snapshot,
                            bool *ret_ended)
 {
-    now = hr_limiter_settle_now(limiter, now);
+    now = hr_limiter_set_time(limiter, now);
     struct hr_lease lease;
     while (hr_lease_next_changed(&limiter->leases, &lease)) {
         const struct hr_cell *cell = hr_table_find(&limiter->table, lease.counter);
@@ -216,9 +216,9 @@ bool hr_limiter_next_lease(struct hr_limiter *limiter, struct hr_now now, struct
     return false;
 }
 
-void hr_limiter_settle_raises(struct hr_limiter *limiter, bool is_stored, hr_ns now)
+void hr_limiter_finish_raises(struct hr_limiter *limiter, bool is_stored, hr_ns now)
 {
-    hr_reserve_settle(&limiter->reserves, is_stored, now > limiter->steady ? now : limiter->steady);
+    hr_reserve_finish_raises(&limiter->reserves, is_stored, now > limiter->steady ? now : limiter->steady);
 }
 
 void hr_limiter_save_again(struct hr_limiter *limiter, struct hr_id128 counter)
@@ -328,7 +328,7 @@ void hr_limiter_prepare_restore(const struct hr_limiter *limiter, struct hr_id12
 
 void hr_limiter_restore_forgotten(struct hr_limiter *limiter, struct hr_id128 counter, struct hr_now now)
 {
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell = hr_table_find(&limiter->table, counter);
     if (cell != NULL) {
         hr_state_clear(&cell->state, &limiter->versions.versions[cell->version].rule, &context);
@@ -351,14 +351,14 @@ static bool make_log_room(struct hr_limiter *limiter, const struct hr_counter_sn
 }
 static_assert(HR_SNAPSHOT_ENTRIES_MAX <= 2 * HR_LOG_BLOCK_ENTRIES, "a restored log needs at most two blocks");
 
-void hr_limiter_charge_ahead(struct hr_cell *cell, struct hr_version *version, uint64_t units,
-                             struct hr_context *context)
+void hr_limiter_charge_reserved(struct hr_cell *cell, struct hr_version *version, uint64_t units,
+                                struct hr_context *context)
 {
     const struct hr_rule *rule = &version->rule;
     if (units == 0) {
         return;
     }
-    hr_limiter_face(context, version);
+    hr_context_select(context, version);
     hr_state_advance(&cell->state, rule, context);
     /* The former owner cannot have spent more than was left. A bucket may also have had a fraction of a token. */
     uint64_t left = hr_state_remaining(&cell->state, rule, context) + hr_algorithm_is_bucket(rule->algorithm);
@@ -395,7 +395,7 @@ void hr_limiter_decode_snapshot(const struct hr_counter_snapshot *snapshot, stru
         .at = hr_clamp_time(context->now.steady - elapsed_ns),
         .old_now = is_in_bounds ? saved_at + elapsed_ns : HR_TIME_NS_MAX,
     };
-    hr_limiter_face(context, version);
+    hr_context_select(context, version);
     hr_algorithm(version->rule.algorithm)->restore(state, &version->rule, &saved, context);
     if (!hr_limiter_moves_when_charged(version)) {
         hr_state_advance(state, &version->rule, context);
@@ -427,13 +427,14 @@ enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr
 enum hr_err hr_limiter_restore(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
                                int64_t elapsed_ns, struct hr_now now)
 {
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell = NULL;
     limiter->is_loading = true;
     enum hr_err err = hr_limiter_restore_state(limiter, snapshot, elapsed_ns, &context, &cell);
     limiter->is_loading = false;
     if (cell != NULL) { /* assume that the reserved units were all spent */
-        hr_limiter_charge_ahead(cell, &limiter->versions.versions[cell->version], snapshot->ahead, &context);
+        hr_limiter_charge_reserved(cell, &limiter->versions.versions[cell->version], snapshot->reserved_units,
+                                   &context);
     }
     return err;
 }
@@ -457,7 +458,7 @@ static struct hr_cell *cell_of_leases(struct hr_limiter *limiter, struct hr_id12
 enum hr_err hr_limiter_restore_lease(struct hr_limiter *limiter, const struct hr_lease_snapshot *snapshot,
                                      int64_t elapsed_ns, struct hr_now now)
 {
-    now = hr_limiter_settle_now(limiter, now);
+    now = hr_limiter_set_time(limiter, now);
     struct hr_context context = hr_limiter_context(limiter, now);
     struct hr_version *version = version_of(limiter, snapshot->limit, HR_CONCURRENCY);
     int64_t remaining_ns = snapshot->remaining_ns - hr_clamp_time(elapsed_ns);

@@ -57,7 +57,7 @@ bool hr_limiter_next_lease(struct hr_limiter *limiter, struct hr_now now, struct
                            bool *ret_ended);
 
 /* Reports whether the raises in flight were stored. If not, they are queued again. */
-void hr_limiter_settle_raises(struct hr_limiter *limiter, bool is_stored, hr_ns now);
+void hr_limiter_finish_raises(struct hr_limiter *limiter, bool is_stored, hr_ns now);
 
 /* After a failed write, these queue a counter, a lease or a forgotten counter again, if it still applies. */
 void hr_limiter_save_again(struct hr_limiter *limiter, struct hr_id128 counter);

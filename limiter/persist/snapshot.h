@@ -25,8 +25,8 @@ struct hr_counter_snapshot {
     struct hr_id128 limit; /* hr_version_stored_id of its version */
     uint8_t algorithm;     /* enum hr_algorithm */
     uint64_t rate, period_ns;
-    hr_ns saved_at; /* steady time of the process that saved it */
-    uint64_t ahead; /* durability reserved: units that may have been spent since the snapshot */
+    hr_ns saved_at;          /* steady time of the process that saved it */
+    uint64_t reserved_units; /* durability reserved: units that may have been spent since the snapshot */
     /* buckets: debt in 1/N ns, high and low half. Fixed window: index, used. Sliding window: index, previous, current.
      * Quota: period, used. */
     uint64_t words[3];

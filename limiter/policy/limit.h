@@ -221,7 +221,7 @@ struct hr_request {
     const struct hr_attribute *attributes;
     uint32_t attribute_count; /* 1 to HR_ATTRIBUTES_MAX */
     bool peek;
-    bool is_ahead;                /* charge nothing; only reserve the units in the store (durability reserved) */
+    bool only_reserves;           /* charge nothing; only reserve the units in the store (durability reserved) */
     bool is_trial;                /* provisional: only the final decision counts as admitted or denied */
     bool brief;                   /* omit the rows' remaining and reset_after_ms */
     uint64_t cost;                /* 0 to HR_COST_MAX */

@@ -118,7 +118,7 @@ uint64_t hr_allocation_used_of(const union hr_state *state, const struct hr_rule
     return remaining > 0 ? rule->capacity - remaining : state->sliding_window.previous + state->sliding_window.current;
 }
 
-void hr_capped_advance(const struct hr_staked *capped)
+void hr_capped_advance(const struct hr_capped *capped)
 {
     const struct hr_now now = capped->context->now;
     struct hr_allocation *allocation = capped->allocation;
@@ -145,10 +145,10 @@ static bool is_new_window(const struct hr_allocation *allocation)
            allocation->escrow.wants_notice;
 }
 
-bool hr_capped_needs_size(const struct hr_allocation_pool *pool, const struct hr_staked *capped)
+bool hr_capped_needs_size(const struct hr_allocation_pool *pool, const struct hr_capped *capped)
 {
     const struct hr_allocation *allocation = capped->allocation;
-    return !hr_allocation_is_priced(pool, allocation) || is_new_window(allocation);
+    return !hr_allocation_is_current(pool, allocation) || is_new_window(allocation);
 }
 
 static void note(struct hr_allocation_pool *pool, struct hr_allocation *allocation)
@@ -161,7 +161,7 @@ static void note(struct hr_allocation_pool *pool, struct hr_allocation *allocati
     pool->noted_count++;
 }
 
-void hr_capped_ask(struct hr_allocation_pool *pool, const struct hr_staked *capped, uint64_t cost)
+void hr_capped_ask(struct hr_allocation_pool *pool, const struct hr_capped *capped, uint64_t cost)
 {
     struct hr_allocation *allocation = capped->allocation;
     if (cost > capped->rule->capacity) { /* no share would help */
@@ -179,7 +179,7 @@ void hr_capped_ask(struct hr_allocation_pool *pool, const struct hr_staked *capp
     }
 }
 
-bool hr_capped_fits(const struct hr_staked *capped, uint64_t cost)
+bool hr_capped_fits(const struct hr_capped *capped, uint64_t cost)
 {
     const struct hr_allocation *allocation = capped->allocation;
     if (cost == 0) {
@@ -191,7 +191,7 @@ bool hr_capped_fits(const struct hr_staked *capped, uint64_t cost)
     return cost <= hr_escrow_remaining(&allocation->escrow);
 }
 
-bool hr_capped_waits(const struct hr_staked *capped, uint64_t cost)
+bool hr_capped_waits(const struct hr_capped *capped, uint64_t cost)
 {
     if (capped->cap->kind == HR_ALLOCATION_SHARE) {
         return hr_share_waits(&capped->allocation->share, &capped->cap->scale, cost);
@@ -199,7 +199,7 @@ bool hr_capped_waits(const struct hr_staked *capped, uint64_t cost)
     return capped->cap->kind == HR_ALLOCATION_ESCROW && hr_escrow_waits(&capped->allocation->escrow, cost);
 }
 
-void hr_capped_take(const struct hr_staked *capped, uint64_t cost)
+void hr_capped_take(const struct hr_capped *capped, uint64_t cost)
 {
     if (capped->cap->kind == HR_ALLOCATION_SHARE) {
         hr_share_take(&capped->allocation->share, &capped->cap->scale, cost);
@@ -208,7 +208,7 @@ void hr_capped_take(const struct hr_staked *capped, uint64_t cost)
     }
 }
 
-void hr_capped_give_back(const struct hr_staked *capped, uint64_t cost)
+void hr_capped_give_back(const struct hr_capped *capped, uint64_t cost)
 {
     if (capped->cap->kind == HR_ALLOCATION_SHARE) {
         hr_share_give_back(&capped->allocation->share, &capped->cap->scale, cost);
@@ -217,18 +217,18 @@ void hr_capped_give_back(const struct hr_staked *capped, uint64_t cost)
     }
 }
 
-bool hr_capped_is_short(const struct hr_staked *capped)
+bool hr_capped_is_short(const struct hr_capped *capped)
 {
     const struct hr_rule *rule = capped->rule;
     if (capped->cap->kind != HR_ALLOCATION_SHARE) {
         return capped->allocation->escrow.permission < rule->capacity;
     }
-    const struct hr_price *price = &capped->allocation->share.price;
+    const struct hr_bucket_size *size = &capped->allocation->share.size;
     uint32_t shift = capped->cap->scale.shift;
-    return price->mint < (int64_t)(rule->rate << shift) || price->cap < (int64_t)(rule->capacity << shift);
+    return size->refill < (int64_t)(rule->rate << shift) || size->cap < (int64_t)(rule->capacity << shift);
 }
 
-uint64_t hr_capped_remaining(const struct hr_staked *capped)
+uint64_t hr_capped_remaining(const struct hr_capped *capped)
 {
     if (capped->cap->kind == HR_ALLOCATION_SHARE) {
         return hr_share_remaining(&capped->allocation->share, &capped->cap->scale);
@@ -247,7 +247,7 @@ static int64_t units_elsewhere(const struct hr_allocation *allocation, const str
 {
     int64_t units;
     if (cap->kind == HR_ALLOCATION_SHARE) {
-        units = (int64_t)(rule->capacity << cap->scale.shift) - allocation->share.price.cap -
+        units = (int64_t)(rule->capacity << cap->scale.shift) - allocation->share.size.cap -
                 hr_share_spent_elsewhere(&allocation->share, &cap->scale, (int64_t)(rule->rate << cap->scale.shift));
     } else {
         uint64_t here = allocation->escrow.used + hr_escrow_remaining(&allocation->escrow);
@@ -268,7 +268,7 @@ uint64_t hr_allocation_elsewhere(const struct hr_allocation *allocation, const s
 }
 
 /* The time for a loan that would make the cost fit; 0 if the other regions cannot lend that much. */
-static int64_t loan_ms(const struct hr_staked *capped, uint64_t cost)
+static int64_t loan_ms(const struct hr_capped *capped, uint64_t cost)
 {
     const struct hr_allocation *allocation = capped->allocation;
     bool is_bucket = capped->cap->kind == HR_ALLOCATION_SHARE;
@@ -278,7 +278,7 @@ static int64_t loan_ms(const struct hr_staked *capped, uint64_t cost)
     return missing <= units_elsewhere(allocation, capped->cap, capped->rule) - elsewhere->kept ? elsewhere->loan_ms : 0;
 }
 
-static int64_t end_ms(const struct hr_staked *capped)
+static int64_t end_ms(const struct hr_capped *capped)
 {
     struct hr_wall wall = capped->context->now.wall;
     struct hr_allocation_window window = hr_allocation_window_of(capped->rule, capped->context->clock, wall);
@@ -286,7 +286,7 @@ static int64_t end_ms(const struct hr_staked *capped)
 }
 
 /* Treats the part of the cap that the region does not hold as in use here. */
-static int64_t guard_retry_ms(const struct hr_staked *capped, uint64_t cost)
+static int64_t guard_retry_ms(const struct hr_capped *capped, uint64_t cost)
 {
     uint64_t permission = capped->allocation->escrow.permission, capacity = capped->rule->capacity;
     uint64_t lacking = permission < capacity ? capacity - permission : 0;
@@ -298,7 +298,7 @@ static int64_t guard_retry_ms(const struct hr_staked *capped, uint64_t cost)
 }
 
 /* For a cost above the region's depth, returns the time in which the whole cap refills that much. */
-static int64_t local_retry_ms(const struct hr_staked *capped, uint64_t cost)
+static int64_t local_retry_ms(const struct hr_capped *capped, uint64_t cost)
 {
     const struct hr_rule *rule = capped->rule;
     if (capped->cap->kind == HR_ALLOCATION_ESCROW) {
@@ -317,7 +317,7 @@ static int64_t local_retry_ms(const struct hr_staked *capped, uint64_t cost)
     return whole_ms > 0 ? whole_ms : 1;
 }
 
-int64_t hr_staked_retry_ms(const struct hr_staked *capped, uint64_t cost)
+int64_t hr_capped_retry_ms(const struct hr_capped *capped, uint64_t cost)
 {
     if (cost > capped->rule->capacity) {
         return HR_NEVER_MS;
@@ -329,7 +329,7 @@ int64_t hr_staked_retry_ms(const struct hr_staked *capped, uint64_t cost)
     return loan > 0 && loan < local ? loan : local;
 }
 
-int64_t hr_capped_reset_ms(const struct hr_staked *capped)
+int64_t hr_capped_reset_ms(const struct hr_capped *capped)
 {
     switch (capped->cap->kind) {
     case HR_ALLOCATION_SHARE: {
@@ -346,7 +346,7 @@ int64_t hr_capped_reset_ms(const struct hr_staked *capped)
     return 0;
 }
 
-int64_t hr_staked_delay_ms(const struct hr_staked *capped)
+int64_t hr_capped_delay_ms(const struct hr_capped *capped)
 {
     return capped->rule->algorithm == HR_LEAKY_BUCKET ? hr_capped_reset_ms(capped) : 0;
 }

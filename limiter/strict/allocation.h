@@ -56,9 +56,9 @@ struct hr_allocation {
 };
 
 /* The store behind the cache. Each function may be NULL. */
-struct hr_pricer {
+struct hr_allocation_backend {
     /* Sizes an allocation, which it gets from hr_limiter_allocation. */
-    void (*price)(void *context, struct hr_id128 id, uint32_t number, struct hr_now now);
+    void (*size)(void *context, struct hr_id128 id, uint32_t number, struct hr_now now);
     /* Called before an allocation is first charged. False if its limit may not have another counter. */
     bool (*admit)(void *context, struct hr_allocation *allocation, struct hr_now now);
     /* Starts a log write that covers a waiting cost. False if there is no room for the counter. */
@@ -78,7 +78,7 @@ struct hr_allocation_pool {
     uint32_t sweep_at;
     uint32_t noted[HR_NOTICES_MAX]; /* ring buffer */
     uint32_t noted_first, noted_count;
-    struct hr_pricer backend;
+    struct hr_allocation_backend backend;
 };
 
 /* allocations_max must be below 2^31. */
@@ -91,8 +91,8 @@ struct hr_allocation *hr_allocation_find(const struct hr_allocation_pool *pool, 
 struct hr_allocation *hr_allocation_get(struct hr_allocation_pool *pool, struct hr_id128 id, const struct hr_cap *cap,
                                         hr_ns now);
 
-static inline bool hr_allocation_is_priced(const struct hr_allocation_pool *pool,
-                                           const struct hr_allocation *allocation)
+static inline bool hr_allocation_is_current(const struct hr_allocation_pool *pool,
+                                            const struct hr_allocation *allocation)
 {
     return allocation->is_sized && allocation->generation == pool->generation;
 }
@@ -111,7 +111,7 @@ struct hr_allocation_window hr_allocation_window_of(const struct hr_rule *rule, 
 uint64_t hr_allocation_used_of(const union hr_state *state, const struct hr_rule *rule, hr_ns now);
 
 /* A counter with its allocation at one instant: the strict counterpart of algorithm.h. Only guards use `state`. */
-struct hr_staked {
+struct hr_capped {
     struct hr_allocation *allocation;
     const struct hr_cap *cap;
     const struct hr_rule *rule;
@@ -120,37 +120,37 @@ struct hr_staked {
 };
 
 /* Advances the bucket, window or usage to now. Call it before the functions below. */
-void hr_capped_advance(const struct hr_staked *capped);
+void hr_capped_advance(const struct hr_capped *capped);
 
 /* True if the backend must size the allocation first. */
-bool hr_capped_needs_size(const struct hr_allocation_pool *pool, const struct hr_staked *capped);
+bool hr_capped_needs_size(const struct hr_allocation_pool *pool, const struct hr_capped *capped);
 
 /* Records the demand of a request. */
-void hr_capped_ask(struct hr_allocation_pool *pool, const struct hr_staked *capped, uint64_t cost);
+void hr_capped_ask(struct hr_allocation_pool *pool, const struct hr_capped *capped, uint64_t cost);
 
 /* Cost 0 always fits. The caller checks a guard's own counter. */
-bool hr_capped_fits(const struct hr_staked *capped, uint64_t cost);
+bool hr_capped_fits(const struct hr_capped *capped, uint64_t cost);
 
 /* True if the cost fits but the log does not cover it yet. */
-bool hr_capped_waits(const struct hr_staked *capped, uint64_t cost);
-void hr_capped_take(const struct hr_staked *capped, uint64_t cost);
-void hr_capped_give_back(const struct hr_staked *capped, uint64_t cost);
+bool hr_capped_waits(const struct hr_capped *capped, uint64_t cost);
+void hr_capped_take(const struct hr_capped *capped, uint64_t cost);
+void hr_capped_give_back(const struct hr_capped *capped, uint64_t cost);
 
 /* True if the region holds less than the whole cap, so that a denial may be due to its share. */
-bool hr_capped_is_short(const struct hr_staked *capped);
+bool hr_capped_is_short(const struct hr_capped *capped);
 
 /* What this region may still spend, and an estimate of what the other regions hold in addition. */
-uint64_t hr_capped_remaining(const struct hr_staked *capped);
+uint64_t hr_capped_remaining(const struct hr_capped *capped);
 uint64_t hr_allocation_elsewhere(const struct hr_allocation *allocation, const struct hr_cap *cap,
                                  const struct hr_rule *rule);
 
 /* Time until a denied cost fits: from the local share, or sooner by a loan if the other regions seem to have enough.
  * HR_NEVER_MS if the cost exceeds the cap. */
-int64_t hr_staked_retry_ms(const struct hr_staked *capped, uint64_t cost);
-int64_t hr_capped_reset_ms(const struct hr_staked *capped);
+int64_t hr_capped_retry_ms(const struct hr_capped *capped, uint64_t cost);
+int64_t hr_capped_reset_ms(const struct hr_capped *capped);
 
 /* The delay of a request that a leaky bucket admits now. */
-int64_t hr_staked_delay_ms(const struct hr_staked *capped);
+int64_t hr_capped_delay_ms(const struct hr_capped *capped);
 
 /* Pops the notice queue. False if it is empty. */
 bool hr_allocation_next_noted(struct hr_allocation_pool *pool, struct hr_id128 *ret_id, uint32_t *ret_number);

@@ -4,12 +4,12 @@
 
 #include "limiter/limiter_state.h"
 
-void hr_limiter_set_pricer(struct hr_limiter *limiter, struct hr_pricer backend)
+void hr_limiter_set_allocation_backend(struct hr_limiter *limiter, struct hr_allocation_backend backend)
 {
     limiter->allocations.backend = backend;
 }
 
-void hr_limiter_reprice_allocations(struct hr_limiter *limiter)
+void hr_limiter_invalidate_allocations(struct hr_limiter *limiter)
 {
     limiter->allocations.generation++;
 }
@@ -73,18 +73,18 @@ struct hr_escrow *hr_limiter_escrow(struct hr_limiter *limiter, struct hr_id128 
 
 struct hr_allocation_window hr_limiter_window(struct hr_limiter *limiter, uint32_t number, struct hr_now now)
 {
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_version *version = version_of(limiter, number);
     if (version == NULL) {
         return (struct hr_allocation_window){0};
     }
-    hr_limiter_face(&context, version);
+    hr_context_select(&context, version);
     return hr_allocation_window_of(&version->rule, &version->clock, context.now.wall);
 }
 
 void hr_limiter_update_guard(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number, struct hr_now now)
 {
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_settle_now(limiter, now));
+    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_allocation *allocation = hr_allocation_find(&limiter->allocations, id, number);
     if (allocation == NULL || allocation->kind != HR_ALLOCATION_GUARD) {
         return;
@@ -136,9 +136,9 @@ static bool is_idle(struct hr_limiter *limiter, struct hr_allocation *allocation
     }
     if (allocation->kind == HR_ALLOCATION_SHARE) {
         hr_share_advance(&allocation->share, &version->cap.scale, now.steady);
-        return allocation->share.level == allocation->share.price.cap;
+        return allocation->share.level == allocation->share.size.cap;
     }
-    hr_limiter_face(&context, version);
+    hr_context_select(&context, version);
     return allocation->escrow.used == 0 ||
            allocation->escrow.label < hr_allocation_window_of(&version->rule, context.clock, now.wall).label;
 }
@@ -156,7 +156,7 @@ static struct hr_allocation *next_candidate(struct hr_allocation_pool *pool)
 
 static bool evict(struct hr_limiter *limiter, struct hr_allocation *allocation, struct hr_now now)
 {
-    const struct hr_pricer *backend = &limiter->allocations.backend;
+    const struct hr_allocation_backend *backend = &limiter->allocations.backend;
     bool is_untouched = is_idle(limiter, allocation, now);
     bool may_go = backend->evict == NULL ? is_untouched : backend->evict(backend->context, allocation, now);
     if (may_go) {

@@ -13,10 +13,10 @@
 #include "limiter/strict/allocation.h"
 
 /* The backend is called within decisions. Of the limiter's functions it may call only those in this header. */
-void hr_limiter_set_pricer(struct hr_limiter *limiter, struct hr_pricer backend);
+void hr_limiter_set_allocation_backend(struct hr_limiter *limiter, struct hr_allocation_backend backend);
 
 /* Marks all allocations as outdated: each is sized again before it is spent. */
-void hr_limiter_reprice_allocations(struct hr_limiter *limiter);
+void hr_limiter_invalidate_allocations(struct hr_limiter *limiter);
 
 /* Find or create a counter's allocation and mark it as sized. The pointer is valid while is_promoted is set. NULL if no
  * loaded limit of that number has this kind of allocation, or the pool is full. */

@@ -20,8 +20,8 @@ void hr_share_init(struct hr_share *share, hr_ns now)
 
 static void clamp(struct hr_share *share)
 {
-    if (share->level >= share->price.cap) {
-        share->level = share->price.cap;
+    if (share->level >= share->size.cap) {
+        share->level = share->size.cap;
         share->rest = 0;
     }
 }
@@ -31,13 +31,13 @@ static void refill_until(struct hr_share *share, const struct hr_share_scale *sc
     if (until <= share->at) {
         return;
     }
-    struct hr_u128 due = hr_u128_mul((uint64_t)share->price.mint, (uint64_t)(until - share->at));
+    struct hr_u128 due = hr_u128_mul((uint64_t)share->size.refill, (uint64_t)(until - share->at));
     due = hr_u128_add(due, (struct hr_u128){0, (uint64_t)share->rest});
     struct hr_u128 refilled = hr_u128_div(due, scale->period_ns);
-    int64_t room = share->price.cap - share->level;
+    int64_t room = share->size.cap - share->level;
     share->at = until;
     if (!hr_u128_le(refilled, (struct hr_u128){0, (uint64_t)room})) {
-        share->level = share->price.cap;
+        share->level = share->size.cap;
         share->rest = 0;
         return;
     }
@@ -50,16 +50,16 @@ void hr_share_advance(struct hr_share *share, const struct hr_share_scale *scale
 {
     if (now >= share->lapse_at) {
         refill_until(share, scale, share->lapse_at);
-        share->price = share->lapsed;
+        share->size = share->lapsed;
         share->lapse_at = INT64_MAX;
         clamp(share);
     }
     refill_until(share, scale, now);
 }
 
-void hr_share_set_price(struct hr_share *share, struct hr_price price, struct hr_price lapsed, hr_ns lapse_at)
+void hr_share_resize(struct hr_share *share, struct hr_bucket_size size, struct hr_bucket_size lapsed, hr_ns lapse_at)
 {
-    share->price = price;
+    share->size = size;
     share->lapsed = lapsed;
     share->lapse_at = lapse_at;
     clamp(share);
@@ -67,7 +67,7 @@ void hr_share_set_price(struct hr_share *share, struct hr_price price, struct hr
 
 void hr_share_add(struct hr_share *share, int64_t units)
 {
-    int64_t room = share->price.cap - share->level;
+    int64_t room = share->size.cap - share->level;
     int64_t added = units > room ? room : units;
     share->level = share->level + added < 0 ? 0 : share->level + added;
 }
@@ -99,10 +99,10 @@ bool hr_share_waits(const struct hr_share *share, const struct hr_share_scale *s
 int64_t hr_share_spent_elsewhere(const struct hr_share *share, const struct hr_share_scale *scale, int64_t rate)
 {
     const struct hr_elsewhere *elsewhere = &share->elsewhere;
-    if (elsewhere->spent <= 0 || rate <= share->price.mint || share->at <= elsewhere->at) {
+    if (elsewhere->spent <= 0 || rate <= share->size.refill || share->at <= elsewhere->at) {
         return elsewhere->spent;
     }
-    struct hr_u128 due = hr_u128_mul((uint64_t)(rate - share->price.mint), (uint64_t)(share->at - elsewhere->at));
+    struct hr_u128 due = hr_u128_mul((uint64_t)(rate - share->size.refill), (uint64_t)(share->at - elsewhere->at));
     return elsewhere->spent - (int64_t)hr_u128_saturate(hr_u128_div(due, scale->period_ns), (uint64_t)elsewhere->spent);
 }
 
@@ -118,7 +118,7 @@ void hr_share_ask(struct hr_share *share, const struct hr_share_scale *scale, ui
     int64_t units = units_of(scale, cost);
     note_asked(share, units);
     share->wants_notice = !hr_share_has_plenty(share, scale, cost);
-    share->was_exceeded |= units > share->price.cap;
+    share->was_exceeded |= units > share->size.cap;
     share->was_denied |= units > share->level;
 }
 
@@ -147,12 +147,12 @@ static int64_t wait_ms(const struct hr_share *share, const struct hr_share_scale
     if (level <= share->level) {
         return 0;
     }
-    if (level > share->price.cap || share->price.mint == 0) {
+    if (level > share->size.cap || share->size.refill == 0) {
         return HR_NEVER_MS;
     }
     struct hr_u128 due = hr_u128_mul((uint64_t)(level - share->level), scale->period_ns);
     due = hr_u128_sub_floor(due, (struct hr_u128){0, (uint64_t)share->rest});
-    struct hr_u128 ns = hr_u128_div_ceil(due, (uint64_t)share->price.mint);
+    struct hr_u128 ns = hr_u128_div_ceil(due, (uint64_t)share->size.refill);
     return (int64_t)hr_u128_saturate(hr_u128_div_ceil(ns, (uint64_t)HR_NS_PER_MS), (uint64_t)HR_ANSWER_MAX);
 }
 
@@ -163,7 +163,7 @@ int64_t hr_share_retry_ms(const struct hr_share *share, const struct hr_share_sc
 
 int64_t hr_share_reset_ms(const struct hr_share *share, const struct hr_share_scale *scale)
 {
-    return wait_ms(share, scale, share->price.cap);
+    return wait_ms(share, scale, share->size.cap);
 }
 
 void hr_escrow_enter(struct hr_escrow *escrow, int64_t label)

@@ -21,8 +21,8 @@
 #define HR_SHARE_UNITS_MAX (INT64_C(1) << 58)
 
 /* The refill rate of a bucket in units per period, and its depth in units. */
-struct hr_price {
-    int64_t mint, cap;
+struct hr_bucket_size {
+    int64_t refill, cap;
 };
 
 /* An estimate of the other regions' parts of a counter. It affects answers, never a decision. */
@@ -40,8 +40,8 @@ struct hr_share {
     int64_t level; /* 0 to the depth */
     int64_t rest;  /* remainder of the last refill; below the period */
     hr_ns at;      /* the instant of `level` */
-    struct hr_price price;
-    struct hr_price lapsed; /* the size from lapse_at on, when borrowed rate expires */
+    struct hr_bucket_size size;
+    struct hr_bucket_size lapsed; /* the size from lapse_at on, when borrowed rate expires */
     hr_ns lapse_at;
     int64_t asked;       /* units requested since the last read, admitted or not */
     int64_t low;         /* below this level the region should borrow */
@@ -76,7 +76,7 @@ void hr_share_init(struct hr_share *share, hr_ns now);
 void hr_share_advance(struct hr_share *share, const struct hr_share_scale *scale, hr_ns now);
 
 /* Sets the size from now on, and the size from lapse_at on. This never raises the level. */
-void hr_share_set_price(struct hr_share *share, struct hr_price price, struct hr_price lapsed, hr_ns lapse_at);
+void hr_share_resize(struct hr_share *share, struct hr_bucket_size size, struct hr_bucket_size lapsed, hr_ns lapse_at);
 
 /* Adds or removes transferred units. The level stays between 0 and the depth. */
 void hr_share_add(struct hr_share *share, int64_t units);

@@ -32,12 +32,12 @@ enum hr_err hr_strict_find(struct hr_limiter *limiter, struct hr_now now)
 HR_APART void hr_strict_judge(struct hr_limiter *limiter, struct hr_touched *touched, uint64_t cost, bool asks,
                               const struct hr_context *context)
 {
-    const struct hr_staked capped = hr_limiter_staked(touched, context);
+    const struct hr_capped capped = hr_touched_strict(touched, context);
     struct hr_allocation_pool *allocations = &limiter->allocations;
     hr_capped_advance(&capped);
-    if (allocations->backend.price != NULL && hr_capped_needs_size(allocations, &capped)) {
-        allocations->backend.price(allocations->backend.context, touched->id, touched->version->cap.number,
-                                   context->now);
+    if (allocations->backend.size != NULL && hr_capped_needs_size(allocations, &capped)) {
+        allocations->backend.size(allocations->backend.context, touched->id, touched->version->cap.number,
+                                  context->now);
     }
     if (asks && cost > 0) {
         hr_capped_ask(allocations, &capped, cost);
@@ -47,15 +47,15 @@ HR_APART void hr_strict_judge(struct hr_limiter *limiter, struct hr_touched *tou
 
 bool hr_strict_wants_share(const struct hr_touched *touched, uint64_t cost, const struct hr_context *context)
 {
-    const struct hr_staked capped = hr_limiter_staked(touched, context);
+    const struct hr_capped capped = hr_touched_strict(touched, context);
     return touched->allocation != NULL && !touched->fits && hr_state_fits(touched->state, capped.rule, cost, context) &&
            hr_capped_is_short(&capped);
 }
 
-static enum hr_err await_log(const struct hr_pricer *backend, const struct hr_touched *touched,
+static enum hr_err await_log(const struct hr_allocation_backend *backend, const struct hr_touched *touched,
                              const struct hr_context *context)
 {
-    const struct hr_staked capped = hr_limiter_staked(touched, context);
+    const struct hr_capped capped = hr_touched_strict(touched, context);
     struct hr_allocation *allocation = touched->allocation;
     allocation->is_admitted =
         allocation->is_admitted || backend->admit == NULL || backend->admit(backend->context, allocation, context->now);
@@ -95,13 +95,13 @@ HR_APART enum hr_err hr_strict_await_logs(struct hr_limiter *limiter, const stru
 
 HR_APART void hr_strict_charge(const struct hr_touched *touched, uint64_t cost, const struct hr_context *context)
 {
-    const struct hr_staked capped = hr_limiter_staked(touched, context);
+    const struct hr_capped capped = hr_touched_strict(touched, context);
     hr_capped_take(&capped, cost);
 }
 
 HR_APART void hr_strict_report(const struct hr_touched *touched, const struct hr_context *context, struct hr_row *row)
 {
-    const struct hr_staked capped = hr_limiter_staked(touched, context);
+    const struct hr_capped capped = hr_touched_strict(touched, context);
     row->is_shared = true;
     row->elsewhere = hr_allocation_elsewhere(capped.allocation, capped.cap, capped.rule);
     row->remaining = hr_capped_remaining(&capped) + row->elsewhere;
@@ -110,7 +110,7 @@ HR_APART void hr_strict_report(const struct hr_touched *touched, const struct hr
 
 bool hr_strict_refund(const struct hr_touched *touched, uint64_t cost, const struct hr_context *context)
 {
-    const struct hr_staked capped = hr_limiter_staked(touched, context);
+    const struct hr_capped capped = hr_touched_strict(touched, context);
     bool is_given =
         touched->allocation != NULL && hr_limiter_has_no_cell(touched->version) && hr_capped_reset_ms(&capped) > 0;
     if (is_given) {

@@ -31,7 +31,7 @@ enum hr_err hr_store_watch_commit(struct hr_store_watch *watch, struct hr_store 
     if (err != HR_OK) {
         return err;
     }
-    hr_store_settle(store);
+    hr_store_drain(store);
     uv_mutex_lock(&watch->mutex);
     err = watch->control_ticket == ticket ? watch->control_err : HR_E_IO;
     uv_mutex_unlock(&watch->mutex);

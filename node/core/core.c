@@ -14,7 +14,7 @@
 /* Room for the largest message plus the others that one loop iteration may queue. */
 #define OUTBOX_BYTES (8U << 20)
 
-#define COUNTERS_PER_LEDGER_ENTRY 16
+#define COUNTERS_PER_LATE_CHARGE 16
 #define BLOCKS_PER_CALL 2
 
 /* A worker cannot fail on its own, so calls between the workers of one node get a long deadline. It stays well below
@@ -227,7 +227,7 @@ static void lay_out_routing(const struct hr_core_config *config, struct hr_core 
     struct hr_holds_config holds = {
         .holds_max = calls / 4 + 1,
         .coordinators_max = calls / (is_worker_pool ? 4 : 8) + 1,
-        .ledger_max = is_worker_pool ? 0 : config->shard.sizes.counters_max / COUNTERS_PER_LEDGER_ENTRY,
+        .late_charges_max = is_worker_pool ? 0 : config->shard.sizes.counters_max / COUNTERS_PER_LATE_CHARGE,
         .deadline_ns = config->call_deadline_ns > 0 ? config->call_deadline_ns : HR_CALL_DEADLINE_NS,
         .limiter = core == NULL ? NULL : hr_shard_limiter(core->shard),
         .members = members,
@@ -423,7 +423,7 @@ enum hr_err hr_core_load(struct hr_core *core, const struct hr_limit_set *set, s
             hr_cap_keeper_load(core->caps, set, now);
             hr_loose_load(core->loose, set);
         }
-        hr_limiter_reprice_allocations(
+        hr_limiter_invalidate_allocations(
             hr_shard_limiter(core->shard)); /* a new version's allocations are found by their unit values */
     }
     return err;
@@ -436,7 +436,7 @@ struct hr_replicated_entry_version hr_core_next_version(const struct hr_core *co
 
 bool hr_core_has_map_entry_room(const struct hr_core *core, struct hr_span name, size_t value_bytes)
 {
-    return hr_replicated_map_have_room(&core->replicated_map, name, value_bytes);
+    return hr_replicated_map_has_room(&core->replicated_map, name, value_bytes);
 }
 
 enum hr_err hr_core_write_map_entry(struct hr_core *core, struct hr_span name, struct hr_span value,
@@ -458,7 +458,7 @@ bool hr_core_find_map_entry(const struct hr_core *core, struct hr_span name, str
 
 bool hr_core_has_map_entry(const struct hr_core *core)
 {
-    return hr_replicated_map_have_change(&core->replicated_map);
+    return hr_replicated_map_has_change(&core->replicated_map);
 }
 
 bool hr_core_next_map_entry(struct hr_core *core, struct hr_span *ret_name, struct hr_span *ret_value,

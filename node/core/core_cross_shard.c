@@ -105,7 +105,7 @@ static bool send_draft(struct hr_core *core, struct hr_cross_request_asker *aske
     }
     bool is_asked = hr_cross_shard_ask(&core->cross_shard, next, params);
     if (!is_asked && asker->hold != 0) {
-        hr_holds_settle(core->holds, asker->hold, false, now);
+        hr_holds_finish(core->holds, asker->hold, false, now);
     }
     return is_asked;
 }
@@ -203,7 +203,7 @@ static void run_cross_request(struct hr_core *core, uint32_t from, const struct 
                               const struct hr_prepared *prepared, struct hr_now now)
 {
     bool is_brief = !request->detail && !request->is_denied;
-    if (!hr_limiter_is_yes_or_no(hr_shard_limiter(core->shard), prepared)) {
+    if (!hr_limiter_is_plain(hr_shard_limiter(core->shard), prepared)) {
         answer_whole(core, from, request->slot, false);
     } else if (!hr_core_are_own(core, prepared, now)) {
         if (request->behind == 0 || !forward_request(core, from, request, now)) {
@@ -258,7 +258,7 @@ static void end_hold(struct hr_core *core, const struct hr_cross_request_done *d
         return;
     }
     bool is_admitted = done->is_decided && done->allowed;
-    hr_holds_settle(core->holds, asker->hold, is_admitted, now);
+    hr_holds_finish(core->holds, asker->hold, is_admitted, now);
     if (done->is_decided && !is_admitted && (asker->detail || core->parts.observers->count > 0)) {
         /* on failure the old rows stay */
         (void)peek_own(core, asker, (struct hr_counters){own, list_own(asker, own)}, now);

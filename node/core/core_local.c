@@ -47,7 +47,7 @@ enum hr_served hr_core_serve_shard(struct hr_core *core, const struct hr_call *c
 void hr_core_resume_recalled(struct hr_core *core, struct hr_now now)
 {
     hr_shard_wake(core->shard);
-    hr_holds_stir(core->holds, now);
+    hr_holds_wake(core->holds, now);
     hr_shard_note_change(core->shard, now.steady);
 }
 
@@ -111,7 +111,7 @@ static bool claim(struct hr_core *core, const struct hr_local *local, struct hr_
     if (state == HR_REPLY_KNOWN) {
         repeat(core, local, &reply);
     } else if (state == HR_REPLY_PENDING) {
-        hr_router_keep(core->router, local->job, "an earlier request with this id is still being decided", now);
+        hr_router_defer(core->router, local->job, "an earlier request with this id is still being decided", now);
     }
     return state == HR_REPLY_NEW;
 }
@@ -142,7 +142,7 @@ static void refuse_or_keep(struct hr_core *core, const struct hr_local *local, s
         falls_back |= hr_core_place_for(core, touches->at[i].counter, now).kind == HR_PLACE_NOBODY;
     }
     if (falls_back) {
-        hr_router_keep(core->router, local->job, why, now);
+        hr_router_defer(core->router, local->job, why, now);
     } else {
         hr_router_fail(core->router, local->job, HR_CODE_RESOURCE_EXHAUSTED, why);
     }
@@ -155,7 +155,7 @@ static void coordinate(struct hr_core *core, const struct hr_local *local, struc
     }
     struct hr_coordinator_request request = local->coordinator;
     request.wants_values = hr_observers_need_values(core->parts.observers, hr_observers_draw_for(local->job));
-    if (hr_holds_coordinator(core->holds, &request, now) != HR_OK) {
+    if (hr_holds_coordinate(core->holds, &request, now) != HR_OK) {
         const struct hr_coordinator_done none = {
             .verb = local->coordinator.verb, .has_id = local->coordinator.has_id, .params = local->params};
         finish_claim(core, &none, false, HR_SPAN(""), now.steady);
@@ -193,13 +193,13 @@ static void answer_coordinated(struct hr_core *core, const struct hr_coordinator
     struct hr_packer out = {.at = core->answer, .room = sizeof(core->answer)};
     if (done->is_moving) {
         finish_claim(core, done, false, HR_SPAN(""), now.steady);
-        hr_router_keep(core->router, done->job, "its counters are being moved, or wait for the store", now);
+        hr_router_defer(core->router, done->job, "its counters are being moved, or wait for the store", now);
         return;
     }
     count_coordinated(core, done);
     if (done->is_fault) {
         finish_claim(core, done, false, HR_SPAN(""), now.steady);
-        hr_router_fail(core->router, done->job, done->code, done->words);
+        hr_router_fail(core->router, done->job, done->code, done->error_text);
         return;
     }
     if (hr_hold_verb_adjusts(done->verb)) {
@@ -246,7 +246,7 @@ static bool run_ready(struct hr_core *core, struct hr_now now)
     }
     for (uint32_t i = 0; i < count; i++) {
         struct hr_known known;
-        if (!hr_router_go(core->router, ready[i].job, hr_core_describe_call(core, &calls[i], &known), now, &local)) {
+        if (!hr_router_route(core->router, ready[i].job, hr_core_describe_call(core, &calls[i], &known), now, &local)) {
             continue;
         }
         if (local.kind == HR_LOCAL_SERVE) {

@@ -48,10 +48,10 @@ static void receive_of_region(struct hr_core *core, const struct hr_opened *mess
         break;
     case HR_PEER_MESSAGE_HOLD:
     case HR_PEER_MESSAGE_HELD:
-    case HR_PEER_MESSAGE_SETTLE:
+    case HR_PEER_MESSAGE_OUTCOME:
     case HR_PEER_MESSAGE_STANDBY_HOLD:
     case HR_PEER_MESSAGE_STANDBY_HELD:
-    case HR_PEER_MESSAGE_LEDGER:
+    case HR_PEER_MESSAGE_LATE_CHARGES:
         hr_holds_receive(core->holds, message->from, message->kind, message->body, now);
         hr_shard_note_change(core->shard, now.steady);
         break;
@@ -80,7 +80,7 @@ static bool is_node_wide(enum hr_peer_message_kind kind)
     if ((kind >= HR_PEER_MESSAGE_STANDBY_HOLD && kind <= HR_PEER_MESSAGE_SIGNALS) || kind == HR_PEER_MESSAGE_HOT) {
         return false;
     }
-    return kind < HR_PEER_MESSAGE_CALL || kind > HR_PEER_MESSAGE_SETTLE;
+    return kind < HR_PEER_MESSAGE_CALL || kind > HR_PEER_MESSAGE_OUTCOME;
 }
 
 uint32_t hr_core_worker_for(const struct hr_core *core, struct hr_span packet, bool *ret_is_node_wide)

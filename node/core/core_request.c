@@ -121,7 +121,7 @@ static bool take_answer(struct hr_core *core, const struct hr_call *call, struct
         return !is_released || !route(core, call, NULL, now, out);
     }
     if (is_released) {
-        hr_router_keep(core->router, call->msgid, "its counters are being moved", now);
+        hr_router_defer(core->router, call->msgid, "its counters are being moved", now);
         return false;
     }
     hr_core_answer_routed(core, call->msgid, hr_packer_fits(out) ? hr_packer_bytes(out) : HR_SPAN(""));

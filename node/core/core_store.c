@@ -172,7 +172,7 @@ void hr_core_finish_batch(struct hr_core *core, struct hr_now now)
     } else {
         hr_shard_persisted(core->shard, ticket, store->err, now);
     }
-    hr_holds_stir(core->holds, now);
+    hr_holds_wake(core->holds, now);
     hr_core_run_local(core, now);
 }
 
@@ -182,7 +182,7 @@ void hr_core_persisted(struct hr_core *core, uint64_t ticket, enum hr_err err, s
     if (core->is_alone) {
         hr_shard_persisted(core->shard, ticket, err, now);
         if (core->router != NULL) {
-            hr_holds_stir(core->holds, now);
+            hr_holds_wake(core->holds, now);
         }
         return;
     }

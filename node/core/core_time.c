@@ -23,7 +23,7 @@ hr_ns hr_core_deadline(const struct hr_core *core)
     first = sooner(first, hr_signal_exchange_deadline(&core->signals));
     first = sooner(first, hr_holds_deadline(core->holds));
     first = core->hot == NULL ? first : sooner(first, hr_hot_deadline(core->hot));
-    first = sooner(first, hr_late_charges_deadline(hr_holds_ledger(core->holds)));
+    first = sooner(first, hr_late_charges_deadline(hr_holds_late_charges(core->holds)));
     return core->is_alone || core->first != core ? first : sooner(first, region_deadline(core));
 }
 
@@ -39,7 +39,7 @@ static void tick_routing(struct hr_core *core, struct hr_now now)
         hr_core_resume_recalled(core, now);
     }
     hr_router_tick(core->router, now);
-    bool has_charged = hr_late_charges_tick(hr_holds_ledger(core->holds), now);
+    bool has_charged = hr_late_charges_tick(hr_holds_late_charges(core->holds), now);
     if (has_charged || hr_holds_open_count(core->holds) > 0) { /* a hold may be aborted */
         hr_shard_note_change(core->shard, now.steady);
     }
@@ -105,7 +105,7 @@ void hr_core_tick(struct hr_core *core, struct hr_now now)
         hr_core_finish_batch(core, now);
     }
     bool is_healthy = core->healthy_deadline_ns > 0 && hr_ownership_hears_all(core->ownership, now.steady);
-    hr_router_set_patience(core->router, is_healthy ? core->healthy_deadline_ns : 0);
+    hr_router_set_min_deadline(core->router, is_healthy ? core->healthy_deadline_ns : 0);
     tick_routing(core, now);
 }
 

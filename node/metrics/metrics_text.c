@@ -184,7 +184,7 @@ static void put_shards(struct hr_metrics_writer *writer, const struct hr_metrics
 
 static void put_hot(struct hr_metrics_writer *writer, const struct hr_metrics_hot *hot)
 {
-    const struct hr_metrics_tally units[] = {{HR_SPAN("advanced"), hot->advanced},
+    const struct hr_metrics_tally units[] = {{HR_SPAN("advanced"), hot->issued},
                                              {HR_SPAN("returned"), hot->returned},
                                              {HR_SPAN("lost"), hot->lost},
                                              {HR_SPAN("spent"), hot->spent}};
@@ -212,10 +212,10 @@ static void put_regions(struct hr_metrics_writer *writer, const struct hr_metric
     hr_metrics_family(writer, "headroom_region_word_age_seconds",
                       "Time since another region was last heard about global limits.");
     for (uint32_t i = 0; i < count; i++) {
-        if (regions[i].word_age_ns >= 0) {
+        if (regions[i].contact_age_ns >= 0) {
             hr_metrics_begin(writer, "headroom_region_word_age_seconds");
             hr_metrics_label(writer, "region", regions[i].name);
-            hr_metrics_decimal_value(writer, hr_metrics_seconds((uint64_t)regions[i].word_age_ns));
+            hr_metrics_decimal_value(writer, hr_metrics_seconds((uint64_t)regions[i].contact_age_ns));
         }
     }
     hr_metrics_family(writer, "headroom_region_live_nodes",

@@ -29,7 +29,7 @@ struct hr_metrics_region {
     struct hr_span name;
     bool is_expected; /* it has a weight, and was not declared lost */
     uint32_t live_nodes;
-    hr_ns word_age_ns;                 /* since its last message about strict caps */
+    hr_ns contact_age_ns;              /* since its last message about strict caps */
     hr_ns strict_age_ns, loose_age_ns; /* of its newest report, while such caps are in use */
 };
 
@@ -114,7 +114,7 @@ struct hr_metrics_loose {
 /* Hot counters (region/hot/hot.h). */
 struct hr_metrics_hot {
     uint64_t counters, blocks;
-    uint64_t advanced, returned, lost, spent; /* units */
+    uint64_t issued, returned, lost, spent; /* units */
 };
 
 /* All pointers are borrowed for the call. */

@@ -23,7 +23,7 @@ void hr_counter_log_init(struct hr_counter_log *log, struct hr_slice slice)
     log->slice = slice;
     log->compact_from = 0;
     log->first = log->next = hr_slice_segment_from(slice, 0);
-    log->is_folding = false;
+    log->is_compacting = false;
     log->bytes_before = log->bytes_since = log->bytes_compacted = 0;
     hr_segment_clear(&log->segment, log->memory);
 }
@@ -104,25 +104,25 @@ static void delete_old(struct hr_counter_log *log, struct hr_store_batch *batch)
     }
 }
 
-void hr_counter_log_fold(struct hr_counter_log *log, struct hr_limiter *limiter, struct hr_store_batch *batch)
+void hr_counter_log_compact(struct hr_counter_log *log, struct hr_limiter *limiter, struct hr_store_batch *batch)
 {
     uint64_t bytes = log->bytes_before + log->bytes_since;
-    if (!log->is_folding) {
+    if (!log->is_compacting) {
         delete_old(log, batch);
     }
-    if (log->is_folding || bytes < 2 * live_bytes(log, limiter) + HR_COUNTER_LOG_BYTES_MIN) {
+    if (log->is_compacting || bytes < 2 * live_bytes(log, limiter) + HR_COUNTER_LOG_BYTES_MIN) {
         return;
     }
-    log->is_folding = true;
+    log->is_compacting = true;
     log->compact_from = log->next;
     log->bytes_before = bytes;
     log->bytes_since = 0;
     hr_limiter_begin_refresh(limiter);
 }
 
-void hr_counter_log_end_fold(struct hr_counter_log *log)
+void hr_counter_log_end_compaction(struct hr_counter_log *log)
 {
-    log->is_folding = false;
+    log->is_compacting = false;
     log->bytes_before = 0;
     log->bytes_compacted = log->bytes_since;
 }

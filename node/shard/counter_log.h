@@ -27,7 +27,7 @@ struct hr_counter_log {
     struct hr_slice slice;
     uint64_t first, next;  /* the store may have the segments numbered [first, next) */
     uint64_t compact_from; /* segments below it are deleted once the compaction has ended; 0: none */
-    bool is_folding;
+    bool is_compacting;
     uint64_t bytes_before, bytes_since; /* size of the segments below compact_from, and of the rest */
     uint64_t bytes_compacted;           /* size after the last compaction; 0: none yet */
     struct hr_segment_writer segment;   /* the open segment, not in the batch yet */
@@ -51,10 +51,10 @@ void hr_counter_log_forget(struct hr_counter_log *log, struct hr_store_batch *ba
 void hr_counter_log_close(struct hr_counter_log *log, struct hr_store_batch *batch);
 
 /* Call on an empty batch. Adds as many deletes of obsolete segments as fit, and begins a compaction if one is due. */
-void hr_counter_log_fold(struct hr_counter_log *log, struct hr_limiter *limiter, struct hr_store_batch *batch);
+void hr_counter_log_compact(struct hr_counter_log *log, struct hr_limiter *limiter, struct hr_store_batch *batch);
 
 /* Call when the refresh has ended and all changes up to then are stored. */
-void hr_counter_log_end_fold(struct hr_counter_log *log);
+void hr_counter_log_end_compaction(struct hr_counter_log *log);
 
 /* Call at start for each loaded segment, in order. A segment of another slice only raises the next number. With
  * is_moved (the store was written with another number of slices) that holds for all segments. HR_E_CORRUPT: the key has

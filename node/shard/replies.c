@@ -185,7 +185,7 @@ void hr_replies_expire(struct hr_replies *replies, hr_ns now)
 static bool has_room(const struct hr_replies *replies, uint32_t bytes)
 {
     bool has_slot = replies->free != HR_SLOT_NONE || replies->fresh < replies->sizes.count_max;
-    return has_slot && bytes <= replies->sizes.bytes_max - replies->known_bytes - replies->set_aside;
+    return has_slot && bytes <= replies->sizes.bytes_max - replies->known_bytes - replies->reserved_bytes;
 }
 
 static void claim(struct hr_replies *replies, struct hr_id128 id, uint32_t bytes_max)
@@ -198,7 +198,7 @@ static void claim(struct hr_replies *replies, struct hr_id128 id, uint32_t bytes
     }
     replies->slots[slot] =
         (struct hr_reply_slot){.id = id, .bytes = bytes_max, .is_pending = true, .partition = HR_REPLY_UNFILED};
-    replies->set_aside += bytes_max;
+    replies->reserved_bytes += bytes_max;
     replies->pending_count++;
     hr_id_index_insert(&replies->index, id, slot);
 }
@@ -246,7 +246,7 @@ enum hr_err hr_replies_finish(struct hr_replies *replies, struct hr_id128 id, ui
         return HR_E_RANGE;
     }
     hr_replies_expire(replies, now);
-    replies->set_aside -= entry->bytes;
+    replies->reserved_bytes -= entry->bytes;
     replies->pending_count--;
     *entry = (struct hr_reply_slot){
         .id = id,
@@ -268,7 +268,7 @@ enum hr_err hr_replies_finish(struct hr_replies *replies, struct hr_id128 id, ui
 void hr_replies_abandon(struct hr_replies *replies, struct hr_id128 id)
 {
     uint32_t slot = hr_id_index_find(&replies->index, id);
-    replies->set_aside -= replies->slots[slot].bytes;
+    replies->reserved_bytes -= replies->slots[slot].bytes;
     replies->pending_count--;
     free_slot(replies, slot);
 }

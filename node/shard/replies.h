@@ -89,7 +89,7 @@ struct hr_replies {
     uint32_t unsaved;     /* the oldest answer not yet put into a batch; HR_SLOT_NONE: none */
     uint32_t unconfirmed; /* the oldest answer that the store has not confirmed */
     uint32_t pending_count, known_count, guest_count;
-    uint64_t set_aside, known_bytes, guest_bytes;
+    uint64_t reserved_bytes, known_bytes, guest_bytes;
 };
 
 #define HR_REPLIES_FULL_TEXT "too many request ids to remember: send a shorter id_ttl_ms, or raise memory.replies"

@@ -127,7 +127,7 @@ void hr_shard_tick(struct hr_shard *shard, struct hr_now now)
     uint64_t all = hr_limiter_cell_count(shard->limiter);
     hr_ns every = all <= SMALL_CELLS_MAX ? TICK_SMALL_NS : TICK_NS;
     uint64_t cells = all / (uint64_t)(SWEEP_PASS_NS / every) + 1;
-    cells *= shard->log->is_folding ? COMPACTION_PACE : 1;
+    cells *= shard->log->is_compacting ? COMPACTION_PACE : 1;
     hr_limiter_sweep(shard->limiter, (uint32_t)cells, now);
     hr_topk_tick(&shard->hot_keys, now.steady);
     hr_meter_tick(&shard->meter, now.steady);
@@ -167,7 +167,7 @@ struct hr_meter *hr_shard_meter(struct hr_shard *shard)
 struct hr_metrics_use hr_shard_replies(const struct hr_shard *shard)
 {
     const struct hr_replies *replies = &shard->replies;
-    return (struct hr_metrics_use){replies->known_bytes + replies->set_aside, replies->sizes.bytes_max};
+    return (struct hr_metrics_use){replies->known_bytes + replies->reserved_bytes, replies->sizes.bytes_max};
 }
 
 const struct hr_topk *hr_shard_hot_keys(const struct hr_shard *shard)

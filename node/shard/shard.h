@@ -78,8 +78,9 @@ struct hr_shard_counts {
     uint64_t waited;   /* requests that waited for the store */
     uint64_t repeated; /* retries answered with the remembered reply */
     uint64_t batches, batches_failed;
-    uint64_t records;                 /* counters and leases put or deleted */
-    uint64_t restored, restored_late; /* counters and leases restored at start; those dropped for lack of room */
+    uint64_t records; /* counters and leases put or deleted */
+    uint64_t restored,
+        restored_without_room; /* counters and leases restored at start; those dropped for lack of room */
 };
 
 struct hr_shard;

@@ -316,7 +316,7 @@ static void reserve_for_rest(struct hr_shard *shard, struct hr_requests rest, st
 {
     while (hr_requests_next(&rest, &shard->one.params)) {
         struct hr_request request = hr_params_request(&shard->one.params, 0);
-        request.is_ahead = request.brief = true;
+        request.only_reserves = request.brief = true;
         enum hr_err err = hr_limiter_check(shard->limiter, &request, now, &shard->decision);
         (void)err; /* reported when the item is decided */
     }

@@ -119,7 +119,7 @@ bool hr_shard_is_simple(const struct hr_shard *shard, const struct hr_call *call
     *ret_cost = (uint32_t)asked->params.cost;
     *ret_detail = asked->params.detail;
     return asked->params.cost <= UINT32_MAX && is_simple(call, &asked->params) &&
-           hr_limiter_is_yes_or_no(shard->limiter, &asked->prepared);
+           hr_limiter_is_plain(shard->limiter, &asked->prepared);
 }
 
 bool hr_shard_admit_prepared(struct hr_shard *shard, const struct hr_prepared *prepared, uint64_t cost,

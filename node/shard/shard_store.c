@@ -117,7 +117,7 @@ static void drain_changes(struct hr_shard *shard, struct hr_now now)
         shard->flush_at = now.steady + shard->flush_interval_ns;
         shard->sent_since = shard->changed_since;
         shard->changed_since = 0;
-        shard->batch_ends_compaction = shard->log->is_folding && !hr_limiter_is_refreshing(shard->limiter);
+        shard->batch_ends_compaction = shard->log->is_compacting && !hr_limiter_is_refreshing(shard->limiter);
     }
 }
 
@@ -137,7 +137,7 @@ static void fill_batch(struct hr_shard *shard, struct hr_now now, bool force)
     if (shard->batch.count > 0) { /* a failed batch's deletes go alone, so that a full store gains room */
         return;
     }
-    hr_counter_log_fold(shard->log, shard->limiter, &shard->batch);
+    hr_counter_log_compact(shard->log, shard->limiter, &shard->batch);
     drain_forgotten(shard, now);
     drain_raises(shard, now);
     if (is_due) {
@@ -151,7 +151,7 @@ static void fill_batch(struct hr_shard *shard, struct hr_now now, bool force)
 static void end_compaction(struct hr_shard *shard)
 {
     if (shard->batch_ends_compaction) {
-        hr_counter_log_end_fold(shard->log);
+        hr_counter_log_end_compaction(shard->log);
     }
     shard->batch_ends_compaction = false;
 }
@@ -261,7 +261,7 @@ void hr_shard_persisted(struct hr_shard *shard, uint64_t ticket, enum hr_err err
     err = hr_defect(SYNC_BELIEVED) ? HR_OK : err;
     shard->in_flight = false;
     note_pace(shard, now.steady);
-    hr_limiter_settle_raises(shard->limiter, err == HR_OK, now.steady);
+    hr_limiter_finish_raises(shard->limiter, err == HR_OK, now.steady);
     hr_replies_end_save(&shard->replies, err == HR_OK);
     if (err != HR_OK) {
         note_failure(shard, now.steady);
@@ -314,7 +314,7 @@ static void restore_one(struct hr_shard *shard, const struct restored *one, int6
         hr_limiter_restore_forgotten(shard->limiter, one->snapshot.id, now);
     } else {
         enum hr_err err = hr_limiter_restore(shard->limiter, &one->snapshot, elapsed_ns, now);
-        shard->counts.restored_late += err == HR_E_FULL;
+        shard->counts.restored_without_room += err == HR_E_FULL;
     }
 }
 
@@ -369,7 +369,7 @@ void hr_shard_restore_lease(struct hr_shard *shard, const struct hr_lease_snapsh
     }
     enum hr_err err = hr_limiter_restore_lease(shard->limiter, snapshot, elapsed_ns, now);
     shard->counts.restored += err == HR_OK;
-    shard->counts.restored_late += err == HR_E_FULL;
+    shard->counts.restored_without_room += err == HR_E_FULL;
 }
 
 enum hr_err hr_shard_restore_replies(struct hr_shard *shard, const struct hr_record *segment, int64_t elapsed_ns,

@@ -85,7 +85,7 @@ enum hr_coordinator_outcome hr_adjustment_finish(struct hr_holds *holds, struct 
     }
     if (verb == HR_HOLD_RESET || (verb == HR_HOLD_REFUND && !coordinator->is_changed)) {
         coordinator->code = HR_CODE_UNAVAILABLE;
-        coordinator->words = "a counter's owner is unreachable";
+        coordinator->error_text = "a counter's owner is unreachable";
         return HR_COORDINATOR_FAULT;
     }
     return HR_COORDINATOR_ADJUSTED;

@@ -77,15 +77,15 @@ static bool may_hold(const struct hr_coordinator_owner *owner)
 }
 
 /* Sends the outcome to every owner that may have a hold. Cancels an unanswered adjustment. */
-static void send_outcome(struct hr_holds *holds, const struct hr_coordinator *coordinator, enum hr_settle_verb verb,
+static void send_outcome(struct hr_holds *holds, const struct hr_coordinator *coordinator, enum hr_outcome_verb verb,
                          struct hr_now now)
 {
-    bool commits = verb == HR_SETTLE_COMMIT, adjusts = hr_hold_verb_adjusts(coordinator->request.verb);
+    bool commits = verb == HR_OUTCOME_COMMIT, adjusts = hr_hold_verb_adjusts(coordinator->request.verb);
     for (uint32_t i = 0; i < coordinator->owner_count; i++) {
         const struct hr_coordinator_owner *owner = &coordinator->owners[i];
         bool keeps = commits && owner->has_answered && !owner->is_silent;
-        const struct hr_wire_settle outcome = {coordinator->serial, commits && !keeps ? HR_SETTLE_GIVE_BACK : verb,
-                                               owner->is_asked_again};
+        const struct hr_wire_outcome outcome = {coordinator->serial, commits && !keeps ? HR_OUTCOME_ABORT : verb,
+                                                owner->is_asked_again};
         if (adjusts ? !owner->is_asked || owner->has_answered : !owner->takes || !may_hold(owner)) {
             continue;
         }
@@ -103,10 +103,10 @@ static void send_outcome(struct hr_holds *holds, const struct hr_coordinator *co
     }
 }
 
-static enum hr_settle_verb denial_verb(struct hr_holds *holds, const struct hr_coordinator *coordinator)
+static enum hr_outcome_verb denial_verb(struct hr_holds *holds, const struct hr_coordinator *coordinator)
 {
     bool is_counted = coordinator->counts_denial && !coordinator->is_denied_by_rule && !hr_holds_has_old_member(holds);
-    return is_counted ? HR_SETTLE_DENIED : HR_SETTLE_GIVE_BACK;
+    return is_counted ? HR_OUTCOME_DENIED : HR_OUTCOME_ABORT;
 }
 
 /* Answers a late HELD or a query. A hold that is not remembered as aborted is committed, because the client may have
@@ -115,7 +115,7 @@ static void answer_late(struct hr_holds *holds, uint64_t owner, uint64_t serial)
 {
     uint8_t value;
     bool is_aborted = hr_recent_find(&holds->aborted, owner, serial, &value);
-    const struct hr_wire_settle outcome = {serial, is_aborted ? HR_SETTLE_GIVE_BACK : HR_SETTLE_COMMIT, true};
+    const struct hr_wire_outcome outcome = {serial, is_aborted ? HR_OUTCOME_ABORT : HR_OUTCOME_COMMIT, true};
     hr_holds_post_outcome(holds, owner, &outcome);
 }
 
@@ -139,9 +139,9 @@ static void complete(struct hr_holds *holds, struct hr_coordinator *coordinator,
                                : outcome;
     hr_coordinator_finish_blocks(holds, coordinator, outcome == HR_COORDINATOR_ALLOWED, now.steady);
     send_outcome(holds, coordinator,
-                 outcome == HR_COORDINATOR_ALLOWED  ? HR_SETTLE_COMMIT
+                 outcome == HR_COORDINATOR_ALLOWED  ? HR_OUTCOME_COMMIT
                  : outcome == HR_COORDINATOR_DENIED ? denial_verb(holds, coordinator)
-                                                    : HR_SETTLE_GIVE_BACK,
+                                                    : HR_OUTCOME_ABORT,
                  now);
     hr_undo_log_drop(&holds->undo_log, &coordinator->fallback_charges);
     coordinator->next = 0;
@@ -153,11 +153,11 @@ static void complete(struct hr_holds *holds, struct hr_coordinator *coordinator,
     holds->queue_tail = number;
 }
 
-static void fail(struct hr_holds *holds, struct hr_coordinator *coordinator, enum hr_code code, const char *words,
+static void fail(struct hr_holds *holds, struct hr_coordinator *coordinator, enum hr_code code, const char *error_text,
                  struct hr_now now)
 {
     coordinator->code = code;
-    coordinator->words = words;
+    coordinator->error_text = error_text;
     complete(holds, coordinator, HR_COORDINATOR_FAULT, now);
 }
 
@@ -263,8 +263,7 @@ static bool retry(struct hr_holds *holds, struct hr_coordinator *coordinator, st
         keep_denial(coordinator);
     }
     hr_adjustment_note_done(coordinator);
-    send_outcome(holds, coordinator, coordinator->is_denied ? denial_verb(holds, coordinator) : HR_SETTLE_GIVE_BACK,
-                 now);
+    send_outcome(holds, coordinator, coordinator->is_denied ? denial_verb(holds, coordinator) : HR_OUTCOME_ABORT, now);
     begin_attempt(holds, coordinator);
     coordinator->resume_at = resume_at;
     hr_holds_wake_by(holds, resume_at);
@@ -555,8 +554,7 @@ static void begin(struct hr_holds *holds, struct hr_coordinator *coordinator, st
     }
 }
 
-enum hr_err hr_holds_coordinator(struct hr_holds *holds, const struct hr_coordinator_request *request,
-                                 struct hr_now now)
+enum hr_err hr_holds_coordinate(struct hr_holds *holds, const struct hr_coordinator_request *request, struct hr_now now)
 {
     struct hr_coordinator *coordinator = new_coordinator(holds);
     if (coordinator == NULL) {
@@ -565,7 +563,7 @@ enum hr_err hr_holds_coordinator(struct hr_holds *holds, const struct hr_coordin
     coordinator->request = *request;
     coordinator->began_at = now.steady;
     coordinator->priority = ++holds->clock;
-    holds->counts.led++;
+    holds->counts.coordinated++;
     note_touches(holds, coordinator, request->touches);
     begin(holds, coordinator, now);
     hr_participant_try_due(holds, now);
@@ -794,8 +792,8 @@ bool hr_holds_next_done(struct hr_holds *holds, struct hr_now now, struct hr_coo
         .is_moving = is_moving,
         .is_fault = is_fault,
         .code = coordinator->outcome == HR_COORDINATOR_FAULT ? coordinator->code : HR_CODE_INTERNAL,
-        .words = coordinator->outcome == HR_COORDINATOR_FAULT ? coordinator->words
-                                                              : "the limits changed while the request was decided",
+        .error_text = coordinator->outcome == HR_COORDINATOR_FAULT ? coordinator->error_text
+                                                                   : "the limits changed while the request was decided",
         .degraded = coordinator->is_degraded,
         .refunded = coordinator->is_changed,
         .detail = coordinator->request.detail,

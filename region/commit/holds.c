@@ -27,7 +27,7 @@
 static struct hr_late_charges *init_late_charges(const struct hr_holds_config *config, struct hr_bump *bump)
 {
     const struct hr_late_charges_config late_charges = {
-        .entries_max = config->ledger_max > config->holds_max ? config->ledger_max : config->holds_max,
+        .entries_max = config->late_charges_max > config->holds_max ? config->late_charges_max : config->holds_max,
         .calls_max = config->is_one_process ? 1 : 32 * config->holds_max,
         .self = config->self,
         .first_serial = config->first_serial,
@@ -153,12 +153,12 @@ void hr_holds_post(struct hr_holds *holds, uint64_t to, enum hr_peer_message_kin
     (void)hr_outbox_put(holds->config.outbox, &message); /* a full outbox is like a lost message */
 }
 
-void hr_holds_post_outcome(struct hr_holds *holds, uint64_t to, const struct hr_wire_settle *outcome)
+void hr_holds_post_outcome(struct hr_holds *holds, uint64_t to, const struct hr_wire_outcome *outcome)
 {
-    uint8_t bytes[HR_SETTLE_BYTES];
+    uint8_t bytes[HR_OUTCOME_BYTES];
     struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
-    hr_wire_put_settle(&out, outcome);
-    hr_holds_post(holds, to, HR_PEER_MESSAGE_SETTLE, &out);
+    hr_wire_put_outcome(&out, outcome);
+    hr_holds_post(holds, to, HR_PEER_MESSAGE_OUTCOME, &out);
 }
 
 bool hr_holds_of_partition(const struct hr_holds *holds, uint32_t partition)
@@ -358,7 +358,7 @@ static void open_hold(struct hr_holds *holds, struct hr_hold *hold, uint32_t tak
     for (uint32_t i = 0; i < taken_count; i++) {
         (void)hr_undo_log_add(&holds->undo_log, &holds->took[i], &hold->taken); /* the caller has checked for room */
     }
-    hr_undo_log_file(&holds->undo_log, hold->taken, (uint32_t)(hold - holds->holds));
+    hr_undo_log_index(&holds->undo_log, hold->taken, (uint32_t)(hold - holds->holds));
     hold->state = HR_HOLD_OPEN;
     holds->waiting_count--;
     /* A coordinator in this process cannot fall silent. */
@@ -541,7 +541,7 @@ static void close_hold(struct hr_holds *holds, struct hr_hold *hold, bool is_ask
         hr_recent_add(&holds->finished, hold->key.coordinator, hold->key.serial, HR_FINISHED);
     }
     if (hold->state == HR_HOLD_OPEN) {
-        hr_undo_log_unfile(&holds->undo_log, hold->taken);
+        hr_undo_log_unindex(&holds->undo_log, hold->taken);
         hr_undo_log_drop(&holds->undo_log, &hold->taken);
         holds->open_count--;
     }
@@ -564,21 +564,21 @@ static void give_back(struct hr_holds *holds, uint32_t chain, bool is_denied, st
     }
 }
 
-void hr_participant_finish(struct hr_holds *holds, uint64_t coordinator, const struct hr_wire_settle *outcome,
+void hr_participant_finish(struct hr_holds *holds, uint64_t coordinator, const struct hr_wire_outcome *outcome,
                            struct hr_now now)
 {
     uint8_t finished;
     const struct hr_hold_key key = {coordinator, outcome->serial};
     struct hr_hold *hold = find_hold(holds, key);
-    if (hr_defect(SETTLE_LOST)) {
+    if (hr_defect(OUTCOME_LOST)) {
         return;
     }
     if (hold != NULL) {
-        if (outcome->verb != HR_SETTLE_COMMIT || hr_defect(COMMIT_GIVES)) {
-            give_back(holds, hold->taken, outcome->verb == HR_SETTLE_DENIED, now);
+        if (outcome->verb != HR_OUTCOME_COMMIT || hr_defect(COMMIT_GIVES)) {
+            give_back(holds, hold->taken, outcome->verb == HR_OUTCOME_DENIED, now);
         }
         close_hold(holds, hold, outcome->is_asked_again);
-    } else if (outcome->verb != HR_SETTLE_COMMIT &&
+    } else if (outcome->verb != HR_OUTCOME_COMMIT &&
                !hr_recent_find(&holds->finished, key.coordinator, key.serial, &finished)) {
         /* The HOLD was answered without a charge, or is late. A late one must not charge any more. */
         hr_recent_add(&holds->finished, key.coordinator, key.serial, HR_FINISHED);
@@ -587,11 +587,11 @@ void hr_participant_finish(struct hr_holds *holds, uint64_t coordinator, const s
 
 static void receive_outcome(struct hr_holds *holds, uint64_t from, struct hr_span body, struct hr_now now)
 {
-    struct hr_wire_settle outcome;
-    if (hr_wire_get_settle(body, &outcome) != HR_OK) {
+    struct hr_wire_outcome outcome;
+    if (hr_wire_get_outcome(body, &outcome) != HR_OK) {
         return;
     }
-    if (outcome.verb == HR_SETTLE_ASK) {
+    if (outcome.verb == HR_OUTCOME_QUERY) {
         hr_coordinator_query(holds, from, outcome.serial);
     } else {
         hr_participant_finish(holds, from, &outcome, now);
@@ -612,7 +612,7 @@ static void tick_open(struct hr_holds *holds, struct hr_hold *hold, hr_ns now)
     holds->counts.asked += !hold->has_asked;
     hold->has_asked = true;
     hold->ask_at = now + ASK_AGAIN_NS;
-    const struct hr_wire_settle ask = {.serial = hold->key.serial, .verb = HR_SETTLE_ASK};
+    const struct hr_wire_outcome ask = {.serial = hold->key.serial, .verb = HR_OUTCOME_QUERY};
     hr_holds_post_outcome(holds, hold->key.coordinator, &ask);
 }
 
@@ -649,7 +649,7 @@ static void keep(struct hr_holds *holds, uint32_t chain)
     }
 }
 
-void hr_holds_settle(struct hr_holds *holds, uint32_t number, bool keeps, struct hr_now now)
+void hr_holds_finish(struct hr_holds *holds, uint32_t number, bool keeps, struct hr_now now)
 {
     struct hr_hold *hold = &holds->holds[number - 1];
     if (keeps) {
@@ -686,7 +686,7 @@ void hr_holds_receive(struct hr_holds *holds, uint64_t from, enum hr_peer_messag
             hr_coordinator_held(holds, from, &holds->held, now);
         }
         break;
-    case HR_PEER_MESSAGE_SETTLE:
+    case HR_PEER_MESSAGE_OUTCOME:
         receive_outcome(holds, from, body, now);
         break;
     case HR_PEER_MESSAGE_STANDBY_HOLD:
@@ -699,7 +699,7 @@ void hr_holds_receive(struct hr_holds *holds, uint64_t from, enum hr_peer_messag
             hr_coordinator_standby_held(holds, from, &holds->held, now);
         }
         break;
-    case HR_PEER_MESSAGE_LEDGER:
+    case HR_PEER_MESSAGE_LATE_CHARGES:
         hr_late_charges_receive(holds->late_charges, from, body, now);
         break;
     default:
@@ -708,7 +708,7 @@ void hr_holds_receive(struct hr_holds *holds, uint64_t from, enum hr_peer_messag
     hr_participant_try_due(holds, now);
 }
 
-void hr_holds_stir(struct hr_holds *holds, struct hr_now now)
+void hr_holds_wake(struct hr_holds *holds, struct hr_now now)
 {
     for (uint32_t i = 0; holds->waiting_count > 0 && i < holds->active_holds.count; i++) {
         struct hr_hold *hold = &holds->holds[holds->active_holds.indices[i]];
@@ -740,7 +740,7 @@ void hr_holds_tick(struct hr_holds *holds, struct hr_now now)
         }
     }
     hr_coordinator_tick(holds, now);
-    hr_holds_stir(holds, now);
+    hr_holds_wake(holds, now);
 }
 
 hr_ns hr_holds_deadline(const struct hr_holds *holds)
@@ -748,7 +748,7 @@ hr_ns hr_holds_deadline(const struct hr_holds *holds)
     return holds->active_holds.count + holds->active_coordinators.count == 0 ? INT64_MAX : holds->wake_at;
 }
 
-struct hr_late_charges *hr_holds_ledger(const struct hr_holds *holds)
+struct hr_late_charges *hr_holds_late_charges(const struct hr_holds *holds)
 {
     return holds->late_charges;
 }

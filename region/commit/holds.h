@@ -46,7 +46,7 @@
 struct hr_holds_config {
     uint32_t holds_max;         /* waiting or open holds as a participant; 1 or more */
     uint32_t coordinators_max;  /* requests as a coordinator; 1 or more */
-    uint32_t ledger_max;        /* raised to holds_max if it is less */
+    uint32_t late_charges_max;  /* raised to holds_max if it is less */
     hr_ns deadline_ns;          /* for a standby's answer */
     struct hr_limiter *limiter; /* this and all pointers below must outlive the holds */
     const struct hr_members *members;
@@ -87,7 +87,7 @@ struct hr_coordinator_done {
     bool is_moving;
     bool is_fault; /* `code` and `words` give the cause; the fields after them are not valid */
     enum hr_code code;
-    const char *words;
+    const char *error_text;
     bool degraded; /* a counter's owner was unreachable */
     bool refunded; /* a refund or another adjustment has changed a counter */
     bool detail;
@@ -97,7 +97,7 @@ struct hr_coordinator_done {
 };
 
 struct hr_holds_counts {
-    uint64_t led, admitted, denied, retried, faults, degraded;
+    uint64_t coordinated, admitted, denied, retried, faults, degraded;
     uint64_t held, waited, died, asked; /* as a participant; asked: holds whose coordinator was queried */
     uint64_t kept;                      /* holds committed without an answer to the query */
 };
@@ -106,8 +106,8 @@ struct hr_holds_counts {
 struct hr_holds *hr_holds_init(const struct hr_holds_config *config, struct hr_bump *bump);
 
 /* Starts to coordinate a request. HR_E_FULL: too many are in progress. */
-HR_MUST enum hr_err hr_holds_coordinator(struct hr_holds *holds, const struct hr_coordinator_request *request,
-                                         struct hr_now now);
+HR_MUST enum hr_err hr_holds_coordinate(struct hr_holds *holds, const struct hr_coordinator_request *request,
+                                        struct hr_now now);
 
 bool hr_holds_has_done(const struct hr_holds *holds);
 
@@ -123,10 +123,10 @@ void hr_holds_receive(struct hr_holds *holds, uint64_t from, enum hr_peer_messag
  * cost does not fit or cannot be decided at once; nothing is then charged or counted as denied. */
 uint32_t hr_holds_take(struct hr_holds *holds, struct hr_counters part, uint64_t cost, bool detail, struct hr_now now,
                        const struct hr_decision **ret_decision);
-void hr_holds_settle(struct hr_holds *holds, uint32_t number, bool keeps, struct hr_now now);
+void hr_holds_finish(struct hr_holds *holds, uint32_t number, bool keeps, struct hr_now now);
 
 /* True if an enforced counter of the request has a hold (hr_holds_has). */
-bool hr_holds_are_in_the_way(const struct hr_holds *holds, const struct hr_touches *touches);
+bool hr_holds_affect(const struct hr_holds *holds, const struct hr_touches *touches);
 
 /* True if the cost exceeds what each denying limit ever allows, so that no abort can help. */
 bool hr_holds_never_fits(const struct hr_decision *denied);
@@ -157,12 +157,12 @@ uint64_t hr_holds_units(const struct hr_holds *holds, struct hr_id128 counter);
 bool hr_holds_of_partition(const struct hr_holds *holds, uint32_t partition);
 
 /* Retries the waiting holds. Call it after the store has answered or partitions have moved. */
-void hr_holds_stir(struct hr_holds *holds, struct hr_now now);
+void hr_holds_wake(struct hr_holds *holds, struct hr_now now);
 void hr_holds_tick(struct hr_holds *holds, struct hr_now now);
 hr_ns hr_holds_deadline(const struct hr_holds *holds); /* may be early */
 
 /* The caller must tick the late charges. */
-struct hr_late_charges *hr_holds_ledger(const struct hr_holds *holds);
+struct hr_late_charges *hr_holds_late_charges(const struct hr_holds *holds);
 
 struct hr_holds_counts hr_holds_counts(const struct hr_holds *holds);
 uint32_t hr_holds_open_count(const struct hr_holds *holds); /* as a participant */

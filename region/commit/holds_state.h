@@ -104,7 +104,7 @@ struct hr_coordinator {
     enum hr_coordinator_state state;
     enum hr_coordinator_outcome outcome;
     enum hr_code code;
-    const char *words;
+    const char *error_text;
     struct hr_coordinator_request request;
     uint64_t serial;
     uint64_t generation; /* counts the attempts of this entry, to make serials unique */
@@ -217,11 +217,11 @@ void hr_hold_stop_waiting(struct hr_holds *holds, struct hr_hold *hold);
 
 void hr_holds_post(struct hr_holds *holds, uint64_t to, enum hr_peer_message_kind kind,
                    const struct hr_le_writer *body);
-void hr_holds_post_outcome(struct hr_holds *holds, uint64_t to, const struct hr_wire_settle *outcome);
+void hr_holds_post_outcome(struct hr_holds *holds, uint64_t to, const struct hr_wire_outcome *outcome);
 
 /* Handles the HOLD in holds->wire. */
 void hr_participant_hold(struct hr_holds *holds, uint64_t coordinator, struct hr_now now);
-void hr_participant_finish(struct hr_holds *holds, uint64_t coordinator, const struct hr_wire_settle *outcome,
+void hr_participant_finish(struct hr_holds *holds, uint64_t coordinator, const struct hr_wire_outcome *outcome,
                            struct hr_now now);
 
 /* Retries the holds that are due. */

@@ -133,7 +133,7 @@ static uint64_t returned_at(const struct hr_holds *holds, struct hr_id128 counte
     return holds->returns[counter.lo % HR_RETURNS_COUNT];
 }
 
-bool hr_holds_are_in_the_way(const struct hr_holds *holds, const struct hr_touches *touches)
+bool hr_holds_affect(const struct hr_holds *holds, const struct hr_touches *touches)
 {
     for (uint32_t i = 0; holds->open_count > 0 && i < touches->count; i++) {
         if (hr_terms_mode(&touches->at[i].terms, touches->at[i].limit) == HR_ENFORCE &&

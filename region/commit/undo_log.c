@@ -56,7 +56,7 @@ uint32_t hr_undo_log_of(const struct hr_undo_log *undo_log, struct hr_id128 coun
     return *place_of(undo_log, counter);
 }
 
-void hr_undo_log_file(struct hr_undo_log *undo_log, uint32_t chain, uint32_t owner)
+void hr_undo_log_index(struct hr_undo_log *undo_log, uint32_t chain, uint32_t owner)
 {
     for (uint32_t number = chain; number != 0; number = undo_log->all[number].next) {
         struct hr_undo_entry *one = &undo_log->all[number];
@@ -74,7 +74,7 @@ void hr_undo_log_file(struct hr_undo_log *undo_log, uint32_t chain, uint32_t own
     }
 }
 
-void hr_undo_log_unfile(struct hr_undo_log *undo_log, uint32_t chain)
+void hr_undo_log_unindex(struct hr_undo_log *undo_log, uint32_t chain)
 {
     for (uint32_t number = chain; number != 0; number = undo_log->all[number].next) {
         const struct hr_undo_entry *one = &undo_log->all[number];

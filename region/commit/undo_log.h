@@ -40,8 +40,8 @@ static inline bool hr_undo_log_has_room(const struct hr_undo_log *undo_log, uint
 bool hr_undo_log_add(struct hr_undo_log *undo_log, const struct hr_taken *taken, uint32_t *chain);
 
 /* Adds all entries of a chain to the index, or removes them. */
-void hr_undo_log_file(struct hr_undo_log *undo_log, uint32_t chain, uint32_t owner);
-void hr_undo_log_unfile(struct hr_undo_log *undo_log, uint32_t chain);
+void hr_undo_log_index(struct hr_undo_log *undo_log, uint32_t chain, uint32_t owner);
+void hr_undo_log_unindex(struct hr_undo_log *undo_log, uint32_t chain);
 
 /* The counter's newest indexed entry, from which `older` links to the rest. 0: there is none. */
 uint32_t hr_undo_log_of(const struct hr_undo_log *undo_log, struct hr_id128 counter);

@@ -176,12 +176,14 @@ static void send_to(struct hr_late_charges *charges, uint64_t to, hr_ns now)
     hr_wire_begin_calls(&out, hr_wire_age_for(&charges->config.places, to, now));
     for (uint32_t i = 0; i < charges->outgoing_count; i++) {
         if (charges->outgoing[i].to == to) {
-            hr_wire_put_ledger_item(&out, &charges->outgoing[i].item);
+            hr_wire_put_late_charges_item(&out, &charges->outgoing[i].item);
             charges->outgoing[i].to = 0;
         }
     }
-    const struct hr_peer_message message = {
-        .to = to, .channel = HR_CHANNEL_PEER, .kind = HR_PEER_MESSAGE_LEDGER, .body = {(const char *)out.at, out.used}};
+    const struct hr_peer_message message = {.to = to,
+                                            .channel = HR_CHANNEL_PEER,
+                                            .kind = HR_PEER_MESSAGE_LATE_CHARGES,
+                                            .body = {(const char *)out.at, out.used}};
     uint32_t node = hr_members_find_node(members, to);
     if (node != HR_MEMBER_NONE && hr_member_level(&members->all[node]) >= HR_FALLBACK_LEVEL) {
         (void)hr_outbox_put(charges->config.outbox, &message); /* if it is lost, the next pass repeats it */
@@ -381,7 +383,7 @@ void hr_late_charges_receive(struct hr_late_charges *charges, uint64_t from, str
     if (age_ns < 0 || age_ns > MESSAGE_AGE_NS_MAX) {
         return;
     }
-    for (uint32_t i = 0; i < HR_LATE_CHARGES_ITEMS_MAX && hr_wire_get_ledger_item(&in, &item) == HR_OK; i++) {
+    for (uint32_t i = 0; i < HR_LATE_CHARGES_ITEMS_MAX && hr_wire_get_late_charges_item(&in, &item) == HR_OK; i++) {
         receive_item(charges, from, &item, now);
     }
     flush(charges, now.steady);

@@ -1,6 +1,6 @@
 #include "region/fallback/late_charges_wire.h"
 
-void hr_wire_put_ledger_item(struct hr_le_writer *out, const struct hr_late_charges_item *item)
+void hr_wire_put_late_charges_item(struct hr_le_writer *out, const struct hr_late_charges_item *item)
 {
     hr_le_write_u8(out, (uint8_t)item->verb);
     hr_le_write_id(out, item->counter.id);
@@ -14,7 +14,7 @@ void hr_wire_put_ledger_item(struct hr_le_writer *out, const struct hr_late_char
     }
 }
 
-enum hr_err hr_wire_get_ledger_item(struct hr_le_reader *in, struct hr_late_charges_item *ret_item)
+enum hr_err hr_wire_get_late_charges_item(struct hr_le_reader *in, struct hr_late_charges_item *ret_item)
 {
     uint8_t verb = hr_le_read_u8(in);
     struct hr_late_charges_item item = {.verb = (enum hr_late_charges_verb)verb};

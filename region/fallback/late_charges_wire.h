@@ -33,9 +33,9 @@ struct hr_late_charges_item {
     int64_t period;
 };
 
-void hr_wire_put_ledger_item(struct hr_le_writer *out, const struct hr_late_charges_item *item);
+void hr_wire_put_late_charges_item(struct hr_le_writer *out, const struct hr_late_charges_item *item);
 
 /* HR_E_TRUNCATED: it ends early. HR_E_CORRUPT: a value is out of bounds. */
-HR_MUST enum hr_err hr_wire_get_ledger_item(struct hr_le_reader *in, struct hr_late_charges_item *ret_item);
+HR_MUST enum hr_err hr_wire_get_late_charges_item(struct hr_le_reader *in, struct hr_late_charges_item *ret_item);
 
 #endif

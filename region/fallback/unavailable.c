@@ -20,7 +20,7 @@ static struct hr_place copy_of(const struct hr_holds *holds, struct hr_counter c
     if (places->copy == NULL || !hr_limiter_is_replicated(holds->config.limiter, counter.name)) {
         return (struct hr_place){.kind = HR_PLACE_NOBODY};
     }
-    return places->copy(places->teller, hr_place_partition(counter.id), now);
+    return places->copy(places->context, hr_place_partition(counter.id), now);
 }
 
 static struct hr_fallback_view view_of(const struct hr_holds *holds, struct hr_counter counter, hr_ns now)

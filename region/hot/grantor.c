@@ -71,7 +71,7 @@ static uint64_t unspent_of(const struct hr_granted_block *block)
 static void post(struct hr_grantor *grantor, const struct hr_granted_block *block, enum hr_hot_verb verb)
 {
     const struct hr_hot_entry entry = {
-        .verb = verb, .slot = block->slot, .advance = block->number, .counter = block->record->counter.id};
+        .verb = verb, .slot = block->slot, .block_id = block->number, .counter = block->record->counter.id};
     hr_hot_post(grantor->config.batches, block->holder, &entry);
 }
 
@@ -135,7 +135,7 @@ static bool top_up(struct hr_grantor *grantor, struct hr_granted_block *block, u
         return false;
     }
     block->granted += units;
-    grantor->counts.advanced += units;
+    grantor->counts.issued += units;
     return true;
 }
 
@@ -201,7 +201,7 @@ static enum hr_hot_verb renew(struct hr_grantor *grantor, struct hr_granted_bloc
 
 static void post_closed(struct hr_grantor *grantor, uint64_t holder, const struct hr_hot_entry *asked)
 {
-    const struct hr_hot_entry closed = {.verb = HR_HOT_CLOSED, .slot = asked->slot, .advance = asked->advance};
+    const struct hr_hot_entry closed = {.verb = HR_HOT_CLOSED, .slot = asked->slot, .block_id = asked->block_id};
     hr_hot_post(grantor->config.batches, holder, &closed);
 }
 
@@ -238,7 +238,7 @@ static void receive_report(struct hr_grantor *grantor, struct hr_granted_block *
         block->spent = report->spent;
     }
     struct hr_hot_entry answer = {
-        .slot = block->slot, .advance = block->number, .stamp = report->stamp, .spent = block->spent};
+        .slot = block->slot, .block_id = block->number, .stamp = report->stamp, .spent = block->spent};
     answer.verb = renew(grantor, block, report, now, &answer);
     hr_hot_post(grantor->config.batches, block->holder, &answer);
 }
@@ -265,8 +265,8 @@ void hr_grantor_receive(struct hr_grantor *grantor, uint64_t from, const struct 
         open_block(grantor, from, entry, now.steady);
         return;
     }
-    struct hr_granted_block *block = &grantor->blocks[entry->advance % grantor->config.blocks_max];
-    if (block->state == BLOCK_FREE || block->number != entry->advance || block->holder != from ||
+    struct hr_granted_block *block = &grantor->blocks[entry->block_id % grantor->config.blocks_max];
+    if (block->state == BLOCK_FREE || block->number != entry->block_id || block->holder != from ||
         !expire(grantor, block, now)) {
         post_closed(grantor, from, entry);
     } else if (entry->spent > block->granted) {

@@ -26,9 +26,9 @@ struct hr_grantor_config {
 };
 
 struct hr_grantor_counts {
-    uint64_t advanced, spent, returned; /* units; issued - spent - returned - lost are outstanding or overdue */
-    uint64_t lost;                      /* units that stay charged because their holder never reported */
-    uint64_t recalls;                   /* blocks */
+    uint64_t issued, spent, returned; /* units; issued - spent - returned - lost are outstanding or overdue */
+    uint64_t lost;                    /* units that stay charged because their holder never reported */
+    uint64_t recalls;                 /* blocks */
 };
 
 struct hr_granted_block;

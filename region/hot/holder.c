@@ -24,7 +24,7 @@ struct hr_held_block {
     uint64_t renew_at; /* renew when this many units are spent or promised */
     hr_ns due_at;
     struct hr_hot_block block;
-    uint64_t owner, advance;
+    uint64_t owner, block_id;
     uint64_t wanted, least;
     hr_ns since; /* when it entered this state */
     hr_ns reported_at, used_at;
@@ -46,7 +46,7 @@ static uint32_t slot_of(const struct hr_holder *holder, const struct hr_held_blo
 static void post(struct hr_holder *holder, const struct hr_held_block *held, struct hr_hot_entry entry)
 {
     entry.slot = slot_of(holder, held);
-    entry.advance = held->advance;
+    entry.block_id = held->block_id;
     entry.spent = held->block.spent;
     hr_hot_post(holder->config.batches, held->owner, &entry);
 }
@@ -215,10 +215,10 @@ static void receive_when_opening(struct hr_holder *holder, struct hr_held_block 
 {
     if (entry->verb == HR_HOT_OPENED && hr_id128_equal(entry->counter, held->block.counter)) {
         held->state = BLOCK_OPEN;
-        held->advance = entry->advance;
+        held->block_id = entry->block_id;
         held->since = now;
         report(holder, held, now);
-    } else if (entry->verb == HR_HOT_CLOSED && entry->advance == 0) {
+    } else if (entry->verb == HR_HOT_CLOSED && entry->block_id == 0) {
         drop(holder, held);
     }
 }
@@ -231,7 +231,7 @@ void hr_holder_receive(struct hr_holder *holder, uint64_t from, const struct hr_
     }
     if (held->state == BLOCK_OPENING) {
         receive_when_opening(holder, held, entry, now);
-    } else if (entry->advance != held->advance || entry->verb == HR_HOT_OPENED) {
+    } else if (entry->block_id != held->block_id || entry->verb == HR_HOT_OPENED) {
         return;
     } else if (entry->verb == HR_HOT_CLOSED) {
         drop(holder, held);

@@ -41,7 +41,7 @@ void hr_hot_put_entry(struct hr_le_writer *out, const struct hr_hot_entry *entry
 {
     hr_le_write_u8(out, (uint8_t)entry->verb);
     hr_le_write_u32(out, entry->slot);
-    hr_le_write_u64(out, entry->advance);
+    hr_le_write_u64(out, entry->block_id);
     if (has_counter(entry->verb)) {
         hr_le_write_id(out, entry->counter);
     }
@@ -71,7 +71,7 @@ bool hr_hot_get_entry(struct hr_le_reader *in, struct hr_hot_entry *ret_entry)
     struct hr_hot_entry entry = {.verb = (enum hr_hot_verb)verb};
     bool is_valid = true;
     entry.slot = hr_le_read_u32(in);
-    entry.advance = hr_le_read_u64(in);
+    entry.block_id = hr_le_read_u64(in);
     if (has_counter(entry.verb)) {
         entry.counter = hr_le_read_id(in);
     }

@@ -37,7 +37,7 @@ enum hr_hot_verb {
 struct hr_hot_entry {
     enum hr_hot_verb verb;
     uint32_t slot;             /* the holder's id for the block */
-    uint64_t advance;          /* the owner's id for it; 0 in OPEN, and in a CLOSED that refuses an OPEN */
+    uint64_t block_id;         /* the owner's id for it; 0 in OPEN, and in a CLOSED that refuses an OPEN */
     struct hr_id128 counter;   /* OPEN, OPENED */
     uint64_t name, digest;     /* OPEN: of its limit */
     hr_ns stamp;               /* REPORT: the holder's clock. GRANT repeats it */

@@ -3,7 +3,8 @@
 #include "region/ownership/ownership_state.h"
 
 /* Requests wait this long after the start or a new peer. The router fails a request that has waited for 500 ms
- * (HR_CALL_KEPT_NS), so a wait is extended to less than that, and the next one leaves time to answer those requests. */
+ * (HR_CALL_DEFER_NS), so a wait is extended to less than that, and the next one leaves time to answer those requests.
+ */
 #define WAIT_NS (400 * HR_NS_PER_MS)
 #define WAIT_NS_MAX (450 * HR_NS_PER_MS)
 #define WAIT_GAP_NS (40 * HR_NS_PER_MS)

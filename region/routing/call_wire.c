@@ -399,14 +399,14 @@ enum hr_err hr_wire_get_held(struct hr_span body, struct hr_wire_held *ret_held)
 
 #define VERB_ASKED_AGAIN 0x80U
 
-void hr_wire_put_settle(struct hr_le_writer *out, const struct hr_wire_settle *outcome)
+void hr_wire_put_outcome(struct hr_le_writer *out, const struct hr_wire_outcome *outcome)
 {
     hr_le_write_u8(out, HR_HOLD_WIRE_VERSION);
     hr_le_write_u64(out, outcome->serial);
     hr_le_write_u8(out, (uint8_t)(outcome->verb | (outcome->is_asked_again ? VERB_ASKED_AGAIN : 0)));
 }
 
-enum hr_err hr_wire_get_settle(struct hr_span body, struct hr_wire_settle *ret_outcome)
+enum hr_err hr_wire_get_outcome(struct hr_span body, struct hr_wire_outcome *ret_outcome)
 {
     struct hr_le_reader in;
     enum hr_err err = open_version(body, HR_HOLD_WIRE_VERSION, &in);
@@ -415,7 +415,7 @@ enum hr_err hr_wire_get_settle(struct hr_span body, struct hr_wire_settle *ret_o
     }
     ret_outcome->serial = hr_le_read_u64(&in);
     uint8_t verb = hr_le_read_u8(&in);
-    ret_outcome->verb = (enum hr_settle_verb)(verb & ~VERB_ASKED_AGAIN);
+    ret_outcome->verb = (enum hr_outcome_verb)(verb & ~VERB_ASKED_AGAIN);
     ret_outcome->is_asked_again = (verb & VERB_ASKED_AGAIN) != 0;
-    return whole_verdict(&in, (verb & ~VERB_ASKED_AGAIN) <= HR_SETTLE_DENIED);
+    return whole_verdict(&in, (verb & ~VERB_ASKED_AGAIN) <= HR_OUTCOME_DENIED);
 }

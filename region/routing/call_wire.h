@@ -58,7 +58,7 @@ struct hr_wire_age {
 /* The age of a message written now. If the receiver's clock is unknown, the receiver will reject it as too old. */
 static inline struct hr_wire_age hr_wire_age_for(const struct hr_places *places, uint64_t to, hr_ns now)
 {
-    struct hr_heard heard = places->heard(places->teller, to, now);
+    struct hr_heard heard = places->heard(places->context, to, now);
     bool is_known = heard.stamp >= 0 && heard.at <= now;
     return is_known ? (struct hr_wire_age){heard.stamp, now - heard.at} : (struct hr_wire_age){0, 0};
 }
@@ -156,23 +156,23 @@ struct hr_wire_held {
 };
 
 /* On the wire: never renumbered. A participant sends QUERY; the coordinator sends the others. */
-enum hr_settle_verb {
-    HR_SETTLE_COMMIT = 0,
-    HR_SETTLE_GIVE_BACK = 1,
-    HR_SETTLE_ASK = 2,
-    HR_SETTLE_DENIED = 3, /* abort, but keep the charges of count_denied limits */
+enum hr_outcome_verb {
+    HR_OUTCOME_COMMIT = 0,
+    HR_OUTCOME_ABORT = 1,
+    HR_OUTCOME_QUERY = 2,
+    HR_OUTCOME_DENIED = 3, /* abort, but keep the charges of count_denied limits */
 };
 
-struct hr_wire_settle {
+struct hr_wire_outcome {
     uint64_t serial;
-    enum hr_settle_verb verb;
+    enum hr_outcome_verb verb;
     bool is_asked_again; /* the HOLD was resent, so a copy may still arrive */
 };
 
 /* The largest HOLD, HELD and OUTCOME. */
 #define HR_HOLD_BYTES_MAX (48U + (24U + HR_TERMS_BYTES_MAX) * HR_TOUCHED_MAX)
 #define HR_HELD_BYTES_MAX (32U + 90U * HR_TOUCHED_MAX)
-#define HR_SETTLE_BYTES 10U
+#define HR_OUTCOME_BYTES 10U
 
 /* The largest overhead of one call or answer in a message. */
 #define HR_CALL_HEAD_BYTES (30U + HR_TEXT_HEAD_BYTES)
@@ -188,7 +188,7 @@ void hr_wire_put_answer(struct hr_le_writer *out, struct hr_delta_coding *texts,
                         struct hr_span bytes);
 void hr_wire_put_hold(struct hr_le_writer *out, const struct hr_wire_hold *hold);
 void hr_wire_put_held(struct hr_le_writer *out, const struct hr_wire_held *held);
-void hr_wire_put_settle(struct hr_le_writer *out, const struct hr_wire_settle *outcome);
+void hr_wire_put_outcome(struct hr_le_writer *out, const struct hr_wire_outcome *outcome);
 
 /* HR_E_INVALID: unknown version. HR_E_TRUNCATED: the body ends early. HR_E_CORRUPT: a value is out of bounds, or bytes
  * are left over. After hr_wire_open_calls or hr_wire_open, call get_call or get_answer until hr_le_is_at_end. */
@@ -200,6 +200,6 @@ HR_MUST enum hr_err hr_wire_get_answer(struct hr_le_reader *in, struct hr_delta_
                                        struct hr_wire_answer *ret_answer, struct hr_pieces *ret_bytes);
 HR_MUST enum hr_err hr_wire_get_hold(struct hr_span body, struct hr_wire_hold *ret_hold);
 HR_MUST enum hr_err hr_wire_get_held(struct hr_span body, struct hr_wire_held *ret_held);
-HR_MUST enum hr_err hr_wire_get_settle(struct hr_span body, struct hr_wire_settle *ret_outcome);
+HR_MUST enum hr_err hr_wire_get_outcome(struct hr_span body, struct hr_wire_outcome *ret_outcome);
 
 #endif

@@ -73,7 +73,7 @@ static bool take_many(struct hr_router *router, const struct hr_asker *asker, st
         gather->last = hr_job_index(router, job);
     }
     gather->coming = gather->first;
-    gather->defer_until = now + router->config.deadline_ns + HR_CALL_KEPT_NS;
+    gather->defer_until = now + router->config.deadline_ns + HR_CALL_DEFER_NS;
     for (uint32_t i = 0; i < PARTS_TOGETHER; i++) {
         hr_gather_begin_part(router, gather);
     }

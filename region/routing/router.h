@@ -55,7 +55,7 @@
 #define HR_ROUTER_GATHERS_MAX 64U
 
 /* How long past its deadline a request may be deferred, while a partition moves or an owner waits for its store. */
-#define HR_CALL_KEPT_NS (500 * HR_NS_PER_MS)
+#define HR_CALL_DEFER_NS (500 * HR_NS_PER_MS)
 
 struct hr_router_config {
     uint32_t jobs_max;          /* requests in flight; each part of a check_many counts */
@@ -114,17 +114,17 @@ struct hr_local {
 };
 
 struct hr_router_counts {
-    uint64_t here;      /* requests that the shard could decide at once */
-    uint64_t sent;      /* calls sent or passed on to other nodes */
-    uint64_t received;  /* calls from other nodes */
-    uint64_t repeated;  /* duplicate calls */
-    uint64_t late;      /* calls that passed their deadline before they were executed */
-    uint64_t kept;      /* requests deferred for a partition or a hold */
-    uint64_t led;       /* requests passed to the coordinator */
-    uint64_t silent;    /* calls without an answer by the deadline */
-    uint64_t refused;   /* requests that found no room */
-    uint64_t malformed; /* malformed messages */
-    uint64_t messages;  /* CALL and ANSWER messages written */
+    uint64_t here;        /* requests that the shard could decide at once */
+    uint64_t sent;        /* calls sent or passed on to other nodes */
+    uint64_t received;    /* calls from other nodes */
+    uint64_t repeated;    /* duplicate calls */
+    uint64_t late;        /* calls that passed their deadline before they were executed */
+    uint64_t kept;        /* requests deferred for a partition or a hold */
+    uint64_t coordinated; /* requests passed to the coordinator */
+    uint64_t silent;      /* calls without an answer by the deadline */
+    uint64_t refused;     /* requests that found no room */
+    uint64_t malformed;   /* malformed messages */
+    uint64_t messages;    /* CALL and ANSWER messages written */
 };
 
 /* Takes zero-filled memory from the bump. Returns NULL while the bump only measures. */
@@ -157,12 +157,12 @@ uint32_t hr_router_next_ready(struct hr_router *router, struct hr_ready *ret_rea
 
 /* Routes a ready job. `known` may be NULL, and is not needed if the job was is_known. True: *ret_local is work for this
  * node. */
-bool hr_router_go(struct hr_router *router, uint64_t id, const struct hr_known *known, struct hr_now now,
-                  struct hr_local *ret_local);
+bool hr_router_route(struct hr_router *router, uint64_t id, const struct hr_known *known, struct hr_now now,
+                     struct hr_local *ret_local);
 
 /* Reports a local job's result: MessagePack, or the text of a fault. Ignores an unknown id. */
 void hr_router_done(struct hr_router *router, uint64_t id, struct hr_span bytes, bool is_fault);
-void hr_router_fail(struct hr_router *router, uint64_t id, enum hr_code code, const char *words);
+void hr_router_fail(struct hr_router *router, uint64_t id, enum hr_code code, const char *error_text);
 
 /* True if the job may still be executed. Call it before executing one that has waited. */
 bool hr_router_is_in_time(const struct hr_router *router, uint64_t id, hr_ns now);
@@ -171,7 +171,7 @@ bool hr_router_is_in_time(const struct hr_router *router, uint64_t id, hr_ns now
 void hr_router_wait_for_store(struct hr_router *router, uint64_t id);
 
 /* Retries the job a little later. It fails with the message `why` once it has been deferred for too long. */
-void hr_router_keep(struct hr_router *router, uint64_t id, const char *why, struct hr_now now);
+void hr_router_defer(struct hr_router *router, uint64_t id, const char *why, struct hr_now now);
 
 /* Packs the next complete answer to a client. Answers are grouped by connection. False: none is ready. */
 bool hr_router_next_answer(struct hr_router *router, struct hr_packer *out, struct hr_asker *ret_asker);
@@ -181,7 +181,7 @@ bool hr_router_next_answer(struct hr_router *router, struct hr_packer *out, stru
 bool hr_router_next_message(struct hr_router *router, struct hr_now now, struct hr_peer_message *ret_message);
 
 /* Raises the deadline of new requests to at least this, while jobs are plentiful. 0: use the configured one. */
-void hr_router_set_patience(struct hr_router *router, hr_ns min_deadline_ns);
+void hr_router_set_min_deadline(struct hr_router *router, hr_ns min_deadline_ns);
 
 void hr_router_tick(struct hr_router *router, struct hr_now now);
 hr_ns hr_router_deadline(const struct hr_router *router);

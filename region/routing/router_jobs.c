@@ -178,10 +178,10 @@ void hr_job_answer(struct hr_router *router, struct hr_job *job, struct hr_span 
     hr_job_answer_pieces(router, job, &text, verdict);
 }
 
-void hr_job_fail(struct hr_router *router, struct hr_job *job, enum hr_code code, const char *words)
+void hr_job_fail(struct hr_router *router, struct hr_job *job, enum hr_code code, const char *error_text)
 {
     struct hr_fault fault;
-    hr_fault_set(&fault, code, words);
+    hr_fault_set(&fault, code, error_text);
     char text[HR_CODE_BYTES_MAX + 2 + HR_FAULT_BYTES_MAX];
     struct hr_packer out = {.at = text, .room = sizeof(text)};
     struct hr_span name = hr_code_name(code);
@@ -233,17 +233,17 @@ void hr_router_done(struct hr_router *router, uint64_t id, struct hr_span bytes,
     struct hr_job *job = hr_job_find(router, id);
     if (job != NULL && job->state == HR_JOB_LOCAL) {
         if (job->hops > 0 && !router->config.is_one_process && is_admission(bytes)) {
-            hr_late_charges_note_admitted(hr_holds_ledger(router->config.holds), job->origin, job->origin_id);
+            hr_late_charges_note_admitted(hr_holds_late_charges(router->config.holds), job->origin, job->origin_id);
         }
         hr_job_answer(router, job, bytes, is_fault ? HR_VERDICT_FAULT : HR_VERDICT_RESULT);
     }
 }
 
-void hr_router_fail(struct hr_router *router, uint64_t id, enum hr_code code, const char *words)
+void hr_router_fail(struct hr_router *router, uint64_t id, enum hr_code code, const char *error_text)
 {
     struct hr_job *job = hr_job_find(router, id);
     if (job != NULL && job->state == HR_JOB_LOCAL) {
-        hr_job_fail(router, job, code, words);
+        hr_job_fail(router, job, code, error_text);
     }
 }
 

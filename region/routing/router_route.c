@@ -61,7 +61,7 @@ static bool may_be_hindered(struct hr_router *router, enum hr_method method, con
                             struct hr_now now)
 {
     bool is_one_check = method == HR_METHOD_CHECK && params != &router->part;
-    return hr_holds_are_in_the_way(router->config.holds, &router->touches) &&
+    return hr_holds_affect(router->config.holds, &router->touches) &&
            !(is_one_check && !is_denied(router, params, now));
 }
 
@@ -111,14 +111,14 @@ hr_ns hr_router_wait_ns(const struct hr_router *router, const struct hr_known *k
     return least > router->config.deadline_ns ? least : router->config.deadline_ns;
 }
 
-void hr_router_set_patience(struct hr_router *router, hr_ns min_deadline_ns)
+void hr_router_set_min_deadline(struct hr_router *router, hr_ns min_deadline_ns)
 {
     router->min_deadline_ns = min_deadline_ns;
 }
 
 hr_ns hr_job_overdue(const struct hr_job *job, hr_ns now)
 {
-    hr_ns first = job->defer_until - HR_CALL_KEPT_NS;
+    hr_ns first = job->defer_until - HR_CALL_DEFER_NS;
     return now > first ? now - first : 0;
 }
 
@@ -148,7 +148,7 @@ static void defer_or_return(struct hr_router *router, struct hr_job *job, const 
     }
 }
 
-void hr_router_keep(struct hr_router *router, uint64_t id, const char *why, struct hr_now now)
+void hr_router_defer(struct hr_router *router, uint64_t id, const char *why, struct hr_now now)
 {
     struct hr_job *job = hr_job_find(router, id);
     if (job != NULL && job->state == HR_JOB_LOCAL) {
@@ -234,7 +234,7 @@ static void add_to_route(struct hr_router *router, const struct hr_job *job, str
 /* True if the request is denied now but might fit if other holds abort. */
 static bool is_held_up(struct hr_router *router, struct hr_job *job, struct hr_now now)
 {
-    return job->method == HR_METHOD_CHECK && hr_holds_are_in_the_way(router->config.holds, &router->touches) &&
+    return job->method == HR_METHOD_CHECK && hr_holds_affect(router->config.holds, &router->touches) &&
            is_denied(router, &router->params, now) &&
            hr_holds_may_yet_fit(router->config.holds, &router->decision, &router->touches, router->params.cost,
                                 &job->denial);
@@ -282,7 +282,7 @@ static bool coordinate(struct hr_router *router, struct hr_job *job, const struc
     if (!hand_out(router, job, HR_LOCAL_COORDINATOR, now, ret_local)) {
         return false;
     }
-    router->counts.led++;
+    router->counts.coordinated++;
     hr_router_note_coordinator(router, job, known, now);
     bool is_check = job->method == HR_METHOD_CHECK; /* only other methods are sure to be in router->params */
     ret_local->coordinator = (struct hr_coordinator_request){
@@ -449,8 +449,8 @@ static const struct hr_known *known_before(const struct hr_router *router, const
     return is_good ? &job->known : NULL;
 }
 
-bool hr_router_go(struct hr_router *router, uint64_t id, const struct hr_known *known, struct hr_now now,
-                  struct hr_local *ret_local)
+bool hr_router_route(struct hr_router *router, uint64_t id, const struct hr_known *known, struct hr_now now,
+                     struct hr_local *ret_local)
 {
     struct hr_job *job = hr_job_find(router, id);
     if (job == NULL || job->state != HR_JOB_READY) {
@@ -501,7 +501,7 @@ void hr_job_start(struct hr_router *router, struct hr_job *job, const struct hr_
         job->known = *known;
     }
     job->deadline = deadline;
-    job->defer_until = deadline + HR_CALL_KEPT_NS;
+    job->defer_until = deadline + HR_CALL_DEFER_NS;
     if (known == NULL || route_by_known(router, job, known, now) != KNOWN_GONE) {
         hr_job_make_ready(router, job);
     }

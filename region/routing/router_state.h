@@ -126,7 +126,7 @@ void hr_router_wake_by(struct hr_router *router, hr_ns at);
 void hr_job_answer(struct hr_router *router, struct hr_job *job, struct hr_span bytes, enum hr_call_verdict verdict);
 void hr_job_answer_pieces(struct hr_router *router, struct hr_job *job, const struct hr_pieces *text,
                           enum hr_call_verdict verdict);
-void hr_job_fail(struct hr_router *router, struct hr_job *job, enum hr_code code, const char *words);
+void hr_job_fail(struct hr_router *router, struct hr_job *job, enum hr_code code, const char *error_text);
 
 /* A remote job is late after its deadline, and must not be executed. put_off answers it with NOT_NOW. */
 bool hr_job_is_late(const struct hr_job *job, hr_ns now);

@@ -99,7 +99,7 @@ void hr_segment_put(struct hr_segment_writer *writer, const struct hr_counter_sn
     uint8_t *at = put_rule(writer, begin(writer, snapshot->saved_at), snapshot);
     *at++ = (uint8_t)(writer->slot | (snapshot->entry_count > 0 ? TAG_ENTRIES : 0) |
                       (snapshot->usage_bytes > 0 ? TAG_USAGE : 0));
-    at = hr_varint_put(put_id(at, snapshot->id), snapshot->ahead);
+    at = hr_varint_put(put_id(at, snapshot->id), snapshot->reserved_units);
     for (size_t i = 0; i < 3; i++) {
         at = hr_varint_put(at, snapshot->words[i]);
     }
@@ -183,7 +183,7 @@ static void read_usage(struct hr_le_reader *in, struct hr_counter_snapshot *snap
 
 static void read_numbers(struct hr_le_reader *in, struct hr_counter_snapshot *snapshot)
 {
-    snapshot->ahead = hr_varint_read(in);
+    snapshot->reserved_units = hr_varint_read(in);
     for (size_t i = 0; i < 3; i++) {
         snapshot->words[i] = hr_varint_read(in);
     }
@@ -191,7 +191,7 @@ static void read_numbers(struct hr_le_reader *in, struct hr_counter_snapshot *sn
 
 static void read_debt(struct hr_le_reader *in, struct hr_counter_snapshot *snapshot)
 {
-    snapshot->ahead = snapshot->words[0] = snapshot->words[2] = 0;
+    snapshot->reserved_units = snapshot->words[0] = snapshot->words[2] = 0;
     snapshot->words[1] = hr_le_read_u64(in);
 }
 

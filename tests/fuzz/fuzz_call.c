@@ -87,10 +87,10 @@ static bool again_held(struct hr_span body, struct hr_le_writer *out)
 
 static bool again_settle(struct hr_span body, struct hr_le_writer *out)
 {
-    struct hr_wire_settle settle;
-    bool is_read = hr_wire_get_settle(body, &settle) == HR_OK;
+    struct hr_wire_outcome outcome;
+    bool is_read = hr_wire_get_outcome(body, &outcome) == HR_OK;
     if (is_read) {
-        hr_wire_put_settle(out, &settle);
+        hr_wire_put_outcome(out, &outcome);
     }
     return is_read;
 }

@@ -56,7 +56,7 @@ static void receive(struct hr_span message)
     if (!hr_loose_read_head(&in, &head)) {
         return;
     }
-    const struct hr_usage_origin origin = hr_loose_peers_hear(&peers, 0, &head, now.steady);
+    const struct hr_usage_origin origin = hr_loose_peers_receive(&peers, 0, &head, now.steady);
     hr_in_flight_acknowledge(&flight, 1, head.acked, &in);
     while (hr_loose_read_report(&in, &rules, &report)) {
         if (report.rule.name == 1) { /* a keyed hash cannot be guessed */

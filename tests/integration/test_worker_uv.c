@@ -1492,7 +1492,7 @@ static void a_drain_answers_what_waits_and_saves_all(void **state)
 {
     struct rig rig = {.kind = MEMORY_STORE};
     struct client client;
-    struct hr_counter_snapshot last = {.ahead = 1};
+    struct hr_counter_snapshot last = {.reserved_units = 1};
     struct hr_store_loaded loaded;
     (void)state;
     open_rig(&rig);
@@ -1511,7 +1511,7 @@ static void a_drain_answers_what_waits_and_saves_all(void **state)
     assert_closed(&client);
     assert_int_equal(pthread_join(rig.thread, NULL), 0);
     assert_int_equal(hr_store_load(rig.store, HR_RECORD_COUNTER, visit, &last, &loaded), HR_OK);
-    assert_int_equal(last.ahead, 0);
+    assert_int_equal(last.reserved_units, 0);
     assert_true(hr_shard_counts(rig.shard).batches >= 2);                   /* the raise, and the last word */
     assert_int_equal(pthread_create(&rig.thread, NULL, run_loop, &rig), 0); /* nothing is left: it ends at once */
     join_rig(&rig);

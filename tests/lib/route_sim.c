@@ -75,9 +75,9 @@ static void post(struct sim *sim, const struct sim_node *from, const struct hr_p
 
 /* --- nodes --- */
 
-static struct hr_place place_of(const void *teller, uint32_t partition, hr_ns now)
+static struct hr_place place_of(const void *context, uint32_t partition, hr_ns now)
 {
-    const struct sim_node *node = teller;
+    const struct sim_node *node = context;
     const struct sim *sim = node->sim;
     (void)now;
     if (sim->is_moving[partition]) {
@@ -94,9 +94,9 @@ static struct hr_place place_of(const void *teller, uint32_t partition, hr_ns no
 }
 
 /* All nodes have one clock, and each heartbeat took a while. */
-static struct hr_heard heard_of(const void *teller, uint64_t member, hr_ns now)
+static struct hr_heard heard_of(const void *context, uint64_t member, hr_ns now)
 {
-    (void)teller;
+    (void)context;
     (void)member;
     return (struct hr_heard){now - 50 * HR_NS_PER_MS, now - 50 * HR_NS_PER_MS + HR_NS_PER_MS / 10};
 }
@@ -305,7 +305,7 @@ static void serve(struct sim_node *node, const struct hr_local *local)
 
 static void coordinator(struct sim_node *node, const struct hr_local *local)
 {
-    if (hr_holds_coordinator(node->holds, &local->coordinator, node->sim->now) != HR_OK) {
+    if (hr_holds_coordinate(node->holds, &local->coordinator, node->sim->now) != HR_OK) {
         hr_router_fail(node->router, local->job, HR_CODE_RESOURCE_EXHAUSTED, "too many");
     }
 }
@@ -314,11 +314,11 @@ static void done(struct sim_node *node, const struct hr_coordinator_done *result
 {
     struct hr_packer out = {.at = node->sim->answer, .room = sizeof(node->sim->answer)};
     if (result->is_moving) {
-        hr_router_keep(node->router, result->job, "its counters are being moved", node->sim->now);
+        hr_router_defer(node->router, result->job, "its counters are being moved", node->sim->now);
         return;
     }
     if (result->is_fault) {
-        hr_router_fail(node->router, result->job, result->code, result->words);
+        hr_router_fail(node->router, result->job, result->code, result->error_text);
         return;
     }
     if (result->verb == HR_HOLD_REFUND) {
@@ -399,7 +399,7 @@ static bool go_on(struct sim_node *node)
     uint32_t count = hr_router_next_ready(node->router, ready, sizeof(ready) / sizeof(ready[0]));
     for (uint32_t i = 0; i < count; i++) {
         const struct hr_known *known = ready[i].is_known ? NULL : prepare(node, ready[i].method, ready[i].params);
-        if (!hr_router_go(node->router, ready[i].job, known, node->sim->now, &local)) {
+        if (!hr_router_route(node->router, ready[i].job, known, node->sim->now, &local)) {
             continue;
         }
         if (local.kind == HR_LOCAL_SERVE) {

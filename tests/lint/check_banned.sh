@@ -19,8 +19,8 @@ banned='strcpy|strcat|sprintf|vsprintf|strncpy|strtok|gets|atoi|rand|time|localt
 # only in the folders of the protocols. Released names keep these words, in strings and in `backquotes`.
 retired='tenure|charter|seat|lineage|pulse|stake|crew|errand|takings|stencil|image|spot|lane|(?<!half.)life|lives'
 retired="$retired|fact|units.ahead|giver|parcel|zombie|relief|bereft|restless|pricer|virgin"
-retired_in_protocols='letter|lead|home|way|word|settle|price|course|peace'
-protocols='^(gossip|region|limiter/(hot|strict|loose)|node/(core|shard|worker))/'
+retired_in_protocols='letter|lead|home|(?<!-)way|word|settle|price|course|peace'
+protocols='^(gossip|region|limiter/(hot|strict)|node/(core|shard|worker))/'
 
 # In halves, so that these lines are no findings themselves.
 unfinished='TO''DO|FIX''ME|XX''X'

@@ -66,8 +66,8 @@ uint32_t hr_metrics_read_regions(const struct hr_control *control, hr_ns now,
             .name = name,
             .is_expected = has_weight(control->config, name) && (hr_cap_keeper_removed(caps) >> k & 1) == 0,
             .live_nodes = live_nodes_of(control, name).count,
-            .word_age_ns = strict.regions[k].word_age_ns,
-            .strict_age_ns = strict.hot > 0 ? strict.regions[k].word_age_ns : -1, /* idle regions send nothing */
+            .contact_age_ns = strict.regions[k].contact_age_ns,
+            .strict_age_ns = strict.hot > 0 ? strict.regions[k].contact_age_ns : -1, /* idle regions send nothing */
             .loose_age_ns = loose.is_active ? now - loose.heard_at[k] : -1,
         };
     }

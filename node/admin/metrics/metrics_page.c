@@ -200,7 +200,7 @@ static void add_hot(struct hr_metrics_hot *sum, struct hr_hot_counts one)
 {
     sum->counters += one.counters;
     sum->blocks += one.blocks;
-    sum->advanced += one.grantor.advanced;
+    sum->issued += one.grantor.issued;
     sum->returned += one.grantor.returned;
     sum->lost += one.grantor.lost;
     sum->spent += one.grantor.spent;

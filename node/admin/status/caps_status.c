@@ -20,7 +20,7 @@ static void pack_regions(struct hr_packer *out, const struct hr_cap_status *stat
         if (k == status->self) {
             continue;
         }
-        hr_ns age = status->regions[k].word_age_ns;
+        hr_ns age = status->regions[k].contact_age_ns;
         hr_pack_map(out, 4);
         hr_pack_text(out, HR_SPAN("name"));
         hr_pack_text(out, status->regions[k].name);

@@ -28,7 +28,7 @@ static void sum_counts(struct hr_core *const *cores, uint32_t count, struct hr_r
         ret_router->silent += router.silent;
         ret_router->late += router.late;
         ret_router->kept += router.kept;
-        ret_holds->led += holds.led;
+        ret_holds->coordinated += holds.coordinated;
         ret_holds->degraded += holds.degraded;
     }
 }
@@ -37,7 +37,7 @@ static struct hr_late_charges_counts sum_ledgers(struct hr_core *const *cores, u
 {
     struct hr_late_charges_counts sum = {0};
     for (uint32_t i = 0; i < count; i++) {
-        struct hr_late_charges_counts ledger = hr_late_charges_counts(hr_holds_ledger(hr_core_holds(cores[i])));
+        struct hr_late_charges_counts ledger = hr_late_charges_counts(hr_holds_late_charges(hr_core_holds(cores[i])));
         sum.entries += ledger.entries;
         sum.charged += ledger.charged;
         sum.dropped += ledger.dropped;
@@ -52,7 +52,7 @@ static struct hr_hot_counts sum_hot(struct hr_core *const *cores, uint32_t count
         const struct hr_hot_counts hot = hr_core_hot_counts(cores[i]);
         sum.counters += hot.counters;
         sum.blocks += hot.blocks;
-        sum.grantor.advanced += hot.grantor.advanced;
+        sum.grantor.issued += hot.grantor.issued;
         sum.grantor.returned += hot.grantor.returned;
         sum.grantor.lost += hot.grantor.lost;
         sum.grantor.recalls += hot.grantor.recalls;
@@ -89,14 +89,14 @@ void hr_pack_region_status(struct hr_core *const *cores, uint32_t core_count, st
         {"calls_unanswered", router.silent},
         {"calls_late", router.late},
         {"requests_kept", router.kept},
-        {"requests_led", holds.led},
+        {"requests_led", holds.coordinated},
         {"requests_degraded", holds.degraded},
         {"fallback_pending", ledger.entries},
         {"fallback_charged", ledger.charged},
         {"fallback_dropped", ledger.dropped},
         {"hot_counters", hot.counters},
         {"hot_blocks", hot.blocks},
-        {"hot_advanced", hot.grantor.advanced},
+        {"hot_advanced", hot.grantor.issued},
         {"hot_returned", hot.grantor.returned},
         {"hot_lost", hot.grantor.lost},
         {"hot_recalls", hot.grantor.recalls},

@@ -126,7 +126,7 @@ void hr_status_pack(struct hr_control *control, uint64_t msgid, struct hr_now no
         {"repeated_by_id", counts.repeated},
         {"errors", errors},
         {"restored", counts.restored},
-        {"restored_without_room", counts.restored_late},
+        {"restored_without_room", counts.restored_without_room},
         {"shards", control->worker_count},
     };
     const uint32_t number_count = sizeof(numbers) / sizeof(numbers[0]);

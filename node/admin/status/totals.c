@@ -14,7 +14,7 @@ struct hr_shard_counts hr_total_counts(const struct hr_control *control)
         sum.batches_failed += one.batches_failed;
         sum.records += one.records;
         sum.restored += one.restored;
-        sum.restored_late += one.restored_late;
+        sum.restored_without_room += one.restored_without_room;
     }
     return sum;
 }

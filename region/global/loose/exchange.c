@@ -154,7 +154,7 @@ static void postpone(struct hr_loose *loose, const struct hr_usage_export *expor
 {
     uint32_t partition = hr_partition_of(export->report.id);
     struct hr_usage_receipt receipt = receipt_of(loose, export, region);
-    hr_usage_settle(pool_of(loose, receipt.worker), receipt, HR_USAGE_UNREACHABLE);
+    hr_usage_note_outcome(pool_of(loose, receipt.worker), receipt, HR_USAGE_UNREACHABLE);
     loose->partitions[partition].unsent |= (uint8_t)(1U << region);
     loose->peers.resync[partition] |= (uint8_t)(receipt.is_resync ? 1U << region : 0);
 }
@@ -432,7 +432,7 @@ bool hr_loose_receive(struct hr_loose *loose, uint32_t member, const struct hr_o
     }
     loose->is_wanted = true;
     start_if_wanted(loose, now.steady);
-    const struct hr_usage_origin origin = hr_loose_peers_hear(&loose->peers, member, &head, now.steady);
+    const struct hr_usage_origin origin = hr_loose_peers_receive(&loose->peers, member, &head, now.steady);
     if (head.acked != 0) {
         hr_in_flight_acknowledge(&loose->flight, peer->id, head.acked, &in);
     } else if (head.ticket != 0) {

@@ -31,8 +31,8 @@ void hr_in_flight_add(struct hr_in_flight *flight, struct hr_usage_receipt recei
 static void finish_report(struct hr_in_flight *flight, uint32_t position, bool has_failed)
 {
     struct hr_usage_receipt receipt = flight->receipts[position % HR_IN_FLIGHT_REPORTS_MAX];
-    hr_usage_settle(hr_usage_pool_of(flight->limiters[receipt.worker]), receipt,
-                    has_failed ? HR_USAGE_FAILED : HR_USAGE_ACCEPTED);
+    hr_usage_note_outcome(hr_usage_pool_of(flight->limiters[receipt.worker]), receipt,
+                          has_failed ? HR_USAGE_FAILED : HR_USAGE_ACCEPTED);
     flight->failed += has_failed;
 }
 

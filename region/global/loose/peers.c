@@ -130,8 +130,8 @@ static hr_ns clamp(hr_ns value, hr_ns max)
     return value < 0 ? 0 : value > max ? max : value;
 }
 
-struct hr_usage_origin hr_loose_peers_hear(struct hr_loose_peers *peers, uint32_t member,
-                                           const struct hr_loose_head *head, hr_ns now)
+struct hr_usage_origin hr_loose_peers_receive(struct hr_loose_peers *peers, uint32_t member,
+                                              const struct hr_loose_head *head, hr_ns now)
 {
     struct hr_loose_peer *peer = &peers->all[member];
     struct hr_loose_region *region = &peers->regions[peer->region];

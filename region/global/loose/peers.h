@@ -74,8 +74,8 @@ void hr_loose_peers_start(struct hr_loose_peers *peers, hr_ns now);
 void hr_loose_peers_sync(struct hr_loose_peers *peers);
 
 /* Processes the head of a peer's message. Returns how to book its reports. */
-struct hr_usage_origin hr_loose_peers_hear(struct hr_loose_peers *peers, uint32_t member,
-                                           const struct hr_loose_head *head, hr_ns now);
+struct hr_usage_origin hr_loose_peers_receive(struct hr_loose_peers *peers, uint32_t member,
+                                              const struct hr_loose_head *head, hr_ns now);
 
 /* Brings contact, routes and side up to date. removed: bit per region that an operator has declared lost. */
 void hr_loose_peers_tick(struct hr_loose_peers *peers, uint32_t removed, hr_ns now);

@@ -138,7 +138,7 @@ enum hr_cap_heard hr_cap_link_receive(struct hr_cap_link *link, const struct hr_
     if (header->stamp > link->stamp) {
         link->stamp = header->stamp;
         link->stamp_at = now;
-        link->peer_is_established = header->is_settled;
+        link->peer_is_established = header->is_established;
         link->is_wanted_there = header->is_wanted;
     }
     link->peer_epoch = header->epoch > link->peer_epoch ? header->epoch : link->peer_epoch;

@@ -48,7 +48,7 @@ struct hr_cap_header {
     uint32_t lapsed;      /* the receiver's session that has lapsed at the sender; 0: none */
     uint32_t epoch;       /* the newest epoch that the sender knows */
     uint32_t low;         /* the epoch to whose shares it has lowered its own */
-    bool is_settled;      /* running for longer than any lease, or is_sole */
+    bool is_established;  /* running for longer than any lease, or is_sole */
     bool is_sole;         /* the sender's previous boot is known to have stopped */
     bool is_wanted;       /* the sender has an active counter on this link, and wants regular headers */
     bool lacks;           /* the sender got a record of an unknown counter: introduce all again */

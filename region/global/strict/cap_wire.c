@@ -111,8 +111,9 @@ void hr_cap_write_header(struct hr_cap_writer *writer, uint8_t *memory, const st
     writer->count = 0;
     struct hr_le_writer *out = &writer->bytes;
     hr_le_write_u8(out, VERSION);
-    hr_le_write_u8(out, (uint8_t)((header->is_settled ? HEADER_ESTABLISHED : 0) | (header->is_sole ? HEADER_SOLE : 0) |
-                                  (header->is_wanted ? HEADER_WANTED : 0) | (header->lacks ? HEADER_LACKS : 0)));
+    hr_le_write_u8(out,
+                   (uint8_t)((header->is_established ? HEADER_ESTABLISHED : 0) | (header->is_sole ? HEADER_SOLE : 0) |
+                             (header->is_wanted ? HEADER_WANTED : 0) | (header->lacks ? HEADER_LACKS : 0)));
     hr_le_write_u64(out, header->incarnation);
     hr_le_write_u64(out, header->known);
     hr_le_write_i64(out, header->stamp);
@@ -311,7 +312,7 @@ enum hr_err hr_cap_read_header(struct hr_span message, struct hr_cap_reader *ret
     uint8_t version = hr_le_read_u8(&in), flags = hr_le_read_u8(&in);
     read_fields(&in, &header);
     uint32_t count = hr_le_read_u16(&in);
-    header.is_settled = (flags & HEADER_ESTABLISHED) != 0;
+    header.is_established = (flags & HEADER_ESTABLISHED) != 0;
     header.is_sole = (flags & HEADER_SOLE) != 0;
     header.is_wanted = (flags & HEADER_WANTED) != 0;
     header.lacks = (flags & HEADER_LACKS) != 0;

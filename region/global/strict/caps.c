@@ -182,8 +182,8 @@ static void fill_fresh(struct hr_share *share, const struct hr_lend *lend, const
     const struct hr_share_scale *scale = &lend->rule->scale;
     bool is_untouched = ownership->known_since == HR_CAP_LONG_AGO;
     hr_ns age = is_untouched ? 0 : hr_max(0, now - ownership->known_since);
-    int64_t level = hr_mul_div(share->price.mint, age, (int64_t)scale->period_ns);
-    hr_share_add(share, is_untouched ? share->price.cap : level);
+    int64_t level = hr_mul_div(share->size.refill, age, (int64_t)scale->period_ns);
+    hr_share_add(share, is_untouched ? share->size.cap : level);
     share->is_fresh = false;
 }
 
@@ -212,7 +212,7 @@ static bool begin_lend(struct hr_caps *caps, struct hr_caps_counter *counter, co
         .hash = counter->id.lo,
         .share = share,
         .quarantine_until = quarantine_of(caps, ownership, share, now),
-        .quarantine_depth = hr_caps_host_keeps(caps) ? share->price.cap : 0,
+        .quarantine_depth = hr_caps_host_keeps(caps) ? share->size.cap : 0,
         .grants_before = caps->grants_before,
     };
     hr_lend_init(&counter->lend, &begin, &at.lend);
@@ -442,7 +442,7 @@ void hr_caps_disown(struct hr_caps *caps, uint32_t partition)
     }
 }
 
-void hr_caps_set_seated(struct hr_caps *caps, bool has_ownership_lease)
+void hr_caps_set_ownership_lease(struct hr_caps *caps, bool has_ownership_lease)
 {
     caps->has_ownership_lease = has_ownership_lease;
 }
@@ -536,13 +536,13 @@ static void describe_region(const struct hr_caps *caps, const struct hr_caps_cou
                             struct hr_caps_region_state *ret_region)
 {
     const struct hr_caps_partner *partner = hr_caps_partner_of(caps, k, hr_partition_of(counter->id));
-    *ret_region = (struct hr_caps_region_state){.word_age_ns = -1};
+    *ret_region = (struct hr_caps_region_state){.contact_age_ns = -1};
     if (partner == NULL) {
         return;
     }
     ret_region->member = partner->member;
     ret_region->is_up = hr_cap_link_is_up(&partner->link, &caps->times, now);
-    ret_region->word_age_ns = partner->link.peer == 0 ? -1 : now - partner->link.stamp_at;
+    ret_region->contact_age_ns = partner->link.peer == 0 ? -1 : now - partner->link.stamp_at;
     if (!counter->is_cover) {
         ret_region->demand = counter->lend.debts[k].demand;
         ret_region->lent_rate = counter->lend.loans[k].rate_top + counter->lend.loans[k].stale_rate;

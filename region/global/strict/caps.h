@@ -105,7 +105,7 @@ void hr_caps_disown(struct hr_caps *caps, uint32_t partition);
 
 /* Sets whether this node holds its ownership lease (initially true). Without it the node sends no records and renews no
  * loan lease, so a new owner has to wait for only one lease time. Call it before each tick, after hr_caps_disown. */
-void hr_caps_set_seated(struct hr_caps *caps, bool has_ownership_lease);
+void hr_caps_set_ownership_lease(struct hr_caps *caps, bool has_ownership_lease);
 
 /* Sets the partition's owner in another region; member 0 if unknown. HR_E_FULL if there are too many partners. */
 HR_MUST enum hr_err hr_caps_set_owner(struct hr_caps *caps, uint32_t region, uint32_t partition, uint64_t member);
@@ -159,8 +159,8 @@ struct hr_caps_counter_state {
     struct hr_lend_state lend;
     struct hr_cover_state cover;
     struct hr_caps_region_state {
-        uint64_t member;   /* 0: unknown */
-        hr_ns word_age_ns; /* since the region's last message; -1: none yet */
+        uint64_t member;      /* 0: unknown */
+        hr_ns contact_age_ns; /* since the region's last message; -1: none yet */
         bool is_up;
         int64_t demand; /* as reported */
         int64_t lent_rate, borrowed_rate;

@@ -1,6 +1,6 @@
 #include <string.h>
 
-#include "region/global/strict/caps_home.h"
+#include "region/global/strict/caps_base.h"
 #include "region/global/strict/caps_state.h"
 #include "region/partition.h"
 
@@ -174,7 +174,7 @@ static void fill_header(const struct hr_caps *caps, const struct hr_caps_partner
     header->epoch = caps->epoch;
     header->low = caps->high.count == 0 && !caps->is_checking ? caps->epoch : caps->epoch - (caps->epoch > 0);
     header->is_sole = caps->config.is_sole;
-    header->is_settled = caps->config.is_sole || now - caps->started_at > caps->times.lease_void;
+    header->is_established = caps->config.is_sole || now - caps->started_at > caps->times.lease_void;
     header->is_wanted = is_wanted(caps, partner, now);
 }
 

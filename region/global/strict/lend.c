@@ -35,7 +35,7 @@ void hr_lend_rule_init(struct hr_lend_rule *rule, const struct hr_lend_numbers *
     rule->is_slow = hr_lend_fill_ns(rule) > HR_LEND_SLOW_NS;
     if (rule->is_pooled) {
         rule->reserve_permille = 0;
-        rule->mints_at_base_share = rule->depth >= SLOW_TOKENS * rule->token && hr_lend_fill_ns(rule) >= SLOW_NS;
+        rule->lends_single_tokens = rule->depth >= SLOW_TOKENS * rule->token && hr_lend_fill_ns(rule) >= SLOW_NS;
     }
 }
 
@@ -48,7 +48,7 @@ bool hr_lend_rule_spread(struct hr_lend_rule *rule)
 {
     int64_t members = hr_count_members(rule->count, rule->weights);
     rule->is_spread = rule->is_pooled && members > 1 && rule->depth / rule->token >= members;
-    rule->mints_at_base_share &= !rule->is_spread;
+    rule->lends_single_tokens &= !rule->is_spread;
     return rule->is_spread;
 }
 
@@ -135,52 +135,52 @@ int64_t hr_lend_room(const struct hr_lend *lend, const struct hr_cap_times *time
     return hr_max(0, hr_min(surplus, (hr_lend_base_depth(lend) - hr_lend_kept(lend)) / 2));
 }
 
-int64_t hr_lend_on_its_way(const struct hr_lend_loan *loan)
+int64_t hr_lend_in_flight(const struct hr_lend_loan *loan)
 {
     return (int64_t)(loan->grant.transfers - loan->grant.transfers_known);
 }
 
-struct hr_price hr_lend_lent(const struct hr_lend *lend)
+struct hr_bucket_size hr_lend_lent(const struct hr_lend *lend)
 {
-    struct hr_price lent = {0, 0};
+    struct hr_bucket_size lent = {0, 0};
     for (uint32_t k = 0; k < lend->rule->count; k++) {
         const struct hr_lend_loan *loan = &lend->loans[k];
-        lent.mint += loan->rate_top + loan->stale_rate;
+        lent.refill += loan->rate_top + loan->stale_rate;
         lent.cap += loan->depth_top + loan->stale_depth;
-        lent.cap += HR_IS_MUTANT(HR_MUTANT_NO_ROOM) ? 0 : hr_lend_on_its_way(loan);
+        lent.cap += HR_IS_MUTANT(HR_MUTANT_NO_ROOM) ? 0 : hr_lend_in_flight(loan);
     }
     return lent;
 }
 
 /* The part of the base share that no other region may be using. */
-static struct hr_price own_size(const struct hr_lend *lend)
+static struct hr_bucket_size own_size(const struct hr_lend *lend)
 {
-    struct hr_price lent = hr_lend_lent(lend);
-    int64_t rate = hr_lend_base_rate(lend, lend->self) - lent.mint;
+    struct hr_bucket_size lent = hr_lend_lent(lend);
+    int64_t rate = hr_lend_base_rate(lend, lend->self) - lent.refill;
     int64_t cap = hr_lend_base_depth(lend) - lent.cap;
     if (lend->quarantine_until != HR_CAP_LONG_AGO) {
         rate = hr_min(rate, hr_lend_reserve(lend));
         cap = hr_min(cap, hr_max(hr_lend_kept(lend), lend->quarantine_depth));
     }
-    return (struct hr_price){hr_max(0, rate), hr_max(0, cap)};
+    return (struct hr_bucket_size){hr_max(0, rate), hr_max(0, cap)};
 }
 
 /* Sizes the bucket from the loans in force. When the first lease ends, the bucket falls back to its own part until the
  * next call, which errs on the low side. */
 void hr_lend_resize(struct hr_lend *lend, const struct hr_lend_context *context)
 {
-    struct hr_price own = own_size(lend), price = own;
+    struct hr_bucket_size own = own_size(lend), size = own;
     hr_ns lapse_at = INT64_MAX;
     for (uint32_t k = 0; k < lend->rule->count; k++) {
         const struct hr_lend_debt *debt = &lend->debts[k];
         if (debt->rate > 0 || debt->depth > 0) {
-            price.mint += debt->rate;
-            price.cap += debt->depth;
+            size.refill += debt->rate;
+            size.cap += debt->depth;
             lapse_at = hr_min(lapse_at, context->links[k]->lease_until);
         }
     }
-    hr_share_set_price(lend->share, price, own, lapse_at);
-    lend->share->low = price.cap / 2;
+    hr_share_resize(lend->share, size, own, lapse_at);
+    lend->share->low = size.cap / 2;
 }
 
 void hr_lend_init(struct hr_lend *lend, const struct hr_lend_begin *begin, const struct hr_lend_context *context)
@@ -228,7 +228,7 @@ static void end_loan(struct hr_lend_loan *loan, const struct hr_cap_link *link, 
 {
     if (link->stale_until >= now && !HR_IS_MUTANT(HR_MUTANT_NO_STALE)) {
         loan->stale_rate += loan->rate_top;
-        loan->stale_depth += loan->depth_top + hr_lend_on_its_way(loan);
+        loan->stale_depth += loan->depth_top + hr_lend_in_flight(loan);
         loan->stale_until = hr_max(loan->stale_until, link->stale_until);
     }
     loan->session = link->session;
@@ -355,7 +355,7 @@ static void accept_answer(struct hr_lend *lend, struct hr_lend_loan *loan, const
 {
     struct hr_lend_grant *grant = &loan->grant;
     int64_t credited = (int64_t)(answer->transfers - grant->transfers_known);
-    if (credited > 0 && credited <= hr_lend_on_its_way(loan)) {
+    if (credited > 0 && credited <= hr_lend_in_flight(loan)) {
         grant->transfers_known = answer->transfers;
     }
     if (answer->number == grant->number && grant->number != 0) {
@@ -458,16 +458,16 @@ void hr_lend_estimate(const struct hr_lend *lend)
 
 bool hr_lend_is_low(const struct hr_lend *lend)
 {
-    struct hr_price lent = hr_lend_lent(lend);
+    struct hr_bucket_size lent = hr_lend_lent(lend);
     return lend->quarantine_until == HR_CAP_LONG_AGO &&
-           lent.mint <= hr_lend_base_rate(lend, lend->self) - hr_lend_reserve(lend) &&
+           lent.refill <= hr_lend_base_rate(lend, lend->self) - hr_lend_reserve(lend) &&
            lent.cap <= hr_lend_base_depth(lend) - hr_lend_kept(lend);
 }
 
 bool hr_lend_has_loan(const struct hr_lend *lend, uint32_t to)
 {
     const struct hr_lend_loan *loan = &lend->loans[to];
-    return loan->rate_top > 0 || loan->depth_top > 0 || hr_lend_on_its_way(loan) > 0;
+    return loan->rate_top > 0 || loan->depth_top > 0 || hr_lend_in_flight(loan) > 0;
 }
 
 bool hr_lend_is_stuck(const struct hr_lend *lend, uint32_t to, const struct hr_lend_context *context)
@@ -479,13 +479,13 @@ bool hr_lend_is_stuck(const struct hr_lend *lend, uint32_t to, const struct hr_l
 
 struct hr_lend_state hr_lend_state(const struct hr_lend *lend)
 {
-    struct hr_price lent = hr_lend_lent(lend);
+    struct hr_bucket_size lent = hr_lend_lent(lend);
     struct hr_lend_state state = {
         .base_rate = hr_lend_base_rate(lend, lend->self),
         .base_depth = hr_lend_base_depth(lend),
         .reserve_rate = hr_lend_reserve(lend),
         .reserve_depth = hr_lend_kept(lend),
-        .lent_rate = lent.mint,
+        .lent_rate = lent.refill,
         .lent_depth = lent.cap,
         .is_quarantined = lend->quarantine_until != HR_CAP_LONG_AGO,
     };

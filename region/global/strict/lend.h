@@ -40,7 +40,7 @@ struct hr_lend_rule {
     uint32_t count;                  /* regions */
     int64_t weights[HR_REGIONS_MAX]; /* 0: not a member in this epoch */
     bool is_pooled;
-    bool mints_at_base_share; /* pooled and slow: no rate is lent, only whole tokens */
+    bool lends_single_tokens; /* pooled and slow: no rate is lent, only whole tokens */
     bool is_spread;           /* pooled, and each region's base share is at least one token */
     bool is_slow;             /* an empty bucket takes longer than HR_LEND_SLOW_NS to fill */
 };

@@ -40,8 +40,8 @@ static int64_t round_down(const struct hr_lend *lend, int64_t amount)
 bool hr_lend_is_full(const struct hr_lend *lend)
 {
     const struct hr_share *share = lend->share;
-    int64_t slack = lend->rule->is_pooled ? 0 : share->price.cap / 8; /* with few tokens the last one counts */
-    return share->price.cap >= lend->rule->token && share->level >= share->price.cap - slack;
+    int64_t slack = lend->rule->is_pooled ? 0 : share->size.cap / 8; /* with few tokens the last one counts */
+    return share->size.cap >= lend->rule->token && share->level >= share->size.cap - slack;
 }
 
 /* After a request that exceeds a full bucket, more depth is wanted for this long: usually until its retry. */
@@ -62,7 +62,7 @@ static void sample_demand(struct hr_lend *lend, hr_ns now)
     lend->demand = (int64_t)hr_u128_saturate(sum, (uint64_t)lend->rule->rate);
     lend->demand_at = now;
     /* The average of a slow bucket takes minutes to rise: one that runs dry asks for all it can get at once. */
-    bool is_low = share->asked > 0 && !lend->rule->is_pooled && share->level < share->price.cap / 4;
+    bool is_low = share->asked > 0 && !lend->rule->is_pooled && share->level < share->size.cap / 4;
     if (lend->rule->is_slow && (share->was_denied || is_low)) {
         lend->demand = lend->rule->rate;
     }
@@ -76,7 +76,7 @@ static void sample_demand(struct hr_lend *lend, hr_ns now)
     if (now < lend->needs_depth_until) {
         lend->demand = lend->rule->rate;
     } else if (is_full) {
-        lend->demand = hr_min(lend->demand, hr_max(share->price.mint, hr_lend_base_rate(lend, lend->self)));
+        lend->demand = hr_min(lend->demand, hr_max(share->size.refill, hr_lend_base_rate(lend, lend->self)));
     }
 }
 
@@ -199,7 +199,7 @@ static int64_t part_of(int64_t more, int64_t all_more, int64_t room)
 /* The tokens that go with a slice: the same fraction of the level above the reserve as the slice is of the depth. */
 static int64_t tokens_in(const struct hr_lend *lend, int64_t slice)
 {
-    int64_t kept = hr_lend_kept(lend), level = lend->share->level, cap = lend->share->price.cap;
+    int64_t kept = hr_lend_kept(lend), level = lend->share->level, cap = lend->share->size.cap;
     if (slice <= 0 || level <= kept || cap <= kept) {
         return 0;
     }
@@ -212,7 +212,7 @@ static void raise_one(struct hr_lend *lend, uint32_t k, int64_t rate_more, int64
     int64_t rate = rate_more > 0 ? loan->rate_top + rate_more : loan->grant.rate;
     int64_t depth = depth_more > 0 ? loan->depth_top + depth_more : loan->grant.depth;
     int64_t slice = hr_max(0, depth - loan->depth_top);
-    int64_t tokens = lend->rule->mints_at_base_share ? hr_min(slice, lend->share->level) : tokens_in(lend, slice);
+    int64_t tokens = lend->rule->lends_single_tokens ? hr_min(slice, lend->share->level) : tokens_in(lend, slice);
     lend->share->level -= tokens; /* subtracted before they are sent */
     loan->grant.rate = rate;
     loan->grant.depth = depth;
@@ -240,8 +240,8 @@ static bool is_worth_raising(const struct hr_lend *lend, const struct hr_lend_lo
 /* Raises loans, using only what no region may be using. */
 static void raise(struct hr_lend *lend, const struct hr_lend_target *target, const struct hr_lend_context *context)
 {
-    struct hr_price lent = hr_lend_lent(lend);
-    int64_t rate_room = hr_lend_base_rate(lend, lend->self) - hr_lend_reserve(lend) - lent.mint;
+    struct hr_bucket_size lent = hr_lend_lent(lend);
+    int64_t rate_room = hr_lend_base_rate(lend, lend->self) - hr_lend_reserve(lend) - lent.refill;
     int64_t depth_room = hr_lend_base_depth(lend) - hr_lend_kept(lend) - lent.cap;
     int64_t all_rate = 0, all_depth = 0;
     depth_room -= hr_max(0, hr_lend_room(lend, context->times));
@@ -274,13 +274,13 @@ static void send_transfers(struct hr_lend *lend, const struct hr_lend_target *ta
     struct hr_share *share = lend->share;
     int64_t kept = hr_lend_kept(lend), room = hr_lend_room(lend, context->times), in_flight = 0, short_of = 0;
     for (uint32_t k = 0; k < lend->rule->count; k++) {
-        in_flight += hr_lend_on_its_way(&lend->loans[k]);
+        in_flight += hr_lend_in_flight(&lend->loans[k]);
         short_of += is_in_reach(lend, k, context) ? target->shortage[k] : 0;
     }
     int64_t depth_left = hr_lend_base_depth(lend) - kept - hr_lend_lent(lend).cap;
     int64_t give = hr_min(hr_min(share->level - kept, room - in_flight), depth_left);
     bool is_worth_it = give > 0 && give >= hr_max(room / 3, hr_min(room, lend->rule->token));
-    if (short_of <= 0 || lend->demand >= share->price.mint || !is_worth_it) {
+    if (short_of <= 0 || lend->demand >= share->size.refill || !is_worth_it) {
         return;
     }
     for (uint32_t k = 0; k < lend->rule->count; k++) {
@@ -294,20 +294,20 @@ static void send_transfers(struct hr_lend *lend, const struct hr_lend_target *ta
 }
 
 /* The part of a debt that the region should keep. */
-static struct hr_price keep_part(const struct hr_lend *lend, const struct hr_lend_debt *debt, int64_t target)
+static struct hr_bucket_size keep_part(const struct hr_lend *lend, const struct hr_lend_debt *debt, int64_t target)
 {
     int64_t rate = hr_min(debt->rate, round_down(lend, target + target / 16));
     if (rate >= debt->rate - debt->rate / 32) {
-        return (struct hr_price){debt->rate, debt->depth};
+        return (struct hr_bucket_size){debt->rate, debt->depth};
     }
-    return (struct hr_price){rate, round_down(lend, hr_mul_div(debt->depth, rate, debt->rate))};
+    return (struct hr_bucket_size){rate, round_down(lend, hr_mul_div(debt->depth, rate, debt->rate))};
 }
 
 /* The tokens to return with a slice. Where only whole tokens are useful, those that no longer fit. */
 static int64_t tokens_back(const struct hr_lend *lend, int64_t slice)
 {
-    if (lend->rule->mints_at_base_share || lend->rule->is_spread) {
-        return hr_min(slice, hr_max(0, lend->share->level - (lend->share->price.cap - slice)));
+    if (lend->rule->lends_single_tokens || lend->rule->is_spread) {
+        return hr_min(slice, hr_max(0, lend->share->level - (lend->share->size.cap - slice)));
     }
     return tokens_in(lend, slice);
 }
@@ -317,16 +317,16 @@ static void give_back(struct hr_lend *lend, const struct hr_lend_target *target,
 {
     for (uint32_t k = 0; k < lend->rule->count; k++) {
         struct hr_lend_debt *debt = &lend->debts[k];
-        struct hr_price keep =
+        struct hr_bucket_size keep =
             lend->rule->is_pooled ? hr_lend_keep_pooled(lend, debt) : keep_part(lend, debt, target->gets[k]);
-        if (keep.mint >= debt->rate - debt->rate / 32 && keep.cap >= debt->depth) {
+        if (keep.refill >= debt->rate - debt->rate / 32 && keep.cap >= debt->depth) {
             continue;
         }
         int64_t tokens = tokens_back(lend, debt->depth - keep.cap);
         lend->share->level -= tokens;
         debt->returned += tokens;
         debt->depth = keep.cap;
-        debt->rate = keep.mint;
+        debt->rate = keep.refill;
         hr_lend_resize(lend, context);
     }
 }
@@ -451,7 +451,7 @@ static bool has_moved(const struct hr_lend *lend, const struct hr_lend_sent *sen
     }
     int64_t band = hr_max(hr_max(lend->rule->rate / 64, before / 8), hr_lend_noise(lend, before));
     bool has_turned =
-        lend->rule->is_pooled && !lend->rule->mints_at_base_share && record->is_full != sent->record.is_full;
+        lend->rule->is_pooled && !lend->rule->lends_single_tokens && record->is_full != sent->record.is_full;
     return has_turned || distance(record->demand, before) > band || context->now - sent->at > 10 * HR_NS_PER_S;
 }
 
@@ -460,7 +460,7 @@ static bool is_too_soon(const struct hr_lend *lend, hr_ns since, const struct hr
 {
     hr_ns token_ns = hr_mul_div((int64_t)lend->rule->scale.period_ns, lend->rule->token, lend->rule->rate);
     hr_ns pause = hr_min(token_ns / (lend->rule->is_pooled ? 8 : 2), times->lease / 8);
-    return !lend->rule->mints_at_base_share && !lend->rule->is_slow && token_ns > 10 * HR_NS_PER_MS && since < pause;
+    return !lend->rule->lends_single_tokens && !lend->rule->is_slow && token_ns > 10 * HR_NS_PER_MS && since < pause;
 }
 
 bool hr_lend_next_record(struct hr_lend *lend, uint32_t to, uint32_t message, const struct hr_lend_context *context,

@@ -23,7 +23,7 @@ static void deal_depth(const struct hr_lend *lend, const int64_t *fair, int64_t 
     const struct hr_lend_rule *rule = lend->rule;
     int64_t left = hr_lend_base_depth(lend) / rule->token, claims[HR_REGIONS_MAX] = {0}, more[HR_REGIONS_MAX];
     for (uint32_t k = 0; k < rule->count; k++) {
-        bool holds = k == lend->self ? lend->share->price.cap >= rule->token : lend->loans[k].depth_top >= rule->token;
+        bool holds = k == lend->self ? lend->share->size.cap >= rule->token : lend->loans[k].depth_top >= rule->token;
         claims[k] = fair[k] <= hr_lend_least_claim(lend) ? 0 : fair[k] + (holds ? fair[k] / 2 : 0);
         ret_tokens[k] = 0;
     }
@@ -151,7 +151,7 @@ void hr_lend_target_pooled(struct hr_lend *lend, const int64_t *fair, struct hr_
     memset(target->rate, 0, sizeof target->rate);
     if (lend->rule->is_spread) {
         lend_base_share(lend, fair, tokens, target);
-    } else if (lend->rule->mints_at_base_share) {
+    } else if (lend->rule->lends_single_tokens) {
         deal_tokens(lend, fair, tokens);
     } else {
         deal_depth(lend, fair, tokens);
@@ -163,15 +163,15 @@ void hr_lend_target_pooled(struct hr_lend *lend, const int64_t *fair, struct hr_
     }
 }
 
-struct hr_price hr_lend_keep_pooled(const struct hr_lend *lend, const struct hr_lend_debt *debt)
+struct hr_bucket_size hr_lend_keep_pooled(const struct hr_lend *lend, const struct hr_lend_debt *debt)
 {
     int64_t token = lend->rule->token;
     if (lend->demand <= hr_lend_least_claim(lend)) {
-        return (struct hr_price){0, 0};
+        return (struct hr_bucket_size){0, 0};
     }
-    if (lend->rule->mints_at_base_share) { /* an empty slot is useful only to the lender */
-        return (struct hr_price){0, hr_min(debt->depth, lend->share->level / token * token)};
+    if (lend->rule->lends_single_tokens) { /* an empty slot is useful only to the lender */
+        return (struct hr_bucket_size){0, hr_min(debt->depth, lend->share->level / token * token)};
     }
     bool others_need_rate = is_dealt_out(lend) && !lend->rule->is_spread;
-    return (struct hr_price){hr_lend_is_full(lend) && others_need_rate ? 0 : debt->rate, debt->depth};
+    return (struct hr_bucket_size){hr_lend_is_full(lend) && others_need_rate ? 0 : debt->rate, debt->depth};
 }

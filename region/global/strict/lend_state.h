@@ -11,10 +11,10 @@ int64_t hr_lend_base_depth(const struct hr_lend *lend);
 int64_t hr_lend_reserve(const struct hr_lend *lend);
 int64_t hr_lend_kept(const struct hr_lend *lend);
 int64_t hr_lend_room(const struct hr_lend *lend, const struct hr_cap_times *times);
-int64_t hr_lend_on_its_way(const struct hr_lend_loan *loan);
+int64_t hr_lend_in_flight(const struct hr_lend_loan *loan);
 
 /* All that other regions may be using of this base share. */
-struct hr_price hr_lend_lent(const struct hr_lend *lend);
+struct hr_bucket_size hr_lend_lent(const struct hr_lend *lend);
 void hr_lend_resize(struct hr_lend *lend, const struct hr_lend_context *context);
 
 /* The loans that this region aims for, by region. */
@@ -27,7 +27,7 @@ void hr_lend_target(struct hr_lend *lend, const struct hr_lend_context *context,
 
 /* For a pooled counter: what to lend, given the fair rates of hr_lend_plan; and what to keep of a debt. */
 void hr_lend_target_pooled(struct hr_lend *lend, const int64_t *fair, struct hr_lend_target *target);
-struct hr_price hr_lend_keep_pooled(const struct hr_lend *lend, const struct hr_lend_debt *debt);
+struct hr_bucket_size hr_lend_keep_pooled(const struct hr_lend *lend, const struct hr_lend_debt *debt);
 
 /* A demand up to this counts as none. */
 int64_t hr_lend_least_claim(const struct hr_lend *lend);

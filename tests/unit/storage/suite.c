@@ -128,7 +128,7 @@ static void commit(struct rig *rig)
 /* The result of the last ticket, once every ticket has one, in order. */
 static enum hr_err settle(struct rig *rig)
 {
-    hr_store_settle(rig->store);
+    hr_store_drain(rig->store);
     assert_int_equal(rig->count, rig->ticket);
     for (size_t i = 0; i < rig->count; i++) {
         if (rig->results[i].ticket != i + 1) {

@@ -106,7 +106,7 @@ static void a_crash_loses_what_was_not_run_and_keeps_the_rest(void **state)
     open_rig(&rig);
     put(&rig, 1);
     commit(&rig);
-    hr_store_settle(rig.store);
+    hr_store_drain(rig.store);
     put(&rig, 2);
     commit(&rig);
     hr_store_memory_crash(rig.store);
@@ -125,19 +125,19 @@ static void a_batch_fails_whole_whichever_of_its_operations_does(void **state)
         open_rig(&rig);
         put(&rig, 9);
         commit(&rig);
-        hr_store_settle(rig.store);
+        hr_store_drain(rig.store);
         hr_memory_disk_set_faults(rig.disk, (struct hr_memory_faults){.fail_op = op, .fail_err = HR_E_IO});
         for (uint64_t i = 0; i < 5; i++) {
             put(&rig, i);
         }
         commit(&rig);
-        hr_store_settle(rig.store);
+        hr_store_drain(rig.store);
         if (load(&rig).good != (op <= 5 ? 1U : 6U) || rig.last.err != (op <= 5 ? HR_E_IO : HR_OK)) {
             fail_msg("operation %d", (int)op);
         }
         put(&rig, 7); /* the fault, if it is still to come, comes now */
         commit(&rig);
-        hr_store_settle(rig.store);
+        hr_store_drain(rig.store);
         assert_int_equal(rig.last.err, op == 6 ? HR_E_IO : HR_OK);
         close_rig(&rig);
     }
@@ -151,7 +151,7 @@ static void a_flipped_bit_is_found_by_the_next_load(void **state)
     open_rig(&rig);
     put(&rig, 1);
     commit(&rig);
-    hr_store_settle(rig.store);
+    hr_store_drain(rig.store);
     size_t bits = 8 * (HR_RECORD_HEAD_BYTES + 7);
     for (size_t bit = 0; bit < bits; bit++) {
         assert_true(hr_memory_disk_flip(rig.disk, &key, bit));

@@ -28,7 +28,7 @@ void hr_cap_bucket_saved(const struct hr_cap_entry *entry, const struct hr_lend_
     share->floor_until = entry->bucket.floor.at;
     /* Renew halfway down to the floor, unless it covers little more than the waiting request. */
     int64_t ahead = share->level - share->floor;
-    bool renews = share->floor > 0 && ahead > share->price.cap / AHEAD_PART / 2;
+    bool renews = share->floor > 0 && ahead > share->size.cap / AHEAD_PART / 2;
     share->renew_level = share->floor + (renews ? whole_tokens(rule, ahead / 2) : 0);
 }
 
@@ -124,7 +124,7 @@ bool hr_cap_bucket_open(struct hr_cap_keeper *keeper, struct hr_allocation *allo
 bool hr_cap_bucket_keep(struct hr_cap_keeper *keeper, struct hr_allocation *allocation, const struct hr_lend_rule *rule)
 {
     const struct hr_share *share = &allocation->share;
-    bool is_full = share->level == share->price.cap && share->lent_until <= share->at;
+    bool is_full = share->level == share->size.cap && share->lent_until <= share->at;
     bool is_unspent =
         !allocation->is_admitted && share->floor_until != INT64_MAX; /* spending would have waited for the log */
     if (share->is_fresh || ((is_full || is_unspent) && entry_of(keeper, allocation) == NULL)) {
@@ -165,7 +165,7 @@ bool hr_cap_bucket_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *a
     if (is_covered || (entry != NULL && entry->is_writing)) {
         return true; /* requests that still wait after that write reserve again */
     }
-    int64_t ahead = entry == NULL ? 0 : whole_tokens(rule, share->price.cap / AHEAD_PART);
+    int64_t ahead = entry == NULL ? 0 : whole_tokens(rule, share->size.cap / AHEAD_PART);
     struct hr_cap_level floor = {hr_max(0, level_after - ahead),
                                  keeper->now.steady +
                                      hr_min(FLOOR_NS_MAX, hr_max(HR_LEND_SLOW_NS, hr_lend_fill_ns(rule) / 2))};
@@ -179,7 +179,7 @@ bool hr_cap_bucket_promote(struct hr_cap_keeper *keeper, struct hr_allocation *a
     struct hr_share *share = &allocation->share;
     bool is_short = share->was_denied || share->level < share->low;
     share->asked =
-        is_short ? hr_min(share->asked, hr_max(share->price.cap, rule->token)) : 0; /* older demand is stale */
+        is_short ? hr_min(share->asked, hr_max(share->size.cap, rule->token)) : 0; /* older demand is stale */
     return !hr_cap_bucket_is_logged(keeper, allocation->number) ||
            write_floor(keeper, allocation, rule, (struct hr_cap_level){0, INT64_MAX});
 }
@@ -189,7 +189,7 @@ bool hr_cap_bucket_demote(struct hr_cap_keeper *keeper, struct hr_allocation *al
 {
     struct hr_share *share = &allocation->share;
     hr_share_advance(share, &rule->scale, keeper->now.steady);
-    hr_share_set_price(share, share->lapsed, share->lapsed, INT64_MAX); /* drop what it has borrowed */
+    hr_share_resize(share, share->lapsed, share->lapsed, INT64_MAX); /* drop what it has borrowed */
     share->lent_until = may_be_lent ? share->at + keeper->lease_void : share->at;
     share->floor_until = 0;
     bool is_kept = hr_cap_bucket_keep(keeper, allocation, rule);

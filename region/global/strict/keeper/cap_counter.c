@@ -260,7 +260,8 @@ static bool evict(void *context, struct hr_allocation *allocation, struct hr_now
 
 void hr_cap_keeper_join(struct hr_cap_keeper *keeper, struct hr_limiter *limiter)
 {
-    hr_limiter_set_pricer(limiter, (struct hr_pricer){size_allocation, admit, reserve, evict, keeper});
+    hr_limiter_set_allocation_backend(limiter,
+                                      (struct hr_allocation_backend){size_allocation, admit, reserve, evict, keeper});
 }
 
 /* --- the notice queue --- */

@@ -34,7 +34,7 @@ static void make_room(struct hr_cap_keeper *keeper)
 static void invalidate_allocations(const struct hr_cap_keeper *keeper)
 {
     for (uint32_t worker = 0; worker < keeper->config.worker_count; worker++) {
-        hr_limiter_reprice_allocations(keeper->config.limiters[worker]);
+        hr_limiter_invalidate_allocations(keeper->config.limiters[worker]);
     }
 }
 
@@ -387,7 +387,7 @@ static void tick_caps(struct hr_cap_keeper *keeper)
 {
     hr_ns now = keeper->now.steady;
     sync_partitions(keeper);
-    hr_caps_set_seated(keeper->caps, hr_ownership_counts(keeper->config.ownership, now).has_lease);
+    hr_caps_set_ownership_lease(keeper->caps, hr_ownership_counts(keeper->config.ownership, now).has_lease);
     hr_caps_tick(keeper->caps, now, keeper->config.outbox);
     keeper->may_write = true;
 }
@@ -441,11 +441,11 @@ void hr_cap_keeper_status(const struct hr_cap_keeper *keeper, hr_ns now, struct 
     for (uint32_t k = 0; k < regions->count; k++) {
         ret_status->regions[k].name = regions->names[k];
         ret_status->regions[k].is_stopped = (keeper->stopped >> k & 1) != 0;
-        ret_status->regions[k].word_age_ns = -1;
+        ret_status->regions[k].contact_age_ns = -1;
         for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
             const struct hr_cap_link *link = hr_caps_link(keeper->caps, k, p);
             if (link != NULL && link->peer != 0) {
-                hr_ns age = now - link->stamp_at, *shown = &ret_status->regions[k].word_age_ns;
+                hr_ns age = now - link->stamp_at, *shown = &ret_status->regions[k].contact_age_ns;
                 *shown = *shown < 0 || age < *shown ? age : *shown;
                 ret_status->regions[k].is_up |= age < HR_CAP_LEASE_NS && now - link->heard_at < HR_CAP_LEASE_NS;
             }

@@ -130,7 +130,7 @@ struct hr_cap_status {
     struct {
         struct hr_span name;
         bool is_stopped, is_up;
-        hr_ns word_age_ns; /* since the last message from any of its nodes; -1: none yet */
+        hr_ns contact_age_ns; /* since the last message from any of its nodes; -1: none yet */
     } regions[HR_REGIONS_MAX];
 };
 void hr_cap_keeper_status(const struct hr_cap_keeper *keeper, hr_ns now, struct hr_cap_status *ret_status);

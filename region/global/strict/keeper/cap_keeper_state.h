@@ -11,7 +11,7 @@
 #define HR_REGION_GLOBAL_STRICT_KEEPER_CAP_KEEPER_STATE_H
 
 #include "limiter/strict/allocations.h"
-#include "region/global/strict/caps_home.h"
+#include "region/global/strict/caps_base.h"
 #include "region/global/strict/keeper/cap_keeper.h"
 #include "region/global/strict/keeper/cap_ledger.h"
 #include "region/global/strict/keeper/cap_snapshots.h"
@@ -29,15 +29,15 @@ enum hr_cap_trust {
 };
 
 struct hr_cap_mark {
-    uint8_t trust;        /* enum hr_cap_trust */
-    bool is_coming;       /* a complete copy is being received */
-    bool has_floors;      /* the sender of the copy logs buckets; at start: the store has them */
-    bool is_storing;      /* taken over, and not completely stored on this node yet */
-    bool is_virgin;       /* it is not known yet whether the region is new or has lost its stores */
-    bool is_founded;      /* this node is its first owner under this cluster id */
-    uint32_t epoch;       /* OWN: of the partition's assignment (region/ownership/partition_map.h) */
-    uint64_t log;         /* the boot of windows without rows */
-    int64_t forgot_at_ns; /* Unix time; usage before it may be lost; 0: none is */
+    uint8_t trust;          /* enum hr_cap_trust */
+    bool is_coming;         /* a complete copy is being received */
+    bool has_floors;        /* the sender of the copy logs buckets; at start: the store has them */
+    bool is_storing;        /* taken over, and not completely stored on this node yet */
+    bool is_origin_pending; /* it is not known yet whether the region is new or has lost its stores */
+    bool is_founded;        /* this node is its first owner under this cluster id */
+    uint32_t epoch;         /* OWN: of the partition's assignment (region/ownership/partition_map.h) */
+    uint64_t log;           /* the boot of windows without rows */
+    int64_t lost_at_ns;     /* Unix time; usage before it may be lost; 0: none is */
 
     /* A logged bucket without an entry has not been spent or lent since then. HR_CAP_LONG_AGO: ever. INT64_MAX:
      * unknown. */

@@ -31,9 +31,9 @@ static struct hr_cap_mark fresh_mark(const struct hr_cap_keeper *keeper, const s
     bool is_founded = !has_past && hr_ownership_counts(keeper->config.ownership, keeper->now.steady).version == 1;
     return (struct hr_cap_mark){
         .log = next_log(keeper),
-        .is_virgin = is_founded && keeper->origin != HR_CAP_ORIGIN_OLD,
+        .is_origin_pending = is_founded && keeper->origin != HR_CAP_ORIGIN_OLD,
         .is_founded = is_founded,
-        .forgot_at_ns = hr_max(1, keeper->now.wall.ns),
+        .lost_at_ns = hr_max(1, keeper->now.wall.ns),
         .logged_since = keeper->now.steady,
     };
 }
@@ -90,17 +90,17 @@ static void resolve_origin(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     struct hr_cap_mark *mark = &keeper->marks[partition];
     struct hr_cap_entry *entry = NULL;
-    mark->is_virgin = false;
+    mark->is_origin_pending = false;
     if (keeper->origin != HR_CAP_ORIGIN_NEW) {
         return;
     }
     /* Only the owner changes entries, not a standby. */
     while (mark->trust == HR_CAP_TRUST_OWN && (entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL) {
         if (!entry->is_over) {
-            refund_entry(keeper, entry, hr_max(0, keeper->now.wall.ns - mark->forgot_at_ns));
+            refund_entry(keeper, entry, hr_max(0, keeper->now.wall.ns - mark->lost_at_ns));
         }
     }
-    mark->forgot_at_ns = 0;
+    mark->lost_at_ns = 0;
     mark->logged_since = mark->logged_since == INT64_MAX ? INT64_MAX : HR_CAP_LONG_AGO;
 }
 
@@ -117,8 +117,8 @@ static bool own_in_caps(struct hr_cap_keeper *keeper, uint32_t partition)
     }
     mark->buckets_epoch = 0;
     mark->is_founded &= !is_new; /* it is new only once */
-    if (!is_new && mark->forgot_at_ns != 0) {
-        hr_caps_forfeit(keeper->caps, partition, now - hr_max(0, keeper->now.wall.ns - mark->forgot_at_ns));
+    if (!is_new && mark->lost_at_ns != 0) {
+        hr_caps_forfeit(keeper->caps, partition, now - hr_max(0, keeper->now.wall.ns - mark->lost_at_ns));
     }
     return is_new || inherits;
 }
@@ -134,7 +134,7 @@ void hr_cap_log_own(struct hr_cap_keeper *keeper, uint32_t partition)
     bool was_own = mark->trust == HR_CAP_TRUST_OWN;
     mark->trust = HR_CAP_TRUST_OWN;
     mark->epoch = epoch;
-    if (mark->is_virgin && keeper->origin != HR_CAP_ORIGIN_UNKNOWN) {
+    if (mark->is_origin_pending && keeper->origin != HR_CAP_ORIGIN_UNKNOWN) {
         resolve_origin(keeper, partition);
     }
     mark->logged_since = hr_min(mark->logged_since, keeper->now.steady);
@@ -197,10 +197,10 @@ void hr_cap_log_disown(struct hr_cap_keeper *keeper, uint32_t partition)
 void hr_cap_log_resolve_origin(struct hr_cap_keeper *keeper)
 {
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        if (keeper->marks[p].is_virgin && keeper->holding[p] == HR_HOLDING) {
+        if (keeper->marks[p].is_origin_pending && keeper->holding[p] == HR_HOLDING) {
             hr_cap_log_disown(keeper, p);
             hr_cap_log_own(keeper, p);
-        } else if (keeper->marks[p].is_virgin) {
+        } else if (keeper->marks[p].is_origin_pending) {
             resolve_origin(keeper, p);
         }
     }

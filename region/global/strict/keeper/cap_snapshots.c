@@ -170,16 +170,16 @@ size_t hr_cap_share_encode(const struct hr_share_snapshot *share, uint8_t out[HR
     hr_le_write_id(&writer, share->id);
     hr_le_write_u32(&writer, share->number);
     hr_le_write_i64(&writer, share->level);
-    hr_le_write_i64(&writer, share->price.mint);
-    hr_le_write_i64(&writer, share->price.cap);
+    hr_le_write_i64(&writer, share->size.refill);
+    hr_le_write_i64(&writer, share->size.cap);
     return writer.used;
 }
 
 /* With the largest slack a bucket holds twice its burst. */
 static bool is_bucket(const struct hr_share_snapshot *share)
 {
-    return share->price.mint >= 0 && share->price.mint <= HR_SHARE_UNITS_MAX && share->level >= 0 &&
-           share->level <= share->price.cap && share->price.cap <= 2 * HR_SHARE_UNITS_MAX;
+    return share->size.refill >= 0 && share->size.refill <= HR_SHARE_UNITS_MAX && share->level >= 0 &&
+           share->level <= share->size.cap && share->size.cap <= 2 * HR_SHARE_UNITS_MAX;
 }
 
 enum hr_err hr_cap_share_decode(struct hr_span bytes, struct hr_share_snapshot *ret_share)
@@ -189,8 +189,8 @@ enum hr_err hr_cap_share_decode(struct hr_span bytes, struct hr_share_snapshot *
     struct hr_share_snapshot share = {.id = hr_le_read_id(&reader)};
     share.number = hr_le_read_u32(&reader);
     share.level = hr_le_read_i64(&reader);
-    share.price.mint = hr_le_read_i64(&reader);
-    share.price.cap = hr_le_read_i64(&reader);
+    share.size.refill = hr_le_read_i64(&reader);
+    share.size.cap = hr_le_read_i64(&reader);
     if (!is_share || !hr_le_is_at_end(&reader) || share.number == 0 || !is_bucket(&share)) {
         return HR_E_CORRUPT;
     }

@@ -54,7 +54,7 @@ struct hr_share_snapshot {
     struct hr_id128 id;
     uint32_t number;
     int64_t level; /* at most the depth */
-    struct hr_price price;
+    struct hr_bucket_size size;
 };
 
 /* A share, little-endian: HR_CAP_SHARE_TAG 1, id 16, number 4, level 8, rate 8, depth 8. Errors as above. */

@@ -150,11 +150,11 @@ static size_t encode_marks(const struct hr_cap_keeper *keeper, uint32_t half, ui
     for (uint32_t p = half * MARKS_PER_RECORD; p < (half + 1) * MARKS_PER_RECORD; p++) {
         const struct hr_cap_mark *mark = &keeper->marks[p];
         bool is_own = mark->trust == HR_CAP_TRUST_OWN && !mark->is_storing;
-        hr_le_write_u8(&writer,
-                       (uint8_t)((is_own ? MARK_OWN | MARK_FLOORS : 0) | (mark->is_virgin ? MARK_ORIGIN_PENDING : 0)));
+        hr_le_write_u8(&writer, (uint8_t)((is_own ? MARK_OWN | MARK_FLOORS : 0) |
+                                          (mark->is_origin_pending ? MARK_ORIGIN_PENDING : 0)));
         hr_le_write_u32(&writer, mark->epoch);
         hr_le_write_u64(&writer, mark->log);
-        hr_le_write_i64(&writer, mark->forgot_at_ns);
+        hr_le_write_i64(&writer, mark->lost_at_ns);
     }
     return writer.used;
 }
@@ -281,12 +281,12 @@ static enum hr_err restore_marks(struct hr_cap_keeper *keeper, uint32_t half, st
         struct hr_cap_mark *mark = &keeper->marks[p];
         uint8_t flags = hr_le_read_u8(reader);
         mark->trust = flags & MARK_OWN ? HR_CAP_TRUST_OWN : HR_CAP_TRUST_NONE;
-        mark->is_virgin = (flags & MARK_ORIGIN_PENDING) != 0;
+        mark->is_origin_pending = (flags & MARK_ORIGIN_PENDING) != 0;
         mark->has_floors = (flags & MARK_FLOORS) != 0;
         mark->logged_since = INT64_MAX;
         mark->epoch = hr_le_read_u32(reader);
         mark->log = hr_le_read_u64(reader);
-        mark->forgot_at_ns = hr_le_read_i64(reader);
+        mark->lost_at_ns = hr_le_read_i64(reader);
     }
     if (!hr_le_is_at_end(reader)) {
         memset(keeper->marks, 0, sizeof(keeper->marks));

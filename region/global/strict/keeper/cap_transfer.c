@@ -158,9 +158,9 @@ static size_t write_begin(const struct hr_cap_keeper *keeper, uint32_t partition
     struct hr_le_writer writer = hr_le_writer_of(out, HR_CAP_MESSAGE_BYTES_MAX);
     hr_le_write_u8(&writer, TAG_BEGIN);
     hr_le_write_u8(&writer,
-                   (uint8_t)((mark->is_virgin ? BEGIN_ORIGIN_PENDING : 0) | (has_buckets ? BEGIN_BUCKETS : 0)));
+                   (uint8_t)((mark->is_origin_pending ? BEGIN_ORIGIN_PENDING : 0) | (has_buckets ? BEGIN_BUCKETS : 0)));
     hr_le_write_u64(&writer, mark->log);
-    hr_le_write_i64(&writer, mark->forgot_at_ns == 0 ? -1 : hr_max(0, keeper->now.wall.ns - mark->forgot_at_ns));
+    hr_le_write_i64(&writer, mark->lost_at_ns == 0 ? -1 : hr_max(0, keeper->now.wall.ns - mark->lost_at_ns));
     hr_le_write_i64(&writer, since == HR_CAP_LONG_AGO ? -1 : hr_max(0, keeper->now.steady - since));
     return writer.used;
 }
@@ -184,7 +184,7 @@ static size_t write_share(struct hr_cap_keeper *keeper, const struct hr_cap_entr
     }
     hr_cap_bucket_refresh(keeper, &allocation, &limit);
     return hr_cap_share_encode(
-        &(struct hr_share_snapshot){entry->id, entry->limit, allocation.share.level, allocation.share.price}, out);
+        &(struct hr_share_snapshot){entry->id, entry->limit, allocation.share.level, allocation.share.size}, out);
 }
 
 enum step { STEP_BEGIN, STEP_FLOORS, STEP_ENTRY, STEP_COMPANION, STEP_DONE };
@@ -268,16 +268,16 @@ static void take_begin(struct hr_cap_keeper *keeper, uint32_t partition, struct 
     uint8_t flags = hr_le_read_u8(reader);
     uint64_t log = hr_le_read_u64(reader);
     int64_t ago_ns = hr_le_read_i64(reader), buckets_ago_ns = hr_le_read_i64(reader);
-    bool is_virgin = (flags & BEGIN_ORIGIN_PENDING) != 0, has_buckets = (flags & BEGIN_BUCKETS) != 0;
+    bool is_origin_pending = (flags & BEGIN_ORIGIN_PENDING) != 0, has_buckets = (flags & BEGIN_BUCKETS) != 0;
     hr_ns since = buckets_ago_ns < 0 ? HR_CAP_LONG_AGO : hr_cap_instant_of(-buckets_ago_ns, keeper->now.steady);
     hr_cap_ledger_end_partition(&keeper->ledger, partition);
     keeper->marks_are_unsaved |= mark->trust == HR_CAP_TRUST_OWN;
     *mark = (struct hr_cap_mark){
         .is_coming = hr_le_is_at_end(reader) && log != 0,
-        .is_virgin = is_virgin,
-        .is_founded = is_virgin && has_buckets, /* as on the sending node */
+        .is_origin_pending = is_origin_pending,
+        .is_founded = is_origin_pending && has_buckets, /* as on the sending node */
         .log = log,
-        .forgot_at_ns = ago_ns < 0 ? 0 : hr_max(1, keeper->now.wall.ns - hr_clamp_time(ago_ns)),
+        .lost_at_ns = ago_ns < 0 ? 0 : hr_max(1, keeper->now.wall.ns - hr_clamp_time(ago_ns)),
         .logged_since = has_buckets ? since : INT64_MAX,
         .buckets_since = since,
         .buckets_epoch = has_buckets ? hr_ownership_epoch(keeper->config.ownership, partition) : 0,

@@ -252,7 +252,8 @@ static void assert_remaining(uint64_t units)
     for (uint32_t i = 0; i < NODES * region.workers; i++) {
         const struct hr_sim_node *node = &region.nodes[i % NODES].sim;
         if (hr_sim_node_is_up(node)) {
-            assert_int_equal(hr_late_charges_counts(hr_holds_ledger(hr_core_holds(node->cores[i / NODES]))).entries, 0);
+            assert_int_equal(
+                hr_late_charges_counts(hr_holds_late_charges(hr_core_holds(node->cores[i / NODES]))).entries, 0);
         }
     }
 }
@@ -363,15 +364,15 @@ static void a_receipt_outlives_the_owner(void **state)
 {
     (void)state;
     choose("monthly", HR_SPAN("ann"));
-    region.nodes[region.owner].drops[region.third] = KIND(HEARTBEAT) | KIND(LEDGER);
+    region.nodes[region.owner].drops[region.third] = KIND(HEARTBEAT) | KIND(LATE_CHARGES);
     run_ms(1100);
     assert_int_equal(ask(region.third, 20, 1), 20);
-    region.nodes[region.owner].drops[region.third] = KIND(LEDGER); /* charges arrive, acknowledgements do not */
+    region.nodes[region.owner].drops[region.third] = KIND(LATE_CHARGES); /* charges arrive, acknowledgements do not */
     run_ms(1000);
     (void)ask(region.owner, 1, 0);
     assert_int_equal(region.last.rows[0].remaining, 2980);
     assert_int_equal(
-        hr_late_charges_counts(hr_holds_ledger(hr_core_holds(region.nodes[region.third].sim.core))).entries, 1);
+        hr_late_charges_counts(hr_holds_late_charges(hr_core_holds(region.nodes[region.third].sim.core))).entries, 1);
     crash(region.owner);
     assert_remaining(2980);
 }
@@ -416,7 +417,7 @@ static void after_a_silent_standby_only_long_limits_ask_for_a_while(void **state
     spend(3000);
     choose_at("minute", 0, 1);
     spend(100);
-    region.nodes[2].drops[0] = KIND(CALL) | KIND(LEDGER);
+    region.nodes[2].drops[0] = KIND(CALL) | KIND(LATE_CHARGES);
     region.nodes[2].drops[1] = KIND(STANDBY_HOLD);
     assert_int_equal(ask(2, 2, 5), 10);
     region.nodes[2].drops[1] = 0;

@@ -79,7 +79,7 @@ static void note_seen(struct pair *pair, const struct hr_request *request)
 static void decide_fast(struct pair *pair, const struct hr_request *request)
 {
     struct fixture *fast = &pair->fast;
-    struct hr_now now = hr_limiter_settle_now(fast->limiter, fast->now);
+    struct hr_now now = hr_limiter_set_time(fast->limiter, fast->now);
     assert_int_equal(hr_limiter_touch(fast->limiter, request), HR_OK);
     if (hr_fast_path_decide(fast->limiter, request, now.steady, &fast->decision)) {
         note_seen(pair, request);

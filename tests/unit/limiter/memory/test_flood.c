@@ -43,7 +43,7 @@ static void commit(struct fixture *fixture)
     while (hr_limiter_next_raise(fixture->limiter, fixture->now, &counter) ||
            hr_limiter_next_lease(fixture->limiter, fixture->now, &lease, &is_ended)) {
     }
-    hr_limiter_settle_raises(fixture->limiter, true, fixture->now.steady);
+    hr_limiter_finish_raises(fixture->limiter, true, fixture->now.steady);
 }
 
 struct outcome {

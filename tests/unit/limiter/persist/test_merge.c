@@ -103,11 +103,11 @@ static void a_quota_adds_both_sides_and_keeps_refunds(void **state)
 static void another_period_is_not_charged(void **state)
 {
     (void)state;
-    for (int is_ahead = 0; is_ahead < 2; is_ahead++) {
+    for (int only_reserves = 0; only_reserves < 2; only_reserves++) {
         struct fixture former, heir;
         open_node(&former, quota(100, HR_DAY, NULL));
         open_node(&heir, quota(100, HR_DAY, NULL));
-        fixture_pass(is_ahead ? &former : &heir, DAYS(1));
+        fixture_pass(only_reserves ? &former : &heir, DAYS(1));
         assert_true(fixture_take(&former, ANN, 60));
         assert_int_equal(merge(&former, &heir, true), 100);
         fixture_close(&former);

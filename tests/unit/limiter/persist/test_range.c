@@ -250,7 +250,7 @@ static void store_raises(struct fixture *from, struct fixture *to)
     while (hr_limiter_next_raise(from->limiter, from->now, &snapshot)) {
         assert_int_equal(hr_limiter_apply(to->limiter, &snapshot, 0, to->now), HR_OK);
     }
-    hr_limiter_settle_raises(from->limiter, true, from->now.steady);
+    hr_limiter_finish_raises(from->limiter, true, from->now.steady);
 }
 
 static void pass_both(struct fixture *from, struct fixture *to, int64_t ns)
@@ -321,7 +321,7 @@ static void a_copy_ends_with_its_owners_word(void **state)
     assert_true(fixture_peek(&to, "user=a", 0));
     hr_limiter_save_again(to.limiter, to.decision.rows[0].counter);
     assert_true(hr_limiter_next_changed(to.limiter, to.now, &snapshot));
-    assert_int_equal(snapshot.ahead, CHUNK); /* so that it outlives a restart */
+    assert_int_equal(snapshot.reserved_units, CHUNK); /* so that it outlives a restart */
     hr_limiter_apply_forgotten(to.limiter, snapshot.id, to.now);
     assert_int_equal(fixture_counters(&to), 0);
     assert_int_equal(fixture_remaining(&to, "user=a", "l"), CAPACITY);

@@ -63,7 +63,7 @@ static void a_raise_that_fails_adds_nothing_and_is_wanted_again(void **state)
     assert_false(hr_reserve_covers(&rig.pool, rig.index, 5));
     assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
     (void)hr_reserve_raise(&rig.pool, rig.index, CAPACITY, HR_NS_PER_S);
-    hr_reserve_settle(&rig.pool, false, HR_NS_PER_S);
+    hr_reserve_finish_raises(&rig.pool, false, HR_NS_PER_S);
     assert_false(hr_reserve_covers(&rig.pool, rig.index, 1));
     assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
 }
@@ -83,7 +83,7 @@ static void who_comes_during_a_raise_asks_for_another_only_if_it_lacks_units(voi
         assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
         (void)hr_reserve_raise(&rig.pool, rig.index, CAPACITY, HR_NS_PER_S);
         assert_false(hr_reserve_covers(&rig.pool, rig.index, during[i].cost));
-        hr_reserve_settle(&rig.pool, true, HR_NS_PER_S);
+        hr_reserve_finish_raises(&rig.pool, true, HR_NS_PER_S);
         assert_int_equal(rig.reserves[rig.index].left, 5 * HR_RESERVE_CHUNK_REQUESTS);
         assert_int_equal(hr_reserve_next_wanted(&rig.pool), during[i].is_wanted ? rig.index : 0);
     }
@@ -105,12 +105,12 @@ static void an_overdrawn_reserve_has_nothing_left(void **state)
         hr_reserve_take(&rig.pool, rig.index, 11);
         assert_int_equal(reserve->left, 0);
         if (in_flight) {
-            hr_reserve_settle(&rig.pool, true, HR_NS_PER_S);
+            hr_reserve_finish_raises(&rig.pool, true, HR_NS_PER_S);
         }
         assert_int_equal(reserve->left, 0);
         assert_int_equal(hr_reserve_next_wanted(&rig.pool), rig.index);
         assert_true(hr_reserve_raise(&rig.pool, rig.index, CAPACITY, 2 * HR_NS_PER_S) >= 1);
-        hr_reserve_settle(&rig.pool, true, HR_NS_PER_S);
+        hr_reserve_finish_raises(&rig.pool, true, HR_NS_PER_S);
         assert_true(reserve->left >= 1);
     }
 }
@@ -126,7 +126,7 @@ static void spend_evenly(uint64_t per_ms, hr_ns commit_ns, uint64_t *ret_ahead_m
     *ret_ahead_max = *ret_waits = 0;
     for (hr_ns now = HR_NS_PER_S; now < 10 * HR_NS_PER_S; now += HR_NS_PER_MS) {
         if (stored_at != 0 && now >= stored_at) {
-            hr_reserve_settle(&rig.pool, true, now);
+            hr_reserve_finish_raises(&rig.pool, true, now);
             stored_at = 0;
         }
         if (hr_reserve_covers(&rig.pool, rig.index, per_ms)) {
@@ -186,7 +186,7 @@ static void a_chunk_that_runs_dry_behind_other_batches_grows(void **state)
         if (ms % 400 == 0 && hr_reserve_next_wanted(&rig.pool) != 0) {
             assert_in_range(hr_reserve_raise(&rig.pool, rig.index, CAPACITY, now), 1, 2048);
         } else if (ms % 400 == 200) {
-            hr_reserve_settle(&rig.pool, true, now);
+            hr_reserve_finish_raises(&rig.pool, true, now);
         }
     }
 }
@@ -214,7 +214,7 @@ static void no_schedule_spends_beyond_the_stored_record(void **state)
             if (in_flight && hr_rng_chance(&rng, 1, 3)) {
                 bool is_stored = hr_rng_chance(&rng, 3, 4);
                 bound = is_stored ? coming : bound;
-                hr_reserve_settle(&rig.pool, is_stored, now);
+                hr_reserve_finish_raises(&rig.pool, is_stored, now);
                 in_flight = false;
             } else if (!in_flight && hr_reserve_next_wanted(&rig.pool) != 0) {
                 coming = spent + hr_reserve_raise(&rig.pool, rig.index, CAPACITY, now);
@@ -256,7 +256,7 @@ static void no_schedule_keeps_more_than_a_chunk_ahead(void **state)
                     fail_msg("seed %lu step %d: %lu ahead of at most %lu", (unsigned long)seed, step,
                              (unsigned long)ahead, (unsigned long)most);
                 }
-                hr_reserve_settle(&rig.pool, hr_rng_chance(&rng, 9, 10), now);
+                hr_reserve_finish_raises(&rig.pool, hr_rng_chance(&rng, 9, 10), now);
             }
         }
         assert_true(reserve->left <= reserve->chunk || reserve->left <= largest);
@@ -280,7 +280,7 @@ static void a_rare_request_has_the_store_written_to_once_in_many(void **state)
             for (int pass = 0; pass < 2; pass++) { /* before the request, where it had to wait; and behind it */
                 if (hr_reserve_next_wanted(&rig.pool) != 0) {
                     (void)hr_reserve_raise(&rig.pool, rig.index, rows[i].capacity, k * 10 * HR_NS_PER_S);
-                    hr_reserve_settle(&rig.pool, true, k * 10 * HR_NS_PER_S);
+                    hr_reserve_finish_raises(&rig.pool, true, k * 10 * HR_NS_PER_S);
                     raises++;
                 }
                 if (pass == 0) {

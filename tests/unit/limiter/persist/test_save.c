@@ -97,7 +97,7 @@ static void put_back_it_is_never_fuller(void **state)
         (void)fixture_take(&whole, "user=a", 1);
         if (drain(&whole, snapshots) == 1) {
             uint64_t spent = hr_rng_below(&rng, 4);
-            snapshots[0].ahead = spent;
+            snapshots[0].reserved_units = spent;
             int64_t down_ns = (int64_t)hr_rng_below(&rng, (uint64_t)SECONDS(hr_rng_chance(&rng, 1, 2) ? 30 : 250));
             if (spent > 0) {
                 (void)fixture_take(&whole, "user=a",
@@ -110,7 +110,7 @@ static void put_back_it_is_never_fuller(void **state)
                 uint64_t left = fixture_remaining(&back, "user=a", "l"),
                          left_whole = fixture_remaining(&whole, "user=a", "l");
                 if (left > left_whole ||
-                    (snapshots[0].ahead == 0 && algorithm != HR_SLIDING_LOG && left != left_whole)) {
+                    (snapshots[0].reserved_units == 0 && algorithm != HR_SLIDING_LOG && left != left_whole)) {
                     fail_msg("seed %lu look %d: %lu put back, %lu had it gone on", (unsigned long)seed, i,
                              (unsigned long)left, (unsigned long)left_whole);
                 }
@@ -139,7 +139,7 @@ static void no_snapshot_breaks_a_limiter(void **state)
         (void)fixture_take(&fixture, "user=b", 1);
         snapshot = drain(&fixture, snapshots) == 1 ? snapshots[0] : (struct hr_counter_snapshot){.limit = {1, 1}};
         snapshot.id.lo++;
-        uint64_t *const fields[] = {&snapshot.rate,     &snapshot.period_ns, &snapshot.ahead,
+        uint64_t *const fields[] = {&snapshot.rate,     &snapshot.period_ns, &snapshot.reserved_units,
                                     &snapshot.words[0], &snapshot.words[1],  &snapshot.words[2]};
         for (int i = 0; i < 3; i++) {
             *fields[hr_rng_below(&rng, COUNT(fields))] =
@@ -420,7 +420,7 @@ static void reserved_units_never_leave_a_counter_owing_more_than_it_holds(void *
         open_with(&to, any_rule(algorithm, 100));
         assert_true(fixture_take(&from, "user=a", 90));
         assert_int_equal(drain(&from, snapshots), 1);
-        snapshots[0].ahead = 26;
+        snapshots[0].reserved_units = 26;
         to.now = from.now;
         assert_int_equal(hr_limiter_restore(to.limiter, &snapshots[0], 0, to.now), HR_OK);
         if (fixture_remaining(&to, "user=a", "l") != 0) {

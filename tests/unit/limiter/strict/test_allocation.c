@@ -27,8 +27,8 @@ struct world {
     struct hr_now now;
     struct hr_decision decision;
     uint64_t serial;
-    /* what the pricer gives */
-    struct hr_price price;
+    /* what the backend gives */
+    struct hr_bucket_size size;
     uint64_t permission, charged;
     uint32_t priced;
 };
@@ -36,14 +36,14 @@ struct world {
 enum { BUCKET, QUOTA, SLOTS };
 static const char *const routes[] = {"bucket", "quota", "slots"};
 
-static void price(void *context, struct hr_id128 id, uint32_t number, struct hr_now now)
+static void size(void *context, struct hr_id128 id, uint32_t number, struct hr_now now)
 {
     struct world *world = context;
     world->priced++;
     struct hr_share *share = hr_limiter_share(world->limiter, id, number, now);
     if (share != NULL) {
-        hr_share_set_price(share, world->price, world->price, INT64_MAX);
-        hr_share_add(share, share->is_fresh ? world->price.cap : 0);
+        hr_share_resize(share, world->size, world->size, INT64_MAX);
+        hr_share_add(share, share->is_fresh ? world->size.cap : 0);
         share->is_fresh = share->wants_notice = false;
         return;
     }
@@ -53,10 +53,10 @@ static void price(void *context, struct hr_id128 id, uint32_t number, struct hr_
     escrow->charged = world->charged;
 }
 
-static struct hr_price tokens(int64_t rate, int64_t depth)
+static struct hr_bucket_size tokens(int64_t rate, int64_t depth)
 {
     uint32_t shift = hr_share_shift(RATE, RATE);
-    return (struct hr_price){rate << shift, depth << shift};
+    return (struct hr_bucket_size){rate << shift, depth << shift};
 }
 
 static void fill_limit(struct world *world, int which, struct hr_rule rule)
@@ -88,7 +88,7 @@ static void open_world(struct world *world, uint32_t shares_max)
     const struct hr_limiter_sizes sizes = {
         .counters_max = 16, .leases_max = 16, .limits_max = 4, .shares_max = shares_max};
     *world = (struct world){.now = {SECONDS(FIXTURE_START_S), {SECONDS(FIXTURE_START_S)}},
-                            .price = tokens(RATE / 2, RATE / 2),
+                            .size = tokens(RATE / 2, RATE / 2),
                             .permission = UNITS / 2,
                             .charged = UINT64_MAX};
     size_t bytes = (hr_limiter_bytes(&sizes) + 63) / 64 * 64;
@@ -97,7 +97,7 @@ static void open_world(struct world *world, uint32_t shares_max)
     memset(world->memory, 0, bytes);
     world->limiter = hr_limiter_init(&sizes, &secret, world->memory, bytes);
     assert_non_null(world->limiter);
-    hr_limiter_set_pricer(world->limiter, (struct hr_pricer){.price = price, .context = world});
+    hr_limiter_set_allocation_backend(world->limiter, (struct hr_allocation_backend){.size = size, .context = world});
     fill_limit(world, BUCKET, bucket(HR_TOKEN_BUCKET, RATE, SECONDS(1), RATE));
     fill_limit(world, QUOTA, quota(UNITS, HR_DAY, NULL));
     fill_limit(world, SLOTS, slots(10, SECONDS(60)));
@@ -204,7 +204,7 @@ static void a_quota_waits_for_its_log(void **state)
     assert_int_equal(try(&world, "quota", 1, true), HR_OK); /* a peek need not */
     assert_true(world.decision.allowed);
     world.charged = UNITS;
-    hr_limiter_reprice_allocations(world.limiter);
+    hr_limiter_invalidate_allocations(world.limiter);
     assert_true(take(&world, "quota", 1));
     assert_false(take(&world, "quota", UNITS / 2));
     assert_true(row(&world)->wants_share);
@@ -241,14 +241,14 @@ static void slots_are_bounded_by_permission_and_by_their_own_count(void **state)
     assert_true(hr_limiter_release(world.limiter, lease, world.now));
     assert_true(take(&world, "slots", 1));
     world.permission = 20;
-    hr_limiter_reprice_allocations(world.limiter);
+    hr_limiter_invalidate_allocations(world.limiter);
     assert_true(take(&world, "slots", 7));
     assert_false(take(&world, "slots", 1));
     assert_false(row(&world)->wants_share); /* all of them are held */
     close_world(&world);
 }
 
-static void the_pricer_is_asked_once_for_each_generation(void **state)
+static void the_backend_is_asked_once_for_each_generation(void **state)
 {
     (void)state;
     struct world world;
@@ -257,7 +257,7 @@ static void the_pricer_is_asked_once_for_each_generation(void **state)
         assert_true(take(&world, "bucket", 1));
     }
     assert_int_equal(world.priced, 1);
-    hr_limiter_reprice_allocations(world.limiter);
+    hr_limiter_invalidate_allocations(world.limiter);
     assert_true(take(&world, "bucket", 1));
     assert_true(take(&world, "bucket", 1));
     assert_int_equal(world.priced, 2);
@@ -362,7 +362,7 @@ static void a_allocation_that_went_to_another_node_says_nothing_any_more(void **
     struct hr_allocation *allocation = hr_limiter_next_in_group(world.limiter, group, NULL);
     assert_null(hr_limiter_next_in_group(world.limiter, group, allocation));
     hr_allocation_reset(allocation, world.now.steady);
-    world.price = tokens(0, 0);
+    world.size = tokens(0, 0);
     assert_false(take(&world, "bucket", 1));
     assert_int_equal(left_here(&world), 0);
     close_world(&world);
@@ -456,9 +456,9 @@ static void buckets_that_are_admitted_by_the_short_way_are_as_after_the_long_one
         pass(&worlds[0], (int64_t)hr_rng_below(&rng, 250 * HR_NS_PER_MS));
         worlds[1].now = worlds[0].now;
         if (hr_rng_chance(&rng, 1, 50)) {
-            worlds[0].price = worlds[1].price = tokens((int64_t)hr_rng_below(&rng, RATE), RATE / 2);
-            hr_limiter_reprice_allocations(worlds[0].limiter);
-            hr_limiter_reprice_allocations(worlds[1].limiter);
+            worlds[0].size = worlds[1].size = tokens((int64_t)hr_rng_below(&rng, RATE), RATE / 2);
+            hr_limiter_invalidate_allocations(worlds[0].limiter);
+            hr_limiter_invalidate_allocations(worlds[1].limiter);
         }
         admitted += take(&worlds[0], "bucket", request.cost);
         assert_int_equal(hr_limiter_touch(worlds[1].limiter, &request), HR_OK);
@@ -482,7 +482,7 @@ int main(void)
         cmocka_unit_test(a_quota_waits_for_its_log),
         cmocka_unit_test(a_quota_begins_anew_with_its_period_and_not_when_the_clock_steps_back),
         cmocka_unit_test(slots_are_bounded_by_permission_and_by_their_own_count),
-        cmocka_unit_test(the_pricer_is_asked_once_for_each_generation),
+        cmocka_unit_test(the_backend_is_asked_once_for_each_generation),
         cmocka_unit_test(a_counter_that_wants_help_is_noted_once),
         cmocka_unit_test(a_change_of_the_numbers_keeps_the_allocation_and_another_period_begins_one),
         cmocka_unit_test(what_is_given_back_never_makes_the_bucket_fuller),

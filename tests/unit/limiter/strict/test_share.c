@@ -35,12 +35,12 @@ static void nothing_drifts_however_often_it_is_looked_at(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof scales / sizeof scales[0]; i++) {
         struct hr_share often, once;
-        struct hr_price price = {(int64_t)(hr_rng_next(&rng) >> 40), HR_SHARE_UNITS_MAX};
+        struct hr_bucket_size size = {(int64_t)(hr_rng_next(&rng) >> 40), HR_SHARE_UNITS_MAX};
         hr_ns now = 0;
         hr_share_init(&often, 0);
         hr_share_init(&once, 0);
-        hr_share_set_price(&often, price, price, INT64_MAX);
-        hr_share_set_price(&once, price, price, INT64_MAX);
+        hr_share_resize(&often, size, size, INT64_MAX);
+        hr_share_resize(&once, size, size, INT64_MAX);
         for (int step = 0; step < 1000; step++) {
             now += (hr_ns)hr_rng_below(&rng, scales[i].period_ns >> (i == 1 ? 3 : 0));
             hr_share_advance(&often, &scales[i], now);
@@ -55,11 +55,11 @@ static void nothing_drifts_however_often_it_is_looked_at(void **state)
 static void the_largest_numbers_do_not_overflow(void **state)
 {
     static const struct hr_share_scale scale = {1, 4};
-    struct hr_price price = {HR_SHARE_UNITS_MAX, HR_SHARE_UNITS_MAX};
+    struct hr_bucket_size size = {HR_SHARE_UNITS_MAX, HR_SHARE_UNITS_MAX};
     struct hr_share share;
     (void)state;
     hr_share_init(&share, 0);
-    hr_share_set_price(&share, price, price, INT64_MAX);
+    hr_share_resize(&share, size, size, INT64_MAX);
     hr_share_advance(&share, &scale, HR_TIME_NS_MAX);
     assert_true(share.level == HR_SHARE_UNITS_MAX);
     hr_share_ask(&share, &scale, HR_COST_MAX);
@@ -74,14 +74,14 @@ static void the_largest_numbers_do_not_overflow(void **state)
 static void a_borrowed_price_ends_at_its_time_whoever_looks_when(void **state)
 {
     static const struct hr_share_scale scale = {1000000000, 20};
-    struct hr_price rich = {100 << 20, 100 << 20}, poor = {10 << 20, 20 << 20};
+    struct hr_bucket_size rich = {100 << 20, 100 << 20}, poor = {10 << 20, 20 << 20};
     struct hr_share share;
     (void)state;
     hr_share_init(&share, 0);
-    hr_share_set_price(&share, rich, poor, HR_NS_PER_S / 10);
+    hr_share_resize(&share, rich, poor, HR_NS_PER_S / 10);
     hr_share_advance(&share, &scale, HR_NS_PER_S * 6 / 10); /* 10 at the rich price, 5 at the poor */
     assert_true(share.level == 15 << 20);
-    assert_true(share.price.cap == poor.cap);
+    assert_true(share.size.cap == poor.cap);
     hr_share_advance(&share, &scale, 100 * HR_NS_PER_S);
     assert_true(share.level == poor.cap);
     hr_share_advance(&share, &scale, 0); /* an earlier time changes nothing */
@@ -94,10 +94,10 @@ static void waiting_as_long_as_told_is_enough(void **state)
     struct hr_rng rng = {5};
     (void)state;
     for (int round = 0; round < 5000; round++) {
-        struct hr_price price = {1 + (int64_t)hr_rng_below(&rng, 1 << 22), 50 << 20};
+        struct hr_bucket_size size = {1 + (int64_t)hr_rng_below(&rng, 1 << 22), 50 << 20};
         struct hr_share share;
         hr_share_init(&share, 0);
-        hr_share_set_price(&share, price, price, INT64_MAX);
+        hr_share_resize(&share, size, size, INT64_MAX);
         hr_share_advance(&share, &scale, (hr_ns)hr_rng_below(&rng, 1 << 30));
         uint64_t cost = 1 + hr_rng_below(&rng, 50);
         int64_t wait_ms = hr_share_retry_ms(&share, &scale, cost);

@@ -338,7 +338,7 @@ static inline void tend_store(struct world *world, uint32_t index)
     if (node->ticket != 0 && world->at >= node->stored_at) {
         uint64_t ticket = node->ticket;
         node->ticket = 0;
-        hr_store_settle(node->store);
+        hr_store_drain(node->store);
         hr_core_persisted(node->core, ticket, HR_OK, now_of(world, index));
         drain(world, index);
     }

@@ -148,11 +148,11 @@ static void what_a_node_wrote_is_believed_only_under_the_same_assignment(void **
         keep_snapshot(keeper, rows[i].trust, rows[i].mark);
         said.epoch = rows[i].assignment;
         hr_cap_log_own(keeper, PARTITION);
-        bool is_forfeit = mark->forgot_at_ns == NOW.wall.ns;
+        bool is_forfeit = mark->lost_at_ns == NOW.wall.ns;
         if ((mark->log == LOG) != rows[i].is_believed || is_forfeit == rows[i].is_believed ||
             has_snapshot(keeper) != rows[i].is_believed) {
             fail_msg("row %zu: log %llu, forgot at %lld", i, (unsigned long long)mark->log,
-                     (long long)mark->forgot_at_ns);
+                     (long long)mark->lost_at_ns);
         }
         assert_int_equal(mark->trust, HR_CAP_TRUST_OWN);
         assert_int_equal(mark->epoch, rows[i].assignment);
@@ -166,7 +166,7 @@ static void only_a_new_region_begins_without_a_past(void **state)
     static const struct {
         enum hr_cap_origin origin;
         uint64_t version;
-        bool forgets, is_virgin;
+        bool forgets, is_origin_pending;
     } rows[] = {
         {HR_CAP_ORIGIN_NEW, 1, false, false},
         {HR_CAP_ORIGIN_OLD, 1, true, false},
@@ -181,8 +181,8 @@ static void only_a_new_region_begins_without_a_past(void **state)
         fixture.keeper->origin = rows[i].origin;
         said.version = rows[i].version;
         hr_cap_log_own(fixture.keeper, PARTITION);
-        if ((mark->forgot_at_ns != 0) != rows[i].forgets || mark->is_virgin != rows[i].is_virgin) {
-            fail_msg("row %zu: forgot at %lld, virgin %d", i, (long long)mark->forgot_at_ns, mark->is_virgin);
+        if ((mark->lost_at_ns != 0) != rows[i].forgets || mark->is_origin_pending != rows[i].is_origin_pending) {
+            fail_msg("row %zu: forgot at %lld, virgin %d", i, (long long)mark->lost_at_ns, mark->is_origin_pending);
         }
         tear_down(&fixture);
     }
@@ -197,7 +197,7 @@ static void a_lone_node_that_misses_an_entry_does_not_begin_anew(void **state)
     said.version = said.epoch = 1;
     keep_snapshot(fixture.keeper, HR_CAP_TRUST_NONE, 1);
     hr_cap_log_own(fixture.keeper, PARTITION);
-    assert_int_equal(fixture.keeper->marks[PARTITION].forgot_at_ns, NOW.wall.ns);
+    assert_int_equal(fixture.keeper->marks[PARTITION].lost_at_ns, NOW.wall.ns);
     tear_down(&fixture);
 }
 

@@ -127,7 +127,7 @@ static uint64_t peek_all(uint32_t index)
 }
 
 struct totals {
-    uint64_t blocks, led, advanced, lost, admitted, denied;
+    uint64_t blocks, coordinated, issued, lost, admitted, denied;
 };
 
 static struct totals totals(void)
@@ -137,9 +137,9 @@ static struct totals totals(void)
         const struct hr_hot_counts hot = hr_core_hot_counts(cluster.cores[i]);
         const struct hr_tally tally = hr_limiter_tally(hr_shard_limiter(hr_core_shard(cluster.cores[i])), 0);
         sum.blocks += hot.blocks;
-        sum.advanced += hot.grantor.advanced;
+        sum.issued += hot.grantor.issued;
         sum.lost += hot.grantor.lost;
-        sum.led += hr_holds_counts(hr_core_holds(cluster.cores[i])).led;
+        sum.coordinated += hr_holds_counts(hr_core_holds(cluster.cores[i])).coordinated;
         sum.admitted += tally.admitted - tally.returned;
         sum.denied += tally.denied;
     }
@@ -184,9 +184,9 @@ static void requests_under_a_hot_counter_need_no_hold(void **state)
 {
     (void)state;
     open_hot(QUOTA("1000000"));
-    uint64_t led = totals().led;
+    uint64_t coordinated = totals().coordinated;
     load(500);
-    assert_int_equal(totals().led, led);
+    assert_int_equal(totals().coordinated, coordinated);
     assert_int_equal(seen.admitted, seen.sent);
     assert_int_equal(totals().admitted, seen.sent);
     assert_true(hr_span_equal(seen.last.rows[0].name, HR_SPAN("all")));
@@ -202,7 +202,7 @@ static void a_sequential_caller_sees_every_unit(void **state)
         assert_int_equal(ask(i % 3, costing(1))->rows[0].remaining, 1000000 - i);
         pass(200);
     }
-    assert_int_equal(totals().advanced, 0);
+    assert_int_equal(totals().issued, 0);
 }
 
 static void answers_are_exact_again_after_the_load(void **state)
@@ -269,10 +269,10 @@ static void an_exhausted_counter_is_denied_without_its_owner(void **state)
 {
     (void)state;
     open_hot(BUCKET("rate: 10/s, burst: 10"));
-    uint64_t led = totals().led, admitted = seen.admitted;
+    uint64_t coordinated = totals().coordinated, admitted = seen.admitted;
     load(1000);
     assert_in_range(seen.admitted - admitted, 9, 11);
-    assert_in_range(totals().led - led, 1, 100);
+    assert_in_range(totals().coordinated - coordinated, 1, 100);
     assert_int_equal(seen.failed, 0);
     const struct hr_response_decision *denial = ask(find_holder(), costing(2));
     assert_false(denial->allowed);
@@ -331,7 +331,7 @@ static void no_block_outlives_its_period(void **state)
     pass(9500 * MS);
     load(499);
     pass(MS);
-    assert_true(totals().advanced > 0);
+    assert_true(totals().issued > 0);
     load(500);
     assert_int_equal(peek_all(0), 1000000 - 4500);
 }
@@ -379,7 +379,7 @@ static void reserved_counters_are_never_hot(void **state)
     (void)state;
     open_region(BUCKET("rate: 1000000/s, durability: reserved"));
     load(400);
-    assert_int_equal(totals().advanced, 0);
+    assert_int_equal(totals().issued, 0);
 }
 
 #define TEST(name) cmocka_unit_test_teardown(name, close_region)

@@ -769,12 +769,12 @@ static struct hr_span answer_of_all(struct pool *pool, uint32_t core, const char
     return (struct hr_span){pool->result, pool->result_bytes};
 }
 
-static uint64_t led(const struct pool *pool)
+static uint64_t coordinated(const struct pool *pool)
 {
     uint64_t sum = 0;
     for (uint32_t i = 0; i < pool->count; i++) {
         const struct hr_holds *holds = hr_core_holds(pool->mates[i].core);
-        sum += holds == NULL ? 0 : hr_holds_counts(holds).led;
+        sum += holds == NULL ? 0 : hr_holds_counts(holds).coordinated;
     }
     return sum;
 }
@@ -796,12 +796,12 @@ static void counters_of_several_cores_answer_as_those_of_one(void **state)
         struct pool *many = open_worker_pool(cores, cores, limits, COUNT(limits));
         for (uint32_t i = 0; i < 120; i++) {
             const char *who = text_of("u", i % 10), *plan = text_of("p", i % 3);
-            uint64_t led_before = led(many);
+            uint64_t led_before = coordinated(many);
             struct hr_span told = answer_of_all(many, i % cores, who, plan, i % 4 < 2);
             if (!hr_span_equal(told, answer_of_all(one, 0, who, plan, i % 4 < 2))) {
                 fail_msg("%u cores, request %u is answered otherwise", cores, i);
             }
-            if (led(many) != led_before) {
+            if (coordinated(many) != led_before) {
                 fail_msg("%u cores, request %u was led", cores, i);
             }
         }

@@ -47,18 +47,18 @@ static void old_segments_go_as_fast_as_others_become_old(void **state)
         uint32_t held = 0, each = 0;
         hr_counter_log_init(&log, slices[i]);
         for (int flush = 0; flush < 60; flush++) {
-            bool is_folded = log.is_folding;
+            bool is_folded = log.is_compacting;
             for (int k = 0; k < BATCHES_PER_FLUSH; k++) {
                 struct hr_store_batch batch;
                 hr_batch_init(&batch, bytes, sizeof(bytes));
-                hr_counter_log_fold(&log, limiter, &batch);
+                hr_counter_log_compact(&log, limiter, &batch);
                 fill(&log, &batch);
                 held += batch.put_count;
                 held -= batch.count - batch.put_count;
                 each = batch.put_count;
             }
             if (is_folded) {
-                hr_counter_log_end_fold(&log);
+                hr_counter_log_end_compaction(&log);
             }
         }
         assert_in_range(held, BATCHES_PER_FLUSH * each, 10 * BATCHES_PER_FLUSH * each);

@@ -140,7 +140,7 @@ static void expect_sums(const struct hr_replies *replies, struct model *model)
         kept += model->ids[i].state == HR_REPLY_KNOWN ? model->ids[i].bytes : 0;
     }
     assert_int_equal(replies->pending_count, pending);
-    assert_int_equal(replies->set_aside, aside);
+    assert_int_equal(replies->reserved_bytes, aside);
     assert_int_equal(replies->known_count, known);
     assert_int_equal(replies->known_bytes, kept);
 }

@@ -44,12 +44,12 @@ static void take(struct hr_undo_log *undo_log, struct model *model, uint32_t own
         assert_true(hr_undo_log_add(undo_log, &taken, &model->chains[owner]));
         model->owners[counter][model->counts[counter]++] = owner;
     }
-    hr_undo_log_file(undo_log, model->chains[owner], owner);
+    hr_undo_log_index(undo_log, model->chains[owner], owner);
 }
 
 static void drop(struct hr_undo_log *undo_log, struct model *model, uint32_t owner)
 {
-    hr_undo_log_unfile(undo_log, model->chains[owner]);
+    hr_undo_log_unindex(undo_log, model->chains[owner]);
     hr_undo_log_drop(undo_log, &model->chains[owner]);
     for (uint32_t counter = 0; counter < COUNTERS; counter++) {
         uint32_t kept = 0;
@@ -122,20 +122,20 @@ static void hold(struct held_bucket *held, uint32_t owner, uint64_t cost)
         HR_OK);
     if (count == 1) {
         assert_true(hr_undo_log_add(&held->undo_log, &taken, &held->chains[owner]));
-        hr_undo_log_file(&held->undo_log, held->chains[owner], owner);
+        hr_undo_log_index(&held->undo_log, held->chains[owner], owner);
         while (cost-- > 0) {
             held->queue[held->count++] = owner;
         }
     }
 }
 
-static void settle(struct held_bucket *held, uint32_t owner, bool keeps)
+static void finish_hold(struct held_bucket *held, uint32_t owner, bool keeps)
 {
     uint32_t left = 0;
     if (!keeps) {
         hr_undo_log_give_back(&held->undo_log, held->chains[owner], held->fixture.limiter, held->fixture.now);
     }
-    hr_undo_log_unfile(&held->undo_log, held->chains[owner]);
+    hr_undo_log_unindex(&held->undo_log, held->chains[owner]);
     hr_undo_log_drop(&held->undo_log, &held->chains[owner]);
     for (uint32_t i = 0; i < held->count; i++) {
         if (keeps || held->queue[i] != owner) {
@@ -154,7 +154,7 @@ static void step(struct held_bucket *held, uint32_t owner, struct hr_rng *rng)
     } else if (held->chains[owner] == 0) {
         hold(held, owner, 1 + hr_rng_below(rng, 3));
     } else {
-        settle(held, owner, hr_rng_chance(rng, 1, 5));
+        finish_hold(held, owner, hr_rng_chance(rng, 1, 5));
     }
 }
 

@@ -8,7 +8,7 @@
 
 static const struct hr_hot_entry grant = {.verb = HR_HOT_GRANT,
                                           .slot = 3,
-                                          .advance = 4,
+                                          .block_id = 4,
                                           .stamp = 5,
                                           .spent = 6,
                                           .granted = 7,

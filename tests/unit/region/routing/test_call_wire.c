@@ -142,10 +142,10 @@ static void put_held_policy(struct hr_le_writer *out)
     hr_wire_put_held(out, &held);
 }
 
-static void put_settle(struct hr_le_writer *out)
+static void put_outcome(struct hr_le_writer *out)
 {
-    const struct hr_wire_settle settle = {SERIAL, HR_SETTLE_GIVE_BACK, true};
-    hr_wire_put_settle(out, &settle);
+    const struct hr_wire_outcome outcome = {SERIAL, HR_OUTCOME_ABORT, true};
+    hr_wire_put_outcome(out, &outcome);
 }
 
 /* A text in one piece. */
@@ -216,12 +216,12 @@ static enum hr_err again_held(struct hr_span body, struct hr_le_writer *out)
     return err;
 }
 
-static enum hr_err again_settle(struct hr_span body, struct hr_le_writer *out)
+static enum hr_err again_outcome(struct hr_span body, struct hr_le_writer *out)
 {
-    struct hr_wire_settle settle;
-    enum hr_err err = hr_wire_get_settle(body, &settle);
+    struct hr_wire_outcome outcome;
+    enum hr_err err = hr_wire_get_outcome(body, &outcome);
     if (err == HR_OK) {
-        hr_wire_put_settle(out, &settle);
+        hr_wire_put_outcome(out, &outcome);
     }
     return err;
 }
@@ -237,7 +237,7 @@ static const struct {
     {"answer", 3, put_answers, again_answers, {1, 29, 43, 57}},
     {"hold", 2, put_hold, again_hold, {0}},
     {"held", 2, put_held, again_held, {0}},
-    {"settle", 2, put_settle, again_settle, {0}},
+    {"settle", 2, put_outcome, again_outcome, {0}},
     {"hold_terms", 2, put_hold_terms, again_hold, {0}},
     {"hold_report", 2, put_hold_report, again_hold, {0}},
     {"held_policy", 2, put_held_policy, again_held, {0}},

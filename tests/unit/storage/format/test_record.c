@@ -55,7 +55,7 @@ static struct hr_counter_snapshot counter(void)
         .rate = HR_COST_MAX,
         .period_ns = 60000000000,
         .saved_at = HR_TIME_NS_MAX,
-        .ahead = 500,
+        .reserved_units = 500,
         .words = {1, UINT64_MAX, 0x1122334455667788},
         .entry_count = 2,
         .entries = {{UINT64_MAX, 0xfffffff0}, {1000, 1}},

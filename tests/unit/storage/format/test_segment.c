@@ -45,7 +45,7 @@ static struct hr_counter_snapshot snapshot_of(uint64_t limit, uint32_t entry_cou
                                            .rate = UINT64_MAX,
                                            .period_ns = UINT64_MAX,
                                            .saved_at = HR_TIME_NS_MAX,
-                                           .ahead = UINT64_MAX,
+                                           .reserved_units = UINT64_MAX,
                                            .words = {UINT64_MAX, UINT64_MAX, UINT64_MAX},
                                            .entry_count = entry_count};
     for (uint32_t i = 0; i < entry_count; i++) {
@@ -70,7 +70,7 @@ static bool is_same(const struct hr_counter_snapshot *a, const struct hr_counter
 {
     bool same = hr_id128_equal(a->id, b->id) && hr_id128_equal(a->limit, b->limit) && a->algorithm == b->algorithm &&
                 a->rate == b->rate && a->period_ns == b->period_ns && a->saved_at == b->saved_at &&
-                a->ahead == b->ahead && memcmp(a->words, b->words, sizeof(a->words)) == 0 &&
+                a->reserved_units == b->reserved_units && memcmp(a->words, b->words, sizeof(a->words)) == 0 &&
                 a->entry_count == b->entry_count;
     for (uint32_t i = 0; same && i < a->entry_count; i++) {
         same = a->entries[i].age_ns == b->entries[i].age_ns && a->entries[i].cost == b->entries[i].cost;
@@ -108,7 +108,7 @@ static void fill_at_random(struct hr_rng *rng)
                                                .rate = limit << 40,
                                                .period_ns = limit,
                                                .saved_at = 1700000000,
-                                               .ahead = hr_rng_next(rng) >> hr_rng_below(rng, 64)};
+                                               .reserved_units = hr_rng_next(rng) >> hr_rng_below(rng, 64)};
         for (size_t i = 0; i < COUNT(snapshot.words); i++) {
             snapshot.words[i] = hr_rng_next(rng) >> hr_rng_below(rng, 64);
         }
@@ -158,7 +158,7 @@ static void debts_come_back_as_counters_and_take_no_more_room_than_one(void **st
     for (uint32_t count = 1; count <= HR_DEBTS_MAX; count++) {
         struct hr_counter_snapshot shared = snapshot_of(count, 0);
         open_rig();
-        shared.ahead = shared.words[0] = shared.words[2] = 0;
+        shared.reserved_units = shared.words[0] = shared.words[2] = 0;
         for (uint32_t i = 0; i < count; i++) {
             debts[i] = (struct hr_debt){{i, ~UINT64_C(0) - i}, UINT64_MAX >> (3 * i)};
             rig.snapshots[i] = shared;
@@ -333,7 +333,7 @@ static void put_mixed(struct hr_rng *rng)
         put(&snapshot, hr_rng_chance(rng, 1, 4));
         return;
     }
-    snapshot.ahead = snapshot.words[0] = snapshot.words[2] = 0;
+    snapshot.reserved_units = snapshot.words[0] = snapshot.words[2] = 0;
     hr_segment_put_debts(&rig.writer, &snapshot, &(struct hr_debt){snapshot.id, snapshot.words[1]}, 1);
     rig.snapshots[rig.count] = snapshot;
     rig.forgotten[rig.count++] = false;

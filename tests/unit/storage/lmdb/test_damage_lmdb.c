@@ -79,7 +79,7 @@ static void write_store(struct rig *rig)
         if (i % (RECORDS / BATCHES) == 0) {
             assert_int_equal(hr_store_commit(store, i, &batch), HR_OK);
             hr_batch_clear(&batch);
-            hr_store_settle(store);
+            hr_store_drain(store);
         }
     }
     hr_store_close(store);
@@ -211,7 +211,7 @@ static void write_all_over(struct rig *rig)
         err = hr_batch_put(&batch, &key, (struct hr_span){payload, sizeof(payload)});
     }
     err = err != HR_OK ? err : hr_store_commit(store, 1, &batch);
-    hr_store_settle(store);
+    hr_store_drain(store);
     hr_batch_clear(&batch);
     err = err != HR_OK ? err : hr_store_load(store, HR_RECORD_COUNTER, delete_loaded, &batch, &loaded);
     err = err != HR_OK ? err : hr_store_commit(store, 2, &batch);

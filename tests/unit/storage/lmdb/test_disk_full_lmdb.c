@@ -47,7 +47,7 @@ static enum hr_err commit(struct rig *rig)
 {
     assert_int_equal(hr_store_commit(rig->store, 1, &rig->batch), HR_OK);
     hr_batch_clear(&rig->batch);
-    hr_store_settle(rig->store);
+    hr_store_drain(rig->store);
     return rig->last;
 }
 

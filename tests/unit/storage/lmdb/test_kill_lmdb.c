@@ -86,10 +86,10 @@ static void commit_until_killed(const struct temp_dir *dir, int pipe_fd, uint64_
     for (uint64_t ticket = first;; ticket++) {
         fill_batch(&batch, ticket);
         while (hr_store_commit(store, ticket, &batch) == HR_E_FULL) {
-            hr_store_settle(store);
+            hr_store_drain(store);
         }
         if (ticket % 7 == 0) {
-            hr_store_settle(store);
+            hr_store_drain(store);
         }
     }
 }

@@ -48,7 +48,7 @@ static unsigned add_large_record(const struct temp_dir *dir, uint64_t number)
     hr_batch_init(&batch, (uint8_t *)memory, sizeof(memory));
     assert_int_equal(hr_batch_put(&batch, &key, (struct hr_span){payload, sizeof(payload)}), HR_OK);
     assert_int_equal(hr_store_commit(store, 1, &batch), HR_OK);
-    hr_store_settle(store);
+    hr_store_drain(store);
     assert_int_equal(hr_store_load(store, HR_RECORD_COUNTER, count_record, &count, &loaded), HR_OK);
     hr_store_close(store);
     return count;

@@ -131,7 +131,7 @@ static void put(struct rig *rig, uint64_t number, const void *payload, size_t by
 static void commit(struct rig *rig)
 {
     while (hr_store_commit(rig->store, 1, &rig->batch) == HR_E_FULL) {
-        hr_store_settle(rig->store);
+        hr_store_drain(rig->store);
     }
     hr_batch_clear(&rig->batch);
 }
@@ -304,7 +304,7 @@ static void the_map_grows_while_others_commit_and_load(void **state)
             assert_true(load(rig).good <= i + 1);
         }
     }
-    hr_store_settle(rig->store);
+    hr_store_drain(rig->store);
     assert_int_equal(load(rig).good, 400);
     hr_store_close(rig->store);
     assert_int_equal(rig->last.err, HR_OK);
@@ -354,7 +354,7 @@ static void store_large_values(struct rig *rig)
         put(rig, i, payload, sizeof(payload));
         if (i % 16 == 15) {
             commit(rig);
-            hr_store_settle(rig->store);
+            hr_store_drain(rig->store);
         }
     }
 }
@@ -384,7 +384,7 @@ static void large_values_are_deleted_without_waiting_for_each(void **state)
     }
     assert_int_equal(getrusage(RUSAGE_SELF, &before), 0);
     commit(rig);
-    hr_store_settle(rig->store);
+    hr_store_drain(rig->store);
     assert_int_equal(getrusage(RUSAGE_SELF, &after), 0);
     assert_in_range(after.ru_majflt - before.ru_majflt, 0, 8);
     assert_int_equal(load(rig).good, 0);

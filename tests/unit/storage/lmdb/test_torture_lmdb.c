@@ -249,11 +249,11 @@ static void play(struct script *script)
             continue;
         }
         commit(script, ticket, 100);
-        hr_store_settle(script->store);
+        hr_store_drain(script->store);
         commit(script, ticket + 1, 60000);
         commit(script, ticket + 2, 100);
         commit(script, ticket + 3, 60000);
-        hr_store_settle(script->store);
+        hr_store_drain(script->store);
         (void)load(script); /* it may fail; what it may have lost is looked for at the end */
         commit(script, ticket + 4, 100);
         hr_store_close(script->store);

@@ -46,7 +46,7 @@ static void put_clock_record(struct hr_store *store, const char *boot_id, int64_
     assert_int_equal(hr_store_key_make(HR_RECORD_META, HR_SPAN("clock"), &key), HR_OK);
     assert_int_equal(hr_batch_put(&batch, &key, (struct hr_span){(const char *)payload, bytes}), HR_OK);
     assert_int_equal(hr_store_commit(store, 1, &batch), HR_OK);
-    hr_store_settle(store);
+    hr_store_drain(store);
 }
 
 static void put_own_record(struct hr_store *store, const struct hr_clock *clock)
@@ -56,7 +56,7 @@ static void put_own_record(struct hr_store *store, const struct hr_clock *clock)
     hr_batch_init(&batch, memory, sizeof(memory));
     assert_int_equal(hr_down_time_put(clock, &batch), HR_OK);
     assert_int_equal(hr_store_commit(store, 1, &batch), HR_OK);
-    hr_store_settle(store);
+    hr_store_drain(store);
 }
 
 static void assert_near(int64_t is, int64_t wanted)

@@ -26,7 +26,7 @@ static void put(struct hr_store *store, uint64_t boot)
     hr_batch_init(&batch, memory, sizeof(memory));
     assert_int_equal(hr_generation_put(boot, &batch), HR_OK);
     assert_int_equal(hr_store_commit(store, 1, &batch), HR_OK);
-    hr_store_settle(store);
+    hr_store_drain(store);
 }
 
 static uint64_t next(struct hr_store *store, uint64_t seconds)

@@ -42,7 +42,7 @@ static void run_ms(int ms)
             head->side = peers.side_hash + nodes[member].disagrees;
             head->map = nodes[member].map;
             if (!nodes[member].is_mute) {
-                (void)hr_loose_peers_hear(&peers, member, head, now);
+                (void)hr_loose_peers_receive(&peers, member, head, now);
             }
         }
         hr_loose_peers_tick(&peers, 0, now);

@@ -108,8 +108,8 @@ static void send_to(struct hr_usage_export *export, uint32_t from, uint32_t to)
         bool is_booked = !is_lost() && deliver(sent);
         outcome = is_booked && !is_lost() ? HR_USAGE_ACCEPTED : HR_USAGE_FAILED;
     }
-    hr_usage_settle(pool(from), (struct hr_usage_receipt){export->index, (uint8_t)to, 0, export->report.is_resync},
-                    outcome);
+    hr_usage_note_outcome(pool(from),
+                          (struct hr_usage_receipt){export->index, (uint8_t)to, 0, export->report.is_resync}, outcome);
 }
 
 static void exchange(uint32_t from)
@@ -191,7 +191,7 @@ static struct hr_rule slow(int algorithm, uint64_t capacity)
     return rule;
 }
 
-static void copy_through_segment(struct fixture *from, struct fixture *to, uint64_t ahead)
+static void copy_through_segment(struct fixture *from, struct fixture *to, uint64_t reserved_units)
 {
     static uint8_t bytes[HR_SEGMENT_BYTES_MAX];
     struct hr_range_cursor cursor;
@@ -208,7 +208,7 @@ static void copy_through_segment(struct fixture *from, struct fixture *to, uint6
         struct hr_segment_reader reader;
         struct hr_counter_snapshot read;
         bool is_forgotten;
-        counter.ahead = ahead;
+        counter.reserved_units = reserved_units;
         hr_segment_clear(&writer, bytes);
         hr_segment_put(&writer, &counter);
         const struct hr_store_key key = hr_segment_key(0);

@@ -21,7 +21,7 @@ static const struct hr_cap_header HEADER = {
     .lapsed = 15,
     .epoch = 16,
     .low = 17,
-    .is_settled = true,
+    .is_established = true,
     .lacks = true,
 };
 

@@ -191,9 +191,9 @@ static void begin_rate(struct pair *pair, uint64_t rate, uint64_t burst)
     assert_int_equal(hr_caps_touch(pair->regions[0].caps, ID, LIMIT, pair->now), HR_OK);
 }
 
-static int64_t mint(const struct pair *pair, uint32_t k)
+static int64_t refill(const struct pair *pair, uint32_t k)
 {
-    return pair->regions[k].share.price.mint >> pair->limit.lend.scale.shift;
+    return pair->regions[k].share.size.refill >> pair->limit.lend.scale.shift;
 }
 
 static void a_new_counter_has_its_base_share_and_is_full(void **state)
@@ -201,7 +201,7 @@ static void a_new_counter_has_its_base_share_and_is_full(void **state)
     struct pair pair;
     (void)state;
     begin_rate(&pair, 1000, 1000);
-    assert_int_equal(mint(&pair, 0), 500);
+    assert_int_equal(refill(&pair, 0), 500);
     assert_int_equal(hr_share_remaining(&pair.regions[0].share, &pair.limit.lend.scale), 500);
     stop(&pair);
 }
@@ -224,8 +224,8 @@ static void a_hot_region_borrows_all_but_the_reserve(void **state)
     (void)state;
     begin_rate(&pair, 1000, 1000);
     (void)spend(&pair, 100, 150);
-    assert_int_equal(mint(&pair, 0), 900);
-    assert_int_equal(mint(&pair, 1), 100);
+    assert_int_equal(refill(&pair, 0), 900);
+    assert_int_equal(refill(&pair, 1), 100);
     uint64_t admitted = spend(&pair, 100, 150); /* 10 s; the idle reserve comes in transfers */
     assert_in_range(admitted, 9800, 11000);     /* R t + B at most */
     stop(&pair);
@@ -242,7 +242,7 @@ static void depth_comes_for_one_request_that_costs_more_than_the_base_share_hold
     (void)spend(&pair, 10, 0);
     assert_true(hr_share_fits(share, &pair.limit.lend.scale, 700));
     (void)spend(&pair, 400, 0);
-    assert_int_equal(mint(&pair, 0), 500); /* nobody asked again */
+    assert_int_equal(refill(&pair, 0), 500); /* nobody asked again */
     stop(&pair);
 }
 
@@ -252,13 +252,13 @@ static void a_raise_needs_no_answer_and_a_recall_does(void **state)
     (void)state;
     begin_rate(&pair, 1000, 1000);
     (void)spend(&pair, 4, 150);
-    assert_int_equal(mint(&pair, 0), 900);
+    assert_int_equal(refill(&pair, 0), 900);
     assert_int_equal(pair.regions[0].answers, 0);
     assert_true(pair.regions[0].records > 0);
     struct hr_cap_limit less = rate_limit(400, 1000);
     assert_int_equal(hr_caps_configure(pair.regions[1].caps, 2, &less, 1, pair.now), HR_OK);
     (void)spend(&pair, 10, 150);
-    assert_int_equal(mint(&pair, 0) + mint(&pair, 1), 500 + 200); /* what it lent has come down */
+    assert_int_equal(refill(&pair, 0) + refill(&pair, 1), 500 + 200); /* what it lent has come down */
     stop(&pair);
 }
 
@@ -277,7 +277,7 @@ static void a_counter_is_introduced_again_where_it_was_forgotten(void **state)
     assert_int_equal(hr_caps_hot_count(pair.regions[1].caps), 1);
     assert_true(pair.regions[0].introductions > introductions);
     (void)spend(&pair, 100, 150);
-    assert_int_equal(mint(&pair, 0), 900);
+    assert_int_equal(refill(&pair, 0), 900);
     stop(&pair);
 }
 
@@ -289,13 +289,13 @@ static void what_was_lent_comes_base_share_when_the_link_is_cut(void **state)
     (void)spend(&pair, 100, 150);
     pair.is_cut = true;
     (void)spend(&pair, 45, 150);
-    assert_int_equal(mint(&pair, 0), 900); /* not yet */
+    assert_int_equal(refill(&pair, 0), 900); /* not yet */
     (void)spend(&pair, 15, 150);
-    assert_int_equal(mint(&pair, 0), 500);
-    assert_int_equal(mint(&pair, 1), 500);
+    assert_int_equal(refill(&pair, 0), 500);
+    assert_int_equal(refill(&pair, 1), 500);
     pair.is_cut = false;
     (void)spend(&pair, 20, 150);
-    assert_int_equal(mint(&pair, 0), 900);
+    assert_int_equal(refill(&pair, 0), 900);
     stop(&pair);
 }
 
@@ -308,11 +308,11 @@ static void a_lender_that_restarts_alone_mints_its_reserve_until_its_loans_have_
     pair.is_cut = true;
     start(&pair, 1, 2, false);
     assert_int_equal(hr_caps_touch(pair.regions[1].caps, ID, LIMIT, pair.now), HR_OK);
-    assert_int_equal(mint(&pair, 1), 100);
+    assert_int_equal(refill(&pair, 1), 100);
     (void)spend(&pair, 45, 150);
-    assert_int_equal(mint(&pair, 0) + mint(&pair, 1), 1000);
+    assert_int_equal(refill(&pair, 0) + refill(&pair, 1), 1000);
     (void)spend(&pair, 15, 150);
-    assert_int_equal(mint(&pair, 1), 500);
+    assert_int_equal(refill(&pair, 1), 500);
     stop(&pair);
 }
 
@@ -323,17 +323,17 @@ static void a_lender_without_its_assignment_renews_and_lends_nothing(void **stat
     (void)state;
     begin_rate(&pair, 1000, 1000);
     (void)spend(&pair, 100, 150);
-    hr_caps_set_seated(pair.regions[1].caps, false);
+    hr_caps_set_ownership_lease(pair.regions[1].caps, false);
     (void)spend(&pair, 45, 150);
-    assert_int_equal(mint(&pair, 0), 900); /* the lease of before */
+    assert_int_equal(refill(&pair, 0), 900); /* the lease of before */
     (void)spend(&pair, 5, 150);
     for (int i = 0; i < 300; i++) {
         (void)spend(&pair, 1, 150);
-        assert_int_equal(mint(&pair, 0), 500);
+        assert_int_equal(refill(&pair, 0), 500);
     }
-    hr_caps_set_seated(pair.regions[1].caps, true);
+    hr_caps_set_ownership_lease(pair.regions[1].caps, true);
     (void)spend(&pair, 20, 150);
-    assert_int_equal(mint(&pair, 0), 900);
+    assert_int_equal(refill(&pair, 0), 900);
     stop(&pair);
 }
 
@@ -347,11 +347,11 @@ static void a_burst_of_one_token_is_held_by_one_region_only(void **state)
         uint64_t held = 0;
         (void)spend(&pair, 5, 10);
         for (uint32_t k = 0; k < 2; k++) {
-            held += (uint64_t)pair.regions[k].share.price.cap >> pair.limit.lend.scale.shift;
+            held += (uint64_t)pair.regions[k].share.size.cap >> pair.limit.lend.scale.shift;
         }
         assert_true(held <= 1);
     }
-    assert_int_equal(pair.regions[0].share.price.cap, pair.limit.lend.token); /* and it is the one that asks */
+    assert_int_equal(pair.regions[0].share.size.cap, pair.limit.lend.token); /* and it is the one that asks */
     stop(&pair);
 }
 
@@ -361,17 +361,17 @@ static void of_few_tokens_that_come_slowly_none_is_lost(void **state)
     static const uint32_t weights[] = {1, 3};
     struct pair pair = {.limit = weighted_limit(1, 7, weights)};
     (void)state;
-    assert_true(pair.limit.lend.mints_at_base_share);
+    assert_true(pair.limit.lend.lends_single_tokens);
     start_both(&pair);
     assert_int_equal(hr_caps_touch(pair.regions[0].caps, ID, LIMIT, pair.now), HR_OK);
     assert_int_equal(hr_caps_touch(pair.regions[1].caps, ID, LIMIT, pair.now), HR_OK);
-    assert_int_equal(mint(&pair, 1), 1);
+    assert_int_equal(refill(&pair, 1), 1);
     uint64_t admitted = 0;
     for (int i = 0; i < 60; i++) {
         admitted += spend(&pair, 10, 10);
-        int64_t held = pair.regions[0].share.price.cap + pair.regions[1].share.price.cap;
+        int64_t held = pair.regions[0].share.size.cap + pair.regions[1].share.size.cap;
         assert_true(held <= pair.limit.lend.depth);
-        assert_int_equal(mint(&pair, 0), 0);
+        assert_int_equal(refill(&pair, 0), 0);
     }
     assert_in_range(admitted, 60 + 7 - 2, 60 + 7);
     stop(&pair);
@@ -388,13 +388,13 @@ static void a_cut_of_the_rate_holds_before_a_raise_elsewhere(void **state)
     assert_int_equal(hr_caps_configure(pair.regions[0].caps, 2, &less, 1, pair.now), HR_OK);
     assert_int_equal(hr_caps_configure(pair.regions[0].caps, 3, &less, 1, pair.now), HR_E_PENDING);
     (void)spend(&pair, 70, 150);
-    assert_int_equal(mint(&pair, 0), 200);
+    assert_int_equal(refill(&pair, 0), 200);
     assert_false(hr_caps_is_adopted(pair.regions[0].caps, pair.now));
     pair.is_cut = false;
     assert_int_equal(hr_caps_configure(pair.regions[1].caps, 2, &less, 1, pair.now), HR_OK);
     (void)spend(&pair, 30, 150);
     assert_true(hr_caps_is_adopted(pair.regions[0].caps, pair.now));
-    assert_int_equal(mint(&pair, 0) + mint(&pair, 1), 400);
+    assert_int_equal(refill(&pair, 0) + refill(&pair, 1), 400);
     stop(&pair);
 }
 
@@ -493,9 +493,9 @@ static void a_lender_without_its_assignment_gives_no_units(void **state)
     (void)state;
     start_both(&pair);
     (void)use_quota(&pair, 1, 0);
-    hr_caps_set_seated(pair.regions[1].caps, false);
+    hr_caps_set_ownership_lease(pair.regions[1].caps, false);
     assert_int_equal(use_quota(&pair, 600, 5), 500);
-    hr_caps_set_seated(pair.regions[1].caps, true);
+    hr_caps_set_ownership_lease(pair.regions[1].caps, true);
     assert_int_equal(use_quota(&pair, 600, 5), 400); /* all but the reserve */
     stop(&pair);
 }
@@ -547,11 +547,11 @@ static void a_node_whose_clock_went_back_takes_a_later_boot(void **state)
     start(&pair, 0, 9, true);
     start(&pair, 1, 9, true);
     (void)spend(&pair, 100, 150);
-    assert_int_equal(mint(&pair, 0), 900);
+    assert_int_equal(refill(&pair, 0), 900);
     start(&pair, 0, 5, false);
     (void)spend(&pair, 100, 150);
-    assert_int_equal(mint(&pair, 0), 900);
-    assert_int_equal(mint(&pair, 1), 100);
+    assert_int_equal(refill(&pair, 0), 900);
+    assert_int_equal(refill(&pair, 1), 100);
     stop(&pair);
 }
 
@@ -565,7 +565,7 @@ static void a_counter_without_room_keeps_its_base_share(void **state)
     }
     enum hr_err err = hr_caps_touch(pair.regions[0].caps, (struct hr_id128){20, 20}, LIMIT, pair.now);
     assert_int_equal(err, HR_E_FULL);
-    assert_int_equal(mint(&pair, 0), 500);
+    assert_int_equal(refill(&pair, 0), 500);
     assert_int_equal(hr_caps_touch(pair.regions[0].caps, ID, LIMIT + 1, pair.now), HR_E_NOT_FOUND);
     stop(&pair);
 }

@@ -23,7 +23,7 @@ static void base_shares_add_up_to_exactly_the_rate_and_the_burst(void **state)
 {
     static const struct {
         uint64_t rate, period_ns, burst;
-        bool is_pooled, mints_at_base_share;
+        bool is_pooled, lends_single_tokens;
     } rows[] = {
         {1, HR_PERIOD_NS_MAX, 1, true, false},
         {1, 1000000000, 3, true, false},
@@ -48,7 +48,7 @@ static void base_shares_add_up_to_exactly_the_rate_and_the_burst(void **state)
                 depth += base_shares.depth[k];
             }
             if (rate != rule.rate || depth != rule.depth || rule.is_pooled != rows[i].is_pooled ||
-                rule.mints_at_base_share != rows[i].mints_at_base_share) {
+                rule.lends_single_tokens != rows[i].lends_single_tokens) {
                 fail_msg("row %zu, hash %llu", i, (unsigned long long)hash);
             }
         }

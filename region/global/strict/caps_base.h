@@ -2,8 +2,8 @@
  * rules and the counter's id, plus or minus the units of a count that moved earlier.
  *
  * Thread: that of the caps. Pure. */
-#ifndef HR_REGION_GLOBAL_STRICT_CAPS_HOME_H
-#define HR_REGION_GLOBAL_STRICT_CAPS_HOME_H
+#ifndef HR_REGION_GLOBAL_STRICT_CAPS_BASE_H
+#define HR_REGION_GLOBAL_STRICT_CAPS_BASE_H
 
 #include "region/global/strict/caps.h"
 

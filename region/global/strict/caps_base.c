@@ -1,4 +1,4 @@
-#include "region/global/strict/caps_home.h"
+#include "region/global/strict/caps_base.h"
 
 #include "region/global/strict/caps_state.h"
 
@@ -46,15 +46,15 @@ void hr_caps_size_bucket(struct hr_caps *caps, struct hr_id128 id, const struct 
     if (!caps->is_adopted) {
         hr_lend_base_shares_of(&before_of(caps, limit)->lend, id.lo, &before);
     }
-    const struct hr_price base_share = {hr_min(base_shares.rate[self], before.rate[self]),
-                                        hr_min(base_shares.depth[self], before.depth[self])};
+    const struct hr_bucket_size base_share = {hr_min(base_shares.rate[self], before.rate[self]),
+                                              hr_min(base_shares.depth[self], before.depth[self])};
     if (share->lent_until > share->at) { /* the tokens present were not lent, and neither was their depth */
-        const struct hr_price reserve = {
-            hr_mul_div(base_share.mint, rule->reserve_permille, 1000),
+        const struct hr_bucket_size reserve = {
+            hr_mul_div(base_share.refill, rule->reserve_permille, 1000),
             hr_max(hr_lend_kept_of(rule, base_share.cap), hr_min(base_share.cap, share->level))};
-        hr_share_set_price(share, reserve, base_share, share->lent_until);
+        hr_share_resize(share, reserve, base_share, share->lent_until);
     } else {
-        hr_share_set_price(share, base_share, base_share, INT64_MAX);
+        hr_share_resize(share, base_share, base_share, INT64_MAX);
     }
     hr_share_advance(share, &rule->scale, now);
     /* A pooled bucket borrows only after a denial: a loan may take another region's last token. */
