@@ -7,6 +7,7 @@
 
 #include <stdint.h>
 
+#include "base/minmax.h"
 #include "base/u128.h"
 
 #define HR_REGIONS_MAX 8U
@@ -16,16 +17,6 @@ static inline int64_t hr_mul_div(int64_t a, int64_t b, int64_t c)
 {
     struct hr_u128 quotient = hr_u128_div(hr_u128_mul((uint64_t)a, (uint64_t)b), (uint64_t)c);
     return (int64_t)hr_u128_saturate(quotient, UINT64_C(1) << 62);
-}
-
-static inline int64_t hr_min(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
-static inline int64_t hr_max(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
 }
 
 /* floor(sqrt(n)). */
