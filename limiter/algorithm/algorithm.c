@@ -6,13 +6,12 @@
 
 static_assert(sizeof(union hr_state) == 24, "the cell layout in memory/table.h depends on this size");
 
-#define X(value, name, operations) extern const struct hr_algorithm_ops operations;
-HR_ALGORITHM_LIST(X)
+#define X(value, name, operations, ...) extern const struct hr_algorithm_ops operations;
+HR_COUNTER_ALGORITHM_LIST(X)
 #undef X
-extern const struct hr_algorithm_ops hr_strikes_ops;
 
-#define X(value, name, operations) [value] = &(operations),
-const struct hr_algorithm_ops *const hr_algorithms[] = {[HR_STRIKES] = &hr_strikes_ops, HR_ALGORITHM_LIST(X)};
+#define X(value, name, operations, ...) [value] = &(operations),
+const struct hr_algorithm_ops *const hr_algorithms[] = {HR_COUNTER_ALGORITHM_LIST(X)};
 #undef X
 
 bool hr_algorithm_is_known(enum hr_algorithm algorithm)
@@ -22,13 +21,7 @@ bool hr_algorithm_is_known(enum hr_algorithm algorithm)
 
 bool hr_algorithm_is_same(enum hr_algorithm a, enum hr_algorithm b)
 {
-    return hr_algorithm_is_known(a) && hr_algorithm_is_known(b) && hr_algorithm(a) == hr_algorithm(b);
-}
-
-bool hr_algorithm_has_rate(enum hr_algorithm algorithm)
-{
-    return hr_algorithm_is_known(algorithm) && !hr_algorithm(algorithm)->has_twin && algorithm != HR_STRIKES &&
-           (hr_algorithm_is_bucket(algorithm) || hr_algorithm(algorithm)->form == HR_FORM_WINDOW);
+    return hr_algorithm_is_known(a) && hr_algorithm_canonical(a) == hr_algorithm_canonical(b);
 }
 
 static const struct hr_algorithm_ops *ops(const struct hr_rule *rule)
@@ -38,12 +31,12 @@ static const struct hr_algorithm_ops *ops(const struct hr_rule *rule)
 
 HR_APART uint64_t hr_rule_window_ms(const struct hr_rule *rule, struct hr_wall wall)
 {
-    if (ops(rule)->form == HR_FORM_QUOTA) {
+    if (hr_algorithm_has_calendar(rule->algorithm)) {
         struct hr_period period = hr_period_at(rule->zone, rule->unit, wall.ns / HR_NS_PER_S);
         return (uint64_t)((period.end_s - period.begin_s) * (HR_NS_PER_S / HR_NS_PER_MS));
     }
     struct hr_u128 ns = {0, rule->period_ns};
-    if (ops(rule)->form == HR_FORM_BUCKET) {
+    if (hr_algorithm_is_bucket(rule->algorithm)) {
         ns = hr_u128_div_ceil(hr_u128_mul(rule->capacity, rule->period_ns), rule->rate);
     }
     return hr_u128_saturate(hr_u128_div_ceil(ns, HR_NS_PER_MS), HR_ANSWER_MAX);
@@ -96,7 +89,7 @@ uint64_t hr_state_book(union hr_state *state, const struct hr_rule *rule, uint64
     if (needed.leases > 0 || (needed.log_blocks > 0 && hr_log_pool_available(context->logs) == 0)) {
         return 0;
     }
-    uint64_t room = ops(rule)->has_log ? HR_LOG_LIMIT_MAX : HR_COST_MAX;
+    uint64_t room = hr_algorithm_has_log(rule->algorithm) ? HR_LOG_LIMIT_MAX : HR_COST_MAX;
     hr_subtract(&room, hr_state_spent(state, rule, context));
     cost = cost < room ? cost : room;
     if (cost > 0) {
@@ -109,15 +102,15 @@ uint64_t hr_state_book(union hr_state *state, const struct hr_rule *rule, uint64
 struct hr_room hr_state_needs_room(const union hr_state *state, const struct hr_rule *rule,
                                    const struct hr_context *context)
 {
-    bool needs_block =
-        ops(rule)->has_log && hr_sliding_log_needs_block(&state->sliding_log, context->logs, context->now.steady);
-    return (struct hr_room){.log_blocks = needs_block, .leases = ops(rule)->has_leases};
+    bool needs_block = hr_algorithm_has_log(rule->algorithm) &&
+                       hr_sliding_log_needs_block(&state->sliding_log, context->logs, context->now.steady);
+    return (struct hr_room){.log_blocks = needs_block, .leases = hr_algorithm_has_leases(rule->algorithm)};
 }
 
 void hr_state_give_back(union hr_state *state, const struct hr_rule *rule, uint64_t cost,
                         const struct hr_context *context)
 {
-    if (!ops(rule)->has_leases) {
+    if (!hr_algorithm_has_leases(rule->algorithm)) {
         ops(rule)->give_back(state, rule, cost, context);
     }
 }
@@ -139,7 +132,7 @@ int64_t hr_state_reset_ms(const union hr_state *state, const struct hr_rule *rul
 
 int64_t hr_state_delay_ms(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)
 {
-    return ops(rule)->delays ? hr_state_reset_ms(state, rule, context) : 0;
+    return hr_algorithm_delays(rule->algorithm) ? hr_state_reset_ms(state, rule, context) : 0;
 }
 
 void hr_state_clear(union hr_state *state, const struct hr_rule *rule, const struct hr_context *context)

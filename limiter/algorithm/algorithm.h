@@ -1,5 +1,5 @@
-/* The table of operations and capabilities through which the limiter uses every algorithm. An algorithm is one file
- * that defines its hr_algorithm_ops, and one row of HR_ALGORITHM_LIST (policy/limit.h).
+/* The operations through which the limiter uses every algorithm. An algorithm is one file
+ * that defines its hr_algorithm_ops, and one row of HR_ALGORITHM_LIST (capability.h).
  *
  * Order of calls on a counter at one instant: advance, which applies elapsed time and changes no visible result; then
  * fits and the other queries; then take, if the whole request is admitted.
@@ -91,11 +91,9 @@ enum hr_allocation_kind { HR_ALLOCATION_NONE, HR_ALLOCATION_SHARE, HR_ALLOCATION
 struct hr_algorithm_ops {
     enum hr_form form;
     enum hr_allocation_kind allocation;
-    bool has_fast_path; /* decide/fast_path.h implements it */
-    bool delays;        /* an admitted request waits for reset_ms */
-    bool has_log;       /* its state holds blocks of the log pool */
-    bool has_leases;    /* each admission is a lease; the leases are saved instead of the counter */
-    bool has_twin;      /* a key has two counters (retry_budget.h) */
+    bool has_log;    /* its state holds blocks of the log pool */
+    bool has_leases; /* each admission is a lease; the leases are saved instead of the counter */
+    bool has_twin;   /* a key has two counters (retry_budget.h) */
 
     /* Required. See the hr_state_ functions below. reset_ms is called only if something is spent. */
     uint64_t (*spent)(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context);
@@ -138,15 +136,14 @@ static inline const struct hr_algorithm_ops *hr_algorithm(enum hr_algorithm algo
     return hr_algorithms[algorithm];
 }
 
-/* True if the counters' state is a struct hr_bucket. */
-static inline bool hr_algorithm_is_bucket(enum hr_algorithm algorithm)
-{
-    return hr_algorithm(algorithm)->form == HR_FORM_BUCKET;
-}
-
-/* These accept any value. has_rate is true for algorithms that a rate alone defines, as `throttle` requires. */
+/* Accepts any value. */
 bool hr_algorithm_is_known(enum hr_algorithm algorithm);
-bool hr_algorithm_has_rate(enum hr_algorithm algorithm);
+
+/* True if a strict global cap can divide it among regions. */
+static inline bool hr_algorithm_can_be_strict(enum hr_algorithm algorithm)
+{
+    return hr_algorithm(algorithm)->allocation != HR_ALLOCATION_NONE;
+}
 
 /* The time span that the rule's capacity covers, rounded up; 0 for slots. */
 uint64_t hr_rule_window_ms(const struct hr_rule *rule, struct hr_wall wall);

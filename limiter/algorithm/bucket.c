@@ -116,10 +116,19 @@ static void restore(union hr_state *state, const struct hr_rule *rule, const str
     hr_gcra_adopt(&state->gcra, &saved->rule, rule, saved->at);
 }
 
-#define BUCKET                                                                                                       \
-    .form = HR_FORM_BUCKET, .allocation = HR_ALLOCATION_SHARE, .spent = spent, .fits = fits, .remaining = remaining, \
-    .is_untouched = is_untouched, .take = take, .give_back = give_back, .retry_ms = retry_ms, .reset_ms = reset_ms,  \
-    .adopt = adopt, .mark = mark, .undo = undo, .save = save, .is_valid = is_valid, .restore = restore
-
-const struct hr_algorithm_ops hr_token_bucket_ops = {BUCKET, .has_fast_path = true};
-const struct hr_algorithm_ops hr_leaky_bucket_ops = {BUCKET, .delays = true};
+const struct hr_algorithm_ops hr_bucket_ops = {.form = HR_FORM_BUCKET,
+                                               .allocation = HR_ALLOCATION_SHARE,
+                                               .spent = spent,
+                                               .fits = fits,
+                                               .remaining = remaining,
+                                               .is_untouched = is_untouched,
+                                               .take = take,
+                                               .give_back = give_back,
+                                               .retry_ms = retry_ms,
+                                               .reset_ms = reset_ms,
+                                               .adopt = adopt,
+                                               .mark = mark,
+                                               .undo = undo,
+                                               .save = save,
+                                               .is_valid = is_valid,
+                                               .restore = restore};

@@ -189,7 +189,6 @@ static void restore(union hr_state *state, const struct hr_rule *rule, const str
 
 const struct hr_algorithm_ops hr_quota_ops = {.form = HR_FORM_QUOTA,
                                               .allocation = HR_ALLOCATION_ESCROW,
-                                              .has_fast_path = true,
                                               .advance = advance,
                                               .spent = spent,
                                               .take = take,

@@ -9,9 +9,6 @@
 
 #include "limiter/algorithm/sliding_log.h"
 
-/* A stored value, outside HR_ALGORITHM_LIST. */
-#define HR_STRIKES ((enum hr_algorithm)15)
-
 /* At most one sanction of each kind is active. */
 enum hr_sanction_kind { HR_SANCTION_REDUCES, HR_SANCTION_DENIES, HR_SANCTION_KINDS };
 

@@ -15,7 +15,7 @@ bool hr_limit_can_evict(const struct hr_limit *limit)
 const char *hr_algorithm_name(enum hr_algorithm algorithm)
 {
     static const char *const names[] = {
-#define X(value, name, operations) [value] = (name),
+#define X(value, name, ...) [value] = (name),
         HR_ALGORITHM_LIST(X)
 #undef X
     };
@@ -55,14 +55,13 @@ const char *hr_rule_fault(const struct hr_rule *rule)
     if (!hr_algorithm_is_known(rule->algorithm)) {
         return "the algorithm is unknown";
     }
-    const struct hr_algorithm_ops *ops = hr_algorithm(rule->algorithm);
-    if (ops->has_log && rule->capacity > HR_LOG_LIMIT_MAX) {
+    if (hr_algorithm_has_log(rule->algorithm) && rule->capacity > HR_LOG_LIMIT_MAX) {
         return "a sliding_log remembers each request: its rate may be at most 100000 per period";
     }
-    return ops->form == HR_FORM_BUCKET  ? bucket_fault(rule)
-           : ops->form == HR_FORM_QUOTA ? unit_fault(rule)
-           : ops->form == HR_FORM_SLOTS ? ttl_fault(rule)
-                                        : period_fault(rule->period_ns);
+    return hr_algorithm_is_bucket(rule->algorithm)      ? bucket_fault(rule)
+           : hr_algorithm_has_calendar(rule->algorithm) ? unit_fault(rule)
+           : hr_algorithm_has_leases(rule->algorithm)   ? ttl_fault(rule)
+                                                        : period_fault(rule->period_ns);
 }
 
 static uint64_t scaled(uint64_t amount, uint32_t ppm, uint64_t max)
@@ -88,7 +87,7 @@ struct hr_rule hr_rule_scale(const struct hr_rule *rule, uint32_t ppm)
 {
     struct hr_rule result = *rule;
     result.capacity =
-        scaled(rule->capacity, ppm, hr_algorithm(rule->algorithm)->has_log ? HR_LOG_LIMIT_MAX : HR_COST_MAX);
+        scaled(rule->capacity, ppm, hr_algorithm_has_log(rule->algorithm) ? HR_LOG_LIMIT_MAX : HR_COST_MAX);
     if (rule->rate > 0) {
         uint64_t stretch = denominator_of(rule->rate, ppm);
         if (rule->period_ns > HR_PERIOD_NS_MAX / stretch || rule->rate > HR_COST_MAX / stretch) {
@@ -124,11 +123,11 @@ enum hr_path hr_limit_path(const struct hr_limit *limit)
     known.shard_with = limit->shard_with;
     known.description = limit->description;
 
-    const struct hr_algorithm_ops *ops = hr_algorithm(limit->rule.algorithm);
-    if (memcmp((const char *)&known, (const char *)limit, sizeof(known)) != 0 || ops->delays || ops->has_leases) {
+    if (memcmp((const char *)&known, (const char *)limit, sizeof(known)) != 0 ||
+        hr_algorithm_has(limit->rule.algorithm, HR_DELAYS | HR_HAS_LEASES)) {
         return HR_PATH_GENERAL;
     }
-    return ops->has_fast_path ? HR_PATH_FAST : HR_PATH_CROSS_SHARD;
+    return hr_algorithm_has_fast_path(limit->rule.algorithm) ? HR_PATH_FAST : HR_PATH_CROSS_SHARD;
 }
 
 /* For each byte, the kinds of name that may contain it. */

@@ -11,6 +11,7 @@
 #include "base/err.h"
 #include "base/span.h"
 #include "base/units.h"
+#include "limiter/algorithm/capability.h"
 #include "limiter/calendar/calendar.h"
 #include "limiter/calendar/zone.h"
 #include "limiter/policy/address.h"
@@ -38,24 +39,6 @@
 #define HR_PENALTY_STEPS_MAX 8
 #define HR_STRIKES_MAX 65535             /* largest `after` of a penalty step */
 #define HR_SCALE_PPM_MAX (1000 * HR_PPM) /* largest `scale` of an override */
-
-/* Columns: enum value (stored, so append only), name in files and answers, operations (algorithm.h). */
-#define HR_ALGORITHM_LIST(X)                                      \
-    X(HR_TOKEN_BUCKET, "token_bucket", hr_token_bucket_ops)       \
-    X(HR_GCRA, "gcra", hr_token_bucket_ops)                       \
-    X(HR_LEAKY_BUCKET, "leaky_bucket", hr_leaky_bucket_ops)       \
-    X(HR_FIXED_WINDOW, "fixed_window", hr_fixed_window_ops)       \
-    X(HR_SLIDING_WINDOW, "sliding_window", hr_sliding_window_ops) \
-    X(HR_SLIDING_LOG, "sliding_log", hr_sliding_log_ops)          \
-    X(HR_QUOTA, "quota", hr_quota_ops)                            \
-    X(HR_CONCURRENCY, "concurrency", hr_concurrency_ops)          \
-    X(HR_RETRY_BUDGET, "retry_budget", hr_retry_budget_ops)
-
-enum hr_algorithm {
-#define X(value, name, operations) value,
-    HR_ALGORITHM_LIST(X)
-#undef X
-};
 
 enum hr_mode { HR_ENFORCE, HR_SHADOW };
 enum hr_scope { HR_SCOPE_REGION, HR_SCOPE_GLOBAL };

@@ -212,7 +212,7 @@ static bool read_algorithm(struct reading *r)
         struct hr_span name;
         enum hr_algorithm algorithm;
     } algorithms[] = {
-#define X(value, name, operations) {{(name), sizeof(name) - 1}, (value)},
+#define X(value, name, ...) {{(name), sizeof(name) - 1}, (value)},
         HR_ALGORITHM_LIST(X)
 #undef X
     };

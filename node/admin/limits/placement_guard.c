@@ -6,7 +6,8 @@
 
 static bool is_costly_to_restart(const struct hr_limit *limit)
 {
-    return limit->mode == HR_ENFORCE && (limit->rule.algorithm == HR_QUOTA || limit->rule.period_ns > HOUR_NS);
+    return limit->mode == HR_ENFORCE &&
+           (hr_algorithm_has_calendar(limit->rule.algorithm) || limit->rule.period_ns > HOUR_NS);
 }
 
 static bool has_same_key(const struct hr_limit *a, const struct hr_limit *b)

@@ -38,7 +38,7 @@ static enum hr_form form_of(const struct hr_rule *rule)
 
 static const struct parameters *parameters_for(const struct hr_rule *rule)
 {
-    return &parameters_of[rule->algorithm == HR_RETRY_BUDGET ? RETRY_PARAMETERS : (int)form_of(rule)];
+    return &parameters_of[hr_algorithm_has_twin(rule->algorithm) ? RETRY_PARAMETERS : (int)form_of(rule)];
 }
 
 /* The algorithms divide by their amounts, so 0 is kept apart from the rule. */
@@ -181,7 +181,7 @@ static bool read_retry_budget(struct hr_limits_reader *r, const hr_doc_node *fie
 static bool read_other_parameters(struct hr_limits_reader *r, const hr_doc_node *fields, struct hr_limit *limit)
 {
     struct hr_rule *rule = &limit->rule;
-    if (rule->algorithm == HR_RETRY_BUDGET) {
+    if (hr_algorithm_has_twin(rule->algorithm)) {
         return read_retry_budget(r, fields, limit);
     }
     rule->ttl_ns = form_of(rule) == HR_FORM_SLOTS ? TTL_DEFAULT_NS : 0;
@@ -208,7 +208,7 @@ static bool choose_algorithm(struct hr_limits_reader *r, hr_doc_node node, const
                              enum hr_algorithm *ret_algorithm)
 {
     static const char *const names[] = {
-#define X(value, name, operations) name,
+#define X(value, name, ...) name,
         HR_ALGORITHM_LIST(X)
 #undef X
     };
@@ -320,7 +320,7 @@ bool hr_limits_read_overrides(struct hr_limits_reader *r, hr_doc_node node, stru
     if (node == 0 || !hr_limits_expect_entries(r, node, HR_DOC_LIST, "overrides", HR_OVERRIDES_MAX)) {
         return node == 0;
     }
-    if (limit->rule.algorithm == HR_RETRY_BUDGET) {
+    if (hr_algorithm_has_twin(limit->rule.algorithm)) {
         return hr_limits_fault(r, node, "retry_budget takes no overrides; write one limit for each case, with when");
     }
     struct hr_override *overrides = hr_limits_take(r, node, hr_doc_count(r->doc, node), sizeof(*overrides));

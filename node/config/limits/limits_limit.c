@@ -55,7 +55,7 @@ static bool read_words(struct hr_limits_reader *r, const hr_doc_node *fields, st
     limit->scope = (enum hr_scope)scope;
     limit->durability = (enum hr_durability)durability;
     limit->on_unavailable = (enum hr_on_unavailable)answer;
-    return limit->durability != HR_RESERVED || limit->rule.algorithm != HR_RETRY_BUDGET ||
+    return limit->durability != HR_RESERVED || !hr_algorithm_has_twin(limit->rule.algorithm) ||
            hr_limits_fault(r, fields[HR_FIELD_DURABILITY],
                            "a retry_budget cannot be reserved: it has no fixed amount to reserve");
 }
@@ -79,7 +79,7 @@ static bool read_percentages(struct hr_limits_reader *r, const hr_doc_node *fiel
 static bool read_count_denied(struct hr_limits_reader *r, hr_doc_node node, struct hr_limit *limit)
 {
     return hr_limits_read_bool(r, node, "count_denied", &limit->count_denied) &&
-           (!limit->count_denied || hr_algorithm_has_rate(limit->rule.algorithm) || limit->rule.algorithm == HR_QUOTA ||
+           (!limit->count_denied || hr_algorithm_can_owe(limit->rule.algorithm) ||
             hr_limits_fault(r, node, "count_denied needs a rate or a quota, not %s",
                             hr_algorithm_name(limit->rule.algorithm)));
 }
@@ -129,7 +129,7 @@ static bool keeps_the_bound(struct hr_limits_reader *r, const hr_doc_node *field
         {fields[HR_FIELD_ANCHOR_DAY] != 0, HR_FIELD_ANCHOR_DAY, "anchor_day",
          "the regions' shares and loans last for a calendar month"},
         {limit->count_denied, HR_FIELD_COUNT_DENIED, "count_denied", "a region cannot spend more than its share"},
-        {limit->rule.algorithm == HR_RETRY_BUDGET, HR_FIELD_SCOPE, "retry_budget",
+        {hr_algorithm_has_twin(limit->rule.algorithm), HR_FIELD_SCOPE, "retry_budget",
          "it has no fixed amount to divide among the regions"},
     };
     for (size_t i = 0; i < HR_COUNT_OF(features); i++) {
@@ -139,7 +139,7 @@ static bool keeps_the_bound(struct hr_limits_reader *r, const hr_doc_node *field
                                    features[i].what, features[i].why);
         }
     }
-    return hr_algorithm(limit->rule.algorithm)->allocation != HR_ALLOCATION_NONE ||
+    return hr_algorithm_can_be_strict(limit->rule.algorithm) ||
            hr_limits_fault(
                r, fields[HR_FIELD_SCOPE],
                "a global sliding_log needs \"cap: loose\"; for a strict cap use sliding_window or token_bucket");

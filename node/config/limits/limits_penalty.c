@@ -9,7 +9,7 @@ static bool read_reduction(struct hr_limits_reader *r, hr_doc_node node, const s
     if (step->action != HR_PENALTY_REDUCE) {
         return node == 0 || hr_limits_fault(r, node, "to needs \"do: reduce\"");
     }
-    if (limit->rule.algorithm == HR_RETRY_BUDGET) {
+    if (hr_algorithm_has_twin(limit->rule.algorithm)) {
         return hr_limits_fault(r, node, "a retry_budget cannot be reduced; use challenge or block");
     }
     return hr_limits_read_percent(r, node, "to", HR_PPM, &step->to_ppm) &&
