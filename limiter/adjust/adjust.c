@@ -267,10 +267,16 @@ enum hr_err hr_limiter_report(struct hr_limiter *limiter, const struct hr_reques
 void hr_limiter_report_signals(struct hr_limiter *limiter, const struct hr_request *request, uint16_t status,
                                struct hr_now now)
 {
-    if (limiter->live.signals.count > 0) {
-        hr_stage_run(limiter->set->policy, request, &limiter->live, hr_limiter_set_time(limiter, now),
-                     &limiter->staged);
-        hr_signals_report(&limiter->live.signals, &limiter->staged, status);
+    struct hr_signal_states *signals = &limiter->live.signals;
+    if (signals->count == 0) {
+        return;
+    }
+    hr_stage_run(limiter->set->policy, request, &limiter->live, hr_limiter_set_time(limiter, now), &limiter->staged);
+    for (uint32_t i = 0; i < signals->count; i++) {
+        const struct hr_signal *spec = signals->all[i].spec;
+        if (spec->kind == HR_SIGNAL_BREAKER && hr_staged_holds(&limiter->staged, spec->when)) {
+            hr_signals_count(signals, i, hr_status_set_has(&spec->errors, status), limiter->staged.now.steady);
+        }
     }
 }
 

@@ -208,16 +208,6 @@ void hr_signals_count(struct hr_signal_states *signals, uint32_t breaker, bool i
     }
 }
 
-void hr_signals_report(struct hr_signal_states *signals, const struct hr_staged *staged, uint32_t status)
-{
-    for (uint32_t i = 0; i < signals->count; i++) {
-        const struct hr_signal *spec = signals->all[i].spec;
-        if (spec->kind == HR_SIGNAL_BREAKER && hr_staged_holds(staged, spec->when)) {
-            hr_signals_count(signals, i, hr_status_set_has(&spec->errors, status), staged->now.steady);
-        }
-    }
-}
-
 /* --- reading --- */
 
 struct hr_signal_reading hr_signals_read(const struct hr_signal_states *signals, uint32_t signal, hr_ns now)

@@ -16,7 +16,7 @@
 
 #include "base/span.h"
 #include "base/units.h"
-#include "limiter/policy/stage.h"
+#include "limiter/policy/policy.h"
 
 #define HR_SIGNAL_BUCKETS 20 /* a breaker's window slides in this many steps */
 #define HR_SIGNAL_NONE UINT32_MAX
@@ -77,10 +77,7 @@ struct hr_signal_reading hr_signals_read(const struct hr_signal_states *signals,
 
 enum hr_breaker_state hr_signals_breaker(const struct hr_signal_states *signals, uint32_t breaker, hr_ns now);
 
-/* Counts the outcome of one request (status_set.h) in each breaker whose `when` holds. An open breaker ignores it. */
-void hr_signals_report(struct hr_signal_states *signals, const struct hr_staged *staged, uint32_t status);
-
-/* The same for one breaker. */
+/* Counts the outcome of one request in a breaker. An open breaker ignores it. */
 void hr_signals_count(struct hr_signal_states *signals, uint32_t breaker, bool is_error, hr_ns now);
 
 /* value is in millionths. */
