@@ -219,7 +219,7 @@ static enum hr_refusal unseal(const struct hr_envelope *envelope, struct hr_span
     if (!is_authentic(envelope, &head, packet)) {
         return HR_REFUSED_SECRET;
     }
-    if (head.kind == 0 || head.kind > HR_PEER_MESSAGE_KIND_MAX || head.channel > HR_CHANNEL_PEER || head.from == 0 ||
+    if (!hr_peer_message_is_known(head.kind) || head.channel > HR_CHANNEL_PEER || head.from == 0 ||
         head.from_boot == 0) {
         return HR_REFUSED_MALFORMED;
     }

@@ -92,6 +92,12 @@ bool hr_outbox_put(struct hr_outbox *outbox, const struct hr_peer_message *messa
     return true;
 }
 
+void hr_outbox_send(struct hr_outbox *outbox, enum hr_peer_message_kind kind, uint64_t to, struct hr_span body)
+{
+    const struct hr_peer_message message = hr_peer_message_of(kind, to, body);
+    (void)hr_outbox_put(outbox, &message);
+}
+
 static void release(struct hr_outbox *outbox, size_t bytes)
 {
     outbox->first += bytes;

@@ -10,6 +10,7 @@
 
 #include <stdint.h>
 
+#include "gossip/message/kinds.h"
 #include "gossip/swim/member.h"
 
 #define HR_PROTOCOL_LEVEL 2 /* of this build */
@@ -22,6 +23,12 @@ uint32_t hr_incarnation_level(uint64_t incarnation);
 static inline uint32_t hr_member_level(const struct hr_member *member)
 {
     return hr_incarnation_level(member->incarnation);
+}
+
+/* True if the member can read this kind of message. An older node refuses it as malformed. */
+static inline bool hr_member_understands(const struct hr_member *member, enum hr_peer_message_kind kind)
+{
+    return hr_member_level(member) >= hr_peer_message_info(kind)->level;
 }
 
 /* The lowest level among the known members of this node's region, or of all regions. Dead members count, because they

@@ -11,7 +11,6 @@
  *   EDITS          { edit }...             live_codec.h */
 enum message_type { SUM = 1, DIGEST = 2, DIGEST_REPLY = 3, EDITS = 4 };
 
-#define LEVEL 1
 #define MESSAGE_BYTES (1 + 1024 * HR_LIST_EDIT_BYTES)
 #define DIGEST_BYTES ((size_t)HR_LIST_SEGMENTS * 8)
 
@@ -30,7 +29,7 @@ void hr_list_exchange_init(struct hr_list_exchange *exchange, struct hr_list_edi
 static bool is_peer(const struct hr_members *members, uint32_t index)
 {
     const struct hr_member *member = &members->all[index];
-    return index != members->self && hr_member_is_live(member) && hr_member_level(member) >= LEVEL;
+    return index != members->self && hr_member_is_live(member) && hr_member_understands(member, HR_PEER_MESSAGE_LISTS);
 }
 
 /* A message being written, for one member or for all peers among `members`. */
@@ -50,12 +49,8 @@ static struct draft begin(struct hr_list_exchange *exchange, enum message_type t
 
 static void send_to(const struct draft *draft, uint64_t to)
 {
-    const struct hr_peer_message message = {.to = to,
-                                            .channel = HR_CHANNEL_GOSSIP,
-                                            .kind = HR_PEER_MESSAGE_LISTS,
-                                            .address = {"", 0},
-                                            .body = {(const char *)draft->out.at, draft->out.used}};
-    (void)hr_outbox_put(draft->exchange->outbox, &message); /* anti-entropy repairs a loss */
+    hr_outbox_send(draft->exchange->outbox, HR_PEER_MESSAGE_LISTS, to,
+                   (struct hr_span){(const char *)draft->out.at, draft->out.used}); /* anti-entropy repairs a loss */
 }
 
 /* Sends the message unless it is empty, and starts another of the same type. */

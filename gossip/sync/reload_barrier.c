@@ -3,7 +3,6 @@
 #include "base/le.h"
 #include "gossip/message/protocol_level.h"
 
-#define LEVEL 2
 #define ASK_NS (100 * HR_NS_PER_MS)
 #define MESSAGE_BYTES 9
 
@@ -13,11 +12,8 @@ static void send_digest(struct hr_outbox *outbox, const struct hr_member *member
     struct hr_le_writer writer = hr_le_writer_of(body, sizeof(body));
     hr_le_write_u8(&writer, is_question);
     hr_le_write_u64(&writer, digest);
-    const struct hr_peer_message message = {.to = member->id,
-                                            .channel = HR_CHANNEL_PEER,
-                                            .kind = HR_PEER_MESSAGE_RELOAD,
-                                            .body = {(const char *)body, sizeof(body)}};
-    (void)hr_outbox_put(outbox, &message); /* the question is repeated */
+    hr_outbox_send(outbox, HR_PEER_MESSAGE_RELOAD, member->id,
+                   (struct hr_span){(const char *)body, sizeof(body)}); /* the question is repeated */
 }
 
 void hr_reload_barrier_set(struct hr_reload_barrier *barrier, uint64_t digest, hr_ns now)
@@ -31,7 +27,8 @@ void hr_reload_barrier_set(struct hr_reload_barrier *barrier, uint64_t digest, h
 static bool takes_part(const struct hr_members *members, uint32_t index)
 {
     const struct hr_member *member = &members->all[index];
-    return index != members->self && hr_member_is_live(member) && hr_member_level(member) >= LEVEL &&
+    return index != members->self && hr_member_is_live(member) &&
+           hr_member_understands(member, HR_PEER_MESSAGE_RELOAD) &&
            hr_span_equal(hr_span_of(member->region), hr_span_of(members->all[members->self].region));
 }
 

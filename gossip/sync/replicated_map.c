@@ -186,11 +186,8 @@ static bool is_in_bounds(struct hr_span name, struct hr_span value)
 
 static void send(struct hr_outbox *outbox, uint64_t to, const struct hr_le_writer *writer)
 {
-    const struct hr_peer_message message = {.to = to,
-                                            .channel = HR_CHANNEL_GOSSIP,
-                                            .kind = HR_PEER_MESSAGE_CATALOG,
-                                            .body = {(const char *)writer->at, writer->used}};
-    (void)hr_outbox_put(outbox, &message); /* the next comparison repairs a loss */
+    hr_outbox_send(outbox, HR_PEER_MESSAGE_CATALOG, to,
+                   (struct hr_span){(const char *)writer->at, writer->used}); /* the next comparison repairs a loss */
 }
 
 static struct hr_le_writer begin(struct hr_replicated_map *map, enum message_type type)

@@ -5,7 +5,6 @@
 #include "gossip/message/protocol_level.h"
 #include "limiter/signal/live_codec.h"
 
-#define LEVEL 1
 #define NODES_MAX 64 /* of a region */
 #define ENTRY_BYTES (HR_SIGNAL_CHANGE_BYTES + 3 * 8)
 
@@ -152,7 +151,8 @@ static void judge(struct hr_signal_exchange *exchange, uint32_t signal, hr_ns no
 static bool is_neighbour(const struct hr_members *members, uint32_t index)
 {
     const struct hr_member *member = &members->all[index];
-    return index != members->self && hr_member_is_live(member) && hr_member_level(member) >= LEVEL &&
+    return index != members->self && hr_member_is_live(member) &&
+           hr_member_understands(member, HR_PEER_MESSAGE_SIGNALS) &&
            strcmp(member->region, members->all[members->self].region) == 0;
 }
 
@@ -168,9 +168,7 @@ static bool is_shared(const struct hr_signal_exchange *exchange)
 
 static void send(const struct hr_signal_exchange *exchange, uint64_t to, struct hr_span body)
 {
-    const struct hr_peer_message message = {
-        .to = to, .channel = HR_CHANNEL_PEER, .kind = HR_PEER_MESSAGE_SIGNALS, .address = {"", 0}, .body = body};
-    (void)hr_outbox_put(exchange->config.outbox, &message); /* it is repeated */
+    hr_outbox_send(exchange->config.outbox, HR_PEER_MESSAGE_SIGNALS, to, body); /* it is repeated */
 }
 
 static void send_up(const struct hr_signal_exchange *exchange, struct hr_span body)

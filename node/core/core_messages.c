@@ -186,9 +186,7 @@ void hr_core_set_activity_handler(struct hr_core *first, hr_core_activity_handle
 
 void hr_core_send_activity(struct hr_core *first, uint64_t to, struct hr_span body)
 {
-    const struct hr_peer_message message = {
-        .to = to, .channel = HR_CHANNEL_PEER, .kind = HR_PEER_MESSAGE_ACTIVITY, .body = body};
-    (void)hr_outbox_put(&first->outbox, &message); /* the outbox counts what it drops */
+    hr_outbox_send(&first->outbox, HR_PEER_MESSAGE_ACTIVITY, to, body);
 }
 
 void hr_core_set_newest_limits(struct hr_core *first, uint64_t digest, hr_ns now)

@@ -50,7 +50,7 @@ static struct hr_place place_of_copy(const void *user, uint32_t partition, hr_ns
     }
     uint32_t member = hr_ownership_copy_member(core->ownership, partition, now);
     bool can_ask = member != HR_MEMBER_NONE && member != core->members->self &&
-                   hr_member_level(&core->members->all[member]) >= HR_FALLBACK_LEVEL;
+                   hr_member_understands(&core->members->all[member], HR_PEER_MESSAGE_STANDBY_HOLD);
     return can_ask ? place_at(&core->members->all[member], partition) : (struct hr_place){.kind = HR_PLACE_NOBODY};
 }
 

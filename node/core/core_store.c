@@ -7,15 +7,11 @@
 /* Wakes a core of this node. The first core then also runs its node-wide work. */
 static void nudge(struct hr_core *core, uint32_t worker)
 {
-    const struct hr_peer_message message = {.to = core->node + worker,
-                                            .channel = HR_CHANNEL_PEER,
-                                            .kind = HR_PEER_MESSAGE_NUDGE,
-                                            .address = {"", 0},
-                                            .body = {"", 0}};
     if (worker == core->slice.number) {
         core->is_nudged = true;
     } else {
-        (void)hr_outbox_put(&core->outbox, &message); /* if the outbox is full, the next tick does the work */
+        /* If the outbox is full, the next tick does the work. */
+        hr_outbox_send(&core->outbox, HR_PEER_MESSAGE_NUDGE, core->node + worker, HR_SPAN(""));
     }
 }
 

@@ -148,9 +148,7 @@ bool hr_holds_has_old_member(struct hr_holds *holds)
 
 void hr_holds_post(struct hr_holds *holds, uint64_t to, enum hr_peer_message_kind kind, const struct hr_le_writer *body)
 {
-    const struct hr_peer_message message = {
-        .to = to, .channel = HR_CHANNEL_PEER, .kind = kind, .body = {(const char *)body->at, body->used}};
-    (void)hr_outbox_put(holds->config.outbox, &message); /* a full outbox is like a lost message */
+    hr_outbox_send(holds->config.outbox, kind, to, (struct hr_span){(const char *)body->at, body->used});
 }
 
 void hr_holds_post_outcome(struct hr_holds *holds, uint64_t to, const struct hr_wire_outcome *outcome)
@@ -467,10 +465,8 @@ static void try_again(struct hr_holds *holds, struct hr_hold *hold, struct hr_no
 static void post_again(struct hr_holds *holds, const struct hr_hold *hold)
 {
     struct hr_span held = hr_buffer_bytes(&holds->buffers, hold->held);
-    const struct hr_peer_message message = {
-        .to = hold->key.coordinator, .channel = HR_CHANNEL_PEER, .kind = HR_PEER_MESSAGE_HELD, .body = held};
     if (held.bytes > 0) {
-        (void)hr_outbox_put(holds->config.outbox, &message);
+        hr_outbox_send(holds->config.outbox, HR_PEER_MESSAGE_HELD, hold->key.coordinator, held);
     }
 }
 

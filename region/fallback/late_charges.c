@@ -180,13 +180,11 @@ static void send_to(struct hr_late_charges *charges, uint64_t to, hr_ns now)
             charges->outgoing[i].to = 0;
         }
     }
-    const struct hr_peer_message message = {.to = to,
-                                            .channel = HR_CHANNEL_PEER,
-                                            .kind = HR_PEER_MESSAGE_LATE_CHARGES,
-                                            .body = {(const char *)out.at, out.used}};
     uint32_t node = hr_members_find_node(members, to);
-    if (node != HR_MEMBER_NONE && hr_member_level(&members->all[node]) >= HR_FALLBACK_LEVEL) {
-        (void)hr_outbox_put(charges->config.outbox, &message); /* if it is lost, the next pass repeats it */
+    if (node != HR_MEMBER_NONE && hr_member_understands(&members->all[node], HR_PEER_MESSAGE_LATE_CHARGES)) {
+        /* If it is lost, the next pass repeats it. */
+        hr_outbox_send(charges->config.outbox, HR_PEER_MESSAGE_LATE_CHARGES, to,
+                       (struct hr_span){(const char *)out.at, out.used});
     }
 }
 

@@ -20,7 +20,6 @@
 #include "region/place.h"
 
 /* Members below this protocol level get no fallback messages. */
-#define HR_FALLBACK_LEVEL 1
 
 struct hr_late_charges_config {
     uint32_t entries_max; /* accounts and doubts, 1 or more */

@@ -31,7 +31,7 @@ bool hr_hot_is_on(struct hr_hot *hot)
 {
     if (hot->view != hot->members->view + 1) {
         hot->view = hot->members->view + 1;
-        hot->is_supported = hr_region_level(hot->members) >= HR_HOT_LEVEL;
+        hot->is_supported = hr_region_level(hot->members) >= hr_peer_message_info(HR_PEER_MESSAGE_HOT)->level;
     }
     return hot->is_supported && hot->stopped_at == 0;
 }

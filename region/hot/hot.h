@@ -11,8 +11,6 @@
 #include "region/hot/grantor.h"
 #include "region/hot/holder.h"
 
-#define HR_HOT_LEVEL 2 /* the protocol level that every member of the region needs */
-
 struct hr_hot_config {
     uint32_t blocks_max;              /* as a holder; the grantor gets twice as many */
     struct hr_grantor_config grantor; /* except blocks_max and batches */

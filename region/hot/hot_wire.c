@@ -101,11 +101,7 @@ bool hr_hot_get_entry(struct hr_le_reader *in, struct hr_hot_entry *ret_entry)
 
 static void send(struct hr_outbox *outbox, struct hr_hot_batch *batch)
 {
-    const struct hr_peer_message message = {.to = batch->to,
-                                            .channel = HR_CHANNEL_PEER,
-                                            .kind = HR_PEER_MESSAGE_HOT,
-                                            .body = {(const char *)batch->bytes, batch->used}};
-    (void)hr_outbox_put(outbox, &message); /* a full outbox is like a lost message */
+    hr_outbox_send(outbox, HR_PEER_MESSAGE_HOT, batch->to, (struct hr_span){(const char *)batch->bytes, batch->used});
     batch->used = 0;
 }
 

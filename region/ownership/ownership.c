@@ -189,9 +189,7 @@ static struct hr_peer *peer_of_member(struct hr_ownership *ownership, uint32_t m
 void hr_ownership_send(struct hr_ownership *ownership, const struct hr_peer *peer, enum hr_peer_message_kind kind,
                        struct hr_span body)
 {
-    const struct hr_peer_message message = {
-        .to = peer->id, .channel = HR_CHANNEL_PEER, .kind = kind, .address = {"", 0}, .body = body};
-    (void)hr_outbox_put(ownership->config.outbox, &message); /* a full outbox is treated as message loss */
+    hr_outbox_send(ownership->config.outbox, kind, peer->id, body);
 }
 
 static void send_stream(struct hr_ownership *ownership, struct hr_peer *peer, hr_ns now)

@@ -22,11 +22,8 @@ static void refuse_call(struct hr_router *router, uint64_t origin, uint64_t id)
     hr_wire_begin(&out);
     hr_delta_coding_begin(&texts);
     hr_wire_put_answer(&out, &texts, &wire, no_room);
-    const struct hr_peer_message message = {.to = origin,
-                                            .channel = HR_CHANNEL_PEER,
-                                            .kind = HR_PEER_MESSAGE_ANSWER,
-                                            .body = {(const char *)out.at, out.used}};
-    (void)hr_outbox_put(router->config.outbox, &message); /* a full outbox is like a lost message */
+    hr_outbox_send(router->config.outbox, HR_PEER_MESSAGE_ANSWER, origin,
+                   (struct hr_span){(const char *)out.at, out.used});
 }
 
 /* True if the call may have been executed here already. Messages are never duplicated (envelope.h), an origin asks each
@@ -230,12 +227,8 @@ static bool write_message(struct hr_router *router, struct hr_job_list *list, hr
                           struct hr_peer_message *ret_message)
 {
     const struct hr_job *first = &router->jobs[list->head];
-    *ret_message = (struct hr_peer_message){
-        .to = first->target,
-        .channel = HR_CHANNEL_PEER,
-        .kind = first->state == HR_JOB_ASKING ? HR_PEER_MESSAGE_CALL : HR_PEER_MESSAGE_ANSWER,
-        .address = {"", 0},
-    };
+    enum hr_peer_message_kind kind = first->state == HR_JOB_ASKING ? HR_PEER_MESSAGE_CALL : HR_PEER_MESSAGE_ANSWER;
+    *ret_message = hr_peer_message_of(kind, first->target, HR_SPAN(""));
     struct hr_le_writer out = hr_le_writer_of(router->message, sizeof(router->message));
     begin_message(router, ret_message, now, &out);
     size_t head_bytes = out.used;

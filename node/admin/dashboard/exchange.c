@@ -59,7 +59,8 @@ static void ask(struct hr_exchange *exchange, struct hr_exchange_peer *peer, hr_
 static bool can_be_asked(const struct hr_members *members, uint32_t index)
 {
     const struct hr_member *member = &members->all[index];
-    return index != members->self && hr_member_is_live(member) && hr_member_level(member) >= HR_EXCHANGE_LEVEL &&
+    return index != members->self && hr_member_is_live(member) &&
+           hr_member_understands(member, HR_PEER_MESSAGE_ACTIVITY) &&
            strcmp(member->region, members->all[members->self].region) == 0;
 }
 

@@ -15,7 +15,6 @@
 #include "node/admin/dashboard/history.h"
 #include "rpc/msgpack/pack_msgpack.h"
 
-#define HR_EXCHANGE_LEVEL 2 /* the protocol level that has these messages */
 #define HR_EXCHANGE_INTERVAL_NS HR_NS_PER_S
 #define HR_EXCHANGE_WATCH_NS (10 * HR_NS_PER_S) /* how long it goes on after the page last asked */
 #define HR_EXCHANGE_STATUS_BYTES_MAX (16U << 10)

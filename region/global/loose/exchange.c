@@ -100,11 +100,8 @@ static struct hr_le_writer begin_message(struct hr_loose *loose, struct hr_loose
 
 static void send_message(struct hr_loose *loose, const struct hr_loose_peer *peer, const struct hr_le_writer *out)
 {
-    const struct hr_peer_message message = {.to = peer->id,
-                                            .channel = HR_CHANNEL_GOSSIP,
-                                            .kind = HR_PEER_MESSAGE_USAGE,
-                                            .body = {(const char *)out->at, out->used}};
-    (void)hr_outbox_put(loose->config.outbox, &message); /* a full outbox is like a lost message */
+    hr_outbox_send(loose->config.outbox, HR_PEER_MESSAGE_USAGE, peer->id,
+                   (struct hr_span){(const char *)out->at, out->used});
 }
 
 static void send_heartbeats(struct hr_loose *loose, hr_ns now)

@@ -33,7 +33,7 @@ void hr_loose_peers_start(struct hr_loose_peers *peers, hr_ns now)
 
 static struct hr_loose_peer peer_of(const struct hr_loose_peers *peers, const struct hr_member *member)
 {
-    bool takes_part = member->state != HR_MEMBER_LEFT && hr_member_level(member) >= 1;
+    bool takes_part = member->state != HR_MEMBER_LEFT && hr_member_understands(member, HR_PEER_MESSAGE_USAGE);
     for (uint32_t region = 0; takes_part && region < peers->config.count; region++) {
         if (region != peers->config.self && hr_span_equal(peers->config.names[region], hr_span_of(member->region))) {
             return (struct hr_loose_peer){

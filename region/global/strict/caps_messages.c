@@ -195,15 +195,10 @@ static void write_message(struct hr_caps *caps, struct hr_caps_partner *partner,
     fill_header(caps, partner, &header, now);
     struct hr_cap_writer first;
     hr_cap_write_header(&first, caps->message, &header);
-    struct hr_peer_message message = {
-        .to = partner->member,
-        .channel = HR_CHANNEL_GOSSIP,
-        .kind = HR_PEER_MESSAGE_CAPS,
-        .body = hr_cap_write_end(&writer),
-    };
+    struct hr_span body = hr_cap_write_end(&writer);
     caps->counts.messages_out++;
-    caps->counts.bytes_out += message.body.bytes;
-    (void)hr_outbox_put(outbox, &message); /* a full outbox is like any other loss */
+    caps->counts.bytes_out += body.bytes;
+    hr_outbox_send(outbox, HR_PEER_MESSAGE_CAPS, partner->member, body);
 }
 
 /* ---- ticks ---- */

@@ -56,7 +56,7 @@ static int set_up(void **state)
     (void)state;
     memset(&net, 0, sizeof(net));
     for (uint32_t i = 0; i < NODES; i++) {
-        net.all[i] = (struct hr_member){.id = i + 1, .incarnation = hr_first_incarnation(1, HR_EXCHANGE_LEVEL)};
+        net.all[i] = (struct hr_member){.id = i + 1, .incarnation = hr_first_incarnation(1, 2)};
         net.members[i] = (struct hr_members){.all = net.all, .count = NODES, .self = i};
         net.exchanges[i].config =
             (struct hr_exchange_config){&net.members[i], &net.histories[i], 7, send_message, pack_status, NULL};
@@ -177,9 +177,9 @@ static void nothing_is_sent_unwatched_or_to_older_nodes_or_other_regions(void **
     net.all[ASKED].region[0] = 'x';
     hr_exchange_tick(&net.exchanges[ASKER], HR_EXCHANGE_INTERVAL_NS);
     net.all[ASKED].region[0] = '\0';
-    net.all[ASKED].incarnation = hr_first_incarnation(1, HR_EXCHANGE_LEVEL - 1);
+    net.all[ASKED].incarnation = hr_first_incarnation(1, 1);
     hr_exchange_tick(&net.exchanges[ASKER], 2 * HR_EXCHANGE_INTERVAL_NS);
-    net.all[ASKED].incarnation = hr_first_incarnation(1, HR_EXCHANGE_LEVEL);
+    net.all[ASKED].incarnation = hr_first_incarnation(1, 2);
     hr_exchange_tick(&net.exchanges[ASKER], HR_EXCHANGE_WATCH_NS);
     assert_int_equal(net.message_count, 0);
 }
