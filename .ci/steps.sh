@@ -3,21 +3,48 @@
 jobs=$(nproc)
 logs=$(mktemp -d)
 trap 'rm -rf "$logs"' EXIT
+export CI=true # a third-party client that cannot run is a failure
+
+# Objects are shared between checkouts, so a second run compiles only what has changed. In depend mode a miss does not
+# run the preprocessor a second time.
+export CMAKE_C_COMPILER_LAUNCHER=ccache CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
+
+repository() { git -c safe.directory="$PWD" "$@"; }
+
+tracked() { repository ls-files --cached --others --exclude-standard "$@"; }
 
 # build PRESET [ARGUMENT...]: without the progress lines. Steps that run side by side take turns with a preset.
 build() {
     mkdir -p build
     (
         flock 9
-        { [ -e "$logs/$1.configured" ] || cmake --preset "$1" -DBUILD_TESTING=ON; } && touch "$logs/$1.configured" &&
-            cmake --build --preset "$1" --parallel "$jobs" "${@:2}" -- -k 20
-    ) 9>"build/$1.lock" 2>&1 | sed '/^\[[0-9]*\/[0-9]*\] /d; /^-- /d'
+        { [ -e "$logs/$1.configured" ] || bash tests/quiet.sh cmake --preset "$1" -DBUILD_TESTING=ON; } &&
+            touch "$logs/$1.configured" &&
+            bash tests/quiet.sh cmake --build --preset "$1" --parallel "$jobs" "${@:2}" -- -k 20
+    ) 9>"build/$1.lock"
 }
+
+# test_built PRESET [CTEST-ARGUMENT...]: for a caller that has built the targets it needs.
+test_built() { bash tests/quiet.sh ctest --preset "$1" --parallel "$jobs" --no-label-summary "${@:2}"; }
 
 # run_tests PRESET [CTEST-ARGUMENT...]
 run_tests() {
     build "$1"
-    ctest --preset "$1" --parallel "$jobs" "${@:2}"
+    test_built "$@"
+}
+
+# tidy: clang-tidy on the C files named on standard input, with clang's own flags. What is only proved is not compiled.
+tidy() {
+    local file
+    build clang --target hr_base envoy_proto
+    while read -r file; do
+        case $file in
+        tests/proof/*) ;;
+        # The analyzer walks every path, which takes nearly all of the time: it is for the product alone.
+        tests/* | chaos/* | bench/*) printf '%s\0' '-clang-analyzer-*' "$file" ;;
+        *) printf '%s\0' '' "$file" ;;
+        esac
+    done | xargs -0 -r -n 2 -P "$jobs" sh tests/lint/tidy.sh build/clang
 }
 
 # require_steps NAME...

@@ -24,7 +24,7 @@ if(BUILD_TESTING)
   find_package(Python3 REQUIRED COMPONENTS Interpreter)
   add_test(NAME chaos/scaling
     COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/scripts/scaling.py" "$<TARGET_FILE:headroom-chaos>")
-  set_tests_properties(chaos/scaling PROPERTIES LABELS sim TIMEOUT 1800)
+  set_tests_properties(chaos/scaling PROPERTIES LABELS "sim;slow" TIMEOUT 1800)
   add_test(NAME chaos/smoke
     COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/scripts/smoke.sh" "$<TARGET_FILE:headroom-chaos>" 4)
   set_tests_properties(chaos/smoke PROPERTIES LABELS sim TIMEOUT 900)

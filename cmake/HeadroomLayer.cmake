@@ -42,19 +42,21 @@ function(headroom_program name)
   install(TARGETS ${name} RUNTIME DESTINATION "${CMAKE_INSTALL_BINDIR}")
 endfunction()
 
-# headroom_tests(FOLDER USES layer...): each test_*.c below tests/FOLDER is one ctest entry. The files are linked into
-# one program, since linking costs more than compiling: unit/limiter/test_part.c runs as
-# `unit_limiter unit/limiter/part`. A file that defines a global function, such as a replacement for malloc, would
-# affect the others. It gets a program of its own, as does one whose main takes arguments. The folder's target builds
-# those too.
+# headroom_tests(FOLDER [HEAVY] USES layer...): each test_*.c below tests/FOLDER is one ctest entry. The files are
+# linked into one program: unit/base/test_ring.c runs as `unit_base unit/base/ring`. A file that defines a global
+# function, such as a replacement for malloc, would affect the others. It gets a program of its own, as does one whose
+# main takes arguments. The folder's target builds those too. HEAVY labels the tests heavy, and keeps their program out
+# of the target `units`.
 function(headroom_tests folder)
-  cmake_parse_arguments(arg "" "" "USES" ${ARGN})
+  cmake_parse_arguments(arg "HEAVY" "" "USES" ${ARGN})
   set(root "${PROJECT_SOURCE_DIR}/tests")
   string(REPLACE "/" "_" program "${folder}")
-  string(REGEX REPLACE "/.*" "" label "${folder}")
+  string(REGEX REPLACE "/.*" "" labels "${folder}")
   add_executable(${program} "${CMAKE_CURRENT_BINARY_DIR}/${program}.c")
   target_link_libraries(${program} PRIVATE ${arg_USES} headroom_cmocka)
-  if(label STREQUAL "unit")
+  if(arg_HEAVY)
+    list(APPEND labels heavy)
+  elseif(labels STREQUAL "unit")
     add_dependencies(units ${program})
   endif()
 
@@ -78,7 +80,7 @@ function(headroom_tests folder)
       set(command ${program} ${name})
     endif()
     add_test(NAME ${name} COMMAND ${command} WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
-    set_tests_properties(${name} PROPERTIES LABELS ${label})
+    set_tests_properties(${name} PROPERTIES LABELS "${labels}")
   endforeach()
   configure_file("${PROJECT_SOURCE_DIR}/cmake/test_program.c.in" ${program}.c @ONLY)
 endfunction()

@@ -9,3 +9,8 @@ if(NOT DEFINED BUILD_TESTING)
   endif()
 endif()
 include(CTest)
+
+# headroom_label(LABEL test...): adds a label to tests of the current folder. docs/TESTING.md says what each one means.
+function(headroom_label label)
+  set_property(TEST ${ARGN} APPEND PROPERTY LABELS ${label})
+endfunction()

@@ -25,7 +25,7 @@ target_link_libraries(route_sim PUBLIC hr_region hr_world headroom_cmocka)
 add_library(region_sim STATIC lib/region_sim.c)
 target_link_libraries(region_sim PUBLIC hr_region hr_world limiter_fixture)
 
-add_custom_target(units) # all unit tests
+add_custom_target(units) # the unit tests that tests/run.sh runs
 headroom_tests(unit/clients USES hr_libheadroom)
 headroom_tests(unit/base USES hr_base)
 headroom_tests(unit/limiter USES limiter_fixture)
@@ -34,12 +34,14 @@ add_subdirectory(unit/storage)
 add_subdirectory(unit/gossip)
 headroom_tests(unit/region USES route_sim region_sim)
 headroom_tests(unit/node USES hr_command limiter_fixture)
-headroom_tests(unit/chaos USES hr_chaos)
+headroom_tests(unit/chaos HEAVY USES hr_chaos) # the simulator is slow to compile with sanitizers
 headroom_tests(unit/bench USES bench_codec)
 
-# The slowest start first, so that a parallel run does not end on one of them.
-set_tests_properties(unit/region/ownership/ownership unit/region/routing/router unit/node/core/caps unit/node/core/core
-                     unit/node/core/worker_pool PROPERTIES COST 100 TIMEOUT 1200)
+# These try many schedules. The slowest start first, so that a parallel run does not end on one of them.
+set(heavy unit/region/ownership/ownership unit/region/routing/router unit/node/core/caps unit/node/core/cap_customers
+          unit/node/core/worker_pool)
+headroom_label(heavy ${heavy})
+set_tests_properties(${heavy} unit/limiter/persist/save unit/node/shard/shard PROPERTIES COST 100 TIMEOUT 1200)
 
 # The golden vectors once more, from an encoder that shares nothing with rpc/.
 find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)

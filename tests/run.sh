@@ -1,21 +1,27 @@
 #!/bin/sh
-# Installs missing Debian packages, builds with the address and undefined behaviour sanitizers, and runs tests.
+# Installs missing Debian packages, builds with the address and undefined behaviour sanitizers, and runs tests. It
+# prints a summary, and the output of the tests that fail.
 #
-#   tests/run.sh                    the unit tests and one test of a real cluster
+#   tests/run.sh                    the unit tests, except those labelled heavy, and one test of a real cluster
 #   tests/run.sh --all [ARGUMENT]   every test but the full-scale runs of .ci/long
 #   tests/run.sh ARGUMENT...        the tests that these ctest arguments select, such as -R unit/limiter
 set -eu
 cd "$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)"
 jobs=$(nproc)
 
+targets=all
 if [ $# -eq 0 ]; then
-    set -- --tests-regex '^unit/|^region/counting$' --label-exclude '^long$'
+    targets='units headroomd'
+    set -- --tests-regex '^unit/|^region/counting$' --label-exclude '^(heavy|slow|long)$'
 elif [ "$1" = --all ]; then
     shift
     set -- --label-exclude '^long$' "$@"
 fi
 
 sh deploy/install-packages.sh build test
-cmake --preset asan -DBUILD_TESTING=ON
-cmake --build --preset asan --parallel "$jobs"
-exec ctest --preset asan --parallel "$jobs" "$@"
+echo 'building with sanitizers in build/asan'
+bash tests/quiet.sh cmake --preset asan -DBUILD_TESTING=ON
+# shellcheck disable=SC2086 # one word for each target
+bash tests/quiet.sh cmake --build --preset asan --parallel "$jobs" --target $targets
+echo 'testing'
+exec bash tests/quiet.sh ctest --preset asan --parallel "$jobs" --no-label-summary "$@"

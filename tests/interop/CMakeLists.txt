@@ -9,3 +9,11 @@ set_tests_properties(interop/promtool PROPERTIES LABELS interop TIMEOUT 300 SKIP
 
 # Real gateways and third-party clients at the front doors.
 headroom_scripts(interop interop)
+
+# Every commit is tested with the project's own clients and one real proxy. All other tests here are slow.
+get_directory_property(others TESTS)
+list(REMOVE_ITEM others interop/c_package interop/python_client)
+headroom_label(slow ${others})
+add_test(NAME interop/caddy
+         COMMAND Python3::Interpreter -B "${CMAKE_CURRENT_SOURCE_DIR}/test_gateways.py" "${PROJECT_BINARY_DIR}" Caddy)
+set_tests_properties(interop/caddy PROPERTIES LABELS interop SKIP_RETURN_CODE 77)

@@ -3,7 +3,7 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_test(NAME caps/phases
          COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/phases.py" "$<TARGET_FILE_DIR:headroomd>"
                  --short)
-set_tests_properties(caps/phases PROPERTIES LABELS region TIMEOUT 300 PROCESSORS 2)
+set_tests_properties(caps/phases PROPERTIES LABELS "region;slow" TIMEOUT 300 PROCESSORS 2)
 
 add_test(NAME caps/loose
          COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_loose.py" "$<TARGET_FILE_DIR:headroomd>")

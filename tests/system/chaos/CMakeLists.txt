@@ -3,13 +3,13 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_test(NAME chaos/run
          COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_run.py"
                  "$<TARGET_FILE_DIR:headroom-chaos>")
-set_tests_properties(chaos/run PROPERTIES LABELS chaos TIMEOUT 300)
+set_tests_properties(chaos/run PROPERTIES LABELS "chaos;slow" TIMEOUT 300)
 
 # The simulator's report, in a browser where there is one.
 add_test(NAME chaos/report
          COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_report.py"
                  "$<TARGET_FILE:headroom-chaos>" "${CMAKE_CURRENT_BINARY_DIR}/report")
-set_tests_properties(chaos/report PROPERTIES LABELS chaos TIMEOUT 300 SKIP_RETURN_CODE 77)
+set_tests_properties(chaos/report PROPERTIES LABELS "chaos;slow" TIMEOUT 300 SKIP_RETURN_CODE 77)
 
 # Usage, lists and sums; no process but its own.
 add_test(NAME chaos/usage

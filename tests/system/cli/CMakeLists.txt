@@ -6,4 +6,4 @@ foreach(subject IN ITEMS config usage daemon replay logs policy tables client co
                    $<TARGET_FILE:headroom> "${PROJECT_SOURCE_DIR}")
 endforeach()
 # It starts whole clusters, as those of tests/system/region do.
-set_tests_properties(cli/local PROPERTIES LABELS region TIMEOUT 300 PROCESSORS 2)
+set_tests_properties(cli/local PROPERTIES LABELS "region;slow" TIMEOUT 300 PROCESSORS 2)

@@ -6,6 +6,7 @@ foreach(subject IN ITEMS host connections names zones)
                        ENVIRONMENT "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/../region")
 endforeach()
 set_tests_properties(environment/zones PROPERTIES FIXTURES_REQUIRED released)
+headroom_label(slow environment/zones)
 
 foreach(scenario IN ITEMS aborted-connections changed-addresses failing-dns)
   add_test(NAME environment/${scenario} COMMAND headroom-chaos run ${scenario})

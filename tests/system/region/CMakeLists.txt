@@ -8,7 +8,18 @@ foreach(subject IN ITEMS alike caps counting changes fallback memory start stran
 endforeach()
 # These mostly wait: two of them may run at a time.
 set_tests_properties(region/caps region/fallback region/memory region/start region/strangers PROPERTIES PROCESSORS 1)
-add_test(NAME region/overload
-         COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_overload.py"
-                 "$<TARGET_FILE_DIR:headroomd>" --long)
-set_tests_properties(region/overload PROPERTIES LABELS long TIMEOUT 600 RUN_SERIAL ON)
+# The slowest start first, so that a parallel run does not end on one of them.
+set_tests_properties(region/caps region/changes PROPERTIES COST 100)
+headroom_label(slow region/strangers)
+
+# Each of these needs the machine to itself: full-length loads (--long), or the stated failover times (--strict).
+function(add_serial_test name subject option)
+  add_test(NAME region/${name}
+           COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/test_${subject}.py"
+                   "$<TARGET_FILE_DIR:headroomd>" ${option})
+  set_tests_properties(region/${name} PROPERTIES LABELS long TIMEOUT 600 RUN_SERIAL ON)
+endfunction()
+add_serial_test(overload overload --long)
+add_serial_test(caps_long caps --long)
+add_serial_test(changes_strict changes --strict)
+add_serial_test(fallback_strict fallback --strict)
