@@ -10,25 +10,23 @@
 #define LOOK_MS 50            /* for a new file */
 #define CONNECTIONS_MAX 10000 /* of one relay */
 
-static const char help[] =
-    "usage: headroom-chaos links FILE\n"
-    "\n"
-    "Relays the traffic between the regions of a local cluster, with the delay, loss and cuts in FILE.\n"
-    "Reloads FILE when it is replaced. `headroom local --wan-delay` writes the file and starts this command.\n"
-    "One entry per line:\n"
-    "\n"
-    "  delay 80ms          one-way delay between regions\n"
-    "  loss 20%            share of the traffic that is delayed by a retransmission\n"
-    "  region NAME ADDRESS connections from ADDRESS belong to the region\n"
-    "  relay NAME FROM TO  listen on FROM and forward to the region's node at TO (HOST:PORT, IPv4)\n"
-    "  cut NAME            nothing passes between the region and the others\n"
-    "  mute NAME           nothing that the region sends reaches the others\n"
-    "  deaf NAME           nothing that the others send reaches the region\n"
-    "\n"
-    "  --help     print this\n"
-    "  --version  print the version\n"
-    "\n"
-    "Exit status: 2 wrong usage, an invalid file, or an address that cannot be bound.\n";
+static const struct hr_help help = {
+    .before =
+        "usage: headroom-chaos links FILE\n"
+        "\n"
+        "Relays the traffic between the regions of a local cluster, with the delay, loss and cuts in FILE.\n"
+        "Reloads FILE when it is replaced. `headroom local --wan-delay` writes the file and starts this command.\n"
+        "One entry per line:\n"
+        "\n"
+        "  delay 80ms          one-way delay between regions\n"
+        "  loss 20%            share of the traffic that is delayed by a retransmission\n"
+        "  region NAME ADDRESS connections from ADDRESS belong to the region\n"
+        "  relay NAME FROM TO  listen on FROM and forward to the region's node at TO (HOST:PORT, IPv4)\n"
+        "  cut NAME            nothing passes between the region and the others\n"
+        "  mute NAME           nothing that the region sends reaches the others\n"
+        "  deaf NAME           nothing that the others send reaches the region\n",
+    .after = "Exit status: 2 wrong usage, an invalid file, or an address that cannot be bound.\n",
+};
 
 struct program {
     const char *path;
@@ -168,13 +166,9 @@ static int serve(const char *path)
 
 int hr_chaos_links(int argc, char **argv)
 {
-    static const struct option table[] = {HR_OPTIONS_COMMON};
-    int status = HR_EXIT_DONE;
-    if (hr_cmd_option(argc, argv, table, help, &status) == HR_OPTION_EXIT) {
-        return status;
+    const struct hr_operands operands = hr_options_parse(argc, argv, &help, NULL, NULL);
+    if (operands.count != 1) {
+        return hr_cmd_usage("links takes one FILE");
     }
-    if (argc - optind != 1) {
-        return hr_cmd_usage(argv[0], "links takes one FILE");
-    }
-    return serve(argv[optind]);
+    return serve(operands.at[0]);
 }

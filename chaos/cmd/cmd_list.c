@@ -7,14 +7,11 @@
 #include "chaos/sim/schedule.h"
 #include "node/text/value_text.h"
 
-static const char help[] =
-    "usage: headroom-chaos list [--json]\n"
-    "\n"
-    "Lists the scenarios of `headroom-chaos run`, and the faults and invariants of `headroom-chaos sim`.\n"
-    "\n"
-    "  --json     print the same as JSON, on one line\n"
-    "  --help     print this\n"
-    "  --version  print the version\n";
+static const struct hr_help help = {
+    .before = "usage: headroom-chaos list [--json]\n"
+              "\n"
+              "Lists the scenarios of `headroom-chaos run`, and the faults and invariants of `headroom-chaos sim`.\n",
+};
 
 /* The second line: of what cluster, and what must hold besides the cap. */
 static void print_wants(const struct hr_scenario *scenario)
@@ -138,18 +135,11 @@ static void print(void)
 
 int hr_chaos_list(int argc, char **argv)
 {
-    enum { JSON = HR_OPTION_OWN };
-    static const struct option table[] = {{"json", no_argument, NULL, JSON}, HR_OPTIONS_COMMON};
-    int option = 0, status = HR_EXIT_DONE;
     bool is_json = false;
-    while ((option = hr_cmd_option(argc, argv, table, help, &status)) != HR_OPTION_END) {
-        if (option == HR_OPTION_EXIT) {
-            return status;
-        }
-        is_json = true;
-    }
-    if (optind < argc) {
-        return hr_cmd_usage(argv[0], "list takes no argument, not %s", argv[optind]);
+    const struct hr_option options[] = {{"json", NULL, "print the same as JSON, on one line", .flag = &is_json}, {0}};
+    const struct hr_operands operands = hr_options_parse(argc, argv, &help, options, NULL);
+    if (operands.count > 0) {
+        return hr_cmd_usage("list takes no argument, not %s", operands.at[0]);
     }
     (is_json ? print_json : print)();
     return HR_EXIT_DONE;

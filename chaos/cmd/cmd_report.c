@@ -8,20 +8,14 @@
 #include "chaos/report/results_jansson.h"
 #include "node/text/value_text.h"
 
-static const char help[] =
-    "usage: headroom-chaos report [--json] [FILE...]\n"
-    "\n"
-    "Summarises the output of `sim --json` and `run --json`, read from the FILEs or standard input:\n"
-    "totals, wrong admissions and denials, the verdict of each check, and a command that reproduces\n"
-    "each failure. For an HTML page of one run, pass --report FILE to sim or run.\n"
-    "\n"
-    "  --json     print the sum as JSON, on one line\n"
-    "  --help     print this\n"
-    "  --version  print the version\n"
-    "\n"
-    "Exit status: 0 everything held, 1 something was violated, 2 wrong usage or invalid input.\n";
-
-enum { JSON = HR_OPTION_OWN };
+static const struct hr_help help = {
+    .before = "usage: headroom-chaos report [--json] [FILE...]\n"
+              "\n"
+              "Summarises the output of `sim --json` and `run --json`, read from the FILEs or standard input:\n"
+              "totals, wrong admissions and denials, the verdict of each check, and a command that reproduces\n"
+              "each failure. For an HTML page of one run, pass --report FILE to sim or run.\n",
+    .after = "Exit status: 0 everything held, 1 something was violated, 2 wrong usage or invalid input.\n",
+};
 
 /* --- reading --- */
 
@@ -61,10 +55,10 @@ static bool add_file(struct hr_results *results, const char *path, struct hr_pro
     return is_good;
 }
 
-static bool read_all(struct hr_results *results, int count, char **paths, struct hr_problem *ret_problem)
+static bool read_all(struct hr_results *results, uint32_t count, char **paths, struct hr_problem *ret_problem)
 {
     bool is_good = count > 0 || add_lines(results, stdin, "standard input", ret_problem);
-    for (int i = 0; i < count && is_good; i++) {
+    for (uint32_t i = 0; i < count && is_good; i++) {
         is_good = add_file(results, paths[i], ret_problem);
     }
     if (is_good && results->sims == 0 && results->scenario_count == 0) {
@@ -221,18 +215,13 @@ static void print_json(const struct hr_results *results)
 
 int hr_chaos_report(int argc, char **argv)
 {
-    static const struct option table[] = {{"json", no_argument, NULL, JSON}, HR_OPTIONS_COMMON};
     struct hr_results results = {0};
     struct hr_problem problem;
     bool is_json = false;
-    int option = 0, status = HR_EXIT_DONE;
-    while ((option = hr_cmd_option(argc, argv, table, help, &status)) != HR_OPTION_END) {
-        if (option == HR_OPTION_EXIT) {
-            return status;
-        }
-        is_json = true;
-    }
-    if (read_all(&results, argc - optind, argv + optind, &problem)) {
+    const struct hr_option options[] = {{"json", NULL, "print the sum as JSON, on one line", .flag = &is_json}, {0}};
+    const struct hr_operands operands = hr_options_parse(argc, argv, &help, options, NULL);
+    int status = HR_EXIT_DONE;
+    if (read_all(&results, operands.count, operands.at, &problem)) {
         (is_json ? print_json : print)(&results);
         status = hr_results_held(&results) ? HR_EXIT_DONE : HR_EXIT_FAILED;
     } else {

@@ -6,69 +6,23 @@
 #include "chaos/live/run.h"
 #include "chaos/report/page.h"
 
-static const char help[] =
-    "usage: headroom-chaos run SCENARIO [OPTION...]\n"
-    "\n"
-    "Starts real nodes on loopback, sends them load, injects the faults of SCENARIO, checks the results\n"
-    "and compares them with a central limiter. SCENARIO is a name from `headroom-chaos list` or a YAML file.\n"
-    "\n"
-    "  --seconds N    scale the scenario and its faults to N seconds\n"
-    "  --data DIR     keep the nodes' files and logs in DIR (default: a temporary folder, removed if\n"
-    "                 every check holds)\n"
-    "  --report FILE  write an HTML report\n"
-    "  --json         print the result as one line of JSON\n"
-    "  --netns        drop real packets with nftables, in a new network namespace (needs root)\n"
-    "  --faketime     shift wall clocks with libfaketime instead of the chaos.clock method\n"
-    "  --print        print a built-in scenario as YAML and exit\n"
-    "  --help         print this\n"
-    "  --version      print the version\n"
-    "\n"
-    "Exit status: 0 every check held, 1 one was violated, 2 wrong usage or an invalid scenario,\n"
-    "3 the cluster did not start.\n";
+static const struct hr_help help = {
+    .before =
+        "usage: headroom-chaos run SCENARIO [OPTION...]\n"
+        "\n"
+        "Starts real nodes on loopback, sends them load, injects the faults of SCENARIO, checks the results\n"
+        "and compares them with a central limiter. SCENARIO is a name from `headroom-chaos list` or a YAML file.\n",
+    .after = "Exit status: 0 every check held, 1 one was violated, 2 wrong usage or an invalid scenario,\n"
+             "3 the cluster did not start.\n",
+};
 
 #define SECONDS_MAX 3600
 
 struct options {
-    unsigned seconds; /* 0: as the scenario says */
+    uint64_t seconds; /* 0: as the scenario says */
     const char *data, *report;
     bool is_json, is_print, is_netns, is_faketime;
 };
-
-enum { SECONDS = HR_OPTION_OWN, DATA, REPORT, JSON, PRINT, NETNS, FAKETIME };
-
-static int take_option(struct options *options, int option)
-{
-    char *end = NULL;
-    unsigned long seconds;
-    switch (option) {
-    case SECONDS:
-        seconds = strtoul(optarg, &end, 10);
-        if (optarg[0] < '0' || optarg[0] > '9' || *end != '\0' || seconds < 1 || seconds > SECONDS_MAX) {
-            return hr_cmd_usage("run", "--seconds must be a whole number from 1 to %d", SECONDS_MAX);
-        }
-        options->seconds = (unsigned)seconds;
-        break;
-    case DATA:
-        options->data = optarg;
-        break;
-    case REPORT:
-        options->report = optarg;
-        break;
-    case JSON:
-        options->is_json = true;
-        break;
-    case NETNS:
-        options->is_netns = true;
-        break;
-    case FAKETIME:
-        options->is_faketime = true;
-        break;
-    default:
-        options->is_print = true;
-        break;
-    }
-    return HR_EXIT_DONE;
-}
 
 /* NULL: none of those that come with the program. */
 static const struct hr_scenario_text *find_text(const char *name)
@@ -92,7 +46,7 @@ static int print_text(const char *name)
 {
     const struct hr_scenario_text *text = find_text(name);
     if (text == NULL) {
-        return hr_cmd_usage("run", "--print is for the scenarios of headroom-chaos list, not %s", name);
+        return hr_cmd_usage("--print is for the scenarios of headroom-chaos list, not %s", name);
     }
     (void)fwrite(text->text.at, 1, text->text.bytes, stdout); /* whether it could be written, main asks at the end */
     return HR_EXIT_DONE;
@@ -121,7 +75,7 @@ static void write_command(const char *name, const struct options *options, char 
 {
     char seconds[32] = "";
     if (options->seconds > 0) {
-        (void)snprintf(seconds, sizeof(seconds), " --seconds %u", options->seconds);
+        (void)snprintf(seconds, sizeof(seconds), " --seconds %u", (unsigned)options->seconds);
     }
     (void)snprintf(text, bytes, "headroom-chaos run %s%s%s%s", name, seconds, options->is_netns ? " --netns" : "",
                    options->is_faketime ? " --faketime" : "");
@@ -136,7 +90,7 @@ static int run(const char *name, const struct options *options)
         return hr_cmd_fail(&problem);
     }
     if (options->seconds > 0) {
-        hr_scenario_scale(&run.scenario, options->seconds * HR_NS_PER_S);
+        hr_scenario_scale(&run.scenario, (hr_ns)options->seconds * HR_NS_PER_S);
     }
     run.folder = options->data;
     run.is_quiet = options->is_json;
@@ -152,21 +106,25 @@ static int run(const char *name, const struct options *options)
 
 int hr_chaos_run(int argc, char **argv)
 {
-    static const struct option table[] = {
-        {"seconds", required_argument, NULL, SECONDS}, {"data", required_argument, NULL, DATA},
-        {"report", required_argument, NULL, REPORT},   {"json", no_argument, NULL, JSON},
-        {"print", no_argument, NULL, PRINT},           {"netns", no_argument, NULL, NETNS},
-        {"faketime", no_argument, NULL, FAKETIME},     HR_OPTIONS_COMMON};
     struct options options = {0};
-    int option = 0, status = HR_EXIT_DONE;
-    while ((option = hr_cmd_option(argc, argv, table, help, &status)) != HR_OPTION_END) {
-        status = option == HR_OPTION_EXIT ? status : take_option(&options, option);
-        if (option == HR_OPTION_EXIT || status != HR_EXIT_DONE) {
-            return status;
-        }
+    const struct hr_option table[] = {
+        {"seconds", "N", "scale the scenario and its faults to N seconds", .number = &options.seconds, .min = 1,
+         .max = SECONDS_MAX},
+        {"data", "DIR",
+         "keep the nodes' files and logs in DIR (default: a temporary folder, removed if every check holds)",
+         .text = &options.data},
+        {"report", "FILE", "write an HTML report", .text = &options.report},
+        {"json", NULL, "print the result as one line of JSON", .flag = &options.is_json},
+        {"netns", NULL, "drop real packets with nftables, in a new network namespace (needs root)",
+         .flag = &options.is_netns},
+        {"faketime", NULL, "shift wall clocks with libfaketime instead of the chaos.clock method",
+         .flag = &options.is_faketime},
+        {"print", NULL, "print a built-in scenario as YAML and exit", .flag = &options.is_print},
+        {0},
+    };
+    const struct hr_operands operands = hr_options_parse(argc, argv, &help, table, NULL);
+    if (operands.count != 1) {
+        return hr_cmd_usage("run takes one SCENARIO");
     }
-    if (argc - optind != 1) {
-        return hr_cmd_usage(argv[0], "run takes one SCENARIO");
-    }
-    return options.is_print ? print_text(argv[optind]) : run(argv[optind], &options);
+    return options.is_print ? print_text(operands.at[0]) : run(operands.at[0], &options);
 }

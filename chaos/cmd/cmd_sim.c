@@ -1,4 +1,3 @@
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,62 +11,33 @@
 #include "chaos/sim/limits_builtin.h"
 #include "chaos/sim/shrink.h"
 #include "chaos/world/random.h"
-#include "limiter/policy/amount_text.h"
 #include "node/net/clock.h"
 #include "node/text/file_bytes.h"
 
 #define SCHEDULE_BYTES_MAX (4U << 20)
 #define LASTS_DEFAULT_NS (300 * HR_NS_PER_S)
 
-static const char help[] =
-    "usage: headroom-chaos sim [OPTION...]\n"
-    "\n"
-    "Simulates a cluster in virtual time, injects faults, checks every answer against the invariants\n"
-    "and compares it with a central limiter. The same options always give the same output.\n"
-    "\n"
-    "  --seed N         the first seed (default 1)\n"
-    "  --seeds N        number of consecutive seeds to run (default 1)\n"
-    "  --lasts D        simulated time of each run, such as 90s or 10m (default 300s, at least 20s)\n"
-    "  --hours H        the same in hours\n"
-    "  --limits FILE    the limits file (default: one limit of each algorithm)\n"
-    "  --caps           use built-in limits with strict global caps\n"
-    "  --loose          use built-in limits with loose global caps\n"
-    "  --policy         use built-in limits with rules, costs, overrides and penalties\n"
-    "  --workload NAME  mixed (default): any key in any region, with varying costs\n"
-    "                   customers: 90 % stay in one region, 8 % roam, 2 % abuse all regions\n"
-    "  --workers N      workers per node, 1 to 8 (default 1)\n"
-    "  --schedule FILE  inject the faults in FILE instead of random ones\n"
-    "  --faults LIST    inject only these kinds of faults, such as cut,crash; or none\n"
-    "  --report FILE    write an HTML report of the last run\n"
-    "  --json           print each run as a line of JSON\n"
-    "  --no-shrink      do not minimise the fault schedule of a failed run\n"
-#ifdef HEADROOM_DEFECTS
-    "  --defect NAME    put this defect into every node\n"
-#endif
-    "\n"
-    "Chosen by the seed unless given:\n"
-    "  --regions N      regions, 1 to 8\n"
-    "  --nodes N        nodes per region, 1 to 20\n"
-    "  --rps N          requests per second, over all regions\n"
-    "  --keys N         distinct values of each key attribute; or customers, 50 to 100000\n"
-    "  --flush D        the nodes' flush interval\n"
-    "  --route PERCENT  share of requests sent straight to the counter's last known owner\n"
-    "\n"
-    "  --help           print this\n"
-    "  --version        print the version\n"
-    "\n"
-    "Exit status: 0 every invariant held, 1 one was violated, 2 wrong usage or invalid input.\n";
+static const struct hr_help help = {
+    .before = "usage: headroom-chaos sim [OPTION...]\n"
+              "\n"
+              "Simulates a cluster in virtual time, injects faults, checks every answer against the invariants\n"
+              "and compares it with a central limiter. The same options always give the same output.\n",
+    .after = "Exit status: 0 every invariant held, 1 one was violated, 2 wrong usage or invalid input.\n",
+};
 
 #define ROUTE_DRAWN 101
 
-struct builtin {
+/* The limits of a run without --limits. */
+enum { REGIONAL, STRICT, LOOSE, POLICY };
+static const struct {
     const char *option, *name;
     const struct hr_span *text;
+} builtins[] = {
+    [REGIONAL] = {NULL, "built in", &hr_limits_builtin},
+    [STRICT] = {"--caps", "built in, with global caps", &hr_limits_builtin_caps},
+    [LOOSE] = {"--loose", "built in, with loose caps", &hr_limits_builtin_loose},
+    [POLICY] = {"--policy", "built in, with a policy", &hr_limits_builtin_policy},
 };
-static const struct builtin builtin_regional = {NULL, "built in", &hr_limits_builtin};
-static const struct builtin builtin_strict = {"--caps", "built in, with global caps", &hr_limits_builtin_caps};
-static const struct builtin builtin_loose = {"--loose", "built in, with loose caps", &hr_limits_builtin_loose};
-static const struct builtin builtin_policy = {"--policy", "built in, with a policy", &hr_limits_builtin_policy};
 
 /* 0 where it was not given, but for route. */
 struct wishes {
@@ -77,7 +47,7 @@ struct wishes {
     uint64_t lasts_ns, flush_ns;
     uint32_t strikes;
     const char *limits_path, *schedule_path, *report_path;
-    const struct builtin *builtin; /* the limits without a file */
+    int builtin; /* an index into builtins */
     bool json, no_shrink, has_customers;
     const char *faults; /* as given */
 };
@@ -94,36 +64,27 @@ struct run {
 
 /* --- options --- */
 
-static bool parse_whole(const char *text, uint64_t min, uint64_t max, uint64_t *ret_value)
+static bool parse_hours(const char *text, void *lasts_ns)
 {
-    char *end = NULL;
-    errno = 0;
-    unsigned long long value = strtoull(text, &end, 10);
-    if (text[0] < '0' || text[0] > '9' || *end != '\0' || errno != 0 || value < min || value > max) {
-        return false;
-    }
-    *ret_value = value;
-    return true;
+    const uint64_t hour_ns = 3600 * (uint64_t)HR_NS_PER_S;
+    uint64_t hours = 0;
+    bool is_valid = hr_option_number(text, 1, (uint64_t)HR_SIM_NS_MAX / hour_ns, &hours);
+    *(uint64_t *)lasts_ns = hours * hour_ns;
+    return is_valid;
 }
 
-static bool parse_duration(const char *text, uint64_t min_ns, uint64_t *ret_ns)
+static bool parse_workload(const char *text, void *to)
 {
-    return hr_period_parse(hr_span_of(text), ret_ns) == HR_OK && *ret_ns >= min_ns;
+    bool *has_customers = to;
+    *has_customers = strcmp(text, "customers") == 0;
+    return *has_customers || strcmp(text, "mixed") == 0;
 }
 
-static bool parse_hours(const char *text, uint64_t *ret_ns)
+static bool parse_faults(const char *text, void *to)
 {
-    uint64_t hours;
-    if (!parse_whole(text, 1, (uint64_t)(HR_SIM_NS_MAX / HR_NS_PER_S / 3600), &hours)) {
-        return false;
-    }
-    *ret_ns = hours * 3600 * (uint64_t)HR_NS_PER_S;
-    return true;
-}
-
-static bool parse_strikes(const char *text, uint32_t *ret_strikes)
-{
-    *ret_strikes = 0;
+    struct wishes *wishes = to;
+    wishes->faults = text;
+    wishes->strikes = 0;
     if (strcmp(text, "none") == 0) {
         return true;
     }
@@ -133,158 +94,70 @@ static bool parse_strikes(const char *text, uint32_t *ret_strikes)
         if (!hr_strike_find((struct hr_span){text, bytes}, &strike)) {
             return false;
         }
-        *ret_strikes |= 1U << strike;
+        wishes->strikes |= 1U << strike;
         text += bytes + (text[bytes] == ',');
     }
     return true;
 }
 
 #ifdef HEADROOM_DEFECTS
-static bool parse_defect(const char *text)
+static bool parse_defect(const char *text, void *unused)
 {
+    (void)unused;
     return hr_defect_choose(text);
-}
-#else
-static bool parse_defect(const char *text)
-{
-    (void)text;
-    return false;
 }
 #endif
 
-enum {
-    SEED = HR_OPTION_OWN,
-    SEEDS,
-    HOURS,
-    LASTS,
-    LIMITS,
-    CAPS,
-    LOOSE,
-    POLICY,
-    WORKLOAD,
-    SCHEDULE,
-    FAULTS,
-    REPORT,
-    JSON,
-    NO_SHRINK,
-    DEFECT,
-    REGIONS,
-    NODES,
-    RPS,
-    KEYS,
-    WORKERS,
-    ROUTE,
-    FLUSH
-};
-
-/* False: the value is none for this option. */
-static bool take_option(struct wishes *wishes, int option)
+/* Returns an exit status. */
+static int parse(int argc, char **argv, struct wishes *wishes)
 {
-    switch (option) {
-    case SEED:
-        return parse_whole(optarg, 0, UINT64_MAX, &wishes->seed);
-    case SEEDS:
-        return parse_whole(optarg, 1, UINT32_MAX, &wishes->seeds);
-    case HOURS:
-        return parse_hours(optarg, &wishes->lasts_ns);
-    case LASTS:
-        return parse_duration(optarg, (uint64_t)HR_SIM_NS_MIN, &wishes->lasts_ns);
-    case LIMITS:
-        wishes->limits_path = optarg;
-        return true;
-    case CAPS:
-    case LOOSE:
-    case POLICY:
-        wishes->builtin = option == CAPS ? &builtin_strict : option == LOOSE ? &builtin_loose : &builtin_policy;
-        return true;
-    case WORKLOAD:
-        wishes->has_customers = strcmp(optarg, "customers") == 0;
-        return wishes->has_customers || strcmp(optarg, "mixed") == 0;
-    case SCHEDULE:
-        wishes->schedule_path = optarg;
-        return true;
-    case FAULTS:
-        wishes->faults = optarg;
-        return parse_strikes(optarg, &wishes->strikes);
-    case REPORT:
-        wishes->report_path = optarg;
-        return true;
-    case JSON:
-        wishes->json = true;
-        return true;
-    case NO_SHRINK:
-        wishes->no_shrink = true;
-        return true;
-    case DEFECT:
-        return parse_defect(optarg);
-    case REGIONS:
-        return parse_whole(optarg, 1, HR_SIM_REGIONS_MAX, &wishes->regions);
-    case NODES:
-        return parse_whole(optarg, 1, HR_SIM_REGION_NODES_MAX, &wishes->nodes);
-    case RPS:
-        return parse_whole(optarg, 1, HR_SIM_RPS_MAX, &wishes->rps);
-    case KEYS:
-        return parse_whole(optarg, 1, HR_SIM_KEYS_MAX, &wishes->keys);
-    case WORKERS:
-        return parse_whole(optarg, 1, HR_SIM_WORKERS_MAX, &wishes->workers);
-    case ROUTE:
-        return parse_whole(optarg, 0, 100, &wishes->route);
-    default:
-        return parse_duration(optarg, 1, &wishes->flush_ns);
-    }
-}
-
-/* False: the command ends here, with *ret_exit. */
-static bool parse_arguments(int argc, char **argv, struct wishes *wishes, int *ret_exit)
-{
-    static const struct option table[] = {
-        {"seed", required_argument, NULL, SEED},
-        {"seeds", required_argument, NULL, SEEDS},
-        {"hours", required_argument, NULL, HOURS},
-        {"lasts", required_argument, NULL, LASTS},
-        {"limits", required_argument, NULL, LIMITS},
-        {"caps", no_argument, NULL, CAPS},
-        {"schedule", required_argument, NULL, SCHEDULE},
-        {"faults", required_argument, NULL, FAULTS},
-        {"report", required_argument, NULL, REPORT},
-        {"json", no_argument, NULL, JSON},
-        {"no-shrink", no_argument, NULL, NO_SHRINK},
-        {"defect", required_argument, NULL, DEFECT},
-        {"regions", required_argument, NULL, REGIONS},
-        {"nodes", required_argument, NULL, NODES},
-        {"rps", required_argument, NULL, RPS},
-        {"keys", required_argument, NULL, KEYS},
-        {"flush", required_argument, NULL, FLUSH},
-        {"workers", required_argument, NULL, WORKERS},
-        {"route", required_argument, NULL, ROUTE},
-        {"workload", required_argument, NULL, WORKLOAD},
-        {"loose", no_argument, NULL, LOOSE},
-        {"policy", no_argument, NULL, POLICY},
-        HR_OPTIONS_COMMON,
+    const struct hr_option options[] = {
+        {"seed", "N", "the first seed (default 1)", .number = &wishes->seed, .max = UINT64_MAX},
+        {"seeds", "N", "number of consecutive seeds to run (default 1)", .number = &wishes->seeds, .min = 1,
+         .max = UINT32_MAX},
+        {"lasts", "D", "simulated time of each run, such as 90s or 10m (default 300s, at least 20s)",
+         .period = &wishes->lasts_ns, .min = HR_SIM_NS_MIN, .must = "be a time from 20s to 366d"},
+        {"hours", "H", "the same in hours", .parse = parse_hours, .to = &wishes->lasts_ns,
+         .must = "be a whole number from 1 to 100000"},
+        {"limits", "FILE", "the limits file (default: one limit of each algorithm)", .text = &wishes->limits_path},
+        {"caps", NULL, "use built-in limits with strict global caps", .choice = &wishes->builtin, .chosen = STRICT},
+        {"loose", NULL, "use built-in limits with loose global caps", .choice = &wishes->builtin, .chosen = LOOSE},
+        {"policy", NULL, "use built-in limits with rules, costs, overrides and penalties", .choice = &wishes->builtin,
+         .chosen = POLICY},
+        {"workload", "NAME",
+         "mixed (default): any key in any region, with varying costs\n"
+         "customers: 90 % stay in one region, 8 % roam, 2 % abuse all regions",
+         .parse = parse_workload, .to = &wishes->has_customers, .must = "be mixed or customers"},
+        {"workers", "N", "workers per node, 1 to 8 (default 1)", .number = &wishes->workers, .min = 1,
+         .max = HR_SIM_WORKERS_MAX},
+        {"schedule", "FILE", "inject the faults in FILE instead of random ones", .text = &wishes->schedule_path},
+        {"faults", "LIST", "inject only these kinds of faults, such as cut,crash; or none", .parse = parse_faults,
+         .to = wishes, .must = "be none, or faults from headroom-chaos list with commas between them"},
+        {"report", "FILE", "write an HTML report of the last run", .text = &wishes->report_path},
+        {"json", NULL, "print each run as a line of JSON", .flag = &wishes->json},
+        {"no-shrink", NULL, "do not minimise the fault schedule of a failed run", .flag = &wishes->no_shrink},
+#ifdef HEADROOM_DEFECTS
+        {"defect", "NAME", "put this defect into every node", .parse = parse_defect,
+         .must = "be a defect from headroom-chaos list"},
+#endif
+        {"regions", "N", "regions, 1 to 8", .number = &wishes->regions, .min = 1, .max = HR_SIM_REGIONS_MAX,
+         .heading = "Chosen by the seed unless given:"},
+        {"nodes", "N", "nodes per region, 1 to 20", .number = &wishes->nodes, .min = 1, .max = HR_SIM_REGION_NODES_MAX},
+        {"rps", "N", "requests per second, over all regions", .number = &wishes->rps, .min = 1, .max = HR_SIM_RPS_MAX},
+        {"keys", "N", "distinct values of each key attribute; or customers, 50 to 100000", .number = &wishes->keys,
+         .min = 1, .max = HR_SIM_KEYS_MAX},
+        {"flush", "D", "the nodes' flush interval", .period = &wishes->flush_ns, .must = "be a time from 1ms to 366d"},
+        {"route", "PERCENT", "share of requests sent straight to the counter's last known owner",
+         .number = &wishes->route, .max = 100},
+        {0},
     };
-    int option, index = 0;
-    while ((option = hr_cmd_option(argc, argv, table, help, ret_exit)) != HR_OPTION_END) {
-        if (option == HR_OPTION_EXIT) {
-            return false;
-        }
-        for (index = 0; table[index].val != option; index++) {
-        }
-        if (!take_option(wishes, option)) {
-            *ret_exit = hr_cmd_usage(argv[0], "--%s cannot be %s", table[index].name, optarg);
-            return false;
-        }
-    }
+    const struct hr_operands operands = hr_options_parse(argc, argv, &help, options, NULL);
     if (wishes->has_customers && wishes->keys != 0 &&
         (wishes->keys < HR_CUSTOMERS_MIN || wishes->keys > HR_SIM_CUSTOMERS_MAX)) {
-        *ret_exit = hr_cmd_usage(argv[0], "--keys must be %d to %d for the customer workload", HR_CUSTOMERS_MIN,
-                                 HR_SIM_CUSTOMERS_MAX);
-        return false;
+        return hr_cmd_usage("--keys must be %d to %d for the customer workload", HR_CUSTOMERS_MIN,
+                            HR_SIM_CUSTOMERS_MAX);
     }
-    if (optind < argc) {
-        *ret_exit = hr_cmd_usage(argv[0], "sim takes options only, not %s", argv[optind]);
-        return false;
-    }
-    return true;
+    return operands.count > 0 ? hr_cmd_usage("sim takes options only, not %s", operands.at[0]) : HR_EXIT_DONE;
 }
 
 /* --- one seed --- */
@@ -356,7 +229,7 @@ static void write_command(const struct run *run, const struct hr_sim_options *op
                    options->rps, options->keys, options->flush_interval_ns / HR_NS_PER_MS, options->workers,
                    options->route_percent);
     append_option(text, bytes, "--limits ", wishes->limits_path);
-    append_option(text, bytes, "", wishes->limits_path == NULL ? wishes->builtin->option : NULL);
+    append_option(text, bytes, "", wishes->limits_path == NULL ? builtins[wishes->builtin].option : NULL);
     append_option(text, bytes, "--workload ", wishes->has_customers ? "customers" : NULL);
     append_option(text, bytes, "--faults ", wishes->faults);
     append_option(text, bytes, "--schedule ", wishes->schedule_path);
@@ -414,7 +287,8 @@ static bool run_seed(struct run *run, uint64_t seed, bool is_last)
         make_schedule(run, &options, &schedule) && hr_sim_run(&options, &schedule, false, &outcome, &run->problem);
     if (is_good) {
         write_command(run, &options, command, sizeof(command));
-        const char *limits = run->wishes.limits_path == NULL ? run->wishes.builtin->name : run->wishes.limits_path;
+        const char *limits =
+            run->wishes.limits_path == NULL ? builtins[run->wishes.builtin].name : run->wishes.limits_path;
         const struct hr_sim_told told = {&options, &schedule, &outcome, limits, command};
         is_good = tell(run, &told, is_last);
         hr_sim_outcome_deinit(&outcome);
@@ -429,7 +303,7 @@ static bool open_inputs(struct run *run)
 {
     const struct wishes *wishes = &run->wishes;
     run->limits = wishes->limits_path == NULL
-                      ? hr_limits_file_parse(*wishes->builtin->text, "built-in limits", &run->problem)
+                      ? hr_limits_file_parse(*builtins[wishes->builtin].text, "built-in limits", &run->problem)
                       : hr_limits_file_load(wishes->limits_path, &run->problem);
     if (run->limits == NULL || wishes->schedule_path == NULL) {
         return run->limits != NULL;
@@ -464,13 +338,9 @@ static void print_sum(const struct run *run)
 
 int hr_chaos_sim(int argc, char **argv)
 {
-    struct run run = {.wishes = {.seed = 1,
-                                 .seeds = 1,
-                                 .builtin = &builtin_regional,
-                                 .route = ROUTE_DRAWN,
-                                 .strikes = (1U << HR_STRIKE_COUNT) - 1}};
-    int status = HR_EXIT_DONE;
-    if (!parse_arguments(argc, argv, &run.wishes, &status)) {
+    struct run run = {.wishes = {.seed = 1, .seeds = 1, .route = ROUTE_DRAWN, .strikes = (1U << HR_STRIKE_COUNT) - 1}};
+    int status = parse(argc, argv, &run.wishes);
+    if (status != HR_EXIT_DONE) {
         return status;
     }
     hr_ns began_at = hr_clock_steady();

@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "node/cli/client/client.h"
-#include "node/cli/cmd.h"
 #include "node/cli/local/local_files.h"
 #include "node/cli/local/local_links.h"
+#include "node/text/cmd.h"
 #include "rpc/api/response.h"
 #include "rpc/msgpack/pairs.h"
 

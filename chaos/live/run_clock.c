@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "chaos/live/run.h"
-#include "node/cli/cmd.h"
+#include "node/text/cmd.h"
 
 #define PATH_BYTES (HR_CONFIG_PATH_BYTES_MAX + HR_CONFIG_NAME_BYTES_MAX + 16)
 

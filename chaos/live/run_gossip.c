@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "chaos/live/run.h"
-#include "node/cli/cmd.h"
+#include "node/text/cmd.h"
 
 #define PATH_BYTES (HR_CONFIG_PATH_BYTES_MAX + HR_CONFIG_NAME_BYTES_MAX + 32)
 #define ABORTED_CONNECTIONS 8

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "chaos/live/run.h"
-#include "node/cli/cmd.h"
+#include "node/text/cmd.h"
 
 static int refuse(const char *what, const char *where)
 {

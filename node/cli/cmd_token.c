@@ -1,23 +1,18 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/cli/cmd.h"
+#include "node/cli/commands.h"
 #include "node/config/node/tokens_sodium.h"
 
-static const char help[] =
-    "usage: headroom token new ROLE NAME [OPTION...]\n"
-    "\n"
-    "Makes a random token for a client, and the line that admits it. The line goes into the nodes'\n"
-    "auth.tokens_file; it holds only a digest, so the token cannot be shown again.\n"
-    "\n"
-    "ROLE is check (decisions, charges and leases), read (status and metrics) or admin (everything).\n"
-    "\n"
-    "  --append FILE     append the line to FILE, and print only the token\n"
-    "  --json            print both as JSON\n"
-    "  --help            print this help\n"
-    "  --version         print the version\n"
-    "\n"
-    "Exit status: 0 done, 2 wrong usage or a file that cannot be written.\n";
+static const struct hr_help help = {
+    .before = "usage: headroom token new ROLE NAME [OPTION...]\n"
+              "\n"
+              "Makes a random token for a client, and the line that admits it. The line goes into the nodes'\n"
+              "auth.tokens_file; it holds only a digest, so the token cannot be shown again.\n"
+              "\n"
+              "ROLE is check (decisions, charges and leases), read (status and metrics) or admin (everything).\n",
+    .after = "Exit status: 0 done, 2 wrong usage or a file that cannot be written.\n",
+};
 
 /* An editor may have left the last line without its end. */
 static bool lacks_newline(FILE *file)
@@ -50,28 +45,23 @@ static void print(const struct hr_new_token *made, bool is_appended, bool is_jso
 
 int hr_cmd_token(int argc, char **argv)
 {
-    enum { APPEND = HR_OPTION_OWN, JSON };
-    static const struct option options[] = {
-        {"append", required_argument, NULL, APPEND}, {"json", no_argument, NULL, JSON}, HR_OPTIONS_COMMON};
     const char *path = NULL;
     bool is_json = false;
-    int option = 0, status = HR_EXIT_DONE;
-    while ((option = hr_cmd_option(argc, argv, options, help, &status)) != HR_OPTION_END) {
-        if (option == HR_OPTION_EXIT) {
-            return status;
-        }
-        path = option == APPEND ? optarg : path;
-        is_json |= option == JSON;
-    }
-    if (argc - optind != 3 || strcmp(argv[optind], "new") != 0) {
-        return hr_cmd_usage(argv[0], "expected new, a role (check, read or admin) and a name");
+    const struct hr_option options[] = {
+        {"append", "FILE", "append the line to FILE, and print only the token", .text = &path},
+        {"json", NULL, "print both as JSON", .flag = &is_json},
+        {0},
+    };
+    const struct hr_operands operands = hr_options_parse(argc, argv, &help, options, NULL);
+    if (operands.count != 3 || strcmp(operands.at[0], "new") != 0) {
+        return hr_cmd_usage("expected new, a role (check, read or admin) and a name");
     }
     struct hr_new_token made;
     struct hr_problem problem;
-    if (!hr_token_new(hr_span_of(argv[optind + 1]), hr_span_of(argv[optind + 2]), &made, &problem)) {
-        return hr_cmd_usage(argv[0], "%s", problem.what);
+    if (!hr_token_new(hr_span_of(operands.at[1]), hr_span_of(operands.at[2]), &made, &problem)) {
+        return hr_cmd_usage("%s", problem.what);
     }
-    status = path != NULL ? append_line(path, made.line) : HR_EXIT_DONE;
+    int status = path != NULL ? append_line(path, made.line) : HR_EXIT_DONE;
     if (status == HR_EXIT_DONE) {
         print(&made, path != NULL, is_json);
     }

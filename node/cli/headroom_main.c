@@ -1,6 +1,4 @@
-#include "node/cli/audit/cmd_audit.h"
-#include "node/cli/cmd.h"
-#include "node/cli/config/cmd_config.h"
+#include "node/cli/commands.h"
 
 static const struct hr_command commands[] = {
     {"audit", "search the decision log", hr_cmd_audit},

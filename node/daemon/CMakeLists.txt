@@ -2,3 +2,5 @@
 headroom_layer(node
   FOLDERS . listeners start store
   USES hr_node_admin)
+
+headroom_program(headroomd SOURCES headroomd_main.c USES hr_node)

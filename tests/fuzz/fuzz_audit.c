@@ -4,7 +4,7 @@
 
 #include "node/audit/entry.h"
 #include "node/audit/query.h"
-#include "node/cli/audit/cmd_audit.h"
+#include "node/cli/audit/audit.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

@@ -9,7 +9,7 @@
 #include "node/audit/log_file.h"
 #include "node/audit/search.h"
 #include "node/audit/writer_uv.h"
-#include "node/cli/audit/cmd_audit.h"
+#include "node/cli/audit/audit.h"
 #include "node/config/limits/limits_yaml.h"
 #include "node/config/node/config_yaml.h"
 #include "node/daemon/start/secret.h"

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/audit/cmd_audit.h"
+#include "node/cli/audit/audit.h"
 #include "rpc/api/hex.h"
 #include "rpc/api/reply.h"
 #include "rpc/msgpack/pairs.h"

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/audit/cmd_audit.h"
+#include "node/cli/audit/audit.h"
 #include "node/text/value_text.h"
 
 /* Of a hash: enough to tell values apart by eye. */

@@ -1,7 +1,5 @@
 #include "node/cli/client/ask.h"
 
-#include <errno.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,53 +9,44 @@
 #include "node/text/value_text.h"
 #include "rpc/api/response.h"
 
-static int take_timeout(struct hr_ask *ask)
+#define DEFAULT_NODE "127.0.0.1:7400"
+#define TIMEOUT_MS_MAX 3600000
+
+static bool parse_timeout(const char *text, void *timeout_ms)
 {
     int64_t us = 0;
-    if (!hr_duration_parse(hr_span_of(optarg), &us) || us < 1000 || us / 1000 > HR_ASK_TIMEOUT_MS_MAX) {
-        return hr_cmd_usage(ask->command, "--timeout must be a time from 1ms to 1h, as 250ms or 5s");
+    if (!hr_duration_parse(hr_span_of(text), &us) || us < 1000 || us / 1000 > TIMEOUT_MS_MAX) {
+        return false;
     }
-    ask->timeout_ms = (uint32_t)(us / 1000);
-    return HR_EXIT_DONE;
+    *(uint32_t *)timeout_ms = (uint32_t)(us / 1000);
+    return true;
 }
 
-int hr_ask_option(struct hr_ask *ask, int argc, char **argv, const struct option *options, const char *help,
-                  int *ret_exit)
+struct hr_operands hr_ask_parse(int argc, char **argv, const struct hr_help *help, const struct hr_option *own,
+                                struct hr_ask *ret_ask)
 {
-    for (;;) {
-        int option = hr_cmd_option(argc, argv, options, help, ret_exit);
-        switch (option) {
-        case HR_ASK_NODE:
-            ask->node = optarg;
-            break;
-        case HR_ASK_TIMEOUT:
-            *ret_exit = take_timeout(ask);
-            if (*ret_exit != HR_EXIT_DONE) {
-                return HR_OPTION_EXIT;
-            }
-            break;
-        case HR_ASK_JSON:
-            ask->json = true;
-            break;
-        case HR_ASK_TOKEN:
-            ask->credentials.token = optarg;
-            break;
-        case HR_ASK_TLS:
-            ask->credentials.tls = true;
-            break;
-        case HR_ASK_TLS_CA:
-            ask->credentials.ca = optarg;
-            break;
-        case HR_ASK_TLS_CERT:
-            ask->credentials.certificate = optarg;
-            break;
-        case HR_ASK_TLS_KEY:
-            ask->credentials.key = optarg;
-            break;
-        default:
-            return option;
-        }
-    }
+    *ret_ask = (struct hr_ask){.timeout_ms = 5000};
+    struct hr_credentials *credentials = &ret_ask->credentials;
+    const struct hr_option connection[] = {
+        {"node", "HOST:PORT",
+         "the node to ask (default: $HEADROOM_NODE, else " DEFAULT_NODE
+         "); with several, separated by commas, the first that answers",
+         .text = &ret_ask->node},
+        {"timeout", "TIME", "how long to wait, such as 250ms or 5s (default 5s)", .parse = parse_timeout,
+         .to = &ret_ask->timeout_ms, .must = "be a time from 1ms to 1h, as 250ms or 5s"},
+        {"token", "TOKEN", "for a node with tokens (default: $HEADROOM_TOKEN, which ps does not show)",
+         .text = &credentials->token},
+        {"tls", NULL, "use TLS, and trust the system's CAs (default: on if $HEADROOM_TLS is 1)",
+         .flag = &credentials->tls},
+        {"tls-ca", "FILE", "use TLS, and trust this CA (default: $HEADROOM_TLS_CA)", .text = &credentials->ca},
+        {"tls-cert", "FILE", "use TLS with this client certificate (default: $HEADROOM_TLS_CERT)",
+         .text = &credentials->certificate},
+        {"tls-key", "FILE", "its key (default: $HEADROOM_TLS_KEY, else the certificate's file)",
+         .text = &credentials->key},
+        {"json", NULL, "print the answer as JSON", .flag = &ret_ask->json},
+        {0},
+    };
+    return hr_options_parse(argc, argv, help, own, connection);
 }
 
 static int find_nodes(const struct hr_ask *ask, const char **ret_list)
@@ -65,15 +54,15 @@ static int find_nodes(const struct hr_ask *ask, const char **ret_list)
     const char *source = ask->node != NULL ? "--node" : "HEADROOM_NODE";
     const char *list = ask->node != NULL ? ask->node : getenv("HEADROOM_NODE");
     if (list == NULL || (ask->node == NULL && list[0] == '\0')) {
-        list = HR_ASK_NODE_DEFAULT;
+        list = DEFAULT_NODE;
     }
     for (const char *at = list;; at++) {
         struct hr_address node;
         at += strspn(at, " ");
         const struct hr_span text = {at, strcspn(at, ",")};
         if (hr_address_parse(text, &node) != HR_OK || node.port == 0) {
-            return hr_cmd_usage(ask->command, "%s must be HOST:PORT, as 127.0.0.1:7400 or [::1]:7400, not \"%.*s\"",
-                                source, (int)text.bytes, text.at);
+            return hr_cmd_usage("%s must be HOST:PORT, as 127.0.0.1:7400 or [::1]:7400, not \"%.*s\"", source,
+                                (int)text.bytes, text.at);
         }
         at += text.bytes;
         if (*at == '\0') {
@@ -172,54 +161,40 @@ static bool has_attribute(const struct hr_params *params, struct hr_span name)
     return false;
 }
 
-static int add_attribute(const struct hr_ask *ask, const char *argument, struct hr_params *params)
+static int add_attribute(const char *argument, struct hr_params *params)
 {
     const char *equals = strchr(argument, '=');
     if (equals == NULL) {
-        return hr_cmd_usage(ask->command, "an attribute must be NAME=VALUE, not \"%s\"", argument);
+        return hr_cmd_usage("an attribute must be NAME=VALUE, not \"%s\"", argument);
     }
     const struct hr_attribute attribute = {{argument, (size_t)(equals - argument)}, hr_span_of(equals + 1)};
     if (!hr_attribute_name_is_valid(attribute.name)) {
-        return hr_cmd_usage(ask->command, "an attribute's name must be 1 to 64 of A-Z, a-z, 0-9, _ . -, not \"%.*s\"",
+        return hr_cmd_usage("an attribute's name must be 1 to 64 of A-Z, a-z, 0-9, _ . -, not \"%.*s\"",
                             (int)(equals - argument), argument);
     }
     if (!hr_attribute_value_is_valid(attribute.value)) {
-        return hr_cmd_usage(ask->command, "a value must be at most %d bytes of UTF-8: attribute %.*s",
-                            HR_ATTRIBUTE_VALUE_BYTES_MAX, (int)(equals - argument), argument);
+        return hr_cmd_usage("a value must be at most %d bytes of UTF-8: attribute %.*s", HR_ATTRIBUTE_VALUE_BYTES_MAX,
+                            (int)(equals - argument), argument);
     }
     if (has_attribute(params, attribute.name)) {
-        return hr_cmd_usage(ask->command, "the attribute %.*s is given twice", (int)(equals - argument), argument);
+        return hr_cmd_usage("the attribute %.*s is given twice", (int)(equals - argument), argument);
     }
     params->attributes[params->attribute_count++] = attribute;
     return HR_EXIT_DONE;
 }
 
-int hr_ask_attributes(const struct hr_ask *ask, int argc, char **argv, struct hr_params *params)
+int hr_ask_attributes(struct hr_operands operands, struct hr_params *params)
 {
-    if (optind == argc) {
-        return hr_cmd_usage(ask->command, "no attribute was given: NAME=VALUE");
+    if (operands.count == 0) {
+        return hr_cmd_usage("no attribute was given: NAME=VALUE");
     }
-    if (argc - optind > HR_ATTRIBUTES_MAX) {
-        return hr_cmd_usage(ask->command, "at most %d attributes", HR_ATTRIBUTES_MAX);
+    if (operands.count > HR_ATTRIBUTES_MAX) {
+        return hr_cmd_usage("at most %d attributes", HR_ATTRIBUTES_MAX);
     }
     int status = HR_EXIT_DONE;
-    for (int i = optind; i < argc && status == HR_EXIT_DONE; i++) {
-        status = add_attribute(ask, argv[i], params);
+    for (uint32_t i = 0; i < operands.count && status == HR_EXIT_DONE; i++) {
+        status = add_attribute(operands.at[i], params);
     }
     params->present |= HR_PARAM_BIT(HR_PARAM_ATTRIBUTES);
     return status;
-}
-
-int hr_ask_number(const struct hr_ask *ask, const char *text, const struct hr_ask_range *range, uint64_t *ret_number)
-{
-    char *end = NULL;
-    errno = 0;
-    unsigned long long number = strtoull(text, &end, 10);
-    bool is_number = text[0] >= '0' && text[0] <= '9' && *end == '\0' && errno == 0;
-    if (!is_number || number < range->min || number > range->max) {
-        return hr_cmd_usage(ask->command, "%s must be a whole number from %" PRIu64 " to %" PRIu64, range->option,
-                            range->min, range->max);
-    }
-    *ret_number = number;
-    return HR_EXIT_DONE;
 }

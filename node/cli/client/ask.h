@@ -12,64 +12,20 @@
 #include "base/span.h"
 #include "node/cli/client/client.h"
 #include "node/cli/client/credentials.h"
-#include "node/cli/cmd.h"
+#include "node/text/options.h"
 #include "rpc/api/params.h"
 
-#define HR_ASK_TIMEOUT_MS 5000
-#define HR_ASK_TIMEOUT_MS_MAX 3600000
-
-/* Set all to zero, and timeout_ms to HR_ASK_TIMEOUT_MS. */
+/* The connection options. */
 struct hr_ask {
-    const char *command;
-    const char *node; /* one or several; NULL: HEADROOM_NODE, or else HR_ASK_NODE_DEFAULT */
+    const char *node; /* one or several; NULL: HEADROOM_NODE, or else the default */
     uint32_t timeout_ms;
     bool json;
     struct hr_credentials credentials;
 };
 
-#define HR_ASK_NODE_DEFAULT "127.0.0.1:7400"
-#define HR_ASK_INIT(name)                                  \
-    {                                                      \
-        .command = (name), .timeout_ms = HR_ASK_TIMEOUT_MS \
-    }
-
-/* From HR_ASK_OWN on, options are a command's own. */
-enum hr_ask_option {
-    HR_ASK_NODE = HR_OPTION_OWN,
-    HR_ASK_TIMEOUT,
-    HR_ASK_JSON,
-    HR_ASK_TOKEN,
-    HR_ASK_TLS,
-    HR_ASK_TLS_CA,
-    HR_ASK_TLS_CERT,
-    HR_ASK_TLS_KEY,
-    HR_ASK_OWN
-};
-
-#define HR_ASK_OPTIONS                                                                                                \
-    {"node", required_argument, NULL, HR_ASK_NODE}, {"timeout", required_argument, NULL, HR_ASK_TIMEOUT},             \
-        {"json", no_argument, NULL, HR_ASK_JSON}, {"token", required_argument, NULL, HR_ASK_TOKEN},                   \
-        {"tls", no_argument, NULL, HR_ASK_TLS}, {"tls-ca", required_argument, NULL, HR_ASK_TLS_CA},                   \
-        {"tls-cert", required_argument, NULL, HR_ASK_TLS_CERT}, {"tls-key", required_argument, NULL, HR_ASK_TLS_KEY}, \
-        HR_OPTIONS_COMMON
-
-/* The part of their help that is the same. */
-#define HR_ASK_HELP                                                                                   \
-    "  --node HOST:PORT  the node to ask (default: $HEADROOM_NODE, else 127.0.0.1:7400);\n"           \
-    "                    with several, separated by commas, the first that answers\n"                 \
-    "  --timeout TIME    how long to wait, such as 250ms or 5s (default 5s)\n"                        \
-    "  --token TOKEN     for a node with tokens (default: $HEADROOM_TOKEN, which ps does not show)\n" \
-    "  --tls             use TLS, and trust the system's CAs (default: on if $HEADROOM_TLS is 1)\n"   \
-    "  --tls-ca FILE     use TLS, and trust this CA (default: $HEADROOM_TLS_CA)\n"                    \
-    "  --tls-cert FILE   use TLS with this client certificate (default: $HEADROOM_TLS_CERT)\n"        \
-    "  --tls-key FILE    its key (default: $HEADROOM_TLS_KEY, else the certificate's file)\n"         \
-    "  --json            print the answer as JSON\n"                                                  \
-    "  --help            print this help\n"                                                           \
-    "  --version         print the version\n"
-
-/* As hr_cmd_option, but takes the options above into *ask itself. */
-int hr_ask_option(struct hr_ask *ask, int argc, char **argv, const struct option *options, const char *help,
-                  int *ret_exit);
+/* hr_options_parse with the command's own options, which may be NULL, and the connection options. */
+struct hr_operands hr_ask_parse(int argc, char **argv, const struct hr_help *help, const struct hr_option *own,
+                                struct hr_ask *ret_ask);
 
 /* Connects, and presents the credentials. After any other status than HR_EXIT_DONE there is nothing to close. */
 HR_MUST int hr_ask_open(const struct hr_ask *ask, struct hr_client *client);
@@ -98,15 +54,7 @@ int hr_ask_garbage(const struct hr_client *client);
 /* Says what client->problem holds. */
 int hr_ask_fail(const struct hr_client *client, enum hr_client_end end);
 
-/* NAME=VALUE arguments, all that are left of argv, into params. HR_EXIT_INVALID: one is wrong, or there is none. */
-HR_MUST int hr_ask_attributes(const struct hr_ask *ask, int argc, char **argv, struct hr_params *params);
-
-/* A whole decimal number; HR_EXIT_INVALID with a line that names the option: "--cost must be ...". */
-struct hr_ask_range {
-    const char *option;
-    uint64_t min, max;
-};
-HR_MUST int hr_ask_number(const struct hr_ask *ask, const char *text, const struct hr_ask_range *range,
-                          uint64_t *ret_number);
+/* Reads NAME=VALUE operands into params. HR_EXIT_INVALID: one is wrong, or there is none. */
+HR_MUST int hr_ask_attributes(struct hr_operands operands, struct hr_params *params);
 
 #endif

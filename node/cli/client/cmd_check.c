@@ -2,23 +2,26 @@
 
 #include "node/cli/client/decision_text.h"
 #include "node/cli/client/request_options.h"
+#include "node/cli/commands.h"
 
-static const char check_help[] =
-    "usage: headroom check ATTRIBUTE... [OPTION...]\n"
-    "\n"
-    "Asks a node to decide one request. If it is allowed, its cost is consumed.\n" HR_ATTRIBUTES_HELP "\n"
-    "  --cost N          what the request costs (default 1)\n"
-    "  --id ID           the same ID within 60 s gets the same answer and consumes nothing\n" HR_ASK_HELP "\n"
-    "Exit status: 0 allowed, 1 denied, 2 wrong usage, 3 the node did not answer.\n";
+static const struct hr_request_command check = {
+    .help.before = "usage: headroom check ATTRIBUTE... [OPTION...]\n"
+                   "\n"
+                   "Asks a node to decide one request. If it is allowed, its cost is consumed.\n" HR_ATTRIBUTES_HELP,
+    .cost = "what the request costs (default 1)",
+    .id = "the same ID within 60 s gets the same answer and consumes nothing",
+    .help.after = "Exit status: 0 allowed, 1 denied, 2 wrong usage, 3 the node did not answer.\n",
+};
 
-static const char peek_help[] =
-    "usage: headroom peek ATTRIBUTE... [OPTION...]\n"
-    "\n"
-    "Asks a node whether it would allow a request, and consumes nothing.\n" HR_ATTRIBUTES_HELP "\n"
-    "  --cost N          what the request would cost (default 1)\n" HR_ASK_HELP "\n"
-    "Exit status: 0 it would be allowed, 1 denied, 2 wrong usage, 3 the node did not answer.\n";
+static const struct hr_request_command peek = {
+    .help.before = "usage: headroom peek ATTRIBUTE... [OPTION...]\n"
+                   "\n"
+                   "Asks a node whether it would allow a request, and consumes nothing.\n" HR_ATTRIBUTES_HELP,
+    .cost = "what the request would cost (default 1)",
+    .help.after = "Exit status: 0 it would be allowed, 1 denied, 2 wrong usage, 3 the node did not answer.\n",
+};
 
-static int print_decision(const struct hr_ask *ask, struct hr_client *client, bool peek, struct hr_span result)
+static int print_decision(const struct hr_ask *ask, struct hr_client *client, bool is_peek, struct hr_span result)
 {
     static struct hr_response_decision decision; /* 16 KiB */
     struct hr_unpacker in = {result};
@@ -28,7 +31,7 @@ static int print_decision(const struct hr_ask *ask, struct hr_client *client, bo
     if (ask->json) {
         hr_decision_print_json(stdout, &decision);
     } else {
-        const struct hr_decision_look look = {.peek = peek, .colour = hr_colour_is_wanted(stdout)};
+        const struct hr_decision_look look = {.peek = is_peek, .colour = hr_colour_is_wanted(stdout)};
         hr_decision_print(stdout, &decision, &look);
     }
     return decision.allowed ? HR_EXIT_DONE : HR_EXIT_FAILED;
@@ -48,20 +51,18 @@ static int decide(const struct hr_ask *ask, const struct hr_params *params)
 
 int hr_cmd_check(int argc, char **argv)
 {
-    static const struct option options[] = {HR_OPTION_COST, HR_OPTION_ID, HR_ASK_OPTIONS};
-    static const struct hr_request_command command = {options, check_help, 0};
-    struct hr_ask ask = HR_ASK_INIT(argv[0]);
-    struct hr_params params = {.cost = 1};
-    int status = HR_EXIT_DONE;
-    return hr_request_parse(&command, argc, argv, &ask, &params, &status) ? decide(&ask, &params) : status;
+    struct hr_ask ask;
+    struct hr_params params;
+    int status = hr_request_parse(&check, argc, argv, &ask, &params);
+    return status == HR_EXIT_DONE ? decide(&ask, &params) : status;
 }
 
 int hr_cmd_peek(int argc, char **argv)
 {
-    static const struct option options[] = {HR_OPTION_COST, HR_ASK_OPTIONS};
-    static const struct hr_request_command command = {options, peek_help, 0};
-    struct hr_ask ask = HR_ASK_INIT(argv[0]);
-    struct hr_params params = {.cost = 1, .peek = true, .present = HR_PARAM_BIT(HR_PARAM_PEEK)};
-    int status = HR_EXIT_DONE;
-    return hr_request_parse(&command, argc, argv, &ask, &params, &status) ? decide(&ask, &params) : status;
+    struct hr_ask ask;
+    struct hr_params params;
+    int status = hr_request_parse(&peek, argc, argv, &ask, &params);
+    params.present |= HR_PARAM_BIT(HR_PARAM_PEEK);
+    params.peek = true;
+    return status == HR_EXIT_DONE ? decide(&ask, &params) : status;
 }

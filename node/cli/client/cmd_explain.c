@@ -4,19 +4,20 @@
 
 #include "node/admin/explain/explain.h"
 #include "node/cli/client/ask.h"
+#include "node/cli/commands.h"
 #include "node/config/limits/limits_yaml.h"
 #include "node/text/value_text.h"
 #include "rpc/msgpack/pairs.h"
 
-static const char help[] = "usage: headroom explain ATTRIBUTE... [--limits FILE] [OPTION...]\n"
-                           "\n"
-                           "Shows what the policy makes of a request with these attributes, and why: the attributes\n"
-                           "after normalising, the rule that matches, and the limits that apply, each with its cost,\n"
-                           "override, canary and penalty. Nothing is consumed. Without --limits a node answers,\n"
-                           "by its signals and lists as they are now. headroom peek shows the state of the counters.\n"
-                           "\n"
-                           "  --limits FILE     the limits file; no node is asked\n" HR_ASK_HELP "\n"
-                           "Exit status: 0 done, 2 wrong usage or an invalid file, 3 the node did not answer.\n";
+static const struct hr_help help = {
+    .before = "usage: headroom explain ATTRIBUTE... [--limits FILE] [OPTION...]\n"
+              "\n"
+              "Shows what the policy makes of a request with these attributes, and why: the attributes\n"
+              "after normalising, the rule that matches, and the limits that apply, each with its cost,\n"
+              "override, canary and penalty. Nothing is consumed. Without --limits a node answers,\n"
+              "by its signals and lists as they are now. headroom peek shows the state of the counters.\n",
+    .after = "Exit status: 0 done, 2 wrong usage or an invalid file, 3 the node did not answer.\n",
+};
 
 static bool print_json(struct hr_span map)
 {
@@ -138,20 +139,12 @@ static int explain_at_node(const struct hr_ask *ask, struct hr_params *params)
 
 int hr_cmd_explain(int argc, char **argv)
 {
-    enum { LIMITS = HR_ASK_OWN };
-    static const struct option options[] = {{"limits", required_argument, NULL, LIMITS}, HR_ASK_OPTIONS};
-    struct hr_ask ask = HR_ASK_INIT(argv[0]);
+    struct hr_ask ask;
     struct hr_params params = {.cost = 1};
     struct hr_problem problem;
     const char *path = NULL;
-    int option = 0, status = HR_EXIT_DONE;
-    while ((option = hr_ask_option(&ask, argc, argv, options, help, &status)) != HR_OPTION_END) {
-        if (option != LIMITS) {
-            return status;
-        }
-        path = optarg;
-    }
-    status = hr_ask_attributes(&ask, argc, argv, &params);
+    const struct hr_option options[] = {{"limits", "FILE", "the limits file; no node is asked", .text = &path}, {0}};
+    int status = hr_ask_attributes(hr_ask_parse(argc, argv, &help, options, &ask), &params);
     if (status != HR_EXIT_DONE || path == NULL) {
         return status != HR_EXIT_DONE ? status : explain_at_node(&ask, &params);
     }

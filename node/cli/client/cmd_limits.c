@@ -3,20 +3,21 @@
 #include <string.h>
 
 #include "node/cli/client/ask.h"
+#include "node/cli/commands.h"
 #include "node/config/doc/doc_yaml.h"
 #include "node/config/limits/limits_yaml.h"
 #include "node/text/value_text.h"
 
-static const char help[] =
-    "usage: headroom limits [list | get NAME | put FILE | delete NAME] [OPTION...]\n"
-    "\n"
-    "list and get print a node's limits in the format of a limits file.\n"
-    "put applies FILE, which holds one limit or a limits file, to the whole cluster. It replaces\n"
-    "limits of the same name. delete removes a limit from the whole cluster. Both changes survive\n"
-    "restarts.\n"
-    "\n" HR_ASK_HELP "\n"
-    "Exit status: 0 done, 2 wrong usage, an invalid limit, or no limit of that name, 3 the node did\n"
-    "not answer.\n";
+static const struct hr_help help = {
+    .before = "usage: headroom limits [list | get NAME | put FILE | delete NAME] [OPTION...]\n"
+              "\n"
+              "list and get print a node's limits in the format of a limits file.\n"
+              "put applies FILE, which holds one limit or a limits file, to the whole cluster. It replaces\n"
+              "limits of the same name. delete removes a limit from the whole cluster. Both changes survive\n"
+              "restarts.\n",
+    .after = "Exit status: 0 done, 2 wrong usage, an invalid limit, or no limit of that name, 3 the node did\n"
+             "not answer.\n",
+};
 
 /* Printing */
 
@@ -78,7 +79,7 @@ static int get_or_delete(const struct hr_ask *ask, enum hr_method method, const 
     struct hr_span result;
     const struct hr_params params = {.present = HR_PARAM_BIT(HR_PARAM_NAME), .name = hr_span_of(name)};
     if (!hr_limit_name_is_valid(params.name)) {
-        return hr_cmd_usage(ask->command, "a limit's name must be 1 to 64 of A-Z, a-z, 0-9, _ . -, not \"%s\"", name);
+        return hr_cmd_usage("a limit's name must be 1 to 64 of A-Z, a-z, 0-9, _ . -, not \"%s\"", name);
     }
     int status = hr_ask_once(ask, &client, method, &params, &result);
     if (status != HR_EXIT_DONE) {
@@ -238,33 +239,23 @@ static int put_file(const struct hr_ask *ask, const char *path)
     return status;
 }
 
-static int run(const struct hr_ask *ask, int argc, char **argv)
+int hr_cmd_limits(int argc, char **argv)
 {
-    const char *what = optind < argc ? argv[optind] : "list";
-    int more = optind < argc ? argc - optind - 1 : 0;
+    struct hr_ask ask;
+    const struct hr_operands operands = hr_ask_parse(argc, argv, &help, NULL, &ask);
+    const char *what = operands.count > 0 ? operands.at[0] : "list";
     if (strcmp(what, "list") == 0) {
-        return more == 0 ? list_limits(ask) : hr_cmd_usage(ask->command, "limits list takes no argument");
+        return operands.count <= 1 ? list_limits(&ask) : hr_cmd_usage("limits list takes no argument");
     }
     bool is_get = strcmp(what, "get") == 0, is_put = strcmp(what, "put") == 0;
     if (!is_get && !is_put && strcmp(what, "delete") != 0) {
-        return hr_cmd_usage(ask->command, "expected list, get, put or delete, not %s", what);
+        return hr_cmd_usage("expected list, get, put or delete, not %s", what);
     }
-    if (more != 1) {
-        return hr_cmd_usage(ask->command, "limits %s takes one %s", what, is_put ? "FILE" : "NAME");
+    if (operands.count != 2) {
+        return hr_cmd_usage("limits %s takes one %s", what, is_put ? "FILE" : "NAME");
     }
     if (is_put) {
-        return put_file(ask, argv[optind + 1]);
+        return put_file(&ask, operands.at[1]);
     }
-    return get_or_delete(ask, is_get ? HR_METHOD_LIMITS_GET : HR_METHOD_LIMITS_DELETE, argv[optind + 1]);
-}
-
-int hr_cmd_limits(int argc, char **argv)
-{
-    static const struct option options[] = {HR_ASK_OPTIONS};
-    struct hr_ask ask = HR_ASK_INIT(argv[0]);
-    int status = HR_EXIT_DONE;
-    if (hr_ask_option(&ask, argc, argv, options, help, &status) != HR_OPTION_END) {
-        return status;
-    }
-    return run(&ask, argc, argv);
+    return get_or_delete(&ask, is_get ? HR_METHOD_LIMITS_GET : HR_METHOD_LIMITS_DELETE, operands.at[1]);
 }

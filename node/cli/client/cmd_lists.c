@@ -1,16 +1,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "limiter/policy/amount_text.h"
 #include "node/cli/client/ask.h"
+#include "node/cli/commands.h"
 
-static const char help[] = "usage: headroom lists add | remove NAME VALUE... [OPTION...]\n"
-                           "\n"
-                           "Changes a list of the limits file in the whole cluster. The change survives restarts.\n"
-                           "A value is a text, an address, or a network such as 192.0.2.0/24; at most 1000 at a time.\n"
-                           "\n"
-                           "  --ttl TIME        undo the change after this time, such as 1h\n" HR_ASK_HELP "\n"
-                           "Exit status: 0 done, 2 wrong usage or no such list, 3 the node did not answer.\n";
+static const struct hr_help help = {
+    .before = "usage: headroom lists add | remove NAME VALUE... [OPTION...]\n"
+              "\n"
+              "Changes a list of the limits file in the whole cluster. The change survives restarts.\n"
+              "A value is a text, an address, or a network such as 192.0.2.0/24; at most 1000 at a time.\n",
+    .after = "Exit status: 0 done, 2 wrong usage or no such list, 3 the node did not answer.\n",
+};
 
 static void pack_values(struct hr_packer *packer, char *const *values, uint32_t count)
 {
@@ -37,30 +37,24 @@ static int send_values(const struct hr_ask *ask, const struct hr_ask_flag *flag,
 
 int hr_cmd_lists(int argc, char **argv)
 {
-    enum { TTL = HR_ASK_OWN };
-    static const struct option options[] = {{"ttl", required_argument, NULL, TTL}, HR_ASK_OPTIONS};
     static const struct hr_ask_flag add = {HR_METHOD_LISTS_ADD, "added", "added", "nothing was added"};
     static const struct hr_ask_flag remove = {HR_METHOD_LISTS_REMOVE, "removed", "removed", "nothing was removed"};
-    struct hr_ask ask = HR_ASK_INIT(argv[0]);
+    struct hr_ask ask;
     struct hr_params params = {.present = HR_PARAM_BIT(HR_PARAM_NAME) | HR_PARAM_BIT(HR_PARAM_VALUES)};
-    int option = 0, status = HR_EXIT_DONE;
-    while ((option = hr_ask_option(&ask, argc, argv, options, help, &status)) != HR_OPTION_END) {
-        if (option != TTL) {
-            return status;
-        }
-        if (hr_period_parse(hr_span_of(optarg), &params.ttl_ns) != HR_OK) {
-            return hr_cmd_usage(ask.command, "--ttl must be a time with a unit, such as 90s or 1h, from 1ms to 366d");
-        }
-        params.present |= HR_PARAM_BIT(HR_PARAM_TTL);
+    const struct hr_option options[] = {
+        {"ttl", "TIME", "undo the change after this time, such as 1h", .period = &params.ttl_ns,
+         .must = "be a time with a unit, such as 90s or 1h, from 1ms to 366d"},
+        {0},
+    };
+    const struct hr_operands operands = hr_ask_parse(argc, argv, &help, options, &ask);
+    params.present |= params.ttl_ns > 0 ? HR_PARAM_BIT(HR_PARAM_TTL) : 0;
+    if (operands.count < 3 || (strcmp(operands.at[0], "add") != 0 && strcmp(operands.at[0], "remove") != 0)) {
+        return hr_cmd_usage("lists takes add or remove, a list's NAME, and one VALUE or more");
     }
-    int count = argc - optind - 2;
-    if (count < 1 || (strcmp(argv[optind], "add") != 0 && strcmp(argv[optind], "remove") != 0)) {
-        return hr_cmd_usage(ask.command, "lists takes add or remove, a list's NAME, and one VALUE or more");
+    if (operands.count - 2 > HR_VALUES_MAX) {
+        return hr_cmd_usage("at most %d values at a time", HR_VALUES_MAX);
     }
-    if (count > HR_VALUES_MAX) {
-        return hr_cmd_usage(ask.command, "at most %d values at a time", HR_VALUES_MAX);
-    }
-    params.name = hr_span_of(argv[optind + 1]);
-    return send_values(&ask, strcmp(argv[optind], "add") == 0 ? &add : &remove, &params, argv + optind + 2,
-                       (uint32_t)count);
+    params.name = hr_span_of(operands.at[1]);
+    return send_values(&ask, strcmp(operands.at[0], "add") == 0 ? &add : &remove, &params, operands.at + 2,
+                       operands.count - 2);
 }

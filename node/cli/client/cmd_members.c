@@ -4,21 +4,20 @@
 
 #include "gossip/swim/member.h"
 #include "node/cli/client/ask.h"
+#include "node/cli/commands.h"
 #include "node/text/value_text.h"
 #include "rpc/msgpack/pairs.h"
 
-static const char help[] =
-    "usage: headroom members [--partitions] [OPTION...]\n"
-    "       headroom members forget NAME [OPTION...]\n"
-    "\n"
-    "Lists the cluster's nodes as one node sees them, including those that are dead or have left.\n"
-    "A dead node still counts when its region's majority is computed, until you forget it.\n"
-    "Forget only a node that will not come back.\n"
-    "\n"
-    "  --partitions      also print how many partitions each node of the region holds as owner\n"
-    "                    and as standby; --json lists them\n" HR_ASK_HELP "\n"
-    "Exit status: 0 done, 2 wrong usage, or no dead node of that name, 3 the node did not\n"
-    "answer.\n";
+static const struct hr_help help = {
+    .before = "usage: headroom members [--partitions] [OPTION...]\n"
+              "       headroom members forget NAME [OPTION...]\n"
+              "\n"
+              "Lists the cluster's nodes as one node sees them, including those that are dead or have left.\n"
+              "A dead node still counts when its region's majority is computed, until you forget it.\n"
+              "Forget only a node that will not come back.\n",
+    .after = "Exit status: 0 done, 2 wrong usage, or no dead node of that name, 3 the node did not\n"
+             "answer.\n",
+};
 
 enum { NAME, REGION, STATE, RPC, GOSSIP, TEXT_COUNT };
 
@@ -213,32 +212,30 @@ static int forget_member(const struct hr_ask *ask, const char *name)
     const struct hr_params params = {.present = HR_PARAM_BIT(HR_PARAM_NAME), .name = hr_span_of(name)};
     const struct hr_ask_flag flag = {HR_METHOD_MEMBERS_FORGET, "forgotten", "forgotten", "it was not forgotten"};
     if (!hr_node_name_is_valid(params.name)) {
-        return hr_cmd_usage(ask->command, "a node's name must be 1 to 64 of a-z, 0-9 and -, not \"%s\"", name);
+        return hr_cmd_usage("a node's name must be 1 to 64 of a-z, 0-9 and -, not \"%s\"", name);
     }
     return hr_ask_flag(ask, &params, &flag);
 }
 
 int hr_cmd_members(int argc, char **argv)
 {
-    enum { PARTITIONS = HR_ASK_OWN };
-    static const struct option options[] = {{"partitions", no_argument, NULL, PARTITIONS}, HR_ASK_OPTIONS};
-    struct hr_ask ask = HR_ASK_INIT(argv[0]);
+    struct hr_ask ask;
     bool with_partitions = false;
-    int option = 0, status = HR_EXIT_DONE;
-    while ((option = hr_ask_option(&ask, argc, argv, options, help, &status)) != HR_OPTION_END) {
-        if (option != PARTITIONS) {
-            return status;
-        }
-        with_partitions = true;
-    }
-    if (optind == argc) {
+    const struct hr_option options[] = {
+        {"partitions", NULL,
+         "also print how many partitions each node of the region holds as owner and as standby; --json lists them",
+         .flag = &with_partitions},
+        {0},
+    };
+    const struct hr_operands operands = hr_ask_parse(argc, argv, &help, options, &ask);
+    if (operands.count == 0) {
         return list_members(&ask, with_partitions);
     }
-    if (strcmp(argv[optind], "forget") != 0) {
-        return hr_cmd_usage(ask.command, "expected forget or no argument, not %s", argv[optind]);
+    if (strcmp(operands.at[0], "forget") != 0) {
+        return hr_cmd_usage("expected forget or no argument, not %s", operands.at[0]);
     }
-    if (argc - optind != 2 || with_partitions) {
-        return hr_cmd_usage(ask.command, "members forget takes one NAME, and no --partitions");
+    if (operands.count != 2 || with_partitions) {
+        return hr_cmd_usage("members forget takes one NAME, and no --partitions");
     }
-    return forget_member(&ask, argv[optind + 1]);
+    return forget_member(&ask, operands.at[1]);
 }

@@ -3,18 +3,17 @@
 
 #include "limiter/policy/limit.h"
 #include "node/cli/client/ask.h"
-#include "node/cli/cmd.h"
+#include "node/cli/commands.h"
 
-static const char help[] =
-    "usage: headroom region remove NAME --lost [OPTION...]\n"
-    "\n"
-    "Removes a permanently lost region, so that changes to global limits no longer wait for it.\n"
-    "Stop all of its nodes first: whatever they still admit comes on top of every global cap.\n"
-    "To free its share of the caps, set its weight to 0 in the node files\n"
-    "of the other regions.\n"
-    "\n"
-    "  --lost            confirm that all of its nodes are stopped\n" HR_ASK_HELP "\n"
-    "Exit status: 0 done, 2 wrong usage, or no such other region, 3 the node did not answer.\n";
+static const struct hr_help help = {
+    .before = "usage: headroom region remove NAME --lost [OPTION...]\n"
+              "\n"
+              "Removes a permanently lost region, so that changes to global limits no longer wait for it.\n"
+              "Stop all of its nodes first: whatever they still admit comes on top of every global cap.\n"
+              "To free its share of the caps, set its weight to 0 in the node files\n"
+              "of the other regions.\n",
+    .after = "Exit status: 0 done, 2 wrong usage, or no such other region, 3 the node did not answer.\n",
+};
 
 static int remove_region(const struct hr_ask *ask, const char *name)
 {
@@ -23,29 +22,25 @@ static int remove_region(const struct hr_ask *ask, const char *name)
                                      "removed: anything that its nodes still admit comes on top of every cap",
                                      "it was not removed"};
     if (!hr_node_name_is_valid(params.name)) {
-        return hr_cmd_usage(ask->command, "a region's name must be 1 to 64 of a-z, 0-9 and -, not \"%s\"", name);
+        return hr_cmd_usage("a region's name must be 1 to 64 of a-z, 0-9 and -, not \"%s\"", name);
     }
     return hr_ask_flag(ask, &params, &flag);
 }
 
 int hr_cmd_region(int argc, char **argv)
 {
-    enum { LOST = HR_ASK_OWN };
-    static const struct option options[] = {{"lost", no_argument, NULL, LOST}, HR_ASK_OPTIONS};
-    struct hr_ask ask = HR_ASK_INIT(argv[0]);
+    struct hr_ask ask;
     bool is_lost = false;
-    int option = 0, status = HR_EXIT_DONE;
-    while ((option = hr_ask_option(&ask, argc, argv, options, help, &status)) != HR_OPTION_END) {
-        if (option != LOST) {
-            return status;
-        }
-        is_lost = true;
-    }
-    if (argc - optind != 2 || strcmp(argv[optind], "remove") != 0) {
-        return hr_cmd_usage(ask.command, "region takes remove and one NAME");
+    const struct hr_option options[] = {
+        {"lost", NULL, "confirm that all of its nodes are stopped", .flag = &is_lost},
+        {0},
+    };
+    const struct hr_operands operands = hr_ask_parse(argc, argv, &help, options, &ask);
+    if (operands.count != 2 || strcmp(operands.at[0], "remove") != 0) {
+        return hr_cmd_usage("region takes remove and one NAME");
     }
     if (!is_lost) {
-        return hr_cmd_usage(ask.command, "stop all nodes of the region, then confirm with --lost");
+        return hr_cmd_usage("stop all nodes of the region, then confirm with --lost");
     }
-    return remove_region(&ask, argv[optind + 1]);
+    return remove_region(&ask, operands.at[1]);
 }

@@ -1,13 +1,15 @@
 #include <stdio.h>
 
 #include "node/cli/client/ask.h"
+#include "node/cli/commands.h"
 #include "node/text/value_text.h"
 
-static const char help[] = "usage: headroom status [OPTION...]\n"
-                           "\n"
-                           "Prints a node's state: decisions, limits, memory, store and cluster.\n"
-                           "\n" HR_ASK_HELP "\n"
-                           "Exit status: 0 done, 2 wrong usage, 3 the node did not answer.\n";
+static const struct hr_help help = {
+    .before = "usage: headroom status [OPTION...]\n"
+              "\n"
+              "Prints a node's state: decisions, limits, memory, store and cluster.\n",
+    .after = "Exit status: 0 done, 2 wrong usage, 3 the node did not answer.\n",
+};
 
 static enum hr_err print(const struct hr_ask *ask, struct hr_span result)
 {
@@ -21,18 +23,14 @@ static enum hr_err print(const struct hr_ask *ask, struct hr_span result)
 
 int hr_cmd_status(int argc, char **argv)
 {
-    static const struct option options[] = {HR_ASK_OPTIONS};
-    struct hr_ask ask = HR_ASK_INIT(argv[0]);
+    struct hr_ask ask;
     struct hr_client client;
     struct hr_span result;
-    int status = HR_EXIT_DONE;
-    if (hr_ask_option(&ask, argc, argv, options, help, &status) != HR_OPTION_END) {
-        return status;
+    const struct hr_operands operands = hr_ask_parse(argc, argv, &help, NULL, &ask);
+    if (operands.count > 0) {
+        return hr_cmd_usage("status takes no argument, not %s", operands.at[0]);
     }
-    if (optind < argc) {
-        return hr_cmd_usage(argv[0], "status takes no argument, not %s", argv[optind]);
-    }
-    status = hr_ask_once(&ask, &client, HR_METHOD_STATUS, NULL, &result);
+    int status = hr_ask_once(&ask, &client, HR_METHOD_STATUS, NULL, &result);
     if (status == HR_EXIT_DONE) {
         status = print(&ask, result) == HR_OK ? HR_EXIT_DONE : hr_ask_garbage(&client);
         hr_client_close(&client);

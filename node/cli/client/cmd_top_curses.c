@@ -7,6 +7,7 @@
 
 #include "node/cli/client/ask.h"
 #include "node/cli/client/top.h"
+#include "node/cli/commands.h"
 #include "node/net/clock.h"
 #include "node/text/value_text.h"
 
@@ -15,17 +16,16 @@
 #define ROWS_ABOVE 9 /* lines of a screen that are neither a limit nor a key */
 #define ROWS_CAPS 3  /* ... and those around global limits */
 
-static const char help[] = "usage: headroom top [OPTION...]\n"
-                           "\n"
-                           "Shows a node's request rates, busiest limits and busiest counters, updated every second.\n"
-                           "Counters appear as keyed hashes, never by key. For each strict global cap it shows this\n"
-                           "region's base share and reserve per counter, the number of hot counters (those being\n"
-                           "rebalanced between regions), and their current, lent and borrowed shares. Pressing q\n"
-                           "quits.\n"
-                           "\n"
-                           "  --once            print one snapshot, with rates averaged since the node started;\n"
-                           "                    --json implies this and prints the node's raw status\n" HR_ASK_HELP "\n"
-                           "Exit status: 0 done, 2 wrong usage, 3 the node did not answer.\n";
+static const struct hr_help help = {
+    .before = "usage: headroom top [OPTION...]\n"
+              "\n"
+              "Shows a node's request rates, busiest limits and busiest counters, updated every second.\n"
+              "Counters appear as keyed hashes, never by key. For each strict global cap it shows this\n"
+              "region's base share and reserve per counter, the number of hot counters (those being\n"
+              "rebalanced between regions), and their current, lent and borrowed shares. Pressing q\n"
+              "quits.\n",
+    .after = "Exit status: 0 done, 2 wrong usage, 3 the node did not answer.\n",
+};
 
 /* Where the node cannot be understood, that is as good as unreachable. */
 static bool read_answer(struct hr_client *client, struct hr_span answer, struct hr_top_sample *sample,
@@ -158,11 +158,11 @@ static int show_live(struct hr_client *client)
 {
     const char *terminal = getenv("TERM");
     if (isatty(STDIN_FILENO) != 1 || isatty(STDOUT_FILENO) != 1) {
-        return hr_cmd_usage("top", "top needs a terminal; --once does not");
+        return hr_cmd_usage("top needs a terminal; --once does not");
     }
     SCREEN *screen = newterm(NULL, stdout, stdin);
     if (screen == NULL) {
-        return hr_cmd_usage("top", "the terminal \"%s\" is not known", terminal != NULL ? terminal : "");
+        return hr_cmd_usage("the terminal \"%s\" is not known", terminal != NULL ? terminal : "");
     }
     (void)cbreak();
     (void)noecho();
@@ -176,22 +176,21 @@ static int show_live(struct hr_client *client)
 
 int hr_cmd_top(int argc, char **argv)
 {
-    enum { ONCE = HR_ASK_OWN };
-    static const struct option options[] = {{"once", no_argument, NULL, ONCE}, HR_ASK_OPTIONS};
-    struct hr_ask ask = HR_ASK_INIT(argv[0]);
+    struct hr_ask ask;
     struct hr_client client;
     bool once = false;
-    int option = 0, status = HR_EXIT_DONE;
-    while ((option = hr_ask_option(&ask, argc, argv, options, help, &status)) != HR_OPTION_END) {
-        if (option != ONCE) {
-            return status;
-        }
-        once = true;
+    const struct hr_option options[] = {
+        {"once", NULL,
+         "print one snapshot, with rates averaged since the node started; --json implies this and prints the node's "
+         "raw status",
+         .flag = &once},
+        {0},
+    };
+    const struct hr_operands operands = hr_ask_parse(argc, argv, &help, options, &ask);
+    if (operands.count > 0) {
+        return hr_cmd_usage("top takes no argument, not %s", operands.at[0]);
     }
-    if (optind < argc) {
-        return hr_cmd_usage(argv[0], "top takes no argument, not %s", argv[optind]);
-    }
-    status = hr_ask_open(&ask, &client);
+    int status = hr_ask_open(&ask, &client);
     if (status == HR_EXIT_DONE) {
         status = ask.json ? show_json(&client) : once ? show_once(&client) : show_live(&client);
         hr_client_close(&client);

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "node/cli/cmd.h"
+#include "node/text/cmd.h"
 
 /* NULL: neither is set. */
 static const char *given_or(const char *given, const char *variable)

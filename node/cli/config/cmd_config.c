@@ -1,5 +1,3 @@
-#include "node/cli/config/cmd_config.h"
-
 #include <inttypes.h>
 #include <libgen.h>
 #include <stdbool.h>
@@ -9,7 +7,7 @@
 #include <unistd.h>
 
 #include "node/admin/preflight.h"
-#include "node/cli/cmd.h"
+#include "node/cli/commands.h"
 #include "node/cli/config/envoy_check.h"
 #include "node/config/doc/env_doc.h"
 #include "node/config/limits/limits_notes.h"
@@ -18,22 +16,16 @@
 #include "node/daemon/listeners/door_files.h"
 #include "node/daemon/start/secret.h"
 
-static const char help[] =
-    "usage: headroom config check [--json] FILE\n"
-    "\n"
-    "Reads a node file, and the limits file that it names, or a limits file, as a node does,\n"
-    "and says what is wrong with it and where. The file's own keys tell which of the two it is.\n"
-    "Lists and GeoIP databases are read too, and so are the secret and the TLS files: if those\n"
-    "cannot be read here, a note says so. Notes also warn of what is valid but probably unintended.\n"
-    "FILE may also be a folder or file of envoyproxy/ratelimit, as envoy.config names it.\n"
-    "\n"
-    "  --json     print the answer as JSON: {\"ok\":true,\"kind\":\"limits\",\"limits\":N}, or\n"
-    "             {\"ok\":true,\"kind\":\"node\",\"node\":NAME,\"region\":NAME,\"limits\":N}, with\n"
-    "             \"notes\":[TEXT...] for settings that are valid but probably unintended\n"
-    "  --help     print this help\n"
-    "  --version  print the version\n"
-    "\n"
-    "Exit status: 0 valid, 2 invalid or unreadable.\n";
+static const struct hr_help help = {
+    .before = "usage: headroom config check [--json] FILE\n"
+              "\n"
+              "Reads a node file, and the limits file that it names, or a limits file, as a node does,\n"
+              "and says what is wrong with it and where. The file's own keys tell which of the two it is.\n"
+              "Lists and GeoIP databases are read too, and so are the secret and the TLS files: if those\n"
+              "cannot be read here, a note says so. Notes also warn of what is valid but probably unintended.\n"
+              "FILE may also be a folder or file of envoyproxy/ratelimit, as envoy.config names it.\n",
+    .after = "Exit status: 0 valid, 2 invalid or unreadable.\n",
+};
 
 static void note_doubt(struct hr_notes *notes, const char *doubt)
 {
@@ -231,24 +223,24 @@ static int check(const char *path, bool is_json)
 
 int hr_cmd_config(int argc, char **argv)
 {
-    enum { JSON = HR_OPTION_OWN };
-    static const struct option table[] = {{"json", no_argument, NULL, JSON}, HR_OPTIONS_COMMON};
     bool is_json = false;
-    int option = 0, status = HR_EXIT_DONE;
-    while ((option = hr_cmd_option(argc, argv, table, help, &status)) != HR_OPTION_END) {
-        if (option != JSON) {
-            return status;
-        }
-        is_json = true;
+    const struct hr_option options[] = {
+        {"json", NULL,
+         "print the answer as JSON: {\"ok\":true,\"kind\":\"limits\",\"limits\":N}, or "
+         "{\"ok\":true,\"kind\":\"node\",\"node\":NAME,\"region\":NAME,\"limits\":N}, with "
+         "\"notes\":[TEXT...] for settings that are valid but probably unintended",
+         .flag = &is_json},
+        {0},
+    };
+    const struct hr_operands operands = hr_options_parse(argc, argv, &help, options, NULL);
+    if (operands.count == 0 || strcmp(operands.at[0], "check") != 0) {
+        return hr_cmd_usage("expected config check FILE");
     }
-    if (optind == argc || strcmp(argv[optind], "check") != 0) {
-        return hr_cmd_usage(argv[0], "expected config check FILE");
+    if (operands.count != 2) {
+        return hr_cmd_usage(operands.count < 2 ? "no file was given" : "one file at a time");
     }
-    if (argc - optind != 2) {
-        return hr_cmd_usage(argv[0], argc - optind < 2 ? "no file was given" : "one file at a time");
+    if (operands.at[1][0] == '\0') {
+        return hr_cmd_usage("the name of the file is empty");
     }
-    if (argv[optind + 1][0] == '\0') {
-        return hr_cmd_usage(argv[0], "the name of the file is empty");
-    }
-    return check(argv[optind + 1], is_json);
+    return check(operands.at[1], is_json);
 }

@@ -5,6 +5,7 @@
 
 #include "base/units.h"
 #include "node/cli/client/ask.h"
+#include "node/cli/commands.h"
 #include "node/cli/load/loadgen_uv.h"
 #include "rpc/api/message.h"
 #include "rpc/api/response.h"
@@ -15,187 +16,99 @@
 #define DRAWS_MAX 64     /* of a key, until one suits the node */
 #define SEED UINT64_C(1) /* each run asks for the same keys */
 
-static const char help[] = "usage: headroom bench [OPTION...]\n"
-                           "\n"
-                           "Sends checks to a node from one thread, and prints throughput and latency.\n"
-                           "\n"
-                           "  --file FILE       send the checks of this file in a cycle, to measure your own policy;\n"
-                           "                    - is standard input. Their times and ids are ignored. They are\n"
-                           "                    charged like any other, so do not use nodes that serve customers\n"
-                           "  --format F        of the file: jsonl (default), or combined for an access log\n"
-                           "  --connections N   connections (default 50)\n"
-                           "  --pipeline D      requests in flight on each of them (default 1)\n"
-                           "  --requests N      stop after N requests\n"
-                           "  --seconds S       stop after S seconds (default 5)\n"
-                           "  --rate R          send R requests a second, open loop (default: closed loop). Latency\n"
-                           "                    counts from when a request was due; requests that are still queued\n"
-                           "                    at the end are reported as unsent\n"
-                           "  --keys N          number of distinct keys (default 1000000)\n"
-                           "  --skew S          Zipf exponent of the keys, such as 0.99 (default 0: uniform)\n"
-                           "  --attribute NAME  the attribute that holds the key (default api_key)\n"
-                           "  --cost N          what each request costs (default 1)\n"
-                           "  --spread          spread the connections over all nodes of the node's region\n"
-                           "  --route           like --spread, but send each key to its owner, as learned from\n"
-                           "                    the answers (at most 16777216 keys)\n"
-                           "  --detail on|off   ask for the numbers of each limit touched (default off; with\n"
-                           "                    --file, on)\n" HR_ASK_HELP "\n"
-                           "Latencies are in microseconds; a quantile is at most an eighth too high.\n"
-                           "\n"
-                           "Exit status: 0 done, 2 wrong usage or a wrong file, 3 the node did not answer.\n";
+static const struct hr_help help = {
+    .before = "usage: headroom bench [OPTION...]\n"
+              "\n"
+              "Sends checks to a node from one thread, and prints throughput and latency.\n",
+    .after = "Latencies are in microseconds; a quantile is at most an eighth too high.\n"
+             "\n"
+             "Exit status: 0 done, 2 wrong usage or a wrong file, 3 the node did not answer.\n",
+};
 
 struct options {
     struct hr_ask ask;
     uint64_t connections, pipeline, requests, seconds, rate, keys;
     double skew;
-    bool spread, route, has_detail;
+    bool spread, route;
     const char *file;
     enum hr_input_format format;
-    bool shapes_requests; /* an option was given that only generated requests have */
+    const char *detail_option; /* NULL: --detail was not given */
     struct hr_load_check check;
 };
 
-enum {
-    CONNECTIONS = HR_ASK_OWN,
-    PIPELINE,
-    REQUESTS,
-    SECONDS,
-    RATE,
-    KEYS,
-    SKEW,
-    ATTRIBUTE,
-    COST,
-    DETAIL,
-    SPREAD,
-    ROUTE,
-    FILE_PATH,
-    FORMAT
-};
-
-static int take_skew(struct options *options)
+static bool parse_skew(const char *text, void *to)
 {
+    double *skew = to;
     char *end = NULL;
-    double skew = strtod(optarg, &end);
-    if (end == optarg || *end != '\0' || !isfinite(skew) || skew < 0.0 || skew > HR_LOAD_SKEW_MAX) {
-        return hr_cmd_usage(options->ask.command, "--skew must be a number from 0 to %d", HR_LOAD_SKEW_MAX);
-    }
-    options->skew = skew;
-    return HR_EXIT_DONE;
+    *skew = strtod(text, &end);
+    return end != text && *end == '\0' && isfinite(*skew) && *skew >= 0.0 && *skew <= HR_LOAD_SKEW_MAX;
 }
 
-static int take_detail(struct options *options)
+static bool parse_detail(const char *text, void *to)
 {
-    bool is_on = strcmp(optarg, "on") == 0;
-    if (!is_on && strcmp(optarg, "off") != 0) {
-        return hr_cmd_usage(options->ask.command, "--detail must be on or off");
-    }
-    options->check.detail = is_on;
-    options->has_detail = true;
-    return HR_EXIT_DONE;
+    bool *is_on = to;
+    *is_on = strcmp(text, "on") == 0;
+    return *is_on || strcmp(text, "off") == 0;
 }
 
-static int take_attribute(struct options *options)
+static bool parse_attribute(const char *text, void *to)
 {
-    options->check.attribute = hr_span_of(optarg);
-    if (!hr_attribute_name_is_valid(options->check.attribute)) {
-        return hr_cmd_usage(options->ask.command, "--attribute must be 1 to 64 of a-z, 0-9, _ . -");
-    }
-    return HR_EXIT_DONE;
+    struct hr_span *name = to;
+    *name = hr_span_of(text);
+    return hr_attribute_name_is_valid(*name);
 }
 
-static int take_number(struct options *options, int option)
+/* Returns an exit status. */
+static int parse(int argc, char **argv, struct options *options)
 {
-    const struct {
-        int option;
-        struct hr_ask_range range;
-        uint64_t *number;
-    } numbers[] = {
-        {CONNECTIONS, {"--connections", 1, HR_LOAD_CONNECTIONS_MAX}, &options->connections},
-        {PIPELINE, {"--pipeline", 1, HR_LOAD_PIPELINE_MAX}, &options->pipeline},
-        {REQUESTS, {"--requests", 1, REQUESTS_MAX}, &options->requests},
-        {SECONDS, {"--seconds", 1, SECONDS_MAX}, &options->seconds},
-        {RATE, {"--rate", 1, RATE_MAX}, &options->rate},
-        {KEYS, {"--keys", 1, HR_LOAD_KEYS_MAX}, &options->keys},
-        {COST, {"--cost", 0, HR_COST_MAX}, &options->check.cost},
+    const char *shaping = NULL; /* an option that only applies to generated requests */
+    const struct hr_option table[] = {
+        {"file", "FILE",
+         "send the checks of this file in a cycle, to measure your own policy; - is standard input. Their times and "
+         "ids are ignored. They are charged like any other, so do not use nodes that serve customers",
+         .text = &options->file},
+        {"format", "F", "of the file: jsonl (default), or combined for an access log", .parse = hr_input_format_parse,
+         .to = &options->format, .must = "be jsonl or combined"},
+        {"connections", "N", "connections (default 50)", .number = &options->connections, .min = 1,
+         .max = HR_LOAD_CONNECTIONS_MAX},
+        {"pipeline", "D", "requests in flight on each of them (default 1)", .number = &options->pipeline, .min = 1,
+         .max = HR_LOAD_PIPELINE_MAX},
+        {"requests", "N", "stop after N requests", .number = &options->requests, .min = 1, .max = REQUESTS_MAX},
+        {"seconds", "S", "stop after S seconds (default 5)", .number = &options->seconds, .min = 1, .max = SECONDS_MAX},
+        {"rate", "R",
+         "send R requests a second, open loop (default: closed loop). Latency counts from when a request was due; "
+         "requests that are still queued at the end are reported as unsent",
+         .number = &options->rate, .min = 1, .max = RATE_MAX},
+        {"keys", "N", "number of distinct keys (default 1000000)", .number = &options->keys, .min = 1,
+         .max = HR_LOAD_KEYS_MAX, .given = &shaping},
+        {"skew", "S", "Zipf exponent of the keys, such as 0.99 (default 0: uniform)", .parse = parse_skew,
+         .to = &options->skew, .must = "be a number from 0 to " HR_LITERAL(HR_LOAD_SKEW_MAX), .given = &shaping},
+        {"attribute", "NAME", "the attribute that holds the key (default api_key)", .parse = parse_attribute,
+         .to = &options->check.attribute, .must = "be 1 to 64 of a-z, 0-9, _ . -", .given = &shaping},
+        {"cost", "N", "what each request costs (default 1)", .number = &options->check.cost, .max = HR_COST_MAX,
+         .given = &shaping},
+        {"spread", NULL, "spread the connections over all nodes of the node's region", .flag = &options->spread},
+        {"route", NULL,
+         "like --spread, but send each key to its owner, as learned from the answers (at most 16777216 keys)",
+         .flag = &options->route, .given = &shaping},
+        {"detail", "on|off", "ask for the numbers of each limit touched (default off; with --file, on)",
+         .parse = parse_detail, .to = &options->check.detail, .must = "be on or off", .given = &options->detail_option},
+        {0},
     };
-    size_t i = 0;
-    while (numbers[i].option != option) {
-        i++; /* stops: take_option hands over these alone */
+    const struct hr_operands operands = hr_ask_parse(argc, argv, &help, table, &options->ask);
+    if (operands.count > 0) {
+        return hr_cmd_usage("bench takes no argument, not %s; a file of requests goes after --file", operands.at[0]);
     }
-    return hr_ask_number(&options->ask, optarg, &numbers[i].range, numbers[i].number);
-}
-
-static int take_option(struct options *options, int option)
-{
-    options->shapes_requests |=
-        option == KEYS || option == SKEW || option == ATTRIBUTE || option == COST || option == ROUTE;
-    switch (option) {
-    case FILE_PATH:
-        options->file = optarg;
-        return HR_EXIT_DONE;
-    case FORMAT:
-        return hr_input_format_parse(optarg, &options->format)
-                   ? HR_EXIT_DONE
-                   : hr_cmd_usage(options->ask.command, "--format must be jsonl or combined");
-    case SKEW:
-        return take_skew(options);
-    case ATTRIBUTE:
-        return take_attribute(options);
-    case DETAIL:
-        return take_detail(options);
-    case SPREAD:
-        options->spread = true;
-        return HR_EXIT_DONE;
-    case ROUTE:
-        options->route = true;
-        return HR_EXIT_DONE;
-    default:
-        return take_number(options, option);
+    if (options->requests > 0 && options->seconds > 0) {
+        return hr_cmd_usage("either --requests or --seconds");
     }
-}
-
-/* The exit status in *ret_exit counts only where this is false: the command ends here. */
-static bool parse(int argc, char **argv, struct options *options, int *ret_exit)
-{
-    static const struct option table[] = {
-        {"connections", required_argument, NULL, CONNECTIONS},
-        {"pipeline", required_argument, NULL, PIPELINE},
-        {"requests", required_argument, NULL, REQUESTS},
-        {"seconds", required_argument, NULL, SECONDS},
-        {"rate", required_argument, NULL, RATE},
-        {"keys", required_argument, NULL, KEYS},
-        {"skew", required_argument, NULL, SKEW},
-        {"attribute", required_argument, NULL, ATTRIBUTE},
-        {"cost", required_argument, NULL, COST},
-        {"detail", required_argument, NULL, DETAIL},
-        {"spread", no_argument, NULL, SPREAD},
-        {"route", no_argument, NULL, ROUTE},
-        {"file", required_argument, NULL, FILE_PATH},
-        {"format", required_argument, NULL, FORMAT},
-        HR_ASK_OPTIONS,
-    };
-    int option = 0;
-    while ((option = hr_ask_option(&options->ask, argc, argv, table, help, ret_exit)) != HR_OPTION_END) {
-        if (option == HR_OPTION_EXIT) {
-            return false;
-        }
-        *ret_exit = take_option(options, option);
-        if (*ret_exit != HR_EXIT_DONE) {
-            return false;
-        }
+    if (options->file != NULL && shaping != NULL) {
+        return hr_cmd_usage("either --file or --keys, --skew, --attribute, --cost and --route");
     }
-    if (optind < argc) {
-        *ret_exit = hr_cmd_usage(argv[0], "bench takes no argument, not %s; a file of requests goes after --file",
-                                 argv[optind]);
-    } else if (options->requests > 0 && options->seconds > 0) {
-        *ret_exit = hr_cmd_usage(argv[0], "either --requests or --seconds");
-    } else if (options->file != NULL && options->shapes_requests) {
-        *ret_exit = hr_cmd_usage(argv[0], "either --file or --keys, --skew, --attribute, --cost and --route");
-    } else if (options->route && options->keys > HR_LOAD_ROUTED_KEYS_MAX) {
-        *ret_exit = hr_cmd_usage(argv[0], "--route takes at most 16777216 --keys");
-    } else {
-        return true;
+    if (options->route && options->keys > HR_LOAD_ROUTED_KEYS_MAX) {
+        return hr_cmd_usage("--route takes at most 16777216 --keys");
     }
-    return false;
+    return HR_EXIT_DONE;
 }
 
 static void print_result(const struct hr_load_result *result, uint32_t node_count)
@@ -350,7 +263,7 @@ static int bench(const struct options *options, struct workload *workload)
         return status;
     }
     if (options->route && hr_load_owners_init(&workload->owners, options->keys) != HR_OK) {
-        return hr_cmd_usage(options->ask.command, "no memory for so many keys");
+        return hr_cmd_usage("no memory for so many keys");
     }
     hr_load_keys_init(&workload->keys, options->keys, options->skew, SEED);
     struct hr_tls_context *tls = NULL;
@@ -384,7 +297,7 @@ static int read_file(const struct options *options, struct hr_load_file *file)
         return hr_cmd_fail(&problem);
     }
     hr_input_make_time_optional(input);
-    bool is_read = hr_load_file_read(file, input, options->check.detail || !options->has_detail, &problem);
+    bool is_read = hr_load_file_read(file, input, options->check.detail || options->detail_option == NULL, &problem);
     if (is_read && file->count == 0) {
         (void)hr_problem_set(&problem, options->file, "it has no checks");
         is_read = false;
@@ -399,14 +312,13 @@ static int read_file(const struct options *options, struct hr_load_file *file)
 int hr_cmd_bench(int argc, char **argv)
 {
     struct options options = {
-        .ask = HR_ASK_INIT(argv[0]),
         .connections = 50,
         .pipeline = 1,
         .keys = 1000000,
         .check = {.attribute = HR_SPAN("api_key"), .cost = 1},
     };
-    int status = HR_EXIT_DONE;
-    if (!parse(argc, argv, &options, &status)) {
+    int status = parse(argc, argv, &options);
+    if (status != HR_EXIT_DONE) {
         return status;
     }
     if (options.requests == 0 && options.seconds == 0) {

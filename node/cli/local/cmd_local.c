@@ -6,44 +6,33 @@
 
 #include "base/units.h"
 #include "limiter/policy/amount_text.h"
-#include "node/cli/client/ask.h"
+#include "node/cli/commands.h"
 #include "node/cli/local/local_files.h"
 #include "node/cli/local/local_links.h"
 #include "node/cli/local/local_plan.h"
 #include "node/cli/local/local_run.h"
 #include "node/text/value_text.h"
 
-static const char help[] =
-    "usage: headroom local [--regions NAMES] [--nodes N] [OPTION...]\n"
-    "       headroom local cut | mute | deaf | heal REGION --data DIR\n"
-    "\n"
-    "Starts a cluster on free loopback ports, one headroomd per node, and prints the addresses once\n"
-    "all are ready. Ctrl-C stops the cluster. SIGHUP reloads the limits file on every node.\n"
-    "\n"
-    "In a cluster started with --wan-delay, cut drops all traffic between REGION and the other\n"
-    "regions, mute drops only its outgoing traffic, deaf drops only its incoming traffic,\n"
-    "and heal restores both.\n"
-    "\n"
-    "  --regions NAMES   region names, such as eu,us,ap (default eu)\n"
-    "  --nodes N         nodes per region (default 1)\n"
-    "  --limits FILE     the limits file of all nodes\n"
-    "  --envoy-config DIR\n"
-    "                    a folder of envoyproxy/ratelimit files, for all nodes\n"
-    "  --data DIR        keep the nodes' files, data and logs there (default: a fresh temporary folder,\n"
-    "                    which is removed after a clean stop)\n"
-    "  --wan-delay TIME  one-way delay between regions, such as 80ms; needs headroom-chaos beside headroom\n"
-    "  --json            print the addresses as JSON, on one line\n"
-    "  --help            print this help\n"
-    "  --version         print the version\n"
-    "\n"
-    "Exit status: 0 stopped cleanly, 1 a node exited unexpectedly or had to be killed, 2 wrong usage or an\n"
-    "invalid limits file, 3 a node did not come up.\n";
+static const struct hr_help help = {
+    .before = "usage: headroom local [--regions NAMES] [--nodes N] [OPTION...]\n"
+              "       headroom local cut | mute | deaf | heal REGION --data DIR\n"
+              "\n"
+              "Starts a cluster on free loopback ports, one headroomd per node, and prints the addresses once\n"
+              "all are ready. Ctrl-C stops the cluster. SIGHUP reloads the limits file on every node.\n"
+              "\n"
+              "In a cluster started with --wan-delay, cut drops all traffic between REGION and the other\n"
+              "regions, mute drops only its outgoing traffic, deaf drops only its incoming traffic,\n"
+              "and heal restores both.\n",
+    .after = "Exit status: 0 stopped cleanly, 1 a node exited unexpectedly or had to be killed, 2 wrong usage or an\n"
+             "invalid limits file, 3 a node did not come up.\n",
+};
 
 #define FILE_PATH_BYTES (HR_CONFIG_PATH_BYTES_MAX + 8)
 #define WAN_DELAY_NS_MAX (10 * HR_NS_PER_S)
 
 struct options {
-    const char *regions, *nodes, *limits, *envoy_config, *data, *wan_delay;
+    const char *regions, *limits, *envoy_config, *data, *wan_delay;
+    uint64_t nodes;
     bool is_json;
 };
 
@@ -125,22 +114,15 @@ static void print_table(const struct hr_local *local)
 
 static int prepare(struct hr_local *local, const struct options *options)
 {
-    static const struct hr_ask_range range = {"--nodes", 1, HR_LOCAL_NODES_MAX};
-    const struct hr_ask ask = HR_ASK_INIT("local");
     struct hr_problem problem;
-    uint64_t nodes = 1;
-    int status = hr_ask_number(&ask, options->nodes, &range, &nodes);
-    if (status != HR_EXIT_DONE) {
-        return status;
-    }
-    if (!hr_local_plan_init(&local->plan, options->regions, (uint32_t)nodes, &problem)) {
+    if (!hr_local_plan_init(&local->plan, options->regions, (uint32_t)options->nodes, &problem)) {
         return hr_cmd_fail(&problem);
     }
     local->plan.has_links = options->wan_delay != NULL;
     if (options->envoy_config != NULL && realpath(options->envoy_config, local->plan.envoy_config) == NULL) {
         return hr_cmd_fail_errno("cannot use the folder", options->envoy_config);
     }
-    status = hr_local_take_limits(local, options->limits);
+    int status = hr_local_take_limits(local, options->limits);
     return status == HR_EXIT_DONE ? hr_local_find_programs(local) : status;
 }
 
@@ -165,81 +147,50 @@ static int run(const struct options *options)
 }
 
 /* cut, mute, deaf or heal REGION: of a cluster that runs. */
-static int change_links(int argc, char **argv, const struct options *options)
+static int change_links(struct hr_operands operands, const struct options *options)
 {
     struct hr_problem problem;
     char path[FILE_PATH_BYTES];
     enum hr_local_cut cut;
-    if (!hr_local_cut_find(argv[optind], &cut)) {
-        return hr_cmd_usage(argv[0], "expected cut, mute, deaf or heal, not %s", argv[optind]);
+    if (!hr_local_cut_find(operands.at[0], &cut)) {
+        return hr_cmd_usage("expected cut, mute, deaf or heal, not %s", operands.at[0]);
     }
-    if (argc - optind != 2 || options->data == NULL) {
-        return hr_cmd_usage(argv[0], "local %s takes one REGION, and --data DIR", argv[optind]);
+    if (operands.count != 2 || options->data == NULL) {
+        return hr_cmd_usage("local %s takes one REGION, and --data DIR", operands.at[0]);
     }
     if (snprintf(path, sizeof(path), "%s/links", options->data) > HR_CONFIG_PATH_BYTES_MAX) {
-        return hr_cmd_usage(argv[0], "--data is too long");
+        return hr_cmd_usage("--data is too long");
     }
-    return hr_local_links_set(path, argv[optind + 1], cut, &problem) ? HR_EXIT_DONE : hr_cmd_fail(&problem);
+    return hr_local_links_set(path, operands.at[1], cut, &problem) ? HR_EXIT_DONE : hr_cmd_fail(&problem);
 }
 
 /* --- options --- */
 
-static int take_wan_delay(struct options *options)
+/* Keeps the text, which goes into the links file. */
+static bool parse_wan_delay(const char *text, void *to)
 {
     uint64_t ns;
-    if (hr_period_parse(hr_span_of(optarg), &ns) != HR_OK || ns > (uint64_t)WAN_DELAY_NS_MAX) {
-        return hr_cmd_usage("local", "--wan-delay must be a time from 1ms to 10s, as 80ms");
-    }
-    options->wan_delay = optarg;
-    return HR_EXIT_DONE;
-}
-
-enum { REGIONS = HR_OPTION_OWN, NODES, LIMITS, ENVOY_CONFIG, DATA, WAN_DELAY, JSON };
-
-static int take_option(struct options *options, int option)
-{
-    switch (option) {
-    case REGIONS:
-        options->regions = optarg;
-        break;
-    case NODES:
-        options->nodes = optarg;
-        break;
-    case LIMITS:
-        options->limits = optarg;
-        break;
-    case ENVOY_CONFIG:
-        options->envoy_config = optarg;
-        break;
-    case DATA:
-        options->data = optarg;
-        break;
-    case WAN_DELAY:
-        return take_wan_delay(options);
-    default:
-        options->is_json = true;
-        break;
-    }
-    return HR_EXIT_DONE;
+    *(const char **)to = text;
+    return hr_period_parse(hr_span_of(text), &ns) == HR_OK && ns <= (uint64_t)WAN_DELAY_NS_MAX;
 }
 
 int hr_cmd_local(int argc, char **argv)
 {
-    static const struct option table[] = {{"regions", required_argument, NULL, REGIONS},
-                                          {"nodes", required_argument, NULL, NODES},
-                                          {"limits", required_argument, NULL, LIMITS},
-                                          {"envoy-config", required_argument, NULL, ENVOY_CONFIG},
-                                          {"data", required_argument, NULL, DATA},
-                                          {"wan-delay", required_argument, NULL, WAN_DELAY},
-                                          {"json", no_argument, NULL, JSON},
-                                          HR_OPTIONS_COMMON};
-    struct options options = {.regions = "eu", .nodes = "1"};
-    int option = 0, status = HR_EXIT_DONE;
-    while ((option = hr_cmd_option(argc, argv, table, help, &status)) != HR_OPTION_END) {
-        status = option == HR_OPTION_EXIT ? status : take_option(&options, option);
-        if (option == HR_OPTION_EXIT || status != HR_EXIT_DONE) {
-            return status;
-        }
-    }
-    return optind < argc ? change_links(argc, argv, &options) : run(&options);
+    struct options options = {.regions = "eu", .nodes = 1};
+    const struct hr_option table[] = {
+        {"regions", "NAMES", "region names, such as eu,us,ap (default eu)", .text = &options.regions},
+        {"nodes", "N", "nodes per region (default 1)", .number = &options.nodes, .min = 1, .max = HR_LOCAL_NODES_MAX},
+        {"limits", "FILE", "the limits file of all nodes", .text = &options.limits},
+        {"envoy-config", "DIR", "a folder of envoyproxy/ratelimit files, for all nodes", .text = &options.envoy_config},
+        {"data", "DIR",
+         "keep the nodes' files, data and logs there (default: a fresh temporary folder, which is removed after a "
+         "clean stop)",
+         .text = &options.data},
+        {"wan-delay", "TIME", "one-way delay between regions, such as 80ms; needs headroom-chaos beside headroom",
+         .parse = parse_wan_delay, .to = &options.wan_delay, .must = "be a time from 1ms to 10s, as 80ms"},
+        {"json", NULL, "print the addresses as JSON, on one line", .flag = &options.is_json},
+        {0},
+    };
+    const struct hr_operands operands = hr_options_parse(argc, argv, &help, table, NULL);
+    return operands.count > 0 ? change_links(operands, &options) : run(&options);
 }

@@ -9,11 +9,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "node/cli/cmd.h"
 #include "node/cli/local/local_links.h"
 #include "node/config/limits/limits_yaml.h"
 #include "node/daemon/start/secret.h"
 #include "node/daemon/start/temp_folder.h"
+#include "node/text/cmd.h"
 
 #define FILE_PATH_BYTES (HR_CONFIG_PATH_BYTES_MAX + HR_CONFIG_NAME_BYTES_MAX + 8)
 

@@ -12,8 +12,8 @@
 
 #include "base/units.h"
 #include "node/cli/client/client.h"
-#include "node/cli/cmd.h"
 #include "node/net/clock.h"
+#include "node/text/cmd.h"
 #include "rpc/api/response.h"
 #include "rpc/msgpack/pairs.h"
 

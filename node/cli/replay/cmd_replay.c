@@ -1,10 +1,9 @@
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "node/cli/cmd.h"
+#include "node/cli/commands.h"
 #include "node/cli/replay/answer.h"
 #include "node/cli/replay/diff.h"
 #include "node/cli/replay/input.h"
@@ -13,39 +12,26 @@
 #include "node/cli/replay/summary.h"
 #include "node/config/limits/limits_yaml.h"
 
-static const char help[] =
-    "usage: headroom replay --limits FILE [OPTION...] [REQUESTS | -]\n"
-    "\n"
-    "Runs recorded requests through the limits of FILE under a virtual clock and prints one\n"
-    "answer for each line, as JSON. The requests come from a file, or from standard input.\n"
-    "\n"
-    "  --limits FILE   the limits file\n"
-    "  --format NAME   jsonl (default), or combined: an access log of nginx or Apache,\n"
-    "                  which gives the attributes ip, method, path, user, referer and user_agent\n"
-    "  --summary       print a table by limit instead of the answers\n"
-    "  --against OLD   print who is denied under FILE but allowed under the limits file OLD\n"
-    "  --json          with --summary or --against: print it as JSON\n"
-    "  --counters N    room for N live counters (default 4000000), and for a sixteenth as many leases\n"
-    "                  and blocks of sliding logs (20 requests each), but at least 8192 of both.\n"
-    "                  A counter takes 60 bytes; counters are spread over the whole table,\n"
-    "                  so many short-lived keys eventually touch all of that memory\n"
-    "  --help          print this help\n"
-    "  --version       print the version\n"
-    "\n"
-    "A line has its time as at (RFC 3339) or at_us (Unix time in microseconds):\n"
-    "  {\"at\": \"2024-01-01T12:00:00Z\", \"attributes\": {\"api_key\": \"k1\"}, \"cost\": 1}\n"
-    "With op it calls another method: charge, refund, reset, report, signals.set, lists.add or\n"
-    "lists.remove with that method's parameters, or release or renew for the leases of a line:\n"
-    "  {\"at_us\": 1704110401000000, \"op\": \"report\", \"attributes\": {\"ip\": \"::1\"}, \"status\": 401}\n"
-    "  {\"at_us\": 1704110401000000, \"op\": \"release\", \"line\": 1}\n"
-    "\n"
-    "Exit status: 0 done, 2 wrong usage or invalid input.\n";
+static const struct hr_help help = {
+    .before = "usage: headroom replay --limits FILE [OPTION...] [REQUESTS | -]\n"
+              "\n"
+              "Runs recorded requests through the limits of FILE under a virtual clock and prints one\n"
+              "answer for each line, as JSON. The requests come from a file, or from standard input.\n",
+    .after = "A line has its time as at (RFC 3339) or at_us (Unix time in microseconds):\n"
+             "  {\"at\": \"2024-01-01T12:00:00Z\", \"attributes\": {\"api_key\": \"k1\"}, \"cost\": 1}\n"
+             "With op it calls another method: charge, refund, reset, report, signals.set, lists.add or\n"
+             "lists.remove with that method's parameters, or release or renew for the leases of a line:\n"
+             "  {\"at_us\": 1704110401000000, \"op\": \"report\", \"attributes\": {\"ip\": \"::1\"}, \"status\": 401}\n"
+             "  {\"at_us\": 1704110401000000, \"op\": \"release\", \"line\": 1}\n"
+             "\n"
+             "Exit status: 0 done, 2 wrong usage or invalid input.\n",
+};
 
 struct options {
     const char *limits_path, *against_path;
     const char *requests_path; /* NULL: standard input */
     enum hr_input_format format;
-    uint32_t counters_max;
+    uint64_t counters_max;
     bool summary, json;
 };
 
@@ -66,76 +52,37 @@ struct run {
     struct hr_problem problem;
 };
 
-static bool parse_counters(const char *text, uint32_t *ret_counters)
+/* Returns an exit status. */
+static int parse(int argc, char **argv, struct options *options)
 {
-    char *end = NULL;
-    errno = 0;
-    unsigned long long value = strtoull(text, &end, 10);
-    if (text[0] < '0' || text[0] > '9' || *end != '\0' || errno != 0 || value < 1 || value > HR_REPLAY_COUNTERS_MAX) {
-        return false;
-    }
-    *ret_counters = (uint32_t)value;
-    return true;
-}
-
-enum { LIMITS = HR_OPTION_OWN, FORMAT, SUMMARY, AGAINST, JSON, COUNTERS };
-
-static int take_option(const char *command, int option, struct options *options)
-{
-    if (option == FORMAT && !hr_input_format_parse(optarg, &options->format)) {
-        return hr_cmd_usage(command, "--format must be jsonl or combined");
-    }
-    if (option == COUNTERS && !parse_counters(optarg, &options->counters_max)) {
-        return hr_cmd_usage(command, "--counters must be a whole number from 1 to %d", HR_REPLAY_COUNTERS_MAX);
-    }
-    options->limits_path = option == LIMITS ? optarg : options->limits_path;
-    options->against_path = option == AGAINST ? optarg : options->against_path;
-    options->summary |= option == SUMMARY;
-    options->json |= option == JSON;
-    return HR_EXIT_DONE;
-}
-
-static int take_operands(int argc, char **argv, struct options *options)
-{
-    if (options->limits_path == NULL) {
-        return hr_cmd_usage(argv[0], "--limits FILE is missing");
-    }
-    if (argc - optind > 1) {
-        return hr_cmd_usage(argv[0], "one requests file at a time, not also %s", argv[optind + 1]);
+    const struct hr_option table[] = {
+        {"limits", "FILE", "the limits file", .text = &options->limits_path, .is_required = true},
+        {"format", "NAME",
+         "jsonl (default), or combined: an access log of nginx or Apache, which gives the attributes ip, method, path, "
+         "user, referer and user_agent",
+         .parse = hr_input_format_parse, .to = &options->format, .must = "be jsonl or combined"},
+        {"summary", NULL, "print a table by limit instead of the answers", .flag = &options->summary},
+        {"against", "OLD", "print who is denied under FILE but allowed under the limits file OLD",
+         .text = &options->against_path},
+        {"json", NULL, "with --summary or --against: print it as JSON", .flag = &options->json},
+        {"counters", "N",
+         "room for N live counters (default 4000000), and for a sixteenth as many leases and blocks of sliding logs "
+         "(20 requests each), but at least 8192 of both. A counter takes 60 bytes; counters are spread over the whole "
+         "table, so many short-lived keys eventually touch all of that memory",
+         .number = &options->counters_max, .min = 1, .max = HR_REPLAY_COUNTERS_MAX},
+        {0},
+    };
+    const struct hr_operands operands = hr_options_parse(argc, argv, &help, table, NULL);
+    if (operands.count > 1) {
+        return hr_cmd_usage("one requests file at a time, not also %s", operands.at[1]);
     }
     if (options->summary && options->against_path != NULL && options->json) {
-        return hr_cmd_usage(argv[0], "--json prints either --summary or --against");
+        return hr_cmd_usage("--json prints either --summary or --against");
     }
-    if (optind < argc && strcmp(argv[optind], "-") != 0) {
-        options->requests_path = argv[optind];
+    if (operands.count > 0 && strcmp(operands.at[0], "-") != 0) {
+        options->requests_path = operands.at[0];
     }
     return HR_EXIT_DONE;
-}
-
-/* False: the command ends here, with *ret_exit. */
-static bool parse_arguments(int argc, char **argv, struct options *ret_options, int *ret_exit)
-{
-    static const struct option table[] = {
-        {"limits", required_argument, NULL, LIMITS},
-        {"format", required_argument, NULL, FORMAT},
-        {"summary", no_argument, NULL, SUMMARY},
-        {"against", required_argument, NULL, AGAINST},
-        {"json", no_argument, NULL, JSON},
-        {"counters", required_argument, NULL, COUNTERS},
-        HR_OPTIONS_COMMON,
-    };
-    int option = 0;
-    while ((option = hr_cmd_option(argc, argv, table, help, ret_exit)) != HR_OPTION_END) {
-        if (option == HR_OPTION_EXIT) {
-            return false;
-        }
-        *ret_exit = take_option(argv[0], option, ret_options);
-        if (*ret_exit != HR_EXIT_DONE) {
-            return false;
-        }
-    }
-    *ret_exit = take_operands(argc, argv, ret_options);
-    return *ret_exit == HR_EXIT_DONE;
 }
 
 static bool fault_at_output(struct run *run)
@@ -149,7 +96,7 @@ static bool open_engine(struct run *run, const char *path, struct engine *engine
     if (engine->limits == NULL) {
         return false;
     }
-    engine->replay = hr_replay_open(engine->limits, run->options.counters_max, &run->problem);
+    engine->replay = hr_replay_open(engine->limits, (uint32_t)run->options.counters_max, &run->problem);
     if (engine->replay == NULL) {
         hr_problem_where(&run->problem, "%s", path);
     }
@@ -161,7 +108,7 @@ static bool open_outputs(struct run *run)
     bool compares = run->options.against_path != NULL;
     run->sink = malloc(sizeof(*run->sink));
     run->summary = run->options.summary ? hr_summary_new(run->engine.limits) : NULL;
-    run->diff = compares ? hr_diff_new(run->options.counters_max) : NULL;
+    run->diff = compares ? hr_diff_new((uint32_t)run->options.counters_max) : NULL;
     if (run->sink == NULL || (run->options.summary && run->summary == NULL) || (compares && run->diff == NULL)) {
         return hr_problem_set(&run->problem, "", "no memory");
     }
@@ -317,9 +264,9 @@ static bool run_replay(struct run *run)
 
 int hr_cmd_replay(int argc, char **argv)
 {
-    int status = HR_EXIT_DONE;
     struct run run = {.options.counters_max = HR_REPLAY_COUNTERS_DEFAULT};
-    if (!parse_arguments(argc, argv, &run.options, &status)) {
+    int status = parse(argc, argv, &run.options);
+    if (status != HR_EXIT_DONE) {
         return status;
     }
     if (!run_replay(&run)) {

@@ -3,30 +3,27 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/cmd.h"
+#include "node/cli/commands.h"
 #include "node/cli/replay/answer.h"
 #include "node/cli/replay/cases_yaml.h"
 #include "node/cli/replay/replay.h"
 
-static const char help[] =
-    "usage: headroom test [OPTION...] CASES.yaml...\n"
-    "\n"
-    "Runs test cases (timed requests and expected answers) against the limits file that each\n"
-    "names, under a virtual clock, and prints what differs.\n"
-    "\n"
-    "  --json     print the differences and the counts as JSON\n"
-    "  --help     print this help\n"
-    "  --version  print the version\n"
-    "\n"
-    "  limits: limits.yaml\n"
-    "  tests:\n"
-    "    - name: a burst passes, then two a second\n"
-    "      steps:\n"
-    "        - {attributes: {api_key: k1}, times: 8, expect: {allowed: 5, denied: 3}}\n"
-    "        - {at: 1.1s, attributes: {api_key: k1}, expect: {allowed: true, limits: {key-rps: {remaining: 1}}}}\n"
-    "        - {op: reset, attributes: {api_key: k1}, limits: [key-rps], expect: {reset: true}}\n"
-    "\n"
-    "Exit status: 0 all tests passed, 1 something differs, 2 wrong usage or invalid input.\n";
+static const struct hr_help help = {
+    .before = "usage: headroom test [OPTION...] CASES.yaml...\n"
+              "\n"
+              "Runs test cases (timed requests and expected answers) against the limits file that each\n"
+              "names, under a virtual clock, and prints what differs.\n",
+    .after =
+        "  limits: limits.yaml\n"
+        "  tests:\n"
+        "    - name: a burst passes, then two a second\n"
+        "      steps:\n"
+        "        - {attributes: {api_key: k1}, times: 8, expect: {allowed: 5, denied: 3}}\n"
+        "        - {at: 1.1s, attributes: {api_key: k1}, expect: {allowed: true, limits: {key-rps: {remaining: 1}}}}\n"
+        "        - {op: reset, attributes: {api_key: k1}, limits: [key-rps], expect: {reset: true}}\n"
+        "\n"
+        "Exit status: 0 all tests passed, 1 something differs, 2 wrong usage or invalid input.\n",
+};
 
 /* Room for the counters of one test, which a person wrote. */
 #define COUNTERS_MAX (1024 * 1024)
@@ -376,18 +373,14 @@ static int test_files(struct run *run, char *const *paths, uint32_t count)
 
 int hr_cmd_test(int argc, char **argv)
 {
-    enum { JSON = HR_OPTION_OWN };
-    static const struct option table[] = {{"json", no_argument, NULL, JSON}, HR_OPTIONS_COMMON};
     struct run run = {0};
-    int option = 0, status = HR_EXIT_DONE;
-    while ((option = hr_cmd_option(argc, argv, table, help, &status)) != HR_OPTION_END) {
-        if (option != JSON) {
-            return status;
-        }
-        run.json = true;
+    const struct hr_option options[] = {
+        {"json", NULL, "print the differences and the counts as JSON", .flag = &run.json},
+        {0},
+    };
+    const struct hr_operands operands = hr_options_parse(argc, argv, &help, options, NULL);
+    if (operands.count == 0) {
+        return hr_cmd_usage("no cases file was given");
     }
-    if (optind == argc) {
-        return hr_cmd_usage(argv[0], "no cases file was given");
-    }
-    return test_files(&run, argv + optind, (uint32_t)(argc - optind));
+    return test_files(&run, operands.at, operands.count);
 }

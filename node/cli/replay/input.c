@@ -30,10 +30,10 @@ struct hr_input {
     struct hr_lines lines;
 };
 
-bool hr_input_format_parse(const char *text, enum hr_input_format *ret_format)
+bool hr_input_format_parse(const char *text, void *ret_format)
 {
     bool is_log = strcmp(text, "combined") == 0 || strcmp(text, "common") == 0;
-    *ret_format = is_log ? HR_INPUT_ACCESS_LOG : HR_INPUT_JSONL;
+    *(enum hr_input_format *)ret_format = is_log ? HR_INPUT_ACCESS_LOG : HR_INPUT_JSONL;
     return is_log || strcmp(text, "jsonl") == 0;
 }
 

@@ -16,8 +16,8 @@
 
 enum hr_input_format { HR_INPUT_JSONL, HR_INPUT_ACCESS_LOG };
 
-/* "jsonl", "combined" or "common". False: none of them. */
-bool hr_input_format_parse(const char *text, enum hr_input_format *ret_format);
+/* The parser of --format, into an enum hr_input_format: "jsonl", "combined" or "common". */
+bool hr_input_format_parse(const char *text, void *ret_format);
 
 enum hr_input_step {
     HR_INPUT_OP,

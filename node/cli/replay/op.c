@@ -51,7 +51,7 @@ bool hr_op_kind_parse(struct hr_span name, enum hr_op_kind *ret_kind, struct hr_
                                "lists.add or lists.remove");
 }
 
-static bool parse_status(struct hr_span text, uint16_t *ret_status)
+bool hr_op_parse_status(struct hr_span text, uint16_t *ret_status)
 {
     unsigned status = 0;
     if (hr_span_equal(text, HR_SPAN("timeout"))) {
@@ -78,7 +78,7 @@ bool hr_op_set_text(struct hr_op *op, enum hr_op_field field, struct hr_span tex
         op->id = text;
         return (text.bytes >= 1 && text.bytes <= HR_ID_BYTES_MAX) || refuse(ret_problem, "id must have 1 to 128 bytes");
     case HR_FIELD_STATUS:
-        return parse_status(text, &op->status) ||
+        return hr_op_parse_status(text, &op->status) ||
                refuse(ret_problem, "status must be a number from 0 to 999, such as 503, or timeout");
     case HR_FIELD_VALUE:
         return hr_millionths_parse(text, &op->value_millionths) == HR_OK ||

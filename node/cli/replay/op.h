@@ -83,4 +83,7 @@ bool hr_op_set_text(struct hr_op *op, enum hr_op_field field, struct hr_span tex
 /* Does an op of this kind have these fields, a bit for each? *ret_field is the one that is missing or foreign. */
 bool hr_op_has_form(enum hr_op_kind kind, unsigned fields, enum hr_op_field *ret_field, struct hr_problem *ret_problem);
 
+/* A number of up to three digits, or "timeout". */
+HR_MUST bool hr_op_parse_status(struct hr_span text, uint16_t *ret_status);
+
 #endif

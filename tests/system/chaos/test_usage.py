@@ -74,9 +74,10 @@ class Usage(unittest.TestCase):
             ("option --json=1 takes no value (see headroom-chaos list --help)", "list", "--json=1"),
             ("links takes one FILE (see headroom-chaos links --help)", "links"),
             ("sim takes options only, not 3 (see headroom-chaos sim --help)", "sim", "3"),
-            ("--faults cannot be fire (see headroom-chaos sim --help)", "sim", "--faults", "fire"),
-            ("--regions cannot be 9 (see headroom-chaos sim --help)", "sim", "--regions", "9"),
-            ("--workload cannot be bots (see headroom-chaos sim --help)", "sim", "--workload", "bots"),
+            ("--faults must be none, or faults from headroom-chaos list with commas between them "
+             "(see headroom-chaos sim --help)", "sim", "--faults", "fire"),
+            ("--regions must be a whole number from 1 to 8 (see headroom-chaos sim --help)", "sim", "--regions", "9"),
+            ("--workload must be mixed or customers (see headroom-chaos sim --help)", "sim", "--workload", "bots"),
             ("--keys must be 50 to 100000 for the customer workload (see headroom-chaos sim --help)",
              "sim", "--workload", "customers", "--keys", "49"),
             ("option --report needs a value (see headroom-chaos run --help)", "run", "--report"),

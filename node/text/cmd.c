@@ -1,4 +1,4 @@
-#include "node/cli/cmd.h"
+#include "node/text/cmd.h"
 
 #include <fcntl.h>
 #include <signal.h>
@@ -7,8 +7,9 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Whose commands these are: set once, at the start of main. */
+/* For error lines. Each is set once. */
 static const char *program_name = "headroom";
+static const char *command_name = "";
 
 int hr_cmd_fail(const struct hr_problem *problem)
 {
@@ -28,7 +29,7 @@ int hr_cmd_fail_errno(const char *what, const char *where)
     return hr_cmd_fail(&problem);
 }
 
-int hr_cmd_usage(const char *command, const char *format, ...)
+int hr_cmd_usage(const char *format, ...)
 {
     struct hr_problem problem;
     char what[sizeof(problem.what)];
@@ -37,42 +38,8 @@ int hr_cmd_usage(const char *command, const char *format, ...)
     (void)vsnprintf(what, sizeof(what), format, args); /* a cut line is still a line */
     va_end(args);
     hr_problem_what(&problem, "%s", what);
-    hr_problem_where(&problem, "see %s %s%s--help", program_name, command, command[0] == '\0' ? "" : " ");
+    hr_problem_where(&problem, "see %s %s%s--help", program_name, command_name, command_name[0] == '\0' ? "" : " ");
     return hr_cmd_fail(&problem);
-}
-
-static int complain(char **argv)
-{
-    if (optopt >= HR_OPTION_HELP) {
-        return hr_cmd_usage(argv[0], "option %s takes no value", argv[optind - 1]);
-    }
-    if (optopt != 0) {
-        return hr_cmd_usage(argv[0], "unknown option -%c", optopt);
-    }
-    return hr_cmd_usage(argv[0], "unknown option %s", argv[optind - 1]);
-}
-
-int hr_cmd_option(int argc, char **argv, const struct option *options, const char *help, int *ret_exit)
-{
-    opterr = 0; /* getopt's own lines do not look like ours */
-    int option = getopt_long(argc, argv, ":", options, NULL);
-    switch (option) {
-    case HR_OPTION_HELP:
-        (void)fputs(help, stdout);
-        *ret_exit = HR_EXIT_DONE;
-        return HR_OPTION_EXIT;
-    case HR_OPTION_VERSION:
-        *ret_exit = hr_cmd_version();
-        return HR_OPTION_EXIT;
-    case ':':
-        *ret_exit = hr_cmd_usage(argv[0], "option %s needs a value", argv[optind - 1]);
-        return HR_OPTION_EXIT;
-    case '?':
-        *ret_exit = complain(argv);
-        return HR_OPTION_EXIT;
-    default:
-        return option;
-    }
 }
 
 int hr_cmd_version(void)
@@ -85,7 +52,7 @@ static int print_help(const struct hr_program *program)
 {
     (void)printf("usage: %s COMMAND %s\n\n", program->name, program->arguments);
     for (size_t i = 0; i < program->command_count; i++) {
-        (void)printf("  %-8s %s\n", program->commands[i].name, program->commands[i].does);
+        (void)printf("  %-8s %s\n", program->commands[i].name, program->commands[i].summary);
     }
     (void)printf("\n  --help     print this help; see also %s COMMAND --help\n"
                  "  --version  print the version\n\n"
@@ -97,7 +64,7 @@ static int print_help(const struct hr_program *program)
 static int run(const struct hr_program *program, int argc, char **argv)
 {
     if (argc < 2) {
-        return hr_cmd_usage("", "no command was given");
+        return hr_cmd_usage("no command was given");
     }
     const char *name = argv[1];
     if (strcmp(name, "--help") == 0) {
@@ -108,10 +75,11 @@ static int run(const struct hr_program *program, int argc, char **argv)
     }
     for (size_t i = 0; i < program->command_count; i++) {
         if (strcmp(name, program->commands[i].name) == 0) {
+            command_name = name;
             return program->commands[i].run(argc - 1, argv + 1);
         }
     }
-    return hr_cmd_usage("", "unknown %s %s", name[0] == '-' ? "option" : "command", name);
+    return hr_cmd_usage("unknown %s %s", name[0] == '-' ? "option" : "command", name);
 }
 
 void hr_cmd_begin(const char *program)

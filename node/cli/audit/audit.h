@@ -1,8 +1,8 @@
 /* `headroom audit`: searches the decision logs of a region's nodes, or files. The parts that its files share.
  *
  * Functions that return an exit status have printed why where it is not HR_EXIT_DONE. Thread: the main one. */
-#ifndef HR_NODE_CLI_AUDIT_CMD_AUDIT_H
-#define HR_NODE_CLI_AUDIT_CMD_AUDIT_H
+#ifndef HR_NODE_CLI_AUDIT_AUDIT_H
+#define HR_NODE_CLI_AUDIT_AUDIT_H
 
 #include <stdio.h>
 
@@ -11,14 +11,14 @@
 
 #define HR_AUDIT_PATHS_MAX 256
 
-int hr_cmd_audit(int argc, char **argv);
+enum hr_audit_reach { HR_AUDIT_REGION, HR_AUDIT_NODE, HR_AUDIT_CLUSTER };
 
 struct hr_audit_request {
     struct hr_ask ask;
     struct hr_params params; /* its attributes */
     const char *since, *until, *kind;
-    uint64_t last; /* only so many of the newest entries; 0: all */
-    enum { HR_AUDIT_REGION, HR_AUDIT_NODE, HR_AUDIT_CLUSTER } reach;
+    uint64_t last;                             /* only so many of the newest entries; 0: all */
+    int reach;                                 /* an enum hr_audit_reach */
     const char *config, *secret_file, *limits; /* these and the paths are for files */
     const char *paths[HR_AUDIT_PATHS_MAX];
     uint32_t path_count;

@@ -1,0 +1,68 @@
+#include "node/cli/audit/audit.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+static bool grow(struct hr_audit_found *found)
+{
+    size_t room = 2 * found->room + 64;
+    struct hr_audit_line *grown = reallocarray(found->lines, room, sizeof(*grown));
+    if (grown == NULL) {
+        return false;
+    }
+    found->lines = grown;
+    found->room = room;
+    return true;
+}
+
+bool hr_audit_found_add(struct hr_audit_found *found, struct hr_span line)
+{
+    char *text = found->count < found->room || grow(found) ? strndup(line.at, line.bytes) : NULL;
+    if (text == NULL) {
+        (void)hr_cmd_fail_errno("cannot hold all entries; use --since or --last", "");
+        return false;
+    }
+    found->lines[found->count] = (struct hr_audit_line){text, found->count};
+    found->count++;
+    return true;
+}
+
+static void pack_text(struct hr_packer *out, const char *key, struct hr_span text)
+{
+    hr_pack_text(out, hr_span_of(key));
+    if (text.bytes == 0) {
+        hr_pack_nil(out);
+    } else {
+        hr_pack_text(out, text);
+    }
+}
+
+/* A time is cut to what the node would quote of it. */
+static struct hr_span option_text(const char *text)
+{
+    return text == NULL ? HR_SPAN("") : (struct hr_span){text, strnlen(text, 64)};
+}
+
+struct hr_span hr_audit_request_pack(const struct hr_audit_request *request, uint64_t taken, struct hr_span cursor)
+{
+    static char room[HR_ATTRIBUTES_MAX * (HR_ATTRIBUTE_NAME_BYTES_MAX + HR_ATTRIBUTE_VALUE_BYTES_MAX + 8) + 512];
+    struct hr_packer out = {.at = room, .room = sizeof(room)};
+    const struct hr_params *params = &request->params;
+    uint64_t left = request->last == 0 ? UINT64_MAX : request->last - taken;
+    hr_pack_map(&out, params->attribute_count > 0 ? 6 : 5);
+    pack_text(&out, "since", option_text(request->since));
+    pack_text(&out, "until", option_text(request->until));
+    pack_text(&out, "kind", option_text(request->kind));
+    pack_text(&out, "cursor", cursor);
+    hr_pack_text(&out, HR_SPAN("count"));
+    hr_pack_whole(&out, left < HR_QUERY_COUNT_MAX ? left : HR_QUERY_COUNT_MAX);
+    if (params->attribute_count > 0) {
+        hr_pack_text(&out, HR_SPAN("attributes"));
+        hr_pack_map(&out, params->attribute_count);
+    }
+    for (uint32_t i = 0; i < params->attribute_count; i++) {
+        hr_pack_text(&out, params->attributes[i].name);
+        hr_pack_text(&out, params->attributes[i].value);
+    }
+    return hr_packer_bytes(&out);
+}
