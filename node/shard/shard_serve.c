@@ -67,10 +67,10 @@ const struct hr_params *hr_shard_params(const struct hr_shard *shard, const stru
 
 /* --- fast path --- */
 
-/* True for a prepared check without `peek` or `id`. */
+/* True for a prepared check that the fast path may decide. */
 static inline bool is_simple(const struct hr_call *call, const struct hr_params *params)
 {
-    return call->prepared != 0 && !params->peek && params->id.bytes == 0;
+    return call->prepared != 0 && hr_params_are_simple(params);
 }
 
 HR_APART static void note_hot_keys(struct hr_shard *shard, const struct hr_prepared *admitted)

@@ -1,5 +1,5 @@
 #include "limiter/adjust/adjust.h"
-#include "region/routing/level_zero.h"
+#include "region/routing/downgrade.h"
 #include "region/routing/router_state.h"
 
 /* A deferred job is retried after AGAIN_NS, or after this fraction of its overdue time if that is longer. */
@@ -161,13 +161,14 @@ void hr_job_defer_for_move(struct hr_router *router, struct hr_job *job, hr_ns n
     defer_or_return(router, job, "its counters are being moved, or the nodes' limits differ", now);
 }
 
-/* Level 0 drops a whole message for one unknown method in it. False: the job has failed. */
-static bool rewrite_for_old_member(struct hr_router *router, struct hr_job *job)
+/* An older node rejects an unknown key, and drops a whole message for one unknown method in it. False: the job has
+ * failed. */
+static bool downgrade(struct hr_router *router, struct hr_job *job, uint32_t level)
 {
     struct hr_packer out = {.at = router->rewritten, .room = sizeof(router->rewritten)};
     struct hr_buffer kept;
-    if (!hr_level_zero_rewrite(job->method, hr_buffer_bytes(&router->buffers, job->params), &router->part, &out)) {
-        hr_job_fail(router, job, HR_CODE_UNAVAILABLE, HR_LEVEL_ZERO_TEXT);
+    if (!hr_downgrade(job->method, hr_buffer_bytes(&router->buffers, job->params), level, &router->part, &out)) {
+        hr_job_fail(router, job, HR_CODE_UNAVAILABLE, HR_DOWNGRADE_TEXT);
         return false;
     }
     if (!hr_buffer_store(&router->buffers, hr_packer_bytes(&out), &kept)) {
@@ -190,7 +191,8 @@ static void ask(struct hr_router *router, struct hr_job *job, uint64_t member, h
                     "the nodes do not agree yet on who owns its counters, or their limits differ");
         return;
     }
-    if (hr_holds_has_old_member(router->config.holds) && !rewrite_for_old_member(router, job)) {
+    uint32_t level = hr_holds_region_level(router->config.holds);
+    if (hr_params_above(level) != 0 && !downgrade(router, job, level)) {
         return;
     }
     job->state = HR_JOB_ASKING;
@@ -432,9 +434,9 @@ static bool route_by_params(struct hr_router *router, struct hr_job *job, struct
                     "the owning node is unreachable");
         return false;
     }
-    if (job->method != HR_METHOD_CHECK && hr_holds_has_old_member(router->config.holds) &&
-        !hr_level_zero_supports(job->method, &router->params)) {
-        hr_job_fail(router, job, HR_CODE_UNAVAILABLE, HR_LEVEL_ZERO_TEXT);
+    if (job->method != HR_METHOD_CHECK &&
+        !hr_downgrade_is_possible(job->method, &router->params, hr_holds_region_level(router->config.holds))) {
+        hr_job_fail(router, job, HR_CODE_UNAVAILABLE, HR_DOWNGRADE_TEXT);
         return false;
     }
     const struct hr_known known = known_of(&router->params);

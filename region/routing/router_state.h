@@ -95,7 +95,7 @@ struct hr_router {
     struct hr_hot_plan plan;
     struct hr_decision decision;
     struct hr_delta_coding texts;             /* of the current message */
-    char rewritten[HR_CALL_PARAMS_BYTES_MAX]; /* params rewritten by level_zero.h */
+    char rewritten[HR_CALL_PARAMS_BYTES_MAX]; /* params rewritten by downgrade.h */
     uint8_t message[HR_PEER_MESSAGE_BYTES_MAX];
 };
 

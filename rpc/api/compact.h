@@ -15,6 +15,7 @@
 #ifndef HR_RPC_API_COMPACT_H
 #define HR_RPC_API_COMPACT_H
 
+#include "base/assert.h"
 #include "rpc/api/reply.h"
 
 #define HR_COMPACT_LEVEL 2U /* gossip/message/protocol_level.h */
@@ -31,9 +32,9 @@ static inline bool hr_is_compact(struct hr_span result)
     return result.bytes > 0 && (uint8_t)result.at[0] == HR_COMPACT_MARK;
 }
 
-/* Requires: hr_is_compact. */
 static inline bool hr_compact_is_allowed(struct hr_span compact)
 {
+    hr_assert(hr_is_compact(compact));
     return compact.at[compact.bytes - 1] == 1;
 }
 

@@ -1,5 +1,7 @@
 #include "rpc/api/method.h"
 
+#include "rpc/api/params.h"
+
 #define P(param) HR_PARAM_BIT(HR_PARAM_##param)
 #define X(method, name, routing, role, required, optional) \
     [HR_METHOD_##method] = {{(name), sizeof(name) - 1}, HR_ROUTING_##routing, HR_ROLE_##role, (required), (optional)},

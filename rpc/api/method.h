@@ -5,48 +5,6 @@
 
 #include "base/span.h"
 
-/* HR_PARAM_ before it in C, key on the wire */
-#define HR_PARAM_LIST(X)                    \
-    X(ATTRIBUTES, "attributes")             \
-    X(COST, "cost")                         \
-    X(ID, "id")                             \
-    X(ID_TTL_MS, "id_ttl_ms")               \
-    X(PEEK, "peek")                         \
-    X(DETAIL, "detail")                     \
-    X(REQUESTS, "requests")                 \
-    X(KEY, "key")                           \
-    X(RATE, "rate")                         \
-    X(BURST, "burst")                       \
-    X(ALGORITHM, "algorithm")               \
-    X(SCOPE, "scope")                       \
-    X(CAP, "cap")                           \
-    X(ON_PARTITION, "on_partition")         \
-    X(LEASE, "lease")                       \
-    X(NAME, "name")                         \
-    X(PARTITIONS, "partitions")             \
-    X(STEADY_OFFSET_MS, "steady_offset_ms") \
-    X(WALL_OFFSET_MS, "wall_offset_ms")     \
-    X(LIMITS, "limits")                     \
-    X(AGE_MS, "age_ms")                     \
-    X(STATUS, "status")                     \
-    X(VALUE, "value")                       \
-    X(VALUES, "values")                     \
-    X(TTL, "ttl")                           \
-    X(TOKEN, "token")                       \
-    X(COUNT_DENIED, "count_denied")         \
-    X(DURABILITY, "durability")             \
-    X(WINDOWS, "windows")                   \
-    X(ANY_PERIOD, "any_period")
-
-enum hr_param {
-#define X(param, key) HR_PARAM_##param,
-    HR_PARAM_LIST(X)
-#undef X
-        HR_PARAM_COUNT,
-};
-
-#define HR_PARAM_BIT(param) (1U << (param))
-
 /* What determines the node and worker that carry a request out. */
 enum hr_routing {
     HR_ROUTING_NONE,       /* no counter is involved: the node that was asked answers */
@@ -59,6 +17,9 @@ enum hr_routing {
 /* Who calls it: an application, a monitor, an administrator, another node (peer_wire.h), or anybody. */
 enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER, HR_ROLE_ANY };
 
+/* P(NAME) stands for a parameter of params.h. These are a check's. */
+#define HR_CHECK_PARAMS (P(ATTRIBUTES) | P(COST) | P(ID) | P(ID_TTL_MS) | P(PEEK) | P(DETAIL) | P(LIMITS) | P(WINDOWS))
+
 /* With `rate`, these describe a throttle's limit. */
 #define HR_RULE_PARAMS \
     (P(BURST) | P(ALGORITHM) | P(SCOPE) | P(CAP) | P(ON_PARTITION) | P(COUNT_DENIED) | P(DURABILITY) | P(ANY_PERIOD))
@@ -66,8 +27,7 @@ enum hr_role { HR_ROLE_CHECK, HR_ROLE_READ, HR_ROLE_ADMIN, HR_ROLE_PEER, HR_ROLE
 /* Enum value (sent between nodes: append only), name, routing, role, required and optional parameters. limits.put also
  * takes every key of a limit, and audit.search has those of node/audit/query.h. */
 #define HR_METHOD_LIST(X)                                                                                         \
-    X(CHECK, "check", ATTRIBUTES, CHECK, P(ATTRIBUTES),                                                           \
-      P(COST) | P(ID) | P(ID_TTL_MS) | P(PEEK) | P(DETAIL) | P(LIMITS) | P(WINDOWS))                              \
+    X(CHECK, "check", ATTRIBUTES, CHECK, P(ATTRIBUTES), HR_CHECK_PARAMS & ~P(ATTRIBUTES))                         \
     X(CHECK_MANY, "check_many", EACH, CHECK, P(REQUESTS), 0)                                                      \
     X(THROTTLE, "throttle", KEY, CHECK, P(KEY) | P(RATE), HR_RULE_PARAMS | P(COST) | P(PEEK))                     \
     X(RELEASE, "release", LEASE, CHECK, P(LEASE), 0)                                                              \
@@ -120,7 +80,7 @@ struct hr_span hr_method_name(enum hr_method method);
 /* The form of the method that a request with these parameters has: hr_method_info, or its row of HR_KEY_FORM_LIST. */
 const struct hr_method_info *hr_method_form(enum hr_method method, unsigned present);
 
-/* Is it one that the decision log records as a change? */
+/* True if the decision log records the method as a change. */
 static inline bool hr_method_is_change(enum hr_method method, enum hr_role role)
 {
     return role == HR_ROLE_ADMIN ? method != HR_METHOD_AUDIT_SEARCH : method == HR_METHOD_RESET;

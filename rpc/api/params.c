@@ -1,75 +1,75 @@
 #include "rpc/api/params.h"
 
 #include "base/inline.h"
+#include "base/minmax.h"
 #include "limiter/algorithm/algorithm.h"
 #include "limiter/policy/amount_text.h"
 #include "rpc/api/hex.h"
 
-/* What one map is read into. */
-struct reading {
-    struct hr_unpacker in;
-    struct hr_params *params;
-    struct hr_fault *fault;
-    bool is_one_of_many;
-    uint32_t index; /* of a check in check_many */
-};
+#define P(name) HR_PARAM_BIT(HR_PARAM_##name)
+#define BOUNDS(...) __VA_ARGS__
 
-static const struct hr_span keys[HR_PARAM_COUNT] = {
-#define X(param, key) [HR_PARAM_##param] = {(key), sizeof(key) - 1},
+static const struct param {
+    struct hr_span key;
+    size_t offset, bytes; /* of its field */
+    uint64_t min, max;
+} table[HR_PARAM_COUNT] = {
+#define X(name, text, field, type, bounds, ...) \
+    {{(text), sizeof(text) - 1},                \
+     offsetof(struct hr_params, field),         \
+     .bytes = sizeof(HR_PARAM_TYPE_##type),     \
+     BOUNDS bounds},
     HR_PARAM_LIST(X)
 #undef X
 };
 
 struct hr_span hr_param_key(enum hr_param param)
 {
-    return keys[param];
+    return table[param].key;
 }
 
-#define BIT(param) HR_PARAM_BIT(HR_PARAM_##param)
-
-/* Not by assigning one to the next: the compiler would read back in one piece what it has just written in two, and
- * wait for it. */
-static inline void set_empty(struct hr_span *span)
-{
-    span->at = "";
-    span->bytes = 0;
-}
-
-static void init_params(struct hr_params *params)
+static void set_defaults(struct hr_params *params)
 {
     params->present = 0;
-    params->attribute_count = 0;
+    params->is_converted = false;
     params->names = 0;
-    params->cost = 1;
-    params->id_ttl_ms = HR_ID_TTL_MS_MAX;
-    params->peek = params->partitions = params->windows = false;
-    params->detail = true;
-    params->requests.count = 0;
-    set_empty(&params->requests.values);
-    set_empty(&params->id);
-    set_empty(&params->key);
-    set_empty(&params->rate);
-    set_empty(&params->name);
-    set_empty(&params->limit);
-    params->burst = 0;
-    params->steady_offset_ms = params->wall_offset_ms = 0;
-    params->algorithm = HR_TOKEN_BUCKET;
-    params->scope = HR_SCOPE_REGION;
-    params->cap = HR_CAP_STRICT;
-    params->on_partition = HR_PARTITION_SHARE;
-    params->lease = (struct hr_id128){0, 0};
-    params->age_ms = params->ttl_ns = 0;
-    params->status = 0;
-    params->any_period = params->count_denied = params->is_converted = false;
-    params->durability = HR_PERIODIC;
-    params->value_millionths = 0;
-    params->values.count = params->limit_count = 0;
-    set_empty(&params->values.packed);
-    set_empty(&params->token);
+    params->limit = HR_SPAN("");
+#define X(name, key, field, type, bounds, preset, ...) params->field = (preset);
+    HR_PARAM_LIST(X)
+#undef X
 }
 
-/* Begins the fault; in a check_many with the request's place. The other words come next. */
-static void blame(struct reading *r, const char *words)
+unsigned hr_params_changed(const struct hr_params *params)
+{
+    struct hr_params defaults;
+    unsigned changed = 0;
+    set_defaults(&defaults);
+    for (unsigned i = 0; i < HR_PARAM_COUNT; i++) {
+        size_t at = table[i].offset;
+        if (memcmp((const char *)params + at, (const char *)&defaults + at, table[i].bytes) != 0) {
+            changed |= HR_PARAM_BIT(i);
+        }
+    }
+    return changed & params->present;
+}
+
+struct reading {
+    struct hr_unpacker in;
+    struct hr_params *params;
+    struct hr_fault *fault;
+    const struct param *param; /* whose value is being read */
+    bool is_one_of_many;
+    uint32_t index; /* of a check in check_many */
+};
+
+struct writing {
+    struct hr_packer *out;
+    const struct hr_params *params;
+};
+
+/* --- faults: each function returns false --- */
+
+static bool refuse(struct reading *r, const char *text)
 {
     hr_fault_begin(r->fault, HR_CODE_INVALID_ARGUMENT);
     if (r->is_one_of_many) {
@@ -77,43 +77,183 @@ static void blame(struct reading *r, const char *words)
         hr_fault_add_number(r->fault, r->index);
         hr_fault_add(r->fault, "]: ");
     }
-    hr_fault_add(r->fault, words);
-}
-
-static bool refuse(struct reading *r, const char *words)
-{
-    blame(r, words);
+    hr_fault_add(r->fault, text);
     return false;
 }
 
-static bool refuse_quoting(struct reading *r, const char *words, struct hr_span text)
+static bool refuse_quoting(struct reading *r, const char *text, struct hr_span quoted)
 {
-    blame(r, words);
-    hr_fault_quote(r->fault, text);
+    refuse(r, text);
+    hr_fault_quote(r->fault, quoted);
     return false;
 }
 
-static bool refuse_range(struct reading *r, const char *words, uint64_t min, uint64_t max)
+/* "KEY must be WHAT" */
+static bool refuse_value(struct reading *r, const char *what)
 {
-    blame(r, words);
+    refuse(r, r->param->key.at);
+    hr_fault_add(r->fault, " must be ");
+    hr_fault_add(r->fault, what);
+    return false;
+}
+
+/* "KEY must be WHAT from MIN to MAX" */
+static bool refuse_range(struct reading *r, const char *what)
+{
+    refuse_value(r, what);
     hr_fault_add(r->fault, " from ");
-    hr_fault_add_number(r->fault, min);
+    hr_fault_add_number(r->fault, r->param->min);
     hr_fault_add(r->fault, " to ");
-    hr_fault_add_number(r->fault, max);
+    hr_fault_add_number(r->fault, r->param->max);
     return false;
 }
 
-static inline enum hr_err read_whole(struct reading *r, uint64_t *ret_value)
+/* --- numbers --- */
+
+static inline bool is_in_range(const struct reading *r, uint64_t value)
+{
+    return value >= r->param->min && value <= r->param->max;
+}
+
+/* An integer, or a float without a fraction. */
+static inline bool unpack_whole(struct reading *r, uint64_t *ret_value)
 {
     if (hr_unpack_whole(&r->in, ret_value) == HR_OK) {
-        return HR_OK;
+        return true;
     }
     r->params->is_converted = true;
-    return hr_unpack_integral(&r->in, ret_value);
+    return hr_unpack_integral(&r->in, ret_value) == HR_OK;
 }
 
+static bool read_flag(struct reading *r, bool *flag)
+{
+    return hr_unpack_bool(&r->in, flag) == HR_OK || refuse_value(r, "true or false");
+}
+
+static void write_flag(struct writing w, bool flag)
+{
+    hr_pack_bool(w.out, flag);
+}
+
+static bool read_whole(struct reading *r, uint64_t *whole)
+{
+    return (unpack_whole(r, whole) && is_in_range(r, *whole)) || refuse_range(r, "a whole number");
+}
+
+static void write_whole(struct writing w, uint64_t whole)
+{
+    hr_pack_whole(w.out, whole);
+}
+
+static bool read_whole16(struct reading *r, uint16_t *whole)
+{
+    uint64_t wide = 0;
+    bool is_read = read_whole(r, &wide);
+    *whole = (uint16_t)wide;
+    return is_read;
+}
+
+#define write_whole16 write_whole
+
+static bool read_age(struct reading *r, uint64_t *age_ms)
+{
+    if (!unpack_whole(r, age_ms)) {
+        return refuse_value(r, "a whole number of milliseconds, 0 or more");
+    }
+    *age_ms = hr_min(*age_ms, r->param->max);
+    return true;
+}
+
+#define write_age write_whole
+
+static bool read_offset(struct reading *r, int64_t *offset_ms)
+{
+    int64_t max = (int64_t)r->param->max;
+    return (hr_unpack_signed(&r->in, offset_ms) == HR_OK && *offset_ms >= -max && *offset_ms <= max) ||
+           refuse(r, "an offset must be a whole number of milliseconds, 366 days at most either way");
+}
+
+static void write_offset(struct writing w, int64_t offset_ms)
+{
+    hr_pack_signed(w.out, offset_ms);
+}
+
+static bool read_millionths(struct reading *r, int64_t *millionths)
+{
+    return hr_unpack_millionths(&r->in, millionths) == HR_OK ||
+           refuse_value(r, "a number of at most 9000000000000 either way");
+}
+
+/* Packs two texts as one. */
+static void pack_joined(struct hr_packer *packer, struct hr_span first, struct hr_span second)
+{
+    char text[2 * sizeof(struct hr_digits)];
+    memcpy(text, first.at, first.bytes);
+    memcpy(text + first.bytes, second.at, second.bytes);
+    hr_pack_text(packer, (struct hr_span){text, first.bytes + second.bytes});
+}
+
+/* A fraction is written as a decimal text, which is exact. */
+static void write_millionths(struct writing w, int64_t millionths)
+{
+    if (millionths % HR_MILLIONTHS == 0) {
+        hr_pack_signed(w.out, millionths / HR_MILLIONTHS);
+        return;
+    }
+    uint64_t magnitude = (uint64_t)(millionths < 0 ? -millionths : millionths);
+    struct hr_digits whole, fraction;
+    size_t whole_bytes = hr_digits_of(magnitude / HR_MILLIONTHS, &whole).bytes;
+    if (millionths < 0) {
+        whole.at[sizeof(whole.at) - ++whole_bytes] = '-';
+    }
+    struct hr_span decimals = hr_digits_of(HR_MILLIONTHS + magnitude % HR_MILLIONTHS, &fraction);
+    fraction.at[sizeof(fraction.at) - decimals.bytes] = '.'; /* in place of the leading 1 */
+    pack_joined(w.out, (struct hr_span){whole.at + sizeof(whole.at) - whole_bytes, whole_bytes}, decimals);
+}
+
+static bool read_period(struct reading *r, uint64_t *period_ns)
+{
+    struct hr_span text;
+    return (hr_unpack_text(&r->in, &text) == HR_OK && hr_period_parse(text, period_ns) == HR_OK) ||
+           refuse_value(r, "text with a unit, such as \"90s\" or \"1h\", from 1 ms to 366 days");
+}
+
+static void write_period(struct writing w, uint64_t period_ns)
+{
+    struct hr_digits digits;
+    pack_joined(w.out, hr_digits_of(period_ns / HR_NS_PER_MS, &digits), HR_SPAN("ms"));
+}
+
+static bool read_status(struct reading *r, uint16_t *status)
+{
+    struct hr_digits digits;
+    struct hr_span text = HR_SPAN("");
+    bool is_read = hr_unpack_as_text(&r->in, &digits, &text) == HR_OK;
+    if (is_read && hr_span_equal(text, HR_SPAN("timeout"))) {
+        *status = HR_STATUS_TIMEOUT;
+        return true;
+    }
+    is_read = is_read && text.bytes >= 1 && text.bytes <= 3;
+    for (size_t i = 0; is_read && i < text.bytes; i++) {
+        is_read = text.at[i] >= '0' && text.at[i] <= '9';
+        *status = (uint16_t)(*status * 10 + text.at[i] - '0');
+    }
+    return is_read || refuse_value(r, "a number from 0 to 999, such as 503, or \"timeout\"");
+}
+
+static void write_status(struct writing w, uint16_t status)
+{
+    if (status == HR_STATUS_TIMEOUT) {
+        hr_pack_text(w.out, HR_SPAN("timeout"));
+    } else {
+        hr_pack_whole(w.out, status);
+    }
+}
+
+/* --- texts --- */
+
 /* A text, or the text of an integer or a boolean. */
-static inline bool read_scalar(struct reading *r, struct hr_digits *digits, struct hr_span *ret_text)
+static inline bool unpack_scalar(struct reading *r, struct hr_digits *digits, struct hr_span *ret_text)
 {
     if (hr_unpack_text(&r->in, ret_text) == HR_OK) {
         return true;
@@ -132,81 +272,65 @@ static inline bool skip_null(struct reading *r)
     return true;
 }
 
-static bool read_cost(struct reading *r)
+static bool read_text(struct reading *r, struct hr_span *text)
 {
-    if (read_whole(r, &r->params->cost) != HR_OK || r->params->cost > HR_COST_MAX) {
-        return refuse_range(r, "cost must be a whole number", 0, HR_COST_MAX);
-    }
-    return true;
+    return (hr_unpack_text(&r->in, text) == HR_OK && is_in_range(r, text->bytes)) ||
+           refuse_range(r, "text with a length in bytes");
 }
 
-static bool read_burst(struct reading *r)
+static void write_text(struct writing w, struct hr_span text)
 {
-    uint64_t *burst = &r->params->burst;
-    if (read_whole(r, burst) != HR_OK || *burst < 1 || *burst > HR_COST_MAX) {
-        return refuse_range(r, "burst must be a whole number", 1, HR_COST_MAX);
-    }
-    return true;
+    hr_pack_text(w.out, text);
 }
 
-static bool read_id(struct reading *r)
+#define read_bytes read_text
+
+static void write_bytes(struct writing w, struct hr_span bytes)
 {
-    struct hr_span *id = &r->params->id;
-    if (hr_unpack_text(&r->in, id) != HR_OK || id->bytes < 1 || id->bytes > HR_ID_BYTES_MAX) {
-        return refuse_range(r, "id must be text with a length in bytes", 1, HR_ID_BYTES_MAX);
-    }
-    return true;
+    hr_pack_bin(w.out, bytes);
 }
 
-static bool read_id_ttl(struct reading *r)
+static bool read_rate(struct reading *r, struct hr_span *rate)
 {
-    uint64_t ttl_ms;
-    if (read_whole(r, &ttl_ms) != HR_OK || ttl_ms < 1 || ttl_ms > HR_ID_TTL_MS_MAX) {
-        return refuse_range(r, "id_ttl_ms must be a whole number", 1, HR_ID_TTL_MS_MAX);
-    }
-    r->params->id_ttl_ms = (uint16_t)ttl_ms;
-    return true;
+    return read_text(r, rate) || refuse_value(r, "text as in a limits file, such as \"50/s\" or \"10 per 30s\"");
 }
 
-static bool read_peek(struct reading *r)
+#define write_rate write_text
+
+/* It can use the first attribute's digits, because a request has a key or attributes, never both. */
+static bool read_key(struct reading *r, struct hr_span *key)
 {
-    return hr_unpack_bool(&r->in, &r->params->peek) == HR_OK || refuse(r, "peek must be true or false");
+    return (unpack_scalar(r, &r->params->digits[0], key) && hr_attribute_value_is_valid(*key)) ||
+           refuse_value(r, "text of at most 1024 bytes of UTF-8 without NUL");
 }
 
-static bool read_detail(struct reading *r)
+#define write_key write_text
+
+static bool read_name(struct reading *r, struct hr_span *name)
 {
-    return hr_unpack_bool(&r->in, &r->params->detail) == HR_OK || refuse(r, "detail must be true or false");
+    return (hr_unpack_text(&r->in, name) == HR_OK && hr_limit_name_is_valid(*name)) ||
+           refuse_value(r, "1 to 64 letters, digits, _ . or -");
 }
 
-static bool read_windows(struct reading *r)
+#define write_name write_text
+
+static bool read_lease(struct reading *r, struct hr_id128 *lease)
 {
-    return hr_unpack_bool(&r->in, &r->params->windows) == HR_OK || refuse(r, "windows must be true or false");
+    struct hr_span digits;
+    return (hr_unpack_text(&r->in, &digits) == HR_OK && hr_hex_read(digits, lease)) ||
+           refuse_value(r, "32 hexadecimal digits");
 }
 
-static bool read_partitions(struct reading *r)
+static void write_lease(struct writing w, struct hr_id128 lease)
 {
-    return hr_unpack_bool(&r->in, &r->params->partitions) == HR_OK || refuse(r, "partitions must be true or false");
+    char digits[HR_LEASE_TEXT_BYTES];
+    hr_hex_write(lease, digits);
+    hr_pack_text(w.out, (struct hr_span){digits, sizeof(digits)});
 }
 
-static bool read_key(struct reading *r)
-{
-    /* A request has a key or attributes, never both. */
-    if (!read_scalar(r, &r->params->digits[0], &r->params->key) || !hr_attribute_value_is_valid(r->params->key)) {
-        return refuse(r, "key must be text of at most 1024 bytes of UTF-8 without NUL");
-    }
-    return true;
-}
+/* --- keywords --- */
 
-static bool read_rate(struct reading *r)
-{
-    struct hr_span *rate = &r->params->rate;
-    if (hr_unpack_text(&r->in, rate) != HR_OK || rate->bytes < 1 || rate->bytes > HR_RATE_BYTES_MAX) {
-        return refuse(r, "rate must be text as in a limits file, such as \"50/s\" or \"10 per 30s\"");
-    }
-    return true;
-}
-
-static bool read_algorithm(struct reading *r)
+static bool read_algorithm(struct reading *r, enum hr_algorithm *algorithm)
 {
     static const struct {
         struct hr_span name;
@@ -220,76 +344,51 @@ static bool read_algorithm(struct reading *r)
     bool is_text = hr_unpack_text(&r->in, &name) == HR_OK;
     for (size_t i = 0; is_text && i < sizeof(algorithms) / sizeof(algorithms[0]); i++) {
         if (hr_span_equal(algorithms[i].name, name) && hr_algorithm_has_rate(algorithms[i].algorithm)) {
-            r->params->algorithm = algorithms[i].algorithm;
+            *algorithm = algorithms[i].algorithm;
             return true;
         }
     }
-    return refuse(r, "algorithm must be token_bucket, gcra, leaky_bucket, fixed_window, sliding_window or sliding_log");
+    return refuse_value(r, "token_bucket, gcra, leaky_bucket, fixed_window, sliding_window or sliding_log");
 }
 
-static bool read_scope(struct reading *r)
+static void write_algorithm(struct writing w, enum hr_algorithm algorithm)
 {
-    struct hr_span name = HR_SPAN("");
-    bool is_text = hr_unpack_text(&r->in, &name) == HR_OK;
-    bool is_global = hr_span_equal(name, HR_SPAN("global"));
-    if (!is_text || (!is_global && !hr_span_equal(name, HR_SPAN("region")))) {
-        return refuse(r, "scope must be region or global");
+    hr_pack_text(w.out, hr_span_of(hr_algorithm_name(algorithm)));
+}
+
+/* Returns the index of the next value in `keywords`, or `count`. */
+static size_t unpack_keyword(struct reading *r, const char *const *keywords, size_t count)
+{
+    struct hr_span text;
+    size_t i = hr_unpack_text(&r->in, &text) == HR_OK ? 0 : count;
+    while (i < count && !hr_span_equal(text, hr_span_of(keywords[i]))) {
+        i++;
     }
-    r->params->scope = is_global ? HR_SCOPE_GLOBAL : HR_SCOPE_REGION;
-    return true;
+    return i;
 }
 
-static bool read_cap(struct reading *r)
-{
-    struct hr_span name = HR_SPAN("");
-    bool is_known = hr_unpack_text(&r->in, &name) == HR_OK &&
-                    (hr_span_equal(name, HR_SPAN("strict")) || hr_span_equal(name, HR_SPAN("loose")));
-    r->params->cap = hr_span_equal(name, HR_SPAN("loose")) ? HR_CAP_LOOSE : HR_CAP_STRICT;
-    return is_known || refuse(r, "cap must be strict or loose");
-}
-
-static bool read_on_partition(struct reading *r)
-{
-    struct hr_span name = HR_SPAN("");
-    bool is_known = hr_unpack_text(&r->in, &name) == HR_OK &&
-                    (hr_span_equal(name, HR_SPAN("share")) || hr_span_equal(name, HR_SPAN("whole")));
-    r->params->on_partition = hr_span_equal(name, HR_SPAN("whole")) ? HR_PARTITION_WHOLE : HR_PARTITION_SHARE;
-    return is_known || refuse(r, "on_partition must be share or whole");
-}
-
-static bool read_lease(struct reading *r)
-{
-    struct hr_span digits;
-    if (hr_unpack_text(&r->in, &digits) != HR_OK || !hr_hex_read(digits, &r->params->lease)) {
-        return refuse(r, "lease must be 32 hexadecimal digits");
+/* Defines the reader and writer of an enum from its keywords. `choices` lists them for the fault. */
+#define KEYWORD_TYPE(type, choices, ...)                                     \
+    static const char *const type##_keywords[] = {__VA_ARGS__};              \
+    static bool read_##type(struct reading *r, HR_PARAM_TYPE_##type *value)  \
+    {                                                                        \
+        size_t count = sizeof(type##_keywords) / sizeof(type##_keywords[0]); \
+        size_t index = unpack_keyword(r, type##_keywords, count);            \
+        *value = (HR_PARAM_TYPE_##type)index;                                \
+        return index < count || refuse_value(r, choices);                    \
+    }                                                                        \
+    static void write_##type(struct writing w, HR_PARAM_TYPE_##type value)   \
+    {                                                                        \
+        hr_pack_text(w.out, hr_span_of(type##_keywords[value]));             \
     }
-    return true;
-}
 
-static bool read_name(struct reading *r)
-{
-    if (hr_unpack_text(&r->in, &r->params->name) != HR_OK || !hr_limit_name_is_valid(r->params->name)) {
-        return refuse(r, "name must be 1 to 64 letters, digits, _ . or -");
-    }
-    return true;
-}
+KEYWORD_TYPE(scope, "region or global", [HR_SCOPE_REGION] = "region", [HR_SCOPE_GLOBAL] = "global")
+KEYWORD_TYPE(cap, "strict or loose", [HR_CAP_STRICT] = "strict", [HR_CAP_LOOSE] = "loose")
+KEYWORD_TYPE(on_partition, "share or whole", [HR_PARTITION_SHARE] = "share", [HR_PARTITION_WHOLE] = "whole")
+#define DURABILITIES [HR_PERIODIC] = "periodic", [HR_MEMORY] = "memory", [HR_RESERVED] = "reserved"
+KEYWORD_TYPE(durability, "memory, periodic or reserved", DURABILITIES)
 
-static bool read_offset(struct reading *r, int64_t *offset_ms)
-{
-    bool is_read = hr_unpack_signed(&r->in, offset_ms) == HR_OK;
-    return (is_read && *offset_ms >= -HR_OFFSET_MS_MAX && *offset_ms <= HR_OFFSET_MS_MAX) ||
-           refuse(r, "an offset must be a whole number of milliseconds, 366 days at most either way");
-}
-
-static bool read_steady_offset(struct reading *r)
-{
-    return read_offset(r, &r->params->steady_offset_ms);
-}
-
-static bool read_wall_offset(struct reading *r)
-{
-    return read_offset(r, &r->params->wall_offset_ms);
-}
+/* --- collections --- */
 
 static bool has_attribute(const struct hr_params *params, struct hr_span name)
 {
@@ -301,7 +400,7 @@ static bool has_attribute(const struct hr_params *params, struct hr_span name)
     return false;
 }
 
-static bool read_attribute(struct reading *r)
+static bool read_attribute(struct reading *r, uint32_t *count)
 {
     struct hr_attribute attribute = {HR_SPAN(""), HR_SPAN("")};
     if (hr_unpack_text(&r->in, &attribute.name) != HR_OK || !hr_attribute_name_is_valid(attribute.name)) {
@@ -313,78 +412,66 @@ static bool read_attribute(struct reading *r)
     if (skip_null(r)) {
         return true;
     }
-    if (!read_scalar(r, &r->params->digits[r->params->attribute_count], &attribute.value) ||
+    if (!unpack_scalar(r, &r->params->digits[*count], &attribute.value) ||
         !hr_attribute_value_is_valid(attribute.value)) {
         return refuse_quoting(
             r, "an attribute must be an integer, a boolean, or text of at most 1024 bytes of UTF-8 without NUL: ",
             attribute.name);
     }
-    r->params->attributes[r->params->attribute_count++] = attribute;
+    r->params->attributes[(*count)++] = attribute;
     return true;
 }
 
-static bool read_attributes(struct reading *r)
+static bool read_attributes(struct reading *r, uint32_t *count)
 {
-    uint32_t count;
-    if (hr_unpack_map(&r->in, &count) != HR_OK || count < 1 || count > HR_ATTRIBUTES_MAX) {
-        return refuse_range(r, "attributes must be a map with a size", 1, HR_ATTRIBUTES_MAX);
+    uint32_t sent;
+    if (hr_unpack_map(&r->in, &sent) != HR_OK || !is_in_range(r, sent)) {
+        return refuse_range(r, "a map with a size");
     }
-    for (uint32_t i = 0; i < count; i++) {
-        if (!read_attribute(r)) {
+    for (uint32_t i = 0; i < sent; i++) {
+        if (!read_attribute(r, count)) {
             return false;
         }
     }
     return true;
 }
 
-static bool read_limits(struct reading *r)
+static void write_attributes(struct writing w, uint32_t count)
 {
-    struct hr_params *params = r->params;
-    uint32_t count;
-    if (hr_unpack_array(&r->in, &count) != HR_OK || count < 1 || count > HR_SELECTED_MAX) {
-        return refuse_range(r, "limits must be an array of names with a length", 1, HR_SELECTED_MAX);
+    if (count == 0 && w.params->is_converted) { /* all were null, and an empty map is refused */
+        hr_pack_map(w.out, 1);
+        hr_pack_text(w.out, HR_SPAN("_"));
+        hr_pack_nil(w.out);
+        return;
     }
-    for (; params->limit_count < count; params->limit_count++) {
+    hr_pack_map(w.out, count);
+    for (uint32_t i = 0; i < count; i++) {
+        hr_pack_text(w.out, w.params->attributes[i].name);
+        hr_pack_text(w.out, w.params->attributes[i].value);
+    }
+}
+
+static bool read_limits(struct reading *r, uint32_t *count)
+{
+    if (hr_unpack_array(&r->in, count) != HR_OK || !is_in_range(r, *count)) {
+        return refuse_range(r, "an array of names with a length");
+    }
+    for (uint32_t i = 0; i < *count; i++) {
         struct hr_span name = HR_SPAN("");
         if (hr_unpack_text(&r->in, &name) != HR_OK || !hr_limit_name_is_valid(name)) {
             return refuse_quoting(r, "limits must hold names of limits, not ", name);
         }
-        params->limits[params->limit_count] = name;
+        r->params->limits[i] = name;
     }
     return true;
 }
 
-static bool read_age(struct reading *r)
+static void write_limits(struct writing w, uint32_t count)
 {
-    uint64_t age_ms;
-    if (read_whole(r, &age_ms) != HR_OK) {
-        return refuse(r, "age_ms must be a whole number of milliseconds, 0 or more");
+    hr_pack_array(w.out, count);
+    for (uint32_t i = 0; i < count; i++) {
+        hr_pack_text(w.out, w.params->limits[i]);
     }
-    r->params->age_ms = age_ms < HR_AGE_MS_MAX ? age_ms : HR_AGE_MS_MAX;
-    return true;
-}
-
-static bool read_status(struct reading *r)
-{
-    struct hr_digits digits;
-    struct hr_span text = HR_SPAN("");
-    bool is_read = hr_unpack_as_text(&r->in, &digits, &text) == HR_OK;
-    if (is_read && hr_span_equal(text, HR_SPAN("timeout"))) {
-        r->params->status = HR_STATUS_TIMEOUT;
-        return true;
-    }
-    is_read = is_read && text.bytes >= 1 && text.bytes <= 3;
-    for (size_t i = 0; is_read && i < text.bytes; i++) {
-        is_read = text.at[i] >= '0' && text.at[i] <= '9';
-        r->params->status = (uint16_t)(r->params->status * 10 + text.at[i] - '0');
-    }
-    return is_read || refuse(r, "status must be a number from 0 to 999, such as 503, or \"timeout\"");
-}
-
-static bool read_value(struct reading *r)
-{
-    return hr_unpack_millionths(&r->in, &r->params->value_millionths) == HR_OK ||
-           refuse(r, "value must be a number of at most 9000000000000 either way");
 }
 
 bool hr_values_next(struct hr_values *values, struct hr_span *ret_value)
@@ -398,11 +485,11 @@ bool hr_values_next(struct hr_values *values, struct hr_span *ret_value)
     return true;
 }
 
-static bool read_values(struct reading *r)
+static bool read_values(struct reading *r, struct hr_values *values)
 {
     uint32_t count;
-    if (hr_unpack_array(&r->in, &count) != HR_OK || count < 1 || count > HR_VALUES_MAX) {
-        return refuse_range(r, "values must be an array with a length", 1, HR_VALUES_MAX);
+    if (hr_unpack_array(&r->in, &count) != HR_OK || !is_in_range(r, count)) {
+        return refuse_range(r, "an array with a length");
     }
     struct hr_values rest = {.packed = r->in.left, .count = count};
     while (rest.count > 0) {
@@ -411,154 +498,79 @@ static bool read_values(struct reading *r)
             return refuse(r, "each of values must be an integer, or text of at most 1024 bytes of UTF-8 without NUL");
         }
     }
-    r->params->values.packed = (struct hr_span){r->in.left.at, r->in.left.bytes - rest.packed.bytes};
-    r->params->values.count = count;
+    values->packed = (struct hr_span){r->in.left.at, r->in.left.bytes - rest.packed.bytes};
+    values->count = count;
     r->in.left = rest.packed;
     return true;
 }
 
-static bool read_ttl(struct reading *r)
+static void write_values(struct writing w, struct hr_values values)
 {
-    struct hr_span text;
-    return (hr_unpack_text(&r->in, &text) == HR_OK && hr_period_parse(text, &r->params->ttl_ns) == HR_OK) ||
-           refuse(r, "ttl must be text with a unit, such as \"90s\" or \"1h\", from 1 ms to 366 days");
-}
-
-static bool read_token(struct reading *r)
-{
-    struct hr_span *token = &r->params->token;
-    if (hr_unpack_text(&r->in, token) != HR_OK || token->bytes < 1 || token->bytes > HR_TOKEN_BYTES_MAX) {
-        return refuse_range(r, "token must be text with a length in bytes", 1, HR_TOKEN_BYTES_MAX);
-    }
-    return true;
-}
-
-static bool read_count_denied(struct reading *r)
-{
-    return hr_unpack_bool(&r->in, &r->params->count_denied) == HR_OK || refuse(r, "count_denied must be true or false");
-}
-
-static bool read_any_period(struct reading *r)
-{
-    return hr_unpack_bool(&r->in, &r->params->any_period) == HR_OK || refuse(r, "any_period must be true or false");
-}
-
-static bool read_durability(struct reading *r)
-{
-    struct hr_span name = HR_SPAN("");
-    bool is_text = hr_unpack_text(&r->in, &name) == HR_OK;
-    r->params->durability = hr_span_equal(name, HR_SPAN("memory"))     ? HR_MEMORY
-                            : hr_span_equal(name, HR_SPAN("reserved")) ? HR_RESERVED
-                                                                       : HR_PERIODIC;
-    return (is_text && (r->params->durability != HR_PERIODIC || hr_span_equal(name, HR_SPAN("periodic")))) ||
-           refuse(r, "durability must be memory, periodic or reserved");
+    hr_pack_array(w.out, values.count);
+    hr_pack_raw(w.out, values.packed.at, values.packed.bytes);
 }
 
 static bool read_map(struct reading *r, enum hr_method method);
 
-/* Decodes each request and keeps only where they are: a thousand of them would be a megabyte. */
-static bool read_requests(struct reading *r)
+/* Validates each request but keeps only their bytes: a thousand decoded ones would take a megabyte. */
+static bool read_requests(struct reading *r, struct hr_requests *requests)
 {
     uint32_t count;
-    if (hr_unpack_array(&r->in, &count) != HR_OK || count > HR_REQUESTS_MAX) {
-        return refuse_range(r, "requests must be an array with a length", 0, HR_REQUESTS_MAX);
+    if (hr_unpack_array(&r->in, &count) != HR_OK || !is_in_range(r, count)) {
+        return refuse_range(r, "an array with a length");
     }
     struct hr_params params;
     struct reading one = {.in = r->in, .params = &params, .fault = r->fault, .is_one_of_many = true};
     for (; one.index < count; one.index++) {
-        init_params(&params);
         if (!read_map(&one, HR_METHOD_CHECK)) {
             return false;
         }
     }
-    struct hr_span values = {r->in.left.at, r->in.left.bytes - one.in.left.bytes};
-    r->params->requests = (struct hr_requests){values, count};
+    *requests = (struct hr_requests){{r->in.left.at, r->in.left.bytes - one.in.left.bytes}, count};
     r->in = one.in;
     return true;
 }
 
-static bool (*const readers[HR_PARAM_COUNT])(struct reading *r) = {
-    [HR_PARAM_ATTRIBUTES] = read_attributes,
-    [HR_PARAM_COST] = read_cost,
-    [HR_PARAM_ID] = read_id,
-    [HR_PARAM_ID_TTL_MS] = read_id_ttl,
-    [HR_PARAM_PEEK] = read_peek,
-    [HR_PARAM_DETAIL] = read_detail,
-    [HR_PARAM_REQUESTS] = read_requests,
-    [HR_PARAM_KEY] = read_key,
-    [HR_PARAM_RATE] = read_rate,
-    [HR_PARAM_BURST] = read_burst,
-    [HR_PARAM_ALGORITHM] = read_algorithm,
-    [HR_PARAM_SCOPE] = read_scope,
-    [HR_PARAM_CAP] = read_cap,
-    [HR_PARAM_ON_PARTITION] = read_on_partition,
-    [HR_PARAM_LEASE] = read_lease,
-    [HR_PARAM_NAME] = read_name,
-    [HR_PARAM_PARTITIONS] = read_partitions,
-    [HR_PARAM_STEADY_OFFSET_MS] = read_steady_offset,
-    [HR_PARAM_WALL_OFFSET_MS] = read_wall_offset,
-    [HR_PARAM_LIMITS] = read_limits,
-    [HR_PARAM_AGE_MS] = read_age,
-    [HR_PARAM_STATUS] = read_status,
-    [HR_PARAM_VALUE] = read_value,
-    [HR_PARAM_VALUES] = read_values,
-    [HR_PARAM_TTL] = read_ttl,
-    [HR_PARAM_TOKEN] = read_token,
-    [HR_PARAM_COUNT_DENIED] = read_count_denied,
-    [HR_PARAM_WINDOWS] = read_windows,
-    [HR_PARAM_ANY_PERIOD] = read_any_period,
-    [HR_PARAM_DURABILITY] = read_durability,
-};
-
-/* The keys of most requests, quickly. HR_PARAM_COUNT: it is none of them. */
-static enum hr_param find_usual_param(struct hr_span key)
+static void write_requests(struct writing w, struct hr_requests requests)
 {
-    switch (key.bytes) {
-    case 2:
-        return HR_SPAN_IS(key, "id") ? HR_PARAM_ID : HR_PARAM_COUNT;
-    case 3:
-        return HR_SPAN_IS(key, "key") ? HR_PARAM_KEY : HR_SPAN_IS(key, "cap") ? HR_PARAM_CAP : HR_PARAM_COUNT;
-    case 4:
-        return HR_SPAN_IS(key, "cost")   ? HR_PARAM_COST
-               : HR_SPAN_IS(key, "peek") ? HR_PARAM_PEEK
-               : HR_SPAN_IS(key, "rate") ? HR_PARAM_RATE
-               : HR_SPAN_IS(key, "name") ? HR_PARAM_NAME
-                                         : HR_PARAM_COUNT;
-    case 5:
-        return HR_SPAN_IS(key, "burst")   ? HR_PARAM_BURST
-               : HR_SPAN_IS(key, "scope") ? HR_PARAM_SCOPE
-               : HR_SPAN_IS(key, "lease") ? HR_PARAM_LEASE
-                                          : HR_PARAM_COUNT;
-    case 6:
-        return HR_SPAN_IS(key, "detail") ? HR_PARAM_DETAIL : HR_PARAM_COUNT;
-    case 7:
-        return HR_SPAN_IS(key, "windows") ? HR_PARAM_WINDOWS : HR_PARAM_COUNT;
-    case 8:
-        return HR_SPAN_IS(key, "requests") ? HR_PARAM_REQUESTS : HR_PARAM_COUNT;
-    case 9:
-        return HR_SPAN_IS(key, "algorithm")   ? HR_PARAM_ALGORITHM
-               : HR_SPAN_IS(key, "id_ttl_ms") ? HR_PARAM_ID_TTL_MS
-                                              : HR_PARAM_COUNT;
-    case 10:
-        return HR_SPAN_IS(key, "attributes")   ? HR_PARAM_ATTRIBUTES
-               : HR_SPAN_IS(key, "any_period") ? HR_PARAM_ANY_PERIOD
-               : HR_SPAN_IS(key, "durability") ? HR_PARAM_DURABILITY
-                                               : HR_PARAM_COUNT;
-    case 12:
-        return HR_SPAN_IS(key, "count_denied") ? HR_PARAM_COUNT_DENIED : HR_PARAM_COUNT;
-    default:
-        return HR_PARAM_COUNT;
-    }
+    hr_pack_array(w.out, requests.count);
+    hr_pack_raw(w.out, requests.values.at, requests.values.bytes);
 }
 
-/* HR_PARAM_COUNT where there is none. */
-static enum hr_param find_param(struct hr_span key)
+/* --- the map --- */
+
+/* HR_PARAM_COUNT: no parameter has this key. */
+static enum hr_param find_param(struct hr_span text)
 {
-    enum hr_param param = find_usual_param(key);
-    for (unsigned i = 0; param == HR_PARAM_COUNT && i < HR_PARAM_COUNT; i++) {
-        param = hr_span_equal(keys[i], key) ? (enum hr_param)i : HR_PARAM_COUNT;
+#define X(name, key, ...) text.bytes == sizeof(key) - 1 && HR_SPAN_IS(text, key) ? HR_PARAM_##name:
+    return HR_PARAM_LIST(X) HR_PARAM_COUNT;
+#undef X
+}
+
+static bool read_value(struct reading *r, enum hr_param param)
+{
+    r->params->present |= HR_PARAM_BIT(param);
+    r->param = &table[param];
+    switch ((int)param) {
+#define X(name, key, field, type, ...) \
+    case HR_PARAM_##name:              \
+        return read_##type(r, &r->params->field);
+        HR_PARAM_LIST(X)
+#undef X
     }
-    return param;
+    return false;
+}
+
+static void write_value(struct writing w, enum hr_param param)
+{
+    switch ((int)param) {
+#define X(name, key, field, type, ...)    \
+    case HR_PARAM_##name:                 \
+        write_##type(w, w.params->field); \
+        break;
+        HR_PARAM_LIST(X)
+#undef X
+    }
 }
 
 static bool read_pair(struct reading *r, unsigned allowed)
@@ -574,68 +586,58 @@ static bool read_pair(struct reading *r, unsigned allowed)
     if ((r->params->present & HR_PARAM_BIT(param)) != 0) {
         return refuse_quoting(r, "a key is given twice: ", key);
     }
-    if (skip_null(r)) {
-        return true;
-    }
-    r->params->present |= HR_PARAM_BIT(param);
-    return readers[param](r);
+    return skip_null(r) || read_value(r, param);
 }
 
-/* Names the first of some parameters. */
-static bool refuse_param(struct reading *r, const char *words, unsigned params)
-{
-    unsigned first = 0;
-    while (first + 1 < HR_PARAM_COUNT && (params & HR_PARAM_BIT(first)) == 0) {
-        first++;
-    }
-    return refuse_quoting(r, words, keys[first]);
-}
-
-/* Does it have the keys of one form of its method? */
+/* Checks that the keys fit one form of the method. A fault names the first key that does not. */
 static bool check_form(struct reading *r, const struct hr_method_info *form)
 {
-    unsigned present = r->params->present, foreign = present & ~(form->required | form->optional);
+    unsigned present = r->params->present;
+    unsigned foreign = present & ~(form->required | form->optional), missing = form->required & ~present;
     if (foreign != 0) {
-        return refuse_param(
-            r, (present & BIT(KEY)) != 0 ? "a request with key cannot have " : "only a request with key can have ",
-            foreign);
+        return refuse_quoting(
+            r, (present & P(KEY)) != 0 ? "a request with key cannot have " : "only a request with key can have ",
+            table[__builtin_ctz(foreign)].key);
     }
-    return (form->required & ~present) == 0 || refuse_param(r, "a key is missing: ", form->required & ~present);
+    return missing == 0 || refuse_quoting(r, "a key is missing: ", table[__builtin_ctz(missing)].key);
 }
 
-static bool read_map(struct reading *r, enum hr_method method)
+static bool check_combination(struct reading *r)
 {
-    uint32_t count;
-    if (hr_unpack_map(&r->in, &count) != HR_OK) {
-        return refuse(r, r->is_one_of_many ? "a request must be a map" : "params must be an array holding one map");
-    }
-    const struct hr_method_info *info = hr_method_info(method);
-    const struct hr_method_info *by_key = method == HR_METHOD_CHECK ? info : hr_method_form(method, BIT(KEY));
-    for (uint32_t i = 0; i < count; i++) {
-        if (!read_pair(r, info->required | info->optional | by_key->required | by_key->optional)) {
-            return false;
-        }
-    }
-    if (!check_form(r, (r->params->present & BIT(KEY)) != 0 ? by_key : info)) {
-        return false;
-    }
-    if ((r->params->present & (BIT(ID) | BIT(ID_TTL_MS))) == BIT(ID_TTL_MS)) {
+    const struct hr_params *params = r->params;
+    if ((params->present & (P(ID) | P(ID_TTL_MS))) == P(ID_TTL_MS)) {
         return refuse(r, "id_ttl_ms needs an id");
     }
-    if ((r->params->present & BIT(CAP)) != 0 && r->params->scope != HR_SCOPE_GLOBAL) {
+    if ((params->present & P(CAP)) != 0 && params->scope != HR_SCOPE_GLOBAL) {
         return refuse(r, "cap needs scope: global");
     }
-    if ((r->params->present & BIT(ON_PARTITION)) != 0 && r->params->cap != HR_CAP_LOOSE) {
+    if ((params->present & P(ON_PARTITION)) != 0 && params->cap != HR_CAP_LOOSE) {
         return refuse(r, "on_partition needs cap: loose");
     }
-    if (r->params->scope == HR_SCOPE_GLOBAL && r->params->cap == HR_CAP_STRICT &&
-        r->params->algorithm == HR_SLIDING_LOG) {
+    if (params->scope == HR_SCOPE_GLOBAL && params->cap == HR_CAP_STRICT && params->algorithm == HR_SLIDING_LOG) {
         return refuse(r, "a global sliding_log needs cap: loose"); /* as in a limits file */
     }
     return true;
 }
 
-/* One pair of a limit. Only its name is understood here; whoever compiles limits reads the rest. */
+static bool read_map(struct reading *r, enum hr_method method)
+{
+    uint32_t count;
+    set_defaults(r->params);
+    if (hr_unpack_map(&r->in, &count) != HR_OK) {
+        return refuse(r, r->is_one_of_many ? "a request must be a map" : "params must be an array holding one map");
+    }
+    const struct hr_method_info *info = hr_method_info(method);
+    const struct hr_method_info *by_key = method == HR_METHOD_CHECK ? info : hr_method_form(method, P(KEY));
+    for (uint32_t i = 0; i < count; i++) {
+        if (!read_pair(r, info->required | info->optional | by_key->required | by_key->optional)) {
+            return false;
+        }
+    }
+    return check_form(r, (r->params->present & P(KEY)) != 0 ? by_key : info) && check_combination(r);
+}
+
+/* One pair of limits.put. Only `name` is read here; the limits' compiler reads the other keys. */
 static bool read_limit_pair(struct reading *r, struct hr_span *seen, uint32_t seen_count)
 {
     struct hr_span key, value;
@@ -648,27 +650,29 @@ static bool read_limit_pair(struct reading *r, struct hr_span *seen, uint32_t se
         }
     }
     seen[seen_count] = key;
-    if (hr_span_equal(key, keys[HR_PARAM_NAME])) {
-        r->params->present |= BIT(NAME);
-        return read_name(r);
+    if (hr_span_equal(key, table[HR_PARAM_NAME].key)) {
+        return read_value(r, HR_PARAM_NAME);
     }
     return hr_unpack_skip(&r->in, &value) == HR_OK || refuse_quoting(r, "a value cannot be read: ", key);
 }
 
 static bool read_limit(struct reading *r)
 {
+    static const struct param whole_limit = {.key = {"a limit", 7}, .min = 1, .max = HR_LIMIT_KEYS_MAX};
     struct hr_span map = r->in.left, seen[HR_LIMIT_KEYS_MAX];
     uint32_t count;
+    set_defaults(r->params);
+    r->param = &whole_limit;
     if (hr_unpack_map(&r->in, &count) != HR_OK || count > HR_LIMIT_KEYS_MAX) {
-        return refuse_range(r, "a limit must be a map with a size", 1, HR_LIMIT_KEYS_MAX);
+        return refuse_range(r, "a map with a size");
     }
     for (uint32_t i = 0; i < count; i++) {
         if (!read_limit_pair(r, seen, i)) {
             return false;
         }
     }
-    if ((r->params->present & BIT(NAME)) == 0) {
-        return refuse_quoting(r, "a key is missing: ", keys[HR_PARAM_NAME]);
+    if ((r->params->present & P(NAME)) == 0) {
+        return refuse_quoting(r, "a key is missing: ", table[HR_PARAM_NAME].key);
     }
     r->params->limit = (struct hr_span){map.at, map.bytes - r->in.left.bytes};
     return true;
@@ -678,42 +682,80 @@ bool hr_params_decode(enum hr_method method, struct hr_span map, struct hr_param
                       struct hr_fault *ret_fault)
 {
     struct reading r = {.in = {map}, .params = ret_params, .fault = ret_fault};
-    init_params(ret_params);
     return method == HR_METHOD_LIMITS_PUT ? read_limit(&r) : read_map(&r, method);
 }
 
-/* Of checks that are not alike, one in so many is learned: where no two are, to learn each would be for nothing. */
-#define LEARNED_OF_OTHERS 4
-
-#define ALIKE_KEYS (BIT(ATTRIBUTES) | BIT(COST) | BIT(ID) | BIT(ID_TTL_MS) | BIT(PEEK) | BIT(DETAIL) | BIT(WINDOWS))
-
-static void learn(struct hr_alike *alike, struct hr_span map, const struct hr_params *params)
+bool hr_requests_next(struct hr_requests *requests, struct hr_params *ret_params)
 {
-    struct hr_span texts[HR_TEMPLATE_TEXTS_MAX];
-    bool has_id = params->id.bytes > 0;
-    uint32_t count = params->attribute_count + has_id;
-    if (count > HR_TEMPLATE_TEXTS_MAX || (params->present & ~ALIKE_KEYS) != 0 || params->is_converted) {
-        return;
+    if (requests->count == 0) {
+        return false;
     }
-    bool is_id_first = has_id && params->id.at < params->attributes[0].name.at;
-    if (has_id) {
-        texts[is_id_first ? 0 : count - 1] = params->id;
-        alike->name_bytes[is_id_first ? 0 : count - 1] = 0;
+    struct hr_fault fault;
+    struct reading r = {.in = {requests->values}, .params = ret_params, .fault = &fault};
+    if (!read_map(&r, HR_METHOD_CHECK)) {
+        return false; /* the bytes have changed since they were accepted */
     }
-    for (uint32_t i = 0; i < params->attribute_count; i++) {
-        texts[is_id_first + i] = params->attributes[i].value;
-        alike->name_bytes[is_id_first + i] = (uint32_t)params->attributes[i].name.bytes;
-    }
-    alike->present = params->present;
-    alike->cost = params->cost;
-    alike->id_ttl_ms = params->id_ttl_ms;
-    alike->peek = params->peek;
-    alike->detail = params->detail;
-    alike->windows = params->windows;
-    hr_template_cut(&alike->template, map, texts, count);
+    *requests = (struct hr_requests){r.in.left, requests->count - 1};
+    return true;
 }
 
-/* The texts of a map that matches. An attribute's name stands right before its value. False: one is not valid. */
+void hr_params_encode(const struct hr_params *params, struct hr_packer *packer)
+{
+    if (params->limit.bytes > 0) {
+        hr_pack_raw(packer, params->limit.at, params->limit.bytes);
+        return;
+    }
+    uint32_t count = 0;
+    for (unsigned left = params->present; left != 0; left &= left - 1) {
+        count++;
+    }
+    hr_pack_map(packer, count);
+    for (unsigned left = params->present; left != 0; left &= left - 1) {
+        enum hr_param param = (enum hr_param)__builtin_ctz(left);
+        hr_pack_text(packer, table[param].key);
+        write_value((struct writing){packer, params}, param);
+    }
+}
+
+/* --- parse templates --- */
+
+/* Only every nth check that does not match becomes the template, in case no two checks are alike. */
+#define LEARNED_OF_OTHERS 4
+
+/* Copies the fields that a check has between hr_params and hr_alike. */
+#define COPY_FIELD(name, key, field, ...)   \
+    if ((P(name) & HR_CHECK_PARAMS) != 0) { \
+        to->field = from->field;            \
+    }
+
+/* A template can stand for a flag or a number. Other values may point into the map that they came from. */
+#define IF_NUMBER(name, key, field, ...) \
+    | _Generic(from->field, bool : P(name), uint16_t : P(name), uint64_t : P(name), default : 0U)
+
+static void learn(struct hr_alike *to, struct hr_span map, const struct hr_params *from)
+{
+    struct hr_span texts[HR_TEMPLATE_TEXTS_MAX];
+    bool has_id = from->id.bytes > 0;
+    uint32_t count = from->attribute_count + has_id;
+    unsigned learnable = P(ATTRIBUTES) | P(ID) HR_PARAM_LIST(IF_NUMBER);
+    if (count > HR_TEMPLATE_TEXTS_MAX || (from->present & ~learnable) != 0 || from->is_converted) {
+        return;
+    }
+    bool is_id_first = has_id && from->id.at < from->attributes[0].name.at;
+    if (has_id) {
+        texts[is_id_first ? 0 : count - 1] = from->id;
+        to->name_bytes[is_id_first ? 0 : count - 1] = 0;
+    }
+    for (uint32_t i = 0; i < from->attribute_count; i++) {
+        texts[is_id_first + i] = from->attributes[i].value;
+        to->name_bytes[is_id_first + i] = (uint32_t)from->attributes[i].name.bytes;
+    }
+    to->present = from->present;
+    HR_PARAM_LIST(COPY_FIELD)
+    hr_template_cut(&to->template, map, texts, count);
+}
+
+/* Reads the texts of a map that matches. An attribute's name directly precedes its value. False: one is invalid. */
 static bool read_texts_alike(const struct hr_alike *alike, struct hr_span map, struct hr_params *params)
 {
     const char *at = map.at;
@@ -735,30 +777,23 @@ static bool read_texts_alike(const struct hr_alike *alike, struct hr_span map, s
     return true;
 }
 
-/* False: it is not alike, or not valid. */
-static bool read_alike(const struct hr_alike *alike, struct hr_span map, hr_fit fit, struct hr_params *params)
+/* False: the map does not match, or is invalid. */
+static bool read_alike(const struct hr_alike *from, struct hr_span map, hr_fit fit, struct hr_params *to)
 {
-    if (!hr_fit_is_to(fit, &alike->template) &&
-        (map.bytes == 0 || hr_template_match(&alike->template, map, &fit) != map.bytes)) {
+    if (!hr_fit_is_to(fit, &from->template) &&
+        (map.bytes == 0 || hr_template_match(&from->template, map, &fit) != map.bytes)) {
         return false;
     }
-    params->names = alike->template.number;
-    params->present = alike->present;
-    params->cost = alike->cost;
-    params->id_ttl_ms = alike->id_ttl_ms;
-    params->peek = alike->peek;
-    params->detail = alike->detail;
-    params->windows = alike->windows;
-    params->limit_count = 0;
-    set_empty(&params->id);
-    return read_texts_alike(alike, map, params);
+    to->names = from->template.number;
+    to->present = from->present;
+    HR_PARAM_LIST(COPY_FIELD)
+    return read_texts_alike(from, map, to);
 }
 
 HR_APART static bool read_unlike(struct hr_alike *alike, struct hr_span map, struct hr_params *ret_params,
                                  struct hr_fault *ret_fault)
 {
     struct reading r = {.in = {map}, .params = ret_params, .fault = ret_fault};
-    init_params(ret_params);
     if (!read_map(&r, HR_METHOD_CHECK)) {
         return false;
     }
@@ -774,20 +809,7 @@ bool hr_params_decode_alike(struct hr_alike *alike, struct hr_span map, hr_fit f
     return read_alike(alike, map, fit, ret_params) || read_unlike(alike, map, ret_params, ret_fault);
 }
 
-bool hr_requests_next(struct hr_requests *requests, struct hr_params *ret_params)
-{
-    if (requests->count == 0) {
-        return false;
-    }
-    struct hr_fault fault;
-    struct reading r = {.in = {requests->values}, .params = ret_params, .fault = &fault};
-    init_params(ret_params);
-    if (!read_map(&r, HR_METHOD_CHECK)) {
-        return false; /* the bytes have changed since they were accepted */
-    }
-    *requests = (struct hr_requests){r.in.left, requests->count - 1};
-    return true;
-}
+/* --- for the limiter --- */
 
 struct hr_request hr_params_request(const struct hr_params *params, uint64_t serial)
 {

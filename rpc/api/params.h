@@ -1,10 +1,9 @@
-/* Params: what a request says, decoded from its one map, and encoded into it for those who ask.
+/* Params: the table of RPC parameters, and the codec for a request's map of them.
  *
- * One plain struct serves all methods; `present` tells which keys the map had, and a table which keys each method takes
- * and which it needs. An unknown key, a key twice, or a value out of bounds is a fault that names the key.
+ * One struct serves all methods; method.h lists the keys that each takes. An unknown or repeated key, or a value out of
+ * bounds, is a fault that names the key. A null value counts as absent.
  *
- * Thread: any. Pure. Memory: the struct alone; spans are borrowed from the frame, or
- * point into the struct, which is therefore not to be copied. */
+ * Thread: any. Pure. Memory: the struct alone. Spans point into the frame or into the struct, so do not copy it. */
 #ifndef HR_RPC_API_PARAMS_H
 #define HR_RPC_API_PARAMS_H
 
@@ -29,106 +28,176 @@
 #define HR_TOKEN_BYTES_MAX 512
 #define HR_AGE_MS_MAX (HR_PERIOD_NS_MAX / HR_NS_PER_MS) /* a greater age_ms means the same */
 
-/* Bounds of our own. */
+/* Bounds of this implementation. */
 #define HR_ID_BYTES_MAX 128
 #define HR_ID_TTL_MS_MAX 60000
 #define HR_RATE_BYTES_MAX 64
 #define HR_LIMIT_KEYS_MAX 32                               /* of a limit as a map */
 #define HR_OFFSET_MS_MAX (HR_PERIOD_NS_MAX / HR_NS_PER_MS) /* of a clock, either way */
 
-/* The requests of a check_many, one to be decoded at a time. */
+/* The requests of a check_many, for hr_requests_next. */
 struct hr_requests {
     struct hr_span values; /* not read yet */
-    uint32_t count;        /* how many that is, 0 to HR_REQUESTS_MAX */
+    uint32_t count;        /* of those */
 };
 
-/* The `values` of a list method, one to be read at a time. To encode some, pack them one after another. */
+/* The `values` of a list method, for hr_values_next. To encode some, pack them one after another. */
 struct hr_values {
     struct hr_span packed; /* not read yet */
-    uint32_t count;        /* how many that is, 0 to HR_VALUES_MAX */
+    uint32_t count;        /* of those */
     struct hr_digits digits;
 };
 
+#define HR_NO_REQUESTS ((struct hr_requests){.values = {"", 0}})
+#define HR_NO_VALUES ((struct hr_values){.packed = {"", 0}})
+
+/* The types of parameters, with the C type of their field. params.c has read_TYPE and write_TYPE for each. */
+#define HR_PARAM_TYPE_flag bool
+#define HR_PARAM_TYPE_whole uint64_t       /* min to max */
+#define HR_PARAM_TYPE_whole16 uint16_t     /* likewise */
+#define HR_PARAM_TYPE_age uint64_t         /* a value above max is read as max */
+#define HR_PARAM_TYPE_offset int64_t       /* -max to max */
+#define HR_PARAM_TYPE_millionths int64_t   /* a decimal of at most HR_DECIMAL_MAX either way */
+#define HR_PARAM_TYPE_period uint64_t      /* nanoseconds, sent as a text such as "10m" */
+#define HR_PARAM_TYPE_status uint16_t      /* 0 to 999, or HR_STATUS_TIMEOUT */
+#define HR_PARAM_TYPE_text struct hr_span  /* min to max bytes */
+#define HR_PARAM_TYPE_bytes struct hr_span /* likewise, and written as bin */
+#define HR_PARAM_TYPE_rate struct hr_span  /* likewise: a text such as "50/s", not parsed yet */
+#define HR_PARAM_TYPE_key struct hr_span   /* a valid attribute value */
+#define HR_PARAM_TYPE_name struct hr_span  /* a valid limit name */
+#define HR_PARAM_TYPE_lease struct hr_id128
+#define HR_PARAM_TYPE_algorithm enum hr_algorithm /* one that has a rate */
+#define HR_PARAM_TYPE_scope enum hr_scope
+#define HR_PARAM_TYPE_cap enum hr_cap_mode
+#define HR_PARAM_TYPE_on_partition enum hr_on_partition
+#define HR_PARAM_TYPE_durability enum hr_durability
+#define HR_PARAM_TYPE_attributes uint32_t         /* the length of hr_params.attributes; min to max were sent */
+#define HR_PARAM_TYPE_limits uint32_t             /* the length of hr_params.limits: min to max */
+#define HR_PARAM_TYPE_values struct hr_values     /* min to max valid attribute values */
+#define HR_PARAM_TYPE_requests struct hr_requests /* min to max valid checks */
+
+enum hr_param_trait {
+    /* A node below the parameter's level gets the request without it. Without this trait, such a request is refused
+     * unless the parameter has its default. */
+    HR_HINT = 1,
+    /* A check with this parameter may take the shard's fast path. */
+    HR_FAST = 2,
+};
+
+/* All parameters, in the order in which they are written. The level is the first protocol level that reads the key.
+ *
+ *    name, key, field of hr_params, type, (min, max) if the type takes them, default, level, traits */
+#define HR_PARAM_LIST(X)                                                                               \
+    X(ATTRIBUTES, "attributes", attribute_count, attributes, (1, HR_ATTRIBUTES_MAX), 0, 0, HR_FAST)    \
+    X(COST, "cost", cost, whole, (0, HR_COST_MAX), 1, 0, HR_FAST)                                      \
+    X(ID, "id", id, bytes, (1, HR_ID_BYTES_MAX), HR_SPAN(""), 0, 0)                                    \
+    X(ID_TTL_MS, "id_ttl_ms", id_ttl_ms, whole16, (1, HR_ID_TTL_MS_MAX), HR_ID_TTL_MS_MAX, 1, HR_HINT) \
+    X(PEEK, "peek", peek, flag, (), false, 0, HR_FAST)                                                 \
+    X(DETAIL, "detail", detail, flag, (), true, 0, HR_FAST)                                            \
+    X(REQUESTS, "requests", requests, requests, (0, HR_REQUESTS_MAX), HR_NO_REQUESTS, 0, 0)            \
+    X(KEY, "key", key, key, (), HR_SPAN(""), 0, 0)                                                     \
+    X(RATE, "rate", rate, rate, (1, HR_RATE_BYTES_MAX), HR_SPAN(""), 0, 0)                             \
+    X(BURST, "burst", burst, whole, (1, HR_COST_MAX), 0, 0, 0)                                         \
+    X(ALGORITHM, "algorithm", algorithm, algorithm, (), HR_TOKEN_BUCKET, 0, 0)                         \
+    X(SCOPE, "scope", scope, scope, (), HR_SCOPE_REGION, 0, 0)                                         \
+    X(CAP, "cap", cap, cap, (), HR_CAP_STRICT, 1, 0)                                                   \
+    X(ON_PARTITION, "on_partition", on_partition, on_partition, (), HR_PARTITION_SHARE, 1, 0)          \
+    X(LEASE, "lease", lease, lease, (), (struct hr_id128){0}, 0, 0)                                    \
+    X(NAME, "name", name, name, (), HR_SPAN(""), 0, 0)                                                 \
+    X(PARTITIONS, "partitions", partitions, flag, (), false, 0, 0)                                     \
+    X(STEADY_OFFSET_MS, "steady_offset_ms", steady_offset_ms, offset, (0, HR_OFFSET_MS_MAX), 0, 0, 0)  \
+    X(WALL_OFFSET_MS, "wall_offset_ms", wall_offset_ms, offset, (0, HR_OFFSET_MS_MAX), 0, 0, 0)        \
+    X(LIMITS, "limits", limit_count, limits, (1, HR_SELECTED_MAX), 0, 1, HR_FAST)                      \
+    X(AGE_MS, "age_ms", age_ms, age, (0, HR_AGE_MS_MAX), 0, 1, 0)                                      \
+    X(STATUS, "status", status, status, (), 0, 1, 0)                                                   \
+    X(VALUE, "value", value_millionths, millionths, (), 0, 1, 0)                                       \
+    X(VALUES, "values", values, values, (1, HR_VALUES_MAX), HR_NO_VALUES, 1, 0)                        \
+    X(TTL, "ttl", ttl_ns, period, (), 0, 1, 0)                                                         \
+    X(TOKEN, "token", token, text, (1, HR_TOKEN_BYTES_MAX), HR_SPAN(""), 1, 0)                         \
+    X(COUNT_DENIED, "count_denied", count_denied, flag, (), false, 1, 0)                               \
+    X(DURABILITY, "durability", durability, durability, (), HR_PERIODIC, 1, 0)                         \
+    X(WINDOWS, "windows", windows, flag, (), false, 1, HR_HINT | HR_FAST)                              \
+    X(ANY_PERIOD, "any_period", any_period, flag, (), false, 1, HR_HINT)
+
+#define HR_PARAM_ENUM(name, ...) HR_PARAM_##name,
+enum hr_param { HR_PARAM_LIST(HR_PARAM_ENUM) HR_PARAM_COUNT };
+
+/* A set of parameters is an `unsigned` with these bits. */
+#define HR_PARAM_BIT(param) (1U << (param))
+_Static_assert(HR_PARAM_COUNT <= 32, "a set of parameters needs a wider type");
+
+#define HR_PARAM_FIELD(name, key, field, type, ...) HR_PARAM_TYPE_##type field;
+
 struct hr_params {
-    unsigned
-        present; /* HR_PARAM_BIT of each key that the map had. Of the rest, each is as empty as the next lines say */
-    uint32_t attribute_count;
-    uint64_t names;     /* as in a request (limit.h) */
-    uint64_t cost;      /* 1, but where refund requires it */
-    struct hr_span id;  /* 1 to HR_ID_BYTES_MAX bytes of any value; or none */
-    uint16_t id_ttl_ms; /* with an id: 1 to HR_ID_TTL_MS_MAX, which is the default */
-    bool peek;          /* false */
-    bool detail;        /* true */
-    bool windows;       /* false: rows have window_ms */
-    bool partitions;    /* false */
-    struct hr_requests requests;
-    struct hr_span key;                /* a valid attribute value */
-    struct hr_span rate;               /* as in a limits file, "50/s": 1 to HR_RATE_BYTES_MAX bytes, not parsed yet */
-    uint64_t burst;                    /* 1 to HR_COST_MAX; 0: none */
-    enum hr_algorithm algorithm;       /* one that has a rate; HR_TOKEN_BUCKET */
-    enum hr_scope scope;               /* HR_SCOPE_REGION */
-    enum hr_cap_mode cap;              /* HR_CAP_STRICT */
-    enum hr_on_partition on_partition; /* HR_PARTITION_SHARE */
-    struct hr_id128 lease;
-    int64_t steady_offset_ms, wall_offset_ms; /* -HR_OFFSET_MS_MAX to HR_OFFSET_MS_MAX; 0 */
-    struct hr_span name;                      /* a valid limit name */
-    struct hr_span limit; /* limits.put: the limit, a map of unique text keys, for hr_pairs_begin; else empty */
-    uint64_t age_ms;      /* 0 to HR_AGE_MS_MAX; 0 */
-    uint16_t status;      /* 0 to 999, or HR_STATUS_TIMEOUT */
-    bool any_period;      /* false */
-    bool count_denied;    /* false */
-    bool is_converted;    /* a value was null, or of another type than protocol level 0 takes */
-    enum hr_durability durability; /* HR_PERIODIC */
-    int64_t value_millionths;      /* of a gauge; at most HR_DECIMAL_MAX units either way */
-    uint64_t ttl_ns;               /* whole milliseconds, sent as a text such as "10m"; 0: none */
-    struct hr_values values;       /* valid attribute values */
-    struct hr_span token;          /* 1 to HR_TOKEN_BYTES_MAX bytes */
-    uint32_t limit_count;          /* 0: all limits */
-    struct hr_attribute
-        attributes[HR_ATTRIBUTES_MAX];          /* valid, and their names unique; those that were null left out */
-    struct hr_span limits[HR_SELECTED_MAX];     /* valid limit names */
-    struct hr_digits digits[HR_ATTRIBUTES_MAX]; /* the texts of attributes that came as numbers */
+    unsigned present;  /* the keys that the map had; the other fields have their defaults */
+    bool is_converted; /* a value was null, or of another type than protocol level 0 takes */
+    uint64_t names;    /* as in a request (limit.h) */
+    HR_PARAM_LIST(HR_PARAM_FIELD)
+    struct hr_span limit; /* of limits.put: a map of unique text keys, for hr_pairs_begin; else empty */
+    struct hr_attribute attributes[HR_ATTRIBUTES_MAX]; /* valid, with unique names */
+    struct hr_span limits[HR_SELECTED_MAX];            /* valid limit names; none: all limits */
+    struct hr_digits digits[HR_ATTRIBUTES_MAX];        /* the texts of attributes that came as numbers */
 };
 
-/* Decodes the params of a request for this method. False: *ret_fault tells why, and *ret_params is not to be used.
- * The requests of a check_many are all decoded once here, so that either all of them are valid or nothing is done. */
-HR_MUST bool hr_params_decode(enum hr_method method, struct hr_span map, struct hr_params *ret_params,
-                              struct hr_fault *ret_fault);
+/* The parameters that have a trait, and those that a node of this protocol level cannot read. */
+static inline unsigned hr_params_with(enum hr_param_trait trait)
+{
+#define X(name, key, field, type, bounds, preset, level, traits) \
+    | ((trait & (traits)) != 0 ? HR_PARAM_BIT(HR_PARAM_##name) : 0)
+    return 0 HR_PARAM_LIST(X);
+#undef X
+}
 
-/* What the check before was, but for its attributes' values and its id: the next is likely to be alike. Zero-filled:
- * nothing. Belongs to who decodes checks one after another. */
-struct hr_alike {
-    struct hr_template template;
-    uint32_t name_bytes[HR_TEMPLATE_TEXTS_MAX]; /* of the attribute that each text is the value of; 0: it is the id */
-    unsigned present;
-    uint64_t cost;
-    uint16_t id_ttl_ms;
-    bool peek, detail, windows;
-    uint32_t others; /* checks that were not alike */
-};
+static inline unsigned hr_params_above(uint32_t node_level)
+{
+#define X(name, key, field, type, bounds, preset, level, traits) \
+    | ((int)node_level < (level) ? HR_PARAM_BIT(HR_PARAM_##name) : 0)
+    return 0 HR_PARAM_LIST(X);
+#undef X
+}
 
-/* hr_params_decode of a check, with the same results, and quicker where it is like an earlier one. fit: of the map to
- * alike's parse template, where that is known. What a check cannot have is not to be read in *ret_params. */
-HR_MUST bool hr_params_decode_alike(struct hr_alike *alike, struct hr_span map, hr_fit fit,
-                                    struct hr_params *ret_params, struct hr_fault *ret_fault);
+/* True if the parameters allow a check to take the shard's fast path. */
+static inline bool hr_params_are_simple(const struct hr_params *params)
+{
+    return (params->present & ~hr_params_with(HR_FAST)) == 0 && !params->peek;
+}
 
-/* The next request of a check_many that hr_params_decode has accepted. False: that was all. */
-bool hr_requests_next(struct hr_requests *requests, struct hr_params *ret_params);
-
-/* The next of `values`, valid until the one after it is read. False: that was all. */
-bool hr_values_next(struct hr_values *values, struct hr_span *ret_value);
+/* The parameters that are present with another value than their default. */
+unsigned hr_params_changed(const struct hr_params *params);
 
 /* A parameter's key on the wire. */
 struct hr_span hr_param_key(enum hr_param param);
 
-/* Writes the map again: the keys that are present, in the order of the list; requests and limit are copied as they are.
- */
+/* Decodes the params of a request for this method. False: *ret_fault says why, and *ret_params must not be used. All
+ * requests of a check_many are validated here, so that none is executed if one is invalid. */
+HR_MUST bool hr_params_decode(enum hr_method method, struct hr_span map, struct hr_params *ret_params,
+                              struct hr_fault *ret_fault);
+
+/* The layout of a recent check, which the next one probably shares except for its attributes' values and its id.
+ * Zero-filled: none. Each sequence of checks needs its own. */
+struct hr_alike {
+    struct hr_template template;
+    uint32_t name_bytes[HR_TEMPLATE_TEXTS_MAX]; /* of the attribute that each text is the value of; 0: it is the id */
+    uint32_t others;                            /* counts the checks that did not match */
+    unsigned present;
+    HR_PARAM_LIST(HR_PARAM_FIELD)
+};
+
+/* hr_params_decode for a check, with the same results, but quicker if it matches the parse template. `fit` is the
+ * result of that comparison, if known. Only the fields of a check's parameters are valid in *ret_params. */
+HR_MUST bool hr_params_decode_alike(struct hr_alike *alike, struct hr_span map, hr_fit fit,
+                                    struct hr_params *ret_params, struct hr_fault *ret_fault);
+
+/* Decodes the next request of a check_many that hr_params_decode has accepted. False: there are no more. */
+bool hr_requests_next(struct hr_requests *requests, struct hr_params *ret_params);
+
+/* The next of `values`, valid until the next call. False: there are no more. */
+bool hr_values_next(struct hr_values *values, struct hr_span *ret_value);
+
+/* Writes the keys that are present. `requests` and `limit` are copied as they are. */
 void hr_params_encode(const struct hr_params *params, struct hr_packer *packer);
 
-/* The map of a check_many up to its requests; so many maps of checks come next. */
-void hr_pack_requests_head(struct hr_packer *packer, uint32_t count);
-
-/* A check or an adjustment as the limiter takes it. The attributes stay where they are. */
+/* A check or an adjustment as the limiter takes it. It borrows the attributes. */
 struct hr_request hr_params_request(const struct hr_params *params, uint64_t serial);
 struct hr_adjustment hr_method_adjustment(enum hr_method method, uint16_t status);
 

@@ -195,11 +195,6 @@ void hr_pack_renewed(struct hr_packer *packer, uint64_t msgid, bool renewed, int
     hr_pack_signed(packer, ttl_ms);
 }
 
-void hr_pack_refunded(struct hr_packer *packer, uint64_t msgid, bool refunded)
-{
-    hr_pack_adjusted(packer, msgid, HR_METHOD_REFUND, refunded);
-}
-
 struct hr_span hr_adjusted_key(enum hr_method method)
 {
     return method == HR_METHOD_CHARGE   ? HR_SPAN("charged")

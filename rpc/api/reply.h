@@ -65,7 +65,6 @@ void hr_pack_refunded_decision(struct hr_packer *packer, const struct hr_decisio
 /* Whole answers. ttl_ms is 0 where there was nothing to renew. */
 void hr_pack_released(struct hr_packer *packer, uint64_t msgid, bool released);
 void hr_pack_renewed(struct hr_packer *packer, uint64_t msgid, bool renewed, int64_t ttl_ms);
-void hr_pack_refunded(struct hr_packer *packer, uint64_t msgid, bool refunded);
 
 /* The answer to an adjustment of counters (limiter/adjust/adjust.h), such as {"charged": true}: whether any was
  * changed. */

@@ -308,23 +308,6 @@ static enum hr_err find_value(struct hr_span map, struct hr_span key, struct hr_
     return err;
 }
 
-enum hr_err hr_unpack_outcome(struct hr_unpacker *unpacker, struct hr_response_decision *ret_decision,
-                              struct hr_fault *ret_fault, bool *ret_is_fault)
-{
-    struct hr_unpacker after = *unpacker, value;
-    struct hr_span outcome;
-    enum hr_err err = hr_unpack_skip(&after, &outcome);
-    if (err != HR_OK) {
-        return err;
-    }
-    *ret_is_fault = find_value(outcome, HR_SPAN("error"), &value) == HR_OK && hr_unpack_error(value.left, ret_fault);
-    if (!*ret_is_fault) {
-        return hr_unpack_decision(unpacker, ret_decision);
-    }
-    *unpacker = after;
-    return HR_OK;
-}
-
 enum hr_err hr_unpack_flag(struct hr_span map, struct hr_span key, bool *ret_flag)
 {
     struct hr_unpacker value;

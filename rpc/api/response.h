@@ -48,11 +48,6 @@ struct hr_response_decision {
  * HR_TOUCHED_MAX rows. After an error neither *ret_decision nor the unpacker is to be used. */
 HR_MUST enum hr_err hr_unpack_decision(struct hr_unpacker *unpacker, struct hr_response_decision *ret_decision);
 
-/* Reads what comes next in the answer to a check_many: a decision, or why there is none (*ret_is_fault). Errors are
- * those of hr_unpack_decision. */
-HR_MUST enum hr_err hr_unpack_outcome(struct hr_unpacker *unpacker, struct hr_response_decision *ret_decision,
-                                      struct hr_fault *ret_fault, bool *ret_is_fault);
-
 /* The boolean, the number, or the text under this key of a map. HR_E_NOT_FOUND: there is no such key. */
 HR_MUST enum hr_err hr_unpack_flag(struct hr_span map, struct hr_span key, bool *ret_flag);
 HR_MUST enum hr_err hr_unpack_number(struct hr_span map, struct hr_span key, int64_t *ret_number);

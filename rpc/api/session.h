@@ -80,7 +80,7 @@ uint32_t hr_session_next_checks(struct hr_session *session, struct hr_span arriv
 void hr_session_refuse(struct hr_session *session, struct hr_span arrived, const char *why,
                        struct hr_session_event *ret_event);
 
-/* So many of the requests in flight have their answers. Requires: there are as many. */
+/* Notes that this many requests in flight have been answered. */
 void hr_session_answered(struct hr_session *session, uint32_t count);
 
 #endif

@@ -14,6 +14,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/span.h"
 
 struct hr_packer {
@@ -32,9 +33,10 @@ static inline bool hr_packer_has_room(const struct hr_packer *packer, size_t byt
     return hr_packer_fits(packer) && bytes <= packer->room - packer->wanted;
 }
 
-/* What was written. Requires: it fits. */
+/* What was written, which must fit. */
 static inline struct hr_span hr_packer_bytes(const struct hr_packer *packer)
 {
+    hr_assert(hr_packer_fits(packer));
     return (struct hr_span){packer->at, packer->wanted};
 }
 

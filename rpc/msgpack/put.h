@@ -10,6 +10,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/span.h"
 
 /* The room that an integer needs, whatever its value: bytes behind its end may be overwritten. */
@@ -70,9 +71,10 @@ static inline char *hr_put_signed(char *at, int64_t value)
     return value >= INT32_MIN ? hr_put_field(at, 0xd2, bits, 4) : hr_put_field(at, 0xd3, bits, 8);
 }
 
-/* As str. Requires: at most 255 bytes. Needs room for 2 more. */
+/* As str, of at most 255 bytes. Needs room for 2 more. */
 static inline char *hr_put_text(char *at, struct hr_span text)
 {
+    hr_assert(text.bytes <= UINT8_MAX);
     at = text.bytes < 32 ? hr_put_byte(at, 0xa0 | (unsigned)text.bytes)
                          : hr_put_byte(hr_put_byte(at, 0xd9), (unsigned)text.bytes);
     return hr_put_raw(at, text.at, text.bytes);

@@ -16,6 +16,7 @@
 #include "rpc/api/params.h"
 #include "rpc/api/reply.h"
 #include "rpc/msgpack/frame.h"
+#include "tests/lib/check_many.h"
 
 #define START_NS (INT64_C(1700000000) * HR_NS_PER_S)
 #define TICK_NS (HR_NS_PER_MS / 2)
@@ -524,7 +525,7 @@ uint32_t sim_check_many(struct sim *sim, uint32_t node, const char *const *attri
     static char bytes[65536];
     static struct hr_params params;
     struct hr_packer out = {.at = bytes, .room = sizeof(bytes)};
-    hr_pack_requests_head(&out, count);
+    pack_requests_head(&out, count);
     for (uint32_t i = 0; i < count; i++) {
         make_params(attributes[i], 1, false, &params);
         hr_params_encode(&params, &out);

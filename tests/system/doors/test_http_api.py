@@ -122,7 +122,9 @@ class Api(NodeCase):
         source = (ROOT / "rpc/api/method.h").read_text()
         methods = set(re.findall(r'X\(\w+, "([\w.]+)", ', source)) - {"peer", "auth"}
         self.assertEqual({path[4:] for path, item in served.json()["paths"].items() if "post" in item}, methods)
-        for name in set(re.findall(r'X\(\w+, "(\w+)"\)', source)) - {"token"}:
+        keys = set(re.findall(r'X\(\w+, "(\w+)", ', (ROOT / "rpc/api/params.h").read_text()))
+        self.assertIn("id_ttl_ms", keys)
+        for name in keys - {"token"}:
             self.assertIn(f'"{name}":'.encode(), served.body)
 
 

@@ -88,6 +88,30 @@ class Rolling(case.Case):
         cluster.until("all nodes are known to be new", lambda: put_loose(new) is None)
         self.assertEqual(new.ask("limits.put", **calls["limits.put"])["name"], "priced")
 
+    def test_new_parameters_do_not_reach_an_old_owner(self):
+        limits = "limits:\n  - {name: user, key: [user], rate: 9 per 366d}\n"
+        region = self.enterContext(cluster.Cluster(released(), self.folder, limits, size=2, deadline="1s"))
+        new, old = region.start().nodes
+        upgrade(new)
+        with self.assertRaisesRegex(rpc.Refused, 'unknown key "id_ttl_ms"'):
+            old.ask("check", attributes={"user": "a"}, id="a", id_ttl_ms=3000)
+        deciders, refusals = set(), set()
+        for user in map(str, range(40)):
+            check = {"attributes": {"user": user}, "id": user, "id_ttl_ms": 3000}  # as both clients send it
+            answer = new.ask("check", windows=True, **check)
+            deciders.add(answer["node"])
+            self.assertEqual((answer["limits"][0]["remaining"], new.ask("check", windows=True, **check)), (8, answer))
+            self.assertTrue(new.ask("refund", cost=1, **check | {"id": f"refund {user}"})["refunded"])
+            throttle = {"key": user, "rate": "9/h", "scope": "global"}
+            self.assertTrue(new.ask("throttle", cap="strict", **throttle)["allowed"])
+            try:
+                new.ask("throttle", cap="loose", **throttle)
+            except rpc.Refused as refusal:
+                refusals.add(str(refusal))
+        self.assertEqual(deciders, {new.name, old.name})
+        self.assertEqual(refusals, {"UNAVAILABLE: an older node of this region does not support this request; "
+                                    "upgrade every node first"})
+
     def test_a_region(self):
         self.upgrade_region("periodic", workers=1)
 

@@ -15,6 +15,7 @@
 #include "base/rng.h"
 #include "node/core/core.h"
 #include "rpc/api/response.h"
+#include "tests/lib/check_many.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define MS(n) ((n)*HR_NS_PER_MS)
@@ -537,7 +538,7 @@ static void a_check_many_that_has_begun_goes_on_whatever_others_hold(void **stat
             (void)check(pool, core, text_of("u", i % USERS), text_of("p", i % 5), NULL);
             if (i % 20 == 0) {
                 struct hr_packer many = {.at = bytes, .room = sizeof(bytes)};
-                hr_pack_requests_head(&many, PARTS);
+                pack_requests_head(&many, PARTS);
                 for (uint32_t part = 0; part < PARTS; part++) {
                     params_of(text_of("u", i / 20 % USERS), NULL, &params);
                     params.cost = 1 + part * 20;

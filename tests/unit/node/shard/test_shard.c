@@ -18,6 +18,7 @@
 #include "storage/format/reply_segment.h"
 #include "storage/format/segment.h"
 #include "storage/format/snapshots.h"
+#include "tests/lib/check_many.h"
 #include "tests/lib/storage_memory.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -1097,7 +1098,7 @@ static void an_id_that_was_refused_starts_afresh(void **state)
 static enum hr_served send_many(struct rig *rig, const struct ask *asks, uint32_t count)
 {
     struct hr_packer packer = params_packer(rig);
-    hr_pack_requests_head(&packer, count);
+    pack_requests_head(&packer, count);
     for (uint32_t i = 0; i < count; i++) {
         struct hr_params params;
         fill_params(&asks[i], &params);
@@ -1281,7 +1282,7 @@ static void count_outcomes(struct rig *rig, uint32_t expected, enum hr_code code
     assert_int_equal(count, expected);
     for (uint32_t i = 0; i < count; i++) {
         bool is_fault;
-        assert_int_equal(hr_unpack_outcome(&unpacker, &rig->decision, &rig->fault, &is_fault), HR_OK);
+        assert_int_equal(unpack_outcome(&unpacker, &rig->decision, &rig->fault, &is_fault), HR_OK);
         assert_true(!is_fault || rig->fault.code == code);
         *ret_faults += is_fault;
         *ret_allowed += !is_fault && rig->decision.allowed;

@@ -15,6 +15,7 @@
 #include "rpc/api/reply.h"
 #include "rpc/api/response.h"
 #include "rpc/api/session.h"
+#include "tests/lib/check_many.h"
 #include "tests/unit/rpc/golden.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -271,7 +272,7 @@ static void check_many_is_its_golden_file_in_both_directions(void **state)
          .detail = true},
     };
     hr_pack_request_head(&packer, 3, HR_SPAN("check_many"));
-    hr_pack_requests_head(&packer, COUNT(wanted));
+    pack_requests_head(&packer, COUNT(wanted));
     for (size_t i = 0; i < COUNT(wanted); i++) {
         hr_params_encode(&wanted[i], &packer);
     }
@@ -548,7 +549,7 @@ static void pack_small(struct hr_packer *packer, size_t row)
         hr_pack_renewed(packer, 6, true, 60000);
         return;
     case 2:
-        hr_pack_refunded(packer, 7, false);
+        hr_pack_adjusted(packer, 7, HR_METHOD_REFUND, false);
         return;
     default:
         hr_fault_set(&fault, HR_CODE_INVALID_ARGUMENT, "unknown key ");

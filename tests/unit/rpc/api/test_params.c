@@ -10,6 +10,7 @@
 
 #include "rpc/api/hex.h"
 #include "rpc/api/params.h"
+#include "tests/lib/check_many.h"
 #include "tests/unit/rpc/golden.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -353,7 +354,7 @@ static void every_key_is_found_by_its_name_alone(void **state)
 {
     (void)state;
     static const struct hr_span keys[] = {
-#define X(param, key) {(key), sizeof(key) - 1},
+#define X(param, key, ...) {(key), sizeof(key) - 1},
         HR_PARAM_LIST(X)
 #undef X
     };
@@ -398,7 +399,7 @@ static void the_bounds_of_a_check_are_as_documented(void **state)
 static struct hr_span build_many(char *room, size_t room_bytes, uint32_t count)
 {
     struct hr_packer packer = {.at = room, .room = room_bytes};
-    hr_pack_requests_head(&packer, count);
+    pack_requests_head(&packer, count);
     for (uint32_t i = 0; i < count; i++) {
         hr_pack_raw(&packer, "\x81" KEY A, sizeof("\x81" KEY A) - 1);
     }

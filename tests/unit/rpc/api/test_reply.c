@@ -12,6 +12,7 @@
 #include "rpc/api/message.h"
 #include "rpc/api/reply.h"
 #include "rpc/api/response.h"
+#include "tests/lib/check_many.h"
 #include "tests/unit/rpc/golden.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -252,7 +253,7 @@ static void a_check_manys_answer_holds_decisions_and_refusals(void **state)
     for (int i = 0; i < 3; i++) {
         bool is_fault = i != 1;
         fault.bytes = 0;
-        assert_int_equal(hr_unpack_outcome(&in, &told, &fault, &is_fault), HR_OK);
+        assert_int_equal(unpack_outcome(&in, &told, &fault, &is_fault), HR_OK);
         assert_int_equal(is_fault, i == 1);
         assert_true(i == 1 ? fault.code == HR_CODE_RESOURCE_EXHAUSTED : told.action == HR_DENY);
     }
@@ -260,7 +261,7 @@ static void a_check_manys_answer_holds_decisions_and_refusals(void **state)
     for (size_t length = 0; length < end - begin; length++) {
         bool is_fault;
         in.left = (struct hr_span){bytes + begin, length};
-        assert_int_not_equal(hr_unpack_outcome(&in, &told, &fault, &is_fault), HR_OK);
+        assert_int_not_equal(unpack_outcome(&in, &told, &fault, &is_fault), HR_OK);
     }
 }
 

@@ -1,15 +1,24 @@
-#include "region/routing/level_zero.h"
+#include "region/routing/downgrade.h"
 
 #include "limiter/policy/amount_text.h"
 
 #define BIT(param) HR_PARAM_BIT(HR_PARAM_##param)
 
-bool hr_level_zero_supports(enum hr_method method, const struct hr_params *params)
+/* The keys that a node of that level does not accept for this method. Level 0 knows `peek` and `key`, but only for one
+ * method each. */
+static unsigned unknown_keys(enum hr_method method, uint32_t level)
 {
-    bool is_new_throttle =
-        method == HR_METHOD_THROTTLE && (params->peek || params->count_denied || params->durability != HR_PERIODIC);
-    bool is_new_refund = method == HR_METHOD_REFUND && ((params->present & BIT(KEY)) != 0 || params->age_ms > 0);
-    return method < HR_METHOD_PEER && params->limit_count == 0 && !is_new_throttle && !is_new_refund;
+    unsigned of_level_zero =
+        (method == HR_METHOD_CHECK ? 0 : BIT(PEEK)) | (method == HR_METHOD_THROTTLE ? 0 : BIT(KEY));
+    return hr_params_above(level) | (level == 0 ? of_level_zero : 0);
+}
+
+bool hr_downgrade_is_possible(enum hr_method method, const struct hr_params *params, uint32_t level)
+{
+    unsigned essential =
+        hr_params_changed(params) | (params->present & BIT(KEY)); /* even an empty key names a counter */
+    unsigned lost = essential & unknown_keys(method, level) & ~hr_params_with(HR_HINT);
+    return lost == 0 && (level > 0 || method < HR_METHOD_PEER);
 }
 
 static bool has_capital(struct hr_span name)
@@ -57,19 +66,21 @@ static void make_rate_plain(struct hr_params *params, struct hr_packer *room)
     params->rate = hr_packer_bytes(room);
 }
 
-bool hr_level_zero_rewrite(enum hr_method method, struct hr_span map, struct hr_params *scratch, struct hr_packer *out)
+bool hr_downgrade(enum hr_method method, struct hr_span map, uint32_t level, struct hr_params *scratch,
+                  struct hr_packer *out)
 {
     struct hr_fault fault;
     char rate[HR_RATE_BYTES_MAX];
-    if (!hr_params_decode(method, map, scratch, &fault) || !hr_level_zero_supports(method, scratch)) {
+    if (!hr_params_decode(method, map, scratch, &fault) || !hr_downgrade_is_possible(method, scratch, level)) {
         return false;
     }
-    scratch->present &= ~(BIT(WINDOWS) | BIT(AGE_MS) | BIT(COUNT_DENIED) | BIT(DURABILITY) | BIT(ANY_PERIOD));
-    if (method == HR_METHOD_THROTTLE) {
-        scratch->present &= ~BIT(PEEK);
+    scratch->present &= ~unknown_keys(method, level);
+    if (level == 0) {
+        drop_new_names(scratch);
+    }
+    if (level == 0 && method == HR_METHOD_THROTTLE) {
         make_rate_plain(scratch, &(struct hr_packer){.at = rate, .room = sizeof(rate)});
     }
-    drop_new_names(scratch);
     hr_params_encode(scratch, out);
     scratch->rate = HR_SPAN("");
     return hr_packer_fits(out);
