@@ -70,6 +70,16 @@ class Rules(unittest.TestCase):
             script.call(method, CHECK, [OK])
             self.assertEqual(script.attempts[0][1]["id_ttl_ms"], ttl_ms)
 
+    def test_a_node_of_the_first_release_gets_the_id_without_its_ttl(self):
+        script, unknown = Script(), 'INVALID_ARGUMENT: unknown key "id_ttl_ms"'
+        self.assertEqual(script.call("check", CHECK, [unknown, OK]), OK)
+        (_, first), (_, second) = script.attempts
+        self.assertEqual(second, {**CHECK, "id": first["id"]})
+        self.assertEqual(script.call("check", CHECK, [unknown, FULL, OK]), OK)
+        self.assertEqual(script.attempts[-1][1], CHECK)
+        self.assertIsInstance(script.call("check", CHECK, [unknown]), headroom.InvalidArgument)
+        self.assertEqual(len(script.attempts), 2)
+
     def test_a_full_pool_drops_the_id_only_if_nothing_is_in_doubt(self):
         script = Script()
         self.assertEqual(script.call("check", CHECK, [REFUSED, FULL, OK]), OK)

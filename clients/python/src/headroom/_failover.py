@@ -29,6 +29,7 @@ IDEMPOTENT = frozenset({"renew", "release", "reset", "explain", "status", "membe
                         "limits.get"})
 TRANSIENT = frozenset({"UNAVAILABLE", "DEADLINE_EXCEEDED"})
 IDS_FULL = "too many request ids"
+NO_ID_TTL = 'unknown key "id_ttl_ms"'
 TIMEOUT_MAX = 59.0  # Nodes remember an id for a minute at most.
 PIPELINE_MAX = 256  # A node stops reading from a client that leaves many answers unread.
 RETURN_AFTER = 30.0  # Clients go back to their first node, so that the load evens out after a rolling restart.
@@ -104,9 +105,14 @@ class _Request:
             self.outcome, self.was_unauthenticated = outcome, True
         elif outcome.message.startswith(IDS_FULL) and self.has_generated_id and not self.is_in_doubt:
             # Nothing was charged. An answer that cannot be retried is better than none.
-            del self.params["id"], self.params["id_ttl_ms"]
+            del self.params["id"]
+            self.params.pop("id_ttl_ms", None)
             self.outcome = outcome
             self.has_generated_id = self.is_repeatable = False
+        elif outcome.message == NO_ID_TTL and self.has_generated_id and "id_ttl_ms" in self.params:
+            # A node of the first release, which keeps every answer for 60 s.
+            del self.params["id_ttl_ms"]
+            self.outcome = outcome
         else:
             self.outcome, self.is_done = outcome, True
 
