@@ -1,6 +1,7 @@
 #include "region/hot/grantor.h"
 
 #include "base/defect.h"
+#include "base/minmax.h"
 
 /* A block expires this much later here than at its holder, because `now` is read before the message is. */
 #define GRACE_NS (10 * HR_NS_PER_MS)
@@ -23,48 +24,46 @@ struct hr_granted_block {
     int64_t window;
     hr_ns expires_at;  /* OVERDUE: when it expired */
     hr_ns recalled_at; /* 0: not recalled */
-    uint32_t slot;     /* the holder's; FREE: link of the free list */
+    uint32_t slot;     /* the holder's */
     enum block_state state;
     bool may_deny;
 };
 
 void hr_grantor_init(struct hr_grantor *grantor, const struct hr_grantor_config *config, struct hr_bump *bump)
 {
-    *grantor = (struct hr_grantor){.config = *config, .first_free = HR_SLOT_NONE};
+    *grantor = (struct hr_grantor){.config = *config};
     grantor->blocks = hr_bump_take(bump, config->blocks_max, sizeof(*grantor->blocks), 64);
+    hr_slots_init(&grantor->slots, config->blocks_max, bump);
     hr_outstanding_pool_init(&grantor->outstanding, config->blocks_max, bump);
 }
 
 /* --- blocks --- */
 
-/* Requires: there is room. */
 static struct hr_granted_block *new_block(struct hr_grantor *grantor)
 {
-    uint32_t max = grantor->config.blocks_max, index = grantor->first_free;
-    if (index != HR_SLOT_NONE) {
-        grantor->first_free = grantor->blocks[index].slot;
-    } else {
-        index = grantor->fresh++;
+    uint32_t max = grantor->config.blocks_max, fresh = grantor->slots.fresh, index = hr_slots_take(&grantor->slots);
+    hr_assert(index != HR_SLOT_NONE);
+    if (index == fresh) {
+
         grantor->blocks[index].number = grantor->config.first_serial / max * max + index;
     }
     struct hr_granted_block *block = &grantor->blocks[index];
     uint64_t number = block->number + max;
     *block = (struct hr_granted_block){.number = number, .state = BLOCK_OPENED};
-    grantor->count++;
     return block;
 }
 
 static void free_block(struct hr_grantor *grantor, struct hr_granted_block *block)
 {
+    hr_assert(block->state == BLOCK_OPENED || block->state == BLOCK_OVERDUE);
     hr_outstanding_close(grantor->config.limiter, block->record);
     block->state = BLOCK_FREE;
-    block->slot = grantor->first_free;
-    grantor->first_free = (uint32_t)(block - grantor->blocks);
-    grantor->count--;
+    hr_slots_free(&grantor->slots, (uint32_t)(block - grantor->blocks));
 }
 
 static uint64_t unspent_of(const struct hr_granted_block *block)
 {
+    hr_assert(block->spent <= block->granted);
     return block->granted - block->spent;
 }
 
@@ -80,11 +79,14 @@ static bool is_owner_at(const struct hr_grantor *grantor, struct hr_id128 counte
     return hr_place_of(&grantor->config.places, counter, at).kind == HR_PLACE_HERE;
 }
 
-/* Records that the holder can spend no more. Requires: the block is HELD. */
+/* Records that the holder can spend no more. */
 static void release(struct hr_grantor *grantor, struct hr_granted_block *block, struct hr_now now)
 {
+    hr_assert(block->state == BLOCK_HELD);
     struct hr_outstanding *record = block->record;
     hr_outstanding_release(grantor->config.limiter, record, unspent_of(block), now);
+    hr_assert(record->holders > 0);
+    hr_assert(record->deniers >= block->may_deny);
     record->deniers -= block->may_deny;
     grantor->held_count--;
     if (--record->holders == 0) {
@@ -120,11 +122,12 @@ static bool expire(struct hr_grantor *grantor, struct hr_granted_block *block, s
 static uint64_t share_of(const struct hr_granted_block *block, uint64_t remaining)
 {
     const struct hr_outstanding *record = block->record;
+    hr_assert(unspent_of(block) <= record->units);
     uint64_t others = record->units - unspent_of(block), all = (remaining + others) / OUTSTANDING_PARTS;
     uint32_t holders = record->holders + (block->state == BLOCK_OPENED);
     uint64_t share = all / (holders > SHARES_MIN ? holders : SHARES_MIN);
     (void)hr_subtract(&all, others);
-    return share < all ? share : all;
+    return hr_min(share, all);
 }
 
 static bool top_up(struct hr_grantor *grantor, struct hr_granted_block *block, uint64_t wanted, struct hr_now now)
@@ -167,13 +170,14 @@ static void hold(struct hr_grantor *grantor, struct hr_granted_block *block, int
         block->record->holders++;
         grantor->held_count++;
     }
-    block->expires_at = until > block->expires_at ? until : block->expires_at;
+    block->expires_at = hr_max(until, block->expires_at);
 }
 
 /* Returns the verb of the answer, and fills in `grant` for HR_HOT_GRANT. */
 static enum hr_hot_verb renew(struct hr_grantor *grantor, struct hr_granted_block *block,
                               const struct hr_hot_entry *report, struct hr_now now, struct hr_hot_entry *grant)
 {
+    hr_assert(block->state == BLOCK_OPENED || block->state == BLOCK_HELD);
     struct hr_outstanding *record = block->record;
     struct hr_outstanding_view view;
     if (now.steady < grantor->paused_until ||
@@ -192,7 +196,7 @@ static enum hr_hot_verb renew(struct hr_grantor *grantor, struct hr_granted_bloc
     }
     grant->granted = block->granted;
     grant->level = view.level;
-    grant->lifetime_ns = view.window_left_ns < HR_HOT_LIFETIME_NS ? view.window_left_ns : HR_HOT_LIFETIME_NS;
+    grant->lifetime_ns = hr_min(view.window_left_ns, HR_HOT_LIFETIME_NS);
     hold(grantor, block, view.window, now.steady + grant->lifetime_ns + GRACE_NS);
     return HR_HOT_GRANT;
 }
@@ -209,7 +213,7 @@ static void post_closed(struct hr_grantor *grantor, uint64_t holder, const struc
 static void open_block(struct hr_grantor *grantor, uint64_t from, const struct hr_hot_entry *entry, hr_ns now)
 {
     const struct hr_counter counter = {.id = entry->counter, .name = entry->name};
-    bool may_open = grantor->count < grantor->config.blocks_max && now >= grantor->paused_until &&
+    bool may_open = grantor->slots.count < grantor->config.blocks_max && now >= grantor->paused_until &&
                     is_owner_at(grantor, counter.id, now);
     struct hr_outstanding *record =
         may_open ? hr_outstanding_open(grantor->config.limiter, counter, entry->digest) : NULL;
@@ -283,7 +287,7 @@ void hr_grantor_receive(struct hr_grantor *grantor, uint64_t from, const struct 
 void hr_grantor_tick(struct hr_grantor *grantor, struct hr_now now)
 {
     grantor->outstanding.has_new_recall = false;
-    for (uint32_t i = 0; i < grantor->fresh; i++) {
+    for (uint32_t i = 0; i < grantor->slots.fresh; i++) {
         struct hr_granted_block *block = &grantor->blocks[i];
         if (block->state == BLOCK_FREE || !expire(grantor, block, now) || block->state != BLOCK_HELD) {
             continue;
@@ -299,7 +303,7 @@ void hr_grantor_tick(struct hr_grantor *grantor, struct hr_now now)
 void hr_grantor_pause(struct hr_grantor *grantor, hr_ns until)
 {
     struct hr_outstanding_pool *pool = &grantor->outstanding;
-    grantor->paused_until = until > grantor->paused_until ? until : grantor->paused_until;
+    grantor->paused_until = hr_max(until, grantor->paused_until);
     for (uint32_t i = 0; grantor->held_count > 0 && i < pool->fresh; i++) {
         hr_outstanding_recall(pool, &pool->all[i]);
     }

@@ -10,6 +10,7 @@
 #ifndef HR_REGION_HOT_GRANTOR_H
 #define HR_REGION_HOT_GRANTOR_H
 
+#include "base/slots.h"
 #include "limiter/hot/outstanding.h"
 #include "region/hot/hot_wire.h"
 #include "region/place.h"
@@ -37,7 +38,7 @@ struct hr_grantor {
     struct hr_grantor_config config;
     struct hr_outstanding_pool outstanding;
     struct hr_granted_block *blocks;
-    uint32_t count, fresh, first_free;
+    struct hr_slots slots;
     uint32_t held_count;
     hr_ns paused_until;
     bool has_recalled; /* a recall is complete; cleared by the code that wakes the waiting requests */

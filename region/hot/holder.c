@@ -1,6 +1,7 @@
 #include "region/hot/holder.h"
 
 #include "base/defect.h"
+#include "base/minmax.h"
 
 #define RENEW_NS (100 * HR_NS_PER_MS)
 #define IDLE_NS HR_NS_PER_S
@@ -20,7 +21,7 @@ enum block_state { BLOCK_FREE, BLOCK_OPENING, BLOCK_OPEN, BLOCK_RETURNING };
 
 struct hr_held_block {
     enum block_state state;
-    uint32_t limit;    /* FREE: link of the free list */
+    uint32_t limit;
     uint64_t renew_at; /* renew when this many units are spent or promised */
     hr_ns due_at;
     struct hr_hot_block block;
@@ -32,8 +33,9 @@ struct hr_held_block {
 
 void hr_holder_init(struct hr_holder *holder, const struct hr_holder_config *config, struct hr_bump *bump)
 {
-    *holder = (struct hr_holder){.config = *config, .first_free = HR_SLOT_NONE};
+    *holder = (struct hr_holder){.config = *config};
     holder->blocks = hr_bump_take(bump, config->blocks_max, sizeof(*holder->blocks), 64);
+    hr_slots_init(&holder->slots, config->blocks_max, bump);
     hr_id_index_init(&holder->index, config->blocks_max, bump);
     hr_demand_init(&holder->demand, 2 * config->blocks_max, bump);
 }
@@ -45,15 +47,11 @@ static uint32_t slot_of(const struct hr_holder *holder, const struct hr_held_blo
 
 static void post(struct hr_holder *holder, const struct hr_held_block *held, struct hr_hot_entry entry)
 {
+    hr_assert(held->block.spent <= held->block.granted);
     entry.slot = slot_of(holder, held);
     entry.block_id = held->block_id;
     entry.spent = held->block.spent;
     hr_hot_post(holder->config.batches, held->owner, &entry);
-}
-
-static uint64_t greater(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
 }
 
 /* --- returning --- */
@@ -63,6 +61,7 @@ static void withdraw(struct hr_holder *holder, struct hr_held_block *held)
 {
     if (held->state != BLOCK_RETURNING) {
         hr_id_index_erase(&holder->index, held->block.counter);
+        hr_assert(holder->open_count > 0);
         holder->open_count--;
     }
 }
@@ -71,13 +70,12 @@ static void drop(struct hr_holder *holder, struct hr_held_block *held)
 {
     withdraw(holder, held);
     held->state = BLOCK_FREE;
-    held->limit = holder->first_free;
-    holder->first_free = slot_of(holder, held);
-    holder->count--;
+    hr_slots_free(&holder->slots, slot_of(holder, held));
 }
 
 static void give_back(struct hr_holder *holder, struct hr_held_block *held, hr_ns now)
 {
+    hr_assert(held->state != BLOCK_FREE);
     if (held->state == BLOCK_OPENING) {
         drop(holder, held);
         return;
@@ -85,7 +83,7 @@ static void give_back(struct hr_holder *holder, struct hr_held_block *held, hr_n
     withdraw(holder, held);
     held->since = held->state == BLOCK_RETURNING ? held->since : now;
     held->state = BLOCK_RETURNING;
-    held->due_at = now + (hr_ns)greater(RETURN_AGAIN_NS, (uint64_t)(now - held->since) / 4);
+    held->due_at = now + hr_max(RETURN_AGAIN_NS, (now - held->since) / 4);
     post(holder, held, (struct hr_hot_entry){.verb = HR_HOT_RETURN});
 }
 
@@ -98,7 +96,7 @@ static void interrupt(struct hr_holder *holder, struct hr_held_block *held, hr_n
 
 void hr_holder_return_all(struct hr_holder *holder, hr_ns now)
 {
-    for (uint32_t i = 0; holder->open_count > 0 && i < holder->fresh; i++) {
+    for (uint32_t i = 0; holder->open_count > 0 && i < holder->slots.fresh; i++) {
         if (holder->blocks[i].state == BLOCK_OPENING || holder->blocks[i].state == BLOCK_OPEN) {
             interrupt(holder, &holder->blocks[i], now);
         }
@@ -111,13 +109,13 @@ void hr_holder_open(struct hr_holder *holder, const struct hr_touch *touch, uint
 {
     const struct hr_place place = hr_place_of(&holder->config.places, touch->counter, now);
     hr_demand_forget(&holder->demand, touch->counter);
-    if (place.kind != HR_PLACE_AT || holder->count == holder->config.blocks_max ||
+    if (place.kind != HR_PLACE_AT || holder->slots.count == holder->config.blocks_max ||
         hr_id_index_find(&holder->index, touch->counter) != HR_SLOT_NONE) {
         return;
     }
-    uint32_t slot = holder->first_free != HR_SLOT_NONE ? holder->first_free : holder->fresh++;
+    uint32_t slot = hr_slots_take(&holder->slots);
     struct hr_held_block *held = &holder->blocks[slot];
-    holder->first_free = slot == holder->first_free ? held->limit : HR_SLOT_NONE;
+
     *held = (struct hr_held_block){.state = BLOCK_OPENING,
                                    .limit = hr_limiter_limit_index(holder->config.limiter, touch->limit),
                                    .due_at = now + RENEW_NS,
@@ -126,7 +124,6 @@ void hr_holder_open(struct hr_holder *holder, const struct hr_touch *touch, uint
                                    .since = now,
                                    .used_at = now};
     hr_id_index_insert(&holder->index, touch->counter, slot);
-    holder->count++;
     holder->open_count++;
     holder->concurrent_at = now;
     post(holder, held,
@@ -140,10 +137,10 @@ void hr_holder_open(struct hr_holder *holder, const struct hr_touch *touch, uint
 static void resize(struct hr_held_block *held, hr_ns now)
 {
     struct hr_hot_block *block = &held->block;
-    uint64_t measured_ns = greater((uint64_t)(now - held->reported_at), MEASURE_NS_MIN);
+    uint64_t measured_ns = (uint64_t)hr_max(now - held->reported_at, MEASURE_NS_MIN);
     uint64_t demand = hr_u128_saturate(hr_u128_div(hr_u128_mul(block->demanded, RENEW_NS), measured_ns), HR_COST_MAX);
     held->least = block->largest_cost > 0 ? REQUESTS_MIN * block->largest_cost : held->least;
-    held->wanted = greater(greater(2 * demand, held->wanted / 2), held->least);
+    held->wanted = hr_max(hr_max(2 * demand, held->wanted / 2), held->least);
     held->used_at = block->demanded > 0 ? now : held->used_at;
     block->demanded = block->largest_cost = 0;
     block->has_denied = false;
@@ -151,6 +148,7 @@ static void resize(struct hr_held_block *held, hr_ns now)
 
 static void report(struct hr_holder *holder, struct hr_held_block *held, hr_ns now)
 {
+    hr_assert(held->state == BLOCK_OPEN);
     resize(held, now);
     held->reported_at = now;
     held->due_at = now + RENEW_NS;
@@ -174,7 +172,7 @@ struct hr_hot_block *hr_holder_find(struct hr_holder *holder, struct hr_id128 co
 
 const struct hr_hot_block *hr_holder_next_valid(const struct hr_holder *holder, uint32_t *cursor, hr_ns now)
 {
-    while (*cursor < holder->fresh) {
+    while (*cursor < holder->slots.fresh) {
         const struct hr_held_block *held = &holder->blocks[(*cursor)++];
         if (held->state == BLOCK_OPEN && now < held->block.valid_until) {
             return &held->block;
@@ -196,7 +194,7 @@ static void receive_grant(struct hr_holder *holder, struct hr_held_block *held, 
     }
     const struct hr_hot_update update = {grant->level, grant->spent, grant->stamp};
     hr_hot_block_set_level(block, &hr_limiter_limit(holder->config.limiter, held->limit)->rule, &update, now);
-    block->granted = greater(block->granted, grant->granted);
+    block->granted = hr_max(block->granted, grant->granted);
     block->is_exhausted = grant->is_exhausted || (hr_defect(DENIAL_STAYS) && block->is_exhausted);
     block->valid_until = grant->stamp + grant->lifetime_ns - grant->lifetime_ns / HR_CLOCKS_APART;
     if (hr_defect(BLOCK_OUTLIVES)) {
@@ -204,7 +202,7 @@ static void receive_grant(struct hr_holder *holder, struct hr_held_block *held, 
     }
     /* Promised units are not reported, so renewing because of them alone would gain nothing. */
     uint64_t half = grant->spent + (block->granted - grant->spent) / 2;
-    held->renew_at = grant->is_exhausted ? UINT64_MAX : greater(half, block->spent + block->promised + 1);
+    held->renew_at = grant->is_exhausted ? UINT64_MAX : hr_max(half, block->spent + block->promised + 1);
     if (!grant->is_exhausted && block->spent >= half && block->spent > grant->spent) {
         report(holder, held, now);
     }
@@ -225,7 +223,7 @@ static void receive_when_opening(struct hr_holder *holder, struct hr_held_block 
 
 void hr_holder_receive(struct hr_holder *holder, uint64_t from, const struct hr_hot_entry *entry, hr_ns now)
 {
-    struct hr_held_block *held = entry->slot < holder->fresh ? &holder->blocks[entry->slot] : NULL;
+    struct hr_held_block *held = entry->slot < holder->slots.fresh ? &holder->blocks[entry->slot] : NULL;
     if (held == NULL || held->state == BLOCK_FREE || held->owner != from) {
         return;
     }
@@ -268,7 +266,7 @@ static void tick_block(struct hr_holder *holder, struct hr_held_block *held, hr_
 
 void hr_holder_tick(struct hr_holder *holder, hr_ns now)
 {
-    for (uint32_t i = 0; i < holder->fresh; i++) {
+    for (uint32_t i = 0; i < holder->slots.fresh; i++) {
         struct hr_held_block *held = &holder->blocks[i];
         hr_ns ends_at = held->block.valid_until != 0 ? held->block.valid_until : held->since + HR_HOT_LIFETIME_NS;
         if (held->state == BLOCK_OPEN && now - holder->concurrent_at >= SEQUENTIAL_NS) {

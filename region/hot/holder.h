@@ -12,6 +12,7 @@
 #define HR_REGION_HOT_HOLDER_H
 
 #include "base/id_index.h"
+#include "base/slots.h"
 #include "limiter/decide/part.h"
 #include "region/hot/demand.h"
 #include "region/hot/hot_wire.h"
@@ -31,7 +32,8 @@ struct hr_holder {
     struct hr_demand demand;
     struct hr_held_block *blocks;
     struct hr_id_index index; /* of the OPENING and OPEN blocks */
-    uint32_t count, open_count, fresh, first_free;
+    struct hr_slots slots;
+    uint32_t open_count;
     hr_ns request_at, concurrent_at;
 };
 

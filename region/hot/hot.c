@@ -62,7 +62,7 @@ hr_ns hr_hot_deadline(const struct hr_hot *hot)
     if (hot->grantor.outstanding.has_new_recall) {
         return 0;
     }
-    return hot->grantor.count + hot->holder.count > 0 ? hot->tick_at : INT64_MAX;
+    return hot->grantor.slots.count + hot->holder.slots.count > 0 ? hot->tick_at : INT64_MAX;
 }
 
 bool hr_hot_tick(struct hr_hot *hot, struct hr_now now)
@@ -99,7 +99,7 @@ bool hr_hot_stop(struct hr_hot *hot, hr_ns now)
         hot->stopped_at = now;
         hr_grantor_pause(&hot->grantor, INT64_MAX);
     }
-    return hot->holder.count + hot->grantor.held_count == 0 || now - hot->stopped_at >= HR_HOT_LIFETIME_NS;
+    return hot->holder.slots.count + hot->grantor.held_count == 0 || now - hot->stopped_at >= HR_HOT_LIFETIME_NS;
 }
 
 struct hr_hot_counts hr_hot_counts(const struct hr_hot *hot)
