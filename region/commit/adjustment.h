@@ -8,20 +8,17 @@
  *   reset    an error, since a reset can be repeated
  *   report   their strike is lost
  *
- * Private to the two-phase commit. Thread: the worker's. Pure. */
+ * These functions are the coordinator's. Thread: the worker's. Pure. */
 #ifndef HR_REGION_COMMIT_ADJUSTMENT_H
 #define HR_REGION_COMMIT_ADJUSTMENT_H
 
-#include "region/commit/holds_state.h"
+#include "region/commit/transaction.h"
 
-/* As a participant: applies the HOLD in holds->wire. Errors as in adjust.h. */
-HR_MUST enum hr_err hr_adjustment_carry_out(struct hr_holds *holds, uint64_t coordinator, struct hr_now now);
-
-/* As the coordinator: marks the counters whose owners are done, before an attempt ends. */
-void hr_adjustment_note_done(struct hr_coordinator *coordinator);
+/* Marks the counters whose owners are done, before an attempt ends. */
+void hr_adjustment_note_done(struct hr_transaction *txn);
 
 /* Handles the counters that were not reached. Returns the outcome that replaces `outcome`. */
-enum hr_coordinator_outcome hr_adjustment_finish(struct hr_holds *holds, struct hr_coordinator *coordinator,
-                                                 enum hr_coordinator_outcome outcome, struct hr_now now);
+enum hr_txn_outcome hr_adjustment_finish(struct hr_commit_context *context, struct hr_transaction *txn,
+                                         enum hr_txn_outcome outcome, struct hr_now now);
 
 #endif

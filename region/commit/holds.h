@@ -20,6 +20,9 @@
  *  - A denial may change a counter (a penalty's strike, count_denied). Each participant books it once: a retry asks
  *    only those that have not.
  *
+ * Each worker has both roles (participant.h, coordinator.h), and is a standby (region/fallback/standby.h). This file
+ * combines them for the core.
+ *
  * Thread: the worker's. Pure. Memory: handed in. Time: supplied. */
 #ifndef HR_REGION_COMMIT_HOLDS_H
 #define HR_REGION_COMMIT_HOLDS_H
@@ -60,6 +63,7 @@ struct hr_holds_config {
 };
 
 struct hr_holds;
+struct hr_participant;
 
 /* A request to coordinate. Its params are borrowed until it is done. */
 struct hr_coordinator_request {
@@ -85,7 +89,7 @@ struct hr_coordinator_done {
     /* Nothing was done and the request may be retried: a counter is changing owners, its owner waits for the store, or
      * the limits have changed. */
     bool is_moving;
-    bool is_fault; /* `code` and `words` give the cause; the fields after them are not valid */
+    bool is_fault; /* `code` and `error_text` give the cause; the fields after them are not valid */
     enum hr_code code;
     const char *error_text;
     bool degraded; /* a counter's owner was unreachable */
@@ -125,9 +129,6 @@ uint32_t hr_holds_take(struct hr_holds *holds, struct hr_counters part, uint64_t
                        const struct hr_decision **ret_decision);
 void hr_holds_finish(struct hr_holds *holds, uint32_t number, bool keeps, struct hr_now now);
 
-/* True if an enforced counter of the request has a hold (hr_holds_has). */
-bool hr_holds_affect(const struct hr_holds *holds, const struct hr_touches *touches);
-
 /* True if the cost exceeds what each denying limit ever allows, so that no abort can help. */
 bool hr_holds_never_fits(const struct hr_decision *denied);
 
@@ -137,15 +138,11 @@ struct hr_denial {
     uint64_t rows[HR_TOUCHED_MAX / 64]; /* a bit for each row that has denied since then */
 };
 
-/* True if the cost might fit after holds that were open at the first denial are aborted. Later holds do not matter: if
- * the earlier ones commit, the denial was right at that time. Requires: the rows have `remaining`, and belong to these
- * touches. */
-bool hr_holds_may_yet_fit(const struct hr_holds *holds, const struct hr_decision *denied,
-                          const struct hr_touches *touches, uint64_t cost, struct hr_denial *denial);
+/* For the queries of conflict.h. */
+const struct hr_participant *hr_holds_participant(const struct hr_holds *holds);
 
-/* The lowest protocol level in the region, and whether that is 0. O(1) while the members stay the same. */
+/* The lowest protocol level in the region. O(1) while the members stay the same. */
 uint32_t hr_holds_region_level(struct hr_holds *holds);
-bool hr_holds_has_old_member(struct hr_holds *holds);
 
 /* True if the counter has an open hold that a denial must wait for. */
 bool hr_holds_has(const struct hr_holds *holds, struct hr_id128 counter);

@@ -1,9 +1,12 @@
 #include "region/commit/recent.h"
 
+#include "base/assert.h"
+
 #define BUCKETS_PER_ENTRY 4U
 
 void hr_recent_init(struct hr_recent *recent, uint32_t count_max, struct hr_bump *bump)
 {
+    hr_assert(count_max > 0 && (count_max & (count_max - 1)) == 0);
     *recent = (struct hr_recent){.count_max = count_max, .bucket_mask = BUCKETS_PER_ENTRY * count_max - 1};
     recent->entries = hr_bump_take(bump, (size_t)count_max + 1, sizeof(struct hr_recent_entry), 64);
     recent->buckets = hr_bump_take(bump, BUCKETS_PER_ENTRY * (size_t)count_max, sizeof(uint32_t), 64);

@@ -28,7 +28,7 @@ void hr_recent_init(struct hr_recent *recent, uint32_t count_max, struct hr_bump
 
 bool hr_recent_find(const struct hr_recent *recent, uint64_t first, uint64_t second, uint8_t *ret_value);
 
-/* Requires: the pair is not in the map. */
+/* A pair that is in the map already gets the new value. */
 void hr_recent_add(struct hr_recent *recent, uint64_t first, uint64_t second, uint8_t value);
 
 #endif

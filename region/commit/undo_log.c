@@ -1,5 +1,8 @@
 #include "region/commit/undo_log.h"
 
+#include "base/assert.h"
+#include "base/minmax.h"
+
 void hr_undo_log_init(struct hr_undo_log *undo_log, uint32_t count, struct hr_bump *bump)
 {
     uint32_t bucket_count = 64;
@@ -11,27 +14,26 @@ void hr_undo_log_init(struct hr_undo_log *undo_log, uint32_t count, struct hr_bu
     undo_log->buckets = hr_bump_take(bump, bucket_count, sizeof(uint32_t), 64);
 }
 
-bool hr_undo_log_add(struct hr_undo_log *undo_log, const struct hr_taken *taken, uint32_t *chain)
+void hr_undo_log_add(struct hr_undo_log *undo_log, const struct hr_taken *taken, uint32_t *chain)
 {
+    hr_assert(hr_undo_log_has_room(undo_log, 1));
     uint32_t number = undo_log->free;
     if (number != 0) {
         undo_log->free = undo_log->all[number].next;
         undo_log->free_count--;
-    } else if (undo_log->fresh < undo_log->count) {
-        number = undo_log->fresh++;
     } else {
-        return false;
+        number = undo_log->fresh++;
     }
     undo_log->all[number].taken = *taken;
     undo_log->all[number].next = *chain;
     *chain = number;
-    return true;
 }
 
 void hr_undo_log_drop(struct hr_undo_log *undo_log, uint32_t *chain)
 {
     while (*chain != 0) {
         uint32_t number = *chain;
+        hr_assert(hr_undo_log_of(undo_log, undo_log->all[number].taken.counter) != number);
         *chain = undo_log->all[number].next;
         undo_log->all[number].next = undo_log->free;
         undo_log->free = number;
@@ -56,6 +58,16 @@ uint32_t hr_undo_log_of(const struct hr_undo_log *undo_log, struct hr_id128 coun
     return *place_of(undo_log, counter);
 }
 
+uint64_t hr_undo_log_units(const struct hr_undo_log *undo_log, struct hr_id128 counter)
+{
+    uint64_t units = 0;
+    uint32_t number = hr_undo_log_of(undo_log, counter);
+    for (; number != 0 && units < HR_COST_MAX; number = undo_log->all[number].older) {
+        units += undo_log->all[number].taken.cost;
+    }
+    return hr_min(units, HR_COST_MAX);
+}
+
 void hr_undo_log_index(struct hr_undo_log *undo_log, uint32_t chain, uint32_t owner)
 {
     for (uint32_t number = chain; number != 0; number = undo_log->all[number].next) {
@@ -78,6 +90,8 @@ void hr_undo_log_unindex(struct hr_undo_log *undo_log, uint32_t chain)
 {
     for (uint32_t number = chain; number != 0; number = undo_log->all[number].next) {
         const struct hr_undo_entry *one = &undo_log->all[number];
+        hr_assert(one->newer != 0 ? undo_log->all[one->newer].older == number
+                                  : *place_of(undo_log, one->taken.counter) == number);
         if (one->newer != 0) {
             undo_log->all[one->newer].older = one->older;
         } else if (one->older != 0) {
@@ -111,6 +125,7 @@ void hr_undo_log_give_back(struct hr_undo_log *undo_log, uint32_t number, struct
 {
     struct hr_undo_entry *one = &undo_log->all[number],
                          *last = &undo_log->all[hr_undo_log_of(undo_log, one->taken.counter)];
+    hr_assert(last != undo_log->all); /* the entry is indexed */
     one->taken.before = hr_u128_sub_floor(one->taken.before, wrapping_sub(last->given, one->given_aside));
     const struct hr_u128 moved = hr_limiter_give_back(limiter, &one->taken, now);
     if (hr_u128_is_zero(moved)) {

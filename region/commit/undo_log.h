@@ -36,8 +36,8 @@ static inline bool hr_undo_log_has_room(const struct hr_undo_log *undo_log, uint
     return undo_log->free_count + (undo_log->count - undo_log->fresh) >= count;
 }
 
-/* Prepends an entry to the chain. False: there is no room. */
-bool hr_undo_log_add(struct hr_undo_log *undo_log, const struct hr_taken *taken, uint32_t *chain);
+/* Prepends an entry to the chain. There must be room. */
+void hr_undo_log_add(struct hr_undo_log *undo_log, const struct hr_taken *taken, uint32_t *chain);
 
 /* Adds all entries of a chain to the index, or removes them. */
 void hr_undo_log_index(struct hr_undo_log *undo_log, uint32_t chain, uint32_t owner);
@@ -46,13 +46,16 @@ void hr_undo_log_unindex(struct hr_undo_log *undo_log, uint32_t chain);
 /* The counter's newest indexed entry, from which `older` links to the rest. 0: there is none. */
 uint32_t hr_undo_log_of(const struct hr_undo_log *undo_log, struct hr_id128 counter);
 
+/* The cost of all indexed entries of a counter, at most HR_COST_MAX. */
+uint64_t hr_undo_log_units(const struct hr_undo_log *undo_log, struct hr_id128 counter);
+
 /* Undoes an indexed entry, and adjusts the counter's newer entries for it. Older entries beyond HR_UNDO_LOG_PASSED_MAX
  * are adjusted too, so their undo may give back too little, by what drained while they were held. */
 #define HR_UNDO_LOG_PASSED_MAX 128
 void hr_undo_log_give_back(struct hr_undo_log *undo_log, uint32_t number, struct hr_limiter *limiter,
                            struct hr_now now);
 
-/* Frees the chain's entries. Requires: they are not indexed. */
+/* Frees the chain's entries, which must not be indexed. */
 void hr_undo_log_drop(struct hr_undo_log *undo_log, uint32_t *chain);
 
 #endif

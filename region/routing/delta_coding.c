@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "base/assert.h"
 #include "base/load.h"
 
 static_assert(HR_DELTA_CODING_SHARED_MAX <= UINT8_MAX, "what is shared is told by a byte");
@@ -66,6 +67,7 @@ static const char *end_of(struct hr_span text)
 
 void hr_delta_coding_put(struct hr_delta_coding *texts, struct hr_span text, struct hr_le_writer *out)
 {
+    hr_assert(text.bytes <= UINT16_MAX);
     uint32_t most = shared_max(texts, text.bytes);
     uint32_t front = same_front(texts->first.at, text.at, most);
     uint32_t back = same_back(end_of(texts->first), end_of(text), most - front);

@@ -45,7 +45,7 @@ static inline size_t hr_pieces_bytes(const struct hr_pieces *text)
     return text->front.bytes + text->between.bytes + text->back.bytes;
 }
 
-/* Requires: `to` has room for the whole text. Most texts are alone in their message, and so have one piece. */
+/* Copies hr_pieces_bytes bytes. Most texts are alone in their message, and so have one piece. */
 static inline void hr_pieces_copy(const struct hr_pieces *text, char *to)
 {
     memcpy(to + text->front.bytes, text->between.at, text->between.bytes);
@@ -58,7 +58,6 @@ static inline void hr_pieces_copy(const struct hr_pieces *text, char *to)
 /* Starts a new message. */
 void hr_delta_coding_begin(struct hr_delta_coding *texts);
 
-/* Requires: the text has at most UINT16_MAX bytes. */
 void hr_delta_coding_put(struct hr_delta_coding *texts, struct hr_span text, struct hr_le_writer *out);
 
 /* False: the text is longer than bytes_max, is not canonical, or is truncated (which also fails the reader). The pieces

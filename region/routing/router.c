@@ -1,5 +1,7 @@
 #include "base/defect.h"
 #include "region/routing/router_state.h"
+#include "rpc/api/compact.h"
+#include "rpc/api/message.h"
 
 /* How many parts of a check_many are in flight at a time. If all were sent at once, the last would queue behind the
  * first and miss their deadlines. */
@@ -9,7 +11,7 @@
 
 struct hr_router *hr_router_init(const struct hr_router_config *config, struct hr_bump *bump)
 {
-    struct hr_router parts = {.config = *config, .job_free = HR_ROUTER_NONE, .wake_at = INT64_MAX};
+    struct hr_router parts = {.config = *config, .wake_at = INT64_MAX};
     struct hr_router *router = hr_bump_take(bump, 1, sizeof(*router), 64);
     parts.config.deadline_ns = config->deadline_ns > 0 ? config->deadline_ns : HR_CALL_DEADLINE_NS;
     uint32_t gathers_max = config->gathers_max > 0 ? config->gathers_max : HR_ROUTER_GATHERS_MAX;
@@ -20,7 +22,7 @@ struct hr_router *hr_router_init(const struct hr_router_config *config, struct h
     }
     hr_recent_init(&parts.seen, recent, bump);
     parts.jobs = hr_bump_take(bump, config->jobs_max, sizeof(struct hr_job), 64);
-    parts.active = hr_bump_take(bump, config->jobs_max, sizeof(uint32_t), 64);
+    hr_slots_init(&parts.slots, config->jobs_max, bump);
     parts.gathers = hr_bump_take(bump, gathers_max, sizeof(struct hr_gather), 64);
     parts.ready = parts.gathered = (struct hr_job_list){HR_ROUTER_NONE, HR_ROUTER_NONE};
     for (uint32_t i = 0; i < HR_JOB_LISTS; i++) {
@@ -37,6 +39,18 @@ struct hr_router *hr_router_init(const struct hr_router_config *config, struct h
 }
 
 /* --- client requests --- */
+
+static void free_gather(struct hr_router *router, uint32_t index)
+{
+    struct hr_gather *gather = &router->gathers[index];
+    for (uint32_t part = gather->first; part != HR_ROUTER_NONE;) {
+        uint32_t next = router->jobs[part].next_part;
+        hr_job_free(router, &router->jobs[part]);
+        part = next;
+    }
+    gather->next = router->gather_free;
+    router->gather_free = index;
+}
 
 /* False: there is no room for all parts, and none was accepted. */
 static bool take_many(struct hr_router *router, const struct hr_asker *asker, struct hr_span params, hr_ns now)
@@ -61,7 +75,7 @@ static bool take_many(struct hr_router *router, const struct hr_asker *asker, st
         const struct hr_pieces text = hr_pieces_of(one);
         struct hr_job *job = hr_job_new(router, HR_METHOD_CHECK, &text);
         if (job == NULL) {
-            hr_gather_free(router, index);
+            free_gather(router, index);
             return false;
         }
         job->gather = index;
@@ -84,7 +98,7 @@ bool hr_router_take(struct hr_router *router, const struct hr_asker *asker, stru
                     const struct hr_known *known, struct hr_now now)
 {
     /* If clients filled every node's jobs, all calls would be dropped and the whole region would fall back. */
-    if (now.steady < router->crowded_until && router->active_count >= router->config.jobs_max / 2) {
+    if (now.steady < router->crowded_until && router->slots.count >= router->config.jobs_max / 2) {
         router->counts.refused++;
         return false;
     }
@@ -98,6 +112,97 @@ bool hr_router_take(struct hr_router *router, const struct hr_asker *asker, stru
     }
     job->asker = *asker;
     hr_job_start(router, job, known, now.steady + hr_router_wait_ns(router, known), now.steady);
+    return true;
+}
+
+/* --- answers to clients --- */
+
+/* Parses a job's answer `CODE: message` back into a fault. Any other answer gives INTERNAL. */
+static void read_fault(const struct hr_router *router, const struct hr_job *job, struct hr_fault *fault)
+{
+    struct hr_span text = hr_buffer_bytes(&router->buffers, job->answer);
+    const char *colon = job->verdict == HR_VERDICT_FAULT && text.bytes > 0 ? memchr(text.at, ':', text.bytes) : NULL;
+    size_t name_bytes = colon == NULL ? 0 : (size_t)(colon - text.at);
+    enum hr_code code = HR_CODE_INTERNAL;
+    if (colon == NULL || name_bytes + 2 > text.bytes || !hr_code_find((struct hr_span){text.at, name_bytes}, &code)) {
+        hr_fault_set(fault, HR_CODE_INTERNAL, "another node's answer is malformed");
+        return;
+    }
+    hr_fault_begin(fault, code);
+    hr_fault_add_text(fault, (struct hr_span){colon + 2, text.bytes - name_bytes - 2});
+}
+
+/* False: the job has no valid result, and nothing was packed. */
+static bool pack_result(const struct hr_router *router, const struct hr_job *job, struct hr_packer *out)
+{
+    struct hr_span bytes = hr_buffer_bytes(&router->buffers, job->answer);
+    if (job->verdict != HR_VERDICT_RESULT) {
+        return false;
+    }
+    if (hr_is_compact(bytes)) {
+        return hr_compact_expand(bytes, out);
+    }
+    hr_pack_raw(out, bytes.at, bytes.bytes);
+    return true;
+}
+
+static void pack_answer(const struct hr_router *router, const struct hr_job *job, struct hr_packer *out)
+{
+    size_t begin = out->wanted;
+    hr_pack_result_head(out, job->asker.msgid);
+    if (!pack_result(router, job, out)) {
+        struct hr_fault fault;
+        read_fault(router, job, &fault);
+        out->wanted = begin;
+        hr_pack_error(out, job->asker.msgid, &fault);
+    }
+}
+
+static void pack_part(const struct hr_router *router, const struct hr_job *job, struct hr_packer *out)
+{
+    if (!pack_result(router, job, out)) {
+        struct hr_fault fault;
+        read_fault(router, job, &fault);
+        hr_pack_refusal(out, &fault);
+    }
+}
+
+static bool next_gathered(struct hr_router *router, struct hr_packer *out, struct hr_asker *ret_asker)
+{
+    uint32_t index = router->gathered.head;
+    if (index == HR_ROUTER_NONE) {
+        return false;
+    }
+    struct hr_gather *gather = &router->gathers[index];
+    router->gathered.head = gather->next;
+    router->gathered.tail = gather->next == HR_ROUTER_NONE ? HR_ROUTER_NONE : router->gathered.tail;
+    *ret_asker = gather->asker;
+    hr_pack_result_head(out, gather->asker.msgid);
+    hr_pack_array(out, gather->count);
+    for (uint32_t part = gather->first; part != HR_ROUTER_NONE; part = router->jobs[part].next_part) {
+        pack_part(router, &router->jobs[part], out);
+    }
+    if (!hr_packer_fits(out)) {
+        struct hr_fault fault;
+        hr_fault_set(&fault, HR_CODE_RESOURCE_EXHAUSTED, "the answer is longer than a message may be");
+        out->wanted = 0;
+        hr_pack_error(out, gather->asker.msgid, &fault);
+    }
+    free_gather(router, index);
+    return true;
+}
+
+bool hr_router_next_answer(struct hr_router *router, struct hr_packer *out, struct hr_asker *ret_asker)
+{
+    if (router->answered.mask == 0) {
+        return next_gathered(router, out, ret_asker);
+    }
+    uint32_t list = (uint32_t)__builtin_ctz(router->answered.mask);
+    struct hr_job *job = hr_job_pop(router, &router->answered.all[list]);
+    router->answered.mask &= ~((uint32_t)(router->answered.all[list].head == HR_ROUTER_NONE) << list);
+    *ret_asker = job->asker;
+    pack_answer(router, job, out);
+    hr_job_free(router, job);
     return true;
 }
 
@@ -127,8 +232,8 @@ void hr_router_tick(struct hr_router *router, struct hr_now now)
         return;
     }
     router->wake_at = INT64_MAX;
-    for (uint32_t i = router->active_count; i-- > 0;) {
-        struct hr_job *job = &router->jobs[router->active[i]];
+    for (uint32_t i = router->slots.count; i-- > 0;) {
+        struct hr_job *job = &router->jobs[router->slots.order[i]];
         tick_job(router, job, now.steady);
         hr_router_wake_by(router, wake_of(job));
     }
@@ -137,7 +242,7 @@ void hr_router_tick(struct hr_router *router, struct hr_now now)
 /* May be early: an answer does not withdraw its job's deadline. */
 hr_ns hr_router_deadline(const struct hr_router *router)
 {
-    return router->active_count == 0 ? INT64_MAX : router->wake_at;
+    return router->slots.count == 0 ? INT64_MAX : router->wake_at;
 }
 
 /* --- accessors --- */
@@ -165,5 +270,5 @@ struct hr_router_counts hr_router_counts(const struct hr_router *router)
 
 uint32_t hr_router_job_count(const struct hr_router *router)
 {
-    return router->active_count;
+    return router->slots.count;
 }

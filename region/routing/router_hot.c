@@ -36,7 +36,7 @@ const struct hr_hot_plan *hr_router_plan(struct hr_router *router, const struct 
     if (router->config.hot == NULL || router->config.hot->holder.open_count == 0) {
         return NULL;
     }
-    hr_holder_note_request(&router->config.hot->holder, router->active_count > 0, now);
+    hr_holder_note_request(&router->config.hot->holder, router->slots.count > 0, now);
     uint32_t by_block = hr_router_find_hot(router, known, now).by_block;
     for (uint32_t i = 0; by_block != 0 && i < known->counters.count; i++) {
         const struct hr_id128 id = known->counters.ids[i];
@@ -69,7 +69,7 @@ static bool count_demand(struct hr_router *router, const struct hr_job *job, str
     slot->has_overlap |= slot->last_request != 0 && slot->last_request != job->id && !slot->has_overlap &&
                          is_in_flight(router, slot->last_request);
     slot->last_request = job->id;
-    return router->active_count > 1 && hr_demand_is_hot(demand, slot, now); /* the overlap may be long ago */
+    return router->slots.count > 1 && hr_demand_is_hot(demand, slot, now); /* the overlap may be long ago */
 }
 
 static bool may_use_blocks(const struct hr_router *router, const struct hr_job *job, const struct hr_known *known)

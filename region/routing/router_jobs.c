@@ -1,8 +1,8 @@
 #include <string.h>
 
+#include "base/minmax.h"
 #include "region/routing/router_state.h"
 #include "rpc/api/compact.h"
-#include "rpc/api/message.h"
 
 /* --- memory and lists --- */
 
@@ -13,18 +13,16 @@ uint32_t hr_job_index(const struct hr_router *router, const struct hr_job *job)
 
 struct hr_job *hr_job_new(struct hr_router *router, enum hr_method method, const struct hr_pieces *params)
 {
-    uint32_t index = router->job_free;
     struct hr_buffer kept;
-    bool is_free = index != HR_ROUTER_NONE || router->job_fresh < router->config.jobs_max;
-    if (!is_free || hr_pieces_bytes(params) > HR_CALL_PARAMS_BYTES_MAX ||
+
+    if (router->slots.count == router->config.jobs_max || hr_pieces_bytes(params) > HR_CALL_PARAMS_BYTES_MAX ||
         !hr_buffer_store_pieces(&router->buffers, params, &kept)) {
         router->counts.refused++;
         return NULL;
     }
-    if (index != HR_ROUTER_NONE) {
-        router->job_free = router->jobs[index].next;
-    } else {
-        index = router->job_fresh++;
+    uint32_t fresh = router->slots.fresh, index = hr_slots_take(&router->slots);
+    if (index == fresh) {
+
         router->jobs[index].id = router->config.first_id / router->config.jobs_max * router->config.jobs_max + index;
     }
     struct hr_job *job = &router->jobs[index];
@@ -32,8 +30,6 @@ struct hr_job *hr_job_new(struct hr_router *router, enum hr_method method, const
     *job = (struct hr_job){
         .id = id, .method = method, .params = kept, .gather = HR_ROUTER_NONE, .next_part = HR_ROUTER_NONE};
     job->expires_at = INT64_MAX;
-    job->place = router->active_count;
-    router->active[router->active_count++] = index;
     return job;
 }
 
@@ -45,12 +41,8 @@ void hr_job_free(struct hr_router *router, struct hr_job *job)
         job->state = HR_JOB_OVER; /* next_message frees it */
         return;
     }
-    uint32_t last = router->active[--router->active_count];
-    router->active[job->place] = last;
-    router->jobs[last].place = job->place;
     job->state = HR_JOB_FREE;
-    job->next = router->job_free;
-    router->job_free = hr_job_index(router, job);
+    hr_slots_free(&router->slots, hr_job_index(router, job));
 }
 
 struct hr_job *hr_job_find(struct hr_router *router, uint64_t id)
@@ -73,6 +65,7 @@ static void push_job(struct hr_router *router, struct hr_job_list *list, struct 
 
 struct hr_job *hr_job_pop(struct hr_router *router, struct hr_job_list *list)
 {
+    hr_assert(list->head != HR_ROUTER_NONE);
     struct hr_job *job = &router->jobs[list->head];
     list->head = job->next;
     list->tail = list->head == HR_ROUTER_NONE ? HR_ROUTER_NONE : list->tail;
@@ -81,7 +74,6 @@ struct hr_job *hr_job_pop(struct hr_router *router, struct hr_job_list *list)
 
 void hr_job_make_ready(struct hr_router *router, struct hr_job *job)
 {
-    router->deferred_count -= job->state == HR_JOB_DEFERRED;
     job->state = HR_JOB_READY;
     push_job(router, &router->ready, job);
 }
@@ -117,7 +109,7 @@ void hr_job_put_out(struct hr_router *router, struct hr_job *job)
 
 void hr_router_wake_by(struct hr_router *router, hr_ns at)
 {
-    router->wake_at = at < router->wake_at ? at : router->wake_at;
+    router->wake_at = hr_min(at, router->wake_at);
 }
 
 /* --- answers --- */
@@ -151,7 +143,7 @@ void hr_job_answer_pieces(struct hr_router *router, struct hr_job *job, const st
                           enum hr_call_verdict verdict)
 {
     static const struct hr_span no_room = {"RESOURCE_EXHAUSTED: no room for an answer", 41};
-    router->deferred_count -= job->state == HR_JOB_DEFERRED;
+    hr_assert(job->state != HR_JOB_ANSWERED && job->state != HR_JOB_OVER);
     job->state = HR_JOB_ANSWERED;
     job->verdict = verdict;
     hr_buffer_free(&router->buffers, &job->params);
@@ -260,105 +252,4 @@ void hr_router_wait_for_store(struct hr_router *router, uint64_t id)
         job->awaits_store = true;
         hr_router_wake_by(router, job->deadline);
     }
-}
-
-/* Parses a job's answer `CODE: message` back into a fault. Any other answer gives INTERNAL. */
-static void read_fault(const struct hr_router *router, const struct hr_job *job, struct hr_fault *fault)
-{
-    struct hr_span text = hr_buffer_bytes(&router->buffers, job->answer);
-    const char *colon = job->verdict == HR_VERDICT_FAULT && text.bytes > 0 ? memchr(text.at, ':', text.bytes) : NULL;
-    size_t name_bytes = colon == NULL ? 0 : (size_t)(colon - text.at);
-    enum hr_code code = HR_CODE_INTERNAL;
-    if (colon == NULL || name_bytes + 2 > text.bytes || !hr_code_find((struct hr_span){text.at, name_bytes}, &code)) {
-        hr_fault_set(fault, HR_CODE_INTERNAL, "another node's answer is malformed");
-        return;
-    }
-    hr_fault_begin(fault, code);
-    hr_fault_add_text(fault, (struct hr_span){colon + 2, text.bytes - name_bytes - 2});
-}
-
-/* False: the job has no valid result, and nothing was packed. */
-static bool pack_result(const struct hr_router *router, const struct hr_job *job, struct hr_packer *out)
-{
-    struct hr_span bytes = hr_buffer_bytes(&router->buffers, job->answer);
-    if (job->verdict != HR_VERDICT_RESULT) {
-        return false;
-    }
-    if (hr_is_compact(bytes)) {
-        return hr_compact_expand(bytes, out);
-    }
-    hr_pack_raw(out, bytes.at, bytes.bytes);
-    return true;
-}
-
-static void pack_answer(const struct hr_router *router, const struct hr_job *job, struct hr_packer *out)
-{
-    size_t begin = out->wanted;
-    hr_pack_result_head(out, job->asker.msgid);
-    if (!pack_result(router, job, out)) {
-        struct hr_fault fault;
-        read_fault(router, job, &fault);
-        out->wanted = begin;
-        hr_pack_error(out, job->asker.msgid, &fault);
-    }
-}
-
-static void pack_part(const struct hr_router *router, const struct hr_job *job, struct hr_packer *out)
-{
-    if (!pack_result(router, job, out)) {
-        struct hr_fault fault;
-        read_fault(router, job, &fault);
-        hr_pack_refusal(out, &fault);
-    }
-}
-
-void hr_gather_free(struct hr_router *router, uint32_t index)
-{
-    struct hr_gather *gather = &router->gathers[index];
-    for (uint32_t part = gather->first; part != HR_ROUTER_NONE;) {
-        uint32_t next = router->jobs[part].next_part;
-        hr_job_free(router, &router->jobs[part]);
-        part = next;
-    }
-    gather->next = router->gather_free;
-    router->gather_free = index;
-}
-
-static bool next_gathered(struct hr_router *router, struct hr_packer *out, struct hr_asker *ret_asker)
-{
-    uint32_t index = router->gathered.head;
-    if (index == HR_ROUTER_NONE) {
-        return false;
-    }
-    struct hr_gather *gather = &router->gathers[index];
-    router->gathered.head = gather->next;
-    router->gathered.tail = gather->next == HR_ROUTER_NONE ? HR_ROUTER_NONE : router->gathered.tail;
-    *ret_asker = gather->asker;
-    hr_pack_result_head(out, gather->asker.msgid);
-    hr_pack_array(out, gather->count);
-    for (uint32_t part = gather->first; part != HR_ROUTER_NONE; part = router->jobs[part].next_part) {
-        pack_part(router, &router->jobs[part], out);
-    }
-    if (!hr_packer_fits(out)) {
-        struct hr_fault fault;
-        hr_fault_set(&fault, HR_CODE_RESOURCE_EXHAUSTED, "the answer is longer than a message may be");
-        out->wanted = 0;
-        hr_pack_error(out, gather->asker.msgid, &fault);
-    }
-    hr_gather_free(router, index);
-    return true;
-}
-
-bool hr_router_next_answer(struct hr_router *router, struct hr_packer *out, struct hr_asker *ret_asker)
-{
-    if (router->answered.mask == 0) {
-        return next_gathered(router, out, ret_asker);
-    }
-    uint32_t list = (uint32_t)__builtin_ctz(router->answered.mask);
-    struct hr_job *job = hr_job_pop(router, &router->answered.all[list]);
-    router->answered.mask &= ~((uint32_t)(router->answered.all[list].head == HR_ROUTER_NONE) << list);
-    *ret_asker = job->asker;
-    pack_answer(router, job, out);
-    hr_job_free(router, job);
-    return true;
 }

@@ -1,4 +1,6 @@
+#include "base/minmax.h"
 #include "limiter/adjust/adjust.h"
+#include "region/commit/conflict.h"
 #include "region/routing/downgrade.h"
 #include "region/routing/router_state.h"
 
@@ -61,7 +63,7 @@ static bool may_be_hindered(struct hr_router *router, enum hr_method method, con
                             struct hr_now now)
 {
     bool is_one_check = method == HR_METHOD_CHECK && params != &router->part;
-    return hr_holds_affect(router->config.holds, &router->touches) &&
+    return hr_conflict_on_request(hr_holds_participant(router->config.holds), &router->touches) &&
            !(is_one_check && !is_denied(router, params, now));
 }
 
@@ -102,13 +104,13 @@ bool hr_router_is_here(struct hr_router *router, enum hr_method method, struct h
 /* Requests that wait for a dead owner must leave jobs for the others. */
 hr_ns hr_router_wait_ns(const struct hr_router *router, const struct hr_known *known)
 {
-    if (router->active_count >= router->config.jobs_max / 2) {
+    if (router->slots.count >= router->config.jobs_max / 2) {
         return router->config.deadline_ns;
     }
     bool is_strict = known != NULL && router->config.deadline_ns < HR_STRICT_DEADLINE_NS &&
                      hr_limiter_needs_owner(router->config.limiter, &known->counters);
     hr_ns least = is_strict ? HR_STRICT_DEADLINE_NS : router->min_deadline_ns;
-    return least > router->config.deadline_ns ? least : router->config.deadline_ns;
+    return hr_max(least, router->config.deadline_ns);
 }
 
 void hr_router_set_min_deadline(struct hr_router *router, hr_ns min_deadline_ns)
@@ -127,11 +129,10 @@ hr_ns hr_job_overdue(const struct hr_job *job, hr_ns now)
 static void defer(struct hr_router *router, struct hr_job *job, hr_ns now)
 {
     hr_ns part = hr_job_overdue(job, now) / AGAIN_PARTS;
-    hr_ns wait = part > AGAIN_NS ? part : AGAIN_NS;
+    hr_ns wait = hr_max(part, AGAIN_NS);
     job->state = HR_JOB_DEFERRED;
     job->resume_at = (now + wait) / AGAIN_NS * AGAIN_NS;
     hr_router_wake_by(router, job->resume_at);
-    router->deferred_count++;
     router->counts.kept++;
 }
 
@@ -236,10 +237,11 @@ static void add_to_route(struct hr_router *router, const struct hr_job *job, str
 /* True if the request is denied now but might fit if other holds abort. */
 static bool is_held_up(struct hr_router *router, struct hr_job *job, struct hr_now now)
 {
-    return job->method == HR_METHOD_CHECK && hr_holds_affect(router->config.holds, &router->touches) &&
+    return job->method == HR_METHOD_CHECK &&
+           hr_conflict_on_request(hr_holds_participant(router->config.holds), &router->touches) &&
            is_denied(router, &router->params, now) &&
-           hr_holds_may_yet_fit(router->config.holds, &router->decision, &router->touches, router->params.cost,
-                                &job->denial);
+           hr_conflict_may_clear(hr_holds_participant(router->config.holds), &router->decision, &router->touches,
+                                 router->params.cost, &job->denial);
 }
 
 /* Makes the job local work. False: it is too late. */
@@ -277,7 +279,7 @@ static struct hr_unanswered unanswered_of(const struct hr_router *router, const 
                          : (struct hr_unanswered){job->silent, self_of(router), job->id};
 }
 
-/* Requires: router->touches are the job's. */
+/* Passes the job to the coordinator, with its counters in router->touches. */
 static bool coordinate(struct hr_router *router, struct hr_job *job, const struct hr_known *known, hr_ns now,
                        struct hr_local *ret_local)
 {
@@ -464,7 +466,7 @@ bool hr_router_route(struct hr_router *router, uint64_t id, const struct hr_know
         job->deadline = now.steady + (wait > again ? wait : again);
         job->defer_until = job->defer_until == 0 ? router->gathers[job->gather].defer_until : job->defer_until;
     }
-    if (router->config.hot != NULL && router->active_count > 1) {
+    if (router->config.hot != NULL && router->slots.count > 1) {
         hr_holder_note_concurrency(&router->config.hot->holder, now.steady);
     }
     enum known_step step = known == NULL ? KNOWN_READ : route_by_known(router, job, known, now.steady);

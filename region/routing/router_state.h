@@ -4,10 +4,11 @@
  *   router_hot.c       hot counters
  *   router_route.c     where a request is decided
  *   router_messages.c  calls and answers between nodes
- *   router.c           client requests and timers */
+ *   router.c           clients' requests and answers, and timers */
 #ifndef HR_REGION_ROUTING_ROUTER_STATE_H
 #define HR_REGION_ROUTING_ROUTER_STATE_H
 
+#include "base/slots.h"
 #include "region/commit/recent.h"
 #include "region/routing/buffer_pool.h"
 #include "region/routing/call_wire.h"
@@ -50,8 +51,7 @@ struct hr_job {
     struct hr_asker asker;   /* of a client's request */
     uint32_t gather;         /* index of its check_many; HR_ROUTER_NONE: it is no part of one */
     uint32_t next_part;      /* of the same check_many */
-    uint32_t next, next_out; /* links of the ready, answered or free list, and of the outgoing list */
-    uint32_t place;          /* position in `active` */
+    uint32_t next, next_out; /* links of the ready or answered list, and of the outgoing list */
     struct hr_denial denial; /* while it waits for holds */
     struct hr_known known;   /* valid if counters.is_known */
 };
@@ -81,8 +81,8 @@ struct hr_router {
     struct hr_buffer_pool buffers;
     struct hr_recent seen; /* calls from other nodes that may repeat */
     struct hr_job *jobs;
-    uint32_t *active;
-    uint32_t active_count, job_fresh, job_free, gather_free, deferred_count;
+    struct hr_slots slots; /* of `jobs` */
+    uint32_t gather_free;
     struct hr_gather *gathers;
     struct hr_job_list ready, gathered;
     struct hr_job_lists answered, out;
@@ -137,7 +137,6 @@ void hr_job_give_up_on_target(struct hr_router *router, struct hr_job *job, hr_n
 
 /* Starts the next part of a check_many. Its deadline runs from when it is routed. */
 void hr_gather_begin_part(struct hr_router *router, struct hr_gather *gather);
-void hr_gather_free(struct hr_router *router, uint32_t index);
 
 /* --- router_hot.c --- */
 

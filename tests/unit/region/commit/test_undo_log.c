@@ -41,7 +41,7 @@ static void take(struct hr_undo_log *undo_log, struct model *model, uint32_t own
 {
     for (uint64_t counter = hr_rng_below(rng, COUNTERS); counter < COUNTERS; counter += 3) {
         const struct hr_taken taken = {.counter = counter_of(counter)};
-        assert_true(hr_undo_log_add(undo_log, &taken, &model->chains[owner]));
+        hr_undo_log_add(undo_log, &taken, &model->chains[owner]);
         model->owners[counter][model->counts[counter]++] = owner;
     }
     hr_undo_log_index(undo_log, model->chains[owner], owner);
@@ -121,7 +121,7 @@ static void hold(struct held_bucket *held, uint32_t owner, uint64_t cost)
         hr_limiter_take_part(held->fixture.limiter, &asked.request, part, held->fixture.now, &decision, &taken, &count),
         HR_OK);
     if (count == 1) {
-        assert_true(hr_undo_log_add(&held->undo_log, &taken, &held->chains[owner]));
+        hr_undo_log_add(&held->undo_log, &taken, &held->chains[owner]);
         hr_undo_log_index(&held->undo_log, held->chains[owner], owner);
         while (cost-- > 0) {
             held->queue[held->count++] = owner;

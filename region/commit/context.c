@@ -1,0 +1,51 @@
+#include "region/commit/context.h"
+
+#include "gossip/message/protocol_level.h"
+
+uint32_t hr_commit_region_level(struct hr_commit_context *context)
+{
+    const struct hr_members *members = context->config.members;
+    if (context->config.is_one_process) {
+        return HR_PROTOCOL_LEVEL;
+    }
+    if (context->view != members->view + 1) {
+        context->view = members->view + 1;
+        context->region_level = hr_region_level(members);
+    }
+    return context->region_level;
+}
+
+static struct hr_span body_of(const struct hr_le_writer *out)
+{
+    hr_assert(!out->failed);
+    return (struct hr_span){(const char *)out->at, out->used};
+}
+
+struct hr_span hr_commit_encode_hold(struct hr_commit_context *context, const struct hr_wire_hold *hold)
+{
+    struct hr_le_writer out = hr_le_writer_of(context->message, sizeof(context->message));
+    hr_wire_put_hold(&out, hold);
+    return body_of(&out);
+}
+
+void hr_commit_send_hold(struct hr_commit_context *context, uint64_t to, enum hr_peer_message_kind kind,
+                         const struct hr_wire_hold *hold)
+{
+    hr_outbox_send(context->config.outbox, kind, to, hr_commit_encode_hold(context, hold));
+}
+
+struct hr_span hr_commit_send_held(struct hr_commit_context *context, uint64_t to, enum hr_peer_message_kind kind,
+                                   const struct hr_wire_held *held)
+{
+    struct hr_le_writer out = hr_le_writer_of(context->message, sizeof(context->message));
+    hr_wire_put_held(&out, held);
+    hr_outbox_send(context->config.outbox, kind, to, body_of(&out));
+    return body_of(&out);
+}
+
+void hr_commit_send_outcome(struct hr_commit_context *context, uint64_t to, const struct hr_wire_outcome *outcome)
+{
+    struct hr_le_writer out = hr_le_writer_of(context->message, sizeof(context->message));
+    hr_wire_put_outcome(&out, outcome);
+    hr_outbox_send(context->config.outbox, HR_PEER_MESSAGE_OUTCOME, to, body_of(&out));
+}

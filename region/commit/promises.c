@@ -1,0 +1,106 @@
+#include "region/commit/promises.h"
+
+/* NULL: the counter has no valid block, or the limits have changed since the request began. */
+static struct hr_hot_block *block_of(const struct hr_commit_context *context, const struct hr_transaction *txn,
+                                     const struct hr_txn_counter *counter, hr_ns now)
+{
+    return hr_txn_is_current(context, txn) ? hr_holder_find(&context->config.hot->holder, counter->touch.counter, now)
+                                           : NULL;
+}
+
+static uint32_t limit_of(const struct hr_commit_context *context, const struct hr_txn_counter *counter)
+{
+    return hr_limiter_limit_index(context->config.limiter, counter->touch.limit);
+}
+
+/* Sets the row's numbers, both before and after, to the block's current level. */
+static void note_level(struct hr_txn_counter *counter, const struct hr_hot_block *block, hr_ns now)
+{
+    struct hr_row row = {.retry_after_ms = counter->row.retry_after_ms};
+    hr_hot_block_report(block, &counter->touch.limit->rule, now, &row);
+    counter->row.remaining_before = counter->row.remaining_after = row.remaining;
+    counter->row.reset_before_ms = counter->row.reset_after_ms = row.reset_after_ms;
+}
+
+static void use_block(const struct hr_commit_context *context, struct hr_transaction *txn,
+                      struct hr_txn_counter *counter, struct hr_hot_block *block, hr_ns now)
+{
+    const struct hr_rule *rule = &counter->touch.limit->rule;
+    uint64_t cost = txn->request.cost;
+    enum hr_hot_verdict verdict = hr_hot_block_judge(block, rule, cost, now);
+    hr_hot_block_note_demand(block, cost);
+    if (verdict == HR_HOT_ASK_OWNER) {
+        if (block->is_exhausted && cost <= rule->capacity) {
+            hr_hot_block_presume(block, rule, cost, now);
+            counter->block_use = HR_BLOCK_PRESUMED;
+        }
+        return;
+    }
+    counter->row = (struct hr_held_row){.allowed = verdict == HR_HOT_ADMIT};
+    counter->is_done = counter->has_row = true;
+    if (verdict == HR_HOT_ADMIT) {
+        block->promised += cost;
+        counter->block_use = HR_BLOCK_PROMISED;
+    } else {
+        counter->row.retry_after_ms =
+            hr_limiter_deny_by_block(context->config.limiter, block, limit_of(context, counter), cost, now);
+        txn->is_denied = true;
+    }
+    note_level(counter, block, now);
+}
+
+/* Uses no blocks after an unanswered call: if one ended early, the request could not be routed again. */
+void hr_promises_make(const struct hr_commit_context *context, struct hr_transaction *txn, hr_ns now)
+{
+    if (context->config.hot == NULL || txn->request.verb != HR_HOLD_TAKE || txn->request.cost == 0 ||
+        txn->request.unanswered.member != 0) {
+        return;
+    }
+    for (uint32_t i = 0; i < txn->counter_count; i++) {
+        struct hr_txn_counter *counter = &txn->counters[i];
+        bool is_open = !counter->is_done && counter->block_use == HR_BLOCK_UNUSED;
+        struct hr_hot_block *block = is_open ? block_of(context, txn, counter, now) : NULL;
+        if (block != NULL) {
+            use_block(context, txn, counter, block, now);
+        }
+    }
+}
+
+bool hr_promises_hold(const struct hr_commit_context *context, const struct hr_transaction *txn, hr_ns now)
+{
+    for (uint32_t i = 0; i < txn->counter_count; i++) {
+        if (txn->counters[i].block_use != HR_BLOCK_PROMISED) {
+            continue;
+        }
+        const struct hr_hot_block *block = block_of(context, txn, &txn->counters[i], now);
+        if (block == NULL || block->spent + txn->request.cost > block->granted) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void hr_promises_finish(const struct hr_commit_context *context, struct hr_transaction *txn, bool commits, hr_ns now)
+{
+    uint64_t cost = txn->request.cost;
+    for (uint32_t i = 0; i < txn->counter_count; i++) {
+        struct hr_txn_counter *counter = &txn->counters[i];
+        struct hr_hot_block *block =
+            counter->block_use == HR_BLOCK_UNUSED ? NULL : block_of(context, txn, counter, now);
+        if (block == NULL) {
+            continue;
+        }
+        if (counter->block_use == HR_BLOCK_PRESUMED) {
+            if (!commits && (!counter->has_row || counter->row.allowed)) { /* the owner did not charge them */
+                hr_hot_block_unpresume(block, &counter->touch.limit->rule, cost, now);
+            }
+            continue;
+        }
+        (void)hr_subtract(&block->promised, cost);
+        if (commits) {
+            hr_assert(block->spent + cost <= block->granted);
+            hr_limiter_spend_block(context->config.limiter, block, limit_of(context, counter), cost, now);
+            note_level(counter, block, now);
+        }
+    }
+}

@@ -1,0 +1,85 @@
+/* Transaction: the coordinator's record of one request. Each attempt at it has its own serial. */
+#ifndef HR_REGION_COMMIT_TRANSACTION_H
+#define HR_REGION_COMMIT_TRANSACTION_H
+
+#include "region/commit/context.h"
+
+/* PAUSED <--> ASKING --> DONE (outcome sent, result not yet collected) --> FREE */
+enum hr_txn_state { HR_TXN_FREE, HR_TXN_PAUSED, HR_TXN_ASKING, HR_TXN_DONE };
+
+enum hr_txn_outcome { HR_TXN_ALLOWED, HR_TXN_DENIED, HR_TXN_ADJUSTED, HR_TXN_FAULT, HR_TXN_MOVING };
+
+struct hr_txn_owner {
+    uint64_t member;
+    bool is_asked, is_asked_again, has_answered, is_silent;
+    bool takes; /* was asked to charge, not only to report */
+    enum hr_held_result result;
+    enum hr_code code;
+};
+
+/* How a request uses its counter's hot block (promises.h). */
+enum hr_block_use {
+    HR_BLOCK_UNUSED,
+    HR_BLOCK_PROMISED, /* the cost is spent from the block at the commit */
+    HR_BLOCK_PRESUMED, /* the counter is exhausted, and the request asks its owner for what has refilled */
+};
+
+struct hr_txn_counter {
+    enum hr_block_use block_use;
+    uint8_t owner; /* index into `owners`; HR_TXN_NO_OWNER: none is reachable */
+    uint8_t asked; /* like `owner`, but kept when that owner is silent */
+    bool has_row;
+    bool is_done;          /* decided by an earlier attempt or a hot block; its owner is not asked */
+    bool is_owed;          /* in the fallback: the cost was admitted */
+    uint64_t standby;      /* in the fallback: the member asked instead of the owner; 0: none */
+    struct hr_touch touch; /* its limit is valid while the transaction's `limits` is current */
+    struct hr_held_row row;
+};
+
+/* The most owners that one request may have. */
+#define HR_TXN_OWNERS_MAX 32U
+
+#define HR_TXN_NO_OWNER UINT8_MAX
+
+struct hr_transaction {
+    enum hr_txn_state state;
+    enum hr_txn_outcome outcome;
+    enum hr_code code;
+    const char *error_text;
+    struct hr_coordinator_request request;
+    uint64_t serial;
+    uint64_t generation; /* counts the attempts of this entry, to make serials unique */
+    uint32_t limits;     /* the generation of the limits that `counters` refers to */
+    uint64_t priority;
+    hr_ns resume_at, resend_at;
+    bool is_degraded;
+    bool is_falling_back; /* all owners have answered or are silent, and a counter has no owner (unavailable.h) */
+    enum hr_hold_verb fallback_verb;
+    uint32_t standbys_awaited, standby_tries;
+    bool is_changed;    /* an adjustment has changed a counter, in any attempt */
+    bool counts_denial; /* a denial changes one of its counters */
+    bool is_denied;     /* by a hot block, or by an earlier attempt that booked the denial */
+    bool is_denied_by_rule;
+    struct hr_span required_by; /* as in hr_touches; valid while `limits` is current */
+    bool was_held_up;           /* an attempt met another hold, or an owner that waits for its store */
+    bool awaits_store;          /* the last such attempt met the latter */
+    hr_ns began_at, asked_at;   /* asked_at: when this attempt sent HOLD to the other owners */
+    int64_t delay_ms;
+    uint32_t next; /* link of the done queue */
+    uint32_t owner_count, counter_count;
+    struct hr_txn_owner owners[HR_TXN_OWNERS_MAX]; /* only the counted entries of both arrays are valid */
+    struct hr_txn_counter counters[HR_TOUCHED_MAX];
+};
+
+/* False: the limits have changed since its counters were resolved. */
+static inline bool hr_txn_is_current(const struct hr_commit_context *context, const struct hr_transaction *txn)
+{
+    return txn->limits == hr_limiter_generation(context->config.limiter);
+}
+
+/* Builds the decision of a finished check from its owners' rows. `touches` are its counters under the current limits.
+ * False: the limit or rule that denied the request is gone or in shadow. Nothing was charged then. */
+bool hr_txn_decision(const struct hr_transaction *txn, const struct hr_touches *touches, struct hr_now now,
+                     struct hr_decision *decision);
+
+#endif
