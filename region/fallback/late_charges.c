@@ -1,9 +1,10 @@
 #include "region/fallback/late_charges.h"
 
-#include <assert.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/id_index.h"
+#include "base/minmax.h"
 #include "gossip/message/protocol_level.h"
 #include "limiter/fallback/late_charge.h"
 #include "region/commit/recent.h"
@@ -85,6 +86,7 @@ static struct entry *find(const struct hr_late_charges *charges, struct hr_id128
 
 static struct entry *insert(struct hr_late_charges *charges, struct hr_id128 key, struct hr_counter counter)
 {
+    hr_assert(charges->count < charges->config.entries_max);
     struct entry *entry = &charges->entries[charges->count];
     *entry = (struct entry){.key = key, .counter = counter};
     hr_id_index_insert(&charges->index, key, charges->count++);
@@ -147,14 +149,16 @@ void hr_late_charges_add(struct hr_late_charges *charges, struct hr_counter coun
 static struct entry *account_of(const struct hr_late_charges *charges, const struct entry *doubt)
 {
     struct entry *account = find(charges, doubt->counter.id);
-    assert(account != NULL && account->in_doubt >= doubt->in_doubt);
+    hr_assert(account != NULL);
+    hr_assert(account->in_doubt >= doubt->in_doubt);
     return account;
 }
 
 static void resolve(struct entry *account, struct entry *doubt, bool was_admitted)
 {
+    hr_assert(doubt->state == DOUBTING);
     if (was_admitted) {
-        account->open.units -= doubt->in_doubt < account->open.units ? doubt->in_doubt : account->open.units;
+        account->open.units -= hr_min(doubt->in_doubt, account->open.units);
     }
     account->in_doubt -= doubt->in_doubt;
     doubt->in_doubt = 0;
@@ -165,7 +169,7 @@ static void resolve(struct entry *account, struct entry *doubt, bool was_admitte
 
 static void queue(struct hr_late_charges *charges, uint64_t to, const struct hr_late_charges_item *item)
 {
-    assert(charges->outgoing_count < HR_LATE_CHARGES_ITEMS_MAX);
+    hr_assert(charges->outgoing_count < HR_LATE_CHARGES_ITEMS_MAX);
     charges->outgoing[charges->outgoing_count++] = (struct outgoing){to, *item};
 }
 
@@ -255,6 +259,8 @@ static bool serve(struct hr_late_charges *charges, struct hr_late_charges_item *
 /* Moves what is not in doubt into a new charge. */
 static void begin_charge(struct hr_late_charges *charges, struct entry *account)
 {
+    hr_assert(account->state == IDLE);
+    hr_assert(account->open.units > account->in_doubt);
     account->state = CHARGING;
     account->ticket = (struct hr_id128){charges->config.self, ++charges->serial};
     account->sent = account->open;
@@ -282,6 +288,7 @@ static bool next_item(struct hr_late_charges *charges, struct entry *account, hr
 
 static void acknowledge(struct hr_late_charges *charges, struct entry *account)
 {
+    hr_assert(account->state == CHARGING || account->state == CLOSING);
     charges->charged += account->state == CHARGING ? account->sent.units : 0;
     account->state = account->state == CHARGING ? CLOSING : IDLE;
 }
@@ -289,6 +296,7 @@ static void acknowledge(struct hr_late_charges *charges, struct entry *account)
 /* Queues at most one item. A charge that has aged to nothing needs no CLOSE: its receipt expires too. */
 static void step_account(struct hr_late_charges *charges, struct entry *account, struct hr_now now)
 {
+    hr_assert(account->state != DOUBTING);
     struct hr_late_charges_item item;
     hr_limiter_age_charge(charges->config.limiter, account->counter, &account->open, now);
     hr_limiter_age_charge(charges->config.limiter, account->counter, &account->sent, now);

@@ -1,5 +1,6 @@
 #include "region/global/loose/exchange.h"
 
+#include "base/assert.h"
 #include "base/varint.h"
 #include "gossip/message/protocol_level.h"
 #include "region/global/loose/in_flight.h"
@@ -100,6 +101,7 @@ static struct hr_le_writer begin_message(struct hr_loose *loose, struct hr_loose
 
 static void send_message(struct hr_loose *loose, const struct hr_loose_peer *peer, const struct hr_le_writer *out)
 {
+    hr_assert(!out->failed);
     hr_outbox_send(loose->config.outbox, HR_PEER_MESSAGE_USAGE, peer->id,
                    (struct hr_span){(const char *)out->at, out->used});
 }
@@ -128,6 +130,7 @@ static struct hr_usage_receipt receipt_of(const struct hr_loose *loose, const st
 /* Sends one message with the first reports of a list. Returns the rest of the list. */
 static uint16_t send_reports(struct hr_loose *loose, struct hr_loose_peer *peer, uint16_t position, hr_ns now)
 {
+    hr_assert(peer->is_up);
     hr_ns timeout_ns = hr_min(ACK_NS_MIN + 2 * peer->round_trip_ns, HR_USAGE_ACK_NS_MAX);
     const struct hr_loose_head head = {
         .ticket = hr_in_flight_begin(&loose->flight, peer->id, now + timeout_ns),
@@ -183,6 +186,7 @@ static void send_batch(struct hr_loose *loose, uint32_t region, hr_ns now)
 /* Sends one batch of the reports that are due, from the workers in turn. */
 static void drain(struct hr_loose *loose, struct hr_now now)
 {
+    hr_assert(loose->is_active);
     uint32_t regions = loose->config.regions.count;
     loose->has_backlog = true;
     if (!hr_in_flight_has_room(&loose->flight, BATCH_MESSAGES_MAX, HR_LOOSE_REPORTS_MAX * regions)) {

@@ -1,5 +1,6 @@
 #include "region/global/loose/in_flight.h"
 
+#include "base/assert.h"
 #include "base/varint.h"
 
 static struct hr_in_flight_message *message_of(struct hr_in_flight *flight, uint64_t ticket)
@@ -15,6 +16,8 @@ bool hr_in_flight_has_room(const struct hr_in_flight *flight, uint32_t messages,
 
 uint64_t hr_in_flight_begin(struct hr_in_flight *flight, uint64_t to, hr_ns deadline)
 {
+    hr_assert(hr_in_flight_has_room(flight, 1, 0));
+    hr_assert(to != 0);
     *message_of(flight, ++flight->begun) =
         (struct hr_in_flight_message){.to = to, .deadline = deadline, .first = flight->next};
     return flight->begun;
@@ -22,6 +25,8 @@ uint64_t hr_in_flight_begin(struct hr_in_flight *flight, uint64_t to, hr_ns dead
 
 void hr_in_flight_add(struct hr_in_flight *flight, struct hr_usage_receipt receipt)
 {
+    hr_assert(hr_in_flight_has_room(flight, 0, 1));
+    hr_assert(flight->begun > flight->ended);
     flight->receipts[flight->next] = receipt;
     flight->next = (flight->next + 1) % HR_IN_FLIGHT_REPORTS_MAX;
     flight->used++;
@@ -67,6 +72,7 @@ void hr_in_flight_expire(struct hr_in_flight *flight, hr_ns now)
             message->to = 0;
         }
         if (message->to == 0 && ticket == flight->ended + 1) {
+            hr_assert(flight->used >= message->count);
             flight->ended++;
             flight->used -= message->count;
         }

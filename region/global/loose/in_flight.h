@@ -28,7 +28,7 @@ struct hr_in_flight {
 
 bool hr_in_flight_has_room(const struct hr_in_flight *flight, uint32_t messages, uint32_t reports);
 
-/* Both require room. begin returns the message's ticket; add appends to the latest message. */
+/* begin returns the message's ticket; add appends to the latest message. */
 uint64_t hr_in_flight_begin(struct hr_in_flight *flight, uint64_t to, hr_ns deadline);
 void hr_in_flight_add(struct hr_in_flight *flight, struct hr_usage_receipt receipt);
 

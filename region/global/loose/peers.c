@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "base/assert.h"
 #include "gossip/message/generation.h"
 #include "gossip/message/protocol_level.h"
 
@@ -23,6 +24,8 @@ struct hr_usage_regions hr_loose_regions(const struct hr_cap_regions *regions)
 
 void hr_loose_peers_start(struct hr_loose_peers *peers, hr_ns now)
 {
+    hr_assert(peers->members != NULL);
+    hr_assert(peers->config.self < peers->config.count);
     for (uint32_t region = 0; region < peers->config.count; region++) {
         peers->regions[region].contact_until = peers->regions[region].owners_until = now + HR_LOOSE_OWNERLESS_NS;
         peers->regions[region].heard_at = now;
@@ -220,6 +223,7 @@ void hr_loose_peers_tick(struct hr_loose_peers *peers, uint32_t removed, hr_ns n
             side.silent_weight += peers->config.weights[region];
         }
     }
+    hr_assert((side.regions >> peers->config.self & 1) != 0);
     peers->side = side;
 }
 

@@ -67,7 +67,7 @@ struct hr_loose_peers {
 /* The regions in the form that a limiter's sizes use. */
 struct hr_usage_regions hr_loose_regions(const struct hr_cap_regions *regions);
 
-/* Starts the silence timers. Requires: config and members are set. */
+/* Starts the silence timers. */
 void hr_loose_peers_start(struct hr_loose_peers *peers, hr_ns now);
 
 /* Updates the peers from the member table. */
