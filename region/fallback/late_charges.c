@@ -114,6 +114,7 @@ static struct hr_id128 doubt_key(struct hr_id128 counter, struct hr_id128 call)
 /* Doubts leave half of the entries to accounts. If there is no room for a doubt, its cost is simply charged. */
 static void add_doubt(struct hr_late_charges *charges, struct entry *account, uint64_t cost, struct hr_unanswered call)
 {
+    hr_assert(cost > 0); /* only units in doubt keep the account alive */
     const struct hr_id128 ticket = {call.origin, call.id}, key = doubt_key(account->key, ticket);
     if (charges->count >= charges->config.entries_max / 2 || account->in_doubt > HR_COST_MAX ||
         hr_id_index_find(&charges->index, key) != HR_SLOT_NONE) {
@@ -140,7 +141,7 @@ void hr_late_charges_add(struct hr_late_charges *charges, struct hr_counter coun
     account->counter = counter; /* the latest terms */
     hr_limiter_age_charge(charges->config.limiter, counter, &account->open, now);
     account->open.units = account->open.units + cost < HR_COST_MAX ? account->open.units + cost : HR_COST_MAX;
-    if (call.member != 0) {
+    if (call.member != 0 && cost > 0) {
         add_doubt(charges, account, cost, call);
     }
 }
