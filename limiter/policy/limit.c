@@ -5,6 +5,7 @@
 #include "base/u128.h"
 #include "base/utf8.h"
 #include "limiter/algorithm/algorithm.h"
+#include "limiter/policy/limit_field.h"
 
 bool hr_limit_can_evict(const struct hr_limit *limit)
 {
@@ -99,32 +100,9 @@ struct hr_rule hr_rule_scale(const struct hr_rule *rule, uint32_t ppm)
     return result;
 }
 
-/* The fast paths support only the fields copied here. If any other field is set, the copy differs and the limit takes
- * the general path. Nonzero padding has the same effect, which costs only speed. */
 enum hr_path hr_limit_path(const struct hr_limit *limit)
 {
-    struct hr_limit known;
-    memset(&known, 0, sizeof(known));
-    known.name = limit->name;
-    known.key = limit->key;
-    known.key_count = limit->key_count;
-    known.when = limit->when;
-    known.when_count = limit->when_count;
-    known.rule = limit->rule;
-    known.scope = limit->scope;
-    known.cap = limit->cap;
-    known.on_partition = limit->on_partition;
-    known.reserve_ppm = limit->reserve_ppm;
-    known.slack_ppm = limit->slack_ppm;
-    known.durability = limit->durability;
-    known.on_unavailable = limit->on_unavailable;
-    known.on_full = limit->on_full;
-    known.shard_by = limit->shard_by;
-    known.shard_with = limit->shard_with;
-    known.description = limit->description;
-
-    if (memcmp((const char *)&known, (const char *)limit, sizeof(known)) != 0 ||
-        hr_algorithm_has(limit->rule.algorithm, HR_DELAYS | HR_HAS_LEASES)) {
+    if (limit->denies_all || hr_algorithm_delays(limit->rule.algorithm) || !hr_limit_has_only_fast_fields(limit)) {
         return HR_PATH_GENERAL;
     }
     return hr_algorithm_has_fast_path(limit->rule.algorithm) ? HR_PATH_FAST : HR_PATH_CROSS_SHARD;

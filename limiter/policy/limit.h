@@ -134,6 +134,7 @@ struct hr_penalty {
     struct hr_penalty_step steps[HR_PENALTY_STEPS_MAX];
 };
 
+/* A member that a limits file can set has a row in limit_field.h. */
 struct hr_limit {
     struct hr_span name;
     uint32_t key_count; /* 0: one counter for all requests */

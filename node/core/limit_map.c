@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/utf8.h"
-#include "limiter/algorithm/algorithm.h"
+#include "limiter/policy/limit_field.h"
 #include "rpc/msgpack/frame.h"
 #include "rpc/msgpack/scalar.h"
 #include "rpc/msgpack/unpack.h"
@@ -200,19 +200,18 @@ static void put_quota(struct map *map, uint64_t amount, enum hr_calendar_unit un
     put_text(map, "quota", &text);
 }
 
-/* The keys that a limit and an override share. */
+/* Writes the keys that a limit and an override share: rate and burst, quota, or slots. */
 static void put_amounts(struct map *map, const struct hr_rule *rule, bool denies_all)
 {
-    enum hr_form form = hr_algorithm(rule->algorithm)->form;
     uint64_t capacity = denies_all ? 0 : rule->capacity;
-    if (form == HR_FORM_BUCKET && !denies_all) {
+    if (hr_algorithm_is_bucket(rule->algorithm) && !denies_all) {
         put_rate(map, rule->rate, rule->period_ns);
         hr_pack_whole(put_key(map, "burst"), capacity);
     } else if (hr_algorithm_has_rate(rule->algorithm)) {
         put_rate(map, capacity, rule->period_ns);
-    } else if (form == HR_FORM_QUOTA) {
+    } else if (hr_algorithm_has_calendar(rule->algorithm)) {
         put_quota(map, capacity, rule->unit);
-    } else if (form == HR_FORM_SLOTS) {
+    } else if (hr_algorithm_has_leases(rule->algorithm)) {
         hr_pack_whole(put_key(map, "slots"), capacity);
     }
 }
@@ -226,30 +225,12 @@ static void put_anchor(struct map *map, const void *source)
     }
 }
 
-static void put_algorithm(struct map *map, const struct hr_limit *limit)
+static void put_anchor_day(struct map *map, const struct hr_limit *limit)
 {
-    const struct hr_rule *rule = &limit->rule;
-    pack_string(put_key(map, "algorithm"), hr_algorithm_name(rule->algorithm));
-    put_amounts(map, rule, limit->denies_all);
-    if (rule->zone != NULL) {
-        hr_pack_text(put_key(map, "time_zone"), rule->zone_name);
-    }
     if (limit->anchor_from.bytes > 0) {
         pack_map(put_key(map, "anchor_day"), put_anchor, limit);
-    } else if (limit->anchor_day > 0) {
+    } else {
         hr_pack_whole(put_key(map, "anchor_day"), limit->anchor_day);
-    }
-    if (rule->ttl_ns > 0) {
-        put_duration(map, "ttl", rule->ttl_ns);
-    }
-    if (rule->max_hold_ns > 0) {
-        put_duration(map, "max_hold", rule->max_hold_ns);
-    }
-    if (limit->retry_when.count > 0) {
-        put_when(map, "retry_when", limit->retry_when);
-        put_percent(map, "ratio", rule->ratio_ppm);
-        hr_pack_whole(put_key(map, "min_retries"), rule->min_retries);
-        put_duration(map, "window", rule->period_ns);
     }
 }
 
@@ -280,7 +261,7 @@ static void put_costs(struct map *map, const struct hr_limit *limit)
 {
     if (limit->cost_count == 1 && limit->costs[0].when.count == 0) {
         put_cost(map, &limit->costs[0]);
-    } else if (limit->cost_count > 0) {
+    } else {
         hr_pack_array(put_key(map, "cost"), limit->cost_count);
         for (uint32_t i = 0; i < limit->cost_count; i++) {
             pack_map(map->packer, put_cost, &limit->costs[i]);
@@ -357,32 +338,11 @@ static void put_penalty(struct map *map, const void *source)
     }
 }
 
-static void put_policy_keys(struct map *map, const struct hr_limit *limit)
+static void put_overrides(struct map *map, const struct hr_limit *limit)
 {
-    put_costs(map, limit);
-    if (limit->override_count > 0) {
-        hr_pack_array(put_key(map, "overrides"), limit->override_count);
-    }
+    hr_pack_array(put_key(map, "overrides"), limit->override_count);
     for (uint32_t i = 0; i < limit->override_count; i++) {
         pack_map(map->packer, put_override, &limit->overrides[i]);
-    }
-    if (limit->warn_ppm > 0) {
-        put_percent(map, "warn_at", limit->warn_ppm);
-    }
-    if (limit->jitter_ppm > 0) {
-        put_percent(map, "jitter", limit->jitter_ppm);
-    }
-    if (limit->has_canary) {
-        put_percent(map, "canary", limit->canary_ppm);
-    }
-    if (limit->penalty != NULL) {
-        pack_map(put_key(map, "penalty"), put_penalty, limit->penalty);
-    }
-    if (limit->count_denied) {
-        hr_pack_bool(put_key(map, "count_denied"), true);
-    }
-    if (limit->audit) {
-        hr_pack_bool(put_key(map, "audit"), true);
     }
 }
 
@@ -398,52 +358,97 @@ static void put_shard_by(struct map *map, const struct hr_limit *limit)
     if (limit->shard_with.bytes > 0) {
         pack_map(put_key(map, "shard_by"), put_shard_with, limit);
     } else {
-        put_span_if_any(map, "shard_by", limit->shard_by);
+        hr_pack_text(put_key(map, "shard_by"), limit->shard_by);
     }
 }
 
-static void put_choices(struct map *map, const struct hr_limit *limit)
+static void put_scalar(struct map *map, const struct hr_limit_field_spec *spec, uint64_t value)
 {
-    static const char *const scopes[] = {"region", "global"}, *const modes[] = {"enforce", "shadow"},
-                             *const durabilities[] = {"periodic", "memory", "reserved"},
-                             *const unavailables[] = {"local", "allow", "deny"};
-    const struct {
-        const char *key, *value;
-        bool is_default;
-    } choices[] = {
-        {"scope", scopes[limit->scope], limit->scope == HR_SCOPE_REGION},
-        {"cap", "loose", limit->cap == HR_CAP_STRICT},
-        {"on_partition", "whole", limit->on_partition == HR_PARTITION_SHARE},
-        {"mode", modes[limit->mode], limit->mode == HR_ENFORCE},
-        {"durability", durabilities[limit->durability], limit->durability == HR_PERIODIC},
-        {"on_unavailable", unavailables[limit->on_unavailable], limit->on_unavailable == HR_UNAVAILABLE_LOCAL},
-        {"on_full", "refuse", limit->on_full == HR_FULL_EVICT},
-    };
-    for (size_t i = 0; i < sizeof(choices) / sizeof(choices[0]); i++) {
-        if (!choices[i].is_default) {
-            pack_string(put_key(map, choices[i].key), choices[i].value);
-        }
+    if (spec->type == HR_TYPE_BOOL) {
+        hr_pack_bool(put_key(map, spec->name), value != 0);
+    } else if (spec->type == HR_TYPE_PERCENT) {
+        put_percent(map, spec->name, (uint32_t)value);
+    } else if (spec->type == HR_TYPE_DURATION) {
+        put_duration(map, spec->name, value);
+    } else {
+        pack_string(put_key(map, spec->name), spec->choices[value]);
     }
 }
+
+static void put_field(struct map *map, const struct hr_limit *limit, enum hr_limit_field field)
+{
+    const char *key = hr_limit_fields[field].name;
+    switch ((unsigned)field) {
+    case HR_FIELD_NAME:
+        hr_pack_text(put_key(map, key), limit->name);
+        break;
+    case HR_FIELD_DESCRIPTION:
+        hr_pack_text(put_key(map, key), limit->description);
+        break;
+    case HR_FIELD_KEY:
+        put_names(map, key, limit->key, limit->key_count);
+        break;
+    case HR_FIELD_WHEN:
+        put_when(map, key, (struct hr_when){limit->when, limit->when_count});
+        break;
+    case HR_FIELD_ALGORITHM:
+        pack_string(put_key(map, key), hr_algorithm_name(limit->rule.algorithm));
+        break;
+    case HR_FIELD_RATE:
+    case HR_FIELD_QUOTA:
+    case HR_FIELD_SLOTS:
+        put_amounts(map, &limit->rule, limit->denies_all);
+        break;
+    case HR_FIELD_BURST: /* written with the rate */
+        break;
+    case HR_FIELD_TIME_ZONE:
+        hr_pack_text(put_key(map, key), limit->rule.zone_name);
+        break;
+    case HR_FIELD_ANCHOR_DAY:
+        put_anchor_day(map, limit);
+        break;
+    case HR_FIELD_RETRY_WHEN:
+        put_when(map, key, limit->retry_when);
+        break;
+    case HR_FIELD_MIN_RETRIES:
+        hr_pack_whole(put_key(map, key), limit->rule.min_retries);
+        break;
+    case HR_FIELD_COST:
+        put_costs(map, limit);
+        break;
+    case HR_FIELD_OVERRIDES:
+        put_overrides(map, limit);
+        break;
+    case HR_FIELD_PENALTY:
+        pack_map(put_key(map, key), put_penalty, limit->penalty);
+        break;
+    case HR_FIELD_SHARD_BY:
+        put_shard_by(map, limit);
+        break;
+    default:
+        put_scalar(map, &hr_limit_fields[field], hr_limit_field_value(limit, field));
+    }
+}
+
+/* The order of the keys is released, and the decision log's policy version is a hash of the map. Fields that are
+ * appended to the table follow these. */
+static const uint8_t released_order[] = {
+    HR_FIELD_NAME,       HR_FIELD_DESCRIPTION,    HR_FIELD_KEY,     HR_FIELD_SHARD_BY,     HR_FIELD_WHEN,
+    HR_FIELD_ALGORITHM,  HR_FIELD_RATE,           HR_FIELD_BURST,   HR_FIELD_QUOTA,        HR_FIELD_TIME_ZONE,
+    HR_FIELD_ANCHOR_DAY, HR_FIELD_SLOTS,          HR_FIELD_TTL,     HR_FIELD_MAX_HOLD,     HR_FIELD_RETRY_WHEN,
+    HR_FIELD_RATIO,      HR_FIELD_MIN_RETRIES,    HR_FIELD_WINDOW,  HR_FIELD_COST,         HR_FIELD_OVERRIDES,
+    HR_FIELD_WARN_AT,    HR_FIELD_JITTER,         HR_FIELD_CANARY,  HR_FIELD_PENALTY,      HR_FIELD_COUNT_DENIED,
+    HR_FIELD_AUDIT,      HR_FIELD_SCOPE,          HR_FIELD_CAP,     HR_FIELD_ON_PARTITION, HR_FIELD_MODE,
+    HR_FIELD_DURABILITY, HR_FIELD_ON_UNAVAILABLE, HR_FIELD_ON_FULL, HR_FIELD_RESERVE,      HR_FIELD_SLACK};
 
 static void put_limit(struct map *map, const void *source)
 {
-    const struct hr_limit *limit = source;
-    hr_pack_text(put_key(map, "name"), limit->name);
-    put_span_if_any(map, "description", limit->description);
-    if (limit->key_count > 0) {
-        put_names(map, "key", limit->key, limit->key_count);
-    }
-    put_shard_by(map, limit);
-    put_when(map, "when", (struct hr_when){limit->when, limit->when_count});
-    put_algorithm(map, limit);
-    put_policy_keys(map, limit);
-    put_choices(map, limit);
-    if (hr_limit_is_strict(limit) && limit->reserve_ppm != HR_RESERVE_PPM_DEFAULT) {
-        put_percent(map, "reserve", limit->reserve_ppm);
-    }
-    if (limit->slack_ppm > 0) {
-        put_percent(map, "slack", limit->slack_ppm);
+    uint64_t present = hr_limit_fields_of(source);
+    for (unsigned i = 0; i < HR_LIMIT_FIELDS; i++) {
+        enum hr_limit_field field = i < sizeof(released_order) ? released_order[i] : i;
+        if (hr_field_is_in(field, present)) {
+            put_field(map, source, field);
+        }
     }
 }
 

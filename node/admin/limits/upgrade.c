@@ -1,8 +1,10 @@
 #include "node/admin/limits/upgrade.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "gossip/message/protocol_level.h"
+#include "limiter/policy/limit_field.h"
 #include "node/metrics/observer.h"
 
 #define METHODS_LEVEL 1 /* has all methods that hr_upgrade_allows_method is asked about */
@@ -13,21 +15,26 @@ struct feature {
     const char *text;
 };
 
+static bool refuse(const struct hr_member *old, struct hr_span owner, const char *feature, struct hr_problem *problem)
+{
+    hr_problem_what(problem, "%.*s has %s, which node %s in %s does not support; upgrade every node first",
+                    (int)owner.bytes, owner.at, feature, old->name, old->region);
+    return false;
+}
+
 /* The member of the lowest level must know every feature that is used. */
 static bool allows(const struct hr_member *old, struct hr_span owner, const struct feature *features, size_t count,
                    struct hr_problem *problem)
 {
     for (size_t i = 0; i < count; i++) {
         if (features[i].is_used && features[i].level > hr_member_level(old)) {
-            hr_problem_what(problem, "%.*s has %s, which node %s in %s does not support; upgrade every node first",
-                            (int)owner.bytes, owner.at, features[i].text, old->name, old->region);
-            return false;
+            return refuse(old, owner, features[i].text, problem);
         }
     }
     return true;
 }
 
-/* Level 0 has lower-case messages, digits and these others in names. */
+/* Level 0 has only a-z, 0-9 and `others` in names. */
 static bool is_old_name(struct hr_span name, const char *others)
 {
     for (size_t i = 0; i < name.bytes; i++) {
@@ -62,30 +69,39 @@ static bool has_new_condition(const struct hr_limit *limit)
     return has;
 }
 
+static bool allows_fields(const struct hr_member *old, const struct hr_limit *limit, struct hr_problem *problem)
+{
+    uint64_t present = hr_limit_fields_of(limit);
+    for (enum hr_limit_field field = 0; field < HR_LIMIT_FIELDS; field++) {
+        const struct hr_limit_field_spec *spec = &hr_limit_fields[field];
+        if (hr_field_is_in(field, present) && spec->level > hr_member_level(old)) {
+            bool is_choice = spec->type == HR_TYPE_CHOICE;
+            char text[96];
+            (void)snprintf(text, sizeof(text), "\"%s%s%s\"", spec->name, is_choice ? ": " : "",
+                           is_choice ? spec->choices[hr_limit_field_value(limit, field)] : "");
+            return refuse(old, limit->name, text, problem);
+        }
+    }
+    return true;
+}
+
 static bool allows_limit(const struct hr_member *old, const struct hr_limit *limit, struct hr_problem *problem)
 {
-    const struct feature features[] = {
-        {hr_limit_is_loose(limit), 1, "\"cap: loose\""},
-        {limit->on_full == HR_FULL_REFUSE, 1, "\"on_full: refuse\""},
-        {limit->rule.algorithm > HR_CONCURRENCY, 1, "\"algorithm: retry_budget\""},
-        {limit->cost_count > 0, 1, "\"cost\""},
-        {limit->override_count > 0, 1, "\"overrides\""},
-        {limit->penalty != NULL, 1, "\"penalty\""},
-        {limit->warn_ppm > 0, 1, "\"warn_at\""},
-        {limit->jitter_ppm > 0, 1, "\"jitter\""},
-        {limit->has_canary, 1, "\"canary\""},
-        {limit->anchor_day > 0 || limit->anchor_from.bytes > 0, 1, "\"anchor_day\""},
-        {limit->rule.max_hold_ns > 0, 1, "\"max_hold\""},
-        {limit->count_denied, 1, "\"count_denied\""},
-        {limit->description.bytes > 0, 1, "\"description\""},
+    const struct feature algorithms[] = {
+#define X(value, name, operations, level, ...) {limit->rule.algorithm == (value), (level), "\"algorithm: " name "\""},
+        HR_ALGORITHM_LIST(X)
+#undef X
+    };
+    /* Values that level 0 lacks, of fields that it has. */
+    const struct feature values[] = {
         {limit->denies_all, 1, "an amount of 0"},
         {has_new_condition(limit), 1, "a condition on a list or a range"},
         {!is_old_name(limit->name, "-"), 1, "a name with capitals, '_' or '.'"},
         {has_new_attribute_name(limit), 1, "an attribute with capitals"},
-        {limit->shard_by.bytes > 0, 2, "\"shard_by\""},
-        {limit->audit, 2, "\"audit\""},
     };
-    return allows(old, limit->name, features, sizeof(features) / sizeof(features[0]), problem);
+    return allows(old, limit->name, algorithms, sizeof(algorithms) / sizeof(algorithms[0]), problem) &&
+           allows_fields(old, limit, problem) &&
+           allows(old, limit->name, values, sizeof(values) / sizeof(values[0]), problem);
 }
 
 static bool allows_policy(const struct hr_member *old, const struct hr_limit_set *set, struct hr_problem *problem)

@@ -1,5 +1,7 @@
 /* A limit's algorithm with its parameters, and the overrides of them. */
-#include "limiter/algorithm/algorithm.h"
+#include <stdio.h>
+
+#include "base/assert.h"
 #include "limiter/policy/amount_text.h"
 #include "node/config/limits/limits_reader.h"
 
@@ -8,37 +10,25 @@
 #define RETRY_RATIO_DEFAULT_PPM (HR_PPM / 10)
 #define MIN_RETRIES_DEFAULT 3
 
-/* A retry budget counts as a window does, but is written with keys of its own. */
-enum { RETRY_PARAMETERS = HR_FORM_SLOTS + 1 };
-
-/* The parameters of each form of algorithm are the fields from `first` to `last`; it cannot do without the first. */
-static const struct parameters {
-    const char *names;
-    enum hr_limit_field first, last;
-    enum hr_algorithm inferred; /* where a limit has the first, and names no algorithm */
-} parameters_of[] = {
-    [HR_FORM_BUCKET] = {"rate, burst", HR_FIELD_RATE, HR_FIELD_BURST, HR_TOKEN_BUCKET},
-    [HR_FORM_WINDOW] = {"rate", HR_FIELD_RATE, HR_FIELD_RATE, HR_TOKEN_BUCKET},
-    [HR_FORM_QUOTA] = {"quota, time_zone, anchor_day", HR_FIELD_QUOTA, HR_FIELD_ANCHOR_DAY, HR_QUOTA},
-    [HR_FORM_SLOTS] = {"slots, ttl, max_hold", HR_FIELD_SLOTS, HR_FIELD_MAX_HOLD, HR_CONCURRENCY},
-    [RETRY_PARAMETERS] = {"retry_when, ratio, min_retries, window", HR_FIELD_RETRY_WHEN, HR_FIELD_WINDOW,
-                          HR_RETRY_BUDGET},
-};
-
 /* The numbers of a limit or of an override. */
 struct numbers {
     struct hr_rule rule;
     bool denies_all, is_stretched;
 };
 
-static enum hr_form form_of(const struct hr_rule *rule)
+static bool is_parameter(enum hr_limit_field field, enum hr_algorithm algorithm)
 {
-    return hr_algorithm(rule->algorithm)->form;
+    return hr_algorithm_has(algorithm, hr_limit_fields[field].parameter_of);
 }
 
-static const struct parameters *parameters_for(const struct hr_rule *rule)
+static enum hr_limit_field required_parameter(enum hr_algorithm algorithm)
 {
-    return &parameters_of[hr_algorithm_has_twin(rule->algorithm) ? RETRY_PARAMETERS : (int)form_of(rule)];
+    enum hr_limit_field field = 0;
+    while (field < HR_LIMIT_FIELDS - 1 && !is_parameter(field, algorithm)) {
+        field++;
+    }
+    hr_assert(is_parameter(field, algorithm));
+    return field;
 }
 
 /* The algorithms divide by their amounts, so 0 is kept apart from the rule. */
@@ -69,7 +59,7 @@ static bool read_rate(struct hr_limits_reader *r, hr_doc_node node, struct numbe
     set_capacity(numbers, rate.amount);
     numbers->rule.period_ns = rate.period_ns;
     numbers->is_stretched = rate.is_stretched;
-    if (form_of(&numbers->rule) == HR_FORM_BUCKET) {
+    if (hr_algorithm_is_bucket(numbers->rule.algorithm)) {
         numbers->rule.rate = numbers->rule.capacity;
         set_capacity(numbers, rate.default_burst);
     }
@@ -112,7 +102,7 @@ static bool read_slots(struct hr_limits_reader *r, hr_doc_node node, struct numb
     return true;
 }
 
-/* What an override may change too. */
+/* The parameters that an override may change too. */
 static bool read_amounts(struct hr_limits_reader *r, const hr_doc_node *fields, struct numbers *numbers)
 {
     return read_rate(r, fields[HR_FIELD_RATE], numbers) && read_burst(r, fields[HR_FIELD_BURST], numbers) &&
@@ -173,9 +163,7 @@ static bool read_retry_budget(struct hr_limits_reader *r, const hr_doc_node *fie
     }
     rule->min_retries = (uint32_t)min_retries;
     rule->capacity = min_retries == 0 ? 1 : min_retries;
-    return hr_limits_read_when(r, fields[HR_FIELD_RETRY_WHEN], "retry_when", &limit->retry_when) &&
-           hr_limits_read_percent(r, fields[HR_FIELD_RATIO], "ratio", HR_PPM, &rule->ratio_ppm) &&
-           hr_limits_read_duration(r, fields[HR_FIELD_WINDOW], "window", &rule->period_ns);
+    return hr_limits_read_when(r, fields[HR_FIELD_RETRY_WHEN], "retry_when", &limit->retry_when);
 }
 
 static bool read_other_parameters(struct hr_limits_reader *r, const hr_doc_node *fields, struct hr_limit *limit)
@@ -184,26 +172,36 @@ static bool read_other_parameters(struct hr_limits_reader *r, const hr_doc_node 
     if (hr_algorithm_has_twin(rule->algorithm)) {
         return read_retry_budget(r, fields, limit);
     }
-    rule->ttl_ns = form_of(rule) == HR_FORM_SLOTS ? TTL_DEFAULT_NS : 0;
+    rule->ttl_ns = hr_algorithm_has_leases(rule->algorithm) ? TTL_DEFAULT_NS : 0;
     return read_time_zone(r, fields[HR_FIELD_TIME_ZONE], rule) &&
-           read_anchor_day(r, fields[HR_FIELD_ANCHOR_DAY], limit) &&
-           hr_limits_read_duration(r, fields[HR_FIELD_TTL], "ttl", &rule->ttl_ns) &&
-           hr_limits_read_duration(r, fields[HR_FIELD_MAX_HOLD], "max_hold", &rule->max_hold_ns);
+           read_anchor_day(r, fields[HR_FIELD_ANCHOR_DAY], limit);
+}
+
+static bool refuse_parameter(struct hr_limits_reader *r, hr_doc_node node, const char *name,
+                             enum hr_algorithm algorithm)
+{
+    char own[128] = "";
+    size_t used = 0;
+    for (enum hr_limit_field field = 0; field < HR_LIMIT_FIELDS && used < sizeof(own); field++) {
+        if (is_parameter(field, algorithm)) {
+            used += (size_t)snprintf(own + used, sizeof(own) - used, "%s%s", used > 0 ? ", " : "",
+                                     hr_limit_fields[field].name);
+        }
+    }
+    return hr_limits_fault(r, node, "%s takes no %s; it takes: %s", hr_algorithm_name(algorithm), name, own);
 }
 
 static bool has_only_own_parameters(struct hr_limits_reader *r, const hr_doc_node *fields, const struct hr_rule *rule)
 {
-    const struct parameters *own = parameters_for(rule);
-    for (enum hr_limit_field field = HR_FIELD_RATE; field <= HR_FIELD_WINDOW; field++) {
-        bool is_foreign = field < own->first || field > own->last;
-        if (is_foreign && fields[field] != 0) {
-            return hr_limits_fault(r, fields[field], "%s takes no %s; it takes: %s", hr_algorithm_name(rule->algorithm),
-                                   hr_limit_keys.names[field], own->names);
+    for (enum hr_limit_field field = 0; field < HR_LIMIT_FIELDS; field++) {
+        if (fields[field] != 0 && hr_limit_fields[field].parameter_of != 0 && !is_parameter(field, rule->algorithm)) {
+            return refuse_parameter(r, fields[field], hr_limit_fields[field].name, rule->algorithm);
         }
     }
     return true;
 }
 
+/* The default is the first algorithm whose required parameter is given. */
 static bool choose_algorithm(struct hr_limits_reader *r, hr_doc_node node, const hr_doc_node *fields,
                              enum hr_algorithm *ret_algorithm)
 {
@@ -219,9 +217,9 @@ static bool choose_algorithm(struct hr_limits_reader *r, hr_doc_node node, const
         *ret_algorithm = (enum hr_algorithm)index;
         return is_known;
     }
-    for (size_t i = 0; i < HR_COUNT_OF(parameters_of); i++) {
-        if (fields[parameters_of[i].first] != 0) {
-            *ret_algorithm = parameters_of[i].inferred;
+    for (enum hr_algorithm algorithm = 0; algorithm < HR_COUNT_OF(names); algorithm++) {
+        if (fields[required_parameter(algorithm)] != 0) {
+            *ret_algorithm = algorithm;
             return true;
         }
     }
@@ -242,9 +240,9 @@ bool hr_limits_read_algorithm(struct hr_limits_reader *r, hr_doc_node node, cons
         !has_only_own_parameters(r, fields, &numbers.rule)) {
         return false;
     }
-    enum hr_limit_field needed = parameters_for(&numbers.rule)->first;
+    enum hr_limit_field needed = required_parameter(numbers.rule.algorithm);
     if (!hr_limits_expect_given(r, node, hr_algorithm_name(numbers.rule.algorithm), fields[needed],
-                                hr_limit_keys.names[needed]) ||
+                                hr_limit_fields[needed].name) ||
         !read_amounts(r, fields, &numbers)) {
         return false;
     }
@@ -272,16 +270,15 @@ static bool read_own_amounts(struct hr_limits_reader *r, const hr_doc_node *fiel
                              struct hr_override *override)
 {
     struct numbers numbers = {.rule = limit->rule, .denies_all = limit->denies_all};
-    enum hr_form form = form_of(&limit->rule);
     if (!has_only_own_parameters(r, fields, &limit->rule) || !read_amounts(r, fields, &numbers)) {
         return false;
     }
     override->denies_all = numbers.denies_all;
     override->is_stretched = numbers.is_stretched;
     override->rule = numbers.denies_all ? limit->rule : numbers.rule;
-    hr_doc_node node =
-        fields[parameters_of[form].first] != 0 ? fields[parameters_of[form].first] : fields[HR_FIELD_BURST];
-    if (form != HR_FORM_BUCKET &&
+    hr_doc_node amount = fields[required_parameter(limit->rule.algorithm)];
+    hr_doc_node node = amount != 0 ? amount : fields[HR_FIELD_BURST];
+    if (!hr_algorithm_is_bucket(limit->rule.algorithm) &&
         (override->rule.period_ns != limit->rule.period_ns || override->rule.unit != limit->rule.unit)) {
         return hr_limits_fault(r, node, "an override of a %s must have the limit's period, since they share a counter",
                                hr_algorithm_name(limit->rule.algorithm));
@@ -310,7 +307,7 @@ static bool read_override(struct hr_limits_reader *r, hr_doc_node node, const st
     bool has_amounts = (values[RATE] | values[BURST] | values[QUOTA] | values[SLOTS]) != 0;
     if (has_amounts == (values[SCALE] != 0)) {
         return hr_limits_fault(r, node, "an override needs either \"scale\" or \"%s\"",
-                               hr_limit_keys.names[parameters_for(&limit->rule)->first]);
+                               hr_limit_fields[required_parameter(limit->rule.algorithm)].name);
     }
     return has_amounts ? read_own_amounts(r, fields, limit, override) : read_scale(r, values[SCALE], limit, override);
 }

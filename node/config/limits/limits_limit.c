@@ -2,14 +2,6 @@
 #include "limiter/algorithm/algorithm.h"
 #include "node/config/limits/limits_reader.h"
 
-static const char *const field_names[HR_LIMIT_FIELDS] = {
-#define X(value, name) name,
-    HR_LIMIT_FIELD_LIST(X)
-#undef X
-};
-
-const struct hr_doc_keys hr_limit_keys = {"a limit", HR_LIMIT_FIELDS, field_names};
-
 static bool read_name(struct hr_limits_reader *r, hr_doc_node node, hr_doc_node name, struct hr_limit *limit)
 {
     return hr_limits_expect_given(r, node, "a limit", name, "name") &&
@@ -31,77 +23,70 @@ static bool read_selection(struct hr_limits_reader *r, const hr_doc_node *fields
     return true;
 }
 
-/* The first word of each is the default. */
-static bool read_words(struct hr_limits_reader *r, const hr_doc_node *fields, struct hr_limit *limit)
+/* Reads a field that is not CUSTOM into its member. */
+static bool read_scalar(struct hr_limits_reader *r, hr_doc_node node, const struct hr_limit_field_spec *spec,
+                        struct hr_limit *limit)
 {
-    static const char *const modes[] = {[HR_ENFORCE] = "enforce", [HR_SHADOW] = "shadow"};
-    static const char *const scopes[] = {[HR_SCOPE_REGION] = "region", [HR_SCOPE_GLOBAL] = "global"};
-    static const char *const durabilities[] = {
-        [HR_PERIODIC] = "periodic", [HR_MEMORY] = "memory", [HR_RESERVED] = "reserved"};
-    static const char *const answers[] = {
-        [HR_UNAVAILABLE_LOCAL] = "local", [HR_UNAVAILABLE_ALLOW] = "allow", [HR_UNAVAILABLE_DENY] = "deny"};
-    static const struct hr_doc_keys mode_words = {"mode", HR_COUNT_OF(modes), modes};
-    static const struct hr_doc_keys scope_words = {"scope", HR_COUNT_OF(scopes), scopes};
-    static const struct hr_doc_keys durability_words = {"durability", HR_COUNT_OF(durabilities), durabilities};
-    static const struct hr_doc_keys answer_words = {"on_unavailable", HR_COUNT_OF(answers), answers};
-    uint32_t mode = 0, scope = 0, durability = 0, answer = 0;
-    if (!hr_limits_read_word(r, fields[HR_FIELD_MODE], &mode_words, &mode) ||
-        !hr_limits_read_word(r, fields[HR_FIELD_SCOPE], &scope_words, &scope) ||
-        !hr_limits_read_word(r, fields[HR_FIELD_DURABILITY], &durability_words, &durability) ||
-        !hr_limits_read_word(r, fields[HR_FIELD_ON_UNAVAILABLE], &answer_words, &answer)) {
-        return false;
+    void *member = (char *)limit + spec->offset;
+    switch (spec->type) {
+    case HR_TYPE_BOOL:
+        return hr_limits_read_bool(r, node, spec->name, member);
+    case HR_TYPE_PERCENT:
+        return hr_limits_read_percent(r, node, spec->name, HR_PPM, member);
+    case HR_TYPE_DURATION:
+        return hr_limits_read_duration(r, node, spec->name, member);
+    case HR_TYPE_CHOICE:
+        return hr_limits_read_word(r, node, &(struct hr_doc_keys){spec->name, spec->choice_count, spec->choices},
+                                   member);
+    case HR_TYPE_CUSTOM:
+        break;
     }
-    limit->mode = (enum hr_mode)mode;
-    limit->scope = (enum hr_scope)scope;
-    limit->durability = (enum hr_durability)durability;
-    limit->on_unavailable = (enum hr_on_unavailable)answer;
-    return limit->durability != HR_RESERVED || !hr_algorithm_has_twin(limit->rule.algorithm) ||
-           hr_limits_fault(r, fields[HR_FIELD_DURABILITY],
-                           "a retry_budget cannot be reserved: it has no fixed amount to reserve");
+    return true;
 }
 
-static bool read_percentages(struct hr_limits_reader *r, const hr_doc_node *fields, struct hr_limit *limit)
+static bool read_scalars(struct hr_limits_reader *r, const hr_doc_node *fields, struct hr_limit *limit)
 {
-    if (!hr_limits_read_percent(r, fields[HR_FIELD_WARN_AT], "warn_at", HR_PPM, &limit->warn_ppm) ||
-        !hr_limits_read_percent(r, fields[HR_FIELD_JITTER], "jitter", HR_PPM, &limit->jitter_ppm) ||
-        !hr_limits_read_percent(r, fields[HR_FIELD_CANARY], "canary", HR_PPM, &limit->canary_ppm)) {
-        return false;
+    for (enum hr_limit_field field = 0; field < HR_LIMIT_FIELDS; field++) {
+        if (!read_scalar(r, fields[field], &hr_limit_fields[field], limit)) {
+            return false;
+        }
     }
     limit->has_canary = fields[HR_FIELD_CANARY] != 0;
-    if (limit->has_canary && limit->mode == HR_SHADOW) {
-        return hr_limits_fault(r, fields[HR_FIELD_CANARY],
-                               "canary enforces a part of the keys, and \"mode: shadow\" none; remove one of them");
+    if (hr_limit_is_strict(limit) && fields[HR_FIELD_RESERVE] == 0) {
+        limit->reserve_ppm = HR_RESERVE_PPM_DEFAULT;
     }
-    return fields[HR_FIELD_WARN_AT] == 0 || limit->warn_ppm > 0 ||
-           hr_limits_fault(r, fields[HR_FIELD_WARN_AT], "warn_at must be above 0%%");
+    return true;
 }
 
-static bool read_count_denied(struct hr_limits_reader *r, hr_doc_node node, struct hr_limit *limit)
+/* Refuses a field that was given together with others that make it meaningless. */
+static bool check_combinations(struct hr_limits_reader *r, const hr_doc_node *fields, const struct hr_limit *limit)
 {
-    return hr_limits_read_bool(r, node, "count_denied", &limit->count_denied) &&
-           (!limit->count_denied || hr_algorithm_can_owe(limit->rule.algorithm) ||
-            hr_limits_fault(r, node, "count_denied needs a rate or a quota, not %s",
-                            hr_algorithm_name(limit->rule.algorithm)));
-}
-
-static bool read_cap(struct hr_limits_reader *r, const hr_doc_node *fields, struct hr_limit *limit)
-{
-    static const char *const caps[] = {[HR_CAP_STRICT] = "strict", [HR_CAP_LOOSE] = "loose"};
-    static const char *const policies[] = {[HR_PARTITION_SHARE] = "share", [HR_PARTITION_WHOLE] = "whole"};
-    static const struct hr_doc_keys cap_words = {"cap", HR_COUNT_OF(caps), caps};
-    static const struct hr_doc_keys policy_words = {"on_partition", HR_COUNT_OF(policies), policies};
-    uint32_t cap = 0, policy = 0;
-    if (!hr_limits_read_word(r, fields[HR_FIELD_CAP], &cap_words, &cap) ||
-        !hr_limits_read_word(r, fields[HR_FIELD_ON_PARTITION], &policy_words, &policy)) {
-        return false;
+    const bool is_global = limit->scope == HR_SCOPE_GLOBAL, is_loose = hr_limit_is_loose(limit);
+    const struct {
+        enum hr_limit_field field;
+        bool is_wrong;
+        const char *message;
+    } checks[] = {
+        {HR_FIELD_DURABILITY, limit->durability == HR_RESERVED && hr_algorithm_has_twin(limit->rule.algorithm),
+         "a retry_budget cannot be reserved: it has no fixed amount to reserve"},
+        {HR_FIELD_CANARY, limit->mode == HR_SHADOW,
+         "canary enforces a part of the keys, and \"mode: shadow\" none; remove one of them"},
+        {HR_FIELD_WARN_AT, limit->warn_ppm == 0, "warn_at must be above 0%"},
+        {HR_FIELD_CAP, !is_global, "cap needs \"scope: global\""},
+        {HR_FIELD_ON_PARTITION, !is_loose, "on_partition needs \"cap: loose\""},
+        {HR_FIELD_RESERVE, !is_global, "reserve needs \"scope: global\""},
+        {HR_FIELD_RESERVE, is_loose, "reserve needs \"cap: strict\""},
+        {HR_FIELD_SLACK, !is_global, "slack needs \"scope: global\""},
+        {HR_FIELD_SLACK, is_loose, "slack needs \"cap: strict\""},
+    };
+    for (size_t i = 0; i < HR_COUNT_OF(checks); i++) {
+        if (checks[i].is_wrong && fields[checks[i].field] != 0) {
+            return hr_limits_fault(r, fields[checks[i].field], "%s", checks[i].message);
+        }
     }
-    limit->cap = (enum hr_cap_mode)cap;
-    limit->on_partition = (enum hr_on_partition)policy;
-    if (fields[HR_FIELD_CAP] != 0 && limit->scope != HR_SCOPE_GLOBAL) {
-        return hr_limits_fault(r, fields[HR_FIELD_CAP], "cap needs \"scope: global\"");
-    }
-    return fields[HR_FIELD_ON_PARTITION] == 0 || hr_limit_is_loose(limit) ||
-           hr_limits_fault(r, fields[HR_FIELD_ON_PARTITION], "on_partition needs \"cap: loose\"");
+    return !limit->count_denied || hr_algorithm_can_owe(limit->rule.algorithm) ||
+           hr_limits_fault(r, fields[HR_FIELD_COUNT_DENIED], "count_denied needs a rate or a quota, not %s",
+                           hr_algorithm_name(limit->rule.algorithm));
 }
 
 static bool reduces(const struct hr_penalty *penalty)
@@ -114,60 +99,39 @@ static bool reduces(const struct hr_penalty *penalty)
     return false;
 }
 
-/* Regions divide a strict cap among them before any request comes, so it must be the same for every request. */
-static bool keeps_the_bound(struct hr_limits_reader *r, const hr_doc_node *fields, const struct hr_limit *limit)
+static bool refuse_strict(struct hr_limits_reader *r, hr_doc_node node, const char *what, const char *why)
 {
-    const struct {
-        bool is_used;
-        enum hr_limit_field field;
-        const char *what, *why;
-    } features[] = {
-        {limit->override_count > 0, HR_FIELD_OVERRIDES, "overrides",
-         "its amount is divided among the regions in advance, and cannot depend on the request"},
-        {reduces(limit->penalty), HR_FIELD_PENALTY, "a reduce step",
-         "its amount is divided among the regions in advance, and one region cannot lower it"},
-        {fields[HR_FIELD_ANCHOR_DAY] != 0, HR_FIELD_ANCHOR_DAY, "anchor_day",
-         "the regions' shares and loans last for a calendar month"},
-        {limit->count_denied, HR_FIELD_COUNT_DENIED, "count_denied", "a region cannot spend more than its share"},
-        {hr_algorithm_has_twin(limit->rule.algorithm), HR_FIELD_SCOPE, "retry_budget",
-         "it has no fixed amount to divide among the regions"},
-    };
-    for (size_t i = 0; i < HR_COUNT_OF(features); i++) {
-        if (features[i].is_used) {
-            return hr_limits_fault(r, fields[features[i].field],
-                                   "a strict cap cannot keep its bound with %s: %s; use \"cap: loose\"",
-                                   features[i].what, features[i].why);
+    return hr_limits_fault(r, node, "a strict cap cannot keep its bound with %s: %s; use \"cap: loose\"", what, why);
+}
+
+/* Regions divide a strict cap among them before any request comes, so it must be the same for every request. */
+static bool check_strict(struct hr_limits_reader *r, const hr_doc_node *fields, const struct hr_limit *limit)
+{
+    const char *algorithm = hr_algorithm_name(limit->rule.algorithm);
+    uint64_t present = hr_limit_fields_of(limit);
+    for (enum hr_limit_field field = 0; field < HR_LIMIT_FIELDS; field++) {
+        const struct hr_limit_field_spec *spec = &hr_limit_fields[field];
+        if (spec->not_strict != NULL && hr_field_is_in(field, present)) {
+            return refuse_strict(r, fields[field], spec->name, spec->not_strict);
         }
     }
+    if (reduces(limit->penalty)) {
+        return refuse_strict(r, fields[HR_FIELD_PENALTY], "a reduce step",
+                             "its amount is divided among the regions in advance, and one region cannot lower it");
+    }
+    if (hr_algorithm_has_twin(limit->rule.algorithm)) {
+        return refuse_strict(r, fields[HR_FIELD_SCOPE], algorithm,
+                             "it has no fixed amount to divide among the regions");
+    }
     return hr_algorithm_can_be_strict(limit->rule.algorithm) ||
-           hr_limits_fault(
-               r, fields[HR_FIELD_SCOPE],
-               "a global sliding_log needs \"cap: loose\"; for a strict cap use sliding_window or token_bucket");
+           hr_limits_fault(r, fields[HR_FIELD_SCOPE],
+                           "a global %s needs \"cap: loose\"; for a strict cap use sliding_window or token_bucket",
+                           algorithm);
 }
 
-static bool read_strict_cap(struct hr_limits_reader *r, const hr_doc_node *fields, struct hr_limit *limit)
+static bool check_on_full(struct hr_limits_reader *r, hr_doc_node node, const struct hr_limit *limit)
 {
-    enum hr_limit_field own = fields[HR_FIELD_RESERVE] != 0 ? HR_FIELD_RESERVE : HR_FIELD_SLACK;
-    if (!hr_limit_is_strict(limit)) {
-        return fields[own] == 0 || hr_limits_fault(r, fields[own], "%s needs \"%s\"", field_names[own],
-                                                   hr_limit_is_loose(limit) ? "cap: strict" : "scope: global");
-    }
-    limit->reserve_ppm = HR_RESERVE_PPM_DEFAULT;
-    return keeps_the_bound(r, fields, limit) &&
-           hr_limits_read_percent(r, fields[HR_FIELD_RESERVE], "reserve", HR_PPM, &limit->reserve_ppm) &&
-           hr_limits_read_percent(r, fields[HR_FIELD_SLACK], "slack", HR_PPM, &limit->slack_ppm);
-}
-
-static bool read_on_full(struct hr_limits_reader *r, hr_doc_node node, struct hr_limit *limit)
-{
-    static const char *const policies[] = {[HR_FULL_EVICT] = "evict", [HR_FULL_REFUSE] = "refuse"};
-    static const struct hr_doc_keys words = {"on_full", HR_COUNT_OF(policies), policies};
-    uint32_t policy = 0;
-    if (!hr_limits_read_word(r, node, &words, &policy)) {
-        return false;
-    }
-    limit->on_full = (enum hr_on_full)policy;
-    return node == 0 || policy == HR_FULL_REFUSE || hr_limit_can_evict(limit) ||
+    return node == 0 || limit->on_full == HR_FULL_REFUSE || hr_limit_can_evict(limit) ||
            hr_limits_fault(
                r, node,
                "on_full must be refuse: quotas, leases, reserved counters and strict global caps are never evicted");
@@ -206,19 +170,23 @@ static bool read_shard_by(struct hr_limits_reader *r, hr_doc_node node, struct h
 
 bool hr_limits_read_limit(struct hr_limits_reader *r, hr_doc_node node, struct hr_limit *limit, hr_doc_node *ret_name)
 {
+    static const char *const names[HR_LIMIT_FIELDS] = {
+#define X(value, name, ...) name,
+        HR_LIMIT_FIELD_LIST(X)
+#undef X
+    };
+    static const struct hr_doc_keys keys = {"a limit", HR_LIMIT_FIELDS, names};
     hr_doc_node fields[HR_LIMIT_FIELDS];
-    if (!hr_doc_fields(r->doc, node, &hr_limit_keys, fields, r->problem)) {
+    if (!hr_doc_fields(r->doc, node, &keys, fields, r->problem)) {
         return false;
     }
     *ret_name = fields[HR_FIELD_NAME];
     return read_name(r, node, fields[HR_FIELD_NAME], limit) &&
            hr_limits_read_description(r, fields[HR_FIELD_DESCRIPTION], &limit->description) &&
-           hr_limits_read_algorithm(r, node, fields, limit) && read_selection(r, fields, limit) &&
-           hr_limits_read_cost(r, fields[HR_FIELD_COST], limit) &&
+           hr_limits_read_algorithm(r, node, fields, limit) && read_scalars(r, fields, limit) &&
+           read_selection(r, fields, limit) && hr_limits_read_cost(r, fields[HR_FIELD_COST], limit) &&
            hr_limits_read_overrides(r, fields[HR_FIELD_OVERRIDES], limit) &&
-           hr_limits_read_penalty(r, fields[HR_FIELD_PENALTY], limit) && read_words(r, fields, limit) &&
-           read_percentages(r, fields, limit) && read_count_denied(r, fields[HR_FIELD_COUNT_DENIED], limit) &&
-           read_cap(r, fields, limit) && read_strict_cap(r, fields, limit) &&
-           read_on_full(r, fields[HR_FIELD_ON_FULL], limit) && read_shard_by(r, fields[HR_FIELD_SHARD_BY], limit) &&
-           hr_limits_read_bool(r, fields[HR_FIELD_AUDIT], "audit", &limit->audit);
+           hr_limits_read_penalty(r, fields[HR_FIELD_PENALTY], limit) && check_combinations(r, fields, limit) &&
+           (!hr_limit_is_strict(limit) || check_strict(r, fields, limit)) &&
+           check_on_full(r, fields[HR_FIELD_ON_FULL], limit) && read_shard_by(r, fields[HR_FIELD_SHARD_BY], limit);
 }

@@ -1,4 +1,4 @@
-/* Limits reader: what the parts of the limits file's parser share. For node/config/limits_*.c only.
+/* Limits reader: what the parts of the limits file's parser share. For limits_*.c only.
  *
  * Every function that returns bool is false, and every one that returns memory NULL, with the reader's problem filled
  * in. Those that read one value take node 0 for a key that was not given, and then leave the result as it is. */
@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 #include "base/span.h"
-#include "limiter/policy/limit.h"
+#include "limiter/policy/limit_field.h"
 #include "limiter/policy/policy.h"
 #include "node/config/doc/doc_yaml.h"
 #include "node/config/limits/geoip_maxminddb.h"
@@ -89,54 +89,6 @@ struct hr_amount_words {
 bool hr_limits_fault_of_amount(struct hr_limits_reader *r, hr_doc_node node, enum hr_err err,
                                const struct hr_amount_words *words);
 
-/* --- the keys of a limit --- */
-
-#define HR_LIMIT_FIELD_LIST(X)                   \
-    X(HR_FIELD_NAME, "name")                     \
-    X(HR_FIELD_DESCRIPTION, "description")       \
-    X(HR_FIELD_KEY, "key")                       \
-    X(HR_FIELD_WHEN, "when")                     \
-    X(HR_FIELD_ALGORITHM, "algorithm")           \
-    X(HR_FIELD_RATE, "rate")                     \
-    X(HR_FIELD_BURST, "burst")                   \
-    X(HR_FIELD_QUOTA, "quota")                   \
-    X(HR_FIELD_TIME_ZONE, "time_zone")           \
-    X(HR_FIELD_ANCHOR_DAY, "anchor_day")         \
-    X(HR_FIELD_SLOTS, "slots")                   \
-    X(HR_FIELD_TTL, "ttl")                       \
-    X(HR_FIELD_MAX_HOLD, "max_hold")             \
-    X(HR_FIELD_RETRY_WHEN, "retry_when")         \
-    X(HR_FIELD_RATIO, "ratio")                   \
-    X(HR_FIELD_MIN_RETRIES, "min_retries")       \
-    X(HR_FIELD_WINDOW, "window")                 \
-    X(HR_FIELD_COST, "cost")                     \
-    X(HR_FIELD_OVERRIDES, "overrides")           \
-    X(HR_FIELD_WARN_AT, "warn_at")               \
-    X(HR_FIELD_JITTER, "jitter")                 \
-    X(HR_FIELD_CANARY, "canary")                 \
-    X(HR_FIELD_PENALTY, "penalty")               \
-    X(HR_FIELD_COUNT_DENIED, "count_denied")     \
-    X(HR_FIELD_SCOPE, "scope")                   \
-    X(HR_FIELD_RESERVE, "reserve")               \
-    X(HR_FIELD_SLACK, "slack")                   \
-    X(HR_FIELD_MODE, "mode")                     \
-    X(HR_FIELD_DURABILITY, "durability")         \
-    X(HR_FIELD_ON_UNAVAILABLE, "on_unavailable") \
-    X(HR_FIELD_SHARD_BY, "shard_by")             \
-    X(HR_FIELD_AUDIT, "audit")                   \
-    X(HR_FIELD_CAP, "cap")                       \
-    X(HR_FIELD_ON_PARTITION, "on_partition")     \
-    X(HR_FIELD_ON_FULL, "on_full")
-
-enum hr_limit_field {
-#define X(value, name) value,
-    HR_LIMIT_FIELD_LIST(X)
-#undef X
-        HR_LIMIT_FIELDS
-};
-
-extern const struct hr_doc_keys hr_limit_keys;
-
 /* --- the parts. `fields` has the value of each hr_limit_field, or 0 --- */
 
 /* limits_when.c */
@@ -145,7 +97,7 @@ bool hr_limits_read_when(struct hr_limits_reader *r, hr_doc_node node, const cha
 /* Says which network a text with host bits set is in. */
 void hr_limits_describe_host_bits(struct hr_span text, struct hr_problem *ret_problem);
 
-/* limits_algorithm.c: the algorithm with its parameters, and the overrides of them. */
+/* limits_algorithm.c: the algorithm with its CUSTOM parameters and the defaults of the others; the overrides. */
 bool hr_limits_read_algorithm(struct hr_limits_reader *r, hr_doc_node node, const hr_doc_node *fields,
                               struct hr_limit *limit);
 bool hr_limits_read_overrides(struct hr_limits_reader *r, hr_doc_node node, struct hr_limit *limit);

@@ -1,6 +1,7 @@
 #include "node/config/watch/watched_limits.h"
 
 #include "base/hash.h"
+#include "limiter/policy/limit_field.h"
 #include "node/config/node/config_values.h"
 
 /* 0: the node is none, is no map, or lacks the key. */
@@ -48,13 +49,18 @@ static uint64_t hash_texts(const struct hr_doc *doc, hr_doc_node node, uint64_t 
     return seed;
 }
 
-/* Of the fields that say which counters a limit has, and where they are. */
+/* Hashes the fields of a counter's identity. Peers compare the result, so their order is fixed by the table. */
 static uint64_t digest_limit(const struct hr_doc *doc, hr_doc_node limit)
 {
-    static const char *const fields[] = {"name", "algorithm", "key", "shard_by"};
+    const char *names[HR_LIMIT_FIELDS] = {0};
+    for (const struct hr_limit_field_spec *spec = hr_limit_fields; spec < hr_limit_fields + HR_LIMIT_FIELDS; spec++) {
+        if (spec->identity > 0) {
+            names[spec->identity - 1] = spec->name;
+        }
+    }
     uint64_t digest = 0;
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
-        hr_doc_node value = find_value(doc, limit, fields[i]);
+    for (size_t i = 0; names[i] != NULL; i++) {
+        hr_doc_node value = find_value(doc, limit, names[i]);
         digest = value == 0 ? digest : hash_texts(doc, value, digest + i);
     }
     return digest;

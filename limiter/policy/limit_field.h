@@ -1,0 +1,123 @@
+/* The table of the fields of a limit. The parser, limits.get, the choice of the fast path, the upgrade check and the
+ * reload barrier all read it. A unit test holds docs/limits.schema.json against it.
+ *
+ * Thread: any. Pure. */
+#ifndef HR_LIMITER_POLICY_LIMIT_FIELD_H
+#define HR_LIMITER_POLICY_LIMIT_FIELD_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "limiter/policy/limit.h"
+
+/* Append only: error messages list the keys in this order. Columns:
+ *   1. the enum value
+ *   2. the key in a limits file
+ *   3. the first protocol level that has it (gossip/message/protocol_level.h)
+ *   4. an expression that is true if `limit` has the field, with a value other than its default
+ *   5. its type: BOOL, PERCENT, DURATION or CHOICE of a member of struct hr_limit, which is then read and written
+ *      without further code; or CUSTOM. A choice lists its names in the order of the member's enum.
+ * Optional members of struct hr_limit_field_spec follow. */
+/* clang-format off */
+#define HR_LIMIT_FIELD_LIST(X)                                                                                         \
+    X(HR_FIELD_NAME, "name", 0, true, CUSTOM, .is_fast = true, .identity = 1)                                          \
+    X(HR_FIELD_DESCRIPTION, "description", 1, limit->description.bytes > 0, CUSTOM, .is_fast = true)                   \
+    X(HR_FIELD_KEY, "key", 0, limit->key_count > 0, CUSTOM, .is_fast = true, .identity = 3)                            \
+    X(HR_FIELD_WHEN, "when", 0, limit->when_count > 0, CUSTOM, .is_fast = true)                                        \
+    X(HR_FIELD_ALGORITHM, "algorithm", 0, true, CUSTOM, .is_fast = true, .identity = 2)                                \
+    X(HR_FIELD_RATE, "rate", 0, hr_algorithm_has_rate(limit->rule.algorithm), CUSTOM,                                  \
+      .parameter_of = HR_HAS_RATE, .is_fast = true)                                                                    \
+    X(HR_FIELD_BURST, "burst", 0, hr_algorithm_is_bucket(limit->rule.algorithm) && !limit->denies_all, CUSTOM,         \
+      .parameter_of = HR_IS_BUCKET, .is_fast = true)                                                                   \
+    X(HR_FIELD_QUOTA, "quota", 0, hr_algorithm_has_calendar(limit->rule.algorithm), CUSTOM,                            \
+      .parameter_of = HR_HAS_CALENDAR, .is_fast = true)                                                                \
+    X(HR_FIELD_TIME_ZONE, "time_zone", 0, limit->rule.zone != NULL, CUSTOM,                                            \
+      .parameter_of = HR_HAS_CALENDAR, .is_fast = true)                                                                \
+    X(HR_FIELD_ANCHOR_DAY, "anchor_day", 1, limit->anchor_day > 0 || limit->anchor_from.bytes > 0, CUSTOM,             \
+      .parameter_of = HR_HAS_CALENDAR, .not_strict = "the regions' shares and loans last for a calendar month")        \
+    X(HR_FIELD_SLOTS, "slots", 0, hr_algorithm_has_leases(limit->rule.algorithm), CUSTOM,                              \
+      .parameter_of = HR_HAS_LEASES)                                                                                   \
+    X(HR_FIELD_TTL, "ttl", 0, limit->rule.ttl_ns > 0, DURATION(rule.ttl_ns), .parameter_of = HR_HAS_LEASES)            \
+    X(HR_FIELD_MAX_HOLD, "max_hold", 1, limit->rule.max_hold_ns > 0, DURATION(rule.max_hold_ns),                       \
+      .parameter_of = HR_HAS_LEASES)                                                                                   \
+    X(HR_FIELD_RETRY_WHEN, "retry_when", 1, limit->retry_when.count > 0, CUSTOM, .parameter_of = HR_HAS_TWIN)          \
+    X(HR_FIELD_RATIO, "ratio", 1, limit->retry_when.count > 0, PERCENT(rule.ratio_ppm), .parameter_of = HR_HAS_TWIN)   \
+    X(HR_FIELD_MIN_RETRIES, "min_retries", 1, limit->retry_when.count > 0, CUSTOM, .parameter_of = HR_HAS_TWIN)        \
+    X(HR_FIELD_WINDOW, "window", 1, limit->retry_when.count > 0, DURATION(rule.period_ns),                             \
+      .parameter_of = HR_HAS_TWIN)                                                                                     \
+    X(HR_FIELD_COST, "cost", 1, limit->cost_count > 0, CUSTOM)                                                         \
+    X(HR_FIELD_OVERRIDES, "overrides", 1, limit->override_count > 0, CUSTOM,                                           \
+      .not_strict = "its amount is divided among the regions in advance, and cannot depend on the request")            \
+    X(HR_FIELD_WARN_AT, "warn_at", 1, limit->warn_ppm > 0, PERCENT(warn_ppm))                                          \
+    X(HR_FIELD_JITTER, "jitter", 1, limit->jitter_ppm > 0, PERCENT(jitter_ppm))                                        \
+    X(HR_FIELD_CANARY, "canary", 1, limit->has_canary, PERCENT(canary_ppm))                                            \
+    X(HR_FIELD_PENALTY, "penalty", 1, limit->penalty != NULL, CUSTOM)                                                  \
+    X(HR_FIELD_COUNT_DENIED, "count_denied", 1, limit->count_denied, BOOL(count_denied),                               \
+      .not_strict = "a region cannot spend more than its share")                                                       \
+    X(HR_FIELD_SCOPE, "scope", 0, limit->scope != HR_SCOPE_REGION, CHOICE(scope, "region", "global"), .is_fast = true) \
+    X(HR_FIELD_RESERVE, "reserve", 0, hr_limit_is_strict(limit) && limit->reserve_ppm != HR_RESERVE_PPM_DEFAULT,       \
+      PERCENT(reserve_ppm), .is_fast = true)                                                                           \
+    X(HR_FIELD_SLACK, "slack", 0, limit->slack_ppm > 0, PERCENT(slack_ppm), .is_fast = true)                           \
+    X(HR_FIELD_MODE, "mode", 0, limit->mode != HR_ENFORCE, CHOICE(mode, "enforce", "shadow"))                          \
+    X(HR_FIELD_DURABILITY, "durability", 0, limit->durability != HR_PERIODIC,                                          \
+      CHOICE(durability, "periodic", "memory", "reserved"), .is_fast = true)                                           \
+    X(HR_FIELD_ON_UNAVAILABLE, "on_unavailable", 0, limit->on_unavailable != HR_UNAVAILABLE_LOCAL,                     \
+      CHOICE(on_unavailable, "local", "allow", "deny"), .is_fast = true)                                               \
+    X(HR_FIELD_SHARD_BY, "shard_by", 2, limit->shard_by.bytes > 0, CUSTOM, .is_fast = true, .identity = 4)             \
+    X(HR_FIELD_AUDIT, "audit", 2, limit->audit, BOOL(audit))                                                           \
+    X(HR_FIELD_CAP, "cap", 1, limit->cap != HR_CAP_STRICT, CHOICE(cap, "strict", "loose"), .is_fast = true)            \
+    X(HR_FIELD_ON_PARTITION, "on_partition", 1, limit->on_partition != HR_PARTITION_SHARE,                             \
+      CHOICE(on_partition, "share", "whole"), .is_fast = true)                                                         \
+    X(HR_FIELD_ON_FULL, "on_full", 1, limit->on_full != HR_FULL_EVICT, CHOICE(on_full, "evict", "refuse"),             \
+      .is_fast = true)
+/* clang-format on */
+
+enum hr_limit_field {
+#define X(value, ...) value,
+    HR_LIMIT_FIELD_LIST(X)
+#undef X
+        HR_LIMIT_FIELDS
+};
+
+enum hr_field_type { HR_TYPE_CUSTOM, HR_TYPE_BOOL, HR_TYPE_PERCENT, HR_TYPE_DURATION, HR_TYPE_CHOICE };
+
+struct hr_limit_field_spec {
+    const char *name;
+    uint32_t level;
+    enum hr_field_type type;
+    size_t offset; /* of its member in struct hr_limit, unless it is CUSTOM */
+    const char *const *choices;
+    uint32_t choice_count;
+
+    /* Only algorithms with this capability take the field; 0: all do. An algorithm's first parameter is required. */
+    unsigned parameter_of;
+
+    /* The paths other than the general one (enum hr_path) decide a limit that has the field correctly. */
+    bool is_fast;
+
+    /* Above 0 if the field determines which counters a limit has and where they are, so that the nodes of a region must
+     * change it together. The number is its position in the digest that they exchange (watched_limits.h). */
+    uint8_t identity;
+
+    /* The reason why a strict cap refuses the field; NULL: it is allowed. */
+    const char *not_strict;
+};
+
+extern const struct hr_limit_field_spec hr_limit_fields[HR_LIMIT_FIELDS];
+
+/* A set of fields has the bit 1 << field for each. */
+static inline bool hr_field_is_in(enum hr_limit_field field, uint64_t fields)
+{
+    return (fields >> field & 1) != 0;
+}
+
+/* The set of the fields that a limit has, by column 4. */
+uint64_t hr_limit_fields_of(const struct hr_limit *limit);
+
+bool hr_limit_has_only_fast_fields(const struct hr_limit *limit);
+
+/* The value of a field that is not CUSTOM: 0 or 1, millionths, nanoseconds, or the index of a choice. */
+uint64_t hr_limit_field_value(const struct hr_limit *limit, enum hr_limit_field field);
+
+#endif
