@@ -65,3 +65,21 @@ int hr_decimal_compare(struct hr_span a, struct hr_span b)
     order = order != 0 ? order : compare_digits(left.fraction, right.fraction);
     return left.sign * order;
 }
+
+struct hr_span hr_decimal_text(uint64_t number, uint64_t scale, char buffer[HR_DECIMAL_TEXT_BYTES])
+{
+    size_t bytes = 1;
+    for (uint64_t rest = number / scale; rest >= 10; rest /= 10) {
+        bytes++;
+    }
+    for (uint64_t rest = number / scale, i = bytes; i > 0; rest /= 10) {
+        buffer[--i] = (char)('0' + rest % 10);
+    }
+    if (number % scale > 0) {
+        buffer[bytes++] = '.';
+    }
+    for (uint64_t rest = number % scale; rest > 0; rest = rest * 10 % scale) {
+        buffer[bytes++] = (char)('0' + rest * 10 / scale);
+    }
+    return (struct hr_span){buffer, bytes};
+}

@@ -4,6 +4,7 @@
 #define HR_LIMITER_POLICY_DECIMAL_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "base/span.h"
 
@@ -12,5 +13,10 @@ bool hr_decimal_is_valid(struct hr_span text);
 
 /* Negative, 0 or positive if a is less than, equal to or greater than b. Both must be valid. */
 int hr_decimal_compare(struct hr_span a, struct hr_span b);
+
+/* Writes number / scale exactly, without trailing zeros. `scale` is a power of ten, at most 10^18. The result starts
+ * at the buffer. */
+#define HR_DECIMAL_TEXT_BYTES 21
+struct hr_span hr_decimal_text(uint64_t number, uint64_t scale, char buffer[HR_DECIMAL_TEXT_BYTES]);
 
 #endif

@@ -2,11 +2,10 @@
 
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/hash.h"
 #include "base/u128.h"
-#include "limiter/policy/limit.h"
-
-#define GAUGE_DECIMALS 6
+#include "limiter/policy/decimal.h"
 
 /* --- the set of signals --- */
 
@@ -72,26 +71,13 @@ void hr_signals_load(struct hr_signal_states *signals, const struct hr_policy *p
 /* --- changes --- */
 
 /* Writes the shortest decimal text of a value in millionths. Returns its length. */
-static uint8_t write_decimal(int64_t value, char *text)
+static uint8_t write_decimal(int64_t value, char text[HR_GAUGE_TEXT_BYTES])
 {
-    char reversed[HR_GAUGE_TEXT_BYTES];
-    uint64_t left = value < 0 ? 0 - (uint64_t)value : (uint64_t)value;
-    uint8_t bytes = 0;
-    for (int place = 0; place <= GAUGE_DECIMALS || left > 0; place++, left /= 10) {
-        if (place == GAUGE_DECIMALS && bytes > 0) {
-            reversed[bytes++] = '.';
-        }
-        if (place >= GAUGE_DECIMALS || bytes > 0 || left % 10 != 0) {
-            reversed[bytes++] = (char)('0' + left % 10);
-        }
-    }
-    if (value < 0) {
-        reversed[bytes++] = '-';
-    }
-    for (uint8_t i = 0; i < bytes; i++) {
-        text[i] = reversed[bytes - 1 - i];
-    }
-    return bytes;
+    static_assert(HR_GAUGE_TEXT_BYTES > HR_DECIMAL_TEXT_BYTES, "a sign and a decimal fit");
+    size_t sign_bytes = value < 0;
+    uint64_t magnitude = value < 0 ? 0 - (uint64_t)value : (uint64_t)value;
+    text[0] = '-';
+    return (uint8_t)(sign_bytes + hr_decimal_text(magnitude, HR_GAUGE_ONE, text + sign_bytes).bytes);
 }
 
 static void apply(struct hr_signal_states *signals, struct hr_signal_state *state, struct hr_signal_change change)

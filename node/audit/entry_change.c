@@ -3,7 +3,7 @@
 
 #include "node/audit/entry.h"
 #include "node/audit/json_out.h"
-#include "node/core/limit_map.h"
+#include "rpc/msgpack/to_json.h"
 
 /* --- a limit, whose conditions hold attribute values --- */
 

@@ -2,13 +2,8 @@
 
 #include <string.h>
 
-#include "base/utf8.h"
+#include "limiter/policy/decimal.h"
 #include "limiter/policy/limit_field.h"
-#include "rpc/msgpack/frame.h"
-#include "rpc/msgpack/scalar.h"
-#include "rpc/msgpack/unpack.h"
-
-/* --- a limit as a map --- */
 
 /* A short text, such as "50/s" or "10 per 3s". */
 struct text {
@@ -23,17 +18,14 @@ static void add(struct text *text, const char *string)
     text->bytes += bytes;
 }
 
+static void add_decimal(struct text *text, uint64_t number, uint64_t scale)
+{
+    text->bytes += hr_decimal_text(number, scale, text->at + text->bytes).bytes;
+}
+
 static void add_number(struct text *text, uint64_t number)
 {
-    char digits[20];
-    size_t count = 0;
-    do {
-        digits[count++] = (char)('0' + number % 10);
-        number /= 10;
-    } while (number > 0);
-    while (count > 0) {
-        text->at[text->bytes++] = digits[--count];
-    }
+    add_decimal(text, number, 1);
 }
 
 /* Uses the largest unit that divides the period. The parser guarantees that periods are whole milliseconds. */
@@ -53,16 +45,6 @@ static void add_period(struct text *text, uint64_t period_ns)
     }
     add_number(text, period_ns / units[unit].ns);
     add(text, units[unit].name);
-}
-
-/* Writes number / scale exactly, without trailing zeros. `scale` is a power of ten. */
-static void add_decimal(struct text *text, uint64_t number, uint64_t scale)
-{
-    add_number(text, number / scale);
-    add(text, number % scale > 0 ? "." : "");
-    for (uint64_t rest = number % scale; rest > 0; rest = rest * 10 % scale) {
-        add_number(text, rest * 10 / scale);
-    }
 }
 
 static void pack_string(struct hr_packer *packer, const char *string)
@@ -455,153 +437,4 @@ static void put_limit(struct map *map, const void *source)
 void hr_pack_limit(struct hr_packer *packer, const struct hr_limit *limit)
 {
     pack_map(packer, put_limit, limit);
-}
-
-/* --- a value as JSON --- */
-
-static void write_raw(struct hr_packer *text, const char *string)
-{
-    hr_pack_raw(text, string, strlen(string));
-}
-
-static void write_escaped(struct hr_packer *text, uint32_t code)
-{
-    static const char digits[] = "0123456789abcdef";
-    char escape[6] = {'\\', 'u', digits[code >> 12], digits[code >> 8 & 15], digits[code >> 4 & 15], digits[code & 15]};
-    if (code == '"' || code == '\\') {
-        escape[1] = (char)code;
-        hr_pack_raw(text, escape, 2);
-    } else {
-        hr_pack_raw(text, escape, sizeof(escape));
-    }
-}
-
-/* The JSON is read as YAML, which folds U+0085, U+2028 and U+2029 as line breaks and refuses unprintable characters. */
-static bool needs_escape(uint32_t code)
-{
-    return code < 0x20 || code == '"' || code == '\\' || (code >= 0x7f && code < 0xa0) || code == 0x2028 ||
-           code == 0x2029 || code == 0xfeff || code == 0xfffe || code == 0xffff;
-}
-
-static enum hr_err write_string(struct hr_packer *text, struct hr_span string)
-{
-    if (!hr_utf8_is_valid(string)) {
-        return HR_E_INVALID;
-    }
-    hr_pack_raw(text, "\"", 1);
-    for (size_t i = 0; i < string.bytes;) {
-        uint8_t first = (uint8_t)string.at[i];
-        size_t bytes = 1U + (first >= 0xc0) + (first >= 0xe0) + (first >= 0xf0);
-        uint32_t code = first & (0xffU >> bytes);
-        for (size_t k = 1; k < bytes; k++) {
-            code = code << 6 | ((uint8_t)string.at[i + k] & 0x3fU);
-        }
-        if (needs_escape(code)) {
-            write_escaped(text, code);
-        } else {
-            hr_pack_raw(text, &string.at[i], bytes);
-        }
-        i += bytes;
-    }
-    hr_pack_raw(text, "\"", 1);
-    return HR_OK;
-}
-
-static enum hr_err write_number(struct hr_unpacker *in, struct hr_packer *text)
-{
-    int64_t number;
-    enum hr_err err = hr_unpack_signed(in, &number);
-    if (err == HR_OK) {
-        struct text digits = {.bytes = 0};
-        if (number < 0) {
-            add(&digits, "-");
-        }
-        add_number(&digits, number < 0 ? UINT64_C(0) - (uint64_t)number : (uint64_t)number);
-        hr_pack_raw(text, digits.at, digits.bytes);
-    }
-    return err;
-}
-
-/* Writes a whole number exactly, and any other number to six decimals, which is the precision of gauges. */
-static enum hr_err write_real(struct hr_unpacker *in, struct hr_packer *text)
-{
-    struct text digits = {.bytes = 0};
-    uint64_t whole;
-    int64_t millionths;
-    if (hr_unpack_integral(in, &whole) == HR_OK) {
-        add_number(&digits, whole);
-    } else if (hr_unpack_millionths(in, &millionths) == HR_OK) {
-        add(&digits, millionths < 0 ? "-" : "");
-        add_decimal(&digits, (uint64_t)(millionths < 0 ? -millionths : millionths), HR_MILLIONTHS);
-    } else {
-        return HR_E_INVALID;
-    }
-    hr_pack_raw(text, digits.at, digits.bytes);
-    return HR_OK;
-}
-
-static enum hr_err write_value(struct hr_unpacker *in, struct hr_packer *text, unsigned depth);
-
-static enum hr_err write_items(struct hr_unpacker *in, struct hr_packer *text, uint32_t count, bool is_map,
-                               unsigned depth)
-{
-    enum hr_err err = HR_OK;
-    write_raw(text, is_map ? "{" : "[");
-    for (uint32_t i = 0; i < count && err == HR_OK; i++) {
-        struct hr_span key;
-        write_raw(text, i == 0 ? "" : ",");
-        if (is_map) {
-            err = hr_unpack_text(in, &key);
-            err = err == HR_OK ? write_string(text, key) : err;
-            write_raw(text, ":");
-        }
-        err = err == HR_OK ? write_value(in, text, depth + 1) : err;
-    }
-    write_raw(text, is_map ? "}" : "]");
-    return err;
-}
-
-static enum hr_err write_value(struct hr_unpacker *in, struct hr_packer *text, unsigned depth)
-{
-    enum hr_kind kind;
-    uint32_t count;
-    struct hr_span string;
-    bool flag;
-    enum hr_err err = depth > HR_NESTING_MAX ? HR_E_TOO_MANY : hr_unpack_peek(in, &kind);
-    if (err != HR_OK) {
-        return err;
-    }
-    switch (kind) {
-    case HR_KIND_NIL:
-        write_raw(text, "null");
-        return hr_unpack_nil(in);
-    case HR_KIND_BOOL:
-        err = hr_unpack_bool(in, &flag);
-        write_raw(text, err == HR_OK && flag ? "true" : "false");
-        return err;
-    case HR_KIND_WHOLE:
-    case HR_KIND_NEGATIVE:
-        return write_number(in, text);
-    case HR_KIND_TEXT:
-        err = hr_unpack_text(in, &string);
-        return err == HR_OK ? write_string(text, string) : err;
-    case HR_KIND_ARRAY:
-        err = hr_unpack_array(in, &count);
-        return err == HR_OK ? write_items(in, text, count, false, depth) : err;
-    case HR_KIND_MAP:
-        err = hr_unpack_map(in, &count);
-        return err == HR_OK ? write_items(in, text, count, true, depth) : err;
-    case HR_KIND_REAL:
-        return write_real(in, text);
-    case HR_KIND_EXT:
-        return HR_E_INVALID;
-    }
-    return HR_E_INVALID;
-}
-
-enum hr_err hr_value_to_json(struct hr_span value, struct hr_packer *text)
-{
-    struct hr_unpacker in = {.left = value};
-    enum hr_err err = write_value(&in, text, 1);
-    return err == HR_OK && in.left.bytes > 0 ? HR_E_CORRUPT : err;
 }

@@ -11,6 +11,7 @@
 #include "node/config/limits/limits_notes.h"
 #include "node/config/limits/limits_yaml.h"
 #include "node/core/limit_map.h"
+#include "rpc/msgpack/to_json.h"
 
 #define MAP_BYTES_MAX 65536
 #define INPUT_BYTES_MAX 4096 /* the grammar has no more to show in longer files */

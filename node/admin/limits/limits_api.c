@@ -10,6 +10,7 @@
 #include "node/admin/limits/upgrade.h"
 #include "node/admin/preflight.h"
 #include "node/core/limit_map.h"
+#include "rpc/msgpack/to_json.h"
 
 #define JSON_BYTES_MAX 32768U
 

@@ -15,6 +15,7 @@
 #include "node/config/limits/limits_yaml.h"
 #include "node/core/limit_map.h"
 #include "node/daemon/start/temp_folder.h"
+#include "rpc/msgpack/to_json.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 

@@ -10,6 +10,7 @@
 #include "limiter/policy/limit_field.h"
 #include "node/config/limits/limits_yaml.h"
 #include "node/core/limit_map.h"
+#include "rpc/msgpack/to_json.h"
 
 #define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
 #define RATE "rate: 1/s, "

@@ -12,6 +12,7 @@
 #include "node/config/limits/limits_yaml.h"
 #include "node/config/limits/list_file.h"
 #include "node/core/limit_map.h"
+#include "rpc/msgpack/to_json.h"
 
 #define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
 #define POLICY "lists: {vip: [a]}\nsignals: {db: {}, cpu: {gauge: true}}\n"

@@ -1,0 +1,16 @@
+/* Converts MessagePack to JSON that is also valid YAML with the same meaning.
+ *
+ * Thread: any. Pure. Memory: the caller's. */
+#ifndef HR_RPC_MSGPACK_TO_JSON_H
+#define HR_RPC_MSGPACK_TO_JSON_H
+
+#include "base/err.h"
+#include "base/span.h"
+#include "rpc/msgpack/pack_msgpack.h"
+
+/* Writes any MessagePack value as JSON without spaces, using the packer as a bounded text buffer. Map keys must be
+ * text. HR_E_INVALID: a value that JSON cannot represent, or text that is not UTF-8. HR_E_TOO_MANY: nested too
+ * deeply. */
+HR_MUST enum hr_err hr_value_to_json(struct hr_span value, struct hr_packer *text);
+
+#endif
