@@ -10,7 +10,8 @@
 #include "node/admin/dashboard/dashboard.h"
 #include "node/admin/limits/cap_aliases.h"
 #include "node/admin/limits/envoy_caps.h"
-#include "node/admin/limits/limits_api.h"
+#include "node/admin/limits/limits_reload.h"
+#include "node/admin/limits/limits_replication.h"
 #include "node/admin/lists/live_status.h"
 #include "node/admin/lists/live_store.h"
 #include "node/admin/log_fd.h"
@@ -275,7 +276,7 @@ static void take_limits(void *user, struct hr_limits_file *file, const struct hr
         return;
     }
     stop_others(&daemon->threads[0]);
-    hr_limits_api_reload(&daemon->control, file, problem, hr_clock_now(&daemon->clock));
+    hr_limits_reload(&daemon->control, file, problem, hr_clock_now(&daemon->clock));
     hr_audit_note_reload(daemon->control.audit, "limits", !daemon->control.has_reload_fault);
     let_others_go(&daemon->threads[0]);
 }
@@ -349,7 +350,7 @@ static void turn(void *user, struct hr_now now)
     hr_dashboard_turn(daemon->control.dashboard, now);
     if (hr_core_has_map_entry(daemon->core) || hr_cap_aliases_are_due(&daemon->control)) {
         stop_others(&daemon->threads[0]);
-        hr_limits_api_turn(&daemon->control, now);
+        hr_limits_receive(&daemon->control, now);
         let_others_go(&daemon->threads[0]);
     }
 }

@@ -1,6 +1,6 @@
 #include "node/admin/limits/envoy_caps.h"
 
-#include "node/admin/limits/limits_api.h"
+#include "node/admin/limits/limits_install.h"
 #include "node/admin/preflight.h"
 #include "node/door/envoy/config/strict_caps.h"
 
@@ -35,6 +35,7 @@ bool hr_envoy_caps_start(struct hr_control *control, struct hr_problem *ret_prob
 bool hr_envoy_caps_reload(struct hr_control *control, const struct hr_doors *fresh, struct hr_problem *ret_problem)
 {
     const struct hr_limit_set *set = prepare(control, fresh, ret_problem);
-    return hr_limits_api_adopt(control, set, hr_clock_now(control->clock), ret_problem) ||
+    return (hr_limits_are_acceptable(control, set, ret_problem) &&
+            hr_limits_install(control, set, hr_clock_now(control->clock), ret_problem)) ||
            blame_folder(control, ret_problem);
 }

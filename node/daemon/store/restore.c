@@ -1,6 +1,6 @@
 #include "node/daemon/store/restore.h"
 
-#include "node/admin/limits/limits_api.h"
+#include "node/admin/limits/limit_record.h"
 #include "node/admin/lists/live_store.h"
 #include "node/daemon/store/generation.h"
 #include "node/daemon/store/secret_mark.h"
