@@ -1,7 +1,6 @@
 #include "limiter/algorithm/algorithm.h"
 
-#include <assert.h>
-
+#include "base/assert.h"
 #include "base/inline.h"
 
 static_assert(sizeof(union hr_state) == 24, "the cell layout in memory/table.h depends on this size");
@@ -79,6 +78,8 @@ bool hr_state_is_untouched(const union hr_state *state, const struct hr_rule *ru
 void hr_state_take(union hr_state *state, const struct hr_rule *rule, uint64_t cost, struct hr_grant grant,
                    const struct hr_context *context)
 {
+    hr_assert(cost >= 1);
+    hr_assert(cost <= HR_COST_MAX);
     ops(rule)->take(state, rule, cost, grant, context);
 }
 
@@ -146,6 +147,7 @@ void hr_state_clear(union hr_state *state, const struct hr_rule *rule, const str
 void hr_state_adopt(union hr_state *state, const struct hr_rule *from, const struct hr_rule *to, int64_t to_period,
                     const struct hr_context *context)
 {
+    hr_assert(hr_algorithm_is_same(from->algorithm, to->algorithm));
     if (ops(to)->adopt != NULL) {
         ops(to)->adopt(state, from, to, to_period, context);
     } else {

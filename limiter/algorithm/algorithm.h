@@ -157,7 +157,7 @@ void hr_state_advance(union hr_state *state, const struct hr_rule *rule, const s
 bool hr_state_fits(const union hr_state *state, const struct hr_rule *rule, uint64_t cost,
                    const struct hr_context *context);
 
-/* Requires: cost is at least 1 and fits, and the pools have what hr_state_needs_room returned. */
+/* Takes a cost of at least 1 that fits. The pools must have what hr_state_needs_room returned. */
 void hr_state_take(union hr_state *state, const struct hr_rule *rule, uint64_t cost, struct hr_grant grant,
                    const struct hr_context *context);
 

@@ -1,5 +1,6 @@
 #include "limiter/algorithm/concurrency.h"
 
+#include "base/assert.h"
 #include "base/defect.h"
 #include "limiter/algorithm/algorithm.h"
 #include "limiter/memory/budget.h"
@@ -54,6 +55,8 @@ static void link_lease(struct hr_concurrency *slots, struct hr_lease_pool *pool,
 
 void hr_concurrency_end(struct hr_concurrency *slots, struct hr_lease_pool *pool, uint32_t lease)
 {
+    hr_assert(!pool->leases[lease].is_ended);
+    hr_assert(pool->leases[lease].slots <= slots->held);
     slots->held -= pool->leases[lease].slots;
     unlink_lease(slots, pool, lease);
     hr_lease_free(pool, lease);
@@ -69,6 +72,7 @@ static hr_ns lifetime(const struct hr_rule *rule, hr_ns age)
 uint32_t hr_concurrency_take(struct hr_concurrency *slots, const struct hr_rule *rule, struct hr_lease_pool *pool,
                              uint64_t cost, struct hr_grant grant, hr_ns now)
 {
+    hr_assert(cost >= 1);
     uint32_t index = hr_lease_new(pool, grant.lease);
     struct hr_lease *lease = &pool->leases[index];
     lease->counter = grant.counter;

@@ -24,7 +24,7 @@ struct hr_grant {
     bool is_saved; /* the lease is written to the store */
 };
 
-/* Requires: cost is at least 1 and fits, a lease is available, and no lease has this id. Returns the lease's index. */
+/* Grants a lease for `cost` slots, as hr_lease_new allows, and returns its index. */
 uint32_t hr_concurrency_take(struct hr_concurrency *slots, const struct hr_rule *rule, struct hr_lease_pool *pool,
                              uint64_t cost, struct hr_grant grant, hr_ns now);
 

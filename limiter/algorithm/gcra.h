@@ -47,7 +47,7 @@ struct hr_gcra {
     ensures \result <==> hr_gcra_debt(gcra, rule, now) + cost * rule->period_ns <= hr_gcra_full(rule); */
 bool hr_gcra_fits(const struct hr_gcra *gcra, const struct hr_rule *rule, uint64_t cost, hr_ns now);
 
-/* Takes cost. Requires: it fits. */
+/* Takes a cost that fits. */
 /*@ requires hr_gcra_is_sound(gcra, rule, now) && cost <= HR_COST_MAX;
     requires hr_gcra_debt(gcra, rule, now) + cost * rule->period_ns <= hr_gcra_full(rule);
     requires \valid(gcra) && \separated(gcra, rule);

@@ -1,5 +1,6 @@
 #include "limiter/algorithm/lease.h"
 
+#include "base/assert.h"
 #include "limiter/memory/budget.h"
 
 uint32_t hr_lease_bucket_count(uint32_t lease_count)
@@ -75,6 +76,8 @@ static uint32_t revive(struct hr_lease_pool *pool, uint32_t index)
 
 uint32_t hr_lease_new(struct hr_lease_pool *pool, struct hr_id128 id)
 {
+    hr_assert(hr_lease_pool_has_room_for(pool, id));
+    hr_assert(hr_lease_find(pool, id) == 0);
     uint32_t ended = find_any(pool, id), index = pool->free_head;
     if (ended != 0) {
         return revive(pool, ended);
@@ -93,6 +96,7 @@ uint32_t hr_lease_new(struct hr_lease_pool *pool, struct hr_id128 id)
 
 static void put_free(struct hr_lease_pool *pool, uint32_t index)
 {
+    hr_assert(!pool->leases[index].is_queued);
     uint32_t *link = bucket_of(pool, pool->leases[index].id);
     while (*link != index) {
         link = &pool->leases[*link].chain;

@@ -58,8 +58,8 @@ static inline struct hr_id128 hr_lease_id_of(struct hr_id128 name, struct hr_id1
 uint32_t hr_lease_find_named(const struct hr_lease_pool *pool, struct hr_id128 name);
 uint32_t hr_lease_find(const struct hr_lease_pool *pool, struct hr_id128 id);
 
-/* hr_lease_new allocates a lease with this id. It reuses an ended lease of the same id that is still in the save queue.
- * Requires: the pool has room for it, and no live lease has that id. */
+/* hr_lease_new allocates a lease with an id that no live lease has; the pool must have room for it. It reuses an ended
+ * lease of the same id that is still in the save queue. */
 bool hr_lease_pool_has_room_for(const struct hr_lease_pool *pool, struct hr_id128 id);
 uint32_t hr_lease_new(struct hr_lease_pool *pool, struct hr_id128 id);
 

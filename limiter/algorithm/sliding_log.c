@@ -1,7 +1,6 @@
 #include "limiter/algorithm/sliding_log.h"
 
-#include <assert.h>
-
+#include "base/assert.h"
 #include "base/defect.h"
 #include "limiter/algorithm/algorithm.h"
 #include "limiter/memory/budget.h"
@@ -18,9 +17,10 @@ uint32_t hr_log_pool_available(const struct hr_log_pool *pool)
     return pool->free_count + (pool->block_count - pool->fresh);
 }
 
-/* Requires: a block is available. Prefers freed blocks to unused ones, so that memory is touched only when needed. */
+/* Prefers freed blocks to unused ones, so that memory is touched only when needed. */
 static uint32_t allocate_block(struct hr_log_pool *pool)
 {
+    hr_assert(hr_log_pool_available(pool) > 0);
     uint32_t index = pool->free_head;
     if (index == 0) {
         index = pool->fresh++;
@@ -44,6 +44,7 @@ static void free_block(struct hr_log_pool *pool, uint32_t index)
 
 static void drop_oldest_block(struct hr_sliding_log *log, struct hr_log_pool *pool)
 {
+    hr_assert(pool->blocks[log->head].cost_sum <= log->used);
     uint32_t index = log->head;
     log->used -= pool->blocks[index].cost_sum;
     log->head = pool->blocks[index].next;
@@ -108,6 +109,8 @@ static void append_block(struct hr_sliding_log *log, struct hr_log_pool *pool)
 
 void hr_sliding_log_take(struct hr_sliding_log *log, struct hr_log_pool *pool, uint64_t cost, hr_ns now)
 {
+    hr_assert(cost >= 1);
+    hr_assert(log->used + cost <= HR_LOG_LIMIT_MAX);
     if (hr_sliding_log_needs_block(log, pool, now)) {
         append_block(log, pool);
     }
@@ -124,9 +127,10 @@ void hr_sliding_log_take(struct hr_sliding_log *log, struct hr_log_pool *pool, u
     log->used += (uint32_t)cost;
 }
 
-/* Subtracts cost, which is at most the block's cost_sum, from its newest entries. */
+/* Subtracts cost from the block's newest entries. */
 static void give_back_newest(struct hr_log_block *block, uint64_t cost)
 {
+    hr_assert(cost <= block->cost_sum);
     block->cost_sum -= (uint32_t)cost;
     while (cost > 0) {
         uint32_t *newest = &block->cost[block->first + block->count - 1];
@@ -221,6 +225,7 @@ static void remove_entry(struct hr_log_block *block, uint32_t slot)
 /* The time of the entry at which the costs, summed from the oldest, reach `needed` (1 to log->used). */
 static hr_ns time_of_oldest(const struct hr_sliding_log *log, const struct hr_log_pool *pool, uint64_t needed)
 {
+    hr_assert(needed <= log->used);
     const struct hr_log_block *block = &pool->blocks[log->head];
     while (block->cost_sum < needed) {
         needed -= block->cost_sum;

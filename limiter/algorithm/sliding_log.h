@@ -54,7 +54,7 @@ void hr_sliding_log_advance(struct hr_sliding_log *log, const struct hr_rule *ru
 /* True if a take at `now` needs a new block. */
 bool hr_sliding_log_needs_block(const struct hr_sliding_log *log, const struct hr_log_pool *pool, hr_ns now);
 
-/* Requires: cost fits, and a block is available if one is needed. */
+/* Logs a cost that fits. The pool must have a block if one is needed. */
 void hr_sliding_log_take(struct hr_sliding_log *log, struct hr_log_pool *pool, uint64_t cost, hr_ns now);
 
 /* Refunds cost from the newest entries first, at most down to empty. O(blocks) if it empties a block. */

@@ -8,12 +8,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/assert.h"
+
 #define HR_DAYS_PER_400_YEARS INT64_C(146097)
 #define HR_DAYS_FROM_YEAR_1_TO_1970 INT64_C(719162)
 
-/* Division that rounds down, and its remainder, 0 to b - 1. Requires: b > 0. */
+/* Division that rounds down, and its remainder, 0 to b - 1. */
 static inline int64_t hr_floor_div(int64_t a, int64_t b)
 {
+    hr_assert(b > 0);
     return a / b - (a % b < 0);
 }
 

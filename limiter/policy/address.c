@@ -3,6 +3,8 @@
 #include <arpa/inet.h>
 #include <string.h>
 
+#include "base/assert.h"
+
 /* Up to five digits, with a value of at most max. */
 static bool read_whole(struct hr_span text, unsigned max, unsigned *ret_number)
 {
@@ -124,6 +126,7 @@ bool hr_ip_parse_endpoint(struct hr_span text, struct hr_cidr *ret_address)
 
 struct hr_cidr hr_cidr_truncate(const struct hr_cidr *address, unsigned bits)
 {
+    hr_assert(bits <= address->prefix_bits);
     struct hr_cidr network = {.family_bytes = address->family_bytes, .prefix_bits = (uint8_t)bits};
     memcpy(network.address, address->address, bits / 8);
     if (bits % 8 != 0) {

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/u128.h"
 #include "base/utf8.h"
 #include "limiter/algorithm/algorithm.h"
@@ -86,6 +87,9 @@ static uint64_t denominator_of(uint64_t amount, uint32_t ppm)
 
 struct hr_rule hr_rule_scale(const struct hr_rule *rule, uint32_t ppm)
 {
+    hr_assert(ppm >= 1);
+    hr_assert(ppm <= HR_SCALE_PPM_MAX);
+    hr_assert(!hr_algorithm_has_twin(rule->algorithm));
     struct hr_rule result = *rule;
     result.capacity =
         scaled(rule->capacity, ppm, hr_algorithm_has_log(rule->algorithm) ? HR_LOG_LIMIT_MAX : HR_COST_MAX);

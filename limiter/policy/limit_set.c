@@ -2,6 +2,7 @@
 
 #include <stdalign.h>
 
+#include "base/assert.h"
 #include "base/bump.h"
 #include "base/hash.h"
 #include "base/load.h"
@@ -398,6 +399,7 @@ static bool add_attribute(const struct hr_limit_set *set, const struct hr_set_en
 static inline enum hr_err match_attributes(const struct hr_limit_set *set, const struct hr_attribute *attributes,
                                            uint32_t attribute_count, struct hr_match *ret_match)
 {
+    hr_assert(attribute_count <= HR_STAGED_MAX);
     const struct hr_set_entry *names[HR_STAGED_MAX];
     uint32_t known = 0;
     for (uint32_t i = 0; i < attribute_count; i++) {

@@ -1,5 +1,6 @@
 #include "limiter/policy/stage.h"
 
+#include "base/assert.h"
 #include "limiter/policy/fold.h"
 #include "limiter/policy/match.h"
 #include "limiter/signal/live.h"
@@ -38,6 +39,7 @@ bool hr_staged_holds(const struct hr_staged *staged, struct hr_when when)
 
 static void add(struct hr_staged *staged, struct hr_attribute attribute, struct hr_span key)
 {
+    hr_assert(staged->attribute_count < HR_STAGED_MAX);
     staged->own_attributes[staged->attribute_count] = attribute;
     staged->own_keys[staged->attribute_count++] = (struct hr_attribute){attribute.name, key};
 }

@@ -5,6 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/assert.h"
+
 /* A status is a number from 0 to HR_STATUS_CODE_MAX, or HR_STATUS_TIMEOUT. */
 #define HR_STATUS_CODE_MAX 999
 #define HR_STATUS_TIMEOUT 1000
@@ -18,19 +20,10 @@ static inline bool hr_status_set_has(const struct hr_status_set *set, uint32_t s
     return status <= HR_STATUS_TIMEOUT && (set->bits[status / 64] >> status % 64 & 1) != 0;
 }
 
-/* status is at most HR_STATUS_TIMEOUT. */
 static inline void hr_status_set_add(struct hr_status_set *set, uint32_t status)
 {
+    hr_assert(status <= HR_STATUS_TIMEOUT);
     set->bits[status / 64] |= UINT64_C(1) << status % 64;
-}
-
-static inline bool hr_status_set_is_empty(const struct hr_status_set *set)
-{
-    uint64_t any = 0;
-    for (unsigned i = 0; i < sizeof(set->bits) / sizeof(set->bits[0]); i++) {
-        any |= set->bits[i];
-    }
-    return any == 0;
 }
 
 #endif

@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/assert.h"
 #include "base/le.h"
 #include "limiter/policy/limit.h"
 
@@ -36,9 +37,10 @@ static inline enum hr_mode hr_terms_mode(const struct hr_terms *terms, const str
     return terms->is_shadow ? HR_SHADOW : limit->mode;
 }
 
-/* The rule that applies before any penalty. Requires: the limit has that override. */
+/* The rule that applies before any penalty. */
 static inline const struct hr_rule *hr_terms_rule(const struct hr_terms *terms, const struct hr_limit *limit)
 {
+    hr_assert(terms->override <= limit->override_count);
     return terms->override == 0 ? &limit->rule : &limit->overrides[terms->override - 1].rule;
 }
 

@@ -29,8 +29,8 @@ bool hr_limit_is_enforced_for(const struct hr_limit *limit, const struct hr_stag
  * is empty. */
 bool hr_limit_satisfies_rule(const struct hr_limit *limit, const struct hr_staged *staged);
 
-/* Requires: the limit applies to the request. HR_E_INVALID, with *ret_fault: the attribute for the cost or the anchor
- * day is missing or malformed. A reset or report reads neither. */
+/* For a limit that applies to the request. HR_E_INVALID, with *ret_fault: the attribute for the cost or the anchor day
+ * is missing or malformed. A reset or report reads neither. */
 HR_MUST enum hr_err hr_terms_of(const struct hr_limit *limit, const struct hr_staged *staged, enum hr_purpose purpose,
                                 struct hr_terms *ret_terms, struct hr_request_fault *ret_fault);
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/le.h"
 #include "limiter/policy/fold.h"
 
@@ -133,7 +134,7 @@ static void account(struct hr_list_edits *edits, const struct hr_list_edit *edit
     segment->is_unsaved = edits->has_unsaved = true;
 }
 
-/* Requires: the entry has an edit already, or its segment has room. */
+/* Inserts the edit, or replaces the edit of the same entry. */
 static void put(struct hr_list_edits *edits, const struct hr_list_edit *edit)
 {
     struct hr_list_segment *segment = &edits->segments[hr_list_segment_of(edit->id)];
@@ -141,6 +142,7 @@ static void put(struct hr_list_edits *edits, const struct hr_list_edit *edit)
     if (range.at < range.end && !is_before(edit, range.at)) {
         account(edits, range.at, -1);
     } else {
+        hr_assert(segment->count < HR_LIST_SEGMENT_EDITS_MAX);
         memmove(range.at + 1, range.at, (size_t)(range.end - range.at) * sizeof(*range.at));
     }
     *range.at = *edit;

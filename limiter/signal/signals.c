@@ -169,6 +169,7 @@ static void advance_version(struct hr_signal_states *signals, struct hr_signal_s
 
 void hr_signals_trip(struct hr_signal_states *signals, uint32_t breaker, hr_ns now)
 {
+    hr_assert(!has_opened(&signals->all[breaker]));
     advance_version(signals, &signals->all[breaker], 1, now);
 }
 

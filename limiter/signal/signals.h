@@ -91,7 +91,7 @@ struct hr_report_counts hr_signals_counts(const struct hr_signal_states *signals
 /* True if these counts open the breaker. */
 bool hr_signal_is_failing(const struct hr_signal *spec, struct hr_report_counts counts);
 
-/* Opens a breaker. Requires: it is closed, and its version is even. */
+/* Opens a closed breaker, whose version must be even. */
 void hr_signals_trip(struct hr_signal_states *signals, uint32_t breaker, hr_ns now);
 
 /* Applies a change from another worker or node, if it is newer. */

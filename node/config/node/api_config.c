@@ -3,6 +3,8 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "base/assert.h"
+
 #define MAX_DELAY_NS_DEFAULT (5 * HR_NS_PER_S)
 
 static const struct {
@@ -14,12 +16,13 @@ static const struct {
 };
 #define NAMED_NETWORK_COUNT (sizeof(named_networks) / sizeof(named_networks[0]))
 
-/* How many networks have this name. Requires: there is room for them. */
+/* Adds the networks with this name, and returns their number. */
 static uint32_t add_named(struct hr_api_config *config, struct hr_span name)
 {
     uint32_t before = config->proxy_count;
     for (size_t i = 0; i < NAMED_NETWORK_COUNT; i++) {
         if (hr_span_equal(name, hr_span_of(named_networks[i].name))) {
+            hr_assert(config->proxy_count < HR_TRUSTED_PROXIES_MAX);
             struct hr_cidr *next = &config->proxies[config->proxy_count];
             config->proxy_count += hr_cidr_parse(hr_span_of(named_networks[i].network), next) == HR_OK;
         }

@@ -107,7 +107,9 @@ static void no_window_overflows_at_the_bounds_of_every_number(void **state)
         uint64_t room = hr_state_remaining(&sliding, &rule, AT(now));
         assert_true(hr_state_fits(&sliding, &rule, room, AT(now)));
         assert_false(hr_state_fits(&sliding, &rule, room + 1, AT(now)));
-        hr_state_take(&sliding, &rule, room, (struct hr_grant){.is_saved = false}, AT(0));
+        if (room > 0) {
+            hr_state_take(&sliding, &rule, room, (struct hr_grant){.is_saved = false}, AT(0));
+        }
         assert_true(hr_state_retry_ms(&sliding, &rule, HR_COST_MAX, AT(now)) > 0);
         assert_true(hr_state_reset_ms(&sliding, &rule, AT(now)) > 0);
         rule.algorithm = HR_FIXED_WINDOW;
