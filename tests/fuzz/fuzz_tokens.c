@@ -30,7 +30,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
         return 0;
     }
     const struct hr_token *seeded = find(tokens, HR_SPAN("a"));
-    require(hr_tokens_count(tokens) <= HR_TOKENS_MAX);
     require(find(tokens, HR_SPAN("")) == NULL && find(tokens, text) == NULL);
     require(seeded == NULL || (seeded->role <= HR_ROLE_ADMIN && seeded->name[0] > ' ' &&
                                memchr(seeded->name, '\0', sizeof(seeded->name)) != NULL));

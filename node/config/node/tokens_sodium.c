@@ -41,11 +41,6 @@ const struct hr_token *hr_tokens_find(const struct hr_tokens *tokens, const stru
     return found == 0 ? NULL : &tokens->all[found - 1];
 }
 
-uint32_t hr_tokens_count(const struct hr_tokens *tokens)
-{
-    return tokens->count;
-}
-
 /* --- one line --- */
 
 static bool is_blank(char byte)

@@ -37,8 +37,6 @@ HR_MUST struct hr_tokens *hr_tokens_parse(struct hr_span text, const char *path,
 /* NULL is allowed. */
 void hr_tokens_free(struct hr_tokens *tokens);
 
-uint32_t hr_tokens_count(const struct hr_tokens *tokens);
-
 struct hr_token_digest hr_token_digest(struct hr_span token);
 
 /* NULL: there is none. Compares with every digest, each in constant time. */

@@ -29,7 +29,6 @@ static void ordinary_spellings_are_read(void **state)
         "f", &problem);
     (void)state;
     assert_non_null(tokens);
-    assert_int_equal(hr_tokens_count(tokens), 2);
     assert_int_equal(find(tokens, "a")->role, HR_ROLE_CHECK);
     assert_int_equal(find(tokens, "b")->role, HR_ROLE_ADMIN);
     assert_string_equal(find(tokens, "b")->name, "ann@example.org");
