@@ -40,7 +40,8 @@ void hr_limits_api_get(struct hr_control *control, const struct hr_params *param
     hr_pack_limit(out, limit);
 }
 
-/* Older nodes know fewer spellings, such as "100/minute": they get the limit as limits.get writes it. */
+/* Older nodes know fewer spellings ("100/minute") and fewer keys ("audit: false"). So they get the limit as limits.get
+ * writes it, without defaults. */
 static void respell(const struct hr_limit *limit, struct hr_span *json)
 {
     static char packed_bytes[HR_LIMIT_JSON_BYTES_MAX], text_bytes[HR_LIMIT_JSON_BYTES_MAX];
@@ -88,7 +89,7 @@ void hr_limits_api_put(struct hr_control *control, const struct hr_params *param
         hr_pack_failure(out, msgid, HR_CODE_INVALID_ARGUMENT, problem.what);
         return;
     }
-    if (hr_cluster_level(members) == 0) {
+    if (hr_cluster_level(members) < HR_PROTOCOL_LEVEL) {
         respell(find_limit(set, change.name), &change.json);
     }
     if (publish(control, set, &change, msgid, now, out)) {
