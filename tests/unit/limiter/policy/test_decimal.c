@@ -45,11 +45,32 @@ static void other_texts_are_no_numbers(void **state)
     }
 }
 
+static void texts_are_exact_and_have_no_trailing_zeros(void **state)
+{
+    (void)state;
+    static const struct {
+        uint64_t number, scale;
+        const char *text;
+    } rows[] = {{0, 1, "0"},
+                {0, 1000, "0"},
+                {100, 1, "100"},
+                {1500, 1000, "1.5"},
+                {10000, 1000, "10"},
+                {5, 1000, "0.005"},
+                {UINT64_MAX, 1, "18446744073709551615"},
+                {UINT64_MAX, UINT64_C(1000000000000000000), "18.446744073709551615"}};
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        char buffer[HR_DECIMAL_TEXT_BYTES];
+        assert_true(hr_span_equal(hr_decimal_text(rows[i].number, rows[i].scale, buffer), hr_span_of(rows[i].text)));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(order_is_that_of_the_numbers),
         cmocka_unit_test(other_texts_are_no_numbers),
+        cmocka_unit_test(texts_are_exact_and_have_no_trailing_zeros),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

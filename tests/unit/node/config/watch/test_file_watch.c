@@ -147,6 +147,14 @@ static void the_digest_changes_with_where_counters_are(void **state)
     assert_true(digest_of("limits: [{name: a, key: [user], shard_by: {attribute: org, with: b}}]") != sharded);
 }
 
+/* Nodes of different versions compare digests. */
+static void the_digest_is_the_released_one(void **state)
+{
+    (void)state;
+    assert_int_equal(digest_of("limits: [{name: a, key: [user], algorithm: gcra, shard_by: org, rate: 1/s}]"),
+                     UINT64_C(0x4a9049fbe9c40164));
+}
+
 static char folder[256];
 
 static int set_up(void **state)
@@ -184,6 +192,7 @@ int main(void)
         TEST(a_swap_of_the_data_link_counts),
         TEST(the_files_that_a_limits_file_names_are_followed),
         TEST(the_digest_changes_with_where_counters_are),
+        TEST(the_digest_is_the_released_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
