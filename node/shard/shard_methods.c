@@ -1,7 +1,5 @@
 #include <string.h>
 
-#include "limiter/loose/report.h"
-#include "limiter/policy/amount_text.h"
 #include "node/shard/shard_state.h"
 #include "region/place.h"
 #include "rpc/api/compact.h"
@@ -60,12 +58,6 @@ static void fault_of(const struct hr_shard *shard, const struct hr_params *param
         }
     }
     hr_fault_set(fault, HR_CODE_INTERNAL, hr_err_text(err));
-}
-
-void hr_shard_refuse(uint64_t msgid, const struct hr_fault *fault, struct hr_packer *out)
-{
-    out->wanted = 0; /* discards a partial answer */
-    hr_pack_error(out, msgid, fault);
 }
 
 void hr_shard_refuse_for(const struct hr_shard *shard, const struct hr_call *call, enum hr_err err,
@@ -205,14 +197,6 @@ bool hr_shard_pack_rows(struct hr_shard *shard, uint64_t msgid, struct hr_counte
 
 /* --- requests with an idempotency id --- */
 
-struct hr_id128 hr_shard_reply_key(const struct hr_shard *shard, enum hr_method method, struct hr_span id)
-{
-    const struct hr_hash_key *secret = method == HR_METHOD_REFUND   ? &shard->refund_secret
-                                       : method == HR_METHOD_CHARGE ? &shard->charge_secret
-                                                                    : &shard->id_secret;
-    return hr_keyed_hash(secret, id.at, id.bytes);
-}
-
 static struct hr_id128 reply_key(const struct hr_shard *shard, const struct hr_params *params)
 {
     return hr_shard_reply_key(shard, HR_METHOD_CHECK, params->id);
@@ -343,59 +327,6 @@ static enum hr_err check_many(struct hr_shard *shard, struct hr_now now, struct 
         progress->done++;
     }
     return HR_OK;
-}
-
-/* Returns why the scope is not allowed, or NULL. */
-static const char *scope_fault(const struct hr_shard *shard, const struct hr_params *params)
-{
-    if (params->scope != HR_SCOPE_GLOBAL || !shard->has_regions) {
-        return NULL;
-    }
-    if (params->cap == HR_CAP_STRICT) {
-        return "throttle cannot use a strict global cap; add cap: loose, or define the limit with limits.put";
-    }
-    return hr_usage_pool_of(shard->limiter)->has_old_member
-               ? "some nodes do not support cap: loose; upgrade every node first"
-               : NULL;
-}
-
-static const char *read_rule(const struct hr_params *params, struct hr_limit *limit)
-{
-    static const char fault[] = "rate: expected a rate as in a limits file, such as 50/s; only buckets take a burst";
-    struct hr_rate rate;
-    if (hr_rate_parse_or_zero(params->rate, &rate) != HR_OK) {
-        return fault;
-    }
-    bool is_bucket = hr_algorithm_is_bucket(params->algorithm);
-    limit->denies_all = rate.amount == 0;
-    rate.amount += limit->denies_all;
-    rate.default_burst += limit->denies_all;
-    uint64_t burst = params->burst > 0 ? params->burst : rate.default_burst;
-    limit->rule.algorithm = params->algorithm;
-    limit->rule.capacity = is_bucket ? burst : rate.amount;
-    limit->rule.rate = is_bucket ? rate.amount : 0;
-    limit->rule.period_ns = rate.period_ns;
-    return hr_rule_fault(&limit->rule) != NULL || (!is_bucket && params->burst > 0) ? fault : NULL;
-}
-
-bool hr_shard_throttle_limit(const struct hr_shard *shard, uint64_t msgid, struct hr_limit *ret_limit,
-                             struct hr_packer *out)
-{
-    const struct hr_params *params = &shard->asked.params;
-    *ret_limit = (struct hr_limit){.name = HR_SPAN("throttle"),
-                                   .scope = params->scope,
-                                   .cap = params->cap,
-                                   .on_partition = params->on_partition,
-                                   .durability = params->durability,
-                                   .count_denied = params->count_denied};
-    const char *message = scope_fault(shard, params);
-    message = message != NULL ? message : read_rule(params, ret_limit);
-    if (message != NULL) {
-        struct hr_fault fault;
-        hr_fault_set(&fault, HR_CODE_INVALID_ARGUMENT, message);
-        hr_shard_refuse(msgid, &fault, out);
-    }
-    return message == NULL;
 }
 
 static enum hr_err throttle(struct hr_shard *shard, uint64_t msgid, struct hr_now now, struct hr_packer *out)

@@ -1,7 +1,8 @@
 /* Shard state, private to the files of node/shard.
  *
  * shard.c has the memory layout and periodic work. shard_serve.c accepts requests and keeps those that must wait.
- * shard_methods.c and shard_adjust.c execute them. shard_store.c builds batches and restores from the store. */
+ * shard_methods.c and shard_adjust.c execute them, with shard_inline_rule.c for those that have a key. shard_store.c
+ * builds batches and restores from the store. */
 #ifndef HR_NODE_SHARD_SHARD_STATE_H
 #define HR_NODE_SHARD_SHARD_STATE_H
 
@@ -61,6 +62,13 @@ static inline const struct hr_shard_request *hr_shard_request_of(const struct hr
     return call->prepared == 0 ? &shard->asked : &shard->together[call->prepared - 1];
 }
 
+/* Replaces any partial answer with an error. */
+static inline void hr_shard_refuse(uint64_t msgid, const struct hr_fault *fault, struct hr_packer *out)
+{
+    out->wanted = 0;
+    hr_pack_error(out, msgid, fault);
+}
+
 /* --- shard_methods.c --- */
 
 /* Executes a decoded call, appending to the partial answer of a check_many in `out`. HR_E_PENDING: it must wait for the
@@ -75,10 +83,11 @@ enum hr_err hr_shard_give_up(struct hr_shard *shard, const struct hr_call *call,
 /* Drops the request's claim on its id, if it has one, so that a retry counts as new. */
 void hr_shard_abandon_claim(struct hr_shard *shard, const struct hr_params *params, struct hr_progress *progress);
 
-/* Replaces any partial answer with an error. */
-void hr_shard_refuse(uint64_t msgid, const struct hr_fault *fault, struct hr_packer *out);
+/* hr_shard_refuse with the fault that explains `err`. */
 void hr_shard_refuse_for(const struct hr_shard *shard, const struct hr_call *call, enum hr_err err,
                          struct hr_packer *out);
+
+/* --- shard_inline_rule.c --- */
 
 /* Builds the inline rule of a request with a key. False: it is invalid, and the error has been packed. */
 bool hr_shard_throttle_limit(const struct hr_shard *shard, uint64_t msgid, struct hr_limit *ret_limit,
