@@ -68,7 +68,7 @@ static bool peek_own(struct hr_core *core, struct hr_cross_request_asker *asker,
                      struct hr_now now)
 {
     struct hr_prepared prepared;
-    hr_limiter_prepare_counters(hr_shard_limiter(core->shard), own, &prepared);
+    hr_limiter_prepare_counters(core->limiter, own, &prepared);
     const struct hr_decision *decision =
         hr_shard_decide_prepared(core->shard, &prepared, asker->cost, asker->detail, true, now);
     if (decision == NULL || is_blocked_by_holds(core, decision)) {
@@ -112,7 +112,6 @@ static bool send_draft(struct hr_core *core, struct hr_cross_request_asker *aske
 
 bool hr_core_send_cross_request(struct hr_core *core, const struct hr_call *call, struct hr_now now)
 {
-    const struct hr_limiter *limiter = hr_shard_limiter(core->shard);
     const struct hr_prepared *known = hr_shard_prepared(core->shard, call);
     struct hr_cross_request_asker *asker = hr_cross_shard_draft(&core->cross_shard);
     if (asker == NULL || known == NULL || known->count > HR_CROSS_REQUEST_COUNTERS_MAX ||
@@ -131,7 +130,7 @@ bool hr_core_send_cross_request(struct hr_core *core, const struct hr_call *call
     asker->windows = hr_shard_params(core->shard, call)->windows;
     asker->count = (uint8_t)known->count;
     for (uint32_t i = 0; i < known->count; i++) {
-        asker->counters[i] = hr_limiter_prepared_counter(limiter, known, i);
+        asker->counters[i] = hr_limiter_prepared_counter(core->limiter, known, i);
     }
     return send_draft(core, asker, call->params, now);
 }
@@ -203,7 +202,7 @@ static void run_cross_request(struct hr_core *core, uint32_t from, const struct 
                               const struct hr_prepared *prepared, struct hr_now now)
 {
     bool is_brief = !request->detail && !request->is_denied;
-    if (!hr_limiter_is_plain(hr_shard_limiter(core->shard), prepared)) {
+    if (!hr_limiter_is_plain(core->limiter, prepared)) {
         answer_whole(core, from, request->slot, false);
     } else if (!hr_core_are_own(core, prepared, now)) {
         if (request->behind == 0 || !forward_request(core, from, request, now)) {
@@ -219,13 +218,12 @@ static void run_cross_request(struct hr_core *core, uint32_t from, const struct 
 static void prepare(const struct hr_core *core, const struct hr_cross_request *request,
                     struct hr_prepared *ret_prepared)
 {
-    const struct hr_limiter *limiter = hr_shard_limiter(core->shard);
     struct hr_counter counters[HR_CROSS_REQUEST_COUNTERS_MAX];
     for (uint32_t i = 0; i <= request->behind; i++) {
         counters[i] = (struct hr_counter){.id = request[i].counter, .name = request[i].name};
     }
-    hr_limiter_prepare_counters(limiter, (struct hr_counters){counters, request->behind + 1U}, ret_prepared);
-    hr_limiter_fetch(limiter, ret_prepared);
+    hr_limiter_prepare_counters(core->limiter, (struct hr_counters){counters, request->behind + 1U}, ret_prepared);
+    hr_limiter_fetch(core->limiter, ret_prepared);
 }
 
 void hr_core_run_cross_shard(struct hr_core *core, uint32_t from, struct hr_span message, struct hr_now now)
@@ -337,33 +335,4 @@ bool hr_core_next_cross_request(struct hr_core *core, struct hr_now now, struct 
         answer_worker(core, &done);
     }
     return false;
-}
-
-/* --- visits --- */
-
-bool hr_core_has_cross_request(const struct hr_core *core, uint32_t *worker)
-{
-    while (*worker < core->cross_shard.worker_count && core->cross_shard.others[*worker].asked_count == 0) {
-        (*worker)++;
-    }
-    return *worker < core->cross_shard.worker_count;
-}
-
-/* Delivers all cross-shard requests and answers that `from` has queued for `to`. */
-static void deliver_messages(struct hr_core *from, struct hr_core *to, struct hr_now now)
-{
-    enum hr_peer_message_kind kind;
-    struct hr_span body;
-    while (hr_cross_shard_message_to(&from->cross_shard, to->slice.number, &kind, &body)) {
-        hr_core_receive_message(to, from->slice.number, kind, body, now);
-    }
-}
-
-bool hr_core_visit(struct hr_core *core, uint32_t worker, struct hr_now now)
-{
-    struct hr_core *host = core->first->all[worker];
-    deliver_messages(core, host, now);
-    deliver_messages(host, core, now);
-    return host->cross_shard.done_count > 0 || hr_cross_shard_has_message(&host->cross_shard) ||
-           (host->store.ticket == 0 && hr_shard_has_batch(host->shard, now.steady));
 }

@@ -37,10 +37,9 @@ void hr_core_answer_routed(struct hr_core *core, uint64_t job, struct hr_span re
 enum hr_served hr_core_serve_shard(struct hr_core *core, const struct hr_call *call, const struct hr_hot_plan *plan,
                                    struct hr_now now, struct hr_packer *out)
 {
-    struct hr_limiter *limiter = hr_shard_limiter(core->shard);
-    hr_limiter_use_blocks(limiter, plan);
+    hr_limiter_use_blocks(core->limiter, plan);
     enum hr_served served = hr_shard_serve(core->shard, call, now, out);
-    hr_limiter_use_blocks(limiter, NULL);
+    hr_limiter_use_blocks(core->limiter, NULL);
     return served;
 }
 
@@ -281,7 +280,7 @@ void hr_core_run_local(struct hr_core *core, struct hr_now now)
         run_all(core, now);
     }
     if (core->caps != NULL) {
-        hr_cap_keeper_serve(core->caps, hr_shard_limiter(core->shard), now);
+        hr_cap_keeper_serve(core->caps, core->limiter, now);
     }
 }
 

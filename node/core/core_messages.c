@@ -1,4 +1,3 @@
-#include <assert.h>
 #include <string.h>
 
 #include "node/core/core_state.h"
@@ -7,20 +6,14 @@ static_assert(HR_HOLD_BYTES_MAX <= HR_CORE_MESSAGE_BYTES_MAX, "messages between 
 static_assert(HR_CALL_ANSWER_BYTES_MAX + HR_ANSWER_HEAD_BYTES < HR_CORE_MESSAGE_BYTES_MAX,
               "answers between cores are bounded");
 
-/* --- packets --- */
-
-static bool is_neighbour(const struct hr_core *core, uint32_t member)
-{
-    const struct hr_members *members = core->members;
-    return member != HR_MEMBER_NONE && strcmp(members->all[member].region, members->all[members->self].region) == 0;
-}
-
 /* Returns the member index of the node that a worker id belongs to. */
 static uint32_t find_node(struct hr_core *core, uint64_t worker)
 {
     uint32_t *found = &core->found[worker % HR_CORE_FOUND_MAX];
     return *found = hr_members_find_node_again(core->members, worker, *found);
 }
+
+/* --- receiving --- */
 
 static void receive_hot(struct hr_core *core, uint64_t from, struct hr_span body, struct hr_now now)
 {
@@ -30,21 +23,48 @@ static void receive_hot(struct hr_core *core, uint64_t from, struct hr_span body
     hr_shard_note_change(core->shard, now.steady);
 }
 
-/* Handles a message from a node of this region. */
-static void receive_of_region(struct hr_core *core, const struct hr_opened *message, uint32_t from, struct hr_now now)
+/* A node that is configured with one region has no global caps. */
+static void receive_global(struct hr_core *core, const struct hr_opened *message, uint32_t member, struct hr_now now)
 {
-    switch ((int)message->kind) {
+    if (core->caps == NULL) {
+        return;
+    }
+    if (message->kind == HR_PEER_MESSAGE_CAPS) {
+        hr_cap_keeper_receive(core->caps, message->from, message->body, now);
+    } else if (hr_loose_receive(core->loose, member, message, now)) {
+        hr_shard_note_change(core->shard, now.steady);
+    }
+}
+
+static void receive_activity(struct hr_core *core, uint64_t from, struct hr_span body, struct hr_now now)
+{
+    if (core->activity_handler != NULL) {
+        core->activity_handler(core->activity_user, from, body, now);
+    }
+}
+
+/* The handler of each kind in gossip/message/kinds.h. There is no default, so a missing kind does not compile. `member`
+ * is the sender's index, if it is another member. */
+static void dispatch(struct hr_core *core, const struct hr_opened *message, uint32_t member, struct hr_now now)
+{
+    const uint64_t from = message->from;
+    const struct hr_span body = message->body;
+    switch (message->kind) {
+    case HR_PEER_MESSAGE_SWIM:
+        hr_swim_receive(core->swim, from, body, now.steady);
+        hr_core_note_members(core, now.steady);
+        break;
     case HR_PEER_MESSAGE_HEARTBEAT:
     case HR_PEER_MESSAGE_STREAM:
     case HR_PEER_MESSAGE_OWNERSHIP:
     case HR_PEER_MESSAGE_CLOCK:
         hr_core_replicate_batches(core, now);
-        hr_ownership_receive(core->ownership, message->kind, from, message->body, now);
+        hr_ownership_receive(core->ownership, message->kind, member, body, now);
         hr_core_replicate_batches(core, now);
         break;
     case HR_PEER_MESSAGE_CALL:
     case HR_PEER_MESSAGE_ANSWER:
-        hr_router_receive(core->router, message->from, message->kind, message->body, now);
+        hr_router_receive(core->router, from, message->kind, body, now);
         break;
     case HR_PEER_MESSAGE_HOLD:
     case HR_PEER_MESSAGE_HELD:
@@ -52,78 +72,97 @@ static void receive_of_region(struct hr_core *core, const struct hr_opened *mess
     case HR_PEER_MESSAGE_STANDBY_HOLD:
     case HR_PEER_MESSAGE_STANDBY_HELD:
     case HR_PEER_MESSAGE_LATE_CHARGES:
-        hr_holds_receive(core->holds, message->from, message->kind, message->body, now);
+        hr_holds_receive(core->holds, from, message->kind, body, now);
         hr_shard_note_change(core->shard, now.steady);
         break;
     case HR_PEER_MESSAGE_HOT:
-        receive_hot(core, message->from, message->body, now);
+        receive_hot(core, from, body, now);
+        break;
+    case HR_PEER_MESSAGE_NUDGE:
+        core->is_nudged = true;
+        break;
+    case HR_PEER_MESSAGE_CROSS_SHARD:
+        hr_core_run_cross_shard(core, (uint32_t)(from - core->node), body, now);
+        break;
+    case HR_PEER_MESSAGE_CROSS_SHARD_DONE:
+        hr_cross_shard_take_answers(&core->cross_shard, body);
+        break;
+    case HR_PEER_MESSAGE_CAPS:
+    case HR_PEER_MESSAGE_USAGE:
+        receive_global(core, message, member, now);
+        break;
+    case HR_PEER_MESSAGE_CATALOG:
+        hr_replicated_map_receive(&core->replicated_map, from, body, &core->outbox);
+        break;
+    case HR_PEER_MESSAGE_LISTS:
+        hr_list_exchange_receive(&core->lists, from, body, now.wall);
         break;
     case HR_PEER_MESSAGE_SIGNALS:
-        hr_signal_exchange_receive(&core->signals, message->from, message->body, now.steady);
+        hr_signal_exchange_receive(&core->signals, from, body, now.steady);
         break;
     case HR_PEER_MESSAGE_RELOAD:
-        hr_reload_barrier_receive(&core->reload_barrier, core->members, &core->outbox, from, message->body);
+        hr_reload_barrier_receive(&core->reload_barrier, core->members, &core->outbox, member, body);
         break;
     case HR_PEER_MESSAGE_ACTIVITY:
-        if (core->activity_handler != NULL) {
-            core->activity_handler(core->activity_user, message->from, message->body, now);
-        }
+        receive_activity(core, from, body, now);
         break;
-    default:
-        break; /* HR_PEER_MESSAGE_CAPS goes between regions */
     }
 }
 
-/* True for message kinds that are for the whole node. */
-static bool is_node_wide(enum hr_peer_message_kind kind)
+/* The secret alone does not make a sender a member. It will resend once it is one. */
+static bool may_send(const struct hr_core *core, uint32_t member, enum hr_peer_senders senders)
 {
-    if ((kind >= HR_PEER_MESSAGE_STANDBY_HOLD && kind <= HR_PEER_MESSAGE_SIGNALS) || kind == HR_PEER_MESSAGE_HOT) {
-        return false;
+    const struct hr_members *members = core->members;
+    if (member == HR_MEMBER_NONE) {
+        return senders == HR_SENDERS_ANYONE;
     }
-    return kind < HR_PEER_MESSAGE_CALL || kind > HR_PEER_MESSAGE_OUTCOME;
+    bool is_of_region = strcmp(members->all[member].region, members->all[members->self].region) == 0;
+    return senders == (is_of_region ? HR_SENDERS_REGION : HR_SENDERS_OTHER_REGIONS) || senders == HR_SENDERS_CLUSTER ||
+           senders == HR_SENDERS_ANYONE;
 }
 
 uint32_t hr_core_worker_for(const struct hr_core *core, struct hr_span packet, bool *ret_is_node_wide)
 {
     uint64_t to = 0;
-    enum hr_peer_message_kind kind = HR_PEER_MESSAGE_SWIM;
-    bool is_for_one = hr_envelope_peek(packet, &to, &kind) && to - core->node < core->slice.count;
-    *ret_is_node_wide = is_node_wide(kind);
-    return is_for_one && !is_node_wide(kind) ? (uint32_t)(to - core->node) : 0;
+    enum hr_peer_message_kind kind;
+    *ret_is_node_wide = !hr_envelope_peek(packet, &to, &kind) || !hr_peer_message_is_known(kind) ||
+                        hr_peer_message_info(kind)->receiver == HR_RECEIVER_NODE;
+    return !*ret_is_node_wide && to - core->node < core->slice.count ? (uint32_t)(to - core->node) : 0;
 }
 
 uint32_t hr_core_receive(struct hr_core *core, struct hr_span packet, struct hr_now now)
 {
     struct hr_opened message;
-    hr_core_begin_event(core, now);
-    if (core->is_alone || hr_envelope_open(&core->envelope, packet, &message) != HR_REFUSED_NOT ||
-        (is_node_wide(message.kind) && core->first != core)) {
+    core->now = now;
+    if (core->is_alone || hr_envelope_open(&core->envelope, packet, &message) != HR_REFUSED_NOT) {
         return HR_MEMBER_NONE;
     }
-    if (message.kind == HR_PEER_MESSAGE_SWIM) {
-        hr_swim_receive(core->swim, message.from, message.body, now.steady);
-        hr_core_note_members(core, now.steady);
-        return hr_members_find(core->members, message.from);
+    const struct hr_peer_message_info *info = hr_peer_message_info(message.kind);
+    if (info->receiver == HR_RECEIVER_NODE && core->first != core) {
+        return HR_MEMBER_NONE;
     }
-    uint32_t from = find_node(core, message.from);
-    if (from == HR_MEMBER_NONE) {
-        return HR_MEMBER_NONE; /* The secret alone does not make a sender a member. It will resend once it is one. */
+    uint32_t member = find_node(core, message.from);
+    if (!may_send(core, member, info->senders)) {
+        return member;
     }
-    if (message.kind == HR_PEER_MESSAGE_CATALOG) {
-        hr_replicated_map_receive(&core->replicated_map, message.from, message.body, &core->outbox);
-    } else if (message.kind == HR_PEER_MESSAGE_LISTS) {
-        hr_list_exchange_receive(&core->lists, message.from, message.body, now.wall);
-    } else if (is_neighbour(core, from)) {
-        receive_of_region(core, &message, from, now);
+    dispatch(core, &message, member, now);
+    if (info->senders == HR_SENDERS_REGION) {
         hr_core_run_local(core, now);
-    } else if (message.kind == HR_PEER_MESSAGE_CAPS && core->caps != NULL) {
-        hr_cap_keeper_receive(core->caps, message.from, message.body, now);
-    } else if (message.kind == HR_PEER_MESSAGE_USAGE && core->loose != NULL &&
-               hr_loose_receive(core->loose, from, &message, now)) {
-        hr_shard_note_change(core->shard, now.steady);
     }
-    return from;
+    return info->senders == HR_SENDERS_ANYONE ? hr_members_find(core->members, message.from) : member;
 }
+
+void hr_core_receive_message(struct hr_core *core, uint32_t from, enum hr_peer_message_kind kind, struct hr_span body,
+                             struct hr_now now)
+{
+    hr_assert(from < core->slice.count);
+    core->now = now;
+    if (hr_peer_message_info(kind)->receiver == HR_RECEIVER_WORKER) {
+        dispatch(core, &(struct hr_opened){.from = core->node + from, .kind = kind, .body = body}, HR_MEMBER_NONE, now);
+    }
+}
+
+/* --- sending --- */
 
 /* Fills in the packet's destination. False: the receiver is no longer known. */
 static bool address_message(struct hr_core *core, const struct hr_peer_message *message, struct hr_packet *packet)
@@ -162,13 +201,16 @@ bool hr_core_next_packet(struct hr_core *core, struct hr_now now, struct hr_pack
         return true;
     }
     while (core->router != NULL && next_message(core, now, &message)) {
+        const struct hr_peer_message_info *info = hr_peer_message_info(message.kind);
         uint64_t worker = message.to - core->node;
+        hr_assert(message.channel == info->channel || message.kind == HR_PEER_MESSAGE_SWIM);
         *ret_packet = (struct hr_packet){.kind = message.kind, .is_inside = worker < core->slice.count};
         if (ret_packet->is_inside) {
             ret_packet->member = (uint32_t)worker;
             ret_packet->bytes = message.body;
             return true;
         }
+        hr_assert(info->senders != HR_SENDERS_OWN_NODE);
         size_t bytes = hr_envelope_seal(&core->envelope, &message, core->members, core->packet);
         if (bytes > 0 && address_message(core, &message, ret_packet)) {
             ret_packet->bytes = (struct hr_span){(const char *)core->packet, bytes};
@@ -178,47 +220,31 @@ bool hr_core_next_packet(struct hr_core *core, struct hr_now now, struct hr_pack
     return false;
 }
 
-void hr_core_set_activity_handler(struct hr_core *first, hr_core_activity_handler *handler, void *user)
-{
-    first->activity_handler = handler;
-    first->activity_user = user;
-}
+/* --- visits --- */
 
-void hr_core_send_activity(struct hr_core *first, uint64_t to, struct hr_span body)
+bool hr_core_has_cross_request(const struct hr_core *core, uint32_t *worker)
 {
-    hr_outbox_send(&first->outbox, HR_PEER_MESSAGE_ACTIVITY, to, body);
-}
-
-void hr_core_set_newest_limits(struct hr_core *first, uint64_t digest, hr_ns now)
-{
-    hr_reload_barrier_set(&first->reload_barrier, digest, now);
-}
-
-const struct hr_member *hr_core_await_limits(struct hr_core *first, hr_ns now)
-{
-    return hr_reload_barrier_poll(&first->reload_barrier, first->members, &first->outbox, now);
-}
-
-/* --- messages between the cores of the node --- */
-
-void hr_core_receive_message(struct hr_core *core, uint32_t from, enum hr_peer_message_kind kind, struct hr_span body,
-                             struct hr_now now)
-{
-    hr_core_begin_event(core, now);
-    if (kind == HR_PEER_MESSAGE_NUDGE) {
-        core->is_nudged = true;
-    } else if (kind == HR_PEER_MESSAGE_SIGNALS) {
-        hr_signal_exchange_receive(&core->signals, core->node + from, body, now.steady);
-    } else if (kind == HR_PEER_MESSAGE_HOT) {
-        receive_hot(core, core->node + from, body, now);
-    } else if (kind == HR_PEER_MESSAGE_CROSS_SHARD) {
-        hr_core_run_cross_shard(core, from, body, now);
-    } else if (kind == HR_PEER_MESSAGE_CROSS_SHARD_DONE) {
-        hr_cross_shard_take_answers(&core->cross_shard, body);
-    } else if (kind == HR_PEER_MESSAGE_CALL || kind == HR_PEER_MESSAGE_ANSWER) {
-        hr_router_receive(core->router, core->node + from, kind, body, now);
-    } else {
-        hr_holds_receive(core->holds, core->node + from, kind, body, now);
-        hr_shard_note_change(core->shard, now.steady);
+    while (*worker < core->cross_shard.worker_count && core->cross_shard.others[*worker].asked_count == 0) {
+        (*worker)++;
     }
+    return *worker < core->cross_shard.worker_count;
+}
+
+/* Delivers all cross-shard requests and answers that `from` has queued for `to`. */
+static void deliver_messages(struct hr_core *from, struct hr_core *to, struct hr_now now)
+{
+    enum hr_peer_message_kind kind;
+    struct hr_span body;
+    while (hr_cross_shard_message_to(&from->cross_shard, to->slice.number, &kind, &body)) {
+        hr_core_receive_message(to, from->slice.number, kind, body, now);
+    }
+}
+
+bool hr_core_visit(struct hr_core *core, uint32_t worker, struct hr_now now)
+{
+    struct hr_core *host = core->first->all[worker];
+    deliver_messages(core, host, now);
+    deliver_messages(host, core, now);
+    return host->cross_shard.done_count > 0 || hr_cross_shard_has_message(&host->cross_shard) ||
+           (host->store.ticket == 0 && hr_shard_has_batch(host->shard, now.steady));
 }

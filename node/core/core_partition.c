@@ -128,13 +128,13 @@ static bool next_reply(void *user, uint32_t partition, uint64_t *cursor, struct 
     struct hr_replies *replies = core_of(core, partition)->parts.replies;
     *ret_reply = (struct hr_span){(const char *)core->reply, 0};
     if (core->caps != NULL && *cursor < CURSOR_REPLIES) {
-        ret_reply->bytes = hr_cap_keeper_next_message(core->caps, partition, cursor, core->reply, core->now_both);
+        ret_reply->bytes = hr_cap_keeper_next_message(core->caps, partition, cursor, core->reply, core->now);
         if (ret_reply->bytes > 0) {
             return true;
         }
     }
     uint64_t inner = *cursor < CURSOR_REPLIES ? 0 : *cursor - CURSOR_REPLIES;
-    ret_reply->bytes = hr_replies_next(replies, partition, core->now, &inner, core->reply);
+    ret_reply->bytes = hr_replies_next(replies, partition, core->now.steady, &inner, core->reply);
     *cursor = CURSOR_REPLIES + inner;
     return ret_reply->bytes > 0;
 }
@@ -144,7 +144,7 @@ static void apply_reply(void *user, uint32_t partition, struct hr_span reply, hr
     struct hr_core *core = user;
     if (hr_cap_keeper_is_message(reply)) {
         if (core->caps != NULL) {
-            hr_cap_keeper_apply(core->caps, partition, reply, core->now_both);
+            hr_cap_keeper_apply(core->caps, partition, reply, core->now);
         }
         return;
     }
@@ -156,7 +156,8 @@ static bool is_busy(void *user, uint32_t partition)
 {
     const struct hr_core *first = user;
     struct hr_core *core = core_of(first, partition);
-    return hr_hot_delays_handover(core->hot, partition, first->now) || hr_holds_of_partition(core->holds, partition);
+    return hr_hot_delays_handover(core->hot, partition, first->now.steady) ||
+           hr_holds_of_partition(core->holds, partition);
 }
 
 struct hr_ownership_replies hr_core_ownership_replies(struct hr_core *core)

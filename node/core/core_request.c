@@ -41,7 +41,7 @@ static enum hr_served serve_here(struct hr_core *core, const struct hr_call *cal
 {
     enum hr_served served = hr_core_serve_shard(core, call, plan, now, out);
     if (core->caps != NULL) {
-        hr_cap_keeper_serve(core->caps, hr_shard_limiter(core->shard), now);
+        hr_cap_keeper_serve(core->caps, core->limiter, now);
     }
     return served;
 }
@@ -92,7 +92,7 @@ static void feed_signals(struct hr_core *core, const struct hr_call *call, struc
     struct hr_fault fault;
     if (hr_params_decode(call->method, call->params, &core->params, &fault)) {
         const struct hr_request request = hr_params_request(&core->params, 0);
-        hr_limiter_report_signals(hr_shard_limiter(core->shard), &request, core->params.status, now);
+        hr_limiter_report_signals(core->limiter, &request, core->params.status, now);
     }
 }
 

@@ -1,8 +1,8 @@
 /* Core state, private to the files of node/core.
  *
- * core.c assembles the components. Events enter through core_request.c (client requests), core_messages.c (packets,
- * and messages from the node's other cores), core_store.c (store results) and core_time.c. Any of them may leave local
- * work, which core_local.c does. core_partition.c finds the owner of a counter. */
+ * core_init.c assembles the components, and core.c exposes them. Events enter through core_request.c (client requests),
+ * core_messages.c (packets, and messages from the node's other cores), core_store.c (store results) and core_time.c.
+ * Any of them may leave local work, which core_local.c does. core_partition.c finds the owner of a counter. */
 #ifndef HR_NODE_CORE_CORE_STATE_H
 #define HR_NODE_CORE_CORE_STATE_H
 
@@ -39,6 +39,7 @@ struct hr_core_store {
 
 struct hr_core {
     struct hr_shard *shard;
+    struct hr_limiter *limiter; /* the shard's */
     struct hr_shard_parts parts;
     bool is_alone, saves;
     struct hr_replicated_map replicated_map;
@@ -74,19 +75,12 @@ struct hr_core {
     struct hr_reload_barrier reload_barrier;
     struct hr_core_store store;
     bool has_left;
-    hr_ns now;               /* steady time of the current event */
+    struct hr_now now;       /* of the current event, for callbacks */
     struct hr_params params; /* scratch */
-    struct hr_now now_both;  /* both clocks of the current event */
     uint8_t reply[HR_REPLY_MOVED_BYTES_MAX];
     char answer[HR_CORE_ANSWER_BYTES];
     uint8_t packet[HR_PACKET_BYTES_MAX];
 };
-
-static inline void hr_core_begin_event(struct hr_core *core, struct hr_now now)
-{
-    core->now = now.steady;
-    core->now_both = now;
-}
 
 /* --- core_partition.c --- */
 

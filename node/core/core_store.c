@@ -128,7 +128,7 @@ const struct hr_store_batch *hr_core_next_batch(struct hr_core *core, struct hr_
     if (core->store.ticket != 0 || !core->saves) {
         return NULL;
     }
-    hr_core_begin_event(core, now);
+    core->now = now;
     const struct hr_store_batch *batch =
         core->first == core ? next_ownership_batch(core, now.steady, ret_ticket) : NULL;
     if (batch != NULL) {
@@ -174,7 +174,7 @@ void hr_core_finish_batch(struct hr_core *core, struct hr_now now)
 
 void hr_core_persisted(struct hr_core *core, uint64_t ticket, enum hr_err err, struct hr_now now)
 {
-    hr_core_begin_event(core, now);
+    core->now = now;
     if (core->is_alone) {
         hr_shard_persisted(core->shard, ticket, err, now);
         if (core->router != NULL) {

@@ -1,15 +1,11 @@
+#include "base/minmax.h"
 #include "node/core/core_state.h"
-
-static hr_ns sooner(hr_ns a, hr_ns b)
-{
-    return a < b ? a : b;
-}
 
 static hr_ns region_deadline(const struct hr_core *core)
 {
-    hr_ns first = sooner(hr_swim_deadline(core->swim), hr_ownership_deadline(core->ownership));
-    first = core->caps == NULL ? first : sooner(first, hr_cap_keeper_deadline(core->caps));
-    first = core->loose == NULL ? first : sooner(first, hr_loose_deadline(core->loose));
+    hr_ns first = hr_min(hr_swim_deadline(core->swim), hr_ownership_deadline(core->ownership));
+    first = core->caps == NULL ? first : hr_min(first, hr_cap_keeper_deadline(core->caps));
+    first = core->loose == NULL ? first : hr_min(first, hr_loose_deadline(core->loose));
     return core->is_nudged || core->list_edits.has_unsent ? 0 : first;
 }
 
@@ -19,12 +15,12 @@ hr_ns hr_core_deadline(const struct hr_core *core)
     if (core->router == NULL) {
         return first;
     }
-    first = sooner(first, hr_router_deadline(core->router));
-    first = sooner(first, hr_signal_exchange_deadline(&core->signals));
-    first = sooner(first, hr_holds_deadline(core->holds));
-    first = core->hot == NULL ? first : sooner(first, hr_hot_deadline(core->hot));
-    first = sooner(first, hr_late_charges_deadline(hr_holds_late_charges(core->holds)));
-    return core->is_alone || core->first != core ? first : sooner(first, region_deadline(core));
+    first = hr_min(first, hr_router_deadline(core->router));
+    first = hr_min(first, hr_signal_exchange_deadline(&core->signals));
+    first = hr_min(first, hr_holds_deadline(core->holds));
+    first = core->hot == NULL ? first : hr_min(first, hr_hot_deadline(core->hot));
+    first = hr_min(first, hr_late_charges_deadline(hr_holds_late_charges(core->holds)));
+    return core->is_alone || core->first != core ? first : hr_min(first, region_deadline(core));
 }
 
 bool hr_core_is_region_due(const struct hr_core *core, struct hr_now now)
@@ -62,7 +58,7 @@ void hr_core_tick_region(struct hr_core *core, struct hr_now now)
     if (core->is_alone || core->first != core) {
         return;
     }
-    hr_core_begin_event(core, now);
+    core->now = now;
     core->is_nudged = false;
     if (core->slice.count > 1) {
         sum_refused(core);
@@ -93,7 +89,7 @@ void hr_core_tick_region(struct hr_core *core, struct hr_now now)
 
 void hr_core_tick(struct hr_core *core, struct hr_now now)
 {
-    hr_core_begin_event(core, now);
+    core->now = now;
     hr_shard_tick(core->shard, now);
     if (core->is_alone) {
         if (core->router != NULL) {
@@ -125,7 +121,7 @@ static bool stop_hot_counters(struct hr_core *first, hr_ns now)
 
 bool hr_core_leave(struct hr_core *core, struct hr_now now)
 {
-    hr_core_begin_event(core, now);
+    core->now = now;
     if (core->is_alone || core->first != core || core->has_left || hr_swim_is_displaced(core->swim)) {
         return true;
     }
@@ -144,7 +140,7 @@ bool hr_core_leave(struct hr_core *core, struct hr_now now)
 /* First finishes a batch that waits only for its standbys. Otherwise it would block all later batches. */
 void hr_core_drain(struct hr_core *core, struct hr_now now)
 {
-    hr_core_begin_event(core, now);
+    core->now = now;
     core->store.is_draining = true;
     if (!core->is_alone) {
         hr_core_finish_batch(core, now);

@@ -1,0 +1,346 @@
+#include "base/bump.h"
+#include "node/core/core_state.h"
+#include "region/global/loose/peers.h"
+
+/* Maximum size of one store batch from the cap keeper. */
+#define CAPS_BATCH_BYTES (512U << 10)
+
+/* Room for the largest message plus the others that one loop iteration may queue. */
+#define OUTBOX_BYTES (8U << 20)
+
+#define COUNTERS_PER_LATE_CHARGE 16
+#define BLOCKS_PER_CALL 2
+
+/* A worker cannot fail on its own, so calls between the workers of one node get a long deadline. It stays well below
+ * the largest one that a call can encode, because the loop's clock may lag slightly behind a request's. */
+#define WORKER_POOL_DEADLINE_NS (5 * HR_NS_PER_S)
+#define WORKER_POOL_OUTBOX_BYTES (2U << 20)
+#define WORKER_POOL_CALLS_MAX 32768U
+#define WORKER_POOL_GATHERS_MAX 1024U
+
+static_assert(WORKER_POOL_DEADLINE_NS / HR_NS_PER_US <= HR_CALL_LEFT_US_MAX, "a call can encode its deadline");
+
+/* --- component configuration --- */
+
+static uint8_t last_worker(const struct hr_core_config *config)
+{
+    return (uint8_t)(config->shard.slice.count > 1 ? config->shard.slice.count - 1 : 0);
+}
+
+static struct hr_swim_config swim_config(const struct hr_core_config *config)
+{
+    struct hr_swim_config swim = {
+        .self = config->self,
+        .seed_count = config->seed_count,
+        .seeds = config->seeds,
+        .region_count = config->region_count,
+        .rng_seed = config->rng_seed,
+    };
+    swim.self.last_worker = last_worker(config);
+    for (uint32_t i = 0; i < config->region_count && i < HR_SWIM_REGIONS_MAX; i++) {
+        swim.regions[i] = config->regions[i].name;
+    }
+    return swim;
+}
+
+static struct hr_ownership_config ownership_config(const struct hr_core_config *config)
+{
+    return (struct hr_ownership_config){
+        .boot = config->self.incarnation,
+        .cluster_id = config->rng_seed | 1,
+        .has_seeds = config->seed_count > 0,
+        .saves = config->shard.sizes.saves,
+        .nodes_max = HR_REGION_NODES_MAX,
+        .worker_count = config->shard.slice.count,
+    };
+}
+
+/* True for the core that runs the node-wide protocols. */
+static bool runs_region(const struct hr_core_config *config)
+{
+    return !config->is_alone && config->first == NULL;
+}
+
+static bool has_regions(const struct hr_core_config *config)
+{
+    return !config->is_alone && config->region_count >= 2 && config->region_count <= HR_REGIONS_MAX &&
+           config->shard.sizes.shares_max > 0;
+}
+
+static struct hr_cap_regions cap_regions(const struct hr_core_config *config)
+{
+    struct hr_cap_regions regions = {.count = config->region_count};
+    for (uint32_t k = 0; k < config->region_count; k++) {
+        regions.names[k] = config->regions[k].name;
+        regions.weights[k] = config->regions[k].weight;
+        if (hr_span_equal(regions.names[k], hr_span_of(config->self.region))) {
+            regions.self = k;
+        }
+    }
+    return regions;
+}
+
+static struct hr_shard_config shard_config(const struct hr_core_config *config)
+{
+    struct hr_shard_config shard = config->shard;
+    if (has_regions(config)) {
+        const struct hr_cap_regions regions = cap_regions(config);
+        shard.sizes.regions = hr_loose_regions(&regions);
+    }
+    return shard;
+}
+
+/* --- layout --- */
+
+/* The components that take their memory as one block of a given size. */
+struct blocks {
+    void *core, *shard, *swim, *ownership;
+    size_t shard_bytes, swim_bytes, ownership_bytes;
+};
+
+/* False: a size in the config is out of range. */
+static bool take_blocks(const struct hr_core_config *config, struct hr_bump *bump, struct blocks *ret_blocks)
+{
+    const struct hr_shard_config shard = shard_config(config);
+    *ret_blocks = (struct blocks){.core = hr_bump_take(bump, 1, sizeof(struct hr_core), 64)};
+    ret_blocks->shard_bytes = hr_shard_bytes(&shard);
+    ret_blocks->shard = hr_bump_take(bump, 1, ret_blocks->shard_bytes, 64);
+    if (!runs_region(config)) {
+        return ret_blocks->shard_bytes > 0;
+    }
+    const struct hr_swim_config swim = swim_config(config);
+    const struct hr_ownership_config ownership = ownership_config(config);
+    ret_blocks->swim_bytes = hr_swim_bytes(&swim);
+    ret_blocks->swim = hr_bump_take(bump, 1, ret_blocks->swim_bytes, 64);
+    ret_blocks->ownership_bytes = hr_ownership_bytes(&ownership);
+    ret_blocks->ownership = hr_bump_take(bump, 1, ret_blocks->ownership_bytes, 64);
+    return ret_blocks->shard_bytes > 0 && ret_blocks->swim_bytes > 0 && ret_blocks->ownership_bytes > 0;
+}
+
+static uint64_t held_units(const void *user, struct hr_id128 counter)
+{
+    const struct hr_core *core = user;
+    return hr_holds_units(core->holds, counter);
+}
+
+static struct hr_hot *lay_out_hot(struct hr_core *core, const struct hr_holds_config *holds, uint32_t calls,
+                                  struct hr_bump *bump)
+{
+    const struct hr_hot_config hot = {
+        .blocks_max = BLOCKS_PER_CALL * calls,
+        .grantor = {.first_serial = holds->first_serial,
+                    .limiter = holds->limiter,
+                    .places = holds->places,
+                    .held = held_units,
+                    .user = core},
+        .members = holds->members,
+        .outbox = holds->outbox,
+    };
+    return hr_hot_init(&hot, bump);
+}
+
+/* The router, holds and outbox. They serve requests with several owners, be these nodes or workers of one node. */
+static void lay_out_routing(struct hr_core *core, const struct hr_core_config *config, struct hr_bump *bump)
+{
+    bool is_worker_pool = config->is_alone;
+    uint32_t usual = is_worker_pool ? WORKER_POOL_CALLS_MAX : HR_CORE_CALLS_MAX;
+    uint32_t calls = config->calls_max > 0 ? config->calls_max : usual;
+    uint64_t first = config->rng_seed >> 12; /* message ids are below 2^53 */
+    const struct hr_members *members = is_worker_pool ? &core->workers : core->members;
+    const struct hr_places places = hr_core_places(core, is_worker_pool);
+    struct hr_holds_config holds = {
+        .holds_max = calls / 4 + 1,
+        .coordinators_max = calls / (is_worker_pool ? 4 : 8) + 1,
+        .late_charges_max = is_worker_pool ? 0 : config->shard.sizes.counters_max / COUNTERS_PER_LATE_CHARGE,
+        .deadline_ns = config->call_deadline_ns > 0 ? config->call_deadline_ns : HR_CALL_DEADLINE_NS,
+        .limiter = core->limiter,
+        .members = members,
+        .places = places,
+        .outbox = &core->outbox,
+        .request_serial = core->parts.serial,
+        .first_serial = first,
+        .self = core->self,
+        .is_one_process = is_worker_pool,
+    };
+    core->hot = holds.hot = is_worker_pool ? NULL : lay_out_hot(core, &holds, calls, bump);
+    core->holds = hr_holds_init(&holds, bump);
+    const struct hr_router_config router = {
+        .jobs_max = calls,
+        .gathers_max = is_worker_pool ? WORKER_POOL_GATHERS_MAX : 0,
+        .deadline_ns = is_worker_pool ? WORKER_POOL_DEADLINE_NS : config->call_deadline_ns,
+        .first_id = first,
+        .self = holds.self,
+        .limiter = holds.limiter,
+        .places = places,
+        .outbox = holds.outbox,
+        .holds = core->holds,
+        .hot = holds.hot,
+        .is_one_process = is_worker_pool,
+    };
+    core->router = hr_router_init(&router, bump);
+    hr_outbox_init(&core->outbox, is_worker_pool ? WORKER_POOL_OUTBOX_BYTES : OUTBOX_BYTES, bump);
+    if (config->shard.slice.count > 1) {
+        hr_cross_shard_init(&core->cross_shard, config->shard.slice.count, bump);
+    }
+}
+
+static void lay_out_caps(struct hr_core *core, const struct hr_core_config *config, struct hr_bump *bump,
+                         struct hr_now now)
+{
+    const struct hr_cap_keeper_config keeper = {
+        .limiters = core->limiters,
+        .worker_count = config->shard.slice.count,
+        .guard = config->guard,
+        .ownership = core->ownership,
+        .members = core->members,
+        .replicated_map = &core->replicated_map,
+        .outbox = &core->outbox,
+        .regions = cap_regions(config),
+        .incarnation = config->self.incarnation,
+        .hot_max = config->hot_max > 0 ? config->hot_max : HR_CORE_HOT_MAX,
+        .counters_max = config->shard.sizes.counters_max * (last_worker(config) + 1U),
+        .saves = config->shard.sizes.saves,
+    };
+    const struct hr_loose_config loose = {
+        keeper.limiters, last_worker(config) + 1U, keeper.ownership, keeper.members, keeper.outbox, keeper.regions};
+    core->loose = hr_loose_init(&loose, bump);
+    core->caps = hr_cap_keeper_init(&keeper, bump, now);
+    void *batch = hr_bump_take(bump, 1, CAPS_BATCH_BYTES, 64);
+    hr_batch_init(&core->store.caps_batch, batch, CAPS_BATCH_BYTES);
+}
+
+static void lay_out_live(struct hr_core *core, const struct hr_core_config *config, struct hr_bump *bump)
+{
+    const struct hr_signal_exchange_config exchange = {.signals = core->live == NULL ? NULL : &core->live->signals,
+                                                       .outbox = &core->outbox,
+                                                       .members = core->members,
+                                                       .node = core->node,
+                                                       .worker = config->shard.slice.number,
+                                                       .worker_count = last_worker(config) + 1U};
+    hr_signal_exchange_init(&core->signals, &exchange, bump);
+    if (config->first == NULL) {
+        hr_list_edits_init(&core->list_edits, bump);
+        hr_list_exchange_init(&core->lists, &core->list_edits, &core->outbox, config->rng_seed, bump);
+    }
+}
+
+/* The components that allocate from `bump` as they are initialized. The sizing pass gives it a zero-filled core. */
+static void lay_out(struct hr_core *core, const struct hr_core_config *config, struct hr_bump *bump, struct hr_now now)
+{
+    uint64_t self = hr_member_id(hr_span_of(config->self.region), hr_span_of(config->self.name));
+    hr_replicated_map_init(
+        &core->replicated_map, config->map_entries_max > 0 ? config->map_entries_max : HR_CORE_MAP_ENTRIES_MAX,
+        config->map_entry_bytes > 0 ? config->map_entry_bytes : HR_CORE_MAP_ENTRY_BYTES, self, config->rng_seed, bump);
+    if (!config->is_alone || config->shard.slice.count > 1) {
+        lay_out_routing(core, config, bump);
+    }
+    if (!config->is_alone) {
+        const struct hr_envelope_config envelope = {&config->secret, config->cluster, core->self,
+                                                    config->self.incarnation};
+        hr_envelope_init(&core->envelope, &envelope, bump);
+    }
+    if (runs_region(config)) {
+        hr_batch_init(&core->store.batch, hr_bump_take(bump, 1, HR_OWNERSHIP_BATCH_BYTES, 64),
+                      HR_OWNERSHIP_BATCH_BYTES);
+    }
+    if (runs_region(config) && has_regions(config)) {
+        lay_out_caps(core, config, bump, now);
+    }
+    lay_out_live(core, config, bump);
+}
+
+size_t hr_core_bytes(const struct hr_core_config *config)
+{
+    struct hr_bump bump = {0};
+    struct blocks blocks;
+    struct hr_core measured = {0};
+    if (!take_blocks(config, &bump, &blocks)) {
+        return 0;
+    }
+    lay_out(&measured, config, &bump, (struct hr_now){0});
+    return bump.taken;
+}
+
+/* --- start --- */
+
+static bool init_region(struct hr_core *core, const struct hr_core_config *config, const struct blocks *blocks,
+                        struct hr_now now)
+{
+    const struct hr_swim_config swim = swim_config(config);
+    struct hr_ownership_config ownership = ownership_config(config);
+    core->swim = hr_swim_init(&swim, &core->outbox, blocks->swim, blocks->swim_bytes);
+    if (core->swim == NULL) {
+        return false;
+    }
+    core->members = hr_swim_members(core->swim);
+    core->view = core->members->view;
+    ownership.members = core->members;
+    ownership.outbox = &core->outbox;
+    ownership.limiters = core->limiters;
+    ownership.replies = hr_core_ownership_replies(core);
+    core->ownership = hr_ownership_init(&ownership, now.steady, blocks->ownership, blocks->ownership_bytes);
+    return core->ownership != NULL;
+}
+
+static bool is_own(const void *core, struct hr_id128 counter, struct hr_now now)
+{
+    return hr_core_is_own(core, counter, now);
+}
+
+/* Registers the core with the node's other cores. A standalone node gets an id too, so that they can address each
+ * other. */
+static void join_worker_pool(struct hr_core *core, const struct hr_core_config *config)
+{
+    struct hr_slice slice = config->shard.slice;
+    core->slice = slice;
+    core->first = config->first == NULL ? core : config->first;
+    core->first->all[slice.number] = core;
+    core->first->limiters[slice.number] = core->limiter;
+    core->node = config->is_alone ? 1 : hr_member_id(hr_span_of(config->self.region), hr_span_of(config->self.name));
+    core->self = core->node + slice.number;
+    core->alone = (struct hr_member){
+        .id = core->node, .incarnation = 1, .state = HR_MEMBER_ALIVE, .weight = 1, .last_worker = last_worker(config)};
+    core->workers = (struct hr_members){&core->alone, 1, 1, 0, 1};
+}
+
+struct hr_core *hr_core_init(const struct hr_core_config *config, struct hr_now now, void *memory, size_t memory_bytes)
+{
+    size_t needed = hr_core_bytes(config);
+    struct hr_bump bump = {.at = memory};
+    struct blocks blocks;
+    if (needed == 0 || memory_bytes < needed || !take_blocks(config, &bump, &blocks)) {
+        return NULL;
+    }
+    struct hr_core *core = blocks.core;
+    const struct hr_shard_config shard = shard_config(config);
+    core->shard = hr_shard_init(&shard, blocks.shard, blocks.shard_bytes);
+    if (core->shard == NULL) {
+        return NULL;
+    }
+    core->is_alone = config->is_alone;
+    core->saves = config->shard.sizes.saves;
+    core->healthy_deadline_ns = config->healthy_deadline_ns;
+    core->parts = hr_shard_parts(core->shard);
+    core->limiter = hr_shard_limiter(core->shard);
+    join_worker_pool(core, config);
+    if (runs_region(config) && !init_region(core, config, &blocks, now)) {
+        return NULL;
+    }
+    core->swim = core->first->swim;
+    core->members = core->first->members;
+    core->ownership = core->first->ownership;
+    core->caps = core->first->caps;
+    core->live = hr_limiter_live(core->limiter);
+    core->live->lists = &core->first->list_edits;
+    if (!config->is_alone) {
+        hr_limiter_set_is_own(core->limiter, is_own, core);
+    }
+    lay_out(core, config, &bump, now);
+    if (core->router != NULL) {
+        hr_shard_set_is_here(core->shard, hr_core_is_here, core);
+    }
+    if (core->caps != NULL && core->first != core) {
+        hr_cap_keeper_join(core->caps, core->limiter);
+    }
+    return core;
+}
