@@ -119,6 +119,16 @@ void hr_worker_close_doors(struct hr_worker *worker)
     worker->are_doors_closed = true;
 }
 
+void hr_worker_ask_to_close_doors(struct hr_worker *worker)
+{
+    uv_mutex_lock(&worker->mailbox.lock);
+    worker->must_close_doors = true;
+    if (worker->mailbox.is_open) {
+        (void)uv_async_send(&worker->wake); /* fails only for a non-async handle */
+    }
+    uv_mutex_unlock(&worker->mailbox.lock);
+}
+
 bool hr_worker_are_doors_drained(const struct hr_worker *worker)
 {
     return worker->are_doors_closed && hr_connections_draining_count(worker->connections) == 0;

@@ -1,9 +1,9 @@
 #include "node/worker/worker_pool_uv.h"
 
-#include <assert.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/ring.h"
 
 /* Per-worker state. */
@@ -97,7 +97,8 @@ static bool make_locks(struct hr_worker_pool *pool)
 
 struct hr_worker_pool *hr_worker_pool_new(uint32_t count)
 {
-    assert(count >= 2 && count <= HR_WORKERS_MAX);
+    hr_assert(count >= 2);
+    hr_assert(count <= HR_WORKERS_MAX);
     struct hr_worker_pool *pool = calloc(1, sizeof(*pool));
     if (pool == NULL) {
         return NULL;
@@ -113,6 +114,9 @@ struct hr_worker_pool *hr_worker_pool_new(uint32_t count)
 void hr_worker_pool_free(struct hr_worker_pool *pool)
 {
     if (pool != NULL) {
+        for (uint32_t i = 0; i < pool->count; i++) {
+            hr_assert(pool->wakes[i] == NULL);
+        }
         destroy_locks(pool, 2 * pool->count + WORKER_POOL_LOCKS);
         free_memory(pool);
     }
@@ -247,6 +251,7 @@ void hr_worker_pool_stop(struct hr_worker_pool *pool, uint32_t number)
 void hr_worker_pool_go(struct hr_worker_pool *pool, uint32_t number)
 {
     struct slot *slot = &pool->slots[number];
+    hr_assert(slot->stops > 0);
     if (--slot->stops > 0) {
         return;
     }

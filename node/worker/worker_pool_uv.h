@@ -29,7 +29,7 @@ struct hr_worker_pool;
 /* NULL: out of memory. count: 2 to HR_WORKERS_MAX. */
 HR_MUST struct hr_worker_pool *hr_worker_pool_new(uint32_t count);
 
-/* Requires: all workers have parted. Accepts NULL. */
+/* Call after all workers have parted. Accepts NULL. */
 void hr_worker_pool_free(struct hr_worker_pool *pool);
 
 /* Join before the loop of `wake` runs. Part from its thread before the handle is closed. `wake` is borrowed in

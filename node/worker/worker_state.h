@@ -1,12 +1,14 @@
 /* Worker state, private to the files that implement worker_uv.h.
  *
- * worker_uv.c has the lifecycle and the turns, worker_transport_uv.c the traffic with other nodes and workers, and
- * worker_listeners_uv.c the listeners. */
+ * worker_uv.c opens a worker and runs its turns. Each file below calls only those that come after it. */
 #ifndef HR_NODE_WORKER_WORKER_STATE_H
 #define HR_NODE_WORKER_WORKER_STATE_H
 
 #include "node/net/inbox_uv.h"
 #include "node/worker/worker_uv.h"
+
+/* While draining: the retry interval after a store failure, and the longest sleep of the loop. */
+#define HR_DRAIN_STEP_NS (10 * HR_NS_PER_MS)
 
 /* SERVING until hr_worker_drain, then in order:
  *
@@ -81,17 +83,55 @@ struct hr_worker {
     uv_async_t wake;
 };
 
-/* The close callback of all the worker's own handles. */
-void hr_worker_on_handle_closed(uv_handle_t *handle);
+/* True if this worker's step affects the others. The first worker runs the region's protocols for all. It may also be
+ * reading any worker's final batches for the standbys. */
+static inline bool hr_worker_affects_others(const struct hr_worker *worker)
+{
+    return worker->config.pool != NULL && worker->config.has_peers &&
+           (worker->config.number == 0 || worker->phase >= HR_WORKER_SAVING);
+}
 
-/* False: *problem says why, and the caller must close the listeners that did open. */
-bool hr_worker_open_listeners(struct hr_worker *worker, struct hr_problem *problem);
+/* Pauses the others if hr_worker_affects_others. Returns the current time, because they may have run meanwhile. */
+static inline struct hr_now hr_worker_pause_others(struct hr_worker *worker, struct hr_now now)
+{
+    if (!hr_worker_affects_others(worker)) {
+        return now;
+    }
+    hr_worker_pool_stop(worker->config.pool, worker->config.number);
+    return hr_clock_now(worker->config.clock);
+}
 
-/* Call in each turn while are_doors_waiting. */
-void hr_worker_start_doors(struct hr_worker *worker, hr_ns now);
+static inline void hr_worker_resume_others(struct hr_worker *worker)
+{
+    if (hr_worker_affects_others(worker)) {
+        hr_worker_pool_go(worker->config.pool, worker->config.number);
+    }
+}
 
-/* Does nothing if it is not open. */
-void hr_worker_close_listener(struct hr_worker *worker, enum hr_door door);
+/* --- worker_drain_uv.c --- */
+
+/* Moves to the next phase if the current one is over. SAVING is skipped if the store has stalled, since nothing could
+ * be saved. */
+bool hr_worker_next_phase(struct hr_worker *worker, struct hr_now now);
+
+/* --- worker_requests_uv.c --- */
+
+/* The connections, with callbacks that pass their requests to the core. NULL: out of memory. */
+struct hr_connections *hr_worker_new_connections(struct hr_worker *worker);
+
+/* Sends the answers that have become ready, and serves the requests behind them. Returns the latest clock reading. */
+struct hr_now hr_worker_answer_waiting(struct hr_worker *worker, struct hr_now now);
+
+/* --- worker_store_uv.c --- */
+
+/* Commits the batch that is due. In SAVING, commits any remaining changes. */
+void hr_worker_commit_next(struct hr_worker *worker, struct hr_now now);
+
+/* Takes the store's result out of the mailbox, if it has come; then passes it to the core. */
+bool hr_worker_take_result(struct hr_worker *worker, struct hr_store_result *ret_result);
+void hr_worker_finish_commit(struct hr_worker *worker, enum hr_err err, struct hr_now now);
+
+/* --- worker_transport_uv.c --- */
 
 /* Call before the worker's first turn. False: *problem says why. */
 bool hr_worker_open_transports(struct hr_worker *worker, struct hr_problem *problem);
@@ -117,5 +157,27 @@ bool hr_worker_may_hold_packets(struct hr_worker *worker, hr_ns now);
 
 /* True if exactly one request is waiting, and packets have just been sent to another node. */
 bool hr_worker_expects_answer(struct hr_worker *worker, hr_ns now);
+
+/* --- worker_listeners_uv.c --- */
+
+/* False: *problem says why, and the caller must close the listeners that did open. */
+bool hr_worker_open_listeners(struct hr_worker *worker, struct hr_problem *problem);
+
+/* Call in each turn while are_doors_waiting. */
+void hr_worker_start_doors(struct hr_worker *worker, hr_ns now);
+
+/* Does nothing if it is not open. */
+void hr_worker_close_listener(struct hr_worker *worker, enum hr_door door);
+
+/* --- worker_close_uv.c --- */
+
+/* Closes all handles but the listeners, which are closed earlier. */
+void hr_worker_close_handles(struct hr_worker *worker);
+
+/* The close callback of all the worker's own handles. */
+void hr_worker_on_handle_closed(uv_handle_t *handle);
+
+/* hr_worker_free for a worker whose mailbox has no lock yet. */
+void hr_worker_free_parts(struct hr_worker *worker);
 
 #endif

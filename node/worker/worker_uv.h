@@ -129,7 +129,7 @@ void hr_worker_run(struct hr_worker *worker);
  * and closes all handles. Then `stopped` is called. Idempotent. */
 void hr_worker_drain(struct hr_worker *worker);
 
-/* Requires: it has stopped, and the store has answered all tickets (hr_store_drain). */
+/* Call after it has stopped, and the store has answered all tickets (hr_store_drain). */
 void hr_worker_free(struct hr_worker *worker);
 
 /* Borrowed, and always current. */
