@@ -1,8 +1,8 @@
 #include "gossip/message/envelope.h"
 
-#include <assert.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/le.h"
 #include "gossip/message/generation.h"
 
@@ -46,7 +46,8 @@ static struct hr_envelope_direction make_direction(const struct hr_envelope *env
     hr_le_write_u64(&writer, envelope->boot);
     hr_le_write_u64(&writer, to);
     hr_le_write_u64(&writer, to_boot);
-    assert(!writer.failed && writer.used == sizeof(direction.head));
+    hr_assert(!writer.failed);
+    hr_assert(writer.used == sizeof(direction.head));
     direction.key = hr_hash_subkey(&envelope->key, direction.head, sizeof(direction.head));
     return direction;
 }
@@ -161,7 +162,7 @@ struct head {
     uint8_t kind, channel;
 };
 
-/* Requires: the packet is as long as a head. */
+/* The caller has checked the packet's length. */
 static struct head read_head(const char *packet)
 {
     return (struct head){

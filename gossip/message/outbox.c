@@ -1,8 +1,8 @@
 #include "gossip/message/outbox.h"
 
-#include <assert.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "gossip/swim/member.h"
 
 /* A message in the ring is this header, its address and its body, padded to a multiple of 8. It never wraps: a tail
@@ -65,6 +65,7 @@ static void copy(uint8_t *to, struct hr_span from)
 
 bool hr_outbox_put(struct hr_outbox *outbox, const struct hr_peer_message *message)
 {
+    hr_assert(hr_peer_message_is_known(message->kind));
     if (message->body.bytes > HR_PEER_MESSAGE_BYTES_MAX || message->address.bytes > HR_MEMBER_ADDRESS_BYTES_MAX) {
         outbox->dropped++;
         return false;
@@ -84,6 +85,7 @@ bool hr_outbox_put(struct hr_outbox *outbox, const struct hr_peer_message *messa
     struct head head = {message->to, (uint32_t)message->body.bytes, (uint16_t)message->address.bytes,
                         (uint8_t)message->channel, (uint8_t)message->kind};
     uint8_t *at = outbox->ring + place_of(outbox);
+    hr_assert(place_of(outbox) + need <= outbox->bytes_max);
     memcpy(at, &head, sizeof(head));
     copy(at + sizeof(head), message->address);
     copy(at + sizeof(head) + message->address.bytes, message->body);
@@ -100,6 +102,7 @@ void hr_outbox_send(struct hr_outbox *outbox, enum hr_peer_message_kind kind, ui
 
 static void release(struct hr_outbox *outbox, size_t bytes)
 {
+    hr_assert(bytes <= outbox->used);
     outbox->first += bytes;
     outbox->used -= bytes;
     if (outbox->first >= outbox->bytes_max) {
@@ -107,7 +110,7 @@ static void release(struct hr_outbox *outbox, size_t bytes)
     }
 }
 
-/* The header of the oldest message, after any skipped tail. Requires: there is a message. */
+/* The header of the oldest message, after any skipped tail. */
 static struct head oldest(struct hr_outbox *outbox)
 {
     struct head head = {0};
@@ -137,6 +140,7 @@ bool hr_outbox_next(struct hr_outbox *outbox, struct hr_peer_message *ret_messag
         .body = {at + head.address_bytes, head.body_bytes},
     };
     release(outbox, message_bytes(head.address_bytes, head.body_bytes));
+    hr_assert((outbox->count == 1) == (outbox->used == 0));
     outbox->count--;
     return true;
 }

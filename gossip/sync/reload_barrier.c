@@ -1,5 +1,6 @@
 #include "gossip/sync/reload_barrier.h"
 
+#include "base/assert.h"
 #include "base/le.h"
 #include "gossip/message/protocol_level.h"
 
@@ -59,6 +60,7 @@ void hr_reload_barrier_receive(struct hr_reload_barrier *barrier, const struct h
     struct hr_le_reader reader = hr_le_reader_of(body);
     bool is_question = hr_le_read_u8(&reader) != 0;
     uint64_t digest = hr_le_read_u64(&reader);
+    hr_assert(from < members->count);
     if (body.bytes != MESSAGE_BYTES) {
         return;
     }

@@ -171,6 +171,7 @@ static void decide(struct hr_core *core, uint32_t from, const struct hr_cross_re
         answer_whole(core, from, request->slot, is_decided);
         return;
     }
+    hr_assert(decision->row_count == request->behind + 1U);
     for (uint32_t i = 0; i <= request->behind; i++) {
         rows[i] = row_of(&decision->rows[i]);
     }
@@ -232,9 +233,12 @@ void hr_core_run_cross_shard(struct hr_core *core, uint32_t from, struct hr_span
         (const void *)message.at; /* read in place: messages between cores are aligned */
     const struct hr_cross_request *end = request + message.bytes / sizeof(*request), *next[PREFETCH_GROUP];
     struct hr_prepared prepared[PREFETCH_GROUP];
+    hr_assert(message.bytes % sizeof(*request) == 0);
     while (request < end) {
         uint32_t count = 0;
         for (; count < PREFETCH_GROUP && request < end; request += request->behind + 1) {
+            hr_assert(request->behind < HR_CROSS_REQUEST_COUNTERS_MAX);
+            hr_assert(request->behind < end - request);
             next[count] = request;
             prepare(core, request, &prepared[count++]);
         }

@@ -156,10 +156,9 @@ void hr_core_receive_message(struct hr_core *core, uint32_t from, enum hr_peer_m
                              struct hr_now now)
 {
     hr_assert(from < core->slice.count);
+    hr_assert(hr_peer_message_info(kind)->receiver == HR_RECEIVER_WORKER);
     core->now = now;
-    if (hr_peer_message_info(kind)->receiver == HR_RECEIVER_WORKER) {
-        dispatch(core, &(struct hr_opened){.from = core->node + from, .kind = kind, .body = body}, HR_MEMBER_NONE, now);
-    }
+    dispatch(core, &(struct hr_opened){.from = core->node + from, .kind = kind, .body = body}, HR_MEMBER_NONE, now);
 }
 
 /* --- sending --- */
@@ -205,7 +204,11 @@ bool hr_core_next_packet(struct hr_core *core, struct hr_now now, struct hr_pack
         uint64_t worker = message.to - core->node;
         hr_assert(message.channel == info->channel || message.kind == HR_PEER_MESSAGE_SWIM);
         *ret_packet = (struct hr_packet){.kind = message.kind, .is_inside = worker < core->slice.count};
+        if (ret_packet->is_inside && info->receiver == HR_RECEIVER_NODE) {
+            continue; /* a reply to a sender that used one of this node's own ids */
+        }
         if (ret_packet->is_inside) {
+            hr_assert(message.body.bytes <= HR_CORE_MESSAGE_BYTES_MAX);
             ret_packet->member = (uint32_t)worker;
             ret_packet->bytes = message.body;
             return true;

@@ -20,6 +20,7 @@ static void replicate_batch(struct hr_core *core, uint32_t worker, struct hr_now
 {
     struct hr_core_store *store = &core->all[worker]->store;
     if (store->is_replica_new) {
+        hr_assert(store->ticket != 0);
         store->is_replica_new = false;
         hr_ownership_copy(core->ownership, worker, store->replicating, store->ticket, now);
     }
@@ -34,6 +35,7 @@ static void replicate_batch(struct hr_core *core, uint32_t worker, struct hr_now
 void hr_core_replicate_batches(struct hr_core *core, struct hr_now now)
 {
     uint32_t worker = 0;
+    hr_assert(core->first == core);
     do {
         if (core->all[worker]->store.replicating != NULL) { /* rarely true */
             replicate_batch(core, worker, now);
@@ -59,6 +61,7 @@ static const struct hr_store_batch *next_ownership_batch(struct hr_core *core, h
 void hr_core_fill_caps_batch(struct hr_core *core, struct hr_now now)
 {
     struct hr_core_store *store = &core->store;
+    hr_assert(core->first == core);
     if (core->caps != NULL && !store->has_caps_batch && (store->ticket & CAPS_TICKET) == 0) {
         hr_batch_clear(&store->caps_batch);
         store->has_caps_batch = hr_cap_keeper_next_batch(core->caps, &store->caps_batch, now);
@@ -103,6 +106,7 @@ static const struct hr_store_batch *next_own_batch(struct hr_core *core, struct 
 static void queue_for_standbys(struct hr_core *core, const struct hr_store_batch *batch, bool are_others_paused,
                                struct hr_now now)
 {
+    hr_assert(core->store.replicating == NULL || core->store.is_draining);
     core->store.replicating = batch;
     core->store.is_replica_new = true;
     if (are_others_paused) {
@@ -137,6 +141,8 @@ const struct hr_store_batch *hr_core_next_batch(struct hr_core *core, struct hr_
     batch = next_own_batch(core, now, force, ret_ticket);
     core->store.is_stored = false;
     if (batch != NULL) {
+        hr_assert(*ret_ticket != 0);
+        hr_assert(*ret_ticket < OWNERSHIP_TICKET);
         core->store.ticket = *ret_ticket;
         queue_for_standbys(core, batch, force || core->slice.count <= 1, now);
     }
@@ -160,9 +166,11 @@ void hr_core_finish_batch(struct hr_core *core, struct hr_now now)
         return;
     }
     uint64_t ticket = store->ticket;
+    hr_assert((ticket & OWNERSHIP_TICKET) == 0);
     store->ticket = 0;
     store->is_stored = false; /* only the store's answer may set it for the next batch */
     if ((ticket & CAPS_TICKET) != 0) {
+        hr_assert(core->first == core);
         hr_cap_keeper_persisted(core->caps, store->err == HR_OK, now);
         wake_all(core);
     } else {
@@ -185,6 +193,7 @@ void hr_core_persisted(struct hr_core *core, uint64_t ticket, enum hr_err err, s
     if (ticket != core->store.ticket || ticket == 0) {
         return; /* not the batch in flight */
     }
+    hr_assert(!core->store.is_stored);
     if ((ticket & OWNERSHIP_TICKET) != 0) {
         core->store.ticket = 0;
         hr_ownership_saved(core->ownership, core->store.ownership_mark, err == HR_OK, now.steady);

@@ -1,8 +1,9 @@
 #include "node/core/cross_shard.h"
 
-#include <assert.h>
 #include <stdalign.h>
 #include <string.h>
+
+#include "base/assert.h"
 
 static_assert(HR_CROSS_SHARD_MAX <= UINT16_MAX, "a slot fits in 16 bits");
 static_assert(sizeof(struct hr_cross_request) == 32 && sizeof(struct hr_cross_request_answer) == 32,
@@ -73,6 +74,8 @@ static void put_asked(struct hr_cross_shard *cross_shard, uint32_t worker, const
 
 bool hr_cross_shard_ask(struct hr_cross_shard *cross_shard, uint32_t worker, struct hr_span params)
 {
+    hr_assert(cross_shard->free_count > 0);
+    hr_assert(worker < cross_shard->worker_count);
     uint16_t slot = cross_shard->free_slots[cross_shard->free_count - 1];
     struct hr_cross_request_asker *asker = &cross_shard->askers[slot];
     asker->asked = count_asked(asker);
@@ -80,6 +83,7 @@ bool hr_cross_shard_ask(struct hr_cross_shard *cross_shard, uint32_t worker, str
         params.bytes > HR_CROSS_REQUEST_PARAMS_BYTES_MAX) {
         return false;
     }
+    hr_assert(asker->asked > 0);
     cross_shard->free_count--;
     cross_shard->in_flight += asker->asked;
     asker->params_bytes = (uint32_t)params.bytes;
@@ -93,7 +97,7 @@ struct hr_cross_request_answer *hr_cross_shard_answer(struct hr_cross_shard *cro
                                                       uint32_t count)
 {
     uint32_t first = cross_shard->others[worker].answer_count;
-    assert(first + count <= HR_CROSS_SHARD_MAX);
+    hr_assert(first + count <= HR_CROSS_SHARD_MAX);
     cross_shard->others[worker].answer_count += count;
     return &cross_shard->others[worker].answers[first];
 }
@@ -139,8 +143,9 @@ bool hr_cross_shard_next_message(struct hr_cross_shard *cross_shard, uint32_t *r
 
 void hr_cross_shard_take_answers(struct hr_cross_shard *cross_shard, struct hr_span body)
 {
+    hr_assert(body.bytes % sizeof(*cross_shard->done) == 0);
     for (size_t at = 0; at < body.bytes; at += sizeof(*cross_shard->done)) {
-        assert(cross_shard->done_count < HR_CROSS_SHARD_MAX);
+        hr_assert(cross_shard->done_count < HR_CROSS_SHARD_MAX);
         uint32_t place = (cross_shard->first_done + cross_shard->done_count++) % HR_CROSS_SHARD_MAX;
         memcpy(&cross_shard->done[place], body.at + at, sizeof(*cross_shard->done));
         __builtin_prefetch(&cross_shard->askers[cross_shard->done[place].slot]);
@@ -149,6 +154,7 @@ void hr_cross_shard_take_answers(struct hr_cross_shard *cross_shard, struct hr_s
 
 static const struct hr_cross_request_answer *pop_answer(struct hr_cross_shard *cross_shard)
 {
+    hr_assert(cross_shard->done_count > 0);
     uint32_t place = cross_shard->first_done;
     cross_shard->first_done = (place + 1) % HR_CROSS_SHARD_MAX;
     cross_shard->done_count--;
@@ -164,6 +170,7 @@ static bool take_rows(struct hr_cross_shard *cross_shard, const struct hr_cross_
         if ((asker->own >> i & 1) == 0) {
             asker->rows[i] = (struct hr_cross_request_row){answer->allowed, answer->retry_after_ms, answer->remaining,
                                                            answer->reset_after_ms};
+            hr_assert(&cross_shard->askers[answer->slot] == asker);
             answer = answer->behind > 0 ? pop_answer(cross_shard) : answer;
         }
         allowed &= asker->rows[i].allowed;
@@ -183,6 +190,8 @@ bool hr_cross_shard_next_done(struct hr_cross_shard *cross_shard, struct hr_cros
                                                .params = {params_of(cross_shard, answer->slot), asker->params_bytes},
                                                .is_decided = answer->is_decided,
                                                .allowed = is_admitted || take_rows(cross_shard, answer, asker)};
+    hr_assert(asker->asked <= cross_shard->in_flight);
+    hr_assert(cross_shard->free_count < HR_CROSS_SHARD_MAX);
     cross_shard->in_flight -= asker->asked;
     cross_shard->free_slots[cross_shard->free_count++] = answer->slot;
     return true;

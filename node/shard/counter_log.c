@@ -1,5 +1,6 @@
 #include "node/shard/counter_log.h"
 
+#include "base/assert.h"
 #include "storage/format/snapshots.h"
 
 /* Batch space that a segment needs besides its payload. */
@@ -42,9 +43,9 @@ void hr_counter_log_close(struct hr_counter_log *log, struct hr_store_batch *bat
     struct hr_store_key key = hr_segment_key(log->next);
     log->next = after(log, log->next);
     struct hr_span payload = {(const char *)log->memory, log->segment.used};
-    if (hr_batch_put(batch, &key, payload) == HR_OK) { /* cannot fail: the caller checked for room */
-        log->bytes_since += payload.bytes;
-    }
+    enum hr_err err = hr_batch_put(batch, &key, payload);
+    hr_assert(err == HR_OK); /* the caller checked for room */
+    log->bytes_since += payload.bytes;
     hr_segment_clear(&log->segment, log->memory);
 }
 
@@ -97,9 +98,8 @@ static void delete_old(struct hr_counter_log *log, struct hr_store_batch *batch)
     uint64_t left = log->first < log->compact_from ? deletes_max(log) : 0;
     while (log->first < log->compact_from && left-- > 0 && hr_counter_log_has_room(log, batch)) {
         struct hr_store_key key = hr_segment_key(log->first);
-        if (hr_batch_delete(batch, &key) != HR_OK) {
-            return; /* cannot happen: room was checked */
-        }
+        enum hr_err err = hr_batch_delete(batch, &key);
+        hr_assert(err == HR_OK);
         log->first = after(log, log->first);
     }
 }

@@ -1,9 +1,9 @@
 #include "node/shard/replies.h"
 
-#include <assert.h>
 #include <stdalign.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/defect.h"
 #include "base/le.h"
 
@@ -150,6 +150,8 @@ static void forget(struct hr_replies *replies, uint32_t slot)
 {
     const struct hr_reply_slot *known = &replies->slots[slot];
     uint32_t younger = known->links[HR_REPLY_BY_AGE].next;
+    hr_assert(!known->is_pending);
+    hr_assert(known->bytes <= replies->known_bytes);
     replies->unsaved = replies->unsaved == slot ? younger : replies->unsaved;
     replies->unconfirmed = replies->unconfirmed == slot ? younger : replies->unconfirmed;
     list_remove(replies, &replies->by_age, HR_REPLY_BY_AGE, slot);
@@ -200,6 +202,8 @@ static void claim(struct hr_replies *replies, struct hr_id128 id, uint32_t bytes
         (struct hr_reply_slot){.id = id, .bytes = bytes_max, .is_pending = true, .partition = HR_REPLY_UNFILED};
     replies->reserved_bytes += bytes_max;
     replies->pending_count++;
+    hr_assert(replies->pending_count + replies->known_count <= replies->sizes.count_max);
+    hr_assert(replies->reserved_bytes + replies->known_bytes <= replies->sizes.bytes_max);
     hr_id_index_insert(&replies->index, id, slot);
 }
 
@@ -220,6 +224,7 @@ static const struct hr_reply_slot *find_live(struct hr_replies *replies, struct 
 enum hr_err hr_replies_begin(struct hr_replies *replies, struct hr_id128 id, uint32_t bytes_max, hr_ns now,
                              enum hr_reply_state *ret_state, struct hr_span *ret_answer)
 {
+    hr_assert(bytes_max <= HR_REPLY_BYTES_MAX);
     hr_replies_expire(replies, now);
     const struct hr_reply_slot *slot = find_live(replies, id, now);
     if (slot == NULL) {
@@ -237,11 +242,22 @@ enum hr_err hr_replies_begin(struct hr_replies *replies, struct hr_id128 id, uin
     return HR_OK;
 }
 
+static uint32_t find_pending(const struct hr_replies *replies, struct hr_id128 id)
+{
+    uint32_t slot = hr_id_index_find(&replies->index, id);
+    hr_assert(slot != HR_SLOT_NONE);
+    hr_assert(replies->slots[slot].is_pending);
+    hr_assert(replies->slots[slot].bytes <= replies->reserved_bytes);
+    return slot;
+}
+
 enum hr_err hr_replies_finish(struct hr_replies *replies, struct hr_id128 id, uint16_t ttl_ms, struct hr_span answer,
                               hr_ns now)
 {
-    uint32_t slot = hr_id_index_find(&replies->index, id);
+    uint32_t slot = find_pending(replies, id);
     struct hr_reply_slot *entry = &replies->slots[slot];
+    hr_assert(ttl_ms >= 1);
+    hr_assert(ttl_ms <= HR_ID_TTL_MS_MAX);
     if (answer.bytes > entry->bytes) {
         return HR_E_RANGE;
     }
@@ -267,7 +283,7 @@ enum hr_err hr_replies_finish(struct hr_replies *replies, struct hr_id128 id, ui
 
 void hr_replies_abandon(struct hr_replies *replies, struct hr_id128 id)
 {
-    uint32_t slot = hr_id_index_find(&replies->index, id);
+    uint32_t slot = find_pending(replies, id);
     replies->reserved_bytes -= replies->slots[slot].bytes;
     replies->pending_count--;
     free_slot(replies, slot);

@@ -102,12 +102,12 @@ void hr_replies_init(struct hr_replies *replies, const struct hr_replies_sizes *
 HR_MUST enum hr_err hr_replies_begin(struct hr_replies *replies, struct hr_id128 id, uint32_t bytes_max, hr_ns now,
                                      enum hr_reply_state *ret_state, struct hr_span *ret_answer);
 
-/* Requires: id is pending, ttl_ms is 1 to HR_ID_TTL_MS_MAX. The answer is copied. HR_E_RANGE: it is longer than the
+/* Stores a copy of the answer for a pending id; ttl_ms is 1 to HR_ID_TTL_MS_MAX. HR_E_RANGE: it is longer than the
  * reserved size; the id stays pending. */
 HR_MUST enum hr_err hr_replies_finish(struct hr_replies *replies, struct hr_id128 id, uint16_t ttl_ms,
                                       struct hr_span answer, hr_ns now);
 
-/* Requires: id is pending. */
+/* Drops the claim on a pending id. */
 void hr_replies_abandon(struct hr_replies *replies, struct hr_id128 id);
 
 /* Assigns a known id's answer to a partition (below HR_PARTITIONS), so that it moves with that partition. */

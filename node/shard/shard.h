@@ -222,7 +222,7 @@ uint64_t hr_shard_window_ms(const struct hr_shard *shard, struct hr_counter coun
 /* The counters of a prepared call. NULL: it was not prepared, or they are not known. */
 const struct hr_prepared *hr_shard_prepared(const struct hr_shard *shard, const struct hr_call *call);
 
-/* A prepared call's params, valid until the next prepare. Requires: it was prepared. */
+/* A prepared call's params, valid until the next prepare. */
 const struct hr_params *hr_shard_params(const struct hr_shard *shard, const struct hr_call *call);
 
 /* Makes all waiting requests ready for a retry, for example after a global cap's log has been stored. */

@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/defect.h"
 #include "node/shard/counter_log.h"
 #include "node/shard/shard_state.h"
@@ -151,6 +152,7 @@ static void fill_batch(struct hr_shard *shard, struct hr_now now, bool force)
 static void end_compaction(struct hr_shard *shard)
 {
     if (shard->batch_ends_compaction) {
+        hr_assert(shard->log->is_compacting);
         hr_counter_log_end_compaction(shard->log);
     }
     shard->batch_ends_compaction = false;
@@ -176,6 +178,7 @@ const struct hr_store_batch *hr_shard_next_batch(struct hr_shard *shard, struct 
         end_compaction(shard);
         return NULL;
     }
+    hr_assert(shard->log->segment.used == 0);
     shard->in_flight = true;
     shard->sent_at = now.steady;
     shard->counts.batches++;
@@ -259,6 +262,7 @@ void hr_shard_persisted(struct hr_shard *shard, uint64_t ticket, enum hr_err err
         return; /* not the batch in flight */
     }
     err = hr_defect(SYNC_BELIEVED) ? HR_OK : err;
+    hr_assert(shard->batch.count > 0);
     shard->in_flight = false;
     note_pace(shard, now.steady);
     hr_limiter_finish_raises(shard->limiter, err == HR_OK, now.steady);

@@ -3,6 +3,8 @@
 #include <stdalign.h>
 #include <string.h>
 
+#include "base/assert.h"
+
 void hr_waiting_init(struct hr_waiting *waiting, uint32_t count_max, size_t bytes_max, struct hr_bump *bump)
 {
     *waiting = (struct hr_waiting){.request_count = count_max + 1, .request_fresh = 1, .block_fresh = 1};
@@ -20,9 +22,9 @@ static uint32_t blocks_for(size_t bytes)
     return (uint32_t)((bytes + HR_WAITING_BLOCK_BYTES - 1) / HR_WAITING_BLOCK_BYTES);
 }
 
-/* Requires: a block is free. */
 static uint32_t take_block(struct hr_waiting *waiting)
 {
+    hr_assert(waiting->blocks_left > 0);
     uint32_t index = waiting->block_free;
     if (index != 0) {
         waiting->block_free = waiting->blocks[index].next;
@@ -42,10 +44,10 @@ static void free_text(struct hr_waiting *waiting, struct hr_text *text)
         waiting->block_free = index;
         waiting->blocks_left++;
     }
+    hr_assert(waiting->blocks_left < waiting->block_count);
     text->bytes = 0;
 }
 
-/* Requires: enough blocks are free. */
 static struct hr_text keep_text(struct hr_waiting *waiting, struct hr_span span)
 {
     struct hr_text text = {.bytes = (uint32_t)span.bytes};
@@ -76,6 +78,9 @@ void hr_waiting_copy(const struct hr_waiting *waiting, struct hr_text text, char
 
 static void append(struct hr_waiting *waiting, struct hr_waiting_queue *queue, uint32_t index)
 {
+    hr_assert(index != 0);
+    hr_assert(index < waiting->request_fresh);
+    hr_assert((queue->head == 0) == (queue->tail == 0));
     waiting->requests[index].next = 0;
     if (queue->tail == 0) {
         queue->head = index;
@@ -154,6 +159,8 @@ uint32_t hr_waiting_next_ready(struct hr_waiting *waiting)
 void hr_waiting_drop(struct hr_waiting *waiting, uint32_t index)
 {
     struct hr_waiting_request *request = &waiting->requests[index];
+    hr_assert(index != 0);
+    hr_assert(index != waiting->request_free);
     free_text(waiting, &request->params);
     free_text(waiting, &request->answer);
     request->next = waiting->request_free;
