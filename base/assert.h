@@ -11,7 +11,11 @@
 #endif
 #include <assert.h>
 
-#ifdef HEADROOM_ASSERTS
+#if defined(HEADROOM_DEFECTS)
+#include "base/defect.h"
+/* Off while a planted defect is enabled: it must be caught by a simulator's checker, not by an assertion. */
+#define hr_assert(condition) assert(!hr_defect(NONE) || (condition))
+#elif defined(HEADROOM_ASSERTS)
 #define hr_assert(condition) assert(condition)
 #else
 #define hr_assert(condition) ((void)(0 && (condition)))

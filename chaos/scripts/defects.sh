@@ -1,10 +1,12 @@
 #!/bin/sh
-# defects.sh HEADROOM-CHAOS: a build with HEADROOM_DEFECTS has deliberate defects in it (base/defect.h). Each must
-# be caught under the seed that is named here, or else, where a change of the protocols has shifted what happens when,
-# under one of the first so many; and under the seeds named, without any, every invariant must hold.
+# defects.sh HEADROOM-CHAOS STRICT-SIM: runs every planted defect (base/defect.h) of a build with HEADROOM_DEFECTS.
+# A checker must catch each, under the seed that is named here or, if a change of the protocols has shifted the timing,
+# under one of the first seeds. A crash does not count. Without a defect, the same runs must pass.
 set -eu
 chaos=$1
+strict=$2
 seeds_max=40
+schedules_max=400
 cd "$(dirname -- "$0")/../.."
 
 # defect, seed, regions, nodes, requests a second, length, and what else
@@ -31,7 +33,7 @@ sync-believed   1 2 1 300 60s --keys 300 --limits chaos/defects/stored.yaml --sc
 mark-early      1 2 1 300 60s --keys 300 --limits chaos/defects/stored.yaml --schedule chaos/defects/stored.txt
 lease-alone     2 1 3 30 60s
 evicts-early    2 1 3 30 60s
-charter-older   8 1 3 30 60s
+map-older       8 1 3 30 60s
 handover-loses  4 1 3 150 90s
 copy-dropped    4 1 3 150 90s
 copy-stale      1 1 3 150 70s --keys 30 --flush 100ms --limits $copy.yaml --schedule $copy.txt
@@ -39,11 +41,11 @@ compact-admits  1 1 3 150 60s --keys 10 --limits chaos/defects/tenants.yaml
 standby-spared  1 1 3 4000 80s --keys 1 --route 100 --limits $spared.yaml --schedule $spared.txt
 hold-twice      7 1 3 150 90s
 commit-gives    1 1 3 150 90s
-settle-lost     1 1 3 150 90s
+outcome-lost    1 1 3 150 90s
 silence-waits   1 1 3 150 90s
 share-free      2 1 3 150 90s
 fallback-blind  1 $fallback
-advance-whole   1 $fallback
+fallback-whole  1 $fallback
 charge-lost     1 $fallback
 charge-twice    1 $fallback
 copy-dropped    1 1 3 400 80s --keys 10 --limits $spared.yaml --schedule chaos/defects/several.txt
@@ -54,7 +56,7 @@ return-lost     1 $calm
 recall-skipped  1 $calm
 block-refills   8 $burst
 denial-stays    8 $burst
-fact-older      6 1 3 150 90s
+map-entry-older 6 1 3 150 90s
 never-refutes   1 1 3 150 90s
 tenant-merges   1 1 3 150 60s --keys 10 --limits chaos/defects/tenants.yaml
 cap-whole       1 3 2 100 60s --caps
@@ -63,6 +65,26 @@ cap-lent        1 3 2 100 60s --keys 10 --limits chaos/defects/lent.yaml
 usage-twice     1 2 3 100 45s $loose
 usage-echoed    1 2 3 100 45s $loose
 usage-lost      1 2 3 100 45s $loose
+TABLE
+}
+
+# defect, and the kind of schedule in which the strict simulator must catch it
+strict_table() {
+    cat <<TABLE
+recall-unacked    rate
+lease-receipt     rate
+no-quarantine     rate
+lease-revives     rate
+depth-full        rate
+grant-older       rate
+stale-dropped     rate
+epoch-early       rate
+quarantine-short  rate
+transfer-twice    rate
+transfer-unbacked rate
+units-unlogged    quota
+units-added       quota
+rows-older        quota
 TABLE
 }
 
@@ -93,6 +115,23 @@ catch_anywhere() { # DEFECT SEED ...
     printf '%-15s MISSED under %s and the first %s seeds (%s)\n' "$defect" "$named" "$seeds_max" "$*"
     return 1
 }
+
+for defect in $("$chaos" list | sed '1,/^defects/d' | awk '{print $1}'); do
+    { table; strict_table; } | grep -q "^$defect " || { echo "$defect is in no table of $0"; exit 1; }
+done
+
+strict_table | {
+    missed=0
+    while read -r defect kind; do
+        status=0
+        found=$("$strict" search "$kind" "$schedules_max" "$defect") || status=$?
+        [ "$status" -eq 1 ] || { found="nothing: MISSED (exit status $status)"; missed=$((missed + 1)); }
+        printf '%-17s caught by %s\n' "$defect" "$found"
+    done
+    [ "$missed" -eq 0 ]
+}
+"$strict" search rate "$schedules_max"
+"$strict" search quota "$schedules_max"
 
 table | {
     missed=0

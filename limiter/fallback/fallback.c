@@ -140,7 +140,7 @@ static struct allowance allowance_of(const struct hr_rule *rule, struct hr_fallb
         uint32_t parts = !is_long && view.live_nodes == 1 ? 1 : COPY_PARTS;
         return (struct allowance){slowed(*rule, parts), (left + parts - 1) / parts, false};
     }
-    if (!is_long || hr_defect(ADVANCE_WHOLE)) {
+    if (!is_long || hr_defect(FALLBACK_WHOLE)) {
         uint32_t parts = view.live_nodes * view.workers;
         return (struct allowance){slowed(*rule, parts), least(left, divided(rule->capacity, parts)), false};
     }

@@ -1,6 +1,6 @@
 #include "region/global/strict/cap_link.h"
 
-#include "region/global/strict/cap_mutant.h"
+#include "base/defect.h"
 
 /* A link is lossy if more than one message in this many is missing. */
 #define LOSSY_PART 12U
@@ -49,10 +49,8 @@ static void open_session(struct hr_cap_link *link)
 
 void hr_cap_link_advance(struct hr_cap_link *link, const struct hr_cap_times *times, hr_ns now)
 {
-    if (link->peer_session != 0 && link->lease_until <= now) {
-        if (!HR_IS_MUTANT(HR_MUTANT_REVIVE)) {
-            link->is_lapsed = true;
-        }
+    if (link->peer_session != 0 && link->lease_until <= now && !hr_defect(LEASE_REVIVES)) {
+        link->is_lapsed = true;
     }
     if (link->lends && now > link->echoed_at + times->lease_void) {
         open_session(link);
@@ -153,7 +151,7 @@ enum hr_cap_heard hr_cap_link_receive(struct hr_cap_link *link, const struct hr_
         link->heard_at = header->echo;
     }
     note_arrived(link, header);
-    adopt_session(link, header, (HR_IS_MUTANT(HR_MUTANT_STAMP) ? now : header->echo) + times->lease, now);
+    adopt_session(link, header, (hr_defect(LEASE_RECEIPT) ? now : header->echo) + times->lease, now);
     if (now - header->echo >= times->lease) {
         return HR_CAP_HEARD_HEADER;
     }

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
+#include "base/defect.h"
 #include "base/u128.h"
-#include "region/global/strict/cap_mutant.h"
 #include "region/global/strict/cover_state.h"
 
 /* A log write reserves chunks beyond the usage. A chunk is the largest of: one unit; 1/1000 of the total; the demand of
@@ -249,7 +249,7 @@ void hr_cover_advance(struct hr_cover *cover, struct hr_cover_when when, const s
 /* Rows of a new boot start at 0. Units received from the previous boot are kept; units sent to it are gone. */
 static bool follow_boot(struct hr_cover_row *row, uint64_t boot)
 {
-    if (boot < row->boot && !HR_IS_MUTANT(HR_MUTANT_OLD_BOOT)) {
+    if (boot < row->boot && !hr_defect(ROWS_OLDER)) {
         return false;
     }
     if (boot > row->boot) {
@@ -266,12 +266,12 @@ static bool follow_boot(struct hr_cover_row *row, uint64_t boot)
 /* Merges the rows by maximum. True if units arrived. */
 static bool take_rows(struct hr_cover_window *window, struct hr_cover_row *row, const struct hr_cover_record *record)
 {
-    if (record->known_boot != window->boot && !HR_IS_MUTANT(HR_MUTANT_OLD_BOOT)) {
+    if (record->known_boot != window->boot && !hr_defect(ROWS_OLDER)) {
         return false; /* meant for an earlier boot of this node */
     }
     int64_t before = row->in;
     row->in = hr_max(row->in, record->out);
-    if (HR_IS_MUTANT(HR_MUTANT_ADD) && record->out > 0 && record->out == before) {
+    if (hr_defect(UNITS_ADDED) && record->out > 0 && record->out == before) {
         row->in++;
     }
     row->received = hr_max(row->received, hr_min(record->received, row->out_durable));

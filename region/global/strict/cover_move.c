@@ -1,7 +1,7 @@
 #include <string.h>
 
+#include "base/defect.h"
 #include "base/u128.h"
-#include "region/global/strict/cap_mutant.h"
 #include "region/global/strict/cover_state.h"
 
 /* A transfer should cover the receiver's demand for the horizon. Demand is averaged over at least AVERAGE_NS. Both are
@@ -162,7 +162,7 @@ static void rebalance(struct hr_cover *cover, struct hr_cover_window *window, co
             left -= units;
             window->is_dirty = true;
         }
-        if (!cover->rule->has_log || HR_IS_MUTANT(HR_MUTANT_TELL_FIRST)) {
+        if (!cover->rule->has_log || hr_defect(UNITS_UNLOGGED)) {
             row->out_durable = row->out;
         }
     }

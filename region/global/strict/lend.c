@@ -2,8 +2,8 @@
 
 #include <string.h>
 
+#include "base/defect.h"
 #include "base/u128.h"
-#include "region/global/strict/cap_mutant.h"
 #include "region/global/strict/lend_state.h"
 
 /* A pooled burst that takes SLOW_NS to fill and has at least SLOW_TOKENS is lent token by token. A slot is away until
@@ -91,14 +91,14 @@ void hr_lend_base_shares_of(const struct hr_lend_rule *rule, uint64_t hash, stru
 int64_t hr_lend_base_rate(const struct hr_lend *lend, uint32_t region)
 {
     int64_t now = lend->base_shares.rate[region];
-    bool is_done = lend->epoch_done == lend->epoch || HR_IS_MUTANT(HR_MUTANT_EARLY_RAISE);
+    bool is_done = lend->epoch_done == lend->epoch || hr_defect(EPOCH_EARLY);
     return is_done ? now : hr_min(now, lend->base_shares_before.rate[region]);
 }
 
 int64_t hr_lend_base_depth(const struct hr_lend *lend)
 {
     int64_t now = lend->base_shares.depth[lend->self];
-    bool is_done = lend->epoch_done == lend->epoch || HR_IS_MUTANT(HR_MUTANT_EARLY_RAISE);
+    bool is_done = lend->epoch_done == lend->epoch || hr_defect(EPOCH_EARLY);
     return is_done ? now : hr_min(now, lend->base_shares_before.depth[lend->self]);
 }
 
@@ -147,7 +147,7 @@ struct hr_bucket_size hr_lend_lent(const struct hr_lend *lend)
         const struct hr_lend_loan *loan = &lend->loans[k];
         lent.refill += loan->rate_top + loan->stale_rate;
         lent.cap += loan->depth_top + loan->stale_depth;
-        lent.cap += HR_IS_MUTANT(HR_MUTANT_NO_ROOM) ? 0 : hr_lend_in_flight(loan);
+        lent.cap += hr_defect(TRANSFER_UNBACKED) ? 0 : hr_lend_in_flight(loan);
     }
     return lent;
 }
@@ -193,7 +193,7 @@ void hr_lend_init(struct hr_lend *lend, const struct hr_lend_begin *begin, const
         .self = begin->self,
         .share = begin->share,
         .demand_at = context->now,
-        .quarantine_until = HR_IS_MUTANT(HR_MUTANT_NO_QUARANTINE) ? HR_CAP_LONG_AGO : begin->quarantine_until,
+        .quarantine_until = hr_defect(NO_QUARANTINE) ? HR_CAP_LONG_AGO : begin->quarantine_until,
         .quarantine_depth = begin->quarantine_depth,
         .grants_before = begin->grants_before,
     };
@@ -226,7 +226,7 @@ void hr_lend_adopt(struct hr_lend *lend, const struct hr_lend_rule *rule, uint32
 /* Ends the session's loan. What the borrower may still be using stays charged until it has certainly lapsed. */
 static void end_loan(struct hr_lend_loan *loan, const struct hr_cap_link *link, hr_ns now)
 {
-    if (link->stale_until >= now && !HR_IS_MUTANT(HR_MUTANT_NO_STALE)) {
+    if (link->stale_until >= now && !hr_defect(STALE_DROPPED)) {
         loan->stale_rate += loan->rate_top;
         loan->stale_depth += loan->depth_top + hr_lend_in_flight(loan);
         loan->stale_until = hr_max(loan->stale_until, link->stale_until);
@@ -272,7 +272,7 @@ static void follow(struct hr_lend *lend, uint32_t k, const struct hr_cap_link *l
     }
     if (!hr_cap_link_may_use(link, now)) {
         debt->rate = debt->depth = debt->returned = 0;
-        debt->number = HR_IS_MUTANT(HR_MUTANT_REVIVE) ? 0 : debt->number;
+        debt->number = hr_defect(LEASE_REVIVES) ? 0 : debt->number;
     }
 }
 
@@ -321,16 +321,16 @@ static void accept_grant(struct hr_lend *lend, uint32_t from, const struct hr_le
                          const struct hr_lend_context *context)
 {
     struct hr_lend_debt *debt = &lend->debts[from];
-    int64_t deeper = grant->depth - debt->depth; /* NOLINT(clang-analyzer-deadcode.DeadStores): for a mutant */
+    int64_t deeper = grant->depth - debt->depth; /* NOLINT(clang-analyzer-deadcode.DeadStores): for a defect */
     bool is_newer = grant->number > debt->number;
-    if (is_newer || (HR_IS_MUTANT(HR_MUTANT_OLD_GRANT) && grant->number != 0)) {
+    if (is_newer || (hr_defect(GRANT_OLDER) && grant->number != 0)) {
         debt->number = is_newer ? grant->number : debt->number;
         debt->rate = grant->rate;
         debt->depth = grant->depth;
         debt->returned = 0;
         hr_lend_resize(lend, context);
         hr_share_add(lend->share, is_newer ? grant->tokens : 0);
-        hr_share_add(lend->share, HR_IS_MUTANT(HR_MUTANT_FULL_DEPTH) && deeper > 0 ? deeper : 0);
+        hr_share_add(lend->share, hr_defect(DEPTH_FULL) && deeper > 0 ? deeper : 0);
     }
     /* If one side has lost the counter's earlier state, count transfers from what the lender has confirmed. */
     if (!debt->has_transfers || (is_newer && (int64_t)(grant->transfers - debt->transfers) < 0)) {
@@ -344,7 +344,7 @@ static void accept_grant(struct hr_lend *lend, uint32_t from, const struct hr_le
     if (transfer > 0) {
         hr_share_add(lend->share, transfer);
         debt->transfers = grant->transfers;
-    } else if (HR_IS_MUTANT(HR_MUTANT_TRANSFER_TWICE)) {
+    } else if (hr_defect(TRANSFER_TWICE)) {
         hr_share_add(lend->share, (int64_t)(grant->transfers / 10));
     }
 }
@@ -379,7 +379,7 @@ static void end_quarantine(struct hr_lend *lend, uint32_t from, const struct hr_
     if (lend->quarantine_until == HR_CAP_LONG_AGO) {
         return;
     }
-    if (context->links[from]->peer_is_established || HR_IS_MUTANT(HR_MUTANT_FRESH_PEER)) {
+    if (context->links[from]->peer_is_established || hr_defect(QUARANTINE_SHORT)) {
         lend->cleared |= 1U << from;
     }
     for (uint32_t k = 0; k < lend->rule->count; k++) {

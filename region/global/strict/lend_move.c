@@ -1,7 +1,7 @@
 #include <string.h>
 
+#include "base/defect.h"
 #include "base/u128.h"
-#include "region/global/strict/cap_mutant.h"
 #include "region/global/strict/lend_plan.h"
 #include "region/global/strict/lend_state.h"
 
@@ -180,7 +180,7 @@ static void lower(struct hr_lend *lend, const struct hr_lend_target *target, con
         loan->grant.number++;
         loan->grant.tokens = loan->returned = 0;
         loan->changed_at = now;
-        if (HR_IS_MUTANT(HR_MUTANT_NO_ACK)) {
+        if (hr_defect(RECALL_UNACKED)) {
             loan->rate_top = loan->grant.rate;
             loan->depth_top = loan->grant.depth;
         }

@@ -1,6 +1,6 @@
 /* The invariants of the global caps, over all regions at one instant: what no region can see. Names as in
  * docs/STRICT-CAPS.md. Rates in units per period, depths and tokens in units. */
-#include "chaos/strict_sim/cap_world.h"
+#include "chaos/strict_sim/world.h"
 #include "region/global/strict/caps_state.h"
 #include "region/global/strict/cover_state.h"
 #include "region/global/strict/lend_state.h"

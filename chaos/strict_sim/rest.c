@@ -1,9 +1,9 @@
 /* After the last fault. First there is nothing to do, for as long as leases and quarantines may last; then all regions
  * ask for more than the cap, and are to get it; then nobody asks any more, and nothing may be left: no hot counter, and
  * no message. */
-#include "chaos/strict_sim/cap_world.h"
+#include "chaos/strict_sim/world.h"
 
-#define BIN_NS (50 * HR_NS_PER_MS) /* of cap_load.c */
+#define BIN_NS (50 * HR_NS_PER_MS) /* of load.c */
 #define IDLE_NS (100 * HR_NS_PER_MS)
 #define BUSY_NS (4 * HR_NS_PER_S)
 #define SILENCE_NS (5 * HR_NS_PER_S)
@@ -50,7 +50,7 @@ uint64_t cap_rest_offered(const struct cap_world *world)
 static bool is_lease_long_enough(const struct cap_scenario *s)
 {
     hr_ns delay = s->delay + s->delay * s->jitter_permille / 1000;
-    delay = s->is_uneven ? delay * 9 / 5 : delay; /* cap_world.c */
+    delay = s->is_uneven ? delay * 9 / 5 : delay; /* world.c */
     return s->lease >= 6 * s->tick && s->lease >= 2 * delay;
 }
 

@@ -3,8 +3,8 @@
  * without memory; disks forget what was not synced. Everything follows from the scenario and the seed.
  *
  * Thread: one. Memory: from the heap, at init. */
-#ifndef HR_CHAOS_CAP_WORLD_H
-#define HR_CHAOS_CAP_WORLD_H
+#ifndef HR_CHAOS_STRICT_SIM_WORLD_H
+#define HR_CHAOS_STRICT_SIM_WORLD_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -149,18 +149,18 @@ static inline void cap_world_fail(struct cap_world *world, const char *what, int
     }
 }
 
-/* cap_audit.c: the invariants, after an event. */
+/* audit.c: the invariants, after an event. */
 void cap_audit(struct cap_world *world);
 void cap_audit_private(struct cap_world *world, uint32_t k);
 
-/* cap_rest.c: what comes after the last fault. When the run ends; what is asked for of each region then, in
+/* rest.c: what comes after the last fault. When the run ends; what is asked for of each region then, in
  * micro-requests a second; and whether all that was promised for a calm world has come true. */
 hr_ns cap_rest_end(const struct cap_scenario *scenario);
 uint64_t cap_rest_offered(const struct cap_world *world);
 void cap_rest_look(struct cap_world *world);
 hr_ns cap_rest_step(const struct cap_world *world); /* until the next look at the load */
 
-/* cap_load.c */
+/* load.c */
 void cap_load_step(struct cap_world *world);
 uint64_t cap_load_cap(const struct cap_scenario *scenario);
 uint64_t cap_load_draw(struct hr_rng *rng, uint64_t micro_expected);

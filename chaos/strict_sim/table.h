@@ -1,8 +1,8 @@
 /* The scenarios whose figures are published, and random fault schedules. */
-#ifndef HR_CHAOS_CAP_TABLE_H
-#define HR_CHAOS_CAP_TABLE_H
+#ifndef HR_CHAOS_STRICT_SIM_TABLE_H
+#define HR_CHAOS_STRICT_SIM_TABLE_H
 
-#include "chaos/strict_sim/cap_world.h"
+#include "chaos/strict_sim/world.h"
 
 /* What a scenario is held to; 0: nothing. */
 struct cap_goal {

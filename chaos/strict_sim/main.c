@@ -1,21 +1,20 @@
-/* cap_sim: the global caps under load and faults, in virtual time.
- *
- *   cap_sim table [ROW]             every scenario with its figures; exit 1 if one misses its goal
- *   cap_sim quick                   the same with one seed instead of three
- *   cap_sim chaos COUNT [SEED]      random fault schedules, invariants after every event; exit 1 if one breaks
- *   cap_sim seed rate|quota SEED    one schedule
- *   cap_sim mutants COUNT           each rule broken on purpose; exit 1 if one is not noticed (built with mutants) */
+/* strict_sim: strict caps under load and faults, in virtual time. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "chaos/strict_sim/cap_table.h"
-#include "region/global/strict/cap_mutant.h"
+#include "base/defect.h"
+#include "chaos/strict_sim/table.h"
 
-#ifdef HEADROOM_MUTANTS
-enum hr_cap_mutant hr_cap_mutant = HR_MUTANT_NONE;
-#endif
+static const char USAGE[] =
+    "usage: strict_sim COMMAND\n"
+    "  table [ROW]                        every scenario with its figures; fails if one misses its goal\n"
+    "  quick                              the same with one seed instead of three\n"
+    "  chaos COUNT [SEED]                 random fault schedules, with the invariants checked after every event\n"
+    "  seed rate|quota SEED               one schedule\n"
+    "  search rate|quota COUNT [DEFECT]   schedules from seed 1, up to the first that breaks an invariant\n"
+    "Exit status: 0 passed, 1 failed, 2 wrong usage.\n";
 
 static struct cap_world world;
 
@@ -85,13 +84,13 @@ static int run_table(int only, uint64_t seeds)
 }
 
 /* True: the schedule broke an invariant. */
-static bool run_schedule(uint64_t seed, bool is_cover, bool is_told)
+static bool run_schedule(uint64_t seed, bool is_cover)
 {
     struct cap_scenario scenario;
     cap_schedule(seed, is_cover, &scenario);
     cap_world_run(&world, &scenario, seed, true);
     bool is_broken = world.violation[0] != '\0';
-    if (is_broken && is_told) {
+    if (is_broken) {
         (void)printf("seed %s %" PRIu64 " (%u regions): %s by %" PRIi64 " at %.6f s\n", is_cover ? "quota" : "rate",
                      seed, scenario.regions, world.violation, world.violated_by, (double)world.violated_at / 1e9);
     }
@@ -102,7 +101,7 @@ static int run_chaos(uint64_t count, uint64_t first)
 {
     uint64_t broken = 0;
     for (uint64_t i = 0; i < count && broken < 10; i++) {
-        broken += run_schedule(first + i, i % 4 == 3, true);
+        broken += run_schedule(first + i, i % 4 == 3);
         if (i % 1000 == 999) {
             (void)printf("%" PRIu64 " schedules, %" PRIu64 " broke an invariant\n", i + 1, broken);
             (void)fflush(stdout);
@@ -112,54 +111,53 @@ static int run_chaos(uint64_t count, uint64_t first)
     return broken > 0;
 }
 
-#ifdef HEADROOM_MUTANTS
-static const char *const MUTANTS[] = {
-#define X(name, text) text,
-    HR_CAP_MUTANT_LIST(X)
-#undef X
-};
-
-static int run_mutants(uint64_t count)
+static int run_search(bool is_cover, uint64_t count, const char *defect)
 {
-    int missed = 0;
-    for (int mutant = HR_MUTANT_NONE + 1; mutant < HR_MUTANT_MAX; mutant++) {
-        bool is_cover = mutant >= HR_MUTANT_TELL_FIRST;
-        uint64_t caught = 0, runs = 0;
-        hr_cap_mutant = (enum hr_cap_mutant)mutant;
-        while (runs < count && caught < 3) {
-            caught += run_schedule(1 + runs++, is_cover, false);
-        }
-        (void)printf("%-55s caught in %" PRIu64 " of %" PRIu64 " schedules\n", MUTANTS[mutant], caught, runs);
-        (void)fflush(stdout);
-        missed += caught == 0;
-    }
-    return missed > 0;
-}
+#ifdef HEADROOM_DEFECTS
+    bool is_known = hr_defect_choose(defect);
 #else
-static int run_mutants(uint64_t count)
+    bool is_known = strcmp(defect, "none") == 0;
+#endif
+    if (!is_known) {
+        (void)fprintf(stderr, "strict_sim: this build has no defect '%s'\n", defect);
+        return 2;
+    }
+    for (uint64_t seed = 1; seed <= count; seed++) {
+        if (run_schedule(seed, is_cover)) {
+            return 1;
+        }
+    }
+    return 0;
+}
+
+static int run(int argc, char **argv)
 {
-    (void)count;
-    (void)fprintf(stderr, "cap_sim: built without mutants\n");
+    const char *command = argc > 1 ? argv[1] : "table";
+    bool is_cover = argc > 3 && strcmp(argv[2], "quota") == 0;
+    bool has_kind = is_cover || (argc > 3 && strcmp(argv[2], "rate") == 0);
+    uint64_t number = argc > 2 ? strtoull(argv[has_kind ? 3 : 2], NULL, 10) : 0;
+    if (strcmp(command, "table") == 0) {
+        return run_table(argc > 2 ? (int)number : -1, 3);
+    }
+    if (strcmp(command, "quick") == 0) {
+        return run_table(-1, 1);
+    }
+    if (strcmp(command, "chaos") == 0 && number > 0) {
+        return run_chaos(number, argc > 3 ? strtoull(argv[3], NULL, 10) : 1);
+    }
+    if (strcmp(command, "seed") == 0 && has_kind) {
+        return run_schedule(number, is_cover);
+    }
+    if (strcmp(command, "search") == 0 && has_kind && number > 0) {
+        return run_search(is_cover, number, argc > 4 ? argv[4] : "none");
+    }
+    (void)fputs(USAGE, stderr);
     return 2;
 }
-#endif
 
 int main(int argc, char **argv)
 {
-    const char *what = argc > 1 ? argv[1] : "table";
-    uint64_t number = argc > 2 ? strtoull(argv[argc > 3 && strcmp(what, "seed") == 0 ? 3 : 2], NULL, 10) : 0;
-    int status = 2;
-    if (strcmp(what, "table") == 0) {
-        status = run_table(argc > 2 ? (int)number : -1, 3);
-    } else if (strcmp(what, "quick") == 0) {
-        status = run_table(-1, 1);
-    } else if (strcmp(what, "chaos") == 0) {
-        status = run_chaos(number, argc > 3 ? strtoull(argv[3], NULL, 10) : 1);
-    } else if (strcmp(what, "seed") == 0 && argc > 3) {
-        status = run_schedule(number, strcmp(argv[2], "quota") == 0, true);
-    } else if (strcmp(what, "mutants") == 0) {
-        status = run_mutants(number);
-    }
+    int status = run(argc, argv);
     cap_world_free(&world);
     return status;
 }

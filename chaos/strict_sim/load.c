@@ -1,7 +1,7 @@
-#include <assert.h>
 #include <math.h>
 
-#include "chaos/strict_sim/cap_world.h"
+#include "base/assert.h"
+#include "chaos/strict_sim/world.h"
 
 #define BIN_NS (50 * HR_NS_PER_MS)
 #define MICRO UINT64_C(1000000)
@@ -212,8 +212,7 @@ static void touch(struct cap_world *world, uint32_t k)
 {
     enum hr_err err =
         hr_caps_touch(world->regions[k].caps, world->id, world->limits[0].number, cap_world_clock(world, k));
-    assert(err == HR_OK);
-    (void)err;
+    hr_assert(err == HR_OK);
 }
 
 static void serve(struct cap_world *world, uint32_t k, uint64_t offered)

@@ -1,4 +1,4 @@
-#include "chaos/strict_sim/cap_table.h"
+#include "chaos/strict_sim/table.h"
 
 #include <string.h>
 

@@ -1,9 +1,10 @@
-#include "chaos/strict_sim/cap_world.h"
+#include "chaos/strict_sim/world.h"
 
-#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "base/assert.h"
 
 #define LIMIT_NUMBER 7U
 #define OUTBOX_BYTES (1U << 16)
@@ -78,8 +79,7 @@ static void check_told(struct cap_world *world, uint32_t from, uint32_t to, stru
     struct hr_cap_header header;
     struct hr_cap_record record;
     enum hr_err err = hr_cap_read_header(message, &reader, &header);
-    assert(err == HR_OK);
-    (void)err;
+    hr_assert(err == HR_OK);
     while (hr_cap_read_record(&reader, &record)) {
         if (record.is_cover) {
             check_log(world, from, to, &record.cover);
@@ -148,8 +148,7 @@ static void configure(struct cap_world *world, uint32_t k, uint32_t epoch)
 {
     struct cap_region *region = &world->regions[k];
     enum hr_err err = hr_caps_configure(region->caps, epoch, &world->limits[epoch - 1], 1, cap_world_clock(world, k));
-    assert(err == HR_OK);
-    (void)err;
+    hr_assert(err == HR_OK);
 }
 
 static void restore_disk(struct cap_world *world, uint32_t k)
@@ -158,8 +157,7 @@ static void restore_disk(struct cap_world *world, uint32_t k)
     for (uint32_t w = 0; w < HR_COVER_WINDOWS; w++) {
         if (region->has_disk[w]) {
             enum hr_err err = hr_caps_restore(region->caps, &region->disk[w], cap_world_clock(world, k));
-            assert(err == HR_OK);
-            (void)err;
+            hr_assert(err == HR_OK);
         }
     }
 }
@@ -189,7 +187,7 @@ static void start_region(struct cap_world *world, uint32_t k, bool is_first)
     hr_outbox_init(&region->outbox, OUTBOX_BYTES, &measure);
     if (region->memory == NULL) {
         region->memory = calloc(1, measure.taken);
-        assert(region->memory != NULL);
+        hr_assert(region->memory != NULL);
     }
     bump.at = region->memory;
     region->caps = hr_caps_init(&config, &host, &bump, now);
@@ -198,8 +196,7 @@ static void start_region(struct cap_world *world, uint32_t k, bool is_first)
     for (uint32_t j = 0; j < s->regions; j++) {
         if (j != k) {
             enum hr_err err = hr_caps_set_owner(region->caps, j, 0, j + 1);
-            assert(err == HR_OK);
-            (void)err;
+            hr_assert(err == HR_OK);
         }
     }
     configure(world, k, 1);
@@ -208,8 +205,7 @@ static void start_region(struct cap_world *world, uint32_t k, bool is_first)
     }
     restore_disk(world, k);
     enum hr_err touched = hr_caps_touch(region->caps, world->id, LIMIT_NUMBER, now);
-    assert(touched == HR_OK);
-    (void)touched;
+    hr_assert(touched == HR_OK);
 }
 
 static void note_stale_loans(struct cap_world *world, uint32_t k)
@@ -398,7 +394,7 @@ static void begin(struct cap_world *world)
     world->net_rng.state = world->seed * 7919 + 13;
     world->id = (struct hr_id128){world->seed % 1000, world->seed};
     world->net = hr_net_new(s->regions, world->seed);
-    assert(world->net != NULL);
+    hr_assert(world->net != NULL);
     set_limits(world, &rng);
     set_links(world, &rng);
     world->central_level = s->is_cover ? 0 : world->limits[0].lend.depth;
