@@ -114,7 +114,7 @@ static void check_sums(struct cap_world *world, const struct view *views)
     bool all_new = true;
     for (uint32_t k = 0; k < world->scenario->regions; k++) {
         struct cap_region *region = &world->regions[k];
-        all_new &= region->epoch == 2 && region->is_up && hr_caps_is_adopted(region->caps, views[k].now);
+        all_new &= region->epoch == 2 && region->is_up && hr_caps_is_adopted(region->caps);
         for (uint32_t j = 0; j < world->scenario->regions && region->is_up && views[k].lend != NULL; j++) {
             tokens += j != k && world->regions[j].is_up ? in_flight(world, k, j, views) : 0;
         }
@@ -139,8 +139,8 @@ void cap_audit_private(struct cap_world *world, uint32_t k)
     struct cap_region *region = &world->regions[k];
     const struct hr_lend *lend = hr_caps_lend(region->caps, world->id);
     hr_ns now = cap_world_clock(world, k);
-    bool is_void = lend == NULL || (!hr_caps_is_adopted(region->caps, now) && !hr_lend_is_low(lend));
-    uint32_t epoch = region->epoch * 2 + hr_caps_is_adopted(region->caps, now);
+    bool is_void = lend == NULL || (!hr_caps_is_adopted(region->caps) && !hr_lend_is_low(lend));
+    uint32_t epoch = region->epoch * 2 + hr_caps_is_adopted(region->caps);
     struct hr_lend_state state = {0};
     if (lend != NULL) {
         state = hr_lend_state(lend);

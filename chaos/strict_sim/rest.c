@@ -86,8 +86,7 @@ static void look_at_silence(struct cap_world *world)
     for (uint32_t k = 0; k < world->scenario->regions; k++) {
         struct cap_region *region = &world->regions[k];
         cap_world_fail(world, "L3 a counter is hot though nothing goes on", hr_caps_hot_count(region->caps));
-        cap_world_fail(world, "L4 an epoch is not adopted",
-                       !hr_caps_is_adopted(region->caps, cap_world_clock(world, k)));
+        cap_world_fail(world, "L4 an epoch is not adopted", !hr_caps_is_adopted(region->caps));
     }
 }
 

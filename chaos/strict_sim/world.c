@@ -144,22 +144,22 @@ static struct hr_cover_when host_when(void *context, struct hr_id128 id, uint32_
     return (struct hr_cover_when){.label = wall / length, .age_ns = wall % length, .length_ns = length};
 }
 
+/* The disk is read only at a start. At a later promotion the escrow still holds the usage. */
+static bool host_load_window(void *context, struct hr_id128 id, uint32_t limit, uint32_t place,
+                             struct hr_cover_snapshot *ret_snapshot)
+{
+    const struct cap_region *region = context;
+    (void)id;
+    (void)limit;
+    *ret_snapshot = region->disk[place].snapshot;
+    return region->is_starting && region->has_disk[place];
+}
+
 static void configure(struct cap_world *world, uint32_t k, uint32_t epoch)
 {
     struct cap_region *region = &world->regions[k];
     enum hr_err err = hr_caps_configure(region->caps, epoch, &world->limits[epoch - 1], 1, cap_world_clock(world, k));
     hr_assert(err == HR_OK);
-}
-
-static void restore_disk(struct cap_world *world, uint32_t k)
-{
-    struct cap_region *region = &world->regions[k];
-    for (uint32_t w = 0; w < HR_COVER_WINDOWS; w++) {
-        if (region->has_disk[w]) {
-            enum hr_err err = hr_caps_restore(region->caps, &region->disk[w], cap_world_clock(world, k));
-            hr_assert(err == HR_OK);
-        }
-    }
 }
 
 static void start_region(struct cap_world *world, uint32_t k, bool is_first)
@@ -181,7 +181,11 @@ static void start_region(struct cap_world *world, uint32_t k, bool is_first)
                                     .lease = s->lease,
                                     .incarnation = region->boot,
                                     .is_sole = s->is_sole};
-    struct hr_caps_host host = {.context = region, .share = host_share, .escrow = host_escrow, .when = host_when};
+    struct hr_caps_host host = {.context = region,
+                                .share = host_share,
+                                .escrow = host_escrow,
+                                .when = host_when,
+                                .load_window = host_load_window};
     struct hr_bump measure = {0}, bump = {0};
     (void)hr_caps_init(&config, &host, &measure, now);
     hr_outbox_init(&region->outbox, OUTBOX_BYTES, &measure);
@@ -203,9 +207,10 @@ static void start_region(struct cap_world *world, uint32_t k, bool is_first)
     if (region->epoch == 2) {
         configure(world, k, 2);
     }
-    restore_disk(world, k);
+    region->is_starting = true;
     enum hr_err touched = hr_caps_touch(region->caps, world->id, LIMIT_NUMBER, now);
     hr_assert(touched == HR_OK);
+    region->is_starting = false;
 }
 
 static void note_stale_loans(struct cap_world *world, uint32_t k)

@@ -83,7 +83,7 @@ struct cap_world;
 struct cap_region {
     struct cap_world *world;
     uint32_t place;
-    bool is_up;
+    bool is_up, is_starting;
     uint32_t boot;
     struct hr_sim_clock clock;
     hr_ns wall_skew;

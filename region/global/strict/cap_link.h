@@ -19,6 +19,7 @@
 #include <stdint.h>
 
 #include "base/units.h"
+#include "region/global/strict/waterfill.h"
 
 /* Earlier than any instant, and safe to subtract from one. */
 #define HR_CAP_LONG_AGO (-(INT64_C(1) << 57))
@@ -79,6 +80,13 @@ struct hr_cap_link {
     uint32_t peer_epoch, peer_low;
     bool peer_is_established;
     hr_ns sent_at;
+};
+
+/* What LEND and COVER need to know about one counter's surroundings at one instant. */
+struct hr_cap_context {
+    const struct hr_cap_times *times;
+    struct hr_cap_link *links[HR_REGIONS_MAX]; /* to the counter's owner in each region; NULL if unknown */
+    hr_ns now;
 };
 
 /* How much of a message may be used. */

@@ -68,15 +68,14 @@ struct hr_caps_partner *hr_caps_partner_of(const struct hr_caps *caps, uint32_t 
     return owner == 0 ? NULL : &caps->partners[owner - 1];
 }
 
-void hr_caps_at(struct hr_caps *caps, const struct hr_caps_counter *counter, hr_ns now, struct hr_caps_at *ret_at)
+struct hr_cap_context hr_caps_context(struct hr_caps *caps, const struct hr_caps_counter *counter, hr_ns now)
 {
-    uint32_t partition = hr_partition_of(counter->id);
+    struct hr_cap_context context = {.times = &caps->times, .now = now};
     for (uint32_t k = 0; k < caps->config.region_count; k++) {
-        struct hr_caps_partner *partner = hr_caps_partner_of(caps, k, partition);
-        ret_at->links[k] = partner == NULL ? NULL : &partner->link;
+        struct hr_caps_partner *partner = hr_caps_partner_of(caps, k, hr_partition_of(counter->id));
+        context.links[k] = partner == NULL ? NULL : &partner->link;
     }
-    ret_at->lend = (struct hr_lend_context){&caps->times, ret_at->links, now};
-    ret_at->cover = (struct hr_cover_context){&caps->times, ret_at->links, now};
+    return context;
 }
 
 static uint32_t chain_of(const struct hr_caps *caps, uint64_t id_hi)
@@ -109,17 +108,6 @@ struct hr_caps_counter *hr_caps_next_of(const struct hr_caps *caps, uint32_t par
         }
     }
     return &caps->counters[at];
-}
-
-struct hr_caps_limit *hr_caps_find_limit(const struct hr_caps *caps, uint32_t number)
-{
-    for (uint32_t i = 0; i < caps->limit_count; i++) {
-        struct hr_caps_limit *limit = &caps->limits[i];
-        if (limit->is_in[caps->bank] && limit->banks[caps->bank].number == number) {
-            return limit;
-        }
-    }
-    return NULL;
 }
 
 static void demote_cover(struct hr_caps *caps, struct hr_caps_counter *counter)
@@ -187,21 +175,15 @@ static void fill_fresh(struct hr_share *share, const struct hr_lend *lend, const
     share->is_fresh = false;
 }
 
-const struct hr_cap_limit *hr_caps_rules_before(const struct hr_caps *caps, const struct hr_caps_limit *limit)
-{
-    return &limit->banks[caps->is_adopted || !limit->is_in[caps->bank ^ 1] ? caps->bank : caps->bank ^ 1];
-}
-
 static bool begin_lend(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_lend_rule *rule,
                        hr_ns now)
 {
     const struct hr_caps_ownership *ownership = &caps->ownerships[hr_partition_of(counter->id)];
     struct hr_share *share = caps->host.share(caps->host.context, counter->id, counter->number, now);
-    struct hr_caps_at at;
     if (share == NULL) {
         return false;
     }
-    hr_caps_at(caps, counter, now, &at);
+    const struct hr_cap_context context = hr_caps_context(caps, counter, now);
     const struct hr_cap_limit *before = hr_caps_rules_before(caps, &caps->limits[counter->limit]);
     struct hr_lend_begin begin = {
         .before = &before->lend,
@@ -215,7 +197,7 @@ static bool begin_lend(struct hr_caps *caps, struct hr_caps_counter *counter, co
         .quarantine_depth = hr_caps_host_keeps(caps) ? share->size.cap : 0,
         .grants_before = caps->grants_before,
     };
-    hr_lend_init(&counter->lend, &begin, &at.lend);
+    hr_lend_init(&counter->lend, &begin, &context);
     hr_share_advance(share, &rule->scale, now); /* at the new size: the previous one may be of an old epoch */
     if (share->is_fresh) {
         fill_fresh(share, &counter->lend, ownership, now);
@@ -251,7 +233,6 @@ static bool begin_cover(struct hr_caps *caps, struct hr_caps_counter *counter, c
 {
     const struct hr_caps_ownership *ownership = &caps->ownerships[hr_partition_of(counter->id)];
     struct hr_escrow *escrow = caps->host.escrow(caps->host.context, counter->id, counter->number, now);
-    struct hr_caps_at at;
     if (escrow == NULL) {
         return false;
     }
@@ -270,12 +251,12 @@ static bool begin_cover(struct hr_caps *caps, struct hr_caps_counter *counter, c
         .escrow = escrow,
         .when = when,
     };
-    hr_caps_at(caps, counter, now, &at);
-    hr_cover_init(&counter->cover, &begin, &at.cover);
-    for (uint32_t place = 0; hr_caps_host_keeps(caps) && place < HR_COVER_WINDOWS; place++) {
+    const struct hr_cap_context context = hr_caps_context(caps, counter, now);
+    hr_cover_init(&counter->cover, &begin, &context);
+    for (uint32_t place = 0; caps->host.load_window != NULL && place < HR_COVER_WINDOWS; place++) {
         struct hr_cover_snapshot snapshot;
         if (caps->host.load_window(caps->host.context, counter->id, counter->number, place, &snapshot)) {
-            hr_cover_restore(&counter->cover, &snapshot, &at.cover);
+            hr_cover_restore(&counter->cover, &snapshot);
         }
     }
     escrow->is_promoted = true;
@@ -339,16 +320,14 @@ void hr_caps_make_due(struct hr_caps *caps, const struct hr_caps_counter *counte
 
 void hr_caps_advance(struct hr_caps *caps, struct hr_caps_counter *counter, hr_ns now)
 {
-    struct hr_caps_at at;
-    hr_caps_at(caps, counter, now, &at);
-    hr_caps_follow_epoch(caps, counter, &at);
+    const struct hr_cap_context context = hr_caps_context(caps, counter, now);
+    hr_caps_follow_epoch(caps, counter, &context);
     if (!counter->is_cover) {
-        hr_lend_advance(&counter->lend, &at.lend);
+        hr_lend_advance(&counter->lend, &context);
         return;
     }
     hr_bits_add(&caps->unsaved, hr_caps_place(caps, counter));
-    hr_cover_advance(&counter->cover, caps->host.when(caps->host.context, counter->id, counter->number, now),
-                     &at.cover);
+    hr_cover_advance(&counter->cover, caps->host.when(caps->host.context, counter->id, counter->number, now), &context);
 }
 
 void hr_caps_advance_links(struct hr_caps *caps, hr_ns now)
@@ -447,7 +426,7 @@ void hr_caps_set_ownership_lease(struct hr_caps *caps, bool has_ownership_lease)
     caps->has_ownership_lease = has_ownership_lease;
 }
 
-static struct hr_caps_partner *find_partner(struct hr_caps *caps, uint64_t member)
+struct hr_caps_partner *hr_caps_find_partner(struct hr_caps *caps, uint64_t member)
 {
     for (uint32_t i = 0; i < caps->partner_count; i++) {
         if (caps->partners[i].member == member) {
@@ -484,7 +463,7 @@ static void leave_partner(struct hr_caps *caps, uint32_t region, uint32_t partit
 enum hr_err hr_caps_set_owner(struct hr_caps *caps, uint32_t region, uint32_t partition, uint64_t member)
 {
     uint16_t *owner = &caps->owners[region * HR_PARTITIONS + partition];
-    struct hr_caps_partner *partner = find_partner(caps, member);
+    struct hr_caps_partner *partner = hr_caps_find_partner(caps, member);
     if (member == 0) {
         return HR_OK; /* keep the last known partner: it may still use its loans */
     }

@@ -41,13 +41,12 @@ struct hr_caps_host {
     /* Returns the limit's current window. For a counter without windows, also updates `used`. */
     struct hr_cover_when (*when)(void *context, struct hr_id128 id, uint32_t limit, hr_ns now);
 
-    /* A host that stores demoted counters sets all of the following, and sizes its shares with caps_base.h. Without
-     * them, a count whose units have moved is never demoted. */
-
-    /* At promotion: reads the window stored in that slot. False if there is none. */
+    /* At promotion: reads the window stored in that slot. False if there is none. May be NULL. */
     bool (*load_window)(void *context, struct hr_id128 id, uint32_t limit, uint32_t place,
                         struct hr_cover_snapshot *ret_snapshot);
-    /* At demotion. may_be_lent: loans may stay in force for one lease time from now. */
+    /* A host that stores demoted counters sets both of the following, and sizes its shares with caps_base.h. Without
+     * them, a count whose units have moved is never demoted. They are called at demotion. may_be_lent: loans may stay
+     * in force for one lease time from now. */
     void (*keep_window)(void *context, struct hr_id128 id, uint32_t limit, const struct hr_cover_snapshot *snapshot);
     void (*keep_bucket)(void *context, struct hr_id128 id, uint32_t limit, bool may_be_lent);
 };
@@ -132,11 +131,8 @@ struct hr_caps_write {
 bool hr_caps_next_write(struct hr_caps *caps, struct hr_caps_write *ret_write);
 void hr_caps_written(struct hr_caps *caps, const struct hr_caps_write *write, bool is_durable, hr_ns now);
 
-/* At start, after configure and own and before anything else: once for each snapshot in the log. */
-HR_MUST enum hr_err hr_caps_restore(struct hr_caps *caps, const struct hr_caps_write *write, hr_ns now);
-
 /* True if this node and every other region have lowered their shares to the epoch. */
-bool hr_caps_is_adopted(const struct hr_caps *caps, hr_ns now);
+bool hr_caps_is_adopted(const struct hr_caps *caps);
 
 /* While the host checks its demoted counters against a new epoch, this node does not report that it has lowered. */
 void hr_caps_set_checking(struct hr_caps *caps, bool is_checking);

@@ -1,6 +1,22 @@
 #include "region/global/strict/caps_state.h"
 #include "region/partition.h"
 
+struct hr_caps_limit *hr_caps_find_limit(const struct hr_caps *caps, uint32_t number)
+{
+    for (uint32_t i = 0; i < caps->limit_count; i++) {
+        struct hr_caps_limit *limit = &caps->limits[i];
+        if (limit->is_in[caps->bank] && limit->banks[caps->bank].number == number) {
+            return limit;
+        }
+    }
+    return NULL;
+}
+
+const struct hr_cap_limit *hr_caps_rules_before(const struct hr_caps *caps, const struct hr_caps_limit *limit)
+{
+    return &limit->banks[caps->is_adopted || !limit->is_in[caps->bank ^ 1] ? caps->bank : caps->bank ^ 1];
+}
+
 static bool has_same_shape(const struct hr_cap_limit *a, const struct hr_cap_limit *b)
 {
     return a->is_cover == b->is_cover &&
@@ -57,7 +73,7 @@ static enum hr_err fill_bank(struct hr_caps *caps, uint32_t bank, const struct h
     return HR_OK;
 }
 
-void hr_caps_follow_epoch(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_caps_at *at)
+void hr_caps_follow_epoch(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_cap_context *context)
 {
     const struct hr_caps_limit *limit = &caps->limits[counter->limit];
     struct hr_lend *lend = &counter->lend;
@@ -68,13 +84,13 @@ void hr_caps_follow_epoch(struct hr_caps *caps, struct hr_caps_counter *counter,
     counter->epoch = caps->epoch;
     if (counter->is_cover) {
         if (is_new) {
-            hr_cover_adopt(&counter->cover, &limit->banks[caps->bank].cover, caps->epoch, &at->cover);
+            hr_cover_adopt(&counter->cover, &limit->banks[caps->bank].cover, caps->epoch);
         }
         return;
     }
     if (is_new) {
         lend->epoch_done = lend->epoch; /* a new epoch begins only after the last was adopted */
-        hr_lend_adopt(lend, &limit->banks[caps->bank].lend, caps->epoch, counter->id.lo, &at->lend);
+        hr_lend_adopt(lend, &limit->banks[caps->bank].lend, caps->epoch, counter->id.lo, context);
     }
     lend->epoch_done = caps->is_adopted ? lend->epoch : lend->epoch_done;
     lend->share->generation = caps->generation;
@@ -112,9 +128,8 @@ enum hr_err hr_caps_configure(struct hr_caps *caps, uint32_t epoch, const struct
     return HR_OK;
 }
 
-bool hr_caps_is_adopted(const struct hr_caps *caps, hr_ns now)
+bool hr_caps_is_adopted(const struct hr_caps *caps)
 {
-    (void)now;
     return caps->is_adopted;
 }
 

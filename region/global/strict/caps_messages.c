@@ -39,8 +39,8 @@ static bool concerns(const struct hr_caps *caps, const struct hr_caps_partner *p
 /* ---- sending ---- */
 
 /* Adds a counter's activity and loans to the flags of its partners. */
-static void mark_partners_of(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_caps_at *at,
-                             hr_ns now)
+static void mark_partners_of(struct hr_caps *caps, struct hr_caps_counter *counter,
+                             const struct hr_cap_context *context, hr_ns now)
 {
     for (uint32_t k = 0; k < caps->config.region_count; k++) {
         struct hr_caps_partner *partner = hr_caps_partner_of(caps, k, hr_partition_of(counter->id));
@@ -50,7 +50,7 @@ static void mark_partners_of(struct hr_caps *caps, struct hr_caps_counter *count
         partner->hot_at = counter->is_hot ? now : partner->hot_at;
         if (!counter->is_cover) {
             partner->next_flags.is_lending |= hr_lend_has_loan(&counter->lend, k);
-            partner->next_flags.is_stuck |= hr_lend_is_stuck(&counter->lend, k, &at->lend);
+            partner->next_flags.is_stuck |= hr_lend_is_stuck(&counter->lend, k, context);
         }
     }
 }
@@ -109,22 +109,22 @@ static void write_one(struct hr_caps *caps, struct hr_cap_writer *writer, struct
 }
 
 static void write_lend_record(struct hr_caps *caps, struct hr_cap_writer *writer, struct hr_caps_counter *counter,
-                              const struct hr_caps_at *at, const struct hr_caps_partner *partner)
+                              const struct hr_cap_context *context, const struct hr_caps_partner *partner)
 {
     struct hr_cap_record record = {0};
     uint32_t message = partner->link.number + 1;
-    if (hr_lend_next_record(&counter->lend, partner->region, message, &at->lend, &record.lend)) {
+    if (hr_lend_next_record(&counter->lend, partner->region, message, context, &record.lend)) {
         write_one(caps, writer, counter, partner, &record);
     }
 }
 
 static void write_cover_records(struct hr_caps *caps, struct hr_cap_writer *writer, struct hr_caps_counter *counter,
-                                const struct hr_caps_at *at, const struct hr_caps_partner *partner)
+                                const struct hr_cap_context *context, const struct hr_caps_partner *partner)
 {
     uint32_t message = partner->link.number + 1;
     for (uint32_t w = 0; w < HR_COVER_WINDOWS; w++) {
         struct hr_cap_record record = {0};
-        if (hr_cover_next_record(&counter->cover, w, partner->region, message, &at->cover, &record.cover)) {
+        if (hr_cover_next_record(&counter->cover, w, partner->region, message, context, &record.cover)) {
             write_one(caps, writer, counter, partner, &record);
         }
     }
@@ -134,7 +134,6 @@ static void write_cover_records(struct hr_caps *caps, struct hr_cap_writer *writ
 static void write_records(struct hr_caps *caps, struct hr_cap_writer *writer, const struct hr_caps_partner *partner,
                           struct hr_caps_counter *counter)
 {
-    struct hr_caps_at at;
     if (!concerns(caps, partner, counter)) {
         return;
     }
@@ -142,11 +141,11 @@ static void write_records(struct hr_caps *caps, struct hr_cap_writer *writer, co
         hr_bits_add(&caps->due, hr_caps_place(caps, counter));
         return;
     }
-    hr_caps_at(caps, counter, caps->sent_at, &at);
+    const struct hr_cap_context context = hr_caps_context(caps, counter, caps->sent_at);
     if (counter->is_cover) {
-        write_cover_records(caps, writer, counter, &at, partner);
+        write_cover_records(caps, writer, counter, &context, partner);
     } else {
-        write_lend_record(caps, writer, counter, &at, partner);
+        write_lend_record(caps, writer, counter, &context, partner);
     }
 }
 
@@ -294,7 +293,7 @@ static bool is_idle(const struct hr_caps *caps, const struct hr_caps_counter *co
     return hr_caps_host_keeps(caps) && now - counter->asked_at > IDLE_NS;
 }
 
-static void move_cover(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_cover_context *context)
+static void move_cover(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_cap_context *context)
 {
     struct hr_cover *cover = &counter->cover;
     bool has_units = hr_cover_estimate(cover) || hr_escrow_remaining(cover->escrow) > 0;
@@ -310,7 +309,7 @@ static void move_cover(struct hr_caps *caps, struct hr_caps_counter *counter, co
     counter->is_hot = hr_cover_is_hot(cover, context);
 }
 
-static void move_lend(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_lend_context *context)
+static void move_lend(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_cap_context *context)
 {
     struct hr_lend *lend = &counter->lend;
     counter->asked_at = lend->share->asked > 0 ? context->now : counter->asked_at;
@@ -329,20 +328,19 @@ static void move_lend(struct hr_caps *caps, struct hr_caps_counter *counter, con
 static void visit(struct hr_caps *caps, uint32_t place, hr_ns now)
 {
     struct hr_caps_counter *counter = &caps->counters[place];
-    struct hr_caps_at at;
     hr_bits_remove(&caps->due, place);
     hr_bits_remove(&caps->turn, place);
     caps->visited[caps->visited_count++] = place;
     hr_caps_advance(caps, counter, now);
     follow_lacks(caps, counter);
-    hr_caps_at(caps, counter, now, &at);
+    const struct hr_cap_context context = hr_caps_context(caps, counter, now);
     if (counter->is_cover) {
-        move_cover(caps, counter, &at.cover);
+        move_cover(caps, counter, &context);
     } else {
-        move_lend(caps, counter, &at.lend);
+        move_lend(caps, counter, &context);
     }
     hr_caps_note_lowered(caps, counter);
-    mark_partners_of(caps, counter, &at, now);
+    mark_partners_of(caps, counter, &context, now);
 }
 
 /* Schedules some resting counters, so that each is visited within REST_TICKS. */
@@ -377,12 +375,11 @@ static void visit_some(struct hr_caps *caps, struct hr_bits *places, uint32_t al
 /* True if the counter has nothing to send and expects nothing. */
 static bool is_dormant(struct hr_caps *caps, const struct hr_caps_counter *counter, hr_ns now)
 {
-    struct hr_caps_at at;
     if (counter->is_hot || now - counter->seen_at <= AWAKE_NS) {
         return false;
     }
-    hr_caps_at(caps, counter, now, &at);
-    return counter->is_cover ? hr_cover_is_idle(&counter->cover, &at.cover) : hr_lend_is_idle(&counter->lend, &at.lend);
+    const struct hr_cap_context context = hr_caps_context(caps, counter, now);
+    return counter->is_cover ? hr_cover_is_idle(&counter->cover, &context) : hr_lend_is_idle(&counter->lend, &context);
 }
 
 /* A count's transfers are cumulative and stored by the host, so it can be demoted in any state, except while it owes
@@ -505,37 +502,25 @@ static void take_record(struct hr_caps *caps, struct hr_caps_partner *from, cons
                         const struct hr_cap_header *header, hr_ns now)
 {
     struct hr_caps_counter *counter = counter_of(caps, from, record, now);
-    struct hr_caps_at at;
     if (counter == NULL) {
         from->link.lacks |= !record->introduces && has_room_for(caps, from, record);
         return;
     }
     counter->seen_at = counter->heard_at = now;
     hr_caps_advance(caps, counter, now);
-    hr_caps_at(caps, counter, now, &at);
-    bool is_news =
-        counter->is_cover
-            ? hr_cover_receive(&counter->cover, from->region, &record->cover, header->number, &at.cover)
-            : hr_lend_receive(&counter->lend, from->region, &record->lend, header->number, header->session, &at.lend);
+    const struct hr_cap_context context = hr_caps_context(caps, counter, now);
+    bool is_news = counter->is_cover ? hr_cover_receive(&counter->cover, from->region, &record->cover, header->number)
+                                     : hr_lend_receive(&counter->lend, from->region, &record->lend, header->number,
+                                                       header->session, &context);
     caps->counts.records_in++;
     if (is_news) {
         hr_caps_make_due(caps, counter, now);
     }
 }
 
-static struct hr_caps_partner *sender_of(struct hr_caps *caps, uint64_t member)
-{
-    for (uint32_t i = 0; i < caps->partner_count; i++) {
-        if (caps->partners[i].member == member) {
-            return &caps->partners[i];
-        }
-    }
-    return NULL;
-}
-
 enum hr_err hr_caps_receive(struct hr_caps *caps, uint64_t from, struct hr_span body, hr_ns now)
 {
-    struct hr_caps_partner *partner = sender_of(caps, from);
+    struct hr_caps_partner *partner = hr_caps_find_partner(caps, from);
     struct hr_cap_reader reader;
     struct hr_cap_header header;
     struct hr_cap_record record;
@@ -585,33 +570,10 @@ bool hr_caps_next_write(struct hr_caps *caps, struct hr_caps_write *ret_write)
 void hr_caps_written(struct hr_caps *caps, const struct hr_caps_write *write, bool is_durable, hr_ns now)
 {
     struct hr_caps_counter *counter = hr_caps_find(caps, write->id.hi);
-    struct hr_caps_at at;
     if (counter == NULL || !counter->is_cover) {
         return;
     }
-    hr_caps_at(caps, counter, now, &at);
-    hr_cover_written(&counter->cover, write->window, write->snapshot.label, is_durable, &at.cover);
+    hr_cover_written(&counter->cover, write->window, write->snapshot.label, is_durable);
     hr_bits_add(&caps->unsaved, hr_caps_place(caps, counter));
     hr_caps_make_due(caps, counter, now);
-}
-
-enum hr_err hr_caps_restore(struct hr_caps *caps, const struct hr_caps_write *write, hr_ns now)
-{
-    struct hr_caps_limit *limit = hr_caps_find_limit(caps, write->limit);
-    struct hr_caps_counter *counter = hr_caps_find(caps, write->id.hi);
-    struct hr_caps_at at;
-    if (limit == NULL || !limit->banks[caps->bank].is_cover) {
-        return HR_E_NOT_FOUND;
-    }
-    if (counter == NULL) {
-        counter = hr_caps_promote(caps, write->id, limit, now);
-    }
-    if (counter == NULL) {
-        return HR_E_FULL;
-    }
-    hr_caps_at(caps, counter, now, &at);
-    hr_cover_restore(&counter->cover, &write->snapshot, &at.cover);
-    hr_bits_add(&caps->unsaved, hr_caps_place(caps, counter));
-    hr_caps_note_lowered(caps, counter);
-    return HR_OK;
 }

@@ -95,15 +95,10 @@ struct hr_caps {
     struct hr_caps_counts counts;
 };
 
-/* The links and contexts of one counter at one instant. */
-struct hr_caps_at {
-    struct hr_cap_link *links[HR_REGIONS_MAX];
-    struct hr_lend_context lend;
-    struct hr_cover_context cover;
-};
-void hr_caps_at(struct hr_caps *caps, const struct hr_caps_counter *counter, hr_ns now, struct hr_caps_at *ret_at);
+struct hr_cap_context hr_caps_context(struct hr_caps *caps, const struct hr_caps_counter *counter, hr_ns now);
 
 struct hr_caps_partner *hr_caps_partner_of(const struct hr_caps *caps, uint32_t region, uint32_t partition);
+struct hr_caps_partner *hr_caps_find_partner(struct hr_caps *caps, uint64_t member);
 struct hr_caps_counter *hr_caps_find(const struct hr_caps *caps, uint64_t id_hi);
 struct hr_caps_limit *hr_caps_find_limit(const struct hr_caps *caps, uint32_t number);
 
@@ -142,7 +137,7 @@ void hr_caps_advance(struct hr_caps *caps, struct hr_caps_counter *counter, hr_n
 void hr_caps_make_due(struct hr_caps *caps, const struct hr_caps_counter *counter, hr_ns now);
 
 /* caps_config.c: updates a counter after a new epoch has begun or been adopted. */
-void hr_caps_follow_epoch(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_caps_at *at);
+void hr_caps_follow_epoch(struct hr_caps *caps, struct hr_caps_counter *counter, const struct hr_cap_context *context);
 
 /* Removes the counter from `high` once it has lowered its share. It never exceeds that share again. */
 void hr_caps_note_lowered(struct hr_caps *caps, const struct hr_caps_counter *counter);

@@ -164,7 +164,7 @@ int64_t hr_cover_reserve_of(const struct hr_cover_rule *rule, int64_t base_share
     return decays ? hr_mul_div(reserve, hr_max(0, when->length_ns - when->age_ns), when->length_ns) : reserve;
 }
 
-void hr_cover_init(struct hr_cover *cover, const struct hr_cover_begin *begin, const struct hr_cover_context *context)
+void hr_cover_init(struct hr_cover *cover, const struct hr_cover_begin *begin, const struct hr_cap_context *context)
 {
     *cover = (struct hr_cover){
         .before = begin->before,
@@ -178,7 +178,6 @@ void hr_cover_init(struct hr_cover *cover, const struct hr_cover_begin *begin, c
         .escrow = begin->escrow,
         .when = begin->when,
         .demand_at = context->now,
-        .moved_at = context->now,
         .ask_again_at = HR_CAP_LONG_AGO,
     };
     for (uint32_t i = 0; i < HR_COVER_WINDOWS; i++) {
@@ -189,10 +188,8 @@ void hr_cover_init(struct hr_cover *cover, const struct hr_cover_begin *begin, c
     hr_cover_advance(cover, begin->when, context);
 }
 
-void hr_cover_adopt(struct hr_cover *cover, const struct hr_cover_rule *rule, uint32_t epoch,
-                    const struct hr_cover_context *context)
+void hr_cover_adopt(struct hr_cover *cover, const struct hr_cover_rule *rule, uint32_t epoch)
 {
-    (void)context;
     cover->before = cover->rule;
     cover->rule = rule;
     cover->epoch = epoch;
@@ -218,7 +215,7 @@ void hr_cover_switch(struct hr_cover *cover, uint32_t region, const struct hr_ca
     }
 }
 
-void hr_cover_advance(struct hr_cover *cover, struct hr_cover_when when, const struct hr_cover_context *context)
+void hr_cover_advance(struct hr_cover *cover, struct hr_cover_when when, const struct hr_cap_context *context)
 {
     struct hr_escrow *escrow = cover->escrow;
     hr_cover_sync_escrow(cover); /* read the usage of a window that may end here */
@@ -312,8 +309,7 @@ static bool is_in_range(const struct hr_cover *cover, const struct hr_cover_reco
            record->spare >= -most && record->label != HR_COVER_NO_LABEL && cover->rule->total <= most;
 }
 
-bool hr_cover_receive(struct hr_cover *cover, uint32_t from, const struct hr_cover_record *record, uint32_t message,
-                      const struct hr_cover_context *context)
+bool hr_cover_receive(struct hr_cover *cover, uint32_t from, const struct hr_cover_record *record, uint32_t message)
 {
     struct hr_cover_window *window = is_in_range(cover, record) ? find_or_open(cover, record->label) : NULL;
     if (window == NULL) {
@@ -340,7 +336,6 @@ bool hr_cover_receive(struct hr_cover *cover, uint32_t from, const struct hr_cov
     adopt_in_window(cover, window);
     adopt_in_new_windows(cover);
     hr_cover_sync_escrow(cover);
-    (void)context;
     return is_richer || record->spare < record->demand / 2048;
 }
 
@@ -423,11 +418,9 @@ bool hr_cover_next_write(struct hr_cover *cover, uint32_t place, struct hr_cover
     return true;
 }
 
-void hr_cover_written(struct hr_cover *cover, uint32_t place, int64_t label, bool is_durable,
-                      const struct hr_cover_context *context)
+void hr_cover_written(struct hr_cover *cover, uint32_t place, int64_t label, bool is_durable)
 {
     struct hr_cover_window *window = &cover->windows[place];
-    (void)context;
     if (window->label != label || !window->is_writing) {
         return;
     }
@@ -443,11 +436,9 @@ void hr_cover_written(struct hr_cover *cover, uint32_t place, int64_t label, boo
     hr_cover_sync_escrow(cover);
 }
 
-void hr_cover_restore(struct hr_cover *cover, const struct hr_cover_snapshot *snapshot,
-                      const struct hr_cover_context *context)
+void hr_cover_restore(struct hr_cover *cover, const struct hr_cover_snapshot *snapshot)
 {
     struct hr_cover_window *window = find_or_open(cover, snapshot->label);
-    (void)context;
     if (window == NULL || snapshot->count > cover->rule->count) {
         return;
     }

@@ -113,7 +113,7 @@ struct hr_cover {
     struct hr_escrow *escrow;
     struct hr_cover_when when;
     int64_t demand; /* units x 1024 per horizon */
-    hr_ns demand_at, moved_at;
+    hr_ns demand_at;
     int64_t need; /* the cost of a denied request; 0 if none, or if it fits by now */
     hr_ns need_ends_at;
     hr_ns ask_again_at, back_off;
@@ -121,13 +121,6 @@ struct hr_cover {
     uint32_t low_inside[HR_REGIONS_MAX]; /* the epoch to which each region has lowered from its current window on */
     int64_t base_shares_before[HR_REGIONS_MAX], base_shares[HR_REGIONS_MAX];
     struct hr_cover_window windows[HR_COVER_WINDOWS];
-};
-
-/* As in lend.h. */
-struct hr_cover_context {
-    const struct hr_cap_times *times;
-    struct hr_cap_link *const *links;
-    hr_ns now;
 };
 
 struct hr_cover_begin {
@@ -140,27 +133,25 @@ struct hr_cover_begin {
     struct hr_cover_when when;
 };
 
-void hr_cover_init(struct hr_cover *cover, const struct hr_cover_begin *begin, const struct hr_cover_context *context);
-void hr_cover_adopt(struct hr_cover *cover, const struct hr_cover_rule *rule, uint32_t epoch,
-                    const struct hr_cover_context *context);
+void hr_cover_init(struct hr_cover *cover, const struct hr_cover_begin *begin, const struct hr_cap_context *context);
+void hr_cover_adopt(struct hr_cover *cover, const struct hr_cover_rule *rule, uint32_t epoch);
 
 /* Moves to the clock's window (never back), reads the escrow's usage and sets its permission. Call it before the
  * functions below. */
-void hr_cover_advance(struct hr_cover *cover, struct hr_cover_when when, const struct hr_cover_context *context);
+void hr_cover_advance(struct hr_cover *cover, struct hr_cover_when when, const struct hr_cap_context *context);
 
 /* The counter has a new owner in that region. */
 void hr_cover_switch(struct hr_cover *cover, uint32_t region, const struct hr_cap_link *to);
 
 /* Returns true if the caller should move and send soon. */
-bool hr_cover_receive(struct hr_cover *cover, uint32_t from, const struct hr_cover_record *record, uint32_t message,
-                      const struct hr_cover_context *context);
+bool hr_cover_receive(struct hr_cover *cover, uint32_t from, const struct hr_cover_record *record, uint32_t message);
 
 /* Transfers units to regions that are short. */
-void hr_cover_move(struct hr_cover *cover, const struct hr_cover_context *context);
+void hr_cover_move(struct hr_cover *cover, const struct hr_cap_context *context);
 
 /* Fills the record to send about a window slot (0 to HR_COVER_WINDOWS - 1). False if there is nothing to send. */
 bool hr_cover_next_record(struct hr_cover *cover, uint32_t window, uint32_t to, uint32_t message,
-                          const struct hr_cover_context *context, struct hr_cover_record *ret_record);
+                          const struct hr_cap_context *context, struct hr_cover_record *ret_record);
 
 /* A window as the log stores it. */
 struct hr_cover_snapshot {
@@ -188,18 +179,16 @@ bool hr_cover_export(struct hr_cover *cover, uint32_t place, struct hr_cover_sna
 bool hr_cover_estimate(struct hr_cover *cover);
 
 /* Completes the write from hr_cover_next_write. */
-void hr_cover_written(struct hr_cover *cover, uint32_t place, int64_t label, bool is_durable,
-                      const struct hr_cover_context *context);
+void hr_cover_written(struct hr_cover *cover, uint32_t place, int64_t label, bool is_durable);
 
-/* At start, once for each snapshot. Windows without one are untouched, since usage is logged before it is spent. */
-void hr_cover_restore(struct hr_cover *cover, const struct hr_cover_snapshot *snapshot,
-                      const struct hr_cover_context *context);
+/* At promotion, once for each snapshot. Windows without one are untouched, since usage is logged before it is spent. */
+void hr_cover_restore(struct hr_cover *cover, const struct hr_cover_snapshot *snapshot);
 
 /* True while the counter is active. Otherwise it may be demoted. */
-bool hr_cover_is_hot(const struct hr_cover *cover, const struct hr_cover_context *context);
+bool hr_cover_is_hot(const struct hr_cover *cover, const struct hr_cap_context *context);
 
 /* As in lend.h. */
-bool hr_cover_is_idle(const struct hr_cover *cover, const struct hr_cover_context *context);
+bool hr_cover_is_idle(const struct hr_cover *cover, const struct hr_cap_context *context);
 bool hr_cover_is_low(const struct hr_cover *cover);
 
 struct hr_cover_state {

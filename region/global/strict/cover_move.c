@@ -79,7 +79,7 @@ static int64_t spare_of(const struct hr_cover *cover, const struct hr_cover_wind
 }
 
 static bool is_in_reach(const struct hr_cover *cover, const struct hr_cover_window *window, uint32_t k,
-                        const struct hr_cover_context *context)
+                        const struct hr_cap_context *context)
 {
     const struct hr_cap_link *link = context->links[k];
     return k == cover->self ||
@@ -99,7 +99,7 @@ static void weigh_one(int64_t spare, int64_t demand, int64_t pool, int64_t all_d
 }
 
 static void weigh(const struct hr_cover *cover, const struct hr_cover_window *window,
-                  const struct hr_cover_context *context, struct balance *ret_balance)
+                  const struct hr_cap_context *context, struct balance *ret_balance)
 {
     int64_t spares[HR_REGIONS_MAX] = {0}, demands[HR_REGIONS_MAX] = {0}, pool = 0, all_demand = 0;
     memset(ret_balance, 0, sizeof *ret_balance);
@@ -129,7 +129,7 @@ static uint32_t richest(const struct hr_cover *cover, const struct balance *bala
 }
 
 static int64_t transfer_size(const struct hr_cover *cover, struct hr_cover_row *row, const struct balance *balance,
-                             uint32_t k, const struct hr_cover_context *context)
+                             uint32_t k, const struct hr_cap_context *context)
 {
     int64_t lacks = balance->lacks[k];
     int64_t units = hr_mul_div(balance->over[cover->self], lacks, hr_max(balance->all_over, balance->all_lacks));
@@ -141,7 +141,7 @@ static int64_t transfer_size(const struct hr_cover *cover, struct hr_cover_row *
     return hr_min(units, lacks);
 }
 
-static void rebalance(struct hr_cover *cover, struct hr_cover_window *window, const struct hr_cover_context *context)
+static void rebalance(struct hr_cover *cover, struct hr_cover_window *window, const struct hr_cap_context *context)
 {
     struct balance balance;
     weigh(cover, window, context, &balance);
@@ -178,7 +178,7 @@ static bool is_prepared(const struct hr_cover *cover)
 
 /* Asks all regions after a denial, or when the remaining units will not last until a transfer arrives. Backs off while
  * none does. */
-static void consider_asking(struct hr_cover *cover, const struct hr_cover_context *context)
+static void consider_asking(struct hr_cover *cover, const struct hr_cap_context *context)
 {
     struct hr_escrow *escrow = cover->escrow;
     cover->is_asking = false;
@@ -203,7 +203,7 @@ static void consider_asking(struct hr_cover *cover, const struct hr_cover_contex
     escrow->denied = 0;
 }
 
-void hr_cover_move(struct hr_cover *cover, const struct hr_cover_context *context)
+void hr_cover_move(struct hr_cover *cover, const struct hr_cap_context *context)
 {
     sample_demand(cover, context->now);
     if (context->now >= cover->need_ends_at || hr_escrow_remaining(cover->escrow) >= (uint64_t)cover->need) {
@@ -221,7 +221,6 @@ void hr_cover_move(struct hr_cover *cover, const struct hr_cover_context *contex
     hr_ns help_ns = 2 * context->times->tick + context->times->retry;
     cover->escrow->low =
         (uint64_t)hr_max(low_mark(cover), hr_mul_div(cover->demand, help_ns, horizon_ns(cover)) / DEMAND_UNIT);
-    cover->moved_at = context->now;
     hr_cover_sync_escrow(cover);
 }
 
@@ -246,11 +245,6 @@ static void fill(const struct hr_cover *cover, const struct hr_cover_window *win
     };
 }
 
-static int64_t distance(int64_t a, int64_t b)
-{
-    return a > b ? a - b : b - a;
-}
-
 /* Rows are sent at once. Reports are sent when they change by a quarter, or by one unit if there are few. */
 static bool has_changed(const struct hr_cover *cover, const struct hr_cover_record *now,
                         const struct hr_cover_record *sent)
@@ -258,9 +252,9 @@ static bool has_changed(const struct hr_cover *cover, const struct hr_cover_reco
     bool rows = now->out != sent->out || now->received != sent->received || now->low != sent->low ||
                 now->epoch != sent->epoch || now->known_boot != sent->known_boot;
     int64_t slack = hr_mul_div(cover->rule->total, DEMAND_UNIT, 8 * (int64_t)cover->rule->count * 100);
-    bool demand = distance(now->demand, sent->demand) * 4 > sent->demand + slack;
-    int64_t spare_sent = sent->spare < 0 ? -sent->spare : sent->spare;
-    bool spare = distance(now->spare, sent->spare) * 4 > spare_sent || (now->spare < 16 && now->spare != sent->spare);
+    bool demand = hr_abs(now->demand - sent->demand) * 4 > sent->demand + slack;
+    bool spare =
+        hr_abs(now->spare - sent->spare) * 4 > hr_abs(sent->spare) || (now->spare < 16 && now->spare != sent->spare);
     return rows || demand || spare;
 }
 
@@ -276,7 +270,7 @@ static bool is_in_use(const struct hr_cover_window *window, uint32_t count)
 }
 
 /* Active: some region's demand may exhaust its units, or units have moved. */
-bool hr_cover_is_hot(const struct hr_cover *cover, const struct hr_cover_context *context)
+bool hr_cover_is_hot(const struct hr_cover *cover, const struct hr_cap_context *context)
 {
     for (uint32_t i = 0; i < HR_COVER_WINDOWS; i++) {
         const struct hr_cover_window *window = &cover->windows[i];
@@ -299,7 +293,7 @@ bool hr_cover_is_hot(const struct hr_cover *cover, const struct hr_cover_context
 }
 
 /* Any demand is reported periodically. */
-bool hr_cover_is_idle(const struct hr_cover *cover, const struct hr_cover_context *context)
+bool hr_cover_is_idle(const struct hr_cover *cover, const struct hr_cap_context *context)
 {
     if (demand_of(cover) > 0) {
         return false;
@@ -332,7 +326,7 @@ static bool is_of_interest(const struct hr_cover *cover, const struct hr_cover_w
 }
 
 bool hr_cover_next_record(struct hr_cover *cover, uint32_t place, uint32_t to, uint32_t message,
-                          const struct hr_cover_context *context, struct hr_cover_record *ret_record)
+                          const struct hr_cap_context *context, struct hr_cover_record *ret_record)
 {
     struct hr_cover_window *window = &cover->windows[place];
     if (window->label == HR_COVER_NO_LABEL) {

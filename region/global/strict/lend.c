@@ -135,6 +135,13 @@ int64_t hr_lend_room(const struct hr_lend *lend, const struct hr_cap_times *time
     return hr_max(0, hr_min(surplus, (hr_lend_base_depth(lend) - hr_lend_kept(lend)) / 2));
 }
 
+bool hr_lend_is_full(const struct hr_lend *lend)
+{
+    const struct hr_share *share = lend->share;
+    int64_t slack = lend->rule->is_pooled ? 0 : share->size.cap / 8; /* with few tokens the last one counts */
+    return share->size.cap >= lend->rule->token && share->level >= share->size.cap - slack;
+}
+
 int64_t hr_lend_in_flight(const struct hr_lend_loan *loan)
 {
     return (int64_t)(loan->grant.transfers - loan->grant.transfers_known);
@@ -167,7 +174,7 @@ static struct hr_bucket_size own_size(const struct hr_lend *lend)
 
 /* Sizes the bucket from the loans in force. When the first lease ends, the bucket falls back to its own part until the
  * next call, which errs on the low side. */
-void hr_lend_resize(struct hr_lend *lend, const struct hr_lend_context *context)
+void hr_lend_resize(struct hr_lend *lend, const struct hr_cap_context *context)
 {
     struct hr_bucket_size own = own_size(lend), size = own;
     hr_ns lapse_at = INT64_MAX;
@@ -183,7 +190,7 @@ void hr_lend_resize(struct hr_lend *lend, const struct hr_lend_context *context)
     lend->share->low = size.cap / 2;
 }
 
-void hr_lend_init(struct hr_lend *lend, const struct hr_lend_begin *begin, const struct hr_lend_context *context)
+void hr_lend_init(struct hr_lend *lend, const struct hr_lend_begin *begin, const struct hr_cap_context *context)
 {
     *lend = (struct hr_lend){
         .before = begin->before,
@@ -212,7 +219,7 @@ void hr_lend_init(struct hr_lend *lend, const struct hr_lend_begin *begin, const
 }
 
 void hr_lend_adopt(struct hr_lend *lend, const struct hr_lend_rule *rule, uint32_t epoch, uint64_t hash,
-                   const struct hr_lend_context *context)
+                   const struct hr_cap_context *context)
 {
     lend->before = lend->rule;
     lend->base_shares_before = lend->base_shares;
@@ -276,7 +283,7 @@ static void follow(struct hr_lend *lend, uint32_t k, const struct hr_cap_link *l
     }
 }
 
-void hr_lend_advance(struct hr_lend *lend, const struct hr_lend_context *context)
+void hr_lend_advance(struct hr_lend *lend, const struct hr_cap_context *context)
 {
     hr_share_advance(lend->share, &lend->rule->scale, context->now);
     for (uint32_t k = 0; k < lend->rule->count; k++) {
@@ -318,7 +325,7 @@ static void accept_silently(const struct hr_lend_debt *debt, const struct hr_len
 
 /* The borrower's side. */
 static void accept_grant(struct hr_lend *lend, uint32_t from, const struct hr_lend_grant *grant,
-                         const struct hr_lend_context *context)
+                         const struct hr_cap_context *context)
 {
     struct hr_lend_debt *debt = &lend->debts[from];
     int64_t deeper = grant->depth - debt->depth; /* NOLINT(clang-analyzer-deadcode.DeadStores): for a defect */
@@ -351,7 +358,7 @@ static void accept_grant(struct hr_lend *lend, uint32_t from, const struct hr_le
 
 /* The lender's side: the answer says what the borrower may still use. */
 static void accept_answer(struct hr_lend *lend, struct hr_lend_loan *loan, const struct hr_lend_answer *answer,
-                          const struct hr_lend_context *context)
+                          const struct hr_cap_context *context)
 {
     struct hr_lend_grant *grant = &loan->grant;
     int64_t credited = (int64_t)(answer->transfers - grant->transfers_known);
@@ -374,7 +381,7 @@ static void accept_answer(struct hr_lend *lend, struct hr_lend_loan *loan, const
 
 /* A peer that answers this boot holds no loan of the previous one. If it is established, no earlier boot of the peer
  * holds one either. */
-static void end_quarantine(struct hr_lend *lend, uint32_t from, const struct hr_lend_context *context)
+static void end_quarantine(struct hr_lend *lend, uint32_t from, const struct hr_cap_context *context)
 {
     if (lend->quarantine_until == HR_CAP_LONG_AGO) {
         return;
@@ -392,7 +399,7 @@ static void end_quarantine(struct hr_lend *lend, uint32_t from, const struct hr_
 }
 
 bool hr_lend_receive(struct hr_lend *lend, uint32_t from, const struct hr_lend_record *record, uint32_t message,
-                     uint32_t session, const struct hr_lend_context *context)
+                     uint32_t session, const struct hr_cap_context *context)
 {
     struct hr_lend_debt *debt = &lend->debts[from];
     struct hr_lend_loan *loan = &lend->loans[from];
@@ -470,7 +477,7 @@ bool hr_lend_has_loan(const struct hr_lend *lend, uint32_t to)
     return loan->rate_top > 0 || loan->depth_top > 0 || hr_lend_in_flight(loan) > 0;
 }
 
-bool hr_lend_is_stuck(const struct hr_lend *lend, uint32_t to, const struct hr_lend_context *context)
+bool hr_lend_is_stuck(const struct hr_lend *lend, uint32_t to, const struct hr_cap_context *context)
 {
     const struct hr_lend_loan *loan = &lend->loans[to];
     bool is_recalled = loan->rate_top > loan->grant.rate || loan->depth_top > loan->grant.depth;

@@ -129,13 +129,6 @@ struct hr_lend {
     int64_t own_tokens;            /* lends_single_tokens: tokens here that are assigned to this region */
 };
 
-/* The surroundings of a call. `links` has the link to the counter's owner in each region, or NULL if it is unknown. */
-struct hr_lend_context {
-    const struct hr_cap_times *times;
-    struct hr_cap_link *const *links;
-    hr_ns now;
-};
-
 /* `rate` per period and `burst` are as in limiter/policy/limit.h. `slack_permille` is how much all buckets may hold
  * above the burst. Requires: the rule's numbers are valid, reserve at most 1000, count at most HR_REGIONS_MAX, weights
  * at most 2^31 each and one of them above 0. */
@@ -170,16 +163,16 @@ struct hr_lend_begin {
     int64_t quarantine_depth;
     uint32_t grants_before; /* the highest grant number that a peer may remember of this counter */
 };
-void hr_lend_init(struct hr_lend *lend, const struct hr_lend_begin *begin, const struct hr_lend_context *context);
+void hr_lend_init(struct hr_lend *lend, const struct hr_lend_begin *begin, const struct hr_cap_context *context);
 
 /* Starts a new epoch. The smaller of both base shares applies until all regions have lowered theirs. Requires: the
  * previous epoch is done, and the scale is the same. */
 void hr_lend_adopt(struct hr_lend *lend, const struct hr_lend_rule *rule, uint32_t epoch, uint64_t hash,
-                   const struct hr_lend_context *context);
+                   const struct hr_cap_context *context);
 
 /* Advances the bucket, loans and quarantine to now. Call it after advancing the links, and before the functions
  * below. */
-void hr_lend_advance(struct hr_lend *lend, const struct hr_lend_context *context);
+void hr_lend_advance(struct hr_lend *lend, const struct hr_cap_context *context);
 
 /* The counter has a new owner in region k, reached by `to`. Cut the old link and call hr_lend_advance first. */
 void hr_lend_switch(struct hr_lend *lend, uint32_t k, const struct hr_cap_link *to, hr_ns now);
@@ -187,23 +180,23 @@ void hr_lend_switch(struct hr_lend *lend, uint32_t k, const struct hr_cap_link *
 /* Processes a record, given the number and lending session of its message. A record out of this counter's range is
  * ignored. Returns true if the caller should move and send soon. */
 bool hr_lend_receive(struct hr_lend *lend, uint32_t from, const struct hr_lend_record *record, uint32_t message,
-                     uint32_t session, const struct hr_lend_context *context);
+                     uint32_t session, const struct hr_cap_context *context);
 
 /* Makes the grants, recalls, returns and transfers that the current demands call for. */
-void hr_lend_move(struct hr_lend *lend, const struct hr_lend_context *context);
+void hr_lend_move(struct hr_lend *lend, const struct hr_cap_context *context);
 
 /* Has the full state sent to the region again. */
 void hr_lend_resend(struct hr_lend *lend, uint32_t to);
 
 /* Fills the record to send in the message of that number. False if there is nothing to send. */
-bool hr_lend_next_record(struct hr_lend *lend, uint32_t to, uint32_t message, const struct hr_lend_context *context,
+bool hr_lend_next_record(struct hr_lend *lend, uint32_t to, uint32_t message, const struct hr_cap_context *context,
                          struct hr_lend_record *ret_record);
 
 /* True while the counter is active between regions. Otherwise its share is enough, and it may be demoted. */
-bool hr_lend_is_hot(const struct hr_lend *lend, const struct hr_lend_context *context);
+bool hr_lend_is_hot(const struct hr_lend *lend, const struct hr_cap_context *context);
 
 /* For an inactive counter: true if there is nothing to send and all that was sent is acknowledged. */
-bool hr_lend_is_idle(const struct hr_lend *lend, const struct hr_lend_context *context);
+bool hr_lend_is_idle(const struct hr_lend *lend, const struct hr_cap_context *context);
 
 /* Estimates from their reports what the other regions have spent and will keep, and stores that in the share. */
 void hr_lend_estimate(const struct hr_lend *lend);
@@ -213,7 +206,7 @@ bool hr_lend_is_low(const struct hr_lend *lend);
 
 /* For the link's flags: true if the region has a loan, and if a recall of it is overdue. */
 bool hr_lend_has_loan(const struct hr_lend *lend, uint32_t to);
-bool hr_lend_is_stuck(const struct hr_lend *lend, uint32_t to, const struct hr_lend_context *context);
+bool hr_lend_is_stuck(const struct hr_lend *lend, uint32_t to, const struct hr_cap_context *context);
 
 /* For status and the simulator. */
 struct hr_lend_state {

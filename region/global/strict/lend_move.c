@@ -37,13 +37,6 @@ static int64_t round_down(const struct hr_lend *lend, int64_t amount)
     return amount > 0 ? amount - amount % grain : amount;
 }
 
-bool hr_lend_is_full(const struct hr_lend *lend)
-{
-    const struct hr_share *share = lend->share;
-    int64_t slack = lend->rule->is_pooled ? 0 : share->size.cap / 8; /* with few tokens the last one counts */
-    return share->size.cap >= lend->rule->token && share->level >= share->size.cap - slack;
-}
-
 /* After a request that exceeds a full bucket, more depth is wanted for this long: usually until its retry. */
 #define DEPTH_NEEDED_NS (3 * HR_NS_PER_S)
 
@@ -80,13 +73,13 @@ static void sample_demand(struct hr_lend *lend, hr_ns now)
     }
 }
 
-static bool is_in_reach(const struct hr_lend *lend, uint32_t k, const struct hr_lend_context *context)
+static bool is_in_reach(const struct hr_lend *lend, uint32_t k, const struct hr_cap_context *context)
 {
     const struct hr_cap_link *link = context->links[k];
     return k != lend->self && link != NULL && hr_cap_link_is_up(link, context->times, context->now);
 }
 
-static void view_of(const struct hr_lend *lend, const struct hr_lend_context *context, struct hr_lend_view *ret_view)
+static void view_of(const struct hr_lend *lend, const struct hr_cap_context *context, struct hr_lend_view *ret_view)
 {
     *ret_view = (struct hr_lend_view){
         .count = lend->rule->count,
@@ -116,7 +109,7 @@ static void target_depth(const struct hr_lend *lend, const struct hr_cap_times *
     }
 }
 
-void hr_lend_target(struct hr_lend *lend, const struct hr_lend_context *context, struct hr_lend_target *ret_target)
+void hr_lend_target(struct hr_lend *lend, const struct hr_cap_context *context, struct hr_lend_target *ret_target)
 {
     struct hr_lend_view view;
     struct hr_lend_plan plan;
@@ -160,7 +153,7 @@ static bool is_too_large(const struct hr_lend *lend, const struct hr_lend_loan *
 }
 
 /* Recalls loans that are too large. Usually the borrower returns them by itself within the grace period. */
-static void lower(struct hr_lend *lend, const struct hr_lend_target *target, const struct hr_lend_context *context)
+static void lower(struct hr_lend *lend, const struct hr_lend_target *target, const struct hr_cap_context *context)
 {
     hr_ns now = context->now, grace = lend->rule->is_pooled ? 0 : context->times->grace;
     for (uint32_t k = 0; k < lend->rule->count; k++) {
@@ -238,7 +231,7 @@ static bool is_worth_raising(const struct hr_lend *lend, const struct hr_lend_lo
 }
 
 /* Raises loans, using only what no region may be using. */
-static void raise(struct hr_lend *lend, const struct hr_lend_target *target, const struct hr_lend_context *context)
+static void raise(struct hr_lend *lend, const struct hr_lend_target *target, const struct hr_cap_context *context)
 {
     struct hr_bucket_size lent = hr_lend_lent(lend);
     int64_t rate_room = hr_lend_base_rate(lend, lend->self) - hr_lend_reserve(lend) - lent.refill;
@@ -269,7 +262,7 @@ static void raise(struct hr_lend *lend, const struct hr_lend_target *target, con
 /* Tokens above the reserve of a region that is not short would overflow, so they go to regions that are. Their depth
  * stays reserved until the transfer is confirmed. */
 static void send_transfers(struct hr_lend *lend, const struct hr_lend_target *target,
-                           const struct hr_lend_context *context)
+                           const struct hr_cap_context *context)
 {
     struct hr_share *share = lend->share;
     int64_t kept = hr_lend_kept(lend), room = hr_lend_room(lend, context->times), in_flight = 0, short_of = 0;
@@ -313,7 +306,7 @@ static int64_t tokens_back(const struct hr_lend *lend, int64_t slice)
 }
 
 /* Returns the borrowed rate, depth and tokens that the region no longer needs. */
-static void give_back(struct hr_lend *lend, const struct hr_lend_target *target, const struct hr_lend_context *context)
+static void give_back(struct hr_lend *lend, const struct hr_lend_target *target, const struct hr_cap_context *context)
 {
     for (uint32_t k = 0; k < lend->rule->count; k++) {
         struct hr_lend_debt *debt = &lend->debts[k];
@@ -331,7 +324,7 @@ static void give_back(struct hr_lend *lend, const struct hr_lend_target *target,
     }
 }
 
-void hr_lend_move(struct hr_lend *lend, const struct hr_lend_context *context)
+void hr_lend_move(struct hr_lend *lend, const struct hr_cap_context *context)
 {
     struct hr_lend_target target;
     sample_demand(lend, context->now);
@@ -356,7 +349,7 @@ static int64_t active_threshold(const struct hr_lend *lend, uint32_t k)
 }
 
 /* Active: some region's demand is close to its base share, or there is a loan. */
-bool hr_lend_is_hot(const struct hr_lend *lend, const struct hr_lend_context *context)
+bool hr_lend_is_hot(const struct hr_lend *lend, const struct hr_cap_context *context)
 {
     if (lend->quarantine_until != HR_CAP_LONG_AGO || lend->epoch != lend->epoch_done) {
         return true;
@@ -415,7 +408,7 @@ static bool has_new_answer(const struct hr_lend_sent *sent, const struct hr_lend
 }
 
 /* Peers treat a counter as active until they get a record that shows its demand has gone. */
-bool hr_lend_is_idle(const struct hr_lend *lend, const struct hr_lend_context *context)
+bool hr_lend_is_idle(const struct hr_lend *lend, const struct hr_cap_context *context)
 {
     for (uint32_t k = 0; k < lend->rule->count; k++) {
         const struct hr_lend_sent *sent = &lend->sent[k];
@@ -433,14 +426,9 @@ bool hr_lend_is_idle(const struct hr_lend *lend, const struct hr_lend_context *c
     return true;
 }
 
-static int64_t distance(int64_t a, int64_t b)
-{
-    return a > b ? a - b : b - a;
-}
-
 /* True if the demand has changed enough to be worth a message. */
 static bool has_moved(const struct hr_lend *lend, const struct hr_lend_sent *sent, const struct hr_lend_record *record,
-                      const struct hr_lend_context *context)
+                      const struct hr_cap_context *context)
 {
     int64_t before = sent->record.demand, warm = active_threshold(lend, lend->self);
     if (before > warm && record->demand <= warm / 2) {
@@ -452,7 +440,7 @@ static bool has_moved(const struct hr_lend *lend, const struct hr_lend_sent *sen
     int64_t band = hr_max(hr_max(lend->rule->rate / 64, before / 8), hr_lend_noise(lend, before));
     bool has_turned =
         lend->rule->is_pooled && !lend->rule->lends_single_tokens && record->is_full != sent->record.is_full;
-    return has_turned || distance(record->demand, before) > band || context->now - sent->at > 10 * HR_NS_PER_S;
+    return has_turned || hr_abs(record->demand - before) > band || context->now - sent->at > 10 * HR_NS_PER_S;
 }
 
 /* A low rate does not need a message in every tick: two records in the time of one token are enough. */
@@ -463,7 +451,7 @@ static bool is_too_soon(const struct hr_lend *lend, hr_ns since, const struct hr
     return !lend->rule->lends_single_tokens && !lend->rule->is_slow && token_ns > 10 * HR_NS_PER_MS && since < pause;
 }
 
-bool hr_lend_next_record(struct hr_lend *lend, uint32_t to, uint32_t message, const struct hr_lend_context *context,
+bool hr_lend_next_record(struct hr_lend *lend, uint32_t to, uint32_t message, const struct hr_cap_context *context,
                          struct hr_lend_record *ret_record)
 {
     struct hr_lend_sent *sent = &lend->sent[to];

@@ -15,7 +15,7 @@ int64_t hr_lend_in_flight(const struct hr_lend_loan *loan);
 
 /* All that other regions may be using of this base share. */
 struct hr_bucket_size hr_lend_lent(const struct hr_lend *lend);
-void hr_lend_resize(struct hr_lend *lend, const struct hr_lend_context *context);
+void hr_lend_resize(struct hr_lend *lend, const struct hr_cap_context *context);
 
 /* The loans that this region aims for, by region. */
 struct hr_lend_target {
@@ -23,7 +23,7 @@ struct hr_lend_target {
     int64_t gets[HR_REGIONS_MAX];                        /* rate to borrow */
     int64_t shortage[HR_REGIONS_MAX];
 };
-void hr_lend_target(struct hr_lend *lend, const struct hr_lend_context *context, struct hr_lend_target *ret_target);
+void hr_lend_target(struct hr_lend *lend, const struct hr_cap_context *context, struct hr_lend_target *ret_target);
 
 /* For a pooled counter: what to lend, given the fair rates of hr_lend_plan; and what to keep of a debt. */
 void hr_lend_target_pooled(struct hr_lend *lend, const int64_t *fair, struct hr_lend_target *target);

@@ -19,6 +19,11 @@ static inline int64_t hr_mul_div(int64_t a, int64_t b, int64_t c)
     return (int64_t)hr_u128_saturate(quotient, UINT64_C(1) << 62);
 }
 
+static inline int64_t hr_abs(int64_t n)
+{
+    return n < 0 ? -n : n;
+}
+
 /* floor(sqrt(n)). */
 uint64_t hr_isqrt(uint64_t n);
 

@@ -18,22 +18,6 @@ static bool is_own(const struct hr_cap_keeper *keeper, struct hr_id128 id)
     return keeper->holding[hr_partition_of(id)] == HR_HOLDING;
 }
 
-bool hr_cap_limit_in_force(const struct hr_cap_keeper *keeper, uint32_t number, struct hr_cap_limit *ret_limit)
-{
-    const struct hr_cap_rules *rules = &keeper->current.rules;
-    const struct hr_cap_rule *rule =
-        keeper->current.number == 0 || !keeper->is_begun ? NULL : hr_cap_rules_find(rules, number);
-    if (rule == NULL) {
-        rules = &keeper->local;
-        rule = hr_cap_rules_find(rules, number);
-        if (rule == NULL || rule->kind != HR_CAP_LEND || (rule->spreads && !keeper->is_begun)) {
-            return false;
-        }
-    }
-    hr_cap_rule_fill(rules, rule, ret_limit);
-    return true;
-}
-
 static void size_at_base_share(struct hr_cap_keeper *keeper, struct hr_allocation *allocation,
                                const struct hr_cap_limit *limit)
 {
@@ -43,16 +27,6 @@ static void size_at_base_share(struct hr_cap_keeper *keeper, struct hr_allocatio
         hr_cap_bucket_refresh(keeper, allocation, limit);
     }
     hr_cap_convert_from_loose(keeper, allocation, limit);
-}
-
-bool hr_cap_counter_keep(struct hr_cap_keeper *keeper, struct hr_allocation *allocation)
-{
-    struct hr_cap_limit limit;
-    if (!hr_cap_limit_in_force(keeper, allocation->number, &limit)) {
-        return true;
-    }
-    return limit.is_cover ? hr_cap_count_keep(keeper, allocation, &limit.cover)
-                          : hr_cap_bucket_keep(keeper, allocation, &limit.lend);
 }
 
 void hr_cap_counter_saved(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry)
@@ -148,7 +122,7 @@ static void keep_window(void *context, struct hr_id128 id, uint32_t number, cons
     }
     struct hr_cap_entry *entry = hr_cap_ledger_put_window(&keeper->ledger, id, number, snapshot);
     if (entry == NULL) {
-        hr_cap_log_distrust(keeper, hr_partition_of(id));
+        hr_cap_partition_distrust(keeper, hr_partition_of(id));
         return;
     }
     entry->is_local = rule == NULL || !rule->has_log;
@@ -162,7 +136,7 @@ static void keep_bucket(void *context, struct hr_id128 id, uint32_t number, bool
     struct hr_cap_limit limit;
     if (hr_cap_limit_in_force(keeper, allocation->number, &limit) &&
         !hr_cap_bucket_demote(keeper, allocation, &limit.lend, may_be_lent)) {
-        hr_cap_log_distrust(keeper, hr_partition_of(id));
+        hr_cap_partition_distrust(keeper, hr_partition_of(id));
     }
 }
 
@@ -188,7 +162,7 @@ static void size_allocation(void *context, struct hr_id128 id, uint32_t number, 
     hr_cap_lock(keeper);
     keeper->now = now;
     if (!is_own(keeper, id)) {
-        hr_cap_keeper_sync_partition(keeper, hr_partition_of(id));
+        hr_cap_partition_sync(keeper, hr_partition_of(id));
     }
     if (is_own(keeper, id) && hr_cap_limit_in_force(keeper, number, &limit)) {
         struct hr_allocation *allocation = hr_limiter_allocation(limiter_of(keeper, id), id, number, now);
@@ -253,7 +227,7 @@ static bool evict(void *context, struct hr_allocation *allocation, struct hr_now
     struct hr_cap_keeper *keeper = context;
     hr_cap_lock(keeper);
     keeper->now = now;
-    bool is_kept = !is_own(keeper, allocation->id) || hr_cap_counter_keep(keeper, allocation);
+    bool is_kept = !is_own(keeper, allocation->id) || hr_cap_write_back(keeper, allocation);
     hr_cap_unlock(keeper);
     return is_kept;
 }

@@ -92,6 +92,22 @@ void hr_cap_epoch_load(struct hr_cap_keeper *keeper, const struct hr_limit_set *
     keeper->is_loaded = true;
 }
 
+bool hr_cap_limit_in_force(const struct hr_cap_keeper *keeper, uint32_t number, struct hr_cap_limit *ret_limit)
+{
+    const struct hr_cap_rules *rules = &keeper->current.rules;
+    const struct hr_cap_rule *rule =
+        keeper->current.number == 0 || !keeper->is_begun ? NULL : hr_cap_rules_find(rules, number);
+    if (rule == NULL) {
+        rules = &keeper->local;
+        rule = hr_cap_rules_find(rules, number);
+        if (rule == NULL || rule->kind != HR_CAP_LEND || (rule->spreads && !keeper->is_begun)) {
+            return false;
+        }
+    }
+    hr_cap_rule_fill(rules, rule, ret_limit);
+    return true;
+}
+
 /* True if the epoch being adopted turns spreading on or off for an otherwise unchanged limit. */
 static bool changes_spreading(const struct hr_cap_keeper *keeper)
 {
@@ -108,7 +124,7 @@ static bool changes_spreading(const struct hr_cap_keeper *keeper)
 void hr_cap_epoch_check_counts(struct hr_cap_keeper *keeper)
 {
     const uint32_t *weights = keeper->current.rules.weights, *before = keeper->adopted.rules.weights;
-    if (!hr_caps_is_adopted(keeper->caps, keeper->now.steady) &&
+    if (!hr_caps_is_adopted(keeper->caps) &&
         (memcmp(weights, before, keeper->config.regions.count * sizeof(weights[0])) != 0 ||
          changes_spreading(keeper))) {
         keeper->unchecked = HR_PARTITIONS;
@@ -193,7 +209,7 @@ static void follow(struct hr_cap_keeper *keeper)
         write_map_entry(keeper);
         return;
     }
-    if (!hr_caps_is_adopted(keeper->caps, keeper->now.steady)) {
+    if (!hr_caps_is_adopted(keeper->caps)) {
         return;
     }
     if (number > keeper->current.number && is_mine) {
@@ -226,7 +242,7 @@ void hr_cap_epoch_tick(struct hr_cap_keeper *keeper)
         keeper->spread_at = keeper->now.steady;
     }
     follow(keeper);
-    bool is_adopted = hr_caps_is_adopted(keeper->caps, keeper->now.steady);
+    bool is_adopted = hr_caps_is_adopted(keeper->caps);
     if (is_adopted && keeper->adopted.number != keeper->current.number && !keeper->adopted_is_writing) {
         keeper->adopted = keeper->current;
         keeper->adopted_is_unsaved = keeper->config.saves;

@@ -11,9 +11,6 @@
 /* Partitions are synchronized this often, and at a request for one that is not known to be owned. */
 #define SYNC_NS (10 * HR_NS_PER_MS)
 
-/* While ownership is unchanged, all are scanned only this often, to notice a cancelled handover. */
-#define WALK_NS (500 * HR_NS_PER_MS)
-
 /* This long after first contact with another region, any existing map entries would have arrived. */
 #define ORIGIN_NS (3 * HR_NS_PER_S)
 
@@ -44,81 +41,6 @@ static void note_generation(struct hr_cap_keeper *keeper)
     if (generation != keeper->generation) {
         keeper->generation = generation;
         invalidate_allocations(keeper);
-    }
-}
-
-/* --- partitions of this node --- */
-
-/* A copy is trusted only while this node is the standby, is becoming it, or has to pass the copy on. */
-static void review_copy(struct hr_cap_keeper *keeper, uint32_t partition)
-{
-    struct hr_cap_mark *mark = &keeper->marks[partition];
-    const struct hr_ownership *ownership = keeper->config.ownership;
-    uint32_t self = keeper->config.members->self;
-    bool is_close =
-        hr_ownership_owner(ownership, partition) == self || hr_ownership_standby(ownership, partition) == self;
-    const struct hr_cap_entry *first = hr_cap_ledger_next(&keeper->ledger, partition, NULL);
-    bool has_any = mark->trust != HR_CAP_TRUST_NONE || mark->is_coming || (first != NULL && !first->is_over);
-    is_close |= mark->trust != HR_CAP_TRUST_OWN && hr_ownership_source(ownership, partition) == self;
-    if (has_any && !is_close && hr_ownership_cluster_id(ownership) != 0) {
-        keeper->marks_are_unsaved |= mark->trust == HR_CAP_TRUST_OWN;
-        mark->trust = HR_CAP_TRUST_NONE;
-        mark->is_coming = false;
-        hr_cap_ledger_end_partition(&keeper->ledger, partition);
-    }
-}
-
-static void lose(struct hr_cap_keeper *keeper, uint32_t partition, enum hr_holding holding)
-{
-    if (keeper->holding[partition] == HR_HOLDING) {
-        hr_cap_log_disown(keeper, partition);
-    }
-    if (holding == HR_HOLDING_NOT) {
-        keeper->marks[partition].is_founded = false;
-        keeper->marks[partition].trust = HR_CAP_TRUST_NONE;
-        hr_cap_ledger_end_partition(&keeper->ledger, partition);
-        keeper->marks_are_unsaved = true;
-    }
-}
-
-void hr_cap_keeper_sync_partition(struct hr_cap_keeper *keeper, uint32_t partition)
-{
-    const struct hr_ownership *ownership = keeper->config.ownership;
-    enum hr_holding holding = hr_ownership_holding(ownership, partition);
-    struct hr_cap_mark *mark = &keeper->marks[partition];
-    if (holding == keeper->holding[partition]) {
-        if (holding == HR_HOLDING && mark->epoch != hr_ownership_epoch(ownership, partition)) {
-            mark->epoch = hr_ownership_epoch(ownership, partition); /* reassigned to this node */
-            keeper->marks_are_unsaved = true;
-        }
-        return;
-    }
-    if (holding == HR_HOLDING) {
-        if (keeper->holding[partition] == HR_HOLDING_GIVING) { /* the handover was cancelled */
-            mark->epoch = mark->buckets_epoch = hr_ownership_epoch(ownership, partition);
-        }
-        hr_cap_log_own(keeper, partition);
-    } else {
-        lose(keeper, partition, holding);
-    }
-    keeper->holding[partition] = (uint8_t)holding;
-}
-
-static void sync_partitions(struct hr_cap_keeper *keeper)
-{
-    const struct hr_ownership_counts counts = hr_ownership_counts(keeper->config.ownership, keeper->now.steady);
-    const uint64_t values[] = {counts.version, counts.held, counts.given, counts.taken};
-    uint64_t hash = hr_plain_hash(values, sizeof(values), hr_ownership_cluster_id(keeper->config.ownership));
-    if (hash == keeper->ownership_hash && keeper->now.steady < keeper->walk_at) {
-        return;
-    }
-    keeper->ownership_hash = hash;
-    keeper->walk_at = keeper->now.steady + WALK_NS;
-    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        hr_cap_keeper_sync_partition(keeper, p);
-        if (keeper->holding[p] == HR_HOLDING_NOT) {
-            review_copy(keeper, p);
-        }
     }
 }
 
@@ -240,7 +162,7 @@ static void learn_origin(struct hr_cap_keeper *keeper)
     if (!has_map_entry) {
         (void)write_map_entry(keeper, MAP_ENTRY_BEGUN, self, cluster_id);
     }
-    hr_cap_log_resolve_origin(keeper);
+    hr_cap_partitions_resolve_origin(keeper);
 }
 
 static void learn_stopped(struct hr_cap_keeper *keeper)
@@ -335,25 +257,13 @@ bool hr_cap_keeper_is_starting(const struct hr_cap_keeper *keeper)
     return keeper->local.count > 0 && keeper->origin == HR_CAP_ORIGIN_UNKNOWN;
 }
 
-/* Demotes every counter, and takes each partition over again from the ledger. */
-static void restore_again(struct hr_cap_keeper *keeper)
-{
-    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-        if (keeper->holding[p] == HR_HOLDING) {
-            keeper->marks[p].is_founded = false;
-            hr_cap_log_disown(keeper, p);
-            hr_cap_log_own(keeper, p);
-        }
-    }
-}
-
 void hr_cap_keeper_drain(struct hr_cap_keeper *keeper, struct hr_now now)
 {
     keeper->now = now;
     if (keeper->drained_at == INT64_MAX) {
         keeper->drained_at = now.steady;
-        sync_partitions(keeper);
-        restore_again(keeper);
+        hr_cap_partitions_sync(keeper);
+        hr_cap_partitions_reload(keeper);
     }
 }
 
@@ -368,7 +278,7 @@ void hr_cap_keeper_receive(struct hr_cap_keeper *keeper, uint64_t from, struct h
     bool has_new_incarnation =
         hot > 0 && hr_caps_hot_count(keeper->caps) < hot && hr_caps_generation(keeper->caps) != generation;
     if (has_new_incarnation) {
-        restore_again(keeper);
+        hr_cap_partitions_reload(keeper);
     }
     note_generation(keeper);
 }
@@ -386,7 +296,7 @@ hr_ns hr_cap_keeper_deadline(const struct hr_cap_keeper *keeper)
 static void tick_caps(struct hr_cap_keeper *keeper)
 {
     hr_ns now = keeper->now.steady;
-    sync_partitions(keeper);
+    hr_cap_partitions_sync(keeper);
     hr_caps_set_ownership_lease(keeper->caps, hr_ownership_counts(keeper->config.ownership, now).has_lease);
     hr_caps_tick(keeper->caps, now, keeper->config.outbox);
     keeper->may_write = true;
@@ -401,14 +311,14 @@ void hr_cap_keeper_tick(struct hr_cap_keeper *keeper, struct hr_now now)
     keeper->map_version = version;
     if (is_due) {
         keeper->sync_at = now.steady + SYNC_NS;
-        sync_partitions(keeper);
+        hr_cap_partitions_sync(keeper);
         follow_members(keeper);
         hr_cap_convert_tick(keeper);
         hr_cap_epoch_tick(keeper);
         learn_origin(keeper);
         learn_stopped(keeper);
         make_room(keeper);
-        hr_cap_log_sweep(keeper);
+        hr_cap_sweep(keeper);
     }
     for (uint32_t worker = 0; worker < keeper->config.worker_count; worker++) {
         hr_cap_keeper_serve(keeper, keeper->config.limiters[worker], now);
@@ -417,116 +327,4 @@ void hr_cap_keeper_tick(struct hr_cap_keeper *keeper, struct hr_now now)
         tick_caps(keeper);
     }
     note_generation(keeper);
-}
-
-/* --- status --- */
-
-void hr_cap_keeper_status(const struct hr_cap_keeper *keeper, hr_ns now, struct hr_cap_status *ret_status)
-{
-    const struct hr_cap_regions *regions = &keeper->config.regions;
-    hr_cap_lock(keeper);
-    *ret_status = (struct hr_cap_status){
-        .origin = keeper->origin,
-        .epoch = keeper->current.number >> HR_CAP_EPOCH_HASH_BITS,
-        .is_adopted = hr_caps_is_adopted(keeper->caps, now),
-        .is_agreed = keeper->current.hash == keeper->local_hash,
-        .hot = hr_caps_hot_count(keeper->caps),
-        .hot_max = keeper->config.hot_max,
-        .counters = keeper->ledger.counter_count,
-        .counters_max = keeper->config.counters_max,
-        .region_count = regions->count,
-        .self = regions->self,
-        .counts = hr_caps_counts(keeper->caps),
-    };
-    for (uint32_t k = 0; k < regions->count; k++) {
-        ret_status->regions[k].name = regions->names[k];
-        ret_status->regions[k].is_stopped = (keeper->stopped >> k & 1) != 0;
-        ret_status->regions[k].contact_age_ns = -1;
-        for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
-            const struct hr_cap_link *link = hr_caps_link(keeper->caps, k, p);
-            if (link != NULL && link->peer != 0) {
-                hr_ns age = now - link->stamp_at, *shown = &ret_status->regions[k].contact_age_ns;
-                *shown = *shown < 0 || age < *shown ? age : *shown;
-                ret_status->regions[k].is_up |= age < HR_CAP_LEASE_NS && now - link->heard_at < HR_CAP_LEASE_NS;
-            }
-        }
-    }
-    hr_cap_unlock(keeper);
-}
-
-/* Converts units to tokens. */
-static uint64_t tokens(const struct hr_cap *cap, int64_t units)
-{
-    return (uint64_t)hr_max(0, units) >> cap->scale.shift;
-}
-
-static void add_counter(const struct hr_cap *cap, const struct hr_caps_counter_state *state,
-                        struct hr_cap_limit_status *status)
-{
-    status->hot++;
-    if (state->is_cover) {
-        status->share += (uint64_t)state->cover.permission;
-        status->lent += (uint64_t)state->cover.given;
-        status->borrowed += (uint64_t)state->cover.received;
-        return;
-    }
-    status->share += tokens(cap, state->lend.base_rate - state->lend.lent_rate + state->lend.borrowed_rate);
-    status->lent += tokens(cap, state->lend.lent_rate);
-    status->borrowed += tokens(cap, state->lend.borrowed_rate);
-}
-
-static void add_counters(const struct hr_cap_keeper *keeper, const struct hr_limiter *limiter, const struct hr_cap *cap,
-                         hr_ns now, struct hr_cap_limit_status *status)
-{
-    struct hr_id128 id;
-    struct hr_caps_counter_state state;
-    uint32_t cursor = 0;
-    while (hr_limiter_next_allocation(limiter, cap->number, &cursor, &id)) {
-        if (hr_caps_counter_state(keeper->caps, id, now, &state)) {
-            add_counter(cap, &state, status);
-        }
-    }
-}
-
-/* Fills in everything but the sums over counters. */
-static void describe_cap(const struct hr_cap_keeper *keeper, const struct hr_cap *cap,
-                         struct hr_cap_limit_status *ret_status)
-{
-    *ret_status = (struct hr_cap_limit_status){.is_global = cap->number != 0};
-    const struct hr_cap_rule *rule = hr_cap_rules_find(&keeper->current.rules, cap->number);
-    if (rule == NULL || cap->number == 0) {
-        return;
-    }
-    const struct hr_cap_regions *regions = &keeper->config.regions;
-    uint64_t whole = rule->kind == HR_CAP_LEND ? rule->rate : rule->total, sum = 0;
-    for (uint32_t k = 0; k < regions->count; k++) {
-        sum += regions->weights[k];
-    }
-    ret_status->is_known = true;
-    ret_status->is_cover = rule->kind != HR_CAP_LEND;
-    sum = sum > 0 ? sum : 1;
-    ret_status->base_share = (uint64_t)hr_mul_div((int64_t)whole, regions->weights[regions->self], (int64_t)sum);
-    ret_status->reserve = (uint64_t)hr_mul_div((int64_t)ret_status->base_share, rule->reserve_permille, 1000);
-}
-
-void hr_cap_keeper_limit_status(struct hr_cap_keeper *keeper, uint32_t limit, struct hr_now now,
-                                struct hr_cap_limit_status *ret_status)
-{
-    const struct hr_cap *cap = hr_limiter_cap(keeper->config.limiters[0], limit);
-    describe_cap(keeper, cap, ret_status);
-    for (uint32_t worker = 0; ret_status->is_known && worker < keeper->config.worker_count; worker++) {
-        add_counters(keeper, keeper->config.limiters[worker], cap, now.steady, ret_status);
-    }
-}
-
-void hr_cap_keeper_worker_status(struct hr_cap_keeper *keeper, struct hr_limiter *limiter, uint32_t limit,
-                                 struct hr_now now, struct hr_cap_limit_status *ret_status)
-{
-    const struct hr_cap *cap = hr_limiter_cap(limiter, limit);
-    hr_cap_lock(keeper);
-    describe_cap(keeper, cap, ret_status);
-    if (ret_status->is_known) {
-        add_counters(keeper, limiter, cap, now.steady, ret_status);
-    }
-    hr_cap_unlock(keeper);
 }

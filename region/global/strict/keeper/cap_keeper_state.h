@@ -1,12 +1,14 @@
 /* Cap keeper state: private to the files that implement cap_keeper.h.
  *
- *    cap_keeper.c    entry points; tracks partitions, members and regions
- *    cap_epoch.c     agrees on the epoch
- *    cap_counter.c   one counter, for the limiter and the lending protocol; cap_bucket.c and cap_count.c by kind
- *    cap_convert.c   a limit that changes between strict and loose
- *    cap_log.c       taking and giving up a partition; expiry
- *    cap_transfer.c  messages to the next owner and to the standby
- *    cap_store.c     records in the store */
+ *   cap_keeper.c     entry points; tracks members and regions
+ *   cap_epoch.c      agrees on the epoch
+ *   cap_counter.c    one counter, for the limiter and the lending protocol; cap_bucket.c and cap_count.c by kind
+ *   cap_convert.c    a limit that changes between strict and loose
+ *   cap_partition.c  taking over and giving up a partition
+ *   cap_sweep.c      expiry of entries
+ *   cap_status.c     status and metrics
+ *   cap_transfer.c   messages to the next owner and to the standby
+ *   cap_store.c      records in the store */
 #ifndef HR_REGION_GLOBAL_STRICT_KEEPER_CAP_KEEPER_STATE_H
 #define HR_REGION_GLOBAL_STRICT_KEEPER_CAP_KEEPER_STATE_H
 
@@ -147,9 +149,6 @@ static inline int64_t hr_cap_uptime_ns(const struct hr_cap_keeper *keeper)
     return hr_clamp_time(keeper->uptime_before_ns + (keeper->now.steady - keeper->started_at));
 }
 
-/* Applies any change in the ownership of a partition. */
-void hr_cap_keeper_sync_partition(struct hr_cap_keeper *keeper, uint32_t partition);
-
 /* cap_epoch.c */
 void hr_cap_epoch_load(struct hr_cap_keeper *keeper, const struct hr_limit_set *set);
 void hr_cap_epoch_tick(struct hr_cap_keeper *keeper);
@@ -161,16 +160,12 @@ void hr_cap_epoch_written(struct hr_cap_keeper *keeper);
  * regions. */
 void hr_cap_epoch_check_counts(struct hr_cap_keeper *keeper);
 
-/* cap_counter.c */
-struct hr_caps_host hr_cap_counter_host(struct hr_cap_keeper *keeper);
-
 /* The rules that size a limit's counters. A bucket that is in no epoch yet gets its base share under this node's own
  * rules; a count waits for the epoch. False if there are no rules. */
 bool hr_cap_limit_in_force(const struct hr_cap_keeper *keeper, uint32_t number, struct hr_cap_limit *ret_limit);
 
-/* Writes a cached counter that is not promoted back to the ledger, before it is freed or reset. False if there is no
- * room. */
-bool hr_cap_counter_keep(struct hr_cap_keeper *keeper, struct hr_allocation *allocation);
+/* cap_counter.c */
+struct hr_caps_host hr_cap_counter_host(struct hr_cap_keeper *keeper);
 
 /* The store and the standby have the entry, so the counter may spend what it covers. */
 void hr_cap_counter_saved(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry);
@@ -226,21 +221,25 @@ void hr_cap_convert_from_loose(struct hr_cap_keeper *keeper, struct hr_allocatio
 void hr_cap_convert_tick(struct hr_cap_keeper *keeper);
 bool hr_cap_convert_needs(const struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry);
 
-/* cap_log.c */
-
-/* Takes over a partition: updates its mark and passes its history to the caps. */
-void hr_cap_log_own(struct hr_cap_keeper *keeper, uint32_t partition);
-
-/* Stops spending and lending in the partition. Afterwards the ledger has the exact usage of its counters. */
-void hr_cap_log_disown(struct hr_cap_keeper *keeper, uint32_t partition);
+/* cap_partition.c */
+/* Applies any change in the ownership of a partition, or of all. */
+void hr_cap_partition_sync(struct hr_cap_keeper *keeper, uint32_t partition);
+void hr_cap_partitions_sync(struct hr_cap_keeper *keeper);
+/* Demotes every counter, and takes each owned partition over again from the ledger. */
+void hr_cap_partitions_reload(struct hr_cap_keeper *keeper);
+/* Writes a cached counter that is not promoted back to the ledger, before it is freed or reset. False if there is no
+ * room. */
+bool hr_cap_write_back(struct hr_cap_keeper *keeper, struct hr_allocation *allocation);
+/* Does that for all counters of the partition, and resets them. */
+void hr_cap_partition_flush(struct hr_cap_keeper *keeper, uint32_t partition);
 
 /* Marks the partition as incomplete. */
-void hr_cap_log_distrust(struct hr_cap_keeper *keeper, uint32_t partition);
+void hr_cap_partition_distrust(struct hr_cap_keeper *keeper, uint32_t partition);
 
 /* Call it when the region's origin becomes known. */
-void hr_cap_log_resolve_origin(struct hr_cap_keeper *keeper);
+void hr_cap_partitions_resolve_origin(struct hr_cap_keeper *keeper);
 
-/* Checks some partitions for expired or overdrawn entries. */
-void hr_cap_log_sweep(struct hr_cap_keeper *keeper);
+/* cap_sweep.c: checks some partitions for expired or overdrawn entries. */
+void hr_cap_sweep(struct hr_cap_keeper *keeper);
 
 #endif

@@ -27,7 +27,7 @@ static struct hr_cap_rule rule_of(const struct hr_limit *limit, const struct hr_
     return (struct hr_cap_rule){
         .number = cap->number,
         .kind = (uint8_t)kind_of(cap->kind),
-        .decays = limit->rule.algorithm == HR_QUOTA,
+        .decays = hr_algorithm_has_calendar(rule->algorithm),
         .has_log = is_durable && !is_bucket,
         .is_shadow = limit->mode != HR_ENFORCE,
         .logs_level = is_durable && fill_ns > HR_LEND_SLOW_NS,

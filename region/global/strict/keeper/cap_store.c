@@ -347,7 +347,7 @@ static enum hr_err restore_entry(struct hr_cap_keeper *keeper, const struct hr_r
     struct hr_cap_entry *entry = NULL;
     enum hr_err err = hr_cap_entry_apply(keeper, partition, record->payload, true, &entry);
     if (err == HR_E_FULL || err == HR_E_CORRUPT) {
-        hr_cap_log_distrust(keeper, partition);
+        hr_cap_partition_distrust(keeper, partition);
     }
     if (err == HR_OK && (mark->trust != HR_CAP_TRUST_OWN || (entry->slot == HR_CAP_SLOT_BUCKET && !mark->has_floors))) {
         /* receipts that follow will not find the ended entry */

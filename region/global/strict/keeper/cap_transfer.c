@@ -219,7 +219,7 @@ static size_t write_step(struct hr_cap_keeper *keeper, uint32_t partition, struc
 {
     const struct hr_cap_ledger_partition *list = &keeper->ledger.partitions[partition];
     if (at->step == STEP_BEGIN) {
-        hr_cap_keeper_sync_partition(keeper, partition); /* a partition that is being handed over stops spending here */
+        hr_cap_partition_sync(keeper, partition); /* a partition that is being handed over stops spending here */
         at->step = STEP_FLOORS;
         at->writes_shares = gives_buckets(keeper, partition) && hr_region_level(keeper->config.members) == 0;
         return write_begin(keeper, partition, out);
@@ -336,9 +336,9 @@ static bool take(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_spa
 void hr_cap_keeper_apply(struct hr_cap_keeper *keeper, uint32_t partition, struct hr_span message, struct hr_now now)
 {
     keeper->now = now;
-    hr_cap_keeper_sync_partition(keeper, partition);
+    hr_cap_partition_sync(keeper, partition);
     /* Messages about a partition that this node holds are outdated. */
     if (keeper->holding[partition] == HR_HOLDING_NOT && !take(keeper, partition, message)) {
-        hr_cap_log_distrust(keeper, partition);
+        hr_cap_partition_distrust(keeper, partition);
     }
 }

@@ -147,7 +147,7 @@ static void what_a_node_wrote_is_believed_only_under_the_same_assignment(void **
         const struct hr_cap_mark *mark = &keeper->marks[PARTITION];
         keep_snapshot(keeper, rows[i].trust, rows[i].mark);
         said.epoch = rows[i].assignment;
-        hr_cap_log_own(keeper, PARTITION);
+        hr_cap_partition_sync(keeper, PARTITION);
         bool is_forfeit = mark->lost_at_ns == NOW.wall.ns;
         if ((mark->log == LOG) != rows[i].is_believed || is_forfeit == rows[i].is_believed ||
             has_snapshot(keeper) != rows[i].is_believed) {
@@ -180,9 +180,10 @@ static void only_a_new_region_begins_without_a_past(void **state)
         const struct hr_cap_mark *mark = &fixture.keeper->marks[PARTITION];
         fixture.keeper->origin = rows[i].origin;
         said.version = rows[i].version;
-        hr_cap_log_own(fixture.keeper, PARTITION);
+        hr_cap_partition_sync(fixture.keeper, PARTITION);
         if ((mark->lost_at_ns != 0) != rows[i].forgets || mark->is_origin_pending != rows[i].is_origin_pending) {
-            fail_msg("row %zu: forgot at %lld, virgin %d", i, (long long)mark->lost_at_ns, mark->is_origin_pending);
+            fail_msg("row %zu: forgot at %lld, origin pending %d", i, (long long)mark->lost_at_ns,
+                     mark->is_origin_pending);
         }
         tear_down(&fixture);
     }
@@ -196,7 +197,7 @@ static void a_lone_node_that_misses_an_entry_does_not_begin_anew(void **state)
     fixture.keeper->origin = HR_CAP_ORIGIN_NEW;
     said.version = said.epoch = 1;
     keep_snapshot(fixture.keeper, HR_CAP_TRUST_NONE, 1);
-    hr_cap_log_own(fixture.keeper, PARTITION);
+    hr_cap_partition_sync(fixture.keeper, PARTITION);
     assert_int_equal(fixture.keeper->marks[PARTITION].lost_at_ns, NOW.wall.ns);
     tear_down(&fixture);
 }

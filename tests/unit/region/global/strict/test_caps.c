@@ -23,6 +23,7 @@ struct region {
     struct hr_escrow escrow;
     hr_ns window_ns;
     bool has_share;
+    const struct hr_caps_write *logged; /* NULL: the log is empty */
     uint32_t messages, records, introductions;
     uint32_t answers; /* to loans, before any transfer came */
 };
@@ -63,6 +64,19 @@ static struct hr_cover_when when_of(void *context, struct hr_id128 id, uint32_t 
     return (struct hr_cover_when){.label = 4, .age_ns = now - START, .length_ns = region->window_ns};
 }
 
+static bool window_of(void *context, struct hr_id128 id, uint32_t limit, uint32_t place,
+                      struct hr_cover_snapshot *ret_snapshot)
+{
+    const struct hr_caps_write *logged = ((const struct region *)context)->logged;
+    (void)id;
+    (void)limit;
+    if (logged == NULL || logged->window != place) {
+        return false;
+    }
+    *ret_snapshot = logged->snapshot;
+    return true;
+}
+
 static void start(struct pair *pair, uint32_t k, uint64_t boot, bool is_new)
 {
     struct region *region = &pair->regions[k];
@@ -74,7 +88,8 @@ static void start(struct pair *pair, uint32_t k, uint64_t boot, bool is_new)
                                     .tick = TICK,
                                     .lease = LEASE,
                                     .incarnation = boot};
-    struct hr_caps_host host = {.context = region, .share = share_of, .escrow = escrow_of, .when = when_of};
+    struct hr_caps_host host = {
+        .context = region, .share = share_of, .escrow = escrow_of, .when = when_of, .load_window = window_of};
     struct hr_bump measure = {0}, bump = {0};
     (void)hr_caps_init(&config, &host, &measure, pair->now);
     hr_outbox_init(&region->outbox, 1 << 16, &measure);
@@ -389,11 +404,11 @@ static void a_cut_of_the_rate_holds_before_a_raise_elsewhere(void **state)
     assert_int_equal(hr_caps_configure(pair.regions[0].caps, 3, &less, 1, pair.now), HR_E_PENDING);
     (void)spend(&pair, 70, 150);
     assert_int_equal(refill(&pair, 0), 200);
-    assert_false(hr_caps_is_adopted(pair.regions[0].caps, pair.now));
+    assert_false(hr_caps_is_adopted(pair.regions[0].caps));
     pair.is_cut = false;
     assert_int_equal(hr_caps_configure(pair.regions[1].caps, 2, &less, 1, pair.now), HR_OK);
     (void)spend(&pair, 30, 150);
-    assert_true(hr_caps_is_adopted(pair.regions[0].caps, pair.now));
+    assert_true(hr_caps_is_adopted(pair.regions[0].caps));
     assert_int_equal(refill(&pair, 0) + refill(&pair, 1), 400);
     stop(&pair);
 }
@@ -466,8 +481,8 @@ static void a_quota_that_is_used_up_holds_up_no_change_of_limits(void **state)
         assert_int_equal(hr_caps_configure(pair.regions[k].caps, 2, &pair.limit, 1, pair.now), HR_OK);
     }
     (void)use_quota(&pair, 100, 0);
-    assert_true(hr_caps_is_adopted(pair.regions[0].caps, pair.now));
-    assert_true(hr_caps_is_adopted(pair.regions[1].caps, pair.now));
+    assert_true(hr_caps_is_adopted(pair.regions[0].caps));
+    assert_true(hr_caps_is_adopted(pair.regions[1].caps));
     stop(&pair);
 }
 
@@ -521,7 +536,7 @@ static void nothing_is_spent_or_given_before_the_log_knows(void **state)
     }
     assert_int_equal(pair.regions[0].escrow.used, 900);
     start(&pair, 0, 2, false); /* without memory, but with the log */
-    assert_int_equal(hr_caps_restore(pair.regions[0].caps, &kept, pair.now), HR_OK);
+    pair.regions[0].logged = &kept;
     assert_int_equal(use_quota(&pair, 50, 5), 0);
     assert_int_equal(pair.regions[0].escrow.used, 900);
     stop(&pair);

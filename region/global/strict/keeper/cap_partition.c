@@ -1,15 +1,12 @@
-/* Taking over and giving up a partition's entries, and their expiry. */
+/* Follows the ownership of partitions: taking one over, giving it up, and whether its entries are complete. */
 #include <assert.h>
 
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
 static_assert(HR_ALLOCATION_GROUP_BITS == HR_PARTITION_BITS, "a group of allocations is a partition");
 
-/* One sweep covers this many partitions or entries. It covers more entries when the ledger is nearly full or
- * checked. */
-#define SWEEP_PARTITIONS 32U
-#define SWEEP_ENTRIES 128U
-#define SWEEP_ENTRIES_HURRIED 1024U
+/* While ownership is unchanged, all partitions are scanned only this often, to notice a cancelled handover. */
+#define WALK_NS (500 * HR_NS_PER_MS)
 
 /* Log identities rise with the clock, as incarnations do, whichever node of the region creates them. */
 static uint64_t next_log(const struct hr_cap_keeper *keeper)
@@ -123,7 +120,8 @@ static bool own_in_caps(struct hr_cap_keeper *keeper, uint32_t partition)
     return is_new || inherits;
 }
 
-void hr_cap_log_own(struct hr_cap_keeper *keeper, uint32_t partition)
+/* Takes over a partition: updates its mark and passes its history to the caps. */
+static void own(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     struct hr_cap_mark *mark = &keeper->marks[partition];
     uint32_t epoch = hr_ownership_epoch(keeper->config.ownership, partition);
@@ -144,15 +142,24 @@ void hr_cap_log_own(struct hr_cap_keeper *keeper, uint32_t partition)
     hr_cap_epoch_check_counts(keeper);
 }
 
-void hr_cap_log_distrust(struct hr_cap_keeper *keeper, uint32_t partition)
+void hr_cap_partition_distrust(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     keeper->marks[partition].trust = HR_CAP_TRUST_NONE;
     keeper->marks[partition].is_coming = false;
     keeper->marks_are_unsaved = true;
 }
 
-/* Moves the partition's cached counters to the ledger, except those that are promoted. */
-static void flush_cache(struct hr_cap_keeper *keeper, uint32_t partition)
+bool hr_cap_write_back(struct hr_cap_keeper *keeper, struct hr_allocation *allocation)
+{
+    struct hr_cap_limit limit;
+    if (!hr_cap_limit_in_force(keeper, allocation->number, &limit)) {
+        return true;
+    }
+    return limit.is_cover ? hr_cap_count_keep(keeper, allocation, &limit.cover)
+                          : hr_cap_bucket_keep(keeper, allocation, &limit.lend);
+}
+
+void hr_cap_partition_flush(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     struct hr_allocation *allocation = NULL;
     while ((allocation = hr_limiter_next_in_group(hr_cap_limiter_of(keeper, partition), partition, allocation)) !=
@@ -160,8 +167,8 @@ static void flush_cache(struct hr_cap_keeper *keeper, uint32_t partition)
         if (hr_allocation_is_promoted(allocation)) {
             continue;
         }
-        if (!hr_cap_counter_keep(keeper, allocation)) {
-            hr_cap_log_distrust(keeper, partition);
+        if (!hr_cap_write_back(keeper, allocation)) {
+            hr_cap_partition_distrust(keeper, partition);
         }
         hr_allocation_reset(allocation, keeper->now.steady);
     }
@@ -178,14 +185,15 @@ static bool trim(struct hr_cap_entry *entry)
     return changes;
 }
 
-void hr_cap_log_disown(struct hr_cap_keeper *keeper, uint32_t partition)
+/* Stops spending and lending in the partition. Afterwards the ledger has the exact usage of its counters. */
+static void disown(struct hr_cap_keeper *keeper, uint32_t partition)
 {
     struct hr_cap_mark *mark = &keeper->marks[partition];
     struct hr_cap_entry *entry = NULL;
     mark->epoch = mark->buckets_epoch = hr_ownership_epoch(keeper->config.ownership, partition);
     mark->buckets_since = hr_caps_known_since(keeper->caps, partition);
     hr_caps_disown(keeper->caps, partition);
-    flush_cache(keeper, partition);
+    hr_cap_partition_flush(keeper, partition);
     while ((entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL) {
         if (trim(entry) && !entry->is_local) { /* saved only if the handover is cancelled */
             entry->is_unsaved = true;
@@ -194,12 +202,12 @@ void hr_cap_log_disown(struct hr_cap_keeper *keeper, uint32_t partition)
     }
 }
 
-void hr_cap_log_resolve_origin(struct hr_cap_keeper *keeper)
+void hr_cap_partitions_resolve_origin(struct hr_cap_keeper *keeper)
 {
     for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
         if (keeper->marks[p].is_origin_pending && keeper->holding[p] == HR_HOLDING) {
-            hr_cap_log_disown(keeper, p);
-            hr_cap_log_own(keeper, p);
+            disown(keeper, p);
+            own(keeper, p);
         } else if (keeper->marks[p].is_origin_pending) {
             resolve_origin(keeper, p);
         }
@@ -207,86 +215,86 @@ void hr_cap_log_resolve_origin(struct hr_cap_keeper *keeper)
     keeper->marks_are_unsaved = true;
 }
 
-/* --- expiry --- */
-
-/* Caches the limit of the previous entry. */
-struct swept_limit {
-    uint32_t number;
-    bool is_gone, is_in_force;
-    int64_t label;
-    struct hr_cap_limit rules;
-};
-
-static void look_up_limit(struct hr_cap_keeper *keeper, uint32_t number, struct swept_limit *limit)
+/* A copy is trusted only while this node is the standby, is becoming it, or has to pass the copy on. */
+static void review_copy(struct hr_cap_keeper *keeper, uint32_t partition)
 {
-    if (limit->number != number) {
-        bool is_loaded = hr_cap_rules_find(&keeper->local, number) != NULL;
-        limit->number = number;
-        limit->is_gone = !is_loaded && keeper->is_begun && hr_cap_rules_find(&keeper->current.rules, number) == NULL;
-        limit->is_in_force = is_loaded && hr_cap_limit_in_force(keeper, number, &limit->rules);
-        limit->label = hr_limiter_window(keeper->config.limiters[0], number, keeper->now).label;
+    struct hr_cap_mark *mark = &keeper->marks[partition];
+    const struct hr_ownership *ownership = keeper->config.ownership;
+    uint32_t self = keeper->config.members->self;
+    bool is_close =
+        hr_ownership_owner(ownership, partition) == self || hr_ownership_standby(ownership, partition) == self;
+    const struct hr_cap_entry *first = hr_cap_ledger_next(&keeper->ledger, partition, NULL);
+    bool has_any = mark->trust != HR_CAP_TRUST_NONE || mark->is_coming || (first != NULL && !first->is_over);
+    is_close |= mark->trust != HR_CAP_TRUST_OWN && hr_ownership_source(ownership, partition) == self;
+    if (has_any && !is_close && hr_ownership_cluster_id(ownership) != 0) {
+        keeper->marks_are_unsaved |= mark->trust == HR_CAP_TRUST_OWN;
+        mark->trust = HR_CAP_TRUST_NONE;
+        mark->is_coming = false;
+        hr_cap_ledger_end_partition(&keeper->ledger, partition);
     }
 }
 
-/* The previous window stays, for clocks that are behind. Slots that have moved between regions never expire. */
-static bool has_expired(const struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry,
-                        const struct swept_limit *limit)
+static void lose(struct hr_cap_keeper *keeper, uint32_t partition, enum hr_holding holding)
 {
-    if (!limit->is_in_force) {
-        return limit->is_gone && !hr_cap_convert_needs(keeper, entry);
+    if (keeper->holding[partition] == HR_HOLDING) {
+        disown(keeper, partition);
     }
-    if (entry->slot == HR_CAP_SLOT_BUCKET) {
-        hr_ns idle_ns = keeper->now.steady - hr_max(entry->bucket.exact.at, entry->bucket.floor.at);
-        return idle_ns > hr_lend_fill_ns(&limit->rules.lend) + keeper->lease_void;
+    if (holding == HR_HOLDING_NOT) {
+        keeper->marks[partition].is_founded = false;
+        keeper->marks[partition].trust = HR_CAP_TRUST_NONE;
+        hr_cap_ledger_end_partition(&keeper->ledger, partition);
+        keeper->marks_are_unsaved = true;
     }
-    return limit->rules.cover.has_windows ? entry->window.label < limit->label - 1 : entry->window.rows == 0;
 }
 
-/* False if the count is overdrawn and there is no room to promote it yet. */
-static bool check_count(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry, const struct swept_limit *limit)
+void hr_cap_partition_sync(struct hr_cap_keeper *keeper, uint32_t partition)
 {
-    struct hr_cover_snapshot snapshot;
-    if (!limit->is_in_force || entry->slot == HR_CAP_SLOT_BUCKET || entry->window.label < limit->label) {
-        return true;
+    const struct hr_ownership *ownership = keeper->config.ownership;
+    enum hr_holding holding = hr_ownership_holding(ownership, partition);
+    struct hr_cap_mark *mark = &keeper->marks[partition];
+    if (holding == keeper->holding[partition]) {
+        if (holding == HR_HOLDING && mark->epoch != hr_ownership_epoch(ownership, partition)) {
+            mark->epoch = hr_ownership_epoch(ownership, partition); /* reassigned to this node */
+            keeper->marks_are_unsaved = true;
+        }
+        return;
     }
-    hr_cap_ledger_read_window(&keeper->ledger, entry, &snapshot);
-    snapshot.charged = entry->window.used;
-    return !hr_caps_is_overdrawn(keeper->caps, entry->id, &limit->rules, &snapshot) ||
-           hr_caps_touch(keeper->caps, entry->id, entry->limit, keeper->now.steady) == HR_OK;
+    if (holding == HR_HOLDING) {
+        if (keeper->holding[partition] == HR_HOLDING_GIVING) { /* the handover was cancelled */
+            mark->epoch = mark->buckets_epoch = hr_ownership_epoch(ownership, partition);
+        }
+        own(keeper, partition);
+    } else {
+        lose(keeper, partition, holding);
+    }
+    keeper->holding[partition] = (uint8_t)holding;
 }
 
-/* Returns the number of entries. */
-static uint32_t sweep_partition(struct hr_cap_keeper *keeper, uint32_t partition, struct swept_limit *limit)
+void hr_cap_partitions_sync(struct hr_cap_keeper *keeper)
 {
-    struct hr_cap_entry *entry = NULL;
-    uint32_t count = 0;
-    bool checks = keeper->unchecked > 0 && keeper->holding[partition] == HR_HOLDING;
-    if (checks) {
-        flush_cache(keeper, partition);
+    const struct hr_ownership_counts counts = hr_ownership_counts(keeper->config.ownership, keeper->now.steady);
+    const uint64_t values[] = {counts.version, counts.held, counts.given, counts.taken};
+    uint64_t hash = hr_plain_hash(values, sizeof(values), hr_ownership_cluster_id(keeper->config.ownership));
+    if (hash == keeper->ownership_hash && keeper->now.steady < keeper->walk_at) {
+        return;
     }
-    keeper->unchecked -= keeper->unchecked > 0;
-    for (; (entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL; count++) {
-        look_up_limit(keeper, entry->limit, limit);
-        if (entry->is_over || has_expired(keeper, entry, limit)) {
-            hr_cap_ledger_end(&keeper->ledger, entry);
-        } else if (checks && !check_count(keeper, entry, limit)) {
-            keeper->unchecked = HR_PARTITIONS;
+    keeper->ownership_hash = hash;
+    keeper->walk_at = keeper->now.steady + WALK_NS;
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        hr_cap_partition_sync(keeper, p);
+        if (keeper->holding[p] == HR_HOLDING_NOT) {
+            review_copy(keeper, p);
         }
     }
-    hr_cap_ledger_reap(&keeper->ledger, partition);
-    return count;
 }
 
-void hr_cap_log_sweep(struct hr_cap_keeper *keeper)
+void hr_cap_partitions_reload(struct hr_cap_keeper *keeper)
 {
-    struct swept_limit limit = {0};
-    bool hurries = keeper->unchecked > 0 || keeper->ledger.counter_count > keeper->config.counters_max / 4 * 3;
-    uint32_t most = hurries ? SWEEP_ENTRIES_HURRIED : SWEEP_ENTRIES, entries = 0;
-    for (uint32_t i = 0; i < SWEEP_PARTITIONS && entries < most; i++) {
-        entries += sweep_partition(keeper, keeper->sweep_at++ % HR_PARTITIONS, &limit);
-    }
-    /* A node that has just started may not have its partitions back yet. */
-    if (keeper->unchecked == 0 && keeper->now.steady - keeper->started_at > keeper->lease_void) {
-        hr_caps_set_checking(keeper->caps, false);
+    for (uint32_t p = 0; p < HR_PARTITIONS; p++) {
+        if (keeper->holding[p] == HR_HOLDING) {
+            keeper->marks[p].is_founded = false;
+            disown(keeper, p);
+            own(keeper, p);
+        }
     }
 }

@@ -1,0 +1,90 @@
+/* The sweep over the ledger: ends expired entries, and promotes counts that a new epoch overdraws. */
+#include "region/global/strict/keeper/cap_keeper_state.h"
+
+/* One sweep covers this many partitions or entries. It covers more entries when the ledger is nearly full or
+ * checked. */
+#define SWEEP_PARTITIONS 32U
+#define SWEEP_ENTRIES 128U
+#define SWEEP_ENTRIES_HURRIED 1024U
+
+/* Caches the limit of the previous entry. */
+struct swept_limit {
+    uint32_t number;
+    bool is_gone, is_in_force;
+    int64_t label;
+    struct hr_cap_limit rules;
+};
+
+static void look_up_limit(struct hr_cap_keeper *keeper, uint32_t number, struct swept_limit *limit)
+{
+    if (limit->number != number) {
+        bool is_loaded = hr_cap_rules_find(&keeper->local, number) != NULL;
+        limit->number = number;
+        limit->is_gone = !is_loaded && keeper->is_begun && hr_cap_rules_find(&keeper->current.rules, number) == NULL;
+        limit->is_in_force = is_loaded && hr_cap_limit_in_force(keeper, number, &limit->rules);
+        limit->label = hr_limiter_window(keeper->config.limiters[0], number, keeper->now).label;
+    }
+}
+
+/* The previous window stays, for clocks that are behind. Slots that have moved between regions never expire. */
+static bool has_expired(const struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry,
+                        const struct swept_limit *limit)
+{
+    if (!limit->is_in_force) {
+        return limit->is_gone && !hr_cap_convert_needs(keeper, entry);
+    }
+    if (entry->slot == HR_CAP_SLOT_BUCKET) {
+        hr_ns idle_ns = keeper->now.steady - hr_max(entry->bucket.exact.at, entry->bucket.floor.at);
+        return idle_ns > hr_lend_fill_ns(&limit->rules.lend) + keeper->lease_void;
+    }
+    return limit->rules.cover.has_windows ? entry->window.label < limit->label - 1 : entry->window.rows == 0;
+}
+
+/* False if the count is overdrawn and there is no room to promote it yet. */
+static bool check_count(struct hr_cap_keeper *keeper, const struct hr_cap_entry *entry, const struct swept_limit *limit)
+{
+    struct hr_cover_snapshot snapshot;
+    if (!limit->is_in_force || entry->slot == HR_CAP_SLOT_BUCKET || entry->window.label < limit->label) {
+        return true;
+    }
+    hr_cap_ledger_read_window(&keeper->ledger, entry, &snapshot);
+    snapshot.charged = entry->window.used;
+    return !hr_caps_is_overdrawn(keeper->caps, entry->id, &limit->rules, &snapshot) ||
+           hr_caps_touch(keeper->caps, entry->id, entry->limit, keeper->now.steady) == HR_OK;
+}
+
+/* Returns the number of entries. */
+static uint32_t sweep_partition(struct hr_cap_keeper *keeper, uint32_t partition, struct swept_limit *limit)
+{
+    struct hr_cap_entry *entry = NULL;
+    uint32_t count = 0;
+    bool checks = keeper->unchecked > 0 && keeper->holding[partition] == HR_HOLDING;
+    if (checks) {
+        hr_cap_partition_flush(keeper, partition);
+    }
+    keeper->unchecked -= keeper->unchecked > 0;
+    for (; (entry = hr_cap_ledger_next(&keeper->ledger, partition, entry)) != NULL; count++) {
+        look_up_limit(keeper, entry->limit, limit);
+        if (entry->is_over || has_expired(keeper, entry, limit)) {
+            hr_cap_ledger_end(&keeper->ledger, entry);
+        } else if (checks && !check_count(keeper, entry, limit)) {
+            keeper->unchecked = HR_PARTITIONS;
+        }
+    }
+    hr_cap_ledger_reap(&keeper->ledger, partition);
+    return count;
+}
+
+void hr_cap_sweep(struct hr_cap_keeper *keeper)
+{
+    struct swept_limit limit = {0};
+    bool hurries = keeper->unchecked > 0 || keeper->ledger.counter_count > keeper->config.counters_max / 4 * 3;
+    uint32_t most = hurries ? SWEEP_ENTRIES_HURRIED : SWEEP_ENTRIES, entries = 0;
+    for (uint32_t i = 0; i < SWEEP_PARTITIONS && entries < most; i++) {
+        entries += sweep_partition(keeper, keeper->sweep_at++ % HR_PARTITIONS, &limit);
+    }
+    /* A node that has just started may not have its partitions back yet. */
+    if (keeper->unchecked == 0 && keeper->now.steady - keeper->started_at > keeper->lease_void) {
+        hr_caps_set_checking(keeper->caps, false);
+    }
+}
