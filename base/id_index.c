@@ -3,6 +3,8 @@
 #include <stdalign.h>
 #include <string.h>
 
+#include "base/assert.h"
+
 void hr_id_index_init(struct hr_id_index *index, uint32_t count_max, struct hr_bump *bump)
 {
     uint64_t places = 2;
@@ -35,11 +37,14 @@ uint32_t hr_id_index_find(const struct hr_id_index *index, struct hr_id128 id)
 
 void hr_id_index_insert(struct hr_id_index *index, struct hr_id128 id, uint32_t slot)
 {
+    hr_assert(slot != HR_SLOT_NONE);
+    hr_assert(hr_id_index_find(index, id) == HR_SLOT_NONE);
     *place_of(index, id) = (struct hr_id_place){id, slot + UINT64_C(1)};
 }
 
 void hr_id_index_erase(struct hr_id_index *index, struct hr_id128 id)
 {
+    hr_assert(hr_id_index_find(index, id) != HR_SLOT_NONE);
     struct hr_id_place *places = index->places;
     uint64_t hole = (uint64_t)(place_of(index, id) - places);
     for (uint64_t at = (hole + 1) & index->mask; places[at].beyond != 0; at = (at + 1) & index->mask) {

@@ -1,7 +1,8 @@
 #include "base/ring.h"
 
-#include <assert.h>
 #include <string.h>
+
+#include "base/assert.h"
 
 /* A message lies behind this, padded to a multiple of 8. */
 struct head {
@@ -18,7 +19,8 @@ static_assert(sizeof(struct head) == 8, "heads stay on multiples of 8, and one f
 
 void hr_ring_init(struct hr_ring *ring, void *memory, uint32_t bytes_max)
 {
-    assert(bytes_max >= HR_RING_BYTES_MIN && (bytes_max & (bytes_max - 1)) == 0);
+    hr_assert(bytes_max >= HR_RING_BYTES_MIN);
+    hr_assert((bytes_max & (bytes_max - 1)) == 0);
     ring->memory = memory;
     ring->bytes_max = bytes_max;
     ring->put = ring->free_from = ring->taken = ring->there_to = 0;

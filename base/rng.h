@@ -6,6 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/assert.h"
+
 struct hr_rng {
     uint64_t state;
 };
@@ -21,6 +23,7 @@ static inline uint64_t hr_rng_next(struct hr_rng *rng)
 /* A number in [0, n). Requires: n > 0. The modulo's bias is below n / 2^64. */
 static inline uint64_t hr_rng_below(struct hr_rng *rng, uint64_t n)
 {
+    hr_assert(n > 0);
     return hr_rng_next(rng) % n;
 }
 

@@ -1,5 +1,6 @@
 #include "region/global/strict/cap_link.h"
 
+#include "base/assert.h"
 #include "base/defect.h"
 
 /* A link is lossy if more than one message in this many is missing. */
@@ -9,6 +10,9 @@
 
 struct hr_cap_times hr_cap_times_of(hr_ns tick, hr_ns lease)
 {
+    hr_assert(tick >= HR_NS_PER_MS);
+    hr_assert(lease >= HR_NS_PER_MS);
+    hr_assert(hr_max(tick, lease) <= HR_S_PER_DAY * HR_NS_PER_S);
     hr_ns gap = tick / 4, retry = 2 * tick, quiet = lease / 10;
     return (struct hr_cap_times){
         .tick = tick,

@@ -34,7 +34,7 @@ struct hr_cap_times {
     hr_ns quiet;      /* a link in use sends a bare header this often */
 };
 
-/* Derives the other times. Requires: tick and lease lie in 1 ms to a day. */
+/* Derives the other times from a tick and a lease, which lie in 1 ms to a day. */
 struct hr_cap_times hr_cap_times_of(hr_ns tick, hr_ns lease);
 
 struct hr_cap_header {

@@ -1,5 +1,7 @@
 #include "region/global/strict/cap_wire.h"
 
+#include "base/assert.h"
+
 #define VERSION 3U
 #define COUNT_AT (HR_CAP_HEADER_BYTES - 2)
 
@@ -228,6 +230,7 @@ static uint8_t flags_of(const struct hr_cap_record *record)
 
 void hr_cap_write_record(struct hr_cap_writer *writer, const struct hr_cap_record *record)
 {
+    hr_assert(writer->count < HR_CAP_RECORDS_MAX);
     struct hr_le_writer *out = &writer->bytes;
     hr_le_write_u64(out, record->id.hi);
     hr_le_write_u8(out, flags_of(record));
@@ -245,6 +248,7 @@ void hr_cap_write_record(struct hr_cap_writer *writer, const struct hr_cap_recor
 
 struct hr_span hr_cap_write_end(struct hr_cap_writer *writer)
 {
+    hr_assert(!writer->bytes.failed);
     struct hr_le_writer count = hr_le_writer_of(writer->bytes.at + COUNT_AT, 2);
     hr_le_write_u16(&count, (uint16_t)writer->count);
     return (struct hr_span){(const char *)writer->bytes.at, writer->bytes.used};

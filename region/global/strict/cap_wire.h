@@ -44,10 +44,9 @@ struct hr_cap_writer {
     uint32_t count;
 };
 
-/* Requires: memory holds HR_CAP_PACKET_BYTES_MAX bytes. */
+/* `memory` must hold HR_CAP_PACKET_BYTES_MAX bytes. */
 void hr_cap_write_header(struct hr_cap_writer *writer, uint8_t *memory, const struct hr_cap_header *header);
 
-/* Requires: the message has fewer than HR_CAP_RECORDS_MAX records. */
 void hr_cap_write_record(struct hr_cap_writer *writer, const struct hr_cap_record *record);
 
 /* Returns the complete message. */

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/assert.h"
 #include "region/global/strict/caps_state.h"
 #include "region/partition.h"
 
@@ -39,6 +40,9 @@ static void lay_out(struct hr_caps *caps, const struct hr_caps_config *config, s
 struct hr_caps *hr_caps_init(const struct hr_caps_config *config, const struct hr_caps_host *host, struct hr_bump *bump,
                              hr_ns now)
 {
+    hr_assert(config->region_count <= HR_REGIONS_MAX);
+    hr_assert(config->self < config->region_count);
+    hr_assert(config->links_max <= UINT16_MAX);
     struct hr_caps *caps = hr_bump_take(bump, 1, sizeof *caps, 8);
     lay_out(caps, config, bump);
     if (caps == NULL) {
@@ -136,6 +140,7 @@ static void demote_lend(struct hr_caps *caps, struct hr_caps_counter *counter)
 
 void hr_caps_demote(struct hr_caps *caps, struct hr_caps_counter *counter)
 {
+    hr_assert(hr_bits_has(&caps->used, hr_caps_place(caps, counter)));
     struct hr_bits *const all[] = {&caps->used, &caps->awake, &caps->high, &caps->unsaved, &caps->due, &caps->turn};
     uint32_t at = hr_caps_place(caps, counter), *place = &caps->heads[chain_of(caps, counter->id.hi)];
     if (counter->is_cover) {
@@ -284,6 +289,8 @@ static void prepare(const struct hr_caps *caps, struct hr_caps_counter *counter,
 struct hr_caps_counter *hr_caps_promote(struct hr_caps *caps, struct hr_id128 id, struct hr_caps_limit *limit,
                                         hr_ns now)
 {
+    hr_assert(hr_caps_find(caps, id.hi) == NULL);
+    hr_assert(caps->ownerships[hr_partition_of(id)].since != HR_CAP_LONG_AGO);
     const struct hr_cap_limit *rules = &limit->banks[caps->bank];
     if (caps->counter_count == caps->config.counters_max) {
         caps->counts.counters_refused++;
@@ -462,6 +469,7 @@ static void leave_partner(struct hr_caps *caps, uint32_t region, uint32_t partit
 
 enum hr_err hr_caps_set_owner(struct hr_caps *caps, uint32_t region, uint32_t partition, uint64_t member)
 {
+    hr_assert(region != caps->config.self);
     uint16_t *owner = &caps->owners[region * HR_PARTITIONS + partition];
     struct hr_caps_partner *partner = hr_caps_find_partner(caps, member);
     if (member == 0) {

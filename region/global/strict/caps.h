@@ -72,7 +72,7 @@ struct hr_cap_limit {
 
 struct hr_caps;
 
-/* Returns NULL while measuring. Requires: the config's numbers are in range. */
+/* Returns NULL while measuring. */
 struct hr_caps *hr_caps_init(const struct hr_caps_config *config, const struct hr_caps_host *host, struct hr_bump *bump,
                              hr_ns now);
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/defect.h"
 #include "base/u128.h"
 #include "region/global/strict/cover_state.h"
@@ -190,6 +191,7 @@ void hr_cover_init(struct hr_cover *cover, const struct hr_cover_begin *begin, c
 
 void hr_cover_adopt(struct hr_cover *cover, const struct hr_cover_rule *rule, uint32_t epoch)
 {
+    hr_assert(epoch > cover->epoch);
     cover->before = cover->rule;
     cover->rule = rule;
     cover->epoch = epoch;
@@ -311,6 +313,7 @@ static bool is_in_range(const struct hr_cover *cover, const struct hr_cover_reco
 
 bool hr_cover_receive(struct hr_cover *cover, uint32_t from, const struct hr_cover_record *record, uint32_t message)
 {
+    hr_assert(from != cover->self);
     struct hr_cover_window *window = is_in_range(cover, record) ? find_or_open(cover, record->label) : NULL;
     if (window == NULL) {
         return false;
@@ -430,6 +433,7 @@ void hr_cover_written(struct hr_cover *cover, uint32_t place, int64_t label, boo
         return;
     }
     for (uint32_t k = 0; k < cover->rule->count; k++) {
+        hr_assert(window->rows[k].out_writing <= window->rows[k].out);
         window->rows[k].out_durable = hr_max(window->rows[k].out_durable, window->rows[k].out_writing);
     }
     window->charged = hr_max(window->charged, window->charged_writing);

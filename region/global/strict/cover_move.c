@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/defect.h"
 #include "base/u128.h"
 #include "region/global/strict/cover_state.h"
@@ -161,6 +162,7 @@ static void rebalance(struct hr_cover *cover, struct hr_cover_window *window, co
             row->short_since = HR_CAP_LONG_AGO;
             left -= units;
             window->is_dirty = true;
+            hr_assert(hr_cover_spare(cover, window) >= 0);
         }
         if (!cover->rule->has_log || hr_defect(UNITS_UNLOGGED)) {
             row->out_durable = row->out;
@@ -228,6 +230,8 @@ static void fill(const struct hr_cover *cover, const struct hr_cover_window *win
                  struct hr_cover_record *record)
 {
     const struct hr_cover_row *row = &window->rows[to];
+    hr_assert(row->received <= row->out_durable);
+    hr_assert(row->out_durable <= row->out);
     bool is_over = window->label < cover->when.label;
     bool is_low = hr_cover_is_down(cover, window);
     *record = (struct hr_cover_record){

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/defect.h"
 #include "base/u128.h"
 #include "region/global/strict/lend_state.h"
@@ -14,6 +15,8 @@
 void hr_lend_rule_init(struct hr_lend_rule *rule, const struct hr_lend_numbers *numbers, uint32_t count,
                        const uint32_t *weights)
 {
+    hr_assert(count <= HR_REGIONS_MAX);
+    hr_assert(numbers->reserve_permille <= 1000);
     uint32_t shift = hr_share_shift(numbers->rate, numbers->burst);
     *rule = (struct hr_lend_rule){
         .scale = {.period_ns = numbers->period_ns, .shift = shift},
@@ -29,6 +32,7 @@ void hr_lend_rule_init(struct hr_lend_rule *rule, const struct hr_lend_numbers *
         rule->weights[k] = weights[k];
         sum += weights[k];
     }
+    hr_assert(sum > 0);
     for (uint32_t k = 0; k < count; k++) {
         rule->is_pooled |= weights[k] > 0 && hr_mul_div(rule->depth, weights[k], sum) < 2 * rule->token;
     }
@@ -152,6 +156,9 @@ struct hr_bucket_size hr_lend_lent(const struct hr_lend *lend)
     struct hr_bucket_size lent = {0, 0};
     for (uint32_t k = 0; k < lend->rule->count; k++) {
         const struct hr_lend_loan *loan = &lend->loans[k];
+        hr_assert(loan->grant.rate <= loan->rate_top);
+        hr_assert(loan->grant.depth <= loan->depth_top);
+        hr_assert(hr_lend_in_flight(loan) >= 0);
         lent.refill += loan->rate_top + loan->stale_rate;
         lent.cap += loan->depth_top + loan->stale_depth;
         lent.cap += hr_defect(TRANSFER_UNBACKED) ? 0 : hr_lend_in_flight(loan);
@@ -176,6 +183,7 @@ static struct hr_bucket_size own_size(const struct hr_lend *lend)
  * next call, which errs on the low side. */
 void hr_lend_resize(struct hr_lend *lend, const struct hr_cap_context *context)
 {
+    hr_assert(lend->share->level >= 0);
     struct hr_bucket_size own = own_size(lend), size = own;
     hr_ns lapse_at = INT64_MAX;
     for (uint32_t k = 0; k < lend->rule->count; k++) {
@@ -221,6 +229,10 @@ void hr_lend_init(struct hr_lend *lend, const struct hr_lend_begin *begin, const
 void hr_lend_adopt(struct hr_lend *lend, const struct hr_lend_rule *rule, uint32_t epoch, uint64_t hash,
                    const struct hr_cap_context *context)
 {
+    hr_assert(epoch > lend->epoch);
+    hr_assert(lend->epoch_done == lend->epoch);
+    hr_assert(rule->scale.period_ns == lend->rule->scale.period_ns);
+    hr_assert(rule->scale.shift == lend->rule->scale.shift);
     lend->before = lend->rule;
     lend->base_shares_before = lend->base_shares;
     lend->rule = rule;
@@ -327,6 +339,7 @@ static void accept_silently(const struct hr_lend_debt *debt, const struct hr_len
 static void accept_grant(struct hr_lend *lend, uint32_t from, const struct hr_lend_grant *grant,
                          const struct hr_cap_context *context)
 {
+    hr_assert(hr_cap_link_may_use(context->links[from], context->now));
     struct hr_lend_debt *debt = &lend->debts[from];
     int64_t deeper = grant->depth - debt->depth; /* NOLINT(clang-analyzer-deadcode.DeadStores): for a defect */
     bool is_newer = grant->number > debt->number;
@@ -401,6 +414,7 @@ static void end_quarantine(struct hr_lend *lend, uint32_t from, const struct hr_
 bool hr_lend_receive(struct hr_lend *lend, uint32_t from, const struct hr_lend_record *record, uint32_t message,
                      uint32_t session, const struct hr_cap_context *context)
 {
+    hr_assert(from != lend->self);
     struct hr_lend_debt *debt = &lend->debts[from];
     struct hr_lend_loan *loan = &lend->loans[from];
     const struct hr_cap_link *link = context->links[from];

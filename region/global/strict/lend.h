@@ -130,8 +130,7 @@ struct hr_lend {
 };
 
 /* `rate` per period and `burst` are as in limiter/policy/limit.h. `slack_permille` is how much all buckets may hold
- * above the burst. Requires: the rule's numbers are valid, reserve at most 1000, count at most HR_REGIONS_MAX, weights
- * at most 2^31 each and one of them above 0. */
+ * above the burst. Weights are at most 2^31. */
 struct hr_lend_numbers {
     uint64_t rate, period_ns, burst;
     uint32_t reserve_permille, slack_permille;
@@ -165,8 +164,7 @@ struct hr_lend_begin {
 };
 void hr_lend_init(struct hr_lend *lend, const struct hr_lend_begin *begin, const struct hr_cap_context *context);
 
-/* Starts a new epoch. The smaller of both base shares applies until all regions have lowered theirs. Requires: the
- * previous epoch is done, and the scale is the same. */
+/* Starts a new epoch. The smaller of both base shares applies until all regions have lowered theirs. */
 void hr_lend_adopt(struct hr_lend *lend, const struct hr_lend_rule *rule, uint32_t epoch, uint64_t hash,
                    const struct hr_cap_context *context);
 

@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/defect.h"
 #include "base/u128.h"
 #include "region/global/strict/lend_plan.h"
@@ -201,6 +202,8 @@ static int64_t tokens_in(const struct hr_lend *lend, int64_t slice)
 
 static void raise_one(struct hr_lend *lend, uint32_t k, int64_t rate_more, int64_t depth_more, hr_ns now)
 {
+    hr_assert(lend->quarantine_until == HR_CAP_LONG_AGO);
+    hr_assert(lend->share->floor_until == INT64_MAX);
     struct hr_lend_loan *loan = &lend->loans[k];
     int64_t rate = rate_more > 0 ? loan->rate_top + rate_more : loan->grant.rate;
     int64_t depth = depth_more > 0 ? loan->depth_top + depth_more : loan->grant.depth;
@@ -215,6 +218,10 @@ static void raise_one(struct hr_lend *lend, uint32_t k, int64_t rate_more, int64
     loan->grant.tokens = tokens;
     loan->returned = 0;
     loan->changed_at = now;
+    hr_assert(tokens <= slice);
+    hr_assert(rate_more == 0 ||
+              hr_lend_lent(lend).refill <= hr_lend_base_rate(lend, lend->self) - hr_lend_reserve(lend));
+    hr_assert(depth_more == 0 || hr_lend_lent(lend).cap <= hr_lend_base_depth(lend) - hr_lend_kept(lend));
 }
 
 /* True if the raise is large enough to be worth a message. */
@@ -283,6 +290,8 @@ static void send_transfers(struct hr_lend *lend, const struct hr_lend_target *ta
             lend->loans[k].grant.transfers += (uint64_t)transfer;
         }
     }
+    hr_assert(share->level >= kept);
+    hr_assert(hr_lend_lent(lend).cap <= hr_lend_base_depth(lend) - kept);
     hr_lend_resize(lend, context);
 }
 
@@ -315,6 +324,8 @@ static void give_back(struct hr_lend *lend, const struct hr_lend_target *target,
         if (keep.refill >= debt->rate - debt->rate / 32 && keep.cap >= debt->depth) {
             continue;
         }
+        hr_assert(keep.refill <= debt->rate);
+        hr_assert(keep.cap <= debt->depth);
         int64_t tokens = tokens_back(lend, debt->depth - keep.cap);
         lend->share->level -= tokens;
         debt->returned += tokens;

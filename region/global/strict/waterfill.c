@@ -2,6 +2,8 @@
 
 #include <stdbool.h>
 
+#include "base/assert.h"
+
 uint64_t hr_isqrt(uint64_t n)
 {
     uint64_t root = 0;
@@ -25,6 +27,7 @@ static int64_t sum_of(uint32_t count, const int64_t *numbers, const bool *is_lef
 
 void hr_waterfill(uint32_t count, const int64_t *needs, const int64_t *weights, int64_t whole, int64_t *ret_parts)
 {
+    hr_assert(count <= HR_REGIONS_MAX);
     bool is_done[HR_REGIONS_MAX] = {false};
     for (uint32_t k = 0; k < count; k++) {
         ret_parts[k] = 0;
@@ -64,6 +67,8 @@ static uint64_t remainder_of(int64_t whole, int64_t weight, int64_t sum, int64_t
 
 void hr_split(uint32_t count, const int64_t *weights, int64_t whole, uint64_t turn, int64_t *ret_parts)
 {
+    hr_assert(count <= HR_REGIONS_MAX);
+    hr_assert(whole >= 0);
     bool none[HR_REGIONS_MAX] = {false}, has_odd[HR_REGIONS_MAX] = {false};
     int64_t sum = sum_of(count, weights, none), left = whole;
     for (uint32_t k = 0; k < count; k++) {

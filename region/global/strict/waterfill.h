@@ -7,14 +7,18 @@
 
 #include <stdint.h>
 
+#include "base/assert.h"
 #include "base/minmax.h"
 #include "base/u128.h"
 
 #define HR_REGIONS_MAX 8U
 
-/* floor(a x b / c), at most 2^62. Requires: none is negative, c > 0. */
+/* floor(a x b / c), at most 2^62. */
 static inline int64_t hr_mul_div(int64_t a, int64_t b, int64_t c)
 {
+    hr_assert(a >= 0);
+    hr_assert(b >= 0);
+    hr_assert(c > 0);
     struct hr_u128 quotient = hr_u128_div(hr_u128_mul((uint64_t)a, (uint64_t)b), (uint64_t)c);
     return (int64_t)hr_u128_saturate(quotient, UINT64_C(1) << 62);
 }
@@ -28,8 +32,8 @@ static inline int64_t hr_abs(int64_t n)
 uint64_t hr_isqrt(uint64_t n);
 
 /* No part exceeds its need, and the parts below their needs are in proportion to the weights. Weight 0 gets nothing.
- * Parts are rounded down, so their sum never exceeds `whole`. Takes at most `count` rounds. Requires: the sums of
- * weights and of needs are below 2^63; count is at most HR_REGIONS_MAX. */
+ * Parts are rounded down, so their sum never exceeds `whole`. Takes at most `count` rounds. The sums of weights and of
+ * needs must be below 2^63. */
 void hr_waterfill(uint32_t count, const int64_t *needs, const int64_t *weights, int64_t whole, int64_t *ret_parts);
 
 /* Splits `whole` exactly, by the largest remainder method. Ties are broken from index `turn` modulo count on. If all
@@ -39,7 +43,7 @@ void hr_split(uint32_t count, const int64_t *weights, int64_t whole, uint64_t tu
 /* How many weights are above 0. */
 int64_t hr_count_members(uint32_t count, const int64_t *weights);
 
-/* As hr_split, but each weight above 0 gets one unit first. Requires: whole is enough for that. */
+/* As hr_split, but each weight above 0 gets one unit first. `whole` must be enough for that. */
 void hr_split_one_each(uint32_t count, const int64_t *weights, int64_t whole, uint64_t turn, int64_t *ret_parts);
 
 #endif

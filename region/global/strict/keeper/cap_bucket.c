@@ -1,4 +1,5 @@
 /* Moves a bucket between the limiter's cache and the ledger. */
+#include "base/assert.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
 /* A floor lies this fraction of the depth below the level, and holds for half the bucket's fill time. That bounds what
@@ -137,6 +138,7 @@ bool hr_cap_bucket_keep(struct hr_cap_keeper *keeper, struct hr_allocation *allo
 static bool write_floor(struct hr_cap_keeper *keeper, struct hr_allocation *allocation, const struct hr_lend_rule *rule,
                         struct hr_cap_level floor)
 {
+    hr_assert(floor.level <= allocation->share.level);
     struct hr_share *share = &allocation->share;
     struct hr_cap_entry *entry =
         hr_cap_ledger_get(&keeper->ledger, allocation->id, allocation->number, HR_CAP_SLOT_BUCKET);

@@ -1,5 +1,6 @@
 /* The callbacks of the limiter and the lending protocol for one counter: sizing, reservation, eviction, promotion and
  * demotion. cap_bucket.c and cap_count.c do the work for the two kinds. */
+#include "base/assert.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
 /* The lowest bit of a number is used only between regions (cap_rules.h). */
@@ -107,6 +108,7 @@ static bool load_window(void *context, struct hr_id128 id, uint32_t number, uint
 static struct hr_allocation *demote(struct hr_cap_keeper *keeper, struct hr_id128 id, uint32_t number)
 {
     struct hr_allocation *allocation = hr_limiter_find_allocation(limiter_of(keeper, id), id, limit_of(number));
+    hr_assert(allocation != NULL);
     allocation->is_sized = false;
     return allocation;
 }

@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/le.h"
 #include "gossip/message/protocol_level.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
@@ -167,6 +168,7 @@ void hr_cap_epoch_written(struct hr_cap_keeper *keeper)
 /* An epoch is stored before it is announced: after a crash this node must not use more than it has reported. */
 static void begin(struct hr_cap_keeper *keeper, uint32_t number)
 {
+    hr_assert(keeper->next.number == 0);
     keeper->next.number = number;
     keeper->next.hash = keeper->local_hash;
     keeper->next.rules = keeper->local;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/assert.h"
 #include "limiter/strict/allocations.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
@@ -219,6 +220,7 @@ static struct hr_caps_config caps_config(const struct hr_cap_keeper_config *conf
 struct hr_cap_keeper *hr_cap_keeper_init(const struct hr_cap_keeper_config *config, struct hr_bump *bump,
                                          struct hr_now now)
 {
+    hr_assert(config->regions.count >= 2);
     struct hr_cap_keeper *keeper = hr_bump_take(bump, 1, sizeof(*keeper), 64);
     const struct hr_caps_config caps = caps_config(config);
     const struct hr_caps_host host = hr_cap_counter_host(keeper);

@@ -63,7 +63,7 @@ struct hr_cap_keeper_config {
 
 struct hr_cap_keeper;
 
-/* Returns NULL while measuring. Requires: two or more regions, at most HR_REGIONS_MAX. */
+/* Returns NULL while measuring. There must be two regions or more. */
 struct hr_cap_keeper *hr_cap_keeper_init(const struct hr_cap_keeper_config *config, struct hr_bump *bump,
                                          struct hr_now now);
 

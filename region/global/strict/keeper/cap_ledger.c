@@ -4,6 +4,8 @@
 #include <stddef.h>
 #include <string.h>
 
+#include "base/assert.h"
+
 /* The previous window and the current one, doubled for the partitions of nodes that leave. */
 #define ENTRIES_PER_COUNTER 4U
 
@@ -28,6 +30,7 @@ static struct rows *rows_at(const struct hr_cap_ledger *ledger, uint32_t index)
 
 void hr_cap_ledger_init(struct hr_cap_ledger *ledger, struct hr_cap_ledger_sizes sizes, struct hr_bump *bump)
 {
+    hr_assert(sizes.counters_max <= (UINT32_C(1) << 30) - 2);
     uint32_t heads = 16;
     while (heads < sizes.counters_max) {
         heads *= 2;
@@ -44,9 +47,10 @@ void hr_cap_ledger_init(struct hr_cap_ledger *ledger, struct hr_cap_ledger_sizes
     ledger->account_limits = hr_bump_take(bump, ledger->budget.account_count_max, sizeof(uint32_t), 8);
 }
 
-/* next_free is the successor of the free list's head. Requires: the pool has room. */
+/* next_free is the successor of the free list's head. */
 static uint32_t take(struct hr_cap_ledger_pool *pool, uint32_t next_free)
 {
+    hr_assert(pool->used < pool->max);
     uint32_t index = pool->free_head != 0 ? pool->free_head : ++pool->fresh;
     pool->free_head = next_free;
     pool->used++;
@@ -56,6 +60,7 @@ static uint32_t take(struct hr_cap_ledger_pool *pool, uint32_t next_free)
 /* Returns its successor in the free list. */
 static uint32_t give_back(struct hr_cap_ledger_pool *pool, uint32_t index)
 {
+    hr_assert(pool->used > 0);
     uint32_t next_free = pool->free_head;
     pool->free_head = index;
     pool->used--;
@@ -138,6 +143,7 @@ bool hr_cap_ledger_admits_rows(const struct hr_cap_ledger *ledger)
 
 struct hr_cap_entry *hr_cap_ledger_get(struct hr_cap_ledger *ledger, struct hr_id128 id, uint32_t limit, uint32_t slot)
 {
+    hr_assert(slot <= HR_CAP_SLOT_BUCKET);
     struct hr_cap_ledger_pool *pool = &ledger->entry_pool;
     struct hr_cap_entry *entry = look_up(ledger, id, limit, slot);
     if (entry != NULL) {
@@ -180,6 +186,7 @@ static void drop_rows(struct hr_cap_ledger *ledger, struct hr_cap_entry *entry)
 
 static void put_rows(struct hr_cap_ledger *ledger, struct hr_cap_entry *entry, const struct hr_cover_snapshot *snapshot)
 {
+    hr_assert(entry->window.rows == 0);
     entry->window.rows = take(&ledger->row_pool, (uint32_t)rows_at(ledger, ledger->row_pool.free_head)->boot);
     struct rows *rows = rows_at(ledger, entry->window.rows);
     memset(rows, 0, rows_bytes(ledger));
@@ -222,6 +229,7 @@ struct hr_cap_entry *hr_cap_ledger_put_window(struct hr_cap_ledger *ledger, stru
 void hr_cap_ledger_read_window(const struct hr_cap_ledger *ledger, const struct hr_cap_entry *entry,
                                struct hr_cover_snapshot *ret_snapshot)
 {
+    hr_assert(entry->slot != HR_CAP_SLOT_BUCKET);
     *ret_snapshot = (struct hr_cover_snapshot){.label = entry->window.label,
                                                .charged = entry->window.charged,
                                                .is_unsaved = entry->is_unsaved || entry->is_writing};
@@ -293,6 +301,7 @@ static void free_entry(struct hr_cap_ledger *ledger, struct hr_cap_entry *entry)
     }
     *place = entry->next;
     if (look_up(ledger, entry->id, entry->limit, ANY_SLOT) == NULL) {
+        hr_assert(ledger->counter_count > 0);
         ledger->counter_count--;
         hr_held_remove(ledger->budget.held[HR_POOL_COUNTERS], account_of(ledger, entry->limit));
     }

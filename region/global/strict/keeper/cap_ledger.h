@@ -82,7 +82,6 @@ struct hr_cap_ledger {
     } partitions[HR_PARTITIONS];
 };
 
-/* Requires: counters_max is at most 2^30 - 2. */
 void hr_cap_ledger_init(struct hr_cap_ledger *ledger, struct hr_cap_ledger_sizes sizes, struct hr_bump *bump);
 
 /* NULL if there is none. */

@@ -1,6 +1,7 @@
 /* Follows the ownership of partitions: taking one over, giving it up, and whether its entries are complete. */
 #include <assert.h>
 
+#include "base/assert.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
 static_assert(HR_ALLOCATION_GROUP_BITS == HR_PARTITION_BITS, "a group of allocations is a partition");
@@ -151,6 +152,7 @@ void hr_cap_partition_distrust(struct hr_cap_keeper *keeper, uint32_t partition)
 
 bool hr_cap_write_back(struct hr_cap_keeper *keeper, struct hr_allocation *allocation)
 {
+    hr_assert(!hr_allocation_is_promoted(allocation));
     struct hr_cap_limit limit;
     if (!hr_cap_limit_in_force(keeper, allocation->number, &limit)) {
         return true;
@@ -180,6 +182,7 @@ static bool trim(struct hr_cap_entry *entry)
     if (entry->slot == HR_CAP_SLOT_BUCKET) {
         return hr_cap_bucket_trim(entry);
     }
+    hr_assert(entry->window.used <= entry->window.charged);
     bool changes = entry->window.charged != entry->window.used;
     entry->window.charged = entry->window.used;
     return changes;
@@ -188,6 +191,7 @@ static bool trim(struct hr_cap_entry *entry)
 /* Stops spending and lending in the partition. Afterwards the ledger has the exact usage of its counters. */
 static void disown(struct hr_cap_keeper *keeper, uint32_t partition)
 {
+    hr_assert(keeper->holding[partition] == HR_HOLDING);
     struct hr_cap_mark *mark = &keeper->marks[partition];
     struct hr_cap_entry *entry = NULL;
     mark->epoch = mark->buckets_epoch = hr_ownership_epoch(keeper->config.ownership, partition);

@@ -1,6 +1,7 @@
 /* The keeper's records in the store, of the kind HR_RECORD_CAP. */
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/le.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
@@ -60,9 +61,9 @@ static bool has_room(const struct hr_store_batch *batch)
     return batch->count < HR_CAP_BATCH_ENTRIES_MAX && batch->bytes_max - batch->bytes > ENTRY_ROOM_BYTES;
 }
 
-/* Requires: has_room. */
 static void put_entry(struct hr_cap_keeper *keeper, struct hr_store_batch *batch, struct hr_cap_entry *entry)
 {
+    hr_assert(has_room(batch));
     struct hr_store_key key = key_of_entry(entry, false);
     (void)put(batch, &key, keeper->bytes, hr_cap_entry_encode(keeper, entry, keeper->bytes));
     size_t bytes = hr_cap_entry_encode_receipts(keeper, entry, keeper->bytes);
@@ -201,6 +202,7 @@ static bool put_epoch(struct hr_cap_keeper *keeper, uint8_t slot, const struct h
 
 bool hr_cap_keeper_next_batch(struct hr_cap_keeper *keeper, struct hr_store_batch *batch, struct hr_now now)
 {
+    hr_assert(keeper->writing_count == 0);
     keeper->now = now;
     if (now.steady < keeper->retry_at && keeper->drained_at == INT64_MAX) {
         return false;
