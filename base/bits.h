@@ -1,4 +1,4 @@
-/* Bits: some of the places of a table, as a bit for each. Which of them is next is found 64 at a time.
+/* Bits: a set of table indexes, as a bitmap.
  *
  * Thread: the owner's. Pure. Memory: handed in. */
 #ifndef HR_BASE_BITS_H
@@ -15,11 +15,11 @@
 struct hr_bits {
     uint64_t *words;
     uint32_t word_count;
-    uint32_t count; /* that are in */
-    uint32_t at;    /* the word that is looked at next */
+    uint32_t count; /* members */
+    uint32_t at;    /* where the next search starts */
 };
 
-/* Of a table of `size` places; none is in. */
+/* An empty set of indexes below `size`. */
 static inline void hr_bits_init(struct hr_bits *bits, uint32_t size, struct hr_bump *bump)
 {
     *bits = (struct hr_bits){.word_count = size / 64 + 1};
@@ -29,24 +29,24 @@ static inline void hr_bits_init(struct hr_bits *bits, uint32_t size, struct hr_b
     }
 }
 
-static inline bool hr_bits_has(const struct hr_bits *bits, uint32_t place)
+static inline bool hr_bits_has(const struct hr_bits *bits, uint32_t index)
 {
-    return (bits->words[place / 64] >> place % 64 & 1) != 0;
+    return (bits->words[index / 64] >> index % 64 & 1) != 0;
 }
 
-static inline void hr_bits_add(struct hr_bits *bits, uint32_t place)
+static inline void hr_bits_add(struct hr_bits *bits, uint32_t index)
 {
-    bits->count += !hr_bits_has(bits, place);
-    bits->words[place / 64] |= UINT64_C(1) << place % 64;
+    bits->count += !hr_bits_has(bits, index);
+    bits->words[index / 64] |= UINT64_C(1) << index % 64;
 }
 
-static inline void hr_bits_remove(struct hr_bits *bits, uint32_t place)
+static inline void hr_bits_remove(struct hr_bits *bits, uint32_t index)
 {
-    bits->count -= hr_bits_has(bits, place);
-    bits->words[place / 64] &= ~(UINT64_C(1) << place % 64);
+    bits->count -= hr_bits_has(bits, index);
+    bits->words[index / 64] &= ~(UINT64_C(1) << index % 64);
 }
 
-/* One that is in, each in its turn as long as they are removed; HR_BITS_NONE: there is none. */
+/* Returns a member, or HR_BITS_NONE. If the caller removes each, all members get their turn. */
 static inline uint32_t hr_bits_next(struct hr_bits *bits)
 {
     if (bits->count == 0) {
@@ -58,7 +58,7 @@ static inline uint32_t hr_bits_next(struct hr_bits *bits)
     return bits->at * 64 + (uint32_t)__builtin_ctzll(bits->words[bits->at]);
 }
 
-/* Adds all that are in the other, which is of the same table. */
+/* Adds the members of another set of the same size. */
 static inline void hr_bits_add_all(struct hr_bits *bits, const struct hr_bits *others)
 {
     bits->count = 0;

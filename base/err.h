@@ -1,12 +1,11 @@
-/* Errors: one enum for the whole project, 0 is success.
- * Functions that can fail return it and must be listened to (HR_MUST). Pure code returns errors and
- * never prints them; drivers and main turn them into one line for the person who can act. */
+/* Errors: one enum for the whole project; 0 is success. Callers must check it (HR_MUST). Pure code returns errors and
+ * never prints them; drivers and main turn them into a one-line message. */
 #ifndef HR_BASE_ERR_H
 #define HR_BASE_ERR_H
 
 #define HR_MUST __attribute__((warn_unused_result))
 
-/* name, text for a person */
+/* name, message */
 #define HR_ERR_LIST(X)                     \
     X(HR_OK, "ok")                         \
     X(HR_E_INVALID, "invalid value")       \

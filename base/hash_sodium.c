@@ -18,7 +18,7 @@ static uint64_t read_le64(const unsigned char *at)
 struct hr_id128 hr_keyed_hash(const struct hr_hash_key *key, const void *data, size_t bytes)
 {
     unsigned char out[crypto_shorthash_siphashx24_BYTES];
-    /* Its only result is 0: the function has no way to fail. */
+    /* It cannot fail. */
     (void)crypto_shorthash_siphashx24(out, data, bytes, key->bytes);
     return (struct hr_id128){.hi = read_le64(out), .lo = read_le64(out + 8)};
 }

@@ -1,5 +1,6 @@
 #include "base/histogram.h"
 
+#include "base/minmax.h"
 #include "base/units.h"
 
 #define SUB_BUCKETS (UINT64_C(1) << HR_HISTOGRAM_BITS)
@@ -11,7 +12,7 @@ const uint64_t hr_histogram_bounds_ns[HR_HISTOGRAM_BOUNDS] = {
     5 * MS,  10 * MS, 25 * MS, 50 * MS,  100 * MS, 250 * MS, 500 * MS, 1000 * MS,
 };
 
-/* Values below 8 have a bucket each; from there on the first bit and the three behind it say which. */
+/* Values below 8 have a bucket each. Above, the highest set bit and the next three select the bucket. */
 static unsigned fine_of(uint64_t ns)
 {
     if (ns < SUB_BUCKETS) {
@@ -46,7 +47,7 @@ void hr_histogram_add_many(struct hr_histogram *histogram, uint64_t ns, uint64_t
     histogram->fine[fine_of(ns)] += count;
     histogram->count += count;
     histogram->sum_ns += ns * count;
-    histogram->max_ns = ns > histogram->max_ns ? ns : histogram->max_ns;
+    histogram->max_ns = hr_max(ns, histogram->max_ns);
 }
 
 void hr_histogram_add(struct hr_histogram *histogram, uint64_t ns)
@@ -65,7 +66,7 @@ void hr_histogram_merge(struct hr_histogram *histogram, const struct hr_histogra
 {
     histogram->count += other->count;
     histogram->sum_ns += other->sum_ns;
-    histogram->max_ns = other->max_ns > histogram->max_ns ? other->max_ns : histogram->max_ns;
+    histogram->max_ns = hr_max(other->max_ns, histogram->max_ns);
     for (uint32_t i = 0; i < HR_HISTOGRAM_FINE; i++) {
         histogram->fine[i] += other->fine[i];
     }

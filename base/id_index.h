@@ -1,7 +1,7 @@
-/* Id index: from a 128-bit identity to the number of the slot that its owner keeps it in.
+/* Id index: maps a 128-bit id to a slot number in the caller's table.
  *
- * Open addressing with linear probing, at most half full, erased by moving the followers back: no tombstones, so it
- * never needs rebuilding. The identities are keyed hashes: nobody can aim two of them at one place.
+ * Open addressing with linear probing, at most half full. Erasing shifts entries back, so there are no tombstones and
+ * no rebuilds. The ids are keyed hashes, so an attacker cannot cause collisions.
  *
  * Thread: the caller's. Pure. Memory: handed in. Every call is O(1) on average. */
 #ifndef HR_BASE_ID_INDEX_H
@@ -15,18 +15,18 @@
 #define HR_SLOT_NONE UINT32_MAX
 #define HR_ID_INDEX_COUNT_MAX (UINT32_C(1) << 30)
 
-struct hr_id_place {
+struct hr_id_entry {
     struct hr_id128 id;
-    uint64_t beyond; /* the slot and 1; 0: the place is empty */
+    uint64_t slot_plus_one; /* the slot + 1; 0: empty */
 };
 
 struct hr_id_index {
-    struct hr_id_place *places;
-    uint64_t mask; /* places - 1 */
+    struct hr_id_entry *entries;
+    uint64_t mask; /* number of entries - 1 */
 };
 
-/* For up to count_max identities, 1 to HR_ID_INDEX_COUNT_MAX. The bump's memory is zero-filled, and is not touched:
- * what is never used takes none. */
+/* For up to count_max ids, 1 to HR_ID_INDEX_COUNT_MAX. The memory must be zero-filled. It is not touched here, so
+ * unused pages cost nothing. */
 void hr_id_index_init(struct hr_id_index *index, uint32_t count_max, struct hr_bump *bump);
 
 void hr_id_index_clear(struct hr_id_index *index);
@@ -34,10 +34,10 @@ void hr_id_index_clear(struct hr_id_index *index);
 /* The slot, or HR_SLOT_NONE. */
 uint32_t hr_id_index_find(const struct hr_id_index *index, struct hr_id128 id);
 
-/* Requires: id is not there, and fewer than count_max are; slot is not HR_SLOT_NONE. */
+/* The id must be absent, and the index must hold fewer than count_max. */
 void hr_id_index_insert(struct hr_id_index *index, struct hr_id128 id, uint32_t slot);
 
-/* Requires: id is there. */
+/* The id must be present. */
 void hr_id_index_erase(struct hr_id_index *index, struct hr_id128 id);
 
 #endif

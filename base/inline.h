@@ -1,13 +1,12 @@
-/* Hot: what a compiler cannot know of the few loops that every request runs through. Their steps are small functions of
- * many files, and to call one costs about as much as it does. bench/count.sh tells whether a mark is worth its place.
- */
+/* Inlining hints for the hot path. It consists of small functions in many files, and a call costs about as much as such
+ * a function's body. Use bench/count.sh to check that a hint helps. */
 #ifndef HR_BASE_INLINE_H
 #define HR_BASE_INLINE_H
 
-/* All that this function calls becomes a part of it, */
+/* Inlines everything that this function calls. */
 #define HR_FLAT __attribute__((flatten))
 
-/* ... but for what is long, and not what most requests need. */
+/* Exempts a long or rarely needed function from HR_FLAT. */
 #define HR_APART __attribute__((noinline))
 
 #endif

@@ -1,7 +1,7 @@
-/* Little-endian: a bounded writer and reader of fixed-width integers, the same bytes on every machine.
+/* Little-endian: a bounded writer and reader of fixed-width integers.
  *
- * Both stop at the end of their memory and remember that they had to (`failed`), so that a codec checks once, at its
- * end; what is read after that is zero. Thread: the caller's. Pure. Memory: borrowed. */
+ * Both stop at the end of their memory and set `failed`, so a codec needs only one check at its end. Reads after a
+ * failure return zero. Thread: the caller's. Pure. Memory: borrowed. */
 #ifndef HR_BASE_LE_H
 #define HR_BASE_LE_H
 
@@ -37,7 +37,7 @@ static inline struct hr_le_reader hr_le_reader_of(struct hr_span span)
     return (struct hr_le_reader){span.at, span.bytes, 0, false};
 }
 
-/* Was everything read, and nothing missing? */
+/* True if all bytes were read and no read failed. */
 static inline bool hr_le_is_at_end(const struct hr_le_reader *reader)
 {
     return !reader->failed && reader->used == reader->bytes;
@@ -55,7 +55,7 @@ static inline void hr_le_write_bytes(struct hr_le_writer *writer, const void *da
     }
 }
 
-/* The next bytes, where they lie; an empty span where there are not as many. */
+/* Returns the next bytes without copying, or an empty span if there are too few. */
 static inline struct hr_span hr_le_read_bytes(struct hr_le_reader *reader, size_t bytes)
 {
     if (reader->failed || bytes > reader->bytes - reader->used) {
@@ -67,8 +67,7 @@ static inline struct hr_span hr_le_read_bytes(struct hr_le_reader *reader, size_
     return span;
 }
 
-/* The low `bytes` bytes of value, 1 to 8. Callers know how many when they are compiled, so that it is one store, and to
- * read them one load: every packet is made of these. */
+/* The low `bytes` bytes of value, 1 to 8. Callers pass a constant, so this compiles to one store or load. */
 static inline void hr_le_write_uint(struct hr_le_writer *writer, uint64_t value, size_t bytes)
 {
     const uint64_t low_first = htole64(value);

@@ -1,5 +1,5 @@
-/* Load: bytes at any address as numbers, the same on every machine: little-endian, where the name does not say else.
- * Thread: any. Pure. Reads the bytes that are named and none beside them. */
+/* Load: reads integers from unaligned addresses, little-endian unless the name says otherwise.
+ * Thread: any. Pure. Reads only the given bytes. */
 #ifndef HR_BASE_LOAD_H
 #define HR_BASE_LOAD_H
 
@@ -29,7 +29,7 @@ static inline uint32_t hr_load32(const void *at)
     return le32toh(value);
 }
 
-/* The number that 0 to 7 bytes make. Without a loop: parts that overlap say the same where they do. */
+/* Reads 0 to 7 bytes without a loop, by combining loads that may overlap. */
 static inline uint64_t hr_load_short(const void *at, size_t bytes)
 {
     const uint8_t *byte = at;

@@ -4,18 +4,18 @@
 
 #include "base/assert.h"
 
-/* A message lies behind this, padded to a multiple of 8. */
+/* Precedes each message, which is padded to a multiple of 8. */
 struct head {
     uint32_t bytes;
     uint8_t kind;
-    uint8_t skips; /* there is no message here: the next one is at the memory's start */
+    uint8_t skips; /* no message here: the next one is at the start of the memory */
     uint8_t unused[2];
 };
 
 static_assert(sizeof(struct head) == 8, "heads stay on multiples of 8, and one fits into any rest");
 
-/* An empty ring that has come so far begins anew. */
-#define LOOSE_BYTES 16384U
+/* An empty ring past this offset wraps early. */
+#define EARLY_WRAP_BYTES 16384U
 
 void hr_ring_init(struct hr_ring *ring, void *memory, uint32_t bytes_max)
 {
@@ -33,17 +33,17 @@ static uint64_t padded(size_t bytes)
     return (sizeof(struct head) + bytes + 7) & ~(uint64_t)7;
 }
 
-static uint64_t place_of(const struct hr_ring *ring, uint64_t position)
+static uint64_t offset_of(const struct hr_ring *ring, uint64_t position)
 {
     return position & (ring->bytes_max - 1);
 }
 
-/* How much of the memory's end must be skipped before a message that takes `need`. */
+/* The bytes to skip at the end of the memory before a message that takes `need`. */
 static uint64_t skip_of(const struct hr_ring *ring, uint64_t need)
 {
-    uint64_t place = place_of(ring, ring->put);
-    bool is_loose = ring->free_from == ring->put && place >= LOOSE_BYTES && place >= need;
-    return is_loose || ring->bytes_max - place < need ? ring->bytes_max - place : 0;
+    uint64_t offset = offset_of(ring, ring->put);
+    bool wraps_early = ring->free_from == ring->put && offset >= EARLY_WRAP_BYTES && offset >= need;
+    return wraps_early || ring->bytes_max - offset < need ? ring->bytes_max - offset : 0;
 }
 
 static bool has_room(const struct hr_ring *ring, uint64_t need)
@@ -70,10 +70,10 @@ bool hr_ring_put(struct hr_ring *ring, uint8_t kind, struct hr_span body)
     const struct head head = {.bytes = (uint32_t)body.bytes, .kind = kind}, skip = {.skips = 1};
     uint64_t skipped = skip_of(ring, padded(body.bytes));
     if (skipped > 0) {
-        memcpy(ring->memory + place_of(ring, ring->put), &skip, sizeof(skip));
+        memcpy(ring->memory + offset_of(ring, ring->put), &skip, sizeof(skip));
         ring->put += skipped;
     }
-    uint8_t *at = ring->memory + place_of(ring, ring->put);
+    uint8_t *at = ring->memory + offset_of(ring, ring->put);
     memcpy(at, &head, sizeof(head));
     if (body.bytes > 0) {
         memcpy(at + sizeof(head), body.at, body.bytes);
@@ -92,7 +92,7 @@ bool hr_ring_publish(struct hr_ring *ring)
     return true;
 }
 
-/* Where there is nothing more, all that was taken is given back. */
+/* Releases the consumed memory when it reaches the last known message. */
 bool hr_ring_has_next(struct hr_ring *ring)
 {
     if (ring->taken != ring->there_to) {
@@ -111,13 +111,13 @@ bool hr_ring_next(struct hr_ring *ring, uint8_t *ret_kind, struct hr_span *ret_b
     if (!hr_ring_has_next(ring)) {
         return false;
     }
-    memcpy(&head, ring->memory + place_of(ring, ring->taken), sizeof(head));
-    if (head.skips != 0) { /* a message follows it: both were published together */
-        ring->taken += ring->bytes_max - place_of(ring, ring->taken);
+    memcpy(&head, ring->memory + offset_of(ring, ring->taken), sizeof(head));
+    if (head.skips != 0) { /* a message follows: both were published together */
+        ring->taken += ring->bytes_max - offset_of(ring, ring->taken);
         memcpy(&head, ring->memory, sizeof(head));
     }
     *ret_kind = head.kind;
-    *ret_body = (struct hr_span){(const char *)ring->memory + place_of(ring, ring->taken) + sizeof(head), head.bytes};
+    *ret_body = (struct hr_span){(const char *)ring->memory + offset_of(ring, ring->taken) + sizeof(head), head.bytes};
     ring->taken += padded(head.bytes);
     return true;
 }

@@ -20,14 +20,14 @@ static inline uint64_t hr_rng_next(struct hr_rng *rng)
     return z ^ (z >> 31);
 }
 
-/* A number in [0, n). Requires: n > 0. The modulo's bias is below n / 2^64. */
+/* A number in [0, n). The bias of the modulo is below n / 2^64. */
 static inline uint64_t hr_rng_below(struct hr_rng *rng, uint64_t n)
 {
     hr_assert(n > 0);
     return hr_rng_next(rng) % n;
 }
 
-/* True in num of den cases. */
+/* True with probability num / den. */
 static inline bool hr_rng_chance(struct hr_rng *rng, uint64_t num, uint64_t den)
 {
     return hr_rng_below(rng, den) < num;

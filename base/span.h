@@ -1,4 +1,4 @@
-/* Span: borrowed bytes and how many. Not NUL-terminated; the owner outlives it. */
+/* Span: borrowed bytes with a length. Not NUL-terminated; the owner must outlive it. */
 #ifndef HR_BASE_SPAN_H
 #define HR_BASE_SPAN_H
 
@@ -14,7 +14,7 @@ struct hr_span {
 /* A span over a string literal. */
 #define HR_SPAN(literal) ((struct hr_span){(literal), sizeof(literal) - 1})
 
-/* Is the text, which is known to be as long, this literal? Compared in a few words, without a call. */
+/* True if the text equals the literal. The caller has checked its length. Compiles to inline comparisons. */
 #define HR_SPAN_IS(text, literal) (memcmp((text).at, (literal), sizeof(literal) - 1) == 0)
 
 static inline struct hr_span hr_span_of(const char *text)

@@ -24,13 +24,13 @@ struct hr_u128 {
     ensures hr_u128_value(\result) == a * b; */
 static inline struct hr_u128 hr_u128_mul(uint64_t a, uint64_t b);
 
-/* a + b. Requires: the sum is below 2^128. */
+/* a + b. The sum must be below 2^128. */
 /*@ requires hr_u128_value(a) + hr_u128_value(b) < 0x100000000000000000000000000000000;
     assigns \nothing;
     ensures hr_u128_value(\result) == hr_u128_value(a) + hr_u128_value(b); */
 static inline struct hr_u128 hr_u128_add(struct hr_u128 a, struct hr_u128 b);
 
-/* a - b, or 0 where b is larger. */
+/* a - b, or 0 if b is larger. */
 /*@ assigns \nothing;
     ensures hr_u128_value(\result) == \max(0, hr_u128_value(a) - hr_u128_value(b)); */
 static inline struct hr_u128 hr_u128_sub_floor(struct hr_u128 a, struct hr_u128 b);
@@ -43,19 +43,19 @@ static inline bool hr_u128_le(struct hr_u128 a, struct hr_u128 b);
     ensures \result <==> hr_u128_value(a) == 0; */
 static inline bool hr_u128_is_zero(struct hr_u128 a);
 
-/* floor(a / b). Requires: b > 0. */
+/* floor(a / b), for b > 0. */
 /*@ requires b > 0;
     assigns \nothing;
     ensures hr_u128_value(\result) * b <= hr_u128_value(a) < (hr_u128_value(\result) + 1) * b; */
 static inline struct hr_u128 hr_u128_div(struct hr_u128 a, uint64_t b);
 
-/* ceil(a / b). Requires: b > 0. */
+/* ceil(a / b), for b > 0. */
 /*@ requires b > 0;
     assigns \nothing;
     ensures (hr_u128_value(\result) - 1) * b < hr_u128_value(a) <= hr_u128_value(\result) * b; */
 static inline struct hr_u128 hr_u128_div_ceil(struct hr_u128 a, uint64_t b);
 
-/* a, or max where a is larger. */
+/* min(a, max). */
 /*@ assigns \nothing;
     ensures \result == \min(hr_u128_value(a), max); */
 static inline uint64_t hr_u128_saturate(struct hr_u128 a, uint64_t max);

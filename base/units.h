@@ -1,10 +1,9 @@
 /* Units of time, and the bounds of every number that users can send or receive.
  *
- * Two clocks, two types:
- *   hr_ns          steady time: nanoseconds, anchored to Unix time once at start, never runs backwards.
- *                  Rates and windows live on it.
- *   struct hr_wall wall time: nanoseconds of Unix time as the machine's clock shows it; it may step either
- *                  way. Only calendar periods look at it. A struct, so that the two cannot be mixed up. */
+ * There are two clocks, with distinct types so that they cannot be mixed up:
+ *   hr_ns           steady time in nanoseconds: anchored to Unix time at start, and monotonic. Rates and windows use
+ *   it.
+ *   struct hr_wall  Unix time in nanoseconds by the machine's clock, which may step. Only calendar periods use it. */
 #ifndef HR_BASE_UNITS_H
 #define HR_BASE_UNITS_H
 
@@ -17,7 +16,7 @@ struct hr_wall {
     int64_t ns;
 };
 
-/* One instant as both clocks show it. It arrives with each event; nothing inside asks for it. */
+/* One instant on both clocks. It is passed in with each event; pure code never reads a clock. */
 struct hr_now {
     hr_ns steady;
     struct hr_wall wall;
@@ -28,8 +27,8 @@ struct hr_now {
 #define HR_NS_PER_S INT64_C(1000000000)
 #define HR_S_PER_DAY INT64_C(86400)
 
-/* Instants lie in [0, HR_TIME_NS_MAX]: 1970 to 2255. The room above, up to 2^63, holds any end of a window
- * or expiry of a lease that is computed from an instant, so that no such sum can overflow. */
+/* Instants lie in [0, HR_TIME_NS_MAX]: 1970 to 2255. The room up to 2^63 holds any window end or lease expiry computed
+ * from an instant, so those sums cannot overflow. */
 #define HR_TIME_NS_MAX (INT64_C(9000000000) * HR_NS_PER_S)
 
 /* The longest period of a rate and the longest ttl of a lease: 366 days. */
@@ -51,8 +50,7 @@ static inline int64_t hr_clamp_time(int64_t ns)
     return ns > HR_TIME_NS_MAX ? HR_TIME_NS_MAX : ns;
 }
 
-/* The next whole multiple of `every` after now. What is done on beats is done together: a node that has little to do
- * is woken less often. */
+/* The next multiple of `every` after now. Aligned timers fire together, so an idle node wakes less often. */
 static inline hr_ns hr_next_beat(hr_ns now, hr_ns every)
 {
     return (now / every + 1) * every;

@@ -1,7 +1,7 @@
 #include "base/utf8.h"
 
-/* The bytes of the UTF-8 sequence that begins here; 0 where none does (RFC 3629, section 4): no overlong form, no
- * surrogate, nothing above U+10FFFF. The first byte narrows what the second may be. */
+/* The length of the UTF-8 sequence at `at`, or 0 if it is invalid (RFC 3629, section 4). The first byte narrows the
+ * range of the second, which excludes overlong forms, surrogates and anything above U+10FFFF. */
 static size_t sequence_bytes(const unsigned char *at, size_t left)
 {
     unsigned first = at[0], low = 0x80, high = 0xbf;

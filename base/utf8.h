@@ -8,18 +8,17 @@
 #include "base/load.h"
 #include "base/span.h"
 
-/* No overlong form, no surrogate, nothing above U+10FFFF, nothing cut off. NUL is valid. */
+/* Rejects overlong forms, surrogates, anything above U+10FFFF, and truncated sequences. NUL is valid. */
 bool hr_utf8_is_valid(struct hr_span text);
 
-/* Eight bytes: is each one of ASCII, and none NUL? Taking 1 from each byte sets its highest bit only where it was 0;
- * the borrow of a 0 can mislead only the bytes above it, when the answer is no already. */
+/* True if all eight bytes are ASCII and not NUL. Subtracting 1 sets the top bit of an ASCII byte only if it is 0. The
+ * borrow affects higher bytes, but the result is false by then. */
 static inline bool hr_utf8_word_is_plain(uint64_t word)
 {
     return (((word - UINT64_C(0x0101010101010101)) | word) & UINT64_C(0x8080808080808080)) == 0;
 }
 
-/* Is it nothing but ASCII without NUL, as most texts are? By eight bytes at a time; the last eight may overlap those
- * before them. */
+/* True if the text is ASCII without NUL. Checks eight bytes at a time; the last eight may overlap earlier ones. */
 static inline bool hr_utf8_is_plain(struct hr_span text)
 {
     if (text.bytes < 8) {

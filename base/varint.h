@@ -1,4 +1,4 @@
-/* Varint: an unsigned integer in seven bits a byte, the lowest first, on the writer and reader of le.h. Pure. */
+/* Varint: unsigned LEB128, on the writer and reader of le.h. Pure. */
 #ifndef HR_BASE_VARINT_H
 #define HR_BASE_VARINT_H
 
@@ -6,7 +6,7 @@
 
 #define HR_VARINT_BYTES_MAX 10
 
-/* Requires room for HR_VARINT_BYTES_MAX. Returns the end. */
+/* `at` must have room for HR_VARINT_BYTES_MAX. Returns the end. */
 static inline uint8_t *hr_varint_put(uint8_t *at, uint64_t value)
 {
     while (value >= 0x80) {
@@ -17,7 +17,7 @@ static inline uint8_t *hr_varint_put(uint8_t *at, uint64_t value)
     return at;
 }
 
-/* Fails unless there is room for the longest. */
+/* Fails unless there is room for HR_VARINT_BYTES_MAX. */
 static inline void hr_varint_write(struct hr_le_writer *out, uint64_t value)
 {
     out->failed |= out->bytes_max - out->used < HR_VARINT_BYTES_MAX;
