@@ -1,6 +1,7 @@
 #include <math.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "chaos/strict_sim/world.h"
 
 #define BIN_NS (50 * HR_NS_PER_MS)
@@ -169,7 +170,7 @@ static uint64_t spend_share(struct cap_world *world, uint32_t k, uint64_t offere
     if (world->checks) {
         cap_audit_private(world, k);
     }
-    uint64_t left = hr_share_remaining(&region->share, scale), admitted = offered < left ? offered : left;
+    uint64_t left = hr_share_remaining(&region->share, scale), admitted = hr_min(offered, left);
     hr_share_ask(&region->share, scale, offered);
     hr_share_take(&region->share, scale, admitted);
     region->private_level -= (int64_t)admitted << scale->shift;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/defect.h"
+#include "base/minmax.h"
 #include "chaos/strict_sim/table.h"
 
 static const char USAGE[] =
@@ -32,7 +33,7 @@ static void print_row(const struct cap_scenario *s, const struct cap_result *res
         (void)snprintf(settle, sizeof settle, "%.2f", (double)result->settle / 1e9);
     }
     (void)printf("| %s | %" PRIi64 " | %.2f | %s | %.1f | %" PRIu64 " | %" PRIu64 " |%s\n", s->name,
-                 result->over_units > 0 ? result->over_units : 0, (double)result->utilisation_permyriad / 100, settle,
+                 hr_max(result->over_units, 0), (double)result->utilisation_permyriad / 100, settle,
                  (double)result->records_per_s_x10 / 10, result->record_bytes_per_s, result->bytes_per_s,
                  is_missed ? " MISSED" : "");
 }
@@ -49,7 +50,7 @@ static struct cap_result run_seeds(const struct cap_scenario *scenario, uint64_t
                          (double)world.violated_at / 1e9);
             *ret_is_broken = true;
         }
-        sum.over_units = one.over_units > sum.over_units ? one.over_units : sum.over_units;
+        sum.over_units = hr_max(one.over_units, sum.over_units);
         sum.utilisation_permyriad += one.utilisation_permyriad;
         sum.records_per_s_x10 += one.records_per_s_x10;
         sum.record_bytes_per_s += one.record_bytes_per_s;

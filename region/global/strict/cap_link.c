@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/defect.h"
+#include "base/minmax.h"
 
 /* A link is lossy if more than one message in this many is missing. */
 #define LOSSY_PART 12U
@@ -21,7 +22,7 @@ struct hr_cap_times hr_cap_times_of(hr_ns tick, hr_ns lease)
         .lease_void = lease + lease / 250 + HR_NS_PER_MS,
         .retry = retry > 300 * HR_NS_PER_MS ? retry : 300 * HR_NS_PER_MS,
         .grace = 400 * HR_NS_PER_MS,
-        .quiet = quiet > tick ? quiet : tick,
+        .quiet = hr_max(quiet, tick),
     };
 }
 
@@ -64,7 +65,7 @@ void hr_cap_link_advance(struct hr_cap_link *link, const struct hr_cap_times *ti
 void hr_cap_link_cut(struct hr_cap_link *link, const struct hr_cap_times *times)
 {
     hr_ns until = link->echoed_at + times->lease_void;
-    link->stale_until = until > link->stale_until ? until : link->stale_until;
+    link->stale_until = hr_max(until, link->stale_until);
     open_session(link);
 }
 
@@ -97,7 +98,7 @@ static void note_round(struct hr_cap_link *link, const struct hr_cap_times *time
 {
     hr_ns faded = link->round - link->round / 8;
     if (took < times->lease) { /* otherwise the echo was held back */
-        link->round = took > faded ? took : faded;
+        link->round = hr_max(took, faded);
     }
 }
 
@@ -114,7 +115,7 @@ static void adopt_session(struct hr_cap_link *link, const struct hr_cap_header *
 {
     if (header->session > link->peer_session) { /* the loans of the previous session are gone */
         link->peer_session = header->session;
-        link->lease_until = until > link->lease_until ? until : link->lease_until;
+        link->lease_until = hr_max(until, link->lease_until);
         link->is_lapsed = link->lease_until <= now;
     }
     if (header->session == link->peer_session && !link->is_lapsed && until > link->lease_until) {
@@ -143,8 +144,8 @@ enum hr_cap_heard hr_cap_link_receive(struct hr_cap_link *link, const struct hr_
         link->peer_is_established = header->is_established;
         link->is_wanted_there = header->is_wanted;
     }
-    link->peer_epoch = header->epoch > link->peer_epoch ? header->epoch : link->peer_epoch;
-    link->peer_low = header->low > link->peer_low ? header->low : link->peer_low;
+    link->peer_epoch = hr_max(header->epoch, link->peer_epoch);
+    link->peer_low = hr_max(header->low, link->peer_low);
     link->owes_ack |= header->is_wanted && header->known != link->incarnation;
     if (header->known != link->incarnation ||
         header->echo > now) { /* an echo from the future is not of this node's clock */
@@ -198,7 +199,7 @@ bool hr_cap_link_has_arrived(const struct hr_cap_link *link, uint32_t number)
 hr_ns hr_cap_link_retry(const struct hr_cap_link *link, const struct hr_cap_times *times)
 {
     hr_ns round = link->round + link->round / 4;
-    return round > times->retry ? round : times->retry;
+    return hr_max(round, times->retry);
 }
 
 bool hr_cap_link_is_lossy(const struct hr_cap_link *link)

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/defect.h"
+#include "base/minmax.h"
 #include "base/u128.h"
 #include "region/global/strict/cover_state.h"
 
@@ -110,7 +111,7 @@ static void charge_ahead(const struct hr_cover *cover, struct hr_cover_window *w
 {
     int64_t chunk = hr_max(1, hr_max(cover->rule->total / CHUNKS, cover->demand / DEMAND_CHUNKS));
     uint64_t asked = cover->escrow->asked, most = (uint64_t)cover->rule->total / ASKED_PART;
-    chunk = hr_max(chunk, hr_max((int64_t)cover->escrow->waiting, (int64_t)(asked < most ? asked : most)));
+    chunk = hr_max(chunk, hr_max((int64_t)cover->escrow->waiting, (int64_t)(hr_min(asked, most))));
     if (window->charged_wanted >= window->used + chunk) {
         return;
     }
@@ -332,7 +333,7 @@ bool hr_cover_receive(struct hr_cover *cover, uint32_t from, const struct hr_cov
         row->demand = record->demand;
     }
     row->is_owed |= record->asks || record->known_boot != window->boot;
-    row->low = record->low > row->low ? record->low : row->low;
+    row->low = hr_max(record->low, row->low);
     if (record->is_down && record->low > cover->low_inside[from]) {
         cover->low_inside[from] = record->low;
     }

@@ -1,4 +1,5 @@
 /* Moves a count (a quota, a fixed window, or concurrent usage) between the limiter's cache and the ledger. */
+#include "base/minmax.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
 /* A write reserves the recent demand, up to 1/ASKED_PART of the total, and after the first request 1/AHEAD_PART more.
@@ -114,7 +115,7 @@ bool hr_cap_count_reserve(struct hr_cap_keeper *keeper, struct hr_allocation *al
     if (entry == NULL || entry->is_writing || is_covered) {
         return entry != NULL; /* requests that still wait after that write reserve again */
     }
-    uint64_t most = (uint64_t)rule->total / ASKED_PART, asked = escrow->asked < most ? escrow->asked : most;
+    uint64_t most = (uint64_t)rule->total / ASKED_PART, asked = hr_min(escrow->asked, most);
     int64_t ahead = (int64_t)asked + (escrow->used > 0 ? rule->total / AHEAD_PART : 0);
     int64_t charged = hr_min((int64_t)escrow->permission, (int64_t)escrow->used + hr_max((int64_t)cost, ahead));
     entry->window.charged = entry->window.used = hr_max(entry->window.charged, charged);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "limiter/strict/allocations.h"
 #include "region/global/strict/keeper/cap_keeper_state.h"
 
@@ -25,7 +26,7 @@ static void make_room(struct hr_cap_keeper *keeper)
     for (uint32_t worker = 0; worker < keeper->config.worker_count; worker++) {
         struct hr_limiter *limiter = keeper->config.limiters[worker];
         uint32_t most = hr_limiter_usage(limiter).shares_max / 8;
-        hr_limiter_evict_allocations(limiter, most < SPARE_ALLOCATIONS ? most : SPARE_ALLOCATIONS, keeper->now);
+        hr_limiter_evict_allocations(limiter, hr_min(most, SPARE_ALLOCATIONS), keeper->now);
     }
 }
 
