@@ -21,7 +21,8 @@ key=$({
     inputs | xargs sha256sum
 } | sha256sum | cut -d ' ' -f 1)
 if [ ! -e "$passed/$key" ]; then
-    clang-tidy-14 -p "$build" --quiet --checks="$checks" "$file"
+    # The extra argument drops clang's count of suppressed warnings.
+    clang-tidy-14 -p "$build" --quiet --extra-arg=-fno-caret-diagnostics --checks="$checks" "$file"
     mkdir -p "$passed"
     : >"$passed/$key"
 fi
