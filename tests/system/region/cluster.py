@@ -2,8 +2,10 @@
 
 Nodes end by their process id. Each cluster listens on a loopback address of its own, so that clusters that run at the
 same time do not take each other's ports."""
+import itertools
 import os
 import random
+import re
 import secrets
 import selectors
 import shutil
@@ -198,8 +200,18 @@ class Node(Server):
             # pylint: disable-next=consider-using-with
             self.process = subprocess.Popen([self.cluster.program, "--config", self.file], stdin=subprocess.DEVNULL,
                                             stdout=subprocess.DEVNULL, stderr=log)
-        until(f"{self.name} listens", self.listens, START_S_MAX)
+        until(f"{self.name} listens", lambda: self.listens() and self.has_all_listeners(), START_S_MAX)
         return self
+
+    def has_all_listeners(self):
+        """A node opens its ports one by one. This asks the kernel, since a connection would show in the metrics."""
+        with open(self.file, encoding="utf-8") as file:
+            listen = "".join(line for line in file if line.startswith("listen:"))
+        wanted = {f"{int.from_bytes(socket.inet_aton(host), sys.byteorder):08X}:{int(port):04X}"
+                  for host, port in re.findall(r'"(\d+\.\d+\.\d+\.\d+):([1-9]\d*)"', listen)}
+        with open("/proc/net/tcp", encoding="ascii") as table:
+            rows = map(str.split, itertools.islice(table, 1, None))
+            return wanted <= {row[1] for row in itertools.takewhile(lambda row: row[3] == "0A", rows)}  # listed first
 
     def end(self, number):
         """Its exit status."""
