@@ -95,7 +95,7 @@ static void measure_denial(struct hr_meter *meter, const struct sample *sample)
     }
     for (uint32_t i = 0; i < decision->row_count && !sample->observation->is_degraded; i++) {
         const struct hr_row *row = &decision->rows[i];
-        if (!row->allowed && row->limit->rule.algorithm == HR_QUOTA && row->reason == HR_REASON_NONE &&
+        if (!row->allowed && hr_algorithm_has_calendar(row->limit->rule.algorithm) && row->reason == HR_REASON_NONE &&
             hr_row_mode(row) == HR_ENFORCE) {
             stats_of(meter, sample, row->limit)->exhausted += sample->weight;
         }
@@ -105,14 +105,14 @@ static void measure_denial(struct hr_meter *meter, const struct sample *sample)
 static void measure_level(const struct hr_meter *meter, const struct hr_row *row, const struct sample *sample)
 {
     uint64_t capacity = hr_row_capacity(row);
-    if (!row->allowed || capacity == 0 || row->limit->rule.algorithm == HR_RETRY_BUDGET) {
+    if (!row->allowed || capacity == 0 || hr_algorithm_has_twin(row->limit->rule.algorithm)) {
         return;
     }
     struct hr_limit_stats *stats = stats_of(meter, sample, row->limit);
     uint64_t left_ppm = hr_u128_saturate(hr_u128_div(hr_u128_mul(row->remaining, HR_PPM), capacity), HR_PPM);
     stats->near_misses += left_ppm <= HR_NEAR_MISS_PPM ? sample->weight : 0;
     distribute(&stats->level, &hr_level_bounds_ppm,
-               row->limit->rule.algorithm == HR_QUOTA ? left_ppm : HR_PPM - left_ppm, sample);
+               hr_algorithm_has_calendar(row->limit->rule.algorithm) ? left_ppm : HR_PPM - left_ppm, sample);
 }
 
 static bool has_denying_row(const struct hr_decision *decision)

@@ -77,10 +77,10 @@ static const struct {
 static unsigned kinds_of(const struct hr_metrics_limit *limit)
 {
     unsigned kinds = FOR_ALL | (limit->cap.is_global ? FOR_STRICT : 0) | (limit->is_loose ? FOR_LOOSE : 0);
-    if (limit->algorithm == HR_QUOTA) {
+    if (hr_algorithm_has_calendar(limit->algorithm)) {
         return kinds | FOR_QUOTAS | (limit->cap.is_global ? 0 : FOR_CENSUS);
     }
-    return kinds | (limit->algorithm == HR_CONCURRENCY ? FOR_SLOTS : FOR_RATES);
+    return kinds | (hr_algorithm_has_leases(limit->algorithm) ? FOR_SLOTS : FOR_RATES);
 }
 
 /* Returns the family's next limit from *cursor (0 at first), with `throttle` last. NULL: no more. */

@@ -121,7 +121,7 @@ static void pack_limit(const struct hr_limit *limit, struct hr_packer *out)
     hr_pack_text_field(out, "cap", hr_limit_is_strict(limit) ? "strict" : hr_limit_is_loose(limit) ? "loose" : "");
     hr_pack_number_field(out, "amount", limit->denies_all ? 0 : rule->rate > 0 ? rule->rate : rule->capacity);
     hr_pack_number_field(out, "period_us", rule->period_ns / 1000);
-    hr_pack_text_field(out, "unit", rule->algorithm == HR_QUOTA ? units[rule->unit] : "");
+    hr_pack_text_field(out, "unit", hr_algorithm_has_calendar(rule->algorithm) ? units[rule->unit] : "");
     hr_pack_key(out, "key");
     hr_pack_array(out, limit->key_count);
     for (uint32_t i = 0; i < limit->key_count; i++) {
