@@ -149,7 +149,7 @@ static bool declare_exhausted(struct hr_grantor *grantor, struct hr_granted_bloc
 {
     struct hr_outstanding *record = block->record;
     if (record->units > 0 || view->level.remaining > view->rule->capacity / 2 ||
-        view->rule->algorithm == HR_SLIDING_WINDOW) {
+        hr_algorithm_weighs_previous(view->rule->algorithm)) {
         return false;
     }
     uint64_t held = grantor->config.held(grantor->config.user, record->counter.id);

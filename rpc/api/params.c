@@ -332,23 +332,26 @@ static void write_lease(struct writing w, struct hr_id128 lease)
 
 static bool read_algorithm(struct reading *r, enum hr_algorithm *algorithm)
 {
-    static const struct {
-        struct hr_span name;
-        enum hr_algorithm algorithm;
-    } algorithms[] = {
-#define X(value, name, ...) {{(name), sizeof(name) - 1}, (value)},
-        HR_ALGORITHM_LIST(X)
+#define X(value, name, ...) {(name), sizeof(name) - 1},
+    static const struct hr_span names[] = {HR_ALGORITHM_LIST(X)};
 #undef X
-    };
     struct hr_span name = HR_SPAN("");
     bool is_text = hr_unpack_text(&r->in, &name) == HR_OK;
-    for (size_t i = 0; is_text && i < sizeof(algorithms) / sizeof(algorithms[0]); i++) {
-        if (hr_span_equal(algorithms[i].name, name) && hr_algorithm_has_rate(algorithms[i].algorithm)) {
-            *algorithm = algorithms[i].algorithm;
+    unsigned choices = 0;
+    for (unsigned i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        *algorithm = (enum hr_algorithm)i;
+        if (is_text && hr_span_equal(names[i], name) && hr_algorithm_has_rate(*algorithm)) {
             return true;
         }
+        choices |= (unsigned)hr_algorithm_has_rate(*algorithm) << i;
     }
-    return refuse_value(r, "token_bucket, gcra, leaky_bucket, fixed_window, sliding_window or sliding_log");
+    refuse_value(r, "");
+    while (choices != 0) {
+        hr_fault_add_text(r->fault, names[__builtin_ctz(choices)]);
+        choices &= choices - 1;
+        hr_fault_add(r->fault, choices == 0 ? "" : (choices & (choices - 1)) == 0 ? " or " : ", ");
+    }
+    return false;
 }
 
 static void write_algorithm(struct writing w, enum hr_algorithm algorithm)
@@ -614,8 +617,12 @@ static bool check_combination(struct reading *r)
     if ((params->present & P(ON_PARTITION)) != 0 && params->cap != HR_CAP_LOOSE) {
         return refuse(r, "on_partition needs cap: loose");
     }
-    if (params->scope == HR_SCOPE_GLOBAL && params->cap == HR_CAP_STRICT && params->algorithm == HR_SLIDING_LOG) {
-        return refuse(r, "a global sliding_log needs cap: loose"); /* as in a limits file */
+    if (params->scope == HR_SCOPE_GLOBAL && params->cap == HR_CAP_STRICT &&
+        !hr_algorithm_can_be_strict(params->algorithm)) {
+        refuse(r, "a global "); /* as in a limits file */
+        hr_fault_add(r->fault, hr_algorithm_name(params->algorithm));
+        hr_fault_add(r->fault, " needs cap: loose");
+        return false;
     }
     return true;
 }
