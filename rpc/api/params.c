@@ -135,7 +135,7 @@ static void write_flag(struct writing w, bool flag)
     hr_pack_bool(w.out, flag);
 }
 
-static bool read_whole(struct reading *r, uint64_t *whole)
+static inline bool read_whole(struct reading *r, uint64_t *whole)
 {
     return (unpack_whole(r, whole) && is_in_range(r, *whole)) || refuse_range(r, "a whole number");
 }
@@ -272,7 +272,7 @@ static inline bool skip_null(struct reading *r)
     return true;
 }
 
-static bool read_text(struct reading *r, struct hr_span *text)
+static inline bool read_text(struct reading *r, struct hr_span *text)
 {
     return (hr_unpack_text(&r->in, text) == HR_OK && is_in_range(r, text->bytes)) ||
            refuse_range(r, "text with a length in bytes");
@@ -550,18 +550,24 @@ static enum hr_param find_param(struct hr_span text)
 #undef X
 }
 
-static bool read_value(struct reading *r, enum hr_param param)
-{
-    r->params->present |= HR_PARAM_BIT(param);
-    r->param = &table[param];
-    switch ((int)param) {
-#define X(name, key, field, type, ...) \
-    case HR_PARAM_##name:              \
-        return read_##type(r, &r->params->field);
-        HR_PARAM_LIST(X)
-#undef X
+/* One small function for each parameter is quicker than a switch, which would need the stack frame of its largest case.
+ */
+#define X(name, key, field, type, ...)               \
+    static bool read_param_##name(struct reading *r) \
+    {                                                \
+        r->param = &table[HR_PARAM_##name];          \
+        return read_##type(r, &r->params->field);    \
     }
-    return false;
+HR_PARAM_LIST(X)
+#undef X
+
+static inline bool read_value(struct reading *r, enum hr_param param)
+{
+#define X(name, ...) read_param_##name,
+    static bool (*const readers[])(struct reading *) = {HR_PARAM_LIST(X)};
+#undef X
+    r->params->present |= HR_PARAM_BIT(param);
+    return readers[param](r);
 }
 
 static void write_value(struct writing w, enum hr_param param)
