@@ -89,7 +89,7 @@ class Rolling(case.Case):
         self.assertEqual(new.ask("limits.put", **calls["limits.put"])["name"], "priced")
 
     def test_new_parameters_do_not_reach_an_old_owner(self):
-        limits = "limits:\n  - {name: user, key: [user], rate: 9 per 366d}\n"
+        limits = "limits:\n  - {name: user, key: [user], algorithm: token_bucket, rate: 9 per 366d}\n"
         region = self.enterContext(cluster.Cluster(released(), self.folder, limits, size=2, deadline="1s"))
         new, old = region.start().nodes
         upgrade(new)
