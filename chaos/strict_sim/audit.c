@@ -1,5 +1,5 @@
-/* The invariants of the global caps, over all regions at one instant: what no region can see. Names as in
- * docs/STRICT-CAPS.md. Rates in units per period, depths and tokens in units. */
+/* The invariants of the strict caps, checked over all regions at one instant. I0 to I8 are for rates, J1 to J4 for
+ * counts. Rates are in units per period, depths and tokens in units. */
 #include "chaos/strict_sim/world.h"
 #include "region/global/strict/caps_state.h"
 #include "region/global/strict/cover_state.h"
@@ -8,7 +8,7 @@
 /* One region as the audit sees it. */
 struct view {
     hr_ns now;
-    const struct hr_lend *lend; /* NULL: its share goes alone */
+    const struct hr_lend *lend; /* NULL: not promoted */
     struct hr_bucket_size size, own;
     int64_t level;
 };
@@ -37,8 +37,8 @@ static void look(struct cap_world *world, uint32_t k, struct view *ret_view)
 static void check_alone(struct cap_world *world, uint32_t k, const struct view *view)
 {
     cap_world_fail(world, "I3 level above depth", view->level - view->size.cap);
-    cap_world_fail(world, "I3 level below nothing", -view->level);
-    cap_world_fail(world, "I1 own rate below nothing", -view->own.refill);
+    cap_world_fail(world, "I3 level below 0", -view->level);
+    cap_world_fail(world, "I1 own rate below 0", -view->own.refill);
     for (uint32_t j = 0; j < world->scenario->regions && view->lend != NULL; j++) {
         const struct hr_lend_loan *loan = &view->lend->loans[j];
         const struct hr_lend_debt *debt = &view->lend->debts[j];
@@ -76,9 +76,9 @@ static void check_base_share(struct cap_world *world, uint32_t k, const struct v
         used.refill += views[k].own.refill;
         used.cap += views[k].own.cap;
     }
-    cap_world_fail(world, "I1 home rate lent twice",
+    cap_world_fail(world, "I1 base rate lent twice",
                    used.refill - hr_max(base_shares[0].rate[k], base_shares[1].rate[k]));
-    cap_world_fail(world, "I2 home depth lent twice",
+    cap_world_fail(world, "I2 base depth lent twice",
                    used.cap - hr_max(base_shares[0].depth[k], base_shares[1].depth[k]));
 }
 
@@ -127,13 +127,13 @@ static void check_sums(struct cap_world *world, const struct view *views)
     const struct hr_lend_rule *before = &world->limits[0].lend, *now = &world->limits[1].lend;
     int64_t rate = all_new ? now->rate : hr_max(before->rate, now->rate);
     int64_t depth = all_new ? now->depth : hr_max(before->depth, now->depth);
-    cap_world_fail(world, "I4 all regions together mint more than the rate", sum.refill - rate);
+    cap_world_fail(world, "I4 all regions together refill more than the rate", sum.refill - rate);
     cap_world_fail(world, "I5 all depths together above the burst", sum.cap - depth);
-    cap_world_fail(world, "I6 tokens in buckets and on their way above the burst", tokens - depth);
+    cap_world_fail(world, "I6 tokens in buckets and in flight above the burst", tokens - depth);
 }
 
-/* I7: a bucket of the reserve alone, charged with all that the region admits, never holds more than the region's. No
- * promise is made while a config cut is being recalled. */
+/* I7: a model bucket that has only the reserve, and is charged with all that the region admits, never holds more than
+ * the region's bucket. This is not checked while loans are recalled for a new epoch. */
 void cap_audit_private(struct cap_world *world, uint32_t k)
 {
     struct cap_region *region = &world->regions[k];
@@ -157,7 +157,7 @@ void cap_audit_private(struct cap_world *world, uint32_t k)
     region->private_epoch = epoch;
     int64_t rate = hr_min(state.reserve_rate, region->private_rate);
     int64_t made = hr_mul_div(rate, now - region->private_at, (int64_t)world->limits[0].lend.scale.period_ns);
-    if (made > 0) { /* a remainder is dropped: the promise is less by it */
+    if (made > 0) { /* dropping the remainder only weakens the check */
         region->private_at = now;
         region->private_level = hr_min(state.reserve_depth, region->private_level + made);
     }
@@ -183,7 +183,7 @@ static void audit_lend(struct cap_world *world)
     check_sums(world, views);
 }
 
-/* J2: nobody has received more than was sent. */
+/* J2: no region has received more than was sent. */
 static void check_pair(struct cap_world *world, uint32_t i, uint32_t j, const struct hr_cover *from,
                        const struct hr_cover *to)
 {

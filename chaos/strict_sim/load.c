@@ -7,8 +7,8 @@
 #define BIN_NS (50 * HR_NS_PER_MS)
 #define MICRO UINT64_C(1000000)
 
-/* As many as come when so many millionths of a request are expected: a sum of sixteen and more draws, which is nearly
- * Poisson's and the same on every machine. */
+/* Draws a request count, given its expectation in millionths. A sum of 16 or more draws is nearly Poisson, and the same
+ * on every machine. */
 uint64_t cap_load_draw(struct hr_rng *rng, uint64_t micro_expected)
 {
     uint64_t whole = micro_expected / MICRO, draws = whole < 12 ? 16 + 4 * whole : 64, each = micro_expected / draws;
@@ -106,7 +106,7 @@ static void set_rates(struct cap_world *world)
     }
 }
 
-/* Brings the ideal bucket and the backlog to now. The drift of clocks is on the backlog's side. */
+/* Advances the ideal bucket and the backlog to now. The backlog drains faster by the largest clock drift. */
 static void count_time(struct cap_world *world)
 {
     const struct cap_scenario *s = world->scenario;

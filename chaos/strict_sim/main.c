@@ -38,7 +38,7 @@ static void print_row(const struct cap_scenario *s, const struct cap_result *res
                  is_missed ? " MISSED" : "");
 }
 
-/* Means over the seeds; the worst of what is over, and of what it took to settle. */
+/* Means over the seeds, but the worst overshoot and settling time. */
 static struct cap_result run_seeds(const struct cap_scenario *scenario, uint64_t seeds, bool *ret_is_broken)
 {
     struct cap_result sum = {.over_units = INT64_MIN};
@@ -84,7 +84,7 @@ static int run_table(int only, uint64_t seeds)
     return is_bad;
 }
 
-/* True: the schedule broke an invariant. */
+/* True if the schedule broke an invariant. */
 static bool run_schedule(uint64_t seed, bool is_cover)
 {
     struct cap_scenario scenario;

@@ -1,16 +1,15 @@
-/* After the last fault. First there is nothing to do, for as long as leases and quarantines may last; then all regions
- * ask for more than the cap, and are to get it; then nobody asks any more, and nothing may be left: no hot counter, and
- * no message. */
+/* Liveness after the last fault, in three phases. Idle, until leases and quarantines have ended. Busy: all regions ask
+ * for more than the cap, and must get the whole rate. Silent: no counter may stay promoted, and no message may be
+ * sent. */
 #include "chaos/strict_sim/world.h"
 
 #define BIN_NS (50 * HR_NS_PER_MS) /* of load.c */
 #define IDLE_NS (100 * HR_NS_PER_MS)
 #define BUSY_NS (4 * HR_NS_PER_S)
 #define SILENCE_NS (5 * HR_NS_PER_S)
-#define KEEP_NS \
-    (50 * HR_NS_PER_S) /* how long region/global/strict/caps_messages.c keeps links warm, and then what is cold */
+#define KEEP_NS (50 * HR_NS_PER_S) /* how long caps_messages.c keeps links up and counters promoted */
 
-/* Fewer tokens than this say nothing; nor do buckets that overflow between two looks at the load. */
+/* Utilisation is not checked with fewer tokens, or if buckets overflow within a few load steps. */
 #define TOKENS_MIN 400
 #define LOOKS_MIN 4
 
@@ -25,7 +24,7 @@ static hr_ns busy_from(const struct cap_scenario *s)
     return s->duration + s->duration / 8 + 2 * void_ns(s) + 4 * HR_NS_PER_S;
 }
 
-/* Demands are averaged over four tokens' time where that is long. */
+/* A slow limit averages its demand over the time of four tokens. */
 static hr_ns silent_from(const struct cap_scenario *s)
 {
     uint64_t slowest = s->rate > 1 ? s->rate / 2 : 1; /* an epoch may have halved it */
@@ -45,8 +44,7 @@ uint64_t cap_rest_offered(const struct cap_world *world)
     return is_busy ? cap_load_cap(s) * 3 / 2 / s->regions : 0;
 }
 
-/* A lease that is shorter than it may be (region/global/strict/cap_link.h) lapses again and again: the bounds hold, and
- * no more. */
+/* A lease below its minimum (region/global/strict/cap_link.h) keeps lapsing. The bounds hold, but liveness does not. */
 static bool is_lease_long_enough(const struct cap_scenario *s)
 {
     hr_ns delay = s->delay + s->delay * s->jitter_permille / 1000;
@@ -54,7 +52,7 @@ static bool is_lease_long_enough(const struct cap_scenario *s)
     return s->lease >= 6 * s->tick && s->lease >= 2 * delay;
 }
 
-/* In the second half of the busy time all of the rate is used, in the epoch that holds now. */
+/* L1: in the second half of the busy phase, the rate of the current epoch is used. */
 static void look_at_use(struct cap_world *world)
 {
     const struct cap_scenario *s = world->scenario;
@@ -90,7 +88,7 @@ static void look_at_silence(struct cap_world *world)
     }
 }
 
-/* Where nothing is asked for, looks are rare. */
+/* Load steps are longer while there is no demand. */
 hr_ns cap_rest_step(const struct cap_world *world)
 {
     const struct cap_scenario *s = world->scenario;
@@ -99,7 +97,7 @@ hr_ns cap_rest_step(const struct cap_world *world)
     return is_idle ? IDLE_NS : s->step;
 }
 
-/* Is this the first look at the load at or after the instant? */
+/* True in the first load step at or after the instant. */
 static bool is_at(const struct cap_world *world, hr_ns at)
 {
     return world->now >= at && world->now < at + cap_rest_step(world);

@@ -5,8 +5,8 @@
 #define MS HR_NS_PER_MS
 #define S HR_NS_PER_S
 
-/* What differs from row to row; 0 is the usual: five regions, 80 ms one way, messages every 100 ms, R = 1000 a second
- * and B = 1000, or a quota of 10,000 in 300 s, offered one and a half times over. */
+/* A scenario. Fields that are 0 get the defaults: five regions, 80 ms one way, messages every 100 ms, R = 1000 a second
+ * and B = 1000 or a quota of 10,000 in 300 s, and a demand of 1.5 times the cap. */
 struct row {
     const char *name;
     enum { RATE, QUOTA, WINDOW } kind;
@@ -222,8 +222,7 @@ static void draw_fault(struct hr_rng *rng, const struct cap_scenario *s, struct 
     *ret_fault = (struct cap_fault){kind, who, from, from + length};
 }
 
-/* Of crashes every third brings another with it, in another region: who has just begun hears from who has just begun.
- */
+/* One crash in three is followed by another in a different region, so that two new boots meet. */
 static void draw_faults(struct hr_rng *rng, struct cap_scenario *s)
 {
     uint32_t count = 2 + one_of(rng, 10);

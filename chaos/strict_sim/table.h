@@ -4,7 +4,7 @@
 
 #include "chaos/strict_sim/world.h"
 
-/* What a scenario is held to; 0: nothing. */
+/* The goals of a scenario; 0: none. */
 struct cap_goal {
     uint32_t utilisation_permyriad;
     hr_ns settle;

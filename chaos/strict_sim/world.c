@@ -12,13 +12,13 @@
 
 /* ---- clocks and events ---- */
 
-/* A clock of its own origin, and slightly of its own rate. */
+/* Each region's clock has its own origin and drift. */
 hr_ns cap_world_clock(const struct cap_world *world, uint32_t k)
 {
     return hr_sim_clock_read(&world->regions[k].clock, world->now).steady;
 }
 
-/* When a region's clock will show a time: at the earliest instant at which it does. */
+/* The simulated time at which a region's clock will have reached `shown`. */
 static hr_ns when_shown(const struct cap_world *world, uint32_t k, hr_ns shown)
 {
     hr_ns left = shown - cap_world_clock(world, k);
@@ -60,20 +60,20 @@ static bool is_cut(const struct cap_world *world, uint32_t from, uint32_t to)
     return false;
 }
 
-/* J4: no region tells of units that it has given before its log knows. */
-static void check_log(struct cap_world *world, uint32_t from, uint32_t to, const struct hr_cover_record *told)
+/* J4: no region sends units before it has logged them. */
+static void check_log(struct cap_world *world, uint32_t from, uint32_t to, const struct hr_cover_record *sent)
 {
     const struct cap_region *region = &world->regions[from];
     int64_t logged = 0;
     for (uint32_t w = 0; w < HR_COVER_WINDOWS; w++) {
         const struct hr_cover_snapshot *snapshot = &region->disk[w].snapshot;
-        bool is_window = region->has_disk[w] && snapshot->label == told->label && snapshot->boot == told->boot;
+        bool is_window = region->has_disk[w] && snapshot->label == sent->label && snapshot->boot == sent->boot;
         logged = is_window ? hr_max(logged, snapshot->rows[to].out) : logged;
     }
-    cap_world_fail(world, "J4 units were given that the log does not know of", told->out - logged);
+    cap_world_fail(world, "J4 units were given that the log does not know of", sent->out - logged);
 }
 
-static void check_told(struct cap_world *world, uint32_t from, uint32_t to, struct hr_span message)
+static void check_sent(struct cap_world *world, uint32_t from, uint32_t to, struct hr_span message)
 {
     struct hr_cap_reader reader;
     struct hr_cap_header header;
@@ -92,7 +92,7 @@ static void send(struct cap_world *world, uint32_t from, const struct hr_peer_me
     const struct cap_scenario *s = world->scenario;
     uint32_t to = (uint32_t)packet->to - 1;
     if (world->checks && s->has_log) {
-        check_told(world, from, to, packet->body);
+        check_sent(world, from, to, packet->body);
     }
     if (is_cut(world, from, to)) {
         return;
@@ -240,7 +240,7 @@ static void start_writes(struct cap_world *world, uint32_t k)
     }
 }
 
-/* What is on the disk when a write ends; one that was in flight at a crash may or may not have got there. */
+/* Puts a completed write on the disk. A write that a restart overtakes is lost. */
 static void end_write(struct cap_world *world, const struct hr_sim_message *message)
 {
     struct cap_region *region = &world->regions[message->to];
@@ -440,7 +440,7 @@ static void carry_out(struct cap_world *world, const struct hr_sim_event *event)
     }
 }
 
-/* The message or the event that is due now. */
+/* Processes the message or event that is due now. */
 static void take_event(struct cap_world *world)
 {
     struct hr_sim_message message;

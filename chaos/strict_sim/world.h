@@ -1,6 +1,6 @@
-/* Cap world: one global counter over N regions in virtual time. Each region runs the product's own code
- * (region/global/strict/caps.h) behind its own clock; the network loses, doubles, delays and cuts; processes restart
- * without memory; disks forget what was not synced. Everything follows from the scenario and the seed.
+/* Cap world: one global counter over N regions in virtual time. Each region runs the product's code
+ * (region/global/strict/caps.h) on its own clock. The network loses, duplicates, delays and partitions; processes
+ * restart without memory; disks lose unsynced writes. A run is determined by its scenario and seed.
  *
  * Thread: one. Memory: from the heap, at init. */
 #ifndef HR_CHAOS_STRICT_SIM_WORLD_H
@@ -31,9 +31,9 @@ enum cap_load {
 };
 
 enum cap_fault_kind {
-    CAP_CUT,      /* region `who` from all, both ways */
-    CAP_DEAF,     /* it cannot hear */
-    CAP_MUTE,     /* it cannot be heard */
+    CAP_CUT,      /* region `who` is cut off in both directions */
+    CAP_DEAF,     /* it receives nothing */
+    CAP_MUTE,     /* its messages are lost */
     CAP_SPLIT,    /* the regions in the bits of `who` from the others */
     CAP_CRASH,    /* its process ends at `from`, another begins at `until` */
     CAP_NEW_EPOCH /* config changes at `from`, seen by each region within 3 s. who: 0 last joins, 1 last leaves, 2
@@ -53,8 +53,8 @@ struct cap_scenario {
     uint64_t rate, period_ns, burst; /* cover: `rate` is Q and period_ns the window's length; 0: no windows */
     uint32_t reserve_permille;
     bool reserve_decays, has_log;
-    hr_ns delay, tick, lease, duration, step; /* one way; G; T; of the run; between looks at the load */
-    bool comes_to_rest;                       /* after that: everything is to heal, to serve, and to fall silent */
+    hr_ns delay, tick, lease, duration, step; /* one-way delay; G; T; of the run; of the load */
+    bool comes_to_rest;                       /* check liveness after the run (rest.c) */
     uint32_t jitter_permille, loss_permille, double_permille, reorder_permille;
     uint32_t drift_ppm; /* clocks' rates differ by at most that */
     hr_ns skew;         /* cover: the wall clocks */
@@ -129,7 +129,7 @@ struct cap_world {
     uint64_t label_spent[CAP_LABELS_MAX], label_ideal[CAP_LABELS_MAX];
     uint64_t bin_admitted[16384], bin_ideal[16384]; /* of 50 ms */
     bool checks;
-    uint64_t messages_at_rest; /* when the world was to be silent */
+    uint64_t messages_at_rest; /* messages sent before the silent phase */
     char violation[120];       /* empty: none */
     hr_ns violated_at;
     int64_t violated_by;
@@ -140,7 +140,7 @@ void cap_world_free(struct cap_world *world);
 
 hr_ns cap_world_clock(const struct cap_world *world, uint32_t k);
 
-/* Notes the first violation: where something is too much by more than 0. */
+/* Records the first violation. cap_world_fail does so if `by` is above 0. */
 void cap_world_note(struct cap_world *world, const char *what, int64_t by);
 static inline void cap_world_fail(struct cap_world *world, const char *what, int64_t by)
 {
@@ -153,25 +153,25 @@ static inline void cap_world_fail(struct cap_world *world, const char *what, int
 void cap_audit(struct cap_world *world);
 void cap_audit_private(struct cap_world *world, uint32_t k);
 
-/* rest.c: what comes after the last fault. When the run ends; what is asked for of each region then, in
- * micro-requests a second; and whether all that was promised for a calm world has come true. */
+/* rest.c: the end of the run, each region's demand after the faults in micro-requests a second, and the liveness
+ * checks. */
 hr_ns cap_rest_end(const struct cap_scenario *scenario);
 uint64_t cap_rest_offered(const struct cap_world *world);
 void cap_rest_look(struct cap_world *world);
-hr_ns cap_rest_step(const struct cap_world *world); /* until the next look at the load */
+hr_ns cap_rest_step(const struct cap_world *world); /* time until the next load step */
 
 /* load.c */
 void cap_load_step(struct cap_world *world);
 uint64_t cap_load_cap(const struct cap_scenario *scenario);
 uint64_t cap_load_draw(struct hr_rng *rng, uint64_t micro_expected);
 
-/* What a run came to. */
+/* The figures of a run. */
 struct cap_result {
     uint64_t utilisation_permyriad; /* of the ideal central limiter */
     int64_t over_units;             /* above the bound: peak backlog less B, or spent less Q */
     hr_ns settle;                   /* after the worst move, until half a second has 90 % of the ideal; -1: never */
     uint64_t records_per_s_x10, record_bytes_per_s, bytes_per_s;
-    uint64_t worst_region_permyriad; /* admitted to ideal of the worst served region: not max-min */
+    uint64_t worst_region_permyriad; /* lowest ratio of admitted to ideal in any region; not max-min */
     uint64_t denied_in_reserve;
 };
 struct cap_result cap_world_result(const struct cap_world *world);
