@@ -10,7 +10,7 @@ endforeach()
 set_tests_properties(region/caps region/fallback region/memory region/start region/strangers PROPERTIES PROCESSORS 1)
 # The slowest start first, so that a parallel run does not end on one of them.
 set_tests_properties(region/caps region/changes PROPERTIES COST 100)
-headroom_label(slow region/strangers)
+headroom_label(slow region/memory region/strangers)
 
 # Each of these needs the machine to itself: full-length loads (--long), or the stated failover times (--strict).
 function(add_serial_test name subject option)

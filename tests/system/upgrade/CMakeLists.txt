@@ -14,3 +14,4 @@ foreach(subject IN ITEMS stores rolling start strict tls)
 endforeach()
 set_tests_properties(upgrade/rolling upgrade/start upgrade/strict upgrade/tls PROPERTIES FIXTURES_REQUIRED released)
 headroom_label(slow upgrade/start upgrade/strict upgrade/tls)
+set_tests_properties(upgrade/rolling PROPERTIES PROCESSORS 2) # its load does not slow down with the nodes

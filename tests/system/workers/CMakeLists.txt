@@ -11,3 +11,4 @@ add_test(NAME workers/kill9
 add_test(NAME workers/caps
          COMMAND "${Python3_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/caps.py" "$<TARGET_FILE_DIR:headroomd>")
 set_tests_properties(workers/2 workers/4 workers/kill9 workers/caps PROPERTIES LABELS workers TIMEOUT 300)
+headroom_label(slow workers/4)
