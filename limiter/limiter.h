@@ -111,19 +111,6 @@ bool hr_limiter_is_plain(const struct hr_limiter *limiter, const struct hr_prepa
  * a require_limit rule. */
 bool hr_limiter_needs_owner(const struct hr_limiter *limiter, const struct hr_prepared *prepared);
 
-/* Decides a request by an inline rule. `key` names the counter; the request's attributes are ignored. `limit` has a
- * rule with a rate, and must outlive the decision. A counter keeps what it has spent when its amount, burst or
- * durability changes. HR_E_TOO_MANY: too many different inline rules are in use. Other errors as for
- * hr_limiter_check. */
-HR_MUST enum hr_err hr_limiter_throttle(struct hr_limiter *limiter, const struct hr_limit *limit, struct hr_span key,
-                                        const struct hr_request *request, struct hr_now now,
-                                        struct hr_decision *ret_decision);
-
-/* Returns the cost of an admitted request to every limit that it touches, but no more than a counter has spent.
- * Concurrency limits are skipped: their slots end with the lease. HR_E_NOT_FOUND: nothing to refund. HR_E_TOO_MANY: as
- * for hr_limiter_check. */
-HR_MUST enum hr_err hr_limiter_refund(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now);
-
 /* Ends a slot lease early, or restarts its ttl. False: the lease is unknown or has ended. */
 bool hr_limiter_release(struct hr_limiter *limiter, struct hr_id128 lease, struct hr_now now);
 bool hr_limiter_renew(struct hr_limiter *limiter, struct hr_id128 lease, struct hr_now now, int64_t *ret_ttl_ms);

@@ -13,34 +13,22 @@
 #include "limiter/decide/throttle_key.h"
 #include "limiter/policy/status_set.h"
 
-/* Books the cost of work that is done, into debt if need be. Slots and retry budgets are not charged. */
-HR_MUST enum hr_err hr_limiter_charge(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now);
-
-/* hr_limiter_refund is declared in limiter.h. It uses the request's age_ms (refund.h). */
-
-/* Clears the counters and penalties of the request's `limits` for its key, and ends their leases. */
-HR_MUST enum hr_err hr_limiter_reset(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now);
-
-/* A report has two halves. The first counts a strike for each penalty whose on_status has this status: an HTTP status,
- * or HR_STATUS_TIMEOUT. The second feeds this limiter's breakers. */
-HR_MUST enum hr_err hr_limiter_report(struct hr_limiter *limiter, const struct hr_request *request, uint16_t status,
-                                      struct hr_now now);
-void hr_limiter_report_signals(struct hr_limiter *limiter, const struct hr_request *request, uint16_t status,
-                               struct hr_now now);
-
-/* For a key of hr_limiter_throttle. A reset clears the key under every rate, in O(distinct rates in use). */
-HR_MUST enum hr_err hr_limiter_refund_key(struct hr_limiter *limiter, const struct hr_limit *limit,
-                                          struct hr_throttle_key key, const struct hr_request *request,
-                                          struct hr_now now);
-HR_MUST enum hr_err hr_limiter_reset_key(struct hr_limiter *limiter, struct hr_span key, struct hr_now now);
-
-/* --- generic form, for routing --- */
-
-enum hr_adjust_kind { HR_ADJUST_NONE, HR_ADJUST_REFUND, HR_ADJUST_CHARGE, HR_ADJUST_RESET, HR_ADJUST_REPORT };
+enum hr_adjust_kind {
+    HR_ADJUST_NONE,
+    /* Returns the cost of a request that was admitted age_ms ago (refund.h), but no more than a counter has spent.
+     * Slots end with their lease instead. */
+    HR_ADJUST_REFUND,
+    /* Books the cost of work that is done, into debt if need be. Slots and retry budgets are not charged. */
+    HR_ADJUST_CHARGE,
+    /* Clears the counters and penalties of the request's `limits` for its key, and ends their leases. */
+    HR_ADJUST_RESET,
+    /* Counts a strike for each penalty whose on_status has the status. See also hr_limiter_report_signals. */
+    HR_ADJUST_REPORT,
+};
 
 struct hr_adjustment {
     enum hr_adjust_kind kind; /* NONE: it is a check */
-    uint16_t status;          /* of a report */
+    uint16_t status;          /* of a report: an HTTP status, or HR_STATUS_TIMEOUT */
 };
 
 HR_MUST enum hr_err hr_limiter_adjust(struct hr_limiter *limiter, const struct hr_request *request,
@@ -53,5 +41,15 @@ HR_MUST enum hr_err hr_limiter_adjust_part(struct hr_limiter *limiter, const str
 /* As hr_limiter_touches, but only the counters that the adjustment may change: most reports have none. */
 HR_MUST enum hr_err hr_limiter_touches_for(struct hr_limiter *limiter, const struct hr_request *request,
                                            struct hr_adjustment adjustment, struct hr_touches *ret_touches);
+
+/* The other half of a report: feeds this limiter's breakers. */
+void hr_limiter_report_signals(struct hr_limiter *limiter, const struct hr_request *request, uint16_t status,
+                               struct hr_now now);
+
+/* For a key of hr_limiter_throttle_key. A reset clears the key under every rate, in O(distinct rates in use). */
+HR_MUST enum hr_err hr_limiter_refund_key(struct hr_limiter *limiter, const struct hr_limit *limit,
+                                          struct hr_throttle_key key, const struct hr_request *request,
+                                          struct hr_now now);
+HR_MUST enum hr_err hr_limiter_reset_key(struct hr_limiter *limiter, struct hr_span key, struct hr_now now);
 
 #endif

@@ -1,16 +1,13 @@
 #include "limiter/adjust/refund.h"
 
+#include "base/assert.h"
+#include "base/minmax.h"
 #include "limiter/decide/counter.h"
-#include "limiter/strict/strict.h"
+#include "limiter/decide/model.h"
 
 /* Bounds the entries of one refund, since each costs a walk over the log. One charge is one entry, so more are needed
  * only if the caller sums several charges. */
 #define LOG_ENTRIES_MAX 64
-
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 static int64_t window_at(const struct hr_rule *rule, hr_ns at)
 {
@@ -21,10 +18,10 @@ static uint64_t bucket_units(const struct hr_rule *rule, uint64_t cost, hr_ns ag
 {
     uint64_t most = cost > rule->capacity ? cost : rule->capacity;
     uint64_t refill = hr_u128_saturate(hr_u128_div(hr_u128_mul((uint64_t)age_ns, rule->rate), rule->period_ns), most);
-    return least(cost, most - refill);
+    return hr_min(cost, most - refill);
 }
 
-/* The part of the cost that can still be in the counter. The windows of a strict cap use the wall clock. */
+/* The part of the cost that can still be in the counter. Without a cell, hr_model_refund checks the window. */
 static uint64_t units_left(const struct hr_touched *touched, hr_ns age_ns, const struct hr_context *context)
 {
     const struct hr_rule *rule = &touched->version->rule;
@@ -33,9 +30,8 @@ static uint64_t units_left(const struct hr_touched *touched, hr_ns age_ns, const
     }
     bool counts;
     hr_ns now = context->now.steady;
-    if (hr_limiter_has_no_cell(touched->version)) {
-        counts =
-            context->now.wall.ns - age_ns >= hr_allocation_window_of(rule, context->clock, context->now.wall).begin_ns;
+    if (!hr_version_has_cell(touched->version)) {
+        counts = true;
     } else if (rule->algorithm == HR_QUOTA) { /* with an anchor day each counter has a period of its own */
         counts = (context->now.wall.ns - age_ns) / HR_NS_PER_S >=
                  hr_period_numbered(rule->zone, rule->unit, touched->state->quota.period).begin_s;
@@ -47,10 +43,11 @@ static uint64_t units_left(const struct hr_touched *touched, hr_ns age_ns, const
     return counts ? touched->cost : 0;
 }
 
-/* The entry nearest to a time, preferring entries that hold the whole cost. Requires: the log is not empty. */
+/* The entry nearest to a time, preferring entries that hold the whole cost. */
 static struct hr_taken nearest_entry(const struct hr_sliding_log *log, const struct hr_log_pool *pool, hr_ns at,
                                      uint64_t cost)
 {
+    hr_assert(log->head != 0);
     struct hr_taken best = {0};
     hr_ns best_distance = INT64_MAX;
     for (uint32_t index = log->head; index != 0; index = pool->blocks[index].next) {
@@ -59,7 +56,7 @@ static struct hr_taken nearest_entry(const struct hr_sliding_log *log, const str
             hr_ns distance = block->at_ns[i] > at ? block->at_ns[i] - at : at - block->at_ns[i];
             bool holds_all = block->cost[i] >= cost;
             if (holds_all != (best.cost == cost) ? holds_all : distance < best_distance) {
-                best = (struct hr_taken){.cost = least(cost, block->cost[i]), .mark = block->at_ns[i]};
+                best = (struct hr_taken){.cost = hr_min(cost, block->cost[i]), .mark = block->at_ns[i]};
                 best_distance = distance;
             }
         }
@@ -73,7 +70,7 @@ static void refund_log(const struct hr_touched *touched, uint64_t units, hr_ns a
     union hr_state *state = &touched->cell->state;
     for (int i = 0; i < LOG_ENTRIES_MAX && units > 0 && state->sliding_log.used > 0; i++) {
         const struct hr_taken entry = nearest_entry(&state->sliding_log, context->logs, at, units);
-        hr_usage_note_refund(touched->cell, touched->version, entry.cost, context);
+        hr_model_note_refund(touched->cell, touched->version, entry.cost, context);
         (void)hr_algorithm(rule->algorithm)->undo(state, rule, &entry, context);
         units -= entry.cost;
     }
@@ -87,7 +84,7 @@ static bool refund_sliding_window(const struct hr_touched *touched, uint64_t uni
     union hr_state *state = &touched->cell->state;
     const struct hr_taken charge = {.cost = units, .mark = window_at(rule, at)};
     if (charge.mark == state->sliding_window.index) {
-        hr_usage_note_refund(touched->cell, touched->version, least(units, state->sliding_window.current), context);
+        hr_model_note_refund(touched->cell, touched->version, hr_min(units, state->sliding_window.current), context);
     }
     return hr_algorithm(rule->algorithm)->undo(state, rule, &charge, context);
 }
@@ -103,7 +100,7 @@ static bool refund_cell(const struct hr_touched *touched, uint64_t units, hr_ns 
         refund_log(touched, units, context->now.steady - age_ns, context);
         return true;
     }
-    hr_usage_note_refund(touched->cell, touched->version, units, context);
+    hr_model_note_refund(touched->cell, touched->version, units, context);
     hr_state_give_back(&touched->cell->state, rule, units, context);
     return true;
 }
@@ -116,10 +113,7 @@ bool hr_refund_counter(struct hr_limiter *limiter, struct hr_touched *touched, h
     if (units == 0) {
         return false;
     }
-    if (touched->allocation != NULL) {
-        hr_strict_judge(limiter, touched, units, false, context);
-    }
-    bool is_given = hr_strict_refund(touched, units, context);
+    bool is_given = hr_model_refund(limiter, touched, units, age_ns, context);
     if (touched->cell == NULL || hr_state_is_untouched(touched->state, rule, context)) {
         return is_given;
     }
@@ -127,6 +121,6 @@ bool hr_refund_counter(struct hr_limiter *limiter, struct hr_touched *touched, h
     if (!refund_cell(touched, units, age_ns, context)) {
         return is_given;
     }
-    hr_limiter_note_change(limiter, touched->cell, touched->version);
+    hr_cell_note_change(limiter, touched->cell, touched->version);
     return true;
 }

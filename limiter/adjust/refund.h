@@ -10,7 +10,8 @@
 #ifndef HR_LIMITER_ADJUST_REFUND_H
 #define HR_LIMITER_ADJUST_REFUND_H
 
-#include "limiter/limiter_state.h"
+#include "limiter/memory/cell.h"
+#include "limiter/resolved.h"
 
 /* The counter is open, and selected in the context. age_ns 0: refunds the newest units. False: nothing was refunded. */
 bool hr_refund_counter(struct hr_limiter *limiter, struct hr_touched *touched, hr_ns age_ns,

@@ -4,11 +4,11 @@
 #ifndef HR_LIMITER_DECIDE_FAST_PATH_H
 #define HR_LIMITER_DECIDE_FAST_PATH_H
 
-#include "limiter/limiter_state.h"
+#include "limiter/limiter.h"
+#include "limiter/resolved.h"
 
-/* Decides over limiter->touched. `now` comes from hr_limiter_set_time. False: nothing was charged, and the general path
- * must decide. */
-bool hr_fast_path_decide(struct hr_limiter *limiter, const struct hr_request *request, hr_ns now,
+/* Decides as of the limiter's time. False: nothing was charged, and the general path must decide. */
+bool hr_fast_path_decide(struct hr_limiter *limiter, struct hr_resolved *resolved, const struct hr_request *request,
                          struct hr_decision *decision);
 
 #endif

@@ -61,8 +61,8 @@ HR_MUST enum hr_err hr_limiter_touches(struct hr_limiter *limiter, const struct 
 HR_MUST bool hr_limiter_touches_prepared(const struct hr_limiter *limiter, const struct hr_prepared *prepared,
                                          struct hr_touches *ret_touches);
 
-/* Converts between hr_prepared and hr_counter. The first returns one counter of a prepared request. Requires: the
- * limits have not changed since. The second prepares a request for at most HR_PREPARED_TOUCHED_MAX counters; is_known
+/* Converts between hr_prepared and hr_counter. The first returns one counter of a prepared request, under the
+ * limits in force. The second prepares a request for at most HR_PREPARED_TOUCHED_MAX counters; is_known
  * is false if one of their limits is not in force. */
 struct hr_counter hr_limiter_prepared_counter(const struct hr_limiter *limiter, const struct hr_prepared *prepared,
                                               uint32_t number);
@@ -80,12 +80,6 @@ HR_MUST enum hr_err hr_limiter_take_part(struct hr_limiter *limiter, const struc
                                          struct hr_counters part, struct hr_now now, struct hr_decision *ret_decision,
                                          struct hr_taken *ret_taken, uint32_t *ret_taken_count);
 
-/* Decides the same counters again without resolving them, with another cost or without `peek`. The previous call to the
- * limiter must be a successful take_part. */
-HR_MUST enum hr_err hr_limiter_take_part_again(struct hr_limiter *limiter, const struct hr_request *request,
-                                               struct hr_now now, struct hr_decision *ret_decision,
-                                               struct hr_taken *ret_taken, uint32_t *ret_taken_count);
-
 /* Commits a charge. A trial (limit.h) is counted as admitted here; other requests were counted when charged. */
 void hr_limiter_keep(struct hr_limiter *limiter, const struct hr_taken *taken);
 
@@ -99,8 +93,14 @@ void hr_limiter_keep_denied(struct hr_limiter *limiter, const struct hr_taken *t
  * other requests have spent. */
 struct hr_u128 hr_limiter_give_back(struct hr_limiter *limiter, const struct hr_taken *taken, struct hr_now now);
 
-/* As hr_limiter_refund, for these counters alone; HR_E_NOT_FOUND also as for take_part. */
-HR_MUST enum hr_err hr_limiter_refund_part(struct hr_limiter *limiter, const struct hr_request *request,
-                                           struct hr_counters part, struct hr_now now);
+/* --- internal to the limiter --- */
+
+struct hr_resolved;
+
+/* hr_limiter_touches and hr_limiter_take_part for a request that is resolved already. */
+void hr_part_list(const struct hr_resolved *resolved, struct hr_touches *ret_touches);
+HR_MUST enum hr_err hr_part_take(struct hr_limiter *limiter, struct hr_resolved *resolved,
+                                 const struct hr_request *request, struct hr_decision *ret_decision,
+                                 struct hr_taken *ret_taken, uint32_t *ret_taken_count);
 
 #endif

@@ -1,5 +1,6 @@
 #include "limiter/decide/penalty.h"
 
+#include "limiter/decide/model.h"
 #include "limiter/memory/accounts.h"
 #include "limiter/memory/room.h"
 
@@ -16,7 +17,7 @@ static struct hr_id128 id_of(const struct hr_touched *touched)
 static struct hr_cell *find(struct hr_limiter *limiter, const struct hr_touched *touched, struct hr_context *context)
 {
     struct hr_cell *cell = hr_table_find(&limiter->table, id_of(touched));
-    const struct hr_version *version = cell == NULL ? NULL : hr_limiter_bring_up_to_date(limiter, cell, context);
+    const struct hr_version *version = cell == NULL ? NULL : hr_cell_update(limiter, cell, context);
     return version != NULL && version->rule.algorithm == HR_STRIKES ? cell : NULL;
 }
 
@@ -48,20 +49,20 @@ struct hr_penalty_effect hr_penalty_effect_of(struct hr_limiter *limiter, const 
     };
 }
 
-bool hr_penalty_has_room(const struct hr_limiter *limiter)
+bool hr_penalty_has_room(const struct hr_limiter *limiter, uint32_t counters)
 {
     if (!limiter->sizes.never_evicts) {
         return true;
     }
     struct hr_pool_use cells = hr_limiter_pool_use(limiter, HR_POOL_COUNTERS);
-    return cells.used + limiter->touched_count <= cells.max &&
-           hr_log_pool_available(&limiter->logs) >= limiter->touched_count;
+    return cells.used + counters <= cells.max && hr_log_pool_available(&limiter->logs) >= counters;
 }
 
 void hr_penalty_escalate(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)
 {
-    const struct hr_penalty *penalty = limiter->set->limits[limiter->versions.versions[cell->version].limit].penalty;
-    limiter->wants_flush |= hr_strikes_escalate(&cell->state.strikes, penalty, context->logs, context->now.steady);
+    const struct hr_penalty *penalty = limiter->set->limits[hr_cell_version(limiter, cell)->limit].penalty;
+    limiter->changes.wants_flush |=
+        hr_strikes_escalate(&cell->state.strikes, penalty, context->logs, context->now.steady);
 }
 
 /* The cell with room for one more strike, or NULL. */
@@ -69,21 +70,21 @@ static struct hr_cell *open_for_strike(struct hr_limiter *limiter, const struct 
                                        struct hr_context *context)
 {
     struct hr_version *version =
-        hr_versions_strikes(&limiter->versions, hr_limiter_base(limiter, touched->version), limiter->sweep_pass);
+        hr_versions_strikes(&limiter->versions, hr_limiter_base(limiter, touched->version), limiter->sweep.pass);
     if (version == NULL) {
         return NULL;
     }
     struct hr_cell *cell = hr_table_find(&limiter->table, id_of(touched));
     if (cell == NULL && hr_room_permits_new_log(limiter, version)) {
-        cell = hr_limiter_insert_cell(limiter, id_of(touched), version);
+        cell = hr_room_insert_cell(limiter, id_of(touched), version);
     }
     if (cell == NULL) {
         return NULL;
     }
-    if (hr_limiter_bring_up_to_date(limiter, cell, context) != version) { /* left by a penalty that was removed */
-        hr_state_clear(&cell->state, &limiter->versions.versions[cell->version].rule, context);
+    if (hr_cell_update(limiter, cell, context) != version) { /* left by a penalty that was removed */
+        hr_state_clear(&cell->state, &hr_cell_version(limiter, cell)->rule, context);
         hr_usage_forget(&limiter->usage, cell);
-        hr_limiter_set_version(limiter, cell, version);
+        hr_cell_set_version(limiter, cell, version);
         hr_context_select(context, version);
     }
     return hr_room_for_booking(limiter, cell, context);
@@ -95,11 +96,8 @@ bool hr_penalty_strike(struct hr_limiter *limiter, const struct hr_touched *touc
     if (cell == NULL) {
         return false;
     }
-    const struct hr_version *version = &limiter->versions.versions[cell->version];
-    hr_usage_note_take(cell, version, 1, context);
-    (void)hr_state_book(&cell->state, &version->rule, 1, context);
+    hr_model_book(limiter, cell, 1, HR_ENFORCE, context);
     hr_penalty_escalate(limiter, cell, context);
-    hr_limiter_note_change(limiter, cell, version);
     return true;
 }
 
@@ -117,14 +115,14 @@ bool hr_penalty_clear(struct hr_limiter *limiter, const struct hr_touched *touch
     if (cell == NULL) {
         return false;
     }
-    const struct hr_version *version = &limiter->versions.versions[cell->version];
+    const struct hr_version *version = hr_cell_version(limiter, cell);
     uint64_t strikes = hr_state_spent(&cell->state, &version->rule, context);
     if (strikes == 0) {
         return false;
     }
-    hr_usage_note_refund(cell, version, strikes, context);
+    hr_model_note_refund(cell, version, strikes, context);
     hr_state_clear(&cell->state, &version->rule, context);
-    hr_limiter_note_change(limiter, cell, version);
-    limiter->wants_flush = true;
+    hr_cell_note_change(limiter, cell, version);
+    limiter->changes.wants_flush = true;
     return true;
 }

@@ -6,14 +6,15 @@
 #ifndef HR_LIMITER_DECIDE_PENALTY_H
 #define HR_LIMITER_DECIDE_PENALTY_H
 
-#include "limiter/limiter_state.h"
+#include "limiter/memory/cell.h"
+#include "limiter/resolved.h"
 
 /* The touched limit must have a penalty. */
 struct hr_penalty_effect hr_penalty_effect_of(struct hr_limiter *limiter, const struct hr_touched *touched,
                                               struct hr_context *context);
 
-/* False if the limiter never evicts, and a strike might be lost for lack of memory. */
-bool hr_penalty_has_room(const struct hr_limiter *limiter);
+/* False if the limiter never evicts, and a strike on that many counters might be lost for lack of memory. */
+bool hr_penalty_has_room(const struct hr_limiter *limiter, uint32_t counters);
 
 /* These take any touched counter, open or not. They may move or evict cells, so no touched counter is open afterwards.
  * False: nothing changed, because the limit has no such penalty, there is no memory, or there is nothing to clear. */

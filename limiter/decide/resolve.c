@@ -2,8 +2,40 @@
 
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/inline.h"
+#include "limiter/decide/model.h"
+#include "limiter/memory/key_text.h"
 #include "limiter/policy/placement.h"
+#include "limiter/policy/terms_of.h"
+
+/* A cache of the last match, and the buffers of the policy stage. */
+struct hr_resolver {
+    struct hr_match match;
+    uint64_t match_names;              /* hr_request.names for which `match` can be reused; 0: none */
+    const struct hr_access_rule *rule; /* that was found with `match`, or NULL */
+    bool is_match_plain;               /* no rule applies, and no matched limit has terms */
+    uint64_t key_words[HR_KEY_TEXT_WORDS];
+    struct hr_staged staged;
+    struct hr_request_fault fault;
+};
+
+struct hr_resolver *hr_resolver_init(struct hr_bump *bump)
+{
+    return hr_bump_take(bump, 1, sizeof(struct hr_resolver), 64);
+}
+
+void hr_resolver_forget(struct hr_resolver *resolver)
+{
+    resolver->match_names = 0;
+}
+
+const char *hr_limiter_fault(const struct hr_limiter *limiter)
+{
+    return limiter->resolver->fault.text;
+}
+
+/* --- matching --- */
 
 /* A rule can deny only a check. A reset ignores rules, so it also clears the counters of exempt clients. */
 static const struct hr_access_rule *rule_for(const struct hr_staged *staged, enum hr_purpose purpose)
@@ -14,39 +46,34 @@ static const struct hr_access_rule *rule_for(const struct hr_staged *staged, enu
 
 static void stage(struct hr_limiter *limiter, const struct hr_request *request)
 {
-    const struct hr_now now = {limiter->steady, limiter->wall};
-    hr_stage_run(limiter->set != NULL ? limiter->set->policy : NULL, request, &limiter->live, now, &limiter->staged);
+    hr_stage_run(limiter->set != NULL ? limiter->set->policy : NULL, request, &limiter->live, limiter->now,
+                 &limiter->resolver->staged);
 }
 
 static enum hr_err match_limits(struct hr_limiter *limiter, const struct hr_request *request)
 {
-    struct hr_match *match = &limiter->match;
+    struct hr_match *match = &limiter->resolver->match;
     match->count = 0;
-    limiter->rule = NULL;
+    limiter->resolver->rule = NULL;
     if (limiter->set != NULL && limiter->set->policy != NULL) { /* match_names stays 0 */
         stage(limiter, request);
-        limiter->rule = rule_for(&limiter->staged, request->purpose);
-        bool is_decided = limiter->rule != NULL && limiter->rule->action != HR_ACCESS_REQUIRE_LIMIT;
-        return is_decided ? HR_OK : hr_limit_set_match_staged(limiter->set, &limiter->staged, match);
+        limiter->resolver->rule = rule_for(&limiter->resolver->staged, request->purpose);
+        bool is_decided = limiter->resolver->rule != NULL && limiter->resolver->rule->action != HR_ACCESS_REQUIRE_LIMIT;
+        return is_decided ? HR_OK : hr_limit_set_match_staged(limiter->set, &limiter->resolver->staged, match);
     }
     enum hr_err err = limiter->set == NULL ? HR_OK : hr_limit_set_match(limiter->set, request, match);
-    limiter->match_names = err == HR_OK && !match->needs_values ? request->names : 0;
+    limiter->resolver->match_names = err == HR_OK && !match->needs_values ? request->names : 0;
     return err;
-}
-
-static inline struct hr_version *version_of(const struct hr_limiter *limiter, uint32_t limit)
-{
-    return &limiter->versions.versions[limiter->versions.of_limit[limit]];
 }
 
 HR_APART static enum hr_err match_uncached(struct hr_limiter *limiter, const struct hr_request *request)
 {
     enum hr_err err = match_limits(limiter, request);
-    bool is_plain = err == HR_OK && limiter->rule == NULL;
-    for (uint32_t i = 0; is_plain && i < limiter->match.count; i++) {
-        is_plain = !version_of(limiter, limiter->match.limits[i])->has_terms;
+    bool is_plain = err == HR_OK && limiter->resolver->rule == NULL;
+    for (uint32_t i = 0; is_plain && i < limiter->resolver->match.count; i++) {
+        is_plain = !hr_limiter_version(limiter, limiter->resolver->match.limits[i])->has_terms;
     }
-    limiter->is_match_plain = is_plain;
+    limiter->resolver->is_match_plain = is_plain;
     return err;
 }
 
@@ -54,13 +81,15 @@ HR_APART static enum hr_err match_uncached(struct hr_limiter *limiter, const str
  * following requests with the same names. */
 static inline enum hr_err match(struct hr_limiter *limiter, const struct hr_request *request)
 {
-    struct hr_match *match = &limiter->match;
-    if (request->names != 0 && request->names == limiter->match_names) {
+    struct hr_match *match = &limiter->resolver->match;
+    if (request->names != 0 && request->names == limiter->resolver->match_names) {
         match->attributes = request->attributes;
         return HR_OK;
     }
     return match_uncached(limiter, request);
 }
+
+/* --- counter ids --- */
 
 /* Caches the last tenant hash of a request, since its limits usually share the tenant. Zero-filled: empty. */
 struct hashed_tenant {
@@ -77,11 +106,11 @@ HR_APART static struct hr_id128 place(struct hr_limiter *limiter, const struct h
         return id;
     }
     if (tenant != last->value || memcmp(&version->tenant_key, last->key, sizeof(*last->key)) != 0) {
-        struct hr_key_text text = {.words = limiter->key_words};
+        struct hr_key_text text = {.words = limiter->resolver->key_words};
         hr_key_text_add(&text, *tenant);
-        size_t bytes = hr_key_text_end(&text, limiter->key_words);
+        size_t bytes = hr_key_text_end(&text, limiter->resolver->key_words);
         *last = (struct hashed_tenant){tenant, &version->tenant_key,
-                                       hr_keyed_hash(&version->tenant_key, limiter->key_words, bytes)};
+                                       hr_keyed_hash(&version->tenant_key, limiter->resolver->key_words, bytes)};
     }
     return hr_placement_id(&limiter->set->limits[version->limit], id, last->hash);
 }
@@ -90,52 +119,41 @@ HR_APART static struct hr_id128 place(struct hr_limiter *limiter, const struct h
 static inline struct hr_id128 identity(struct hr_limiter *limiter, uint32_t limit, const struct hr_version *version,
                                        struct hashed_tenant *tenant)
 {
-    struct hr_key_text text = {.words = limiter->key_words};
+    struct hr_key_text text = {.words = limiter->resolver->key_words};
     uint32_t key_count = limiter->set->limits[limit].key_count;
     for (uint32_t i = 0; i < key_count; i++) {
-        hr_key_text_add(&text, *hr_match_key_value(limiter->set, &limiter->match, limit, i));
+        hr_key_text_add(&text, *hr_match_key_value(limiter->set, &limiter->resolver->match, limit, i));
     }
-    size_t bytes = hr_key_text_end(&text, limiter->key_words);
+    size_t bytes = hr_key_text_end(&text, limiter->resolver->key_words);
     struct hr_id128 id =
-        key_count == 0 ? version->keyless_id : hr_keyed_hash(&version->name_key, limiter->key_words, bytes);
+        key_count == 0 ? version->keyless_id : hr_keyed_hash(&version->name_key, limiter->resolver->key_words, bytes);
     if (limiter->set->limits[limit].shard_by.bytes > 0) {
-        id = place(limiter, version, id, hr_match_tenant(limiter->set, &limiter->match, limit), tenant);
+        id = place(limiter, version, id, hr_match_tenant(limiter->set, &limiter->resolver->match, limit), tenant);
     }
     return id;
 }
 
-void hr_resolve_limit(struct hr_limiter *limiter, struct hr_touched *touched, uint32_t limit)
+static void set_limit(struct hr_limiter *limiter, struct hr_touched *touched, uint32_t limit)
 {
     touched->limit = &limiter->set->limits[limit];
-    touched->version = version_of(limiter, limit);
-}
-
-/* Prefetches a counter's memory. */
-static inline void fetch(const struct hr_limiter *limiter, const struct hr_version *version, struct hr_id128 id)
-{
-    if (hr_limiter_has_no_cell(version)) {
-        hr_allocation_prefetch(&limiter->allocations, id);
-    } else {
-        hr_table_prefetch(&limiter->table, id);
-    }
-    if (version->is_loose) {
-        hr_usage_prefetch_head(&limiter->usage, id);
-    }
+    touched->version = hr_limiter_version(limiter, limit);
 }
 
 /* Computes the ids of the matched counters, and prefetches them. */
-static inline void identify(struct hr_limiter *limiter)
+static inline void identify(struct hr_limiter *limiter, struct hr_resolved *resolved)
 {
-    uint32_t count = limiter->touched_count = limiter->match.count;
+    uint32_t count = resolved->count = limiter->resolver->match.count;
     struct hashed_tenant tenant = {0};
     for (uint32_t i = 0; i < count; i++) {
-        struct hr_touched *touched = &limiter->touched[i];
-        hr_resolve_limit(limiter, touched, limiter->match.limits[i]);
-        touched->id = identity(limiter, limiter->match.limits[i], touched->version, &tenant);
-        fetch(limiter, touched->version, touched->id);
+        struct hr_touched *touched = &resolved->at[i];
+        set_limit(limiter, touched, limiter->resolver->match.limits[i]);
+        touched->id = identity(limiter, limiter->resolver->match.limits[i], touched->version, &tenant);
+        hr_model_prefetch(limiter, touched->version, touched->id);
         touched->terms = (struct hr_terms){0};
     }
 }
+
+/* --- whole requests --- */
 
 static bool is_selected(const struct hr_request *request, const struct hr_limit *limit)
 {
@@ -147,10 +165,10 @@ static bool is_selected(const struct hr_request *request, const struct hr_limit 
     return false;
 }
 
-enum hr_err hr_limiter_refuse(struct hr_limiter *limiter, const char *before, struct hr_span name, const char *after)
+enum hr_err hr_resolve_refuse(struct hr_limiter *limiter, const char *before, struct hr_span name, const char *after)
 {
     const struct hr_span parts[] = {{before, strlen(before)}, name, {after, strlen(after)}};
-    hr_request_fault_set(&limiter->fault, parts, sizeof(parts) / sizeof(parts[0]));
+    hr_request_fault_set(&limiter->resolver->fault, parts, sizeof(parts) / sizeof(parts[0]));
     return HR_E_INVALID;
 }
 
@@ -159,8 +177,8 @@ static enum hr_err find_named(struct hr_limiter *limiter, struct hr_span name, u
     uint16_t number = hr_versions_in_force(&limiter->versions, hr_versions_limit_id(&limiter->counter_secret, name));
     if (number == 0) {
         return hr_limit_name_is_valid(name)
-                   ? hr_limiter_refuse(limiter, "limits: no limit is named ", name, "")
-                   : hr_limiter_refuse(limiter, "limits: a name is malformed", HR_SPAN(""), "");
+                   ? hr_resolve_refuse(limiter, "limits: no limit is named ", name, "")
+                   : hr_resolve_refuse(limiter, "limits: a name is malformed", HR_SPAN(""), "");
     }
     *ret_limit = limiter->versions.versions[number].limit;
     return HR_OK;
@@ -168,29 +186,29 @@ static enum hr_err find_named(struct hr_limiter *limiter, struct hr_span name, u
 
 static enum hr_err identify_by_key(struct hr_limiter *limiter, struct hr_touched *touched)
 {
-    struct hr_key_text text = {.words = limiter->key_words};
+    struct hr_key_text text = {.words = limiter->resolver->key_words};
     for (uint32_t i = 0; i < touched->limit->key_count; i++) {
-        const struct hr_span *value = hr_staged_key(&limiter->staged, touched->limit->key[i]);
+        const struct hr_span *value = hr_staged_key(&limiter->resolver->staged, touched->limit->key[i]);
         if (value == NULL) {
-            return hr_limiter_refuse(limiter, "attribute ", touched->limit->key[i], " is in the key, but is missing");
+            return hr_resolve_refuse(limiter, "attribute ", touched->limit->key[i], " is in the key, but is missing");
         }
         hr_key_text_add(&text, *value);
     }
-    touched->id =
-        hr_keyed_hash(&touched->version->name_key, limiter->key_words, hr_key_text_end(&text, limiter->key_words));
+    touched->id = hr_keyed_hash(&touched->version->name_key, limiter->resolver->key_words,
+                                hr_key_text_end(&text, limiter->resolver->key_words));
     const struct hr_span shard_by = touched->limit->shard_by;
-    const struct hr_span *tenant = shard_by.bytes > 0 ? hr_staged_key(&limiter->staged, shard_by) : NULL;
+    const struct hr_span *tenant = shard_by.bytes > 0 ? hr_staged_key(&limiter->resolver->staged, shard_by) : NULL;
     if (shard_by.bytes > 0 && tenant == NULL) {
-        return hr_limiter_refuse(limiter, "attribute ", shard_by, " is the limit's shard_by, but is missing");
+        return hr_resolve_refuse(limiter, "attribute ", shard_by, " is the limit's shard_by, but is missing");
     }
     touched->id = place(limiter, touched->version, touched->id, tenant, &(struct hashed_tenant){0});
     return HR_OK;
 }
 
-static bool is_touched(const struct hr_limiter *limiter, uint32_t limit)
+static bool is_touched(const struct hr_resolved *resolved, uint32_t limit)
 {
-    for (uint32_t i = 0; i < limiter->touched_count; i++) {
-        if (limiter->touched[i].version->limit == limit) {
+    for (uint32_t i = 0; i < resolved->count; i++) {
+        if (resolved->at[i].version->limit == limit) {
             return true;
         }
     }
@@ -198,10 +216,11 @@ static bool is_touched(const struct hr_limiter *limiter, uint32_t limit)
 }
 
 /* A reset addresses a key of the limits that it names, regardless of their conditions and of the rules. */
-HR_APART static enum hr_err touch_named(struct hr_limiter *limiter, const struct hr_request *request)
+HR_APART static enum hr_err touch_named(struct hr_limiter *limiter, struct hr_resolved *resolved,
+                                        const struct hr_request *request)
 {
-    limiter->rule = NULL;
-    limiter->touched_count = 0;
+    resolved->rule = NULL;
+    resolved->count = 0;
     if (request->limit_count > HR_TOUCHED_MAX) {
         return HR_E_TOO_MANY;
     }
@@ -209,9 +228,9 @@ HR_APART static enum hr_err touch_named(struct hr_limiter *limiter, const struct
     enum hr_err err = HR_OK;
     for (uint32_t i = 0, limit = 0; err == HR_OK && i < request->limit_count; i++) {
         err = find_named(limiter, request->limits[i], &limit);
-        if (err == HR_OK && !is_touched(limiter, limit)) {
-            struct hr_touched *touched = &limiter->touched[limiter->touched_count++];
-            hr_resolve_limit(limiter, touched, limit);
+        if (err == HR_OK && !is_touched(resolved, limit)) {
+            struct hr_touched *touched = &resolved->at[resolved->count++];
+            set_limit(limiter, touched, limit);
             touched->terms = (struct hr_terms){0};
             err = identify_by_key(limiter, touched);
         }
@@ -220,7 +239,8 @@ HR_APART static enum hr_err touch_named(struct hr_limiter *limiter, const struct
 }
 
 /* Keeps the limits that the request names. One that exists but does not apply to it is no error. */
-static enum hr_err select_limits(struct hr_limiter *limiter, const struct hr_request *request)
+static enum hr_err select_limits(struct hr_limiter *limiter, struct hr_resolved *resolved,
+                                 const struct hr_request *request)
 {
     for (uint32_t i = 0, limit; i < request->limit_count; i++) {
         if (find_named(limiter, request->limits[i], &limit) != HR_OK) {
@@ -228,45 +248,47 @@ static enum hr_err select_limits(struct hr_limiter *limiter, const struct hr_req
         }
     }
     uint32_t count = 0;
-    for (uint32_t i = 0; i < limiter->touched_count; i++) {
-        if (is_selected(request, limiter->touched[i].limit)) {
-            limiter->touched[count++] = limiter->touched[i];
+    for (uint32_t i = 0; i < resolved->count; i++) {
+        if (is_selected(request, resolved->at[i].limit)) {
+            resolved->at[count++] = resolved->at[i];
         }
     }
-    limiter->touched_count = count;
+    resolved->count = count;
     return HR_OK;
 }
 
 static enum hr_err read_terms_of(struct hr_limiter *limiter, struct hr_touched *touched, enum hr_purpose purpose)
 {
-    enum hr_err err = hr_terms_of(touched->limit, &limiter->staged, purpose, &touched->terms, &limiter->fault);
+    enum hr_err err =
+        hr_terms_of(touched->limit, &limiter->resolver->staged, purpose, &touched->terms, &limiter->resolver->fault);
     touched->id = err == HR_OK && touched->terms.is_retry ? hr_retry_budget_twin(touched->id) : touched->id;
     return err;
 }
 
 /* A shadow limit must not change the answer, so it is left out if its terms cannot be read. */
-static enum hr_err read_terms(struct hr_limiter *limiter, const struct hr_request *request)
+static enum hr_err read_terms(struct hr_limiter *limiter, struct hr_resolved *resolved,
+                              const struct hr_request *request)
 {
-    if (limiter->touched_count > 0 && limiter->set->policy == NULL) {
+    if (resolved->count > 0 && limiter->set->policy == NULL) {
         stage(limiter, request);
     }
     uint32_t count = 0;
-    for (uint32_t i = 0; i < limiter->touched_count; i++) {
-        struct hr_touched *touched = &limiter->touched[i];
+    for (uint32_t i = 0; i < resolved->count; i++) {
+        struct hr_touched *touched = &resolved->at[i];
         if (!touched->version->has_terms || read_terms_of(limiter, touched, request->purpose) == HR_OK) {
-            limiter->touched[count++] = *touched;
-        } else if (hr_limit_is_enforced_for(touched->limit, &limiter->staged)) {
+            resolved->at[count++] = *touched;
+        } else if (hr_limit_is_enforced_for(touched->limit, &limiter->resolver->staged)) {
             return HR_E_INVALID;
         }
     }
-    limiter->touched_count = count;
+    resolved->count = count;
     return HR_OK;
 }
 
-static bool is_rule_satisfied(const struct hr_limiter *limiter)
+static bool is_rule_satisfied(const struct hr_limiter *limiter, const struct hr_resolved *resolved)
 {
-    for (uint32_t i = 0; i < limiter->touched_count; i++) {
-        if (hr_limit_satisfies_rule(limiter->touched[i].limit, &limiter->staged)) {
+    for (uint32_t i = 0; i < resolved->count; i++) {
+        if (hr_limit_satisfies_rule(resolved->at[i].limit, &limiter->resolver->staged)) {
             return true;
         }
     }
@@ -275,41 +297,83 @@ static bool is_rule_satisfied(const struct hr_limiter *limiter)
 
 /* Applies `limits` and reads the terms. A rule decides if no counter is left, so an unsatisfied require_limit rule
  * drops all counters. */
-HR_APART static enum hr_err refine(struct hr_limiter *limiter, const struct hr_request *request)
+HR_APART static enum hr_err refine(struct hr_limiter *limiter, struct hr_resolved *resolved,
+                                   const struct hr_request *request)
 {
-    enum hr_err err = request->limit_count > 0 ? select_limits(limiter, request) : HR_OK;
-    err = err != HR_OK ? err : read_terms(limiter, request);
-    if (err == HR_OK && limiter->rule != NULL && !is_rule_satisfied(limiter)) {
-        limiter->touched_count = 0;
+    enum hr_err err = request->limit_count > 0 ? select_limits(limiter, resolved, request) : HR_OK;
+    err = err != HR_OK ? err : read_terms(limiter, resolved, request);
+    if (err == HR_OK && resolved->rule != NULL && !is_rule_satisfied(limiter, resolved)) {
+        resolved->count = 0;
     }
     return err;
 }
 
-enum hr_err hr_limiter_touch(struct hr_limiter *limiter, const struct hr_request *request)
+enum hr_err hr_resolve(struct hr_limiter *limiter, struct hr_resolved *resolved, const struct hr_request *request)
 {
     if (request->purpose == HR_FOR_RESET && request->limit_count > 0) {
-        return touch_named(limiter, request);
+        return touch_named(limiter, resolved, request);
     }
     enum hr_err err = match(limiter, request);
     if (err != HR_OK) {
         return err;
     }
-    identify(limiter);
-    return limiter->is_match_plain && request->limit_count == 0 ? HR_OK : refine(limiter, request);
+    resolved->rule = limiter->resolver->rule;
+    identify(limiter, resolved);
+    return limiter->resolver->is_match_plain && request->limit_count == 0 ? HR_OK : refine(limiter, resolved, request);
 }
+
+enum hr_err hr_resolve_part(struct hr_limiter *limiter, struct hr_resolved *resolved, struct hr_counters part)
+{
+    hr_assert(part.count <= HR_TOUCHED_MAX);
+    for (uint32_t i = 0; i < part.count; i++) {
+        uint16_t number = hr_versions_named(&limiter->versions, part.at[i].name);
+        if (number == 0) {
+            return HR_E_NOT_FOUND;
+        }
+        struct hr_touched *touched = &resolved->at[i];
+        set_limit(limiter, touched, limiter->versions.versions[number].limit);
+        touched->id = part.at[i].id;
+        touched->terms = part.at[i].terms;
+        if (touched->terms.override > touched->limit->override_count) {
+            return HR_E_NOT_FOUND;
+        }
+    }
+    resolved->count = part.count;
+    resolved->rule = NULL;
+    return HR_OK;
+}
+
+void hr_limiter_report_signals(struct hr_limiter *limiter, const struct hr_request *request, uint16_t status,
+                               struct hr_now now)
+{
+    struct hr_signal_states *signals = &limiter->live.signals;
+    if (signals->count == 0) {
+        return;
+    }
+    hr_limiter_advance(limiter, now);
+    stage(limiter, request);
+    for (uint32_t i = 0; i < signals->count; i++) {
+        const struct hr_signal *spec = signals->all[i].spec;
+        if (spec->kind == HR_SIGNAL_BREAKER && hr_staged_holds(&limiter->resolver->staged, spec->when)) {
+            hr_signals_count(signals, i, hr_status_set_has(&spec->errors, status), limiter->now.steady);
+        }
+    }
+}
+
+/* --- prepared requests --- */
 
 static bool has_no_fallback(const struct hr_limiter *limiter, uint32_t number)
 {
     const struct hr_limit *limit = &limiter->set->limits[number];
-    return version_of(limiter, number)->cap.number != 0 && limit->mode == HR_ENFORCE &&
+    return hr_limiter_version(limiter, number)->cap.number != 0 && limit->mode == HR_ENFORCE &&
            limit->on_unavailable != HR_UNAVAILABLE_ALLOW;
 }
 
 HR_APART static bool match_needs_owner(const struct hr_limiter *limiter)
 {
-    bool needs = limiter->rule != NULL;
-    for (uint32_t i = 0; i < limiter->match.count; i++) {
-        needs |= has_no_fallback(limiter, limiter->match.limits[i]);
+    bool needs = limiter->resolver->rule != NULL;
+    for (uint32_t i = 0; i < limiter->resolver->match.count; i++) {
+        needs |= has_no_fallback(limiter, limiter->resolver->match.limits[i]);
     }
     return needs;
 }
@@ -317,9 +381,10 @@ HR_APART static bool match_needs_owner(const struct hr_limiter *limiter)
 void hr_limiter_prepare(struct hr_limiter *limiter, const struct hr_request *request, struct hr_prepared *ret_prepared)
 {
     enum hr_err err = match(limiter, request); /* after an error the match is not plain */
-    uint32_t count = limiter->match.count;
+    uint32_t count = limiter->resolver->match.count;
     ret_prepared->generation = limiter->versions.generation;
-    ret_prepared->is_known = limiter->is_match_plain && count <= HR_PREPARED_TOUCHED_MAX && request->limit_count == 0;
+    ret_prepared->is_known =
+        limiter->resolver->is_match_plain && count <= HR_PREPARED_TOUCHED_MAX && request->limit_count == 0;
     if (!ret_prepared->is_known) {
         ret_prepared->count = 0;
         ret_prepared->needs_owner = err == HR_OK && match_needs_owner(limiter);
@@ -328,16 +393,16 @@ void hr_limiter_prepare(struct hr_limiter *limiter, const struct hr_request *req
     struct hashed_tenant tenant = {0};
     ret_prepared->count = count;
     for (uint32_t i = 0; i < count; i++) {
-        uint32_t limit = limiter->match.limits[i];
+        uint32_t limit = limiter->resolver->match.limits[i];
         ret_prepared->limits[i] = (uint16_t)limit;
-        ret_prepared->ids[i] = identity(limiter, limit, version_of(limiter, limit), &tenant);
+        ret_prepared->ids[i] = identity(limiter, limit, hr_limiter_version(limiter, limit), &tenant);
     }
 }
 
 void hr_limiter_fetch(const struct hr_limiter *limiter, const struct hr_prepared *prepared)
 {
     for (uint32_t i = 0; i < prepared->count; i++) {
-        fetch(limiter, version_of(limiter, prepared->limits[i]), prepared->ids[i]);
+        hr_model_prefetch(limiter, hr_limiter_version(limiter, prepared->limits[i]), prepared->ids[i]);
     }
 }
 
@@ -367,24 +432,23 @@ bool hr_resolve_is_current(const struct hr_limiter *limiter, const struct hr_pre
     return prepared->is_known && prepared->generation == limiter->versions.generation;
 }
 
-bool hr_resolve_prepared(struct hr_limiter *limiter, const struct hr_prepared *prepared)
+void hr_resolve_prepared(struct hr_limiter *limiter, struct hr_resolved *resolved, const struct hr_prepared *prepared)
 {
-    if (!hr_resolve_is_current(limiter, prepared)) {
-        return false;
-    }
-    limiter->touched_count = prepared->count;
+    hr_assert(hr_resolve_is_current(limiter, prepared));
+    resolved->rule = NULL;
+    resolved->count = prepared->count;
     for (uint32_t i = 0; i < prepared->count; i++) {
-        hr_resolve_limit(limiter, &limiter->touched[i], prepared->limits[i]);
-        limiter->touched[i].id = prepared->ids[i];
+        set_limit(limiter, &resolved->at[i], prepared->limits[i]);
+        resolved->at[i].id = prepared->ids[i];
+        resolved->at[i].terms = (struct hr_terms){0};
     }
-    return true;
 }
 
 bool hr_limiter_is_plain(const struct hr_limiter *limiter, const struct hr_prepared *prepared)
 {
     bool is = hr_resolve_is_current(limiter, prepared) && prepared->count > 0;
     for (uint32_t i = 0; is && i < prepared->count; i++) {
-        const struct hr_version *version = version_of(limiter, prepared->limits[i]);
+        const struct hr_version *version = hr_limiter_version(limiter, prepared->limits[i]);
         is = version->path != HR_PATH_GENERAL && version->cap.number == 0;
     }
     return is;

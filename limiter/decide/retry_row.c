@@ -4,7 +4,7 @@ void hr_retry_row_open(struct hr_limiter *limiter, struct hr_touched *touched, c
 {
     struct hr_context own = *context;
     struct hr_cell *twin = hr_table_find(&limiter->table, hr_retry_budget_twin(touched->id));
-    bool is_there = twin != NULL && hr_limiter_bring_up_to_date(limiter, twin, &own) == touched->version;
+    bool is_there = twin != NULL && hr_cell_update(limiter, twin, &own) == touched->version;
     touched->twin_spent = is_there ? hr_state_spent(&twin->state, &touched->version->rule, &own) : 0;
 }
 

@@ -2,7 +2,8 @@
 #ifndef HR_LIMITER_DECIDE_RETRY_ROW_H
 #define HR_LIMITER_DECIDE_RETRY_ROW_H
 
-#include "limiter/limiter_state.h"
+#include "limiter/memory/cell.h"
+#include "limiter/resolved.h"
 
 static inline bool hr_touched_has_twin(const struct hr_touched *touched)
 {

@@ -1,8 +1,8 @@
 #include "limiter/decide/row.h"
 
 #include "base/inline.h"
+#include "limiter/decide/model.h"
 #include "limiter/decide/retry_row.h"
-#include "limiter/strict/strict.h"
 
 /* Cost 0 fits unless the counter is in debt: more was spent than the limit allowed. */
 static bool has_room(const struct hr_touched *touched, const struct hr_rule *rule, const struct hr_context *context)
@@ -39,15 +39,10 @@ static int64_t reduced_retry_ms(const struct hr_touched *touched, int64_t reduce
 
 static int64_t level_retry_ms(const struct hr_touched *touched, const struct hr_context *context)
 {
-    const struct hr_rule *rule = &touched->version->rule;
     if (hr_touched_has_twin(touched)) {
         return hr_retry_row_retry_ms(touched, context);
     }
-    if (touched->allocation != NULL && has_room(touched, rule, context)) {
-        const struct hr_capped strict = hr_touched_strict(touched, context);
-        return hr_capped_retry_ms(&strict, touched->cost);
-    }
-    int64_t wait_ms = hr_state_retry_ms(touched->state, rule, touched->cost, context);
+    int64_t wait_ms = hr_model_retry_ms(touched, context);
     return touched->penalty.to_ppm != 0 ? reduced_retry_ms(touched, wait_ms, context) : wait_ms;
 }
 
@@ -75,12 +70,7 @@ HR_APART int64_t hr_row_retry_ms(struct hr_limiter *limiter, const struct hr_tou
 void hr_row_report(const struct hr_touched *touched, struct hr_context *context, struct hr_row *row)
 {
     context->clock = &touched->version->clock;
-    if (touched->allocation != NULL) {
-        hr_strict_report(touched, context, row);
-    } else {
-        row->remaining = hr_state_remaining(touched->state, &touched->version->rule, context);
-        row->reset_after_ms = hr_state_reset_ms(touched->state, &touched->version->rule, context);
-    }
+    hr_model_report(touched, context, row);
     if (hr_touched_has_twin(touched)) {
         hr_retry_row_report(touched, context, row);
     }
@@ -103,13 +93,6 @@ HR_APART static bool warns(const struct hr_touched *touched, struct hr_context *
     return hr_u128_le(hr_u128_mul(capacity, touched->limit->warn_ppm), hr_u128_mul(used, HR_PPM));
 }
 
-static int64_t delay_ms(const struct hr_touched *touched, const struct hr_context *context)
-{
-    const struct hr_capped strict = hr_touched_strict(touched, context);
-    return touched->allocation == NULL ? hr_state_delay_ms(touched->state, strict.rule, context)
-                                       : hr_capped_delay_ms(&strict);
-}
-
 int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_request *request,
                      struct hr_context *context, struct hr_row *ret_row)
 {
@@ -119,21 +102,18 @@ int64_t hr_row_judge(struct hr_limiter *limiter, struct hr_touched *touched, con
     if (hr_touched_has_twin(touched)) {
         hr_retry_row_open(limiter, touched, context);
     }
-    touched->fits = !is_barred && (hr_limiter_has_no_cell(touched->version) || has_room(touched, rule, context));
-    if (touched->allocation != NULL) { /* the cost counts as demand for a loan */
-        hr_strict_judge(limiter, touched, touched->cost, !request->peek && !request->only_reserves && !is_barred,
-                        context);
-    }
+    touched->fits = !is_barred && (!hr_version_has_cell(touched->version) || has_room(touched, rule, context));
+    hr_model_judge(limiter, touched, !request->peek && !request->only_reserves && !is_barred, context);
     hr_row_init(ret_row, touched->limit, touched->id, touched->fits);
     ret_row->is_shadow = touched->terms.is_shadow;
     ret_row->reason = touched->is_closed ? HR_REASON_NONE : (uint8_t)touched->penalty.reason;
     ret_row->has_capacity = touched->is_closed || touched->version->base != 0;
     ret_row->capacity = touched->is_closed ? 0 : rule->capacity;
     if (!touched->fits) {
-        ret_row->wants_share = !is_barred && hr_strict_wants_share(touched, touched->cost, context);
+        ret_row->wants_share = !is_barred && hr_model_wants_share(touched, context);
         ret_row->retry_after_ms = hr_row_retry_ms(limiter, touched, context);
         return 0;
     }
     ret_row->warning = touched->limit->warn_ppm != 0 && warns(touched, context);
-    return touched->mode == HR_ENFORCE ? delay_ms(touched, context) : 0;
+    return touched->mode == HR_ENFORCE ? hr_model_delay_ms(touched, context) : 0;
 }

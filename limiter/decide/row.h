@@ -2,7 +2,8 @@
 #ifndef HR_LIMITER_DECIDE_ROW_H
 #define HR_LIMITER_DECIDE_ROW_H
 
-#include "limiter/limiter_state.h"
+#include "limiter/memory/cell.h"
+#include "limiter/resolved.h"
 
 /* Before the charge: sets touched->fits, and fills the row except for what hr_row_report fills. Returns the delay that
  * the counter imposes on an admitted request. */

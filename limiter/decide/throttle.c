@@ -1,8 +1,8 @@
 #include "limiter/decide/throttle.h"
 
 #include "base/le.h"
-#include "limiter/decide/counter.h"
-#include "limiter/decide/fast_path.h"
+#include "limiter/decide/check.h"
+#include "limiter/memory/cell.h"
 
 /* Nodes of protocol level 0 name a counter by its key alone, and so does any_period. Such a counter stays in use until
  * it is idle. */
@@ -12,7 +12,7 @@ static bool is_named_by_key(const struct hr_limiter *limiter, struct hr_id128 ke
     if (cell == NULL) {
         return false;
     }
-    const struct hr_rule *found = &limiter->versions.versions[cell->version].rule;
+    const struct hr_rule *found = &hr_cell_version(limiter, cell)->rule;
     return found->period_ns == rule->period_ns && hr_algorithm_is_same(found->algorithm, rule->algorithm);
 }
 
@@ -28,29 +28,43 @@ struct hr_id128 hr_throttle_id(const struct hr_limiter *limiter, struct hr_id128
     return hr_lease_id_of(hr_keyed_hash(&limiter->inline_key, text, sizeof(text)), key_id);
 }
 
-struct hr_id128 hr_throttle_counter(const struct hr_limiter *limiter, struct hr_span key, const struct hr_rule *rule)
+struct hr_id128 hr_limiter_inline_counter(const struct hr_limiter *limiter, struct hr_span key)
 {
-    struct hr_id128 key_id = hr_limiter_inline_counter(limiter, key), id = hr_throttle_id(limiter, key_id, rule);
-    return hr_table_find(&limiter->table, id) == NULL && is_named_by_key(limiter, key_id, rule) ? key_id : id;
+    return hr_keyed_hash(&limiter->inline_key, key.at, key.bytes);
 }
 
-enum hr_err hr_throttle_touch(struct hr_limiter *limiter, const struct hr_limit *limit, struct hr_throttle_key key)
+static struct hr_id128 counter_of(const struct hr_limiter *limiter, struct hr_throttle_key key,
+                                  const struct hr_rule *rule)
 {
-    enum hr_err err = hr_limiter_touch_key(limiter, limit, key.text);
-    if (err == HR_OK && key.any_period && hr_table_find(&limiter->table, limiter->touched[0].id) == NULL) {
-        limiter->touched[0].id = hr_limiter_inline_counter(limiter, key.text);
+    struct hr_id128 key_id = hr_limiter_inline_counter(limiter, key.text), id = hr_throttle_id(limiter, key_id, rule);
+    bool is_new = hr_table_find(&limiter->table, id) == NULL;
+    return is_new && (key.any_period || is_named_by_key(limiter, key_id, rule)) ? key_id : id;
+}
+
+enum hr_err hr_throttle_resolve(struct hr_limiter *limiter, struct hr_resolved *resolved, const struct hr_limit *limit,
+                                struct hr_throttle_key key)
+{
+    uint16_t number = hr_versions_throttle(&limiter->versions, limit, limiter->inline_key, limiter->sweep.pass);
+    if (number == 0) {
+        return HR_E_TOO_MANY;
     }
-    return err;
+    struct hr_touched *touched = &resolved->at[0];
+    touched->limit = limit;
+    touched->version = &limiter->versions.versions[number];
+    touched->terms = (struct hr_terms){0};
+    touched->id = counter_of(limiter, key, &limit->rule);
+    hr_version_set_options(touched->version, limit);
+    resolved->rule = NULL;
+    resolved->count = 1;
+    return HR_OK;
 }
 
 enum hr_err hr_limiter_throttle_key(struct hr_limiter *limiter, const struct hr_limit *limit,
                                     struct hr_throttle_key key, const struct hr_request *request, struct hr_now now,
                                     struct hr_decision *ret_decision)
 {
-    now = hr_limiter_set_time(limiter, now);
-    enum hr_err err = hr_throttle_touch(limiter, limit, key);
-    if (err != HR_OK || hr_fast_path_decide(limiter, request, now.steady, ret_decision)) {
-        return err;
-    }
-    return hr_limiter_decide_touched(limiter, request, now, ret_decision);
+    struct hr_resolved resolved;
+    hr_limiter_advance(limiter, now);
+    enum hr_err err = hr_throttle_resolve(limiter, &resolved, limit, key);
+    return err != HR_OK ? err : hr_check_resolved(limiter, &resolved, request, ret_decision);
 }

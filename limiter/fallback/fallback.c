@@ -1,7 +1,10 @@
 #include "limiter/fallback/fallback.h"
 
 #include "base/defect.h"
+#include "base/minmax.h"
+#include "limiter/decide/check.h"
 #include "limiter/decide/counter.h"
+#include "limiter/decide/resolve.h"
 #include "limiter/decide/row.h"
 
 #define HOUR_NS ((uint64_t)(3600 * HR_NS_PER_S))
@@ -9,11 +12,6 @@
 /* Divisors for the allowance: of what a copy has left, and of a long limit without a copy. */
 #define COPY_PARTS 2
 #define LONG_LIMIT_PARTS 100
-
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 static uint64_t minus(uint64_t a, uint64_t b)
 {
@@ -72,12 +70,13 @@ static enum hr_err look_up(struct hr_limiter *limiter, struct hr_counter counter
     const struct hr_request peek = {.peek = true, .cost = request_cost};
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     counter.id.lo ^= hr_defect(FALLBACK_BLIND);
-    enum hr_err err = hr_limiter_touch_part(limiter, (struct hr_counters){&counter, 1});
-    err = err != HR_OK ? err : hr_counter_open_all(limiter, &peek, &context);
+    struct hr_resolved resolved;
+    enum hr_err err = hr_resolve_part(limiter, &resolved, (struct hr_counters){&counter, 1});
+    err = err != HR_OK ? err : hr_counter_open_all(limiter, &resolved, &peek, &context);
     if (err != HR_OK) {
         return err;
     }
-    struct hr_touched *touched = &limiter->touched[0];
+    struct hr_touched *touched = &resolved.at[0];
     struct hr_row *row = &ret_known->row;
     (void)hr_row_judge(limiter, touched, &peek, &context, row);
     hr_row_report(touched, &context, row);
@@ -142,43 +141,44 @@ static struct allowance allowance_of(const struct hr_rule *rule, struct hr_fallb
     }
     if (!is_long || hr_defect(FALLBACK_WHOLE)) {
         uint32_t parts = view.live_nodes * view.workers;
-        return (struct allowance){slowed(*rule, parts), least(left, divided(rule->capacity, parts)), false};
+        return (struct allowance){slowed(*rule, parts), hr_min(left, divided(rule->capacity, parts)), false};
     }
     uint32_t parts = view.nodes * view.workers;
     uint64_t units = divided(rule->capacity / LONG_LIMIT_PARTS, parts);
-    return (struct allowance){slowed(average_rate(rule), parts), least(left, units), true};
+    return (struct allowance){slowed(average_rate(rule), parts), hr_min(left, units), true};
 }
 
-static enum hr_err touch(struct hr_limiter *limiter, const struct hr_version *version, struct hr_counter counter,
-                         const struct allowance *allowance)
+static enum hr_err touch(struct hr_limiter *limiter, struct hr_resolved *resolved, const struct hr_version *version,
+                         struct hr_counter counter, const struct allowance *allowance)
 {
     uint16_t number = hr_versions_share(&limiter->versions, &allowance->rule, version->account, limiter->inline_key,
-                                        limiter->sweep_pass);
+                                        limiter->sweep.pass);
     if (number == 0) {
         return HR_E_TOO_MANY;
     }
-    struct hr_touched *touched = &limiter->touched[0];
+    struct hr_touched *touched = &resolved->at[0];
     touched->limit = &limiter->set->limits[version->limit];
     touched->version = &limiter->versions.versions[number];
     touched->id = hr_limiter_sibling_id(limiter, counter.id, (struct hr_id128){0, allowance->is_long_without_copy});
     touched->terms = counter.terms;
     touched->terms.has_cost = false; /* request->cost already includes it */
-    limiter->touched_count = 1;
+    resolved->rule = NULL;
+    resolved->count = 1;
     return HR_OK;
 }
 
 /* Peeks with the cost plus all capacity beyond the allowance, then takes the cost alone. */
-static enum hr_err decide(struct hr_limiter *limiter, const struct hr_request *request,
-                          const struct allowance *allowance, struct hr_now now, struct hr_fallback_result *ret_result)
+static enum hr_err decide(struct hr_limiter *limiter, struct hr_resolved *resolved, const struct hr_request *request,
+                          const struct allowance *allowance, struct hr_fallback_result *ret_result)
 {
     struct hr_decision decision;
     uint32_t taken_count = 0;
     uint64_t capacity = allowance->rule.capacity, withheld = capacity - allowance->units;
     const struct hr_request peek = {.peek = true,
-                                    .cost = request->cost == 0 ? 0 : least(capacity, request->cost + withheld)};
-    enum hr_err err = hr_limiter_decide_touched(limiter, &peek, now, &decision);
+                                    .cost = request->cost == 0 ? 0 : hr_min(capacity, request->cost + withheld)};
+    enum hr_err err = hr_check_general(limiter, resolved, &peek, &decision);
     if (err == HR_OK && decision.rows[0].allowed && !request->peek && !hr_defect(SHARE_FREE)) {
-        err = hr_limiter_take_part_again(limiter, request, now, &decision, &ret_result->taken, &taken_count);
+        err = hr_part_take(limiter, resolved, request, &decision, &ret_result->taken, &taken_count);
     }
     if (err != HR_OK) {
         return err;
@@ -220,9 +220,11 @@ enum hr_err hr_limiter_take_fallback(struct hr_limiter *limiter, const struct hr
     }
     struct hr_request with_cost = *request;
     with_cost.cost = known.cost;
-    const struct allowance allowance = allowance_of(&known.rule, view, least(known.row.remaining, known.rule.capacity));
-    err = touch(limiter, version, counter, &allowance);
-    err = err != HR_OK ? err : decide(limiter, &with_cost, &allowance, now, ret_result);
+    const struct allowance allowance =
+        allowance_of(&known.rule, view, hr_min(known.row.remaining, known.rule.capacity));
+    struct hr_resolved resolved;
+    err = touch(limiter, &resolved, version, counter, &allowance);
+    err = err != HR_OK ? err : decide(limiter, &resolved, &with_cost, &allowance, ret_result);
     if (err == HR_OK) {
         show_known(&known.row, &ret_result->row);
     }

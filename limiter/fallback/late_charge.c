@@ -1,9 +1,8 @@
 #include "limiter/fallback/late_charge.h"
 
 #include "base/defect.h"
-#include "limiter/decide/counter.h"
+#include "limiter/decide/model.h"
 #include "limiter/fallback/fallback.h"
-#include "limiter/limiter_state.h"
 #include "limiter/memory/room.h"
 #include "limiter/persist/range.h"
 
@@ -70,13 +69,12 @@ static struct hr_cell *open_cell(struct hr_limiter *limiter, const struct hr_ver
 {
     struct hr_cell *cell = hr_table_find(&limiter->table, id);
     if (cell == NULL) {
-        cell = hr_limiter_insert_cell(limiter, id, version);
+        cell = hr_room_insert_cell(limiter, id, version);
     }
-    if (cell == NULL ||
-        !hr_limiter_is_of_limit(limiter, hr_limiter_bring_up_to_date(limiter, cell, context), version)) {
+    if (cell == NULL || !hr_limiter_is_of_limit(limiter, hr_cell_update(limiter, cell, context), version)) {
         return NULL;
     }
-    hr_state_advance(&cell->state, &limiter->versions.versions[cell->version].rule, context);
+    hr_state_advance(&cell->state, &hr_cell_version(limiter, cell)->rule, context);
     return cell;
 }
 
@@ -84,35 +82,20 @@ static struct hr_cell *open_cell(struct hr_limiter *limiter, const struct hr_ver
 static void start_under_terms(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_terms terms,
                               struct hr_context *context)
 {
-    struct hr_version *version = &limiter->versions.versions[cell->version], *base = hr_limiter_base(limiter, version);
+    struct hr_version *version = hr_cell_version(limiter, cell), *base = hr_limiter_base(limiter, version);
     hr_context_select(context, version);
     if (hr_terms_are_plain(&terms) || !hr_state_is_untouched(&cell->state, &version->rule, context)) {
         return;
     }
     struct hr_version *variant =
-        hr_versions_variant(&limiter->versions, base, rule_of(limiter, base, terms), limiter->sweep_pass);
+        hr_versions_variant(&limiter->versions, base, rule_of(limiter, base, terms), limiter->sweep.pass);
     if (variant != NULL && variant != version) {
-        hr_counter_switch(limiter, cell, variant, context);
+        hr_cell_switch(limiter, cell, variant, context);
     }
     if (version->rule.unit == HR_ANCHORED_MONTH) {
         hr_quota_set_anchor(&cell->state.quota, context->clock, terms.anchor_day);
-        hr_state_advance(&cell->state, &limiter->versions.versions[cell->version].rule, context);
+        hr_state_advance(&cell->state, &hr_cell_version(limiter, cell)->rule, context);
     }
-}
-
-/* A charge larger than the reserve voids it, so nothing more is spent until the store has a new record. */
-static void book(struct hr_limiter *limiter, const struct hr_version *version, struct hr_cell *cell, uint64_t units,
-                 const struct hr_context *context)
-{
-    hr_usage_note_take(cell, version, units, context);
-    (void)hr_state_book(&cell->state, &version->rule, units, context);
-    if (cell->reserve == 0 && hr_limiter_durability(limiter, version) == HR_RESERVED) {
-        hr_room_add_reserve(limiter, cell);
-    }
-    if (cell->reserve != 0) {
-        hr_reserve_take(&limiter->reserves, cell->reserve, units);
-    }
-    hr_limiter_note_change(limiter, cell, version);
 }
 
 enum hr_err hr_limiter_book_charge(struct hr_limiter *limiter, struct hr_counter counter, struct hr_id128 ticket,
@@ -139,11 +122,11 @@ enum hr_err hr_limiter_book_charge(struct hr_limiter *limiter, struct hr_counter
     }
     if (hr_state_is_untouched(&receipt->state, rule, &context) || hr_defect(CHARGE_TWICE)) {
         start_under_terms(limiter, cell, counter.terms, &context);
-        book(limiter, &limiter->versions.versions[cell->version], cell, charge.units, &context);
+        hr_model_book(limiter, cell, charge.units, HR_ENFORCE, &context);
         hr_usage_note_take(receipt, version, 0, &context); /* so that a loose cap reports none of its units */
         (void)hr_state_book(&receipt->state, rule, charge.units > rule->capacity ? charge.units : rule->capacity,
                             &context);
-        hr_limiter_note_change(limiter, receipt, version);
+        hr_cell_note_change(limiter, receipt, version);
     }
     return cell->reserve == 0 || hr_reserve_has(&limiter->reserves, cell->reserve, 1) ? HR_OK : HR_E_PENDING;
 }

@@ -1,14 +1,11 @@
 #include "limiter/hot/block.h"
 
+#include "base/assert.h"
 #include "base/defect.h"
 #include "limiter/limiter_state.h"
+#include "limiter/resolved.h"
 
 /* --- eligible limits --- */
-
-static struct hr_version *version_of(const struct hr_limiter *limiter, uint32_t limit)
-{
-    return &limiter->versions.versions[limiter->versions.of_limit[limit]];
-}
 
 static bool is_bucket(const struct hr_rule *rule)
 {
@@ -17,7 +14,7 @@ static bool is_bucket(const struct hr_rule *rule)
 
 bool hr_limiter_may_be_hot(const struct hr_limiter *limiter, uint32_t limit)
 {
-    const struct hr_version *version = version_of(limiter, limit);
+    const struct hr_version *version = hr_limiter_version(limiter, limit);
     enum hr_algorithm algorithm = version->rule.algorithm;
     bool counts_units = is_bucket(&version->rule) || algorithm == HR_QUOTA || algorithm == HR_FIXED_WINDOW ||
                         algorithm == HR_SLIDING_WINDOW;
@@ -27,7 +24,7 @@ bool hr_limiter_may_be_hot(const struct hr_limiter *limiter, uint32_t limit)
 
 uint64_t hr_limiter_hot_digest(const struct hr_limiter *limiter, uint32_t limit)
 {
-    const struct hr_rule *rule = &version_of(limiter, limit)->rule;
+    const struct hr_rule *rule = &hr_limiter_version(limiter, limit)->rule;
     uint8_t bytes[32];
     struct hr_le_writer out = hr_le_writer_of(bytes, sizeof(bytes));
     hr_le_write_u64(&out, rule->capacity);
@@ -107,7 +104,7 @@ void hr_hot_block_unpresume(struct hr_hot_block *block, const struct hr_rule *ru
 void hr_limiter_spend_block(struct hr_limiter *limiter, struct hr_hot_block *block, uint32_t limit, uint64_t cost,
                             hr_ns now)
 {
-    struct hr_version *version = version_of(limiter, limit);
+    struct hr_version *version = hr_limiter_version(limiter, limit);
     block->spent += hr_defect(BLOCK_FREE) ? 1 : cost;
     lower_level(block, &version->rule, cost, now);
     version->tally.admitted++;
@@ -123,7 +120,7 @@ static int64_t reset_after_ms(const struct hr_hot_block *block, hr_ns now)
 int64_t hr_limiter_deny_by_block(struct hr_limiter *limiter, struct hr_hot_block *block, uint32_t limit, uint64_t cost,
                                  hr_ns now)
 {
-    struct hr_version *version = version_of(limiter, limit);
+    struct hr_version *version = hr_limiter_version(limiter, limit);
     const struct hr_rule *rule = &version->rule;
     int64_t wait_ms = is_bucket(rule) ? hr_gcra_retry_ms(&block->bucket, rule, cost, now) : reset_after_ms(block, now);
     wait_ms += block->lag_ms + 1;
@@ -141,14 +138,6 @@ void hr_hot_block_report(const struct hr_hot_block *block, const struct hr_rule 
 
 /* --- checks with both hot blocks and local counters --- */
 
-/* A touched counter that a block decides. */
-struct by_block {
-    struct hr_hot_block *block;
-    const struct hr_limit *limit;
-    uint32_t row;
-    bool fits;
-};
-
 void hr_limiter_use_blocks(struct hr_limiter *limiter, const struct hr_hot_plan *plan)
 {
     limiter->plan = plan;
@@ -164,66 +153,60 @@ static struct hr_hot_block *block_of(const struct hr_hot_plan *plan, struct hr_i
     return NULL;
 }
 
-/* Moves the counters that have a block out of limiter->touched, and returns their count. */
-static uint32_t set_blocks_aside(struct hr_limiter *limiter, struct by_block *ret_aside)
+bool hr_hot_set_aside(const struct hr_hot_plan *plan, struct hr_resolved *resolved, struct hr_hot_rows *ret_rows)
 {
-    uint32_t own = 0, count = 0;
-    for (uint32_t i = 0; i < limiter->touched_count; i++) {
-        const struct hr_touched *touched = &limiter->touched[i];
-        struct hr_hot_block *block = block_of(limiter->plan, touched->id);
+    uint32_t own = 0;
+    bool all_fit = true;
+    ret_rows->count = 0;
+    for (uint32_t i = 0; i < resolved->count; i++) {
+        const struct hr_touched *touched = &resolved->at[i];
+        struct hr_hot_block *block = block_of(plan, touched->id);
         if (block != NULL) {
-            ret_aside[count++] = (struct by_block){block, touched->limit, i, !block->is_exhausted};
+            hr_assert(ret_rows->count < plan->count);
+            ret_rows->at[ret_rows->count++] = (struct hr_hot_row){block, touched->limit, i};
+            all_fit &= !block->is_exhausted;
         } else if (own++ != i) {
-            limiter->touched[own - 1] = *touched;
+            resolved->at[own - 1] = *touched;
         }
     }
-    limiter->touched_count = own;
-    return count;
+    resolved->count = own;
+    return all_fit;
 }
 
-static void decide_by_block(struct hr_limiter *limiter, const struct by_block *aside, const struct hr_request *request,
-                            bool is_admitted, struct hr_row *row)
+static void decide_by_block(struct hr_limiter *limiter, const struct hr_hot_row *aside,
+                            const struct hr_request *request, bool is_admitted, struct hr_row *row)
 {
     const struct hr_rule *rule = &aside->limit->rule;
     uint32_t limit = hr_limiter_limit_index(limiter, aside->limit);
-    *row = (struct hr_row){.limit = aside->limit, .counter = aside->block->counter, .allowed = aside->fits};
+    *row = (struct hr_row){
+        .limit = aside->limit, .counter = aside->block->counter, .allowed = !aside->block->is_exhausted};
     hr_hot_block_note_demand(aside->block, request->cost);
     if (is_admitted) {
-        hr_limiter_spend_block(limiter, aside->block, limit, request->cost, limiter->steady);
-    } else if (!aside->fits) {
-        row->retry_after_ms = hr_limiter_deny_by_block(limiter, aside->block, limit, request->cost, limiter->steady);
+        hr_limiter_spend_block(limiter, aside->block, limit, request->cost, limiter->now.steady);
+    } else if (!row->allowed) {
+        row->retry_after_ms =
+            hr_limiter_deny_by_block(limiter, aside->block, limit, request->cost, limiter->now.steady);
     }
     if (!request->brief) {
-        hr_hot_block_report(aside->block, rule, limiter->steady, row);
+        hr_hot_block_report(aside->block, rule, limiter->now.steady, row);
     }
     if (request->wants_windows) {
-        row->window_ms = hr_rule_window_ms(rule, limiter->wall);
+        row->window_ms = hr_rule_window_ms(rule, limiter->now.wall);
     }
 }
 
-enum hr_err hr_hot_decide(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now,
-                          hr_hot_decide_own *decide_own, struct hr_decision *ret_decision)
+void hr_hot_add_rows(struct hr_limiter *limiter, const struct hr_hot_rows *rows, const struct hr_request *request,
+                     struct hr_decision *decision)
 {
-    struct by_block aside[HR_PREPARED_TOUCHED_MAX];
-    struct hr_request own_request = *request;
-    uint32_t count = set_blocks_aside(limiter, aside);
-    for (uint32_t i = 0; i < count; i++) {
-        own_request.is_denied |= !aside[i].fits;
-    }
-    enum hr_err err = decide_own(limiter, &own_request, now, ret_decision);
-    if (err != HR_OK) {
-        return err;
-    }
-    bool is_admitted = ret_decision->allowed && !own_request.is_denied;
-    uint32_t own = ret_decision->row_count;
-    ret_decision->row_count += count;
-    for (uint32_t row = ret_decision->row_count; count > 0;) { /* merges from the back, in the limits' order */
-        if (aside[count - 1].row == --row) {
-            decide_by_block(limiter, &aside[--count], request, is_admitted, &ret_decision->rows[row]);
+    bool is_admitted = decision->allowed && !request->is_denied;
+    uint32_t own = decision->row_count, count = rows->count;
+    decision->row_count += count;
+    for (uint32_t row = decision->row_count; count > 0;) { /* merges from the back, in the limits' order */
+        if (rows->at[count - 1].row == --row) {
+            decide_by_block(limiter, &rows->at[--count], request, is_admitted, &decision->rows[row]);
         } else {
-            ret_decision->rows[row] = ret_decision->rows[--own];
+            decision->rows[row] = decision->rows[--own];
         }
     }
-    hr_decision_reduce(ret_decision, ret_decision->delay_ms);
-    return HR_OK;
+    hr_decision_reduce(decision, decision->delay_ms);
 }

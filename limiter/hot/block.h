@@ -91,10 +91,26 @@ struct hr_hot_plan {
  * peek. */
 void hr_limiter_use_blocks(struct hr_limiter *limiter, const struct hr_hot_plan *plan);
 
-/* For check.c: decides limiter->touched under a plan. `decide_own` decides those that have no block. */
-typedef enum hr_err hr_hot_decide_own(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now,
-                                      struct hr_decision *decision);
-HR_MUST enum hr_err hr_hot_decide(struct hr_limiter *limiter, const struct hr_request *request, struct hr_now now,
-                                  hr_hot_decide_own *decide_own, struct hr_decision *ret_decision);
+/* --- internal to the limiter --- */
+
+struct hr_resolved;
+
+/* The counters of a request that blocks decide. */
+struct hr_hot_rows {
+    uint32_t count;
+    struct hr_hot_row {
+        struct hr_hot_block *block;
+        const struct hr_limit *limit;
+        uint32_t row; /* its index in the decision */
+    } at[HR_PREPARED_TOUCHED_MAX];
+};
+
+/* Moves the counters that have a block out of `resolved`. False if one of those blocks denies. */
+bool hr_hot_set_aside(const struct hr_hot_plan *plan, struct hr_resolved *resolved, struct hr_hot_rows *ret_rows);
+
+/* After the other counters have been decided: spends from the blocks if the request is admitted, and adds their rows.
+ */
+void hr_hot_add_rows(struct hr_limiter *limiter, const struct hr_hot_rows *rows, const struct hr_request *request,
+                     struct hr_decision *decision);
 
 #endif

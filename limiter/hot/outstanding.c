@@ -1,8 +1,10 @@
 #include "limiter/hot/outstanding.h"
 
+#include "base/assert.h"
 #include "base/defect.h"
 #include "base/inline.h"
-#include "limiter/decide/counter.h"
+#include "limiter/limiter_state.h"
+#include "limiter/resolved.h"
 
 /* --- records --- */
 
@@ -11,6 +13,11 @@ void hr_outstanding_pool_init(struct hr_outstanding_pool *pool, uint32_t count_m
     *pool = (struct hr_outstanding_pool){.count_max = count_max, .first_free = HR_SLOT_NONE};
     pool->all = hr_bump_take(bump, count_max, sizeof(*pool->all), 64);
     hr_id_index_init(&pool->index, count_max, bump);
+}
+
+bool hr_limiter_has_outstanding(const struct hr_limiter *limiter)
+{
+    return limiter->outstanding != NULL && limiter->outstanding->count > 0;
 }
 
 void hr_limiter_attach_outstanding(struct hr_limiter *limiter, struct hr_outstanding_pool *pool)
@@ -104,7 +111,7 @@ void hr_outstanding_reload(struct hr_limiter *limiter)
     }
 }
 
-/* --- the counter --- */
+/* --- refill --- */
 
 HR_APART void hr_outstanding_hold_refill(const struct hr_limiter *limiter, struct hr_cell *cell, hr_ns now)
 {
@@ -123,108 +130,6 @@ HR_APART void hr_outstanding_hold_refill(const struct hr_limiter *limiter, struc
     }
 }
 
-/* Opens the counter as limiter->touched[0]. NULL: the record is void, or becomes void because its cell was evicted. */
-static struct hr_touched *open_counter(struct hr_limiter *limiter, struct hr_outstanding *record,
-                                       struct hr_context *context)
-{
-    const struct hr_request request = {.purpose = HR_FOR_CHARGE};
-    struct hr_touched *touched = &limiter->touched[0];
-    if (record->version == 0 || hr_limiter_touch_part(limiter, (struct hr_counters){&record->counter, 1}) != HR_OK ||
-        hr_counter_open_all(limiter, &request, context) != HR_OK) {
-        return NULL;
-    }
-    if (record->units > 0 && (touched->cell == NULL || (touched->cell->flags & HR_CELL_OUTSTANDING) == 0)) {
-        record->version = 0;
-        return NULL;
-    }
-    hr_context_select(context, touched->version);
-    return touched;
-}
-
-static hr_ns window_left_ns(const struct hr_touched *touched, const struct hr_context *context)
-{
-    const struct hr_rule *rule = &touched->version->rule;
-    if (hr_algorithm_is_bucket(rule->algorithm)) {
-        return INT64_MAX;
-    }
-    if (rule->algorithm == HR_QUOTA) { /* the milliseconds are rounded up */
-        int64_t left_ms = hr_algorithm(HR_QUOTA)->reset_ms(touched->state, rule, context) - 1;
-        return left_ms < INT64_MAX / HR_NS_PER_MS ? left_ms * HR_NS_PER_MS : INT64_MAX;
-    }
-    return (hr_ns)rule->period_ns - context->now.steady % (hr_ns)rule->period_ns;
-}
-
-static struct hr_hot_level level_of(const struct hr_touched *touched, uint64_t unspent,
-                                    const struct hr_context *context)
-{
-    const struct hr_rule *rule = &touched->version->rule;
-    union hr_state state = *touched->state;
-    struct hr_hot_level level = {0};
-    hr_state_give_back(&state, rule, unspent, context);
-    level.remaining = hr_state_remaining(&state, rule, context);
-    if (hr_algorithm_is_bucket(rule->algorithm)) {
-        level.debt = hr_u128_sub_floor(state.gcra.arrival, hr_u128_mul((uint64_t)context->now.steady, rule->rate));
-    } else { /* the reset time that applies once the holder has spent something */
-        (void)hr_state_book(&state, rule, 1, context);
-        level.reset_ms = hr_state_reset_ms(&state, rule, context);
-    }
-    return level;
-}
-
-bool hr_outstanding_view(struct hr_limiter *limiter, struct hr_outstanding *record, uint64_t unspent, struct hr_now now,
-                         struct hr_outstanding_view *ret_view)
-{
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
-    const struct hr_touched *touched = record->is_outdated ? NULL : open_counter(limiter, record, &context);
-    if (touched == NULL) {
-        return false;
-    }
-    const struct hr_rule *rule = &touched->version->rule;
-    struct hr_taken marked = {0};
-    hr_algorithm(rule->algorithm)->mark(touched->state, rule, &marked);
-    *ret_view = (struct hr_outstanding_view){level_of(touched, unspent, &context), rule, marked.mark,
-                                             window_left_ns(touched, &context)};
-    return true;
-}
-
-bool hr_outstanding_grant(struct hr_limiter *limiter, struct hr_outstanding *record, uint64_t units, struct hr_now now)
-{
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
-    struct hr_touched *touched = open_counter(limiter, record, &context);
-    if (touched == NULL || hr_counter_book(limiter, touched, units, &context) != HR_OK) {
-        return false;
-    }
-    touched->cell->flags |= HR_CELL_OUTSTANDING;
-    record->units += units;
-    return true;
-}
-
-void hr_outstanding_release(struct hr_limiter *limiter, struct hr_outstanding *record, uint64_t units,
-                            struct hr_now now)
-{
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
-    if (units > 0 && hr_algorithm_is_bucket(limiter->versions.versions[record->version].rule.algorithm)) {
-        (void)open_counter(limiter, record, &context); /* holds back the refill up to now */
-    }
-    record->units -= units;
-}
-
-void hr_outstanding_give_back(struct hr_limiter *limiter, const struct hr_outstanding *record,
-                              const struct hr_unspent *unspent, struct hr_now now)
-{
-    const struct hr_cell *cell = hr_table_find(&limiter->table, record->counter.id);
-    if (record->version == 0 || unspent->units == 0 || cell == NULL || (cell->flags & HR_CELL_OUTSTANDING) == 0) {
-        return;
-    }
-    bool is_bucket = hr_algorithm_is_bucket(limiter->versions.versions[record->version].rule.algorithm);
-    const struct hr_taken taken = {.counter = record->counter.id,
-                                   .cost = unspent->units,
-                                   .mark = is_bucket ? unspent->released_at : unspent->window,
-                                   .version = record->version,
-                                   .is_trial = true};
-    (void)hr_limiter_give_back(limiter, &taken, now);
-}
-
 /* --- requests that need a recall --- */
 
 /* A peek or a cost of 0 is sent for its numbers, which must therefore be exact. A trial only precedes a check. */
@@ -233,11 +138,12 @@ static bool asks_for_level(const struct hr_request *request, const struct hr_tou
     return !request->brief && ((request->peek && !request->is_trial) || touched->cost == 0);
 }
 
-HR_APART bool hr_outstanding_delays_check(struct hr_limiter *limiter, const struct hr_request *request)
+HR_APART bool hr_outstanding_delays_check(struct hr_limiter *limiter, const struct hr_resolved *resolved,
+                                          const struct hr_request *request)
 {
     bool delays = false;
-    for (uint32_t i = 0; i < limiter->touched_count; i++) {
-        const struct hr_touched *touched = &limiter->touched[i];
+    for (uint32_t i = 0; i < resolved->count; i++) {
+        const struct hr_touched *touched = &resolved->at[i];
         bool may_yet_fit = !touched->fits && touched->cost <= touched->version->rule.capacity;
         struct hr_outstanding *record = may_yet_fit || asks_for_level(request, touched)
                                             ? hr_outstanding_find(limiter->outstanding, touched->id)
@@ -266,19 +172,19 @@ static bool depends_on(const struct hr_outstanding *record, const struct hr_touc
                                    hr_state_spent(touched->state, rule, context) < record->units + touched->cost);
 }
 
-HR_APART bool hr_outstanding_delays_adjustment(struct hr_limiter *limiter, enum hr_adjust_kind kind,
-                                               struct hr_context *context)
+HR_APART bool hr_outstanding_delays_adjustment(struct hr_limiter *limiter, const struct hr_resolved *resolved,
+                                               enum hr_adjust_kind kind, struct hr_context *context)
 {
     bool delays = false;
-    for (uint32_t i = 0; i < limiter->touched_count; i++) {
-        struct hr_outstanding *record = hr_outstanding_find(limiter->outstanding, limiter->touched[i].id);
-        if (record != NULL && depends_on(record, &limiter->touched[i], kind, context)) {
+    for (uint32_t i = 0; i < resolved->count; i++) {
+        struct hr_outstanding *record = hr_outstanding_find(limiter->outstanding, resolved->at[i].id);
+        if (record != NULL && depends_on(record, &resolved->at[i], kind, context)) {
             hr_outstanding_recall(limiter->outstanding, record);
             delays = true;
         }
     }
-    for (uint32_t i = 0; kind == HR_ADJUST_RESET && !delays && i < limiter->touched_count; i++) {
-        struct hr_outstanding *record = hr_outstanding_find(limiter->outstanding, limiter->touched[i].id);
+    for (uint32_t i = 0; kind == HR_ADJUST_RESET && !delays && i < resolved->count; i++) {
+        struct hr_outstanding *record = hr_outstanding_find(limiter->outstanding, resolved->at[i].id);
         if (record != NULL) { /* an overdue return must not reduce what is spent after the reset */
             record->version = 0;
         }

@@ -20,7 +20,7 @@
 #include "limiter/decide/part.h"
 #include "limiter/hot/block.h"
 
-/* A flag of the cell. Code that decides without hr_limiter_bring_up_to_date must call hr_outstanding_hold_refill
+/* A flag of the cell. Code that decides without hr_cell_update must call hr_outstanding_hold_refill
  * before it reads such a bucket, and must leave denials of such a counter to the general path. */
 #define HR_CELL_OUTSTANDING 0x200U
 
@@ -96,12 +96,16 @@ void hr_outstanding_give_back(struct hr_limiter *limiter, const struct hr_outsta
 
 /* --- internal to the limiter --- */
 
+bool hr_limiter_has_outstanding(const struct hr_limiter *limiter);
+
 /* Raises a bucket's debt to its outstanding units. Requires: the cell has HR_CELL_OUTSTANDING and a current version. */
 void hr_outstanding_hold_refill(const struct hr_limiter *limiter, struct hr_cell *cell, hr_ns now);
 
-/* True if the current request must wait for a recall, which is then started. Requires: hr_limiter_has_outstanding; the
+/* True if the request must wait for a recall, which is then started. Requires: hr_limiter_has_outstanding; the
  * touched counters are open, except for a reset, and those of a check are judged. */
-bool hr_outstanding_delays_check(struct hr_limiter *limiter, const struct hr_request *request);
-bool hr_outstanding_delays_adjustment(struct hr_limiter *limiter, enum hr_adjust_kind kind, struct hr_context *context);
+bool hr_outstanding_delays_check(struct hr_limiter *limiter, const struct hr_resolved *resolved,
+                                 const struct hr_request *request);
+bool hr_outstanding_delays_adjustment(struct hr_limiter *limiter, const struct hr_resolved *resolved,
+                                      enum hr_adjust_kind kind, struct hr_context *context);
 
 #endif

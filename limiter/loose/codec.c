@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "base/defect.h"
+#include "base/minmax.h"
 #include "base/varint.h"
 #include "limiter/loose/usage.h"
 
@@ -73,7 +74,7 @@ void hr_usage_save(const struct hr_usage_pool *pool, const struct hr_cell *cell,
                              (record->epoch.since != 0 ? FLAG_EPOCH : 0)));
     hr_varint_write(&out,
                     hr_algorithm_is_bucket((enum hr_algorithm)snapshot->algorithm) ? 0 : (uint64_t)record->period);
-    hr_varint_write(&out, hr_usage_min(record->presumed, HR_COST_MAX));
+    hr_varint_write(&out, hr_min(record->presumed, HR_COST_MAX));
     if (record->epoch.since != 0) {
         hr_usage_write_epoch(&out, record->epoch);
     }

@@ -1,7 +1,8 @@
 #include "limiter/loose/convert.h"
 
-#include "limiter/limiter_state.h"
+#include "base/minmax.h"
 #include "limiter/loose/slots.h"
+#include "limiter/memory/cell.h"
 #include "limiter/memory/room.h"
 
 static uint64_t scale_up(uint64_t units, uint64_t part, uint64_t whole)
@@ -17,8 +18,8 @@ static uint64_t own_part(const struct hr_usage_counter *counter, const struct hr
     uint64_t rest = level, spare = 0, own = 0;
     for (uint32_t region = 0; region < regions->count; region++) {
         struct hr_usage_totals totals = hr_usage_totals(counter->record, region);
-        uint64_t covered = hr_usage_min(scale_up(level, hr_usage_excess(totals.spent, totals.refunded), net),
-                                        hr_usage_min(shares->of[region], rest));
+        uint64_t covered = hr_min(scale_up(level, hr_usage_excess(totals.spent, totals.refunded), net),
+                                  hr_min(shares->of[region], rest));
         rest -= covered;
         spare += shares->of[region] - covered;
         own = region == regions->self ? covered : own;
@@ -28,7 +29,7 @@ static uint64_t own_part(const struct hr_usage_counter *counter, const struct hr
 
 uint32_t hr_usage_strict_number(const struct hr_limiter *limiter, uint32_t limit)
 {
-    const struct hr_version *version = &limiter->versions.versions[limiter->versions.of_limit[limit]];
+    const struct hr_version *version = hr_limiter_version(limiter, limit);
     return version->is_loose ? version->strict_number : 0;
 }
 
@@ -43,27 +44,27 @@ bool hr_usage_from_strict(struct hr_limiter *limiter, const struct hr_strict_usa
                           const struct hr_base_shares *shares, struct hr_now now)
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
-    struct hr_version *version = &limiter->versions.versions[limiter->versions.of_limit[usage->limit]];
+    struct hr_version *version = hr_limiter_version(limiter, usage->limit);
     if (usage->units == 0 || !is_current(usage, version, &context)) {
         return true;
     }
     struct hr_cell *cell = hr_table_find(&limiter->table, usage->id);
-    cell = cell != NULL ? cell : hr_limiter_insert_cell(limiter, usage->id, version);
+    cell = cell != NULL ? cell : hr_room_insert_cell(limiter, usage->id, version);
     if (cell == NULL || !hr_usage_is_on(&limiter->usage) ||
-        !hr_limiter_is_of_limit(limiter, hr_limiter_bring_up_to_date(limiter, cell, &context), version)) {
+        !hr_limiter_is_of_limit(limiter, hr_cell_update(limiter, cell, &context), version)) {
         return false;
     }
-    version = &limiter->versions.versions[cell->version];
+    version = hr_cell_version(limiter, cell);
     hr_state_advance(&cell->state, &version->rule, &context);
     struct hr_usage_counter counter = hr_usage_open(cell, version, &context);
     if (!counter.record->has_strict_usage) {
         uint64_t known = counter.record->is_in_strict_share ? own_part(&counter, shares) : 0;
-        uint64_t units = hr_usage_min(hr_usage_excess(usage->units, known), HR_COST_MAX);
+        uint64_t units = hr_min(hr_usage_excess(usage->units, known), HR_COST_MAX);
         counter.record->has_strict_usage = true;
         counter.record->is_in_strict_share = false;
         hr_usage_note_take(cell, version, units, &context);
         (void)hr_usage_book(&counter, units);
-        hr_limiter_note_imported(limiter, cell, version);
+        hr_cell_note_imported(limiter, cell, version);
     }
     return true;
 }
@@ -78,14 +79,14 @@ uint64_t hr_usage_to_strict(struct hr_limiter *limiter, struct hr_id128 id, cons
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell = hr_table_find(&limiter->table, id);
-    const struct hr_version *version = hr_limiter_bring_up_to_date(limiter, cell, &context);
+    const struct hr_version *version = hr_cell_update(limiter, cell, &context);
     if (version == NULL || version->cap.number == 0 || (cell->flags & HR_CELL_USAGE) == 0) {
         return 0;
     }
     hr_state_advance(&cell->state, &version->rule, &context);
     struct hr_usage_counter counter = hr_usage_open(cell, version, &context);
-    hr_limiter_note_imported(limiter, cell, version);
-    if (hr_limiter_has_no_cell(version)) {
+    hr_cell_note_imported(limiter, cell, version);
+    if (!hr_version_has_cell(version)) {
         counter.record->has_strict_usage = false;
         counter.record->is_in_strict_share = true;
         return own_part(&counter, shares);

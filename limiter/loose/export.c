@@ -1,8 +1,9 @@
 /* Makes reports of the marked counters, and marks them again when a report does not arrive. */
 #include "base/defect.h"
-#include "limiter/limiter_state.h"
+#include "base/minmax.h"
 #include "limiter/loose/report.h"
 #include "limiter/loose/slots.h"
+#include "limiter/memory/cell.h"
 
 /* After this many failures a report is repeated every few seconds instead of every tick. */
 #define QUICK_RETRIES 12
@@ -14,14 +15,14 @@ struct hr_usage_pool *hr_usage_pool_of(struct hr_limiter *limiter)
 
 static bool is_throttle(const struct hr_limiter *limiter, const struct hr_cell *cell)
 {
-    return cell->version >= limiter->versions.version_count && limiter->versions.versions[cell->version].base == 0;
+    return cell->version >= limiter->versions.version_count && hr_cell_version(limiter, cell)->base == 0;
 }
 
 /* Brings a cell up to date. NULL: it is not a loose counter. Loose and regional calls of `throttle` share versions. */
 static const struct hr_version *loose_version(struct hr_limiter *limiter, struct hr_cell *cell,
                                               struct hr_context *context)
 {
-    const struct hr_version *version = hr_limiter_bring_up_to_date(limiter, cell, context);
+    const struct hr_version *version = hr_cell_update(limiter, cell, context);
     if (version == NULL) {
         return NULL;
     }
@@ -57,12 +58,12 @@ static void export_totals(const struct hr_usage_counter *counter, struct hr_usag
         hr_usage_set_totals(record, self, report->totals);
     }
     if (hr_defect(USAGE_ECHOED)) {
-        report->totals.spent = hr_usage_min(hr_usage_net(counter), HR_COST_MAX);
+        report->totals.spent = hr_min(hr_usage_net(counter), HR_COST_MAX);
     }
     report->period =
         counter->kind == HR_USAGE_PERIODIC || report->rule.algorithm == HR_SLIDING_WINDOW ? record->period : 0;
     report->fresh = record->unreported;
-    report->level = hr_usage_min(hr_usage_excess(counter->level, record->presumed), HR_COST_MAX);
+    report->level = hr_min(hr_usage_excess(counter->level, record->presumed), HR_COST_MAX);
     report->own = record->own == UINT32_MAX ? report->level : record->own;
     record->unsent |= record->unreported > 0 ? hr_usage_other_regions(counter->pool) : 0;
     record->unreported = 0;
@@ -118,7 +119,7 @@ void hr_usage_note_outcome(struct hr_usage_pool *pool, struct hr_usage_receipt r
     record->unsent |= region;
     if (outcome == HR_USAGE_FAILED) {
         record->wants_resync |= receipt.is_resync;
-        record->failures = (uint8_t)hr_usage_min(record->failures + 1U, QUICK_RETRIES);
+        record->failures = (uint8_t)hr_min(record->failures + 1U, QUICK_RETRIES);
         hr_usage_mark(pool, receipt.index, record->failures < QUICK_RETRIES);
     }
 }
@@ -141,7 +142,7 @@ static void scan_counter(struct hr_limiter *limiter, struct hr_usage_counter *co
     struct hr_usage *record = counter->record;
     if (scan.is_healed && record->presumed > 0) {
         hr_usage_end_presumption(counter);
-        hr_limiter_note_imported(limiter, counter->cell, counter->version);
+        hr_cell_note_imported(limiter, counter->cell, counter->version);
     }
     counter->pool->has_presumed |= record->presumed > 0;
     uint8_t resync = regions_to_resync(counter, scan.resync);
@@ -167,7 +168,7 @@ uint32_t hr_usage_scan(struct hr_limiter *limiter, struct hr_range range, struct
             continue;
         }
         if ((cell->flags & HR_CELL_USAGE) == 0) { /* its new record must be saved with it */
-            hr_limiter_note_imported(limiter, cell, version);
+            hr_cell_note_imported(limiter, cell, version);
         }
         struct hr_usage_counter counter = hr_usage_open(cell, version, &context);
         scan_counter(limiter, &counter, scan);

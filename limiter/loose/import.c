@@ -1,7 +1,6 @@
 /* Books the reports of other regions. */
 #include "base/defect.h"
-#include "limiter/adjust/clear.h"
-#include "limiter/decide/counter.h"
+#include "base/minmax.h"
 #include "limiter/decide/penalty.h"
 #include "limiter/loose/report.h"
 #include "limiter/loose/slots.h"
@@ -14,7 +13,7 @@ static uint16_t throttle_version(struct hr_limiter *limiter, const struct hr_usa
     const struct hr_rule rule = {
         .algorithm = named->algorithm, .capacity = named->capacity, .rate = named->rate, .period_ns = named->period};
     bool is_valid = hr_algorithm_has_rate(rule.algorithm) && hr_rule_fault(&rule) == NULL;
-    return is_valid ? hr_versions_inline(&limiter->versions, &rule, limiter->inline_key, limiter->sweep_pass) : 0;
+    return is_valid ? hr_versions_inline(&limiter->versions, &rule, limiter->inline_key, limiter->sweep.pass) : 0;
 }
 
 /* The variant that the sender's counter is under: a bucket must drain here as fast as there. */
@@ -27,9 +26,9 @@ static uint16_t limit_version(struct hr_limiter *limiter, const struct hr_usage_
         return 0;
     }
     if (named->algorithm == HR_STRIKES) {
-        version = hr_versions_strikes(versions, version, limiter->sweep_pass);
+        version = hr_versions_strikes(versions, version, limiter->sweep.pass);
     } else if (named->capacity != 0) {
-        version = hr_versions_variant_or_base(versions, version, &numbers, limiter->sweep_pass);
+        version = hr_versions_variant_or_base(versions, version, &numbers, limiter->sweep.pass);
     }
     return version == NULL ? 0 : hr_limiter_version_number(limiter, version);
 }
@@ -45,21 +44,21 @@ static bool is_compatible(const struct hr_rule *rule, const struct hr_usage_rule
 static struct hr_cell *cell_for(struct hr_limiter *limiter, const struct hr_usage_report *report,
                                 struct hr_context *context)
 {
-    hr_room_sweep_due(limiter, context->now);
+    hr_sweep_due(limiter, context->now);
     uint16_t number =
         report->rule.name == 0 ? throttle_version(limiter, &report->rule) : limit_version(limiter, &report->rule);
     if (number == 0) {
         return NULL;
     }
     struct hr_cell *cell = hr_table_find(&limiter->table, report->id);
-    cell = cell != NULL ? cell : hr_limiter_insert_cell(limiter, report->id, &limiter->versions.versions[number]);
-    const struct hr_version *version = cell == NULL ? NULL : hr_limiter_bring_up_to_date(limiter, cell, context);
+    cell = cell != NULL ? cell : hr_room_insert_cell(limiter, report->id, &limiter->versions.versions[number]);
+    const struct hr_version *version = cell == NULL ? NULL : hr_cell_update(limiter, cell, context);
     if (version == NULL || !is_compatible(&version->rule, &report->rule)) {
         return NULL;
     }
     struct hr_version *reported = &limiter->versions.versions[number];
     if (!report->is_resync && version != reported && hr_limiter_is_of_limit(limiter, version, reported)) {
-        hr_counter_switch(limiter, cell, reported, context); /* as a request here would */
+        hr_cell_switch(limiter, cell, reported, context); /* as a request here would */
     }
     return hr_room_for_booking(limiter, cell, context);
 }
@@ -113,7 +112,7 @@ static bool is_same_side(const struct hr_usage_counter *counter, const struct hr
 static uint64_t replace_presumed(const struct hr_usage_counter *counter, uint64_t units,
                                  const struct hr_usage_origin *origin)
 {
-    uint64_t replaced = is_same_side(counter, origin) ? 0 : hr_usage_min(units, counter->record->presumed);
+    uint64_t replaced = is_same_side(counter, origin) ? 0 : hr_min(units, counter->record->presumed);
     counter->record->presumed -= replaced;
     return hr_defect(USAGE_TWICE) ? 2 * units : units - replaced;
 }
@@ -165,7 +164,7 @@ static void book_in_window(struct hr_usage_counter *counter, uint64_t units, int
     if (period >= window->index) {
         (void)hr_usage_book(counter, units);
     } else if (period == window->index - 1) {
-        window->previous = hr_usage_min(window->previous + units, HR_COST_MAX);
+        window->previous = hr_min(window->previous + units, HR_COST_MAX);
     }
 }
 
@@ -181,7 +180,7 @@ static void book_decaying(struct hr_usage_counter *counter, uint64_t units, cons
     } else if (rule->algorithm == HR_SLIDING_WINDOW) {
         book_in_window(counter, units, local_period(report, origin));
     } else {
-        (void)hr_usage_book(counter, hr_usage_min(units, report->own));
+        (void)hr_usage_book(counter, hr_min(units, report->own));
     }
     counter->level = hr_state_spent(&counter->cell->state, rule, counter->context);
 }
@@ -189,8 +188,7 @@ static void book_decaying(struct hr_usage_counter *counter, uint64_t units, cons
 /* Units that may be in the counter already are booked only as far as the sender's counter holds more. */
 static uint64_t missing(const struct hr_usage_counter *counter, uint64_t units, const struct hr_usage_report *report)
 {
-    return hr_usage_min(units,
-                        hr_usage_excess(report->level, hr_usage_excess(counter->level, counter->record->presumed)));
+    return hr_min(units, hr_usage_excess(report->level, hr_usage_excess(counter->level, counter->record->presumed)));
 }
 
 /* Growth beyond the report's fresh units belongs to reports that did not arrive. It counts as far as it has not
@@ -205,18 +203,18 @@ static void import_growth(struct hr_usage_counter *counter, const struct hr_usag
         book_refund(counter, was_forgotten ? 0 : growth.refunded - growth.spent, origin);
         return;
     }
-    uint64_t units = growth.spent - growth.refunded, fresh = hr_usage_min(units, report->fresh);
+    uint64_t units = growth.spent - growth.refunded, fresh = hr_min(units, report->fresh);
     book_decaying(counter, replace_presumed(counter, fresh, origin), report, origin);
 
     uint64_t late = was_forgotten ? missing(counter, units - fresh, report) : units - fresh;
     bool may_have_expired = report->rule.algorithm == HR_SLIDING_LOG && origin->silence_ns > (hr_ns)report->rule.period;
     uint64_t undrained = may_have_expired ? 0 : hr_usage_excess(report->own, fresh);
     if (!hr_algorithm_is_bucket(counter->version->rule.algorithm)) {
-        late = hr_usage_min(late, undrained); /* in a bucket, even drained units have used up refill */
+        late = hr_min(late, undrained); /* in a bucket, even drained units have used up refill */
     }
-    late = hr_usage_min(replace_presumed(counter, late, origin), undrained);
+    late = hr_min(replace_presumed(counter, late, origin), undrained);
     if (origin->silence_ns > 0) {
-        late = hr_usage_min(late, hr_usage_excess(counter->version->rule.capacity, counter->level));
+        late = hr_min(late, hr_usage_excess(counter->version->rule.capacity, counter->level));
     }
     book_decaying(counter, late, report, origin);
     if (is_same_side(counter, origin)) {
@@ -247,7 +245,7 @@ static void import_strikes(struct hr_limiter *limiter, struct hr_usage_counter *
     if (log->used > before) {
         hr_penalty_escalate(limiter, counter->cell, counter->context);
     }
-    limiter->wants_flush |= log->used < before;
+    limiter->changes.wants_flush |= log->used < before;
 }
 
 /* --- one report --- */
@@ -256,11 +254,11 @@ static void import_strikes(struct hr_limiter *limiter, struct hr_usage_counter *
 static union hr_state current_state(struct hr_limiter *limiter, struct hr_cell *cell,
                                     const struct hr_usage_report *report, const struct hr_context *context)
 {
-    const struct hr_rule *rule = &limiter->versions.versions[cell->version].rule;
+    const struct hr_rule *rule = &hr_cell_version(limiter, cell)->rule;
     bool follows = rule->unit == HR_ANCHORED_MONTH && report->period >= context->clock->current.number &&
                    (!report->is_resync || hr_state_is_untouched(&cell->state, rule, context));
     if (follows) {
-        hr_counter_move_anchor(limiter, cell, hr_quota_anchor_of(report->period), context);
+        hr_cell_move_anchor(limiter, cell, hr_quota_anchor_of(report->period), context);
     }
     union hr_state state = cell->state;
     if (follows) {
@@ -289,7 +287,7 @@ static void import_totals(struct hr_limiter *limiter, struct hr_usage_counter *c
         import_decaying(counter, report, origin);
     }
     if (fingerprint(counter) != before) {
-        hr_limiter_note_imported(limiter, counter->cell, counter->version);
+        hr_cell_note_imported(limiter, counter->cell, counter->version);
     }
     if (hr_usage_is_significant(counter)) { /* less remains now */
         hr_usage_mark(counter->pool, counter->index, true);
@@ -321,7 +319,7 @@ bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *r
     if (cell == NULL) {
         return false;
     }
-    const struct hr_version *version = &limiter->versions.versions[cell->version];
+    const struct hr_version *version = hr_cell_version(limiter, cell);
     if (hr_usage_kind_of(version->rule.algorithm) == HR_USAGE_PERIODIC) {
         const union hr_state state = current_state(limiter, cell, report, &context);
         int64_t current = hr_usage_period_of(&state, &version->rule), reported = local_period(report, origin);
@@ -345,7 +343,7 @@ bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *r
     }
     if (hr_usage_epoch_replaces(report->epoch, counter.record->epoch)) {
         hr_usage_enter_epoch(&counter, report->epoch);
-        hr_counter_clear(limiter, cell, version, &context);
+        hr_cell_clear(limiter, cell, version, &context);
     }
     import_totals(limiter, &counter, report, origin);
     note_overshoot(limiter, &counter, before);

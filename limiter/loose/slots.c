@@ -1,7 +1,8 @@
 #include "limiter/loose/slots.h"
 
 #include "base/le.h"
-#include "limiter/limiter_state.h"
+#include "base/minmax.h"
+#include "limiter/memory/cell.h"
 
 /* A lease that expires sooner than this is watched on every tick, since a lazy mark would come too late. */
 #define WATCH_NS (5 * HR_NS_PER_S)
@@ -76,9 +77,10 @@ static void presume(struct hr_limiter *limiter, const struct hr_usage_counter *c
     counter->pool->has_presumed |= slots > 0;
 }
 
-void hr_slots_note_change(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)
+void hr_slots_note_change(struct hr_limiter *limiter, struct hr_cell *cell, uint32_t leases_kept,
+                          const struct hr_context *context)
 {
-    const struct hr_version *version = &limiter->versions.versions[cell->version];
+    const struct hr_version *version = hr_cell_version(limiter, cell);
     if (!version->is_loose || !hr_usage_is_on(&limiter->usage) || !hr_algorithm(version->rule.algorithm)->has_leases) {
         return;
     }
@@ -86,8 +88,7 @@ void hr_slots_note_change(struct hr_limiter *limiter, struct hr_cell *cell, cons
     counter.record->unsent = hr_usage_other_regions(counter.pool);
     counter.record->failures = 0;
     hr_usage_mark(counter.pool, counter.index, true);
-    /* The current request may need the last free leases for its other limits. */
-    if (counter.pool->side.silent_weight > 0 && hr_lease_pool_available(&limiter->leases) > limiter->touched_count) {
+    if (counter.pool->side.silent_weight > 0 && hr_lease_pool_available(&limiter->leases) > leases_kept) {
         presume(limiter, &counter);
     }
 }
@@ -119,7 +120,7 @@ void hr_slots_export(struct hr_limiter *limiter, const struct hr_usage_counter *
     uint32_t self = counter->pool->regions.self;
     presume(limiter, counter);
     struct proxies proxies = find_proxies(limiter, counter->cell);
-    report->totals.spent = hr_usage_min(proxies.own, HR_COST_MAX);
+    report->totals.spent = hr_min(proxies.own, HR_COST_MAX);
     if (report->totals.spent != hr_usage_totals(record, self).spent) {
         record->unsent = hr_usage_other_regions(counter->pool);
         hr_usage_set_totals(record, self, report->totals);

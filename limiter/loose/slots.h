@@ -7,8 +7,10 @@
 #include "limiter/loose/report.h"
 #include "limiter/loose/usage.h"
 
-/* After a lease was granted, renewed or ended. Does nothing unless the cell is a loose concurrency counter. */
-void hr_slots_note_change(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context);
+/* After a lease was granted, renewed or ended. Does nothing unless the cell is a loose concurrency counter. It leaves
+ * leases_kept leases free, which the request may need for its other limits. */
+void hr_slots_note_change(struct hr_limiter *limiter, struct hr_cell *cell, uint32_t leases_kept,
+                          const struct hr_context *context);
 
 void hr_slots_export(struct hr_limiter *limiter, const struct hr_usage_counter *counter,
                      struct hr_usage_report *report);

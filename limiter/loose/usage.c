@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/inline.h"
+#include "base/minmax.h"
 #include "limiter/loose/report.h"
 
 /* The unreported usage of all regions together stays below 1/n of what remains. */
@@ -60,17 +61,17 @@ static void add_spent(struct hr_usage_counter *counter, uint64_t units)
     struct hr_usage *record = counter->record;
     struct hr_usage_totals totals = own_totals(counter, units);
     enter_window(counter);
-    totals.spent = hr_usage_min(totals.spent + units, HR_COST_MAX);
+    totals.spent = hr_min(totals.spent + units, HR_COST_MAX);
     hr_usage_set_totals(record, counter->pool->regions.self, totals);
-    record->unreported = (uint32_t)hr_usage_min(record->unreported + units, UINT32_MAX);
-    record->own = (uint32_t)hr_usage_min(record->own + units, UINT32_MAX);
+    record->unreported = (uint32_t)hr_min(record->unreported + units, UINT32_MAX);
+    record->own = (uint32_t)hr_min(record->own + units, UINT32_MAX);
     record->failures = 0;
 }
 
 static uint32_t wall_seconds(const struct hr_context *context)
 {
     int64_t seconds = context->now.wall.ns / HR_NS_PER_S;
-    return seconds < 0 ? 0 : (uint32_t)hr_usage_min((uint64_t)seconds, UINT32_MAX);
+    return seconds < 0 ? 0 : (uint32_t)hr_min((uint64_t)seconds, UINT32_MAX);
 }
 
 static bool has_recent_reset(const struct hr_usage *record, const struct hr_context *context)
@@ -121,9 +122,9 @@ static void decay(const struct hr_usage_counter *counter)
 {
     struct hr_usage *record = counter->record;
     if (record->presumed > 0) {
-        record->presumed = is_presumed_expiring(counter) ? 0 : hr_usage_min(record->presumed, counter->level);
+        record->presumed = is_presumed_expiring(counter) ? 0 : hr_min(record->presumed, counter->level);
     }
-    record->own = (uint32_t)hr_usage_min(record->own, counter->level - record->presumed);
+    record->own = (uint32_t)hr_min(record->own, counter->level - record->presumed);
     if (counter->level == 0 && hr_algorithm_is_bucket(counter->version->rule.algorithm)) {
         collect_overflow(counter);
     }
@@ -184,7 +185,7 @@ uint64_t hr_usage_book(struct hr_usage_counter *counter, uint64_t units)
 void hr_usage_unbook(struct hr_usage_counter *counter, uint64_t units)
 {
     if (units > 0) {
-        hr_state_give_back(&counter->cell->state, &counter->version->rule, hr_usage_min(units, HR_COST_MAX),
+        hr_state_give_back(&counter->cell->state, &counter->version->rule, hr_min(units, HR_COST_MAX),
                            counter->context);
         counter->level = hr_usage_excess(counter->level, units);
     }
@@ -217,14 +218,13 @@ void hr_usage_presume(struct hr_usage_counter *counter, uint64_t units)
     enter_window(counter);
     uint64_t level_max = is_log ? HR_LOG_LIMIT_MAX : HR_COST_MAX;
     uint64_t presumed = hr_usage_presumption(counter, hr_usage_excess(hr_usage_net(counter), units), units);
-    counter->record->presumed +=
-        hr_usage_book(counter, hr_usage_min(presumed, hr_usage_excess(level_max, counter->level)));
+    counter->record->presumed += hr_usage_book(counter, hr_min(presumed, hr_usage_excess(level_max, counter->level)));
     counter->pool->has_presumed |= presumed > 0;
 }
 
 void hr_usage_unpresume(struct hr_usage_counter *counter, uint64_t units)
 {
-    units = hr_usage_min(units, counter->record->presumed);
+    units = hr_min(units, counter->record->presumed);
     counter->record->presumed -= units;
     hr_usage_unbook(counter, units);
 }
@@ -284,10 +284,10 @@ static void add_refunded(struct hr_usage_counter *counter, uint64_t units)
 {
     struct hr_usage *record = counter->record;
     struct hr_usage_totals totals = own_totals(counter, units);
-    uint32_t cancelled = (uint32_t)hr_usage_min(units, record->unreported);
+    uint32_t cancelled = (uint32_t)hr_min(units, record->unreported);
     record->unreported -= cancelled;
     totals.spent -= cancelled;
-    totals.refunded = hr_usage_min(totals.refunded + units - cancelled, HR_COST_MAX);
+    totals.refunded = hr_min(totals.refunded + units - cancelled, HR_COST_MAX);
     hr_usage_set_totals(record, counter->pool->regions.self, totals);
     hr_usage_unpresume(counter, hr_usage_presumption(counter, hr_usage_net(counter), units));
     if (units > cancelled) {
@@ -302,8 +302,8 @@ void hr_usage_note_refund(struct hr_cell *cell, const struct hr_version *version
 {
     if (has_totals(version, context)) {
         struct hr_usage_counter counter = hr_usage_open(cell, version, context);
-        add_refunded(&counter, hr_usage_min(cost, hr_usage_excess(counter.level, counter.record->presumed)));
-        counter.record->presumed = hr_usage_min(counter.record->presumed, hr_usage_excess(counter.level, cost));
+        add_refunded(&counter, hr_min(cost, hr_usage_excess(counter.level, counter.record->presumed)));
+        counter.record->presumed = hr_min(counter.record->presumed, hr_usage_excess(counter.level, cost));
     }
 }
 
@@ -330,7 +330,7 @@ void hr_usage_note_reset(struct hr_cell *cell, const struct hr_version *version,
     hr_state_advance(&cell->state, &version->rule, context);
     struct hr_usage_counter counter = hr_usage_open(cell, version, context);
     uint32_t now = wall_seconds(context), last = counter.record->epoch.since;
-    uint32_t since = now > last ? now : (uint32_t)hr_usage_min((uint64_t)last + 1, UINT32_MAX);
+    uint32_t since = now > last ? now : (uint32_t)hr_min((uint64_t)last + 1, UINT32_MAX);
     hr_usage_enter_epoch(&counter, (struct hr_usage_epoch){since, true});
     counter.record->unsent = hr_usage_other_regions(counter.pool);
     counter.record->failures = 0;

@@ -28,11 +28,6 @@ struct hr_usage_counter {
     uint64_t level; /* hr_state_spent */
 };
 
-static inline uint64_t hr_usage_min(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* By how much a exceeds b. */
 static inline uint64_t hr_usage_excess(uint64_t a, uint64_t b)
 {

@@ -4,11 +4,6 @@
 
 #define REPORT_EVERY_NS (60 * HR_NS_PER_S)
 
-static struct hr_version *version_of(const struct hr_limiter *limiter, uint32_t limit)
-{
-    return &limiter->versions.versions[limiter->versions.of_limit[limit]];
-}
-
 static enum hr_retention retention_of(const struct hr_limit *limit, const struct hr_version *version)
 {
     if (version->cap.number != 0) { /* other regions rely on what a strict global counter has spent */
@@ -34,11 +29,11 @@ void hr_limiter_open_accounts(struct hr_limiter *limiter)
     struct hr_budget *budget = &limiter->budget;
     hr_budget_close_all(budget);
     for (uint32_t i = 0; i < limiter->set->limit_count; i++) {
-        budget->accounts[version_of(limiter, i)->account].is_open = true;
+        budget->accounts[hr_limiter_version(limiter, i)->account].is_open = true;
     }
     for (uint32_t i = 0, from = 0; i < limiter->set->limit_count; i++) {
         const struct hr_limit *limit = &limiter->set->limits[i];
-        struct hr_version *version = version_of(limiter, i);
+        struct hr_version *version = hr_limiter_version(limiter, i);
         if (version->account == 0) {
             version->account = hr_budget_open(budget, &from);
             hr_stats_open(&limiter->stats, version->account);
@@ -78,7 +73,7 @@ struct hr_pool_use hr_limiter_throttle_rates(const struct hr_limiter *limiter)
 
 static uint16_t account_of(const struct hr_limiter *limiter, uint32_t limit)
 {
-    return limit < limiter->versions.limit_count ? version_of(limiter, limit)->account : HR_ACCOUNT_THROTTLE;
+    return limit < limiter->versions.limit_count ? hr_limiter_version(limiter, limit)->account : HR_ACCOUNT_THROTTLE;
 }
 
 struct hr_account_report hr_limiter_account(const struct hr_limiter *limiter, uint32_t limit)

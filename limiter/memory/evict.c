@@ -1,7 +1,7 @@
 #include "limiter/memory/evict.h"
 
 #include "base/u128.h"
-#include "limiter/persist/save.h"
+#include "limiter/memory/cell.h"
 
 /* The sample grows to the larger size while even its least-spent counter has used half of its limit. */
 #define SAMPLE_MIN 16
@@ -29,13 +29,13 @@ static bool is_target(const struct hr_limiter *limiter, const struct hr_eviction
            (eviction->account == 0 || eviction->account == account);
 }
 
-static bool is_in_use(const struct hr_limiter *limiter, const struct hr_eviction *eviction, struct hr_id128 id)
+static bool is_in_use(const struct hr_eviction *eviction, struct hr_id128 id)
 {
-    if (eviction->keep != NULL) {
-        return hr_id128_equal(*eviction->keep, id);
+    if (eviction->keep_all == NULL) {
+        return hr_id128_equal(eviction->keep, id);
     }
-    for (uint32_t i = 0; i < limiter->touched_count; i++) {
-        if (hr_id128_equal(limiter->touched[i].id, id)) {
+    for (uint32_t i = 0; i < eviction->keep_all->count; i++) {
+        if (hr_id128_equal(eviction->keep_all->at[i].id, id)) {
             return true;
         }
     }
@@ -45,10 +45,10 @@ static bool is_in_use(const struct hr_limiter *limiter, const struct hr_eviction
 static bool is_candidate(const struct hr_limiter *limiter, const struct hr_eviction *eviction,
                          const struct hr_cell *cell)
 {
-    const struct hr_version *version = &limiter->versions.versions[cell->version];
+    const struct hr_version *version = hr_cell_version(limiter, cell);
     return is_target(limiter, eviction, version->account) && version->cap.number == 0 && cell->reserve == 0 &&
            (eviction->pool != HR_POOL_LOG_BLOCKS || hr_algorithm(version->rule.algorithm)->has_log) &&
-           !is_in_use(limiter, eviction, cell->id);
+           !is_in_use(eviction, cell->id);
 }
 
 /* Counters are compared by the fraction of their limit that they have spent. */
@@ -57,7 +57,7 @@ static void consider(struct hr_limiter *limiter, struct sample *sample, struct h
     if (cell == NULL || !is_candidate(limiter, sample->eviction, cell)) {
         return;
     }
-    const struct hr_version *version = hr_limiter_bring_up_to_date(limiter, cell, &sample->context);
+    const struct hr_version *version = hr_cell_update(limiter, cell, &sample->context);
     uint64_t spent = version == NULL ? 0 : hr_state_spent(&cell->state, &version->rule, &sample->context);
     uint64_t capacity = version == NULL ? 1 : version->rule.capacity;
     if (version != NULL &&
@@ -121,14 +121,10 @@ static void sample_pool(struct hr_limiter *limiter, struct sample *sample)
  * folded. No record is deleted while the store is being loaded: a later record may bring the counter back. */
 static void drop(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)
 {
-    struct hr_id128 id = cell->id;
-    bool is_stored = (cell->flags & HR_CELL_STORED) != 0;
-    (void)hr_limiter_drop_note(limiter, cell);
-    hr_state_clear(&cell->state, &limiter->versions.versions[cell->version].rule, context);
-    hr_limiter_erase_cell(limiter, cell);
-    if (is_stored && limiter->sizes.saves && !limiter->is_loading) {
-        hr_limiter_forget_again(limiter, id);
+    if ((cell->flags & HR_CELL_STORED) != 0 && limiter->sizes.saves && !limiter->changes.is_loading) {
+        hr_forgotten_add(&limiter->changes.forgotten, cell->id);
     }
+    hr_cell_erase(limiter, cell, context);
 }
 
 bool hr_evict_one(struct hr_limiter *limiter, const struct hr_eviction *eviction, struct hr_now now)
@@ -143,7 +139,7 @@ bool hr_evict_one(struct hr_limiter *limiter, const struct hr_eviction *eviction
     if (sample.least == NULL) {
         return false;
     }
-    struct hr_account *account = &limiter->budget.accounts[limiter->versions.versions[sample.least->version].account];
+    struct hr_account *account = &limiter->budget.accounts[hr_cell_version(limiter, sample.least)->account];
     account->evicted += sample.spent > 0;
     account->short_of = eviction->pool;
     drop(limiter, sample.least, &sample.context);

@@ -3,15 +3,17 @@
 #define HR_LIMITER_MEMORY_EVICT_H
 
 #include "limiter/limiter_state.h"
+#include "limiter/resolved.h"
 
 /* The most cells, log blocks or leases that one search visits. */
 #define HR_EVICT_SCAN_MAX 2048U
 
 struct hr_eviction {
     enum hr_pool pool;
-    enum hr_retention retention; /* of the accounts to take from: SPARE or HEAVY */
-    uint16_t account;            /* only from this one; 0: from any */
-    const struct hr_id128 *keep; /* the counter that needs the room; NULL: the touched ones */
+    enum hr_retention retention;        /* of the accounts to take from: SPARE or HEAVY */
+    uint16_t account;                   /* only from this one; 0: from any */
+    struct hr_id128 keep;               /* the counter that needs the room, unless keep_all is set */
+    const struct hr_resolved *keep_all; /* the counters of the request that needs it, or NULL */
 };
 
 /* False: no candidate was found. Otherwise pointers to cells are invalid. */

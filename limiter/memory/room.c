@@ -1,5 +1,6 @@
 #include "limiter/memory/room.h"
 
+#include "base/assert.h"
 #include "base/inline.h"
 #include "limiter/memory/accounts.h"
 #include "limiter/memory/evict.h"
@@ -41,32 +42,33 @@ static bool is_permitted(struct hr_limiter *limiter, const struct hr_version *ve
 {
     struct hr_pool_use use = hr_limiter_pool_use(limiter, pool);
     hr_budget_observe(&limiter->budget, pool, use);
-    return limiter->sizes.never_evicts || limiter->is_loading ||
+    return limiter->sizes.never_evicts || limiter->changes.is_loading ||
            hr_budget_permits(&limiter->budget, version->account, pool, use, claim);
 }
 
-static bool evict_shadow(struct hr_limiter *limiter, enum hr_pool pool, const struct hr_id128 *keep, struct hr_now now)
+static bool evict_shadow(struct hr_limiter *limiter, struct hr_eviction eviction, struct hr_now now)
 {
-    uint64_t spare = limiter->budget.pressure[pool].spare;
-    bool can_be_found = spare > 0 && spare * HR_EVICT_SCAN_MAX >= hr_limiter_pool_use(limiter, pool).used;
-    return can_be_found && hr_evict_one(limiter, &(struct hr_eviction){pool, HR_RETAIN_SPARE, 0, keep}, now);
+    uint64_t spare = limiter->budget.pressure[eviction.pool].spare;
+    bool can_be_found = spare > 0 && spare * HR_EVICT_SCAN_MAX >= hr_limiter_pool_use(limiter, eviction.pool).used;
+    eviction.retention = HR_RETAIN_SPARE;
+    return can_be_found && hr_evict_one(limiter, &eviction, now);
 }
 
-static bool evict_enforced(struct hr_limiter *limiter, enum hr_pool pool, const struct hr_id128 *keep,
-                           struct hr_now now)
+static bool evict_enforced(struct hr_limiter *limiter, struct hr_eviction eviction, struct hr_now now)
 {
-    const struct hr_pressure *pressure = &limiter->budget.pressure[pool];
-    return pressure->evictable > 0 &&
-           hr_evict_one(limiter, &(struct hr_eviction){pool, HR_RETAIN_HEAVY, pressure->victim, keep}, now);
+    const struct hr_pressure *pressure = &limiter->budget.pressure[eviction.pool];
+    eviction.retention = HR_RETAIN_HEAVY;
+    eviction.account = pressure->victim;
+    return pressure->evictable > 0 && hr_evict_one(limiter, &eviction, now);
 }
 
-/* Frees units for enforced limits. `keep` as in struct hr_eviction. */
-static bool free_up(struct hr_limiter *limiter, enum hr_pool pool, uint32_t units, const struct hr_id128 *keep,
-                    struct hr_now now)
+/* Frees units for enforced limits. `eviction` names the pool and the counters to keep. */
+static bool free_up(struct hr_limiter *limiter, struct hr_eviction eviction, uint32_t units, struct hr_now now)
 {
+    const enum hr_pool pool = eviction.pool;
     for (uint32_t i = 0; i < units && !limiter->sizes.never_evicts && !is_plentiful(limiter, pool, units); i++) {
-        if (!evict_shadow(limiter, pool, keep, now) && !is_free(limiter, pool, units)) {
-            (void)evict_enforced(limiter, pool, keep, now);
+        if (!evict_shadow(limiter, eviction, now) && !is_free(limiter, pool, units)) {
+            (void)evict_enforced(limiter, eviction, now);
         }
     }
     return is_free(limiter, pool, units);
@@ -83,8 +85,8 @@ bool hr_room_claim(struct hr_limiter *limiter, struct hr_id128 counter, const st
     if (account_of(limiter, version)->retention == HR_RETAIN_SPARE) {
         return is_plentiful(limiter, pool, units);
     }
-    const struct hr_now now = {limiter->steady, limiter->wall};
-    return is_permitted(limiter, version, pool, HR_CLAIM_COPY) && free_up(limiter, pool, units, &counter, now);
+    const struct hr_eviction eviction = {.pool = pool, .keep = counter};
+    return is_permitted(limiter, version, pool, HR_CLAIM_COPY) && free_up(limiter, eviction, units, limiter->now);
 }
 
 bool hr_room_permits_new_log(struct hr_limiter *limiter, const struct hr_version *version)
@@ -101,20 +103,20 @@ static struct hr_cell *insert(struct hr_limiter *limiter, struct hr_id128 id, co
     if (cell != NULL) {
         hr_held_add(limiter->budget.held[HR_POOL_COUNTERS], version->account);
     }
-    if (limiter->table.count > limiter->table.count_max / 2 && limiter->sweep_due < HR_SWEEP_CELLS_WHEN_SHORT) {
-        limiter->sweep_due += SWEEP_CELLS_PER_INSERT;
+    if (limiter->table.count > limiter->table.count_max / 2 && limiter->sweep.due < HR_SWEEP_CELLS_WHEN_SHORT) {
+        limiter->sweep.due += SWEEP_CELLS_PER_INSERT;
     }
     return cell;
 }
 
-struct hr_cell *hr_limiter_insert_cell(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_version *version)
+struct hr_cell *hr_room_insert_cell(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_version *version)
 {
     return hr_room_claim(limiter, id, version, HR_POOL_COUNTERS, 1) ? insert(limiter, id, version) : NULL;
 }
 
 struct hr_cell *hr_room_for_booking(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context)
 {
-    const struct hr_version *version = &limiter->versions.versions[cell->version];
+    const struct hr_version *version = hr_cell_version(limiter, cell);
     const struct hr_id128 id = cell->id;
     context->booked_prefix = (uint32_t)(id.hi >> 32);
     struct hr_room needed = hr_state_needs_room(&cell->state, &version->rule, context);
@@ -128,35 +130,28 @@ struct hr_cell *hr_room_for_booking(struct hr_limiter *limiter, struct hr_cell *
 
 void hr_room_add_reserve(struct hr_limiter *limiter, struct hr_cell *cell)
 {
+    hr_assert(cell->reserve == 0);
     cell->reserve = hr_reserve_new(&limiter->reserves, cell->id);
     if (cell->reserve != 0) {
-        uint16_t account = limiter->versions.versions[cell->version].account;
+        uint16_t account = hr_cell_version(limiter, cell)->account;
         limiter->reserves.reserves[cell->reserve].account = account;
         hr_held_add(limiter->reserves.held, account);
     }
 }
 
-void hr_room_sweep_due(struct hr_limiter *limiter, struct hr_now now)
-{
-    if (limiter->sweep_due > 0) {
-        hr_limiter_sweep_cells(limiter, limiter->sweep_due, now);
-        limiter->sweep_due = 0;
-    }
-}
-
-/* --- the current request --- */
+/* --- requests --- */
 
 static bool lacks_reserve(const struct hr_limiter *limiter, const struct hr_touched *touched)
 {
-    return hr_limiter_is_reserved(limiter, touched) && limiter->sizes.reserves_max > 0 &&
-           (touched->cell == NULL || touched->cell->reserve == 0);
+    return touched->mode == HR_ENFORCE && hr_limiter_is_reserved(limiter, touched->version) &&
+           limiter->sizes.reserves_max > 0 && (touched->cell == NULL || touched->cell->reserve == 0);
 }
 
 /* The most that charging a counter can take. */
 static struct need most_needed(const struct hr_limiter *limiter, const struct hr_touched *touched)
 {
     const struct hr_algorithm_ops *ops = hr_algorithm(touched->version->rule.algorithm);
-    if (hr_limiter_has_no_cell(touched->version)) {
+    if (!hr_version_has_cell(touched->version)) {
         return (struct need){{0}};
     }
     return (struct need){{
@@ -167,41 +162,43 @@ static struct need most_needed(const struct hr_limiter *limiter, const struct hr
     }};
 }
 
-void hr_room_find(struct hr_limiter *limiter)
+/* Finds the cells, and notes whether a charge could draw on any pool. */
+static void find_all(struct hr_limiter *limiter, struct hr_resolved *resolved)
 {
     bool draws = false;
-    for (uint32_t i = 0; i < limiter->touched_count; i++) {
-        struct hr_touched *touched = &limiter->touched[i];
+    for (uint32_t i = 0; i < resolved->count; i++) {
+        struct hr_touched *touched = &resolved->at[i];
         const struct hr_algorithm_ops *ops = hr_algorithm(touched->version->rule.algorithm);
-        bool has_cell = !hr_limiter_has_no_cell(touched->version);
+        bool has_cell = hr_version_has_cell(touched->version);
         touched->cell = has_cell ? hr_table_find(&limiter->table, touched->id) : NULL;
         draws |=
             has_cell && (touched->cell == NULL || ops->has_log || ops->has_leases || lacks_reserve(limiter, touched));
     }
-    limiter->draws_room = draws;
+    resolved->draws_room = draws;
 }
 
-static bool may_be_refused(const struct hr_limiter *limiter, const struct hr_touched *touched)
+static bool may_be_refused(const struct hr_limiter *limiter, const struct hr_resolved *resolved,
+                           const struct hr_touched *touched)
 {
     if (account_of(limiter, touched->version)->retention != HR_RETAIN_ALWAYS && !limiter->sizes.never_evicts) {
         return false;
     }
     const struct need need = most_needed(limiter, touched);
     for (enum hr_pool pool = 0; pool < HR_POOLS; pool++) {
-        if (need.of[pool] > 0 && !is_plentiful(limiter, pool, limiter->touched_count)) {
+        if (need.of[pool] > 0 && !is_plentiful(limiter, pool, resolved->count)) {
             return true;
         }
     }
     return false;
 }
 
-void hr_room_locate(struct hr_limiter *limiter, struct hr_now now)
+void hr_room_locate(struct hr_limiter *limiter, struct hr_resolved *resolved, struct hr_now now)
 {
-    hr_room_find(limiter);
-    for (uint32_t i = 0; limiter->draws_room && i < limiter->touched_count; i++) {
-        if (may_be_refused(limiter, &limiter->touched[i])) {
-            hr_limiter_sweep_cells(limiter, HR_SWEEP_CELLS_WHEN_SHORT, now);
-            hr_room_find(limiter);
+    find_all(limiter, resolved);
+    for (uint32_t i = 0; resolved->draws_room && i < resolved->count; i++) {
+        if (may_be_refused(limiter, resolved, &resolved->at[i])) {
+            hr_sweep_cells(limiter, HR_SWEEP_CELLS_WHEN_SHORT, now);
+            find_all(limiter, resolved);
             return;
         }
     }
@@ -245,11 +242,11 @@ static bool add_claim(struct hr_limiter *limiter, const struct hr_touched *touch
 }
 
 /* Finds the cells again after an insertion or eviction has moved them. */
-static void find_again(struct hr_limiter *limiter)
+static void find_again(struct hr_limiter *limiter, struct hr_resolved *resolved)
 {
-    for (uint32_t i = 0; i < limiter->touched_count; i++) {
-        struct hr_touched *touched = &limiter->touched[i];
-        if (!hr_limiter_has_no_cell(touched->version)) {
+    for (uint32_t i = 0; i < resolved->count; i++) {
+        struct hr_touched *touched = &resolved->at[i];
+        if (hr_version_has_cell(touched->version)) {
             bool is_copy = touched->state == &touched->fresh;
             touched->cell = hr_table_find(&limiter->table, touched->id);
             touched->state = touched->cell == NULL || is_copy ? &touched->fresh : &touched->cell->state;
@@ -258,67 +255,71 @@ static void find_again(struct hr_limiter *limiter)
 }
 
 /* Nothing is evicted before every limit's claim is permitted. */
-static bool claim_enforced(struct hr_limiter *limiter, const struct hr_context *context, struct claims *claims)
+static bool claim_enforced(struct hr_limiter *limiter, struct hr_resolved *resolved, const struct hr_context *context,
+                           struct claims *claims)
 {
-    for (uint32_t i = 0; i < limiter->touched_count; i++) {
-        const struct hr_touched *touched = &limiter->touched[i];
+    for (uint32_t i = 0; i < resolved->count; i++) {
+        const struct hr_touched *touched = &resolved->at[i];
         if (touched->is_charged && touched->mode == HR_ENFORCE && !add_claim(limiter, touched, context, claims)) {
             return false;
         }
     }
     uint32_t count = limiter->table.count;
     for (enum hr_pool pool = 0; pool < HR_POOLS; pool++) {
-        if (claims->by[pool] != NULL && !free_up(limiter, pool, claims->total.of[pool], NULL, context->now)) {
+        const struct hr_eviction eviction = {.pool = pool, .keep_all = resolved};
+        if (claims->by[pool] != NULL && !free_up(limiter, eviction, claims->total.of[pool], context->now)) {
             count_refusal(limiter, claims->by[pool], pool);
-            limiter->sweep_due = HR_SWEEP_CELLS_WHEN_SHORT;
+            limiter->sweep.due = HR_SWEEP_CELLS_WHEN_SHORT;
             return false;
         }
     }
     if (limiter->table.count != count) {
-        find_again(limiter);
+        find_again(limiter, resolved);
     }
     return true;
 }
 
-static enum hr_err insert_new(struct hr_limiter *limiter)
+static enum hr_err insert_new(struct hr_limiter *limiter, struct hr_resolved *resolved)
 {
-    for (uint32_t i = 0; i < limiter->touched_count; i++) {
-        const struct hr_touched *touched = &limiter->touched[i];
-        bool is_new = touched->is_charged && touched->cell == NULL && !hr_limiter_has_no_cell(touched->version);
+    for (uint32_t i = 0; i < resolved->count; i++) {
+        const struct hr_touched *touched = &resolved->at[i];
+        bool is_new = touched->is_charged && touched->cell == NULL && hr_version_has_cell(touched->version);
         if (is_new && insert(limiter, touched->id, touched->version) == NULL) {
             return HR_E_FULL; /* the cells inserted so far are untouched, so the sweep drops them */
         }
     }
-    find_again(limiter);
+    find_again(limiter, resolved);
     return HR_OK;
 }
 
-HR_APART enum hr_err hr_room_make(struct hr_limiter *limiter, const struct hr_context *context)
+HR_APART enum hr_err hr_room_make(struct hr_limiter *limiter, struct hr_resolved *resolved,
+                                  const struct hr_context *context)
 {
     struct claims claims = {0};
-    if (!claim_enforced(limiter, context, &claims)) {
+    if (!claim_enforced(limiter, resolved, context, &claims)) {
         return HR_E_FULL;
     }
-    for (uint32_t i = 0; i < limiter->touched_count; i++) {
-        struct hr_touched *touched = &limiter->touched[i];
+    for (uint32_t i = 0; i < resolved->count; i++) {
+        struct hr_touched *touched = &resolved->at[i];
         if (touched->is_charged && touched->mode == HR_SHADOW) { /* a shadow limit never changes the answer */
             touched->is_charged = add_claim(limiter, touched, context, &claims);
         }
     }
-    return claims.total.of[HR_POOL_COUNTERS] > 0 ? insert_new(limiter) : HR_OK;
+    return claims.total.of[HR_POOL_COUNTERS] > 0 ? insert_new(limiter, resolved) : HR_OK;
 }
 
-bool hr_room_make_one(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_context *context)
+bool hr_room_make_one(struct hr_limiter *limiter, struct hr_resolved *resolved, struct hr_touched *touched,
+                      const struct hr_context *context)
 {
     bool were_charged[HR_TOUCHED_MAX];
-    uint32_t count = limiter->touched_count;
+    uint32_t count = resolved->count;
     for (uint32_t i = 0; i < count; i++) {
-        were_charged[i] = limiter->touched[i].is_charged;
-        limiter->touched[i].is_charged = &limiter->touched[i] == touched;
+        were_charged[i] = resolved->at[i].is_charged;
+        resolved->at[i].is_charged = &resolved->at[i] == touched;
     }
-    bool has_room = hr_room_make(limiter, context) == HR_OK && touched->is_charged;
+    bool has_room = hr_room_make(limiter, resolved, context) == HR_OK && touched->is_charged;
     for (uint32_t i = 0; i < count; i++) {
-        limiter->touched[i].is_charged = were_charged[i];
+        resolved->at[i].is_charged = were_charged[i];
     }
     return has_room;
 }

@@ -2,20 +2,21 @@
 #ifndef HR_LIMITER_MEMORY_ROOM_H
 #define HR_LIMITER_MEMORY_ROOM_H
 
-#include "limiter/limiter_state.h"
+#include "limiter/memory/cell.h"
+#include "limiter/resolved.h"
 
-/* Finds the cells, and notes whether a charge could draw on any pool. */
-void hr_room_find(struct hr_limiter *limiter);
-
-/* The same, after a sweep if memory is short. Call it before any counter is opened: the sweep moves cells. */
-void hr_room_locate(struct hr_limiter *limiter, struct hr_now now);
+/* Finds the cells and sets draws_room. If memory is short it sweeps, which moves cells: call it before any counter is
+ * opened. */
+void hr_room_locate(struct hr_limiter *limiter, struct hr_resolved *resolved, struct hr_now now);
 
 /* Makes room for each counter with is_charged, by eviction if need be, and gives it a cell. A shadow limit without room
  * is not charged. HR_E_FULL: an enforced limit has no room, and nothing was charged. */
-HR_MUST enum hr_err hr_room_make(struct hr_limiter *limiter, const struct hr_context *context);
+HR_MUST enum hr_err hr_room_make(struct hr_limiter *limiter, struct hr_resolved *resolved,
+                                 const struct hr_context *context);
 
 /* The same for one open counter alone, whether it fits or not. False: there is no room. */
-HR_MUST bool hr_room_make_one(struct hr_limiter *limiter, struct hr_touched *touched, const struct hr_context *context);
+HR_MUST bool hr_room_make_one(struct hr_limiter *limiter, struct hr_resolved *resolved, struct hr_touched *touched,
+                              const struct hr_context *context);
 
 /* Makes room outside a request, for state from the store or another node. Invalidates pointers to cells. */
 HR_MUST bool hr_room_claim(struct hr_limiter *limiter, struct hr_id128 counter, const struct hr_version *version,
@@ -28,8 +29,7 @@ bool hr_room_permits_new_log(struct hr_limiter *limiter, const struct hr_version
 enum hr_err hr_room_error(const struct hr_limiter *limiter, const struct hr_version *version);
 
 /* Claims and inserts a cell for an id that is not in the table. NULL: no room. */
-struct hr_cell *hr_limiter_insert_cell(struct hr_limiter *limiter, struct hr_id128 id,
-                                       const struct hr_version *version);
+struct hr_cell *hr_room_insert_cell(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_version *version);
 
 /* Before usage is booked: claims the log block or first lease that it may need. Returns the cell, which may have moved;
  * NULL: no room.
@@ -38,8 +38,5 @@ struct hr_cell *hr_room_for_booking(struct hr_limiter *limiter, struct hr_cell *
 
 /* Gives the cell a reserve, if one is free. */
 void hr_room_add_reserve(struct hr_limiter *limiter, struct hr_cell *cell);
-
-/* Does the sweeping that is due for recent insertions. Invalidates pointers to cells. */
-void hr_room_sweep_due(struct hr_limiter *limiter, struct hr_now now);
 
 #endif

@@ -1,8 +1,7 @@
 #include "limiter/persist/merge.h"
 
-#include "limiter/limiter_state.h"
 #include "limiter/memory/room.h"
-#include "limiter/persist/range.h"
+#include "limiter/persist/restore.h"
 
 static bool is_quota(const struct hr_version *version)
 {
@@ -25,13 +24,6 @@ bool hr_merge_is_worthwhile(const struct hr_limiter *limiter, const struct hr_ce
     bool is_sanctioned = version->rule.algorithm == HR_STRIKES && hr_strikes_is_sanctioned(&cell->state.strikes);
     return hr_limiter_durability(limiter, version) != HR_MEMORY && !is_global(limiter, cell, version) &&
            (is_sanctioned || hr_state_reset_ms(&cell->state, &version->rule, context) >= HR_MERGE_RESET_MS_MIN);
-}
-
-bool hr_merge_needs_untouched(const struct hr_cell *cell, const struct hr_version *version)
-{
-    return is_quota(version) && cell->state.quota.recent < 0 &&
-           (cell->state.quota.period == version->clock.current.number ||
-            (version->rule.unit == HR_ANCHORED_MONTH && cell->state.quota.period > version->clock.current.number));
 }
 
 void hr_merge_note_failover(struct hr_cell *cell, const struct hr_version *version)
@@ -103,7 +95,7 @@ static struct hr_cell *claim_cell(struct hr_limiter *limiter, const struct hr_co
         return NULL;
     }
     struct hr_cell *cell = hr_table_find(&limiter->table, snapshot->id);
-    return cell != NULL ? cell : hr_limiter_insert_cell(limiter, snapshot->id, version);
+    return cell != NULL ? cell : hr_room_insert_cell(limiter, snapshot->id, version);
 }
 
 enum hr_err hr_limiter_merge(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
@@ -119,14 +111,14 @@ enum hr_err hr_limiter_merge(struct hr_limiter *limiter, const struct hr_counter
     if (cell == NULL) {
         return hr_room_error(limiter, version);
     }
-    struct hr_version *found = hr_limiter_bring_up_to_date(limiter, cell, &context);
+    struct hr_version *found = hr_cell_update(limiter, cell, &context);
     if (!hr_limiter_is_of_limit(limiter, found, version) || is_global(limiter, cell, version)) {
         return HR_E_NOT_FOUND;
     }
     version = found; /* the variant of the latest request */
     union hr_state theirs = {.quota = {0}};
     hr_limiter_decode_snapshot(snapshot, version, 0, &context, &theirs);
-    (void)hr_limiter_drop_note(limiter, cell);
+    (void)hr_cell_drop_note(limiter, cell);
     if (is_quota(version)) {
         merge_quota(&cell->state, &theirs.quota, predates_failover, &version->rule, &context);
     } else {
@@ -134,12 +126,4 @@ enum hr_err hr_limiter_merge(struct hr_limiter *limiter, const struct hr_counter
     }
     hr_table_mark_dirty(&limiter->table, cell);
     return HR_OK;
-}
-
-enum hr_err hr_limiter_merge_or_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                                      struct hr_now now)
-{
-    bool is_here = hr_table_find(&limiter->table, snapshot->id) != NULL;
-    enum hr_err err = is_here ? hr_limiter_merge(limiter, snapshot, false, now) : HR_E_NOT_FOUND;
-    return err == HR_E_NOT_FOUND ? hr_limiter_apply(limiter, snapshot, 0, now) : err;
 }

@@ -32,13 +32,18 @@ HR_MUST enum hr_err hr_limiter_merge_or_apply(struct hr_limiter *limiter, const 
 bool hr_merge_is_worthwhile(const struct hr_limiter *limiter, const struct hr_cell *cell,
                             const struct hr_version *version, const struct hr_context *context);
 
-/* True if an untouched counter must be kept, because a merge would otherwise undo the refund that emptied it. */
-bool hr_merge_needs_untouched(const struct hr_cell *cell, const struct hr_version *version);
-
 void hr_merge_note_failover(struct hr_cell *cell, const struct hr_version *version);
 void hr_merge_save_recent(const struct hr_cell *cell, const struct hr_version *version,
                           struct hr_counter_snapshot *snapshot);
 void hr_merge_restore_recent(struct hr_cell *cell, const struct hr_version *version,
                              const struct hr_counter_snapshot *snapshot);
+
+/* True if an untouched counter must be kept, because a merge would otherwise undo the refund that emptied it. */
+static inline bool hr_merge_needs_untouched(const struct hr_cell *cell, const struct hr_version *version)
+{
+    return hr_algorithm(version->rule.algorithm)->form == HR_FORM_QUOTA && cell->state.quota.recent < 0 &&
+           (cell->state.quota.period == version->clock.current.number ||
+            (version->rule.unit == HR_ANCHORED_MONTH && cell->state.quota.period > version->clock.current.number));
+}
 
 #endif

@@ -1,9 +1,9 @@
 #include "limiter/persist/range.h"
 
 #include "base/defect.h"
-#include "limiter/limiter_state.h"
 #include "limiter/memory/room.h"
 #include "limiter/persist/merge.h"
+#include "limiter/persist/restore.h"
 #include "limiter/persist/save.h"
 
 void hr_range_cursor_init(struct hr_range_cursor *cursor, struct hr_range range)
@@ -14,7 +14,7 @@ void hr_range_cursor_init(struct hr_range_cursor *cursor, struct hr_range range)
 /* True for a counter of this node's share of a limit, which is local and belongs to no range. */
 static bool is_local(const struct hr_limiter *limiter, const struct hr_cell *cell)
 {
-    return limiter->versions.versions[cell->version].is_share;
+    return hr_cell_version(limiter, cell)->is_share;
 }
 
 /* The first cell after the cursor, in table order. Cells with the same id.hi are unordered in the table, so all of them
@@ -70,19 +70,13 @@ static bool export_lease(struct hr_limiter *limiter, struct hr_cell *cell, struc
     *ret_lease = (struct hr_lease_snapshot){
         .id = lease->id,
         .counter = lease->counter,
-        .limit = limiter->versions.versions[cell->version].limit_id,
+        .limit = hr_cell_version(limiter, cell)->limit_id,
         .slots = lease->slots,
         .remaining_ns = lease->expires_at - now,
-        .age_ns = hr_concurrency_saved_age(lease, &limiter->versions.versions[cell->version].rule, now),
+        .age_ns = hr_concurrency_saved_age(lease, &hr_cell_version(limiter, cell)->rule, now),
         .saved_at = now,
     };
     return true;
-}
-
-static uint64_t reserved_units_of(const struct hr_limiter *limiter, const struct hr_cell *cell)
-{
-    const struct hr_reserve *reserve = &limiter->reserves.reserves[cell->reserve];
-    return cell->reserve == 0 ? 0 : reserve->left + reserve->asked;
 }
 
 /* If the counter is a copy, charges the reserved units that its former owner may have spent. */
@@ -91,7 +85,7 @@ static void charge_copy(struct hr_limiter *limiter, struct hr_cell *cell, struct
     if (cell->reserve == 0 || !limiter->reserves.reserves[cell->reserve].is_copy) {
         return;
     }
-    struct hr_version *version = hr_limiter_bring_up_to_date(limiter, cell, context);
+    struct hr_version *version = hr_cell_update(limiter, cell, context);
     uint64_t units = hr_reserve_own(&limiter->reserves, cell->reserve);
     if (version != NULL) {
         hr_limiter_charge_reserved(cell, version, units, context);
@@ -107,8 +101,9 @@ static bool export_counter(struct hr_limiter *limiter, struct hr_cell *cell, enu
     if (!hr_limiter_snapshot_of(limiter, cell, context, ret_counter)) {
         return false;
     }
-    const struct hr_version *version = &limiter->versions.versions[cell->version];
-    ret_counter->reserved_units = purpose == HR_RANGE_UPPER_BOUND ? reserved_units_of(limiter, cell) : 0;
+    const struct hr_version *version = hr_cell_version(limiter, cell);
+    ret_counter->reserved_units =
+        purpose == HR_RANGE_UPPER_BOUND ? hr_reserve_bound(&limiter->reserves, cell->reserve) : 0;
     if (purpose == HR_RANGE_MERGE) {
         return hr_merge_is_worthwhile(limiter, cell, version, context);
     }
@@ -124,7 +119,7 @@ static bool export_next_lease(struct hr_limiter *limiter, struct hr_range_cursor
                               struct hr_lease_snapshot *ret_lease)
 {
     struct hr_cell *cell = hr_table_find(&limiter->table, cursor->at);
-    const struct hr_version *version = cell == NULL ? NULL : hr_limiter_bring_up_to_date(limiter, cell, context);
+    const struct hr_version *version = cell == NULL ? NULL : hr_cell_update(limiter, cell, context);
     cursor->is_in_leases = version != NULL && version->rule.algorithm == HR_CONCURRENCY &&
                            export_lease(limiter, cell, cursor, context->now.steady, ret_lease);
     return cursor->is_in_leases;
@@ -148,7 +143,7 @@ enum hr_range_kind hr_limiter_range_next(struct hr_limiter *limiter, struct hr_r
         cursor->at = cell->id;
         cursor->lease_index = 0;
         cursor->expires_at = 0;
-        cursor->is_in_leases = limiter->versions.versions[cell->version].rule.algorithm == HR_CONCURRENCY;
+        cursor->is_in_leases = hr_cell_version(limiter, cell)->rule.algorithm == HR_CONCURRENCY;
         if (!cursor->is_in_leases && export_counter(limiter, cell, purpose, &context, ret_counter)) {
             return HR_RANGE_COUNTER;
         }
@@ -168,16 +163,16 @@ static void keep_reserved(struct hr_limiter *limiter, struct hr_cell *cell, uint
     if (cell->reserve != 0) {
         hr_reserve_copy(&limiter->reserves, cell->reserve, units);
     } else {
-        hr_limiter_charge_reserved(cell, &limiter->versions.versions[cell->version], units, context);
+        hr_limiter_charge_reserved(cell, hr_cell_version(limiter, cell), units, context);
     }
 }
 
 enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot, int64_t elapsed_ns,
                              struct hr_now now)
 {
-    hr_room_sweep_due(limiter, hr_limiter_set_time(limiter, now));
+    hr_sweep_due(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *old = hr_table_find(&limiter->table, snapshot->id);
-    if (old != NULL && hr_limiter_drop_note(limiter, old)) {
+    if (old != NULL && hr_cell_drop_note(limiter, old)) {
         hr_table_mark_dirty(&limiter->table, old); /* so that the new state is saved instead of the journal's */
     }
     uint16_t flags = old == NULL ? 0 : old->flags;
@@ -188,7 +183,7 @@ enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter
         return err;
     }
     cell->flags = (uint16_t)((flags & ~HR_CELL_USAGE) | (cell->flags & HR_CELL_USAGE) | HR_CELL_APPLIED);
-    hr_merge_restore_recent(cell, &limiter->versions.versions[cell->version], snapshot);
+    hr_merge_restore_recent(cell, hr_cell_version(limiter, cell), snapshot);
     keep_reserved(limiter, cell, snapshot->reserved_units, &context);
     return HR_OK;
 }
@@ -197,7 +192,7 @@ enum hr_err hr_limiter_apply(struct hr_limiter *limiter, const struct hr_counter
 static bool is_new_debt(const struct hr_limiter *limiter, const struct hr_cell *cell,
                         const struct hr_counter_snapshot *snapshot)
 {
-    const struct hr_version *version = &limiter->versions.versions[cell->version];
+    const struct hr_version *version = hr_cell_version(limiter, cell);
     const struct hr_rule *rule = &version->rule;
     bool has_only_debt = snapshot->words[0] == 0 && snapshot->reserved_units == 0 && snapshot->usage_bytes == 0 &&
                          cell->reserve == 0 && (cell->flags & HR_CELL_USAGE) == 0;
@@ -220,14 +215,22 @@ enum hr_err hr_limiter_apply_and_save(struct hr_limiter *limiter, const struct h
         }
         return err;
     }
-    const struct hr_version *version = &limiter->versions.versions[cell->version];
+    const struct hr_version *version = hr_cell_version(limiter, cell);
     struct hr_u128 untouched = hr_u128_mul((uint64_t)hr_limiter_set_time(limiter, now).steady, version->rule.rate);
     if (!hr_defect(COPY_STALE)) {
         cell->state.gcra.arrival = hr_u128_add(untouched, (struct hr_u128){0, snapshot->words[1]});
     }
     cell->flags |= HR_CELL_APPLIED;
-    hr_limiter_note_change(limiter, cell, version);
+    hr_cell_note_change(limiter, cell, version);
     return HR_OK;
+}
+
+enum hr_err hr_limiter_merge_or_apply(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
+                                      struct hr_now now)
+{
+    bool is_here = hr_table_find(&limiter->table, snapshot->id) != NULL;
+    enum hr_err err = is_here ? hr_limiter_merge(limiter, snapshot, false, now) : HR_E_NOT_FOUND;
+    return err == HR_E_NOT_FOUND ? hr_limiter_apply(limiter, snapshot, 0, now) : err;
 }
 
 void hr_limiter_apply_lease_end(struct hr_limiter *limiter, struct hr_id128 lease, struct hr_now now)
@@ -247,39 +250,13 @@ enum hr_err hr_limiter_apply_lease(struct hr_limiter *limiter, const struct hr_l
     return err;
 }
 
-/* Returns the cell's log blocks and leases, but not its reserve, to the pools, and erases the cell. */
-static void erase(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)
-{
-    (void)hr_limiter_drop_note(limiter, cell);
-    hr_state_clear(&cell->state, &limiter->versions.versions[cell->version].rule, context);
-    hr_limiter_erase_cell(limiter, cell);
-}
-
-/* True if the cell's reserve can be freed, and the deletion of its record can be queued. */
-static bool can_drop(const struct hr_limiter *limiter, const struct hr_cell *cell)
-{
-    const struct hr_reserve *reserve = &limiter->reserves.reserves[cell->reserve];
-    if (cell->reserve != 0 && (reserve->is_queued || reserve->asked > 0)) {
-        return false;
-    }
-    return !(cell->flags & HR_CELL_STORED) || limiter->forgotten.count < HR_FORGOTTEN_MAX;
-}
-
 static bool drop(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)
 {
-    if (!can_drop(limiter, cell)) {
-        return false;
+    bool can_drop = hr_cell_can_drop(limiter, cell);
+    if (can_drop) {
+        hr_cell_drop(limiter, cell, context);
     }
-    struct hr_id128 id = cell->id;
-    bool is_stored = (cell->flags & HR_CELL_STORED) != 0;
-    if (cell->reserve != 0) {
-        hr_reserve_free(&limiter->reserves, cell->reserve);
-    }
-    erase(limiter, cell, context);
-    if (is_stored) {
-        hr_limiter_forget_again(limiter, id);
-    }
-    return true;
+    return can_drop;
 }
 
 void hr_limiter_apply_forgotten(struct hr_limiter *limiter, struct hr_id128 counter, struct hr_now now)
@@ -309,7 +286,7 @@ static void save_leases(struct hr_limiter *limiter, const struct hr_cell *cell)
 
 static void mark_for_saving(struct hr_limiter *limiter, struct hr_cell *cell)
 {
-    const struct hr_version *version = &limiter->versions.versions[cell->version];
+    const struct hr_version *version = hr_cell_version(limiter, cell);
     if (hr_limiter_durability(limiter, version) == HR_MEMORY) {
         return;
     }
@@ -330,14 +307,14 @@ void hr_limiter_range_own(struct hr_limiter *limiter, struct hr_range range)
 
 static void take_ownership(struct hr_limiter *limiter, struct hr_range range, bool is_failover, hr_ns now)
 {
-    struct hr_now both_clocks = {now, limiter->wall};
+    struct hr_now both_clocks = {now, limiter->now.wall};
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, both_clocks));
     struct hr_table_walk walk;
     struct hr_cell *cell = first_of(limiter, range, &walk);
     for (; cell != NULL; cell = hr_table_walk_on(&limiter->table, &walk, cell + 1)) {
         charge_copy(limiter, cell, &context);
         if (is_failover) {
-            hr_merge_note_failover(cell, &limiter->versions.versions[cell->version]);
+            hr_merge_note_failover(cell, hr_cell_version(limiter, cell));
         }
         mark_for_saving(limiter, cell);
     }

@@ -119,4 +119,10 @@ uint64_t hr_reserve_raise(struct hr_reserve_pool *pool, uint32_t index, uint64_t
 /* Completes all raises in flight. is_stored says whether their records were written. O(raises). */
 void hr_reserve_finish_raises(struct hr_reserve_pool *pool, bool is_stored, hr_ns now);
 
+/* The reserved units for a record, including those in flight, so that the record remains an upper bound. */
+static inline uint64_t hr_reserve_bound(const struct hr_reserve_pool *pool, uint32_t index)
+{
+    return index == 0 ? 0 : pool->reserves[index].left + pool->reserves[index].asked;
+}
+
 #endif

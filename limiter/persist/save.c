@@ -1,22 +1,17 @@
 #include "limiter/persist/save.h"
 
-#include <assert.h>
-#include <string.h>
-
-#include "base/defect.h"
-#include "limiter/limiter_state.h"
 #include "limiter/loose/codec.h"
-#include "limiter/memory/room.h"
+#include "limiter/memory/cell.h"
 
 bool hr_limiter_is_urgent(const struct hr_limiter *limiter)
 {
-    return limiter->forgotten.count >= HR_FORGOTTEN_MAX / 2 ||
+    return limiter->changes.forgotten.count >= HR_FORGOTTEN_MAX / 2 ||
            (limiter->reserves.is_urgent && hr_limiter_has_raises(limiter));
 }
 
 bool hr_limiter_wants_flush(const struct hr_limiter *limiter)
 {
-    return limiter->wants_flush;
+    return limiter->changes.wants_flush;
 }
 
 bool hr_limiter_has_raises(const struct hr_limiter *limiter)
@@ -26,7 +21,7 @@ bool hr_limiter_has_raises(const struct hr_limiter *limiter)
 
 bool hr_limiter_next_forgotten(struct hr_limiter *limiter, struct hr_id128 *ret_counter)
 {
-    struct hr_forgotten *forgotten = &limiter->forgotten;
+    struct hr_forgotten *forgotten = &limiter->changes.forgotten;
     if (forgotten->count == 0) {
         return false;
     }
@@ -46,7 +41,7 @@ static void save_rule(const struct hr_rule *rule, struct hr_counter_snapshot *sn
 bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context,
                             struct hr_counter_snapshot *snapshot)
 {
-    struct hr_version *version = hr_limiter_bring_up_to_date(limiter, cell, context);
+    struct hr_version *version = hr_cell_update(limiter, cell, context);
     if (version == NULL || hr_algorithm(version->rule.algorithm)->has_leases) {
         return false;
     }
@@ -71,7 +66,7 @@ static bool save_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct h
     if (!hr_limiter_snapshot_of(limiter, cell, context, snapshot)) {
         return false;
     }
-    cell->flags = (uint16_t)((cell->flags & ~HR_CELL_MARK) | HR_CELL_STORED | limiter->refresh.mark);
+    cell->flags = (uint16_t)((cell->flags & ~HR_CELL_MARK) | HR_CELL_STORED | limiter->changes.refresh.mark);
     return true;
 }
 
@@ -87,7 +82,7 @@ bool hr_limiter_next_raise(struct hr_limiter *limiter, struct hr_now now, struct
         bool is_saved = cell != NULL && !is_copy && save_cell(limiter, cell, &context, ret_snapshot);
         (void)hr_reserve_next_wanted(&limiter->reserves);
         if (is_saved) {
-            uint64_t capacity = limiter->versions.versions[cell->version].rule.capacity;
+            uint64_t capacity = hr_cell_version(limiter, cell)->rule.capacity;
             ret_snapshot->reserved_units = hr_reserve_raise(&limiter->reserves, index, capacity, now.steady);
             return true;
         }
@@ -113,14 +108,14 @@ uint32_t hr_limiter_next_debts(struct hr_limiter *limiter, struct hr_now now, st
     const struct hr_version *shared = NULL;
     struct hr_journal_entry *entry;
     uint32_t count = 0;
-    while (count < HR_DEBTS_MAX && (entry = hr_journal_next(&limiter->journal)) != NULL) {
+    while (count < HR_DEBTS_MAX && (entry = hr_journal_next(&limiter->changes.journal)) != NULL) {
         const struct hr_version *version = version_of_debt(limiter, entry, saved_at, &ret_debts[count].debt);
         if (version == NULL) {
             hr_limiter_save_again(limiter, entry->id);
             continue;
         }
         if (shared != NULL && version != shared) {
-            hr_journal_put_back(&limiter->journal);
+            hr_journal_put_back(&limiter->changes.journal);
             break;
         }
         shared = version;
@@ -136,20 +131,13 @@ uint32_t hr_limiter_next_debts(struct hr_limiter *limiter, struct hr_now now, st
 
 bool hr_limiter_has_many_debts(const struct hr_limiter *limiter)
 {
-    return hr_journal_is_filling(&limiter->journal);
-}
-
-/* The reserved units for a record, including those in flight, so that the record remains an upper bound. */
-static uint64_t reserved_units_of(const struct hr_limiter *limiter, const struct hr_cell *cell)
-{
-    const struct hr_reserve *reserve = &limiter->reserves.reserves[cell->reserve];
-    return cell->reserve == 0 ? 0 : reserve->left + reserve->asked;
+    return hr_journal_is_filling(&limiter->changes.journal);
 }
 
 void hr_limiter_spill_notes(struct hr_limiter *limiter)
 {
     const struct hr_journal_entry *entry;
-    while ((entry = hr_journal_next(&limiter->journal)) != NULL) {
+    while ((entry = hr_journal_next(&limiter->changes.journal)) != NULL) {
         hr_limiter_save_again(limiter, entry->id);
     }
 }
@@ -166,11 +154,11 @@ bool hr_limiter_next_changed(struct hr_limiter *limiter, struct hr_now now, stru
         bool is_saved = save_cell(limiter, cell, &context, ret_snapshot);
         cell->flags &= (uint16_t)~HR_CELL_DIRTY; /* after saving, which may convert the counter and mark it dirty */
         if (is_saved) {
-            ret_snapshot->reserved_units = reserved_units_of(limiter, cell);
+            ret_snapshot->reserved_units = hr_reserve_bound(&limiter->reserves, cell->reserve);
             return true;
         }
     }
-    limiter->wants_flush = false;
+    limiter->changes.wants_flush = false;
     return false;
 }
 
@@ -202,14 +190,13 @@ bool hr_limiter_next_lease(struct hr_limiter *limiter, struct hr_now now, struct
         *ret_snapshot = (struct hr_lease_snapshot){
             .id = lease.id,
             .counter = lease.counter,
-            .limit = cell == NULL ? (struct hr_id128){0, 0} : limiter->versions.versions[cell->version].limit_id,
+            .limit = cell == NULL ? (struct hr_id128){0, 0} : hr_cell_version(limiter, cell)->limit_id,
             .slots = lease.slots,
             .remaining_ns = lease.expires_at > now.steady ? lease.expires_at - now.steady : 0,
             .saved_at = now.steady,
         };
         if (cell != NULL) {
-            ret_snapshot->age_ns =
-                hr_concurrency_saved_age(&lease, &limiter->versions.versions[cell->version].rule, now.steady);
+            ret_snapshot->age_ns = hr_concurrency_saved_age(&lease, &hr_cell_version(limiter, cell)->rule, now.steady);
         }
         return true;
     }
@@ -218,7 +205,7 @@ bool hr_limiter_next_lease(struct hr_limiter *limiter, struct hr_now now, struct
 
 void hr_limiter_finish_raises(struct hr_limiter *limiter, bool is_stored, hr_ns now)
 {
-    hr_reserve_finish_raises(&limiter->reserves, is_stored, now > limiter->steady ? now : limiter->steady);
+    hr_reserve_finish_raises(&limiter->reserves, is_stored, now > limiter->now.steady ? now : limiter->now.steady);
 }
 
 void hr_limiter_save_again(struct hr_limiter *limiter, struct hr_id128 counter)
@@ -229,25 +216,22 @@ void hr_limiter_save_again(struct hr_limiter *limiter, struct hr_id128 counter)
     }
 }
 
-/* If the queue is full, the old record stays until the log is compacted. At worst it overstates spending. */
 void hr_limiter_forget_again(struct hr_limiter *limiter, struct hr_id128 counter)
 {
-    struct hr_forgotten *forgotten = &limiter->forgotten;
-    if (hr_table_find(&limiter->table, counter) == NULL && forgotten->count < HR_FORGOTTEN_MAX) {
-        forgotten->ids[(forgotten->first + forgotten->count) % HR_FORGOTTEN_MAX] = counter;
-        forgotten->count++;
+    if (hr_table_find(&limiter->table, counter) == NULL) {
+        hr_forgotten_add(&limiter->changes.forgotten, counter);
     }
 }
 
 void hr_limiter_begin_refresh(struct hr_limiter *limiter)
 {
-    limiter->refresh = (struct hr_refresh){
-        .mark = limiter->refresh.mark ^ HR_CELL_MARK, .pass = limiter->sweep_pass + 1, .is_going = true};
+    limiter->changes.refresh = (struct hr_refresh){
+        .mark = limiter->changes.refresh.mark ^ HR_CELL_MARK, .pass = limiter->sweep.pass + 1, .is_running = true};
 }
 
 bool hr_limiter_is_refreshing(const struct hr_limiter *limiter)
 {
-    return limiter->refresh.is_going && (int32_t)(limiter->sweep_pass - limiter->refresh.pass) <= 0;
+    return limiter->changes.refresh.is_running && (int32_t)(limiter->sweep.pass - limiter->changes.refresh.pass) <= 0;
 }
 
 void hr_limiter_save_lease_again(struct hr_limiter *limiter, struct hr_id128 lease)
@@ -256,233 +240,4 @@ void hr_limiter_save_lease_again(struct hr_limiter *limiter, struct hr_id128 lea
     if (index != 0) {
         hr_lease_mark_changed(&limiter->leases, index);
     }
-}
-
-/* A limit id is a keyed hash, so it does not collide with this value in practice. */
-#define INLINE_MARK UINT64_C(0x6f6e207468652073)
-
-struct hr_id128 hr_limiter_inline_mark(uint64_t capacity)
-{
-    return (struct hr_id128){capacity, INLINE_MARK};
-}
-
-static struct hr_version *inline_version_of(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot)
-{
-    struct hr_rule rule = {.algorithm = (enum hr_algorithm)snapshot->algorithm,
-                           .capacity = snapshot->limit.hi,
-                           .rate = snapshot->rate,
-                           .period_ns = snapshot->period_ns};
-    if (!hr_algorithm_has_rate(rule.algorithm) || hr_rule_fault(&rule) != NULL) {
-        return NULL;
-    }
-    uint16_t number = hr_versions_inline(&limiter->versions, &rule, limiter->inline_key, limiter->sweep_pass);
-    return number == 0 ? NULL : &limiter->versions.versions[number];
-}
-
-/* The current version of the limit that a record belongs to, or NULL. */
-static struct hr_version *version_of(struct hr_limiter *limiter, struct hr_id128 limit_id, uint8_t algorithm)
-{
-    uint16_t number = hr_versions_in_force(&limiter->versions, limit_id);
-    struct hr_version *version = &limiter->versions.versions[number];
-    bool is_known = number != 0 && hr_algorithm_is_same((enum hr_algorithm)algorithm, version->rule.algorithm);
-    return is_known ? version : NULL;
-}
-
-/* The same for a counter, but returns the variant that it was saved under (hr_version_stored_id). */
-static struct hr_version *variant_of(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot)
-{
-    struct hr_versions *versions = &limiter->versions;
-    uint16_t number = hr_versions_named(versions, snapshot->limit.lo);
-    struct hr_version *base = &versions->versions[number];
-    const struct hr_rule numbers = {
-        .capacity = snapshot->limit.hi ^ base->limit_id.hi, .rate = snapshot->rate, .period_ns = snapshot->period_ns};
-    if (number == 0 || numbers.capacity > HR_COST_MAX) {
-        return NULL;
-    }
-    if (snapshot->algorithm == HR_STRIKES) {
-        return hr_versions_strikes(versions, base, limiter->sweep_pass);
-    }
-    if (!hr_algorithm_is_same((enum hr_algorithm)snapshot->algorithm, base->rule.algorithm)) {
-        return NULL;
-    }
-    return numbers.capacity == 0 ? base : hr_versions_variant_or_base(versions, base, &numbers, limiter->sweep_pass);
-}
-
-/* Finds or inserts the counter's cell, and clears it. NULL: no room. */
-static struct hr_cell *fresh_cell(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_version *version,
-                                  const struct hr_context *context)
-{
-    struct hr_cell *cell = hr_table_find(&limiter->table, id);
-    if (cell == NULL) {
-        return hr_limiter_insert_cell(limiter, id, version);
-    }
-    hr_state_clear(&cell->state, &limiter->versions.versions[cell->version].rule, context);
-    hr_limiter_set_version(limiter, cell, version);
-    return cell;
-}
-
-void hr_limiter_prepare_restore(const struct hr_limiter *limiter, struct hr_id128 counter)
-{
-    hr_table_prefetch(&limiter->table, counter);
-}
-
-void hr_limiter_restore_forgotten(struct hr_limiter *limiter, struct hr_id128 counter, struct hr_now now)
-{
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
-    struct hr_cell *cell = hr_table_find(&limiter->table, counter);
-    if (cell != NULL) {
-        hr_state_clear(&cell->state, &limiter->versions.versions[cell->version].rule, &context);
-        hr_limiter_erase_cell(limiter, cell);
-    }
-}
-
-/* Claims the log blocks that the snapshot needs in addition to those that the counter holds. */
-static bool make_log_room(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                          const struct hr_version *version)
-{
-    const struct hr_cell *cell = hr_table_find(&limiter->table, snapshot->id);
-    uint32_t needed = (snapshot->entry_count + HR_LOG_BLOCK_ENTRIES - 1) / HR_LOG_BLOCK_ENTRIES;
-    uint32_t held = 0;
-    if (cell != NULL && hr_algorithm(limiter->versions.versions[cell->version].rule.algorithm)->has_log) {
-        const struct hr_sliding_log *log = &cell->state.sliding_log;
-        held = log->head == 0 ? 0 : log->head == log->tail ? 1 : 2; /* 2 stands for two or more */
-    }
-    return needed <= held || hr_room_claim(limiter, snapshot->id, version, HR_POOL_LOG_BLOCKS, needed - held);
-}
-static_assert(HR_SNAPSHOT_ENTRIES_MAX <= 2 * HR_LOG_BLOCK_ENTRIES, "a restored log needs at most two blocks");
-
-void hr_limiter_charge_reserved(struct hr_cell *cell, struct hr_version *version, uint64_t units,
-                                struct hr_context *context)
-{
-    const struct hr_rule *rule = &version->rule;
-    if (units == 0) {
-        return;
-    }
-    hr_context_select(context, version);
-    hr_state_advance(&cell->state, rule, context);
-    /* The former owner cannot have spent more than was left. A bucket may also have had a fraction of a token. */
-    uint64_t left = hr_state_remaining(&cell->state, rule, context) + hr_algorithm_is_bucket(rule->algorithm);
-    left = version->has_terms ? units : left; /* an override may have allowed more since */
-    hr_usage_note_take(cell, version, units < left ? units : left, context);
-    (void)hr_state_book(&cell->state, rule, units < left ? units : left, context);
-}
-
-enum hr_err hr_limiter_check_snapshot(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                                      struct hr_version **ret_version)
-{
-    struct hr_version *version =
-        snapshot->limit.lo == INLINE_MARK ? inline_version_of(limiter, snapshot) : variant_of(limiter, snapshot);
-    if (version == NULL) {
-        return HR_E_NOT_FOUND;
-    }
-    const struct hr_algorithm_ops *ops = hr_algorithm(version->rule.algorithm);
-    if (ops->has_leases || !ops->is_valid(snapshot) || !hr_usage_is_valid(snapshot)) {
-        return HR_E_CORRUPT;
-    }
-    *ret_version = version;
-    return HR_OK;
-}
-
-void hr_limiter_decode_snapshot(const struct hr_counter_snapshot *snapshot, struct hr_version *version,
-                                int64_t elapsed_ns, struct hr_context *context, union hr_state *state)
-{
-    elapsed_ns = hr_clamp_time(hr_defect(RESTORE_DRAINS) ? 2 * elapsed_ns : elapsed_ns);
-    hr_ns saved_at = hr_clamp_time(snapshot->saved_at);
-    bool is_in_bounds = elapsed_ns < HR_TIME_NS_MAX - saved_at;
-    const struct hr_restoring saved = {
-        .snapshot = snapshot,
-        .rule = {.capacity = version->rule.capacity, .rate = snapshot->rate, .period_ns = snapshot->period_ns},
-        .at = hr_clamp_time(context->now.steady - elapsed_ns),
-        .old_now = is_in_bounds ? saved_at + elapsed_ns : HR_TIME_NS_MAX,
-    };
-    hr_context_select(context, version);
-    hr_algorithm(version->rule.algorithm)->restore(state, &version->rule, &saved, context);
-    if (!hr_limiter_moves_when_charged(version)) {
-        hr_state_advance(state, &version->rule, context);
-    }
-}
-
-enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                                     int64_t elapsed_ns, struct hr_context *context, struct hr_cell **ret_cell)
-{
-    struct hr_version *version = NULL;
-    enum hr_err err = hr_limiter_check_snapshot(limiter, snapshot, &version);
-    if (err != HR_OK) {
-        return err;
-    }
-    if (hr_algorithm(version->rule.algorithm)->has_log && !make_log_room(limiter, snapshot, version)) {
-        return hr_room_error(limiter, version);
-    }
-    struct hr_cell *cell = fresh_cell(limiter, snapshot->id, version, context);
-    if (cell == NULL) {
-        return hr_room_error(limiter, version);
-    }
-    cell->flags = (uint16_t)(HR_CELL_STORED | limiter->refresh.mark);
-    hr_usage_restore(&limiter->usage, cell, snapshot);
-    hr_limiter_decode_snapshot(snapshot, version, elapsed_ns, context, &cell->state);
-    *ret_cell = cell;
-    return HR_OK;
-}
-
-enum hr_err hr_limiter_restore(struct hr_limiter *limiter, const struct hr_counter_snapshot *snapshot,
-                               int64_t elapsed_ns, struct hr_now now)
-{
-    struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
-    struct hr_cell *cell = NULL;
-    limiter->is_loading = true;
-    enum hr_err err = hr_limiter_restore_state(limiter, snapshot, elapsed_ns, &context, &cell);
-    limiter->is_loading = false;
-    if (cell != NULL) { /* assume that the reserved units were all spent */
-        hr_limiter_charge_reserved(cell, &limiter->versions.versions[cell->version], snapshot->reserved_units,
-                                   &context);
-    }
-    return err;
-}
-
-/* Finds or inserts the cell of a concurrency counter, and keeps its leases. Clears a cell that another limit of the
- * same name left behind, whose state is not a list of leases. NULL: no room. */
-static struct hr_cell *cell_of_leases(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_version *version,
-                                      struct hr_context *context)
-{
-    struct hr_cell *cell = hr_table_find(&limiter->table, id);
-    if (cell == NULL) {
-        return fresh_cell(limiter, id, version, context);
-    }
-    if (!hr_limiter_is_of_limit(limiter, hr_limiter_bring_up_to_date(limiter, cell, context), version)) {
-        cell = fresh_cell(limiter, id, version, context);
-        hr_limiter_note_restated(limiter, cell, version);
-    }
-    return cell;
-}
-
-enum hr_err hr_limiter_restore_lease(struct hr_limiter *limiter, const struct hr_lease_snapshot *snapshot,
-                                     int64_t elapsed_ns, struct hr_now now)
-{
-    now = hr_limiter_set_time(limiter, now);
-    struct hr_context context = hr_limiter_context(limiter, now);
-    struct hr_version *version = version_of(limiter, snapshot->limit, HR_CONCURRENCY);
-    int64_t remaining_ns = snapshot->remaining_ns - hr_clamp_time(elapsed_ns);
-    if (version == NULL || remaining_ns <= 0 || hr_lease_find(&limiter->leases, snapshot->id) != 0) {
-        return HR_E_NOT_FOUND;
-    }
-    if (snapshot->slots < 1 || snapshot->slots > HR_COST_MAX || remaining_ns > HR_PERIOD_NS_MAX) {
-        return HR_E_CORRUPT;
-    }
-    /* An enforced limit may use even the last free lease, because the slots are already held. */
-    bool has_room = hr_room_claim(limiter, snapshot->counter, version, HR_POOL_LEASES, 1);
-    if (!has_room && hr_room_error(limiter, version) == HR_E_NOT_FOUND) {
-        return HR_E_NOT_FOUND;
-    }
-    struct hr_cell *cell = cell_of_leases(limiter, snapshot->counter, version, &context);
-    if (cell == NULL || !hr_lease_pool_has_room_for(&limiter->leases, snapshot->id)) {
-        return hr_room_error(limiter, version);
-    }
-    struct hr_rule remaining_rule = version->rule; /* with the remaining ttl */
-    remaining_rule.ttl_ns = (uint64_t)remaining_ns;
-    struct hr_grant grant = {
-        .lease = snapshot->id, .counter = snapshot->counter, .account = version->account, .is_saved = true};
-    uint32_t lease = hr_concurrency_take(&cell->state.concurrency, &remaining_rule, &limiter->leases, snapshot->slots,
-                                         grant, context.now.steady);
-    limiter->leases.leases[lease].granted_at -= snapshot->age_ns + hr_clamp_time(elapsed_ns);
-    return HR_OK;
 }

@@ -76,13 +76,22 @@ HR_MUST enum hr_err hr_limiter_restore(struct hr_limiter *limiter, const struct 
 HR_MUST enum hr_err hr_limiter_restore_lease(struct hr_limiter *limiter, const struct hr_lease_snapshot *snapshot,
                                              int64_t elapsed_ns, struct hr_now now);
 
-/* The limit id in the snapshot of a counter with an inline rule. */
-struct hr_id128 hr_limiter_inline_mark(uint64_t capacity);
-
 /* At start: prefetches the table slot of a counter that is about to be restored. */
 void hr_limiter_prepare_restore(const struct hr_limiter *limiter, struct hr_id128 counter);
 
 /* At start: removes a counter that an earlier record has restored. */
 void hr_limiter_restore_forgotten(struct hr_limiter *limiter, struct hr_id128 counter, struct hr_now now);
+
+/* --- internal to the limiter --- */
+
+struct hr_cell;
+struct hr_context;
+
+/* The cell's snapshot, without reserved units. False: its limit is gone, or it has no state of its own to save. */
+bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context,
+                            struct hr_counter_snapshot *snapshot);
+
+/* Empties the journal, and marks its cells dirty in the table instead. */
+void hr_limiter_spill_notes(struct hr_limiter *limiter);
 
 #endif

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "limiter/memory/budget.h"
-#include "limiter/persist/save.h"
 #include "limiter/policy/version.h"
 
 /* Version numbers that inline rules must leave for limits, and that `throttle` rules must leave for shares. */
@@ -75,7 +74,7 @@ static uint16_t find_or_create(struct hr_versions *versions, const struct hr_rul
         .rule = *rule,
         .clock.anchor_day = 1,
         .name_key = identity.name_key,
-        .limit_id = is_throttle ? hr_limiter_inline_mark(rule->capacity) : (struct hr_id128){0, 0},
+        .limit_id = is_throttle ? (struct hr_id128){rule->capacity, HR_INLINE_MARK} : (struct hr_id128){0, 0},
         .generation = pass,
         .durability = identity.durability,
         .next = *chain,
@@ -107,26 +106,6 @@ uint16_t hr_versions_share(struct hr_versions *versions, const struct hr_rule *r
 }
 
 /* --- variants --- */
-
-/* Strikes are saved whatever the limit's durability, and an unreachable region is assumed to add none. */
-void hr_versions_follow(struct hr_versions *versions, struct hr_version *variant, const struct hr_version *base)
-{
-    bool is_strikes = variant->rule.algorithm == HR_STRIKES;
-    variant->base = (uint16_t)(base - versions->versions);
-    variant->limit = base->limit;
-    variant->limit_id = base->limit_id;
-    variant->key_shape = base->key_shape;
-    variant->is_loose = base->is_loose;
-    variant->keeps_whole = is_strikes || base->keeps_whole;
-    variant->durability = is_strikes ? HR_PERIODIC : base->durability;
-    if (is_strikes) {
-        variant->rule.period_ns = versions->limits[base->limit].penalty->within_ns;
-    } else {
-        variant->strict_number = base->strict_number;
-        variant->rule.zone = base->rule.zone;
-        variant->clock = base->clock;
-    }
-}
 
 static struct hr_rule with_amounts(struct hr_rule rule, const struct hr_rule *numbers)
 {

@@ -275,6 +275,26 @@ static bool can_follow(const struct hr_versions *versions, const struct hr_versi
            (is_same_base || (has_shape(variant, base) && hr_algorithm_is_bucket(base->rule.algorithm)));
 }
 
+/* Strikes are saved whatever the limit's durability, and an unreachable region is assumed to add none. */
+void hr_versions_follow(struct hr_versions *versions, struct hr_version *variant, const struct hr_version *base)
+{
+    bool is_strikes = variant->rule.algorithm == HR_STRIKES;
+    variant->base = (uint16_t)(base - versions->versions);
+    variant->limit = base->limit;
+    variant->limit_id = base->limit_id;
+    variant->key_shape = base->key_shape;
+    variant->is_loose = base->is_loose;
+    variant->keeps_whole = is_strikes || base->keeps_whole;
+    variant->durability = is_strikes ? HR_PERIODIC : base->durability;
+    if (is_strikes) {
+        variant->rule.period_ns = versions->limits[base->limit].penalty->within_ns;
+    } else {
+        variant->strict_number = base->strict_number;
+        variant->rule.zone = base->rule.zone;
+        variant->clock = base->clock;
+    }
+}
+
 static void update_variants(struct hr_versions *versions, struct hr_now now, uint32_t pass)
 {
     for (uint32_t i = versions->inline_first; i < versions->inline_end; i++) {

@@ -54,6 +54,24 @@ static inline bool hr_limit_has_variants(const struct hr_limit *limit)
     return limit->override_count > 0 || limit->penalty != NULL;
 }
 
+/* True if a counter's state advances only when it is charged. A quota does, so that reading it while the wall clock is
+ * ahead cannot end its period. Other algorithms use the steady clock, which never steps back. */
+static inline bool hr_version_moves_when_charged(const struct hr_version *version)
+{
+    return version->rule.algorithm == HR_QUOTA;
+}
+
+/* False if the counters of this version consist of an allocation alone, without a cell in the table. */
+static inline bool hr_version_has_cell(const struct hr_version *version)
+{
+    return version->cap.kind != HR_ALLOCATION_SHARE && version->cap.kind != HR_ALLOCATION_ESCROW;
+}
+
+static inline bool hr_version_is_strict(const struct hr_version *version)
+{
+    return version->cap.number != 0;
+}
+
 /* Copies the options that may change without a new version. */
 static inline void hr_version_set_options(struct hr_version *version, const struct hr_limit *limit)
 {
@@ -137,6 +155,10 @@ static inline struct hr_id128 hr_version_stored_id(const struct hr_version *vers
     return (struct hr_id128){version->limit_id.hi ^ (version->base != 0 ? version->rule.capacity : 0),
                              version->limit_id.lo};
 }
+
+/* The limit id of a `throttle` rule is {capacity, HR_INLINE_MARK}. Other limit ids are keyed hashes, so they do not
+ * collide with it in practice. */
+#define HR_INLINE_MARK UINT64_C(0x6f6e207468652073)
 
 bool hr_rule_is_same(const struct hr_rule *a, const struct hr_rule *b);
 

@@ -2,7 +2,8 @@
 
 #include <stddef.h>
 
-#include "limiter/limiter_state.h"
+#include "limiter/memory/cell.h"
+#include "limiter/strict/cap_alias.h"
 
 void hr_limiter_set_allocation_backend(struct hr_limiter *limiter, struct hr_allocation_backend backend)
 {
@@ -18,7 +19,7 @@ void hr_limiter_invalidate_allocations(struct hr_limiter *limiter)
 static struct hr_version *version_of(struct hr_limiter *limiter, uint32_t number)
 {
     for (uint32_t i = 0; limiter->set != NULL && i < limiter->set->limit_count; i++) {
-        struct hr_version *version = &limiter->versions.versions[limiter->versions.of_limit[i]];
+        struct hr_version *version = hr_limiter_version(limiter, i);
         if (version->cap.number == number) {
             return version;
         }
@@ -59,18 +60,6 @@ struct hr_allocation *hr_limiter_allocation(struct hr_limiter *limiter, struct h
     return allocation;
 }
 
-struct hr_share *hr_limiter_share(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number, struct hr_now now)
-{
-    struct hr_allocation *allocation = hr_limiter_allocation(limiter, id, number, now);
-    return allocation == NULL || allocation->kind != HR_ALLOCATION_SHARE ? NULL : &allocation->share;
-}
-
-struct hr_escrow *hr_limiter_escrow(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number, struct hr_now now)
-{
-    struct hr_allocation *allocation = hr_limiter_allocation(limiter, id, number, now);
-    return allocation == NULL || allocation->kind == HR_ALLOCATION_SHARE ? NULL : &allocation->escrow;
-}
-
 struct hr_allocation_window hr_limiter_window(struct hr_limiter *limiter, uint32_t number, struct hr_now now)
 {
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
@@ -90,7 +79,7 @@ void hr_limiter_update_guard(struct hr_limiter *limiter, struct hr_id128 id, uin
         return;
     }
     struct hr_cell *cell = hr_table_find(&limiter->table, id);
-    const struct hr_version *version = cell == NULL ? NULL : hr_limiter_bring_up_to_date(limiter, cell, &context);
+    const struct hr_version *version = cell == NULL ? NULL : hr_cell_update(limiter, cell, &context);
     bool is_same = version != NULL && version->cap.number == number;
     allocation->escrow.used = is_same ? hr_allocation_used_of(&cell->state, &version->rule, context.now.steady) : 0;
 }
@@ -123,7 +112,7 @@ bool hr_limiter_next_allocation(const struct hr_limiter *limiter, uint32_t numbe
 
 const struct hr_cap *hr_limiter_cap(const struct hr_limiter *limiter, uint32_t limit)
 {
-    return &limiter->versions.versions[limiter->versions.of_limit[limit]].cap;
+    return &hr_limiter_version(limiter, limit)->cap;
 }
 
 /* True if none of its usage still counts. */
@@ -189,4 +178,18 @@ void hr_limiter_sweep_allocations(struct hr_limiter *limiter, uint32_t allocatio
             allocation->escrow.asked /= 2; /* reserve less for a counter whose demand has dropped */
         }
     }
+}
+
+struct hr_cap_alias hr_cap_alias_assume(const struct hr_limiter *limiter, const struct hr_limit *limit)
+{
+    if (limit->scope != HR_SCOPE_GLOBAL || hr_limit_is_loose(limit)) {
+        return (struct hr_cap_alias){0};
+    }
+    return (struct hr_cap_alias){hr_versions_cap_number(limit, &limiter->counter_secret, false),
+                                 hr_versions_cap_number(limit, &limiter->counter_secret, true), HR_CAP_ALIAS_ASSUMED};
+}
+
+void hr_limiter_set_cap_aliases(struct hr_limiter *limiter, const struct hr_cap_aliases *aliases)
+{
+    limiter->versions.aliases = aliases;
 }

@@ -18,11 +18,6 @@ void hr_limiter_set_allocation_backend(struct hr_limiter *limiter, struct hr_all
 /* Marks all allocations as outdated: each is sized again before it is spent. */
 void hr_limiter_invalidate_allocations(struct hr_limiter *limiter);
 
-/* Find or create a counter's allocation and mark it as sized. The pointer is valid while is_promoted is set. NULL if no
- * loaded limit of that number has this kind of allocation, or the pool is full. */
-struct hr_share *hr_limiter_share(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number, struct hr_now now);
-struct hr_escrow *hr_limiter_escrow(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number, struct hr_now now);
-
 /* The current window of a limit. All 0 if it has no windows or does not exist. */
 struct hr_allocation_window hr_limiter_window(struct hr_limiter *limiter, uint32_t number, struct hr_now now);
 
@@ -32,7 +27,9 @@ void hr_limiter_update_guard(struct hr_limiter *limiter, struct hr_id128 id, uin
 /* Pops the notice queue. False if it is empty. */
 bool hr_limiter_next_notice(struct hr_limiter *limiter, struct hr_id128 *ret_id, uint32_t *ret_number);
 
-/* The first returns NULL if the allocation is not cached. The second creates it, as hr_limiter_share does. */
+/* The first returns NULL if the allocation is not cached. The second creates it if need be, and marks it as sized; it
+ * returns NULL if no loaded limit has that number, or the pool is full. The pointer is valid while is_promoted is set.
+ */
 struct hr_allocation *hr_limiter_find_allocation(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number);
 struct hr_allocation *hr_limiter_allocation(struct hr_limiter *limiter, struct hr_id128 id, uint32_t number,
                                             struct hr_now now);
@@ -51,5 +48,8 @@ bool hr_limiter_next_allocation(const struct hr_limiter *limiter, uint32_t numbe
 
 /* The cap of a loaded limit. Its number is 0 if the limit has no allocations. */
 const struct hr_cap *hr_limiter_cap(const struct hr_limiter *limiter, uint32_t limit);
+
+/* Visits the next allocations, and frees the idle ones. */
+void hr_limiter_sweep_allocations(struct hr_limiter *limiter, uint32_t allocations, struct hr_now now);
 
 #endif

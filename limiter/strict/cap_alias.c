@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/le.h"
-#include "limiter/limiter_state.h"
 
 static uint32_t position_of(const struct hr_cap_aliases *aliases, uint32_t from)
 {
@@ -64,18 +63,4 @@ struct hr_span hr_cap_alias_encode(const struct hr_cap_aliases *aliases,
         hr_le_write_u8(&writer, aliases->at[i].source);
     }
     return (struct hr_span){(const char *)out, writer.used};
-}
-
-struct hr_cap_alias hr_cap_alias_assume(const struct hr_limiter *limiter, const struct hr_limit *limit)
-{
-    if (limit->scope != HR_SCOPE_GLOBAL || hr_limit_is_loose(limit)) {
-        return (struct hr_cap_alias){0};
-    }
-    return (struct hr_cap_alias){hr_versions_cap_number(limit, &limiter->counter_secret, false),
-                                 hr_versions_cap_number(limit, &limiter->counter_secret, true), HR_CAP_ALIAS_ASSUMED};
-}
-
-void hr_limiter_set_cap_aliases(struct hr_limiter *limiter, const struct hr_cap_aliases *aliases)
-{
-    limiter->versions.aliases = aliases;
 }

@@ -263,8 +263,9 @@ static bool take(struct hr_participant *participant, struct hr_hold *hold, struc
     }
     request->peek = request->is_trial = false;
     request->serial = (*participant->context->config.request_serial)++;
-    enum hr_err err = hr_limiter_take_part_again(participant->context->config.limiter, request, now,
-                                                 &participant->after, participant->took, &taken_count);
+    const struct hr_counters part = {participant->wire->counters, participant->wire->counter_count};
+    enum hr_err err = hr_limiter_take_part(participant->context->config.limiter, request, part, now,
+                                           &participant->after, participant->took, &taken_count);
     if (err != HR_OK) {
         return fail(participant, hold, err, now);
     }

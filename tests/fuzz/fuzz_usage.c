@@ -3,6 +3,8 @@
  * The input is a sequence of steps, each a selector byte, a length byte and that many bytes. */
 #include <stdlib.h>
 
+#include "base/minmax.h"
+#include "limiter/adjust/adjust.h"
 #include "limiter/decide/part.h"
 #include "limiter/limiter_state.h"
 #include "limiter/persist/save.h"
@@ -74,7 +76,7 @@ static void restore(uint8_t algorithm, struct hr_span usage)
                                            .algorithm = algorithm,
                                            .rate = version->rule.rate,
                                            .period_ns = version->rule.period_ns};
-    snapshot.usage_bytes = (uint8_t)hr_usage_min(usage.bytes, sizeof(snapshot.usage));
+    snapshot.usage_bytes = (uint8_t)hr_min(usage.bytes, sizeof(snapshot.usage));
     memcpy(snapshot.usage, usage.at, snapshot.usage_bytes);
     require(hr_limiter_restore(limiter, &snapshot, 0, now) != HR_E_NOT_FOUND);
 }
@@ -87,7 +89,8 @@ static void spend(uint8_t algorithm, uint64_t cost, bool is_refund)
     const struct hr_request request = {.cost = cost, .serial = (uint64_t)now.steady};
     struct hr_taken taken;
     uint32_t count;
-    enum hr_err err = is_refund ? hr_limiter_refund_part(limiter, &request, part, now)
+    enum hr_err err = is_refund ? hr_limiter_adjust_part(limiter, &request,
+                                                         (struct hr_adjustment){.kind = HR_ADJUST_REFUND}, part, now)
                                 : hr_limiter_take_part(limiter, &request, part, now, &decision, &taken, &count);
     require(err == HR_OK || err == HR_E_FULL || is_refund);
 }

@@ -12,6 +12,7 @@
 
 #include "base/bump.h"
 #include "chaos/world/message.h"
+#include "limiter/adjust/adjust.h"
 #include "rpc/api/message.h"
 #include "rpc/api/params.h"
 #include "rpc/api/reply.h"
@@ -266,7 +267,8 @@ static void throttle(struct sim_node *node, const struct hr_params *params, stru
         .rule = {.algorithm = HR_TOKEN_BUCKET, .capacity = 5, .rate = 5, .period_ns = 1000000000000},
     };
     struct hr_request request = hr_params_request(params, node->serial++);
-    enum hr_err err = hr_limiter_throttle(node->limiter, &limit, params->key, &request, node->sim->now, decision);
+    enum hr_err err = hr_limiter_throttle_key(node->limiter, &limit, (struct hr_throttle_key){.text = params->key},
+                                              &request, node->sim->now, decision);
     assert_int_equal(err, HR_OK);
 }
 
@@ -290,7 +292,8 @@ static void serve(struct sim_node *node, const struct hr_local *local)
         hr_pack_decision(&out, &decision, &form);
         break;
     case HR_METHOD_REFUND:
-        hr_pack_bool(&out, hr_limiter_refund(node->limiter, &request, node->sim->now) == HR_OK);
+        hr_pack_bool(&out, hr_limiter_adjust(node->limiter, &request, (struct hr_adjustment){.kind = HR_ADJUST_REFUND},
+                                             node->sim->now) == HR_OK);
         break;
     case HR_METHOD_RELEASE:
         hr_pack_bool(&out, hr_limiter_release(node->limiter, params.lease, node->sim->now));

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
+#include "limiter/adjust/adjust.h"
 #include "tests/lib/limiter_fixture.h"
 
 /* ---- Every allocation of this program is counted: a decision must make none ---- */
@@ -576,7 +577,8 @@ static bool refund(struct fixture *fixture, const char *attributes, uint64_t cos
 {
     struct fixture_request request;
     fixture_request(attributes, cost, &request);
-    enum hr_err err = hr_limiter_refund(fixture->limiter, &request.request, fixture->now);
+    enum hr_err err = hr_limiter_adjust(fixture->limiter, &request.request,
+                                        (struct hr_adjustment){.kind = HR_ADJUST_REFUND}, fixture->now);
     assert_true(err == HR_OK || err == HR_E_NOT_FOUND);
     return err == HR_OK;
 }
@@ -633,9 +635,10 @@ static uint64_t throttle(struct fixture *fixture, const char *key, struct hr_rul
 {
     const struct hr_limit limit = {.name = HR_SPAN("throttle"), .rule = rule};
     const struct hr_request request = {.cost = cost, .serial = ++fixture->serial};
-    assert_int_equal(
-        hr_limiter_throttle(fixture->limiter, &limit, hr_span_of(key), &request, fixture->now, &fixture->decision),
-        HR_OK);
+    assert_int_equal(hr_limiter_throttle_key(fixture->limiter, &limit,
+                                             (struct hr_throttle_key){.text = hr_span_of(key)}, &request, fixture->now,
+                                             &fixture->decision),
+                     HR_OK);
     assert_int_equal(fixture->decision.row_count, 1);
     return fixture->decision.rows[0].remaining;
 }

@@ -141,8 +141,9 @@ static void a_log_credits_the_entry_of_the_charge(void **state)
 static uint64_t throttle(const struct hr_limit *limit, const char *key, uint64_t cost)
 {
     const struct hr_request request = {.cost = cost};
-    assert_int_equal(
-        hr_limiter_throttle(fixture.limiter, limit, hr_span_of(key), &request, fixture.now, &fixture.decision), HR_OK);
+    assert_int_equal(hr_limiter_throttle_key(fixture.limiter, limit, (struct hr_throttle_key){.text = hr_span_of(key)},
+                                             &request, fixture.now, &fixture.decision),
+                     HR_OK);
     return fixture.decision.rows[0].remaining;
 }
 

@@ -8,7 +8,10 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
+#include "limiter/decide/check.h"
 #include "limiter/decide/fast_path.h"
+#include "limiter/decide/resolve.h"
+#include "limiter/limiter_state.h"
 #include "tests/lib/limiter_fixture.h"
 
 #define LIMITS 4
@@ -64,7 +67,7 @@ static void disturb(struct pair *pair)
     }
 }
 
-static void note_seen(struct pair *pair, const struct hr_request *request)
+static void note_seen(struct pair *pair, const struct hr_resolved *resolved, const struct hr_request *request)
 {
     const struct hr_decision *decision = &pair->fast.decision;
     bool is_denial = !request->peek && !decision->allowed;
@@ -72,19 +75,20 @@ static void note_seen(struct pair *pair, const struct hr_request *request)
     pair->seen.admissions += !request->peek && decision->allowed;
     pair->seen.denials += is_denial;
     pair->seen.quota_denials += is_denial && decision->decided_by->rule.algorithm == HR_QUOTA;
-    pair->seen.denials_beside_new_counters += is_denial && pair->fast.limiter->touched[0].cell == NULL;
+    pair->seen.denials_beside_new_counters += is_denial && resolved->at[0].cell == NULL;
 }
 
 /* As hr_limiter_check, but it notes whether the fast path decided. */
 static void decide_fast(struct pair *pair, const struct hr_request *request)
 {
     struct fixture *fast = &pair->fast;
-    struct hr_now now = hr_limiter_set_time(fast->limiter, fast->now);
-    assert_int_equal(hr_limiter_touch(fast->limiter, request), HR_OK);
-    if (hr_fast_path_decide(fast->limiter, request, now.steady, &fast->decision)) {
-        note_seen(pair, request);
+    struct hr_resolved resolved;
+    hr_limiter_advance(fast->limiter, fast->now);
+    assert_int_equal(hr_resolve(fast->limiter, &resolved, request), HR_OK);
+    if (hr_fast_path_decide(fast->limiter, &resolved, request, &fast->decision)) {
+        note_seen(pair, &resolved, request);
     } else {
-        assert_int_equal(hr_limiter_decide_touched(fast->limiter, request, now, &fast->decision), HR_OK);
+        assert_int_equal(hr_check_general(fast->limiter, &resolved, request, &fast->decision), HR_OK);
     }
 }
 

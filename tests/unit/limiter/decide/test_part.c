@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
+#include "limiter/adjust/adjust.h"
 #include "limiter/algorithm/lease.h"
 #include "limiter/decide/part.h"
 #include "tests/lib/limiter_fixture.h"
@@ -95,7 +96,9 @@ static void a_counter_of_a_limit_that_is_not_in_force_is_not_found(void **state)
         hr_limiter_take_part(fixture.limiter, &request.request, part, fixture.now, &decision, taken, &taken_count),
         HR_E_NOT_FOUND);
     assert_int_equal(taken_count, 0);
-    assert_int_equal(hr_limiter_refund_part(fixture.limiter, &request.request, part, fixture.now), HR_E_NOT_FOUND);
+    assert_int_equal(hr_limiter_adjust_part(fixture.limiter, &request.request,
+                                            (struct hr_adjustment){.kind = HR_ADJUST_REFUND}, part, fixture.now),
+                     HR_E_NOT_FOUND);
     fixture_close(&fixture);
 }
 
@@ -115,7 +118,9 @@ static void a_refund_of_a_part_leaves_the_rest_charged(void **state)
     fixture_request("user=ann", 3, &request);
     const struct hr_counter second = hr_touch_counter(&touches.at[1]);
     const struct hr_counters part = {&second, 1};
-    assert_int_equal(hr_limiter_refund_part(fixture.limiter, &request.request, part, fixture.now), HR_OK);
+    assert_int_equal(hr_limiter_adjust_part(fixture.limiter, &request.request,
+                                            (struct hr_adjustment){.kind = HR_ADJUST_REFUND}, part, fixture.now),
+                     HR_OK);
     assert_int_equal(fixture_remaining(&fixture, "user=ann", "a"), 5);
     assert_int_equal(fixture_remaining(&fixture, "user=ann", "b"), 8);
     fixture_close(&fixture);

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "limiter/decide/part.h"
+#include "limiter/decide/throttle_key.h"
 #include "limiter/persist/range.h"
 #include "limiter/persist/save.h"
 #include "tests/lib/limiter_fixture.h"
@@ -18,7 +19,8 @@ static enum hr_err try_throttle(struct fixture *fixture, const char *key, struct
 {
     const struct hr_limit limit = {.name = HR_SPAN("throttle"), .rule = rule};
     const struct hr_request request = {.cost = 1};
-    return hr_limiter_throttle(fixture->limiter, &limit, hr_span_of(key), &request, fixture->now, &fixture->decision);
+    return hr_limiter_throttle_key(fixture->limiter, &limit, (struct hr_throttle_key){.text = hr_span_of(key)},
+                                   &request, fixture->now, &fixture->decision);
 }
 
 static bool throttle(struct fixture *fixture, const char *key, struct hr_rule rule)

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "limiter/decide/throttle_key.h"
 #include "limiter/limiter_state.h"
 #include "limiter/memory/accounts.h"
 #include "limiter/persist/range.h"
@@ -191,9 +192,11 @@ static void a_flood_of_throttle_keys_evicts_only_those(void **state)
     for (uint32_t i = 0; i <= 5000; i++) {
         uint32_t key = i % 5000; /* the first is the last, and its limit is 1 */
         const struct hr_limit limit = {.rule = any_rule(HR_TOKEN_BUCKET, key == 0 ? 1 : 10 + key % 7)};
-        assert_int_equal(hr_limiter_throttle(fixture.limiter, &limit, (struct hr_span){(const char *)&key, sizeof(key)},
-                                             &(struct hr_request){.cost = 1}, fixture.now, &fixture.decision),
-                         HR_OK);
+        assert_int_equal(
+            hr_limiter_throttle_key(fixture.limiter, &limit,
+                                    (struct hr_throttle_key){.text = (struct hr_span){(const char *)&key, sizeof(key)}},
+                                    &(struct hr_request){.cost = 1}, fixture.now, &fixture.decision),
+            HR_OK);
         assert_int_equal(fixture.decision.allowed, i < 5000);
     }
     close_with_user_unhurt(&fixture);

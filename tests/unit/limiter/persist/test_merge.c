@@ -5,6 +5,7 @@
 
 #include <cmocka.h>
 
+#include "limiter/adjust/adjust.h"
 #include "limiter/persist/merge.h"
 #include "limiter/persist/range.h"
 #include "limiter/persist/save.h"
@@ -88,7 +89,9 @@ static void a_quota_adds_both_sides_and_keeps_refunds(void **state)
         hr_limiter_range_take_over(heir.limiter, everything, heir.now.steady);
         assert_true(fixture_take(&former, ANN, rows[i].unreplicated) && fixture_take(&heir, ANN, rows[i].spent));
         fixture_request(ANN, rows[i].refunded, &refund);
-        assert_true(rows[i].refunded == 0 || hr_limiter_refund(heir.limiter, &refund.request, heir.now) == HR_OK);
+        assert_true(rows[i].refunded == 0 ||
+                    hr_limiter_adjust(heir.limiter, &refund.request, (struct hr_adjustment){.kind = HR_ADJUST_REFUND},
+                                      heir.now) == HR_OK);
         fixture_sweep(&heir);
         transfer(&heir, &next, HR_RANGE_EXACT);
         hr_limiter_range_accept(next.limiter, everything, next.now.steady);

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
+#include "limiter/decide/throttle_key.h"
 #include "limiter/fallback/fallback.h"
 #include "limiter/limiter_state.h"
 #include "limiter/persist/range.h"
@@ -469,10 +470,13 @@ static void a_counter_of_a_rule_given_on_the_inline_moves(void **state)
     open_pair_member(&from, HR_TOKEN_BUCKET);
     open_pair_member(&to, HR_TOKEN_BUCKET);
     fixture_request("", 7, &request);
-    assert_int_equal(hr_limiter_throttle(from.limiter, &limit, HR_SPAN("k"), &request.request, from.now, &decision),
+    assert_int_equal(hr_limiter_throttle_key(from.limiter, &limit, (struct hr_throttle_key){.text = HR_SPAN("k")},
+                                             &request.request, from.now, &decision),
                      HR_OK);
     assert_int_equal(move(&from, &to, all), 1);
-    assert_int_equal(hr_limiter_throttle(to.limiter, &limit, HR_SPAN("k"), &request.request, to.now, &decision), HR_OK);
+    assert_int_equal(hr_limiter_throttle_key(to.limiter, &limit, (struct hr_throttle_key){.text = HR_SPAN("k")},
+                                             &request.request, to.now, &decision),
+                     HR_OK);
     assert_int_equal(decision.rows[0].remaining, 50 - 14);
     fixture_close(&from);
     fixture_close(&to);
@@ -529,7 +533,8 @@ static void a_counter_of_a_rule_given_on_the_inline_moves_also_where_a_part_has_
     open_pair_member(&to, HR_TOKEN_BUCKET);
     (void)take_half(&from, 1);
     fixture_request("", 1, &request);
-    assert_int_equal(hr_limiter_throttle(from.limiter, &limit, HR_SPAN("k"), &request.request, from.now, &decision),
+    assert_int_equal(hr_limiter_throttle_key(from.limiter, &limit, (struct hr_throttle_key){.text = HR_SPAN("k")},
+                                             &request.request, from.now, &decision),
                      HR_OK);
     assert_int_equal(move(&from, &to, all), 1);
     fixture_close(&from);

@@ -364,7 +364,7 @@ static void what_comes_by_the_journal_is_what_comes_without(void **state)
         struct fixture one, other;
         open_saving(&one, 16);
         open_saving(&other, 16);
-        one.limiter->journal.count_max = seed % 2 == 0 ? 16 : 2;
+        one.limiter->changes.journal.count_max = seed % 2 == 0 ? 16 : 2;
         load_two(&one, 1);
         load_two(&other, 1);
         by_journal.count = without.count = 0;

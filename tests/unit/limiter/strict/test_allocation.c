@@ -8,8 +8,10 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
+#include "limiter/adjust/adjust.h"
+#include "limiter/decide/check.h"
+#include "limiter/decide/resolve.h"
 #include "limiter/fallback/fallback.h"
-#include "limiter/limiter_state.h"
 #include "limiter/strict/allocations.h"
 #include "tests/lib/limiter_fixture.h"
 
@@ -40,17 +42,17 @@ static void size(void *context, struct hr_id128 id, uint32_t number, struct hr_n
 {
     struct world *world = context;
     world->priced++;
-    struct hr_share *share = hr_limiter_share(world->limiter, id, number, now);
-    if (share != NULL) {
+    struct hr_allocation *allocation = hr_limiter_allocation(world->limiter, id, number, now);
+    assert_non_null(allocation);
+    if (allocation->kind == HR_ALLOCATION_SHARE) {
+        struct hr_share *share = &allocation->share;
         hr_share_resize(share, world->size, world->size, INT64_MAX);
         hr_share_add(share, share->is_fresh ? world->size.cap : 0);
         share->is_fresh = share->wants_notice = false;
         return;
     }
-    struct hr_escrow *escrow = hr_limiter_escrow(world->limiter, id, number, now);
-    assert_non_null(escrow);
-    escrow->permission = world->permission;
-    escrow->charged = world->charged;
+    allocation->escrow.permission = world->permission;
+    allocation->escrow.charged = world->charged;
 }
 
 static struct hr_bucket_size tokens(int64_t rate, int64_t depth)
@@ -403,10 +405,14 @@ static void a_refund_gives_back_what_was_spent(void **state)
         struct hr_attribute attribute;
         open_world(&world, 8);
         struct hr_request request = request_of(&world, routes[kinds[i]], 5, &attribute);
-        assert_int_equal(hr_limiter_refund(world.limiter, &request, world.now), HR_E_NOT_FOUND);
+        assert_int_equal(
+            hr_limiter_adjust(world.limiter, &request, (struct hr_adjustment){.kind = HR_ADJUST_REFUND}, world.now),
+            HR_E_NOT_FOUND);
         assert_true(take(&world, routes[kinds[i]], 20));
         uint64_t before = left_here(&world);
-        assert_int_equal(hr_limiter_refund(world.limiter, &request, world.now), HR_OK);
+        assert_int_equal(
+            hr_limiter_adjust(world.limiter, &request, (struct hr_adjustment){.kind = HR_ADJUST_REFUND}, world.now),
+            HR_OK);
         assert_int_equal(try(&world, routes[kinds[i]], 0, true), HR_OK);
         assert_int_equal(left_here(&world), before + 5);
         close_world(&world);
@@ -433,8 +439,8 @@ static void assert_same_bucket(struct world *one, struct world *other, uint32_t 
     assert_int_equal(row->reset_after_ms, same->reset_after_ms);
     assert_int_equal(hr_limiter_tally(one->limiter, limit).admitted, hr_limiter_tally(other->limiter, limit).admitted);
     if (number != 0) {
-        struct hr_share *share = hr_limiter_share(one->limiter, row->counter, number, one->now);
-        struct hr_share *twin = hr_limiter_share(other->limiter, row->counter, number, other->now);
+        struct hr_share *share = &hr_limiter_allocation(one->limiter, row->counter, number, one->now)->share;
+        struct hr_share *twin = &hr_limiter_allocation(other->limiter, row->counter, number, other->now)->share;
         assert_int_equal(share->asked, twin->asked);
         assert_int_equal(share->wants_notice, twin->wants_notice);
         share->wants_notice = twin->wants_notice = false; /* as the region would */
@@ -461,9 +467,10 @@ static void buckets_that_are_admitted_by_the_short_way_are_as_after_the_long_one
             hr_limiter_invalidate_allocations(worlds[1].limiter);
         }
         admitted += take(&worlds[0], "bucket", request.cost);
-        assert_int_equal(hr_limiter_touch(worlds[1].limiter, &request), HR_OK);
-        assert_int_equal(hr_limiter_decide_touched(worlds[1].limiter, &request, worlds[1].now, &worlds[1].decision),
-                         HR_OK);
+        struct hr_resolved resolved;
+        assert_int_equal(hr_resolve(worlds[1].limiter, &resolved, &request), HR_OK);
+        hr_limiter_advance(worlds[1].limiter, worlds[1].now);
+        assert_int_equal(hr_check_general(worlds[1].limiter, &resolved, &request, &worlds[1].decision), HR_OK);
         for (uint32_t limit = 0; limit < COUNT(routes); limit++) {
             assert_same_bucket(&worlds[0], &worlds[1], limit);
         }

@@ -136,7 +136,8 @@ static void reset_clears_both_counts_and_the_penalty(void **state)
     struct hr_request request = request_of(FIRST, 1);
     request.limits = &name;
     request.limit_count = 1;
-    assert_int_equal(hr_limiter_reset(node.limiter, &request, now), HR_OK);
+    assert_int_equal(hr_limiter_adjust(node.limiter, &request, (struct hr_adjustment){.kind = HR_ADJUST_RESET}, now),
+                     HR_OK);
     assert_int_equal(admitted(&node, RETRY, 4), 3);
     close_node(&node);
 }

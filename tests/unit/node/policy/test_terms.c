@@ -1,4 +1,5 @@
 /* Rules, costs, overrides and the other terms of a limit, from a limits file to decisions. */
+#include "limiter/decide/throttle_key.h"
 #include "limiter/fallback/fallback.h"
 #include "tests/lib/policy_fixture.h"
 
@@ -444,7 +445,9 @@ static void a_throttle_can_count_denied_cost(void **state)
     const struct hr_request request = {.cost = 1};
     open_node(&node, "limits: []");
     for (int i = 0; i < 3; i++) {
-        assert_int_equal(hr_limiter_throttle(node.limiter, &limit, HR_SPAN("k"), &request, now, &decision), HR_OK);
+        assert_int_equal(hr_limiter_throttle_key(node.limiter, &limit, (struct hr_throttle_key){.text = HR_SPAN("k")},
+                                                 &request, now, &decision),
+                         HR_OK);
         assert_int_equal(decision.retry_after_ms, i == 0 ? 0 : 1000 * (i + 1));
     }
 }

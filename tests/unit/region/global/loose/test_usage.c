@@ -154,7 +154,8 @@ static bool refund(uint32_t r, uint64_t cost)
 {
     struct fixture_request request;
     fixture_request(ANN, cost, &request);
-    return hr_limiter_refund(world.regions[r].limiter, &request.request, world.regions[r].now) == HR_OK;
+    return hr_limiter_adjust(world.regions[r].limiter, &request.request,
+                             (struct hr_adjustment){.kind = HR_ADJUST_REFUND}, world.regions[r].now) == HR_OK;
 }
 
 #define assert_remaining(expected)                                                     \
@@ -543,7 +544,9 @@ static void reset(uint32_t r)
     fixture_request(ANN, 1, &asked);
     asked.request.limits = &name;
     asked.request.limit_count = 1;
-    assert_int_equal(hr_limiter_reset(world.regions[r].limiter, &asked.request, world.regions[r].now), HR_OK);
+    assert_int_equal(hr_limiter_adjust(world.regions[r].limiter, &asked.request,
+                                       (struct hr_adjustment){.kind = HR_ADJUST_RESET}, world.regions[r].now),
+                     HR_OK);
 }
 
 static void a_reset_clears_usage_that_was_not_reported(void **state)

@@ -1,0 +1,150 @@
+#include "limiter/memory/cell.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/inline.h"
+#include "limiter/loose/usage.h"
+
+void hr_cell_note_converted(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version)
+{
+    static const char cleared[sizeof(cell->state)];
+    if (memcmp((const char *)&cell->state, cleared, sizeof(cleared)) == 0) {
+        hr_usage_forget(&limiter->usage, cell);
+    }
+    hr_cell_note_change(limiter, cell, version);
+    if (cell->reserve != 0) {
+        hr_reserve_void(&limiter->reserves, cell->reserve);
+    }
+}
+
+void hr_cell_note_lowered(struct hr_cell *cell, const struct hr_version *old, struct hr_version *version,
+                          struct hr_context context)
+{
+    if (version->rule.capacity >= old->rule.capacity || old->base != 0) {
+        return;
+    }
+    hr_context_select(&context, version);
+    if (!hr_version_moves_when_charged(version)) {
+        hr_state_advance(&cell->state, &version->rule, &context);
+    }
+    if (hr_state_spent(&cell->state, &version->rule, &context) <= old->rule.capacity) {
+        cell->flags |= HR_CELL_LOWERED;
+    }
+}
+
+HR_APART struct hr_version *hr_cell_convert(struct hr_limiter *limiter, struct hr_cell *cell,
+                                            const struct hr_context *context)
+{
+    uint16_t number = hr_versions_restate(&limiter->versions, cell->version, &cell->state, context);
+    if (number == 0) {
+        return NULL;
+    }
+    struct hr_version *version = &limiter->versions.versions[number];
+    const struct hr_version *old = hr_cell_version(limiter, cell);
+    cell->version = number;
+    hr_cell_note_converted(limiter, cell, version);
+    hr_cell_note_lowered(cell, old, version, *context);
+    return version;
+}
+
+struct hr_cell *hr_cell_find(struct hr_limiter *limiter, struct hr_id128 id, struct hr_context *context)
+{
+    struct hr_cell *cell = hr_table_find(&limiter->table, id);
+    return cell != NULL && hr_cell_update(limiter, cell, context) != NULL ? cell : NULL;
+}
+
+void hr_cell_set_version(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version)
+{
+    hr_held_remove(limiter->budget.held[HR_POOL_COUNTERS], hr_cell_version(limiter, cell)->account);
+    hr_held_add(limiter->budget.held[HR_POOL_COUNTERS], version->account);
+    cell->version = hr_limiter_version_number(limiter, version);
+}
+
+/* A reserve stays valid, because it counts units. If it were voided, requests under two variants could keep each other
+ * waiting for the store. The next flush rewrites the record. */
+HR_APART void hr_cell_switch(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_version *version,
+                             struct hr_context *context)
+{
+    const struct hr_version *old = hr_cell_version(limiter, cell);
+    (void)hr_cell_drop_note(limiter, cell);
+    hr_state_adopt(&cell->state, &old->rule, &version->rule, HR_PERIOD_SAME, context);
+    hr_cell_set_version(limiter, cell, version);
+    hr_cell_note_imported(limiter, cell, version);
+    hr_context_select(context, version);
+}
+
+HR_APART void hr_cell_move_anchor(struct hr_limiter *limiter, struct hr_cell *cell, uint8_t day,
+                                  const struct hr_context *context)
+{
+    const struct hr_version *version = hr_cell_version(limiter, cell);
+    if (version->rule.unit != HR_ANCHORED_MONTH) {
+        return;
+    }
+    struct hr_quota moved = cell->state.quota;
+    hr_quota_set_anchor(&moved, context->clock, day);
+    if (moved.used == 0 || moved.period == cell->state.quota.period) {
+        return;
+    }
+    if ((cell->flags & HR_CELL_USAGE) != 0) { /* the regions' totals move with the period */
+        struct hr_usage *record = hr_usage_at(&limiter->usage, hr_usage_find(&limiter->usage, cell->id));
+        record->period = record->period == cell->state.quota.period ? moved.period : record->period;
+    }
+    cell->state.quota = moved;
+    hr_cell_note_imported(limiter, cell, version);
+}
+
+/* A quota is refunded rather than zeroed: it keeps its period, and a later merge (merge.h) does not undo the reset. */
+void hr_cell_clear(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version,
+                   const struct hr_context *context)
+{
+    const struct hr_rule *rule = &version->rule;
+    if (hr_algorithm(rule->algorithm)->has_leases) { /* the leases are saved, not the cell */
+        hr_concurrency_clear(&cell->state.concurrency, &limiter->leases);
+        return;
+    }
+    if (hr_algorithm_is_bucket(rule->algorithm) || rule->algorithm == HR_QUOTA) {
+        hr_state_give_back(&cell->state, rule, HR_COST_MAX, context);
+    } else {
+        hr_state_clear(&cell->state, rule, context);
+        hr_state_advance(&cell->state, rule, context);
+    }
+    hr_cell_note_change(limiter, cell, version);
+    if (cell->reserve != 0) { /* otherwise its stored record would not be rewritten */
+        hr_reserve_void(&limiter->reserves, cell->reserve);
+    }
+}
+
+/* If an unswept cell moves before the sweep's cursor, the cursor steps back. */
+void hr_cell_erase(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)
+{
+    const struct hr_version *version = hr_cell_version(limiter, cell);
+    const struct hr_cell *next = &limiter->table.cells[limiter->sweep.at];
+    (void)hr_cell_drop_note(limiter, cell);
+    hr_state_clear(&cell->state, &version->rule, context);
+    hr_held_remove(limiter->budget.held[HR_POOL_COUNTERS], version->account);
+    hr_usage_forget(&limiter->usage, cell);
+    limiter->sweep.at -= hr_table_erase(&limiter->table, cell) > next && next > cell;
+}
+
+bool hr_cell_can_drop(const struct hr_limiter *limiter, const struct hr_cell *cell)
+{
+    const struct hr_reserve *reserve = &limiter->reserves.reserves[cell->reserve];
+    if (cell->reserve != 0 && (reserve->is_queued || reserve->asked > 0)) {
+        return false;
+    }
+    return (cell->flags & HR_CELL_STORED) == 0 || limiter->changes.forgotten.count < HR_FORGOTTEN_MAX;
+}
+
+void hr_cell_drop(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)
+{
+    hr_assert(hr_cell_can_drop(limiter, cell));
+    if (cell->reserve != 0) {
+        hr_assert(hr_id128_equal(limiter->reserves.reserves[cell->reserve].counter, cell->id));
+        hr_reserve_free(&limiter->reserves, cell->reserve);
+    }
+    if ((cell->flags & HR_CELL_STORED) != 0 && limiter->sizes.saves) {
+        hr_forgotten_add(&limiter->changes.forgotten, cell->id);
+    }
+    hr_cell_erase(limiter, cell, context);
+}

@@ -1,0 +1,108 @@
+#include "limiter/memory/sweep.h"
+
+#include "base/inline.h"
+#include "limiter/loose/usage.h"
+#include "limiter/memory/cell.h"
+#include "limiter/persist/merge.h"
+#include "limiter/strict/allocations.h"
+
+/* False: the cell cannot be dropped now. */
+static bool forget(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_context *context)
+{
+    struct hr_version *version = hr_cell_version(limiter, cell);
+    if (!hr_cell_can_drop(limiter, cell)) {
+        return false;
+    }
+    if (version->rule.algorithm == HR_QUOTA && !version->is_retired) {
+        hr_quota_clock_forget(&version->clock, &version->rule, &cell->state.quota);
+        hr_quota_clock_forget(&hr_limiter_base(limiter, version)->clock, &version->rule, &cell->state.quota);
+    }
+    hr_cell_drop(limiter, cell, context);
+    return true;
+}
+
+/* Keeps an untouched counter for its reserved units. Otherwise an occasional client would wait for the store on every
+ * request. */
+static bool is_worth_keeping(const struct hr_limiter *limiter, const struct hr_cell *cell,
+                             const struct hr_version *version, hr_ns now)
+{
+    const struct hr_table *table = &limiter->table;
+    return cell->reserve != 0 && hr_limiter_durability(limiter, version) == HR_RESERVED &&
+           hr_reserve_is_worth_keeping(&limiter->reserves.reserves[cell->reserve], now) &&
+           hr_reserve_pool_has_room(&limiter->reserves) && table->count < table->count_max - table->count_max / 4;
+}
+
+/* True for a quota that has spent something, and whose period is over only by a clock that may be wrong. */
+static bool may_be_current(const struct hr_limiter *limiter, const struct hr_cell *cell,
+                           const struct hr_version *version)
+{
+    return limiter->common_wall.is_awaited && version->rule.algorithm == HR_QUOTA && cell->state.quota.used > 0;
+}
+
+/* Marks a cell dirty if its record is older than the running refresh. */
+static void refresh_cell(struct hr_limiter *limiter, struct hr_cell *cell)
+{
+    const struct hr_refresh *refresh = &limiter->changes.refresh;
+    bool is_old = (cell->flags & HR_CELL_STORED) != 0 && (cell->flags & HR_CELL_MARK) != refresh->mark;
+    if (refresh->is_running && limiter->sweep.pass == refresh->pass && is_old) {
+        hr_table_mark_dirty(&limiter->table, cell);
+    }
+}
+
+/* True if the cell was dropped. Another cell may then have moved into its place. */
+static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct hr_context *context)
+{
+    if (cell->version == 0) {
+        return false;
+    }
+    struct hr_version *version = hr_cell_update(limiter, cell, context);
+    hr_versions_keep_inline(&limiter->versions, cell->version, limiter->sweep.pass);
+    if (version == NULL) {
+        return forget(limiter, cell, context);
+    }
+    if (hr_state_is_untouched(&cell->state, &version->rule, context) && !may_be_current(limiter, cell, version) &&
+        !hr_merge_needs_untouched(cell, version) && !hr_usage_is_needed(cell, version, context) &&
+        !is_worth_keeping(limiter, cell, version, context->now.steady) && forget(limiter, cell, context)) {
+        return true;
+    }
+    if ((cell->flags & HR_CELL_LOWERED) != 0 && hr_state_remaining(&cell->state, &version->rule, context) > 0) {
+        cell->flags &= (uint16_t)~HR_CELL_LOWERED;
+    }
+    if (version->rule.algorithm == HR_QUOTA) {
+        hr_stats_count_quota(&limiter->stats, cell, version, context);
+    }
+    refresh_cell(limiter, cell);
+    return false;
+}
+
+HR_APART void hr_sweep_cells(struct hr_limiter *limiter, uint64_t cells, struct hr_now now)
+{
+    struct hr_context context = hr_limiter_context(limiter, now);
+    for (uint64_t i = 0; i < cells; i++) {
+        if (sweep_cell(limiter, &limiter->table.cells[limiter->sweep.at], &context)) {
+            continue;
+        }
+        if (++limiter->sweep.at == hr_table_cell_count(&limiter->table)) {
+            limiter->sweep.at = 0;
+            limiter->sweep.pass++;
+            hr_stats_end_pass(&limiter->stats);
+            hr_versions_free_passed(&limiter->versions, limiter->sweep.pass);
+            hr_versions_free_idle_inline_rules(&limiter->versions, limiter->sweep.pass);
+        }
+    }
+}
+
+void hr_sweep_due(struct hr_limiter *limiter, struct hr_now now)
+{
+    if (limiter->sweep.due > 0) {
+        hr_sweep_cells(limiter, limiter->sweep.due, now);
+        limiter->sweep.due = 0;
+    }
+}
+
+void hr_limiter_sweep(struct hr_limiter *limiter, uint32_t cells, struct hr_now now)
+{
+    now = hr_limiter_set_time(limiter, now);
+    hr_sweep_cells(limiter, cells, now);
+    hr_limiter_sweep_allocations(limiter, cells / 16 + 1, now);
+}

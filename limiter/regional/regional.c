@@ -1,0 +1,216 @@
+#include "limiter/regional/regional.h"
+
+#include "base/assert.h"
+#include "base/inline.h"
+#include "limiter/memory/room.h"
+
+/* --- charging --- */
+
+/* Shadow limits are exempt, since they must never delay an answer. */
+HR_APART enum hr_err hr_regional_reserve_all(struct hr_limiter *limiter, const struct hr_resolved *resolved)
+{
+    enum hr_err err = HR_OK;
+    for (uint32_t i = 0; i < resolved->count; i++) {
+        const struct hr_touched *touched = &resolved->at[i];
+        if (!touched->is_charged || touched->cell == NULL || touched->mode != HR_ENFORCE ||
+            !hr_limiter_is_reserved(limiter, touched->version)) {
+            continue;
+        }
+        if (touched->cell->reserve == 0) {
+            hr_room_add_reserve(limiter, touched->cell);
+        }
+        if (touched->cell->reserve == 0) {
+            return HR_E_FULL;
+        }
+        if (!hr_reserve_covers(&limiter->reserves, touched->cell->reserve, touched->cost)) {
+            err = HR_E_PENDING;
+        }
+    }
+    return err;
+}
+
+struct hr_id128 hr_regional_lease_name(const struct hr_limiter *limiter, uint64_t serial,
+                                       const struct hr_version *version)
+{
+    uint8_t text[8 + HR_HASH_KEY_BYTES];
+    for (int i = 0; i < 8; i++) {
+        text[i] = (uint8_t)(serial >> (8 * i));
+    }
+    memcpy(text + 8, version->name_key.bytes, HR_HASH_KEY_BYTES);
+    return hr_keyed_hash(&limiter->lease_secret, text, sizeof(text));
+}
+
+/* Accounts for units that were added to the cell's state. A charge larger than the reserve voids it, so nothing more is
+ * spent until the store has a new record. */
+static inline void note_charge(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version,
+                               uint64_t units)
+{
+    if (cell->reserve != 0) {
+        hr_reserve_take(&limiter->reserves, cell->reserve, units);
+    }
+    hr_cell_note_change(limiter, cell, version);
+}
+
+void hr_regional_charge(struct hr_limiter *limiter, const struct hr_touched *touched, uint64_t serial,
+                        const struct hr_context *context, struct hr_row *row)
+{
+    const struct hr_version *version = touched->version;
+    hr_assert(touched->state == &touched->cell->state);
+    hr_assert(hr_id128_equal(touched->cell->id, touched->id));
+    struct hr_grant grant = {
+        .counter = touched->id,
+        .account = version->account,
+        .is_saved = hr_limiter_durability(limiter, version) != HR_MEMORY,
+    };
+    row->has_lease = hr_algorithm(version->rule.algorithm)->has_leases;
+    if (row->has_lease) {
+        row->lease = grant.lease = hr_lease_id_of(hr_regional_lease_name(limiter, serial, version), touched->id);
+    }
+    hr_state_take(touched->state, &version->rule, touched->cost, grant, context);
+    note_charge(limiter, touched->cell, version, touched->cost);
+}
+
+void hr_regional_book(struct hr_limiter *limiter, struct hr_cell *cell, uint64_t units, enum hr_mode mode,
+                      const struct hr_context *context)
+{
+    const struct hr_version *version = hr_cell_version(limiter, cell);
+    (void)hr_state_book(&cell->state, &version->rule, units, context);
+    if (cell->reserve == 0 && mode == HR_ENFORCE && hr_limiter_is_reserved(limiter, version)) {
+        hr_room_add_reserve(limiter, cell);
+    }
+    note_charge(limiter, cell, version, units);
+}
+
+/* --- undoing --- */
+
+void hr_regional_mark(const struct hr_limiter *limiter, const struct hr_touched *touched, struct hr_taken *taken)
+{
+    const struct hr_algorithm_ops *ops = hr_algorithm(touched->version->rule.algorithm);
+    const struct hr_cell *cell = hr_table_find(&limiter->table, touched->id); /* a strike may have moved it */
+    taken->mark = limiter->now.steady;
+    if (ops->mark != NULL && cell != NULL) {
+        ops->mark(&cell->state, &touched->version->rule, taken);
+    }
+}
+
+/* Only a bucket's state depends on which variant of its limit it is under. */
+static bool can_undo(const struct hr_limiter *limiter, const struct hr_version *version, const struct hr_taken *taken)
+{
+    const struct hr_version *then = &limiter->versions.versions[taken->version];
+    return version == then || (then->in_use && !then->is_retired && hr_limiter_is_of_limit(limiter, version, then) &&
+                               !hr_algorithm_is_bucket(version->rule.algorithm));
+}
+
+struct hr_cell *hr_regional_undo(struct hr_limiter *limiter, const struct hr_taken *taken, struct hr_context *context,
+                                 struct hr_u128 *ret_moved)
+{
+    struct hr_cell *cell = hr_cell_find(limiter, taken->counter, context); /* it may have refilled, and been swept */
+    struct hr_version *version = cell == NULL ? NULL : hr_cell_version(limiter, cell);
+    if (version == NULL || !can_undo(limiter, version, taken)) {
+        return NULL;
+    }
+    hr_limiter_base(limiter, version)->tally.returned += !taken->is_trial;
+    if (hr_algorithm_is_bucket(version->rule.algorithm)) {
+        *ret_moved = hr_bucket_owed(&version->rule, taken, context->now.steady);
+    }
+    if (!hr_algorithm(version->rule.algorithm)->undo(&cell->state, &version->rule, taken, context)) {
+        return NULL;
+    }
+    hr_cell_note_change(limiter, cell, version);
+    return cell;
+}
+
+bool hr_regional_reset(struct hr_limiter *limiter, struct hr_id128 id, struct hr_context *context)
+{
+    struct hr_cell *cell = hr_cell_find(limiter, id, context);
+    if (cell == NULL || hr_state_is_untouched(&cell->state, &hr_cell_version(limiter, cell)->rule, context)) {
+        return false;
+    }
+    hr_cell_clear(limiter, cell, hr_cell_version(limiter, cell), context);
+    return true;
+}
+
+/* --- fast path: token buckets and quotas --- */
+
+static inline bool is_quota(const struct hr_touched *touched)
+{
+    return touched->version->rule.algorithm == HR_QUOTA;
+}
+
+static inline const union hr_state *state_of(const struct hr_touched *touched)
+{
+    static const union hr_state untouched;
+    return touched->cell != NULL ? &touched->cell->state : &untouched;
+}
+
+/* True if the cell is of the version in force, and can be charged without waiting for the store. */
+static inline bool is_ready(const struct hr_limiter *limiter, const struct hr_cell *cell,
+                            const struct hr_version *version, uint64_t cost)
+{
+    if (cell->version != hr_limiter_version_number(limiter, version)) {
+        return false;
+    }
+    return cell->reserve == 0 ? hr_limiter_durability(limiter, version) != HR_RESERVED
+                              : hr_reserve_has(&limiter->reserves, cell->reserve, cost);
+}
+
+/* While other nodes hold hot blocks, a denial is not final: the general path recalls them. */
+static inline unsigned judge_cell(struct hr_limiter *limiter, struct hr_touched *touched, uint64_t cost, hr_ns now)
+{
+    struct hr_version *version = touched->version;
+    struct hr_cell *cell = touched->cell;
+    bool has_outstanding = (cell->flags & HR_CELL_OUTSTANDING) != 0;
+    if (is_quota(touched)) {
+        hr_quota_clock_set(&version->clock, &version->rule, limiter->now.wall);
+        if (!hr_quota_is_current(&cell->state.quota, &version->rule, &version->clock)) {
+            return 0;
+        }
+        touched->fits = cost <= hr_quota_remaining(&cell->state.quota, &version->rule);
+    } else {
+        if (has_outstanding) {
+            hr_outstanding_hold_refill(limiter, cell, now);
+        }
+        touched->fits = hr_gcra_fits(&cell->state.gcra, &version->rule, cost, now);
+    }
+    return touched->fits || !has_outstanding ? HR_FAST_READS | HR_FAST_CHARGES : 0;
+}
+
+unsigned hr_regional_fast_judge(struct hr_limiter *limiter, struct hr_touched *touched, uint64_t cost, hr_ns now)
+{
+    touched->cell = hr_table_find(&limiter->table, touched->id);
+    if (touched->cell == NULL) {
+        touched->fits = true;
+        return HR_FAST_READS;
+    }
+    return is_ready(limiter, touched->cell, touched->version, cost) ? judge_cell(limiter, touched, cost, now) : 0;
+}
+
+void hr_regional_fast_charge(struct hr_limiter *limiter, const struct hr_touched *touched, uint64_t cost, hr_ns now)
+{
+    if (is_quota(touched)) {
+        hr_quota_take(&touched->cell->state.quota, cost);
+    } else {
+        hr_gcra_take(&touched->cell->state.gcra, &touched->version->rule, cost, now);
+    }
+    note_charge(limiter, touched->cell, touched->version, cost);
+}
+
+void hr_regional_fast_report(const struct hr_touched *touched, struct hr_now now, struct hr_row *row)
+{
+    const struct hr_version *version = touched->version;
+    if (is_quota(touched)) {
+        const struct hr_quota *quota = &state_of(touched)->quota;
+        row->remaining = hr_quota_remaining(quota, &version->rule);
+        row->reset_after_ms = quota->used == 0 ? 0 : hr_quota_ms_until_end(version->clock.current, now.wall);
+    } else {
+        row->remaining = hr_gcra_remaining(&state_of(touched)->gcra, &version->rule, now.steady);
+        row->reset_after_ms = hr_gcra_reset_ms(&state_of(touched)->gcra, &version->rule, now.steady);
+    }
+}
+
+int64_t hr_regional_fast_retry_ms(const struct hr_touched *touched, uint64_t cost, struct hr_now now)
+{
+    const struct hr_version *version = touched->version;
+    return is_quota(touched) ? hr_quota_ms_until_end(version->clock.current, now.wall)
+                             : hr_gcra_retry_ms(&state_of(touched)->gcra, &version->rule, cost, now.steady);
+}
