@@ -65,7 +65,7 @@ static inline struct hr_context hr_limiter_context(struct hr_limiter *limiter, s
 /* Selects a version in the context: its calendar clock and its account. */
 static inline void hr_context_select(struct hr_context *context, struct hr_version *version)
 {
-    if (version->rule.algorithm == HR_QUOTA) {
+    if (hr_algorithm_has_calendar(version->rule.algorithm)) {
         hr_quota_clock_set(&version->clock, &version->rule, context->now.wall);
     }
     context->clock = &version->clock;
@@ -111,7 +111,7 @@ static inline enum hr_durability hr_limiter_durability(const struct hr_limiter *
  * are stored as separate records. */
 static inline bool hr_limiter_is_reserved(const struct hr_limiter *limiter, const struct hr_version *version)
 {
-    return hr_limiter_durability(limiter, version) == HR_RESERVED && !hr_algorithm(version->rule.algorithm)->has_leases;
+    return hr_limiter_durability(limiter, version) == HR_RESERVED && !hr_algorithm_has_leases(version->rule.algorithm);
 }
 
 #endif

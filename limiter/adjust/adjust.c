@@ -10,16 +10,11 @@
 
 /* --- selecting counters --- */
 
-static bool counts_cost(const struct hr_limit *limit)
-{
-    return hr_algorithm_has_rate(limit->rule.algorithm) || limit->rule.algorithm == HR_QUOTA;
-}
-
 static bool concerns(struct hr_adjustment adjustment, const struct hr_limit *limit)
 {
     switch (adjustment.kind) {
     case HR_ADJUST_CHARGE:
-        return counts_cost(limit);
+        return hr_algorithm_can_owe(limit->rule.algorithm);
     case HR_ADJUST_REPORT:
         return limit->penalty != NULL && hr_status_set_has(&limit->penalty->on_status, adjustment.status);
     case HR_ADJUST_NONE: /* older nodes route refunds and resets by all the counters that they touch */
@@ -104,7 +99,7 @@ static enum hr_err refund(struct hr_limiter *limiter, struct hr_resolved *resolv
     bool any = false;
     for (uint32_t i = 0; err == HR_OK && i < resolved->count; i++) {
         struct hr_touched *touched = &resolved->at[i];
-        if (counts_cost(touched->limit)) {
+        if (hr_algorithm_can_owe(touched->limit->rule.algorithm)) {
             hr_context_select(context, touched->version);
             any |= hr_refund_counter(limiter, touched, age_ns, context);
         }
@@ -137,7 +132,7 @@ static enum hr_err reset(struct hr_limiter *limiter, const struct hr_resolved *r
     for (uint32_t i = 0; i < resolved->count; i++) {
         const struct hr_touched *touched = &resolved->at[i];
         any |= hr_penalty_clear(limiter, touched, context);
-        if (hr_algorithm(touched->limit->rule.algorithm)->has_twin) {
+        if (hr_algorithm_has_twin(touched->limit->rule.algorithm)) {
             any |= hr_model_reset(limiter, touched->version, hr_retry_budget_twin(touched->id), context);
         }
         any |= hr_model_reset(limiter, touched->version, touched->id, context);

@@ -32,13 +32,14 @@ static uint64_t units_left(const struct hr_touched *touched, hr_ns age_ns, const
     hr_ns now = context->now.steady;
     if (!hr_version_has_cell(touched->version)) {
         counts = true;
-    } else if (rule->algorithm == HR_QUOTA) { /* with an anchor day each counter has a period of its own */
+    } else if (hr_algorithm_has_calendar(
+                   rule->algorithm)) { /* with an anchor day each counter has a period of its own */
         counts = (context->now.wall.ns - age_ns) / HR_NS_PER_S >=
                  hr_period_numbered(rule->zone, rule->unit, touched->state->quota.period).begin_s;
-    } else if (rule->algorithm == HR_SLIDING_LOG) {
+    } else if (hr_algorithm_has_log(rule->algorithm)) {
         counts = age_ns < (hr_ns)rule->period_ns;
     } else {
-        counts = window_at(rule, now) - window_at(rule, now - age_ns) <= (rule->algorithm == HR_SLIDING_WINDOW);
+        counts = window_at(rule, now) - window_at(rule, now - age_ns) <= hr_algorithm_weighs_previous(rule->algorithm);
     }
     return counts ? touched->cost : 0;
 }
@@ -93,10 +94,10 @@ static bool refund_cell(const struct hr_touched *touched, uint64_t units, hr_ns 
                         const struct hr_context *context)
 {
     const struct hr_rule *rule = &touched->version->rule;
-    if (age_ns > 0 && rule->algorithm == HR_SLIDING_WINDOW) {
+    if (age_ns > 0 && hr_algorithm_weighs_previous(rule->algorithm)) {
         return refund_sliding_window(touched, units, context->now.steady - age_ns, context);
     }
-    if (age_ns > 0 && rule->algorithm == HR_SLIDING_LOG) {
+    if (age_ns > 0 && hr_algorithm_has_log(rule->algorithm)) {
         refund_log(touched, units, context->now.steady - age_ns, context);
         return true;
     }

@@ -46,7 +46,7 @@ bool hr_limiter_renew(struct hr_limiter *limiter, struct hr_id128 lease, struct 
 static bool find_serial(const struct hr_limiter *limiter, uint64_t serial, uint32_t limit, struct hr_id128 *ret_lease)
 {
     const struct hr_version *version = hr_limiter_version(limiter, limit);
-    if (!hr_algorithm(version->rule.algorithm)->has_leases) {
+    if (!hr_algorithm_has_leases(version->rule.algorithm)) {
         return false;
     }
     uint32_t index = hr_lease_find_named(&limiter->leases, hr_regional_lease_name(limiter, serial, version));

@@ -46,7 +46,7 @@ static enum hr_err apply_terms(struct hr_limiter *limiter, const struct hr_resol
  * which all use UTC (fallback.h). */
 static int64_t period_under(const struct hr_rule *from, const struct hr_rule *to, struct hr_wall wall)
 {
-    bool is_same = to->algorithm != HR_QUOTA || from->unit == to->unit;
+    bool is_same = !hr_algorithm_has_calendar(to->algorithm) || from->unit == to->unit;
     return is_same ? HR_PERIOD_SAME : hr_period_at(to->zone, to->unit, wall.ns / HR_NS_PER_S).number;
 }
 

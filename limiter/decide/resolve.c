@@ -365,7 +365,7 @@ void hr_limiter_report_signals(struct hr_limiter *limiter, const struct hr_reque
 static bool has_no_fallback(const struct hr_limiter *limiter, uint32_t number)
 {
     const struct hr_limit *limit = &limiter->set->limits[number];
-    return hr_limiter_version(limiter, number)->cap.number != 0 && limit->mode == HR_ENFORCE &&
+    return hr_version_is_strict(hr_limiter_version(limiter, number)) && limit->mode == HR_ENFORCE &&
            limit->on_unavailable != HR_UNAVAILABLE_ALLOW;
 }
 
@@ -449,7 +449,7 @@ bool hr_limiter_is_plain(const struct hr_limiter *limiter, const struct hr_prepa
     bool is = hr_resolve_is_current(limiter, prepared) && prepared->count > 0;
     for (uint32_t i = 0; is && i < prepared->count; i++) {
         const struct hr_version *version = hr_limiter_version(limiter, prepared->limits[i]);
-        is = version->path != HR_PATH_GENERAL && version->cap.number == 0;
+        is = version->path != HR_PATH_GENERAL && !hr_version_is_strict(version);
     }
     return is;
 }

@@ -7,7 +7,7 @@
 
 static inline bool hr_touched_has_twin(const struct hr_touched *touched)
 {
-    return hr_algorithm(touched->version->rule.algorithm)->has_twin;
+    return hr_algorithm_has_twin(touched->version->rule.algorithm);
 }
 
 /* Sets twin_spent of an open counter. Call it before the other functions. */

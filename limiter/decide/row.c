@@ -13,9 +13,9 @@ static bool has_room(const struct hr_touched *touched, const struct hr_rule *rul
     if (touched->cost > 0) {
         return hr_state_fits(touched->state, rule, touched->cost, context);
     }
-    bool can_owe = hr_algorithm_has_rate(rule->algorithm) || rule->algorithm == HR_QUOTA;
     bool is_lowered = touched->cell != NULL && (touched->cell->flags & HR_CELL_LOWERED) != 0;
-    return !can_owe || is_lowered || hr_state_spent(touched->state, rule, context) <= rule->capacity;
+    return !hr_algorithm_can_owe(rule->algorithm) || is_lowered ||
+           hr_state_spent(touched->state, rule, context) <= rule->capacity;
 }
 
 static int64_t sanction_ms(const struct hr_touched *touched, const struct hr_context *context)

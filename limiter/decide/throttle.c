@@ -23,7 +23,7 @@ struct hr_id128 hr_throttle_id(const struct hr_limiter *limiter, struct hr_id128
     hr_le_write_u8(&writer, 0); /* no key contains NUL */
     hr_le_write_id(&writer, key_id);
     hr_le_write_u64(&writer, rule->period_ns);
-    hr_le_write_u8(&writer, (uint8_t)(rule->algorithm == HR_GCRA ? HR_TOKEN_BUCKET : rule->algorithm));
+    hr_le_write_u8(&writer, (uint8_t)hr_algorithm_canonical(rule->algorithm));
     /* Placed in the key's partition as a lease is in its counter's. */
     return hr_lease_id_of(hr_keyed_hash(&limiter->inline_key, text, sizeof(text)), key_id);
 }

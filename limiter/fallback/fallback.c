@@ -27,7 +27,7 @@ static uint64_t period_ns_of(const struct hr_rule *rule)
 {
     static const uint32_t hours[] = {[HR_HOUR] = 1,        [HR_DAY] = 24,        [HR_WEEK] = 7 * 24,
                                      [HR_MONTH] = 31 * 24, [HR_YEAR] = 366 * 24, [HR_ANCHORED_MONTH] = 31 * 24};
-    return hr_algorithm(rule->algorithm)->form == HR_FORM_QUOTA ? hours[rule->unit] * HOUR_NS : rule->period_ns;
+    return hr_algorithm_has_calendar(rule->algorithm) ? hours[rule->unit] * HOUR_NS : rule->period_ns;
 }
 
 bool hr_rule_is_long(const struct hr_rule *rule)
@@ -39,7 +39,7 @@ struct hr_version *hr_limiter_fallback_version(const struct hr_limiter *limiter,
 {
     uint16_t number = hr_versions_named(&limiter->versions, name);
     struct hr_version *version = &limiter->versions.versions[number];
-    return number == 0 || version->cap.number != 0 ? NULL : version;
+    return number == 0 || hr_version_is_strict(version) ? NULL : version;
 }
 
 struct hr_id128 hr_limiter_sibling_id(const struct hr_limiter *limiter, struct hr_id128 counter, struct hr_id128 salt)

@@ -23,8 +23,8 @@ static bool is_over(const struct hr_late_charge *charge, const struct hr_version
     case HR_FORM_BUCKET:
         return false;
     case HR_FORM_WINDOW:
-        return rule->algorithm == HR_FIXED_WINDOW ? charge->since / period_ns < now / period_ns
-                                                  : now - charge->since >= period_ns;
+        return hr_algorithm_resets_each_period(rule->algorithm) ? charge->since / period_ns < now / period_ns
+                                                                : now - charge->since >= period_ns;
     case HR_FORM_QUOTA:
         return charge->period != version->clock.current.number;
     case HR_FORM_SLOTS:
@@ -112,7 +112,7 @@ enum hr_err hr_limiter_book_charge(struct hr_limiter *limiter, struct hr_counter
     const struct hr_rule *rule = &version->rule;
     const struct hr_id128 receipt_id = hr_limiter_sibling_id(limiter, counter.id, ticket);
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
-    bool has_room = (!hr_algorithm(rule->algorithm)->has_log ||
+    bool has_room = (!hr_algorithm_has_log(rule->algorithm) ||
                      hr_room_claim(limiter, counter.id, version, HR_POOL_LOG_BLOCKS, 2)) &&
                     open_cell(limiter, version, counter.id, &context) != NULL;
     struct hr_cell *receipt = has_room ? open_cell(limiter, version, receipt_id, &context) : NULL;

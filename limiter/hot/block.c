@@ -15,11 +15,8 @@ static bool is_bucket(const struct hr_rule *rule)
 bool hr_limiter_may_be_hot(const struct hr_limiter *limiter, uint32_t limit)
 {
     const struct hr_version *version = hr_limiter_version(limiter, limit);
-    enum hr_algorithm algorithm = version->rule.algorithm;
-    bool counts_units = is_bucket(&version->rule) || algorithm == HR_QUOTA || algorithm == HR_FIXED_WINDOW ||
-                        algorithm == HR_SLIDING_WINDOW;
-    return counts_units && version->path != HR_PATH_GENERAL && version->cap.number == 0 &&
-           version->durability != HR_RESERVED;
+    return hr_algorithm_can_be_hot(version->rule.algorithm) && version->path != HR_PATH_GENERAL &&
+           !hr_version_is_strict(version) && version->durability != HR_RESERVED;
 }
 
 uint64_t hr_limiter_hot_digest(const struct hr_limiter *limiter, uint32_t limit)

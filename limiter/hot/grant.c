@@ -29,8 +29,8 @@ static hr_ns window_left_ns(const struct hr_touched *touched, const struct hr_co
     if (hr_algorithm_is_bucket(rule->algorithm)) {
         return INT64_MAX;
     }
-    if (rule->algorithm == HR_QUOTA) { /* the milliseconds are rounded up */
-        int64_t left_ms = hr_algorithm(HR_QUOTA)->reset_ms(touched->state, rule, context) - 1;
+    if (hr_algorithm_has_calendar(rule->algorithm)) { /* the milliseconds are rounded up */
+        int64_t left_ms = hr_algorithm(rule->algorithm)->reset_ms(touched->state, rule, context) - 1;
         return left_ms < INT64_MAX / HR_NS_PER_MS ? left_ms * HR_NS_PER_MS : INT64_MAX;
     }
     return (hr_ns)rule->period_ns - context->now.steady % (hr_ns)rule->period_ns;

@@ -80,7 +80,7 @@ uint64_t hr_usage_to_strict(struct hr_limiter *limiter, struct hr_id128 id, cons
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell = hr_table_find(&limiter->table, id);
     const struct hr_version *version = hr_cell_update(limiter, cell, &context);
-    if (version == NULL || version->cap.number == 0 || (cell->flags & HR_CELL_USAGE) == 0) {
+    if (version == NULL || !hr_version_is_strict(version) || (cell->flags & HR_CELL_USAGE) == 0) {
         return 0;
     }
     hr_state_advance(&cell->state, &version->rule, &context);

@@ -61,7 +61,7 @@ static void export_totals(const struct hr_usage_counter *counter, struct hr_usag
         report->totals.spent = hr_min(hr_usage_net(counter), HR_COST_MAX);
     }
     report->period =
-        counter->kind == HR_USAGE_PERIODIC || report->rule.algorithm == HR_SLIDING_WINDOW ? record->period : 0;
+        counter->kind == HR_USAGE_PERIODIC || hr_algorithm_weighs_previous(report->rule.algorithm) ? record->period : 0;
     report->fresh = record->unreported;
     report->level = hr_min(hr_usage_excess(counter->level, record->presumed), HR_COST_MAX);
     report->own = record->own == UINT32_MAX ? report->level : record->own;

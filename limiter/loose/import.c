@@ -66,7 +66,7 @@ static struct hr_cell *cell_for(struct hr_limiter *limiter, const struct hr_usag
 /* The report's period in this node's numbering: clocks that differ by whole windows still share the nearest one. */
 static int64_t local_period(const struct hr_usage_report *report, const struct hr_usage_origin *origin)
 {
-    if (report->rule.algorithm == HR_QUOTA) {
+    if (hr_algorithm_has_calendar(report->rule.algorithm)) {
         return report->period;
     }
     hr_ns length = (hr_ns)report->rule.period, half = origin->skew_ns < 0 ? -length / 2 : length / 2;
@@ -177,7 +177,7 @@ static void book_decaying(struct hr_usage_counter *counter, uint64_t units, cons
     }
     if (hr_algorithm_is_bucket(rule->algorithm)) {
         book_in_bucket(counter, units, origin->age_ns);
-    } else if (rule->algorithm == HR_SLIDING_WINDOW) {
+    } else if (hr_algorithm_weighs_previous(rule->algorithm)) {
         book_in_window(counter, units, local_period(report, origin));
     } else {
         (void)hr_usage_book(counter, hr_min(units, report->own));
@@ -207,7 +207,7 @@ static void import_growth(struct hr_usage_counter *counter, const struct hr_usag
     book_decaying(counter, replace_presumed(counter, fresh, origin), report, origin);
 
     uint64_t late = was_forgotten ? missing(counter, units - fresh, report) : units - fresh;
-    bool may_have_expired = report->rule.algorithm == HR_SLIDING_LOG && origin->silence_ns > (hr_ns)report->rule.period;
+    bool may_have_expired = hr_usage_is_log(report->rule.algorithm) && origin->silence_ns > (hr_ns)report->rule.period;
     uint64_t undrained = may_have_expired ? 0 : hr_usage_excess(report->own, fresh);
     if (!hr_algorithm_is_bucket(counter->version->rule.algorithm)) {
         late = hr_min(late, undrained); /* in a bucket, even drained units have used up refill */

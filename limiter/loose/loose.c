@@ -34,7 +34,7 @@ bool hr_loose_reset(struct hr_limiter *limiter, const struct hr_version *loose, 
                     struct hr_context *context)
 {
     bool is_on = hr_usage_is_on(&limiter->usage);
-    if (is_on && loose != NULL && !hr_algorithm(loose->rule.algorithm)->has_leases &&
+    if (is_on && loose != NULL && !hr_algorithm_has_leases(loose->rule.algorithm) &&
         hr_table_find(&limiter->table, id) == NULL) {
         hr_sweep_due(limiter, context->now);
         (void)hr_room_insert_cell(limiter, id, loose);
@@ -45,7 +45,7 @@ bool hr_loose_reset(struct hr_limiter *limiter, const struct hr_version *loose, 
     }
     const struct hr_version *version = hr_cell_version(limiter, cell);
     bool is_shared = is_on && (loose != NULL || (cell->flags & HR_CELL_USAGE) != 0);
-    if (is_shared && !hr_algorithm(version->rule.algorithm)->has_leases) {
+    if (is_shared && !hr_algorithm_has_leases(version->rule.algorithm)) {
         hr_usage_note_reset(cell, version, context);
         hr_cell_clear(limiter, cell, version, context);
         return true;

@@ -91,7 +91,7 @@ bool hr_usage_import(struct hr_limiter *limiter, const struct hr_usage_report *r
 /* What hr_usage_rule.period is for a rule. */
 static inline uint64_t hr_usage_rule_period(const struct hr_rule *rule)
 {
-    return rule->algorithm == HR_QUOTA ? (uint64_t)rule->unit : rule->period_ns;
+    return hr_algorithm_has_calendar(rule->algorithm) ? (uint64_t)rule->unit : rule->period_ns;
 }
 
 #endif

@@ -81,7 +81,7 @@ void hr_slots_note_change(struct hr_limiter *limiter, struct hr_cell *cell, uint
                           const struct hr_context *context)
 {
     const struct hr_version *version = hr_cell_version(limiter, cell);
-    if (!version->is_loose || !hr_usage_is_on(&limiter->usage) || !hr_algorithm(version->rule.algorithm)->has_leases) {
+    if (!version->is_loose || !hr_usage_is_on(&limiter->usage) || !hr_algorithm_has_leases(version->rule.algorithm)) {
         return;
     }
     struct hr_usage_counter counter = hr_usage_open(cell, version, context);

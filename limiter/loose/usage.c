@@ -16,11 +16,10 @@
 
 enum hr_usage_kind hr_usage_kind_of(enum hr_algorithm algorithm)
 {
-    const struct hr_algorithm_ops *ops = hr_algorithm(algorithm);
-    if (ops->has_leases) {
+    if (hr_algorithm_has_leases(algorithm)) {
         return HR_USAGE_SLOTS;
     }
-    return ops->allocation == HR_ALLOCATION_ESCROW ? HR_USAGE_PERIODIC : HR_USAGE_DECAYING;
+    return hr_algorithm_resets_each_period(algorithm) ? HR_USAGE_PERIODIC : HR_USAGE_DECAYING;
 }
 
 int64_t hr_usage_period_of(const union hr_state *state, const struct hr_rule *rule)
@@ -50,7 +49,7 @@ static struct hr_usage_totals own_totals(const struct hr_usage_counter *counter,
 static void enter_window(const struct hr_usage_counter *counter)
 {
     const struct hr_sliding_window *window = &counter->cell->state.sliding_window;
-    if (counter->version->rule.algorithm == HR_SLIDING_WINDOW && counter->record->period != window->index) {
+    if (hr_algorithm_weighs_previous(counter->version->rule.algorithm) && counter->record->period != window->index) {
         counter->record->period = window->index;
         counter->record->own = counter->record->unreported;
     }
@@ -110,10 +109,10 @@ static void collect_overflow(const struct hr_usage_counter *counter)
 static bool is_presumed_expiring(const struct hr_usage_counter *counter)
 {
     const struct hr_rule *rule = &counter->version->rule;
-    if (rule->algorithm == HR_SLIDING_WINDOW) {
+    if (hr_algorithm_weighs_previous(rule->algorithm)) {
         return counter->record->period != counter->cell->state.sliding_window.index;
     }
-    return rule->algorithm == HR_SLIDING_LOG &&
+    return hr_usage_is_log(rule->algorithm) &&
            counter->record->presumed_at <= counter->context->now.steady - (hr_ns)rule->period_ns;
 }
 
@@ -211,7 +210,7 @@ void hr_usage_presume(struct hr_usage_counter *counter, uint64_t units)
     if (counter->pool->side.silent_weight == 0) {
         return;
     }
-    bool is_log = counter->version->rule.algorithm == HR_SLIDING_LOG;
+    bool is_log = hr_usage_is_log(counter->version->rule.algorithm);
     if (is_log && counter->record->presumed == 0) {
         counter->record->presumed_at = counter->context->now.steady;
     }
@@ -245,7 +244,7 @@ static uint64_t logged_since(const struct hr_usage_counter *counter, hr_ns since
 void hr_usage_end_presumption(struct hr_usage_counter *counter)
 {
     const struct hr_usage *record = counter->record;
-    bool is_log = counter->version->rule.algorithm == HR_SLIDING_LOG;
+    bool is_log = hr_usage_is_log(counter->version->rule.algorithm);
     uint64_t real = is_log ? hr_usage_excess(logged_since(counter, record->presumed_at), record->presumed) : 0;
     hr_usage_unpresume(counter, record->presumed);
     hr_usage_unbook(counter, real);
@@ -262,7 +261,7 @@ bool hr_usage_is_significant(const struct hr_usage_counter *counter)
 
 static bool has_totals(const struct hr_version *version, const struct hr_context *context)
 {
-    return version->is_loose && hr_usage_is_on(context->usage) && !hr_algorithm(version->rule.algorithm)->has_leases;
+    return version->is_loose && hr_usage_is_on(context->usage) && !hr_algorithm_has_leases(version->rule.algorithm);
 }
 
 HR_APART HR_FLAT void hr_usage_note_take(struct hr_cell *cell, const struct hr_version *version, uint64_t cost,

@@ -16,6 +16,12 @@ enum hr_usage_kind {
 
 enum hr_usage_kind hr_usage_kind_of(enum hr_algorithm algorithm);
 
+/* True for a log of requests. Strikes have a log too, but none are presumed for a silent region. */
+static inline bool hr_usage_is_log(enum hr_algorithm algorithm)
+{
+    return hr_algorithm_has_log(algorithm) && algorithm != HR_STRIKES;
+}
+
 /* A counter with its record, at one instant. */
 struct hr_usage_counter {
     struct hr_usage_pool *pool;

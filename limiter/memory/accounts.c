@@ -6,7 +6,7 @@
 
 static enum hr_retention retention_of(const struct hr_limit *limit, const struct hr_version *version)
 {
-    if (version->cap.number != 0) { /* other regions rely on what a strict global counter has spent */
+    if (hr_version_is_strict(version)) { /* other regions rely on what a strict global counter has spent */
         return HR_RETAIN_ALWAYS;
     }
     if (limit->mode == HR_SHADOW) {
@@ -17,11 +17,11 @@ static enum hr_retention retention_of(const struct hr_limit *limit, const struct
 
 static void count_user(struct hr_budget *budget, const struct hr_limit *limit)
 {
-    const struct hr_algorithm_ops *ops = hr_algorithm(limit->rule.algorithm);
+    const enum hr_algorithm algorithm = limit->rule.algorithm;
     budget->users[HR_POOL_COUNTERS]++;
-    budget->users[HR_POOL_LOG_BLOCKS] += ops->has_log || limit->penalty != NULL;
-    budget->users[HR_POOL_LEASES] += ops->has_leases;
-    budget->users[HR_POOL_RESERVES] += limit->durability == HR_RESERVED && !ops->has_leases;
+    budget->users[HR_POOL_LOG_BLOCKS] += hr_algorithm_has_log(algorithm) || limit->penalty != NULL;
+    budget->users[HR_POOL_LEASES] += hr_algorithm_has_leases(algorithm);
+    budget->users[HR_POOL_RESERVES] += limit->durability == HR_RESERVED && !hr_algorithm_has_leases(algorithm);
 }
 
 void hr_limiter_open_accounts(struct hr_limiter *limiter)

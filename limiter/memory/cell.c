@@ -99,11 +99,11 @@ void hr_cell_clear(struct hr_limiter *limiter, struct hr_cell *cell, const struc
                    const struct hr_context *context)
 {
     const struct hr_rule *rule = &version->rule;
-    if (hr_algorithm(rule->algorithm)->has_leases) { /* the leases are saved, not the cell */
+    if (hr_algorithm_has_leases(rule->algorithm)) { /* the leases are saved, not the cell */
         hr_concurrency_clear(&cell->state.concurrency, &limiter->leases);
         return;
     }
-    if (hr_algorithm_is_bucket(rule->algorithm) || rule->algorithm == HR_QUOTA) {
+    if (hr_algorithm_is_bucket(rule->algorithm) || hr_algorithm_has_calendar(rule->algorithm)) {
         hr_state_give_back(&cell->state, rule, HR_COST_MAX, context);
     } else {
         hr_state_clear(&cell->state, rule, context);

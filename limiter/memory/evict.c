@@ -46,8 +46,8 @@ static bool is_candidate(const struct hr_limiter *limiter, const struct hr_evict
                          const struct hr_cell *cell)
 {
     const struct hr_version *version = hr_cell_version(limiter, cell);
-    return is_target(limiter, eviction, version->account) && version->cap.number == 0 && cell->reserve == 0 &&
-           (eviction->pool != HR_POOL_LOG_BLOCKS || hr_algorithm(version->rule.algorithm)->has_log) &&
+    return is_target(limiter, eviction, version->account) && !hr_version_is_strict(version) && cell->reserve == 0 &&
+           (eviction->pool != HR_POOL_LOG_BLOCKS || hr_algorithm_has_log(version->rule.algorithm)) &&
            !is_in_use(eviction, cell->id);
 }
 

@@ -150,14 +150,14 @@ static bool lacks_reserve(const struct hr_limiter *limiter, const struct hr_touc
 /* The most that charging a counter can take. */
 static struct need most_needed(const struct hr_limiter *limiter, const struct hr_touched *touched)
 {
-    const struct hr_algorithm_ops *ops = hr_algorithm(touched->version->rule.algorithm);
+    const enum hr_algorithm algorithm = touched->version->rule.algorithm;
     if (!hr_version_has_cell(touched->version)) {
         return (struct need){{0}};
     }
     return (struct need){{
         [HR_POOL_COUNTERS] = touched->cell == NULL,
-        [HR_POOL_LOG_BLOCKS] = ops->has_log,
-        [HR_POOL_LEASES] = ops->has_leases,
+        [HR_POOL_LOG_BLOCKS] = hr_algorithm_has_log(algorithm),
+        [HR_POOL_LEASES] = hr_algorithm_has_leases(algorithm),
         [HR_POOL_RESERVES] = lacks_reserve(limiter, touched),
     }};
 }
@@ -168,11 +168,11 @@ static void find_all(struct hr_limiter *limiter, struct hr_resolved *resolved)
     bool draws = false;
     for (uint32_t i = 0; i < resolved->count; i++) {
         struct hr_touched *touched = &resolved->at[i];
-        const struct hr_algorithm_ops *ops = hr_algorithm(touched->version->rule.algorithm);
+        const enum hr_algorithm algorithm = touched->version->rule.algorithm;
         bool has_cell = hr_version_has_cell(touched->version);
         touched->cell = has_cell ? hr_table_find(&limiter->table, touched->id) : NULL;
-        draws |=
-            has_cell && (touched->cell == NULL || ops->has_log || ops->has_leases || lacks_reserve(limiter, touched));
+        draws |= has_cell && (touched->cell == NULL || hr_algorithm_has_log(algorithm) ||
+                              hr_algorithm_has_leases(algorithm) || lacks_reserve(limiter, touched));
     }
     resolved->draws_room = draws;
 }

@@ -13,7 +13,7 @@ static bool forget(struct hr_limiter *limiter, struct hr_cell *cell, const struc
     if (!hr_cell_can_drop(limiter, cell)) {
         return false;
     }
-    if (version->rule.algorithm == HR_QUOTA && !version->is_retired) {
+    if (hr_algorithm_has_calendar(version->rule.algorithm) && !version->is_retired) {
         hr_quota_clock_forget(&version->clock, &version->rule, &cell->state.quota);
         hr_quota_clock_forget(&hr_limiter_base(limiter, version)->clock, &version->rule, &cell->state.quota);
     }
@@ -36,7 +36,8 @@ static bool is_worth_keeping(const struct hr_limiter *limiter, const struct hr_c
 static bool may_be_current(const struct hr_limiter *limiter, const struct hr_cell *cell,
                            const struct hr_version *version)
 {
-    return limiter->common_wall.is_awaited && version->rule.algorithm == HR_QUOTA && cell->state.quota.used > 0;
+    return limiter->common_wall.is_awaited && hr_algorithm_has_calendar(version->rule.algorithm) &&
+           cell->state.quota.used > 0;
 }
 
 /* Marks a cell dirty if its record is older than the running refresh. */
@@ -68,7 +69,7 @@ static bool sweep_cell(struct hr_limiter *limiter, struct hr_cell *cell, struct 
     if ((cell->flags & HR_CELL_LOWERED) != 0 && hr_state_remaining(&cell->state, &version->rule, context) > 0) {
         cell->flags &= (uint16_t)~HR_CELL_LOWERED;
     }
-    if (version->rule.algorithm == HR_QUOTA) {
+    if (hr_algorithm_has_calendar(version->rule.algorithm)) {
         hr_stats_count_quota(&limiter->stats, cell, version, context);
     }
     refresh_cell(limiter, cell);

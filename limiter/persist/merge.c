@@ -5,7 +5,7 @@
 
 static bool is_quota(const struct hr_version *version)
 {
-    return hr_algorithm(version->rule.algorithm)->form == HR_FORM_QUOTA;
+    return hr_algorithm_has_calendar(version->rule.algorithm);
 }
 
 static bool is_global(const struct hr_limiter *limiter, const struct hr_cell *cell, const struct hr_version *version)
@@ -90,7 +90,7 @@ static struct hr_cell *claim_cell(struct hr_limiter *limiter, const struct hr_co
                                   const struct hr_version *version)
 {
     uint32_t blocks = (snapshot->entry_count + HR_LOG_BLOCK_ENTRIES - 1) / HR_LOG_BLOCK_ENTRIES;
-    if (hr_algorithm(version->rule.algorithm)->has_log &&
+    if (hr_algorithm_has_log(version->rule.algorithm) &&
         !hr_room_claim(limiter, snapshot->id, version, HR_POOL_LOG_BLOCKS, blocks)) {
         return NULL;
     }

@@ -120,7 +120,7 @@ static bool export_next_lease(struct hr_limiter *limiter, struct hr_range_cursor
 {
     struct hr_cell *cell = hr_table_find(&limiter->table, cursor->at);
     const struct hr_version *version = cell == NULL ? NULL : hr_cell_update(limiter, cell, context);
-    cursor->is_in_leases = version != NULL && version->rule.algorithm == HR_CONCURRENCY &&
+    cursor->is_in_leases = version != NULL && hr_algorithm_has_leases(version->rule.algorithm) &&
                            export_lease(limiter, cell, cursor, context->now.steady, ret_lease);
     return cursor->is_in_leases;
 }
@@ -143,7 +143,7 @@ enum hr_range_kind hr_limiter_range_next(struct hr_limiter *limiter, struct hr_r
         cursor->at = cell->id;
         cursor->lease_index = 0;
         cursor->expires_at = 0;
-        cursor->is_in_leases = hr_cell_version(limiter, cell)->rule.algorithm == HR_CONCURRENCY;
+        cursor->is_in_leases = hr_algorithm_has_leases(hr_cell_version(limiter, cell)->rule.algorithm);
         if (!cursor->is_in_leases && export_counter(limiter, cell, purpose, &context, ret_counter)) {
             return HR_RANGE_COUNTER;
         }
@@ -291,7 +291,7 @@ static void mark_for_saving(struct hr_limiter *limiter, struct hr_cell *cell)
         return;
     }
     hr_table_mark_dirty(&limiter->table, cell);
-    if (version->rule.algorithm == HR_CONCURRENCY) {
+    if (hr_algorithm_has_leases(version->rule.algorithm)) {
         save_leases(limiter, cell);
     }
 }

@@ -83,7 +83,7 @@ static bool make_log_room(struct hr_limiter *limiter, const struct hr_counter_sn
     const struct hr_cell *cell = hr_table_find(&limiter->table, snapshot->id);
     uint32_t needed = (snapshot->entry_count + HR_LOG_BLOCK_ENTRIES - 1) / HR_LOG_BLOCK_ENTRIES;
     uint32_t held = 0;
-    if (cell != NULL && hr_algorithm(hr_cell_version(limiter, cell)->rule.algorithm)->has_log) {
+    if (cell != NULL && hr_algorithm_has_log(hr_cell_version(limiter, cell)->rule.algorithm)) {
         const struct hr_sliding_log *log = &cell->state.sliding_log;
         held = log->head == 0 ? 0 : log->head == log->tail ? 1 : 2; /* 2 stands for two or more */
     }
@@ -116,7 +116,7 @@ enum hr_err hr_limiter_check_snapshot(struct hr_limiter *limiter, const struct h
         return HR_E_NOT_FOUND;
     }
     const struct hr_algorithm_ops *ops = hr_algorithm(version->rule.algorithm);
-    if (ops->has_leases || !ops->is_valid(snapshot) || !hr_usage_is_valid(snapshot)) {
+    if (hr_algorithm_has_leases(version->rule.algorithm) || !ops->is_valid(snapshot) || !hr_usage_is_valid(snapshot)) {
         return HR_E_CORRUPT;
     }
     *ret_version = version;
@@ -150,7 +150,7 @@ enum hr_err hr_limiter_restore_state(struct hr_limiter *limiter, const struct hr
     if (err != HR_OK) {
         return err;
     }
-    if (hr_algorithm(version->rule.algorithm)->has_log && !make_log_room(limiter, snapshot, version)) {
+    if (hr_algorithm_has_log(version->rule.algorithm) && !make_log_room(limiter, snapshot, version)) {
         return hr_room_error(limiter, version);
     }
     struct hr_cell *cell = fresh_cell(limiter, snapshot->id, version, context);

@@ -42,7 +42,7 @@ bool hr_limiter_snapshot_of(struct hr_limiter *limiter, struct hr_cell *cell, st
                             struct hr_counter_snapshot *snapshot)
 {
     struct hr_version *version = hr_cell_update(limiter, cell, context);
-    if (version == NULL || hr_algorithm(version->rule.algorithm)->has_leases) {
+    if (version == NULL || hr_algorithm_has_leases(version->rule.algorithm)) {
         return false;
     }
     snapshot->id = cell->id;

@@ -157,7 +157,7 @@ struct hr_version *hr_versions_variant_or_base(struct hr_versions *versions, str
 {
     const struct hr_limit *limit = &versions->limits[base->limit];
     const struct hr_rule rule = with_amounts(limit->rule, numbers);
-    bool is_valid = hr_limit_has_variants(limit) && base->cap.number == 0 && hr_rule_fault(&rule) == NULL;
+    bool is_valid = hr_limit_has_variants(limit) && !hr_version_is_strict(base) && hr_rule_fault(&rule) == NULL;
     struct hr_version *variant = is_valid ? hr_versions_variant(versions, base, &rule, pass) : NULL;
     return variant != NULL ? variant : base;
 }

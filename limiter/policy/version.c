@@ -125,7 +125,7 @@ static struct hr_cap cap_of(const struct hr_limit *limit, struct hr_id128 limit_
 {
     const struct hr_rule *rule = &limit->rule;
     struct hr_cap cap = {.kind = hr_algorithm(rule->algorithm)->allocation};
-    bool is_bucket = cap.kind == HR_ALLOCATION_SHARE, is_quota = rule->algorithm == HR_QUOTA;
+    bool is_bucket = cap.kind == HR_ALLOCATION_SHARE, is_quota = hr_algorithm_has_calendar(rule->algorithm);
     if (is_bucket) {
         cap.scale = (struct hr_share_scale){rule->period_ns, hr_share_shift(rule->rate, rule->capacity)};
     }
@@ -134,7 +134,7 @@ static struct hr_cap cap_of(const struct hr_limit *limit, struct hr_id128 limit_
         limit_id.lo,
         key_shape.hi,
         key_shape.lo,
-        rule->algorithm == HR_GCRA ? HR_TOKEN_BUCKET : rule->algorithm,
+        hr_algorithm_canonical(rule->algorithm),
         is_quota ? (uint64_t)rule->unit : rule->period_ns,
         is_quota && rule->zone != NULL ? (by_digest ? rule->zone->digest : rule->zone->id) : cap.scale.shift,
     };
@@ -169,7 +169,7 @@ static struct hr_version new_version(const struct hr_limit *limit, const struct 
         version.clock.anchor_day = limit->anchor_day > 1 ? limit->anchor_day : 1;
         version.clock.is_anchor_fixed = limit->anchor_from.bytes == 0;
     }
-    if (limit->rule.algorithm == HR_QUOTA) {
+    if (hr_algorithm_has_calendar(limit->rule.algorithm)) {
         hr_quota_clock_set(&version.clock, &version.rule, now.wall);
         version.first_period = version.clock.current.number;
     }
@@ -179,7 +179,7 @@ static struct hr_version new_version(const struct hr_limit *limit, const struct 
 /* A retired version must not use its zone, which is freed with the old limits file. */
 static void retire(struct hr_version *version, uint16_t successor, struct hr_now now, uint32_t pass)
 {
-    if (version->rule.algorithm == HR_QUOTA) {
+    if (hr_algorithm_has_calendar(version->rule.algorithm)) {
         hr_quota_clock_set(&version->clock, &version->rule, now.wall);
     }
     version->rule.zone = NULL;
@@ -195,7 +195,7 @@ static void inherit_calendar(struct hr_version *version, struct hr_version *old)
 {
     const struct hr_rule *from = &old->rule, *to = &version->rule;
     old->same_calendar = from->unit == to->unit && zone_is_same(from->zone, to->zone);
-    if (to->algorithm == HR_QUOTA && old->clock.has_floor) {
+    if (hr_algorithm_has_calendar(to->algorithm) && old->clock.has_floor) {
         version->clock.floor = old->same_calendar ? old->clock.floor : version->first_period;
         version->clock.has_floor = true;
     }
@@ -271,7 +271,7 @@ static bool can_follow(const struct hr_versions *versions, const struct hr_versi
         return limit->penalty != NULL && hr_id128_equal(variant->key_shape, base->key_shape);
     }
     bool is_same_base = base == &versions->versions[variant->base];
-    return hr_limit_has_variants(limit) && base->cap.number == 0 &&
+    return hr_limit_has_variants(limit) && !hr_version_is_strict(base) &&
            (is_same_base || (has_shape(variant, base) && hr_algorithm_is_bucket(base->rule.algorithm)));
 }
 

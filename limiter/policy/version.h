@@ -58,7 +58,7 @@ static inline bool hr_limit_has_variants(const struct hr_limit *limit)
  * ahead cannot end its period. Other algorithms use the steady clock, which never steps back. */
 static inline bool hr_version_moves_when_charged(const struct hr_version *version)
 {
-    return version->rule.algorithm == HR_QUOTA;
+    return hr_algorithm_has_calendar(version->rule.algorithm);
 }
 
 /* False if the counters of this version consist of an allocation alone, without a cell in the table. */

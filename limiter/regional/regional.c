@@ -62,7 +62,7 @@ void hr_regional_charge(struct hr_limiter *limiter, const struct hr_touched *tou
         .account = version->account,
         .is_saved = hr_limiter_durability(limiter, version) != HR_MEMORY,
     };
-    row->has_lease = hr_algorithm(version->rule.algorithm)->has_leases;
+    row->has_lease = hr_algorithm_has_leases(version->rule.algorithm);
     if (row->has_lease) {
         row->lease = grant.lease = hr_lease_id_of(hr_regional_lease_name(limiter, serial, version), touched->id);
     }
@@ -134,7 +134,7 @@ bool hr_regional_reset(struct hr_limiter *limiter, struct hr_id128 id, struct hr
 
 static inline bool is_quota(const struct hr_touched *touched)
 {
-    return touched->version->rule.algorithm == HR_QUOTA;
+    return hr_algorithm_has_calendar(touched->version->rule.algorithm);
 }
 
 static inline const union hr_state *state_of(const struct hr_touched *touched)

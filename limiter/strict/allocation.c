@@ -94,12 +94,12 @@ struct hr_allocation_window hr_allocation_window_of(const struct hr_rule *rule, 
                                                     struct hr_wall wall)
 {
     struct hr_allocation_window window = {0};
-    if (rule->algorithm == HR_FIXED_WINDOW) {
+    if (hr_algorithm_resets_each_period(rule->algorithm) && !hr_algorithm_has_calendar(rule->algorithm)) {
         int64_t period_ns = (int64_t)rule->period_ns;
         window.label = wall.ns / period_ns;
         window.begin_ns = window.label * period_ns;
         window.end_ns = window.begin_ns + period_ns;
-    } else if (rule->algorithm == HR_QUOTA) {
+    } else if (hr_algorithm_has_calendar(rule->algorithm)) {
         const struct hr_period *period = &clock->current;
         window.label = period->number;
         window.begin_ns = hr_clamp_time(period->begin_s < 0 ? 0 : period->begin_s * HR_NS_PER_S);
@@ -111,7 +111,7 @@ struct hr_allocation_window hr_allocation_window_of(const struct hr_rule *rule, 
 /* A sliding window's usage includes part of the previous window. Deriving it from `remaining` rounds it up. */
 uint64_t hr_allocation_used_of(const union hr_state *state, const struct hr_rule *rule, hr_ns now)
 {
-    if (rule->algorithm == HR_CONCURRENCY) {
+    if (hr_algorithm_has_leases(rule->algorithm)) {
         return state->concurrency.held;
     }
     uint64_t remaining = hr_state_remaining(state, rule, &(struct hr_context){.now.steady = now});
@@ -348,7 +348,7 @@ int64_t hr_capped_reset_ms(const struct hr_capped *capped)
 
 int64_t hr_capped_delay_ms(const struct hr_capped *capped)
 {
-    return capped->rule->algorithm == HR_LEAKY_BUCKET ? hr_capped_reset_ms(capped) : 0;
+    return hr_algorithm_delays(capped->rule->algorithm) ? hr_capped_reset_ms(capped) : 0;
 }
 
 bool hr_allocation_next_noted(struct hr_allocation_pool *pool, struct hr_id128 *ret_id, uint32_t *ret_number)
