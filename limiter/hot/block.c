@@ -71,6 +71,7 @@ void hr_hot_block_set_level(struct hr_hot_block *block, const struct hr_rule *ru
 enum hr_hot_verdict hr_hot_block_judge(const struct hr_hot_block *block, const struct hr_rule *rule, uint64_t cost,
                                        hr_ns now)
 {
+    hr_assert(cost > 0);
     if (now >= block->valid_until || cost > rule->capacity) {
         return HR_HOT_ASK_OWNER;
     }
@@ -117,6 +118,7 @@ static int64_t reset_after_ms(const struct hr_hot_block *block, hr_ns now)
 int64_t hr_limiter_deny_by_block(struct hr_limiter *limiter, struct hr_hot_block *block, uint32_t limit, uint64_t cost,
                                  hr_ns now)
 {
+    hr_assert(block->is_exhausted);
     struct hr_version *version = hr_limiter_version(limiter, limit);
     const struct hr_rule *rule = &version->rule;
     int64_t wait_ms = is_bucket(rule) ? hr_gcra_retry_ms(&block->bucket, rule, cost, now) : reset_after_ms(block, now);
@@ -179,6 +181,7 @@ static void decide_by_block(struct hr_limiter *limiter, const struct hr_hot_row 
         .limit = aside->limit, .counter = aside->block->counter, .allowed = !aside->block->is_exhausted};
     hr_hot_block_note_demand(aside->block, request->cost);
     if (is_admitted) {
+        hr_assert(aside->block->spent + request->cost <= aside->block->granted);
         hr_limiter_spend_block(limiter, aside->block, limit, request->cost, limiter->now.steady);
     } else if (!row->allowed) {
         row->retry_after_ms =

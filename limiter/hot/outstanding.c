@@ -70,6 +70,8 @@ struct hr_outstanding *hr_outstanding_open(struct hr_limiter *limiter, struct hr
 void hr_outstanding_close(struct hr_limiter *limiter, struct hr_outstanding *record)
 {
     struct hr_outstanding_pool *pool = limiter->outstanding;
+    hr_assert(record->references > 0);
+    hr_assert(hr_outstanding_find(pool, record->counter.id) == record);
     if (--record->references > 0) {
         return;
     }
@@ -85,6 +87,7 @@ void hr_outstanding_close(struct hr_limiter *limiter, struct hr_outstanding *rec
 
 void hr_outstanding_recall(struct hr_outstanding_pool *pool, struct hr_outstanding *record)
 {
+    hr_assert(record->deniers <= record->holders);
     if (record->holders > 0 && !record->is_recalled) {
         record->is_recalled = pool->has_new_recall = true;
     }
@@ -92,6 +95,7 @@ void hr_outstanding_recall(struct hr_outstanding_pool *pool, struct hr_outstandi
 
 bool hr_outstanding_is_exhausted_bucket(const struct hr_limiter *limiter, struct hr_id128 counter)
 {
+    hr_assert(limiter->outstanding != NULL);
     const struct hr_outstanding *record = hr_outstanding_find(limiter->outstanding, counter);
     return record != NULL && record->deniers > 0 && record->version != 0 &&
            hr_algorithm_is_bucket(limiter->versions.versions[record->version].rule.algorithm);
@@ -115,6 +119,8 @@ void hr_outstanding_reload(struct hr_limiter *limiter)
 
 HR_APART void hr_outstanding_hold_refill(const struct hr_limiter *limiter, struct hr_cell *cell, hr_ns now)
 {
+    hr_assert((cell->flags & HR_CELL_OUTSTANDING) != 0);
+    hr_assert(!limiter->versions.versions[cell->version].is_retired);
     const struct hr_rule *rule = &limiter->versions.versions[cell->version].rule;
     if (!hr_algorithm_is_bucket(rule->algorithm) || hr_defect(BLOCK_REFILLS)) {
         return;
@@ -141,6 +147,7 @@ static bool asks_for_level(const struct hr_request *request, const struct hr_tou
 HR_APART bool hr_outstanding_delays_check(struct hr_limiter *limiter, const struct hr_resolved *resolved,
                                           const struct hr_request *request)
 {
+    hr_assert(hr_limiter_has_outstanding(limiter));
     bool delays = false;
     for (uint32_t i = 0; i < resolved->count; i++) {
         const struct hr_touched *touched = &resolved->at[i];
@@ -175,6 +182,7 @@ static bool depends_on(const struct hr_outstanding *record, const struct hr_touc
 HR_APART bool hr_outstanding_delays_adjustment(struct hr_limiter *limiter, const struct hr_resolved *resolved,
                                                enum hr_adjust_kind kind, struct hr_context *context)
 {
+    hr_assert(hr_limiter_has_outstanding(limiter));
     bool delays = false;
     for (uint32_t i = 0; i < resolved->count; i++) {
         struct hr_outstanding *record = hr_outstanding_find(limiter->outstanding, resolved->at[i].id);

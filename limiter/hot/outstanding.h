@@ -60,7 +60,7 @@ void hr_outstanding_close(struct hr_limiter *limiter, struct hr_outstanding *rec
 
 void hr_outstanding_recall(struct hr_outstanding_pool *pool, struct hr_outstanding *record);
 
-/* True for an exhausted bucket whose requests other nodes deny locally. Requires: the limiter has a pool. */
+/* True for an exhausted bucket whose requests other nodes deny locally. */
 bool hr_outstanding_is_exhausted_bucket(const struct hr_limiter *limiter, struct hr_id128 counter);
 
 /* After a load: moves each record to its limit's current version, and recalls the counters of changed limits. */
@@ -98,10 +98,10 @@ void hr_outstanding_give_back(struct hr_limiter *limiter, const struct hr_outsta
 
 bool hr_limiter_has_outstanding(const struct hr_limiter *limiter);
 
-/* Raises a bucket's debt to its outstanding units. Requires: the cell has HR_CELL_OUTSTANDING and a current version. */
+/* Raises a bucket's debt to its outstanding units. */
 void hr_outstanding_hold_refill(const struct hr_limiter *limiter, struct hr_cell *cell, hr_ns now);
 
-/* True if the request must wait for a recall, which is then started. Requires: hr_limiter_has_outstanding; the
+/* True if the request must wait for a recall, which is then started. The
  * touched counters are open, except for a reset, and those of a check are judged. */
 bool hr_outstanding_delays_check(struct hr_limiter *limiter, const struct hr_resolved *resolved,
                                  const struct hr_request *request);

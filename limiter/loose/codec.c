@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "base/assert.h"
 #include "base/defect.h"
 #include "base/minmax.h"
 #include "base/varint.h"
@@ -62,10 +63,12 @@ void hr_usage_prepare_save(struct hr_usage_pool *pool, const struct hr_table *ta
 
 void hr_usage_save(const struct hr_usage_pool *pool, const struct hr_cell *cell, struct hr_counter_snapshot *snapshot)
 {
+    hr_assert((cell->flags & HR_CELL_USAGE) != 0);
     if (!hr_usage_is_on(pool)) {
         return;
     }
     const struct hr_usage *record = hr_usage_at(pool, hr_usage_find(pool, cell->id));
+    hr_assert(record->in_use);
     struct hr_le_writer out = hr_le_writer_of(snapshot->usage, sizeof(snapshot->usage));
     hr_le_write_u8(&out,
                    (uint8_t)((record->keeps_whole ? FLAG_WHOLE : 0) | (record->confirmed != 0 ? FLAG_CONFIRMED : 0) |

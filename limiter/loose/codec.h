@@ -22,7 +22,7 @@ struct hr_usage_epoch hr_usage_read_epoch(struct hr_le_reader *in);
 /* Call before a dirty cell is saved: prefetches the records of the dirty cells near it, so that the misses overlap. */
 void hr_usage_prepare_save(struct hr_usage_pool *pool, const struct hr_table *table, const struct hr_cell *cell);
 
-/* Fills the usage of a snapshot whose rule is filled. Requires: the cell has a record. */
+/* Adds the record of a cell with HR_CELL_USAGE to a snapshot whose rule is filled. */
 void hr_usage_save(const struct hr_usage_pool *pool, const struct hr_cell *cell, struct hr_counter_snapshot *snapshot);
 
 bool hr_usage_is_valid(const struct hr_counter_snapshot *snapshot);

@@ -1,5 +1,6 @@
 #include "limiter/loose/convert.h"
 
+#include "base/assert.h"
 #include "base/minmax.h"
 #include "limiter/loose/slots.h"
 #include "limiter/memory/cell.h"
@@ -77,6 +78,7 @@ bool hr_usage_was_loose(struct hr_limiter *limiter, struct hr_id128 id)
 uint64_t hr_usage_to_strict(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_base_shares *shares,
                             struct hr_now now)
 {
+    hr_assert(hr_usage_was_loose(limiter, id));
     struct hr_context context = hr_limiter_context(limiter, hr_limiter_set_time(limiter, now));
     struct hr_cell *cell = hr_table_find(&limiter->table, id);
     const struct hr_version *version = hr_cell_update(limiter, cell, &context);

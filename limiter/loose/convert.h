@@ -31,7 +31,7 @@ bool hr_usage_was_loose(struct hr_limiter *limiter, struct hr_id128 id);
 
 /* To strict: returns this region's part of the total usage, which its share must cover. A sliding window or concurrency
  * counter keeps counting in its cell, so that is reduced to the region's part instead, and 0 is returned. Moves no
- * cell. Requires: hr_usage_was_loose. */
+ * cell. Only after hr_usage_was_loose. */
 uint64_t hr_usage_to_strict(struct hr_limiter *limiter, struct hr_id128 id, const struct hr_base_shares *shares,
                             struct hr_now now);
 

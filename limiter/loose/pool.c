@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/units.h"
 
 static_assert(sizeof(struct hr_usage) == 56, "104 bytes a record at three regions");
@@ -61,8 +62,10 @@ void hr_usage_prefetch(const struct hr_usage_pool *pool, struct hr_id128 id)
 
 uint32_t hr_usage_insert(struct hr_usage_pool *pool, struct hr_id128 id)
 {
+    hr_assert(hr_usage_find(pool, id) == 0);
     uint32_t index = pool->free_head != 0 ? pool->free_head : pool->end++;
     struct hr_usage *record = hr_usage_at(pool, index);
+    hr_assert(!record->in_use);
     uint32_t *head = head_of(pool, id);
     pool->free_head = record->next;
     memset(record, 0, pool->record_bytes);
@@ -81,6 +84,7 @@ static uint64_t bit_of(uint32_t index)
 
 static void unmark(struct hr_usage_pool *pool, uint32_t index)
 {
+    hr_assert(pool->urgent_count > 0 || !hr_usage_is_urgent(pool, index));
     pool->urgent_count -= hr_usage_is_urgent(pool, index);
     pool->urgent[index / 64] &= ~bit_of(index);
     pool->lazy[index / 64] &= ~bit_of(index);
@@ -110,6 +114,9 @@ struct hr_usage_totals hr_usage_totals(const struct hr_usage *record, uint32_t r
 
 void hr_usage_set_totals(struct hr_usage *record, uint32_t region, struct hr_usage_totals totals)
 {
+    hr_assert(totals.spent <= HR_COST_MAX);
+    hr_assert(totals.refunded <= HR_COST_MAX);
+    hr_assert(totals.generation <= HR_USAGE_GENERATION_MAX);
     record->totals[region][0] = totals.spent | (uint64_t)totals.generation << TOTAL_BITS;
     record->totals[region][1] = totals.refunded | (uint64_t)totals.generation >> SPARE_BITS << TOTAL_BITS;
 }
@@ -121,6 +128,7 @@ bool hr_usage_is_urgent(const struct hr_usage_pool *pool, uint32_t index)
 
 void hr_usage_mark(struct hr_usage_pool *pool, uint32_t index, bool is_urgent)
 {
+    hr_assert(hr_usage_at(pool, index)->in_use);
     pool->urgent_count += is_urgent && !hr_usage_is_urgent(pool, index);
     (is_urgent ? pool->urgent : pool->lazy)[index / 64] |= bit_of(index);
 }

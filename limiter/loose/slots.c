@@ -1,5 +1,6 @@
 #include "limiter/loose/slots.h"
 
+#include "base/assert.h"
 #include "base/le.h"
 #include "base/minmax.h"
 #include "limiter/memory/cell.h"
@@ -29,6 +30,7 @@ static struct proxies find_proxies(const struct hr_limiter *limiter, const struc
     for (uint32_t region = 0; region < pool->regions.count; region++) {
         uint32_t lease = proxies.leases[region] = hr_lease_find(&limiter->leases, proxy_id(limiter, cell->id, region));
         uint64_t slots = lease == 0 ? 0 : limiter->leases.leases[lease].slots;
+        hr_assert(slots <= proxies.own);
         proxies.own -= slots;
         if (region != pool->regions.self) {
             *((pool->side.regions >> region & 1) != 0 ? &proxies.same_side : &proxies.silent) += slots;
@@ -102,9 +104,10 @@ static bool is_proxy(const struct proxies *proxies, uint32_t lease)
     return is;
 }
 
-/* The time until this region's first or last lease expires. Requires: it holds one. */
+/* The time until this region's first or last lease expires. */
 static hr_ns own_ttl(const struct hr_usage_counter *counter, const struct proxies *proxies, bool is_last)
 {
+    hr_assert(proxies->own > 0);
     const struct hr_lease *leases = counter->context->leases->leases;
     const struct hr_concurrency *slots = &counter->cell->state.concurrency;
     uint32_t lease = is_last ? slots->tail : slots->head;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/inline.h"
 #include "base/minmax.h"
 #include "limiter/loose/report.h"
@@ -134,6 +135,8 @@ struct hr_usage_counter hr_usage_open(struct hr_cell *cell, const struct hr_vers
 {
     struct hr_usage_pool *pool = context->usage;
     uint32_t found = hr_usage_find(pool, cell->id);
+    hr_assert(pool->regions.count > 0);
+    hr_assert(found != 0 || (cell->flags & HR_CELL_USAGE) == 0);
     uint32_t index = found != 0 ? found : hr_usage_insert(pool, cell->id);
     struct hr_usage_counter counter = {
         .pool = pool,
@@ -284,6 +287,7 @@ static void add_refunded(struct hr_usage_counter *counter, uint64_t units)
     struct hr_usage *record = counter->record;
     struct hr_usage_totals totals = own_totals(counter, units);
     uint32_t cancelled = (uint32_t)hr_min(units, record->unreported);
+    hr_assert(cancelled <= totals.spent);
     record->unreported -= cancelled;
     totals.spent -= cancelled;
     totals.refunded = hr_min(totals.refunded + units - cancelled, HR_COST_MAX);
@@ -326,6 +330,8 @@ void hr_usage_enter_epoch(struct hr_usage_counter *counter, struct hr_usage_epoc
 
 void hr_usage_note_reset(struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context)
 {
+    hr_assert(hr_usage_is_on(context->usage));
+    hr_assert(!hr_algorithm_has_leases(version->rule.algorithm));
     hr_state_advance(&cell->state, &version->rule, context);
     struct hr_usage_counter counter = hr_usage_open(cell, version, context);
     uint32_t now = wall_seconds(context), last = counter.record->epoch.since;
@@ -352,6 +358,7 @@ bool hr_usage_is_needed(const struct hr_cell *cell, const struct hr_version *ver
         return false;
     }
     uint32_t index = hr_usage_find(pool, cell->id);
+    hr_assert(index != 0);
     const struct hr_usage *record = hr_usage_at(pool, index);
     const struct hr_rule *rule = &version->rule;
     enum hr_usage_kind kind = hr_usage_kind_of(rule->algorithm);

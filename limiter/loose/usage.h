@@ -46,7 +46,7 @@ static inline bool hr_usage_is_on(const struct hr_usage_pool *pool)
 }
 
 /* Finds or creates the record and advances it to now. If there was no record, the counter's level counts as spent in
- * this region. Requires: hr_usage_is_on. */
+ * this region. */
 struct hr_usage_counter hr_usage_open(struct hr_cell *cell, const struct hr_version *version,
                                       const struct hr_context *context);
 
@@ -79,8 +79,7 @@ void hr_usage_note_refund(struct hr_cell *cell, const struct hr_version *version
 void hr_usage_note_undo(struct hr_cell *cell, const struct hr_version *version, uint64_t cost,
                         const struct hr_context *context);
 
-/* Call before a counter is cleared: begins a new epoch, which is reported on the next tick. Not for slots. Requires:
- * hr_usage_is_on. */
+/* Call before a counter is cleared: begins a new epoch, which is reported on the next tick. Not for slots. */
 void hr_usage_note_reset(struct hr_cell *cell, const struct hr_version *version, const struct hr_context *context);
 
 /* Drops the totals of all regions. The caller clears the counter's state. */

@@ -36,6 +36,7 @@ void hr_cell_note_lowered(struct hr_cell *cell, const struct hr_version *old, st
 HR_APART struct hr_version *hr_cell_convert(struct hr_limiter *limiter, struct hr_cell *cell,
                                             const struct hr_context *context)
 {
+    hr_assert(hr_cell_version(limiter, cell)->is_retired);
     uint16_t number = hr_versions_restate(&limiter->versions, cell->version, &cell->state, context);
     if (number == 0) {
         return NULL;
@@ -56,6 +57,8 @@ struct hr_cell *hr_cell_find(struct hr_limiter *limiter, struct hr_id128 id, str
 
 void hr_cell_set_version(struct hr_limiter *limiter, struct hr_cell *cell, const struct hr_version *version)
 {
+    hr_assert(version->in_use);
+    hr_assert(!version->is_retired);
     hr_held_remove(limiter->budget.held[HR_POOL_COUNTERS], hr_cell_version(limiter, cell)->account);
     hr_held_add(limiter->budget.held[HR_POOL_COUNTERS], version->account);
     cell->version = hr_limiter_version_number(limiter, version);
@@ -140,7 +143,6 @@ void hr_cell_drop(struct hr_limiter *limiter, struct hr_cell *cell, const struct
 {
     hr_assert(hr_cell_can_drop(limiter, cell));
     if (cell->reserve != 0) {
-        hr_assert(hr_id128_equal(limiter->reserves.reserves[cell->reserve].counter, cell->id));
         hr_reserve_free(&limiter->reserves, cell->reserve);
     }
     if ((cell->flags & HR_CELL_STORED) != 0 && limiter->sizes.saves) {

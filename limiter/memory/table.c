@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/u128.h"
 
 static_assert(sizeof(struct hr_cell) == 48, "61 bytes a counter with one cell in five free");
@@ -233,6 +234,7 @@ static void mark_block_of(struct hr_table *table, const struct hr_cell *cell)
 
 void hr_table_mark_dirty(struct hr_table *table, struct hr_cell *cell)
 {
+    hr_assert(cell->version != 0);
     cell->flags |= HR_CELL_DIRTY;
     mark_block_of(table, cell);
 }
@@ -324,6 +326,8 @@ struct hr_cell *hr_table_next_dirty(struct hr_table *table)
 
 struct hr_cell *hr_table_insert(struct hr_table *table, struct hr_id128 id, uint16_t version)
 {
+    hr_assert(version != 0);
+    hr_assert(hr_table_find(table, id) == NULL);
     struct hr_cell *last = &table->cells[hr_table_cell_count(table) - 1]; /* stays empty: every search ends there */
     struct hr_cell *place = lower_bound(table, id);
     struct hr_cell *end = place;
@@ -342,6 +346,8 @@ struct hr_cell *hr_table_insert(struct hr_table *table, struct hr_id128 id, uint
 
 const struct hr_cell *hr_table_erase(struct hr_table *table, struct hr_cell *cell)
 {
+    hr_assert(cell->version != 0);
+    hr_assert(table->count > 0);
     struct hr_cell *end = cell + 1;
     while (end->version != 0 && &table->cells[home_of(table, end->id)] < end) {
         end++;

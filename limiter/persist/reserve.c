@@ -1,5 +1,6 @@
 #include "limiter/persist/reserve.h"
 
+#include "base/assert.h"
 #include "base/defect.h"
 #include "limiter/memory/budget.h"
 
@@ -30,6 +31,8 @@ uint32_t hr_reserve_new(struct hr_reserve_pool *pool, struct hr_id128 counter)
 
 void hr_reserve_free(struct hr_reserve_pool *pool, uint32_t index)
 {
+    hr_assert(!pool->reserves[index].is_queued);
+    hr_assert(pool->reserves[index].asked == 0);
     hr_held_remove(pool->held, pool->reserves[index].account);
     pool->reserves[index].next = pool->free_head;
     pool->free_head = index;
@@ -110,6 +113,7 @@ uint64_t hr_reserve_own(struct hr_reserve_pool *pool, uint32_t index)
 
 void hr_reserve_take(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost)
 {
+    hr_assert(index != 0);
     struct hr_reserve *reserve = &pool->reserves[index];
     if (cost > reserve->left) {
         hr_reserve_void(pool, index);
@@ -125,6 +129,7 @@ void hr_reserve_take(struct hr_reserve_pool *pool, uint32_t index, uint64_t cost
 
 uint32_t hr_reserve_next_wanted(struct hr_reserve_pool *pool)
 {
+    hr_assert((pool->wanted_head == 0) == (pool->wanted_tail == 0));
     uint32_t index = pool->wanted_head;
     if (index != 0) {
         pool->wanted_head = pool->reserves[index].next;
@@ -157,6 +162,9 @@ static uint64_t next_chunk(const struct hr_reserve *reserve, uint64_t capacity, 
 uint64_t hr_reserve_raise(struct hr_reserve_pool *pool, uint32_t index, uint64_t capacity, hr_ns now)
 {
     struct hr_reserve *reserve = &pool->reserves[index];
+    hr_assert(!reserve->is_queued);
+    hr_assert(!reserve->is_copy);
+    hr_assert(reserve->asked == 0);
     reserve->chunk = next_chunk(reserve, capacity, now);
     uint64_t wanted = reserve->chunk < reserve->cost ? reserve->cost : reserve->chunk;
     reserve->asked = wanted > reserve->left ? wanted - reserve->left : 1;
@@ -190,6 +198,7 @@ void hr_reserve_finish_raises(struct hr_reserve_pool *pool, bool is_stored, hr_n
     pool->asked_head = 0;
     while (index != 0) {
         uint32_t next = pool->reserves[index].next;
+        hr_assert(pool->reserves[index].asked > 0);
         finish_raise(pool, index, is_stored, now);
         index = next;
     }

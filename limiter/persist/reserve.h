@@ -76,7 +76,6 @@ static inline bool hr_reserve_is_worth_keeping(const struct hr_reserve *reserve,
 /* Returns 0 if the pool is full. */
 uint32_t hr_reserve_new(struct hr_reserve_pool *pool, struct hr_id128 counter);
 
-/* Requires: it is not queued, and no raise is in flight. */
 void hr_reserve_free(struct hr_reserve_pool *pool, uint32_t index);
 
 /* True if at least `units` are reserved. */
@@ -113,7 +112,7 @@ static inline uint32_t hr_reserve_first_wanted(const struct hr_reserve_pool *poo
 uint32_t hr_reserve_next_wanted(struct hr_reserve_pool *pool);
 
 /* Starts a raise and returns the reserved units to write into the record. `capacity` is the limit's.
- * Requires: the reserve is not queued, and no raise of it is in flight. */
+ * Call it after hr_reserve_next_wanted. */
 uint64_t hr_reserve_raise(struct hr_reserve_pool *pool, uint32_t index, uint64_t capacity, hr_ns now);
 
 /* Completes all raises in flight. is_stored says whether their records were written. O(raises). */

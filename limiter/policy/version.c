@@ -3,6 +3,7 @@
 #include <stdalign.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "limiter/policy/placement.h"
 #include "limiter/policy/terms_of.h"
 #include "limiter/strict/cap_alias.h"
@@ -210,11 +211,12 @@ static uint32_t count_free(const struct hr_versions *versions)
     return count;
 }
 
-/* Requires: a version is free. *from keeps the search position for the next call. */
+/* *from keeps the search position for the next call. */
 static uint16_t take_free(const struct hr_versions *versions, uint32_t *from)
 {
     while (versions->versions[*from].in_use) {
         (*from)++;
+        hr_assert(*from < versions->version_count);
     }
     return (uint16_t)*from;
 }

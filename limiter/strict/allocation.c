@@ -2,6 +2,8 @@
 
 #include <stddef.h>
 
+#include "base/assert.h"
+
 /* The retry time when no better estimate exists. */
 #define RETRY_MS 1000
 
@@ -60,6 +62,7 @@ static uint32_t take_free(struct hr_allocation_pool *pool)
 struct hr_allocation *hr_allocation_get(struct hr_allocation_pool *pool, struct hr_id128 id, const struct hr_cap *cap,
                                         hr_ns now)
 {
+    hr_assert(cap->number != 0);
     struct hr_allocation *allocation = hr_allocation_find(pool, id, cap->number);
     uint32_t index = allocation == NULL ? take_free(pool) : 0;
     if (index == 0) {
@@ -380,6 +383,9 @@ static void unlink_from(struct hr_allocation_pool *pool, struct hr_allocation *a
 
 void hr_allocation_free(struct hr_allocation_pool *pool, struct hr_allocation *allocation)
 {
+    hr_assert(pool->used > 0);
+    hr_assert(!hr_allocation_is_promoted(allocation));
+    hr_assert(!allocation->is_noted);
     unlink_from(pool, allocation);
     *allocation = (struct hr_allocation){.next = pool->free_head};
     pool->free_head = (uint32_t)(allocation - pool->allocations);

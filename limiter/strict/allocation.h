@@ -158,7 +158,6 @@ bool hr_allocation_next_noted(struct hr_allocation_pool *pool, struct hr_id128 *
 /* Clears the allocation in place, for when another node takes the counter over. */
 void hr_allocation_reset(struct hr_allocation *allocation, hr_ns now);
 
-/* Requires: it is neither promoted nor in the notice queue. */
 void hr_allocation_free(struct hr_allocation_pool *pool, struct hr_allocation *allocation);
 
 static inline bool hr_allocation_is_promoted(const struct hr_allocation *allocation)

@@ -1,9 +1,14 @@
 #include "limiter/strict/share.h"
 
+#include "base/assert.h"
 #include "base/u128.h"
 
 uint32_t hr_share_shift(uint64_t rate, uint64_t capacity)
 {
+    hr_assert(rate > 0);
+    hr_assert(rate <= HR_COST_MAX);
+    hr_assert(capacity > 0);
+    hr_assert(capacity <= HR_COST_MAX);
     uint64_t largest = rate > capacity ? rate : capacity;
     uint32_t shift = HR_SHARE_SHIFT_MAX;
     while (largest > (uint64_t)HR_SHARE_UNITS_MAX >> shift) {

@@ -66,7 +66,6 @@ struct hr_share_scale {
     uint32_t shift;
 };
 
-/* Requires: both numbers lie in 1 to HR_COST_MAX. */
 uint32_t hr_share_shift(uint64_t rate, uint64_t capacity);
 
 /* Makes an empty bucket of size 0. */
