@@ -91,9 +91,6 @@ enum hr_allocation_kind { HR_ALLOCATION_NONE, HR_ALLOCATION_SHARE, HR_ALLOCATION
 struct hr_algorithm_ops {
     enum hr_form form;
     enum hr_allocation_kind allocation;
-    bool has_log;    /* its state holds blocks of the log pool */
-    bool has_leases; /* each admission is a lease; the leases are saved instead of the counter */
-    bool has_twin;   /* a key has two counters (retry_budget.h) */
 
     /* Required. See the hr_state_ functions below. reset_ms is called only if something is spent. */
     uint64_t (*spent)(const union hr_state *state, const struct hr_rule *rule, const struct hr_context *context);

@@ -175,7 +175,6 @@ static void clear(union hr_state *state, const struct hr_context *context)
 
 const struct hr_algorithm_ops hr_concurrency_ops = {.form = HR_FORM_SLOTS,
                                                     .allocation = HR_ALLOCATION_GUARD,
-                                                    .has_leases = true,
                                                     .advance = advance,
                                                     .spent = spent,
                                                     .take = take,

@@ -122,7 +122,6 @@ static void restore(union hr_state *state, const struct hr_rule *rule, const str
 
 const struct hr_algorithm_ops hr_retry_budget_ops = {.form = HR_FORM_WINDOW,
                                                      .allocation = HR_ALLOCATION_NONE,
-                                                     .has_twin = true,
                                                      .advance = advance,
                                                      .spent = spent,
                                                      .take = take,

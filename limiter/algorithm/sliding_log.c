@@ -382,7 +382,6 @@ static void restore(union hr_state *state, const struct hr_rule *rule, const str
 }
 
 const struct hr_algorithm_ops hr_sliding_log_ops = {.form = HR_FORM_WINDOW,
-                                                    .has_log = true,
                                                     .advance = advance,
                                                     .spent = spent,
                                                     .take = take,

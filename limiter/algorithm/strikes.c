@@ -173,7 +173,6 @@ static void restore(union hr_state *state, const struct hr_rule *rule, const str
 }
 
 const struct hr_algorithm_ops hr_strikes_ops = {.form = HR_FORM_WINDOW,
-                                                .has_log = true,
                                                 .advance = advance,
                                                 .spent = spent,
                                                 .take = take,
