@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/bump.h"
 #include "gossip/message/generation.h"
 #include "gossip/message/protocol_level.h"
@@ -131,6 +132,7 @@ static void add_self(struct hr_swim *swim, const struct hr_member *self)
 
 void hr_swim_set_seeds(struct hr_swim *swim, const struct hr_span *seeds, uint32_t count)
 {
+    hr_assert(count <= HR_SWIM_SEEDS_MAX);
     memset(swim->seeds, 0, sizeof(swim->seeds));
     swim->seed_count = 0;
     for (uint32_t i = 0; i < count; i++) {
@@ -366,17 +368,6 @@ enum hr_err hr_swim_forget(struct hr_swim *swim, struct hr_span region, struct h
 }
 
 /* --- events and status --- */
-
-void hr_swim_report(struct hr_swim *swim, enum hr_swim_event_kind kind, uint32_t member, uint64_t boot)
-{
-    if (swim->event_count == HR_SWIM_EVENTS_MAX) {
-        swim->event_first = (swim->event_first + 1) % HR_SWIM_EVENTS_MAX;
-        swim->event_count--;
-        swim->counts.events_lost++;
-    }
-    uint32_t place = (swim->event_first + swim->event_count++) % HR_SWIM_EVENTS_MAX;
-    swim->events[place] = (struct hr_swim_event){kind, member, boot};
-}
 
 bool hr_swim_next_event(struct hr_swim *swim, struct hr_swim_event *ret_event)
 {

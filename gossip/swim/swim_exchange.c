@@ -8,7 +8,7 @@
 #define DEAD_TRIED_MAX 4                      /* dead members tried in one round */
 
 /* Independent of the table's order. Suspicion is transient, so it is left out. */
-uint64_t hr_swim_digest(const struct hr_swim *swim)
+static uint64_t digest_of(const struct hr_swim *swim)
 {
     uint64_t digest = 0;
     for (uint32_t i = 0; i < swim->members.count; i++) {
@@ -23,7 +23,7 @@ uint64_t hr_swim_digest(const struct hr_swim *swim)
 /* Writes members from *next on, as many as fit into one message. */
 static size_t write_part(struct hr_swim *swim, uint32_t *next, bool asks)
 {
-    struct hr_swim_head head = {.type = HR_SWIM_TABLE, .digest = hr_swim_digest(swim)};
+    struct hr_swim_head head = {.type = HR_SWIM_TABLE, .digest = digest_of(swim)};
     struct hr_le_writer writer = hr_le_writer_of(swim->message, HR_SWIM_TABLE_BYTES_MAX);
     uint16_t count = 0;
     hr_swim_write_head(&writer, &head);
@@ -61,7 +61,7 @@ static void send_table(struct hr_swim *swim, uint32_t to, bool asks)
 
 void hr_swim_take_hello(struct hr_swim *swim, uint32_t from, uint64_t digest)
 {
-    if (digest != hr_swim_digest(swim)) {
+    if (digest != digest_of(swim)) {
         send_table(swim, from, true);
         return;
     }
@@ -77,7 +77,7 @@ void hr_swim_take_table(struct hr_swim *swim, uint32_t from, const struct hr_swi
         return;
     }
     swim->has_contact = true;
-    if ((head->flags & HR_SWIM_TABLE_ASKS) != 0 && head->digest != hr_swim_digest(swim)) {
+    if ((head->flags & HR_SWIM_TABLE_ASKS) != 0 && head->digest != digest_of(swim)) {
         send_table(swim, from, false);
     }
 }
@@ -105,7 +105,7 @@ bool hr_swim_has_silent_seed(const struct hr_swim *swim)
 
 static void send_hello(struct hr_swim *swim, struct hr_span address, uint32_t about)
 {
-    struct hr_swim_head head = {.type = HR_SWIM_HELLO, .digest = hr_swim_digest(swim)};
+    struct hr_swim_head head = {.type = HR_SWIM_HELLO, .digest = digest_of(swim)};
     hr_swim_send_to_address(swim, address, &head, about);
 }
 
@@ -134,7 +134,7 @@ static void try_dead(struct hr_swim *swim)
 
 static void exchange(struct hr_swim *swim)
 {
-    struct hr_swim_head head = {.type = HR_SWIM_HELLO, .digest = hr_swim_digest(swim)};
+    struct hr_swim_head head = {.type = HR_SWIM_HELLO, .digest = digest_of(swim)};
     uint32_t with = hr_swim_pick_live(swim, false, HR_MEMBER_NONE);
     if (with != HR_MEMBER_NONE) {
         hr_swim_send(swim, with, &head, swim->members.self);

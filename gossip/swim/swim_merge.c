@@ -1,6 +1,7 @@
 /* Merges rumors into the member table. The greater wins, by incarnation and then by state. */
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/defect.h"
 #include "gossip/message/generation.h"
 #include "gossip/message/protocol_level.h"
@@ -14,6 +15,23 @@ static const uint16_t shrunk_milli[HR_SWIM_ACCUSERS_MAX][HR_SWIM_ACCUSERS_MAX] =
     {0, 631, 1000, 1000},
     {0, 500, 792, 1000},
 };
+
+static void report(struct hr_swim *swim, enum hr_swim_event_kind kind, uint32_t member, uint64_t boot)
+{
+    if (swim->event_count == HR_SWIM_EVENTS_MAX) {
+        swim->event_first = (swim->event_first + 1) % HR_SWIM_EVENTS_MAX;
+        swim->event_count--;
+        swim->counts.events_lost++;
+    }
+    uint32_t place = (swim->event_first + swim->event_count++) % HR_SWIM_EVENTS_MAX;
+    swim->events[place] = (struct hr_swim_event){kind, member, boot};
+}
+
+void hr_swim_lower_health(struct hr_swim *swim, uint32_t by)
+{
+    uint32_t health = swim->counts.health + by;
+    swim->counts.health = health < HR_SWIM_HEALTH_MAX ? health : HR_SWIM_HEALTH_MAX;
+}
 
 static int compare(const struct hr_rumor *rumor, const struct hr_member *member)
 {
@@ -69,6 +87,8 @@ static bool is_later_boot(const struct hr_rumor *rumor, const struct hr_member *
 static void begin_suspicion(struct hr_swim *swim, uint32_t index, uint64_t accuser, hr_ns now)
 {
     struct hr_swim_peer *peer = &swim->peers[index];
+    hr_assert(index != swim->members.self);
+    hr_assert(peer->accuser_count == 0);
     peer->suspected_at = now;
     peer->accuser_count = 1;
     peer->accusers[0] = accuser;
@@ -78,9 +98,44 @@ static void begin_suspicion(struct hr_swim *swim, uint32_t index, uint64_t accus
 
 static void end_suspicion(struct hr_swim *swim, uint32_t index)
 {
+    hr_assert(swim->suspect_count > 0);
     swim->peers[index].accuser_count = 0;
     swim->peers[index].is_mine = false;
     swim->suspect_count--;
+}
+
+/* A suspect that is near, or that this node suspects, is pinged twice a period regardless of local health. It thus
+ * learns of the suspicion early, and one lost refutation does not kill it. */
+static bool is_questioned(const struct hr_swim *swim, uint32_t index)
+{
+    const struct hr_swim_peer *peer = &swim->peers[index];
+    return swim->members.all[index].state == HR_MEMBER_SUSPECT && (peer->is_mine || peer->is_near);
+}
+
+static void question(struct hr_swim *swim, uint32_t index, hr_ns now)
+{
+    const struct hr_swim_peer *peer = &swim->peers[index];
+    struct hr_swim_rotation *rotation = peer->is_near ? &swim->near : &swim->far;
+    hr_ns next_at = now + rotation->pace.period_ns / 2;
+    if (!is_questioned(swim, index)) {
+        return;
+    }
+    rotation->question_at = rotation->question_at < next_at ? rotation->question_at : next_at;
+    rotation->urgent = peer->is_mine ? rotation->urgent : index;
+    hr_swim_ping(swim, index, 0);
+}
+
+void hr_swim_question_again(struct hr_swim *swim, struct hr_swim_rotation *rotation, hr_ns now)
+{
+    uint32_t left = swim->suspect_count;
+    rotation->question_at = INT64_MAX;
+    for (uint32_t i = 0; i < swim->members.count && left > 0; i++) {
+        left -= swim->members.all[i].state == HR_MEMBER_SUSPECT ? 1 : 0;
+        if (is_questioned(swim, i) && swim->peers[i].is_near == (rotation == &swim->near)) {
+            rotation->question_at = now + rotation->pace.period_ns / 2;
+            hr_swim_ping(swim, i, 0);
+        }
+    }
 }
 
 /* Records another accuser, which shortens the timeout, and spreads it. */
@@ -89,7 +144,7 @@ static void confirm(struct hr_swim *swim, uint32_t index, uint64_t accuser, hr_n
     struct hr_swim_peer *peer = &swim->peers[index];
     if (accuser == hr_swim_self(swim)->id && !peer->is_mine) {
         peer->is_mine = true;
-        hr_swim_question(swim, index, now);
+        question(swim, index, now);
     }
     if (peer->accuser_count == HR_SWIM_ACCUSERS_MAX) {
         return;
@@ -118,6 +173,7 @@ static uint32_t log2_floor(uint32_t n)
 hr_ns hr_swim_suspicion_end(const struct hr_swim *swim, uint32_t index)
 {
     const struct hr_swim_peer *peer = &swim->peers[index];
+    hr_assert(peer->accuser_count > 0);
     uint32_t live = hr_swim_live_count(swim, peer->is_near);
     uint32_t bits = log2_floor(live);
     hr_ns shortest = (peer->is_near ? &swim->near : &swim->far)->pace.suspicion_ns;
@@ -147,9 +203,10 @@ uint32_t hr_swim_add(struct hr_swim *swim, const struct hr_rumor *rumor)
     struct hr_members *members = &swim->members;
     if (members->count == members->count_max) {
         swim->counts.table_full++;
-        hr_swim_report(swim, HR_SWIM_TABLE_FULL, HR_MEMBER_NONE, hr_generation_of(rumor->incarnation));
+        report(swim, HR_SWIM_TABLE_FULL, HR_MEMBER_NONE, hr_generation_of(rumor->incarnation));
         return HR_MEMBER_NONE;
     }
+    hr_assert(hr_members_find(members, rumor->id) == HR_MEMBER_NONE);
     uint32_t index = members->count++;
     struct hr_member *member = &members->all[index];
     memset(member, 0, sizeof(*member));
@@ -205,7 +262,7 @@ static void admit(struct hr_swim *swim, const struct hr_rumor *rumor, hr_ns now)
         begin_suspicion(swim, index, rumor->accuser, now);
     }
     if (hr_member_is_live(&swim->members.all[index])) {
-        hr_swim_report(swim, HR_SWIM_JOINED, index, hr_generation_of(rumor->incarnation));
+        report(swim, HR_SWIM_JOINED, index, hr_generation_of(rumor->incarnation));
     }
     hr_swim_spread(swim, index);
     hr_swim_exchange_soon(swim, now);
@@ -258,6 +315,8 @@ static void apply(struct hr_swim *swim, uint32_t index, const struct hr_rumor *r
     bool is_new_boot = is_later_boot(rumor, member);
     bool is_change = is_new_boot || rumor->state != member->state;
     enum hr_swim_event_kind event = event_of(rumor, is_new_boot);
+    hr_assert(hr_generation_of(rumor->incarnation) >= hr_generation_of(member->incarnation));
+    hr_assert(!is_new_boot || rumor->has_meta);
     if (member->state == HR_MEMBER_SUSPECT) {
         end_suspicion(swim, index);
     }
@@ -271,11 +330,11 @@ static void apply(struct hr_swim *swim, uint32_t index, const struct hr_rumor *r
     }
     if (is_change) {
         swim->members.view++;
-        hr_swim_report(swim, event, index, hr_generation_of(rumor->incarnation));
+        report(swim, event, index, hr_generation_of(rumor->incarnation));
     }
     hr_swim_spread(swim, index);
     if (rumor->state == HR_MEMBER_SUSPECT) {
-        hr_swim_question(swim, index, now);
+        question(swim, index, now);
     }
 }
 
@@ -284,7 +343,7 @@ static void report_conflict(struct hr_swim *swim, uint32_t index, const struct h
     uint64_t boot = hr_generation_of(rumor->incarnation);
     if (swim->peers[index].conflict_boot != boot) {
         swim->peers[index].conflict_boot = boot;
-        hr_swim_report(swim, HR_SWIM_NAME_CONFLICT, index, boot);
+        report(swim, HR_SWIM_NAME_CONFLICT, index, boot);
     }
 }
 
@@ -332,10 +391,11 @@ static void refute(struct hr_swim *swim, const struct hr_rumor *rumor)
         hr_incarnation_level(incarnation) != HR_PROTOCOL_LEVEL) {
         return; /* the refutation count of this run is used up */
     }
+    hr_assert(incarnation > self->incarnation);
     self->incarnation = incarnation;
     swim->counts.refutations++;
     hr_swim_lower_health(swim, 1);
-    hr_swim_report(swim, HR_SWIM_REFUTED, swim->members.self, hr_generation_of(incarnation));
+    report(swim, HR_SWIM_REFUTED, swim->members.self, hr_generation_of(incarnation));
     hr_swim_spread(swim, swim->members.self);
 }
 
@@ -343,7 +403,7 @@ static void yield_name(struct hr_swim *swim, const struct hr_rumor *rumor)
 {
     swim->is_usurped = true;
     copy_text(swim->usurper, rumor->gossip);
-    hr_swim_report(swim, HR_SWIM_USURPED, swim->members.self, hr_generation_of(rumor->incarnation));
+    report(swim, HR_SWIM_USURPED, swim->members.self, hr_generation_of(rumor->incarnation));
 }
 
 /* A later boot under this node's name. At this node's address it is its own forgotten past; elsewhere it is a
@@ -360,7 +420,7 @@ static void merge_later_boot(struct hr_swim *swim, const struct hr_rumor *rumor,
     }
     if (!swim->is_outlived) {
         swim->is_outlived = true;
-        hr_swim_report(swim, HR_SWIM_OUTLIVED, swim->members.self, boot);
+        report(swim, HR_SWIM_OUTLIVED, swim->members.self, boot);
     }
 }
 

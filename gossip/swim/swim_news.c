@@ -5,6 +5,7 @@
  * otherwise use up the bound before any far member got the news. */
 #include <string.h>
 
+#include "base/assert.h"
 #include "gossip/swim/swim_state.h"
 
 #define RUMORS_MAX 8 /* piggybacked on one message */
@@ -27,6 +28,21 @@ uint32_t hr_swim_live_count(const struct hr_swim *swim, bool near_only)
         live += counts && hr_member_is_live(&swim->members.all[i]) ? 1 : 0;
     }
     return live;
+}
+
+uint32_t hr_swim_pick_live(struct hr_swim *swim, bool near_only, uint32_t but)
+{
+    uint32_t picked = HR_MEMBER_NONE, seen = 0;
+    for (uint32_t i = 0; i < swim->members.count; i++) {
+        if (i == but || i == swim->members.self || !hr_member_is_live(&swim->members.all[i]) ||
+            (near_only && !swim->peers[i].is_near)) {
+            continue;
+        }
+        if (hr_rng_below(&swim->rng, ++seen) == 0) {
+            picked = i;
+        }
+    }
+    return picked;
 }
 
 /* A rumor reaches all members in about log2 n rounds; three times that misses almost none (SWIM, section 4.1). */
@@ -84,6 +100,7 @@ static void note_sent(struct hr_swim *swim, unsigned near, uint32_t index)
     struct hr_swim_peer *peer = &swim->peers[index];
     if (peer->is_news[near] && ++peer->sends[near] >= sends_max(swim)) {
         peer->is_news[near] = false;
+        hr_assert(swim->news_count[near] > 0);
         swim->news_count[near]--;
     }
 }
@@ -121,11 +138,6 @@ static void put(struct hr_swim *swim, uint64_t to, struct hr_span address, enum 
     (void)hr_outbox_put(swim->outbox, &message); /* a full outbox is treated as message loss */
 }
 
-void hr_swim_put(struct hr_swim *swim, uint64_t to, struct hr_span address, size_t bytes)
-{
-    put(swim, to, address, HR_CHANNEL_GOSSIP, bytes);
-}
-
 void hr_swim_put_both(struct hr_swim *swim, uint32_t to, size_t bytes)
 {
     uint64_t id = swim->members.all[to].id;
@@ -146,11 +158,18 @@ static size_t write_message(struct hr_swim *swim, const struct hr_swim_head *hea
 void hr_swim_send(struct hr_swim *swim, uint32_t to, const struct hr_swim_head *head, uint32_t about)
 {
     size_t bytes = write_message(swim, head, swim->peers[to].is_near ? 1 : 0, about);
-    hr_swim_put(swim, swim->members.all[to].id, (struct hr_span){"", 0}, bytes);
+    put(swim, swim->members.all[to].id, (struct hr_span){"", 0}, HR_CHANNEL_GOSSIP, bytes);
 }
 
 void hr_swim_send_to_address(struct hr_swim *swim, struct hr_span address, const struct hr_swim_head *head,
                              uint32_t about)
 {
-    hr_swim_put(swim, 0, address, write_message(swim, head, 0, about));
+    put(swim, 0, address, HR_CHANNEL_GOSSIP, write_message(swim, head, 0, about));
+}
+
+void hr_swim_ping(struct hr_swim *swim, uint32_t to, uint32_t seq)
+{
+    struct hr_swim_head head = {.type = HR_SWIM_PING, .seq = seq};
+    bool is_live_and_well = swim->members.all[to].state == HR_MEMBER_ALIVE;
+    hr_swim_send(swim, to, &head, is_live_and_well ? HR_MEMBER_NONE : to); /* a suspect is notified first */
 }

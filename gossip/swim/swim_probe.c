@@ -1,22 +1,17 @@
-/* Who is asked: two rotations of probes, and pings in others' place.
+/* Probing: two rotations of probes, and indirect probes for other members.
  *
  *            period begins          timeout              period ends
- *     IDLE ---- ping ----> DIRECT ---- others ask ----> INDIRECT ---- suspicion ----> (next target)
+ *     IDLE ---- ping ----> DIRECT ---- ask helpers ---> INDIRECT ---- suspicion ----> (next target)
  *       ^                    |                             |
  *       +------- ack --------+------------ ack -----------+
  */
+#include "base/assert.h"
 #include "gossip/swim/swim_state.h"
 
 #define WAIT_US_MIN 1000U
 #define WAIT_US_MAX 10000000U
 
 /* Lifeguard's local health multiplier: a node that gets no answers, or is suspected, lengthens its own timeouts. */
-
-void hr_swim_lower_health(struct hr_swim *swim, uint32_t by)
-{
-    uint32_t health = swim->counts.health + by;
-    swim->counts.health = health < HR_SWIM_HEALTH_MAX ? health : HR_SWIM_HEALTH_MAX;
-}
 
 static void raise_health(struct hr_swim *swim)
 {
@@ -28,33 +23,11 @@ static hr_ns stretched(const struct hr_swim *swim, hr_ns ns)
     return ns * (1 + (hr_ns)swim->counts.health);
 }
 
-void hr_swim_ping(struct hr_swim *swim, uint32_t to, uint32_t seq)
-{
-    struct hr_swim_head head = {.type = HR_SWIM_PING, .seq = seq};
-    bool is_live_and_well = swim->members.all[to].state == HR_MEMBER_ALIVE;
-    hr_swim_send(swim, to, &head, is_live_and_well ? HR_MEMBER_NONE : to); /* a suspect is notified first */
-}
-
 /* Never 0, which marks a ping whose answer is not awaited. */
 static uint32_t next_seq(struct hr_swim *swim)
 {
     swim->seq += swim->seq == UINT32_MAX ? 2 : 1;
     return swim->seq;
-}
-
-uint32_t hr_swim_pick_live(struct hr_swim *swim, bool near_only, uint32_t but)
-{
-    uint32_t picked = HR_MEMBER_NONE, seen = 0;
-    for (uint32_t i = 0; i < swim->members.count; i++) {
-        if (i == but || i == swim->members.self || !hr_member_is_live(&swim->members.all[i]) ||
-            (near_only && !swim->peers[i].is_near)) {
-            continue;
-        }
-        if (hr_rng_below(&swim->rng, ++seen) == 0) {
-            picked = i;
-        }
-    }
-    return picked;
 }
 
 /* --- this node's probes --- */
@@ -77,40 +50,6 @@ static uint32_t next_target(const struct hr_swim *swim, struct hr_swim_rotation 
     return HR_MEMBER_NONE;
 }
 
-/* A suspect that is near, or that this node suspects, is pinged twice a period regardless of local health. It thus
- * learns of the suspicion early, and one lost refutation does not kill it. */
-static bool is_questioned(const struct hr_swim *swim, uint32_t index)
-{
-    const struct hr_swim_peer *peer = &swim->peers[index];
-    return swim->members.all[index].state == HR_MEMBER_SUSPECT && (peer->is_mine || peer->is_near);
-}
-
-void hr_swim_question(struct hr_swim *swim, uint32_t index, hr_ns now)
-{
-    const struct hr_swim_peer *peer = &swim->peers[index];
-    struct hr_swim_rotation *rotation = peer->is_near ? &swim->near : &swim->far;
-    hr_ns next_at = now + rotation->pace.period_ns / 2;
-    if (!is_questioned(swim, index)) {
-        return;
-    }
-    rotation->question_at = rotation->question_at < next_at ? rotation->question_at : next_at;
-    rotation->urgent = peer->is_mine ? rotation->urgent : index;
-    hr_swim_ping(swim, index, 0);
-}
-
-static void question_again(struct hr_swim *swim, struct hr_swim_rotation *rotation, hr_ns now)
-{
-    uint32_t left = swim->suspect_count;
-    rotation->question_at = INT64_MAX;
-    for (uint32_t i = 0; i < swim->members.count && left > 0; i++) {
-        left -= swim->members.all[i].state == HR_MEMBER_SUSPECT ? 1 : 0;
-        if (is_questioned(swim, i) && swim->peers[i].is_near == (rotation == &swim->near)) {
-            rotation->question_at = now + rotation->pace.period_ns / 2;
-            hr_swim_ping(swim, i, 0);
-        }
-    }
-}
-
 static void begin_period(struct hr_swim *swim, struct hr_swim_rotation *rotation, hr_ns now)
 {
     rotation->ask_at = now + stretched(swim, rotation->pace.timeout_ns);
@@ -122,6 +61,7 @@ static void begin_period(struct hr_swim *swim, struct hr_swim_rotation *rotation
     if (rotation->target == HR_MEMBER_NONE || hr_swim_self(swim)->state == HR_MEMBER_LEFT) {
         return;
     }
+    hr_assert(rotation->target != swim->members.self);
     rotation->seq = next_seq(swim);
     rotation->stage = HR_SWIM_DIRECT;
     swim->counts.probes++;
@@ -180,6 +120,7 @@ static void ask_others(struct hr_swim *swim, struct hr_swim_rotation *rotation, 
 static void fail(struct hr_swim *swim, struct hr_swim_rotation *rotation, hr_ns now)
 {
     const struct hr_member *member = &swim->members.all[rotation->target];
+    hr_assert(rotation->nacks <= rotation->asked);
     rotation->stage = HR_SWIM_IDLE;
     swim->counts.failed++;
     if (!hr_member_is_live(member)) {
@@ -201,7 +142,7 @@ static void fail(struct hr_swim *swim, struct hr_swim_rotation *rotation, hr_ns 
 static void step(struct hr_swim *swim, struct hr_swim_rotation *rotation, hr_ns now)
 {
     if (now >= rotation->question_at) {
-        question_again(swim, rotation, now);
+        hr_swim_question_again(swim, rotation, now);
     }
     if (rotation->stage == HR_SWIM_DIRECT && now >= rotation->ask_at) {
         ask_others(swim, rotation, now);

@@ -1,4 +1,5 @@
-/* The state and functions shared by the files that implement swim.h. */
+/* The state and functions shared by the files that implement swim.h. Each file calls only those listed before it, and
+ * swim.c calls all. */
 #ifndef HR_GOSSIP_SWIM_SWIM_STATE_H
 #define HR_GOSSIP_SWIM_SWIM_STATE_H
 
@@ -88,53 +89,44 @@ static inline struct hr_member *hr_swim_self(struct hr_swim *swim)
     return &swim->members.all[swim->members.self];
 }
 
-void hr_swim_report(struct hr_swim *swim, enum hr_swim_event_kind kind, uint32_t member, uint64_t boot);
+/* swim_news.c: sends messages, with piggybacked news. */
+void hr_swim_spread(struct hr_swim *swim, uint32_t index);
+/* Includes this node. */
+uint32_t hr_swim_live_count(const struct hr_swim *swim, bool near_only);
+/* A uniformly random live member other than this node and `but`. HR_MEMBER_NONE: there is none. */
+uint32_t hr_swim_pick_live(struct hr_swim *swim, bool near_only, uint32_t but);
+/* Sends a message with as much news as fits. If `about` is not HR_MEMBER_NONE, that member and this node come first,
+ * with their metadata. */
+void hr_swim_send(struct hr_swim *swim, uint32_t to, const struct hr_swim_head *head, uint32_t about);
+/* The same, to whichever node is at the address. */
+void hr_swim_send_to_address(struct hr_swim *swim, struct hr_span address, const struct hr_swim_head *head,
+                             uint32_t about);
+/* Sends to a member, on both channels if it is near: after a short outage either channel may reconnect first. */
+void hr_swim_put_both(struct hr_swim *swim, uint32_t to, size_t bytes);
+void hr_swim_ping(struct hr_swim *swim, uint32_t to, uint32_t seq);
 
-/* swim_merge.c */
+/* swim_exchange.c: compares whole tables, and contacts seeds and dead members. */
+void hr_swim_step_exchange(struct hr_swim *swim, hr_ns now);
+void hr_swim_exchange_soon(struct hr_swim *swim, hr_ns now);
+void hr_swim_take_hello(struct hr_swim *swim, uint32_t from, uint64_t digest);
+void hr_swim_take_table(struct hr_swim *swim, uint32_t from, const struct hr_swim_head *head);
+
+/* swim_merge.c: changes the member table, and follows up suspicions. */
 void hr_swim_merge(struct hr_swim *swim, const struct hr_rumor *rumor, hr_ns now);
 bool hr_swim_notify_outlived(struct hr_swim *swim, const struct hr_rumor *rumor); /* False: its boot is not outdated */
 uint32_t hr_swim_add(struct hr_swim *swim, const struct hr_rumor *rumor);         /* HR_MEMBER_NONE: no room */
 hr_ns hr_swim_suspicion_end(const struct hr_swim *swim, uint32_t index);
 void hr_swim_expire_suspicions(struct hr_swim *swim, hr_ns now);
+void hr_swim_question_again(struct hr_swim *swim, struct hr_swim_rotation *rotation, hr_ns now);
+void hr_swim_lower_health(struct hr_swim *swim, uint32_t by);
 
-/* swim_news.c */
-void hr_swim_spread(struct hr_swim *swim, uint32_t index);
-
-/* Includes this node. */
-uint32_t hr_swim_live_count(const struct hr_swim *swim, bool near_only);
-
-/* Sends a message with as much news as fits. If `about` is not HR_MEMBER_NONE, that member and this node come first,
- * with their metadata. */
-void hr_swim_send(struct hr_swim *swim, uint32_t to, const struct hr_swim_head *head, uint32_t about);
-
-/* The same, to whichever node is at the address. */
-void hr_swim_send_to_address(struct hr_swim *swim, struct hr_span address, const struct hr_swim_head *head,
-                             uint32_t about);
-void hr_swim_put(struct hr_swim *swim, uint64_t to, struct hr_span address, size_t bytes);
-
-/* Sends to a member, on both channels if it is near: after a short outage either channel may reconnect first. */
-void hr_swim_put_both(struct hr_swim *swim, uint32_t to, size_t bytes);
-
-/* swim_probe.c */
+/* swim_probe.c: probes members. */
 void hr_swim_begin_probes(struct hr_swim *swim, hr_ns now);
 void hr_swim_step_probes(struct hr_swim *swim, hr_ns now);
 void hr_swim_postpone_probes(struct hr_swim *swim, hr_ns late_ns);
 hr_ns hr_swim_probes_deadline(const struct hr_swim *swim);
-void hr_swim_question(struct hr_swim *swim, uint32_t index, hr_ns now); /* starts pinging a suspect */
-void hr_swim_ping(struct hr_swim *swim, uint32_t to, uint32_t seq);
 void hr_swim_take_ping_req(struct hr_swim *swim, uint32_t from, const struct hr_swim_head *head, hr_ns now);
 void hr_swim_take_ack(struct hr_swim *swim, uint32_t seq);
 void hr_swim_take_nack(struct hr_swim *swim, uint32_t seq);
-void hr_swim_lower_health(struct hr_swim *swim, uint32_t by);
-
-/* A uniformly random live member other than this node and `but`. HR_MEMBER_NONE: there is none. */
-uint32_t hr_swim_pick_live(struct hr_swim *swim, bool near_only, uint32_t but);
-
-/* swim_exchange.c */
-void hr_swim_step_exchange(struct hr_swim *swim, hr_ns now);
-void hr_swim_exchange_soon(struct hr_swim *swim, hr_ns now);
-void hr_swim_take_hello(struct hr_swim *swim, uint32_t from, uint64_t digest);
-void hr_swim_take_table(struct hr_swim *swim, uint32_t from, const struct hr_swim_head *head);
-uint64_t hr_swim_digest(const struct hr_swim *swim);
 
 #endif
