@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "gossip/message/envelope.h"
 
 static size_t wanted_bytes(const struct hr_frame_reader *reader)
@@ -31,6 +32,7 @@ static bool begin_body(struct hr_frame_reader *reader)
 bool hr_frame_advance(struct hr_frame_reader *reader, size_t bytes, struct hr_span *ret_packet)
 {
     *ret_packet = HR_SPAN("");
+    hr_assert(bytes <= wanted_bytes(reader) - reader->filled);
     reader->filled += bytes;
     if (reader->filled < wanted_bytes(reader)) {
         return true;

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "gossip/transport/frame.h"
 #include "gossip/transport/gossip_nng.h"
 #include "gossip/transport/resolver.h"
@@ -47,6 +48,7 @@ struct hr_outbound {
 
 static void drop_first(struct hr_outbound *outbound)
 {
+    hr_assert(outbound->count > 0);
     free(outbound->waiting[outbound->first].at);
     outbound->first = (outbound->first + 1) % HR_GOSSIP_QUEUE_MAX;
     outbound->count--;
@@ -143,6 +145,7 @@ static void start_sending(struct hr_outbound *outbound)
     }
     iov.iov_buf = (uint8_t *)iov.iov_buf + outbound->done;
     iov.iov_len -= outbound->done;
+    hr_assert(!outbound->is_sending);
     outbound->is_sending = true;
     (void)nng_aio_set_iov(outbound->sent, 1, &iov); /* fails only for more than four buffers */
     nng_stream_send(outbound->stream, outbound->sent);
@@ -215,6 +218,7 @@ static void start_next(struct hr_outbound *outbound)
 
 static void take_stream(struct hr_outbound *outbound)
 {
+    hr_assert(outbound->stream == NULL);
     outbound->stream = nng_aio_get_output(outbound->dial, 0);
     outbound->state = OPEN;
     outbound->opened_at = nng_clock();
@@ -245,7 +249,7 @@ static void on_paused(void *user)
     (void)pthread_mutex_unlock(&outbound->lock);
 }
 
-/* Requires: the greeting was sent, so the TLS handshake is complete. */
+/* Valid once the greeting has been sent, which completes the TLS handshake. */
 static bool is_trusted(struct hr_outbound *outbound)
 {
     bool is_verified = false;
